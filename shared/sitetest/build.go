@@ -21,8 +21,9 @@ func Build(out, dir, pkg string, flags ...string) error {
 	if err != nil {
 		return err
 	}
-	// Without debug information it links faster.
-	args := append([]string{"build", "-trimpath", "-ldflags=-w", "-o", out}, flags...)
+	// Without debug information it links faster. A flag for the compiler, such as -trimpath, would compile every package a
+	// second time.
+	args := append([]string{"build", "-ldflags=-w", "-o", out}, flags...)
 	cmd := exec.Command("go", append(args, pkg)...) //nolint:gosec // the test names the package
 	cmd.Dir = dir
 	if output, err := cmd.CombinedOutput(); err != nil {
