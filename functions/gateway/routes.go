@@ -143,6 +143,8 @@ var routeRules = map[string]routeRule{
 	"GET /assets/mute.js":     public,
 	"GET /assets/search.js":   public,
 	"GET /assets/change.js":   public,
+	"GET /assets/drafts.js":   public,
+	"GET /assets/keys.js":     public,
 	"GET /assets/notify.js":   public,
 	"GET /assets/report.css":  public,
 

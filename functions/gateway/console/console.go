@@ -115,6 +115,8 @@ func (k *Console) Routes() map[string]http.HandlerFunc {
 		"GET /assets/mute.js":      asset("mute.js", "text/javascript; charset=utf-8"),
 		"GET /assets/search.js":    asset("search.js", "text/javascript; charset=utf-8"),
 		"GET /assets/change.js":    asset("change.js", "text/javascript; charset=utf-8"),
+		"GET /assets/drafts.js":    asset("drafts.js", "text/javascript; charset=utf-8"),
+		"GET /assets/keys.js":      asset("keys.js", "text/javascript; charset=utf-8"),
 		"GET /assets/notify.js":    asset("notify.js", "text/javascript; charset=utf-8"),
 		"GET /assets/report.css":   asset("report.css", "text/css; charset=utf-8"),
 

@@ -2,7 +2,9 @@
 // person saw last.
 
 import { refresh } from '/assets/live.js';
-import { Changes, keysAreOn, remembered } from '/assets/change.js';
+import { Changes, closeMenu, remembered } from '/assets/change.js';
+import { showDrafts } from '/assets/drafts.js';
+import { leave, listen } from '/assets/keys.js';
 
 const $ = (id) => document.getElementById(id);
 
@@ -19,22 +21,25 @@ function showPlace() {
   }
 }
 
+function follow(link) {
+  if (!link || link.hidden) return;
+  leave();
+  link.click();
+}
+
 export function start() {
   const rows = () => [$('alert')];
   const changes = new Changes({ rowsOf: rows, done: () => refresh() });
   changes.start(rows);
   showPlace();
-  document.addEventListener('keydown', (e) => {
-    if (e.defaultPrevented || e.ctrlKey || e.metaKey || e.altKey || e.target.matches?.('input, select, textarea') || !keysAreOn()) return;
+  listen((e) => {
     const may = document.querySelector('[data-change]');
-    const does = {
-      j: () => { if (!$('next').hidden) $('next').click(); }, k: () => { if (!$('previous').hidden) $('previous').click(); },
+    return {
+      Escape: () => closeMenu() || e.target.blur?.(), j: () => follow($('next')), k: () => follow($('previous')),
       a: may && (() => changes.assign(rows())), t: may && (() => changes.status('triaged', '', rows())), r: may && (() => changes.status('resolved', '', rows())),
       c: may && (() => { const menu = document.querySelector('.closing'); if (menu) { menu.open = true; menu.querySelector('input').focus(); } }),
-      '+': may && (() => $('to-case')?.click()), n: may && (() => document.querySelector('[data-note] textarea').focus()), u: may && (() => changes.undo()),
-    }[e.key];
-    if (!does) return;
-    e.preventDefault();
-    does();
-  });
+      '+': may && (() => follow($('to-case'))), u: may && (() => changes.undo()),
+      n: may && (() => { showDrafts(); document.querySelector('[data-note] textarea').focus(); }),
+    };
+  }, ['n', 'c', '+'], changes.say);
 }

@@ -2,7 +2,8 @@
 
 import { refresh, setAddress } from '/assets/live.js';
 import { morph } from '/assets/morph.js';
-import { closeMenu, keysAreOn } from '/assets/change.js';
+import { closeMenu } from '/assets/change.js';
+import { keysAreOn } from '/assets/keys.js';
 
 const $ = (id) => document.getElementById(id);
 

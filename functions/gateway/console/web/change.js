@@ -1,11 +1,10 @@
 // Changes alerts without leaving the page, says what was changed, and undoes it. The queue and the page of an alert use it.
 
+import { removeFromDraft, returnToDraft, saveDraft, showDrafts } from '/assets/drafts.js';
+
 const $ = (id) => document.getElementById(id);
 const listKey = 'aurora-list', reasonsKey = 'aurora-reasons';
 const maxPast = 50; // number of changes that can be undone
-
-/** Reports whether single letters are shortcuts. Each person can switch them off. */
-export const keysAreOn = () => localStorage.getItem('aurora-keys') !== 'off';
 
 /** Closes the open menu and returns to its button. Returns false if no menu is open. */
 export function closeMenu() {
@@ -163,23 +162,32 @@ export class Changes {
     this.#done(undone);
   }
 
-  async note(form) {
-    const text = form.querySelector('textarea');
+  /** Adds a note to an alert. If the site does not confirm it, the text is a draft again. */
+  async note(id, text) {
+    removeFromDraft(id, text);
+    const changed = await this.#send('/alerts/timeline', [id], { kind: 'note', text }, () => this.note(id, text));
+    if (changed?.length) this.#done(changed); else returnToDraft(id, text);
+  }
+
+  /** Sends a note form, and leaves it at once, so that the next key is a shortcut however long the site needs. */
+  #submitNote(form) {
+    const { id, text } = form.elements;
     if (!text.value.trim()) return;
-    const changed = await this.#send('/alerts/timeline', [form.elements.id.value], { kind: 'note', text: text.value }, () => this.note(form));
-    if (!changed?.length) return;
-    text.value = '';
+    this.note(id.value, text.value);
     text.blur();
-    this.#done(changed);
+    form.closest('dialog')?.close();
   }
 
   /** Sends the forms of the page without leaving it. The function chosen returns the alerts of the bar below the list. */
   start(chosen) {
     showReasons('');
+    for (const form of document.querySelectorAll('[data-note]')) if (form.elements.text.value) saveDraft(form); // typed before the start
+    showDrafts();
+    document.addEventListener('input', (e) => { if (e.target.form?.matches('[data-note]')) saveDraft(e.target.form); });
     document.addEventListener('submit', (e) => {
       const form = e.target, button = e.submitter;
       if (button?.matches('[data-leave]')) return; // it opens another page
-      if (form.matches('[data-note]')) { e.preventDefault(); this.note(form); return; }
+      if (form.matches('[data-note]')) { e.preventDefault(); this.#submitNote(form); return; }
       if (!form.matches('[data-change], #bulk')) return;
       e.preventDefault();
       const rows = form.matches('#bulk') ? chosen() : this.#rowsOf([form.elements.id.value.split('@')[0]]);

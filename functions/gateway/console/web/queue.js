@@ -3,12 +3,15 @@
 
 import { morph } from '/assets/morph.js';
 import { setAddress, onLive, painted, refresh } from '/assets/live.js';
-import { Changes, closeMenu, keysAreOn, remember } from '/assets/change.js';
+import { Changes, closeMenu, remember } from '/assets/change.js';
+import { showDrafts } from '/assets/drafts.js';
+import { isField, keysAreOn, leave, listen } from '/assets/keys.js';
 
 const $ = (id) => document.getElementById(id);
 const rows = () => [...document.querySelectorAll('#live .queue tr[data-id]')];
 const selected = () => rows().filter((r) => r.querySelector('input')?.checked);
 const wide = () => $('panel').offsetParent !== null;
+const inPanel = () => $('panel').querySelector('#alert')?.dataset.id; // ID of the alert that the panel shows
 
 let at = 0;       // index of the cursor in the list, kept if its row goes
 let here = null;  // ID of the alert at the cursor
@@ -129,16 +132,19 @@ async function loadPanel() {
     const next = panel.cloneNode(false);
     next.innerHTML = await response.text();
     if (signal.aborted) return;
-    if (panel.querySelector('#alert')?.dataset.id === id) {
+    if (inPanel() === id) {
+      const writing = panel.querySelector('textarea:focus');
       morph(panel, next);
+      if (writing) panel.querySelector('textarea')?.focus(); // the update may have replaced the field
     } else {
       panel.replaceChildren(...next.childNodes);
       panel.scrollTop = 0;
     }
+    showDrafts();
     panel.querySelector('#place').textContent = `${at + 1} of ${rows().length}${$('bar').dataset.next ? ' shown' : ''}`;
   } catch (e) {
     if (e.name === 'AbortError') return;
-    if (panel.querySelector('#alert')?.dataset.id !== id) { // never show the details of another alert
+    if (inPanel() !== id) { // never show the details of another alert
       const text = document.createElement('p');
       text.className = 'failed';
       text.textContent = 'The details of this alert are not available. The site did not answer.';
@@ -247,47 +253,62 @@ function rememberList() {
 
 // ---------- Keys ----------
 
-function key(e) {
-  if (e.defaultPrevented || e.ctrlKey || e.metaKey || e.altKey || document.querySelector('dialog[open]')) return;
-  const typing = e.target.matches?.('input:not([type=checkbox]), select, textarea');
-  if (e.key === 'Escape') {
-    if (closeMenu()) return;
-    if (typing) e.target.blur(); else clear();
-    return;
-  }
-  if (typing || !keysAreOn() && e.key.length === 1) return;
+/** Returns the action of each key. */
+function actions(e) {
   const may = $('bulk') && rows().length > 0, inList = e.target === document.body || e.target.closest?.('#queue');
-  const does = {
+  return {
+    Escape: () => closeMenu() || (isField(e.target) ? e.target.blur() : clear()),
     j: () => move(1), k: () => move(-1), ArrowDown: inList && (() => move(1)), ArrowUp: inList && (() => move(-1)),
-    Enter: e.target === document.body && here && (() => { location.href = `/alerts/${encodeURIComponent(here)}`; }),
+    Enter: (e.target === document.body || e.target.matches?.('tr.here .title a')) && here && openAlert,
     x: may && (() => { rows()[at].querySelector('input').click(); }),
     X: may && (() => { rows()[at].parentNode.querySelector('[data-of]')?.click(); }),
     a: may && (() => changes.assign(chosen())), c: may && openClose, '+': may && addToCase,
     t: may && (() => changes.status('triaged', '', chosen())), r: may && (() => changes.status('resolved', '', chosen())),
-    n: may && (() => document.querySelector('#panel textarea')?.focus()), u: may && (() => changes.undo()),
+    n: may && openNote, u: may && (() => changes.undo()),
     '/': () => { const field = document.querySelector('#filters input[type=search]'); field.focus(); field.select(); },
     '?': () => $('help').showModal(), '.': showNew,
-  }[e.key];
-  if (!does) return;
-  e.preventDefault();
-  does();
+  };
+}
+
+function openAlert() {
+  leave();
+  location.href = `/alerts/${encodeURIComponent(here)}`;
 }
 
 function addToCase() {
   if (!selected().length) rows()[at].querySelector('input').click();
+  leave();
   $('to-case').click();
 }
 
+/** Returns an element of the panel, unless the panel is hidden or does not show the marked alert yet. */
+const ofPanel = (selector) => (wide() && inPanel() === here ? $('panel').querySelector(selector) : null);
+
 function openClose() {
-  const menu = (selected().length || !wide() ? $('bulk') : $('panel')).querySelector('.closing') ?? $('bulk').querySelector('.closing');
+  const menu = !selected().length && ofPanel('.closing') || $('bulk').querySelector('.closing');
   menu.open = true;
   menu.querySelector('input').focus();
+}
+
+/** Focuses the note field of the panel, or else that of a dialog. */
+function openNote() {
+  let field = ofPanel('textarea');
+  if (!field) {
+    const row = rows()[at];
+    field = $('note').querySelector('textarea');
+    field.form.elements.id.value = row.dataset.id;
+    $('note-alert').textContent = row.querySelector('.title a').textContent;
+    $('note').showModal();
+  }
+  showDrafts();
+  field.focus();
 }
 
 export function start() {
   onLive(update);
   changes.start(chosen);
-  document.addEventListener('keydown', key);
+  listen(actions, ['n', 'c', '+'], changes.say);
+  $('note')?.addEventListener('close', showDrafts);
   document.addEventListener('change', (e) => {
     if (e.target.matches('[data-of]')) for (const r of rowsOf(e.target)) r.querySelector('input').checked = e.target.checked;
     if (e.target.matches('#filters select')) e.target.form.requestSubmit();
@@ -299,6 +320,7 @@ export function start() {
     const row = e.target.closest('#live tr[data-id]'), step = e.target.closest('[data-move]');
     if (e.target.closest('#fresh')) showNew();
     if (e.target.closest('[data-clear]')) clear();
+    if (e.target.closest('[data-close]')) e.target.closest('dialog').close();
     if (e.target.closest('[data-help]')) $('help').showModal();
     if (step) move(Number(step.dataset.move));
     if (e.target.closest('.take')) { changes.assign([row]); return; }

@@ -1,0 +1,29 @@
+// Keeps the unsent note of each alert until the tab is closed.
+
+const read = (id) => sessionStorage.getItem(`aurora-draft-${id}`) ?? '';
+
+function write(id, text) {
+  if (text) sessionStorage.setItem(`aurora-draft-${id}`, text); else sessionStorage.removeItem(`aurora-draft-${id}`);
+}
+
+/** Stores the text of a note form as the draft of its alert. */
+export const saveDraft = (form) => write(form.elements.id.value, form.elements.text.value);
+
+/** Removes a text that is being sent from the start of a draft. */
+export function removeFromDraft(id, text) {
+  if (read(id).startsWith(text)) write(id, read(id).slice(text.length).trimStart());
+  showDrafts();
+}
+
+/** Puts a text that could not be sent before the text that was typed since. */
+export function returnToDraft(id, text) {
+  write(id, [text, read(id)].filter(Boolean).join('\n'));
+  showDrafts();
+}
+
+/** Fills each note form of the page with the draft of its alert. */
+export function showDrafts() {
+  for (const { elements: { id, text } } of document.querySelectorAll('[data-note]')) {
+    if (text.value !== read(id.value)) text.value = read(id.value); // setting a value moves the caret
+  }
+}
