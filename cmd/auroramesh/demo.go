@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"strconv"
 	"time"
 
@@ -31,7 +32,8 @@ databases are SQLite files, so there is nothing to install. Ctrl-C stops the dem
 The connection between each site and the primary can be interrupted: see "auroramesh
 line --help" and "auroramesh drill --demo".
 
-The FEDERATION_* variables change the behaviour of the mesh, for example:
+Site-a publishes the policy. The FEDERATION_* variables change the behaviour of the mesh,
+for example:
   FEDERATION_FEDERATE_MIN_SEVERITY=critical auroramesh demo`
 }
 
@@ -50,6 +52,12 @@ func (c demoCmd) Run(ctx context.Context, io *stdio) error {
 	}
 	for name, port := range ports {
 		if err := checkPort(name, port); err != nil {
+			return err
+		}
+	}
+	const publisher = "FEDERATION_POLICY_PUBLISHER" // the demo reads it from the environment
+	if _, set := os.LookupEnv(publisher); !set {
+		if err := os.Setenv(publisher, string(demo.SiteID(0))); err != nil {
 			return err
 		}
 	}
@@ -106,11 +114,13 @@ func (c demoCmd) printWelcome(io *stdio, d *demo.Demo, control string, took time
 	last := d.Sites[len(d.Sites)-1]
 	first := d.Sites[0]
 	_, err := fmt.Fprintf(io.out, `
+Open the alert queue of %s in a browser: %s
+
 Try this in another terminal:
   auroramesh simulate --api-base %s --scenario c2-beacon   raise alerts at %s
   auroramesh alerts --api-base %s                          list the alerts that %s received
   auroramesh topology --api-base %s                        show the sites and the link
-`, last.API, last.ID().ID, first.API, first.ID().ID, first.API)
+`, first.ID().ID, first.API, last.API, last.ID().ID, first.API, first.ID().ID, first.API)
 	if err == nil && len(d.Sites) > 1 {
 		_, err = fmt.Fprintf(io.out, `
 To interrupt a link (the line control is at %s):

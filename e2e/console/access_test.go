@@ -122,7 +122,7 @@ func TestReadOnlyKeyOpensConsoleWithoutActions(t *testing.T) {
 	p.Do(chromedp.SendKeys(chromedp.CSS("input[type=password]"), key(t, site, access.AlertsRead)+"\r"))
 	p.Await("the queue opens",
 		`location.pathname === '/alerts' && `+rows+`[0]?.textContent.includes('For reading only')`)
-	if browsertest.Eval[bool](p, `!!document.querySelector('#live input[type=checkbox], #bulk, nav a[href="/"], nav a[href="/deliveries"]')`) {
+	if browsertest.Eval[bool](p, `!!document.querySelector('#live input[type=checkbox], #bulk, nav a[href="/mesh"], nav a[href="/deliveries"]')`) {
 		t.Errorf("the page shows actions that the key does not permit:\n%s", p.Text())
 	}
 	p.Accessible()

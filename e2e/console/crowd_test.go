@@ -38,7 +38,7 @@ func TestConsoleShowsOnlySomeOfTenThousandSites(t *testing.T) {
 		t.Fatalf("the list has %d sites: %v", len(sites.Items), err)
 	}
 
-	p := browser.Open(t, site.API+"/", browsertest.Desk)
+	p := browser.Open(t, site.API+"/mesh", browsertest.Desk)
 	p.Await("the map shows only the link that is down, and the table begins with it",
 		`document.querySelectorAll('#map .leg').length === 1 && document.querySelector('#site-site-09998') !== null &&
 			document.querySelectorAll('.links tbody tr').length === 500 && document.body.classList.contains('live') &&

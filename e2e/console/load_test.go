@@ -157,7 +157,7 @@ func measureQueue(t *testing.T, browser *browsertest.Browser, site *demo.Site) {
 }
 
 func measureMap(t *testing.T, browser *browsertest.Browser, site *demo.Site) {
-	p := browser.Open(t, site.API+"/", browsertest.Desk)
+	p := browser.Open(t, site.API+"/mesh", browsertest.Desk)
 	p.Await("the table shows all links", fmt.Sprintf(`document.querySelectorAll('.links tbody tr').length === %d &&
 		document.body.classList.contains('live')`, loadedSites-1))
 	browsertest.Eval[bool](p, `window.long = []; new PerformanceObserver((l) => window.long.push(...l.getEntries().map(e => e.duration))).observe({type: 'longtask'}); true`)

@@ -52,7 +52,7 @@ func (s *sites) setLine(t *testing.T, mode linkproxy.LineMode) {
 
 func (s *sites) cutLinkHasNoLatency(t *testing.T) {
 	raise(t, s.b, "Open at the peer", federation.Critical)
-	p := s.browser.Open(t, s.Sites[0].API+"/", browsertest.Desk)
+	p := s.browser.Open(t, s.Sites[0].API+"/mesh", browsertest.Desk)
 	p.Await("the map shows the peer with its open critical alert and its heartbeat",
 		`/^1 open critical/.test(document.querySelector('#site-site-b .figure')?.textContent) &&
 			/^heartbeat \d+ s ago$/.test(document.querySelector('#site-site-b small').textContent)`)
@@ -126,7 +126,7 @@ func (s *sites) sitesReportSameDeliveries(t *testing.T) {
 
 func (s *sites) meshPagesFitEveryScreen(t *testing.T) {
 	for _, size := range []browsertest.Size{{Width: 360, Height: 780}, {Width: 768, Height: 1024}, {Width: 1024, Height: 768}, browsertest.Desk, browsertest.Wall} {
-		for _, path := range []string{"/", "/matrix", "/links/" + linkAB, "/sites/site-b", "/deliveries", "/wall"} {
+		for _, path := range []string{"/mesh", "/matrix", "/links/" + linkAB, "/sites/site-b", "/deliveries", "/wall"} {
 			p := s.browser.Open(t, s.Sites[0].API+path, size)
 			p.Await("the page is live", `document.body.classList.contains('live')`)
 			if wide := browsertest.Eval[int](p, `document.documentElement.scrollWidth - innerWidth`); wide > 0 {

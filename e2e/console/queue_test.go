@@ -34,7 +34,8 @@ func (s *sites) queue(t *testing.T, query string, size browsertest.Size) *browse
 }
 
 func (s *sites) queueIsLive(t *testing.T) {
-	p := s.queue(t, "", browsertest.Desk)
+	p := s.browser.Open(t, s.Sites[0].API, browsertest.Desk)
+	p.Await("the console opens at the queue", `location.pathname === '/alerts' && `+isLive)
 	p.Await("the empty queue shows the first step", `document.querySelector('.empty')?.textContent.includes('auroramesh simulate')`)
 	browsertest.Eval[bool](p, `window.same = true`)
 	raise(t, s.b, "Beacon at the peer", federation.Critical)

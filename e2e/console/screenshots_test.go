@@ -41,7 +41,7 @@ func TestPagesAreAccessibleAndSavedAsScreenshots(t *testing.T) {
 	work, offered := casesInPictures(t, s, mine.Items)
 	for _, size := range []browsertest.Size{{Width: 390, Height: 844}, {Width: 1440, Height: 900}, browsertest.Wall} {
 		for name, path := range map[string]string{
-			"map": "/", "matrix": "/matrix", "queue": "/alerts", "alert": "/alerts/" + mine.Items[len(mine.Items)-1].ID,
+			"map": "/mesh", "matrix": "/matrix", "queue": "/alerts", "alert": "/alerts/" + mine.Items[len(mine.Items)-1].ID,
 			"link": "/links/link-site-a-site-b?hours=1", "site": "/sites/site-b", "deliveries": "/deliveries",
 			"cases": "/cases", "case": "/cases/" + work, "case-offer": "/cases/" + offered + "/offer?to=site-b",
 			"case-new": "/cases/new?id=" + mine.Items[0].ID,

@@ -17,7 +17,7 @@ import (
 const pulsed = `window.pulsed = 0; new MutationObserver(() => { window.pulsed += document.querySelectorAll('#map .pulse').length; }).observe(document.getElementById('live'), {subtree: true, attributes: true, childList: true}); true`
 
 func (s *sites) campaignIsShownAsOneLine(t *testing.T) {
-	home := s.browser.Open(t, s.Sites[0].API+"/", browsertest.Desk)
+	home := s.browser.Open(t, s.Sites[0].API+"/mesh", browsertest.Desk)
 	home.Await("the map is live", `document.body.classList.contains('live')`)
 	browsertest.Eval[bool](home, pulsed)
 	ioc := federation.IOC{Type: federation.Domain, Value: "c2.example.net"}
@@ -90,7 +90,7 @@ func (s *sites) filtersAreInURL(t *testing.T) {
 // outdatedPageIsMarked connects the page to the site through a proxy, which it interrupts and restores.
 func (s *sites) outdatedPageIsMarked(t *testing.T) {
 	line := natstest.LinkProxy(t, strings.TrimPrefix(s.Sites[0].API, "http://"))
-	for _, path := range []string{"/", "/alerts"} {
+	for _, path := range []string{"/mesh", "/alerts"} {
 		p := s.browser.Open(t, "http://"+line.Addr()+path, browsertest.Desk)
 		p.Await("the page is live", `document.body.classList.contains('live') && document.querySelector('#banner').hidden`)
 		browsertest.Eval[bool](p, `window.same = true`)

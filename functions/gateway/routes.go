@@ -149,6 +149,7 @@ var routeRules = map[string]routeRule{
 	"GET /assets/report.css":  public,
 
 	"GET /{$}":                 page(""),
+	"GET /mesh":                page(access.SitesRead),
 	"GET /matrix":              page(access.SitesRead),
 	"GET /wall":                page(access.SitesRead),
 	"GET /alerts":              page(access.AlertsRead),

@@ -31,7 +31,7 @@ func newAwayNotice(links []meshmap.Link) (n awayNotice) {
 		}
 	}
 	if down > 1 {
-		n = awayNotice{plural(down, "site") + " unreachable", "/"}
+		n = awayNotice{plural(down, "site") + " unreachable", "/mesh"}
 	}
 	return n
 }

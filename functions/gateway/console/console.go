@@ -79,7 +79,8 @@ func New(c Config) *Console {
 // Routes returns the handlers of all pages, forms and assets by mux pattern.
 func (k *Console) Routes() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
-		"GET /{$}":                 k.showMap,
+		"GET /{$}":                 k.showStart,
+		"GET /mesh":                k.showMap,
 		"GET /matrix":              k.showMatrix,
 		"GET /wall":                k.showWall,
 		"GET /alerts":              k.showQueue,
@@ -235,7 +236,7 @@ func (k *Console) view(r *http.Request, page, title string, data any) view {
 		{access.AlertsRead, "Cases", "/cases", "cases", []string{"cases", "case", "caseform", "newcase"}},
 		{access.AlertsRead, "Search", "/search", "search", []string{"search"}},
 		{access.AlertsRead, "Indicators", "/indicators", "indicators", []string{"indicators"}},
-		{access.SitesRead, "Mesh", "/", "mesh", []string{"map", "matrix", "link", "site"}},
+		{access.SitesRead, "Mesh", "/mesh", "mesh", []string{"map", "matrix", "link", "site"}},
 		{access.AlertsRead, "Policy", "/policy", "policy", []string{"policy", "mute"}},
 		{access.SitesRead, "Deliveries", "/deliveries", "both", []string{"deliveries", "drill"}},
 	} {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
@@ -63,14 +62,6 @@ func (f linkFilter) Statuses() []choice {
 }
 
 func (k *Console) showMap(w http.ResponseWriter, r *http.Request) {
-	if p, _ := access.PrincipalOf(r.Context()); !p.May(access.SitesRead) { // "/" is the start page of all people
-		if p.May(access.AlertsRead) {
-			http.Redirect(w, r, "/alerts", http.StatusSeeOther)
-			return
-		}
-		k.Forbidden(w, r, access.SitesRead)
-		return
-	}
 	if r.FormValue("part") == "away" {
 		k.showAway(w, r)
 		return

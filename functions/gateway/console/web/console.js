@@ -41,7 +41,7 @@ async function update(id, path) {
     if (html !== received[id]) part.innerHTML = received[id] = html;
   } catch { /* the banner reports that this site does not respond */ }
 }
-const showAway = () => update('away', '/?part=away'); // names the sites that are not reachable
+const showAway = () => update('away', '/mesh?part=away'); // names the sites that are not reachable
 const showOffers = () => update('offered', '/cases?part=offered');
 showAway();
 setInterval(showAway, 30_000);
