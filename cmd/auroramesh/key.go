@@ -28,15 +28,16 @@ type keyCmd struct {
 
 func (*keyCmd) Help() string { return keyHelp }
 
-const keyHelp = `Programs and people need a key for the API of a site with HTTP_AUTH=required.
-Scopes: ` + access.ScopeForm + `; admin includes all.
+var keyHelp = `Programs and people need a key for the API of a site with HTTP_AUTH=required.
+Scopes: ` + access.ScopeNames() + `.
+admin includes all. Give sensors alerts:raise, with which they can read nothing.
 
 The commands use the database in DATABASE_URL, so that you can create the first key.
 With --api-base they use the API of a site, which requires a key with the scope admin.
 Without a database, list asks the API at AURORAMESH_API_BASE.
 
 Examples:
-  auroramesh api-key create --name suricata --scope alerts:write
+  auroramesh api-key create --name suricata --scope alerts:raise
   auroramesh api-key create --name r.haas --scope alerts:read --scope sites:read --expires 90d
   auroramesh api-key list
   auroramesh api-key revoke 7k2m4q6w3x5y7`

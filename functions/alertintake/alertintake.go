@@ -148,6 +148,7 @@ func (i intake) prepare(request ask.RaiseRequest) (store.NewRecord, error) {
 	if err != nil {
 		return store.NewRecord{}, fmt.Errorf("encoding a record: %w", err)
 	}
+	record.Tracking.Sender = request.Sender
 	if err := i.checkSize(record.Alert); err != nil {
 		return store.NewRecord{}, err
 	}

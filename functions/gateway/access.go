@@ -47,7 +47,7 @@ func (g *gateway) registerAccess(api huma.API) {
 	})
 	documentBody(api, op.Method, op.Path, map[string]*huma.Example{
 		"sensor": {Summary: "A sensor that raises alerts", Value: access.NewKey{
-			Name: "suricata dmz", Scopes: []access.Scope{access.AlertsWrite},
+			Name: "suricata dmz", Scopes: []access.Scope{access.AlertsRaise},
 		}},
 		"analyst": {Summary: "An analyst, with an expiry date", Value: access.NewKey{
 			Name: "r.haas", Scopes: []access.Scope{access.AlertsRead, access.AlertsWrite, access.SitesRead},

@@ -15,6 +15,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -184,7 +185,7 @@ func alertIDParam() []*huma.Param {
 // raise sends a new alert to the function alertintake, in one batch with the alerts of concurrent requests. It returns
 // the response for the client.
 func (g *gateway) raise(ctx context.Context, n federation.NewAlert) (*raiseOutput, error) {
-	request := ask.RaiseRequest{Alert: n, Trace: tracing.Parent(ctx)}
+	request := newRaiseRequest(ctx, n)
 	state, inRequest := ctx.Value(requestStateKey{}).(*requestState)
 	if inRequest && state.principal.ID != "" {
 		e := g.newAuditEntry(state.request, state.principal)
@@ -208,6 +209,12 @@ func (g *gateway) raise(ctx context.Context, n federation.NewAlert) (*raiseOutpu
 	if result.ID == "" {
 		return &raiseOutput{Status: http.StatusNoContent}, nil
 	}
+	result.ID = visibleAlertID(ctx, result)
+	if mayOnlyRaise(ctx) { // even a new alert can contain the records of other requests
+		if result.Alert, err = federation.Marshal(n.Alert(result.ID, g.now())); err != nil {
+			return nil, fmt.Errorf("encoding an alert: %w", err)
+		}
+	}
 	if result.Alert == nil { // too large for a reply with several alerts
 		alert, err := callEncoded(ctx, g, ask.GetAlert, ask.AlertID{ID: result.ID})
 		if err != nil {
@@ -215,14 +222,39 @@ func (g *gateway) raise(ctx context.Context, n federation.NewAlert) (*raiseOutpu
 		}
 		result.Alert = alert.RawMessage
 	}
-	status := http.StatusOK
+	output := &raiseOutput{Status: http.StatusOK}
 	if result.Created {
-		status = http.StatusCreated
+		output.Status = http.StatusCreated
 	}
-	output, err := withOutcome(result.Alert, result.Outcome, iocWarnings(n.IOCs.Unreadable, result.Unreadable))
-	return &raiseOutput{
-		Status: status, Location: alertsPath + "/" + url.PathEscape(result.ID), Body: encoded[raisedAlert]{output},
-	}, err
+	if result.ID != "" {
+		output.Location = alertsPath + "/" + url.PathEscape(result.ID)
+	}
+	output.Body.RawMessage, err = withOutcome(result.Alert, result.Outcome,
+		iocWarnings(n.IOCs.Unreadable, result.Unreadable))
+	return output, err
+}
+
+// newRaiseRequest returns the request that raises an alert for the principal of ctx.
+func newRaiseRequest(ctx context.Context, n federation.NewAlert) ask.RaiseRequest {
+	request := ask.RaiseRequest{Alert: n, Trace: tracing.Parent(ctx)}
+	if p, _ := access.PrincipalOf(ctx); !p.May(access.AlertsWrite) {
+		request.Sender = p.ID
+	}
+	return request
+}
+
+// mayOnlyRaise reports whether the principal of ctx must learn nothing about stored alerts.
+func mayOnlyRaise(ctx context.Context) bool {
+	p, _ := access.PrincipalOf(ctx)
+	return !p.May(access.AlertsWrite) && !p.May(access.AlertsRead)
+}
+
+// visibleAlertID returns the ID of the alert to which a record belongs, or "" if the principal of ctx must not learn it.
+func visibleAlertID(ctx context.Context, result ask.RaiseResult) string {
+	if mayOnlyRaise(ctx) && !result.Created {
+		return ""
+	}
+	return result.ID
 }
 
 // withOutcome adds the outcome and the warnings to an alert. It returns a [raisedAlert] as JSON.

@@ -149,7 +149,8 @@ func TestKeyAllowsOnlyRoutesOfItsScopes(t *testing.T) {
 		scope              access.Scope
 	}{
 		{"GET", "/api/v1/alerts", "", access.AlertsRead},
-		{"POST", "/api/v1/alerts", alert, access.AlertsWrite},
+		{"POST", "/api/v1/alerts", alert, access.AlertsRaise},
+		{"PATCH", "/api/v1/alerts/alert-1", `{"tlp":"green"}`, access.AlertsWrite},
 		{"GET", "/api/v1/sites", "", access.SitesRead},
 		{"PATCH", "/api/v1/sharing/gates/site-b/outbound", `{"sources":["edr"]}`, access.SharingWrite},
 		{"DELETE", "/api/v1/sharing/gates/site-b/outbound", "", access.SharingWrite},
@@ -159,7 +160,8 @@ func TestKeyAllowsOnlyRoutesOfItsScopes(t *testing.T) {
 		secret := g.key(t, has)
 		for _, c := range calls {
 			r := g.do(t, c.method, c.path, c.body, "Authorization", "Bearer "+secret)
-			if allowed := has == c.scope || has == access.Admin; allowed == (r.status == 403) || allowed && r.status >= 300 {
+			allowed := has == c.scope || has == access.Admin || has == access.AlertsWrite && c.scope == access.AlertsRaise
+			if allowed == (r.status == 403) || allowed && r.status >= 300 {
 				t.Errorf("%s: %s %s returns %d: %s", has, c.method, c.path, r.status, r.body)
 			}
 			if r.status != 403 {
@@ -174,7 +176,7 @@ func TestKeyAllowsOnlyRoutesOfItsScopes(t *testing.T) {
 			}
 		}
 	}
-	if g.raised != 2 { // alerts:write and admin
+	if g.raised != 3 { // alerts:raise, alerts:write and admin
 		t.Errorf("%d alerts reached the function", g.raised)
 	}
 }

@@ -40,8 +40,8 @@ func (g *gateway) authorise(rule routeRule, next http.Handler) http.Handler {
 				fault.New(fault.TooMany, "%s exceeds the limit of %d requests per second", p.Name, g.RatePerSecond))
 			return
 		}
-		if rule.scope != "" && !p.May(rule.scope) {
-			reject := g.rejectScope(rule, p)
+		if missing := rule.missingScope(p); missing != "" {
+			reject := g.rejectScope(rule, p, missing)
 			if rule.audited { // the audit log shows attempts without permission
 				setPrincipal(r.Context(), p)
 				reject = g.audited(reject)
@@ -84,24 +84,24 @@ func (g *gateway) watchPermission(ctx context.Context, stop context.CancelFunc, 
 		case <-recheck.C:
 		}
 		p, err := g.authenticate(r.WithContext(ctx))
-		if fault.Is(err, fault.Unauthorized) || err == nil && !p.May(rule.scope) {
+		if fault.Is(err, fault.Unauthorized) || err == nil && rule.missingScope(p) != "" {
 			stop()
 			return
 		}
 	}
 }
 
-// rejectScope returns a handler that rejects a request because its principal lacks the scope of the route.
-func (g *gateway) rejectScope(rule routeRule, p access.Principal) http.Handler {
+// rejectScope returns a handler that rejects a request because its principal lacks a scope of the route.
+func (g *gateway) rejectScope(rule routeRule, p access.Principal, missing access.Scope) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if rule.page {
-			g.console.Forbidden(w, r.WithContext(access.WithPrincipal(r.Context(), p)), rule.scope)
+			g.console.Forbidden(w, r.WithContext(access.WithPrincipal(r.Context(), p)), missing)
 			return
 		}
-		f := fault.New(fault.Forbidden, "%s lacks the scope %s", p.Name, rule.scope)
-		f.Fields = append(f.Fields, fieldOf("scope", access.Join(p.Scopes), "a key with the scope "+string(rule.scope)))
+		f := fault.New(fault.Forbidden, "%s lacks the scope %s", p.Name, missing)
+		f.Fields = append(f.Fields, fieldOf("scope", access.Join(p.Scopes), "a key with the scope "+string(missing)))
 		w.Header().Set("WWW-Authenticate",
-			`Bearer realm="auroramesh", error="insufficient_scope", scope="`+string(rule.scope)+`"`)
+			`Bearer realm="auroramesh", error="insufficient_scope", scope="`+string(missing)+`"`)
 		writeProblem(w, r, f)
 	})
 }

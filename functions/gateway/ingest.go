@@ -17,7 +17,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/sensor"
-	"github.com/auroramesh/auroramesh/shared/tracing"
 )
 
 const (
@@ -152,7 +151,7 @@ func (g *gateway) ingest(ctx context.Context, in *rawInput, o sensor.Options) (a
 	}
 	records := recordList{total: &g.ingested}
 	defer records.release()
-	if err := records.read(in.http.BodyReader(), o, tracing.Parent(ctx)); err != nil {
+	if err := records.read(ctx, in.http.BodyReader(), o); err != nil {
 		return ask.IngestReport{}, err
 	}
 	if len(records.requests) > 0 {
@@ -189,7 +188,7 @@ func (g *gateway) raiseRecords(ctx context.Context, l *recordList) error {
 				f.Message, start, len(l.requests))
 		}
 		for i, one := range raised {
-			l.requests[start+i].setResult(one)
+			l.requests[start+i].setResult(ctx, one)
 		}
 		start = end
 	}
@@ -213,7 +212,7 @@ type recordRequest struct {
 func (l *recordList) release() { l.total.Add(-l.size) }
 
 // read reads the sensor records of a body. If it returns an error, none of them may be stored.
-func (l *recordList) read(body io.Reader, o sensor.Options, trace string) error {
+func (l *recordList) read(ctx context.Context, body io.Reader, o sensor.Options) error {
 	o.MaxBytes = MaxIngest
 	for rec, err := range sensor.Read(body, o) {
 		result := &ask.IngestResult{Line: rec.Line, Outcome: federation.Rejected}
@@ -238,7 +237,7 @@ func (l *recordList) read(body io.Reader, o sensor.Options, trace string) error 
 			continue
 		}
 		result.Warnings = iocWarnings(rec.Alert.IOCs.Unreadable)
-		data, err := federation.Marshal(ask.RaiseRequest{Alert: *rec.Alert, Trace: trace})
+		data, err := federation.Marshal(newRaiseRequest(ctx, *rec.Alert))
 		if err != nil {
 			return fmt.Errorf("encoding an alert: %w", err)
 		}
@@ -255,12 +254,12 @@ func (l *recordList) read(body io.Reader, o sensor.Options, trace string) error 
 }
 
 // setResult sets the result of a sensor record after its alert was raised.
-func (r *recordRequest) setResult(raised ask.RaiseResult) {
+func (r *recordRequest) setResult(ctx context.Context, raised ask.RaiseResult) {
 	if raised.Problem != nil {
 		r.result.Reason = raised.Problem.Error()
 		return
 	}
-	r.result.Outcome, r.result.AlertID = raised.Outcome, raised.ID
+	r.result.Outcome, r.result.AlertID = raised.Outcome, visibleAlertID(ctx, raised)
 	if raised.Outcome == federation.Skipped {
 		r.result.Reason = "needs no action"
 	}

@@ -79,7 +79,7 @@ func (g *gateway) finishSignIn(w http.ResponseWriter, r *http.Request) {
 	}
 	if len(principal.Scopes) == 0 {
 		g.showSignInError(w, r, p.Next, fault.New(fault.Unauthorized,
-			"the issuer grants %s none of the scopes %s", principal.Name, access.ScopeForm))
+			"the issuer grants %s none of the scopes %s", principal.Name, access.ScopeNames()))
 		return
 	}
 	s, err := call(r.Context(), g, ask.OpenIssuerSession, ask.IssuerSession{Principal: principal})

@@ -40,16 +40,28 @@ func creates(s access.Scope) routeRule {
 // page returns the rule of a console page that requires the given scope.
 func page(s access.Scope) routeRule { return routeRule{scope: s, page: true} }
 
+// missingScope returns a scope that the route requires and p lacks, or "" if p may use the route. The pages and forms
+// that change something also require alerts:read, because they show stored alerts, cases and rules.
+func (r routeRule) missingScope(p access.Principal) access.Scope {
+	switch {
+	case r.scope != "" && !p.May(r.scope):
+		return r.scope
+	case r.page && r.scope != "" && r.scope != access.SitesRead && !p.May(access.AlertsRead):
+		return access.AlertsRead
+	}
+	return ""
+}
+
 // routeRules holds the rule of every route of the API and the console. A route without a rule cannot be registered.
 //
 // Dead letters contain alerts, so they require the scopes of alerts. /metrics requires sites:read because it names
 // sites and functions. /health is public, but returns its components only to principals with that scope.
 var routeRules = map[string]routeRule{
 	"GET /api/v1/alerts":                              reads(access.AlertsRead),
-	"POST /api/v1/alerts":                             creates(access.AlertsWrite),
-	"POST /api/v1/alerts/batch":                       changes(access.AlertsWrite),
+	"POST /api/v1/alerts":                             creates(access.AlertsRaise),
+	"POST /api/v1/alerts/batch":                       changes(access.AlertsRaise),
 	"GET /api/v1/alerts/export":                       {scope: access.AlertsRead, streaming: true},
-	"POST /api/v1/ingest":                             changes(access.AlertsWrite),
+	"POST /api/v1/ingest":                             changes(access.AlertsRaise),
 	"GET /api/v1/alerts/{id}":                         reads(access.AlertsRead),
 	"PATCH /api/v1/alerts/{id}":                       changes(access.AlertsWrite),
 	"GET /api/v1/alerts/{id}/deliveries":              reads(access.AlertsRead),
@@ -219,6 +231,9 @@ func (r routeRule) requirement() string {
 		return ""
 	case r.scope == "":
 		return " Requires any valid key or token."
+	case r.scope == access.AlertsRaise:
+		return " Requires the scope alerts:raise or alerts:write. With only alerts:raise, the response contains nothing " +
+			"that the site has stored before, and no ID of an existing alert."
 	}
 	return " Requires the scope " + string(r.scope) + "."
 }

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -11,6 +12,9 @@ import (
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
+
+// Patterns returns the patterns of all routes, for the tests in the package gateway_test.
+func Patterns() []string { return slices.Sorted(maps.Keys(routeRules)) }
 
 func TestEveryRouteHasARuleAndEveryRuleARoute(t *testing.T) {
 	g := newGateway(Config{Site: federation.Identity{ID: "site-a"}, Listen: "127.0.0.1:0",
@@ -32,7 +36,11 @@ func TestRoutesThatChangeDataRequireWriteScopes(t *testing.T) {
 		if rule.scope != "" && !rule.scope.Valid() {
 			t.Errorf("%s requires the unknown scope %q", pattern, rule.scope)
 		}
-		if rule.audited && !rule.public &&
+		raises := slices.Contains([]string{"POST " + alertsPath, "POST " + alertBatchPath, "POST " + ingestPath}, pattern)
+		if raises != (rule.scope == access.AlertsRaise) {
+			t.Errorf("%s requires the scope %q", pattern, rule.scope)
+		}
+		if rule.audited && !rule.public && !raises &&
 			!slices.Contains([]access.Scope{access.AlertsWrite, access.SharingWrite, access.Admin}, rule.scope) {
 			t.Errorf("%s changes data, but requires only the scope %q", pattern, rule.scope)
 		}

@@ -8,7 +8,8 @@ import (
 
 // accessDocs documents the schemas of API keys and the audit log.
 func accessDocs() map[string]schemaDocs {
-	scopes := doc("Granted scopes; admin includes all others", maxItems(len(access.Scopes()), oneOf(access.Scopes())))
+	scopes := doc("Granted scopes; admin includes all others, and alerts:write includes alerts:raise",
+		maxItems(len(access.Scopes()), oneOf(access.Scopes())))
 	name := doc("Purpose or owner of the key", length(1, access.MaxName))
 	key := schemaDocs{
 		"id": doc("ID of the key, which is also part of its secret"), "name": name, "scopes": scopes,

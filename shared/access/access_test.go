@@ -9,11 +9,12 @@ import (
 	"github.com/auroramesh/auroramesh/shared/access"
 )
 
-func TestOnlyAdminIncludesOtherScopes(t *testing.T) {
+func TestAdminIncludesAllScopesAndAlertsWriteIncludesAlertsRaise(t *testing.T) {
 	for _, has := range access.Scopes() {
 		p := access.Principal{Scopes: []access.Scope{has}}
 		for _, asked := range access.Scopes() {
-			if p.May(asked) != (has == asked || has == access.Admin) {
+			raises := has == access.AlertsWrite && asked == access.AlertsRaise
+			if p.May(asked) != (has == asked || has == access.Admin || raises) {
 				t.Errorf("with %s: %s is %t", has, asked, p.May(asked))
 			}
 		}

@@ -42,9 +42,9 @@ func Local() Principal {
 	return Principal{Kind: KindLocal, ID: "local", Name: nobody, Scopes: Scopes()}
 }
 
-// May reports whether p has the scope s or [Admin], which includes all scopes.
+// May reports whether p has the scope s or a scope that includes it.
 func (p Principal) May(s Scope) bool {
-	return slices.Contains(p.Scopes, s) || slices.Contains(p.Scopes, Admin)
+	return slices.ContainsFunc(p.Scopes, func(has Scope) bool { return has.includes(s) })
 }
 
 type principalKey struct{}

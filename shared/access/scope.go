@@ -12,9 +12,12 @@ import (
 // Scope is a permission of a principal.
 type Scope string
 
-// The scopes. Only [Admin] includes the others, because it can create keys with any scope.
+// The scopes. [AlertsWrite] includes [AlertsRaise]. [Admin] includes all others, because it can create keys with any
+// scope.
 const (
-	AlertsRead   Scope = "alerts:read"
+	AlertsRead Scope = "alerts:read"
+	// AlertsRaise is for the API keys of sensors. It permits only to send records, and to read nothing that is stored.
+	AlertsRaise  Scope = "alerts:raise"
 	AlertsWrite  Scope = "alerts:write"
 	SitesRead    Scope = "sites:read"
 	SharingWrite Scope = "sharing:write"
@@ -23,12 +26,26 @@ const (
 	Admin          Scope = "admin"
 )
 
-// ScopeForm lists the scopes for error messages.
+// ScopeForm lists the scopes of version 0.2.0.
+//
+// Deprecated: use [ScopeNames], which lists the current scopes.
 const ScopeForm = "alerts:read, alerts:write, sites:read, sharing:write, indicators:read or admin"
 
 // Scopes returns every scope.
 func Scopes() []Scope {
-	return []Scope{AlertsRead, AlertsWrite, SitesRead, SharingWrite, IndicatorsRead, Admin}
+	return []Scope{AlertsRead, AlertsRaise, AlertsWrite, SitesRead, SharingWrite, IndicatorsRead, Admin}
+}
+
+// ScopeNames lists the scopes for error messages.
+func ScopeNames() string {
+	all := Scopes()
+	last := len(all) - 1
+	return strings.ReplaceAll(Join(all[:last]), " ", ", ") + " or " + string(all[last])
+}
+
+// includes reports whether s permits everything that other permits.
+func (s Scope) includes(other Scope) bool {
+	return s == other || s == Admin || s == AlertsWrite && other == AlertsRaise
 }
 
 // Valid reports whether s is one of the scopes.
@@ -37,11 +54,11 @@ func (s Scope) Valid() bool { return slices.Contains(Scopes(), s) }
 // checkScopes adds an invalid field for each unknown scope, or for an empty list of scopes.
 func checkScopes(wrong *fault.Fields, scopes []Scope) {
 	if len(scopes) == 0 {
-		wrong.Add("scopes", "", "at least one of "+ScopeForm)
+		wrong.Add("scopes", "", "at least one of "+ScopeNames())
 	}
 	for _, s := range scopes {
 		if !s.Valid() {
-			wrong.Add("scopes", string(s), ScopeForm)
+			wrong.Add("scopes", string(s), ScopeNames())
 		}
 	}
 }

@@ -37,6 +37,8 @@ type RaiseRequest struct {
 	Audit *access.Entry `json:"audit,omitempty"`
 	// Trace is the trace context of the request; see package tracing.
 	Trace string `json:"trace,omitempty"`
+	// Sender is the ID of the principal if it may only raise alerts, and empty otherwise; see [federation.Tracking].
+	Sender string `json:"sender,omitempty"`
 }
 
 // Validate returns an error if the request has no alerts or too many.

@@ -39,7 +39,9 @@ type Candidates struct {
 // checked that the record has not arrived before.
 func (r Record) Match(c Candidates, now time.Time) *Alert {
 	// The alert may leave the site if its label was relaxed. A record with a stricter label must not be added to it.
-	allows := func(a *Alert) bool { return a != nil && !r.TLP.OrDefault().Stricter(a.TLP.OrDefault()) }
+	allows := func(a *Alert) bool {
+		return a != nil && !r.TLP.OrDefault().Stricter(a.TLP.OrDefault()) && !r.couldRelease(*a)
+	}
 	isHidden := func(a *Alert) bool { return a.IsMuted() && !r.IsMuted() && !r.Closed } // the record would be hidden too
 	if allows(c.SameFinding) && !c.SameFinding.IsClosed() && !isHidden(c.SameFinding) {
 		return c.SameFinding
@@ -51,6 +53,12 @@ func (r Record) Match(c Candidates, now time.Time) *Alert {
 		return nil
 	}
 	return c.Closed
+}
+
+// couldRelease reports whether a sender that may only raise alerts would increase the severity of somebody else's
+// alert. With a higher severity, the alert could pass a sharing gate.
+func (r Record) couldRelease(a Alert) bool {
+	return r.Tracking.Sender != "" && r.Tracking.Sender != a.Tracking.Sender && r.Severity.Rank() > a.Severity.Rank()
 }
 
 // countsAsClosed reports whether the record is added to the closed alert instead of creating a new alert. The record
@@ -117,7 +125,7 @@ func (a Alert) AddRecord(r Record, finding Finding, hasAsset func(asset string) 
 	before := a
 	if a.MatchKey == "" { // stored by version 0.1.0
 		a.MatchKey, a.Tracking = r.MatchKey, r.Tracking
-		a.Tracking.Reported, a.Tracking.SharedOccurrences = a.Severity, 1
+		a.Tracking.Reported, a.Tracking.SharedOccurrences, a.Tracking.Sender = a.Severity, 1, ""
 	}
 	same := r.ID != "" && r.ID == a.Tracking.Finding
 	if !same {
