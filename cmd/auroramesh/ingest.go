@@ -13,8 +13,6 @@ import (
 
 	"github.com/schollz/progressbar/v3"
 
-	"github.com/auroramesh/auroramesh/shared/apiclient"
-	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/sensor"
@@ -27,7 +25,7 @@ type ingestCmd struct {
 	Explain     bool     `help:"Show how a record is converted, and send nothing."`
 	Line        int      `default:"1" placeholder:"N" help:"Explain a record at or after line N (default ${default})."`
 	Record      int      `default:"1" placeholder:"N" help:"Explain the Nth record from that line on (default ${default})."`
-	Follow      bool     `short:"f" help:"Read new records of a growing file, also after its rotation, until Ctrl-C."`
+	Follow      bool     `short:"f" help:"Read new records of a growing file, also after its rotation, until Ctrl-C. Wait for a site that is not up."`
 	Concurrency int      `default:"8" placeholder:"N" help:"Number of concurrent requests to a site of version 0.1.0, 1 to 64 (default ${default})."`
 	State       string   `placeholder:"FILE" help:"Store the position in each file in FILE, and continue there."`
 	HomeNet     []string `placeholder:"CIDR,..." help:"Your public networks. Their addresses are assets, not IOCs."`
@@ -40,7 +38,7 @@ func (*ingestCmd) Help() string {
 size, also compressed with gzip, bzip2 or zstd. docs/ingest.md lists all formats and
 shows how to describe your own. It is safe to read a file again: the site recognises
 its records. The exit code is 2 if some records were rejected, and if a file cannot be
-opened; then no file is read.
+opened; then no file is read. If the site requires a key, the scope alerts:raise is enough.
 
 Examples:
   auroramesh ingest eve.json
@@ -141,38 +139,16 @@ func (c *ingestCmd) Run(ctx context.Context, io *stdio) error {
 			return err
 		}
 	}
-	// The first request has no retries. Later the command waits for a site that stops answering, but not for one that
-	// never answered.
-	probe, err := c.client()
-	if err != nil {
-		return err
-	}
-	if _, err := probe.Sites(ctx, ask.Page{Limit: 1}); err != nil {
-		return err
-	}
-	siteOutage := newOutage(in.bar.printf)
-	client, err := c.client(apiclient.Attempts(0), apiclient.OnRetry(siteOutage.retry))
-	if err != nil {
-		return err
-	}
-	batches, err := probe.AcceptsBatches(ctx)
-	if err != nil {
-		return err
-	}
-	raise := raiseBatch(client)
-	if !batches {
-		raise = raiseSingly(client, c.Concurrency)
-	}
-	in.raise = func(ctx context.Context, records []federation.NewAlert) []raised {
-		results := raise(ctx, records)
-		if ctx.Err() == nil {
-			siteOutage.over()
+	var base string
+	if in.raise, base, err = c.connect(ctx, newOutage(in.bar.printf)); err != nil {
+		if c.Follow && ctx.Err() != nil { // Ctrl-C while it waits for the site
+			return nil
 		}
-		return results
+		return err
 	}
 	err = in.files(ctx, c.Files)
 	in.bar.end()
-	if err := in.report(io, c.JSON, client.Base()); err != nil {
+	if err := in.report(io, c.JSON, base); err != nil {
 		return err
 	}
 	switch {
@@ -191,8 +167,8 @@ type ingestion struct {
 	options   sensor.Options
 	follow    bool
 	in        io.Reader
-	raise     func(context.Context, []federation.NewAlert) []raised // returns one result per record
-	positions *positions                                            // nil without --state
+	raise     raiseFunc
+	positions *positions // nil without --state
 	bar       *progress
 	summary   summary
 	started   time.Time

@@ -13,6 +13,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -52,10 +53,50 @@ func identify(n *federation.NewAlert, file string, r sensor.Record) error {
 // maxBatch is the maximum number of records in a batch. The site stores a batch in one transaction.
 const maxBatch = ask.MaxRaiseBatch
 
+// raiseFunc raises the alerts of several records and returns one result per record.
+type raiseFunc func(context.Context, []federation.NewAlert) []raised
+
+// connect checks that the site accepts alerts from this client. It returns the function that sends them, which waits
+// during an outage, and the address of the site. Only with --follow, connect waits for a site that has never answered.
+func (c *ingestCmd) connect(ctx context.Context, siteOutage *outage) (raise raiseFunc, base string, err error) {
+	client, err := c.client(apiclient.Attempts(0), apiclient.OnRetry(siteOutage.retry))
+	probe := client
+	if err == nil && !c.Follow {
+		probe, err = c.client()
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	me, err := probe.Me(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	if !me.May(access.AlertsRaise) {
+		return nil, "", fault.New(fault.Forbidden, "%s lacks the scope %s or %s", me.Name, access.AlertsRaise,
+			access.AlertsWrite)
+	}
+	batches, err := probe.AcceptsBatches(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	siteOutage.over()
+	send := raiseBatch(client)
+	if !batches {
+		send = raiseSingly(client, c.Concurrency)
+	}
+	return func(ctx context.Context, records []federation.NewAlert) []raised {
+		results := send(ctx, records)
+		if ctx.Err() == nil {
+			siteOutage.over()
+		}
+		return results
+	}, client.Base(), nil
+}
+
 // raiseBatch returns a function that raises the alerts of several records with one request. If the request is too
 // large, the function splits it.
-func raiseBatch(client *apiclient.Client) func(context.Context, []federation.NewAlert) []raised {
-	var raise func(context.Context, []federation.NewAlert) []raised
+func raiseBatch(client *apiclient.Client) raiseFunc {
+	var raise raiseFunc
 	raise = func(ctx context.Context, records []federation.NewAlert) []raised {
 		all := make([]raised, len(records))
 		results, err := client.RaiseRecords(ctx, records)
@@ -81,7 +122,7 @@ func raiseBatch(client *apiclient.Client) func(context.Context, []federation.New
 
 // raiseSingly returns a function that sends one request per record, and up to n requests at the same time. It is needed
 // for sites of version 0.1.0, which accept neither batches nor the fields external_id and closed.
-func raiseSingly(client *apiclient.Client, n int) func(context.Context, []federation.NewAlert) []raised {
+func raiseSingly(client *apiclient.Client, n int) raiseFunc {
 	return func(ctx context.Context, records []federation.NewAlert) []raised {
 		all := make([]raised, 0, len(records))
 		err := inOrder(ctx, n, slices.Values(records), func(ctx context.Context, record federation.NewAlert) raised {
