@@ -224,6 +224,7 @@ func (a Alert) Unmute(at time.Time) Alert {
 		return a
 	}
 	a.MutedBy, a.MatchKey = "", strings.TrimPrefix(a.MatchKey, mutedKey)
+	a.Tracking.MutedSince = time.Time{}
 	if a.IsClosed() {
 		return a
 	}

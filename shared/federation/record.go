@@ -67,6 +67,9 @@ type Tracking struct {
 	// is when that version was created.
 	SharedOccurrences int       `json:"shared_occurrences,omitempty"`
 	SharedAt          time.Time `json:"shared_at,omitzero"`
+	// MutedSince is the time since which mute rules have hidden the alert, or would have hidden it on arrival. Zero: the
+	// time at which its rule was added.
+	MutedSince time.Time `json:"muted_since,omitzero"`
 }
 
 // Attention says when and why an alert changed after somebody had begun to work on it or had closed it.

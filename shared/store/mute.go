@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -32,11 +33,20 @@ type muteRow struct {
 	Policy        int64     `bun:"policy"`
 }
 
-// newMuteRow returns the row of a new rule. [Store.ApplyMuteRules] compares the open alerts with it.
+// newMuteRow returns the row of a new rule. Unless it has ended, [Store.ApplyMuteRules] compares the open alerts with
+// it.
 func newMuteRow(id string, n federation.NewMuteRule, at time.Time) muteRow {
-	return muteRow{
-		ID: id, Source: n.Source, Title: n.Title, Asset: n.Asset, IOC: n.IOC, Reason: n.Reason, Until: stamp(n.Until), AddedAt: stamp(at), Next: new(string),
+	r := muteRow{ID: id, Source: n.Source, Title: n.Title, Asset: n.Asset, IOC: n.IOC, AddedAt: stamp(at)}
+	r.renew(n, at)
+	return r
+}
+
+// renew sets the reason and the end of a rule. If this makes the rule active, it is compared with all open alerts.
+func (r *muteRow) renew(n federation.NewMuteRule, at time.Time) {
+	if !r.Until.After(at) && n.Until.After(at) {
+		r.Next = new(string)
 	}
+	r.Reason, r.Until = n.Reason, stamp(n.Until)
 }
 
 func (r muteRow) rule() federation.MuteRule {
@@ -154,6 +164,11 @@ func countMuted(p *pipe, changed []*batchAlert) {
 			hidden[a.MutedBy]++
 		}
 	}
+	addHidden(p, hidden)
+}
+
+// addHidden queues the statements that increase the numbers of hidden alerts, given by the ID of their rule.
+func addHidden(p *pipe, hidden map[string]int) {
 	for id, n := range hidden {
 		p.add(statement{
 			query: "UPDATE mutes SET hidden = hidden + $1 WHERE id = $2", args: []any{n, id},
@@ -186,14 +201,14 @@ func (s *Store) ApplyMuteRules(ctx context.Context, own federation.SiteID, at ti
 	case !rows[0].DeletedAt.IsZero():
 		return true, s.returnMuted(ctx, own, rows[0], at)
 	}
-	return true, s.hideOpen(ctx, rows[0])
+	return true, s.hideOpen(ctx, rows[0], at)
 }
 
 // mutedColumns are the columns that [federation.Alert.Mute] and [federation.Alert.Unmute] change.
 var mutedColumns = []string{"muted_by", "match_key", "shared_severity", "share_at", "updated_at", "tracking", "attention_at"}
 
 // hideOpen compares the next open alerts with a new rule and mutes those that match.
-func (s *Store) hideOpen(ctx context.Context, r muteRow) error {
+func (s *Store) hideOpen(ctx context.Context, r muteRow, at time.Time) error {
 	from, err := federation.ParseCursor("next", *r.Next)
 	if err != nil {
 		return err
@@ -201,7 +216,7 @@ func (s *Store) hideOpen(ctx context.Context, r muteRow) error {
 	var matching []string
 	rule := federation.NewMuteRules([]federation.MuteRule{r.rule()})
 	end, err := s.eachLocal(ctx, from, muteBatch, "NOT ("+closed+") AND muted_by = ''", func(a federation.Alert) {
-		if rule.Match(a) != "" {
+		if a.CreatedAt.Before(r.Until.Time) && rule.Match(a) != "" {
 			matching = append(matching, a.ID)
 		}
 	})
@@ -216,8 +231,9 @@ func (s *Store) hideOpen(ctx context.Context, r muteRow) error {
 		}
 		now := muteRow{ID: r.ID}
 		err = tx.NewSelect().Model(&now).WherePK().Scan(ctx)
-		if errors.Is(err, sql.ErrNoRows) || err == nil && (now.Next == nil || *now.Next != *r.Next) {
-			return nil // another replica did this, or the rule was deleted
+		isSame := now.Next != nil && *now.Next == *r.Next && now.Until.Equal(r.Until.Time)
+		if errors.Is(err, sql.ErrNoRows) || err == nil && !isSame {
+			return nil // another replica did this, or the rule was changed or deleted
 		}
 		if err != nil {
 			return err
@@ -226,7 +242,7 @@ func (s *Store) hideOpen(ctx context.Context, r muteRow) error {
 		if !end.IsZero() {
 			now.Next = new(end.String())
 		}
-		muted, err := s.muteAll(ctx, tx, matching, rule)
+		muted, err := s.muteAll(ctx, tx, matching, rule, at)
 		if err != nil {
 			return err
 		}
@@ -239,7 +255,8 @@ func (s *Store) hideOpen(ctx context.Context, r muteRow) error {
 }
 
 // muteAll returns the rows of those alerts that are still open and match a rule, after muting them.
-func (s *Store) muteAll(ctx context.Context, tx bun.IDB, ids []string, rule federation.MuteRules) (muted []alertRow, err error) {
+func (s *Store) muteAll(ctx context.Context, tx bun.IDB, ids []string, rule federation.MuteRules,
+	at time.Time) (muted []alertRow, err error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
@@ -255,6 +272,7 @@ func (s *Store) muteAll(ctx context.Context, tx bun.IDB, ids []string, rule fede
 	for _, r := range rows {
 		if a := r.alert(); !a.IsClosed() && !a.IsMuted() {
 			if id := rule.Match(a); id != "" {
+				a.Tracking.MutedSince = latest(stamp(at).Time, a.CreatedAt)
 				muted = append(muted, rowOf(a.Mute(id, shared[a.ID])))
 			}
 		}
@@ -277,10 +295,12 @@ func sharedAmong(ctx context.Context, tx bun.IDB, ids []string) (map[string]bool
 	return shared, nil
 }
 
-// returnMuted returns the next alerts of a deleted rule to the queue. After the last one, it deletes the rule.
+// returnMuted returns the next alerts of a deleted rule to the queue. An alert that an active rule matches stays hidden
+// and belongs to that rule instead. After the last alert, returnMuted deletes the rule.
 func (s *Store) returnMuted(ctx context.Context, own federation.SiteID, r muteRow, at time.Time) error {
 	return s.piped(ctx, "returning muted alerts to the queue", func(ctx context.Context, p *pipe) error {
 		p.add(s.dialect.lockNewRecords()...)
+		active := s.addMutesQuery(p, at)
 		tx, err := p.flush(ctx)
 		if err != nil {
 			return err
@@ -291,13 +311,19 @@ func (s *Store) returnMuted(ctx context.Context, own federation.SiteID, r muteRo
 			return err
 		}
 		var arrived []federation.Alert
+		others, hidden := federation.NewMuteRules(*active), map[string]int{}
 		for i, row := range rows {
-			a := row.alert().Unmute(at)
-			if a.CreatedAt.After(r.AddedAt.Time) && !a.IsClosed() { // it was muted on arrival, so there was no event about it
-				arrived = append(arrived, a)
+			a := row.alert()
+			since := cmp.Or(a.Tracking.MutedSince, r.AddedAt.Time)
+			if other := others.Match(a); other != "" {
+				a.MutedBy, a.Tracking.MutedSince = other, since
+				hidden[other]++
+			} else if a = a.Unmute(at); a.CreatedAt.After(since) && !a.IsClosed() {
+				arrived = append(arrived, a) // it was muted on arrival, so there was no event about it
 			}
 			rows[i] = rowOf(a)
 		}
+		addHidden(p, hidden)
 		if len(rows) < unmuteBatch {
 			if _, err := tx.NewDelete().Model(&r).WherePK().Exec(ctx); err != nil {
 				return err

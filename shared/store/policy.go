@@ -309,8 +309,8 @@ func (s *Store) EndPolicy(ctx context.Context, at time.Time) (ended bool, err er
 	return ended, err
 }
 
-// replacePolicyMutes replaces the mute rules of the policy before. Rules that both policies have stay, so that their
-// alerts remain hidden. [Store.ApplyMuteRules] does the rest.
+// replacePolicyMutes replaces the mute rules of the policy before. A rule whose pattern both policies have stays with
+// the new reason and end, so that its alerts remain hidden. [Store.ApplyMuteRules] does the rest.
 func replacePolicyMutes(ctx context.Context, tx bun.IDB, policy policyRow, at time.Time) error {
 	var before []muteRow
 	if err := tx.NewSelect().Model(&before).Where("policy > 0").Where("deleted_at IS NULL").Order("id").Scan(ctx); err != nil {
@@ -318,17 +318,16 @@ func replacePolicyMutes(ctx context.Context, tx bun.IDB, policy policyRow, at ti
 	}
 	rules := slices.Clone(policy.Rules.V.Mute)
 	for _, r := range before {
-		isSame := func(n federation.NewMuteRule) bool {
-			same := r.rule().NewMuteRule
-			same.Until = n.Until
-			return same == n && r.Until.Equal(n.Until)
-		}
-		if i := slices.IndexFunc(rules, isSame); i >= 0 {
+		if i := indexOfPattern(rules, r.rule()); i >= 0 {
+			if n := rules[i]; n.Reason != r.Reason || !n.Until.Equal(r.Until.Time) {
+				r.renew(n, at)
+				r.Person, r.Verified = policy.Person, policy.Verified
+			}
 			rules, r.Policy = slices.Delete(rules, i, i+1), policy.Number
 		} else {
 			r.Next, r.DeletedAt = nil, stamp(at)
 		}
-		if _, err := tx.NewUpdate().Model(&r).Column("policy", "next", "deleted_at").WherePK().Exec(ctx); err != nil {
+		if err := update(ctx, tx, &r); err != nil {
 			return err
 		}
 	}
@@ -344,6 +343,13 @@ func replacePolicyMutes(ctx context.Context, tx bun.IDB, policy policyRow, at ti
 		}
 	}
 	return nil
+}
+
+// indexOfPattern returns the index of the first rule with the same source, title, asset and IOC as r, or -1.
+func indexOfPattern(rules []federation.NewMuteRule, r federation.MuteRule) int {
+	return slices.IndexFunc(rules, func(n federation.NewMuteRule) bool {
+		return n.Source == r.Source && n.Title == r.Title && n.Asset == r.Asset && n.IOC == r.IOC
+	})
 }
 
 // SetPolicyProblem stores why the newest policy is not applied. Applying a policy clears it.
@@ -383,10 +389,24 @@ func (s *Store) TryPolicy(ctx context.Context, own federation.SiteID, def federa
 	if err != nil {
 		return federation.PolicyEffect{}, err
 	}
-	replaced := slices.DeleteFunc(mutes, func(r federation.MuteRule) bool { return r.Policy == 0 })
+	var replaced, local []federation.MuteRule
+	for _, r := range mutes {
+		switch {
+		case r.Policy > 0 && indexOfPattern(p.Mute, r) < 0:
+			replaced = append(replaced, r)
+		case r.Policy == 0 && r.Until.After(at):
+			local = append(local, r)
+		}
+	}
 	gate := federation.PolicyGate{GateSetting: p.Gate, MayWiden: s.mayWiden}
 	today, next := gatesIn(*rows, federation.Outbound, def, (*inForce).policyGate()), gatesIn(*rows, federation.Outbound, def, &gate)
 	trial := federation.NewPolicyTrial(p, today, next, replaced, s.mayWiden, at)
-	_, err = s.eachLocal(ctx, federation.Cursor{}, s.searchLimits.tried, "1 = 1", trial.Add)
+	remaining := federation.NewMuteRules(local)
+	_, err = s.eachLocal(ctx, federation.Cursor{}, s.searchLimits.tried, "1 = 1", func(a federation.Alert) {
+		if a.IsMuted() { // as in returnMuted
+			a.MutedBy = cmp.Or(remaining.Match(a), a.MutedBy)
+		}
+		trial.Add(a)
+	})
 	return trial.Effect, err
 }
