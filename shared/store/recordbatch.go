@@ -241,6 +241,7 @@ func (a *batchAlert) addRecord(b *recordBatch, i int, r federation.Record, findi
 		// The first record has no rows, because most alerts have only one.
 		a.addOccurrence(1, *a.FirstSeenAt, a.AffectedAssets, a.RawLog)
 	}
+	r.AffectedAssets = slices.Clone(r.AffectedAssets)
 	for i, asset := range r.AffectedAssets { // host names have no letter case
 		if at := slices.IndexFunc(a.AffectedAssets, func(known string) bool { return strings.EqualFold(known, asset) }); at >= 0 {
 			r.AffectedAssets[i] = a.AffectedAssets[at]
@@ -330,10 +331,10 @@ func (b *recordBatch) messages(ctx context.Context, gates federation.Gates, own 
 
 // The columns of an alert that can change when further records arrive.
 var (
-	countColumns   = []string{"occurrences", "first_seen_at", "last_seen_at", "tracking", "share_at"}
+	countColumns   = []string{"occurrences", "first_seen_at", "last_seen_at", "observed_at", "tracking", "share_at"}
 	contentColumns = slices.Concat(countColumns, []string{
 		"version", "title", "description", "severity", "status", "asset_type", "affected_assets", "iocs", "mitre_techniques",
-		"observed_at", "updated_at", "shared_severity", "assets_total", "closed_at", "match_key", "attention_at",
+		"updated_at", "shared_severity", "assets_total", "closed_at", "match_key", "attention_at",
 	})
 )
 
@@ -349,7 +350,7 @@ func (b *recordBatch) save(p *pipe, changed []*batchAlert) error {
 		case a.stored == nil:
 			created = append(created, row)
 			hidden = append(hidden, hiddenMarks(row, a.newAssets)...)
-		case a.UpdatedAt.Equal(a.stored.UpdatedAt.Time) && a.Version == a.stored.Version:
+		case a.UpdatedAt.Equal(a.stored.UpdatedAt.Time) && a.Version == a.stored.Version && a.MatchKey == a.stored.MatchKey:
 			counted = append(counted, row)
 		default:
 			edited = append(edited, row)
@@ -377,9 +378,17 @@ func (b *recordBatch) save(p *pipe, changed []*batchAlert) error {
 		addUpdate(p, counted, countColumns...), addUpdate(p, edited, contentColumns...),
 		addInsert(p, findings, replaceOn("id", "alert_id", "observed_at", "hashes", "open", "seen_at")),
 		addInsert(p, occurrences, replaceOn("alert_id, slot", "number", "at", "assets", "raw_log")),
-		addInsert(p, assets, "ON CONFLICT (alert_id, asset) DO UPDATE SET last_seen_at = excluded.last_seen_at"),
+		addInsert(p, assets, extendAssetTimes),
 	)
 }
+
+// extendAssetTimes is the ON CONFLICT clause that keeps the earliest and the latest time of an asset, because records
+// can arrive in any order.
+const extendAssetTimes = `ON CONFLICT (alert_id, asset) DO UPDATE SET
+	first_seen_at = CASE WHEN excluded.first_seen_at < aa.first_seen_at
+		THEN excluded.first_seen_at ELSE aa.first_seen_at END,
+	last_seen_at = CASE WHEN excluded.last_seen_at > aa.last_seen_at
+		THEN excluded.last_seen_at ELSE aa.last_seen_at END`
 
 // addInsert queues the statement that inserts rows, if there are any rows.
 func addInsert[R any](p *pipe, rows []R, conflict string) error {
