@@ -34,7 +34,7 @@ type entryRow struct {
 	Key           string               `bun:"key"`
 	Signature     string               `bun:"signature"`
 	// StrayAt is when the entry was stored if its alert was not stored yet, when the last indicator in the entry ends, or
-	// when a newer policy has replaced the one in the entry.
+	// when a newer policy has replaced the one in the entry. See also [replacedUntil].
 	StrayAt timestamp `bun:"stray_at"`
 }
 
@@ -288,8 +288,9 @@ func isSharedFurther(before, after federation.Alert) bool {
 	return after.SharedSeverity.Rank() > before.SharedSeverity.Rank() || before.Withheld() && !after.Withheld()
 }
 
-// DeleteStrayEntries deletes up to limit entries about alerts and cases that have not arrived since the given time, entries
-// about indicators that have ended before, and policies that were replaced before.
+// DeleteStrayEntries deletes up to limit entries that have been useless since the given time: those whose alert or case
+// has not arrived, those whose indicators have ended, and replaced policies. An entry about an indicator stays as long
+// as each entry that it replaces.
 func (s *Store) DeleteStrayEntries(ctx context.Context, before time.Time, limit int) (n int, err error) {
 	err = s.write(ctx, "deleting entries without an alert", func(ctx context.Context, tx bun.Tx) error {
 		var rows []entryRow
@@ -302,9 +303,13 @@ func (s *Store) DeleteStrayEntries(ctx context.Context, before time.Time, limit 
 		if err != nil {
 			return err
 		}
+		needed, err := replacedUntil(ctx, tx, rows, before)
+		if err != nil {
+			return err
+		}
 		for _, r := range rows {
-			if present[r.About] {
-				r.StrayAt = timestamp{}
+			if until, isNeeded := needed[r.ID]; isNeeded || present[r.About] {
+				r.StrayAt = stamp(until) // zero if its alert has arrived
 				_, err = tx.NewUpdate().Model(&r).Column("stray_at").WherePK().Exec(ctx)
 			} else {
 				n++
