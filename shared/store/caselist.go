@@ -48,8 +48,8 @@ func (s *Store) Cases(ctx context.Context, f CaseFilter) (federation.List[federa
 }
 
 func selectCases(q *bun.SelectQuery, f CaseFilter) *bun.SelectQuery {
-	if text := strings.ToLower(strings.TrimSpace(f.Text)); text != "" {
-		q = q.Where(`title LIKE ? ESCAPE '\'`, "%"+likeEscaper.Replace(text)+"%")
+	if text := strings.TrimSpace(f.Text); text != "" {
+		q = q.Where("?", containsText(q, "title", text))
 	}
 	if f.Closed != nil {
 		q = q.Where("closed = ?", *f.Closed)

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"time"
+	"unicode/utf8"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -21,8 +22,8 @@ func (s *Store) FindAlerts(ctx context.Context, origin federation.SiteID, term f
 	} else {
 		marks = marks.Where("head = ?", head)
 	}
-	if len(head) < len(term.Value) { // the index has only the beginning
-		marks = marks.Where("lower(value) = lower(?)", term.Value)
+	if utf8.RuneCountInString(head) < utf8.RuneCountInString(term.Value) { // the index has only the beginning
+		marks = marks.Where("?", equalsText(marks, "value", term.Value))
 	}
 	var rows []alertRow
 	q := s.reader.NewSelect().Model(&rows).Column("id", "title", "severity", "status", "tlp", "source", "created_at", "updated_at",

@@ -78,9 +78,9 @@ func selectIndicators(sel *bun.SelectQuery, q federation.IndicatorQuery, at time
 	if len(q.IDs) > 0 {
 		sel = sel.Where("stix_id IN ?", bun.Tuple(q.IDs))
 	}
-	if text := strings.ToLower(strings.TrimSpace(q.Text)); text != "" {
-		part := "%" + likeEscaper.Replace(text) + "%"
-		sel = sel.Where(`(lower(value) LIKE ? ESCAPE '\' OR lower(reason) LIKE ? ESCAPE '\' OR lower(list) LIKE ? ESCAPE '\')`, part, part, part)
+	if text := strings.TrimSpace(q.Text); text != "" {
+		sel = sel.Where("(? OR ? OR ?)",
+			containsText(sel, "value", text), containsText(sel, "reason", text), containsText(sel, "list", text))
 	}
 	return sel
 }

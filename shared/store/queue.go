@@ -73,8 +73,6 @@ func readAttention(ctx context.Context, tx bun.Tx) ([]federation.Alert, error) {
 	return alerts, nil
 }
 
-var likeEscaper = strings.NewReplacer(`\`, `\\`, `%`, `\%`, `_`, `\_`)
-
 // prefixRange returns the bounds of the range that contains all indexed values that begin with text.
 func prefixRange(text string) (from, until string) {
 	text = indexedPart(text)

@@ -122,7 +122,7 @@ func (r searchLimits) findPage(ctx context.Context, tx bun.Tx, of federation.Ale
 		q = q.WhereGroup(" AND ", func(q *bun.SelectQuery) *bun.SelectQuery {
 			q = q.WhereGroup("", func(q *bun.SelectQuery) *bun.SelectQuery {
 				for _, word := range strings.Fields(text) {
-					q = q.Where(`lower(title) LIKE ? ESCAPE '\'`, "%"+likeEscaper.Replace(word)+"%")
+					q = q.Where("?", containsText(q, "title", word))
 				}
 				return q
 			})
