@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/auroramesh/auroramesh/internal/yamldoc"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -44,11 +45,17 @@ func withLines(err error, data []byte) error {
 		}
 		wrong = append(wrong, f)
 	}
-	return wrong.Err(rulesFile + " is not valid")
+	return yamldoc.Invalid(wrong, rulesFile+" is not valid")
 }
+
+// maxPath is the length in bytes above which [fault.Fields.Add] has shortened the path of a field.
+const maxPath = 400
 
 // addLines adds the line of each field by its path, for example "severity[1].set".
 func addLines(lines map[string]int, path string, node *yaml.Node) {
+	if len(path) > maxPath {
+		return
+	}
 	switch node.Kind {
 	case yaml.MappingNode:
 		for i := 0; i+1 < len(node.Content); i += 2 {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/yamldoc"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/yamlfields"
@@ -13,8 +14,8 @@ import (
 
 // Limits of the files in bytes.
 const (
-	MaxRulesSize = 256 << 10 // of policy.yaml; the rules must fit in a message to each site
-	MaxListSize  = 16 << 20  // of an allow list
+	MaxRulesSize = yamldoc.MaxSize // of policy.yaml; the rules must fit in a message to each site
+	MaxListSize  = 16 << 20        // of an allow list
 )
 
 // rulesFile names policy.yaml in errors, which can begin with a capital letter.
@@ -81,18 +82,18 @@ func ReadNewRules(data []byte, now time.Time) (federation.Policy, error) {
 	return p, err
 }
 
-// ReadRules reads and checks the content of policy.yaml. The error names each unknown or invalid field, its line, its value
-// and what is allowed.
+// ReadRules reads and checks the content of policy.yaml. The error names up to 20 unknown or invalid fields, each with
+// its line, its value and what is allowed.
 func ReadRules(data []byte) (federation.Policy, error) {
 	if len(data) > MaxRulesSize {
 		return federation.Policy{}, fault.New(fault.TooLarge, "%s has %d bytes, allowed are %d", rulesFile, len(data), MaxRulesSize)
 	}
-	if err := checkSingle(data); err != nil {
-		return federation.Policy{}, err
-	}
 	var f file
 	var wrong fault.Fields
 	if err := yamlfields.Read(bytes.NewReader(data), rulesFile, &wrong, &f); err != nil {
+		return federation.Policy{}, err
+	}
+	if err := checkSingle(data); err != nil {
 		return federation.Policy{}, err
 	}
 	if err := withLines(wrong.Err(""), data); err != nil {

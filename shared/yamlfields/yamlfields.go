@@ -1,10 +1,9 @@
-// Package yamlfields reads settings in YAML. In contrast to the YAML library, it reports every unknown or invalid field
+// Package yamlfields reads settings in YAML. In contrast to the YAML library, it reports unknown and invalid fields
 // together, each with its path, its value and what is allowed.
 package yamlfields
 
 import (
 	"encoding"
-	"errors"
 	"io"
 	"iter"
 	"reflect"
@@ -13,23 +12,25 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/auroramesh/auroramesh/internal/yamldoc"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
 // Read reads one YAML document into the value to which v points: a struct with yaml tags, a map, a list or a text. A
 // type that implements [encoding.TextUnmarshaler] reads its own values; the text of its error says what is allowed. The
-// error of Read is an Invalid fault without fields if the document is empty or no YAML. Invalid fields are added to
-// wrong.
+// error of Read is an Invalid fault without fields if the document is empty, is no YAML or exceeds the limits in
+// docs/policy.md. Invalid fields are added to wrong; Read stops when there are more than 20.
 func Read(r io.Reader, name string, wrong *fault.Fields, v any) error {
-	var document yaml.Node
-	if err := yaml.NewDecoder(r).Decode(&document); errors.Is(err, io.EOF) {
-		return fault.New(fault.Invalid, "%s is empty", name)
-	} else if err != nil {
-		return fault.New(fault.Invalid, "%s is not YAML: %s", name, strings.TrimPrefix(err.Error(), "yaml: "))
+	top, err := yamldoc.Parse(r, name)
+	if err != nil {
+		return err
 	}
-	read(wrong, "", document.Content[0], reflect.ValueOf(v).Elem())
+	read(wrong, "", top, reflect.ValueOf(v).Elem())
 	return nil
 }
+
+// hasEnough reports whether wrong has more fields than an error lists.
+func hasEnough(wrong *fault.Fields) bool { return len(*wrong) > yamldoc.MaxErrors }
 
 func read(wrong *fault.Fields, path string, node *yaml.Node, v reflect.Value) {
 	if node.Kind == yaml.AliasNode {
@@ -92,6 +93,9 @@ func readList(wrong *fault.Fields, path string, node *yaml.Node, v reflect.Value
 		return
 	}
 	for i, n := range node.Content {
+		if hasEnough(wrong) {
+			return
+		}
 		item, at := reflect.New(v.Type().Elem()).Elem(), path
 		if item.Kind() == reflect.Struct {
 			at += "[" + strconv.Itoa(i) + "]"
@@ -118,7 +122,7 @@ func readText(wrong *fault.Fields, path string, node *yaml.Node, v reflect.Value
 func entries(wrong *fault.Fields, within func(string) string, node *yaml.Node) iter.Seq2[string, *yaml.Node] {
 	return func(yield func(string, *yaml.Node) bool) {
 		seen := map[string]bool{}
-		for i := 0; i+1 < len(node.Content); i += 2 {
+		for i := 0; i+1 < len(node.Content) && !hasEnough(wrong); i += 2 {
 			name := node.Content[i].Value
 			if seen[name] {
 				wrong.Add(within(name), "", "occurs twice: delete one")

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/yamldoc"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/period"
@@ -127,7 +128,7 @@ func Read(path string) (*File, error) {
 	if len(wrong) == 0 {
 		f.check(&wrong, filepath.Dir(path))
 	}
-	if err := wrong.Err(invalid); err != nil {
+	if err := yamldoc.Invalid(wrong, invalid); err != nil {
 		return nil, err
 	}
 	return f, nil
