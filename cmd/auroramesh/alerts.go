@@ -81,11 +81,30 @@ func (c *alertsListCmd) filter() (ask.AlertFilter, error) {
 	if age > 0 {
 		f.Since = time.Now().Add(-age)
 	}
-	status := c.Status
-	if status == "open" { // as in the console and in exports
-		status = "new,triaged,investigating,escalated"
+	return f.WithValues(c.Severity, c.Status, c.TLP), err
+}
+
+// firstPage returns the first page of a list, and the filter for further pages. Version 0.2.0 does not know the status
+// "open", so such a site is asked for the statuses that open alerts can have.
+func firstPage(ctx context.Context, client *apiclient.Client, f ask.AlertFilter, warnings io.Writer) (
+	ask.List[federation.Alert], ask.AlertFilter, error) {
+	page, err := client.Alerts(ctx, f)
+	isOpen := func(f fault.Field) bool { return f.Name == "status" && f.Value == string(federation.WorkOpen) }
+	if err == nil || !slices.ContainsFunc(fault.Of(err).Fields, isOpen) {
+		return page, f, err
 	}
-	return f.WithValues(c.Severity, status, c.TLP), err
+	f.Open, f.AnyOf = false, slices.Clone(f.AnyOf)
+	for i := range f.AnyOf {
+		f.AnyOf[i].Open = false
+	}
+	page, again := client.Alerts(ctx, f)
+	switch {
+	case fault.Is(again, fault.Invalid): // version 0.1.0 accepts only one status, which the first error says
+		return page, f, err
+	case again == nil:
+		fmt.Fprintln(warnings, "auroramesh: the site has an older version, so the list includes muted and retracted alerts")
+	}
+	return page, f, again
 }
 
 // Run lists existing alerts or, with --follow, prints new alerts as they arrive.
@@ -110,7 +129,7 @@ func (c *alertsListCmd) Run(ctx context.Context, io *stdio) error {
 	if err != nil {
 		return err
 	}
-	page, err := client.Alerts(ctx, filter)
+	page, filter, err := firstPage(ctx, client, filter, io.err)
 	for err == nil && c.All && page.Next != "" {
 		filter.Skip, filter.Limit = 0, ask.MaxLimit
 		if filter.After, err = federation.ParseCursor("next", page.Next); err != nil {
@@ -142,6 +161,10 @@ func (c *alertsListCmd) Run(ctx context.Context, io *stdio) error {
 	}
 	if !filter.IsCounted() && page.Next != "" {
 		_, err := fmt.Fprintf(io.out, "\n%d alerts; there may be more: use --all\n", len(page.Items))
+		return err
+	}
+	if len(filter.AnyOf) > 0 && page.Next != "" { // such a list rejects --skip
+		_, err := fmt.Fprintf(io.out, "\n%d of at least %d alerts: use --all\n", len(page.Items), page.Total)
 		return err
 	}
 	return writePosition(io.out, page, "matching alerts")

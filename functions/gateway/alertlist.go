@@ -113,9 +113,12 @@ func alertFilterParams() []*huma.Param {
 			Schema:  listOf(&huma.Schema{Type: huma.TypeString, Enum: enumOf(federation.Severities()), Format: severityFormat}),
 		},
 		{
-			Name: "status", In: "query", Description: "Return only alerts with one of these statuses, separated by commas",
+			Name: "status", In: "query", Description: "Return only alerts with one of these statuses, separated by " +
+				"commas. The value open selects the alerts that this site has not closed, retracted or muted",
 			Explode: ptr(false),
-			Schema:  listOf(&huma.Schema{Type: huma.TypeString, Enum: enumOf(federation.AlertStatuses())}),
+			Schema: listOf(&huma.Schema{
+				Type: huma.TypeString, Enum: append(enumOf(federation.AlertStatuses()), string(federation.WorkOpen)),
+			}),
 		},
 		{
 			Name: "tlp", In: "query",

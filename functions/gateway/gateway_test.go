@@ -89,6 +89,9 @@ func TestOperationsReturnTheRepliesOfFunctions(t *testing.T) {
 	if list := decode[ask.List[federation.Alert]](t, s.do(t, "GET", "/api/v1/alerts?severity=high&after=30_x", "")); list.LookedTo != "30_x" {
 		t.Errorf("the alerts are listed after %q", list.LookedTo)
 	}
+	if r := s.do(t, "GET", "/api/v1/alerts?status=open,resolved", ""); r.status != 200 {
+		t.Errorf("open and resolved alerts: %d %s", r.status, r.body)
+	}
 	if r := s.do(t, "GET", "/api/v1/alerts?after=here", ""); r.status != 422 ||
 		!strings.Contains(string(r.body), `"after"`) {
 		t.Errorf("invalid position: %d %s", r.status, r.body)

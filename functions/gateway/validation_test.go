@@ -152,7 +152,7 @@ func TestErrorForInvalidRequestShowsField(t *testing.T) {
 		{"an unknown severity filter", "GET", alerts + "?severity=worst", "", nil, fault.Invalid, "severity"},
 		{"an unknown label filter", "GET", alerts + "?tlp=white", "", nil, fault.Invalid, "tlp"},
 		{"an empty severity filter", "GET", alerts + "?severity=", "", nil, fault.Invalid, "severity"},
-		{"an unknown status filter", "GET", alerts + "?status=open", "", nil, fault.Invalid, "status"},
+		{"an unknown status filter", "GET", alerts + "?status=done", "", nil, fault.Invalid, "status"},
 		{"a source that is too long", "GET", alerts + "?source=" + strings.Repeat("s", 129), "", nil,
 			fault.Invalid, "source"},
 		{"a source with a NUL", "GET", alerts + "?source=a%00b", "", nil, fault.Invalid, "source"},
@@ -290,7 +290,7 @@ func TestErrorForInvalidParameterListsAllowedValues(t *testing.T) {
 		"source=":       "text of 1 to 128 characters",
 		"severity=%00":  "one of critical, high, medium, low, info",
 		"limit=1%00":    "a whole number from 1 to 200",
-		"status=new%ff": "one of new, triaged, investigating, escalated, resolved, false_positive",
+		"status=new%ff": "one of new, triaged, investigating, escalated, resolved, false_positive, open",
 	} {
 		r := s.do(t, "GET", "/api/v1/alerts?"+query, "")
 		if p := decode[gateway.Problem](t, r); r.status != 422 || len(p.Errors) != 1 || p.Errors[0].Allowed != want {

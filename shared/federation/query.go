@@ -156,6 +156,8 @@ type AlertFilter struct {
 	Status   AlertStatus `json:"status,omitempty"`
 	TLP      TLP         `json:"tlp,omitempty"`
 	Source   string      `json:"source,omitempty"`
+	// Open selects only those alerts with the given Status that are in the state [WorkOpen].
+	Open bool `json:"open,omitempty"`
 	// After limits the page to the alerts that follow this position in the list. Zero: start with the first alert.
 	After Cursor `json:"after,omitzero"`
 	// Sort is the order of the list. Empty: NewestFirst. A list with another order has no total and ignores Skip.
@@ -179,7 +181,7 @@ type AlertFilter struct {
 	Settled time.Time `json:"settled,omitzero"`
 
 	// AnyOf contains a filter for each combination of values if a field has several. It replaces the fields Severity,
-	// Status, TLP and Source.
+	// Status, Open, TLP and Source.
 	AnyOf []AlertFilter `json:"any_of,omitempty"`
 }
 
@@ -195,7 +197,7 @@ func (f AlertFilter) IsSearch() bool {
 func (f AlertFilter) Query() AlertQuery {
 	q := AlertQuery{
 		Severity: f.Severity, Status: f.Status, TLP: f.TLP, Source: f.Source, Origin: f.Origin, Text: cmp.Or(f.Text, f.IOC),
-		Since: f.Since, Until: f.Until, After: f.After, Limit: f.Limit,
+		Open: f.Open, Since: f.Since, Until: f.Until, After: f.After, Limit: f.Limit,
 	}
 	if f.Sort == OldestFirst {
 		q.After, q.Before = Cursor{}, cmp.Or(f.After, beforeAll)
@@ -211,7 +213,7 @@ func (f AlertFilter) Validate() error {
 		wrong.Add("severity", string(f.Severity), SeverityForm)
 	}
 	if f.Status != "" && !f.Status.Valid() {
-		wrong.Add("status", string(f.Status), AlertStatusForm)
+		wrong.Add("status", string(f.Status), string(WorkOpen)+", "+AlertStatusForm)
 	}
 	if f.TLP != "" && !f.TLP.Valid() {
 		wrong.Add("tlp", string(f.TLP), TLPForm)
@@ -270,6 +272,8 @@ type AlertQuery struct {
 	Status   AlertStatus `json:"status,omitempty"`
 	TLP      TLP         `json:"tlp,omitempty"`
 	Source   string      `json:"source,omitempty"`
+	// Open selects only those alerts with the given Status that are in the state [WorkOpen].
+	Open bool `json:"open,omitempty"`
 	// Origin is OriginLocal, OriginPeers, or OriginSitePrefix followed by a site ID. Empty: all origins.
 	Origin string `json:"origin,omitempty"`
 	// Text matches titles that contain all of its words, the beginning of an IOC, a technique or an asset, and the ID of an
@@ -294,6 +298,9 @@ func (q AlertQuery) Validate() error {
 	}
 	if q.Status != "" && !q.Status.Valid() {
 		wrong.Add("status", string(q.Status), AlertStatusForm)
+	}
+	if q.Open && q.Status == "" {
+		wrong.Add("open", "true", "only together with status")
 	}
 	site, isSite := strings.CutPrefix(q.Origin, OriginSitePrefix)
 	if q.Origin != "" && q.Origin != OriginLocal && q.Origin != OriginPeers && (!isSite || !SiteID(site).Valid()) {
@@ -343,14 +350,16 @@ type AlertPage struct {
 }
 
 // WithValues adds severities, statuses and TLP labels to the filter, each separated by commas. If there are several, the
-// result has a filter for each combination in AnyOf.
+// result has a filter for each combination in AnyOf. The status "open" selects the alerts in the state [WorkOpen], and
+// counts as four statuses.
 func (f AlertFilter) WithValues(severities, statuses, tlps string) AlertFilter {
 	var all []AlertFilter
 	for severity := range strings.SplitSeq(severities, ",") {
-		for status := range strings.SplitSeq(statuses, ",") {
+		for _, status := range statusFilters(statuses) {
 			for tlp := range strings.SplitSeq(tlps, ",") {
 				one := f
-				one.Severity, one.Status, one.TLP = ParseSeverity(severity), AlertStatus(status), ParseTLP(tlp)
+				one.Severity, one.Status, one.TLP = ParseSeverity(severity), status.Status, ParseTLP(tlp)
+				one.Open = status.Open
 				if !slices.ContainsFunc(all, func(o AlertFilter) bool {
 					return o.Severity == one.Severity && o.Status == one.Status && o.TLP == one.TLP
 				}) {
@@ -364,6 +373,24 @@ func (f AlertFilter) WithValues(severities, statuses, tlps string) AlertFilter {
 	}
 	f.AnyOf = all
 	return f
+}
+
+// statusFilters returns a filter for each of the statuses in a list. It replaces "open" with each status that an open
+// alert can have, unless the list names this status too, because only single statuses have an index.
+func statusFilters(list string) (all []AlertFilter) {
+	names := strings.Split(list, ",")
+	for _, name := range names {
+		if name != string(WorkOpen) {
+			all = append(all, AlertFilter{Status: AlertStatus(name)})
+			continue
+		}
+		for _, status := range AlertStatuses() {
+			if !status.closes() && !slices.Contains(names, string(status)) {
+				all = append(all, AlertFilter{Status: status, Open: true})
+			}
+		}
+	}
+	return all
 }
 
 // Values returns the severities, statuses and TLP labels of the filter, separated by commas. It is the inverse of
@@ -382,6 +409,12 @@ func (f AlertFilter) Values() (severities, statuses, tlps string) {
 		}
 		return strings.Join(found, ",")
 	}
+	status := func(f AlertFilter) string {
+		if f.Open {
+			return string(WorkOpen)
+		}
+		return string(f.Status)
+	}
 	return join(func(f AlertFilter) string { return string(f.Severity) }),
-		join(func(f AlertFilter) string { return string(f.Status) }), join(func(f AlertFilter) string { return string(f.TLP) })
+		join(status), join(func(f AlertFilter) string { return string(f.TLP) })
 }

@@ -83,11 +83,11 @@ func alertsOf(rows []alertRow) []federation.Alert {
 // it searches all alerts.
 func (r searchLimits) selectFiltered(ctx context.Context, tx bun.IDB, f federation.AlertFilter) (chosen func() *bun.SelectQuery, end federation.Cursor, err error) {
 	from := federation.AlertQuery{After: f.After}
-	filters := filtersOf(f)
+	filters := withOpen(filtersOf(f), f.Open)
 	among := func() *bun.SelectQuery { return inRange(tx.NewSelect().Model((*alertRow)(nil)), from) }
 	if len(filters) > 1 {
 		var candidates *bun.SelectQuery
-		if candidates, end, err = selectCandidates(ctx, tx, from, filters, r.counted); err != nil {
+		if candidates, end, err = selectCandidates(ctx, tx, from, filtersOf(f), r.counted); err != nil {
 			return nil, federation.Cursor{}, err
 		}
 		among = func() *bun.SelectQuery { return tx.NewSelect().TableExpr("(?) AS c", candidates) }
@@ -101,7 +101,7 @@ func (r searchLimits) selectFiltered(ctx context.Context, tx bun.IDB, f federati
 	}, end, nil
 }
 
-// filtersOf returns the conditions of a filter.
+// filtersOf returns those conditions of a filter that have an index.
 func filtersOf(f federation.AlertFilter) []condition {
 	var all []condition
 	for _, c := range []struct{ column, value string }{

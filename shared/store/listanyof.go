@@ -53,6 +53,9 @@ func (s *Store) listAnyOf(ctx context.Context, f federation.AlertFilter) (federa
 		all.Items = all.Items[:f.Limit]
 		all.Next = f.Position(all.Items[f.Limit-1]).String()
 	}
+	if f.IsCounted() && len(all.Items) < f.Limit && all.Next != "" { // one list has examined too many alerts
+		all.Total, all.LookedTo = len(all.Items), all.Next
+	}
 	if !f.IsCounted() && f.Changed.IsZero() {
 		all.Total, all.More = len(all.Items), all.Next != ""
 	}

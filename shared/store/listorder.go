@@ -70,7 +70,7 @@ func withSeverity(f federation.AlertFilter, severity federation.Severity) (of fe
 // listLatestChanges returns a page of alerts, latest change first. With filters, it examines a limited number of alerts.
 func (s *Store) listLatestChanges(ctx context.Context, f federation.AlertFilter) (federation.List[federation.Alert], error) {
 	page := federation.List[federation.Alert]{Limit: f.Limit}
-	filters, examined := filtersOf(f), f.Limit+1
+	filters, examined := withOpen(filtersOf(f), f.Open), f.Limit+1
 	if len(filters) > 0 {
 		examined = s.searchLimits.counted
 	}

@@ -55,7 +55,7 @@ func (s *Store) listChanged(ctx context.Context, f federation.AlertFilter) (fede
 				OrderExpr("updated_at, id").Limit(int64(examined))
 		}
 		q := tx.NewSelect().Column("id", "created_at").TableExpr("(?) AS c", candidates())
-		for _, each := range filtersOf(f) {
+		for _, each := range withOpen(filtersOf(f), f.Open) {
 			q = each(q)
 		}
 		var found, last []position

@@ -208,7 +208,7 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *St
 	late := after(1000 * time.Hour)
 	return map[string][]func(context.Context, *Store) error{
 		"Alert": one(func(ctx context.Context, s *Store) error { _, err := s.Alert(ctx, alert.ID); return err }),
-		"ListAlerts": append(ordered,
+		"ListAlerts": append(ordered, listOpen(""), listOpen("beacon"),
 			list(federation.AlertFilter{}), list(federation.AlertFilter{Severity: federation.High}), list(federation.AlertFilter{Status: federation.New}),
 			list(federation.AlertFilter{Source: "wazuh"}), list(federation.AlertFilter{TLP: federation.TLPGreen}), list(federation.AlertFilter{Severity: federation.High, Source: "wazuh"}),
 			list(federation.AlertFilter{Text: "beacon"}), list(federation.AlertFilter{IOC: "203.0.113.7", Severity: federation.High}),

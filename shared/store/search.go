@@ -40,7 +40,7 @@ func (s position) cursor() federation.Cursor {
 }
 
 // filterColumns are the columns that filters and the text search use.
-var filterColumns = []string{"title", "severity", "status", "source", "origin_site", "tlp"}
+var filterColumns = slices.Concat([]string{"title", "severity", "source", "tlp"}, workColumns)
 
 // condition adds a WHERE condition to a query. For each condition there is an index in the order of the queue.
 type condition func(*bun.SelectQuery) *bun.SelectQuery
@@ -78,7 +78,8 @@ func conditionsOf(of federation.AlertQuery) []condition {
 // If the search reached its limit before the page was full, end is the position at which it stopped; otherwise end is
 // zero. Beyond end, the result contains only alerts with an IOC or a technique that begins with the text.
 func (r searchLimits) findPage(ctx context.Context, tx bun.Tx, of federation.AlertQuery) (found []position, end federation.Cursor, err error) {
-	all := conditionsOf(of)
+	indexed := conditionsOf(of)
+	all := withOpen(indexed, of.Open)
 	text := strings.ToLower(strings.TrimSpace(of.Text))
 	if uuid.Validate(text) == nil {
 		found, err := findByID(ctx, tx, text, all)
@@ -110,7 +111,7 @@ func (r searchLimits) findPage(ctx context.Context, tx bun.Tx, of federation.Ale
 	if len(all) == 0 && few {
 		most = r.titles
 	}
-	candidates, end, err := selectCandidates(ctx, tx, of, all, most)
+	candidates, end, err := selectCandidates(ctx, tx, of, indexed, most)
 	if err != nil {
 		return nil, federation.Cursor{}, err
 	}

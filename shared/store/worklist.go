@@ -88,6 +88,26 @@ func (r searchLimits) endOf(ctx context.Context, tx bun.IDB, among federation.Al
 
 const isClosed = "('resolved', 'false_positive')"
 
+// Conditions for the states of [federation.WorkState].
+const (
+	// isClosedHere selects the alerts that this site has closed or retracted.
+	isClosedHere = "(status IN " + isClosed + " OR origin_site IS NULL AND retracted_at IS NOT NULL)"
+	// isWork selects the open alerts.
+	isWork = "NOT " + isClosedHere + " AND muted_by = ''"
+)
+
+// workColumns are the columns that isWork reads.
+var workColumns = []string{"status", "origin_site", "retracted_at", "muted_by"}
+
+// withOpen returns the conditions, followed by [isWork] if isOpen is set. This condition has no index, so it must only
+// be applied to a limited number of candidates.
+func withOpen(all []condition, isOpen bool) []condition {
+	if !isOpen {
+		return all
+	}
+	return append(slices.Clip(all), func(q *bun.SelectQuery) *bun.SelectQuery { return q.Where(isWork) })
+}
+
 // workConditions adds the conditions of q to a query of alerts with the given severity.
 func workConditions(sel *bun.SelectQuery, severity federation.Severity, q federation.WorkQuery) *bun.SelectQuery {
 	if severity != "" {
@@ -100,9 +120,9 @@ func workConditions(sel *bun.SelectQuery, severity federation.Severity, q federa
 	case federation.WorkOpen:
 		sel = sel.Where(isWork)
 	case federation.WorkMuted:
-		sel = sel.Where("status NOT IN " + isClosed).Where("muted_by <> ''")
+		sel = sel.Where("NOT " + isClosedHere).Where("muted_by <> ''")
 	case federation.WorkClosed:
-		sel = sel.Where("status IN " + isClosed)
+		sel = sel.Where(isClosedHere)
 	case federation.WorkClosedAtOrigin:
 		sel = sel.Where("status NOT IN " + isClosed).Where("origin_site IS NOT NULL").
 			Where("(origin_status IN " + isClosed + " OR retracted_at IS NOT NULL)")
@@ -118,9 +138,6 @@ func workConditions(sel *bun.SelectQuery, severity federation.Severity, q federa
 	return sel
 }
 
-// isWork selects the alerts in the default view of the queue.
-const isWork = "status NOT IN " + isClosed + " AND muted_by = ''"
-
 // CountWork counts the open alerts by severity, without muted ones. Of each severity, it examines only the newest
 // [federation.MaxCountedAlerts] alerts.
 func (s *Store) CountWork(ctx context.Context) (federation.WorkSummary, error) {
@@ -132,7 +149,8 @@ func (s *Store) CountWork(ctx context.Context) (federation.WorkSummary, error) {
 				Open   int       `bun:"opened"`
 				Oldest timestamp `bun:"oldest"`
 			}
-			newest := newest(selectPositions(tx).Column("status", "muted_by").Where("severity = ?", severity)).Limit(int64(s.searchLimits.counted))
+			newest := newest(selectPositions(tx).Column(workColumns...).Where("severity = ?", severity)).
+				Limit(int64(s.searchLimits.counted))
 			if err := tx.NewSelect().TableExpr("(?) AS c", newest).ColumnExpr("count(*) AS looked").
 				ColumnExpr("count(CASE WHEN "+isWork+" THEN 1 END) AS opened").
 				ColumnExpr("min(CASE WHEN "+isWork+" THEN created_at END) AS oldest").Scan(ctx, &row); err != nil {

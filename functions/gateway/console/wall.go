@@ -130,5 +130,5 @@ func openAlertRows(found []federation.Alert, now time.Time, limit int) []wallAle
 
 // isOpen reports whether neither this site nor the origin has closed an alert.
 func isOpen(a federation.Alert) bool {
-	return a.Retraction == nil && federation.WorkOpen.Matches(a) && !federation.WorkClosedAtOrigin.Matches(a)
+	return federation.WorkOpen.Matches(a) && !federation.WorkClosedAtOrigin.Matches(a)
 }
