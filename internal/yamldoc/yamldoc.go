@@ -22,6 +22,20 @@ const (
 	maxDepth  = 16        // lists and objects inside each other
 )
 
+// The parser can hold all tokens between two brackets at once, which takes hundreds of bytes per token. So the
+// characters that are tokens by themselves are counted before it starts.
+const (
+	signs    = ",:?[{"
+	maxSigns = 30_000
+)
+
+func countSigns(data []byte) (n int) {
+	for _, sign := range []byte(signs) {
+		n += bytes.Count(data, []byte{sign})
+	}
+	return n
+}
+
 // Parse returns the top node of the first document of a file. The parameter name stands for the file in errors. The
 // error is an Invalid fault if the file is empty, is no YAML or exceeds a limit.
 func Parse(r io.Reader, name string) (*yaml.Node, error) {
@@ -31,6 +45,9 @@ func Parse(r io.Reader, name string) (*yaml.Node, error) {
 	}
 	if len(data) > MaxSize {
 		return nil, fault.New(fault.Invalid, "%s is too large: use at most %d bytes", name, MaxSize)
+	}
+	if countSigns(data) > maxSigns {
+		return nil, fault.New(fault.Invalid, "%s has too many of the characters %s: use at most %d", name, signs, maxSigns)
 	}
 	var document yaml.Node
 	if err := yaml.NewDecoder(bytes.NewReader(data)).Decode(&document); errors.Is(err, io.EOF) {

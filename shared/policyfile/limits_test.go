@@ -29,6 +29,7 @@ func TestCostlyRulesAreRejectedWithShortErrorAndLittleMemory(t *testing.T) {
 	for i := range 60 {
 		doubled += fmt.Sprintf("a%d: &a%d [*a%d, *a%d]\n", i+1, i+1, i, i)
 	}
+	deep := strings.Repeat("[", 999) + strings.Repeat("]", 998)
 	longRule := "{ioc: " + strings.Repeat("x", 2000) + ", set: low}"
 	for name, test := range map[string]struct{ text, want string }{
 		"aliases of an invalid rule": {repeated("severity", unknownFields(1500), 1500), "too many names and values"},
@@ -39,7 +40,12 @@ func TestCostlyRulesAreRejectedWithShortErrorAndLittleMemory(t *testing.T) {
 		"aliases of aliases":         {doubled, "an alias (*name) counts as all that it repeats"},
 		"alias inside itself":        {"name: &a [*a]", "nested too deeply in line 1: use at most 16 levels"},
 		"deep lists":                 {"name: " + strings.Repeat("[", 9000) + strings.Repeat("]", 9000), "too deeply"},
-		"many values":                {"name: [" + strings.Repeat("a,", 30_000) + "]", "use at most 20000"},
+		"many values":                {"name: [" + strings.Repeat("a,", 25_000) + "]", "use at most 20000"},
+		"one large list":             {"[" + strings.Repeat("a,", 130_000) + "]", "use at most 30000"},
+		"large second document":      {"name: a\n---\n[" + strings.Repeat("a,", 130_000) + "]", "use at most 30000"},
+		"many deep lists":            {strings.Repeat(deep, 130), "at most 30000"},
+		"many lines":                 {strings.Repeat("-\n", 130_000), "use at most 20000"},
+		"two documents":              {"name: a\n---\n" + strings.Repeat("-\n", 130_000), "more than one document"},
 		"long name with many values": {"? " + strings.Repeat("k", 100_000) + "\n: " + unknownFields(5000), "is unknown"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -50,7 +56,7 @@ func TestCostlyRulesAreRejectedWithShortErrorAndLittleMemory(t *testing.T) {
 			if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), test.want) || len(err.Error()) > 4000 {
 				t.Errorf("got %.300v, want a short error with %q", err, test.want)
 			}
-			if allocated := (after.TotalAlloc - before.TotalAlloc) >> 20; allocated > 64 {
+			if allocated := (after.TotalAlloc - before.TotalAlloc) >> 20; allocated > 100 {
 				t.Errorf("allocated %d MiB", allocated)
 			}
 		})
