@@ -97,7 +97,7 @@ func (t *consumeTrigger[M]) start(r *Running, m *meter) error {
 		if err := r.ensureDeadLetters(ctx); err != nil {
 			return err
 		}
-		stop, err := t.listen(r)
+		stop, err := t.listen(ctx, r)
 		defer stop()
 		if err != nil {
 			return fmt.Errorf("subscribing to events of the peers: %w", err)

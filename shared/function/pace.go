@@ -1,6 +1,7 @@
 package function
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -73,7 +74,7 @@ func (e *linkEvents) last() time.Time {
 }
 
 // listen subscribes to the events of [Calm] and [Relisted] until stop is called.
-func (t *consumeTrigger[M]) listen(r *Running) (stop func(), err error) {
+func (t *consumeTrigger[M]) listen(ctx context.Context, r *Running) (stop func(), err error) {
 	var subs []*nats.Subscription
 	stop = func() {
 		for _, s := range subs {
@@ -100,10 +101,17 @@ func (t *consumeTrigger[M]) listen(r *Running) (stop func(), err error) {
 	if err != nil {
 		return stop, err
 	}
-	return stop, on(t.listOn, func(*nats.Msg) {
+	err = on(t.listOn, func(*nats.Msg) {
 		select {
 		case t.relist <- struct{}{}:
 		default: // a request to list the sources is pending
 		}
 	})
+	if err != nil || len(t.listOn) == 0 {
+		return stop, err
+	}
+	// The server must have the subscriptions before the first listing, or a source that is announced between both is missed.
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	return stop, r.bus.nc.FlushWithContext(ctx)
 }
