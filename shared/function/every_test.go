@@ -30,8 +30,9 @@ func TestScheduleCallsOneReplicaPerInterval(t *testing.T) {
 	for range 5 {
 		<-ticks
 	}
-	if took := time.Since(began); took < 3*time.Second { // a tick may be late, so five intervals may look shorter
-		t.Errorf("five ticks came within %v", took)
+	// The first or the last tick may be late on a busy machine, but the lateness does not add up.
+	if took := time.Since(began); took < 3*time.Second || took > 8*time.Second {
+		t.Errorf("five intervals of a second took %v", took)
 	}
 }
 
