@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/auroramesh/auroramesh/app/demo"
@@ -53,20 +55,44 @@ func (m mesh) titles(t *testing.T, i int, source string) []string {
 	return titles
 }
 
-// sent returns the number of alerts that site i has sent to a peer.
-func (m mesh) sent(t *testing.T, i int, peer federation.SiteID) int {
+// watchSent returns a function that checks the number of alerts that site i has sent to a peer since this call. It counts
+// the messages that the peer has answered, because the counter of the consumer includes repeated deliveries.
+func (m mesh) watchSent(t *testing.T, i int, peer federation.SiteID) (check func(want int)) {
 	t.Helper()
-	site := m.Sites[i].ID().ID
-	js := m.reader(t, i).JetStream()
-	n := 0
+	var mu sync.Mutex
+	sent := map[uint64]bool{}
+	conn := m.reader(t, i).Conn()
 	for _, lane := range subject.AlertConsumers(peer) {
-		c, err := js.Consumer(t.Context(), subject.AlertStream(site), lane.Consumer)
-		if err != nil {
+		acks := "$JS.ACK." + subject.AlertStream(m.Sites[i].ID().ID) + "." + lane.Consumer + ".>"
+		if _, err := conn.Subscribe(acks, func(ack *nats.Msg) {
+			about, err := (&nats.Msg{Reply: ack.Subject, Sub: ack.Sub}).Metadata()
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			sent[about.Sequence.Stream] = true
+		}); err != nil {
 			t.Fatal(err)
 		}
-		n += int(c.CachedInfo().Delivered.Consumer)
 	}
-	return n
+	if err := conn.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	return func(want int) {
+		t.Helper()
+		got := 0
+		natstest.Eventually(t, "the peer has answered the alerts", func() bool {
+			mu.Lock()
+			defer mu.Unlock()
+			got = len(sent)
+			return got >= want
+		})
+		if got != want {
+			t.Errorf("%d alerts left for %s, want %d", got, peer, want)
+		}
+	}
 }
 
 func TestPeerReceivesOnlyAlertsThatItsGateAdmits(t *testing.T) {
@@ -99,6 +125,7 @@ func TestPeerReceivesOnlyAlertsThatItsGateAdmits(t *testing.T) {
 		t.Errorf("the preview of any other: %+v, %v", preview, err)
 	}
 
+	checkSent := m.watchSent(t, 0, "site-c")
 	low := m.raise(t, 0, from("edr", "low", federation.Low))
 	trap := m.raise(t, 0, from("honeypot", "trap", federation.High))
 	m.raise(t, 0, from("edr", "high", federation.High))
@@ -111,9 +138,7 @@ func TestPeerReceivesOnlyAlertsThatItsGateAdmits(t *testing.T) {
 	if diff := cmp.Diff([]string{"high", "marker"}, m.titles(t, 2, "federation:site-a")); diff != "" {
 		t.Errorf("site-c has (-want +got):\n%s", diff)
 	}
-	if n := m.sent(t, 0, "site-c"); n != 2 {
-		t.Errorf("%d alerts left for site-c", n)
-	}
+	checkSent(2)
 	if iocs := m.titled(t, 2, "high")[0].IOCs; len(iocs) != 1 || iocs[0].Type != federation.Domain {
 		t.Errorf("at site-c the alert has the IOCs %v", iocs)
 	}
@@ -141,6 +166,7 @@ func TestPeerReceivesOnlyAlertsThatItsGateAdmits(t *testing.T) {
 func TestChangedGateAppliesImmediately(t *testing.T) {
 	t.Parallel()
 	m := three(t)
+	checkSent := m.watchSent(t, 0, "site-b")
 	m.raise(t, 0, from("edr", "before", federation.High))
 	m.arrives(t, 1, "before")
 	// Each step results in another kind of filter for the consumer of site-b.
@@ -185,9 +211,7 @@ func TestChangedGateAppliesImmediately(t *testing.T) {
 	if diff := cmp.Diff(want, m.titles(t, 1, "federation:site-a")); diff != "" {
 		t.Errorf("site-b has (-want +got):\n%s", diff)
 	}
-	if n := m.sent(t, 0, "site-b"); n != len(want) {
-		t.Errorf("%d alerts left for site-b, %d of them were to", n, len(want))
-	}
+	checkSent(len(want))
 }
 
 func TestGateCanBeSetForUnknownPeer(t *testing.T) {
