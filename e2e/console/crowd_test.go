@@ -1,7 +1,6 @@
 package console_test
 
 import (
-	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -20,20 +19,18 @@ func TestConsoleShowsOnlySomeOfTenThousandSites(t *testing.T) {
 	natstest.Long(t)
 	const peers = 9999
 	browser := browsertest.Start(t)
-	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
-	defer cancel()
-	site := withRows(ctx, t)
+	site := withRows(t)
 	crowd(t, site, peers)
 
 	api, err := apiclient.New(site.API)
 	if err != nil {
 		t.Fatal(err)
 	}
-	top, err := api.Topology(ctx)
+	top, err := api.Topology(t.Context())
 	if err != nil || len(top.Sites) != peers+1 || len(top.Links) != peers {
 		t.Fatalf("the topology has %d sites and %d links: %v", len(top.Sites), len(top.Links), err)
 	}
-	sites, err := apiclient.All(ctx, api.Sites)
+	sites, err := apiclient.All(t.Context(), api.Sites)
 	if err != nil || len(sites.Items) != peers+1 {
 		t.Fatalf("the list has %d sites: %v", len(sites.Items), err)
 	}

@@ -36,9 +36,7 @@ func TestConsoleMemoryStaysStableWithHundredThousandAlerts(t *testing.T) {
 		t.Skip("SKIPPED, NOT MEASURED: set " + envLoad + "=1")
 	}
 	browser := browsertest.Start(t)
-	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
-	defer cancel()
-	site := withRows(ctx, t)
+	site := withRows(t)
 	load(t, site)
 	t.Run("queue page", func(t *testing.T) { measureQueue(t, browser, site) })
 	t.Run("map update", func(t *testing.T) { measureMap(t, browser, site) })
@@ -46,8 +44,10 @@ func TestConsoleMemoryStaysStableWithHundredThousandAlerts(t *testing.T) {
 }
 
 // withRows starts a single site whose peers exist only in its database.
-func withRows(ctx context.Context, t *testing.T) *demo.Site {
+func withRows(t *testing.T) *demo.Site {
 	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
+	defer cancel()
 	d, err := demo.Start(ctx, demo.Options{Sites: 1, DataDir: t.TempDir(), Version: "0.0.1",
 		Log: slog.New(slog.DiscardHandler), Configure: func(_ int, s *settings.Settings) {
 			s.Enabled, s.DegradedSeconds, s.DownSeconds, s.HTTPRate = false, 3600, 7200, 0
