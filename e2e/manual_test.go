@@ -18,7 +18,8 @@ import (
 const pingRecord = `{"timestamp":"%s","event_type":"alert","src_ip":"127.0.0.1","dest_ip":"127.0.0.1","proto":"ICMP",` +
 	`"alert":{"signature_id":1000001,"signature":"Tutorial: ping","category":"A Network Trojan was detected","severity":1}}` + "\n"
 
-// TestCommandsOfTutorialWork runs the commands of docs/tutorial.md in their order, without Suricata.
+// TestCommandsOfTutorialWork runs the commands of docs/tutorial.md in their order, without Suricata. A test in
+// e2e/packages runs them with Suricata, but only if the page or the package has changed.
 func TestCommandsOfTutorialWork(t *testing.T) {
 	natstest.Long(t)
 	page, err := os.ReadFile("../docs/tutorial.md")

@@ -1,8 +1,8 @@
 //go:build linux
 
 // Package packages_test installs the Debian package in a container with systemd, upgrades a site from the released
-// version and removes the package. It runs the commands of docs/install.md and docs/upgrade.md. The test runs only if
-// AURORAMESH_PACKAGES is set. It needs Docker, debootstrap and root.
+// version and removes the package. It runs the commands of docs/install.md, docs/upgrade.md and docs/tutorial.md. The
+// tests run only if AURORAMESH_PACKAGES is set. They need Docker, debootstrap and root.
 package packages_test
 
 import (
@@ -29,17 +29,13 @@ const (
 	releasedCommit = "334873b255024b01845cd0c34ed4146d40910c90"
 
 	root  = "../.."
-	image = "auroramesh-packages-test"
+	image = "auroramesh-test/systemd"
 )
 
 func TestPackageInstallsUpgradesAndUninstalls(t *testing.T) {
-	if os.Getenv(wanted) == "" {
-		t.Skip("SKIPPED, PACKAGES NOT INSTALLED, BECAUSE IT TAKES MINUTES: set " + wanted + "=1")
-	}
+	m := boot(t)
 	source := t.TempDir()
 	run(t, "sh", "-c", `git -C "$0" archive "$1" | tar -x -C "$2"`, root, releasedCommit, source)
-	run(t, "sh", filepath.Join(root, "e2e/compose/images/debian.sh"), image, "systemd", "systemd-sysv", "curl")
-	m := boot(t)
 	before := m.files(t)
 
 	m.install(t, "0.1.0", source)
@@ -117,12 +113,19 @@ func commands(t *testing.T, page, heading, version string) string {
 // machine is a container with systemd as its first process. It has no network except loopback.
 type machine struct{ id string }
 
+// boot starts a machine, or skips the test if it is not wanted. Suricata is installed but does not run.
 func boot(t *testing.T) machine {
 	t.Helper()
+	if os.Getenv(wanted) == "" {
+		t.Skip("SKIPPED, PACKAGES NOT INSTALLED, BECAUSE IT TAKES MINUTES: set " + wanted + "=1")
+	}
+	run(t, "sh", filepath.Join(root, "e2e/compose/images/debian.sh"), image,
+		"systemd", "systemd-sysv", "curl", "suricata", "sudo", "iputils-ping")
 	// systemd needs a writable cgroup directory, which Docker mounts only for reading.
 	m := machine{run(t, "docker", "run", "--detach", "--network=none", "--cgroupns=private", "--cap-add=SYS_ADMIN",
 		"--security-opt=seccomp=unconfined", "--tmpfs=/run", "--tmpfs=/run/lock", "--tmpfs=/tmp:exec", "--env=container=docker",
-		image, "sh", "-c", "mount -t cgroup2 cgroup2 /sys/fs/cgroup && exec /sbin/init")}
+		image, "sh", "-c",
+		"rm -f /etc/systemd/system/*/suricata.service && mount -t cgroup2 cgroup2 /sys/fs/cgroup && exec /sbin/init")}
 	t.Cleanup(func() {
 		if t.Failed() {
 			out, err := exec.Command("docker", "exec", m.id, "journalctl", "--no-pager", "-n", "60").CombinedOutput()

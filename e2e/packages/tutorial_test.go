@@ -1,0 +1,81 @@
+//go:build linux
+
+package packages_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/shared/natstest"
+)
+
+// TestTutorialWorksWithSuricata runs docs/tutorial.md as it is written, as a user with sudo and with Debian's Suricata.
+func TestTutorialWorksWithSuricata(t *testing.T) {
+	m := boot(t)
+	const version = "1.0.0"
+	m.install(t, version, "")
+	install, setUp, _ := strings.Cut(commands(t, "docs/install.md", "Packages", version), "\n")
+	m.sh(t, install+`
+useradd --create-home analyst
+echo 'analyst ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/analyst
+echo "127.0.0.1 $(hostname) hub.example.org" >>/etc/hosts`)
+	page, err := os.ReadFile(filepath.Join(root, "docs/tutorial.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	steps, _, _ := strings.Cut(string(page), "\n## As a service\n")
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(steps, -1)
+	if len(blocks) != 7 {
+		t.Fatalf("the tutorial has %d steps, want 7", len(blocks))
+	}
+	step := func(n int) string { return strings.TrimSpace(blocks[n-1][1]) }
+	shows := func(text, command string) {
+		t.Helper()
+		natstest.Eventually(t, command+" shows "+text, func() bool {
+			return strings.Contains(m.asAnalyst(t, command+" 2>&1 || true"), text)
+		})
+	}
+
+	m.asAnalyst(t, step(1)+" >demo.log 2>&1 & echo $! >>terminals")
+	shows("sites are up", "cat demo.log")
+	m.asAnalyst(t, step(2))
+	m.asAnalyst(t, step(3)+" >ingest.log 2>&1 & echo $! >>terminals")
+	shows("Tutorial: ping", step(4))
+	if out := m.asAnalyst(t, step(5)); !strings.Contains(out, "PENDING") {
+		t.Errorf("step 5 does not show the pending alerts:\n%s", out)
+	}
+	m.asAnalyst(t, step(6))
+	m.asAnalyst(t, step(7)+"\nkill $(cat terminals)")
+	shows("Stopped.", "cat demo.log")
+
+	// The service starts before its site, as it may at boot. The other site follows docs/deployment.md.
+	m.sh(t, setUp+`
+auroramesh authority enrol site-b --listen 127.0.0.1:4223 --http-listen 127.0.0.1:8002
+/usr/lib/auroramesh/nats-server -c sites/site-b/nats-leaf.conf >nats.log 2>&1 &
+(set -a; . sites/site-b/site.env; auroramesh migrate; auroramesh run >run.log 2>&1 &)
+echo HTTP_AUTH=required >>/etc/auroramesh/site.env
+systemctl stop auroramesh.target 'auroramesh@*'
+suricata -i lo -S /home/analyst/tutorial.rules -D icmp`)
+	m.asAnalyst(t, commands(t, "docs/tutorial.md", "As a service", ""))
+	shows("Engine started", "cat /var/log/suricata/suricata.log")
+	m.asAnalyst(t, "ping -c 1 127.0.0.1")
+	shows("aiting", "sudo journalctl -u auroramesh-ingest")
+	m.sh(t, "systemctl start auroramesh.target")
+	shows("Tutorial: ping", "auroramesh alerts --api-base http://localhost:8002 --source federation:site-a")
+	if got := m.sh(t, "systemctl show --value -p NRestarts auroramesh-ingest"); got != "0" {
+		t.Errorf("the service was restarted %s times, want 0", got)
+	}
+	if got := m.sh(t, `curl -so /dev/null -w '%{http_code}' -H "Authorization: Bearer $(cat /etc/auroramesh/suricata.key)" `+
+		"localhost:8000/api/v1/alerts"); got != "403" {
+		t.Errorf("the key of the sensor gets the status %s for the list of alerts, want 403", got)
+	}
+}
+
+// asAnalyst runs shell commands as a user with sudo and returns their output. The test fails if one of them fails.
+func (m machine) asAnalyst(t *testing.T, script string) string {
+	t.Helper()
+	return run(t, "docker", "exec", "--user=analyst", "--workdir=/home/analyst", m.id, "bash", "-eo", "pipefail", "-c", script)
+}
