@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -15,15 +16,14 @@ import (
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
-// The tests of this file fail if the product takes too long. They need an idle machine, so they are long tests that run
-// one after another, and .ci/run has a step of their own for them: AURORAMESH_LONG=1 go test -run TestTime ./e2e
+// The tests of this file fail if the product takes too long. They need an idle machine, so they run one after another in
+// a step of their own: AURORAMESH_TIMING=1 go test -run TestTime ./e2e
 
-// timed skips a test that compares a duration with a limit, unless long tests are enabled and the race detector is off.
+// timed skips a test that compares a duration with a limit, unless such tests are enabled.
 func timed(t *testing.T) {
 	t.Helper()
-	natstest.Long(t)
-	if raced {
-		t.Skip("the race detector makes the product many times slower")
+	if os.Getenv("AURORAMESH_TIMING") == "" {
+		t.Skip("SKIPPED, NEEDS AN IDLE MACHINE: set AURORAMESH_TIMING=1")
 	}
 }
 

@@ -21,13 +21,13 @@ import (
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
-// rate is the number of alerts per second and site. Three meshes run at the same time, also on a machine with two cores.
-const rate = 10
+// rate is the number of alerts per second and site.
+const rate = 20
 
 // pace is the time per fault in a schedule.
 const pace = 10 * time.Second
 
-// settling is the time that the mesh may need to deliver all alerts after the last fault, or to change the exchange mode.
+// settling is the time that the mesh may need to deliver all alerts after the last fault.
 const settling = 3 * time.Minute
 
 // wish contains the parameters of a run, from environment variables.
@@ -222,7 +222,7 @@ func (m *mesh) switchTo(way federation.Exchange) {
 // directly from each other.
 func (m *mesh) passes(byHub bool) {
 	m.t.Helper()
-	natstest.Within(m.t, settling, fmt.Sprintf("relay mode is %t", byHub), func() bool {
+	natstest.Within(m.t, time.Minute, fmt.Sprintf("relay mode is %t", byHub), func() bool {
 		for _, n := range m.sites {
 			ledger, err := n.api.Deliveries(m.t.Context())
 			if err != nil {

@@ -19,7 +19,7 @@ cp ./* "$context"
 cd "$root"
 case $name in
 nats)
-	go build -trimpath -ldflags=-w -o "$context/nats-server" github.com/nats-io/nats-server/v2
+	go build -ldflags=-w -o "$context/nats-server" github.com/nats-io/nats-server/v2
 	;;
 golang)
 	cp -a "$(go env GOROOT)" "$context/go"

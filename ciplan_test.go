@@ -1,0 +1,59 @@
+package auroramesh_test
+
+import (
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/shared/natstest"
+)
+
+func TestCIPlansHeavyStepsWhoseInputsChanged(t *testing.T) {
+	natstest.Long(t)
+	if _, err := os.Stat(".git"); err != nil {
+		t.Skipf("SKIPPED, NOT IN A CLONE: %v", err)
+	}
+	dir := t.TempDir()
+	sh := func(script string) []string {
+		t.Helper()
+		cmd := exec.Command("bash", "-eo", "pipefail", "-c", script)
+		var problems strings.Builder
+		cmd.Env, cmd.Stderr = append(os.Environ(), "COPY="+dir, "CI_BASE="), &problems
+		out, err := cmd.Output()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", script, err, &problems)
+		}
+		return strings.Fields(string(out))
+	}
+	sh(`git ls-files -z --cached --others --exclude-standard | tar --ignore-failed-read --null -T - -c | tar -x -C "$COPY"
+		cd "$COPY"; git init -q; git add -A
+		git -c user.name=test -c user.email=test@example.org -c commit.gpgSign=false commit -qm base
+		git rev-parse HEAD >.ci/passed; git add -A`)
+	all := sh(`"$COPY"/.ci/plan all`)
+	if !slices.Contains(all, "containers") || !slices.Contains(all, "./functions/...") {
+		t.Fatalf("the full plan is %v", all)
+	}
+	for _, c := range []struct {
+		change    string
+		want, not []string
+	}{
+		{change: "echo >>README.md", not: append([]string{"./app/site"}, all...)},
+		{change: "echo >>functions/staleness/staleness.go", want: []string{"./app/site", "./functions/staleness"},
+			not: append([]string{"./functions/notify"}, all...)},
+		{change: "echo >>docs/tutorial.md", want: []string{"debian_package"}, not: []string{"containers"}},
+		{change: "rm infra/prometheus/rules.yaml", want: []string{"alert_rules"}, not: []string{"containers"}},
+		{change: "touch shared/store/migrations/sqlite/9999_new.sql",
+			want: []string{"benchmarks", "containers", "debian_package", "./shared/store", "./functions/staleness"}},
+		{change: "echo >>go.mod", want: all},
+		{change: "echo unknown >.ci/passed", want: all},
+	} {
+		got := sh(`cd "$COPY"; ` + c.change + "; .ci/plan; git checkout -q .; git clean -qf")
+		for _, name := range slices.Concat(c.want, c.not) {
+			if slices.Contains(got, name) != slices.Contains(c.want, name) {
+				t.Errorf("after %q, the plan %v is wrong about %s", c.change, got, name)
+			}
+		}
+	}
+}
