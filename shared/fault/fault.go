@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // Code is the kind of a fault. Codes are part of the wire format.
@@ -214,7 +215,7 @@ func (fs Fields) Err(message string) error {
 
 func shorten(s string) string {
 	s = strings.ToValidUTF8(s, "\uFFFD")
-	if r := []rune(s); len(r) > 100 {
+	if r := []rune(s[:min(len(s), 101*utf8.UTFMax)]); len(r) > 100 {
 		return string(r[:97]) + "..."
 	}
 	return s

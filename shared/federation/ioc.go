@@ -204,7 +204,7 @@ func (in *IOCInput) object(kind string, o map[string]any) {
 	keys := slices.Sorted(maps.Keys(o))
 	own, hasKind := kindOf(o, keys)
 	if hasKind {
-		kind = own
+		kind = brief(own) // each value of a list would copy a long name
 	}
 	hasValue := slices.ContainsFunc(keys, func(k string) bool { return isOneOf(k, valueNames) && o[k] != nil })
 	read := len(o) == 0
@@ -216,7 +216,7 @@ func (in *IOCInput) object(kind string, o map[string]any) {
 		case isOneOf(k, valueNames):
 			in.read(kind, o[k])
 		case !hasValue || namesType(k):
-			in.read(k, o[k])
+			in.read(brief(k), o[k])
 		default:
 			continue
 		}
@@ -458,7 +458,7 @@ func brief(v any) string {
 		}
 	}
 	s = strings.ToValidUTF8(s, "\uFFFD")
-	if r := []rune(s); len(r) > 100 {
+	if r := []rune(s[:min(len(s), 101*utf8.UTFMax)]); len(r) > 100 {
 		return string(r[:97]) + "..."
 	}
 	return s

@@ -3,6 +3,7 @@ package federation_test
 import (
 	"encoding/json"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -230,5 +231,17 @@ func TestInvalidIOCIsReportedWithAllowedValues(t *testing.T) {
 		if got := federation.IOCAllowed(string(kind) + ": x"); got == "" {
 			t.Errorf("the values of type %s are not described", kind)
 		}
+	}
+}
+
+func TestLongTypeNameIsNotCopiedForEachValue(t *testing.T) {
+	data := []byte(`{"` + strings.Repeat("A", 100_000) + `":[` + strings.Repeat(`"x",`, 999) + `"x"]}`)
+	var in federation.IOCInput
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	err := in.UnmarshalJSON(data)
+	runtime.ReadMemStats(&after)
+	if used := after.TotalAlloc - before.TotalAlloc; err != nil || len(in.Unreadable) != 1000 || used > 20<<20 {
+		t.Errorf("%d unreadable values with %d bytes allocated: %v", len(in.Unreadable), used, err)
 	}
 }

@@ -52,7 +52,7 @@ var carrierNetwork = netip.MustParsePrefix("100.64.0.0/10")
 
 // isOwn reports whether an address belongs to the site.
 func (d *draft) isOwn(a netip.Addr) bool {
-	return a.IsPrivate() || a.IsLoopback() || a.IsLinkLocalUnicast() || carrierNetwork.Contains(a) ||
+	return a.IsPrivate() || a.IsLoopback() || a.IsLinkLocalUnicast() || carrierNetwork.Contains(a) || d.own[a] ||
 		slices.ContainsFunc(d.home, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
@@ -63,8 +63,11 @@ func (d *draft) isOwnText(s string) bool {
 
 // addHome marks the address of one of the site's hosts as an address of the site.
 func (d *draft) addHome(s string) {
-	if a, ok := parseAddress(s); ok {
-		d.home = append(slices.Clip(d.home), netip.PrefixFrom(a, a.BitLen()))
+	if a, ok := parseAddress(s); ok && d.countCandidate() {
+		if d.own == nil {
+			d.own = map[netip.Addr]bool{}
+		}
+		d.own[a] = true
 	}
 }
 

@@ -11,10 +11,10 @@ import (
 )
 
 // matches reports whether all conditions hold.
-func matches(record any, all []condition) bool { return failed(record, all) == nil }
+func matches(record node, all []condition) bool { return failed(record, all) == nil }
 
 // failed returns the first condition that does not hold, or nil.
-func failed(record any, all []condition) *condition {
+func failed(record node, all []condition) *condition {
 	for i, c := range all {
 		if !c.holds(record) {
 			return &all[i]
@@ -25,7 +25,7 @@ func failed(record any, all []condition) *condition {
 
 // mapRecord fills the draft with the fields of a record. If the record is not an alert, it only returns the kind of the
 // record.
-func (m *Mapping) mapRecord(record any, d *draft) (skipped string) {
+func (m *Mapping) mapRecord(record node, d *draft) (skipped string) {
 	skipped = m.Format + " record"
 	if len(m.rows) == 0 {
 		return skipped
@@ -39,9 +39,9 @@ func (m *Mapping) mapRecord(record any, d *draft) (skipped string) {
 }
 
 // mappings returns the mappings for all fields of the alert. The conversion and the manual use them.
-func (m *Mapping) mappings() []mapping[any] {
-	var rows []mapping[any]
-	add := func(r rule, to, note string, apply func(record any, d *draft)) {
+func (m *Mapping) mappings() []mapping[node] {
+	var rows []mapping[node]
+	add := func(r rule, to, note string, apply func(record node, d *draft)) {
 		if !r.isSet() {
 			return
 		}
@@ -51,9 +51,9 @@ func (m *Mapping) mappings() []mapping[any] {
 		case r.Text != "":
 			note = "`" + r.Text + "`"
 		}
-		rows = append(rows, mapping[any]{r.String(), to, note, func(record *any, d *draft) { apply(*record, d) }})
+		rows = append(rows, mapping[node]{r.String(), to, note, func(record *node, d *draft) { apply(*record, d) }})
 	}
-	add(m.Title, "title", "", func(record any, d *draft) {
+	add(m.Title, "title", "", func(record node, d *draft) {
 		if d.Title = m.Title.value(record); d.Title == "" {
 			d.reject(m.Title.String(), "", "is missing, and the alert needs it as its title")
 		}
@@ -62,42 +62,42 @@ func (m *Mapping) mappings() []mapping[any] {
 	if len(m.Source.From) > 0 {
 		note = "in lower case; " + note + " if missing"
 	}
-	rows = append(rows, mapping[any]{m.Source.String(), "source", cmp.Or(m.Source.Note, note), func(record *any, d *draft) {
+	rows = append(rows, mapping[node]{m.Source.String(), "source", cmp.Or(m.Source.Note, note), func(record *node, d *draft) {
 		d.Source = cmp.Or(strings.ToLower(m.Source.value(*record)), m.Format)
-	}}, mapping[any]{m.Severity.String(), "severity", m.Severity.severityNote(), func(record *any, d *draft) {
+	}}, mapping[node]{m.Severity.String(), "severity", m.Severity.severityNote(), func(record *node, d *draft) {
 		m.Severity.setSeverity(*record, d)
 	}})
-	add(m.ObservedAt, "observed_at", "", func(record any, d *draft) {
+	add(m.ObservedAt, "observed_at", "", func(record node, d *draft) {
 		d.observed(m.ObservedAt.String(), m.ObservedAt.time(record))
 	})
-	add(m.ExternalID, "external_id", "", func(record any, d *draft) {
+	add(m.ExternalID, "external_id", "", func(record node, d *draft) {
 		var parts []string
 		for _, p := range m.ExternalID.paths() {
 			parts = append(parts, p.value(record))
 		}
 		d.setExternalID(parts...)
 	})
-	add(m.Closed, "closed", "if it is "+list(m.Closed.Values), func(record any, d *draft) {
+	add(m.Closed, "closed", "if it is "+list(m.Closed.Values), func(record node, d *draft) {
 		d.Closed = slices.ContainsFunc(m.Closed.values(record), func(v string) bool {
 			_, closed := m.Closed.translate(v)
 			return closed
 		})
 	})
 	add(m.TLP, "tlp", "", m.TLP.setTLP)
-	add(m.Description, "description", "", func(record any, d *draft) {
+	add(m.Description, "description", "", func(record node, d *draft) {
 		d.Description = strings.Join(m.Description.values(record), "\n")
 	})
 	if len(m.Details) > 0 {
-		rows = append(rows, mapping[any]{m.Details.String(), "description", "with their names", func(record *any, d *draft) {
+		rows = append(rows, mapping[node]{m.Details.String(), "description", "with their names", func(record *node, d *draft) {
 			for _, one := range m.Details {
 				d.detail(one.name, strings.Join(one.path.values(*record), ", "))
 			}
 		}})
 	}
-	add(m.AssetType, "asset_type", "", func(record any, d *draft) {
+	add(m.AssetType, "asset_type", "", func(record node, d *draft) {
 		d.AssetType = oneLine(m.AssetType.value(record), federation.MaxAssetType)
 	})
-	add(m.AffectedAssets, "affected_assets", "", func(record any, d *draft) {
+	add(m.AffectedAssets, "affected_assets", "", func(record node, d *draft) {
 		for _, v := range m.AffectedAssets.values(record) {
 			if a, ok := parseAddress(v); !ok || !a.IsLoopback() && !a.IsLinkLocalUnicast() {
 				d.addHome(v)
@@ -105,24 +105,24 @@ func (m *Mapping) mappings() []mapping[any] {
 			}
 		}
 	})
-	add(m.Hosts, "iocs or affected_assets", "see *Addresses*", func(record any, d *draft) {
+	add(m.Hosts, "iocs or affected_assets", "see *Addresses*", func(record node, d *draft) {
 		for _, g := range m.Hosts.From {
 			d.endpoint(g.values(record))
 		}
 	})
-	add(m.IOCs, "iocs", "", func(record any, d *draft) {
+	add(m.IOCs, "iocs", "", func(record node, d *draft) {
 		for _, v := range m.IOCs.values(record) {
 			d.anyIOC(v)
 		}
 	})
-	add(m.MitreTechniques, "mitre_techniques", "", func(record any, d *draft) {
+	add(m.MitreTechniques, "mitre_techniques", "", func(record node, d *draft) {
 		for _, v := range m.MitreTechniques.values(record) {
-			for _, id := range techniqueInText.FindAllString(strings.ToUpper(v), -1) {
+			for _, id := range techniqueInText.FindAllString(strings.ToUpper(v), maxCandidates+1) {
 				d.technique(id)
 			}
 		}
 	})
-	add(m.Sensor, "affected_assets", "only if the record names no other asset", func(record any, d *draft) {
+	add(m.Sensor, "affected_assets", "only if the record names no other asset", func(record node, d *draft) {
 		if len(d.AffectedAssets) == 0 {
 			d.asset(m.Sensor.value(record))
 		}
@@ -141,7 +141,7 @@ func list(values map[string]string) string {
 	return strings.Join(all, ", ")
 }
 
-func (g group) values(record any) (all []string) {
+func (g group) values(record node) (all []string) {
 	for _, p := range g {
 		all = append(all, p.values(record)...)
 	}
@@ -157,7 +157,7 @@ func (p path) name() string {
 }
 
 // time returns the time of a record. It applies the layout and the zone of the rule.
-func (r rule) time(record any) timestamp {
+func (r rule) time(record node) timestamp {
 	text := r.value(record)
 	for _, layout := range append([]string{r.Layout}, zonelessLayouts...) {
 		if at, err := time.ParseInLocation(layout, text, cmp.Or(r.Zone, time.UTC)); layout != "" && err == nil {
@@ -175,7 +175,7 @@ func (r rule) translate(value string) (text string, ok bool) {
 
 // setTLP uses the strictest label of the record. Values without a translation can be labels themselves, such as
 // "tlp:amber".
-func (r rule) setTLP(record any, d *draft) {
+func (r rule) setTLP(record node, d *draft) {
 	for _, v := range r.values(record) {
 		if t, ok := r.translate(v); ok {
 			v = t
@@ -206,24 +206,35 @@ func (d *draft) endpoint(values []string) {
 // anyIOC adds the IOCs in a value. The value can be a single IOC, a list that is separated by commas, semicolons or
 // vertical bars, or a STIX pattern such as "[ipv4-addr:value = '203.0.113.5']".
 func (d *draft) anyIOC(value string) {
+	if d.candidates > maxCandidates {
+		return
+	}
 	if _, ok := parseAddress(value); ok {
 		d.address(value)
 		return
 	}
-	if i, ok := federation.ReadIOC("", value); ok {
+	if i, ok := d.readIOC("", value); ok {
 		d.IOCs.Items = append(d.IOCs.Items, i)
 		return
 	}
 	if strings.HasPrefix(value, "[") {
-		for _, m := range stixComparison.FindAllStringSubmatch(value, -1) {
+		for _, m := range stixComparison.FindAllStringSubmatch(value, maxCandidates) {
 			d.typedIOC(m[1], m[2], m[3])
 		}
 		return
 	}
-	if parts := strings.FieldsFunc(value, func(r rune) bool { return r == '|' || r == ',' || r == ';' }); len(parts) > 1 {
-		isFile := slices.ContainsFunc(parts, func(p string) bool { _, ok := federation.ReadIOC(anyHash, p); return ok })
+	var parts []string
+	for part := range strings.FieldsFuncSeq(value, func(r rune) bool { return r == '|' || r == ',' || r == ';' }) {
+		if !d.countCandidate() {
+			return
+		}
+		parts = append(parts, part)
+	}
+	if len(parts) > 1 {
+		isHash := func(part string) bool { _, ok := federation.ReadIOC(anyHash, part); return ok }
+		isFile := slices.ContainsFunc(parts, isHash)
 		for _, part := range parts {
-			if _, isHash := federation.ReadIOC(anyHash, part); isFile && !isHash { // "setup.com|44d8…" is no domain
+			if isFile && !isHash(part) { // "setup.com|44d8…" is no domain
 				d.ioc(federation.FilePath, part)
 			} else {
 				d.anyIOC(strings.TrimSpace(part))

@@ -36,10 +36,12 @@ func applyAll[T any](mappings []mapping[T], record *T, d *draft) {
 // draft collects the fields of an alert.
 type draft struct {
 	federation.NewAlert
-	home    []netip.Prefix // the site's own public networks
-	details []string       // texts that are added to the description
-	err     error          // the first invalid field
-	reason  string         // why the record is not an alert; empty if its kind is never an alert
+	home       []netip.Prefix      // the site's own public networks
+	own        map[netip.Addr]bool // the addresses of the site's hosts in the record
+	candidates int                 // the number of values that were read as IOCs, assets or techniques
+	details    []string            // texts that are added to the description
+	err        error               // the first invalid field
+	reason     string              // why the record is not an alert; empty if its kind is never an alert
 	// trace is called after each [mapping] with the fields that it reads. It can be nil.
 	trace func(from string)
 }
@@ -51,6 +53,15 @@ func (d *draft) reject(field, value, allowed string) {
 		wrong.Add(field, value, allowed)
 		d.err = wrong.Err(invalidRecord)
 	}
+}
+
+// countCandidate counts a value that may be an IOC, an asset or a technique. If the record has too many of them, it
+// sets the error and returns false.
+func (d *draft) countCandidate() bool {
+	if d.candidates++; d.candidates > maxCandidates && d.err == nil {
+		d.err = exceeded(maxCandidates, "IOCs, assets and techniques")
+	}
+	return d.candidates <= maxCandidates
 }
 
 // finish returns the alert with all texts and lists within their limits. The raw log of the alert is the given record:
@@ -67,8 +78,12 @@ func (d *draft) finish(record []byte) federation.NewAlert {
 	}
 	slices.Sort(n.AffectedAssets)
 	n.AffectedAssets = first(slices.Compact(n.AffectedAssets), federation.MaxAssets)
+	isAsset := map[string]bool{}
+	for _, a := range d.AffectedAssets {
+		isAsset[strings.ToLower(a)] = true
+	}
 	n.IOCs.Items = slices.DeleteFunc(n.IOCs.Items, func(i federation.IOC) bool { // the name of an asset is no IOC
-		return slices.ContainsFunc(d.AffectedAssets, func(a string) bool { return strings.EqualFold(a, i.Value) })
+		return isAsset[strings.ToLower(i.Value)]
 	})
 	n.IOCs.Items = first(federation.CanonicalIOCs(n.IOCs.Items), federation.MaxIOCs)
 	slices.Sort(n.MitreTechniques)
@@ -90,7 +105,7 @@ func rawLog(s string) federation.RawLog {
 		return federation.RawLog(s)
 	}
 	mark := fmt.Sprintf("… [cut: the record has %d characters]", size)
-	return federation.RawLog(string([]rune(s)[:federation.MaxRawLog-utf8.RuneCountInString(mark)]) + mark)
+	return federation.RawLog(prefix(s, federation.MaxRawLog-utf8.RuneCountInString(mark)) + mark)
 }
 
 // setExternalID joins the parts to the ID that the sensor gave the record. If a part is missing, the record has no ID.
@@ -117,13 +132,21 @@ func (d *draft) detail(name string, value any) {
 
 // ioc adds an IOC if the value matches its type.
 func (d *draft) ioc(kind federation.IOCType, value string) {
-	if i, ok := federation.ReadIOC(string(kind), value); ok {
+	if i, ok := d.readIOC(kind, value); ok {
 		d.IOCs.Items = append(d.IOCs.Items, i)
 	}
 }
 
+// readIOC is [federation.ReadIOC] within the limit of candidates.
+func (d *draft) readIOC(kind federation.IOCType, value string) (i federation.IOC, ok bool) {
+	if value == "" || !d.countCandidate() {
+		return i, false
+	}
+	return federation.ReadIOC(string(kind), value)
+}
+
 func (d *draft) asset(name string) {
-	if name = oneLine(name, federation.MaxAsset); name != "" {
+	if name = oneLine(name, federation.MaxAsset); name != "" && d.countCandidate() {
 		d.AffectedAssets = append(d.AffectedAssets, name)
 	}
 }
@@ -133,7 +156,7 @@ var techniquePattern = regexp.MustCompile(`^T[0-9]{4}(\.[0-9]{3})?$`)
 // technique adds the ID of an ATT&CK technique and ignores other values. Suricata rules write T1071_001 for T1071.001.
 func (d *draft) technique(id string) {
 	id = strings.ReplaceAll(strings.ToUpper(strings.TrimSpace(id)), "_", ".")
-	if techniquePattern.MatchString(id) {
+	if techniquePattern.MatchString(id) && d.countCandidate() {
 		d.MitreTechniques = append(d.MitreTechniques, id)
 	}
 }
@@ -153,13 +176,18 @@ func (d *draft) observed(field string, value timestamp) {
 
 // oneLine returns s with single spaces in place of control characters and white space, and at most limit characters.
 func oneLine(s string, limit int) string {
-	s = strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
+	var line strings.Builder
+	isBreak := func(r rune) bool { return unicode.IsControl(r) || unicode.IsSpace(r) }
+	for word := range strings.FieldsFuncSeq(strings.ToValidUTF8(s, "\uFFFD"), isBreak) {
+		if line.Len() > utf8.UTFMax*limit {
+			break
 		}
-		return r
-	}, strings.ToValidUTF8(s, "\uFFFD"))
-	return truncate(strings.Join(strings.Fields(s), " "), limit)
+		if line.Len() > 0 {
+			line.WriteByte(' ')
+		}
+		line.WriteString(prefix(word, limit+1))
+	}
+	return truncate(line.String(), limit)
 }
 
 // truncate returns at most limit characters of s. An ellipsis replaces the rest.
@@ -168,7 +196,17 @@ func truncate(s string, limit int) string {
 	if utf8.RuneCountInString(s) <= limit {
 		return s
 	}
-	return string([]rune(s)[:limit-1]) + "…"
+	return prefix(s, limit-1) + "…"
+}
+
+// prefix returns the first n characters of s.
+func prefix(s string, n int) string {
+	for i := range s {
+		if n--; n < 0 {
+			return s[:i]
+		}
+	}
+	return s
 }
 
 func first[T any](s []T, n int) []T { return s[:min(n, len(s))] }

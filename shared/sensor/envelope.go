@@ -41,19 +41,18 @@ var envelopes = []string{"_source", "fields", "result", "_raw", "detail", "event
 const maxEnvelopes = 4
 
 // enveloped returns the record in the first envelope, or nil.
-func (r *record) enveloped() *record {
+func (r *record) enveloped() (*record, error) {
 	if r.has("suricata") {
 		return fromFilebeat(r)
 	}
 	for _, name := range envelopes {
 		value := []byte(r.fields[name])
-		var text string
-		if json.Unmarshal(value, &text) == nil {
-			value, _ = parseText([]byte(text))
+		if len(value) > 0 && value[0] == '"' {
+			value, _ = parseText([]byte(unquote(value)))
 		}
 		if len(value) > 0 && value[0] == '{' && json.Valid(value) {
 			return newRecord(value)
 		}
 	}
-	return nil
+	return nil, nil //nolint:nilnil // a record without an envelope is no error
 }

@@ -58,18 +58,20 @@ func Explain(r io.Reader, o Options, line, number int) (Explanation, error) {
 func (e *Explanation) begin(r *record, f format, mappings []*Mapping, d *draft) {
 	*e = Explanation{Format: f.name, draft: d}
 	if f.mapping != nil {
-		e.Unused = f.mapping.unused(r.decoded())
+		e.Unused = f.mapping.unused(r.root)
 	}
 	if slices.Contains(mappings, f.mapping) {
-		e.Missing = f.mapping.missing(r.decoded())
+		e.Missing = f.mapping.missing(r.root)
 	}
 	before := d.values()
 	d.trace = func(from string) {
 		after := d.values()
 		for _, field := range slices.Sorted(maps.Keys(after)) {
-			added := slices.DeleteFunc(slices.Clone(after[field]), func(v string) bool {
-				return slices.Contains(before[field], v)
-			})
+			known := map[string]bool{}
+			for _, v := range before[field] {
+				known[v] = true
+			}
+			added := slices.DeleteFunc(slices.Clone(after[field]), func(v string) bool { return known[v] })
 			if len(added) > 0 {
 				e.Steps = append(e.Steps, Step{from, field, strings.Join(added, ", ")})
 			}
@@ -101,7 +103,7 @@ func (d *draft) values() map[string][]string {
 }
 
 // unused returns the fields of a record that the mapping does not read.
-func (m *Mapping) unused(record any) []string {
+func (m *Mapping) unused(record node) []string {
 	used := map[string]bool{}
 	for _, p := range m.paths() {
 		for _, name := range p.fields() {
@@ -109,18 +111,20 @@ func (m *Mapping) unused(record any) []string {
 		}
 	}
 	var unused []string
-	for _, field := range leaves("", record) {
+	leaves := map[string]bool{}
+	addLeaves(leaves, "", record)
+	for field := range leaves {
 		parent := field[:max(0, strings.LastIndexByte(field, '.'))]
 		if name := strings.ToLower(field); !used[name] && !used[strings.ToLower(parent)+".*"] {
 			unused = append(unused, field)
 		}
 	}
 	slices.Sort(unused)
-	return slices.Compact(unused)
+	return unused
 }
 
 // missing returns the fields of the mapping that have no value in a record.
-func (m *Mapping) missing(record any) []string {
+func (m *Mapping) missing(record node) []string {
 	var missing []string
 	for _, p := range m.paths() {
 		if len(p.values(record)) == 0 {
@@ -167,22 +171,18 @@ func (p path) fields() []string {
 	return all
 }
 
-// leaves returns the names of all strings, numbers and booleans in a record.
-func leaves(name string, v any) []string {
-	var all []string
-	switch v := v.(type) {
-	case map[string]any:
-		for key, inner := range v {
-			all = append(all, leaves(strings.TrimPrefix(name+"."+key, "."), inner)...)
+// addLeaves adds the names of all strings, numbers and booleans in a value to a set. It truncates long names.
+func addLeaves(names map[string]bool, name string, v node) {
+	switch {
+	case v.isObject():
+		for field := range v.children() {
+			addLeaves(names, truncate(strings.TrimPrefix(name+"."+field.name(), "."), maxNames), field)
 		}
-	case []any:
-		for _, inner := range v {
-			all = append(all, leaves(name, inner)...)
+	case v.isList():
+		for element := range v.children() {
+			addLeaves(names, name, element)
 		}
-	default:
-		if !isEmpty(v) {
-			all = append(all, name)
-		}
+	case !v.isEmpty():
+		names[name] = true
 	}
-	return all
 }

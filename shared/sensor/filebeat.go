@@ -1,6 +1,7 @@
 package sensor
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -40,28 +41,33 @@ func mustPath(text string) path {
 }
 
 // fromFilebeat returns the EVE record in a document of the Suricata module of Filebeat, or nil.
-func fromFilebeat(r *record) *record {
-	eve := find(r.decoded(), mustPath("suricata.eve").alternatives[0])
-	if len(eve) != 1 {
-		return nil
+func fromFilebeat(r *record) (*record, error) {
+	eve := find(r.root, mustPath("suricata.eve").alternatives[0])
+	if len(eve) != 1 || !eve[0].isObject() {
+		return nil, nil //nolint:nilnil // another kind of record is no error
 	}
-	object, ok := eve[0].(map[string]any)
-	if !ok {
-		return nil
+	if err := r.checkDecodable(); err != nil {
+		return nil, err
+	}
+	var object map[string]any
+	dec := json.NewDecoder(bytes.NewReader(eve[0].raw()))
+	dec.UseNumber() // the text of a number stays as it is
+	if err := dec.Decode(&object); err != nil {
+		return nil, decodeError(Suricata, err)
 	}
 	for _, f := range eveFields {
-		if values := f.from.values(r.decoded()); len(values) == 1 {
+		if values := f.from.values(r.root); len(values) == 1 {
 			setMissing(object, f.eve, values[0])
 		} else if len(values) > 1 {
 			setMissing(object, f.eve, values)
 		}
 	}
-	if slices.Contains(mustPath("event.type").values(r.decoded()), "denied") {
+	if slices.Contains(mustPath("event.type").values(r.root), "denied") {
 		setMissing(object, "alert.action", "blocked")
 	}
 	data, err := json.Marshal(object)
 	if err != nil {
-		return nil
+		return nil, decodeError(Suricata, err)
 	}
 	return newRecord(data)
 }

@@ -77,14 +77,21 @@ var builtIn = sync.OnceValue(func() []*Mapping {
 // record is a record of a sensor in JSON.
 type record struct {
 	data   []byte
+	root   node
 	fields map[string]json.RawMessage
-	object any // the decoded record; see decoded
 }
 
-func newRecord(data []byte) *record {
-	r := &record{data: data}
-	_ = json.Unmarshal(data, &r.fields) // it is a valid object
-	return r
+// newRecord returns the record in a valid JSON object, or an error if it exceeds a limit.
+func newRecord(data []byte) (*record, error) {
+	root, err := parseTree(data)
+	if err != nil {
+		return nil, err
+	}
+	r := &record{data: data, root: root, fields: map[string]json.RawMessage{}}
+	for field := range root.children() {
+		r.fields[field.name()] = field.raw()
+	}
+	return r, nil
 }
 
 // has reports whether the record has all of the fields.
@@ -97,14 +104,12 @@ func (r *record) has(names ...string) bool {
 	return true
 }
 
-// decoded returns the record as maps, lists, strings, numbers and booleans.
-func (r *record) decoded() any {
-	if r.object == nil {
-		dec := json.NewDecoder(bytes.NewReader(r.data))
-		dec.UseNumber()           // the text of a number stays as it is
-		_ = dec.Decode(&r.object) // the record is valid JSON
+// checkDecodable returns an error if the record is too large to be decoded into structs and maps.
+func (r *record) checkDecodable() error {
+	if len(r.root.tree.spans) > maxDecodedValues {
+		return exceeded(maxDecodedValues, "values, which is the limit of its format")
 	}
-	return r.object
+	return nil
 }
 
 // format converts the records of one format.
@@ -127,8 +132,8 @@ var goFormats = []format{
 
 func (m *Mapping) format() format {
 	return format{Format(m.Format),
-		func(r *record) bool { return len(m.when) > 0 && matches(r.decoded(), m.when) },
-		func(r *record, d *draft) string { return m.mapRecord(r.decoded(), d) }, m,
+		func(r *record) bool { return len(m.when) > 0 && matches(r.root, m.when) },
+		func(r *record, d *draft) string { return m.mapRecord(r.root, d) }, m,
 	}
 }
 
@@ -176,21 +181,27 @@ func (o Options) recognise(data []byte) (*record, format, error) {
 	if err != nil {
 		return nil, format{}, err
 	}
-	outermost := newRecord(data)
+	outermost, err := newRecord(data)
+	if err != nil {
+		return nil, format{}, err
+	}
 	innermost := outermost
-	for r, n := outermost, 0; r != nil && n <= maxEnvelopes; r, n = r.enveloped(), n+1 {
+	for r, n := outermost, 0; r != nil && n <= maxEnvelopes; n++ {
 		innermost = r
 		for _, f := range all {
 			if f.fits(r) {
 				return r, f, nil
 			}
 		}
+		if r, err = r.enveloped(); err != nil {
+			return nil, format{}, err
+		}
 	}
 	if len(all) == 1 { // the caller has chosen the format
 		return outermost, all[0], nil
 	}
 	for _, m := range o.Mappings {
-		if c := failed(innermost.decoded(), m.when); c != nil {
+		if c := failed(innermost.root, m.when); c != nil {
 			return nil, format{}, fault.New(fault.Invalid, "no format fits; the mapping %s does not, because %s", m.Format, c.failure())
 		}
 	}

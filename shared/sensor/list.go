@@ -2,7 +2,6 @@ package sensor
 
 import (
 	"bufio"
-	"bytes"
 	"slices"
 	"strings"
 )
@@ -37,6 +36,7 @@ func findList(r *bufio.Reader, more []string) (start, depth int, pretty bool) {
 		text    = -1     // where the current text begins
 		escaped bool
 		comma   bool // a comma and a line break precede the current byte
+		last    byte // the last byte that is no white space
 	)
 	head := buffered(r, 0)
 	for n := 0; ; n++ {
@@ -45,11 +45,17 @@ func findList(r *bufio.Reader, more []string) (start, depth int, pretty bool) {
 				return 0, 0, pretty
 			}
 		}
+		for text >= 0 && !escaped && n+1 < len(head) && head[n] != '"' && head[n] != '\\' {
+			n++ // most bytes are inside texts
+		}
 		c := head[n]
 		// A key that follows a line break shows that the object has several lines. Another object would show that the line
 		// is damaged.
 		pretty = pretty || comma && c == '"' && len(keys) == 1
-		comma = comma && isSpace(c) || c == '\n' && text < 0 && n > 0 && endsWithComma(head[:n])
+		comma = comma && isSpace(c) || c == '\n' && text < 0 && last == ','
+		if !isSpace(c) {
+			last = c
+		}
 		if text >= 0 {
 			switch {
 			case escaped:
@@ -80,14 +86,10 @@ func findList(r *bufio.Reader, more []string) (start, depth int, pretty bool) {
 		case '}', ']':
 			keys = keys[:max(0, len(keys)-1)]
 		}
-		if len(keys) == 0 { // the object has ended, or the reader is at something else
+		if len(keys) == 0 || len(keys) > maxDepth { // the object has ended or is invalid, or it is something else
 			return 0, 0, pretty
 		}
 	}
-}
-
-func endsWithComma(line []byte) bool {
-	return bytes.HasSuffix(bytes.TrimRight(line, " \t\r\n"), []byte(","))
 }
 
 // buffered returns the buffered data of r without consuming it. If the buffer has at most n bytes, it waits for one
@@ -105,12 +107,24 @@ func buffered(r *bufio.Reader, n int) []byte {
 // [recordLists] must allow all outerKeys except the last. morePaths are the paths of further lists, which may follow
 // any keys.
 func isRecordList(keys []string, key string, outerKeys, morePaths []string) bool {
-	path := strings.Join(append(slices.Clone(keys[1:]), key), ".")
-	allowed, known := recordLists[path]
-	for _, name := range outerKeys[:max(0, len(outerKeys)-1)] {
-		known = known && slices.Contains(allowed, name)
+	isPath := func(path string) bool { // joining the keys would take long for long keys
+		for _, outer := range keys[1:] {
+			rest, ok := strings.CutPrefix(path, outer)
+			if !ok || !strings.HasPrefix(rest, ".") {
+				return false
+			}
+			path = rest[1:]
+		}
+		return path == key
 	}
-	return known || slices.Contains(morePaths, path)
+	for path, allowed := range recordLists {
+		if isPath(path) && !slices.ContainsFunc(outerKeys[:max(0, len(outerKeys)-1)], func(name string) bool {
+			return !slices.Contains(allowed, name)
+		}) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(morePaths, isPath)
 }
 
 // followedByObject reports whether the first element of a list is an object, or the list is empty. n is the number of

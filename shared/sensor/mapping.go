@@ -57,7 +57,7 @@ type Mapping struct {
 	MitreTechniques rule    `yaml:"mitre_techniques"`
 
 	when, only []condition
-	rows       []mapping[any]
+	rows       []mapping[node]
 }
 
 // rule says how a field of the alert is filled.
@@ -340,7 +340,7 @@ func (r rule) String() string {
 }
 
 // values returns the values of all fields of the rule, or its fixed text.
-func (r rule) values(record any) (all []string) {
+func (r rule) values(record node) (all []string) {
 	if r.Text != "" {
 		return []string{r.Text}
 	}
@@ -351,7 +351,7 @@ func (r rule) values(record any) (all []string) {
 }
 
 // value returns the first result of [rule.values], or an empty string if there is none.
-func (r rule) value(record any) string {
+func (r rule) value(record node) string {
 	if all := r.values(record); len(all) > 0 {
 		return all[0]
 	}

@@ -1,13 +1,11 @@
 package sensor
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -132,11 +130,12 @@ func (c condition) failure() string {
 }
 
 // holds reports whether the record fulfils the condition.
-func (c condition) holds(record any) bool {
+func (c condition) holds(record node) bool {
 	for _, sections := range c.field.alternatives {
 		for _, v := range find(record, sections) {
-			if len(c.values) == 0 && !isEmpty(v) ||
-				slices.ContainsFunc(c.values, func(r *regexp.Regexp) bool { return r.MatchString(scalar(v)) }) {
+			text := v.scalar()
+			if len(c.values) == 0 && (text != "" || !v.isEmpty()) ||
+				slices.ContainsFunc(c.values, func(r *regexp.Regexp) bool { return r.MatchString(text) }) {
 				return !c.not
 			}
 		}
@@ -146,11 +145,11 @@ func (c condition) holds(record any) bool {
 
 // values returns the strings, numbers and booleans of the field as strings, without empty ones. If the path has
 // alternatives, it uses the first one that has a value.
-func (p path) values(record any) []string {
+func (p path) values(record node) []string {
 	for _, sections := range p.alternatives {
 		var texts []string
 		for _, v := range find(record, sections) {
-			if s := scalar(v); s != "" {
+			if s := v.scalar(); s != "" {
 				texts = append(texts, s)
 			}
 		}
@@ -162,7 +161,7 @@ func (p path) values(record any) []string {
 }
 
 // value returns the first result of [path.values], or an empty string if there is none.
-func (p path) value(record any) string {
+func (p path) value(record node) string {
 	if all := p.values(record); len(all) > 0 {
 		return all[0]
 	}
@@ -170,87 +169,45 @@ func (p path) value(record any) string {
 }
 
 // find returns all values of a field. It looks into each element of a list.
-func find(v any, sections []section) []any {
-	found := []any{v}
+func find(v node, sections []section) []node {
+	found := []node{v}
 	for _, s := range sections {
-		var next []any
+		var next []node
 		for _, v := range found {
-			next = append(next, get(v, s.names)...)
+			next = appendValues(next, v, s.names)
 		}
 		if found = next; s.only != nil {
-			found = nil
-			for _, v := range next {
-				if s.only.holds(v) {
-					found = append(found, v)
-				}
-			}
+			found = slices.DeleteFunc(next, func(v node) bool { return !s.only.holds(v) })
 		}
 	}
 	return found
 }
 
-// get returns the values at a path of names inside v. One key can consist of several names that are joined by dots, as
-// in documents of Elasticsearch.
-func get(v any, names []string) []any {
-	if list, ok := v.([]any); ok {
-		var all []any
-		for _, e := range list {
-			all = append(all, get(e, names)...)
+// appendValues appends the values at a path of names inside v. One key can consist of several names that are joined by
+// dots, as in documents of Elasticsearch.
+func appendValues(all []node, v node, names []string) []node {
+	switch {
+	case v.isList():
+		for e := range v.children() {
+			all = appendValues(all, e, names)
 		}
-		return all
-	}
-	if len(names) == 0 {
-		return []any{v}
-	}
-	object, ok := v.(map[string]any)
-	if !ok {
-		return nil
-	}
-	if names[0] == "*" {
-		var all []any
-		for _, key := range slices.Sorted(maps.Keys(object)) {
-			all = append(all, get(object[key], names[1:])...)
+	case len(names) == 0:
+		all = append(all, v)
+	case !v.isObject():
+	case names[0] == "*":
+		fields := map[string]node{}
+		for field := range v.children() {
+			fields[field.name()] = field
 		}
-		return all
-	}
-	for n := len(names); n > 0; n-- {
-		if inner, ok := member(object, strings.Join(names[:n], ".")); ok {
-			if found := get(inner, names[n:]); len(found) > 0 {
-				return found
+		for _, name := range slices.Sorted(maps.Keys(fields)) {
+			all = appendValues(all, fields[name], names[1:])
+		}
+	default:
+		for n, before := len(names), len(all); n > 0 && len(all) == before; n-- {
+			if inner, ok := v.member(strings.Join(names[:n], ".")); ok {
+				all = appendValues(all, inner, names[n:])
 			}
 		}
 	}
-	return nil
-}
-
-// member returns the member of an object with the given name. If no name is equal, it ignores letter case.
-func member(object map[string]any, name string) (any, bool) {
-	if v, ok := object[name]; ok {
-		return v, true
-	}
-	for key, v := range object {
-		if len(key) == len(name) && strings.EqualFold(key, name) {
-			return v, true
-		}
-	}
-	return nil, false
-}
-
-// scalar returns a text, number or boolean as trimmed text, and an empty text for anything else.
-func scalar(v any) string {
-	switch v := v.(type) {
-	case string:
-		return strings.TrimSpace(v)
-	case json.Number:
-		return v.String()
-	case bool:
-		return strconv.FormatBool(v)
-	}
-	return ""
-}
-
-// isEmpty reports whether v is null or a blank text.
-func isEmpty(v any) bool {
-	_, isText := v.(string)
-	return v == nil || isText && scalar(v) == ""
+	return all
 }

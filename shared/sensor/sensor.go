@@ -52,21 +52,28 @@ type Record struct {
 // line.
 func Read(r io.Reader, o Options) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
-		encoded := false
+		text, encoded := limited(r, o.MaxBytes), false
 		if o.From.Offset == 0 {
 			var err error
-			if r, encoded, err = decode(r); err != nil {
+			if text, encoded, err = decode(r, o.MaxBytes, nil); err != nil {
 				yield(Record{Line: 1}, err)
 				return
 			}
 		}
-		if o.MaxBytes > 0 {
-			r = &limitedReader{r, o.MaxBytes, o.MaxBytes}
+		for rec, err := range o.records(o.newSplitter(text)) {
+			if encoded {
+				rec.Next = Position{}
+			}
+			if !yield(rec, err) {
+				return
+			}
 		}
-		s := newSplitter(r, o.From)
-		for _, m := range o.Mappings {
-			s.lists = append(s.lists, m.Records)
-		}
+	}
+}
+
+// records converts the records of a splitter.
+func (o Options) records(s *splitter) iter.Seq2[Record, error] {
+	return func(yield func(Record, error) bool) {
 		for {
 			v, err := s.next()
 			if errors.Is(err, io.EOF) {
@@ -81,14 +88,19 @@ func Read(r io.Reader, o Options) iter.Seq2[Record, error] {
 			default:
 				rec.Alert, rec.Skipped, rec.Refused = o.convert(v.data, v.raw)
 			}
-			if encoded {
-				rec.Next = Position{}
-			}
 			if !yield(rec, err) || err != nil {
 				return
 			}
 		}
 	}
+}
+
+// limited returns a reader that fails if r has more than limit bytes. 0 is no limit.
+func limited(r io.Reader, limit int64) io.Reader {
+	if limit <= 0 {
+		return r
+	}
+	return &limitedReader{r, limit, limit}
 }
 
 // limitedReader returns an error if r has more than limit bytes.
@@ -115,17 +127,13 @@ func Map(data []byte, o Options) (alert *federation.NewAlert, skipped string, er
 
 // convert converts a record in JSON. raw is the original text of a record that had another format, and nil otherwise.
 func (o Options) convert(data, raw []byte) (alert *federation.NewAlert, skipped string, err error) {
-	if len(data) == 0 || data[0] != '{' && data[0] != '[' && !json.Valid(data) {
-		return nil, "", fault.New(fault.Invalid, "unknown text: a record is a JSON object, a line of CEF, LEEF or fast.log, "+
-			"or a row of CSV after a header with the names of the columns")
-	}
-	if !json.Valid(data) {
-		return nil, "", fault.New(fault.Invalid, "invalid JSON: %v", syntaxError(data))
-	}
-	if data[0] != '{' {
-		return nil, "", fault.New(fault.Invalid, "a record must be a JSON object")
+	if err := checkObject(data); err != nil {
+		return nil, "", err
 	}
 	rec, f, err := o.recognise(data)
+	if err == nil && f.mapping == nil {
+		err = rec.checkDecodable()
+	}
 	if err != nil {
 		return nil, "", err
 	}
@@ -147,6 +155,26 @@ func (o Options) convert(data, raw []byte) (alert *federation.NewAlert, skipped 
 		return nil, "", err
 	}
 	return &n, "", nil
+}
+
+// checkObject returns an error unless data is a valid JSON object.
+func checkObject(data []byte) error {
+	isValid := json.Valid(data)
+	isText := len(data) == 0 || data[0] != '{' && data[0] != '['
+	switch {
+	case isValid && data[0] == '{':
+		return nil
+	case isValid:
+		return fault.New(fault.Invalid, "a record must be a JSON object")
+	case isText && len(data) > maxText:
+		return tooLarge(len(data), maxText)
+	case isText:
+		return fault.New(fault.Invalid, "unknown text: a record is a JSON object, a line of CEF, LEEF or fast.log, "+
+			"or a row of CSV after a header with the names of the columns")
+	case isTooDeep(data):
+		return errTooDeep
+	}
+	return fault.New(fault.Invalid, "invalid JSON: %v", syntaxError(data))
 }
 
 func syntaxError(data []byte) error {

@@ -26,7 +26,7 @@ var cefLevels = map[federation.Severity]float64{
 
 // setSeverity sets the severity of the alert. It uses medium if the record has no severity or an unknown one, so that a
 // person looks at the alert.
-func (r rule) setSeverity(record any, d *draft) {
+func (r rule) setSeverity(record node, d *draft) {
 	d.Severity = federation.Medium
 	v := r.value(record)
 	if v == "" {

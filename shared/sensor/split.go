@@ -11,9 +11,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
-// MaxRecord is the maximum size of a record in bytes. A MISP event can have many thousand attributes.
-const MaxRecord = 16 << 20
-
 // Shape is the way in which a stream contains its records.
 type Shape string
 
@@ -55,6 +52,8 @@ type splitter struct {
 	line   int // of the next byte, from 1
 	buf    []byte
 	lists  []string // further paths to lists of records; see recordLists
+	// countOnly makes the splitter find only the ends of the records. It then keeps at most [maxText] bytes.
+	countOnly bool
 	// The state of an [Array] or [List].
 	inside bool // its opening bracket has been read
 	first  bool // the next element is the first one
@@ -63,10 +62,14 @@ type splitter struct {
 	table  *table
 }
 
-func newSplitter(r io.Reader, from Position) *splitter {
+func (o Options) newSplitter(r io.Reader) *splitter {
+	from := o.From
 	s := &splitter{r: bufio.NewReaderSize(r, bufferSize), shape: from.Shape, offset: from.Offset, line: from.Line + 1}
 	s.inside = from.Shape == Array || from.Shape == List // a position in a list is always after an element
 	s.depth = from.Depth
+	for _, m := range o.Mappings {
+		s.lists = append(s.lists, m.Records)
+	}
 	if from.Shape == Table {
 		if s.table = newTable(from.Header); s.table == nil {
 			s.shape = ""
@@ -81,7 +84,7 @@ func (s *splitter) position() Position {
 	case List:
 		p.Depth = s.depth
 	case Table:
-		p.Header = s.table.header
+		p.Header = s.table.headerLines()
 	}
 	return p
 }
@@ -92,7 +95,7 @@ var errListEnd = errors.New("the list has ended")
 // next returns the next record, or io.EOF.
 func (s *splitter) next() (value, error) {
 	for {
-		if s.shape == "" {
+		for s.shape == "" {
 			if err := s.detectShape(); err != nil {
 				return value{}, err
 			}
@@ -122,7 +125,7 @@ func (s *splitter) next() (value, error) {
 	}
 }
 
-// detectShape detects the shape from the first record or line.
+// detectShape detects the shape from the first record or line. If it has only skipped a line, the shape stays empty.
 func (s *splitter) detectShape() error {
 	if mark, err := s.r.Peek(3); err == nil && string(mark) == "\uFEFF" {
 		s.discard(3)
@@ -141,10 +144,9 @@ func (s *splitter) detectShape() error {
 		}
 	default:
 		if start, _ := s.r.Peek(4); string(start) == "sep=" { // Excel writes this line before the header
-			if _, _, err := s.readLine(); err != nil {
-				return err
-			}
-			return s.detectShape()
+			s.shape = ""
+			_, _, err := s.readLine()
+			return err
 		}
 		if s.table = findTable(s.r); s.table != nil {
 			s.shape = Table
@@ -178,12 +180,14 @@ func (s *splitter) textLine() (value, error) {
 			return value{}, err
 		}
 		v.next = s.position()
-		if size > MaxRecord {
-			v.err = tooLarge(size)
+		switch {
+		case size > s.maxKept():
+			v.err = tooLarge(size, MaxRecord)
 			return v, nil
-		}
-		if len(bytes.TrimSpace(s.buf)) == 0 {
+		case len(bytes.TrimSpace(bytes.Trim(s.buf, padding))) == 0:
 			continue
+		case s.countOnly:
+			return v, nil
 		}
 		if v.data, v.raw = parseText(s.buf); len(v.data) > 0 {
 			if !complete && !json.Valid(v.data) {
@@ -198,9 +202,10 @@ func (s *splitter) textLine() (value, error) {
 func (s *splitter) row() (value, error) {
 	for {
 		v := value{line: s.line}
-		start := s.position()
+		start := s.offset
 		size, complete, err := s.readLine()
-		for err == nil && complete && size <= MaxRecord && s.table.isOpen(s.buf) {
+		for read := 0; err == nil && complete && size <= maxText && s.table.isOpen(s.buf[read:], read > 0); {
+			read = len(s.buf)
 			size, complete, err = s.readMore()
 		}
 		if err != nil {
@@ -208,26 +213,35 @@ func (s *splitter) row() (value, error) {
 		}
 		line := bytes.TrimRight(s.buf, "\r\n")
 		switch {
-		case size > MaxRecord:
-			v.err = tooLarge(size)
+		case size > maxText:
+			v.err = tooLarge(size, maxText)
 		case isBlank(line):
 			continue
+		case s.table.zeek && line[0] == '#' && size > bufferSize: // the limit of a header of CSV too
+			v.err = tooLarge(size, bufferSize)
 		case s.table.zeek && line[0] == '#':
 			s.table.zeekHeader(string(line))
 			continue
-		default:
+		case !s.countOnly:
 			v.data, v.err = s.table.row(string(line))
 			v.raw = line
 		}
 		if v.next = s.position(); !complete && v.err != nil {
-			v.next = start
+			v.next.Offset, v.next.Line = start, v.line-1
 		}
 		return v, nil
 	}
 }
 
-// readLine reads a line into buf if it has at most [MaxRecord] bytes. complete is false if the line has no line break
-// yet.
+// maxKept returns the maximum size in bytes of a record that the splitter keeps in memory.
+func (s *splitter) maxKept() int {
+	if s.countOnly {
+		return maxText
+	}
+	return MaxRecord
+}
+
+// readLine reads a line into buf if it has at most maxKept bytes. complete is false if the line has no line break yet.
 func (s *splitter) readLine() (size int, complete bool, err error) {
 	s.buf = s.buf[:0]
 	return s.readMore()
@@ -239,8 +253,10 @@ func (s *splitter) readMore() (size int, complete bool, err error) {
 	for {
 		part, err := s.r.ReadSlice('\n')
 		s.offset += int64(len(part))
-		size += len(bytes.TrimRight(part, "\r\n"))
-		if size <= MaxRecord {
+		if size += len(part); err == nil || errors.Is(err, io.EOF) { // the line break does not count
+			size -= len(part) - len(bytes.TrimRight(part, "\r\n"))
+		}
+		if size <= s.maxKept() {
 			s.buf = append(s.buf, part...)
 		}
 		switch {
@@ -353,14 +369,14 @@ func (s *splitter) jsonValue() (value, error) {
 		if err != nil {
 			return value{}, fmt.Errorf("reading line %d: %w", s.line, err)
 		}
-		if b.depth == 0 && !b.quoted && s.offset > start && (c == ',' || c == ']' || c == '}' || isSpace(c)) {
+		if b.depth == 0 && !b.quoted && s.offset > start && (isEndOfValue(c) || isSpace(c)) {
 			if err := s.r.UnreadByte(); err != nil {
 				return value{}, fmt.Errorf("reading line %d: %w", s.line, err)
 			}
 			break
 		}
 		s.count(c)
-		if s.offset-start <= MaxRecord {
+		if !s.countOnly && s.offset-start <= MaxRecord {
 			s.buf = append(s.buf, c)
 		}
 		b.add(c)
@@ -372,10 +388,14 @@ func (s *splitter) jsonValue() (value, error) {
 		}
 	}
 	if size := s.offset - start; size > MaxRecord {
-		v.err = tooLarge(int(size))
+		v.err = tooLarge(int(size), MaxRecord)
 		return v, nil
 	}
-	if !json.Valid(s.buf) {
+	if !s.countOnly && !json.Valid(s.buf) {
+		if isTooDeep(s.buf) {
+			v.err = errTooDeep
+			return v, nil
+		}
 		err := syntaxError(s.buf)
 		var syntax *json.SyntaxError
 		if errors.As(err, &syntax) {
@@ -427,10 +447,6 @@ func (s *splitter) syntaxError(at int64, what string, err error) error {
 		what += ": " + err.Error()
 	}
 	return fault.New(fault.Invalid, "line %d, byte %d: %s; the rest of the file cannot be read", s.line, at, what)
-}
-
-func tooLarge(size int) error {
-	return fault.New(fault.TooLarge, "the record has %d bytes; the limit is %d", size, MaxRecord)
 }
 
 func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }

@@ -17,7 +17,8 @@ import (
 
 // table is a stream of rows after a header with the names of the columns: a CSV file, or a log of Zeek.
 type table struct {
-	header    string // the header lines that are needed to read the rows
+	header    string // see headerLines
+	isChanged bool   // header is out of date
 	columns   []string
 	separator rune
 	zeek      bool
@@ -70,8 +71,17 @@ func (t *table) zeekHeader(line string) {
 		}
 		return
 	}
-	separator := string(t.separator)
-	t.header = "#path" + separator + t.path + "\n#fields" + separator + strings.Join(t.columns, separator)
+	t.isChanged = true
+}
+
+// headerLines returns the header lines that are needed to read the next rows.
+func (t *table) headerLines() string {
+	if t.isChanged {
+		separator := string(t.separator)
+		t.header = "#path" + separator + t.path + "\n#fields" + separator + strings.Join(t.columns, separator)
+		t.isChanged = false
+	}
+	return t.header
 }
 
 func (t *table) cells(line string) ([]string, error) {
@@ -88,14 +98,14 @@ func (t *table) cells(line string) ([]string, error) {
 	return r.Read()
 }
 
-// isOpen reports whether the text ends inside a quoted cell, so that the row continues on the next line. Only a quote at
-// the start of a cell opens one.
-func (t *table) isOpen(text []byte) bool {
+// isOpen reports whether a line ends inside a quoted cell, so that the row continues on the next line. Only a quote at
+// the start of a cell opens one. isQuoted is set if the line begins inside a quoted cell.
+func (t *table) isOpen(line []byte, isQuoted bool) bool {
 	if t.zeek {
 		return false
 	}
-	isQuoted, atStart := false, true
-	for _, c := range string(text) {
+	atStart := true
+	for _, c := range string(line) {
 		switch {
 		case c == '"' && (isQuoted || atStart):
 			isQuoted, atStart = !isQuoted, true // a second quote opens it again, because it stands for a quote

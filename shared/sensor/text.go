@@ -9,14 +9,19 @@ import (
 	"unicode"
 )
 
+// padding contains the characters that are ignored around a record. An interrupted write can leave NUL bytes.
+const padding = " \t\r\n\x00"
+
 // parseText returns the record in a text as JSON. raw is the text itself if its format is not JSON, and nil otherwise.
 func parseText(text []byte) (object, raw []byte) {
-	text = bytes.Trim(text, " \t\r\n\x00") // an interrupted write can leave NUL bytes
-	if len(text) > 0 && text[0] == '{' {   // most records
+	text = bytes.Trim(text, padding)
+	if len(text) > 0 && text[0] == '{' { // most records
 		return text, nil
 	}
-	if object, ok := parseLine(string(text)); ok {
-		return object, text
+	if len(text) <= maxText {
+		if object, ok := parseLine(string(text)); ok {
+			return object, text
+		}
 	}
 	return withoutHeader(text), nil
 }

@@ -15,7 +15,10 @@ type wazuhField struct {
 }
 
 // fieldName returns a name in lower case and without underscores, because decoders write srcip, src_ip and srcIp.
-func fieldName(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
+// It cuts long names, which no mapping reads.
+func fieldName(name string) string {
+	return strings.ToLower(strings.ReplaceAll(prefix(name, maxNames), "_", ""))
+}
 
 // addFields adds all strings in an object, at any depth.
 func (w *wazuhAlert) addFields(name string, object map[string]any) {
@@ -105,7 +108,7 @@ var wazuhDataMappings = []mapping[wazuhAlert]{
 // addHashes adds a hash, or a list such as "MD5=…,IMPHASH=…" from Sysmon. It ignores hashes whose algorithm is no IOC
 // type. An import hash (IMPHASH), for example, looks like an MD5 hash but is none.
 func addHashes(d *draft, list string) {
-	for _, h := range strings.Split(list, ",") {
+	for h := range strings.SplitSeq(list, ",") {
 		if algorithm, hash, named := strings.Cut(h, "="); named {
 			d.ioc(federation.IOCType(algorithm), hash)
 		} else {
