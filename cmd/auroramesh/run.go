@@ -6,14 +6,21 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/functions"
+	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/systemd"
 )
+
+// gatewayMemory is the default of GOMEMLIMIT in bytes for a process that runs only the gateway. Without it, the garbage
+// of large requests could double the memory that they have reserved, and exceed the 256 MiB of a container.
+const gatewayMemory = 180 << 20
 
 type runCmd struct {
 	Functions []string `arg:"" optional:"" name:"function" help:"Functions to run in this process. Default: all."`
@@ -35,6 +42,9 @@ func (c runCmd) Run(ctx context.Context, io *stdio) error {
 	log := newLog(s, io)
 	for _, v := range settings.Unknown(environ()) {
 		log.Warn("unknown environment variable ignored", "variable", v.Name, "similar_setting", cmp.Or(v.Meant, "none"))
+	}
+	if slices.Equal(c.Functions, []string{gateway.Name}) && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(gatewayMemory)
 	}
 	if c.Migrate {
 		if _, err := migrate(ctx, s); err != nil {

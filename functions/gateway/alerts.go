@@ -249,7 +249,7 @@ func mayOnlyRaise(ctx context.Context) bool {
 	return !p.May(access.AlertsWrite) && !p.May(access.AlertsRead)
 }
 
-// visibleAlertID returns the ID of the alert to which a record belongs, or "" if the principal of ctx must not learn it.
+// visibleAlertID returns the ID of the alert of a record, or "" if the principal of ctx must not learn it.
 func visibleAlertID(ctx context.Context, result ask.RaiseResult) string {
 	if mayOnlyRaise(ctx) && !result.Created {
 		return ""

@@ -58,6 +58,11 @@ func (b *body[T]) Resolve(ctx huma.Context) []error {
 	if err != nil {
 		return []error{err}
 	}
+	release, err := reserveForJSON(ctx.Context(), data)
+	if err != nil {
+		return []error{err}
+	}
+	defer release()
 	if err := decode(data, schema, &b.Value); err != nil {
 		return []error{err}
 	}
@@ -379,6 +384,9 @@ func checkType(wrong *fault.Fields, name string, raw json.RawMessage, schema *hu
 		}
 		if ok {
 			for i, e := range elements {
+				if len(*wrong) >= maxFieldErrors {
+					break
+				}
 				at := name + "[" + strconv.Itoa(i) + "]"
 				if string(e) == "null" {
 					wrong.Add(at, "null", describeValue(schema.Items))

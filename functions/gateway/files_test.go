@@ -117,3 +117,13 @@ func TestFormAttachesFileWithoutScript(t *testing.T) {
 		t.Errorf("entries: %+v", s.appended)
 	}
 }
+
+func TestUploadFormWithManyFieldsIsRejected(t *testing.T) {
+	s := newWholeSite(t)
+	form := strings.Repeat("--b\r\nContent-Disposition: form-data; name=\"text\"\r\n\r\nx\r\n", 11) + "--b--\r\n"
+	r := s.do(t, http.MethodPost, "/alerts/evidence", form, "Content-Type", "multipart/form-data; boundary=b",
+		"Aurora-Person", "ana")
+	if r.status != http.StatusRequestEntityTooLarge {
+		t.Errorf("got %d", r.status)
+	}
+}

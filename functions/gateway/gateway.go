@@ -20,11 +20,11 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -135,6 +135,7 @@ func newGateway(c Config) *gateway {
 		metrics: newMetrics(c.Registry, c.Site.ID), streams: &streamCounter{by: map[string]int{}}, routes: newRoutes(),
 		credentials: newCredentialCache(c.Now), mappings: newMappingDir(c.Mappings, c.Log),
 		requests: newRateLimiter(c.RatePerSecond, c.Now), signIns: newRateLimiter(signInRate, c.Now),
+		bodies: semaphore.NewWeighted(bodyMemory), decoding: semaphore.NewWeighted(decodingMemory),
 	}
 	g.audit = &batcher[access.Entry, struct{}]{
 		timeoutError: g.timeoutError(ask.AppendAudit.Function), send: g.writeAudit,
@@ -192,7 +193,8 @@ type gateway struct {
 	topology    *batcher[ask.None, encoded[federation.Topology]]
 	streams     *streamCounter
 	mappings    *mappingDir
-	ingested    atomic.Int64 // the size of all records in memory, in bytes
+	bodies      *semaphore.Weighted // see [bodyMemory]
+	decoding    *semaphore.Weighted // see [decodingMemory]
 }
 
 // withCallTimeout returns a context for calling a function. All calls of one request share [CallTimeout]. For an event

@@ -33,8 +33,8 @@ const (
 )
 
 const (
-	// maxIngestMemory is the maximum total size in bytes of the sensor records that all requests hold in memory.
-	maxIngestMemory = 4 * MaxIngest
+	// maxDetails is the maximum total size in bytes of the reasons and warnings in a response.
+	maxDetails = 2 << 20
 	// ingestTimeout is the maximum time for a request with sensor records, from reading its body to the response.
 	ingestTimeout = 5 * time.Minute
 )
@@ -149,127 +149,174 @@ func (g *gateway) ingest(ctx context.Context, in *rawInput, o sensor.Options) (a
 	if err := errors.Join(control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)); err != nil {
 		return ask.IngestReport{}, fmt.Errorf("setting the deadline of a request: %w", err)
 	}
-	records := recordList{total: &g.ingested}
-	defer records.release()
-	if err := records.read(ctx, in.http.BodyReader(), o); err != nil {
+	memory := reservation{pool: g.bodies}
+	defer memory.release()
+	records, err := loadRecords(ctx, in.http, o, &memory)
+	if err != nil {
 		return ask.IngestReport{}, err
 	}
-	if len(records.requests) > 0 {
-		state.callDeadline = time.Now().Add(CallTimeout)
-	}
-	if err := g.raiseRecords(ctx, &records); err != nil {
+	decoding := reservation{pool: g.decoding}
+	defer decoding.release()
+	if err := decoding.add(ctx, memoryToConvert(records)); err != nil {
 		return ask.IngestReport{}, err
 	}
-	return records.report(), nil
+	state.callDeadline = time.Now().Add(CallTimeout)
+	return g.raiseRecords(ctx, records)
 }
 
-// raiseRecords stores the alerts batch by batch, not concurrently, so that several records of the same finding are
-// stored in their order.
-func (g *gateway) raiseRecords(ctx context.Context, l *recordList) error {
-	for start := 0; start < len(l.requests); {
-		end, size := start, 0
-		for end < len(l.requests) && end-start < ask.MaxRaiseBatch &&
-			(end == start || size+len(l.requests[end].data) <= ask.MaxRaiseBatchBytes) {
-			size += len(l.requests[end].data)
-			end++
+// loadRecords reads a body into memory and checks its limits. If it returns an error, no record may be stored.
+func loadRecords(ctx context.Context, r huma.Context, o sensor.Options, memory *reservation) (*sensor.Loaded, error) {
+	errTooLarge := fault.New(fault.TooLarge,
+		"the body exceeds the limit of %d bytes: send the records in several requests", MaxIngest)
+	// Many clients read no response until they have sent the whole body. The result is a read error, if any.
+	discardRest := func() error {
+		memory.release()
+		_, err := io.Copy(io.Discard, r.BodyReader())
+		return err
+	}
+	if size, err := strconv.ParseInt(r.Header("Content-Length"), 10, 64); err == nil && size > MaxIngest {
+		if r.Header("Expect") == "" { // otherwise the client has sent nothing yet
+			_ = discardRest() // it fails at the limit
 		}
-		batch := make([][]byte, 0, end-start)
-		for _, r := range l.requests[start:end] {
-			batch = append(batch, r.data)
+		return nil, errTooLarge
+	}
+	reserve := func(bytes int) error { return memory.add(ctx, bytes) }
+	if err := reserve(readerMemory); err != nil {
+		_ = discardRest() // the first error counts
+		return nil, err
+	}
+	o.MaxBytes = MaxIngest
+	records, err := sensor.Load(ctx, r.BodyReader(), o, MaxIngestRecords, reserve)
+	if err == nil && records.Records <= MaxIngestRecords {
+		return records, nil
+	}
+	var over *http.MaxBytesError
+	switch rest := discardRest(); {
+	case errors.As(rest, &over), fault.Is(err, fault.TooLarge):
+		return nil, errTooLarge
+	case err == nil:
+		return nil, fault.New(fault.TooLarge, "the body exceeds the limit of %d records: send them in several requests",
+			MaxIngestRecords)
+	case fault.Is(err, fault.Unavailable), fault.Is(err, fault.Unsupported):
+		return nil, err
+	}
+	return nil, fault.New(fault.Malformed, "the body is incomplete or damaged")
+}
+
+// raiseRecords converts the records and stores their alerts batch by batch. It sends one batch at a time, so that
+// several records of the same finding are stored in their order.
+func (g *gateway) raiseRecords(ctx context.Context, records *sensor.Loaded) (ask.IngestReport, error) {
+	l := resultList{results: make([]ask.IngestResult, 0, records.Records+1)}
+	var batch recordBatch
+	flush := func() error {
+		if len(batch.requests) == 0 {
+			return nil
 		}
-		raised, err := g.raiseAll(ctx, batch)
-		if err != nil {
-			f := fault.Of(err)
-			if f.Code == fault.Internal {
-				return err
-			}
+		raised, err := g.raiseAll(ctx, batch.requests)
+		if f := fault.Of(err); f != nil && f.Code != fault.Internal {
 			return fault.New(f.Code, "%s; %d of %d records are already stored: send all records again; "+
 				"the site recognises stored records that have an ID or a time, and counts other stored records twice",
-				f.Message, start, len(l.requests))
+				f.Message, batch.indexes[0], records.Records)
 		}
 		for i, one := range raised {
-			l.requests[start+i].setResult(ctx, one)
+			l.setRaised(ctx, batch.indexes[i], one)
 		}
-		start = end
+		batch = recordBatch{}
+		return err
 	}
-	return nil
-}
-
-// recordList contains the sensor records of a request.
-type recordList struct {
-	results  []*ask.IngestResult // one per record
-	requests []*recordRequest    // of the records that are alerts
-	size     int64
-	total    interface{ Add(int64) int64 } // the size of the records of all requests
-}
-
-// recordRequest is the request to store the alert of one sensor record. result is the result for that record.
-type recordRequest struct {
-	result *ask.IngestResult
-	data   []byte // an [ask.RaiseRequest] as JSON
-}
-
-func (l *recordList) release() { l.total.Add(-l.size) }
-
-// read reads the sensor records of a body. If it returns an error, none of them may be stored.
-func (l *recordList) read(ctx context.Context, body io.Reader, o sensor.Options) error {
-	o.MaxBytes = MaxIngest
-	for rec, err := range sensor.Read(body, o) {
-		result := &ask.IngestResult{Line: rec.Line, Outcome: federation.Rejected}
-		l.results = append(l.results, result)
-		var over *http.MaxBytesError
+	for rec, err := range records.Read(ctx) {
 		switch {
-		case errors.As(err, &over), fault.Is(err, fault.TooLarge):
-			return fault.New(fault.TooLarge, "the body exceeds the limit of %d bytes: send the records in several requests", MaxIngest)
 		case fault.Is(err, fault.Invalid): // the rest of the body cannot be read
-			result.Reason = err.Error()
-			continue
+			rec.Refused = err
 		case err != nil:
-			return fault.New(fault.Malformed, "the body is incomplete or damaged")
-		case len(l.results) > MaxIngestRecords:
-			return fault.New(fault.TooLarge, "the body exceeds the limit of %d records: send them in several requests",
-				MaxIngestRecords)
-		case rec.Refused != nil:
-			result.Reason = rec.Refused.Error()
-			continue
-		case rec.Skipped != "":
-			result.Outcome, result.Reason = federation.Skipped, rec.Skipped
+			return ask.IngestReport{}, err
+		}
+		if l.add(rec); rec.Alert == nil {
 			continue
 		}
-		result.Warnings = iocWarnings(rec.Alert.IOCs.Unreadable)
 		data, err := federation.Marshal(newRaiseRequest(ctx, *rec.Alert))
 		if err != nil {
-			return fmt.Errorf("encoding an alert: %w", err)
+			return ask.IngestReport{}, fmt.Errorf("encoding an alert: %w", err)
 		}
-		l.requests = append(l.requests, &recordRequest{result, data})
-		l.size += int64(len(data))
-		if l.total.Add(int64(len(data))) > maxIngestMemory {
-			return fault.New(fault.Unavailable, "too many records arrive at the same time: send them again later")
+		if len(batch.requests) == ask.MaxRaiseBatch || batch.size+len(data) > ask.MaxRaiseBatchBytes {
+			if err := flush(); err != nil {
+				return ask.IngestReport{}, err
+			}
 		}
+		batch.requests, batch.indexes = append(batch.requests, data), append(batch.indexes, len(l.results)-1)
+		batch.size += len(data)
 	}
 	if len(l.results) == 0 {
-		return fault.New(fault.Malformed, "the body has no records")
+		return ask.IngestReport{}, fault.New(fault.Malformed, "the body has no records")
 	}
-	return nil
+	err := flush()
+	return l.report(), err
 }
 
-// setResult sets the result of a sensor record after its alert was raised.
-func (r *recordRequest) setResult(ctx context.Context, raised ask.RaiseResult) {
+// recordBatch contains the alerts of sensor records that are stored together.
+type recordBatch struct {
+	requests [][]byte // each is an [ask.RaiseRequest] as JSON
+	indexes  []int    // of their results in the [resultList]
+	size     int      // of all requests in bytes
+}
+
+// resultList contains one result per sensor record of a request.
+type resultList struct {
+	results []ask.IngestResult
+	details int // the size of all reasons and warnings in bytes
+}
+
+// add adds the result of converting a record.
+func (l *resultList) add(rec sensor.Record) {
+	result := ask.IngestResult{Line: rec.Line, Outcome: federation.Rejected}
+	switch {
+	case rec.Refused != nil:
+		result.Reason = l.reason(rec.Refused.Error())
+	case rec.Skipped != "":
+		result.Outcome, result.Reason = federation.Skipped, l.reason(rec.Skipped)
+	case len(rec.Alert.IOCs.Unreadable) > 0:
+		result.Warnings = iocWarnings(rec.Alert.IOCs.Unreadable)
+		for _, w := range result.Warnings {
+			l.details += len(w.String())
+		}
+		if l.details > maxDetails {
+			result.Warnings = omittedWarnings
+		}
+	}
+	l.results = append(l.results, result)
+}
+
+// detailsOmitted replaces reasons and warnings after [maxDetails].
+const detailsOmitted = "send fewer records for details"
+
+var omittedWarnings = []fault.Field{{Name: "iocs", Allowed: detailsOmitted}}
+
+// reason returns the text for the reason of a result.
+func (l *resultList) reason(text string) string {
+	if l.details += len(text); l.details > maxDetails && len(text) > len(detailsOmitted) {
+		return detailsOmitted
+	}
+	return text
+}
+
+// setRaised sets the result with index i after its alert was raised.
+func (l *resultList) setRaised(ctx context.Context, i int, raised ask.RaiseResult) {
+	result := &l.results[i]
 	if raised.Problem != nil {
-		r.result.Reason = raised.Problem.Error()
+		result.Reason = l.reason(raised.Problem.Error())
 		return
 	}
-	r.result.Outcome, r.result.AlertID = raised.Outcome, visibleAlertID(ctx, raised)
+	result.Outcome, result.AlertID = raised.Outcome, visibleAlertID(ctx, raised)
 	if raised.Outcome == federation.Skipped {
-		r.result.Reason = "needs no action"
+		result.Reason = "needs no action"
 	}
 }
 
 // report returns the response with the results of all sensor records.
-func (l *recordList) report() ask.IngestReport {
+func (l *resultList) report() ask.IngestReport {
 	var report ask.IngestReport
 	for _, result := range l.results {
-		report.Add(*result)
+		report.Add(result)
 	}
 	return report
 }

@@ -139,3 +139,14 @@ func TestChangedMappingAppliesWithoutRestart(t *testing.T) {
 		t.Errorf("the damaged file is not logged once: %s", log)
 	}
 }
+
+func TestResponseToManyInvalidRecordsOmitsDetails(t *testing.T) {
+	s := newWholeSite(t)
+	record := `{"title":"a","severity":"low","source":"t","mitre_techniques":[` + strings.Repeat(`"",`, 49) + `""]}` + "\n"
+	r := s.do(t, http.MethodPost, "/api/v1/alerts/batch", strings.Repeat(record, 1000))
+	got := decode[ask.IngestReport](t, r)
+	if got.Rejected != 1000 || len(r.body) > 3<<20 || !strings.Contains(got.Items[0].Reason, "ATT&CK") ||
+		got.Items[999].Reason != "send fewer records for details" {
+		t.Errorf("%d rejected records in %d bytes", got.Rejected, len(r.body))
+	}
+}

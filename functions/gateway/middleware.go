@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -32,6 +33,7 @@ type requestState struct {
 	bytes     int
 	principal access.Principal // empty if the request is not authenticated
 	request   *http.Request
+	decoding  *semaphore.Weighted // of the gateway; see [decodingMemory]
 	// callDeadline is the deadline for all function calls of the request. It is set when the whole body has arrived,
 	// because a slow client must not use up the time. If it is zero, each call has its own timeout.
 	callDeadline time.Time
@@ -92,7 +94,7 @@ func (g *gateway) observe(next http.Handler) http.Handler {
 		}
 		s := &requestState{ResponseWriter: w, clientConn: clientConnOf(r, g.Proxies), callDeadline: start.Add(CallTimeout)}
 		r = r.WithContext(context.WithValue(function.WithRequestID(r.Context(), id), requestStateKey{}, s))
-		s.request = r
+		s.request, s.decoding = r, g.decoding
 		h := w.Header()
 		h.Set(requestIDHeader, id)
 		h.Set("X-Content-Type-Options", "nosniff")
@@ -213,7 +215,7 @@ func (g *gateway) route(mux *routes) http.Handler {
 		h, pattern := mux.Handler(r)
 		if pattern != "" {
 			r.Pattern = pattern // for the log and the metrics, even if the request is rejected
-			g.authorise(routeRules[pattern], mux).ServeHTTP(w, r)
+			g.authorise(routeRules[pattern], g.reserveBody(routeRules[pattern], mux)).ServeHTTP(w, r)
 			return
 		}
 		response := &headerRecorder{header: http.Header{}}

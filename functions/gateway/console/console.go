@@ -261,7 +261,8 @@ func (k *Console) show(w http.ResponseWriter, r *http.Request, status int, name 
 		v.Refresh = u.String()
 	}
 	fragment := "page"
-	if r.FormValue("part") == "live" {
+	// FormValue would read the body of a rejected upload into memory.
+	if r.URL.Query().Get("part") == "live" || r.PostForm.Get("part") == "live" {
 		fragment = "live"
 	} else if i := slices.IndexFunc(v.Nav, func(n navLink) bool { return n.Icon == "cases" }); i >= 0 {
 		v.Nav[i].Offered = k.countOffers(r.Context())

@@ -23,6 +23,8 @@ const (
 
 	// maxFormField is the maximum size of the other fields in a form with a file, in bytes.
 	maxFormField = 64 << 10
+	// maxFormFields is the maximum number of these fields.
+	maxFormFields = 10
 )
 
 // fileLink is a file in a timeline.
@@ -56,11 +58,15 @@ func (k *Console) attachFile(w http.ResponseWriter, r *http.Request) {
 // a large file needs little memory.
 func (k *Console) readFileForm(r *http.Request) (fields url.Values, file federation.EvidenceBody, err error) {
 	fields = url.Values{}
+	count := 0
 	err = eachPart(r, func(part *multipart.Part) error {
 		if part.FormName() == "file" && part.FileName() != "" {
 			stored, err := filetransfer.Write(r.Context(), k.Bus, part)
 			file.Name, file.SHA256, file.Size = fileName(part), stored.SHA256, stored.Size
 			return err
+		}
+		if count++; count > maxFormFields {
+			return fault.New(fault.TooLarge, "the form has more than %d fields", maxFormFields)
 		}
 		value, err := io.ReadAll(io.LimitReader(part, maxFormField))
 		if err != nil {
