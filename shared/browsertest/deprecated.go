@@ -1,0 +1,6 @@
+package browsertest
+
+// Patience is the former name of [Limit].
+//
+// Deprecated: use [Limit].
+const Patience = Limit
