@@ -14,23 +14,9 @@ import (
 	"syscall"
 
 	"github.com/alecthomas/kong"
-	"golang.org/x/mod/semver"
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
-
-// version is the semantic version of this binary. Releases set it with -ldflags "-X main.version=1.2.3".
-var version = "0.1.0"
-
-// checkVersion returns an error unless version is a complete semantic version. NATS rejects any other version for its
-// micro services, so no function could start.
-func checkVersion(version string) error {
-	if v := "v" + version; semver.IsValid(v) && semver.Canonical(v)+semver.Build(v) == v {
-		return nil
-	}
-	return fmt.Errorf(
-		"invalid version %q: build with -ldflags \"-X main.version=1.2.3\", a semantic version without a leading v", version)
-}
 
 func main() { os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
 

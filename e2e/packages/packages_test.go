@@ -1,8 +1,8 @@
 //go:build linux
 
-// Package packages_test installs the Debian package in a container with systemd, upgrades a site from the released
-// version and removes the package. It runs the commands of docs/install.md, docs/upgrade.md and docs/tutorial.md. The
-// tests run only if AURORAMESH_PACKAGES is set. They need Docker, debootstrap and root.
+// Package packages_test installs the Debian package in a container with systemd, upgrades a site from version 0.1.0
+// and removes the package. It runs the commands of docs/install.md, docs/upgrade.md and docs/tutorial.md. The tests run
+// only if AURORAMESH_PACKAGES is set. They need Docker, debootstrap and root.
 package packages_test
 
 import (
@@ -25,7 +25,10 @@ const (
 	// wanted is the environment variable that enables the test.
 	wanted = "AURORAMESH_PACKAGES"
 
-	// releasedCommit is the commit whose users later versions must still serve.
+	// currentVersion is the version under which the test packages the current source. It is above each released one.
+	currentVersion = "1000.0.0"
+
+	// releasedCommit is version 0.1.0, the oldest one that users can upgrade.
 	releasedCommit = "334873b255024b01845cd0c34ed4146d40910c90"
 
 	root  = "../.."
@@ -45,8 +48,8 @@ func TestPackageInstallsUpgradesAndUninstalls(t *testing.T) {
 	m.sh(t, `curl -fsS -H 'Content-Type: application/json' -d '{"title":"Kept","severity":"high","source":"test"}' localhost:8000/api/v1/alerts`)
 	stored := m.sh(t, `curl -fsS localhost:8000/api/v1/alerts | grep -o '"id":"[^"]*"'`)
 
-	m.install(t, "0.2.0", "")
-	upgrade := commands(t, "docs/upgrade.md", "Packages", "0.2.0")
+	m.install(t, currentVersion, "")
+	upgrade := commands(t, "docs/upgrade.md", "Packages", currentVersion)
 	for status, n := range m.request(t, upgrade) {
 		// The released gateway closes its socket, so connections are rejected until the new gateway listens.
 		if status != "200" && status != "000" {
@@ -54,7 +57,7 @@ func TestPackageInstallsUpgradesAndUninstalls(t *testing.T) {
 		}
 	}
 	natstest.Within(t, time.Minute, "the site has the new version", func() bool {
-		return strings.Contains(m.sh(t, "curl -fsS localhost:8000/api/v1/sites"), `"version":"0.2.0"`)
+		return strings.Contains(m.sh(t, "curl -fsS localhost:8000/api/v1/sites"), `"version":"`+currentVersion+`"`)
 	})
 	if got := m.sh(t, `curl -fsS localhost:8000/api/v1/alerts | grep -o '"id":"[^"]*"'`); got != stored {
 		t.Errorf("the site has the alerts %s after the upgrade, want %s", got, stored)
