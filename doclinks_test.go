@@ -16,14 +16,19 @@ var (
 	notInAnchor  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// TestLinksInDocumentationHaveTargets checks the links between the pages, including those to headings.
-func TestLinksInDocumentationHaveTargets(t *testing.T) {
+// pages returns the paths of all Markdown files. It skips the test outside a clone of the repository.
+func pages(t *testing.T) []string {
+	t.Helper()
 	out, err := exec.Command("git", "ls-files", "--cached", "--others", "--exclude-standard", "*.md").Output()
 	if err != nil {
 		t.Skipf("this is no clone of the repository: %v", err)
 	}
-	pages := strings.Fields(string(out))
-	for _, page := range pages {
+	return strings.Fields(string(out))
+}
+
+// TestLinksInDocumentationHaveTargets checks the links between the pages, including those to headings.
+func TestLinksInDocumentationHaveTargets(t *testing.T) {
+	for _, page := range pages(t) {
 		text := codeBlock.ReplaceAllString(read(t, page), "")
 		for _, m := range markdownLink.FindAllStringSubmatch(text, -1) {
 			if strings.Contains(m[1], "://") {
