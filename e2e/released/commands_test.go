@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -65,32 +66,29 @@ var (
 	variable = regexp.MustCompile(`\bAURORA[A-Z_]*\b`)
 )
 
-// addCommands adds all commands with their arguments, flags and variables to a contract, as their help texts describe
-// them. Commands and flags of the released version that the help texts hide, because they are aliases, are added too.
-func (c contract) addCommands(t *testing.T, p program, released contract) {
+// addCommands adds the commands of the expected contracts to a contract, with their arguments, flags and variables, as
+// their help texts describe them. Expected flags that the help texts hide, because they are aliases, are added too. If
+// nothing is expected, addCommands adds all commands that the help lists.
+func (c contract) addCommands(t *testing.T, p program, expected []contract) {
 	t.Helper()
-	overview, _, _ := p.run(t, "--help")
-	names := map[string]bool{}
-	_, list, _ := strings.Cut(overview, "\nFlags:\n")
-	for _, m := range commandLine.FindAllStringSubmatch(list, -1) {
-		names[m[1]] = true
+	wanted := map[string]string{}
+	for _, e := range expected {
+		maps.Copy(wanted, e[sectionCommands])
 	}
-	for name, form := range released[sectionCommands] {
-		if form == "command" {
-			names[name] = true
+	if expected == nil {
+		wanted = listCommands(t, p, "")
+	}
+	each(wanted, func(name string) {
+		if wanted[name] != "command" {
+			return
 		}
-	}
-	if len(names) == 0 {
-		t.Errorf("the help lists no commands: %s", overview)
-	}
-	each(names, func(name string) {
 		words := strings.Fields(name)
 		help, _, code := p.run(t, append(words, "--help")...)
 		if code != 0 {
 			return
 		}
 		found := describe(name, help)
-		for flag, form := range released[sectionCommands] {
+		for flag, form := range wanted {
 			if _, listed := found[flag]; listed || !strings.HasPrefix(flag, name+" --") || owner(flag) != name {
 				continue
 			}
@@ -101,6 +99,21 @@ func (c contract) addCommands(t *testing.T, p program, released contract) {
 		}
 		c.addAll(sectionCommands, found)
 	})
+}
+
+// listCommands returns the contract of the commands below parent that have no subcommands, or else of parent itself.
+func listCommands(t *testing.T, p program, parent string) map[string]string {
+	t.Helper()
+	help, _, _ := p.run(t, append(strings.Fields(parent), "--help")...)
+	_, list, _ := strings.Cut(help, "\nFlags:\n")
+	found := map[string]string{}
+	for _, m := range commandLine.FindAllStringSubmatch(list, -1) {
+		maps.Copy(found, listCommands(t, p, m[1]))
+	}
+	if len(found) == 0 {
+		found[parent] = "command"
+	}
+	return found
 }
 
 // each calls do for every key of a map, several at once.
@@ -169,12 +182,20 @@ func (c contract) addSettings(t *testing.T, p program) {
 	for _, s := range all {
 		c.add(sectionSettings, s.Name, s.Value)
 	}
-	// The files have values at the limits of what the released version accepts.
-	files, err := filepath.Glob("testdata/settings/*.env")
+}
+
+// addLimitsOfSettings adds to a contract whether the settings in testdata are accepted, up to those of the release r.
+// They have values at the limits of what their version accepts.
+func (c contract) addLimitsOfSettings(t *testing.T, p program, r *release) {
+	t.Helper()
+	files, err := filepath.Glob("testdata/*/*.env")
 	if err != nil || len(files) == 0 {
 		t.Errorf("no files with settings: %v", err)
 	}
 	for _, file := range files {
+		if !r.atLeast(filepath.Base(filepath.Dir(file))) {
+			continue
+		}
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Error(err)
@@ -285,38 +306,52 @@ func interrupted(t *testing.T, p program) int {
 
 // addOutputsOffline adds the JSON output of the commands that need no running site to a contract. closed is an address
 // at which nothing listens.
-func (c contract) addOutputsOffline(t *testing.T, p program, closed string) {
+func (c contract) addOutputsOffline(t *testing.T, p program, closed string, r *release) {
 	t.Helper()
 	p.env = append(p.env, "DATABASE_URL=sqlite:site.db")
-	for _, args := range [][]string{
-		{"migrate"},
-		{"site", "init", "--primary", "site-a", "--listen", closed},
-		{"site", "enrol", "site-b"},
-	} {
+	must := func(args ...string) {
 		if _, message, code := p.run(t, args...); code != 0 {
 			t.Errorf("%q ended with %d: %s", args, code, message)
 		}
 	}
-	for _, step := range []struct {
-		name string
-		args []string
-	}{
-		{"config check", nil},
-		{"site list", nil},
-		{"key create", []string{"--name", "test", "--scope", "admin", "--expires", "1d"}},
-		{"key list", nil},
-		{"audit", nil},
-		{"audit list", nil},
-		{"audit verify", nil},
-		{"audit verify CHANGED", []string{"--noted", "1:" + strings.Repeat("0", 64)}},
-	} {
-		command := strings.TrimSuffix(step.name, " CHANGED")
-		out, message, code := p.run(t, append(append(strings.Fields(command), step.args...), "--json")...)
-		found := outputOf(step.name, out)
+	add := func(name string, args ...string) string {
+		command := strings.Fields(strings.TrimSuffix(name, " CHANGED"))
+		out, message, code := p.run(t, slices.Concat(command, args, []string{"--json"})...)
+		found := outputOf(name, out)
 		if len(found) == 0 {
-			t.Errorf("%s prints no JSON: %s%s", step.name, out, message)
+			t.Errorf("%s prints no JSON: %s%s", name, out, message)
 		}
 		c.addAll(sectionOutput, found)
-		c.add(sectionExitCodes, step.name, strconv.Itoa(code))
+		c.add(sectionExitCodes, name, strconv.Itoa(code))
+		return out
 	}
+	must("migrate")
+	must("site", "init", "--primary", "site-a", "--listen", closed)
+	must("site", "enrol", "site-b")
+	add("config check")
+	add("site list")
+	add("key create", "--name", "test", "--scope", "admin", "--expires", "1d")
+	add("key list")
+	add("audit")
+	add("audit list")
+	add("audit verify")
+	add("audit verify CHANGED", "--noted", "1:"+strings.Repeat("0", 64))
+	if !r.atLeast("0.2.0") {
+		return
+	}
+	add("config show")
+	add("config reference")
+	add("authority list")
+	add("identity create", "--dir", "identity")
+	add("identity show", "--dir", "identity")
+	must("context", "add", "berlin", "--url", "http://"+closed)
+	add("context list")
+	var key item
+	if err := json.Unmarshal([]byte(add("api-key create", "--name", "other", "--scope", "admin")), &key); err != nil {
+		t.Error(err)
+	}
+	add("api-key list")
+	add("api-key revoke", fmt.Sprint(key.ID), "--yes")
+	out, _, _ := p.run(t, "authority", "list", "-o", "json") // the help does not list this flag
+	c.addAll(sectionOutput, outputOf("authority list -o json", out))
 }

@@ -20,16 +20,16 @@ import (
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
-// contractFile holds the contract of the released version.
-const contractFile = "testdata/contract.json"
-
 var writeContract = flag.Bool("write-contract", false,
-	"write "+contractFile+" from the released version; needs "+envReleased+"=1")
+	"write the contracts in testdata from the released versions; needs "+envReleased+"=1")
 
-// deliberateChanges lists the intended breaks of the contract, each with its reason. The key is the section and the
-// name as the test prints them, such as "settings HTTP_LISTEN". A corrected result or a changed default of a setting
-// belongs here. A renamed item does not: its old name stays as an alias.
-var deliberateChanges = removedTriggers("alertrelay reads new messages from the outbox only", "alertrelay", "confirmed", "handed", "told")
+// deliberateChanges lists the intended breaks of the contracts by released version, each with its reason. The key is
+// the section and the name as the test prints them, such as "settings HTTP_LISTEN". A corrected result or a changed
+// default of a setting belongs here. A renamed item does not: its old name stays as an alias.
+var deliberateChanges = map[string]map[string]string{
+	"0.1.0": removedTriggers("alertrelay reads new messages from the outbox only",
+		"alertrelay", "confirmed", "handed", "told"),
+}
 
 // removedTriggers returns the changes for triggers that a function no longer has. Other triggers of the function do
 // their work, so metrics that are summed over the function stay the same.
@@ -39,51 +39,65 @@ func removedTriggers(reason, function string, triggers ...string) map[string]str
 		for metric, outcome := range map[string]string{
 			"duration_seconds": "", "in_flight": "", "invocations_total": `outcome="ok",`,
 		} {
-			changes[fmt.Sprintf(`series aurora_function_%s{function=%q,%ssite="SITE",trigger=%q}`, metric, function, outcome, trigger)] = reason
+			const series = `series aurora_function_%s{function=%q,%ssite="SITE",trigger=%q}`
+			changes[fmt.Sprintf(series, metric, function, outcome, trigger)] = reason
 		}
 	}
 	return changes
 }
 
-func TestCurrentVersionKeepsReleasedContract(t *testing.T) {
+func TestCurrentVersionKeepsReleasedContracts(t *testing.T) {
 	t.Parallel()
-	released := readContract(t)
-	deliberate := map[string]bool{}
-	for _, b := range released.breaks(collect(t, currentBinary(t), root, released)) {
-		name, _, _ := strings.Cut(b, ": ")
-		if _, ok := deliberateChanges[name]; ok {
-			deliberate[name] = true
-			continue
+	var expected []contract
+	for _, r := range releases {
+		c := r.contract(t)
+		for section, names := range c {
+			maps.DeleteFunc(names, func(name, _ string) bool {
+				return deliberateChanges[r.version][section+" "+name] != ""
+			})
 		}
-		t.Error(b)
+		expected = append(expected, c)
 	}
-	for name := range deliberateChanges {
-		if !deliberate[name] {
-			t.Errorf("%s is listed as a deliberate change, but has not changed", name)
-		}
+	found := collect(t, currentBinary(t), root, releases[len(releases)-1], expected)
+	for _, r := range releases {
+		t.Run(r.version, func(t *testing.T) {
+			released, deliberate := r.contract(t), maps.Clone(deliberateChanges[r.version])
+			if !thorough() {
+				for _, section := range observedSections {
+					delete(released, section)
+					maps.DeleteFunc(deliberate, func(name, _ string) bool { return strings.HasPrefix(name, section+" ") })
+				}
+			}
+			reportBreaks(t, released.breaks(found), deliberate)
+		})
 	}
 }
 
-// The fixture describes the released version only as long as nobody edits it to make a check pass.
-func TestContractFixtureMatchesReleasedVersion(t *testing.T) {
-	source, binary := releasedSource(t), releasedBinary(t)
-	if *writeContract {
-		found := collect(t, binary, source, nil)
-		for range 2 { // drops what a site shows only now and then
-			found.keepCommon(collect(t, binary, source, nil))
+// A fixture describes its released version only as long as nobody edits it to make a check pass.
+func TestContractFixturesMatchReleasedVersions(t *testing.T) {
+	t.Parallel()
+	forEachRelease(t, func(t *testing.T, r *release) {
+		binary, source := r.binary(t), r.source(t)
+		if *writeContract {
+			found := contract{}
+			found.addRunning(t, binary, r, nil)
+			for range 2 { // drops what a site shows only now and then
+				other := contract{}
+				other.addRunning(t, binary, r, nil)
+				found.keepCommon(other)
+			}
+			found.addOffline(t, binary, source, r, nil)
+			found.write(t, r.contractFile())
 		}
-		found.write(t)
-	}
-	released := readContract(t)
-	for _, b := range released.breaks(collect(t, binary, source, released)) {
-		t.Error(b)
-	}
-	for flag := range released[sectionCommands] {
-		_, covered := released[sectionOutput][flag]
-		if strings.HasSuffix(flag, " --json") && !covered && flag != "bench --json" { // which takes too long
-			t.Errorf("the fixture lacks the output of %s", flag)
+		released := r.contract(t)
+		reportBreaks(t, released.breaks(collect(t, binary, source, r, []contract{released})), nil)
+		for flag := range released[sectionCommands] {
+			_, covered := released[sectionOutput][flag]
+			if strings.HasSuffix(flag, " --json") && !covered && flag != "bench --json" { // which takes too long
+				t.Errorf("the fixture lacks the output of %s", flag)
+			}
 		}
-	}
+	})
 }
 
 // keepCommon deletes the names that the other contract lacks.
@@ -97,7 +111,7 @@ func (c contract) keepCommon(other contract) {
 }
 
 // write writes the fixture, one name per line in the order of the alphabet.
-func (c contract) write(t *testing.T) {
+func (c contract) write(t *testing.T, file string) {
 	t.Helper()
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
@@ -106,14 +120,18 @@ func (c contract) write(t *testing.T) {
 	if err := encoder.Encode(c); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(contractFile, text.Bytes(), 0o600); err != nil {
+	if err := os.WriteFile(file, text.Bytes(), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func readContract(t *testing.T) contract {
+// contractFile returns the path of the fixture with the contract of the release.
+func (r *release) contractFile() string { return filepath.Join("testdata", r.version, "contract.json") }
+
+// contract reads the fixture of the release.
+func (r *release) contract(t *testing.T) contract {
 	t.Helper()
-	text, err := os.ReadFile(contractFile)
+	text, err := os.ReadFile(r.contractFile())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,63 +142,98 @@ func readContract(t *testing.T) contract {
 	return c
 }
 
-// bookmarks are the pages of the console that users keep as bookmarks or links.
-var bookmarks = []string{
-	"/", "/matrix", "/alerts", "/deliveries", "/links/link-site-a-site-b", "/sites/site-b", "/sign-in", "/docs",
-	"/openapi.json", "/openapi.yaml", "/metrics", "/health", "/health/live",
+// taxiiCollection is the address with which other products read the indicators.
+const taxiiCollection = "/taxii2/mesh/collections/6f2c5f4e-3f0d-5f0a-8d6e-4a1b0c7d9e21/"
+
+// bookmarks are the pages that users keep as bookmarks, or in the settings of other products, by the version that has
+// added them.
+var bookmarks = map[string][]string{
+	"0.1.0": {
+		"/", "/matrix", "/alerts", "/deliveries", "/links/link-site-a-site-b", "/sites/site-b", "/sign-in", "/docs",
+		"/openapi.json", "/openapi.yaml", "/metrics", "/health", "/health/live",
+	},
+	"0.2.0": {
+		"/wall", "/cases", "/cases/new", "/search?value=203.0.113.9", "/indicators", "/policy", "/mutes", "/report",
+		"/alerts?origin=local&severity=critical&q=beacon&sort=newest", "/alerts?owner=nobody&status=muted&sort=rule",
+		"/health/ready", "/taxii2/", "/taxii2/mesh/", "/taxii2/mesh/collections/", taxiiCollection,
+		taxiiCollection + "objects/", taxiiCollection + "manifest/",
+	},
 }
 
 // documentedMetric matches a row of the table in docs/metrics.md, which another test compares with the metrics of a
 // site.
 var documentedMetric = regexp.MustCompile("(?m)^\\| `(aurora_[a-z_]+)` \\| ([a-z]+) \\| ([^|]+) \\|")
 
-// collect returns the contract of the version with the given binary and source. It waits until the running sites show
-// everything that the released contract has. While the fixture is written, released is nil.
-func collect(t *testing.T, binary, source string, released contract) contract {
+// collect returns the contract of the version with the given binary and source, which has the features of r. It waits
+// until the running sites show everything that the expected contracts have. While a fixture is written, there are none.
+func collect(t *testing.T, binary, source string, r *release, expected []contract) contract {
 	t.Helper()
 	found := contract{}
-	closed := natstest.ClosedAddress(t) // so that no command reaches a site that runs on this machine
-	offline := newProgram(t, binary, "AURORA_API=http://"+closed, "NATS_URL=nats://"+closed, "HTTP_LISTEN=127.0.0.1:0")
-	defaults := newProgram(t, binary)
 	var background sync.WaitGroup
 	defer background.Wait()
-	background.Go(func() {
-		found.addCommands(t, defaults, released)
-		found.addSettings(t, defaults)
-	})
-	background.Go(func() {
-		found.addExitCodes(t, offline, closed)
-		found.addOutputsOffline(t, offline, closed)
-	})
+	background.Go(func() { found.addOffline(t, binary, source, r, expected) })
+	found.addRunning(t, binary, r, expected)
+	return found
+}
 
+// addOffline is the part of [collect] that needs no running site.
+func (c contract) addOffline(t *testing.T, binary, source string, r *release, expected []contract) {
+	t.Helper()
+	defaults := newProgram(t, binary)
+	c.addCommands(t, defaults, expected)
+	c.addSettings(t, defaults)
+	if thorough() {
+		closed := natstest.ClosedAddress(t) // so that no command reaches a site that runs on this machine
+		offline := newProgram(t, binary, "AURORA_API=http://"+closed, "NATS_URL=nats://"+closed, "HTTP_LISTEN=127.0.0.1:0")
+		c.addLimitsOfSettings(t, defaults, r)
+		c.addExitCodes(t, offline, closed)
+		c.addOutputsOffline(t, offline, closed, r)
+	}
 	doc, err := os.ReadFile(filepath.Join(source, "docs", "metrics.md"))
 	if err != nil {
-		t.Fatal(err)
+		t.Error(err)
 	}
 	for _, m := range documentedMetric.FindAllStringSubmatch(string(doc), -1) {
 		form := m[2]
 		if labels := strings.ReplaceAll(strings.Trim(m[3], "`"), "`, `", "|"); labels != "-" {
 			form += ", labels " + labels
 		}
-		found.add(sectionMetrics, m[1], form)
+		c.add(sectionMetrics, m[1], form)
 	}
+}
+
+// addRunning is the part of [collect] that runs a demo.
+func (c contract) addRunning(t *testing.T, binary string, r *release, expected []contract) {
+	t.Helper()
 	patience := settleTime
-	o := observer{t, startDemo(t, binary), found, released, &patience}
+	o := observer{t, startDemo(t, binary, r.settings()...), c, expected, &patience}
+	defer o.process.Kill(t)
 	addSubjects := o.watchSubjects()
 	_, document := request(t, o.api[0]+"/openapi.json")
 	for section, names := range routesOf(t, document) {
-		found.addAll(section, names)
+		c.addAll(section, names)
 	}
 	asked := map[string]bool{}
-	for _, path := range bookmarks {
-		status, _ := request(t, o.api[0]+path)
-		asked["GET "+path] = status == http.StatusOK
-		found.add(sectionPages, path, strconv.Itoa(status))
+	for since, paths := range bookmarks {
+		if !r.atLeast(since) {
+			continue
+		}
+		for _, path := range paths {
+			status, _ := request(t, o.api[0]+path)
+			asked["GET "+path] = status == http.StatusOK
+			c.add(sectionPages, path, strconv.Itoa(status))
+		}
 	}
-	o.addOutputs()
-	o.addSeries(asked)
-	addSubjects()
-
-	background.Wait()
-	return found
+	if r.atLeast("0.2.0") {
+		o.addFormats()
+	}
+	if thorough() {
+		o.addOutputs(r)
+		o.addSeries(asked)
+		addSubjects()
+		if r.atLeast("0.2.0") { // last, because it deletes the series of the site
+			o.see("links list", "links", "list") // waits until the link has recovered
+			o.do(nil, "sites forget", "sites", "forget", "site-b")
+		}
+	}
 }

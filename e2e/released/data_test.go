@@ -19,6 +19,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
+	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/settings"
@@ -26,14 +27,21 @@ import (
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-// TestUpgradeFromReleasedVersionKeepsSiteData upgrades a site on PostgreSQL and one on SQLite.
-func TestUpgradeFromReleasedVersionKeepsSiteData(t *testing.T) {
-	released, current, database := releasedBinary(t), currentBinary(t), sitetest.Database(t)
+// TestUpgradeKeepsSiteData upgrades a site on PostgreSQL and one on SQLite.
+func TestUpgradeKeepsSiteData(t *testing.T) {
+	t.Parallel()
+	forEachRelease(t, upgradeSites)
+}
+
+func upgradeSites(t *testing.T, r *release) {
+	released, current, database := r.binary(t), currentBinary(t), sitetest.Database(t)
 	dir := enrol(t, released, "site-b")
 	startA := func(binary string) *site {
-		return startSite(t, binary, filepath.Join(dir, "site-a"), "DATABASE_URL="+database)
+		return startSite(t, binary, filepath.Join(dir, "site-a"), append(r.settings(), "DATABASE_URL="+database)...)
 	}
-	startB := func(binary string) *site { return startSite(t, binary, filepath.Join(dir, "site-b")) }
+	startB := func(binary string) *site {
+		return startSite(t, binary, filepath.Join(dir, "site-b"), r.settings()...)
+	}
 
 	old := []*site{startA(released), startB(released)}
 	old[0].waitForHealthyLinks(t, 1)
@@ -44,9 +52,14 @@ func TestUpgradeFromReleasedVersionKeepsSiteData(t *testing.T) {
 	old[0].stop(t)
 	old[1].waitForHealthyLinks(t, 0)
 	old[0] = startA(released)
-	fill(t, old)
-	before := []map[string]any{snapshot(t, old[0]), snapshot(t, old[1])}
+	var keys []string
+	for _, s := range old {
+		key := access.NewKey{Name: "sensor", Scopes: []access.Scope{access.AlertsWrite}}
+		keys = append(keys, must(s.api.CreateKey(t.Context(), key))(t).Secret)
+	}
+	checkUpgraded := fillAndRemember(t, r, old)
 	old[1].stop(t)
+	sitetest.Command(t, old[0].env, current, "migrate") // the released functions keep running on the migrated database
 	unsent, _, _, err := old[0].api.Raise(t.Context(), federation.NewAlert{Title: "Raised before the upgrade", Severity: federation.Critical, Source: "test"})
 	if err != nil {
 		t.Fatal(err)
@@ -54,17 +67,40 @@ func TestUpgradeFromReleasedVersionKeepsSiteData(t *testing.T) {
 	old[0].stop(t)
 
 	upgraded := []*site{startA(current), startB(current)}
-	for i, s := range upgraded {
-		compare(t, s, before[i])
-	}
+	checkUpgraded(upgraded)
 	waitForAlerts(t, upgraded[1], upgraded[0], unsent)
+	for i, s := range upgraded {
+		s.acceptsKey(t, keys[i])
+	}
 }
 
-// TestUpgradeFromReleasedVersionKeepsDemoData upgrades the folder of a demo with --data-dir.
-func TestUpgradeFromReleasedVersionKeepsDemoData(t *testing.T) {
-	released, current := releasedBinary(t), currentBinary(t)
+// acceptsKey restarts the functions of an upgraded site so that they require keys, and raises an alert with a key.
+func (s *site) acceptsKey(t *testing.T, key string) {
+	t.Helper()
+	sitetest.Stop(t, s.functions)
+	s.functions = sitetest.Start(t, s.dir, "functions", append(s.env, "HTTP_AUTH=required"), currentBinary(t), "run")
+	sensor := must(apiclient.New(s.api.Base(), apiclient.APIKey(key)))(t)
+	alert := federation.NewAlert{Title: "Raised with a key", Severity: federation.Low, Source: "test"}
+	natstest.Within(t, sitetest.Timeout, s.id+" accepts a key of the released version", func() bool {
+		_, err := sensor.RaiseRecord(t.Context(), alert)
+		return err == nil
+	})
+	if _, err := s.api.RaiseRecord(t.Context(), alert); !fault.Is(err, fault.Unauthorized) {
+		t.Errorf("%s: a request without a key gives %v, want that a key is required", s.id, err)
+	}
+}
+
+// TestUpgradeKeepsDemoData upgrades the folder of a demo with --data-dir.
+func TestUpgradeKeepsDemoData(t *testing.T) {
+	t.Parallel()
+	forEachRelease(t, upgradeDemo)
+}
+
+func upgradeDemo(t *testing.T, r *release) {
+	released, current := r.binary(t), currentBinary(t)
 	dir := t.TempDir()
-	env := []string{"HOME=" + t.TempDir()} // where the demo stores the address with which `auroramesh line` controls it
+	// In HOME, the demo stores the address with which `auroramesh line` controls it.
+	env := append(r.settings(), "HOME="+t.TempDir())
 	start := func(binary string) ([]*site, *sitetest.Process) {
 		api, nats := sitetest.FreePorts(t, 3), sitetest.FreePorts(t, 2)
 		p := sitetest.Start(t, dir, filepath.Base(binary), env, binary, "demo", "--data-dir", filepath.Join(dir, "data"),
@@ -89,20 +125,36 @@ func TestUpgradeFromReleasedVersionKeepsDemoData(t *testing.T) {
 		s.waitForHealthyLinks(t, 0)
 	}
 	sitetest.Command(t, env, released, "line", "heal", "link-site-a-site-b")
-	fill(t, old)
-	before := []map[string]any{snapshot(t, old[0]), snapshot(t, old[1])}
+	checkUpgraded := fillAndRemember(t, r, old)
 	sitetest.Stop(t, demo)
 	upgraded, _ := start(current)
-	for i, s := range upgraded {
-		compare(t, s, before[i])
+	checkUpgraded(upgraded)
+}
+
+// fillAndRemember stores data of every kind that a release has at two of its sites. The function that it returns checks
+// that the upgraded sites serve this data, and that the work on it can go on.
+func fillAndRemember(t *testing.T, r *release, old []*site) (checkUpgraded func(upgraded []*site)) {
+	t.Helper()
+	fill(t, old)
+	continueWork := func([]*site) {}
+	if r.atLeast("0.2.0") {
+		continueWork = fillTeamwork(t, r, old)
+	}
+	before := []map[string]any{snapshot(t, r, old[0]), snapshot(t, r, old[1])}
+	return func(upgraded []*site) {
+		t.Helper()
+		for i, s := range upgraded {
+			compare(t, r, s, before[i])
+		}
+		continueWork(upgraded)
 	}
 }
 
-// fill stores something of every kind at both sites.
+// fill stores something of every kind that version 0.1.0 has at both sites.
 func fill(t *testing.T, sites []*site) {
 	t.Helper()
 	ctx := t.Context()
-	must := func(err error) {
+	check := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
@@ -123,16 +175,16 @@ func fill(t *testing.T, sites []*site) {
 			{Title: "Not shared", Severity: federation.Low, Source: "edr"},
 		} {
 			a, _, _, err := s.api.Raise(ctx, n)
-			must(err)
+			check(err)
 			if n.Severity != federation.Low {
 				shared = append(shared, a)
 			}
 		}
 		waitForAlerts(t, peer, s, shared...)
 		_, err := s.api.Update(ctx, shared[1].ID, federation.AlertPatch{Title: new("Edited"), Status: federation.Investigating})
-		must(err)
+		check(err)
 		_, err = s.api.Update(ctx, shared[2].ID, federation.AlertPatch{Retraction: "a false alarm"})
-		must(err)
+		check(err)
 		natstest.Within(t, sitetest.Timeout, peer.id+" has the retraction of "+s.id, func() bool {
 			page, err := peer.api.Alerts(ctx, ask.AlertFilter{Source: "federation:" + s.id})
 			retracted, edited := false, false
@@ -142,21 +194,21 @@ func fill(t *testing.T, sites []*site) {
 			return err == nil && retracted && edited
 		})
 		page, err := peer.api.Alerts(ctx, ask.AlertFilter{Source: "federation:" + s.id})
-		must(err)
+		check(err)
 		_, err = peer.api.Update(ctx, page.Items[0].ID, federation.AlertPatch{Status: federation.Escalated})
-		must(err)
+		check(err)
 
 		_, err = s.api.SetGate(ctx, ask.GateOf{Peer: "site-x", Direction: federation.Outbound}, federation.GateSetting{MinSeverity: federation.Critical, StripIOCs: []federation.IOCType{federation.IP}})
-		must(err)
+		check(err)
 		_, err = s.api.CreateKey(ctx, access.NewKey{Name: "kept", Scopes: []access.Scope{access.AlertsRead}})
-		must(err)
+		check(err)
 		revoked, err := s.api.CreateKey(ctx, access.NewKey{Name: "revoked", Scopes: []access.Scope{access.AlertsRead}})
-		must(err)
+		check(err)
 		_, err = s.api.RevokeKey(ctx, revoked.ID)
-		must(err)
+		check(err)
 		_, err = s.api.PinKey(ctx, "site-x", natstest.Key(t, "site-x").Key())
-		must(err)
-		must(s.api.KeepDrill(ctx, drill()))
+		check(err)
+		check(s.api.KeepDrill(ctx, drill()))
 		s.sendUnsignedAlert(t)
 	}
 	for _, s := range sites {
@@ -231,11 +283,14 @@ type collection struct {
 	key  func(item map[string]any) string
 	// details is the path of a single thing, empty if the list contains all of it.
 	details string
+	// parts are further paths of a single thing, which follow details and its key.
+	parts []string
 	// fields are those that are stored and must stay; empty for all.
 	fields []string
 }
 
-var collections = []collection{
+// collections lists the collections by the version that has added them.
+var collections = map[string][]collection{"0.1.0": {
 	{path: "/api/v1/alerts?limit=200", list: "items", key: field("id"), details: "/api/v1/alerts/"},
 	{path: "/api/v1/sharing/gates", list: "gates", key: func(g map[string]any) string { return fmt.Sprint(g["peer"], " ", g["direction"]) }},
 	{path: "/api/v1/access/keys", list: "items", key: field("id"), fields: []string{"name", "scopes", "created_by", "created_at", "expires_at", "revoked_at"}},
@@ -245,17 +300,34 @@ var collections = []collection{
 	{path: "/api/v1/federation/drills", list: "items", key: field("run")},
 	{path: "/api/v1/sites", list: "items", key: field("id"), fields: []string{"name", "tier"}},
 	{path: "/api/v1/access/audit?limit=200", list: "items", key: field("seq")},
-}
+}, "0.2.0": {
+	{
+		path: "/api/v1/alerts?limit=199", list: "items", key: field("id"), details: "/api/v1/alerts/",
+		parts: []string{"/occurrences", "/assets", "/timeline"},
+	},
+	{path: "/api/v1/alerts?ioc=203.0.113.9", list: "items", key: field("id")},
+	{path: "/api/v1/cases?status=all", list: "items", key: field("id"), details: "/api/v1/cases/"},
+	{path: "/api/v1/indicators", list: "items", key: field("value")},
+	{path: "/api/v1/indicators?state=ended", list: "items", key: field("value")},
+	{path: "/api/v1/mutes", list: "items", key: field("id")},
+	{path: "/api/v1/policy", list: "sites", key: field("site_id")},
+}}
 
 func field(name string) func(map[string]any) string {
 	return func(item map[string]any) string { return fmt.Sprint(item[name]) }
 }
 
-// snapshot returns everything that a site has stored, by the path of its collection and its key.
-func snapshot(t *testing.T, s *site) map[string]any {
+// snapshot returns everything of a release that a site has stored, by the path of its collection and its key.
+func snapshot(t *testing.T, r *release, s *site) map[string]any {
 	t.Helper()
+	var known []collection
+	for since, added := range collections {
+		if r.atLeast(since) {
+			known = append(known, added...)
+		}
+	}
 	all := map[string]any{}
-	for _, c := range collections {
+	for _, c := range known {
 		answer := get(t, s, c.path)
 		items, ok := answer[c.list].([]any)
 		if !ok || len(items) == 0 {
@@ -269,6 +341,9 @@ func snapshot(t *testing.T, s *site) map[string]any {
 			key := c.key(item)
 			if c.details != "" {
 				item = get(t, s, c.details+key)
+			}
+			for _, part := range c.parts {
+				all[c.details+key+part] = get(t, s, c.details+key+part)
 			}
 			if len(c.fields) > 0 {
 				kept := map[string]any{}
@@ -301,10 +376,10 @@ func get(t *testing.T, s *site, path string) map[string]any {
 }
 
 // compare waits until the site is healthy and reports everything in an earlier snapshot that the site no longer serves.
-func compare(t *testing.T, s *site, before map[string]any) {
+func compare(t *testing.T, r *release, s *site, before map[string]any) {
 	t.Helper()
 	s.waitForHealthyLinks(t, 1)
-	now := snapshot(t, s)
+	now := snapshot(t, r, s)
 	for name, was := range before {
 		is, ok := now[name]
 		if !ok {

@@ -17,6 +17,7 @@ type contract map[string]map[string]string
 const (
 	sectionCommands  = "commands"   // with arguments, flags and the variables that flags read
 	sectionExitCodes = "exit codes" // by kind of error
+	sectionFormats   = "formats"    // of sensors
 	sectionMetrics   = "metrics"    // with type and labels
 	sectionOutput    = "output"     // of commands with --json
 	sectionPages     = "pages"      // that users bookmark
@@ -27,6 +28,10 @@ const (
 	sectionSettings  = "settings"   // with defaults
 	sectionSubjects  = "subjects"   // and streams of NATS
 )
+
+// observedSections are the sections that only show when the commands work with running sites. This takes long, so they
+// are checked only if AURORAMESH_RELEASED is set.
+var observedSections = []string{sectionExitCodes, sectionOutput, sectionSeries, sectionSubjects}
 
 // addMu guards a contract while several calls of add run at once.
 var addMu sync.Mutex
@@ -89,10 +94,10 @@ func (c contract) breaks(current contract) []string {
 	return found
 }
 
-// has reports whether any section has a name.
+// has reports whether any section has a name. The exit codes do not count, because they only mention commands.
 func (c contract) has(name string) bool {
-	for _, names := range c {
-		if _, ok := names[name]; ok {
+	for section, names := range c {
+		if _, ok := names[name]; ok && section != sectionExitCodes {
 			return true
 		}
 	}

@@ -19,39 +19,50 @@ import (
 	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
-// TestReleasedAndCurrentSitesExchangeAlerts runs three sites with different combinations of the two versions, so that
-// each version sends alerts to the other, receives them from it and forwards them for it.
-func TestReleasedAndCurrentSitesExchangeAlerts(t *testing.T) {
-	released, current := releasedBinary(t), currentBinary(t)
-	for _, tt := range []struct{ name, primary, exchange string }{
-		{"direct with a released primary", released, "direct"},
-		{"direct with a current primary", current, "direct"},
-		{"relayed by a released primary", released, "hub"},
-		{"relayed by a current primary", current, "hub"},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			dir := enrol(t, tt.primary, "site-b", "site-c")
-			settings := []string{"FEDERATION_EXCHANGE=" + tt.exchange, "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2"}
-			sites := []*site{
-				startSite(t, tt.primary, filepath.Join(dir, "site-a"), settings...),
-				startSite(t, released, filepath.Join(dir, "site-b"), settings...),
-				startSite(t, current, filepath.Join(dir, "site-c"), settings...),
-			}
-			for _, s := range sites {
-				s.waitForHealthyLinks(t, len(sites)-1)
-			}
-			if tt.exchange == "hub" {
-				sites[1].waitForRelay(t, sites[2])
-				sites[2].waitForRelay(t, sites[1])
-			}
-			sites[2].worksOnCaseWith(t, sites[0], tt.primary == current)
-			sites[2].worksOnCaseWith(t, sites[1], false)
-			for _, s := range sites {
-				s.exchangesAlertsWith(t, sites)
-			}
-			sites[2].countsRecordsFor(t, sites[:2])
-		})
-	}
+// TestReleasedAndCurrentSitesWorkTogether runs three sites with different combinations of a released version and the
+// current one, so that each version sends to the other, receives from it and forwards for it.
+func TestReleasedAndCurrentSitesWorkTogether(t *testing.T) {
+	t.Parallel()
+	forEachRelease(t, func(t *testing.T, r *release) {
+		released, current := r.binary(t), currentBinary(t)
+		for _, tt := range []struct{ name, primary, exchange string }{
+			{"direct with a released primary", released, "direct"},
+			{"direct with a current primary", current, "direct"},
+			{"relayed by a released primary", released, "hub"},
+			{"relayed by a current primary", current, "hub"},
+		} {
+			t.Run(tt.name, func(t *testing.T) {
+				t.Parallel()
+				dir := enrol(t, tt.primary, "site-b", "site-c")
+				settings := append(r.settings(), "FEDERATION_EXCHANGE="+tt.exchange, "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2")
+				sites := []*site{
+					startSite(t, tt.primary, filepath.Join(dir, "site-a"), settings...),
+					startSite(t, released, filepath.Join(dir, "site-b"), settings...),
+					startSite(t, current, filepath.Join(dir, "site-c"), settings...),
+				}
+				for _, s := range sites {
+					s.waitForHealthyLinks(t, len(sites)-1)
+				}
+				if tt.exchange == "hub" {
+					sites[1].waitForRelay(t, sites[2])
+					sites[2].waitForRelay(t, sites[1])
+				}
+				teamwork := r.atLeast("0.2.0")
+				sites[2].worksOnCaseWith(t, sites[0], teamwork || tt.primary == current)
+				sites[2].worksOnCaseWith(t, sites[1], teamwork)
+				for _, s := range sites {
+					s.exchangesAlertsWith(t, sites)
+				}
+				sites[2].countsRecordsFor(t, sites[:2])
+				if teamwork {
+					sites[1].worksOnCaseWith(t, sites[2], true)
+					sites[1].investigatesWith(t, sites[2])
+					sites[2].investigatesWith(t, sites[1])
+					sites[0].publishesPolicyTo(t, sites)
+				}
+			})
+		}
+	})
 }
 
 // worksOnCaseWith opens a case at s and offers it to a peer, which must get it if its version has cases. Otherwise s must
@@ -62,12 +73,10 @@ func (s *site) worksOnCaseWith(t *testing.T, peer *site, hasCases bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	offer := ask.CaseInput{Kind: federation.EntryOffered, Offer: &federation.OfferBody{
-		To: federation.SiteID(peer.id), Assessment: "one host", LastAction: "isolated", NextStep: "memory image", Blockers: "none",
-	}}
+	offer := offerTo(peer)
 	if !hasCases {
 		if _, err = s.api.AppendToCase(t.Context(), opened.ID, offer); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "older version") {
-			t.Errorf("an offer to the released version: got %v, want a conflict", err)
+			t.Errorf("an offer to a version without cases: got %v, want a conflict", err)
 		}
 		return
 	}
@@ -75,14 +84,11 @@ func (s *site) worksOnCaseWith(t *testing.T, peer *site, hasCases bool) {
 		_, err := s.api.AppendToCase(t.Context(), opened.ID, offer)
 		return err == nil
 	})
-	natstest.Within(t, sitetest.Timeout, peer.id+" has the case of "+s.id, func() bool {
-		list, err := peer.api.Cases(t.Context(), ask.CaseQuery{Status: ask.CasesOffered})
-		return err == nil && list.Total == 1 && list.Items[0].ID == opened.ID
-	})
+	peer.waitForOffer(t, opened.ID)
 }
 
 // countsRecordsFor reports the connections of 101 hosts to one address at s. Each peer must have one alert, with the
-// highest severity, the raw log of the first record, and as many assets as the released version accepts.
+// highest severity, the raw log of the first record, and as many assets as version 0.1.0 accepts.
 func (s *site) countsRecordsFor(t *testing.T, peers []*site) {
 	t.Helper()
 	const title, hosts = "Many hosts, one address", 101

@@ -39,10 +39,19 @@ const (
 type demo struct {
 	program
 	api, nats [2]string // the addresses of each site
+	process   *sitetest.Process
 }
 
-// startDemo starts a demo on free ports and waits until its sites are up. It ends with the test.
-func startDemo(t *testing.T, binary string) demo {
+// settings returns the settings that sites need to use all features of the release, as NAME=VALUE.
+func (r *release) settings() []string {
+	if r.atLeast("0.2.0") {
+		return []string{"FEDERATION_POLICY_PUBLISHER=site-a"}
+	}
+	return nil
+}
+
+// startDemo starts a demo with further settings on free ports and waits until its sites are up. It ends with the test.
+func startDemo(t *testing.T, binary string, settings ...string) demo {
 	t.Helper()
 	api, nats, leaf := sitetest.FreePorts(t, 3), sitetest.FreePorts(t, 2), sitetest.FreePorts(t, 1)
 	d := demo{
@@ -52,10 +61,11 @@ func startDemo(t *testing.T, binary string) demo {
 		api:  [2]string{fmt.Sprintf("http://127.0.0.1:%d", api), fmt.Sprintf("http://127.0.0.1:%d", api+2)},
 		nats: [2]string{fmt.Sprintf("nats://127.0.0.1:%d", nats), fmt.Sprintf("nats://127.0.0.1:%d", nats+1)},
 	}
-	p := sitetest.Start(t, d.dir, "demo", d.env, binary, "demo", "--data-dir", filepath.Join(d.dir, "data"),
+	d.env = slices.Concat(d.env, settings)
+	d.process = sitetest.Start(t, d.dir, "demo", d.env, binary, "demo", "--data-dir", filepath.Join(d.dir, "data"),
 		"--api-port", strconv.Itoa(api), "--nats-port", strconv.Itoa(nats), "--leaf-port", strconv.Itoa(leaf))
 	natstest.Within(t, sitetest.Timeout, "the sites of the demo are up", func() bool {
-		if ended, err := p.Ended(); ended {
+		if ended, err := d.process.Ended(); ended {
 			t.Fatalf("the demo ended: %v", err)
 		}
 		if status, _ := request(t, d.api[1]+"/health/live"); status != http.StatusOK {
@@ -86,20 +96,20 @@ type observer struct {
 	*testing.T
 	demo
 	found    contract
-	released contract       // nil while the fixture is written
+	expected []contract     // nil while a fixture is written
 	patience *time.Duration // for the next part of the contract
 }
 
-// settle reads a part of the contract, the names in section that begin with prefix, until it has everything that the
-// released version has: some fields and metrics appear only after a while. While the fixture is written it reads until
-// the part has not changed for two seconds.
+// settle reads a part of the contract, the names in section that begin with prefix, until it has everything that is
+// expected: some fields and metrics appear only after a while. While a fixture is written it reads until the part has
+// not changed for two seconds.
 func (o observer) settle(section, prefix string, read func() map[string]string) {
 	o.Helper()
-	part := contract{section: {}}
-	for name, form := range o.released[section] {
-		if strings.HasPrefix(name, prefix) {
-			part.add(section, name, form)
-		}
+	var parts []contract
+	for _, e := range o.expected {
+		names := maps.Clone(e[section])
+		maps.DeleteFunc(names, func(name, _ string) bool { return !strings.HasPrefix(name, prefix) })
+		parts = append(parts, contract{section: names})
 	}
 	begun := time.Now()
 	changed := begun
@@ -109,10 +119,10 @@ func (o observer) settle(section, prefix string, read func() map[string]string) 
 		if !maps.Equal(now, last) {
 			last, changed = now, time.Now()
 		}
-		if o.released == nil {
+		if o.expected == nil {
 			return time.Since(changed) > 2*time.Second
 		}
-		if len(part.breaks(contract{section: now})) == 0 {
+		if !slices.ContainsFunc(parts, func(part contract) bool { return len(part.breaks(contract{section: now})) > 0 }) {
 			return true
 		}
 		if time.Since(begun) < *o.patience {
@@ -166,13 +176,11 @@ type item struct {
 	Key    string
 }
 
-// addOutputs adds the JSON output of all commands that ask a running site.
-func (o observer) addOutputs() {
+// addOutputs adds the JSON output of all commands of a release that ask a running site.
+func (o observer) addOutputs(r *release) {
 	const link = "link-site-a-site-b"
-	file := filepath.Join(o.dir, "records.json")
-	if err := os.WriteFile(file, []byte(records), 0o600); err != nil {
-		o.Fatal(err)
-	}
+	const file = "records.json"
+	o.write(file, records)
 	drill := func() string {
 		out, _, _ := o.run(o.T, "drill", "--demo", "--for", "1s", "--rate", "5", "--json")
 		return out
@@ -229,6 +237,9 @@ func (o observer) addOutputs() {
 	o.do(nil, "deadletters show", "deadletters", "show", letter)
 	o.do(nil, "deadletters retry", "deadletters", "retry", letter)
 	o.do(nil, "deadletters drop", "deadletters", "drop", letter)
+	if r.atLeast("0.2.0") { // with its policy, site-a would not read the unsigned message
+		o.addTeamworkOutputs()
+	}
 
 	var trust struct{ Keys []item }
 	o.do(&trust, "trust", "trust")
@@ -236,6 +247,10 @@ func (o observer) addOutputs() {
 		if k.SiteID == "site-b" {
 			o.do(nil, "trust pin", "trust", "pin", k.SiteID, k.Key)
 			o.do(nil, "trust unpin", "trust", "unpin", k.SiteID)
+			if r.atLeast("0.2.0") {
+				o.do(nil, "peer-key pin", "peer-key", "pin", k.SiteID, k.Key)
+				o.do(nil, "peer-key unpin", "peer-key", "unpin", k.SiteID)
+			}
 		}
 	}
 
@@ -245,6 +260,36 @@ func (o observer) addOutputs() {
 	o.do(nil, "line blackhole", "line", "blackhole", link)
 	o.do(nil, "line cut", "line", "cut", link)
 	o.do(nil, "line heal", "line", "heal", link)
+}
+
+// addFormats adds whether a site knows each sensor format. The format "none" shows that the test can tell.
+func (o observer) addFormats() {
+	formats := map[string]string{"none": ""}
+	for _, e := range o.expected {
+		maps.Copy(formats, e[sectionFormats])
+	}
+	if o.expected == nil {
+		_, message, _ := o.run(o.T, "ingest", "--format", "none", "-")
+		_, list, _ := strings.Cut(strings.TrimSpace(message), ": use ")
+		for name := range strings.SplitSeq(strings.Replace(list, " or ", ", ", 1), ", ") {
+			formats[name] = ""
+		}
+	}
+	for name := range formats {
+		resp, err := http.Post(o.api[0]+"/api/v1/ingest?format="+name, "application/json", strings.NewReader("{}"))
+		if err != nil {
+			o.Fatal(err)
+		}
+		answer, err := io.ReadAll(resp.Body)
+		if err := errors.Join(err, resp.Body.Close()); err != nil {
+			o.Fatal(err)
+		}
+		form := "known"
+		if strings.Contains(string(answer), `"format"`) { // the name of the invalid field
+			form = "unknown"
+		}
+		o.found.add(sectionFormats, name, form)
+	}
 }
 
 // follow adds the JSON that "alerts --follow" prints for each new alert, and its exit code after an interrupt.
@@ -394,9 +439,10 @@ var (
 	metricType = regexp.MustCompile(`(?m)^# TYPE (aurora_\w+) (\w+)$`)
 	// variesByRun matches labels whose values are not part of the contract.
 	variesByRun = regexp.MustCompile(`^(le|version|go_version|file)=`)
-	// byChance matches series that count disturbances. A site has them only if its link was cut at the right moment.
+	// byChance matches series that count disturbances. A site has them only if its link was cut at the right moment,
+	// or if the machine was busy.
 	byChance = regexp.MustCompile(`_redelivered_total|_restarts_total|outcome="lost"|` +
-		`function="reconcile",(outcome="[^o]|reason=)`)
+		`cause="(echo_lost|heartbeat_late)"|function="reconcile",(outcome="[^o]|reason=)`)
 )
 
 // addSeries adds the metrics that both sites serve, with their label values. Of the metrics per HTTP route, it adds

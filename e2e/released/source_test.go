@@ -1,12 +1,10 @@
-// Package released_test checks that the current version keeps the promises of the released version.
+// Package released_test checks that the current version keeps the promises of all released versions.
 //
-// TestCurrentVersionKeepsReleasedContract compares the interface of the command with testdata/contract.json. That file
-// is made from the released version:
+// Two tests always run. TestCurrentVersionKeepsReleasedContracts compares the interface of the command with the
+// contracts in testdata, and TestExportedNamesStayCompatible compares the Go packages with those in the git history.
 //
-//	AURORAMESH_RELEASED=1 go test ./e2e/released -run TestContractFixtureMatchesReleasedVersion -write-contract
-//
-// The other tests build the released version from the git history of the repository. They run if AURORAMESH_RELEASED
-// is set, because the build takes up to a minute.
+// The other tests build the released versions and run their sites. They run if AURORAMESH_RELEASED is set, because they
+// take minutes.
 package released_test
 
 import (
@@ -19,21 +17,65 @@ import (
 	"sync"
 	"testing"
 
+	"golang.org/x/mod/semver"
+
+	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 const (
-	// releasedCommit is the commit whose users later versions must still serve.
-	releasedCommit = "334873b255024b01845cd0c34ed4146d40910c90"
-
-	// envReleased names the variable that enables the tests that build the released version.
+	// envReleased names the variable that enables the tests that build the released versions.
 	envReleased = "AURORAMESH_RELEASED"
 
 	// root is the root of the repository, seen from this package.
 	root = "../.."
 )
 
-// workDir holds the released source and both binaries. TestMain creates and deletes it.
+// thorough reports whether the checks that take minutes are enabled.
+func thorough() bool { return os.Getenv(envReleased) != "" }
+
+// releases are the versions whose users later versions must still serve, oldest first.
+var releases = []*release{
+	newRelease("0.1.0", "334873b255024b01845cd0c34ed4146d40910c90"),
+	newRelease("0.2.0", "9f9acc6049121dc5f2a87a4419156e0d0b006a9a"),
+}
+
+// release is a released version.
+type release struct {
+	version         string
+	checkOut, build func() (string, error) // each does its work once
+}
+
+func newRelease(version, commit string) *release {
+	r := &release{version: version, checkOut: sync.OnceValues(func() (string, error) { return checkOut(commit) })}
+	r.build = sync.OnceValues(func() (string, error) {
+		dir, err := r.checkOut()
+		if err != nil {
+			return "", err
+		}
+		path := filepath.Join(workDir, "auroramesh-"+version)
+		return path, sitetest.Build(path, dir, "./cmd/auroramesh")
+	})
+	return r
+}
+
+// atLeast reports whether the release has the features of a version.
+func (r *release) atLeast(version string) bool {
+	return semver.Compare("v"+r.version, "v"+version) >= 0
+}
+
+// forEachRelease runs a test for each release, all at the same time.
+func forEachRelease(t *testing.T, test func(t *testing.T, r *release)) {
+	t.Helper()
+	for _, r := range releases {
+		t.Run(r.version, func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
+		})
+	}
+}
+
+// workDir holds the binaries. TestMain creates and deletes it.
 var workDir string
 
 func TestMain(m *testing.M) {
@@ -43,7 +85,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	workDir = dir
-	code := m.Run()
+	code := natstest.Main(m)
 	if err := os.RemoveAll(dir); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		code = 1
@@ -51,26 +93,27 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// releasedSource returns a directory with the source of the released version. All tests share it, so they must not
-// change it. It skips the test if AURORAMESH_RELEASED is not set.
-func releasedSource(t *testing.T) string {
+// source returns a directory with the source of the release. All tests share it, so they must not change it. If the git
+// history lacks the release, source skips the test, or lets it fail if AURORAMESH_RELEASED is set.
+func (r *release) source(t *testing.T) string {
 	t.Helper()
-	if os.Getenv(envReleased) == "" {
-		t.Skip("SKIPPED, NOT COMPARED WITH THE RELEASED VERSION: building it takes up to a minute; set " + envReleased + "=1")
+	dir, err := r.checkOut()
+	if errors.Is(err, errNoHistory) && !thorough() {
+		t.Skipf("SKIPPED, NOT COMPARED WITH VERSION %s: %v", r.version, err)
 	}
-	dir, err := checkOutReleased()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return dir
 }
 
-// releasedBinary returns the path of the command of the released version. It skips the test if AURORAMESH_RELEASED is
-// not set.
-func releasedBinary(t *testing.T) string {
+// binary returns the path of the command of the release. It skips the test if AURORAMESH_RELEASED is not set.
+func (r *release) binary(t *testing.T) string {
 	t.Helper()
-	releasedSource(t)
-	path, err := buildReleased()
+	if !thorough() {
+		t.Skipf("SKIPPED, NOT RUN WITH VERSION %s: it takes minutes; set %s=1", r.version, envReleased)
+	}
+	path, err := r.build()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,47 +130,55 @@ func currentBinary(t *testing.T) string {
 	return path
 }
 
-var checkOutReleased = sync.OnceValues(func() (string, error) {
-	if _, err := git("cat-file", "-e", releasedCommit+"^{commit}"); err != nil {
-		if shallow, shallowErr := git("rev-parse", "--is-shallow-repository"); shallowErr == nil && shallow == "true" {
-			return "", fmt.Errorf("this clone is shallow and lacks the commit %s: run git fetch --unshallow", releasedCommit)
-		}
-		return "", fmt.Errorf("this clone lacks the released commit %s: %w", releasedCommit, err)
-	}
-	// An index of its own leaves the index and the working tree of the clone unchanged.
-	index := "GIT_INDEX_FILE=" + filepath.Join(workDir, "index")
-	dir := filepath.Join(workDir, "source")
-	_, readErr := gitWith(index, "read-tree", releasedCommit)
-	_, checkoutErr := gitWith(index, "checkout-index", "--all", "--prefix="+dir+"/")
-	return dir, errors.Join(readErr, checkoutErr)
-})
-
-var buildReleased = sync.OnceValues(func() (string, error) {
-	dir, err := checkOutReleased()
-	if err != nil {
-		return "", err
-	}
-	path := filepath.Join(workDir, "auroramesh-released")
-	return path, sitetest.Build(path, dir, "./cmd/auroramesh")
-})
-
 var buildCurrent = sync.OnceValues(func() (string, error) {
 	path := filepath.Join(workDir, "auroramesh")
 	return path, sitetest.Build(path, root, "./cmd/auroramesh")
 })
 
-func git(args ...string) (string, error) { return gitWith("", args...) }
+var errNoHistory = errors.New("the git history lacks a released commit; in a shallow clone, run git fetch --unshallow")
 
-// gitWith runs git in the repository, with one more environment variable if env is not empty.
-func gitWith(env string, args ...string) (string, error) {
-	cmd := exec.Command("git", args...)
-	cmd.Dir = root
-	if env != "" {
-		cmd.Env = append(os.Environ(), env)
-	}
-	out, err := cmd.CombinedOutput()
+// checkOut returns a directory with the source of a commit. The directory is the same in each run, because the build
+// cache of Go finds a compiled package only under the same path.
+func checkOut(commit string) (dir string, err error) {
+	cache, err := os.UserCacheDir()
 	if err != nil {
-		return "", fmt.Errorf("git %s: %w: %s", strings.Join(args, " "), err, out)
+		return "", err
 	}
-	return strings.TrimSpace(string(out)), nil
+	dir = filepath.Join(cache, "auroramesh-released", commit)
+	if _, err := os.Stat(dir); err == nil {
+		return dir, nil
+	}
+	if err := git(nil, "cat-file", "-e", commit+"^{commit}"); err != nil {
+		return "", fmt.Errorf("%w: %w", errNoHistory, err)
+	}
+	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
+		return "", err
+	}
+	partial, err := os.MkdirTemp(filepath.Dir(dir), "partial-")
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(partial)) }()
+	// An index of its own leaves the index and the working tree of the clone unchanged.
+	index, files := []string{"GIT_INDEX_FILE=" + filepath.Join(partial, "index")}, filepath.Join(partial, "files")
+	if err := git(index, "read-tree", commit); err != nil {
+		return "", err
+	}
+	if err := git(index, "checkout-index", "--all", "--prefix="+files+"/"); err != nil {
+		return "", err
+	}
+	if err := os.Rename(files, dir); err != nil && !errors.Is(err, os.ErrExist) { // another run may have been faster
+		return "", err
+	}
+	return dir, nil
+}
+
+// git runs git in the repository, with additional environment variables.
+func git(env []string, args ...string) error {
+	cmd := exec.Command("git", args...)
+	cmd.Dir, cmd.Env = root, append(os.Environ(), env...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("git %s: %w: %s", strings.Join(args, " "), err, out)
+	}
+	return nil
 }

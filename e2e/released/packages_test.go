@@ -1,0 +1,83 @@
+package released_test
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/tools/go/packages"
+)
+
+// module contains the declarations of packages by their paths. It is a [types.Importer].
+type module map[string]*types.Package
+
+// Import implements [types.Importer].
+func (m module) Import(path string) (*types.Package, error) {
+	if p := m[path]; p != nil {
+		return p, nil
+	}
+	return nil, fmt.Errorf("the package %s is missing", path)
+}
+
+// loadModule returns the packages of the module in dir that other modules can import.
+//
+// It reads the declarations of the module from its source, and those of its dependencies from the build cache. This
+// takes two seconds. [packages.Load] would either compile the module or read the source of all dependencies.
+func loadModule(t *testing.T, dir string) module {
+	t.Helper()
+	files := token.NewFileSet()
+	load := func(mode packages.LoadMode, patterns ...string) []*packages.Package {
+		loaded, err := packages.Load(&packages.Config{Mode: packages.NeedName | mode, Dir: dir, Fset: files}, patterns...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range loaded {
+			if len(p.Errors) > 0 {
+				t.Fatalf("loading %s from %s: %v", p.PkgPath, dir, p.Errors)
+			}
+		}
+		return loaded
+	}
+	own := slices.DeleteFunc(load(packages.NeedFiles|packages.NeedImports, "./..."), func(p *packages.Package) bool {
+		return p.Name == "main" || len(p.GoFiles) == 0
+	})
+	dependencies := []string{"unsafe"} // without a pattern, Load would read the package in dir
+	for _, p := range own {
+		for path, imported := range p.Imports {
+			if !slices.Contains(own, imported) {
+				dependencies = append(dependencies, path)
+			}
+		}
+	}
+	all, importable := module{}, module{}
+	for _, p := range load(packages.NeedTypes, dependencies...) {
+		all[p.PkgPath] = p.Types
+	}
+	for p := range packages.Postorder(own) {
+		if !slices.Contains(own, p) {
+			continue
+		}
+		var syntax []*ast.File
+		for _, name := range p.GoFiles {
+			file, err := parser.ParseFile(files, name, nil, parser.SkipObjectResolution)
+			if err != nil {
+				t.Fatal(err)
+			}
+			syntax = append(syntax, file)
+		}
+		checked, err := (&types.Config{Importer: all, IgnoreFuncBodies: true}).Check(p.PkgPath, files, syntax, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all[p.PkgPath] = checked
+		if !strings.Contains(p.PkgPath+"/", "/internal/") {
+			importable[p.PkgPath] = checked
+		}
+	}
+	return importable
+}
