@@ -202,3 +202,24 @@ func TestRaiseOnlyKeyRaisesTheSeverityOfItsOwnAlertsOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestRaiseOnlyKeyClosesAndRewritesItsOwnAlertsOnly(t *testing.T) {
+	s := startRealSite(t)
+	admin, sensor := s.key(t, access.Admin), s.key(t, access.AlertsRaise)
+	for i, first := range []string{sensor, admin, s.key(t, access.AlertsRaise)} {
+		for change, record := range map[string]string{
+			"closed":    `{"title":"Beacon","severity":"high","source":%q,"external_id":"7","closed":true}`,
+			"rewritten": `{"title":"Harmless","severity":"info","source":%q,"external_id":"7"}`,
+		} {
+			source := fmt.Sprint(change, i)
+			id := s.create(t, first, "/api/v1/alerts",
+				fmt.Sprintf(`{"title":"Beacon","severity":"high","source":%q,"external_id":"7"}`, source)).ID
+			r := s.do(t, http.MethodPost, "/api/v1/alerts", fmt.Sprintf(record, source), "X-API-Key", sensor)
+			got := decode[federation.Alert](t, s.do(t, http.MethodGet, "/api/v1/alerts/"+id, "", "X-API-Key", admin))
+			changed := got.Status != federation.New || got.Title != "Beacon" || got.Severity != federation.High
+			if r.status >= 300 || changed != (first == sensor) {
+				t.Errorf("%s: after the status %d, the alert is %q, %s and %s", source, r.status, got.Title, got.Severity, got.Status)
+			}
+		}
+	}
+}

@@ -40,7 +40,7 @@ type Candidates struct {
 func (r Record) Match(c Candidates, now time.Time) *Alert {
 	// The alert may leave the site if its label was relaxed. A record with a stricter label must not be added to it.
 	allows := func(a *Alert) bool {
-		return a != nil && !r.TLP.OrDefault().Stricter(a.TLP.OrDefault()) && !r.couldRelease(*a)
+		return a != nil && !r.TLP.OrDefault().Stricter(a.TLP.OrDefault()) && r.isPermitted(*a)
 	}
 	isHidden := func(a *Alert) bool { return a.IsMuted() && !r.IsMuted() && !r.Closed } // the record would be hidden too
 	if allows(c.SameFinding) && !c.SameFinding.IsClosed() && !isHidden(c.SameFinding) {
@@ -55,10 +55,14 @@ func (r Record) Match(c Candidates, now time.Time) *Alert {
 	return c.Closed
 }
 
-// couldRelease reports whether a sender that may only raise alerts would increase the severity of somebody else's
-// alert. With a higher severity, the alert could pass a sharing gate.
-func (r Record) couldRelease(a Alert) bool {
-	return r.Tracking.Sender != "" && r.Tracking.Sender != a.Tracking.Sender && r.Severity.Rank() > a.Severity.Rank()
+// isPermitted reports whether the sender of the record may add it to an alert. A sender that may only raise alerts must
+// not close or rewrite somebody else's alert, nor increase its severity, with which it could pass a sharing gate.
+func (r Record) isPermitted(a Alert) bool {
+	if r.Tracking.Sender == "" || r.Tracking.Sender == a.Tracking.Sender {
+		return true
+	}
+	rewrites := r.ID != "" && r.ID == a.Tracking.Finding && !a.IsClosed()
+	return !r.Closed && !rewrites && r.Severity.Rank() <= a.Severity.Rank()
 }
 
 // countsAsClosed reports whether the record is added to the closed alert instead of creating a new alert. The record
