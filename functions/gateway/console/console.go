@@ -23,6 +23,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -57,21 +58,21 @@ type Config struct {
 // Console renders the pages of one site.
 type Console struct {
 	Config
-	pages map[string]*template.Template
+	pages map[string]func() *template.Template // each is parsed at its first use
 }
 
 // New returns the console of a site.
 func New(c Config) *Console {
-	k := &Console{Config: c, pages: map[string]*template.Template{}}
+	k := &Console{Config: c, pages: map[string]func() *template.Template{}}
 	for _, name := range []string{
 		"map", "matrix", "queue", "campaigns", "outcome", "problem", "alert", "link", "site", "deliveries", "search",
 		"drill", "policy", "mute", "sign-in", "person", "wall",
 		"continue", "styleguide", "report", "indicators", "cases", "case", "caseform", "newcase",
 	} {
-		k.pages[name] = template.Must(
-			template.New(name).Funcs(templateFuncs).Funcs(workFuncs).ParseFS(web, "web/layout.html", "web/work.html", "web/who.html",
-				"web/links.html", "web/caseparts.html",
-				"web/"+name+".html"))
+		k.pages[name] = sync.OnceValue(func() *template.Template {
+			return template.Must(template.New(name).Funcs(templateFuncs).Funcs(workFuncs).ParseFS(web, "web/layout.html",
+				"web/work.html", "web/who.html", "web/links.html", "web/caseparts.html", "web/"+name+".html"))
+		})
 	}
 	return k
 }
@@ -140,10 +141,10 @@ func (k *Console) Routes() map[string]http.HandlerFunc {
 
 // content returns a handler that sends data, compressed if the client accepts that.
 func content(data []byte, media string) http.HandlerFunc {
-	compressed := compress(data, gzip.BestCompression)
+	compressed := sync.OnceValue(func() []byte { return compress(data, gzip.BestCompression) })
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", media)
-		send(w, r, http.StatusOK, data, func() []byte { return compressed })
+		send(w, r, http.StatusOK, data, compressed)
 	}
 }
 
@@ -273,7 +274,7 @@ func (k *Console) show(w http.ResponseWriter, r *http.Request, status int, name 
 // write renders one template of a page and sends it.
 func (k *Console) write(w http.ResponseWriter, r *http.Request, status int, name, fragment string, v view) {
 	var out bytes.Buffer
-	if err := k.pages[name].ExecuteTemplate(&out, fragment, v); err != nil {
+	if err := k.pages[name]().ExecuteTemplate(&out, fragment, v); err != nil {
 		panic(fmt.Errorf("rendering %s: %w", name, err)) // a defect in a template
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")

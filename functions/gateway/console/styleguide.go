@@ -126,7 +126,7 @@ func (k *Console) part(page, name string, data any, mayWrite bool) template.HTML
 		v = view{Page: page, Title: "Example", Site: k.Site, Authenticated: true, MayWrite: mayWrite, Data: data}
 	}
 	var out bytes.Buffer
-	if err := k.pages[page].ExecuteTemplate(&out, name, v); err != nil {
+	if err := k.pages[page]().ExecuteTemplate(&out, name, v); err != nil {
 		panic(fmt.Errorf("rendering %s of %s: %w", name, page, err)) // a defect in a template
 	}
 	unique := idAttributes.ReplaceAllString(out.String(), fmt.Sprintf(` $1="$2-%d"`, guideIDs.Add(1)))
