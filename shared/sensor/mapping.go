@@ -1,7 +1,6 @@
 package sensor
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/auroramesh/auroramesh/internal/yamldoc"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -124,13 +124,10 @@ func ReadMapping(r io.Reader) (*Mapping, error) {
 		text := strings.TrimPrefix(err.Error(), "yaml: ")
 		return fault.New(fault.Invalid, "invalid mapping: %s", text[max(0, strings.LastIndex(text, "line ")):])
 	}
-	var document yaml.Node
-	if err := yaml.NewDecoder(r).Decode(&document); errors.Is(err, io.EOF) {
-		return nil, fault.New(fault.Invalid, "the mapping is empty")
-	} else if err != nil {
-		return nil, invalid(err)
+	top, err := yamldoc.Parse(r, "the mapping")
+	if err != nil {
+		return nil, err
 	}
-	top := document.Content[0]
 	if top.Kind != yaml.MappingNode {
 		return nil, fault.New(fault.Invalid, "invalid mapping: line %d: keys such as format and title are missing", top.Line)
 	}
@@ -138,7 +135,7 @@ func ReadMapping(r io.Reader) (*Mapping, error) {
 		return nil, invalid(err)
 	}
 	m := &Mapping{}
-	if err := document.Decode(m); err != nil {
+	if err := top.Decode(m); err != nil {
 		return nil, invalid(err)
 	}
 	return m, m.compile()
@@ -217,7 +214,7 @@ func (m *Mapping) compile() error {
 	if m.Title.isSet() {
 		m.rows = m.mappings()
 	}
-	return wrong.Err("the mapping is not valid")
+	return yamldoc.Invalid(wrong, "the mapping is not valid")
 }
 
 // UnmarshalYAML reads a name, a list of names, or an object with the fields of a rule as its keys. An element of a list

@@ -109,7 +109,7 @@ func TestErrorForInvalidMappingShowsLineOrField(t *testing.T) {
 		"format: x\ntitle: a\nseverity: high":                        `invalid severity or tlp "high": use {text: high} for a fixed value`,
 		"format: x\ntitle: a\ntlp: {text: purple}":                   `invalid tlp.text "purple": use clear, green`,
 		"format: x\ntitle: a\nobserved_at: {from: t, zone: Berlin}":  `line 3: unknown zone "Berlin": use a name such as Europe/Berlin`,
-		"a: [": "invalid mapping: line 2: ",
+		"a: [": "the mapping is not YAML: line 2: ",
 	} {
 		if _, err := ReadMapping(strings.NewReader(in)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q\ngot  %v\nwant %s", in, err, want)
