@@ -58,7 +58,7 @@ func TestCurrentVersionKeepsReleasedContracts(t *testing.T) {
 		}
 		expected = append(expected, c)
 	}
-	found := collect(t, currentBinary(t), root, releases[len(releases)-1], expected)
+	found := collect(t, currentBinary(t), root, newest, expected)
 	for _, r := range releases {
 		t.Run(r.version, func(t *testing.T) {
 			released, deliberate := r.contract(t), maps.Clone(deliberateChanges[r.version])
@@ -179,7 +179,7 @@ func collect(t *testing.T, binary, source string, r *release, expected []contrac
 // addOffline is the part of [collect] that needs no running site.
 func (c contract) addOffline(t *testing.T, binary, source string, r *release, expected []contract) {
 	t.Helper()
-	defaults := newProgram(t, binary)
+	defaults := newProgram(t, binary, "GOGC=off", "GOMAXPROCS=1") // saves processor time in many short processes
 	c.addCommands(t, defaults, expected)
 	c.addSettings(t, defaults)
 	if thorough() {

@@ -39,6 +39,9 @@ var deliberateNameChanges = map[string]map[string]string{
 func TestExportedNamesStayCompatible(t *testing.T) {
 	t.Parallel()
 	forEachRelease(t, func(t *testing.T, r *release) {
+		if r != newest && !thorough() { // the newest release has nearly all names of the older ones
+			t.Skipf("SKIPPED, NAMES NOT COMPARED WITH VERSION %s: set %s=1", r.version, envReleased)
+		}
 		released := loadModule(t, r.source(t))
 		if !r.atLeast("0.2.0") {
 			maps.DeleteFunc(released, func(path string, _ *types.Package) bool {

@@ -40,6 +40,9 @@ var releases = []*release{
 	newRelease("0.2.0", "9f9acc6049121dc5f2a87a4419156e0d0b006a9a"),
 }
 
+// newest is the last release. The current version has all its features.
+var newest = releases[len(releases)-1]
+
 // release is a released version.
 type release struct {
 	version         string
