@@ -11,6 +11,14 @@ var words = map[string]bool{
 	"pinned_by": true, "result": true, "rule": true, "state": true, "status": true, "tier": true, "tlp": true,
 }
 
+// item is an element of a list that a command prints.
+type item struct {
+	ID     any
+	Source string
+	SiteID string `json:"site_id"`
+	Key    string
+}
+
 // outputOf returns the contract of the JSON text that a command prints, one name for each field, or nothing if the
 // text is not JSON.
 func outputOf(command, text string) map[string]string {

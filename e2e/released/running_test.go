@@ -168,14 +168,6 @@ const records = `{"title": "first", "severity": "critical", "source": "test", "i
 {"title": "third", "severity": "hgh", "source": "test"}
 `
 
-// item is an element of a list that a command prints.
-type item struct {
-	ID     any
-	Source string
-	SiteID string `json:"site_id"`
-	Key    string
-}
-
 // addOutputs adds the JSON output of all commands of a release that ask a running site.
 func (o observer) addOutputs(r *release) {
 	const link = "link-site-a-site-b"
