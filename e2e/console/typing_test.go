@@ -76,6 +76,16 @@ func TestTypedTextNeverRunsAsShortcuts(t *testing.T) {
 		p.Keys("orted it")
 		sendNote(t, p, second, "user reported it")
 	})
+	t.Run("text after a note", func(t *testing.T) {
+		p, second := open(t, "After", laptop)
+		p.Keys("j")
+		p.Await("the panel follows", panelTitle+` === 'After second'`)
+		p.Keys("nsent")
+		sendNote(t, p, second, "sent")
+		p.Await("the panel shows the note", `document.querySelector('#panel .entries').textContent.includes('sent')`)
+		p.Keys("more text")
+		p.Await("the field has the text", typed+` === 'more text'`)
+	})
 	t.Run("reason while the panel loads", func(t *testing.T) {
 		p, _ := open(t, "Reason", laptop)
 		browsertest.Eval[bool](p, holdPanel)

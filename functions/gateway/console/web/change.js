@@ -169,12 +169,11 @@ export class Changes {
     if (changed?.length) this.#done(changed); else returnToDraft(id, text);
   }
 
-  /** Sends a note form, and leaves it at once, so that the next key is a shortcut however long the site needs. */
+  /** Sends a note form. Its field keeps the focus, so that further text does not run as shortcuts. */
   #submitNote(form) {
     const { id, text } = form.elements;
     if (!text.value.trim()) return;
     this.note(id.value, text.value);
-    text.blur();
     form.closest('dialog')?.close();
   }
 
