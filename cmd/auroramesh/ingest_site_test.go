@@ -109,11 +109,11 @@ func TestFollowWaitsForSiteThatHasNotStarted(t *testing.T) {
 	ctx, stop := context.WithTimeout(t.Context(), natstest.Limit)
 	defer stop()
 	messages, stderr := io.Pipe()
-	defer messages.Close()
+	t.Cleanup(func() { _ = messages.Close() }) // closing a pipe cannot fail
 	ended := make(chan error, 1)
 	go func() {
 		ended <- c.Run(ctx, &stdio{out: io.Discard, err: stderr})
-		stderr.Close()
+		_ = stderr.Close()
 	}()
 	lines := bufio.NewScanner(messages)
 	expect := func(want string) {

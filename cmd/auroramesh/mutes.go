@@ -153,6 +153,7 @@ func (c *mutesDeleteCmd) Run(ctx context.Context, io *stdio) error {
 	if c.JSON {
 		return writeJSON(io.out, r)
 	}
-	_, err = fmt.Fprintf(io.out, "Deleted the rule for %s. Its open alerts return to the queue.\n", describeMute(r.NewMuteRule))
+	_, err = fmt.Fprintf(io.out, "Deleted the rule for %s. Its open alerts return to the queue, unless another rule matches them.\n",
+		describeMute(r.NewMuteRule))
 	return err
 }

@@ -40,7 +40,8 @@ func (g *gateway) registerMutes(api huma.API) {
 	})
 
 	op = operation(http.MethodDelete, mutesPath+"/{id}", "delete-mute-rule", tagAlerts, "Delete a mute rule",
-		"Deletes a mute rule and returns it. Its open alerts return to the queue, and the sharing gates decide about them again.",
+		"Deletes a mute rule and returns it. Its open alerts return to the queue unless another rule matches them, and "+
+			"the sharing gates decide about them again.",
 		http.StatusForbidden, http.StatusNotFound)
 	op.Parameters = []*huma.Param{{
 		Name: "id", In: "path", Required: true, Description: "ID of the mute rule", Schema: &huma.Schema{Type: huma.TypeString},

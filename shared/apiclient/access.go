@@ -16,7 +16,7 @@ const keysPath = "/api/v1/access/keys"
 // Me returns the principal that the site has authenticated for this client.
 func (c *Client) Me(ctx context.Context) (access.Principal, error) {
 	var p access.Principal
-	_, err := c.call(ctx, "reading the principal of this client", http.MethodGet, "/api/v1/access/me", nil, nil, &p)
+	_, err := c.call(ctx, "checking access to the site", http.MethodGet, "/api/v1/access/me", nil, nil, &p)
 	return p, err
 }
 
