@@ -18,6 +18,7 @@ import (
 // TestCommandsOfCasesPageWork runs the commands of docs/cases.md in their order. Those with the comment "at site-b" run at
 // site-b, until what they need has arrived there.
 func TestCommandsOfCasesPageWork(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	page, err := os.ReadFile("../docs/cases.md")
 	if err != nil {

@@ -26,6 +26,7 @@ func parsed[T any](t *testing.T, args ...string) (v T) {
 }
 
 func TestCommandsShowAndChangeStateOfMesh(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	m := start(t, demo.Options{})
 	a := "--api-base=" + m.Sites[0].API
@@ -150,6 +151,7 @@ func TestCommandsShowAndChangeStateOfMesh(t *testing.T) {
 }
 
 func TestHighAndCriticalAlertsOfEveryScenarioReachPeer(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	m := start(t, demo.Options{})
 	b := "--api-base=" + m.Sites[1].API

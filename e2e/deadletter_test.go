@@ -16,6 +16,7 @@ import (
 )
 
 func TestDeadLettersCommandCanListRetryAndDelete(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	m := start(t, demo.Options{})
 	m.raise(t, 1, alert("the first", federation.Critical))

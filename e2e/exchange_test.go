@@ -153,6 +153,7 @@ func TestPrimaryForwardsAlertsInRelayMode(t *testing.T) {
 
 // A peer must not receive an alert that its gate rejects, neither from the origin nor from the primary.
 func TestGateForSpecificPeerAppliesInRelayMode(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	m := start(t, demo.Options{Sites: 4, Configure: byHub})
 	const b, c, d = 1, 2, 3

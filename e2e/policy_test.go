@@ -96,6 +96,7 @@ func TestPolicyRestrictsEverySiteAndWidensOnlyWithConsent(t *testing.T) {
 }
 
 func TestChangedFileOfPolicyIsRejected(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	m := start(t, demo.Options{Sites: 2, Lines: true, Configure: following()})
 	m.publish(t, "", "first")

@@ -22,6 +22,7 @@ import (
 const linkAB = "link-site-a-site-b"
 
 func TestMeshPagesWorkInBrowser(t *testing.T) {
+	natstest.Long(t)
 	s := start(t)
 	t.Run("map, wall and link page agree about a cut link", s.cutLinkHasNoLatency)
 	for _, c := range []struct {
@@ -36,10 +37,7 @@ func TestMeshPagesWorkInBrowser(t *testing.T) {
 		{"drill report is shown", s.drillReportIsShown},
 		{"deliveries can be printed", s.deliveriesCanBePrinted},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			natstest.Long(t)
-			c.run(t)
-		})
+		t.Run(c.name, c.run)
 	}
 }
 

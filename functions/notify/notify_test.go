@@ -167,6 +167,7 @@ const tickets = `{kind: json, url: "URL", secret_file: key, group_for: 1s, alert
 
 // The receiver is down for ten minutes. Meanwhile the function is killed.
 func TestEveryNotificationArrivesAfterOutageAndKill(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	r := newReceiver(t)
 	s := newSite(t, "{tickets: "+tickets+"}", r)
@@ -260,6 +261,7 @@ func TestMassOfAlertsIsOneChatMessage(t *testing.T) {
 }
 
 func TestAlertWithoutOwnerIsReportedOnce(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	r := newReceiver(t)
 	s := newSite(t, `{chat: {kind: json, url: "URL", secret_file: key, group_for: 1s, unowned: {after: 15m}, silent_sources: {edr: 1h, wazuh: 1h}}}`, r)

@@ -40,6 +40,7 @@ func onFault(f func()) func(string) {
 }
 
 func TestDrillFindsNoLossWhenLinkIsCut(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	r, err := Run(t.Context(), newOptions(t))
 	if err != nil {
@@ -240,6 +241,7 @@ func TestDrillReportsAlertsThatDidNotArrive(t *testing.T) {
 }
 
 func TestInterruptedDrillRepairsLink(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	d, lines := startDemo(t)
 	ctx, cancel := context.WithCancel(t.Context())
