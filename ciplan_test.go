@@ -40,8 +40,8 @@ func TestCIPlansHeavyStepsWhoseInputsChanged(t *testing.T) {
 		want, not []string
 	}{
 		{change: "echo >>README.md", not: append([]string{"./app/site"}, all...)},
-		{change: "echo >>functions/staleness/staleness.go", want: []string{"./app/site", "./functions/staleness"},
-			not: append([]string{"./functions/notify"}, all...)},
+		{change: "echo >>functions/staleness/staleness.go", want: []string{"./functions/staleness"},
+			not: append([]string{"./functions/notify", "./app/site"}, all...)},
 		{change: "echo >>docs/tutorial.md", want: []string{"debian_package"}, not: []string{"containers"}},
 		{change: "rm infra/prometheus/rules.yaml", want: []string{"alert_rules"}, not: []string{"containers"}},
 		{change: "touch shared/store/migrations/sqlite/9999_new.sql",
