@@ -131,6 +131,7 @@ func (m mesh) spoiled(t *testing.T, i int, dir, title string) federation.Alert {
 }
 
 func TestLedgerShowsAlertsRejectedByPeer(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	m := start(t, demo.Options{DataDir: dir})

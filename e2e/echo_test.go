@@ -63,6 +63,7 @@ func (m mesh) bothSee(t *testing.T, s federation.LinkStatus, causes ...federatio
 }
 
 func TestInterruptedLinkShowsCauseBeforeHeartbeatIsLate(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	m, proxy := proxied(t, demo.Options{})
 	m.bothSee(t, federation.Healthy, "")
@@ -115,6 +116,7 @@ func TestWrongClockDegradesLinkButAlertsArrive(t *testing.T) {
 // A secondary stays connected when another secondary is disconnected from the primary, so it learns of this only from
 // the gossip of the primary. Scheduled probes are off, so that nothing else updates the link.
 func TestSecondaryLearnsFromPrimaryThatAnotherSecondaryIsDisconnected(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	proxies := map[int]*linkproxy.Proxy{}
 	m := start(t, demo.Options{Sites: 3, LeafURL: func(i int, listener string) string {

@@ -69,6 +69,7 @@ func (trusting) VerifyAll(_ context.Context, all []identity.Claim, _ bool) []err
 }
 
 func TestEvidenceTravelsToTheSitesThatMayHaveIt(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	m := start(t, demo.Options{})
 	a := m.raise(t, 0, alert("with evidence", federation.High))

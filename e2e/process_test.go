@@ -212,6 +212,7 @@ func TestDemoKeepsDataAfterRestart(t *testing.T) {
 }
 
 func TestDemoReportsOptionOfOccupiedPort(t *testing.T) {
+	natstest.Long(t)
 	for _, c := range []struct {
 		option string
 		port   func(demoPorts) int

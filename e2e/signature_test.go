@@ -216,6 +216,7 @@ func TestChangedKeyIsRejectedUntilItIsPinned(t *testing.T) {
 
 // The cause of a late heartbeat must show whether the peer is silent or its signature is rejected.
 func TestLinkShowsRejectedSignatureAsCause(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	m := start(t, demo.Options{Configure: func(i int, s *settings.Settings) {
 		quick(i, s)

@@ -42,6 +42,7 @@ func (m mesh) change(t *testing.T, i int, id string, p federation.AlertPatch) fe
 }
 
 func TestChangedAlertKeepsLocalStatusAtPeer(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	m, proxy := proxied(t, demo.Options{})
 	raised := m.raise(t, 1, alert("beacon", federation.High))

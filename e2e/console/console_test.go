@@ -60,12 +60,13 @@ func raise(t *testing.T, at *apiclient.Client, title string, severity federation
 }
 
 func TestConsolePagesWorkInBrowser(t *testing.T) {
+	natstest.Long(t)
 	s := start(t)
-	t.Run("queue shows a new alert of a peer", s.queueIsLive)
 	for _, c := range []struct {
 		name string
 		run  func(*testing.T)
 	}{ // the order matters: some use the alerts and the interruption of earlier ones
+		{"queue shows a new alert of a peer", s.queueIsLive},
 		{"style guide is accessible", s.styleGuideIsAccessible},
 		{"queue has filters, pages and search", s.queueHasFilters},
 		{"keys act on the alert at the cursor", s.keysActOnCursor},
@@ -83,10 +84,7 @@ func TestConsolePagesWorkInBrowser(t *testing.T) {
 		{"filters are in the URL", s.filtersAreInURL},
 		{"page shows that its site is unreachable", s.outdatedPageIsMarked},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			natstest.Long(t)
-			c.run(t)
-		})
+		t.Run(c.name, c.run)
 	}
 }
 

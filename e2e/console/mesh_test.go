@@ -24,11 +24,11 @@ const linkAB = "link-site-a-site-b"
 func TestMeshPagesWorkInBrowser(t *testing.T) {
 	natstest.Long(t)
 	s := start(t)
-	t.Run("map, wall and link page agree about a cut link", s.cutLinkHasNoLatency)
 	for _, c := range []struct {
 		name string
 		run  func(*testing.T)
 	}{ // the order matters: some use the alerts and the interruption of earlier ones
+		{"map, wall and link page agree about a cut link", s.cutLinkHasNoLatency},
 		{"both sites report the same deliveries", s.sitesReportSameDeliveries},
 		{"pages fit every screen", s.meshPagesFitEveryScreen},
 		{"link page shows every column and a fitting chart", s.linkPageShowsData},

@@ -125,6 +125,7 @@ func TestPeerReportsSightingAndStopsAfterWithdrawal(t *testing.T) {
 }
 
 func TestNewAlertCausesSighting(t *testing.T) {
+	natstest.Long(t)
 	s := start(t)
 	if err := s.add("site-a", ask.NewIndicators{}); err != nil {
 		t.Fatal(err)

@@ -367,6 +367,7 @@ func TestInboundDeliveryReadsConsumerAtPeer(t *testing.T) {
 }
 
 func TestDeliveriesContainLastReconciliation(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	noon := time.Date(2026, 2, 1, 12, 0, 0, 0, time.UTC)
 	s := newSite(t, startPrimary(t), func() time.Time { return noon })

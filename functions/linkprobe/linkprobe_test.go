@@ -148,6 +148,7 @@ func TestForbiddenEchoMarksLinkAsRejected(t *testing.T) {
 }
 
 func TestOverloadedSiteKeepsLinksHealthy(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	s := startPrimary(t, "")
 	other := natstest.Bus(t, s, "site-a", "busy").Conn()

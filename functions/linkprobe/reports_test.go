@@ -86,6 +86,7 @@ func TestLeafnodeReportChangesLinkBeforeNextTick(t *testing.T) {
 }
 
 func TestLinkCauseIsRejectionUntilLeafnodeIsAccepted(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	primary := startPrimary(t, "right")
 	a := start(t, primary, "site-a", "site-b")

@@ -105,6 +105,7 @@ func TestRuleWithoutReasonOrWithLateEndIsRejected(t *testing.T) {
 }
 
 func TestScheduleAppliesRuleAfterInterruption(t *testing.T) {
+	natstest.Long(t)
 	s := start(t)
 	noise := s.raise("scan-02")
 	// The function was killed after it had stored the rule.

@@ -127,6 +127,7 @@ func awaitReachable(t *testing.T, s *server.Server, from, to federation.SiteID) 
 }
 
 func TestReconcileKeepsRangeUntilNothingIsMissing(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	primary, secondary := startServers(t)
 	from, to := newStore(t, origin, peer), newStore(t, peer, origin)

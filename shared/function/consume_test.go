@@ -255,6 +255,7 @@ func TestRejectedMessagesAreNotStoredAsDeadLetters(t *testing.T) {
 }
 
 func TestTemporaryErrorsDoNotCountAsAttempts(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	s := natstest.Start(t, site)
 	b := natstest.Bus(t, s, site, "sender")

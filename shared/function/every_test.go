@@ -16,6 +16,7 @@ import (
 )
 
 func TestScheduleCallsOneReplicaPerInterval(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	s := natstest.Start(t, site)
 	ticks := make(chan struct{}, 100)

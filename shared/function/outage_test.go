@@ -16,6 +16,7 @@ import (
 )
 
 func TestConsumePausesAndLogsOnceWhileACheckFails(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	s := natstest.Start(t, site)
 	b := natstest.Bus(t, s, site, "test")

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 // logSite is a site in the tests of the site log, with its database and the backups of it.
@@ -70,6 +71,7 @@ func readLog(t *testing.T, site, peer logSite, at time.Time) (isNew bool) {
 // databases at three sites. When all sites have read the logs of the others, each entry must be at every site that may have
 // it, and nowhere else.
 func TestEntriesReachExactlyTheSitesThatMayHaveThem(t *testing.T) {
+	natstest.Long(t)
 	migrated := must(Open(t.Context(), "sqlite:"+filepath.Join(t.TempDir(), "migrated.db")))(t)
 	must(migrated.Migrate(t.Context()))(t)
 	empty := backup(t, migrated, filepath.Join(t.TempDir(), "empty.db"))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
@@ -59,7 +60,8 @@ func TestStoreWorksOnEveryDatabase(t *testing.T) {
 		t.Run(b.name, func(t *testing.T) {
 			t.Parallel()
 			if b.name == "postgres" {
-				b.dsn(t) // skips all tests if PostgreSQL is not installed
+				natstest.Long(t) // each test creates a database
+				b.dsn(t)         // skips all tests if PostgreSQL is not installed
 			}
 			for _, test := range suite {
 				t.Run(nameOf(test), func(t *testing.T) {

@@ -99,6 +99,7 @@ func (r Report) status(name string) Result {
 }
 
 func TestExamineReportsProblemsIntroducedIntoHealthySite(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	ctx := t.Context()
 	d, err := demo.Start(ctx, demo.Options{Version: "0.0.1", Log: slog.New(slog.DiscardHandler), Lines: true})
@@ -588,6 +589,7 @@ func TestNATSCheckReportsCertificateOfUnknownAuthority(t *testing.T) {
 }
 
 func TestStoppedServerIsStartedWithConfigurationOfSite(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	closed := natstest.ClosedAddress(t)
 	for _, c := range []struct {
