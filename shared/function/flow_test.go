@@ -123,7 +123,7 @@ func TestTotalSizeOfMessagesInFlightIsLimited(t *testing.T) {
 	t.Parallel()
 	const n, size = 90, 290 << 10
 	p := joinedByLink(t)
-	waitFor(t, p.peer, 5*time.Second)
+	waitFor(t, p.peer, natstest.Limit/2) // only a dropped message comes again, not one that a busy machine decodes late
 	p.pages(t, n, size)
 	var mu sync.Mutex
 	received, most, batch := 0, 0, 0
