@@ -102,7 +102,7 @@ func firstPage(ctx context.Context, client *apiclient.Client, f ask.AlertFilter,
 	case fault.Is(again, fault.Invalid): // version 0.1.0 accepts only one status, which the first error says
 		return page, f, err
 	case again == nil:
-		fmt.Fprintln(warnings, "auroramesh: the site has an older version, so the list includes muted and retracted alerts")
+		fmt.Fprintln(warnings, "auroramesh: the site has an older version, so the list includes muted alerts")
 	}
 	return page, f, again
 }

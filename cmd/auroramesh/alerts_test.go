@@ -18,7 +18,7 @@ func TestOpenAlertsAreListedAtSitesOfEachVersion(t *testing.T) {
 		code           int
 	}{
 		"current": {accepted: "open"},
-		"0.2.0":   {accepted: "new,triaged,investigating,escalated", errs: "includes muted and retracted alerts"},
+		"0.2.0":   {accepted: "new,triaged,investigating,escalated", errs: "includes muted alerts"},
 		"0.1.0":   {accepted: "new", errs: `invalid status "open"`, code: 2},
 	} {
 		t.Run(version, func(t *testing.T) {

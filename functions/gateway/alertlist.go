@@ -114,7 +114,7 @@ func alertFilterParams() []*huma.Param {
 		},
 		{
 			Name: "status", In: "query", Description: "Return only alerts with one of these statuses, separated by " +
-				"commas. The value open selects the alerts that this site has not closed, retracted or muted",
+				"commas. The value open selects the alerts that this site has not closed or muted",
 			Explode: ptr(false),
 			Schema: listOf(&huma.Schema{
 				Type: huma.TypeString, Enum: append(enumOf(federation.AlertStatuses()), string(federation.WorkOpen)),

@@ -11,8 +11,7 @@ import (
 // WorkState selects alerts by whether somebody still has to act on them.
 type WorkState string
 
-// The states of a [WorkQuery]. An alert is closed if this site has closed or retracted it. What the origin does with
-// an alert does not close it at another site.
+// The states of a [WorkQuery]. The status of an alert is its status at this site. A retraction does not change it.
 const (
 	WorkOpen           WorkState = "open"
 	WorkClosed         WorkState = "closed"
@@ -30,7 +29,7 @@ func ClosedStatuses() []AlertStatus { return []AlertStatus{Resolved, FalsePositi
 
 // Matches reports whether the alert is in the state. The empty state matches all alerts.
 func (s WorkState) Matches(a Alert) bool {
-	closed := a.Status.closes() || a.Origin == nil && a.Retraction != nil
+	closed := a.Status.closes()
 	switch s {
 	case WorkOpen:
 		return !closed && !a.IsMuted()

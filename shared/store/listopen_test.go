@@ -42,7 +42,7 @@ func openMeansTheSameInListQueueAndExport(t *testing.T, f fixture) {
 		s.edit(s.report(scan("x "+string(status), "ws-1")).ID, federation.AlertPatch{Status: status})
 	}
 	s.edit(s.report(scan("x retracted", "ws-1")).ID, federation.AlertPatch{Retraction: "a test"})
-	want := []string{"x escalated", "x investigating", "x new", "x triaged"}
+	want := []string{"x escalated", "x investigating", "x new", "x retracted", "x triaged"}
 
 	for name, filter := range map[string]federation.AlertFilter{
 		"list": {}, "source": {Source: "suricata"}, "search": {Text: "x"}, "IOC": {IOC: "203.0.113.5"},

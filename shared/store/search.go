@@ -40,7 +40,7 @@ func (s position) cursor() federation.Cursor {
 }
 
 // filterColumns are the columns that filters and the text search use.
-var filterColumns = slices.Concat([]string{"title", "severity", "source", "tlp"}, workColumns)
+var filterColumns = slices.Concat([]string{"title", "severity", "source", "origin_site", "tlp"}, workColumns)
 
 // condition adds a WHERE condition to a query. For each condition there is an index in the order of the queue.
 type condition func(*bun.SelectQuery) *bun.SelectQuery

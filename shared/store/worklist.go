@@ -88,16 +88,11 @@ func (r searchLimits) endOf(ctx context.Context, tx bun.IDB, among federation.Al
 
 const isClosed = "('resolved', 'false_positive')"
 
-// Conditions for the states of [federation.WorkState].
-const (
-	// isClosedHere selects the alerts that this site has closed or retracted.
-	isClosedHere = "(status IN " + isClosed + " OR origin_site IS NULL AND retracted_at IS NOT NULL)"
-	// isWork selects the open alerts.
-	isWork = "NOT " + isClosedHere + " AND muted_by = ''"
-)
+// isWork selects the alerts in the state [federation.WorkOpen].
+const isWork = "status NOT IN " + isClosed + " AND muted_by = ''"
 
 // workColumns are the columns that isWork reads.
-var workColumns = []string{"status", "origin_site", "retracted_at", "muted_by"}
+var workColumns = []string{"status", "muted_by"}
 
 // withOpen returns the conditions, followed by [isWork] if isOpen is set. This condition has no index, so it must only
 // be applied to a limited number of candidates.
@@ -120,9 +115,9 @@ func workConditions(sel *bun.SelectQuery, severity federation.Severity, q federa
 	case federation.WorkOpen:
 		sel = sel.Where(isWork)
 	case federation.WorkMuted:
-		sel = sel.Where("NOT " + isClosedHere).Where("muted_by <> ''")
+		sel = sel.Where("status NOT IN " + isClosed).Where("muted_by <> ''")
 	case federation.WorkClosed:
-		sel = sel.Where(isClosedHere)
+		sel = sel.Where("status IN " + isClosed)
 	case federation.WorkClosedAtOrigin:
 		sel = sel.Where("status NOT IN " + isClosed).Where("origin_site IS NOT NULL").
 			Where("(origin_status IN " + isClosed + " OR retracted_at IS NOT NULL)")
