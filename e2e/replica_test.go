@@ -156,7 +156,7 @@ func killOneReplica(t *testing.T, dsn string) {
 	end := sync.OnceFunc(func() { close(stop); load.Wait() })
 	defer end()
 	natstest.Eventually(t, "the load has run for a few heartbeats", func() bool {
-		return count.Load() > 100 && len(heart.all()) >= calm+3
+		return count.Load() > 100 && len(heart.all()) >= calm+gapsWithTwoReplicas
 	})
 	if err := victim.Process.Signal(syscall.SIGKILL); err != nil {
 		t.Fatal(err)
@@ -213,13 +213,21 @@ func times(t *testing.T, c *apiclient.Client, source string) map[string]int {
 	return n
 }
 
-// judgeBeats checks that two replicas together send one heartbeat per second.
+// gapsWithTwoReplicas is the number of intervals between heartbeats for which both replicas run.
+const gapsWithTwoReplicas = 6
+
+// judgeBeats checks that two replicas together send one heartbeat per second. A single short gap only follows a late
+// heartbeat. If each replica sent its own, at least every second gap would be short.
 func judgeBeats(t *testing.T, all []time.Time) {
 	t.Helper()
-	for i := 1; i < len(all); i++ {
-		if gap := all[i].Sub(all[i-1]); gap < 500*time.Millisecond {
-			t.Errorf("two heartbeats came within %v", gap)
+	var short []time.Duration
+	for i := range gapsWithTwoReplicas {
+		if gap := all[i+1].Sub(all[i]); gap < 500*time.Millisecond {
+			short = append(short, gap)
 		}
+	}
+	if len(short) >= gapsWithTwoReplicas/2 {
+		t.Errorf("with two replicas, heartbeats came within %v", short)
 	}
 	if took := all[len(all)-1].Sub(all[0]); len(all) > 2+int(took/time.Second) {
 		t.Errorf("%d heartbeats came within %v", len(all), took)
