@@ -21,6 +21,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 // realSite is a site with its real functions that requires authentication.
@@ -31,19 +32,8 @@ type realSite struct {
 
 func startRealSite(t *testing.T) realSite {
 	t.Helper()
-	dsn := "sqlite:" + filepath.Join(t.TempDir(), "site.db")
-	st, err := store.Open(t.Context(), dsn)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := st.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	if _, err := st.Migrate(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	path := filepath.Join(t.TempDir(), "site.db")
+	st, dsn := storetest.OpenAt(t, path), "sqlite:"+path
 	s, err := settings.Load(map[string]string{
 		"NATS_URL": natstest.Start(t, "site-a").ClientURL(), "FEDERATION_SITE_ID": "site-a", "DATABASE_URL": dsn,
 		"HTTP_LISTEN": "127.0.0.1:0", "HTTP_AUTH": "required", "FEDERATION_IDENTITY_DIR": t.TempDir(),
