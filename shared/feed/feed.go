@@ -24,6 +24,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/period"
 )
 
 // MaxItems is the highest number of values in a source.
@@ -279,11 +280,11 @@ func (s Source) readCSV(data []byte) (List, error) {
 		}
 		item := Item{Reason: shorten(field("reason"))}
 		if until := field("until"); until != "" {
-			if item.Until, err = time.Parse(time.RFC3339, until); err != nil {
-				if item.Until, err = time.Parse(time.DateOnly, until); err != nil {
-					list.Rejected = append(list.Rejected, Rejected{"line " + strconv.Itoa(line), until, "not a date such as 2027-01-31"})
-					continue
-				}
+			var ok bool
+			if item.Until, ok = period.ParseEnd(until); !ok {
+				list.Rejected = append(list.Rejected,
+					Rejected{"line " + strconv.Itoa(line), until, "not a date such as 2027-01-31"})
+				continue
 			}
 			if !item.Until.After(s.Now) {
 				list.Skipped++

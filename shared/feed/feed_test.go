@@ -118,3 +118,12 @@ func TestTAXIICollectionIsReadInPages(t *testing.T) {
 		t.Errorf("got %v, %d skipped", all, list.Skipped)
 	}
 }
+
+func TestCSVEndDateIncludesWholeDay(t *testing.T) {
+	noon := time.Date(2027, 1, 31, 12, 0, 0, 0, time.UTC)
+	source := feed.Source{Location: file(t, "list.csv", "value,until\n203.0.113.7,2027-01-31\n"), Now: noon}
+	list, err := source.Read(t.Context())
+	if err != nil || len(list.Items) != 1 || !list.Items[0].Until.Equal(noon.Add(12*time.Hour-time.Second)) {
+		t.Errorf("got %+v, %v", list, err)
+	}
+}

@@ -1,4 +1,5 @@
-// Package period parses periods such as 90m, 12h and 30d, which people write in flags and configuration files.
+// Package period parses periods such as 90m, 12h and 30d, and the days on which periods end. People write both in
+// flags, forms and files.
 package period
 
 import (
@@ -20,4 +21,24 @@ func Parse(text string, limit time.Duration) (d time.Duration, ok bool) {
 		d = time.Duration(n) * 24 * time.Hour
 	}
 	return d, err == nil && 0 < d && d <= limit
+}
+
+// EndOfDay returns the last second, in UTC, of a day such as 2027-01-31, so that a period until this day includes it.
+// ok is false for any other text.
+func EndOfDay(text string) (end time.Time, ok bool) {
+	day, err := time.Parse(time.DateOnly, text)
+	if err != nil {
+		return time.Time{}, false
+	}
+	return day.AddDate(0, 0, 1).Add(-time.Second), true
+}
+
+// ParseEnd returns the end of a period that is given as a day (see [EndOfDay]) or as a time in RFC 3339. ok is false
+// for any other text.
+func ParseEnd(text string) (end time.Time, ok bool) {
+	if end, ok := EndOfDay(text); ok {
+		return end, true
+	}
+	end, err := time.Parse(time.RFC3339, text)
+	return end, err == nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/yamldoc"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/period"
 	"github.com/auroramesh/auroramesh/shared/yamlfields"
 )
 
@@ -60,12 +61,8 @@ type end time.Time
 
 // UnmarshalText implements [encoding.TextUnmarshaler].
 func (e *end) UnmarshalText(text []byte) error {
-	if day, err := time.Parse(time.DateOnly, string(text)); err == nil {
-		*e = end(day.AddDate(0, 0, 1).Add(-time.Second))
-		return nil
-	}
-	at, err := time.Parse(time.RFC3339, string(text))
-	if err != nil {
+	at, ok := period.ParseEnd(string(text))
+	if !ok {
 		return errors.New("a day such as 2027-01-31, or a time in RFC 3339")
 	}
 	*e = end(at)

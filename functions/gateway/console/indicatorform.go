@@ -5,11 +5,11 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/period"
 )
 
 // indicatorForm is the form that adds indicators.
@@ -64,13 +64,12 @@ func (f indicatorForm) indicators() (ask.NewIndicators, error) {
 		n.TLP = federation.TLPAmberStrict
 	}
 	if f.Until != "" {
-		day, err := time.Parse(time.DateOnly, f.Until)
-		if err != nil {
+		end, ok := period.EndOfDay(f.Until)
+		if !ok {
 			var wrong fault.Fields
 			wrong.Add("until", f.Until, "a date such as 2027-01-31")
 			return n, wrong.Err("the indicators are not valid")
 		}
-		end := day.AddDate(0, 0, 1).Add(-time.Second)
 		n.Until = &end
 	}
 	return n, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/period"
 )
 
 // defaultMuteDays is the number of days for which a mute rule applies unless the person chooses another end.
@@ -86,8 +87,8 @@ func (f muteForm) rule() federation.NewMuteRule {
 			*to[field.Name] = field.Value
 		}
 	}
-	if day, err := time.Parse(time.DateOnly, f.Until); err == nil {
-		n.Until = day.AddDate(0, 0, 1).Add(-time.Second)
+	if end, ok := period.EndOfDay(f.Until); ok {
+		n.Until = end
 	}
 	return n
 }
