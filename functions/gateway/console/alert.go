@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/entrytext"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -230,40 +230,32 @@ func (k *Console) addTimeline(r *http.Request, p *alertPage, names map[federatio
 		p.TimelineFailed = k.errorText(r, err)
 		return
 	}
+	var texts entrytext.Timeline
+	for _, e := range timeline.Items {
+		p.Entries = append(p.Entries, k.newEntryRow(e, texts.Next(e.Entry), names))
+	}
+	slices.Reverse(p.Entries)
 	for _, e := range slices.Backward(timeline.Items) {
-		row := k.newEntryRow(e, names)
-		switch e.Kind {
-		case federation.EntryOwner:
-			row.What = "owner: " + cmp.Or(bodyOf[federation.OwnerBody](e).Owner, "nobody")
-		case federation.EntryStatus:
-			status := bodyOf[federation.StatusBody](e)
-			row.What = strings.ReplaceAll("status: "+string(status.From)+" → "+string(status.To), "_", " ")
-			row.Text = status.Reason
+		if e.Kind == federation.EntryStatus {
 			if at := e.At; e.Site == k.Site.ID && p.StatusAt == nil {
 				p.StatusAt = &at
 			} else if p.Origin != nil && e.Site == p.Origin.SiteID && p.OriginStatusAt == nil {
 				p.OriginStatusAt = &at
 			}
 		}
-		p.Entries = append(p.Entries, row)
 	}
 }
 
 // newEntryRow returns an entry with the parts that timelines of alerts and cases have in common.
-func (k *Console) newEntryRow(e ask.TimelineEntry, names map[federation.SiteID]string) entryRow {
+func (k *Console) newEntryRow(e ask.TimelineEntry, text entrytext.Description,
+	names map[federation.SiteID]string) entryRow {
 	row := entryRow{ID: e.ID, kind: e.Kind, At: e.At, Person: e.Person, Verified: e.Verified,
-		Unproven: !e.SignatureVerified}
+		Unproven: !e.SignatureVerified, What: text.Summary, Text: text.Detail}
 	if e.Site != k.Site.ID {
 		row.Site = nameOf(names, e.Site)
 	}
-	switch e.Kind {
-	case federation.EntryNote:
-		row.Text = bodyOf[federation.NoteBody](e).Text
-	case federation.EntryEvidence:
-		file := bodyOf[federation.EvidenceBody](e)
-		row.File, row.Text = newFileLink(file), file.Text
-	default:
-		row.What = "entry of a newer version: " + strings.ReplaceAll(string(e.Kind), "_", " ") // unless described later
+	if e.Kind == federation.EntryEvidence {
+		row.File = newFileLink(bodyOf[federation.EvidenceBody](e))
 	}
 	return row
 }
