@@ -185,8 +185,9 @@ func (p prober) probeSelected(ctx context.Context, names []federation.SiteID, se
 	return len(links) > 0, p.probeLinks(ctx, links, "")
 }
 
-// probeLinks sends one echo over each link, and records the results that change something. If an outcome is given, it
-// is recorded instead of [federation.Disconnected].
+// probeLinks sends one echo over each link and records the results. The parameter unreachable is the outcome to record
+// for a disconnected peer. If it is empty, probeLinks records [federation.Disconnected], unless the peer is already
+// known to be unreachable.
 func (p prober) probeLinks(ctx context.Context, links []federation.Link, unreachable federation.EchoOutcome) error {
 	known := make(map[federation.SiteID]federation.EchoOutcome, len(links))
 	for _, l := range links {

@@ -43,7 +43,8 @@ func (p prober) recordViolations(ctx context.Context, reports []function.Receive
 		}
 	}
 	for _, v := range all {
-		p.log.WarnContext(ctx, "site exceeds its certificate", "peer", v.Site, "kind", v.Kind, "value", v.Value)
+		p.log.WarnContext(ctx, "peer used a name or permission that its certificate does not grant",
+			"peer", v.Site, "kind", v.Kind, "value", v.Value)
 	}
 	return p.store.RecordViolations(ctx, all)
 }

@@ -121,8 +121,8 @@ func (p policy) receive(ctx context.Context, body federation.PolicyBody) (federa
 	return rules, err
 }
 
-// read returns the rules in stored files, and those of the files that the rules name. The parameter parse reads policy.yaml.
-// The error is Invalid for a missing or wrong file.
+// read loads policy.yaml from the stored files and parses it with parse. It returns the rules, and the files to which
+// the rules refer. The error is Invalid if a file is missing or not valid.
 func (p policy) read(ctx context.Context, files []federation.PolicyFile, parse func([]byte) (federation.Policy, error)) (federation.Policy, []federation.PolicyFile, error) {
 	byPath := map[string]federation.PolicyFile{}
 	for _, f := range files {

@@ -209,7 +209,9 @@ func (l siteLog) accept(ctx context.Context, peer federation.SiteID, entries []f
 		case mustVerify && !function.IsSignedBy(e, keys[e.Site]):
 			return fault.New(fault.Forbidden, "%s returned an entry that %s did not sign", peer, e.Site)
 		case e.Order > highest+federation.MaxOrderStep:
-			return fault.New(fault.Invalid, "the order %d is far above %d", e.Order, highest)
+			return fault.New(fault.Invalid,
+				"invalid order %d of an entry: use at most %d, which is %d above the highest order at this site",
+				e.Order, highest+federation.MaxOrderStep, federation.MaxOrderStep)
 		}
 		return nil
 	}

@@ -104,8 +104,8 @@ func (r *Report) addSite(e federation.Entry, keys Keys) {
 	}
 }
 
-// missing returns how many orders no entry has. Each entry has the next order after the entries that its author had seen,
-// so at least one entry had each of them.
+// missing returns the minimum number of entries that are missing from a timeline. Sites number entries without gaps in
+// the field Order, starting at 1, so each unused number below the highest one stands for at least one missing entry.
 func missing(entries []ask.TimelineEntry) (n int64) {
 	orders := make([]int64, len(entries))
 	for i, e := range entries {

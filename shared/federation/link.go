@@ -104,8 +104,8 @@ func ReversedIDs(a, b string) bool { return slices.Contains(reversed(a), b) }
 // swapped.
 func LinkIDs(id string) []string { return append(reversed(id), id) }
 
-// reversed returns the IDs with the two sites swapped. There is one for each hyphen at which the given ID can be
-// divided into two site IDs. The result is empty if the given ID is not a link ID.
+// reversed swaps the two sites in a link ID: "link-a-b" becomes "link-b-a". A site ID can contain hyphens too, so the
+// result has one ID per hyphen: "link-a-b-c" becomes "link-b-c-a" and "link-c-a-b". It is empty if id is not a link ID.
 func reversed(id string) (ids []string) {
 	ends, isLink := strings.CutPrefix(id, "link-")
 	for i, r := range ends {

@@ -22,10 +22,12 @@ var (
 	calmPace  = pace{30 * time.Second, 5 * time.Second, 10 * time.Second}
 )
 
-// Calm makes an idle [ConsumeEach] pull less often from its peers: the server confirms a waiting request every five
-// seconds instead of every second. The trigger is idle if no message has arrived and no link has changed for the given
-// time. A message on one of the subjects for which isNews returns true reports a change of a link. All requests are
-// then sent again, because the old ones may have been lost with the link.
+// Calm reduces the traffic of an idle [ConsumeEach]: the server sends a heartbeat for an open pull request every five
+// seconds instead of every second. The trigger becomes idle when it has seen no message and no link change for the
+// duration after.
+//
+// To detect link changes, the trigger subscribes to subjects and calls isNews for each message. If isNews returns true,
+// the trigger sends its pull requests again, because the link may have lost them.
 func Calm(after time.Duration, isNews func(subject string, data []byte) bool, subjects ...string) Option {
 	return option("Calm", func(o *options) { o.calm, o.isNews, o.newsOn = after, isNews, subjects })
 }

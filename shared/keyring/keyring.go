@@ -105,7 +105,8 @@ func (k *Keyring) VerifyAll(ctx context.Context, all []identity.Claim, introduce
 		case err != nil:
 			errs[i] = err
 		case key == "":
-			errs[i] = fault.New(fault.Unavailable, "no key is pinned for %s yet; its first gossip pins one", site)
+			errs[i] = fault.New(fault.Unavailable,
+				"the key of %s is not known yet: this site learns it from the first heartbeat of that site", site)
 		case key != c.Key:
 			errs[i] = k.reject(ctx, site, identity.WrongKey, c.Key)
 		}

@@ -19,7 +19,8 @@ const (
 	MaxListSize  = 16 << 20        // of an allow list
 )
 
-// rulesFile names policy.yaml in errors, which can begin with a capital letter.
+// rulesFile is the name of policy.yaml in error messages. It starts with "the file" because the first letter of a
+// message may be capitalised, which would change the file name.
 const rulesFile = "the file " + federation.PolicyRulesFile
 
 // file is the content of policy.yaml.

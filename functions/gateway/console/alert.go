@@ -266,8 +266,8 @@ func bodyOf[T any](e ask.TimelineEntry) (body T) {
 	return body
 }
 
-// addDeliveries adds the peers that have the alert or do not, with the reason. It says how the current gates would treat
-// the alert only if they would treat it differently.
+// addDeliveries adds one row per peer to the page: whether the peer has the alert and, if not, why. If the current
+// sharing gates would decide differently, the row says so.
 func (k *Console) addDeliveries(r *http.Request, p *alertPage, names map[federation.SiteID]string) {
 	d, err := call(r.Context(), k, ask.AlertDeliveries, ask.AlertID{ID: p.ID})
 	if err != nil {
