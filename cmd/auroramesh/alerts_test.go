@@ -39,7 +39,7 @@ func TestOpenAlertsAreListedAtSitesOfEachVersion(t *testing.T) {
 			}))
 			defer site.Close()
 			var out, errs strings.Builder
-			code := run([]string{"alerts", "--status", "open", "--api-base", site.URL}, strings.NewReader(""), &out, &errs)
+			code := execute([]string{"alerts", "--status", "open", "--api-base", site.URL}, strings.NewReader(""), &out, &errs)
 			if code != test.code || strings.Contains(out.String(), "beacon") != (code == 0) ||
 				!strings.Contains(errs.String(), test.errs) || test.errs == "" && errs.Len() > 0 {
 				t.Errorf("exit code %d\n%s%s", code, &out, &errs)

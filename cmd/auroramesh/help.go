@@ -7,6 +7,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -25,8 +26,8 @@ type helpCmd struct {
 }
 
 // Run shows the help of the program or of the given command.
-func (c *helpCmd) Run(io *stdio) error {
-	if code := run(append(slices.Clone(c.Command), "--help"), io.in, io.out, io.err); code != 0 {
+func (c *helpCmd) Run(env *program.Env) error {
+	if code := execute(append(slices.Clone(c.Command), "--help"), env.In, env.Out, env.Err); code != 0 {
 		return fault.New(fault.Invalid, "there is no command %q", strings.Join(c.Command, " "))
 	}
 	return nil
@@ -35,7 +36,7 @@ func (c *helpCmd) Run(io *stdio) error {
 type versionCmd struct{}
 
 // Run prints the version.
-func (versionCmd) Run(io *stdio) error {
-	_, err := fmt.Fprintln(io.out, version)
+func (versionCmd) Run(env *program.Env) error {
+	_, err := fmt.Fprintln(env.Out, version)
 	return err
 }

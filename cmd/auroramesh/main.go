@@ -1,5 +1,7 @@
 // Command auroramesh connects security operations centres into one mesh. The binary contains the functions of a site, a
 // demo of several sites, and the commands for operators and analysts.
+//
+// This package only puts the commands together. Each one has a package with its name in internal/command.
 package main
 
 import (
@@ -15,51 +17,88 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/alerts"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/apikey"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/audit"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/authority"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/bench"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/cases"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/completion"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/config"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/contexts"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/deadletters"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/deliveries"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/demo"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/doctor"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/drill"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/files"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/gates"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/identity"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/indicators"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/ingest"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/line"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/links"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/migrate"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/mutes"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/notify"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/peerkey"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/policy"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/probe"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/proxy"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/report"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/run"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/search"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/sharing"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/simulate"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/sites"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/topology"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
-func main() { os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
+func main() { os.Exit(execute(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
 
 // cli contains all commands. Each command is a struct with its flags and a method Run.
 type cli struct {
-	Alerts      alertsCmd      `cmd:"" group:"daily" help:"List, follow, show and triage the alerts of a site."`
-	Search      searchCmd      `cmd:"" group:"daily" help:"Search the alerts of all sites for an address, a hash, a host or another value."`
-	Cases       casesCmd       `cmd:"" group:"daily" help:"Work on cases together with other sites, and hand them over."`
-	Files       filesCmd       `cmd:"" group:"daily" help:"Download files that are attached to alerts and cases."`
-	Indicators  indicatorsCmd  `cmd:"" group:"daily" help:"List, add and withdraw the values for which all sites watch."`
-	Ingest      ingestCmd      `cmd:"" group:"daily" help:"Create alerts from the files of security sensors."`
-	Sharing     sharingCmd     `cmd:"" group:"daily" help:"Preview which peers get an alert."`
-	Mutes       mutesCmd       `cmd:"" group:"daily" help:"Hide known noise from the queue until a date."`
-	Deliveries  deliveriesCmd  `cmd:"" group:"daily" help:"Show which alerts each peer has stored, and the backlog."`
-	Report      reportCmd      `cmd:"" group:"daily" help:"Summarise the alerts and link failures of a shift."`
-	DeadLetters deadLettersCmd `cmd:"" group:"daily" name:"deadletters" help:"List, show, retry and drop messages that a site could not handle."`
+	Alerts      alerts.Command      `cmd:"" group:"daily" help:"List, follow, show and triage the alerts of a site."`
+	Search      search.Command      `cmd:"" group:"daily" help:"Search the alerts of all sites for an address, a hash, a host or another value."`
+	Cases       cases.Command       `cmd:"" group:"daily" help:"Work on cases together with other sites, and hand them over."`
+	Files       files.Command       `cmd:"" group:"daily" help:"Download files that are attached to alerts and cases."`
+	Indicators  indicators.Command  `cmd:"" group:"daily" help:"List, add and withdraw the values for which all sites watch."`
+	Ingest      ingest.Command      `cmd:"" group:"daily" help:"Create alerts from the files of security sensors."`
+	Sharing     sharingCmd          `cmd:"" group:"daily" help:"Preview which peers get an alert."`
+	Mutes       mutes.Command       `cmd:"" group:"daily" help:"Hide known noise from the queue until a date."`
+	Deliveries  deliveries.Command  `cmd:"" group:"daily" help:"Show which alerts each peer has stored, and the backlog."`
+	Report      report.Command      `cmd:"" group:"daily" help:"Summarise the alerts and link failures of a shift."`
+	DeadLetters deadletters.Command `cmd:"" group:"daily" name:"deadletters" help:"List, show, retry and drop messages that a site could not handle."`
 
-	Run       runCmd      `cmd:"" group:"setup" help:"Run the functions of a site."`
-	Migrate   migrateCmd  `cmd:"" group:"setup" help:"Migrate the database of a site to this version."`
-	Config    configCmd   `cmd:"" group:"setup" help:"Show the settings of a site."`
-	Authority siteCmd     `cmd:"" group:"setup" help:"Enrol sites, and rotate and revoke their certificates."`
-	Identity  identityCmd `cmd:"" group:"setup" help:"Show or create the key with which a site signs its messages."`
-	PeerKey   trustCmd    `cmd:"" group:"setup" help:"List, pin and unpin the public keys of the peers."`
-	APIKey    keyCmd      `cmd:"" name:"api-key" group:"setup" help:"Create, list and revoke the API keys of a site."`
-	Gates     gatesCmd    `cmd:"" group:"setup" help:"List, change and reset the sharing gates of the peers."`
-	Policy    policyCmd   `cmd:"" group:"setup" help:"Try and publish rules for all sites, and show which site applies them."`
-	Notify    notifyCmd   `cmd:"" group:"setup" help:"Show, check and test the targets of notifications."`
-	Context   contextCmd  `cmd:"" group:"setup" help:"Save the addresses of sites, to use them by name."`
-	Complete  completeCmd `cmd:"" name:"completion" group:"setup" help:"Print the script that completes commands in a shell."`
+	Run       run.Command        `cmd:"" group:"setup" help:"Run the functions of a site."`
+	Migrate   migrate.Command    `cmd:"" group:"setup" help:"Migrate the database of a site to this version."`
+	Config    config.Command     `cmd:"" group:"setup" help:"Show the settings of a site."`
+	Authority authority.Command  `cmd:"" group:"setup" help:"Enrol sites, and rotate and revoke their certificates."`
+	Identity  identity.Command   `cmd:"" group:"setup" help:"Show or create the key with which a site signs its messages."`
+	PeerKey   peerkey.Command    `cmd:"" group:"setup" help:"List, pin and unpin the public keys of the peers."`
+	APIKey    apikey.Command     `cmd:"" name:"api-key" group:"setup" help:"Create, list and revoke the API keys of a site."`
+	Gates     gates.Command      `cmd:"" group:"setup" help:"List, change and reset the sharing gates of the peers."`
+	Policy    policy.Command     `cmd:"" group:"setup" help:"Try and publish rules for all sites, and show which site applies them."`
+	Notify    notify.Command     `cmd:"" group:"setup" help:"Show, check and test the targets of notifications."`
+	Context   contexts.Command   `cmd:"" group:"setup" help:"Save the addresses of sites, to use them by name."`
+	Complete  completion.Command `cmd:"" name:"completion" group:"setup" help:"Print the script that completes commands in a shell."`
 
-	Doctor   doctorCmd   `cmd:"" group:"diagnosis" help:"Examine a site and report problems with their solutions."`
-	Sites    sitesCmd    `cmd:"" group:"diagnosis" help:"List the sites that a site knows, and delete removed ones."`
-	Topology topologyCmd `cmd:"" group:"diagnosis" help:"Show the mesh as a site sees it."`
-	Links    linksCmd    `cmd:"" group:"diagnosis" help:"List links, and show the status changes and the availability of one."`
-	Audit    auditCmd    `cmd:"" group:"diagnosis" help:"Read and verify the audit log of a site."`
-	Probe    probeCmd    `cmd:"" group:"diagnosis" help:"Check the health of a process, and report it by the exit code."`
+	Doctor   doctor.Command   `cmd:"" group:"diagnosis" help:"Examine a site and report problems with their solutions."`
+	Sites    sites.Command    `cmd:"" group:"diagnosis" help:"List the sites that a site knows, and delete removed ones."`
+	Topology topology.Command `cmd:"" group:"diagnosis" help:"Show the mesh as a site sees it."`
+	Links    links.Command    `cmd:"" group:"diagnosis" help:"List links, and show the status changes and the availability of one."`
+	Audit    audit.Command    `cmd:"" group:"diagnosis" help:"Read and verify the audit log of a site."`
+	Probe    probe.Command    `cmd:"" group:"diagnosis" help:"Check the health of a process, and report it by the exit code."`
 
-	Demo     demoCmd     `cmd:"" group:"test" help:"Run a demo of several sites in one process."`
-	Simulate simulateCmd `cmd:"" group:"test" help:"Raise the alerts of an attack at a site."`
-	Line     lineCmd     `cmd:"" group:"test" help:"Interrupt and heal a line of the demo or of auroramesh proxy."`
-	Proxy    proxyCmd    `cmd:"" group:"test" help:"Run a proxy between two sites, to interrupt their connection in tests."`
-	Drill    drillCmd    `cmd:"" group:"test" help:"Interrupt a link between sites, heal it, and check that no alert is lost."`
-	Bench    benchCmd    `cmd:"" group:"test" help:"Measure the performance of the mesh in comparison with its limits."`
+	Demo     demo.Command     `cmd:"" group:"test" help:"Run a demo of several sites in one process."`
+	Simulate simulate.Command `cmd:"" group:"test" help:"Raise the alerts of an attack at a site."`
+	Line     line.Command     `cmd:"" group:"test" help:"Interrupt and heal a line of the demo or of auroramesh proxy."`
+	Proxy    proxy.Command    `cmd:"" group:"test" help:"Run a proxy between two sites, to interrupt their connection in tests."`
+	Drill    drill.Command    `cmd:"" group:"test" help:"Interrupt a link between sites, heal it, and check that no alert is lost."`
+	Bench    bench.Command    `cmd:"" group:"test" help:"Measure the performance of the mesh in comparison with its limits."`
 
 	Help    helpCmd          `cmd:"" group:"help" help:"Show the help of a command."`
 	Version versionCmd       `cmd:"" group:"help" help:"Print the version."`
@@ -68,12 +107,19 @@ type cli struct {
 	NoHeaders bool `name:"no-headers" help:"Print tables without column names and totals, for scripts."`
 
 	// Names of version 0.1.0, which keep working.
-	Site    siteCmd    `cmd:"" group:"help" hidden:"" help:"Older name of auroramesh authority."`
-	Trust   trustCmd   `cmd:"" group:"help" hidden:"" help:"Older name of auroramesh peer-key."`
-	Key     keyCmd     `cmd:"" group:"help" hidden:"" help:"Older name of auroramesh api-key."`
-	History historyCmd `cmd:"" group:"help" hidden:"" help:"Older name of auroramesh links history."`
+	Site    authority.Command    `cmd:"" group:"help" hidden:"" help:"Older name of auroramesh authority."`
+	Trust   peerkey.Command      `cmd:"" group:"help" hidden:"" help:"Older name of auroramesh peer-key."`
+	Key     apikey.Command       `cmd:"" group:"help" hidden:"" help:"Older name of auroramesh api-key."`
+	History links.HistoryCommand `cmd:"" group:"help" hidden:"" help:"Older name of auroramesh links history."`
 
-	BenchPart benchPartCmd `cmd:"" group:"help" hidden:"" help:"Run a worker process of a benchmark."`
+	BenchPart bench.WorkerCommand `cmd:"" group:"help" hidden:"" help:"Run a worker process of a benchmark."`
+}
+
+// sharingCmd joins the preview with two commands for gates.
+type sharingCmd struct {
+	Preview sharing.PreviewCommand `cmd:"" help:"Show which peers would get an alert, and why, without storing it."`
+	Gates   gates.ListCommand      `cmd:"" hidden:"" help:"List the gates of all peers, in both directions."`
+	Gate    gates.ReplaceCommand   `cmd:"" help:"Show or replace the whole gate of a peer. To change single fields, use gates set."`
 }
 
 // groups are the headings of the commands in the help.
@@ -81,14 +127,8 @@ var groups = kong.Groups{
 	"daily": "Daily work:", "setup": "Site setup:", "diagnosis": "Diagnosis:", "test": "Demo and tests:", "help": "Help:",
 }
 
-// stdio contains the standard streams of a command, so that tests can replace them.
-type stdio struct {
-	in       io.Reader
-	out, err io.Writer
-}
-
-// run runs the program with arguments and returns the exit code.
-func run(args []string, in io.Reader, out, errs io.Writer) (code int) {
+// execute runs the program with arguments and returns the exit code.
+func execute(args []string, in io.Reader, out, errs io.Writer) (code int) {
 	if err := checkVersion(version); err != nil {
 		fmt.Fprintf(errs, "auroramesh: %v\n", err)
 		return 1
@@ -121,12 +161,13 @@ func run(args []string, in io.Reader, out, errs io.Writer) (code int) {
 	if err != nil {
 		panic(err) // a mistake in the struct tags
 	}
-	if line := os.Getenv(completionLine); line != "" {
-		complete(ctx, out, parser.Model.Node, line)
+	env := &program.Env{In: in, Out: out, Err: errs, Version: version}
+	if typed := os.Getenv(completion.LineVariable); typed != "" {
+		completion.Print(ctx, env, parser.Model.Node, typed)
 		return 0
 	}
 	if len(args) == 0 {
-		run([]string{"--help"}, in, errs, errs)
+		execute([]string{"--help"}, in, errs, errs)
 		return 2
 	}
 	command, err := parser.Parse(args)
@@ -134,12 +175,12 @@ func run(args []string, in io.Reader, out, errs io.Writer) (code int) {
 		return printError(errs, fault.New(fault.Invalid, "%v", err), slices.Contains(args, "--json"))
 	}
 	if name, _, _ := strings.Cut(command.Command(), " "); name != "run" { // its standard error is a log
-		warnUnknownVariables(errs, os.Environ())
+		program.WarnUnknownVariables(errs, os.Environ())
 	}
 	if c.NoHeaders {
-		out = rowsOnly{out}
+		env.Out = output.RowsOnly{Writer: out}
 	}
-	if err := command.Run(&stdio{in, out, errs}); err != nil {
+	if err := command.Run(env); err != nil {
 		if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 			return 130
 		}
@@ -161,7 +202,7 @@ func printError(w io.Writer, err error, asJSON bool) int {
 		Message string        `json:"message"`
 		Fields  []fault.Field `json:"fields,omitempty"`
 	}{f.Code, err.Error(), f.Fields}
-	if err := writeJSON(w, failed); err != nil {
+	if err := output.WriteJSON(w, failed); err != nil {
 		fmt.Fprintf(w, "auroramesh: %v\n", err)
 	}
 	return f.Code.ExitCode()

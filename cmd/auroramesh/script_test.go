@@ -13,7 +13,7 @@ import (
 // TestMain makes the command available to the scripts in testdata/script.
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"auroramesh": func() {
-		os.Exit(run(os.Args[1:], os.Stdin, os.Stdout,
+		os.Exit(execute(os.Args[1:], os.Stdin, os.Stdout,
 			os.Stderr))
 	}})
 }

@@ -1,0 +1,333 @@
+// Package alerts implements "auroramesh alerts": list, follow, show, export and triage alerts, and write their
+// timelines.
+package alerts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/flagvalue"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// Command contains the subcommands of "auroramesh alerts".
+type Command struct {
+	List      listCmd     `cmd:"" default:"withargs" help:"List alerts, newest first (the default)."`
+	Show      showCmd     `cmd:"" help:"Show one alert in full."`
+	Export    exportCmd   `cmd:"" help:"Export alerts as CSV or JSON."`
+	SetStatus statusCmd   `cmd:"" help:"Change the status of an alert."`
+	Timeline  timelineCmd `cmd:"" help:"Show notes, owners and status changes of an alert at all sites."`
+	Note      noteCmd     `cmd:"" help:"Write a note about an alert."`
+	Attach    attachCmd   `cmd:"" help:"Attach a file to an alert."`
+	Assign    assignCmd   `cmd:"" help:"Assign an alert to yourself or to another person."`
+	Unassign  unassignCmd `cmd:"" help:"Remove the owner of an alert."`
+	Edit      editCmd     `cmd:"" help:"Change the content of an alert of this site."`
+	Retract   retractCmd  `cmd:"" help:"Retract an alert of this site, here and at every peer."`
+}
+
+// Help returns the details for --help.
+func (*Command) Help() string {
+	return `Without a subcommand it lists alerts: see "auroramesh alerts list --help" for the flags.
+
+` + alertsExamples
+}
+
+const alertsExamples = `Examples:
+  auroramesh alerts --severity critical,high --status new
+  auroramesh alerts --source federation:site-b --json
+  auroramesh alerts --ioc 203.0.113.7 --since 30d
+  auroramesh alerts --search "beacon https" --origin site-b --all
+  auroramesh alerts --status open --sort severity
+  auroramesh alerts --follow
+  auroramesh alerts show 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f
+  auroramesh alerts set-status 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f triaged
+  auroramesh alerts edit 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f --severity critical
+  auroramesh alerts retract 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f "a test of the sensor"`
+
+type listCmd struct {
+	siteclient.Flags
+	output.JSONFlag
+	Severity string `predict:"severity" placeholder:"WORD" help:"List only these severities, separated by commas: critical, high, medium, low, info."`
+	Status   string `predict:"status" placeholder:"WORD" help:"List only these statuses, separated by commas: open, or new, triaged, investigating, escalated, resolved, false_positive."`
+	TLP      string `predict:"tlp" name:"tlp" placeholder:"WORD" help:"List only these labels, separated by commas: clear, green, amber, amber+strict, red."`
+	Source   string `placeholder:"TEXT" help:"List only this source, for example suricata or federation:site-b."`
+	Search   string `placeholder:"TEXT" help:"List only alerts whose title has these words, or with an IOC, technique or asset that begins with the text."`
+	IOC      string `name:"ioc" placeholder:"VALUE" help:"List only alerts with exactly this IOC, technique or asset. It may be defanged."`
+	Origin   string `placeholder:"SITE" predict:"site" help:"List only alerts of this site: local, peers (all others), or the ID of a site."`
+	Since    string `placeholder:"AGE" help:"List only alerts that are not older, for example 90m, 12h or 30d."`
+	Sort     string `predict:"order" placeholder:"WORD" help:"Order: newest (default), oldest, severity (highest first) or updated (latest change first)."`
+	Limit    int    `default:"50" help:"Maximum number of alerts, 1 to 200 (default ${default})."`
+	Skip     int    `default:"0" help:"Number of alerts to skip (default ${default})."`
+	Follow   bool   `short:"f" help:"Print new alerts until Ctrl-C."`
+	siteclient.AllFlag
+}
+
+func (*listCmd) Help() string { return alertsExamples }
+
+// filter returns the filter that the flags describe.
+func (c *listCmd) filter() (ask.AlertFilter, error) {
+	f := ask.AlertFilter{
+		Page: ask.Page{Skip: c.Skip, Limit: c.Limit}, Source: c.Source, Text: c.Search, IOC: c.IOC,
+		Origin: c.Origin, Sort: federation.AlertOrder(c.Sort),
+	}
+	if c.Origin != "" && c.Origin != federation.OriginLocal && c.Origin != federation.OriginPeers {
+		f.Origin = federation.OriginSitePrefix + strings.TrimPrefix(c.Origin, federation.OriginSitePrefix)
+	}
+	age, err := flagvalue.ParseAge(c.Since)
+	if age > 0 {
+		f.Since = time.Now().Add(-age)
+	}
+	return f.WithValues(c.Severity, c.Status, c.TLP), err
+}
+
+// firstPage returns the first page of a list, and the filter for further pages. Version 0.2.0 does not know the status
+// "open", so such a site is asked for the statuses that open alerts can have.
+func firstPage(ctx context.Context, client *apiclient.Client, f ask.AlertFilter, warnings io.Writer) (
+	ask.List[federation.Alert], ask.AlertFilter, error) {
+	page, err := client.Alerts(ctx, f)
+	isOpen := func(f fault.Field) bool { return f.Name == "status" && f.Value == string(federation.WorkOpen) }
+	if err == nil || !slices.ContainsFunc(fault.Of(err).Fields, isOpen) {
+		return page, f, err
+	}
+	f.Open, f.AnyOf = false, slices.Clone(f.AnyOf)
+	for i := range f.AnyOf {
+		f.AnyOf[i].Open = false
+	}
+	page, again := client.Alerts(ctx, f)
+	switch {
+	case fault.Is(again, fault.Invalid): // version 0.1.0 accepts only one status, which the first error says
+		return page, f, err
+	case again == nil:
+		fmt.Fprintln(warnings, "auroramesh: the site has an older version, so the list includes muted alerts")
+	}
+	return page, f, again
+}
+
+// Run lists existing alerts or, with --follow, prints new alerts as they arrive.
+func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
+	if err := flagvalue.CheckNotZero("limit", c.Limit, ask.MaxLimit); err != nil {
+		return err
+	}
+	filter, err := c.filter()
+	if err != nil {
+		return err
+	}
+	if err := filter.Validate(); err != nil {
+		return err
+	}
+	if c.Follow {
+		if filter.Text+filter.IOC+c.Since+c.Sort != "" {
+			return fault.New(fault.Invalid, "--follow prints new alerts as they arrive: omit --search, --ioc, --since and --sort")
+		}
+		return c.follow(ctx, env, filter)
+	}
+	client, err := c.Client(env)
+	if err != nil {
+		return err
+	}
+	page, filter, err := firstPage(ctx, client, filter, env.Err)
+	for err == nil && c.All && page.Next != "" {
+		filter.Skip, filter.Limit = 0, ask.MaxLimit
+		if filter.After, err = federation.ParseCursor("next", page.Next); err != nil {
+			return err
+		}
+		var next ask.List[federation.Alert]
+		next, err = client.Alerts(ctx, filter)
+		page.Items, page.Next = append(page.Items, next.Items...), next.Next
+		page.Total, page.More = len(page.Items), false
+	}
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return output.WriteJSON(env.Out, page)
+	}
+	at := "CREATED"
+	if filter.Sort == federation.LatestChangeFirst {
+		at = "UPDATED"
+	}
+	t := output.NewTable(env.Out, "SEVERITY", "TLP", "STATUS", at, "SOURCE", "TITLE", "ID")
+	for _, a := range page.Items {
+		cells := alertCells(a)
+		cells[3] = output.Stamp(new(filter.Position(a).At))
+		t.Row(cells...)
+	}
+	if err := t.Print(env.Out); err != nil {
+		return err
+	}
+	if !filter.IsCounted() && page.Next != "" {
+		_, err := fmt.Fprintf(env.Out, "\n%d alerts; there may be more: use --all\n", len(page.Items))
+		return err
+	}
+	if len(filter.AnyOf) > 0 && page.Next != "" { // such a list rejects --skip
+		_, err := fmt.Fprintf(env.Out, "\n%d of at least %d alerts: use --all\n", len(page.Items), page.Total)
+		return err
+	}
+	return output.WritePosition(env.Out, page, "matching alerts")
+}
+
+// alertCells returns the cells of an alert in the table of alerts.
+func alertCells(a federation.Alert) []string {
+	title := a.Title
+	if a.Retraction != nil {
+		title = "(retracted) " + title
+	}
+	return []string{output.Plain(string(a.Severity)), output.Plain(string(a.TLP)), output.Plain(formatStatus(a)),
+		output.Stamp(&a.CreatedAt), output.Short(a.Source, 28), output.Short(title, 64), output.Plain(a.ID)}
+}
+
+// follow prints new alerts until ctx ends, and then returns nil.
+func (c *listCmd) follow(ctx context.Context, env *program.Env, filter ask.AlertFilter) error {
+	outage := siteclient.NewOutage(func(format string, args ...any) { fmt.Fprintf(env.Err, format+"\n", args...) })
+	client, err := c.Client(env, apiclient.OnRetry(outage.Retry))
+	if err != nil {
+		return err
+	}
+	widths := []int{8, 12, 14, 20, 28, 64, 36}
+	colour := output.WantsColour(env.Out)
+	err = client.Events(ctx, "", func(_ string, e federation.Event) error {
+		outage.Over()
+		if e.Kind == apiclient.EventGap {
+			_, err := fmt.Fprintln(env.Err, "auroramesh: the site has already deleted some events, so alerts may be missing")
+			return err
+		}
+		a := e.Alert
+		if e.Kind != federation.AlertStored || a == nil || !matches(filter, a) {
+			return nil
+		}
+		if c.JSON {
+			return output.WriteJSONLine(env.Out, a)
+		}
+		_, err := fmt.Fprint(env.Out, output.FormatRow(alertCells(*a), widths, colour))
+		return err
+	})
+	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// matches reports whether an alert has the severity, status, label, source and origin in the filter. If one of these fields of
+// the filter is empty, every value matches.
+func matches(f ask.AlertFilter, a *federation.Alert) bool {
+	if len(f.AnyOf) > 0 {
+		return slices.ContainsFunc(f.AnyOf, func(one ask.AlertFilter) bool { return matches(one, a) })
+	}
+	return (f.Severity == "" || f.Severity == a.Severity) && (f.Status == "" || f.Status == a.Status) &&
+		(f.TLP == "" || f.TLP == a.TLP) && (f.Source == "" || f.Source == a.Source) &&
+		federation.WorkQuery{Origin: f.Origin}.Matches(*a)
+}
+
+type showCmd struct {
+	siteclient.Flags
+	output.JSONFlag
+	ID string `arg:"" name:"id" help:"ID of the alert."`
+}
+
+func (*showCmd) Help() string {
+	return `Example:
+  auroramesh alerts show 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f`
+}
+
+// Run shows one alert.
+func (c *showCmd) Run(ctx context.Context, env *program.Env) error {
+	client, err := c.Client(env)
+	if err != nil {
+		return err
+	}
+	a, err := client.Alert(ctx, c.ID)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return output.WriteJSON(env.Out, a)
+	}
+	return alertSheet(env.Out, a)
+}
+
+// alertSheet writes all fields of an alert, one per line.
+func alertSheet(w io.Writer, a federation.Alert) error {
+	var b output.Sheet
+	severity, status := string(a.Severity), formatStatus(a)
+	b.Field("Title", a.Title)
+	if output.WantsColour(w) {
+		fmt.Fprintf(&b, "%-18s%s\n%-18s%s\n", "Severity:", output.Paint(output.Plain(severity)), "Status:",
+			output.Paint(output.Plain(status)))
+	} else {
+		b.Field("Severity", severity)
+		b.Field("Status", status)
+	}
+	for _, o := range a.Owners {
+		b.Field("Owner", o.Person+" ("+string(o.Site)+") since "+output.Stamp(&o.Since))
+	}
+	if r := a.Retraction; r != nil {
+		b.Field("Retracted", output.Stamp(&r.At)+": "+r.Reason)
+	}
+	b.Field("TLP", string(a.TLP))
+	b.Field("Source", a.Source)
+	if o := a.Origin; o != nil {
+		b.Field("Origin", fmt.Sprintf("%s (%s), alert %s\nraised %s, received %s\nstatus %s, last changed %s",
+			o.SiteName, o.SiteID, o.AlertID, output.Stamp(&o.RaisedAt), output.Stamp(&o.ReceivedAt), o.Status,
+			output.Stamp(&o.UpdatedAt)))
+	}
+	if a.ObservedAt != nil {
+		b.Field("Observed", output.Stamp(a.ObservedAt))
+	}
+	if a.Occurrences > 1 {
+		b.Field("Records", fmt.Sprintf("%d, from %s to %s", a.Occurrences, output.Stamp(a.FirstSeenAt),
+			output.Stamp(a.LastSeenAt)))
+	}
+	if a.Attention != nil {
+		b.Field("Attention", attentionText(*a.Attention))
+	}
+	b.Field("Recovered from", string(a.RecoveredFrom))
+	b.Field("Previous alert", a.PreviousID)
+	b.Field("Created", output.Stamp(&a.CreatedAt))
+	b.Field("Updated", output.Stamp(&a.UpdatedAt))
+	b.Field("Version", strconv.Itoa(a.Version))
+	b.Field("Asset type", a.AssetType)
+	assets := strings.Join(a.AffectedAssets, "\n")
+	if more := a.AssetsTotal - len(a.AffectedAssets); more > 0 {
+		assets += fmt.Sprintf("\nand %d more", more)
+	}
+	b.Field("Assets", assets)
+	var iocs []string
+	for _, i := range a.IOCs {
+		iocs = append(iocs, fmt.Sprintf("%-13s %s", i.Type, strings.ReplaceAll(i.Value, "\n", " ")))
+	}
+	b.Field("IOCs", strings.Join(iocs, "\n"))
+	b.Field("ATT&CK", strings.Join(a.MitreTechniques, ", "))
+	b.Field("Description", a.Description)
+	b.Field("Raw log", a.RawLog)
+	b.Field("ID", a.ID)
+	b.Field("Sensor's ID", a.ExternalID)
+	return b.Print(w)
+}
+
+// attentionText describes what has changed in an alert since an analyst started to work on it.
+func attentionText(a federation.Attention) string {
+	if a.Reason == federation.AttentionSeverity {
+		return "the severity has risen at " + output.Stamp(&a.At)
+	}
+	return "another asset is affected since " + output.Stamp(&a.At)
+}
+
+// formatStatus returns the status of an alert and says if a mute rule hides the alert.
+func formatStatus(a federation.Alert) string {
+	if a.IsMuted() {
+		return string(a.Status) + ", muted"
+	}
+	return string(a.Status)
+}

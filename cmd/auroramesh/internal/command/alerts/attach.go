@@ -1,0 +1,45 @@
+package alerts
+
+import (
+	"context"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+type attachCmd struct {
+	changeFlags
+	output.JSONFlag
+	ID           string `arg:"" name:"id" help:"ID of the alert."`
+	File         string `arg:"" help:"File to attach, at most 64 MB."`
+	Text         string `placeholder:"TEXT" help:"What the file contains, or why it matters."`
+	ThisSiteOnly bool   `help:"Keep the file at this site."`
+}
+
+func (*attachCmd) Help() string {
+	return `Every site that has the alert shows the file and can download it: see "auroramesh files get". It cannot be removed.
+
+Example:
+  auroramesh alerts attach 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f beacon.pcap --text "the traffic of ws-1"`
+}
+
+// Run uploads a file and attaches it to an alert.
+func (c *attachCmd) Run(ctx context.Context, env *program.Env) error {
+	client, err := c.Client(env)
+	if err != nil {
+		return err
+	}
+	if _, err := client.Timeline(ctx, c.ID); err != nil { // before a long upload
+		return err
+	}
+	file, err := siteclient.Upload(ctx, client, c.File, env.Err)
+	if err != nil {
+		return err
+	}
+	file.Text = c.Text
+	return c.write(ctx, env, c.ID,
+		ask.TimelineInput{Kind: federation.EntryEvidence, File: &file, ThisSiteOnly: c.ThisSiteOnly}, c.JSON)
+}

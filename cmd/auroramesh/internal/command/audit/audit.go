@@ -1,0 +1,151 @@
+// Package audit implements "auroramesh audit": read and verify the audit log.
+package audit
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strconv"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/flagvalue"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+// Command contains the subcommands of "auroramesh audit".
+type Command struct {
+	List   listCmd   `cmd:"" default:"withargs" help:"Read the audit log, newest first (the default)."`
+	Verify verifyCmd `cmd:"" help:"Check that no record of the audit log was changed, deleted or inserted."`
+}
+
+// Help returns the details for --help.
+func (*Command) Help() string { return auditHelp }
+
+const auditHelp = `The audit log records each change at a site: who made it, from where, and the result.
+It contains changes over the API and by commands that write to the database.
+
+Each record contains the hash of the previous one. Somebody with write access to the
+database could still replace the whole chain. To detect this, save the head that
+"verify" prints somewhere else, and pass it to a later check with --noted.
+
+Examples:
+  auroramesh audit
+  auroramesh audit --limit 200 --json
+  auroramesh audit verify
+  auroramesh audit verify --noted 812:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08
+  auroramesh audit --api-base https://soc-a.example`
+
+type listCmd struct {
+	sitestore.Flags
+	output.JSONFlag
+	Limit  int   `default:"50" help:"How many records to list: 1 to 200 (default ${default})."`
+	Before int64 `placeholder:"SEQ" help:"List only records before this one."`
+}
+
+func (*listCmd) Help() string { return auditHelp }
+
+// Run lists records of the audit log.
+func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
+	if err := flagvalue.CheckNotZero("limit", c.Limit, ask.MaxLimit); err != nil {
+		return err
+	}
+	f := ask.AuditFilter{Before: c.Before, Limit: c.Limit}
+	if err := f.Validate(); err != nil {
+		return err
+	}
+	page, err := c.page(ctx, env, f)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return output.WriteJSON(env.Out, page)
+	}
+	t := output.NewTable(env.Out, "SEQ", "AT", "WHO", "NAME", "FROM", "RESULT", "ACTION", "TARGET")
+	for _, r := range page.Items {
+		t.Row(strconv.FormatInt(r.Seq, 10), output.Stamp(&r.At), output.Short(string(r.Kind)+" "+r.Who, 40),
+			output.Short(r.Name, 24),
+			output.Short(r.From, 40), strconv.Itoa(r.Result), output.Short(r.Action, 48), output.Short(r.Target, 80))
+	}
+	if err := t.Print(env.Out); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(env.Out, "\n%d of %d records\n", len(page.Items), page.Head.Seq)
+	return err
+}
+
+func (c *listCmd) page(ctx context.Context, env *program.Env, f ask.AuditFilter) (page ask.AuditPage, err error) {
+	if err := c.Local(); err != nil {
+		read := func(client *apiclient.Client) (ask.AuditPage, error) { return client.Audit(ctx, f) }
+		return sitestore.AskSite(env, c.Flags, err, read)
+	}
+	err = sitestore.With(ctx, func(st *store.Store) error {
+		if page.Head, err = st.AuditHead(ctx); err != nil {
+			return err
+		}
+		page.Items, err = st.Audit(ctx, f.Before, f.Limit)
+		return err
+	})
+	return page, err
+}
+
+// headText identifies the last record of the audit log. As the value of a flag, it has the format SEQ:HASH.
+type headText access.Head
+
+var headForm = regexp.MustCompile(`^([1-9][0-9]{0,17}):([0-9a-f]{64})$`)
+
+// UnmarshalText implements [encoding.TextUnmarshaler].
+func (h *headText) UnmarshalText(text []byte) error {
+	m := headForm.FindStringSubmatch(string(text))
+	if m == nil {
+		return fmt.Errorf("invalid head %q: use SEQ:HASH, as printed by verify", text)
+	}
+	seq, err := strconv.ParseInt(m[1], 10, 64)
+	*h = headText{Seq: seq, Hash: m[2]}
+	return err
+}
+
+type verifyCmd struct {
+	output.JSONFlag
+	Noted headText `placeholder:"SEQ:HASH" help:"Head that an earlier check printed. The log must still contain it."`
+}
+
+func (*verifyCmd) Help() string { return auditHelp }
+
+// Run verifies the audit log. It reads the database directly, because the API of a compromised site could return false
+// records.
+func (c *verifyCmd) Run(ctx context.Context, env *program.Env) error {
+	var noted *access.Head
+	if c.Noted.Seq > 0 {
+		noted = (*access.Head)(&c.Noted)
+	}
+	var v access.Verification
+	err := sitestore.With(ctx, func(st *store.Store) (err error) {
+		v, err = st.VerifyAudit(ctx, noted)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		if err := output.WriteJSON(env.Out, v); err != nil {
+			return err
+		}
+	}
+	if v.Broken != nil {
+		return fault.New(fault.Conflict, "the audit log is broken at record %d: %s; %d records before it are valid",
+			v.Broken.Seq, v.Broken.Reason, v.Records)
+	}
+	if !c.JSON {
+		fmt.Fprintf(env.Out, "The audit log is valid. Records: %d\n", v.Records)
+		if v.Records > 0 {
+			fmt.Fprintf(env.Out, "Head: %d:%s\n", v.Head.Seq, v.Head.Hash)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,3 @@
+// Package bench implements "auroramesh bench": select workloads and print their results. The workloads are in
+// cmd/auroramesh/bench.
+package bench

@@ -1,0 +1,59 @@
+// Package config implements "auroramesh config": show the settings of a site.
+package config
+
+import (
+	"fmt"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/shared/settings"
+)
+
+// Command contains the subcommands of "auroramesh config".
+type Command struct {
+	Show      checkCmd    `cmd:"" help:"Check the settings of this environment and print them."`
+	Reference listCmd     `cmd:"" help:"List every setting, its default and what is allowed."`
+	Check     checkCmd    `cmd:"" hidden:"" help:"Older name of auroramesh config show."`
+	List      listCmd     `cmd:"" hidden:"" help:"Older name of auroramesh config reference."`
+	Markdown  markdownCmd `cmd:"" hidden:"" help:"Print the table of docs/configuration.md."`
+}
+
+type checkCmd struct{ output.JSONFlag }
+
+func (c checkCmd) Run(env *program.Env) error {
+	all, err := settings.Explain(program.Environ())
+	if err != nil {
+		return err
+	}
+	for _, v := range settings.Unknown(program.Environ()) {
+		fmt.Fprintln(env.Err, "warning: "+v.String())
+	}
+	if c.JSON {
+		return output.WriteJSON(env.Out, all)
+	}
+	t := output.NewTable(env.Out, "VARIABLE", "VALUE", "FROM")
+	for _, e := range all {
+		t.Row(e.Name, e.Value, e.From)
+	}
+	return t.Print(env.Out)
+}
+
+type listCmd struct{ output.JSONFlag }
+
+func (c listCmd) Run(env *program.Env) error {
+	if c.JSON {
+		return output.WriteJSON(env.Out, settings.Variables())
+	}
+	t := output.NewTable(env.Out, "VARIABLE", "TYPE", "DEFAULT", "EXAMPLE", "ALLOWED")
+	for _, v := range settings.Variables() {
+		t.Row(v.Name, v.Type, v.Default, v.Example, v.Allowed)
+	}
+	return t.Print(env.Out)
+}
+
+type markdownCmd struct{}
+
+func (markdownCmd) Run(env *program.Env) error {
+	_, err := fmt.Fprint(env.Out, settings.Markdown())
+	return err
+}

@@ -1,0 +1,114 @@
+// Package doctor implements "auroramesh doctor": examine a site and print the report. The checks are in
+// cmd/auroramesh/doctor.
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/doctor"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/demofile"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+// Command contains the flags of "auroramesh doctor".
+type Command struct {
+	JSON bool   `help:"Print JSON."`
+	Demo bool   `help:"Examine a site of the demo that runs on this machine."`
+	Site string `placeholder:"SITE" help:"Site of the demo. Default: site-a."`
+}
+
+// Help returns the details for --help.
+func (Command) Help() string {
+	return `Run it on a machine of the site with the settings of the site, or with --demo. It
+changes nothing. The exit code is 0 if all checks succeed. Checks: ` + strings.Join(doctor.Names(), ", ") + "."
+}
+
+// Run examines the site. It returns an error if a check fails.
+func (c Command) Run(ctx context.Context, env *program.Env) error {
+	variables, err := c.environ()
+	if err != nil {
+		return err
+	}
+	s, err := settings.Load(variables)
+	if err != nil {
+		return err
+	}
+	opts, err := site.NATSOptions(s)
+	if err != nil {
+		return err
+	}
+	report := doctor.Examine(ctx, doctor.Config{
+		Settings: s, Version: env.Version, NATS: opts, Now: time.Now,
+		OpenStore: func(ctx context.Context) (*store.Store, error) { return site.OpenStore(ctx, s) },
+	})
+	failed := 0
+	for _, r := range report.Checks {
+		if r.Status == doctor.Failed {
+			failed++
+		}
+	}
+	if c.JSON {
+		if err := output.WriteJSON(env.Out, report); err != nil {
+			return err
+		}
+	} else if err := printReport(env, report); err != nil {
+		return err
+	}
+	if failed > 0 {
+		return fault.New(fault.Unavailable, "%d of %d checks failed", failed, len(report.Checks))
+	}
+	return nil
+}
+
+// environ returns the settings of the site to examine.
+func (c Command) environ() (map[string]string, error) {
+	var wrong fault.Fields
+	if !c.Demo {
+		if c.Site != "" {
+			wrong.Add("site", c.Site, "this option only with --demo")
+		}
+		return program.Environ(), wrong.Err("the flags are not valid")
+	}
+	d, err := demofile.Read()
+	if err != nil {
+		return nil, err
+	}
+	site := cmp.Or(c.Site, string(demo.SiteID(0)))
+	env, ok := d.Sites[site]
+	if !ok {
+		wrong.Add("site", site, "one of the demo: "+strings.Join(slices.Sorted(maps.Keys(d.Sites)), ", "))
+	}
+	return env, wrong.Err("the flags are not valid")
+}
+
+func printReport(env *program.Env, report doctor.Report) error {
+	t := output.NewTable(env.Out, "CHECK", "STATUS", "PROBLEM AND SOLUTION")
+	for _, r := range report.Checks {
+		switch {
+		case r.Status == doctor.Skipped:
+			t.Row(r.Check, r.Status, "not possible until "+r.Because+" is ok")
+		case len(r.Findings) == 0:
+			t.Row(r.Check, r.Status, "")
+		}
+		for i, f := range r.Findings {
+			name, status := r.Check, r.Status
+			if i > 0 {
+				name, status = "", ""
+			}
+			t.Row(name, status, f.Problem)
+			t.Row("", "", "  "+f.Solution)
+		}
+	}
+	return t.Print(env.Out)
+}

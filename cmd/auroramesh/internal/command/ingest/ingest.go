@@ -1,0 +1,417 @@
+// Package ingest implements "auroramesh ingest": read the files of sensors and raise their alerts.
+package ingest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net/netip"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/flagvalue"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/sensor"
+)
+
+// Command contains the flags of "auroramesh ingest".
+type Command struct {
+	siteclient.Flags
+	Format      string   `default:"auto" placeholder:"NAME" help:"Format of the files, such as suricata or cef (default ${default}: detect it for each record)."`
+	Mapping     []string `placeholder:"FILE" help:"Read a format of your own, which FILE describes."`
+	Explain     bool     `help:"Show how a record is converted, and send nothing."`
+	Line        int      `default:"1" placeholder:"N" help:"Explain a record at or after line N (default ${default})."`
+	Record      int      `default:"1" placeholder:"N" help:"Explain the Nth record from that line on (default ${default})."`
+	Follow      bool     `short:"f" help:"Read new records of a growing file, also after its rotation, until Ctrl-C. Wait for a site that is not up."`
+	Concurrency int      `default:"8" placeholder:"N" help:"Number of concurrent requests to a site of version 0.1.0, 1 to 64 (default ${default})."`
+	State       string   `placeholder:"FILE" help:"Store the position in each file in FILE, and continue there."`
+	HomeNet     []string `placeholder:"CIDR,..." help:"Your public networks. Their addresses are assets, not IOCs."`
+	JSON        bool     `name:"json" help:"Print the summary as JSON."`
+	Files       []string `arg:"" name:"file" help:"Files to read; - is standard input."`
+}
+
+// Help returns the details for --help.
+func (*Command) Help() string {
+	return `Turns what sensors write into alerts. Reads JSON, CSV, CEF, LEEF and Zeek logs of any
+size, also compressed with gzip, bzip2 or zstd. docs/ingest.md lists all formats and
+shows how to describe your own. It is safe to read a file again: the site recognises
+its records. The exit code is 2 if some records were rejected, and if a file cannot be
+opened; then no file is read. If the site requires a key, the scope alerts:raise is enough.
+
+Examples:
+  auroramesh ingest eve.json
+  auroramesh ingest --explain --mapping my-proxy.yaml proxy.csv
+  auroramesh ingest --follow --state /var/lib/auroramesh/eve.state /var/log/suricata/eve.json
+  auroramesh ingest --format wazuh alerts.json.gz`
+}
+
+// pollInterval is the interval between checks of a followed file.
+const pollInterval = 250 * time.Millisecond
+
+// options returns the options for reading records, or an error that lists all invalid flags.
+func (c *Command) options() (sensor.Options, error) {
+	o := sensor.Options{Format: sensor.Format(c.Format)}
+	var wrong fault.Fields
+	for _, path := range c.Mapping {
+		m, err := sensor.ReadMappingFile(path)
+		if err != nil {
+			wrong.Add("mapping", path, fmt.Sprintf("a file that describes a format (%v)", err))
+			continue
+		}
+		o.Mappings = append(o.Mappings, m)
+	}
+	if len(o.Mappings) == 1 && len(o.Mappings[0].When) == 0 && o.Format == sensor.Auto {
+		o.Format = sensor.Format(o.Mappings[0].Format) // without a condition, it is meant for all records
+	}
+	if err := o.CheckFormat(); err != nil {
+		wrong.Add("format", c.Format, sensor.FormatNames(o.Mappings...))
+	}
+	flagvalue.CheckConcurrency(&wrong, c.Concurrency)
+	for _, s := range c.HomeNet {
+		p, err := netip.ParsePrefix(s)
+		if err != nil {
+			wrong.Add("home-net", s, "a network such as 203.0.113.0/24")
+			continue
+		}
+		o.Home = append(o.Home, p.Masked())
+	}
+	for name, n := range map[string]int{"line": c.Line, "record": c.Record} {
+		if n < 1 {
+			wrong.Add(name, strconv.Itoa(n), "a whole number from 1 on")
+		}
+	}
+	stdin := 0
+	for _, f := range c.Files {
+		if f == "-" {
+			stdin++
+		} else if err := checkReadable(f); err != nil {
+			wrong.Add("file", f, fmt.Sprintf("a file that can be read (%v)", err))
+		}
+	}
+	switch {
+	case stdin > 1:
+		wrong.Add("file", "-", "standard input once")
+	case stdin > 0 && c.State != "":
+		wrong.Add("state", c.State, "files only: standard input cannot be read from the middle")
+	}
+	if c.Follow && (len(c.Files) != 1 || stdin > 0) {
+		wrong.Add("follow", strconv.Itoa(len(c.Files))+" files", "one file that is not standard input")
+	}
+	return o, wrong.Err("the flags are not valid")
+}
+
+// checkReadable returns an error, without the name of the file, if the file cannot be opened. It does not try to open a
+// pipe, because closing the pipe would end the program that writes to it.
+func checkReadable(path string) error {
+	info, err := os.Stat(path)
+	switch {
+	case err == nil && info.IsDir():
+		return errors.New("it is a directory")
+	case err == nil && info.Mode().IsRegular():
+		var f *os.File
+		if f, err = os.Open(path); err == nil {
+			return f.Close()
+		}
+	}
+	if p := new(os.PathError); errors.As(err, &p) {
+		return p.Err
+	}
+	return err
+}
+
+// Run reads the files and raises their alerts.
+func (c *Command) Run(ctx context.Context, env *program.Env) error {
+	options, err := c.options()
+	if err != nil {
+		return err
+	}
+	if c.Explain {
+		return c.explain(options, env)
+	}
+	in := &ingestion{
+		options: options, follow: c.Follow, in: env.In,
+		bar: output.NewProgress(env.Err, "reading"), summary: summary{Skipped: map[string]int{}}, started: time.Now(),
+	}
+	if c.State != "" {
+		if in.positions, err = openPositions(c.State); err != nil {
+			return err
+		}
+	}
+	var base string
+	if in.raise, base, err = c.connect(ctx, env, siteclient.NewOutage(in.bar.Printf)); err != nil {
+		if c.Follow && ctx.Err() != nil { // Ctrl-C while it waits for the site
+			return nil
+		}
+		return err
+	}
+	err = in.files(ctx, c.Files)
+	in.bar.End()
+	if err := in.report(env, c.JSON, base); err != nil {
+		return err
+	}
+	switch {
+	case err != nil && ctx.Err() != nil && c.Follow: // Ctrl-C is the normal end of --follow
+	case err != nil:
+		return err
+	}
+	if in.summary.Refused > 0 {
+		return fault.New(fault.Invalid, "%d of %d records were rejected", in.summary.Refused, in.summary.Read)
+	}
+	return nil
+}
+
+// ingestion is the state of one run of the command.
+type ingestion struct {
+	options   sensor.Options
+	follow    bool
+	in        io.Reader
+	raise     raiseFunc
+	positions *positions // nil without --state
+	bar       *output.Progress
+	summary   summary
+	started   time.Time
+}
+
+// files reads the files one after the other. After an error in one file, it continues with the next file. At the end,
+// it returns the last error.
+func (in *ingestion) files(ctx context.Context, paths []string) error {
+	var failed error
+	for _, path := range paths {
+		err := in.file(ctx, path)
+		if ctx.Err() != nil || errors.Is(err, errStop) {
+			return err
+		}
+		if err != nil {
+			if p := new(os.PathError); !errors.As(err, &p) { // a PathError already contains the path
+				err = fmt.Errorf("%s: %w", path, err)
+			}
+			if failed != nil {
+				in.bar.Printf("auroramesh: %v", failed)
+			}
+			failed = err
+		}
+	}
+	return failed
+}
+
+// errStop is part of each error that affects all files. Such an error ends the run.
+var errStop = errors.New("the site accepts no alerts")
+
+// file reads one file. With --follow, it also reads each new file that replaces it at the same path.
+func (in *ingestion) file(ctx context.Context, path string) error {
+	if path == "-" {
+		in.bar.Begin(-1)
+		return in.records(ctx, path, "", in.in, sensor.Position{}, nil)
+	}
+	for first := true; ; first = false {
+		f, err := os.Open(path)
+		if err != nil && (first || !errors.Is(err, os.ErrNotExist)) {
+			return err
+		}
+		if err != nil { // after a rotation, until the new file exists
+			if err := sleep(ctx, pollInterval); err != nil {
+				return err
+			}
+			continue
+		}
+		more, err := in.open(ctx, path, f, first)
+		if cerr := f.Close(); err == nil {
+			err = cerr
+		}
+		if err != nil || !more {
+			return err
+		}
+	}
+}
+
+// open reads the open file f from the position where the last run stopped. The result more is true if the command
+// follows the file. The caller must then read the next file at the same path.
+func (in *ingestion) open(ctx context.Context, path string, f *os.File, first bool) (more bool, err error) {
+	var from sensor.Position
+	var keep func(sensor.Position)
+	if in.positions != nil {
+		var replaced bool
+		var err error
+		if from, replaced, err = in.positions.find(path, f); err != nil {
+			return false, err
+		}
+		if replaced && first {
+			in.bar.Printf("auroramesh: %s is not the file that was read before: reading it from its start", output.Plain(path))
+		}
+		keep = func(p sensor.Position) { in.positions.set(path, f, p) }
+	}
+	if _, err := f.Seek(from.Offset, io.SeekStart); err != nil {
+		return false, fmt.Errorf("continuing where the last run stopped: %w", err)
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return false, err
+	}
+	compression, err := sensor.Compression(f)
+	if err != nil {
+		return false, err
+	}
+	id, err := fingerprint(f)
+	if err != nil {
+		return false, err
+	}
+	var r io.Reader = f
+	more = in.follow && compression == "" // a compressed file does not grow
+	if more {
+		if first {
+			in.bar.Printf("Following %s. Press Ctrl-C to stop.", output.Plain(path))
+		}
+		in.bar.Begin(-1)
+		if r, err = sensor.NewTail(ctx, path, f, pollInterval); err != nil {
+			return false, err
+		}
+	} else {
+		in.bar.Begin(info.Size())
+	}
+	err = in.records(ctx, path, id, r, from, keep)
+	if in.positions != nil {
+		if serr := in.positions.save(); err == nil {
+			err = serr
+		}
+	}
+	return more, err
+}
+
+// ingested is a record and the result of raising its alert.
+type ingested struct {
+	sensor.Record
+	broken error // reading failed, so there are no more records
+	raised
+}
+
+// records raises the alerts of all records in r. Whenever all records up to a position are done, it calls the function
+// keep with that position. The parameter file is the fingerprint of the file, or empty for standard input.
+func (in *ingestion) records(ctx context.Context, path, file string, r io.Reader, from sensor.Position,
+	keep func(sensor.Position)) error {
+	o := in.options
+	o.From = from
+	var items iter.Seq[ingested] = func(yield func(ingested) bool) {
+		for rec, err := range sensor.Read(r, o) {
+			item := ingested{Record: rec, broken: err}
+			if rec.Alert != nil && err == nil {
+				item.broken = identify(rec.Alert, file, rec)
+			}
+			if !yield(item) {
+				return
+			}
+		}
+	}
+	return inBatches(ctx, maxBatch, items, func(batch []ingested) error {
+		in.raiseAll(ctx, batch)
+		for _, t := range batch {
+			if t.broken != nil {
+				return t.broken
+			}
+			if err := in.count(path, t); err != nil {
+				return err
+			}
+			in.bar.Set(t.Next.Offset)
+			if keep != nil {
+				keep(t.Next)
+			}
+		}
+		if keep != nil {
+			return in.positions.saveIfDue()
+		}
+		return nil
+	})
+}
+
+// raiseAll raises the alerts of a batch and stores the results in the batch.
+func (in *ingestion) raiseAll(ctx context.Context, batch []ingested) {
+	var alerts []federation.NewAlert
+	var indexes []int // of the records that are alerts
+	for i, t := range batch {
+		if t.Alert != nil && t.broken == nil {
+			alerts, indexes = append(alerts, *t.Alert), append(indexes, i)
+		}
+	}
+	if len(alerts) == 0 {
+		return
+	}
+	for i, result := range in.raise(ctx, alerts) {
+		batch[indexes[i]].raised = result
+	}
+}
+
+// count adds a record to the summary. If count returns an error, the run must end.
+func (in *ingestion) count(path string, t ingested) error {
+	s := &in.summary
+	switch {
+	case t.Refused != nil:
+		in.reject(path, t.Line, t.Refused)
+	case t.Skipped != "":
+		s.Skipped[t.Skipped]++
+	case t.err != nil:
+		switch f := fault.Of(t.err); {
+		case errors.Is(t.err, context.Canceled):
+			return t.err
+		case f.Code == fault.Invalid, f.Code == fault.TooLarge, f.Code == fault.Conflict, f.Code == fault.Internal &&
+			isFault(t.err):
+			in.reject(path, t.Line, t.err)
+		default:
+			return fmt.Errorf("%s, line %d: %w: %w", path, t.Line, errStop, t.err)
+		}
+	case t.outcome == federation.Created:
+		s.New++
+	case t.outcome == federation.Skipped:
+		s.Skipped["needs no action"]++
+	case t.outcome == federation.Occurred:
+		s.Occurrences++
+		s.Duplicates++
+	default:
+		s.Known++
+		s.Duplicates++
+	}
+	s.Read++
+	if t.Alert != nil {
+		s.UnreadableIOCs += len(t.Alert.IOCs.Unreadable)
+	}
+	for _, w := range t.warnings {
+		if w.Name == "tlp" {
+			s.keepLabel(path, t.Line, w)
+		} else {
+			s.UnreadableIOCs++
+		}
+	}
+	return nil
+}
+
+// reject adds a rejected record to the summary. With --follow it also prints the first ones, because the summary comes only
+// at the end.
+func (in *ingestion) reject(path string, line int, reason error) {
+	in.summary.reject(path, line, reason)
+	if in.follow && in.summary.Refused <= maxRejections {
+		in.bar.Printf("auroramesh: rejected: %s, line %d: %s", output.Plain(path), line, output.Short(reason.Error(), 300))
+	}
+}
+
+// isFault reports whether err contains a [fault.Error].
+func isFault(err error) bool {
+	var f *fault.Error
+	return errors.As(err, &f)
+}
+
+// sleep waits for d or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-timer.C:
+		return nil
+	}
+}

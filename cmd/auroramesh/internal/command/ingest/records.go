@@ -1,0 +1,192 @@
+package ingest
+
+import (
+	"bufio"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"slices"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/inorder"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/sensor"
+)
+
+// fingerprint returns a hash of the first line of a file, or of its first [maxHead] bytes. The hash does not change
+// while the file grows.
+func fingerprint(f *os.File) (string, error) {
+	line, err := bufio.NewReader(io.NewSectionReader(f, 0, maxHead)).ReadBytes('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return "", fmt.Errorf("reading the first line of %s: %w", f.Name(), err)
+	}
+	return hexHash(line), nil
+}
+
+func hexHash(data []byte) string {
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:])
+}
+
+// identify sets the ID of a record if the sensor gave it neither an ID nor a time. Without an ID, the site would count
+// the record again when the file is read again. The parameter file is the fingerprint of the file.
+func identify(n *federation.NewAlert, file string, r sensor.Record) error {
+	if file == "" || n.ExternalID != "" || n.ObservedAt != nil {
+		return nil
+	}
+	content, err := json.Marshal(n)
+	if err != nil {
+		return fmt.Errorf("encoding a record: %w", err)
+	}
+	n.ExternalID = "file:" + hexHash(fmt.Appendf(content, "%s %d %d", file, r.Line, r.Next.Offset))
+	return nil
+}
+
+// maxBatch is the maximum number of records in a batch. The site stores a batch in one transaction.
+const maxBatch = ask.MaxRaiseBatch
+
+// raiseFunc raises the alerts of several records and returns one result per record.
+type raiseFunc func(context.Context, []federation.NewAlert) []raised
+
+// connect checks that the site accepts alerts from this client. It returns the function that sends them, which waits
+// during an outage, and the address of the site. Only with --follow, connect waits for a site that has never answered.
+func (c *Command) connect(ctx context.Context, env *program.Env, siteOutage *siteclient.Outage) (raise raiseFunc,
+	base string, err error) {
+	client, err := c.Client(env, apiclient.Attempts(0), apiclient.OnRetry(siteOutage.Retry))
+	probe := client
+	if err == nil && !c.Follow {
+		probe, err = c.Client(env)
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	me, err := probe.Me(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	if !me.May(access.AlertsRaise) {
+		return nil, "", fault.New(fault.Forbidden, "%s lacks the scope %s or %s", me.Name, access.AlertsRaise,
+			access.AlertsWrite)
+	}
+	batches, err := probe.AcceptsBatches(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	siteOutage.Over()
+	send := raiseBatch(client)
+	if !batches {
+		send = raiseSingly(client, c.Concurrency)
+	}
+	return func(ctx context.Context, records []federation.NewAlert) []raised {
+		results := send(ctx, records)
+		if ctx.Err() == nil {
+			siteOutage.Over()
+		}
+		return results
+	}, client.Base(), nil
+}
+
+// raiseBatch returns a function that raises the alerts of several records with one request. If the request is too
+// large, the function splits it.
+func raiseBatch(client *apiclient.Client) raiseFunc {
+	var raise raiseFunc
+	raise = func(ctx context.Context, records []federation.NewAlert) []raised {
+		all := make([]raised, len(records))
+		results, err := client.RaiseRecords(ctx, records)
+		if half := len(records) / 2; half > 0 && fault.Is(err, fault.TooLarge) {
+			return slices.Concat(raise(ctx, records[:half]), raise(ctx, records[half:]))
+		}
+		if err != nil {
+			for i := range all {
+				all[i].err = err
+			}
+			return all
+		}
+		for i, r := range results {
+			all[i] = raised{outcome: r.Outcome, warnings: r.Warnings}
+			if r.Outcome == federation.Rejected {
+				all[i].err = fault.New(fault.Invalid, "%s", r.Reason)
+			}
+		}
+		return all
+	}
+	return raise
+}
+
+// raiseSingly returns a function that sends one request per record, and up to n requests at the same time. It is needed
+// for sites of version 0.1.0, which accept neither batches nor the fields external_id and closed.
+func raiseSingly(client *apiclient.Client, n int) raiseFunc {
+	return func(ctx context.Context, records []federation.NewAlert) []raised {
+		all := make([]raised, 0, len(records))
+		err := inorder.Do(ctx, n, slices.Values(records), func(ctx context.Context, record federation.NewAlert) raised {
+			if record.Closed {
+				return raised{outcome: federation.Skipped}
+			}
+			record.ExternalID = ""
+			result, err := client.RaiseRecord(ctx, record)
+			return raised{outcome: result.Outcome, warnings: result.Warnings, err: err}
+		}, func(r raised) error {
+			all = append(all, r)
+			return nil
+		})
+		for len(all) < len(records) { // the context has ended
+			all = append(all, raised{err: err})
+		}
+		return all
+	}
+}
+
+// inBatches calls do with batches of at most n items. It waits for the first item of a batch, and adds only items that
+// are already available. While do runs, inBatches reads the next items. It returns after the last item, the first error
+// of do, or the end of ctx.
+func inBatches[T any](ctx context.Context, n int, items iter.Seq[T], do func([]T) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	queue := make(chan T, n)
+	// inBatches does not wait for this goroutine, because reading standard input cannot be interrupted.
+	go func() {
+		defer close(queue)
+		for item := range items {
+			select {
+			case queue <- item:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case item, more := <-queue:
+			if !more {
+				return ctx.Err()
+			}
+			batch := []T{item}
+			for len(batch) < n && len(queue) > 0 {
+				batch = append(batch, <-queue)
+			}
+			if err := do(batch); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// raised is the result of raising one alert.
+type raised struct {
+	outcome  federation.Outcome
+	warnings []fault.Field
+	err      error
+}

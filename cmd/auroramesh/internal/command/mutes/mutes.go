@@ -1,0 +1,160 @@
+// Package mutes implements "auroramesh mutes": list, add and delete mute rules.
+package mutes
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/flagvalue"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// Command contains the subcommands of "auroramesh mutes".
+type Command struct {
+	List   listCmd   `cmd:"" default:"withargs" help:"List the mute rules and how many alerts each has hidden (the default)."`
+	Add    addCmd    `cmd:"" help:"Hide matching alerts until a date."`
+	Delete deleteCmd `cmd:"" help:"Delete a rule and return its open alerts to the queue."`
+}
+
+// Help returns the details for --help.
+func (*Command) Help() string {
+	return `A mute rule hides known noise, such as the alerts of a scanner, from the queue. Muted alerts are stored, but not shared.
+
+Examples:
+  auroramesh mutes
+  auroramesh mutes add --source suricata --asset scan-02 --reason "weekly scan" --until 30d`
+}
+
+type listCmd struct {
+	siteclient.Flags
+	output.JSONFlag
+}
+
+// Run lists the mute rules of a site.
+func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
+	client, err := c.Client(env)
+	if err != nil {
+		return err
+	}
+	all, err := client.MuteRules(ctx)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return output.WriteJSON(env.Out, all)
+	}
+	return mutesTable(env.Out, all)
+}
+
+// mutesTable writes one row per rule.
+func mutesTable(w io.Writer, all ask.MuteRuleList) error {
+	if len(all.Items) == 0 {
+		_, err := fmt.Fprintln(w, "No mute rules.")
+		return err
+	}
+	t := output.NewTable(w, "HIDES", "REASON", "UNTIL", "ADDED BY", "HIDDEN", "ID")
+	for _, r := range all.Items {
+		until, by := r.Until, output.Person(r.Person, r.Verified)
+		if r.Policy > 0 {
+			by = "policy " + strconv.FormatInt(r.Policy, 10)
+		}
+		t.Row(describeMute(r.NewMuteRule), output.Short(r.Reason, 60), output.Stamp(&until), by, strconv.Itoa(r.Hidden), r.ID)
+	}
+	return t.Print(w)
+}
+
+// describeMute returns the fields that an alert must match, for example "source=suricata asset=scan-02".
+func describeMute(n federation.NewMuteRule) string {
+	var fields []string
+	for _, f := range n.Fields() {
+		fields = append(fields, f.Name+"="+output.Short(f.Pattern, 60))
+	}
+	return strings.Join(fields, " ")
+}
+
+type addCmd struct {
+	siteclient.Flags
+	output.JSONFlag
+	Source string `placeholder:"TEXT" help:"Source of the alerts."`
+	Title  string `placeholder:"TEXT" help:"Title of the alerts."`
+	Asset  string `placeholder:"TEXT" help:"Affected asset of the alerts."`
+	IOC    string `name:"ioc" placeholder:"TEXT" help:"IOC of the alerts."`
+	Reason string `placeholder:"TEXT" help:"Why the alerts need no attention (required)."`
+	Until  string `default:"30d" placeholder:"END" help:"Last day, such as 2027-01-23, or a period of at most 90 days, such as 12h or 30d (default ${default})."`
+}
+
+func (*addCmd) Help() string {
+	return `The rule hides the alerts of this site that match all given fields. In a field, * stands for any text, and upper and lower case
+are equal.
+
+Examples:
+  auroramesh mutes add --source suricata --asset scan-02 --reason "weekly scan"
+  auroramesh mutes add --title "Agent restarted*" --reason "agents are updated" --until 2027-01-23`
+}
+
+// Run adds a mute rule.
+func (c *addCmd) Run(ctx context.Context, env *program.Env) error {
+	until, err := flagvalue.ParseUntil(c.Until, time.Now())
+	if err != nil {
+		return err
+	}
+	n := federation.NewMuteRule{Source: c.Source, Title: c.Title, Asset: c.Asset, IOC: c.IOC, Reason: c.Reason}
+	if until != nil {
+		n.Until = *until
+	}
+	if err := n.Validate(); err != nil {
+		return err
+	}
+	client, err := c.Client(env)
+	if err != nil {
+		return err
+	}
+	r, err := client.AddMuteRule(ctx, n)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return output.WriteJSON(env.Out, r)
+	}
+	more := ""
+	if r.Applying {
+		more = " so far; the site is still comparing older ones"
+	}
+	_, err = fmt.Fprintf(env.Out,
+		"Muted %s until %s. Hidden open alerts: %d%s.\nTo undo this, run: auroramesh mutes delete %s\n",
+		describeMute(r.NewMuteRule), output.Stamp(&r.Until), r.Hidden, more, r.ID)
+	return err
+}
+
+type deleteCmd struct {
+	siteclient.Flags
+	output.JSONFlag
+	ID string `arg:"" name:"id" help:"ID of the rule."`
+}
+
+// Run deletes a mute rule.
+func (c *deleteCmd) Run(ctx context.Context, env *program.Env) error {
+	client, err := c.Client(env)
+	if err != nil {
+		return err
+	}
+	r, err := client.DeleteMuteRule(ctx, c.ID)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return output.WriteJSON(env.Out, r)
+	}
+	_, err = fmt.Fprintf(env.Out,
+		"Deleted the rule for %s. Its open alerts return to the queue, unless another rule matches them.\n",
+		describeMute(r.NewMuteRule))
+	return err
+}

@@ -1,0 +1,162 @@
+// Package notify implements "auroramesh notify": show, check and test the targets of notifications.
+package notify
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	notification "github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// Command contains the subcommands of "auroramesh notify".
+type Command struct {
+	Status statusCmd `cmd:"" default:"withargs" help:"Show the targets of notifications with their last delivery (the default)."`
+	Check  checkCmd  `cmd:"" help:"Check the file with the targets of notifications."`
+	Test   testCmd   `cmd:"" help:"Send a test message to a target."`
+}
+
+// Help returns the details for --help.
+func (*Command) Help() string {
+	return `A site reads the targets from the file that NOTIFY_FILE names. docs/notifications.md describes it.
+
+` + notifyExamples
+}
+
+const notifyExamples = `Examples:
+  auroramesh notify check /etc/auroramesh/notify.yaml
+  auroramesh notify test --file /etc/auroramesh/notify.yaml soc-chat
+  auroramesh notify status`
+
+type statusCmd struct {
+	siteclient.Flags
+	output.JSONFlag
+}
+
+func (*statusCmd) Help() string {
+	return `The exit code is 5 if the last attempt to reach a target failed.
+
+` + notifyExamples
+}
+
+// Run shows one row per target.
+func (c *statusCmd) Run(ctx context.Context, env *program.Env) error {
+	client, err := c.Client(env)
+	if err != nil {
+		return err
+	}
+	list, err := client.NotificationTargets(ctx)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		err = output.WriteJSON(env.Out, list)
+	} else {
+		t := output.NewTable(env.Out, "TARGET", "SENT", "PENDING", "DROPPED", "LAST SENT", "FAILING SINCE", "ERROR")
+		for _, n := range list.Items {
+			t.Row(output.Plain(n.Name), strconv.Itoa(n.Sent), strconv.Itoa(n.Pending), strconv.Itoa(n.Dropped),
+				output.Stamp(n.LastSentAt), output.Stamp(n.FailingSince), cmp.Or(output.Short(n.Error, 100), "-"))
+		}
+		err = t.Print(env.Out)
+		if err == nil && len(list.Items) == 0 {
+			_, err = fmt.Fprintln(env.Out, "No targets. Set NOTIFY_FILE and restart the function notify.")
+		}
+	}
+	if err != nil {
+		return err
+	}
+	for _, n := range list.Items {
+		if n.FailingSince != nil {
+			return fault.New(fault.Unavailable, "%s cannot be reached since %s", n.Name, output.Stamp(n.FailingSince))
+		}
+	}
+	return nil
+}
+
+type checkCmd struct {
+	File string `arg:"" optional:"" env:"NOTIFY_FILE" help:"File with the targets (default: ${env})."`
+}
+
+func (*checkCmd) Help() string { return notifyExamples }
+
+// Run lists the targets in the file.
+func (c *checkCmd) Run(env *program.Env) error {
+	file, err := readTargets(c.File)
+	if err != nil {
+		return err
+	}
+	t := output.NewTable(env.Out, "TARGET", "KIND", "ALERTS FROM", "WITHOUT OWNER AFTER", "SILENT SOURCES", "LINKS")
+	for _, n := range file.Sorted() {
+		alerts, unowned := "-", "-"
+		if n.Alerts != nil {
+			alerts = string(n.Alerts.MinSeverity)
+		}
+		if n.Unowned != nil {
+			unowned = time.Duration(n.Unowned.After).String()
+		}
+		t.Row(output.Plain(n.Name), string(n.Kind), alerts, unowned, strconv.Itoa(len(n.SilentSources)),
+			cmp.Or(strings.Join(n.Links, ", "), "-"))
+	}
+	if err := t.Print(env.Out); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(env.Out, "The file is valid.")
+	return err
+}
+
+type testCmd struct {
+	Target string `arg:"" help:"Name of the target."`
+	File   string `env:"NOTIFY_FILE" placeholder:"FILE" help:"File with the targets (default: ${env})."`
+}
+
+func (*testCmd) Help() string { return notifyExamples }
+
+// Run sends a message from this machine to the target.
+func (c *testCmd) Run(ctx context.Context, env *program.Env) error {
+	file, err := readTargets(c.File)
+	if err != nil {
+		return err
+	}
+	t := file.Targets[c.Target]
+	if t == nil {
+		var names []string
+		for _, known := range file.Sorted() {
+			names = append(names, known.Name)
+		}
+		var wrong fault.Fields
+		wrong.Add("target", c.Target, strings.Join(names, ", "))
+		return wrong.Err("the target is unknown")
+	}
+	id, err := uuid.NewV7()
+	if err != nil {
+		return fmt.Errorf("creating the ID of a message: %w", err)
+	}
+	siteID := cmp.Or(os.Getenv("FEDERATION_SITE_ID"), "site-a")
+	site := federation.Identity{ID: federation.SiteID(siteID),
+		Name: cmp.Or(os.Getenv("FEDERATION_SITE_NAME"), siteID), Version: env.Version}
+	now := time.Now()
+	if err := t.Send(ctx, file.TestMessage(site, "test_"+id.String(), now), now); err != nil {
+		return fault.New(fault.Unavailable, "%s did not accept the message: %v", t.Name, err)
+	}
+	_, err = fmt.Fprintf(env.Out, "%s accepted the message.\n", t.Name)
+	return err
+}
+
+// readTargets reads the file with the targets of notifications.
+func readTargets(path string) (*notification.File, error) {
+	if path == "" {
+		return nil, fault.New(fault.Invalid, "name the file with the targets, or set NOTIFY_FILE")
+	}
+	return notification.Read(path)
+}

@@ -1,0 +1,170 @@
+// Package search implements "auroramesh search": search the alerts of all sites for a value.
+package search
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/flagvalue"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// Command contains the flags of "auroramesh search".
+type Command struct {
+	siteclient.Flags
+	output.JSONFlag
+	Value string `arg:"" help:"IP address, domain, URL, hash or other IOC, technique or asset. It may be defanged."`
+	Since string `placeholder:"AGE" help:"Ignore older alerts, for example 12h or 30d."`
+	Site  string `default:"*" placeholder:"SITE" help:"Search only this site (default: all sites)."`
+	Yes   bool   `short:"y" help:"Search other sites even if the value occurs here only in alerts that must not leave this site."`
+}
+
+// Help returns the details for --help.
+func (*Command) Help() string {
+	return `A search tells the value to the sites that are searched. They record who searched for it.
+
+The exit code is 5 if a site did not answer or did not search all of its alerts.
+
+Examples:
+  auroramesh search 203.0.113.7
+  auroramesh search 'hxxp://evil[.]example/a' --since 30d
+  auroramesh search srv-dc-01 --site site-b --json`
+}
+
+// Run searches the sites and shows one row per site.
+func (c *Command) Run(ctx context.Context, env *program.Env) error {
+	since, err := flagvalue.ParseAge(c.Since)
+	if err != nil {
+		return err
+	}
+	client, err := c.Client(env)
+	if err != nil {
+		return err
+	}
+	q := ask.SearchQuery{Value: c.Value, Site: c.Site, Confirmed: c.Yes}
+	if since > 0 {
+		q.Since = time.Now().Add(-since)
+	}
+	if err := q.Validate(); err != nil {
+		return err
+	}
+	found, err := client.Search(ctx, q)
+	if fault.Is(err, fault.Conflict) {
+		return fmt.Errorf("%w with --yes", err)
+	}
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		err = output.WriteJSON(env.Out, found)
+	} else {
+		err = searchTable(env.Out, found)
+	}
+	if err != nil {
+		return err
+	}
+	return incomplete(found)
+}
+
+// incomplete returns an Unavailable error if a site has not searched all of its alerts.
+func incomplete(r ask.SearchResult) error {
+	var missing []string
+	for _, f := range r.Items {
+		if f.State != federation.SearchComplete {
+			missing = append(missing, string(f.Site))
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	return fault.New(fault.Unavailable, "%d of %d sites did not answer completely: %s", len(missing), len(r.Items), strings.Join(missing, ", "))
+}
+
+// searchTable writes one row per site.
+func searchTable(w io.Writer, r ask.SearchResult) error {
+	t := output.NewTable(w, "SITE", "ANSWER", "ALERTS", "NOT SHARED", "FIRST", "LAST")
+	searched, earlier := 0, []string{}
+	for i, f := range r.Items {
+		notShared := output.Count(f.NotShared)
+		switch {
+		case f.State.Searched():
+			searched++
+		case f.Alerts > 0:
+			earlier = append(earlier, string(f.Site))
+		}
+		if f.NotShared == nil && i > 0 {
+			notShared = "unknown"
+		}
+		t.Row(output.Plain(string(f.Site)), searchAnswer(f, r.Type), strconv.Itoa(f.Alerts), notShared,
+			output.Day(f.First), output.Day(f.Last))
+	}
+	if err := t.Print(w); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(w, "%d of %d sites searched for %s.\n", searched, len(r.Items), output.Plain(r.Value))
+	if err == nil && len(earlier) > 0 {
+		_, err = fmt.Fprintf(w, "Of %s, the table counts the alerts that had been shared before.\n",
+			output.Plain(strings.Join(earlier, ", ")))
+	}
+	if err != nil {
+		return err
+	}
+	return newestFound(w, r)
+}
+
+// newestFound writes the newest alerts of all sites. Their IDs are those at the site that was asked.
+func newestFound(w io.Writer, r ask.SearchResult) error {
+	type found struct {
+		site federation.SiteID
+		federation.FoundAlert
+	}
+	var all []found
+	for _, f := range r.Items {
+		for _, a := range f.Newest {
+			all = append(all, found{f.Site, a})
+		}
+	}
+	if len(all) == 0 {
+		_, err := fmt.Fprintln(w, "Only whole values are found, not parts of a URL or of a title.")
+		return err
+	}
+	slices.SortFunc(all, func(a, b found) int { return b.CreatedAt.Compare(a.CreatedAt) })
+	if _, err := fmt.Fprintln(w, "\nNewest alerts:"); err != nil {
+		return err
+	}
+	t := output.NewTable(w, "RAISED", "SITE", "SEVERITY", "STATUS", "TITLE", "ID")
+	for _, a := range all[:min(len(all), 10)] {
+		t.Row(output.Stamp(&a.CreatedAt), output.Plain(string(a.site)), output.Plain(string(a.Severity)),
+			output.Plain(string(a.Status)), output.Short(a.Title, 60), cmp.Or(output.Plain(a.LocalID), "not here"))
+	}
+	return t.Print(w)
+}
+
+// searchAnswer describes how complete the result of a site is.
+func searchAnswer(f federation.Found, kind federation.IOCType) string {
+	switch f.State {
+	case federation.SearchPartial:
+		return fmt.Sprintf("partial: newest %d", f.Alerts)
+	case federation.SearchNotSearched:
+		return "not searched: " + output.Plain(string(kind))
+	case federation.SearchUnreachable:
+		if f.Since != nil {
+			return "unreachable since " + f.Since.UTC().Format("2006-01-02 15:04Z")
+		}
+	case federation.SearchUnsupported:
+		return "not supported"
+	case federation.SearchComplete, federation.SearchTimeout:
+	}
+	return output.Plain(string(f.State))
+}

@@ -1,0 +1,99 @@
+// Package sites implements "auroramesh sites": list the known sites and delete removed ones.
+package sites
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// Command has the flags for all its subcommands, because in version 0.1.0 `sites` had these flags and no subcommands.
+type Command struct {
+	siteclient.Flags
+	output.JSONFlag
+	List   listCmd   `cmd:"" default:"withargs" help:"List the sites that a site knows (the default)."`
+	Forget forgetCmd `cmd:"" help:"Delete a site that was removed from the mesh, but not its alerts."`
+}
+
+// Help returns the details for --help.
+func (*Command) Help() string { return sitesExamples }
+
+const sitesExamples = `Examples:
+  auroramesh sites
+  auroramesh sites --api-base http://localhost:8002 --json
+  auroramesh sites forget site-b`
+
+type listCmd struct{}
+
+func (*listCmd) Help() string { return sitesExamples }
+
+// Run lists all sites that the selected site knows.
+func (*listCmd) Run(ctx context.Context, env *program.Env, c *Command) error {
+	client, err := c.Client(env)
+	if err != nil {
+		return err
+	}
+	all, err := apiclient.All(ctx, client.Sites)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return output.WriteJSON(env.Out, all)
+	}
+	return output.WriteSites(env.Out, all.Items)
+}
+
+type forgetCmd struct {
+	Site string `arg:"" predict:"site" help:"ID of the site."`
+}
+
+func (*forgetCmd) Help() string {
+	return `The site and the link to it disappear from this site, and alerts about them end. The
+alerts of the site, its sharing gates and its pinned key stay. Run the command at each
+site that knows the removed one.
+
+A site that still sends heartbeats appears again. Revoke its certificate first:
+auroramesh authority revoke.
+
+Example:
+  auroramesh sites forget site-b`
+}
+
+// Run deletes a site from the list of the selected site.
+func (f *forgetCmd) Run(ctx context.Context, env *program.Env, c *Command) error {
+	of := ask.SiteQuery{Site: federation.SiteID(f.Site)}
+	if err := of.Validate(); err != nil {
+		return err
+	}
+	client, err := c.Client(env)
+	if err != nil {
+		return err
+	}
+	was, err := client.ForgetSite(ctx, of.Site)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return output.WriteJSON(env.Out, was)
+	}
+	name := output.Plain(string(was.ID))
+	fmt.Fprintf(env.Out, "Deleted %s and the link to it. Its alerts stay.\n", name)
+	if was.Status == federation.Offline {
+		_, err = fmt.Fprintln(env.Out, "If it sends a heartbeat, it appears again.")
+		return err
+	}
+	if was.Tier == federation.Primary {
+		_, err = fmt.Fprintln(env.Out, "It appears again when it sends a heartbeat, so stop it first.")
+		return err
+	}
+	_, err = fmt.Fprintf(env.Out,
+		"It was %s. If it still sends heartbeats, it appears again until you disconnect it at the "+
+			"primary:\n  auroramesh authority revoke %s\n", output.Plain(string(was.Status)), name)
+	return err
+}

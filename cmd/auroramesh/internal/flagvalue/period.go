@@ -1,0 +1,47 @@
+// Package flagvalue parses and checks the values of flags that several commands have, such as --since and --limit.
+package flagvalue
+
+import (
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/period"
+)
+
+// maxAge is the longest period that a flag accepts.
+const maxAge = 36500 * 24 * time.Hour
+
+// ParseAge parses the value of the flag --since, such as 90m, 12h or 30d. An empty text is 0.
+func ParseAge(text string) (time.Duration, error) {
+	if text == "" {
+		return 0, nil
+	}
+	d, ok := period.Parse(text, maxAge)
+	if !ok {
+		var wrong fault.Fields
+		wrong.Add("since", text, "an age such as 90m, 12h or 30d")
+		return 0, wrong.Err("the flags are not valid")
+	}
+	return d, nil
+}
+
+// ParseUntil parses the value of the flag --until: a day, which is included, a time in RFC 3339, or a period from now
+// on. The result is nil for an empty text.
+func ParseUntil(text string, now time.Time) (*time.Time, error) {
+	if text == "" {
+		return nil, nil
+	}
+	if day, err := time.Parse(time.DateOnly, text); err == nil {
+		return new(day.AddDate(0, 0, 1).Add(-time.Second)), nil
+	}
+	if at, err := time.Parse(time.RFC3339, text); err == nil {
+		return &at, nil
+	}
+	d, ok := period.Parse(text, maxAge)
+	if !ok {
+		var wrong fault.Fields
+		wrong.Add("until", text, "a day such as 2027-01-23, or a period such as 12h or 30d")
+		return nil, wrong.Err("the flags are not valid")
+	}
+	return new(now.Add(d).UTC().Truncate(time.Second)), nil
+}

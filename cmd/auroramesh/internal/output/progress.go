@@ -1,0 +1,57 @@
+package output
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/schollz/progressbar/v3"
+)
+
+// Progress is a progress bar. It does nothing unless its output is a terminal.
+type Progress struct {
+	w     io.Writer
+	doing string // one word before the bar
+	bar   *progressbar.ProgressBar
+	on    bool
+}
+
+// NewProgress returns a progress bar that writes to w. The word doing stands before the bar.
+func NewProgress(w io.Writer, doing string) *Progress {
+	return &Progress{w: w, doing: doing, on: IsTerminal(w)}
+}
+
+// Begin starts the bar for a file. The size is in bytes, or -1 if it is unknown.
+func (p *Progress) Begin(size int64) {
+	if !p.on {
+		return
+	}
+	p.End()
+	p.bar = progressbar.NewOptions64(size, progressbar.OptionSetWriter(p.w), progressbar.OptionShowBytes(true),
+		progressbar.OptionSetDescription(p.doing), progressbar.OptionSetWidth(30),
+		progressbar.OptionThrottle(100*time.Millisecond),
+		progressbar.OptionClearOnFinish())
+}
+
+// Set moves the bar to an offset in bytes.
+func (p *Progress) Set(offset int64) {
+	if p.bar != nil {
+		_ = p.bar.Set64(offset) // an error of the bar does not matter
+	}
+}
+
+// End removes the bar.
+func (p *Progress) End() {
+	if p.bar != nil {
+		_ = p.bar.Finish()
+		p.bar = nil
+	}
+}
+
+// Printf clears the progress bar and prints a line.
+func (p *Progress) Printf(format string, args ...any) {
+	if p.bar != nil {
+		_ = p.bar.Clear()
+	}
+	fmt.Fprintf(p.w, format+"\n", args...)
+}

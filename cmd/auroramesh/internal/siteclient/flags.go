@@ -1,0 +1,80 @@
+// Package siteclient connects a command to the API of a site. It contains the flags that select the site, the saved
+// sites, and the code for paged lists, file transfers and outages.
+package siteclient
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os/user"
+	"sync"
+	"time"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/shared/fault"
+)
+
+// Flags select the site to which a command sends requests.
+type Flags struct {
+	APIBase    string        `name:"api-base" env:"AURORAMESH_API_BASE,AURORA_API" placeholder:"URL" help:"Address of the site (${env}, or its older name AURORA_API; default http://localhost:8000)."`
+	APIKey     string        `name:"api-key" env:"AURORAMESH_API_KEY" placeholder:"KEY" help:"API key, if the site requires one (${env}). Other users of this machine can see a flag, but not a variable or a file."`
+	APIKeyFile string        `name:"api-key-file" env:"AURORAMESH_API_KEY_FILE" placeholder:"FILE" help:"File with the API key (${env})."`
+	Context    string        `name:"context" env:"AURORAMESH_CONTEXT" placeholder:"NAME" predict:"context" help:"Site that was saved with auroramesh context add (${env})."`
+	As         string        `name:"as" env:"AURORAMESH_AS" placeholder:"NAME" help:"Your name in timelines, if the site requires no API key (${env}; default: your user name)."`
+	Timeout    time.Duration `name:"timeout" default:"30s" placeholder:"TIME" help:"Time limit for each request (default ${default})."`
+}
+
+// Client returns a client for the API of the site.
+func (s Flags) Client(env *program.Env, opts ...apiclient.Option) (*apiclient.Client, error) {
+	if s.Timeout < 0 {
+		var wrong fault.Fields
+		wrong.Add("timeout", s.Timeout.String(), "a duration such as 10s")
+		return nil, wrong.Err("the flags are not valid")
+	}
+	to, err := s.target()
+	if err != nil {
+		return nil, err
+	}
+	if s.Timeout > 0 {
+		opts = append(opts, apiclient.Timeout(s.Timeout))
+	}
+	standard := []apiclient.Option{apiclient.UserAgent("auroramesh/" + env.Version), apiclient.APIKey(to.key),
+		apiclient.Person(cmp.Or(s.As, userName())), reportRetry(env.Err, time.Now())}
+	return apiclient.New(to.url, append(standard, opts...)...)
+}
+
+// reportRetry returns an option that prints the reason of the first retry, so that a command does not wait silently. It
+// prints nothing during the first two seconds after start.
+func reportRetry(w io.Writer, start time.Time) apiclient.Option {
+	var once sync.Once
+	return apiclient.OnRetry(func(r apiclient.Retry) {
+		if time.Since(start) > 2*time.Second {
+			once.Do(func() { fmt.Fprintf(w, "auroramesh: %s; trying again\n", output.Plain(r.Err.Error())) })
+		}
+	})
+}
+
+// userName returns the name of the system user, or an empty text if it is unknown.
+func userName() string {
+	u, err := user.Current()
+	if err != nil {
+		return ""
+	}
+	return u.Username
+}
+
+// OwnName returns the name under which the site knows the user.
+func (s Flags) OwnName(ctx context.Context, client *apiclient.Client) (string, error) {
+	me, err := client.Me(ctx)
+	if err != nil {
+		return "", err
+	}
+	if me.Kind == access.KindLocal {
+		return cmp.Or(s.As, userName()), nil
+	}
+	return me.Name, nil
+}

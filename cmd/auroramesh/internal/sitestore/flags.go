@@ -1,0 +1,60 @@
+package sitestore
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+// Flags select how a command reaches a site: through its API, or directly in the database at DATABASE_URL.
+type Flags struct {
+	APIBase string `name:"api-base" placeholder:"URL" help:"Address of a site. Default: use the database in DATABASE_URL."`
+	APIKey  string `name:"api-key" env:"AURORAMESH_API_KEY" placeholder:"KEY" help:"API key with the scope admin (${env})."`
+}
+
+// Client returns a client for the API of the site in the flags or, without them, in the variables.
+func (f Flags) Client(env *program.Env) (*apiclient.Client, error) {
+	base := cmp.Or(f.APIBase, os.Getenv("AURORAMESH_API_BASE"), os.Getenv("AURORA_API"))
+	site := siteclient.Flags{APIBase: base, APIKey: f.APIKey, APIKeyFile: os.Getenv("AURORAMESH_API_KEY_FILE")}
+	return site.Client(env)
+}
+
+// errRemote is the result of [Flags.Local] if the flags select the API of a site.
+var errRemote = errors.New("the flags select the API of a site")
+
+// Local returns nil if a command that only reads can use the database in DATABASE_URL, and otherwise the reason why it
+// must ask the API of the site.
+func (f Flags) Local() error {
+	if f.APIBase != "" {
+		return errRemote
+	}
+	all := program.Environ()
+	s, err := settings.Load(all)
+	if err != nil || all["DATABASE_URL"] != "" || all["DATABASE_URL"+settings.FileSuffix] != "" {
+		return nil // With reports what is wrong
+	}
+	return store.CheckExists(s.DatabaseURL)
+}
+
+// AskSite reads something from the API of a site, because notLocal prevents reading the database. If no site answers
+// and the user has not selected one, the error is notLocal.
+func AskSite[T any](env *program.Env, f Flags, notLocal error, read func(*apiclient.Client) (T, error)) (found T,
+	err error) {
+	client, err := f.Client(env)
+	if err != nil {
+		return found, err
+	}
+	found, err = read(client)
+	if fault.Is(err, fault.Unavailable) && !errors.Is(notLocal, errRemote) {
+		return found, fmt.Errorf("%w; no site answers at %s either", notLocal, client.Base())
+	}
+	return found, err
+}
