@@ -148,7 +148,7 @@ func countAlerts(n int) string {
 // Alert returns the alert with the given ID. The error is NotFound if it does not exist.
 func (s *Store) Alert(ctx context.Context, id string) (federation.Alert, error) {
 	row := alertRow{ID: id}
-	err := s.reader.NewSelect().Model(&row).WherePK().Scan(ctx)
+	err := s.db.reader.NewSelect().Model(&row).WherePK().Scan(ctx)
 	if err := named(err, id); err != nil {
 		return federation.Alert{}, failed("reading the alert "+id, err)
 	}
@@ -158,7 +158,7 @@ func (s *Store) Alert(ctx context.Context, id string) (federation.Alert, error) 
 // AlertsOf returns the alerts with the given IDs, by ID. It skips IDs that do not exist.
 func (s *Store) AlertsOf(ctx context.Context, ids []string) (map[string]federation.Alert, error) {
 	var rows []alertRow
-	if err := s.reader.NewSelect().Model(&rows).Where("id IN ?", bun.Tuple(ids)).Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Where("id IN ?", bun.Tuple(ids)).Scan(ctx); err != nil {
 		return nil, failed("reading alerts", err)
 	}
 	found := make(map[string]federation.Alert, len(rows))
@@ -187,7 +187,7 @@ func (s *Store) CountAlertsOf(ctx context.Context, origins []federation.SiteID) 
 		OriginSite federation.SiteID `bun:"origin_site"`
 		Alerts     int               `bun:"alerts"`
 	}
-	err := s.reader.NewSelect().Model((*alertRow)(nil)).Column("origin_site").ColumnExpr("count(*) AS alerts").
+	err := s.db.reader.NewSelect().Model((*alertRow)(nil)).Column("origin_site").ColumnExpr("count(*) AS alerts").
 		Where("origin_site IN ?", bun.Tuple(origins)).Group("origin_site").Scan(ctx, &rows)
 	for _, r := range rows {
 		counts[r.OriginSite] = r.Alerts
@@ -207,12 +207,12 @@ func (s *Store) CountAlertsOf(ctx context.Context, origins []federation.SiteID) 
 func (s *Store) UpdateAlert(ctx context.Context, own federation.SiteID, id string, patch federation.AlertPatch, at time.Time,
 	out func(before, after federation.Alert) ([]Outgoing, error)) (federation.Alert, error) {
 	row := alertRow{ID: id}
-	err := s.piped(ctx, "changing the alert "+id, func(ctx context.Context, p *pipe) error {
+	err := s.db.piped(ctx, "changing the alert "+id, func(ctx context.Context, p *pipe) error {
 		tx, err := p.flush(ctx)
 		if err != nil {
 			return err
 		}
-		if err := s.dialect.forUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx); err != nil {
+		if err := forUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx); err != nil {
 			return named(err, id)
 		}
 		before, oldRow := row.alert(), row
@@ -223,7 +223,7 @@ func (s *Store) UpdateAlert(ctx context.Context, own federation.SiteID, id strin
 		isReason := own != "" && patch.Status != "" && strings.TrimSpace(patch.Reason) != ""
 		if reflect.DeepEqual(after, before) {
 			if isReason { // the person adds a reason to the status that the alert already has
-				_, err = s.appendEntry(ctx, tx, own, after, statusEntry(before, after, patch), at)
+				_, err = appendEntry(ctx, tx, own, after, statusEntry(before, after, patch), at)
 			}
 			return err
 		}
@@ -240,11 +240,11 @@ func (s *Store) UpdateAlert(ctx context.Context, own federation.SiteID, id strin
 		if tx, err = p.flush(ctx); err != nil {
 			return err
 		}
-		if err := s.shareEntries(ctx, tx, before, after); err != nil {
+		if err := shareEntries(ctx, tx, before, after); err != nil {
 			return err
 		}
 		if after.Status != before.Status && own != "" || isReason {
-			if _, err := s.appendEntry(ctx, tx, own, after, statusEntry(before, after, patch), at); err != nil {
+			if _, err := appendEntry(ctx, tx, own, after, statusEntry(before, after, patch), at); err != nil {
 				return err
 			}
 		}

@@ -85,7 +85,7 @@ func rowsWithoutTLPBecomeAmber(t *testing.T, f fixture) {
 		t.Fatal(err)
 	}
 	for _, back := range []string{"DROP INDEX alerts_shared", "DROP INDEX alerts_tlp", "ALTER TABLE alerts DROP COLUMN tlp", "DELETE FROM auroramesh_migrations WHERE name = '0005_tlp'"} {
-		if _, err := s.writer.ExecContext(t.Context(), back); err != nil {
+		if _, err := s.db.writer.ExecContext(t.Context(), back); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -233,7 +233,7 @@ func concurrentBatchesCreateEachAlertOnce(t *testing.T, f fixture) {
 // An alert and the messages about it are stored in one transaction.
 func failedRaiseStoresNothing(t *testing.T, f fixture) {
 	s := f.migrated(t)
-	if _, err := s.writer.ExecContext(t.Context(), "ALTER TABLE outbox RENAME COLUMN payload TO gone"); err != nil {
+	if _, err := s.db.writer.ExecContext(t.Context(), "ALTER TABLE outbox RENAME COLUMN payload TO gone"); err != nil {
 		t.Fatal(err)
 	}
 	a := alertOf(t, "all or nothing", t0)
@@ -427,7 +427,7 @@ func alertCountStopsAtItsLimit(t *testing.T, f fixture) {
 		{5, 0, 20, []any{9, 9, false}},
 		{5, 20, 4, []any{0, 5, true}},
 	} {
-		s.searchLimits.counted = c.counted
+		s.db.searchLimits.counted = c.counted
 		equal(t, fmt.Sprintf("limit %d, skip %d, page size %d", c.counted, c.skip, c.limit), total(c.skip, c.limit), c.want)
 	}
 }
@@ -443,7 +443,7 @@ func listWithSeveralFiltersStopsAtItsLimit(t *testing.T, f fixture) {
 		as[i].Severity, as[i].TLP = federation.Severities()[i%3], federation.TLPs()[i%2]
 	}
 	must(s.ReceiveAlerts(t.Context(), as, nil))(t)
-	everything := s.searchLimits
+	everything := s.db.searchLimits
 	few := everything
 	few.counted = 7
 	for name, filter := range map[string]federation.AlertFilter{
@@ -454,7 +454,7 @@ func listWithSeveralFiltersStopsAtItsLimit(t *testing.T, f fixture) {
 	} {
 		for _, skip := range []int{0, 3, 9, 1000} {
 			pages := func(r searchLimits) (ids []string, total, answers int) {
-				s.searchLimits = r
+				s.db.searchLimits = r
 				q := filter
 				for q.Skip, q.Limit = skip, 4; ; answers++ {
 					page := must(s.ListAlerts(t.Context(), q))(t)
@@ -491,10 +491,10 @@ func listWithSeveralFiltersStopsAtItsLimit(t *testing.T, f fixture) {
 			}
 		}
 	}
-	s.searchLimits = few
+	s.db.searchLimits = few
 	page := must(s.ListAlerts(t.Context(), federation.AlertFilter{Severity: federation.Severities()[1], TLP: federation.TLPs()[0]}))(t)
 	equal(t, "the search follows the more selective filter", page.LookedTo, federation.CursorOf(as[100]).String()) // the seventh alert of this severity; the label is more common
-	s.searchLimits = everything
+	s.db.searchLimits = everything
 }
 
 func alertsAreFiltered(t *testing.T, f fixture) {
@@ -560,23 +560,23 @@ func listsUseIndexes(t *testing.T, f fixture) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := s.writer.ExecContext(t.Context(), "ANALYZE"); err != nil {
+	if _, err := s.db.writer.ExecContext(t.Context(), "ANALYZE"); err != nil {
 		t.Fatal(err)
 	}
 	list := func(f federation.AlertFilter) string {
 		f.Page = f.WithDefaults()
-		chosen, _, err := s.searchLimits.selectFiltered(t.Context(), s.reader, f)
+		chosen, _, err := selectFiltered(t.Context(), s.db.reader, s.db.searchLimits, f)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return pageOf(chosen(), f).String()
 	}
 	count := func(f federation.AlertFilter) string {
-		chosen, _, err := s.searchLimits.selectFiltered(t.Context(), s.reader, f)
+		chosen, _, err := selectFiltered(t.Context(), s.db.reader, s.db.searchLimits, f)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return s.searchLimits.count(s.reader, chosen()).String()
+		return countUpToLimit(s.db.reader, s.db.searchLimits, chosen()).String()
 	}
 	for _, test := range []struct{ name, query string }{
 		{"alerts_titles", list(federation.AlertFilter{})},
@@ -586,8 +586,8 @@ func listsUseIndexes(t *testing.T, f fixture) {
 		{"alerts_severity", count(federation.AlertFilter{Severity: federation.High})},
 		{"alerts_status", count(federation.AlertFilter{Status: federation.Escalated})},
 		{"alerts_source", count(federation.AlertFilter{Source: "wazuh"})},
-		{"alerts_dedup_hash", s.reader.NewSelect().Model((*alertRow)(nil)).Where("dedup_hash = ?", "x").String()},
-		{"outbox_next", waiting(s.reader.NewSelect().Model((*outboxRow)(nil)), 100).String()},
+		{"alerts_dedup_hash", s.db.reader.NewSelect().Model((*alertRow)(nil)).Where("dedup_hash = ?", "x").String()},
+		{"outbox_next", waiting(s.db.reader.NewSelect().Model((*outboxRow)(nil)), 100).String()},
 	} {
 		name, query := test.name, test.query
 		text := plan(t, s, query)
@@ -601,10 +601,10 @@ func listsUseIndexes(t *testing.T, f fixture) {
 func plan(t *testing.T, s *Store, query string, args ...any) string {
 	t.Helper()
 	explain := "EXPLAIN QUERY PLAN "
-	if s.dialect.name == "postgres" {
+	if s.db.dialect.name == "postgres" {
 		explain = "EXPLAIN "
 	}
-	rows := must(s.writer.DB.QueryContext(t.Context(), explain+query, args...))(t) // not through bun, which would replace placeholders
+	rows := must(s.db.writer.DB.QueryContext(t.Context(), explain+query, args...))(t) // not through bun, which would replace placeholders
 	cols := must(rows.Columns())(t)
 	var plan strings.Builder
 	for rows.Next() {
@@ -825,19 +825,19 @@ func rowsWithoutVersionBecomeVersionOne(t *testing.T, f fixture) {
 	}
 	must(s.ReceiveAlerts(t.Context(), []federation.Alert{theirs}, nil))(t)
 	back := []string{"DROP INDEX alerts_shared", "DROP INDEX alerts_received", "DROP INDEX alerts_closed", "DROP INDEX outbox_alert", "DELETE FROM auroramesh_migrations WHERE name = '0008_alert_versions'", "DROP TABLE published_alerts", "ALTER TABLE outbox DROP COLUMN peer", "ALTER TABLE outbox DROP COLUMN version", "ALTER TABLE outbox DROP COLUMN withdraws",
-		"CREATE TABLE shared_alerts (alert_id text PRIMARY KEY, sequence bigint NOT NULL, shared_at " + s.dialect.timeType + " NOT NULL)",
-		"INSERT INTO shared_alerts VALUES ('a-1', 7, " + s.dialect.now + ")"}
+		"CREATE TABLE shared_alerts (alert_id text PRIMARY KEY, sequence bigint NOT NULL, shared_at " + s.db.dialect.timeType + " NOT NULL)",
+		"INSERT INTO shared_alerts VALUES ('a-1', 7, " + s.db.dialect.now + ")"}
 	for _, c := range []string{"version", "shared_severity", "retraction", "retracted_at", "origin_status", "origin_updated_at"} {
 		back = append(back, "ALTER TABLE alerts DROP COLUMN "+c)
 	}
 	for _, b := range back {
-		if _, err := s.writer.ExecContext(t.Context(), b); err != nil {
+		if _, err := s.db.writer.ExecContext(t.Context(), b); err != nil {
 			t.Fatal(b, err)
 		}
 	}
 	equal(t, "applied", must(s.Migrate(t.Context()))(t), []string{"0008_alert_versions"})
 	later := map[string]string{"sqlite": "INTEGER NOT NULL DEFAULT 0", "postgres": "boolean NOT NULL DEFAULT false"} // added by a later migration
-	if _, err := s.writer.ExecContext(t.Context(), "ALTER TABLE published_alerts ADD COLUMN passed "+later[s.dialect.name]); err != nil {
+	if _, err := s.db.writer.ExecContext(t.Context(), "ALTER TABLE published_alerts ADD COLUMN passed "+later[s.db.dialect.name]); err != nil {
 		t.Fatal(err)
 	}
 	for _, a := range []federation.Alert{mine, red, theirs} {
@@ -854,7 +854,7 @@ func sharingIsRecordedInOneTransaction(t *testing.T, f fixture) {
 	if _, _, err := s.RaiseAlert(t.Context(), alertOf(t, "a", t0), []Outgoing{{MsgID: "1", AlertID: "a-1"}}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.writer.ExecContext(t.Context(), "DROP TABLE published_alerts"); err != nil {
+	if _, err := s.db.writer.ExecContext(t.Context(), "DROP TABLE published_alerts"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.Published(t.Context(), t0, []Confirmed{{Queued{ID: 1, Outgoing: Outgoing{AlertID: "a-1"}}, 1}}); err == nil {

@@ -56,8 +56,8 @@ func (r auditHeadRow) head() access.Head { return access.Head{Seq: r.Seq, Hash: 
 // AppendAudit appends entries to the audit log in their order. It skips entries whose ID is already in the log. The
 // result identifies the last record of the log.
 func (s *Store) AppendAudit(ctx context.Context, entries []access.Entry) (head access.Head, err error) {
-	err = s.write(ctx, "writing the audit log", func(ctx context.Context, tx bun.Tx) error {
-		head, err = s.appendAudit(ctx, tx, entries)
+	err = s.db.write(ctx, "writing the audit log", func(ctx context.Context, tx bun.Tx) error {
+		head, err = appendAudit(ctx, tx, entries)
 		return err
 	})
 	return head, err
@@ -66,9 +66,9 @@ func (s *Store) AppendAudit(ctx context.Context, entries []access.Entry) (head a
 // appendAudit does the same as [Store.AppendAudit] within an existing transaction, so that an action and its audit
 // record are committed together. It locks the head of the log. Otherwise two transactions could append to the same
 // record, and the hash chain would fork.
-func (s *Store) appendAudit(ctx context.Context, tx bun.Tx, entries []access.Entry) (access.Head, error) {
+func appendAudit(ctx context.Context, tx bun.Tx, entries []access.Entry) (access.Head, error) {
 	last := auditHeadRow{One: 1}
-	if err := s.dialect.forUpdate(tx.NewSelect().Model(&last).WherePK()).Scan(ctx); err != nil {
+	if err := forUpdate(tx.NewSelect().Model(&last).WherePK()).Scan(ctx); err != nil {
 		return access.Head{}, err
 	}
 	head := last.head()
@@ -116,20 +116,20 @@ func chainRecords(head access.Head, entries []access.Entry, known map[string]boo
 func headRow(h access.Head) *auditHeadRow { return &auditHeadRow{One: 1, Seq: h.Seq, Hash: h.Hash} }
 
 // lockAudit queues the statement that locks the head of the audit log. The returned head is valid after [pipe.flush].
-func (s *Store) lockAudit(p *pipe) *access.Head {
+func lockAudit(p *pipe) *access.Head {
 	head := new(access.Head)
-	build := func() *bun.SelectQuery {
-		return s.dialect.forUpdate(s.writer.NewSelect().Model(headRow(access.Head{})).Column("seq", "hash").WherePK())
+	build := func(db bun.IDB) *bun.SelectQuery {
+		return forUpdate(db.NewSelect().Model(headRow(access.Head{})).Column("seq", "hash").WherePK())
 	}
-	p.add(s.fixedQuery("head of the audit log", build, func(scan func(...any) error) error {
+	p.addFixed("head of the audit log", build, func(scan func(...any) error) error {
 		return scan(&head.Seq, &head.Hash)
-	}))
+	})
 	return head
 }
 
 // appendRecords queues the statements that append new entries to the audit log after head. The transaction must hold
-// the lock of [Store.lockAudit].
-func (s *Store) appendRecords(p *pipe, head access.Head, entries []access.Entry) error {
+// the lock of [lockAudit].
+func appendRecords(p *pipe, head access.Head, entries []access.Entry) error {
 	next, rows := chainRecords(head, entries, map[string]bool{})
 	records, err := insertStatement(p, rows, "", "", nil)
 	p.add(records, statement{
@@ -149,7 +149,7 @@ func (s *Store) Audit(ctx context.Context, before int64, limit int) ([]access.Re
 		before = math.MaxInt64
 	}
 	var rows []auditRow
-	if err := s.reader.NewSelect().Model(&rows).Where("seq < ?", before).OrderExpr("seq DESC").Limit(int64(limit)).Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Where("seq < ?", before).OrderExpr("seq DESC").Limit(int64(limit)).Scan(ctx); err != nil {
 		return nil, failed("reading the audit log", err)
 	}
 	records := make([]access.Record, len(rows))
@@ -162,14 +162,14 @@ func (s *Store) Audit(ctx context.Context, before int64, limit int) ([]access.Re
 // AuditHead returns the head of the audit log, which identifies the last record. It is zero if the log is empty.
 func (s *Store) AuditHead(ctx context.Context) (access.Head, error) {
 	last := auditHeadRow{One: 1}
-	err := s.reader.NewSelect().Model(&last).WherePK().Scan(ctx)
+	err := s.db.reader.NewSelect().Model(&last).WherePK().Scan(ctx)
 	return last.head(), failed("reading the head of the audit log", err)
 }
 
 // VerifyAudit checks the whole audit log. The parameter noted is a head that was saved earlier, or nil. If it is set,
 // VerifyAudit also checks that the log still contains the record that it identifies.
 func (s *Store) VerifyAudit(ctx context.Context, noted *access.Head) (v access.Verification, err error) {
-	err = s.read(ctx, "checking the audit log", func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.read(ctx, "checking the audit log", func(ctx context.Context, tx bun.Tx) error {
 		v = access.Verification{}
 		for {
 			var rows []auditRow

@@ -65,11 +65,11 @@ func changedAuditLogIsDetected(t *testing.T, f fixture) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := f.migrated(t)
-			if _, err := s.writer.ExecContext(t.Context(), "DELETE FROM audit; UPDATE audit_head SET seq = 0, hash = ''"); err != nil {
+			if _, err := s.db.writer.ExecContext(t.Context(), "DELETE FROM audit; UPDATE audit_head SET seq = 0, hash = ''"); err != nil {
 				t.Fatal(err)
 			}
 			noted := appended(t, s, "a", "b", "c", "d", "e")
-			if _, err := s.writer.ExecContext(t.Context(), c.sql); err != nil {
+			if _, err := s.db.writer.ExecContext(t.Context(), c.sql); err != nil {
 				t.Fatal(err)
 			}
 			v := must(s.VerifyAudit(t.Context(), &noted))(t)
@@ -83,7 +83,7 @@ func changedAuditLogIsDetected(t *testing.T, f fixture) {
 func rewrittenAuditLogIsDetected(t *testing.T, f fixture) {
 	s := f.migrated(t)
 	noted := appended(t, s, "a", "b")
-	if _, err := s.writer.ExecContext(t.Context(), "DELETE FROM audit; UPDATE audit_head SET seq = 0, hash = ''"); err != nil {
+	if _, err := s.db.writer.ExecContext(t.Context(), "DELETE FROM audit; UPDATE audit_head SET seq = 0, hash = ''"); err != nil {
 		t.Fatal(err)
 	}
 	appended(t, s, "a", "x", "c")
@@ -189,7 +189,7 @@ func changeAndAuditRecordAreCommittedTogether(t *testing.T, f fixture) {
 	}
 	rename := func(from, to string) {
 		t.Helper()
-		if _, err := s.writer.ExecContext(t.Context(), "ALTER TABLE "+from+" RENAME TO "+to); err != nil {
+		if _, err := s.db.writer.ExecContext(t.Context(), "ALTER TABLE "+from+" RENAME TO "+to); err != nil {
 			t.Fatal(err)
 		}
 	}

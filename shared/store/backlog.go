@@ -19,7 +19,7 @@ type dropRow struct {
 
 // RecordDrop records that n alerts of a severity were dropped from the backlog. It also adds an event to the outbox.
 func (s *Store) RecordDrop(ctx context.Context, own federation.SiteID, severity federation.Severity, n int, at time.Time) error {
-	return s.write(ctx, "counting dropped alerts", func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "counting dropped alerts", func(ctx context.Context, tx bun.Tx) error {
 		row := dropRow{Severity: severity, Dropped: int64(n), DroppedAt: stamp(at)}
 		_, err := tx.NewInsert().Model(&row).On("CONFLICT (severity) DO UPDATE").
 			Set("dropped = d.dropped + EXCLUDED.dropped").Set("dropped_at = EXCLUDED.dropped_at").Returning("dropped").Exec(ctx)
@@ -36,7 +36,7 @@ func (s *Store) RecordDrop(ctx context.Context, own federation.SiteID, severity 
 // also returns the time of the last drop, or nil.
 func (s *Store) BacklogDrops(ctx context.Context) (dropped map[federation.Severity]int, last *time.Time, err error) {
 	var rows []dropRow
-	if err := s.reader.NewSelect().Model(&rows).Order("dropped_at").Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Order("dropped_at").Scan(ctx); err != nil {
 		return nil, nil, failed("reading the number of dropped alerts", err)
 	}
 	dropped = map[federation.Severity]int{}

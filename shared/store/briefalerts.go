@@ -14,7 +14,7 @@ func (s *Store) BriefAlerts(ctx context.Context, ids []string, severities []fede
 		return nil, nil
 	}
 	var rows []alertRow
-	if err := s.reader.NewSelect().Model(&rows).ExcludeColumn("raw_log").Where("id IN ?", bun.Tuple(ids)).
+	if err := s.db.reader.NewSelect().Model(&rows).ExcludeColumn("raw_log").Where("id IN ?", bun.Tuple(ids)).
 		Where("severity IN ?", bun.Tuple(severities)).Order("created_at", "id").Scan(ctx); err != nil {
 		return nil, failed("reading alerts", err)
 	}

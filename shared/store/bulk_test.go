@@ -67,8 +67,8 @@ type stored struct {
 func storedIn(t *testing.T, s *Store) (all stored) {
 	t.Helper()
 	for _, q := range []*bun.SelectQuery{
-		s.reader.NewSelect().Model(&all.Alerts).Order("id"), s.reader.NewSelect().Model(&all.Marks).Order("alert_id", "kind", "value"),
-		s.reader.NewSelect().Model(&all.Outbox).Order("id"),
+		s.db.reader.NewSelect().Model(&all.Alerts).Order("id"), s.db.reader.NewSelect().Model(&all.Marks).Order("alert_id", "kind", "value"),
+		s.db.reader.NewSelect().Model(&all.Outbox).Order("id"),
 	} {
 		if err := q.Scan(t.Context()); err != nil {
 			t.Fatal(err)
@@ -91,7 +91,7 @@ func batchStoresSameRowsAsSingleAlerts(t *testing.T, f fixture) {
 	})
 	begin := func() {
 		for _, table := range []string{"alerts", "alert_marks", "outbox"} {
-			if _, err := s.writer.ExecContext(t.Context(), "DELETE FROM "+table); err != nil {
+			if _, err := s.db.writer.ExecContext(t.Context(), "DELETE FROM "+table); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -113,7 +113,7 @@ func batchStoresSameRowsAsSingleAlerts(t *testing.T, f fixture) {
 	equal(t, "rows of single alerts", storedIn(t, s), batch)
 
 	begin()
-	err := s.write(t.Context(), "storing by the query builder", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.write(t.Context(), "storing by the query builder", func(ctx context.Context, tx bun.Tx) error {
 		var hashes []string
 		if err := insertRows(ctx, tx, batch.Alerts, passOver, "dedup_hash", appendTo(&hashes)); err != nil {
 			return err
@@ -142,7 +142,7 @@ func concurrentlyStoredAlertIsReportedAsReplayed(t *testing.T, f fixture) {
 	var got []Arrival
 	var failure error
 	done := make(chan struct{})
-	err := s.piped(t.Context(), "storing one of them", func(ctx context.Context, p *pipe) error {
+	err := s.db.piped(t.Context(), "storing one of them", func(ctx context.Context, p *pipe) error {
 		if _, err := insertNew(ctx, p, []alertRow{rowOf(received(t, fmt.Sprint(theirs)))}); err != nil {
 			return err
 		}
@@ -150,10 +150,10 @@ func concurrentlyStoredAlertIsReportedAsReplayed(t *testing.T, f fixture) {
 			defer close(done)
 			got, failure = s.ReceiveAlerts(t.Context(), as, nil)
 		}()
-		if s.dialect.supportsCopy {
+		if s.db.dialect.supportsCopy {
 			natstest.Eventually(t, "the batch waits for this transaction", func() bool {
 				n := 0
-				err := s.reader.NewRaw("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock' AND query LIKE 'COPY%'").Scan(ctx, &n)
+				err := s.db.reader.NewRaw("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock' AND query LIKE 'COPY%'").Scan(ctx, &n)
 				return err == nil && n == 1
 			})
 		}

@@ -63,12 +63,12 @@ type CaseRequest struct {
 // person whose request ctx serves.
 func (s *Store) WriteCase(ctx context.Context, own federation.SiteID, q CaseRequest, at time.Time,
 	create func(c *federation.Case, alerts []federation.Alert) ([]NewEntry, error)) (c federation.Case, err error) {
-	err = s.write(ctx, "writing to the case "+q.Case, func(ctx context.Context, tx bun.Tx) error {
-		alerts, err := s.lockAlerts(ctx, tx, q.Alerts)
+	err = s.db.write(ctx, "writing to the case "+q.Case, func(ctx context.Context, tx bun.Tx) error {
+		alerts, err := lockAlerts(ctx, tx, q.Alerts)
 		if err != nil {
 			return err
 		}
-		head, err := s.lockLog(ctx, tx)
+		head, err := lockLog(ctx, tx)
 		if err != nil {
 			return err
 		}
@@ -106,20 +106,20 @@ func (s *Store) WriteCase(ctx context.Context, own federation.SiteID, q CaseRequ
 			}
 			entries = append(entries, e)
 		}
-		c, err = s.saveCase(ctx, tx, head, own, entries, at)
+		c, err = saveCase(ctx, tx, head, own, entries, at)
 		return err
 	})
 	return c, err
 }
 
 // lockAlerts locks the alerts with the given IDs and returns them in this order.
-func (s *Store) lockAlerts(ctx context.Context, tx bun.Tx, ids []string) ([]federation.Alert, error) {
+func lockAlerts(ctx context.Context, tx bun.Tx, ids []string) ([]federation.Alert, error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
 	var rows []alertRow
 	q := tx.NewSelect().Model(&rows).ExcludeColumn("raw_log").Where("id IN ?", bun.Tuple(ids)).Order("id")
-	if err := s.dialect.forUpdate(q).Scan(ctx); err != nil {
+	if err := forUpdate(q).Scan(ctx); err != nil {
 		return nil, err
 	}
 	alerts := make([]federation.Alert, len(ids))
@@ -166,7 +166,7 @@ func aboutCase(q *bun.SelectQuery, id string) *bun.SelectQuery {
 //
 // Entries get new positions if further sites may have them. If a closed case is opened again, all of them do, because a
 // peer may have deleted them.
-func (s *Store) saveCase(ctx context.Context, tx bun.Tx, head *logHeadRow, own federation.SiteID, entries []federation.Entry, at time.Time) (federation.Case, error) {
+func saveCase(ctx context.Context, tx bun.Tx, head *logHeadRow, own federation.SiteID, entries []federation.Entry, at time.Time) (federation.Case, error) {
 	c, ok := federation.MergeCase(entries)
 	if !ok {
 		return c, nil
@@ -207,7 +207,7 @@ func (s *Store) saveCase(ctx context.Context, tx bun.Tx, head *logHeadRow, own f
 		moved = func(q *bun.SelectQuery) *bun.SelectQuery { return aboutCase(q, c.ID).Where("site = ?", own) }
 	}
 	if moved != nil {
-		if err := s.moveEntries(ctx, tx, head, moved); err != nil {
+		if err := moveEntries(ctx, tx, head, moved); err != nil {
 			return c, err
 		}
 	}
@@ -229,7 +229,7 @@ func appendAnswer(ctx context.Context, tx bun.Tx, head *logHeadRow, own federati
 }
 
 // applyToCases updates the state of the cases to which new entries from peers belong.
-func (s *Store) applyToCases(ctx context.Context, tx bun.Tx, head *logHeadRow, own federation.SiteID, stored []federation.Entry, at time.Time) error {
+func applyToCases(ctx context.Context, tx bun.Tx, head *logHeadRow, own federation.SiteID, stored []federation.Entry, at time.Time) error {
 	var ids []string
 	for _, e := range stored {
 		if id, isCase := e.Case(); isCase {
@@ -241,7 +241,7 @@ func (s *Store) applyToCases(ctx context.Context, tx bun.Tx, head *logHeadRow, o
 		if err != nil {
 			return err
 		}
-		if _, err := s.saveCase(ctx, tx, head, own, entries, at); err != nil {
+		if _, err := saveCase(ctx, tx, head, own, entries, at); err != nil {
 			return err
 		}
 	}
@@ -249,8 +249,8 @@ func (s *Store) applyToCases(ctx context.Context, tx bun.Tx, head *logHeadRow, o
 }
 
 // endOffers ends the offers of this site that a peer has not answered and will never answer.
-func (s *Store) endOffers(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, at time.Time) error {
-	head, err := s.lockLog(ctx, tx)
+func endOffers(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, at time.Time) error {
+	head, err := lockLog(ctx, tx)
 	if err != nil {
 		return err
 	}
@@ -267,7 +267,7 @@ func (s *Store) endOffers(ctx context.Context, tx bun.Tx, own, peer federation.S
 		if err != nil {
 			return err
 		}
-		if _, err := s.saveCase(ctx, tx, head, own, append(entries, e), at); err != nil {
+		if _, err := saveCase(ctx, tx, head, own, append(entries, e), at); err != nil {
 			return err
 		}
 	}

@@ -30,7 +30,7 @@ type CaseFilter struct {
 func (s *Store) Cases(ctx context.Context, f CaseFilter) (federation.List[federation.Case], error) {
 	f.Page = f.WithDefaults()
 	page := federation.List[federation.Case]{Skip: f.Skip, Limit: f.Limit, Items: []federation.Case{}}
-	err := s.read(ctx, "listing cases", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "listing cases", func(ctx context.Context, tx bun.Tx) error {
 		var rows []caseRow
 		total, err := selectCases(tx.NewSelect().Model(&rows), f).Count(ctx)
 		if err != nil {
@@ -74,7 +74,7 @@ func selectCases(q *bun.SelectQuery, f CaseFilter) *bun.SelectQuery {
 
 // Case returns a case with the copies of its alerts.
 func (s *Store) Case(ctx context.Context, id string) (federation.Case, error) {
-	entries, err := caseEntries(ctx, s.reader, id)
+	entries, err := caseEntries(ctx, s.db.reader, id)
 	if err != nil {
 		return federation.Case{}, failed("reading the case "+id, err)
 	}
@@ -92,7 +92,7 @@ func noCase(id string) error {
 // CaseEntries returns up to limit entries about a case in the order of the timeline, and whether there are more. They follow
 // the entry with the ID after, or begin with the first one if after is empty.
 func (s *Store) CaseEntries(ctx context.Context, id, after string, limit int) (entries []federation.Entry, more bool, err error) {
-	err = s.read(ctx, "reading the timeline of the case "+id, func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.read(ctx, "reading the timeline of the case "+id, func(ctx context.Context, tx bun.Tx) error {
 		exists, err := tx.NewSelect().Model((*caseRow)(nil)).Where("id = ?", id).Exists(ctx)
 		if err != nil {
 			return err
@@ -144,15 +144,15 @@ func sitesOfCases(ctx context.Context, tx bun.IDB, ids []string) (map[string][]f
 // PeersWithLog returns the peers that have announced a site log, in order. Older versions have none.
 func (s *Store) PeersWithLog(ctx context.Context) ([]federation.SiteID, error) {
 	var peers []federation.SiteID
-	err := s.reader.NewSelect().Model((*logPeerRow)(nil)).Column("peer").Where("announced IS NOT NULL").Order("peer").Scan(ctx, &peers)
+	err := s.db.reader.NewSelect().Model((*logPeerRow)(nil)).Column("peer").Where("announced IS NOT NULL").Order("peer").Scan(ctx, &peers)
 	return peers, failed("listing the peers with a site log", err)
 }
 
 // DeleteClosedCases deletes up to limit closed cases about which no entry has arrived since the given time, with all their
 // entries. It starts with the cases that have been unchanged for longest.
 func (s *Store) DeleteClosedCases(ctx context.Context, before time.Time, limit int) (n int, err error) {
-	err = s.write(ctx, "deleting closed cases", func(ctx context.Context, tx bun.Tx) error {
-		if _, err := s.lockLog(ctx, tx); err != nil { // so that nobody opens one of them again meanwhile
+	err = s.db.write(ctx, "deleting closed cases", func(ctx context.Context, tx bun.Tx) error {
+		if _, err := lockLog(ctx, tx); err != nil { // so that nobody opens one of them again meanwhile
 			return err
 		}
 		var ids, abouts []string

@@ -72,7 +72,7 @@ func (m *caseMesh) heal() {
 // view returns the case as a site shows it. ok is false if the site has none with this ID.
 func (m *caseMesh) view(site federation.SiteID, id string) (c federation.Case, ok bool) {
 	m.t.Helper()
-	return federation.MergeCase(must(caseEntries(m.t.Context(), m.sites[site].store.reader, id))(m.t))
+	return federation.MergeCase(must(caseEntries(m.t.Context(), m.sites[site].store.db.reader, id))(m.t))
 }
 
 func (m *caseMesh) open(site federation.SiteID) (id string) {
@@ -117,8 +117,8 @@ func (m *caseMesh) act(site federation.SiteID, action string, to federation.Site
 	case "forget":
 		if ok = isOwner && isOpen; ok {
 			s := m.sites[site].store
-			if err := s.write(m.t.Context(), "forgetting", func(ctx context.Context, tx bun.Tx) error {
-				return s.endOffers(ctx, tx, site, c.Offer.To, m.now)
+			if err := s.db.write(m.t.Context(), "forgetting", func(ctx context.Context, tx bun.Tx) error {
+				return endOffers(ctx, tx, site, c.Offer.To, m.now)
 			}); err != nil {
 				m.t.Fatal(err)
 			}
@@ -198,7 +198,7 @@ type tables struct {
 func (m *caseMesh) backup(site federation.SiteID) (b tables) {
 	m.t.Helper()
 	for _, rows := range []any{&b.entries, &b.head, &b.peers, &b.cases, &b.alerts} {
-		if err := m.sites[site].store.reader.NewSelect().Model(rows).Scan(m.t.Context()); err != nil {
+		if err := m.sites[site].store.db.reader.NewSelect().Model(rows).Scan(m.t.Context()); err != nil {
 			m.t.Fatal(err)
 		}
 	}
@@ -208,7 +208,7 @@ func (m *caseMesh) backup(site federation.SiteID) (b tables) {
 func (m *caseMesh) restore(site federation.SiteID, b tables) {
 	m.t.Helper()
 	s := m.sites[site].store
-	if err := s.write(m.t.Context(), "restoring", func(ctx context.Context, tx bun.Tx) error {
+	if err := s.db.write(m.t.Context(), "restoring", func(ctx context.Context, tx bun.Tx) error {
 		for _, table := range []string{"site_log", "site_log_head", "log_peers", "cases", "case_alerts", "outbox"} {
 			if _, err := tx.NewDelete().Table(table).Where("1 = 1").Exec(ctx); err != nil {
 				return err
@@ -315,7 +315,7 @@ func (m *caseMesh) checkAgreement(rt *rapid.T, id string) {
 			continue
 		}
 		row := caseRow{ID: id}
-		if err := m.sites[site].store.reader.NewSelect().Model(&row).WherePK().Scan(m.t.Context()); err != nil {
+		if err := m.sites[site].store.db.reader.NewSelect().Model(&row).WherePK().Scan(m.t.Context()); err != nil {
 			rt.Fatal(err)
 		}
 		if row.Owner != first.Owner || row.Closed != first.Closed || !slices.Equal(row.Sites.V, first.Sites) {

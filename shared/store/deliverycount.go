@@ -33,7 +33,7 @@ func countGroups(q *bun.SelectQuery, since time.Time) *bun.SelectQuery {
 // CountShareable counts the local alerts that may leave this site. The result withheld is the number of those that may
 // not, because of their label.
 func (s *Store) CountShareable(ctx context.Context, since time.Time) (groups []SharedGroup, withheld int, err error) {
-	err = s.read(ctx, "counting shared alerts", func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.read(ctx, "counting shared alerts", func(ctx context.Context, tx bun.Tx) error {
 		if err := countGroups(tx.NewSelect(), since).Scan(ctx, &groups); err != nil {
 			return err
 		}
@@ -61,9 +61,9 @@ type Acknowledged struct {
 func (s *Store) CountUnacknowledged(ctx context.Context, since time.Time, a Acknowledged) (groups []SharedGroup,
 	err error) {
 	// With a value instead of NOT EXISTS, PostgreSQL reads the index for each alert and never the whole table.
-	first := s.reader.NewSelect().Model((*publishedRow)(nil)).ColumnExpr("min(p.sequence)").Where("p.alert_id = "+s.dialect.publishedID).
+	first := s.db.reader.NewSelect().Model((*publishedRow)(nil)).ColumnExpr("min(p.sequence)").Where("p.alert_id = "+s.db.dialect.publishedID).
 		Where("p.peer IN ?", bun.Tuple(a.Recipients))
-	err = countGroups(s.reader.NewSelect(), since).Where("shared_severity IN ?", bun.Tuple(a.Severities)).
+	err = countGroups(s.db.reader.NewSelect(), since).Where("shared_severity IN ?", bun.Tuple(a.Severities)).
 		Where("COALESCE((?), ?) > ?", first, int64(a.Sequence)+1, int64(a.Sequence)).Scan(ctx, &groups)
 	return groups, failed("counting alerts without acknowledgement", err)
 }
@@ -78,7 +78,7 @@ func (s *Store) CountReceived(ctx context.Context, since time.Time, origins []fe
 	if len(origins) == 0 {
 		return counts, nil
 	}
-	err := s.read(ctx, "counting received alerts", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "counting received alerts", func(ctx context.Context, tx bun.Tx) error {
 		for _, part := range []struct {
 			model any
 			add   func(*ReceivedCount, int)
@@ -111,7 +111,7 @@ type countRow struct {
 // CountRejectedByPeers counts the alerts that each peer has rejected.
 func (s *Store) CountRejectedByPeers(ctx context.Context, since time.Time) (map[federation.SiteID]int, error) {
 	var rows []countRow
-	err := s.reader.NewSelect().Model((*peerRejectionRow)(nil)).
+	err := s.db.reader.NewSelect().Model((*peerRejectionRow)(nil)).
 		ColumnExpr("r.peer AS site, count(DISTINCT r.alert_id) AS alerts").Join("JOIN alerts AS a ON a.id = r.alert_id").
 		Where("r.at >= ?", stamp(since)).Where("a.created_at >= ?", stamp(since)).Group("r.peer").Scan(ctx, &rows)
 	counts := make(map[federation.SiteID]int, len(rows))
@@ -124,6 +124,6 @@ func (s *Store) CountRejectedByPeers(ctx context.Context, since time.Time) (map[
 // OldestQueuedAlert returns when the oldest alert was added to the outbox, or nil if it contains only other messages.
 func (s *Store) OldestQueuedAlert(ctx context.Context) (*time.Time, error) {
 	var oldest timestamp
-	err := s.reader.NewSelect().Model((*outboxRow)(nil)).ColumnExpr("min(queued_at)").Where("alert_id > ''").Scan(ctx, &oldest)
+	err := s.db.reader.NewSelect().Model((*outboxRow)(nil)).ColumnExpr("min(queued_at)").Where("alert_id > ''").Scan(ctx, &oldest)
 	return oldest.pointer(), failed("reading the oldest alert in the outbox", err)
 }

@@ -48,7 +48,7 @@ func (r watchRow) watch() federation.DeliveryWatch {
 // DeliveryWatches returns the state of each consumer at the last check, by consumer name.
 func (s *Store) DeliveryWatches(ctx context.Context) (map[string]federation.DeliveryWatch, error) {
 	var rows []watchRow
-	if err := s.reader.NewSelect().Model(&rows).Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Scan(ctx); err != nil {
 		return nil, failed("reading the delivery watches", err)
 	}
 	watches := make(map[string]federation.DeliveryWatch, len(rows))
@@ -64,7 +64,7 @@ func (s *Store) DeliveryWatches(ctx context.Context) (map[string]federation.Deli
 func (s *Store) SaveDeliveryWatches(ctx context.Context, own federation.SiteID, before map[string]federation.DeliveryWatch, watches []federation.DeliveryWatch, at time.Time, t federation.Thresholds) ([]Change, error) {
 	diff := compareWatches(own, before, watches)
 	var changes []Change
-	err := s.write(ctx, "saving the delivery watches", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.write(ctx, "saving the delivery watches", func(ctx context.Context, tx bun.Tx) error {
 		changes = nil
 		if len(diff.old) > 0 {
 			if _, err := tx.NewDelete().Model((*watchRow)(nil)).Where("consumer IN ?", bun.Tuple(diff.old)).Exec(ctx); err != nil {
@@ -79,7 +79,7 @@ func (s *Store) SaveDeliveryWatches(ctx context.Context, own federation.SiteID, 
 		}
 		var links []linkRow
 		// All transactions lock links in the order of their IDs, which prevents deadlocks.
-		if err := s.dialect.forUpdate(tx.NewSelect().Model(&links).Where("id IN ?", bun.Tuple(diff.links)).Order("id")).Scan(ctx); err != nil {
+		if err := forUpdate(tx.NewSelect().Model(&links).Where("id IN ?", bun.Tuple(diff.links)).Order("id")).Scan(ctx); err != nil {
 			return err
 		}
 		for i := range links {
@@ -147,7 +147,7 @@ func updateStalled(ctx context.Context, tx bun.Tx, r *linkRow, since *time.Time,
 
 // RecordDeliveryRepair stores that the consumer of a peer was recreated, and adds an event to the outbox.
 func (s *Store) RecordDeliveryRepair(ctx context.Context, own federation.SiteID, w federation.DeliveryWatch, at time.Time) error {
-	return s.write(ctx, "recording a repair", func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "recording a repair", func(ctx context.Context, tx bun.Tx) error {
 		row := watchRowOf(w)
 		if err := update(ctx, tx, &row); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"database/sql"
 
 	"github.com/uptrace/bun"
+	bundialect "github.com/uptrace/bun/dialect"
 	"github.com/uptrace/bun/dialect/pgdialect"
 	"github.com/uptrace/bun/dialect/sqlitedialect"
 	"github.com/uptrace/bun/schema"
@@ -70,27 +71,26 @@ var sqlite = dialect{
 	tableExists:  `SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = ?`,
 }
 
+// dialectOf returns the dialect of the database in which a query runs.
+func dialectOf(q *bun.SelectQuery) *dialect {
+	if q.Dialect().Name() == bundialect.PG {
+		return &postgres
+	}
+	return &sqlite
+}
+
 // forUpdate makes q lock the selected rows until the transaction ends.
-func (d dialect) forUpdate(q *bun.SelectQuery) *bun.SelectQuery {
-	if d.rowLocks {
+func forUpdate(q *bun.SelectQuery) *bun.SelectQuery {
+	if dialectOf(q).rowLocks {
 		return q.For("UPDATE")
 	}
 	return q
 }
 
-// forUpdateSkipping is like [dialect.forUpdate], but skips rows that another transaction has locked.
-func (d dialect) forUpdateSkipping(q *bun.SelectQuery) *bun.SelectQuery {
-	if d.rowLocks {
+// forUpdateSkipping is like [forUpdate], but skips rows that another transaction has locked.
+func forUpdateSkipping(q *bun.SelectQuery) *bun.SelectQuery {
+	if dialectOf(q).rowLocks {
 		return q.For("UPDATE SKIP LOCKED")
 	}
 	return q
-}
-
-// asyncCommit returns the statement that disables synchronous commit for the current transaction. The transaction may
-// then be lost in a crash. The result is empty for SQLite, which always commits synchronously.
-func (d dialect) asyncCommit() []statement {
-	if d.supportsPipelining {
-		return []statement{{query: "SET LOCAL synchronous_commit = off"}}
-	}
-	return nil
 }

@@ -29,7 +29,7 @@ func (s *Store) SaveDrill(ctx context.Context, r drillreport.Report, at time.Tim
 		return fmt.Errorf("encoding the report of a drill: %w", err)
 	}
 	row := drillRow{Run: r.Run, KeptAt: stamp(at), Report: string(data)}
-	return s.write(ctx, "saving the report of a drill", func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "saving the report of a drill", func(ctx context.Context, tx bun.Tx) error {
 		if _, err := insert(ctx, tx, &row); err != nil {
 			return err
 		}
@@ -42,7 +42,7 @@ func (s *Store) SaveDrill(ctx context.Context, r drillreport.Report, at time.Tim
 // Drills returns the stored reports, newest first.
 func (s *Store) Drills(ctx context.Context) ([]drillreport.Report, error) {
 	var rows []drillRow
-	if err := s.reader.NewSelect().Model(&rows).OrderExpr("kept_at DESC, run DESC").Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).OrderExpr("kept_at DESC, run DESC").Scan(ctx); err != nil {
 		return nil, failed("reading the reports of the drills", err)
 	}
 	all := make([]drillreport.Report, len(rows))

@@ -38,12 +38,12 @@ type Echoed struct {
 
 // recordEchoes does the same as [Store.RecordEchoes] for one batch of links.
 func (s *Store) recordEchoes(ctx context.Context, own federation.SiteID, ids []string, echoes map[string]federation.Echo, at time.Time, t federation.Thresholds) (done Echoed, err error) {
-	err = s.write(ctx, "recording echoes", func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.write(ctx, "recording echoes", func(ctx context.Context, tx bun.Tx) error {
 		done = Echoed{Doubted: map[string]bool{}}
 		var rows []linkRow
 		var over []minuteRow
 		// All transactions lock links in the order of their IDs, which prevents deadlocks.
-		if err := s.dialect.forUpdate(tx.NewSelect().Model(&rows).Where("id IN ?", bun.Tuple(ids)).Order("id")).Scan(ctx); err != nil {
+		if err := forUpdate(tx.NewSelect().Model(&rows).Where("id IN ?", bun.Tuple(ids)).Order("id")).Scan(ctx); err != nil {
 			return err
 		}
 		for i := range rows {

@@ -72,9 +72,9 @@ type logHeadRow struct {
 // lockLog locks the head of the site log and returns it. All transactions that give entries a position hold this lock
 // until they commit, so that entries become visible in the order of their positions. A transaction locks alerts before
 // the log.
-func (s *Store) lockLog(ctx context.Context, tx bun.IDB) (*logHeadRow, error) {
+func lockLog(ctx context.Context, tx bun.IDB) (*logHeadRow, error) {
 	head := &logHeadRow{One: 1}
-	return head, s.dialect.forUpdate(tx.NewSelect().Model(head).WherePK()).Scan(ctx)
+	return head, forUpdate(tx.NewSelect().Model(head).WherePK()).Scan(ctx)
 }
 
 // NewEntry is an entry that a person at this site writes about a stored alert or a case.
@@ -93,9 +93,9 @@ type NewEntry struct {
 // The body can depend on the existing entries about the alert. The author is the person whose request ctx serves.
 func (s *Store) AppendEntry(ctx context.Context, own federation.SiteID, alertID string, at time.Time,
 	create func(existing []federation.Entry) (NewEntry, error)) (e federation.Entry, err error) {
-	err = s.write(ctx, "writing to the timeline of the alert "+alertID, func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.write(ctx, "writing to the timeline of the alert "+alertID, func(ctx context.Context, tx bun.Tx) error {
 		row := alertRow{ID: alertID}
-		if err := s.dialect.forUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx); err != nil {
+		if err := forUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx); err != nil {
 			return named(err, alertID)
 		}
 		alert := row.alert()
@@ -111,7 +111,7 @@ func (s *Store) AppendEntry(ctx context.Context, own federation.SiteID, alertID 
 			e = existing[i]
 			return nil
 		}
-		if e, err = s.appendEntry(ctx, tx, own, alert, n, at); err != nil {
+		if e, err = appendEntry(ctx, tx, own, alert, n, at); err != nil {
 			return err
 		}
 		event := federation.Event{Kind: federation.AlertUpdated, At: e.At, Alert: &alert}
@@ -121,7 +121,7 @@ func (s *Store) AppendEntry(ctx context.Context, own federation.SiteID, alertID 
 }
 
 // appendEntry adds an entry about an alert within a transaction that has locked the alert.
-func (s *Store) appendEntry(ctx context.Context, tx bun.IDB, own federation.SiteID, a federation.Alert, n NewEntry, at time.Time) (federation.Entry, error) {
+func appendEntry(ctx context.Context, tx bun.IDB, own federation.SiteID, a federation.Alert, n NewEntry, at time.Time) (federation.Entry, error) {
 	body, err := federation.Marshal(n.Body)
 	if err != nil {
 		return federation.Entry{}, fmt.Errorf("encoding an entry: %w", err)
@@ -130,7 +130,7 @@ func (s *Store) appendEntry(ctx context.Context, tx bun.IDB, own federation.Site
 	if n.ThisSiteOnly && e.TLP.Shareable() {
 		e.TLP = federation.TLPAmberStrict
 	}
-	head, err := s.lockLog(ctx, tx)
+	head, err := lockLog(ctx, tx)
 	if err != nil {
 		return federation.Entry{}, err
 	}
@@ -194,7 +194,7 @@ func entriesAbout(ctx context.Context, tx bun.IDB, about string) ([]federation.E
 
 // EntriesAbout returns the entries of a timeline in their order; see [federation.AboutAlert].
 func (s *Store) EntriesAbout(ctx context.Context, about string) ([]federation.Entry, error) {
-	entries, err := entriesAbout(ctx, s.reader, about)
+	entries, err := entriesAbout(ctx, s.db.reader, about)
 	return entries, failed("reading a timeline", err)
 }
 
@@ -213,7 +213,7 @@ func (s *Store) OwnersOf(ctx context.Context, own federation.SiteID, alerts []fe
 		}
 	}
 	var rows []entryRow
-	if err := s.reader.NewSelect().Model(&rows).Where("about_id IN ?", bun.Tuple(ids)).Where("kind = ?", federation.EntryOwner).
+	if err := s.db.reader.NewSelect().Model(&rows).Where("about_id IN ?", bun.Tuple(ids)).Where("kind = ?", federation.EntryOwner).
 		Order("ord", "site", "id").Scan(ctx); err != nil {
 		return nil, failed("reading the owners of alerts", err)
 	}
@@ -233,7 +233,7 @@ func (s *Store) OwnersOf(ctx context.Context, own federation.SiteID, alerts []fe
 
 // moveEntries gives new positions at the end of the log to the entries that match a condition. Peers that have read the
 // log beyond the old positions then receive them. Entries that must not leave the site get none.
-func (s *Store) moveEntries(ctx context.Context, tx bun.IDB, head *logHeadRow, where func(*bun.SelectQuery) *bun.SelectQuery) error {
+func moveEntries(ctx context.Context, tx bun.IDB, head *logHeadRow, where func(*bun.SelectQuery) *bun.SelectQuery) error {
 	var rows []entryRow
 	q := where(tx.NewSelect().Model(&rows).Column("id").Where("tlp IN ?", bun.Tuple(federation.ShareableTLPs())))
 	if err := q.OrderExpr("position, id").Scan(ctx); err != nil || len(rows) == 0 {
@@ -253,7 +253,7 @@ func (s *Store) moveEntries(ctx context.Context, tx bun.IDB, head *logHeadRow, w
 
 // shareEntries gives new positions to the entries about own alerts that further peers may have now. The parameters are
 // the alerts before and after a change.
-func (s *Store) shareEntries(ctx context.Context, tx bun.IDB, before, after federation.Alert) error {
+func shareEntries(ctx context.Context, tx bun.IDB, before, after federation.Alert) error {
 	if before.Origin != nil || !isSharedFurther(before, after) {
 		return nil
 	}
@@ -264,15 +264,15 @@ func (s *Store) shareEntries(ctx context.Context, tx bun.IDB, before, after fede
 	if err != nil || !exists {
 		return err
 	}
-	head, err := s.lockLog(ctx, tx)
+	head, err := lockLog(ctx, tx)
 	if err != nil {
 		return err
 	}
-	return s.moveEntries(ctx, tx, head, about)
+	return moveEntries(ctx, tx, head, about)
 }
 
-// offerTimeline is [Store.shareEntries] for a transaction with a [pipe], which it flushes only if necessary.
-func (s *Store) offerTimeline(ctx context.Context, p *pipe, before, after federation.Alert) error {
+// offerTimeline is [shareEntries] for a transaction with a [pipe], which it flushes only if necessary.
+func offerTimeline(ctx context.Context, p *pipe, before, after federation.Alert) error {
 	if !isSharedFurther(before, after) {
 		return nil
 	}
@@ -280,7 +280,7 @@ func (s *Store) offerTimeline(ctx context.Context, p *pipe, before, after federa
 	if err != nil {
 		return err
 	}
-	return s.shareEntries(ctx, tx, before, after)
+	return shareEntries(ctx, tx, before, after)
 }
 
 // isSharedFurther reports whether more peers may have the alert after a change than before.
@@ -292,11 +292,11 @@ func isSharedFurther(before, after federation.Alert) bool {
 // has not arrived, those whose indicators have ended, and replaced policies. An entry about an indicator stays as long
 // as each entry that it replaces.
 func (s *Store) DeleteStrayEntries(ctx context.Context, before time.Time, limit int) (n int, err error) {
-	err = s.write(ctx, "deleting entries without an alert", func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.write(ctx, "deleting entries without an alert", func(ctx context.Context, tx bun.Tx) error {
 		var rows []entryRow
 		q := tx.NewSelect().Model(&rows).Where("stray_at < ?", stamp(before)).
 			Where("id NOT IN (?)", tx.NewSelect().Model((*policyRow)(nil)).Column("entry_id")).Order("stray_at").Limit(int64(limit))
-		if err := s.dialect.forUpdateSkipping(q).Scan(ctx); err != nil || len(rows) == 0 {
+		if err := forUpdateSkipping(q).Scan(ctx); err != nil || len(rows) == 0 {
 			return err
 		}
 		present, err := alertsPresent(ctx, tx, rows)

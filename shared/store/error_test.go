@@ -25,7 +25,7 @@ func TestPostgresErrorCodesMapToFaultCodes(t *testing.T) {
 		"":       {"22001", "22P05", "23502", "23505", "23514", "42601", "54000", "XX000"},
 	} {
 		for _, code := range codes {
-			_, err := s.writer.ExecContext(t.Context(), fmt.Sprintf("DO $$ BEGIN RAISE EXCEPTION USING ERRCODE = '%s'; END $$", code))
+			_, err := s.db.writer.ExecContext(t.Context(), fmt.Sprintf("DO $$ BEGIN RAISE EXCEPTION USING ERRCODE = '%s'; END $$", code))
 			if err == nil {
 				t.Fatalf("%s is no error", code)
 			}
@@ -68,7 +68,7 @@ func TestSQLiteErrorCodesMapToFaultCodes(t *testing.T) {
 func TestWriteToReadOnlySQLiteIsUnavailableUntilItIsWritable(t *testing.T) {
 	s := fixture{"sqlite:" + filepath.Join(t.TempDir(), "x.db")}.migrated(t)
 	for _, readOnly := range []bool{true, false} {
-		if _, err := s.writer.ExecContext(t.Context(), fmt.Sprintf("PRAGMA query_only = %v", readOnly)); err != nil {
+		if _, err := s.db.writer.ExecContext(t.Context(), fmt.Sprintf("PRAGMA query_only = %v", readOnly)); err != nil {
 			t.Fatal(err)
 		}
 		_, created, err := s.RaiseAlert(t.Context(), alertOf(t, "a", t0), nil)

@@ -14,8 +14,8 @@ import (
 // alerts. The result next is the position after which to continue, or zero at the end.
 func (s *Store) ExportAlerts(ctx context.Context, q federation.WorkQuery, until time.Time) (alerts []federation.Alert, next federation.Cursor, err error) {
 	among := federation.AlertQuery{Severity: q.Severity, Since: q.Since, Until: until, After: q.After}
-	err = s.read(ctx, "exporting alerts", func(ctx context.Context, tx bun.Tx) error {
-		end, err := s.searchLimits.endOf(ctx, tx, among)
+	err = s.db.read(ctx, "exporting alerts", func(ctx context.Context, tx bun.Tx) error {
+		end, err := endOf(ctx, tx, s.db.searchLimits, among)
 		if err != nil {
 			return err
 		}

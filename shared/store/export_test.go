@@ -51,7 +51,7 @@ func exportContainsEachAlertOnce(t *testing.T, f fixture) {
 		}
 	}
 	for _, counted := range []int{2, 3, 100} { // the number of alerts that one call examines
-		s.searchLimits.counted = counted
+		s.db.searchLimits.counted = counted
 		for limit := 1; limit <= 10; limit++ {
 			what := fmt.Sprintf("in parts of %d, %d examined: ", limit, counted)
 			equal(t, what+"all alerts", export(federation.WorkQuery{Limit: limit}, time.Time{}), "876543210")

@@ -51,7 +51,7 @@ type FilePart struct {
 // StoreFilePart stores the chunks of a part that are not stored yet. It returns a Conflict error if the file is complete or
 // has another size. isWhole reports whether all chunks of a file with a known size are stored.
 func (s *Store) StoreFilePart(ctx context.Context, p FilePart, at time.Time) (isWhole bool, err error) {
-	err = s.write(ctx, "storing a part of a file", func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.write(ctx, "storing a part of a file", func(ctx context.Context, tx bun.Tx) error {
 		file := fileRow{ID: p.File, Size: p.Size, UsedAt: stamp(at)}
 		isOpen, err := changed(tx.NewInsert().Model(&file).On("CONFLICT (id) DO UPDATE").Set("used_at = EXCLUDED.used_at").
 			Where("fi.sha256 IS NULL").Where("fi.size = EXCLUDED.size").Exec(ctx))
@@ -97,7 +97,7 @@ func (s *Store) FinishFile(ctx context.Context, file, sum string, size int64, at
 		return err
 	}
 	finish := func() error {
-		return s.write(ctx, "completing a file", func(ctx context.Context, tx bun.Tx) error {
+		return s.db.write(ctx, "completing a file", func(ctx context.Context, tx bun.Tx) error {
 			if damaged != "" {
 				if _, err := tx.NewDelete().Model(&fileRow{ID: damaged}).WherePK().Exec(ctx); err != nil {
 					return err
@@ -131,7 +131,7 @@ func (s *Store) verifyFile(ctx context.Context, file, sum string, size int64) er
 	for number := 0; stored < size; {
 		const atOnce = 16 // 1 MiB
 		var rows []fileChunkRow
-		err := s.reader.NewSelect().Model(&rows).Where("file_id = ?", file).Where("number >= ?", number).Order("number").Limit(atOnce).Scan(ctx)
+		err := s.db.reader.NewSelect().Model(&rows).Where("file_id = ?", file).Where("number >= ?", number).Order("number").Limit(atOnce).Scan(ctx)
 		if err != nil {
 			return failed("reading a file", err)
 		}
@@ -159,7 +159,7 @@ func deleteIncomplete(ctx context.Context, tx bun.IDB, file string) error {
 
 // DeleteIncompleteFile deletes an upload or the chunks that were fetched from peers. It does not delete a complete file.
 func (s *Store) DeleteIncompleteFile(ctx context.Context, file string) error {
-	return failed("deleting an incomplete file", deleteIncomplete(ctx, s.writer, file))
+	return failed("deleting an incomplete file", deleteIncomplete(ctx, s.db.writer, file))
 }
 
 // FileSize returns the size of a complete file in bytes. The error is NotFound if the file is not stored.
@@ -170,7 +170,7 @@ func (s *Store) FileSize(ctx context.Context, sum string) (int64, error) {
 
 func (s *Store) file(ctx context.Context, column, value string) (fileRow, error) {
 	var f fileRow
-	err := s.reader.NewSelect().Model(&f).Where("? = ?", bun.Ident(column), value).Scan(ctx)
+	err := s.db.reader.NewSelect().Model(&f).Where("? = ?", bun.Ident(column), value).Scan(ctx)
 	return f, failed("looking for a file", fileNotFound(err, value))
 }
 
@@ -198,7 +198,7 @@ func (s *Store) FileChunk(ctx context.Context, sum string, number int) (FileChun
 		return FileChunk{}, err
 	}
 	var row fileChunkRow
-	err = s.reader.NewSelect().Model(&row).Where("file_id = ?", f.ID).Where("number = ?", number).Scan(ctx)
+	err = s.db.reader.NewSelect().Model(&row).Where("file_id = ?", f.ID).Where("number = ?", number).Scan(ctx)
 	return FileChunk{row.Data, f.Size}, failed("reading a file", fileNotFound(err, sum))
 }
 
@@ -246,10 +246,10 @@ func (s *Store) DeleteUnusedFiles(ctx context.Context, before, at time.Time, lim
 }
 
 func (s *Store) deleteUnusedFile(ctx context.Context, before, at time.Time) (deleted bool, err error) {
-	err = s.write(ctx, "deleting unused files", func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.write(ctx, "deleting unused files", func(ctx context.Context, tx bun.Tx) error {
 		var rows []fileRow
 		q := tx.NewSelect().Model(&rows).Where("used_at < ?", stamp(before)).Order("used_at").Limit(100)
-		if err := s.dialect.forUpdateSkipping(q).Scan(ctx); err != nil {
+		if err := forUpdateSkipping(q).Scan(ctx); err != nil {
 			return err
 		}
 		for _, f := range rows {

@@ -75,8 +75,8 @@ func concurrentUploadsOfSameContentStoreOneFile(t *testing.T, f fixture) {
 		})
 	}
 	uploads.Wait()
-	files := must(s.reader.NewSelect().Model((*fileRow)(nil)).Count(t.Context()))(t)
-	chunks := must(s.reader.NewSelect().Model((*fileChunkRow)(nil)).Count(t.Context()))(t)
+	files := must(s.db.reader.NewSelect().Model((*fileRow)(nil)).Count(t.Context()))(t)
+	chunks := must(s.db.reader.NewSelect().Model((*fileChunkRow)(nil)).Count(t.Context()))(t)
 	if files != 1 || chunks != 3 {
 		t.Errorf("got %d files with %d chunks, want 1 with 3", files, chunks)
 	}
@@ -109,7 +109,7 @@ func damagedFileIsReplacedByNewUpload(t *testing.T, f fixture) {
 	if err := upload(t, s, newID(t), data, sum, t0); err != nil {
 		t.Fatal(err)
 	}
-	must(s.writer.NewUpdate().Model((*fileChunkRow)(nil)).Set("data = ?", []byte("damaged")).Where("number = 1").Exec(t.Context()))(t)
+	must(s.db.writer.NewUpdate().Model((*fileChunkRow)(nil)).Set("data = ?", []byte("damaged")).Where("number = 1").Exec(t.Context()))(t)
 	changed := bytes.Clone(data)
 	changed[0]++
 	if err := upload(t, s, newID(t), changed, sum, t0); !fault.Is(err, fault.Conflict) {
@@ -174,7 +174,7 @@ func unusedFilesAreDeleted(t *testing.T, f fixture) {
 	must(s.UpdateAlert(t.Context(), own.ID, a.ID, closed, t0, func(_, _ federation.Alert) ([]Outgoing, error) { return nil, nil }))(t)
 	equal(t, "deleted alerts", must(s.DeleteClosedAlerts(t.Context(), after(time.Hour), after(time.Hour), 10))(t), 1)
 	equal(t, "deleted files", must(s.DeleteUnusedFiles(t.Context(), after(2*time.Hour), after(2*time.Hour), 10))(t), 2)
-	equal(t, "chunks", must(s.reader.NewSelect().Model((*fileChunkRow)(nil)).Count(t.Context()))(t), int64(0))
+	equal(t, "chunks", must(s.db.reader.NewSelect().Model((*fileChunkRow)(nil)).Count(t.Context()))(t), int64(0))
 }
 
 func fileGoesOnlyToSitesThatMayHaveItsEntries(t *testing.T, f fixture) {

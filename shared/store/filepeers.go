@@ -24,7 +24,7 @@ func entriesNaming(ctx context.Context, db bun.IDB, sum string) ([]entryRow, err
 // MayShareFile reports whether this site may give a file to a peer, because one of the entries that name the file permits
 // it; see [federation.Entry.MayShareFiles]. The parameter gate is the present gate for the peer.
 func (s *Store) MayShareFile(ctx context.Context, own, peer federation.SiteID, gate federation.Gate, sum string) (may bool, err error) {
-	err = s.read(ctx, "looking for the entries about a file", func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.read(ctx, "looking for the entries about a file", func(ctx context.Context, tx bun.Tx) error {
 		rows, err := entriesNaming(ctx, tx, sum)
 		if err != nil {
 			return err
@@ -40,7 +40,7 @@ func (s *Store) MayShareFile(ctx context.Context, own, peer federation.SiteID, g
 // it come first, because they have the file unless they lost their database. The result is empty if no entry names the
 // file.
 func (s *Store) FileHolders(ctx context.Context, own federation.SiteID, sum string) (holders []federation.SiteID, err error) {
-	err = s.read(ctx, "looking for the sites with a file", func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.read(ctx, "looking for the sites with a file", func(ctx context.Context, tx bun.Tx) error {
 		rows, err := entriesNaming(ctx, tx, sum)
 		if err != nil || len(rows) == 0 {
 			return err

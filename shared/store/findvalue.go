@@ -15,7 +15,7 @@ import (
 func (s *Store) FindAlerts(ctx context.Context, origin federation.SiteID, term federation.SearchTerm, since time.Time, limit int) (alerts []federation.Alert, more bool, err error) {
 	head := indexedPart(term.Value)
 	// An alert can contain the value twice: as an IOC and as an asset.
-	marks := s.reader.NewSelect().Model((*markRow)(nil)).Column("alert_id").Where("site = ?", origin).
+	marks := s.db.reader.NewSelect().Model((*markRow)(nil)).Column("alert_id").Where("site = ?", origin).
 		OrderExpr("created_at DESC").Limit(2 * (int64(limit) + 1))
 	if term.Type == "" {
 		marks = marks.Where("(head = ? OR head >= ? AND head < ?)", head, head+".", head+"/") // "/" follows "."
@@ -26,7 +26,7 @@ func (s *Store) FindAlerts(ctx context.Context, origin federation.SiteID, term f
 		marks = marks.Where("?", equalsText(marks, "value", term.Value))
 	}
 	var rows []alertRow
-	q := s.reader.NewSelect().Model(&rows).Column("id", "title", "severity", "status", "tlp", "source", "created_at", "updated_at",
+	q := s.db.reader.NewSelect().Model(&rows).Column("id", "title", "severity", "status", "tlp", "source", "created_at", "updated_at",
 		"shared_severity", "retraction", "retracted_at", "origin_site", "origin_name", "origin_alert_id", "origin_status",
 		"raised_at", "received_at", "origin_updated_at", "first_seen_at", "last_seen_at", "observed_at").
 		Where("id IN (?)", marks).OrderExpr("created_at DESC, id DESC").Limit(int64(limit) + 1)

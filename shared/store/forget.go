@@ -22,7 +22,7 @@ func (s *Store) ForgetSite(ctx context.Context, own, peer federation.SiteID, at 
 		return federation.Site{}, fault.New(fault.Conflict, "%s is this site itself, which cannot be deleted", own)
 	}
 	var row siteRow
-	err := s.write(ctx, "deleting the site "+string(peer), func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.write(ctx, "deleting the site "+string(peer), func(ctx context.Context, tx bun.Tx) error {
 		// Sites come before links, as in RecordGossips, which prevents deadlocks.
 		err := tx.NewDelete().Model(&row).Where("id = ?", peer).Returning("*").Scan(ctx)
 		if errors.Is(err, sql.ErrNoRows) {
@@ -42,7 +42,7 @@ func (s *Store) ForgetSite(ctx context.Context, own, peer federation.SiteID, at 
 				return err
 			}
 		}
-		return s.endOffers(ctx, tx, own, peer, at)
+		return endOffers(ctx, tx, own, peer, at)
 	})
 	if err != nil {
 		return federation.Site{}, err

@@ -36,7 +36,7 @@ func (r gateRow) setting() federation.GateSetting {
 // peers that the site does not know yet.
 func (s *Store) PeerGates(ctx context.Context) ([]PeerGate, error) {
 	var rows []gateRow
-	if err := s.reader.NewSelect().Model(&rows).Order("peer", "direction").Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Order("peer", "direction").Scan(ctx); err != nil {
 		return nil, failed("listing the gates", err)
 	}
 	gates := make([]PeerGate, len(rows))
@@ -52,9 +52,9 @@ func (s *Store) PeerGates(ctx context.Context) ([]PeerGate, error) {
 func (s *Store) Gates(ctx context.Context, own federation.SiteID, d federation.Direction, def federation.Gate) (federation.Gates, error) {
 	var rows *[]gateRow
 	policy := new(*policyRules)
-	err := s.readPiped(ctx, "reading the gates", func(p *pipe) {
-		if rows = s.addGatesQuery(p, own, d); d == federation.Outbound {
-			policy = s.addPolicyQuery(p)
+	err := s.db.readPiped(ctx, "reading the gates", func(p *pipe) {
+		if rows = addGatesQuery(p, own, d); d == federation.Outbound {
+			policy = s.inForce.addQuery(p)
 		}
 	})
 	if err != nil {
@@ -68,14 +68,14 @@ func (s *Store) Gates(ctx context.Context, own federation.SiteID, d federation.D
 // round trip to the database, because it runs for every batch.
 func (s *Store) Inbound(ctx context.Context, own federation.SiteID, def federation.Gate) (gates federation.Gates, forwardsFor []federation.SiteID, err error) {
 	var rows *[]gateRow
-	err = s.readPiped(ctx, "reading the gates", func(p *pipe) {
-		rows = s.addGatesQuery(p, own, federation.Inbound)
-		p.add(s.fixedQuery("passed peers", func() *bun.SelectQuery { return forwardingPeers(s.reader) }, func(scan func(...any) error) error {
+	err = s.db.readPiped(ctx, "reading the gates", func(p *pipe) {
+		rows = addGatesQuery(p, own, federation.Inbound)
+		p.addFixed("passed peers", forwardingPeers, func(scan func(...any) error) error {
 			var peer federation.SiteID
 			err := scan(&peer)
 			forwardsFor = append(forwardsFor, peer)
 			return err
-		}))
+		})
 	})
 	if err != nil {
 		return federation.Gates{}, nil, err
@@ -106,15 +106,15 @@ func gatesIn(rows []gateRow, d federation.Direction, def federation.Gate, policy
 }
 
 // addGatesQuery adds the query of [gatesOf] to a pipe. The rows are available after [pipe.flush].
-func (s *Store) addGatesQuery(p *pipe, own federation.SiteID, d federation.Direction) *[]gateRow {
+func addGatesQuery(p *pipe, own federation.SiteID, d federation.Direction) *[]gateRow {
 	rows := new([]gateRow)
-	build := func() *bun.SelectQuery { return gatesOf(s.writer, own, d) }
-	p.add(s.fixedQuery("gates "+string(own)+" "+string(d), build, func(scan func(...any) error) error {
+	build := func(db bun.IDB) *bun.SelectQuery { return gatesOf(db, own, d) }
+	p.addFixed("gates "+string(own)+" "+string(d), build, func(scan func(...any) error) error {
 		var r gateRow
 		err := scan(&r.Peer, &r.Direction, &r.MinSeverity, &r.Sources, &r.ExceptSources, &r.StripIOCs)
 		*rows = append(*rows, r)
 		return err
-	}))
+	})
 	return rows
 }
 
@@ -136,7 +136,7 @@ func (s *Store) UpdateGate(ctx context.Context, peer federation.SiteID, d federa
 // changeGate calls change with the stored gate of a peer and replaces that gate with the result.
 func (s *Store) changeGate(ctx context.Context, peer federation.SiteID, d federation.Direction, at time.Time, change func(federation.GateSetting) (federation.GateSetting, error)) (PeerGate, error) {
 	row := gateRow{Peer: peer, Direction: d, UpdatedAt: stamp(at)}
-	err := s.write(ctx, "setting the gate of "+string(peer), func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.write(ctx, "setting the gate of "+string(peer), func(ctx context.Context, tx bun.Tx) error {
 		// This locks the row, or creates an empty one, so that changes at the same time are applied one after the other.
 		if err := tx.NewInsert().Model(&row).On("CONFLICT (peer, direction) DO UPDATE").Set("updated_at = EXCLUDED.updated_at").Returning("*").Scan(ctx); err != nil {
 			return err
@@ -161,7 +161,7 @@ func (s *Store) changeGate(ctx context.Context, peer federation.SiteID, d federa
 // the reset to decide about alerts that were shared earlier.
 func (s *Store) DeleteGate(ctx context.Context, peer federation.SiteID, d federation.Direction, at time.Time) error {
 	none := gateRow{Peer: peer, Direction: d, UpdatedAt: stamp(at)}
-	return s.write(ctx, "resetting the gate of "+string(peer), func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "resetting the gate of "+string(peer), func(ctx context.Context, tx bun.Tx) error {
 		was, err := changed(tx.NewUpdate().Model(&none).WherePK().Exec(ctx))
 		if err != nil || !was {
 			return err

@@ -48,12 +48,12 @@ func (s *Store) RecordGossips(ctx context.Context, own federation.SiteID, gossip
 		return nil, nil
 	}
 	peers := slices.Sorted(maps.Keys(heard))
-	err = s.write(ctx, "recording gossip", func(ctx context.Context, tx bun.Tx) error {
-		known, err := s.lockPeers(ctx, tx, own, peers, at)
+	err = s.db.write(ctx, "recording gossip", func(ctx context.Context, tx bun.Tx) error {
+		known, err := lockPeers(ctx, tx, own, peers, at)
 		if err != nil {
 			return err
 		}
-		names, err := s.usedNames(ctx, tx, known, gossips)
+		names, err := usedNames(ctx, tx, known, gossips)
 		if err != nil {
 			return err
 		}
@@ -112,7 +112,7 @@ func (s *Store) RecordGossips(ctx context.Context, own federation.SiteID, gossip
 // usedNames finds display names in gossips that are new for the sending site, and returns which known site already uses
 // each of them. The ID of a site counts as a name of that site too. The result is nil if no site sent a new name, which
 // is the usual case.
-func (s *Store) usedNames(ctx context.Context, tx bun.Tx, known map[federation.SiteID]*knownPeer,
+func usedNames(ctx context.Context, tx bun.Tx, known map[federation.SiteID]*knownPeer,
 	gossips []federation.Gossip) (map[string]federation.SiteID, error) {
 	var names []string
 	for _, g := range gossips {
@@ -153,13 +153,13 @@ type knownPeer struct {
 
 // lockPeers locks and returns the rows of peers and of the links to them. It creates missing rows. The parameter peers
 // must be sorted. To prevent deadlocks, all transactions lock sites before links, and both in the order of their IDs.
-func (s *Store) lockPeers(ctx context.Context, tx bun.Tx, own federation.SiteID, peers []federation.SiteID, at time.Time) (map[federation.SiteID]*knownPeer, error) {
+func lockPeers(ctx context.Context, tx bun.Tx, own federation.SiteID, peers []federation.SiteID, at time.Time) (map[federation.SiteID]*knownPeer, error) {
 	made, err := insertMissingSites(ctx, tx, peers, at)
 	if err != nil {
 		return nil, err
 	}
 	var sites []siteRow
-	if err := s.dialect.forUpdate(tx.NewSelect().Model(&sites).Where("id IN ?", bun.Tuple(peers)).Order("id")).Scan(ctx); err != nil {
+	if err := forUpdate(tx.NewSelect().Model(&sites).Where("id IN ?", bun.Tuple(peers)).Order("id")).Scan(ctx); err != nil {
 		return nil, err
 	}
 	known, ids := map[federation.SiteID]*knownPeer{}, make([]string, len(sites))
@@ -172,7 +172,7 @@ func (s *Store) lockPeers(ctx context.Context, tx bun.Tx, own federation.SiteID,
 		ids[i] = l.ID
 	}
 	var links []linkRow
-	if err := s.dialect.forUpdate(tx.NewSelect().Model(&links).Where("id IN ?", bun.Tuple(ids)).Order("id")).Scan(ctx); err != nil {
+	if err := forUpdate(tx.NewSelect().Model(&links).Where("id IN ?", bun.Tuple(ids)).Order("id")).Scan(ctx); err != nil {
 		return nil, err
 	}
 	for _, l := range links {
@@ -260,11 +260,11 @@ func (s *Store) DowngradeSilent(ctx context.Context, own federation.SiteID, at t
 	// are still the same.
 	old := stamp(at.Add(-t.Degraded))
 	var sites []siteRow
-	if err := s.reader.NewSelect().Model(&sites).Where("last_heartbeat_at <= ?", old).Where("status <> ?", federation.Offline).Order("id").Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&sites).Where("last_heartbeat_at <= ?", old).Where("status <> ?", federation.Offline).Order("id").Scan(ctx); err != nil {
 		return nil, failed("reading silent sites", err)
 	}
 	var links []linkRow
-	if err := s.reader.NewSelect().Model(&links).Where("last_heartbeat_at <= ?", old).Where("status <> ?", federation.Down).Order("id").Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&links).Where("last_heartbeat_at <= ?", old).Where("status <> ?", federation.Down).Order("id").Scan(ctx); err != nil {
 		return nil, failed("reading silent links", err)
 	}
 
@@ -286,7 +286,7 @@ func (s *Store) DowngradeSilent(ctx context.Context, own federation.SiteID, at t
 		return nil, nil
 	}
 	var changes []Change
-	err := s.write(ctx, "updating silent sites and links", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.write(ctx, "updating silent sites and links", func(ctx context.Context, tx bun.Tx) error {
 		for _, d := range due {
 			q := tx.NewUpdate().Table(d.table).Set("status = ?", d.To)
 			if d.Kind == federation.LinkTransition {
@@ -315,12 +315,12 @@ func (s *Store) correctFutureHeartbeats(ctx context.Context, at time.Time) error
 	late := stamp(at.Add(federation.FreshEcho))
 	for _, table := range []string{"sites", "links"} {
 		var ids []string
-		if err := s.reader.NewSelect().Table(table).Column("id").Where("last_heartbeat_at > ?", late).Scan(ctx, &ids); err != nil {
+		if err := s.db.reader.NewSelect().Table(table).Column("id").Where("last_heartbeat_at > ?", late).Scan(ctx, &ids); err != nil {
 			return failed("reading heartbeats from the future", err)
 		}
 		for _, id := range ids {
 			// One row per transaction, which prevents deadlocks.
-			if _, err := s.writer.NewUpdate().Table(table).Set("last_heartbeat_at = ?", stamp(at)).Where("id = ?", id).Where("last_heartbeat_at > ?", late).Exec(ctx); err != nil {
+			if _, err := s.db.writer.NewUpdate().Table(table).Set("last_heartbeat_at = ?", stamp(at)).Where("id = ?", id).Where("last_heartbeat_at > ?", late).Exec(ctx); err != nil {
 				return failed("correcting a heartbeat from the future", err)
 			}
 		}

@@ -379,7 +379,7 @@ func concurrentGossipKeepsNewest(t *testing.T, f fixture) {
 func concurrentGossipWaitsForLock(t *testing.T, f fixture) {
 	s := f.migrated(t)
 	record(t, s, gossipOf("site-b", t0), t0)
-	hold, err := f.open(t).writer.BeginTx(t.Context(), nil)
+	hold, err := f.open(t).db.writer.BeginTx(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -393,8 +393,8 @@ func concurrentGossipWaitsForLock(t *testing.T, f fixture) {
 			errs <- err
 		}()
 		// In PostgreSQL, wait until the newer heartbeat waits for the lock, so that it is recorded first.
-		for waiting := 0; s.dialect.name == "postgres" && waiting <= i; {
-			if err := s.reader.QueryRowContext(t.Context(), "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'").Scan(&waiting); err != nil {
+		for waiting := 0; s.db.dialect.name == "postgres" && waiting <= i; {
+			if err := s.db.reader.QueryRowContext(t.Context(), "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'").Scan(&waiting); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -56,7 +56,7 @@ func saveChanges(ctx context.Context, tx bun.Tx, own federation.SiteID, at time.
 // returns only the newest. The result before is the status before the first returned change. The result known is when
 // this site first saw the peer. The error is NotFound if the link is unknown.
 func (s *Store) LinkHistory(ctx context.Context, own federation.SiteID, id string, since time.Time, limit int) (before federation.LinkStatus, known time.Time, ts []federation.Transition, err error) {
-	err = s.read(ctx, "reading the history of "+id, func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.read(ctx, "reading the history of "+id, func(ctx context.Context, tx bun.Tx) error {
 		link := linkRow{ID: id}
 		err := tx.NewSelect().Model(&link).WherePK().Scan(ctx)
 		if errors.Is(err, sql.ErrNoRows) {

@@ -67,8 +67,8 @@ func (r indicatorRow) isActive(at time.Time) bool { return !r.Withdrawn && r.Unt
 // AddIndicators adds indicators of this site to the site log and returns how many are new or changed. An import changes no
 // indicator that a person or another import maintains.
 func (s *Store) AddIndicators(ctx context.Context, own federation.SiteID, all []federation.Indicator, at time.Time) (changed int, err error) {
-	err = s.write(ctx, "adding indicators", func(ctx context.Context, tx bun.Tx) error {
-		head, err := s.lockLog(ctx, tx)
+	err = s.db.write(ctx, "adding indicators", func(ctx context.Context, tx bun.Tx) error {
+		head, err := lockLog(ctx, tx)
 		if err != nil {
 			return err
 		}
@@ -92,10 +92,10 @@ func (s *Store) AddIndicators(ctx context.Context, own federation.SiteID, all []
 			added = append(added, i)
 		}
 		changed = len(added)
-		if err := s.appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, relabelled, at); err != nil {
+		if err := appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, relabelled, at); err != nil {
 			return err
 		}
-		if err := s.appendIndicators(ctx, tx, head, own, federation.EntryIndicator, added, at); err != nil {
+		if err := appendIndicators(ctx, tx, head, own, federation.EntryIndicator, added, at); err != nil {
 			return err
 		}
 		return update(ctx, tx, head)
@@ -106,8 +106,8 @@ func (s *Store) AddIndicators(ctx context.Context, own federation.SiteID, all []
 // WithdrawIndicators withdraws active indicators of this site. Only Type and Value of the parameter all are used. It
 // returns those that it has withdrawn.
 func (s *Store) WithdrawIndicators(ctx context.Context, own federation.SiteID, all []federation.Indicator, at time.Time) (withdrawn []federation.Indicator, err error) {
-	err = s.write(ctx, "withdrawing indicators", func(ctx context.Context, tx bun.Tx) error {
-		head, err := s.lockLog(ctx, tx)
+	err = s.db.write(ctx, "withdrawing indicators", func(ctx context.Context, tx bun.Tx) error {
+		head, err := lockLog(ctx, tx)
 		if err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func (s *Store) WithdrawIndicators(ctx context.Context, own federation.SiteID, a
 				withdrawn = append(withdrawn, r.indicator())
 			}
 		}
-		if err := s.appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, withdrawn, at); err != nil {
+		if err := appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, withdrawn, at); err != nil {
 			return err
 		}
 		return update(ctx, tx, head)
@@ -153,7 +153,7 @@ func indicatorsByID(ctx context.Context, tx bun.IDB, ids []string) (map[string]i
 }
 
 // appendIndicators writes entries of this site that add or withdraw indicators, and applies them.
-func (s *Store) appendIndicators(ctx context.Context, tx bun.Tx, head *logHeadRow, own federation.SiteID, kind federation.EntryKind,
+func appendIndicators(ctx context.Context, tx bun.Tx, head *logHeadRow, own federation.SiteID, kind federation.EntryKind,
 	all []federation.Indicator, at time.Time) error {
 	bodies, labels := federation.PackIndicators(all)
 	var entries []federation.Entry
@@ -168,7 +168,7 @@ func (s *Store) appendIndicators(ctx context.Context, tx bun.Tx, head *logHeadRo
 		}
 		entries = append(entries, e)
 	}
-	return s.applyIndicators(ctx, tx, head, own, entries, at)
+	return applyIndicators(ctx, tx, head, own, entries, at)
 }
 
 // strayTime returns the value of stray_at for an entry that belongs to no stored alert: the end of its last indicator, or
@@ -191,7 +191,7 @@ func strayTime(e federation.Entry, at time.Time) timestamp {
 
 // applyIndicators updates the state of the indicators from new entries. The caller has locked the head of the log and must
 // update it. The lock makes the times of the arrivals visible in their order.
-func (s *Store) applyIndicators(ctx context.Context, tx bun.Tx, head *logHeadRow, own federation.SiteID, entries []federation.Entry, at time.Time) error {
+func applyIndicators(ctx context.Context, tx bun.Tx, head *logHeadRow, own federation.SiteID, entries []federation.Entry, at time.Time) error {
 	var ids []string
 	for _, e := range entries {
 		for _, i := range e.Indicators() {
@@ -199,14 +199,14 @@ func (s *Store) applyIndicators(ctx context.Context, tx bun.Tx, head *logHeadRow
 		}
 	}
 	if len(ids) > 0 {
-		if err := s.applyChanges(ctx, tx, head, entries, ids, at); err != nil {
+		if err := applyChanges(ctx, tx, head, entries, ids, at); err != nil {
 			return err
 		}
 	}
 	return applySightings(ctx, tx, own, entries)
 }
 
-func (s *Store) applyChanges(ctx context.Context, tx bun.Tx, head *logHeadRow, entries []federation.Entry, ids []string, at time.Time) error {
+func applyChanges(ctx context.Context, tx bun.Tx, head *logHeadRow, entries []federation.Entry, ids []string, at time.Time) error {
 	state, err := indicatorsByID(ctx, tx, ids)
 	if err != nil {
 		return err
@@ -289,8 +289,8 @@ func replaceAll[R any](ctx context.Context, tx bun.Tx, rows []R, conflict string
 
 // DeleteEndedIndicators deletes up to limit indicators that ended or were withdrawn before the given time.
 func (s *Store) DeleteEndedIndicators(ctx context.Context, before time.Time, limit int) (n int, err error) {
-	err = s.write(ctx, "deleting ended indicators", func(ctx context.Context, tx bun.Tx) error {
-		if _, err := s.lockLog(ctx, tx); err != nil {
+	err = s.db.write(ctx, "deleting ended indicators", func(ctx context.Context, tx bun.Tx) error {
+		if _, err := lockLog(ctx, tx); err != nil {
 			return err
 		}
 		var ids []string

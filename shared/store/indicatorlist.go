@@ -15,7 +15,7 @@ import (
 func (s *Store) Indicators(ctx context.Context, q federation.IndicatorQuery, at time.Time) (federation.List[federation.Indicator], error) {
 	q.Page = q.WithDefaults()
 	page := federation.List[federation.Indicator]{Skip: q.Skip, Limit: q.Limit, Items: []federation.Indicator{}}
-	err := s.read(ctx, "listing indicators", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "listing indicators", func(ctx context.Context, tx bun.Tx) error {
 		var rows []indicatorRow
 		chosen := selectIndicators(tx.NewSelect().Model(&rows), q, at)
 		if q.After != nil {
@@ -95,7 +95,7 @@ func (s *Store) ActiveIndicators(ctx context.Context, values []string, at time.T
 	var found []federation.Indicator
 	for some := range slices.Chunk(distinct(heads), 1000) {
 		var rows []indicatorRow
-		if err := s.reader.NewSelect().Model(&rows).Where("head IN ?", bun.Tuple(some)).Where("NOT withdrawn").Where("until > ?", stamp(at)).
+		if err := s.db.reader.NewSelect().Model(&rows).Where("head IN ?", bun.Tuple(some)).Where("NOT withdrawn").Where("until > ?", stamp(at)).
 			Order("added_at").Scan(ctx); err != nil {
 			return nil, failed("looking for indicators", err)
 		}
@@ -121,7 +121,7 @@ func (s *Store) OnlyInRestrictedAlerts(ctx context.Context, terms []federation.S
 	present := map[string]bool{}
 	for some := range slices.Chunk(distinct(heads), 1000) {
 		var found []string
-		if err := s.reader.NewSelect().Distinct().Model((*markRow)(nil)).Column("head").Where("site = ''").Where("head IN ?", bun.Tuple(some)).
+		if err := s.db.reader.NewSelect().Distinct().Model((*markRow)(nil)).Column("head").Where("site = ''").Where("head IN ?", bun.Tuple(some)).
 			Scan(ctx, &found); err != nil {
 			return nil, failed("looking for restricted values", err)
 		}

@@ -43,7 +43,7 @@ func (s *Store) CreateKey(ctx context.Context, k access.Key, hash string) error 
 		ID: k.ID, Hash: hash, Name: k.Name, Scopes: k.Scopes, CreatedBy: k.CreatedBy,
 		CreatedAt: stamp(k.CreatedAt), ExpiresAt: stampOf(k.ExpiresAt),
 	}
-	return s.write(ctx, "storing the key "+k.ID, func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "storing the key "+k.ID, func(ctx context.Context, tx bun.Tx) error {
 		_, err := tx.NewInsert().Model(&row).Exec(ctx)
 		return err
 	})
@@ -52,7 +52,7 @@ func (s *Store) CreateKey(ctx context.Context, k access.Key, hash string) error 
 // Key returns a key and the hash of its secret.
 func (s *Store) Key(ctx context.Context, id string) (k access.Key, hash string, err error) {
 	row := keyRow{ID: id}
-	if err := s.reader.NewSelect().Model(&row).WherePK().Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&row).WherePK().Scan(ctx); err != nil {
 		return k, "", unknownKey(id, err)
 	}
 	return row.key(), row.Hash, nil
@@ -68,7 +68,7 @@ func unknownKey(id string, err error) error {
 // Keys returns a page of the keys, newest first.
 func (s *Store) Keys(ctx context.Context, p federation.Page) (federation.List[access.Key], error) {
 	var rows []keyRow
-	err := s.reader.NewSelect().Model(&rows).OrderExpr("created_at DESC, id").Scan(ctx)
+	err := s.db.reader.NewSelect().Model(&rows).OrderExpr("created_at DESC, id").Scan(ctx)
 	keys, found := make([]access.Key, len(rows)), false
 	for i, r := range rows {
 		keys[i] = r.key()
@@ -86,7 +86,7 @@ func (s *Store) UseKey(ctx context.Context, k access.Key, at time.Time) error {
 	if k.LastUsedAt != nil && at.Sub(*k.LastUsedAt) < usedEvery {
 		return nil
 	}
-	_, err := s.writer.NewUpdate().Model((*keyRow)(nil)).Set("last_used_at = ?", stamp(at)).
+	_, err := s.db.writer.NewUpdate().Model((*keyRow)(nil)).Set("last_used_at = ?", stamp(at)).
 		Where("id = ?", k.ID).Where("last_used_at IS NULL OR last_used_at < ?", stamp(at)).Exec(ctx)
 	return failed("recording the use of the key "+k.ID, err)
 }
@@ -95,7 +95,7 @@ func (s *Store) UseKey(ctx context.Context, k access.Key, at time.Time) error {
 // change.
 func (s *Store) RevokeKey(ctx context.Context, id string, at time.Time) (k access.Key, err error) {
 	row := keyRow{ID: id}
-	err = s.write(ctx, "revoking the key "+id, func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.write(ctx, "revoking the key "+id, func(ctx context.Context, tx bun.Tx) error {
 		if _, err := tx.NewUpdate().Model(&row).Set("revoked_at = ?", stamp(at)).WherePK().Where("revoked_at IS NULL").Exec(ctx); err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ type sessionRow struct {
 // OpenSession stores a session that was opened with a key.
 func (s *Store) OpenSession(ctx context.Context, hash, keyID string, at, until time.Time) error {
 	row := sessionRow{Hash: hash, KeyID: keyID, CreatedAt: stamp(at), ExpiresAt: stamp(until)}
-	return s.write(ctx, "opening a session", func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "opening a session", func(ctx context.Context, tx bun.Tx) error {
 		_, err := tx.NewInsert().Model(&row).Exec(ctx)
 		return err
 	})
@@ -129,7 +129,7 @@ func (s *Store) OpenSession(ctx context.Context, hash, keyID string, at, until t
 
 // Session returns the API key with which a session was opened, and when the session ends.
 func (s *Store) Session(ctx context.Context, hash string) (k access.Key, until time.Time, err error) {
-	err = s.read(ctx, "reading a session", func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.read(ctx, "reading a session", func(ctx context.Context, tx bun.Tx) error {
 		session := sessionRow{Hash: hash}
 		err := tx.NewSelect().Model(&session).WherePK().Scan(ctx)
 		if errors.Is(err, sql.ErrNoRows) {
@@ -161,7 +161,7 @@ type issuerSessionRow struct {
 // OpenIssuerSession stores a session of a user who signed in through the OIDC issuer.
 func (s *Store) OpenIssuerSession(ctx context.Context, hash string, p access.Principal, at, until time.Time) error {
 	row := issuerSessionRow{Hash: hash, Subject: p.ID, Name: p.Name, Scopes: p.Scopes, CreatedAt: stamp(at), ExpiresAt: stamp(until)}
-	return s.write(ctx, "opening a session", func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "opening a session", func(ctx context.Context, tx bun.Tx) error {
 		_, err := tx.NewInsert().Model(&row).Exec(ctx)
 		return err
 	})
@@ -170,7 +170,7 @@ func (s *Store) OpenIssuerSession(ctx context.Context, hash string, p access.Pri
 // IssuerSession returns the user of a session that was opened through the OIDC issuer, and when the session ends.
 func (s *Store) IssuerSession(ctx context.Context, hash string) (p access.Principal, until time.Time, err error) {
 	row := issuerSessionRow{Hash: hash}
-	err = s.reader.NewSelect().Model(&row).WherePK().Scan(ctx)
+	err = s.db.reader.NewSelect().Model(&row).WherePK().Scan(ctx)
 	if errors.Is(err, sql.ErrNoRows) {
 		return p, until, fault.New(fault.NotFound, "the session does not exist")
 	}
@@ -180,7 +180,7 @@ func (s *Store) IssuerSession(ctx context.Context, hash string) (p access.Princi
 // CloseSession deletes a session, if it exists. The session may have been opened with an API key or through the OIDC
 // issuer.
 func (s *Store) CloseSession(ctx context.Context, hash string) error {
-	return s.write(ctx, "closing a session", func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "closing a session", func(ctx context.Context, tx bun.Tx) error {
 		if _, err := tx.NewDelete().Model((*sessionRow)(nil)).Where("hash = ?", hash).Exec(ctx); err != nil {
 			return err
 		}
@@ -191,7 +191,7 @@ func (s *Store) CloseSession(ctx context.Context, hash string) error {
 
 // DeleteSessions deletes the sessions that ended before the given time and returns their number.
 func (s *Store) DeleteSessions(ctx context.Context, before time.Time) (n int64, err error) {
-	err = s.write(ctx, "deleting expired sessions", func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.write(ctx, "deleting expired sessions", func(ctx context.Context, tx bun.Tx) error {
 		n = 0
 		for _, kind := range []any{(*sessionRow)(nil), (*issuerSessionRow)(nil)} {
 			res, err := tx.NewDelete().Model(kind).Where("expires_at < ?", stamp(before)).Exec(ctx)

@@ -60,7 +60,7 @@ func (s *Store) LinkMinutes(ctx context.Context, link string, from, to time.Time
 		Echoes   int      `bun:"echoes"`
 		Lost     int      `bun:"lost"`
 	}
-	err := s.reader.NewSelect().Model((*minuteRow)(nil)).ColumnExpr("minute / ? * ? AS minute", step, step).
+	err := s.db.reader.NewSelect().Model((*minuteRow)(nil)).ColumnExpr("minute / ? * ? AS minute", step, step).
 		ColumnExpr("avg(median_ms) AS median_ms").ColumnExpr("max(max_ms) AS max_ms").
 		ColumnExpr("sum(echoes) AS echoes").ColumnExpr("sum(lost) AS lost").
 		Where("link_id = ?", link).Where("minute >= ?", minuteOf(from)).Where("minute <= ?", minuteOf(to)).

@@ -30,10 +30,10 @@ func TestPostgresConnectionsUseConfiguredLimits(t *testing.T) {
 	if got := s.Stats().MaxOpenConnections; got != 3 {
 		t.Errorf("the pool has up to %d connections", got)
 	}
-	_, err := s.writer.NewRaw("SELECT pg_sleep(30)").Exec(t.Context())
+	_, err := s.db.writer.NewRaw("SELECT pg_sleep(30)").Exec(t.Context())
 	isFault(t, failed("sleeping", err), fault.Timeout, "the database did not finish in time")
 
-	tx := must(s.writer.BeginTx(t.Context(), nil))(t)
+	tx := must(s.db.writer.BeginTx(t.Context(), nil))(t)
 	must(s.RecordOwnHeartbeat(t.Context(), own, t0))(t)
 	if _, err := tx.NewRaw("LOCK TABLE ?", bun.Ident("sites")).Exec(t.Context()); err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func TestPostgresConnectionsUseConfiguredLimits(t *testing.T) {
 	u.RawQuery = q.Encode()
 	for name, want := range map[string]string{"statement_timeout": "7s", "lock_timeout": "50ms", "application_name": "auroramesh"} {
 		var got string
-		if err := open(u.String()).reader.NewRaw("SHOW ?", bun.Ident(name)).Scan(t.Context(), &got); err != nil || got != want {
+		if err := open(u.String()).db.reader.NewRaw("SHOW ?", bun.Ident(name)).Scan(t.Context(), &got); err != nil || got != want {
 			t.Errorf("%s is %q, %v, want %q", name, got, err, want)
 		}
 	}

@@ -27,8 +27,8 @@ func (s *Store) ListAlerts(ctx context.Context, f federation.AlertFilter) (feder
 	}
 	page := federation.List[federation.Alert]{Skip: f.Skip, Limit: f.Limit}
 	var rows []alertRow
-	err := s.read(ctx, "listing alerts", func(ctx context.Context, tx bun.Tx) error {
-		chosen, end, err := s.searchLimits.selectFiltered(ctx, tx, f)
+	err := s.db.read(ctx, "listing alerts", func(ctx context.Context, tx bun.Tx) error {
+		chosen, end, err := selectFiltered(ctx, tx, s.db.searchLimits, f)
 		if err != nil {
 			return err
 		}
@@ -44,12 +44,12 @@ func (s *Store) ListAlerts(ctx context.Context, f federation.AlertFilter) (feder
 			page.Total = f.Skip + n
 			return nil
 		}
-		if err := s.searchLimits.count(tx, chosen()).Scan(ctx, &page.Total); err != nil {
+		if err := countUpToLimit(tx, s.db.searchLimits, chosen()).Scan(ctx, &page.Total); err != nil {
 			return err
 		}
 		page.More = !end.IsZero()
-		if page.Total > s.searchLimits.counted {
-			page.More, page.Total = true, s.searchLimits.counted
+		if page.Total > s.db.searchLimits.counted {
+			page.More, page.Total = true, s.db.searchLimits.counted
 			if n > 0 {
 				page.Total = max(page.Total, f.Skip+n)
 			}
@@ -78,16 +78,16 @@ func alertsOf(rows []alertRow) []federation.Alert {
 }
 
 // selectFiltered returns a function that starts a query of the alerts that match f. No index covers several filters in
-// the order of the queue. With more than one filter, the query therefore searches only the next r.counted alerts that
+// the order of the queue. With more than one filter, the query therefore searches only the next limits.counted alerts that
 // match the most selective filter. The result end is the position of the last alert that the query searches, or zero if
 // it searches all alerts.
-func (r searchLimits) selectFiltered(ctx context.Context, tx bun.IDB, f federation.AlertFilter) (chosen func() *bun.SelectQuery, end federation.Cursor, err error) {
+func selectFiltered(ctx context.Context, tx bun.IDB, limits searchLimits, f federation.AlertFilter) (chosen func() *bun.SelectQuery, end federation.Cursor, err error) {
 	from := federation.AlertQuery{After: f.After}
 	filters := withOpen(filtersOf(f), f.Open)
 	among := func() *bun.SelectQuery { return inRange(tx.NewSelect().Model((*alertRow)(nil)), from) }
 	if len(filters) > 1 {
 		var candidates *bun.SelectQuery
-		if candidates, end, err = selectCandidates(ctx, tx, from, filtersOf(f), r.counted); err != nil {
+		if candidates, end, err = selectCandidates(ctx, tx, from, filtersOf(f), limits.counted); err != nil {
 			return nil, federation.Cursor{}, err
 		}
 		among = func() *bun.SelectQuery { return tx.NewSelect().TableExpr("(?) AS c", candidates) }
@@ -123,7 +123,7 @@ func pageOf(chosen *bun.SelectQuery, f federation.AlertFilter) *bun.SelectQuery 
 	return newest(chosen).Column("id").Limit(int64(f.Limit)).Offset(int64(f.Skip))
 }
 
-// count returns a query that counts the selected alerts, up to r.counted+1.
-func (r searchLimits) count(tx bun.IDB, chosen *bun.SelectQuery) *bun.SelectQuery {
-	return tx.NewSelect().ColumnExpr("count(*)").TableExpr("(?) AS c", chosen.ColumnExpr("1").Limit(int64(r.counted+1)))
+// countUpToLimit returns a query that counts the selected alerts, up to limits.counted+1.
+func countUpToLimit(tx bun.IDB, limits searchLimits, chosen *bun.SelectQuery) *bun.SelectQuery {
+	return tx.NewSelect().ColumnExpr("count(*)").TableExpr("(?) AS c", chosen.ColumnExpr("1").Limit(int64(limits.counted+1)))
 }

@@ -17,9 +17,9 @@ func init() {
 // listOpen returns a call that lists the open alerts with a text.
 func listOpen(text string) func(context.Context, *Store) error {
 	return func(ctx context.Context, s *Store) error {
-		limits := s.searchLimits
-		defer func() { s.searchLimits = limits }()
-		s.searchLimits.counted = big / 20 // a small part of the table, as in a large one
+		limits := s.db.searchLimits
+		defer func() { s.db.searchLimits = limits }()
+		s.db.searchLimits.counted = big / 20 // a small part of the table, as in a large one
 		_, err := s.ListAlerts(ctx, federation.AlertFilter{Text: text}.WithValues("", "open", ""))
 		return err
 	}
@@ -75,7 +75,7 @@ func openMeansTheSameInListQueueAndExport(t *testing.T, f fixture) {
 
 func listOfOpenAlertsContinuesBehindMutedOnes(t *testing.T, f fixture) {
 	s := newMuteSite(t, f)
-	s.searchLimits.counted = 3
+	s.db.searchLimits.counted = 3
 	s.report(scan("new", "ws-1"))
 	s.edit(s.report(scan("triaged", "ws-1")).ID, federation.AlertPatch{Status: federation.Triaged})
 	s.mute(federation.NewMuteRule{Asset: "scan-1"})

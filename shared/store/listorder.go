@@ -72,9 +72,9 @@ func (s *Store) listLatestChanges(ctx context.Context, f federation.AlertFilter)
 	page := federation.List[federation.Alert]{Limit: f.Limit}
 	filters, examined := withOpen(filtersOf(f), f.Open), f.Limit+1
 	if len(filters) > 0 {
-		examined = s.searchLimits.counted
+		examined = s.db.searchLimits.counted
 	}
-	err := s.read(ctx, "listing the latest changes", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "listing the latest changes", func(ctx context.Context, tx bun.Tx) error {
 		candidates := func() *bun.SelectQuery { // created_at stands for the time of the change, as in listChanged
 			q := tx.NewSelect().Model((*alertRow)(nil)).Column("id").ColumnExpr("updated_at AS created_at")
 			if !f.After.IsZero() {

@@ -71,7 +71,7 @@ func listHasRequestedOrder(t *testing.T, f fixture) {
 				}
 			}
 			for _, limits := range []searchLimits{defaultSearchLimits, {titles: 3, rows: 3, counted: 3}} { // pages may end early
-				s.searchLimits = limits
+				s.db.searchLimits = limits
 				for _, limit := range []int{1, 7, alerts} {
 					filter.Limit = limit
 					equal(t, fmt.Sprintf("%s of %q, in pages of %d", order, values, limit), allPages(t, s, filter), want)
@@ -79,7 +79,7 @@ func listHasRequestedOrder(t *testing.T, f fixture) {
 			}
 		}
 	}
-	s.searchLimits = defaultSearchLimits
+	s.db.searchLimits = defaultSearchLimits
 	found := must(s.ListAlerts(t.Context(), federation.AlertFilter{Text: "x", Sort: federation.OldestFirst, Since: after(time.Minute)}))(t)
 	equal(t, "first alert of a search", found.Items[0].ID, "id-03")
 }

@@ -13,9 +13,9 @@ import (
 // of alerts, so a page may be short and still have a next one.
 func (s *Store) listFound(ctx context.Context, f federation.AlertFilter) (federation.List[federation.Alert], error) {
 	page := federation.List[federation.Alert]{Limit: f.Limit}
-	err := s.read(ctx, "searching alerts", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "searching alerts", func(ctx context.Context, tx bun.Tx) error {
 		q := f.Query()
-		found, end, err := s.searchLimits.findPage(ctx, tx, q)
+		found, end, err := findPage(ctx, tx, s.db.searchLimits, q)
 		if err != nil {
 			return err
 		}
@@ -45,9 +45,9 @@ func (s *Store) listChanged(ctx context.Context, f federation.AlertFilter) (fede
 	page := federation.List[federation.Alert]{Limit: f.Limit, Next: f.Changed.String()}
 	examined := f.Limit
 	if len(filtersOf(f)) > 0 {
-		examined = s.searchLimits.counted
+		examined = s.db.searchLimits.counted
 	}
-	err := s.read(ctx, "listing changed alerts", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "listing changed alerts", func(ctx context.Context, tx bun.Tx) error {
 		// created_at stands for the time of the change, so that the result has the type of a position.
 		candidates := func() *bun.SelectQuery {
 			return tx.NewSelect().Model((*alertRow)(nil)).Column("id").ColumnExpr("updated_at AS created_at").Column(filterColumns...).

@@ -96,7 +96,7 @@ func changedAlertsAreListedOnce(t *testing.T, f fixture) {
 
 	since := federation.AlertFilter{Changed: federation.Cursor{At: after(time.Minute), ID: "0"}, Settled: after(2 * time.Hour)}
 	for _, limits := range []searchLimits{defaultSearchLimits, {counted: 1}} {
-		s.searchLimits = limits
+		s.db.searchLimits = limits
 		since.Severity, since.Limit = "", 1
 		equal(t, "changes, oldest first", allPages(t, s, since), []string{"2", "3", "1"})
 		since.Severity = federation.High

@@ -11,7 +11,7 @@ import (
 
 // readLogPage returns the entries after a position that a peer may have. It reads the head of the log first: entries up to
 // that position are visible to the following queries.
-func (s *Store) readLogPage(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, after int64, gate federation.Gate, limit int, sign func(*federation.Entry)) (EntriesPage, error) {
+func readLogPage(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, after int64, gate federation.Gate, limit int, sign func(*federation.Entry)) (EntriesPage, error) {
 	head := logHeadRow{One: 1}
 	if err := tx.NewSelect().Model(&head).WherePK().Scan(ctx); err != nil {
 		return EntriesPage{}, err

@@ -10,13 +10,13 @@ import (
 // about a case that were not sent to it yet. If caseID is empty, it examines no entries.
 func (s *Store) LogReaders(ctx context.Context, own federation.SiteID, caseID string) ([]federation.LogReader, error) {
 	var peers []logPeerRow
-	err := s.reader.NewSelect().Model(&peers).Column("peer", "sent").Where("announced IS NOT NULL").Order("peer").Scan(ctx)
+	err := s.db.reader.NewSelect().Model(&peers).Column("peer", "sent").Where("announced IS NOT NULL").Order("peer").Scan(ctx)
 	if err != nil {
 		return nil, failed("reading the readers of the site log", err)
 	}
 	var entries []entryRow
 	if caseID != "" {
-		err := aboutCase(s.reader.NewSelect().Model(&entries), caseID).Column("id", "position").
+		err := aboutCase(s.db.reader.NewSelect().Model(&entries), caseID).Column("id", "position").
 			Where("site = ?", own).Where("position > 0").Order("position").Scan(ctx)
 		if err != nil {
 			return nil, failed("reading the positions of entries", err)

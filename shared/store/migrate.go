@@ -34,23 +34,23 @@ type migrationRow struct {
 
 // Migrate applies the missing migrations in one transaction and returns their names. If two programs migrate at the
 // same time, the second program waits and then finds no missing migrations.
-func (s *Store) Migrate(ctx context.Context) (applied []string, err error) {
-	all, err := s.dialect.migrations()
+func (d Database) Migrate(ctx context.Context) (applied []string, err error) {
+	all, err := d.db.dialect.migrations()
 	if err != nil {
 		return nil, fmt.Errorf("reading the migrations: %w", err)
 	}
-	err = s.write(ctx, "migrating the database", func(ctx context.Context, tx bun.Tx) error {
-		if s.dialect.lockMigrations != "" {
-			if _, err := tx.Tx.ExecContext(ctx, s.dialect.lockMigrations); err != nil {
+	err = d.db.write(ctx, "migrating the database", func(ctx context.Context, tx bun.Tx) error {
+		if d.db.dialect.lockMigrations != "" {
+			if _, err := tx.Tx.ExecContext(ctx, d.db.dialect.lockMigrations); err != nil {
 				return fmt.Errorf("waiting for other migrations: %w", err)
 			}
 		}
-		done, err := s.applied(ctx, tx)
+		done, err := d.applied(ctx, tx)
 		if err != nil {
 			return err
 		}
 		if done == nil {
-			if _, err := tx.NewRaw("CREATE TABLE auroramesh_migrations (name text PRIMARY KEY, applied_at ? NOT NULL)", bun.Safe(s.dialect.timeType)).Exec(ctx); err != nil {
+			if _, err := tx.NewRaw("CREATE TABLE auroramesh_migrations (name text PRIMARY KEY, applied_at ? NOT NULL)", bun.Safe(d.db.dialect.timeType)).Exec(ctx); err != nil {
 				return fmt.Errorf("creating the migrations table: %w", err)
 			}
 		}
@@ -62,7 +62,7 @@ func (s *Store) Migrate(ctx context.Context) (applied []string, err error) {
 			if _, err := tx.Tx.ExecContext(ctx, m.sql); err != nil {
 				return fmt.Errorf("applying %s: %w", m.name, err)
 			}
-			if _, err := tx.NewRaw("INSERT INTO auroramesh_migrations (name, applied_at) VALUES (?, ?)", m.name, bun.Safe(s.dialect.now)).Exec(ctx); err != nil {
+			if _, err := tx.NewRaw("INSERT INTO auroramesh_migrations (name, applied_at) VALUES (?, ?)", m.name, bun.Safe(d.db.dialect.now)).Exec(ctx); err != nil {
 				return fmt.Errorf("recording %s: %w", m.name, err)
 			}
 			applied = append(applied, m.name)
@@ -76,12 +76,12 @@ func (s *Store) Migrate(ctx context.Context) (applied []string, err error) {
 }
 
 // Migrations returns the state of all migrations of this program in their order.
-func (s *Store) Migrations(ctx context.Context) ([]MigrationState, error) {
-	all, err := s.dialect.migrations()
+func (d Database) Migrations(ctx context.Context) ([]MigrationState, error) {
+	all, err := d.db.dialect.migrations()
 	if err != nil {
 		return nil, fmt.Errorf("reading the migrations: %w", err)
 	}
-	done, err := s.applied(ctx, s.reader)
+	done, err := d.applied(ctx, d.db.reader)
 	if err != nil {
 		return nil, failed("reading the applied migrations", err)
 	}
@@ -94,16 +94,16 @@ func (s *Store) Migrations(ctx context.Context) ([]MigrationState, error) {
 
 // applied returns when each migration was applied, by name. The result is nil if the table of migrations does not
 // exist.
-func (s *Store) applied(ctx context.Context, db bun.IDB) (map[string]*time.Time, error) {
+func (d Database) applied(ctx context.Context, tx bun.IDB) (map[string]*time.Time, error) {
 	var tables int
-	if err := db.NewRaw(s.dialect.tableExists, "auroramesh_migrations").Scan(ctx, &tables); err != nil {
+	if err := tx.NewRaw(d.db.dialect.tableExists, "auroramesh_migrations").Scan(ctx, &tables); err != nil {
 		return nil, err
 	}
 	if tables == 0 {
 		return nil, nil
 	}
 	var rows []migrationRow
-	if err := db.NewSelect().Model(&rows).Scan(ctx); err != nil {
+	if err := tx.NewSelect().Model(&rows).Scan(ctx); err != nil {
 		return nil, err
 	}
 	done := make(map[string]*time.Time, len(rows))

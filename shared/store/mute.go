@@ -60,8 +60,13 @@ func (r muteRow) rule() federation.MuteRule {
 
 // MuteRules returns the mute rules, newest first. It includes those that hide nothing new because their time has passed.
 func (s *Store) MuteRules(ctx context.Context) ([]federation.MuteRule, error) {
+	return readMuteRules(ctx, s.db.reader)
+}
+
+// readMuteRules returns the mute rules that are not deleted, newest first.
+func readMuteRules(ctx context.Context, tx bun.IDB) ([]federation.MuteRule, error) {
 	var rows []muteRow
-	if err := s.reader.NewSelect().Model(&rows).Where("deleted_at IS NULL").OrderExpr("id DESC").Scan(ctx); err != nil {
+	if err := tx.NewSelect().Model(&rows).Where("deleted_at IS NULL").OrderExpr("id DESC").Scan(ctx); err != nil {
 		return nil, failed("listing the mute rules", err)
 	}
 	rules := make([]federation.MuteRule, len(rows))
@@ -77,9 +82,9 @@ func (s *Store) AddMuteRule(ctx context.Context, id string, n federation.NewMute
 	person := access.PersonOf(ctx)
 	row := newMuteRow(id, n, at)
 	row.Person, row.Verified = person.Name, person.Verified
-	err := s.piped(ctx, "adding a mute rule", func(ctx context.Context, p *pipe) error {
+	err := s.db.piped(ctx, "adding a mute rule", func(ctx context.Context, p *pipe) error {
 		// After the lock, each alert is either visible to ApplyMuteRules or compared with the rule when it arrives.
-		p.add(s.dialect.lockNewRecords()...)
+		p.lockNewRecords()
 		tx, err := p.flush(ctx)
 		if err != nil {
 			return err
@@ -100,8 +105,8 @@ func (s *Store) AddMuteRule(ctx context.Context, id string, n federation.NewMute
 // DeleteMuteRule ends a mute rule at once. [Store.ApplyMuteRules] returns its alerts to the queue.
 func (s *Store) DeleteMuteRule(ctx context.Context, id string, at time.Time) (federation.MuteRule, error) {
 	row := muteRow{ID: id}
-	err := s.piped(ctx, "deleting the mute rule "+id, func(ctx context.Context, p *pipe) error {
-		p.add(s.dialect.lockNewRecords()...) // a new alert must not be muted after its rule was deleted
+	err := s.db.piped(ctx, "deleting the mute rule "+id, func(ctx context.Context, p *pipe) error {
+		p.lockNewRecords() // a new alert must not be muted after its rule was deleted
 		tx, err := p.flush(ctx)
 		if err != nil {
 			return err
@@ -124,7 +129,7 @@ func (s *Store) DeleteMuteRule(ctx context.Context, id string, at time.Time) (fe
 
 // addMutesQuery adds the query of the mute rules that hide alerts at the given time to a pipe. The rules are available
 // after [pipe.flush].
-func (s *Store) addMutesQuery(p *pipe, at time.Time) *[]federation.MuteRule {
+func addMutesQuery(p *pipe, at time.Time) *[]federation.MuteRule {
 	rules := new([]federation.MuteRule)
 	const columns = "id, source, title, asset, ioc"
 	read := func(scan func(...any) error) error {
@@ -192,7 +197,7 @@ const (
 // replicas may call it at the same time.
 func (s *Store) ApplyMuteRules(ctx context.Context, own federation.SiteID, at time.Time) (more bool, err error) {
 	var rows []muteRow
-	if err := s.reader.NewSelect().Model(&rows).Where("next IS NOT NULL OR deleted_at IS NOT NULL").Order("id").Limit(1).Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Where("next IS NOT NULL OR deleted_at IS NOT NULL").Order("id").Limit(1).Scan(ctx); err != nil {
 		return false, failed("reading the mute rules", err)
 	}
 	switch {
@@ -215,7 +220,7 @@ func (s *Store) hideOpen(ctx context.Context, r muteRow, at time.Time) error {
 	}
 	var matching []string
 	rule := federation.NewMuteRules([]federation.MuteRule{r.rule()})
-	end, err := s.eachLocal(ctx, from, muteBatch, "NOT ("+closed+") AND muted_by = ''", func(a federation.Alert) {
+	end, err := eachLocal(ctx, s.db, from, muteBatch, "NOT ("+closed+") AND muted_by = ''", func(a federation.Alert) {
 		if a.CreatedAt.Before(r.Until.Time) && rule.Match(a) != "" {
 			matching = append(matching, a.ID)
 		}
@@ -223,8 +228,8 @@ func (s *Store) hideOpen(ctx context.Context, r muteRow, at time.Time) error {
 	if err != nil {
 		return err
 	}
-	return s.piped(ctx, "muting alerts", func(ctx context.Context, p *pipe) error {
-		p.add(s.dialect.lockNewRecords()...)
+	return s.db.piped(ctx, "muting alerts", func(ctx context.Context, p *pipe) error {
+		p.lockNewRecords()
 		tx, err := p.flush(ctx)
 		if err != nil {
 			return err
@@ -242,7 +247,7 @@ func (s *Store) hideOpen(ctx context.Context, r muteRow, at time.Time) error {
 		if !end.IsZero() {
 			now.Next = new(end.String())
 		}
-		muted, err := s.muteAll(ctx, tx, matching, rule, at)
+		muted, err := muteAll(ctx, tx, matching, rule, at)
 		if err != nil {
 			return err
 		}
@@ -255,14 +260,14 @@ func (s *Store) hideOpen(ctx context.Context, r muteRow, at time.Time) error {
 }
 
 // muteAll returns the rows of those alerts that are still open and match a rule, after muting them.
-func (s *Store) muteAll(ctx context.Context, tx bun.IDB, ids []string, rule federation.MuteRules,
+func muteAll(ctx context.Context, tx bun.IDB, ids []string, rule federation.MuteRules,
 	at time.Time) (muted []alertRow, err error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
 	var rows []alertRow
 	q := tx.NewSelect().Model(&rows).ExcludeColumn("raw_log").Where("id IN ?", bun.Tuple(ids)).Order("id")
-	if err := s.dialect.forUpdate(q).Scan(ctx); err != nil {
+	if err := forUpdate(q).Scan(ctx); err != nil {
 		return nil, err
 	}
 	shared, err := sharedAmong(ctx, tx, ids)
@@ -298,16 +303,16 @@ func sharedAmong(ctx context.Context, tx bun.IDB, ids []string) (map[string]bool
 // returnMuted returns the next alerts of a deleted rule to the queue. An alert that an active rule matches stays hidden
 // and belongs to that rule instead. After the last alert, returnMuted deletes the rule.
 func (s *Store) returnMuted(ctx context.Context, own federation.SiteID, r muteRow, at time.Time) error {
-	return s.piped(ctx, "returning muted alerts to the queue", func(ctx context.Context, p *pipe) error {
-		p.add(s.dialect.lockNewRecords()...)
-		active := s.addMutesQuery(p, at)
+	return s.db.piped(ctx, "returning muted alerts to the queue", func(ctx context.Context, p *pipe) error {
+		p.lockNewRecords()
+		active := addMutesQuery(p, at)
 		tx, err := p.flush(ctx)
 		if err != nil {
 			return err
 		}
 		var rows []alertRow
 		q := tx.NewSelect().Model(&rows).Where("muted_by = ?", r.ID).Where("muted_by <> ''").Order("id").Limit(unmuteBatch)
-		if err := s.dialect.forUpdate(q).Scan(ctx); err != nil {
+		if err := forUpdate(q).Scan(ctx); err != nil {
 			return err
 		}
 		var arrived []federation.Alert
@@ -339,8 +344,8 @@ func (s *Store) returnMuted(ctx context.Context, own federation.SiteID, r muteRo
 // eachLocal calls f for those of the next local alerts that fulfil a condition, newest first. It examines at most limit
 // alerts after the position from. The result end is the position of the last one, or zero if there are no older alerts. The
 // alerts have only the fields that a rule or a gate compares, and those that a list of alerts shows.
-func (s *Store) eachLocal(ctx context.Context, from federation.Cursor, limit int, condition string, f func(federation.Alert)) (end federation.Cursor, err error) {
-	err = s.read(ctx, "comparing alerts with rules", func(ctx context.Context, tx bun.Tx) error {
+func eachLocal(ctx context.Context, db *DB, from federation.Cursor, limit int, condition string, f func(federation.Alert)) (end federation.Cursor, err error) {
+	err = db.read(ctx, "comparing alerts with rules", func(ctx context.Context, tx bun.Tx) error {
 		next := func(q *bun.SelectQuery) *bun.SelectQuery {
 			return newest(inRange(q, federation.AlertQuery{After: from})).Where("origin_site IS NULL")
 		}
@@ -373,7 +378,7 @@ func (s *Store) PreviewMuteRule(ctx context.Context, n federation.NewMuteRule, s
 	preview := federation.MutePreview{Examples: []federation.Alert{}}
 	rule := federation.NewMuteRules([]federation.MuteRule{{ID: "preview", NewMuteRule: n}})
 	var open []string
-	end, err := s.eachLocal(ctx, federation.Cursor{}, s.searchLimits.counted, "muted_by = ''", func(a federation.Alert) {
+	end, err := eachLocal(ctx, s.db, federation.Cursor{}, s.db.searchLimits.counted, "muted_by = ''", func(a federation.Alert) {
 		isOpen, isRecent := !a.IsClosed(), !a.CreatedAt.Before(since)
 		if !isOpen && !isRecent || rule.Match(a) == "" {
 			return
@@ -395,7 +400,7 @@ func (s *Store) PreviewMuteRule(ctx context.Context, n federation.NewMuteRule, s
 		preview.ExaminedTo = &end.At
 	}
 	for ids := range slices.Chunk(open, muteBatch) {
-		shared, err := sharedAmong(ctx, s.reader, ids)
+		shared, err := sharedAmong(ctx, s.db.reader, ids)
 		if err != nil {
 			return preview, failed("reading which alerts were shared", err)
 		}

@@ -31,9 +31,9 @@ func init() {
 		}),
 		"MuteRules": one(func(ctx context.Context, s *Store) error { _, err := s.MuteRules(ctx); return err }),
 		"PreviewMuteRule": one(func(ctx context.Context, s *Store) error {
-			limits := s.searchLimits
-			defer func() { s.searchLimits = limits }()
-			s.searchLimits.counted = big / 20 // a small part of the table, as in a large one
+			limits := s.db.searchLimits
+			defer func() { s.db.searchLimits = limits }()
+			s.db.searchLimits.counted = big / 20 // a small part of the table, as in a large one
 			_, err := s.PreviewMuteRule(ctx, federation.NewMuteRule{Source: "wazuh"}, late)
 			return err
 		}),

@@ -192,6 +192,6 @@ func TestAlertThatActiveRuleMatchesIsNeverReleased(t *testing.T) {
 func emptyTables(t *testing.T, s *Store, tables ...string) {
 	t.Helper()
 	for _, table := range tables {
-		must(s.writer.ExecContext(t.Context(), "DELETE FROM "+table))(t)
+		must(s.db.writer.ExecContext(t.Context(), "DELETE FROM "+table))(t)
 	}
 }

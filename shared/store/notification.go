@@ -54,7 +54,7 @@ func (s *Store) AddNotifications(ctx context.Context, all []federation.Notificat
 			Target: n.Target, About: n.About, Kind: n.Kind, Label: n.Label, Rank: n.Rank, At: stamp(n.At), Body: string(n.Body),
 		}
 	}
-	return s.write(ctx, "storing notifications", func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "storing notifications", func(ctx context.Context, tx bun.Tx) error {
 		return insertAll(ctx, tx, rows, true, "", nil)
 	})
 }
@@ -73,8 +73,8 @@ type NotificationLimits struct {
 // nothing to send at the given time. Until [Store.FinishMessage] is called, the next call returns the same message.
 // The parameter id is the ID of a new message.
 func (s *Store) NextNotifications(ctx context.Context, target, id string, at time.Time, limits NotificationLimits) (m federation.NotificationMessage, state federation.NotificationTarget, err error) {
-	err = s.write(ctx, "reading the notifications for "+target, func(ctx context.Context, tx bun.Tx) error {
-		row, err := s.lockTarget(ctx, tx, target)
+	err = s.db.write(ctx, "reading the notifications for "+target, func(ctx context.Context, tx bun.Tx) error {
+		row, err := lockTarget(ctx, tx, target)
 		if state = row.State.V.NotificationTarget; err != nil || state.NextAt.After(at) {
 			return err
 		}
@@ -138,21 +138,21 @@ func assignMessage(ctx context.Context, tx bun.Tx, pending func(*bun.SelectQuery
 }
 
 // lockTarget returns the state of a target, and creates it if necessary. Other transactions wait until this one ends.
-func (s *Store) lockTarget(ctx context.Context, tx bun.Tx, target string) (*notificationTargetRow, error) {
+func lockTarget(ctx context.Context, tx bun.Tx, target string) (*notificationTargetRow, error) {
 	row := &notificationTargetRow{Target: target}
 	row.State.V.Name = target
 	if _, err := tx.NewInsert().Model(row).On("CONFLICT DO NOTHING").Exec(ctx); err != nil {
 		return row, err
 	}
-	return row, s.dialect.forUpdate(tx.NewSelect().Model(row).WherePK()).Scan(ctx)
+	return row, forUpdate(tx.NewSelect().Model(row).WherePK()).Scan(ctx)
 }
 
 // FinishMessage stores the result of an attempt to send a message. The function change updates the state of the target,
 // and returns whether the message needs no further attempt. If another replica has finished the message meanwhile,
 // nothing changes.
 func (s *Store) FinishMessage(ctx context.Context, target, id string, at time.Time, change func(*federation.NotificationTarget) (done bool)) error {
-	return s.write(ctx, "storing the result of a notification for "+target, func(ctx context.Context, tx bun.Tx) error {
-		row, err := s.lockTarget(ctx, tx, target)
+	return s.db.write(ctx, "storing the result of a notification for "+target, func(ctx context.Context, tx bun.Tx) error {
+		row, err := lockTarget(ctx, tx, target)
 		if err != nil || row.State.V.Message != id {
 			return err
 		}
@@ -170,7 +170,7 @@ func (s *Store) FinishMessage(ctx context.Context, target, id string, at time.Ti
 // NotificationTargets returns the state of the given targets, in the same order.
 func (s *Store) NotificationTargets(ctx context.Context, names []string) ([]federation.NotificationTarget, error) {
 	all := make([]federation.NotificationTarget, len(names))
-	err := s.read(ctx, "reading the state of notifications", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "reading the state of notifications", func(ctx context.Context, tx bun.Tx) error {
 		for i, name := range names {
 			var rows []notificationTargetRow
 			if err := tx.NewSelect().Model(&rows).Where("target = ?", name).Scan(ctx); err != nil {
@@ -194,7 +194,7 @@ func (s *Store) NotificationTargets(ctx context.Context, names []string) ([]fede
 // DeleteNotifications deletes up to limit notifications that were delivered or dropped before the given time. It also
 // deletes those that have waited since then, because their target is not in the file any more.
 func (s *Store) DeleteNotifications(ctx context.Context, before time.Time, limit int) (n int, err error) {
-	err = s.write(ctx, "deleting old notifications", func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.write(ctx, "deleting old notifications", func(ctx context.Context, tx bun.Tx) error {
 		old := tx.NewSelect().Model((*notificationRow)(nil)).Column("id").WhereOr("done_at < ?", stamp(before)).
 			WhereOr("done_at IS NULL AND at < ?", stamp(before)).Order("id").Limit(int64(limit))
 		res, err := tx.NewDelete().Model((*notificationRow)(nil)).Where("id IN (?)", old).Exec(ctx)
@@ -213,8 +213,8 @@ func (s *Store) LastRecordOf(ctx context.Context, source string) (time.Time, err
 		Created timestamp `bun:"created"`
 		Seen    timestamp `bun:"seen"`
 	}
-	newest := newest(s.reader.NewSelect().Model((*alertRow)(nil)).Column("created_at", "last_seen_at").Where("source = ?", source)).Limit(sourceAlerts)
-	err := s.reader.NewSelect().TableExpr("(?) AS c", newest).ColumnExpr("max(created_at) AS created, max(last_seen_at) AS seen").Scan(ctx, &last)
+	newest := newest(s.db.reader.NewSelect().Model((*alertRow)(nil)).Column("created_at", "last_seen_at").Where("source = ?", source)).Limit(sourceAlerts)
+	err := s.db.reader.NewSelect().TableExpr("(?) AS c", newest).ColumnExpr("max(created_at) AS created, max(last_seen_at) AS seen").Scan(ctx, &last)
 	if last.Seen.After(last.Created.Time) {
 		last.Created = last.Seen
 	}

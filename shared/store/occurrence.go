@@ -14,7 +14,7 @@ import (
 // returns only one record, because the others are stored at the origin.
 func (s *Store) Occurrences(ctx context.Context, id string) (federation.List[federation.Occurrence], error) {
 	list := federation.List[federation.Occurrence]{Limit: maxOccurrences, Items: []federation.Occurrence{}}
-	err := s.read(ctx, "reading the records of the alert "+id, func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "reading the records of the alert "+id, func(ctx context.Context, tx bun.Tx) error {
 		alert := alertRow{ID: id}
 		if err := tx.NewSelect().Model(&alert).WherePK().Scan(ctx); err != nil {
 			return named(err, id)
@@ -45,7 +45,7 @@ func (s *Store) Occurrences(ctx context.Context, id string) (federation.List[fed
 func (s *Store) AlertAssets(ctx context.Context, id string, page federation.Page) (federation.List[federation.AffectedAsset], error) {
 	page = page.WithDefaults()
 	list := federation.List[federation.AffectedAsset]{Skip: page.Skip, Limit: page.Limit, Items: []federation.AffectedAsset{}}
-	err := s.read(ctx, "reading the assets of the alert "+id, func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "reading the assets of the alert "+id, func(ctx context.Context, tx bun.Tx) error {
 		alert := alertRow{ID: id}
 		if err := tx.NewSelect().Model(&alert).ExcludeColumn("raw_log").WherePK().Scan(ctx); err != nil {
 			return named(err, id)
@@ -109,11 +109,10 @@ func updateAssets(p *pipe, before, after federation.Alert, at time.Time) error {
 // sends an old record of a deleted finding again, the site does not recognise the repetition and counts the record as
 // new.
 func (s *Store) DeleteFindings(ctx context.Context, before time.Time, limit int) (n int, err error) {
-	err = s.write(ctx, "deleting old findings", func(ctx context.Context, tx bun.Tx) error {
-		oldest := s.dialect.forUpdateSkipping(tx.NewSelect().Model((*findingRow)(nil)).ColumnExpr(s.dialect.rowAddress).
-			Where("seen_at < ?", stamp(before)).Order("seen_at").Limit(int64(limit)))
-		res, err := tx.NewDelete().Model((*findingRow)(nil)).Where(s.dialect.rowAddressIn, oldest).Exec(ctx)
-		n, err = affected(res, err)
+	err = s.db.write(ctx, "deleting old findings", func(ctx context.Context, tx bun.Tx) error {
+		n, err = deleteSome[findingRow](ctx, tx, func(q *bun.SelectQuery) *bun.SelectQuery {
+			return q.Where("seen_at < ?", stamp(before)).Order("seen_at").Limit(int64(limit))
+		})
 		return err
 	})
 	return n, err

@@ -67,7 +67,7 @@ const (
 // milliseconds formats d for a PostgreSQL setting.
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) + "ms" }
 
-func openPostgres(dsn string, limits Limits) (*Store, error) {
+func openPostgres(dsn string, limits Limits) (*DB, error) {
 	config, err := pgx.ParseConfig(dsn)
 	if err != nil { // do not wrap err: its text may contain the DSN
 		return nil, badDSN(dsn, "postgres://USER:PASSWORD@HOST:PORT/DATABASE with options such as ?sslmode=verify-full, each in the form that PostgreSQL knows, special characters in %XX form")
@@ -89,8 +89,8 @@ func openPostgres(dsn string, limits Limits) (*Store, error) {
 	return overPostgres(config, limits), nil
 }
 
-// overPostgres returns a store that connects to PostgreSQL with the given configuration.
-func overPostgres(config *pgx.ConnConfig, limits Limits) *Store {
+// overPostgres returns a database that connects to PostgreSQL with the given configuration.
+func overPostgres(config *pgx.ConnConfig, limits Limits) *DB {
 	afterConnect := setAfterConnect(config)
 	pool := stdlib.OpenDB(*config, stdlib.OptionAfterConnect(afterConnect))
 	pool.SetMaxOpenConns(limits.MaxOpen)
@@ -98,7 +98,7 @@ func overPostgres(config *pgx.ConnConfig, limits Limits) *Store {
 	pool.SetConnMaxIdleTime(limits.MaxIdleTime)
 	pool.SetConnMaxLifetime(limits.MaxLifetime)
 	db := bun.NewDB(pool, postgres.bun())
-	return &Store{searchLimits: defaultSearchLimits, dialect: postgres, reader: db, writer: db}
+	return &DB{searchLimits: defaultSearchLimits, dialect: postgres, reader: db, writer: db}
 }
 
 // sqliteSettings apply to every SQLite connection. synchronous(FULL) protects acknowledged alerts from a power failure.
@@ -106,7 +106,7 @@ func overPostgres(config *pgx.ConnConfig, limits Limits) *Store {
 // its first reads, and SQLite would fail it instead of waiting for the lock.
 const sqliteSettings = "?_txlock=immediate&_pragma=busy_timeout(5000)&_pragma=foreign_keys(1)&_pragma=synchronous(FULL)"
 
-func openSQLite(ctx context.Context, path string) (*Store, error) {
+func openSQLite(ctx context.Context, path string) (*DB, error) {
 	if path == ":memory:" {
 		// The database exists only as long as its connection, so the pool has exactly one.
 		pool, err := sql.Open("sqlite", "file::memory:"+sqliteSettings)
@@ -115,7 +115,7 @@ func openSQLite(ctx context.Context, path string) (*Store, error) {
 		}
 		pool.SetMaxOpenConns(1)
 		db := bun.NewDB(pool, sqlite.bun())
-		return &Store{searchLimits: defaultSearchLimits, dialect: sqlite, reader: db, writer: db}, nil
+		return &DB{searchLimits: defaultSearchLimits, dialect: sqlite, reader: db, writer: db}, nil
 	}
 	if path == "" || strings.HasPrefix(path, "//") || strings.ContainsRune(path, 0) {
 		return nil, badDSN("sqlite:"+path, "sqlite:PATH with the path of a file, e.g. sqlite:data/site.db or sqlite:/var/lib/auroramesh/site.db")
@@ -143,7 +143,7 @@ func openSQLite(ctx context.Context, path string) (*Store, error) {
 	conns := max(4, runtime.GOMAXPROCS(0))
 	readers.SetMaxOpenConns(conns)
 	readers.SetMaxIdleConns(conns)
-	return &Store{searchLimits: defaultSearchLimits, dialect: sqlite, reader: bun.NewDB(readers, sqlite.bun()), writer: bun.NewDB(writers, sqlite.bun())}, nil
+	return &DB{searchLimits: defaultSearchLimits, dialect: sqlite, reader: bun.NewDB(readers, sqlite.bun()), writer: bun.NewDB(writers, sqlite.bun())}, nil
 }
 
 // pingSQLite opens the first connection. It retries for 5 seconds: if two programs open a new file at the same time,

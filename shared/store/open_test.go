@@ -62,9 +62,9 @@ type pragmas struct {
 }
 
 func (p pragmas) scan(name string) (value string, err error) {
-	db := p.s.reader
+	db := p.s.db.reader
 	if p.writer {
-		db = p.s.writer
+		db = p.s.db.writer
 	}
 	return value, db.QueryRowContext(p.t.Context(), "PRAGMA "+name).Scan(&value)
 }
@@ -103,10 +103,10 @@ func TestUnreachablePostgresReturnsUnavailableError(t *testing.T) {
 func TestWriteToBusySQLiteReturnsUnavailableError(t *testing.T) {
 	f := fixture{"sqlite:" + filepath.Join(t.TempDir(), "x.db")}
 	s, other := f.migrated(t), f.open(t)
-	if _, err := s.writer.ExecContext(t.Context(), "PRAGMA busy_timeout = 1"); err != nil {
+	if _, err := s.db.writer.ExecContext(t.Context(), "PRAGMA busy_timeout = 1"); err != nil {
 		t.Fatal(err)
 	}
-	tx, err := other.writer.BeginTx(t.Context(), nil)
+	tx, err := other.db.writer.BeginTx(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,12 +124,12 @@ func TestWriteToBusySQLiteReturnsUnavailableError(t *testing.T) {
 func TestWriteToFullSQLiteIsUnavailableUntilSpaceIsFree(t *testing.T) {
 	s := fixture{"sqlite:" + filepath.Join(t.TempDir(), "x.db")}.migrated(t)
 	var pages int
-	if err := s.writer.QueryRowContext(t.Context(), "PRAGMA page_count").Scan(&pages); err != nil {
+	if err := s.db.writer.QueryRowContext(t.Context(), "PRAGMA page_count").Scan(&pages); err != nil {
 		t.Fatal(err)
 	}
 	allow := func(n int) {
 		t.Helper()
-		if _, err := s.writer.ExecContext(t.Context(), fmt.Sprintf("PRAGMA max_page_count = %d", n)); err != nil {
+		if _, err := s.db.writer.ExecContext(t.Context(), fmt.Sprintf("PRAGMA max_page_count = %d", n)); err != nil {
 			t.Fatal(err)
 		}
 	}

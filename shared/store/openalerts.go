@@ -15,7 +15,7 @@ import (
 // [federation.MaxCountedAlerts] alerts.
 func (s *Store) OpenAlerts(ctx context.Context, own federation.SiteID) (federation.OpenAlertsList, error) {
 	list := federation.OpenAlertsList{Items: []federation.OpenAlerts{}}
-	err := s.read(ctx, "counting open alerts", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "counting open alerts", func(ctx context.Context, tx bun.Tx) error {
 		sites := map[federation.SiteID]federation.OpenAlerts{}
 		for _, severity := range []federation.Severity{federation.Critical, federation.High} {
 			var rows []struct {
@@ -26,7 +26,7 @@ func (s *Store) OpenAlerts(ctx context.Context, own federation.SiteID) (federati
 			}
 			newest := newest(tx.NewSelect().Model((*alertRow)(nil)).
 				Column("origin_site", "origin_status", "status", "retracted_at", "raised_at", "created_at", "muted_by").
-				Where("severity = ?", severity)).Limit(int64(s.searchLimits.counted))
+				Where("severity = ?", severity)).Limit(int64(s.db.searchLimits.counted))
 			const isOpen = "muted_by = '' AND retracted_at IS NULL AND COALESCE(origin_status, status) NOT IN ('resolved', 'false_positive')"
 			err := tx.NewSelect().TableExpr("(?) AS c", newest).ColumnExpr("COALESCE(origin_site, ?) AS site", own).
 				ColumnExpr("sum(CASE WHEN "+isOpen+" THEN 1 ELSE 0 END) AS alerts").
@@ -50,7 +50,7 @@ func (s *Store) OpenAlerts(ctx context.Context, own federation.SiteID) (federati
 				}
 				sites[r.Site] = o
 			}
-			list.More = list.More || read >= s.searchLimits.counted
+			list.More = list.More || read >= s.db.searchLimits.counted
 		}
 		for _, o := range sites {
 			list.Items = append(list.Items, o)

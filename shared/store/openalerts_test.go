@@ -38,7 +38,7 @@ func openAlertsAreCountedBySite(t *testing.T, f fixture) {
 	equal(t, "by site", list, federation.OpenAlertsList{Items: []federation.OpenAlerts{
 		{Site: own.ID, Critical: 2, High: 1, OldestCritical: &oldest}, {Site: "site-b", Critical: 1, OldestCritical: &raised},
 	}})
-	s.searchLimits.counted = 3
+	s.db.searchLimits.counted = 3
 	if !must(s.OpenAlerts(t.Context(), own.ID))(t).More {
 		t.Error("the list does not say that older alerts are missing")
 	}

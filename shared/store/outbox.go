@@ -195,7 +195,7 @@ func deleteUnpublished(ctx context.Context, tx bun.IDB, alertID string, before i
 // Outbox returns up to limit messages in the order in which they are published: by priority, then by age.
 func (s *Store) Outbox(ctx context.Context, limit int) ([]Queued, error) {
 	var rows []outboxRow
-	if err := waiting(s.reader.NewSelect().Model(&rows), limit).Scan(ctx); err != nil {
+	if err := waiting(s.db.reader.NewSelect().Model(&rows), limit).Scan(ctx); err != nil {
 		return nil, failed("reading the outbox", err)
 	}
 	return queuedOf(rows), nil
@@ -272,9 +272,9 @@ func (s *Store) Published(ctx context.Context, at time.Time, done []Confirmed) (
 		deleted[id] = true
 		return err
 	}
-	err = s.piped(ctx, "clearing the outbox", func(_ context.Context, p *pipe) error {
+	err = s.db.piped(ctx, "clearing the outbox", func(_ context.Context, p *pipe) error {
 		// The commit need not wait for the disk: if a crash undoes it, the messages are published again with the same IDs.
-		p.add(s.dialect.asyncCommit()...)
+		p.asyncCommit()
 		p.add(statement{
 			query: "DELETE FROM outbox WHERE id = ANY($1) RETURNING id", args: []any{ids}, unprepared: true, row: readID,
 			alone: func(ctx context.Context, tx bun.Tx) error {
@@ -307,7 +307,7 @@ type Place struct {
 // copies for single peers.
 func (s *Store) Places(ctx context.Context, alertID string, before int) ([]Place, error) {
 	var rows []publishedRow
-	if err := s.reader.NewSelect().Model(&rows).Where("alert_id = ?", alertID).Where("version < ?",
+	if err := s.db.reader.NewSelect().Model(&rows).Where("alert_id = ?", alertID).Where("version < ?",
 		before).Order("sequence").Scan(ctx); err != nil {
 		return nil, failed("reading the stream positions of an alert", err)
 	}
@@ -362,7 +362,7 @@ func (s *Store) Sharings(ctx context.Context, alertIDs []string, recipients ...f
 	matching := func(q *bun.SelectQuery) *bun.SelectQuery {
 		return q.Where("alert_id IN ?", bun.Tuple(alertIDs)).Where("peer IN ?", bun.Tuple(recipients))
 	}
-	err := s.read(ctx, "reading the publication state of alerts", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "reading the publication state of alerts", func(ctx context.Context, tx bun.Tx) error {
 		var rows []publishedRow
 		if err := matching(tx.NewSelect().Model(&rows)).OrderExpr("version, published_at, sequence").Scan(ctx); err != nil {
 			return err
@@ -389,7 +389,7 @@ func (s *Store) Sharings(ctx context.Context, alertIDs []string, recipients ...f
 // outbox is empty.
 func (s *Store) OutboxDepth(ctx context.Context) (n int, oldest *time.Time, err error) {
 	var since timestamp
-	err = s.reader.NewSelect().Model((*outboxRow)(nil)).ColumnExpr("count(*), min(queued_at)").Scan(ctx, &n, &since)
+	err = s.db.reader.NewSelect().Model((*outboxRow)(nil)).ColumnExpr("count(*), min(queued_at)").Scan(ctx, &n, &since)
 	if err != nil {
 		return 0, nil, failed("measuring the outbox", err)
 	}

@@ -76,7 +76,7 @@ func (s *Store) RecordPeerRejections(ctx context.Context, rs []PeerRejection) er
 			newest = r.At
 		}
 	}
-	return s.write(ctx, "recording rejections by peers", func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "recording rejections by peers", func(ctx context.Context, tx bun.Tx) error {
 		if _, err := insert(ctx, tx, &rows); err != nil {
 			return err
 		}
@@ -88,7 +88,7 @@ func (s *Store) RecordPeerRejections(ctx context.Context, rs []PeerRejection) er
 // DeletePeerRejections deletes the rejections of alerts that were published and rejected in the given period. Call it
 // after reconciliation has shown that the peer has stored all alerts of that period.
 func (s *Store) DeletePeerRejections(ctx context.Context, peer federation.SiteID, from, until time.Time) error {
-	_, err := s.writer.NewDelete().Model((*peerRejectionRow)(nil)).Where("peer = ?", peer).Where("alert_id <> ''").
+	_, err := s.db.writer.NewDelete().Model((*peerRejectionRow)(nil)).Where("peer = ?", peer).Where("alert_id <> ''").
 		Where("published_at >= ?", stamp(from)).Where("published_at < ?", stamp(until)).Where("at < ?", stamp(until)).Exec(ctx)
 	return failed("deleting the rejections by "+string(peer), err)
 }
@@ -97,7 +97,7 @@ func (s *Store) DeletePeerRejections(ctx context.Context, peer federation.SiteID
 // sequence.
 func (s *Store) PeerRejections(ctx context.Context, alertID string, sequence uint64) ([]PeerRejection, error) {
 	var rows []peerRejectionRow
-	err := s.reader.NewSelect().Model(&rows).Where("alert_id = ?", alertID).Where("sequence = ?", int64(sequence)).OrderExpr("at, peer").Scan(ctx)
+	err := s.db.reader.NewSelect().Model(&rows).Where("alert_id = ?", alertID).Where("sequence = ?", int64(sequence)).OrderExpr("at, peer").Scan(ctx)
 	if err != nil {
 		return nil, failed("reading the rejections of the alert "+alertID, err)
 	}
@@ -118,8 +118,8 @@ type StreamPart struct {
 // RejectingPeers returns the peers that rejected any message whose stream sequence is in the given range.
 func (s *Store) RejectingPeers(ctx context.Context, first, last uint64) (map[federation.SiteID]bool, error) {
 	var peers []federation.SiteID
-	one := s.reader.NewSelect().Model((*peerRejectionRow)(nil)).ColumnExpr("1").Where("r.peer = s.id").Where("r.sequence BETWEEN ? AND ?", int64(first), int64(last))
-	if err := s.reader.NewSelect().Model((*siteRow)(nil)).Column("id").Where("EXISTS (?)", one).Scan(ctx, &peers); err != nil {
+	one := s.db.reader.NewSelect().Model((*peerRejectionRow)(nil)).ColumnExpr("1").Where("r.peer = s.id").Where("r.sequence BETWEEN ? AND ?", int64(first), int64(last))
+	if err := s.db.reader.NewSelect().Model((*siteRow)(nil)).Column("id").Where("EXISTS (?)", one).Scan(ctx, &peers); err != nil {
 		return nil, failed("reading the peers that rejected alerts", err)
 	}
 	rejecting := make(map[federation.SiteID]bool, len(peers))
@@ -134,7 +134,7 @@ func (s *Store) CountPeerRejections(ctx context.Context, peer federation.SiteID,
 	if len(h.Subjects) == 0 {
 		return 0, nil
 	}
-	n, err := s.reader.NewSelect().Model((*peerRejectionRow)(nil)).Where("peer = ?", peer).
+	n, err := s.db.reader.NewSelect().Model((*peerRejectionRow)(nil)).Where("peer = ?", peer).
 		Where("sequence BETWEEN ? AND ?", int64(h.First), int64(h.Last)).
 		Where("published_at >= ?", stamp(h.Since)).Where("subject IN ?", bun.Tuple(h.Subjects)).Count(ctx)
 	if err != nil {

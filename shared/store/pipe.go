@@ -20,6 +20,7 @@ import (
 // together with BEGIN before the first statement and COMMIT after the last. SQLite runs in this process and executes
 // them one by one.
 type pipe struct {
+	db      *DB
 	conn    bun.Conn // PostgreSQL only
 	tx      bun.Tx   // SQLite only
 	pipes   bool     // set if the database is PostgreSQL
@@ -47,10 +48,10 @@ const abortTime = 5 * time.Second
 
 // piped runs f in a read-write transaction through a [pipe]. The transaction also stores the audit record that ctx
 // contains; see [access.ChangeRecord]. The parameter doing describes the operation in errors.
-func (s *Store) piped(ctx context.Context, doing string, f func(context.Context, *pipe) error) error {
-	if !s.dialect.supportsPipelining {
-		return s.write(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
-			p := &pipe{tx: tx}
+func (db *DB) piped(ctx context.Context, doing string, f func(context.Context, *pipe) error) error {
+	if !db.dialect.supportsPipelining {
+		return db.write(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
+			p := &pipe{db: db, tx: tx}
 			if err := f(ctx, p); err != nil {
 				return err
 			}
@@ -60,11 +61,11 @@ func (s *Store) piped(ctx context.Context, doing string, f func(context.Context,
 	}
 	record := access.ChangeRecordOf(ctx)
 	if !record.Pending() {
-		return failed(doing, s.onConn(ctx, f))
+		return failed(doing, db.onConn(ctx, f))
 	}
-	err := s.onConn(ctx, func(ctx context.Context, p *pipe) error {
-		p.add(s.dialect.lockNewRecords()...) // the same order as in RaiseAlerts, so that two transactions never wait for each other
-		head, isStored := s.lockAudit(p), false
+	err := db.onConn(ctx, func(ctx context.Context, p *pipe) error {
+		p.lockNewRecords() // the same order as in RaiseAlerts, so that two transactions never wait for each other
+		head, isStored := lockAudit(p), false
 		p.add(statement{
 			query: "SELECT EXISTS (SELECT 1 FROM audit WHERE id = $1)", args: []any{record.Entry().ID},
 			row: func(scan func(...any) error) error { return scan(&isStored) },
@@ -75,7 +76,7 @@ func (s *Store) piped(ctx context.Context, doing string, f func(context.Context,
 		if _, err := p.flush(ctx); err != nil || isStored {
 			return err
 		}
-		return s.appendRecords(p, *head, []access.Entry{record.Entry()})
+		return appendRecords(p, *head, []access.Entry{record.Entry()})
 	})
 	if err == nil {
 		record.SetStored()
@@ -84,26 +85,26 @@ func (s *Store) piped(ctx context.Context, doing string, f func(context.Context,
 }
 
 // readPiped calls the function add, which queues queries in a [pipe]. It then runs them in one read-only transaction.
-func (s *Store) readPiped(ctx context.Context, doing string, add func(*pipe)) error {
-	if !s.dialect.supportsPipelining {
-		return s.read(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
-			p := &pipe{tx: tx}
+func (db *DB) readPiped(ctx context.Context, doing string, add func(*pipe)) error {
+	if !db.dialect.supportsPipelining {
+		return db.read(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
+			p := &pipe{db: db, tx: tx}
 			add(p)
 			_, err := p.flush(ctx)
 			return err
 		})
 	}
-	return failed(doing, s.onConn(ctx, func(_ context.Context, p *pipe) error { add(p); return nil }))
+	return failed(doing, db.onConn(ctx, func(_ context.Context, p *pipe) error { add(p); return nil }))
 }
 
-// onConn runs f in a transaction of PostgreSQL; see [Store.piped].
-func (s *Store) onConn(ctx context.Context, f func(context.Context, *pipe) error) (err error) {
-	conn, err := s.writer.Conn(ctx)
+// onConn runs f in a transaction of PostgreSQL; see [DB.piped].
+func (db *DB) onConn(ctx context.Context, f func(context.Context, *pipe) error) (err error) {
+	conn, err := db.writer.Conn(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }() // returns it to the pool, which drops a broken one and one with an open transaction
-	p := &pipe{conn: conn, pipes: true}
+	p := &pipe{db: db, conn: conn, pipes: true}
 	if err = f(ctx, p); err == nil && (p.begun || len(p.waiting) > 0) {
 		p.add(statement{query: commit})
 		_, err = p.flush(ctx)
@@ -118,6 +119,22 @@ func (s *Store) onConn(ctx context.Context, f func(context.Context, *pipe) error
 
 // add queues statements.
 func (p *pipe) add(s ...statement) { p.waiting = append(p.waiting, s...) }
+
+// lockNewRecords queues the lock with which replicas store records one after the other. This is necessary because each
+// replica must see the alerts that the previous one has stored. SQLite needs no such lock. Its number is arbitrary.
+func (p *pipe) lockNewRecords() {
+	if p.pipes {
+		p.add(statement{query: "SELECT pg_advisory_xact_lock(4707111424)"})
+	}
+}
+
+// asyncCommit disables synchronous commit for the transaction, which may then be lost in a crash. SQLite always commits
+// synchronously.
+func (p *pipe) asyncCommit() {
+	if p.pipes {
+		p.add(statement{query: "SET LOCAL synchronous_commit = off"})
+	}
+}
 
 // flush sends the queued statements and reads their results. With the returned tx, the caller can run further queries
 // of the same transaction immediately.
@@ -175,18 +192,17 @@ func (p *pipe) send(ctx context.Context, driver any, next []statement) error {
 	return pg.SendBatch(ctx, batch).Close()
 }
 
-// fixedQuery returns the statement for a query whose text never changes. The text includes all values. It is built once
-// per name.
-func (s *Store) fixedQuery(name string, build func() *bun.SelectQuery, row func(scan func(...any) error) error) statement {
-	kept, _ := s.texts.Load(name)
+// addFixed queues a query whose text never changes. The text includes all values. It is built once per name.
+func (p *pipe) addFixed(name string, build func(bun.IDB) *bun.SelectQuery, row func(scan func(...any) error) error) {
+	kept, _ := p.db.texts.Load(name)
 	text, ok := kept.(string)
 	if !ok {
-		text = build().String()
-		s.texts.Store(name, text)
+		text = build(p.db.writer).String()
+		p.db.texts.Store(name, text)
 	}
-	return statement{query: text, row: row, alone: func(ctx context.Context, tx bun.Tx) error {
-		return readRows(build().Conn(tx).Rows(ctx))(row)
-	}}
+	p.add(statement{query: text, row: row, alone: func(ctx context.Context, tx bun.Tx) error {
+		return readRows(build(tx).Rows(ctx))(row)
+	}})
 }
 
 // readRows returns a function that calls row for each row of a result.

@@ -15,12 +15,12 @@ func pipeCommitsAllOrNothing(t *testing.T, f fixture) {
 	s := f.migrated(t)
 	errAbort := errors.New("abort")
 	note := func(id string, then func(context.Context, *pipe) error) error {
-		return s.piped(t.Context(), "noting "+id, func(ctx context.Context, p *pipe) error {
-			head := s.lockAudit(p)
+		return s.db.piped(t.Context(), "noting "+id, func(ctx context.Context, p *pipe) error {
+			head := lockAudit(p)
 			if _, err := p.flush(ctx); err != nil {
 				return err
 			}
-			if err := s.appendRecords(p, *head, []access.Entry{entry(id)}); err != nil {
+			if err := appendRecords(p, *head, []access.Entry{entry(id)}); err != nil {
 				return err
 			}
 			return then(ctx, p)
@@ -51,7 +51,7 @@ func pipeCommitsAllOrNothing(t *testing.T, f fixture) {
 			end()
 			_, err := p.flush(ended)
 			return err
-		}); s.dialect.supportsPipelining && !errors.Is(err, context.Canceled) {
+		}); s.db.dialect.supportsPipelining && !errors.Is(err, context.Canceled) {
 			t.Fatalf("after a cancelled context: %v", err)
 		}
 	}
@@ -61,16 +61,16 @@ func pipeCommitsAllOrNothing(t *testing.T, f fixture) {
 			_, _ = tx.ExecContext(ctx, "SELECT nothing") // ignores the error
 		}
 		return err
-	}); s.dialect.supportsPipelining && err == nil {
+	}); s.db.dialect.supportsPipelining && err == nil {
 		t.Error("no error although the transaction was not committed")
 	}
-	if s.dialect.supportsPipelining {
+	if s.db.dialect.supportsPipelining {
 		equal(t, "records", len(must(s.Audit(t.Context(), 0, 10))(t)), 0)
 	}
 	if err := note("committed", fine); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.piped(t.Context(), "doing nothing", fine); err != nil {
+	if err := s.db.piped(t.Context(), "doing nothing", fine); err != nil {
 		t.Errorf("an empty pipe: %v", err)
 	}
 	equal(t, "the newest record", must(s.Audit(t.Context(), 0, 1))(t)[0].ID, "committed")

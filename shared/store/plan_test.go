@@ -60,11 +60,11 @@ func grown() map[reflect.Type]map[string]string {
 func grow(t *testing.T, s *Store) {
 	t.Helper()
 	later := "+ i * 1000000"
-	if s.dialect.name == "postgres" {
+	if s.db.dialect.name == "postgres" {
 		later = "+ i * interval '1 second'"
 	}
 	for row, values := range grown() {
-		table := s.writer.Table(row)
+		table := s.db.writer.Table(row)
 		var columns, copies []string
 		for _, f := range table.Fields {
 			value, ok := values[f.Name]
@@ -77,10 +77,10 @@ func grow(t *testing.T, s *Store) {
 			columns, copies = append(columns, f.Name), append(copies, strings.Replace(value, "later", later, 1))
 		}
 		var rows int
-		if err := s.writer.NewRaw("SELECT count(*) FROM ?", bun.Ident(table.Name)).Scan(t.Context(), &rows); err != nil || rows == 0 {
+		if err := s.db.writer.NewRaw("SELECT count(*) FROM ?", bun.Ident(table.Name)).Scan(t.Context(), &rows); err != nil || rows == 0 {
 			t.Fatalf("%s has %d rows to be copied: %v", table.Name, rows, err)
 		}
-		if _, err := s.writer.ExecContext(t.Context(), fmt.Sprintf(
+		if _, err := s.db.writer.ExecContext(t.Context(), fmt.Sprintf(
 			"INSERT INTO %s (%s) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) SELECT %s FROM %s, n",
 			table.Name, strings.Join(columns, ", "), big/rows, strings.Join(copies, ", "), table.Name)); err != nil {
 			t.Fatalf("growing %s: %v", table.Name, err)
@@ -94,20 +94,20 @@ func grow(t *testing.T, s *Store) {
 func analyse(t *testing.T, s *Store) {
 	t.Helper()
 	statements := []string{"ANALYZE"}
-	if s.dialect.name == "postgres" {
+	if s.db.dialect.name == "postgres" {
 		statements = []string{"DO $$ BEGIN SET LOCAL synchronous_commit = on; PERFORM pg_current_xact_id(); END $$", "VACUUM ANALYZE"}
 	}
 	for end := time.Now().Add(30 * time.Second); ; {
 		for _, statement := range statements {
-			if _, err := s.writer.ExecContext(t.Context(), statement); err != nil {
+			if _, err := s.db.writer.ExecContext(t.Context(), statement); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if s.dialect.name != "postgres" {
+		if s.db.dialect.name != "postgres" {
 			return
 		}
 		var unseen int
-		err := s.writer.NewRaw("SELECT count(*) FROM pg_class WHERE relkind = 'r' AND relname IN ? AND relallvisible < relpages / 2", bun.Tuple(slices.Collect(maps.Keys(bigTables)))).Scan(t.Context(), &unseen)
+		err := s.db.writer.NewRaw("SELECT count(*) FROM pg_class WHERE relkind = 'r' AND relname IN ? AND relallvisible < relpages / 2", bun.Tuple(slices.Collect(maps.Keys(bigTables)))).Scan(t.Context(), &unseen)
 		if err != nil || time.Now().After(end) {
 			t.Fatalf("%d tables have rows that other transactions cannot see: %v", unseen, err)
 		}
@@ -171,13 +171,16 @@ func (n *statements) take() []sentQuery {
 func watched(t *testing.T, f fixture, s *Store, sent *statements) *Store {
 	t.Helper()
 	w := f.open(t)
-	if s.dialect.supportsPipelining {
+	if s.db.dialect.supportsPipelining {
 		config := must(pgx.ParseConfig(f.dsn))(t)
 		config.DefaultQueryExecMode, config.Tracer = pgx.QueryExecModeExec, sent
-		w = overPostgres(config, DefaultLimits)
-		t.Cleanup(func() { _ = w.Close() }) // the test is over
+		traced, unused := overPostgres(config, DefaultLimits), w.db.writer
+		w.db.writer, w.db.reader = traced.writer, traced.reader
+		if err := unused.Close(); err != nil {
+			t.Fatal(err)
+		}
 	}
-	w.writer, w.reader = w.writer.WithQueryHook(sent), w.reader.WithQueryHook(sent)
+	w.db.writer, w.db.reader = w.db.writer.WithQueryHook(sent), w.db.reader.WithQueryHook(sent)
 	return w
 }
 
@@ -221,9 +224,9 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *St
 		}),
 		"OpenAlerts": one(func(ctx context.Context, s *Store) error { _, err := s.OpenAlerts(ctx, own.ID); return err }),
 		"CountWork": one(func(ctx context.Context, s *Store) error {
-			limits := s.searchLimits
-			defer func() { s.searchLimits = limits }()
-			s.searchLimits.counted = big / 20 // a small part of the table, as in a large one
+			limits := s.db.searchLimits
+			defer func() { s.db.searchLimits = limits }()
+			s.db.searchLimits.counted = big / 20 // a small part of the table, as in a large one
 			_, err := s.CountWork(ctx)
 			return err
 		}),

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -62,19 +63,26 @@ func (p Policy) State(publisher federation.SiteID, gates federation.Gates) feder
 	return state
 }
 
+// policyInForce knows whose policies this site applies, and caches the rules of the current one.
+type policyInForce struct {
+	publisher federation.SiteID // see [Store.FollowPolicy]
+	mayWiden  bool
+	last      atomic.Pointer[policyRules] // the rules that were last read, or nil
+}
+
 // FollowPolicy sets from which site this site applies policies, and whether they may share more than the own settings. It
 // must be called before the store is used.
 func (s *Store) FollowPolicy(publisher federation.SiteID, mayWiden bool) {
-	s.publisher, s.mayWiden = publisher, mayWiden
+	s.inForce.publisher, s.inForce.mayWiden = publisher, mayWiden
 }
 
 // Publisher returns the site whose policies this site applies, or an empty ID.
-func (s *Store) Publisher() federation.SiteID { return s.publisher }
+func (s *Store) Publisher() federation.SiteID { return s.inForce.publisher }
 
 // Policy returns the policy that this site applies.
 func (s *Store) Policy(ctx context.Context) (Policy, error) {
 	row := policyRow{One: 1}
-	if err := s.reader.NewSelect().Model(&row).WherePK().Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&row).WherePK().Scan(ctx); err != nil {
 		return Policy{}, failed("reading the policy", err)
 	}
 	return row.policy(), nil
@@ -100,14 +108,14 @@ type policyRules struct {
 	severity federation.SeverityRules
 }
 
-// addPolicyQuery adds the query of the policy in force to a pipe. After [pipe.flush], the result points to its rules, or to
+// addQuery adds the query of the policy in force to a pipe. After [pipe.flush], the result points to its rules, or to
 // nil if the site applies no policy. The database returns the rules only if they have changed since the last query.
-func (s *Store) addPolicyQuery(p *pipe) **policyRules {
+func (f *policyInForce) addQuery(p *pipe) **policyRules {
 	rules := new(*policyRules)
-	if s.publisher == "" {
+	if f.publisher == "" {
 		return rules
 	}
-	known := cmp.Or(s.policy.Load(), &policyRules{})
+	known := cmp.Or(f.last.Load(), &policyRules{})
 	read := func(scan func(...any) error) error {
 		var row policyRow
 		if err := scan(&row.EntryID, &row.Number, &row.Rules); err != nil {
@@ -115,19 +123,19 @@ func (s *Store) addPolicyQuery(p *pipe) **policyRules {
 		}
 		if *rules = known; row.EntryID != known.entryID {
 			*rules = &policyRules{
-				row.EntryID, federation.PolicyGate{Number: row.Number, GateSetting: row.Rules.V.Gate, MayWiden: s.mayWiden},
+				row.EntryID, federation.PolicyGate{Number: row.Number, GateSetting: row.Rules.V.Gate, MayWiden: f.mayWiden},
 				federation.NewSeverityRules(row.Rules.V.Severity),
 			}
-			s.policy.Store(*rules)
+			f.last.Store(*rules)
 		}
 		return nil
 	}
 	p.add(statement{
 		query: "SELECT entry_id, number, CASE WHEN entry_id = $1 THEN '{}' ELSE rules END FROM policy WHERE number > 0 AND publisher = $2",
-		args:  []any{known.entryID, string(s.publisher)}, row: read,
+		args:  []any{known.entryID, string(f.publisher)}, row: read,
 		alone: func(ctx context.Context, tx bun.Tx) error {
 			q := tx.NewSelect().Model((*policyRow)(nil)).Column("entry_id", "number").
-				ColumnExpr("CASE WHEN entry_id = ? THEN '{}' ELSE rules END", known.entryID).Where("number > 0").Where("publisher = ?", s.publisher)
+				ColumnExpr("CASE WHEN entry_id = ? THEN '{}' ELSE rules END", known.entryID).Where("number > 0").Where("publisher = ?", f.publisher)
 			return readRows(q.Rows(ctx))(read)
 		},
 	})
@@ -142,6 +150,11 @@ func (r *policyRules) policyGate() *federation.PolicyGate {
 	return &r.gate
 }
 
+// rate returns the severity that the policy gives to an alert.
+func (r *policyRules) rate(a federation.Alert) federation.Severity {
+	return r.gate.Severity(r.severity, a)
+}
+
 // rateRecords returns the records with the severities that the policy sets. It does not change all.
 func rateRecords(all []NewRecord, rules *policyRules) []NewRecord {
 	if rules == nil {
@@ -149,7 +162,7 @@ func rateRecords(all []NewRecord, rules *policyRules) []NewRecord {
 	}
 	isCopy := false
 	for i, r := range all {
-		s := rules.gate.Severity(rules.severity, r.Record.Alert)
+		s := rules.rate(r.Record.Alert)
 		if s == r.Record.Severity {
 			continue
 		}
@@ -164,8 +177,8 @@ func rateRecords(all []NewRecord, rules *policyRules) []NewRecord {
 // PublishPolicy adds a policy to the site log, so that all sites receive it. It returns the entry with the number of the
 // policy: 1 + the highest number that any site has reported. The author is the person whose request ctx serves.
 func (s *Store) PublishPolicy(ctx context.Context, own federation.SiteID, name string, files []federation.PolicyFile, at time.Time) (e federation.Entry, err error) {
-	err = s.write(ctx, "publishing a policy", func(ctx context.Context, tx bun.Tx) error {
-		head, err := s.lockLog(ctx, tx)
+	err = s.db.write(ctx, "publishing a policy", func(ctx context.Context, tx bun.Tx) error {
+		head, err := lockLog(ctx, tx)
 		if err != nil {
 			return err
 		}
@@ -191,7 +204,7 @@ func (s *Store) PublishPolicy(ctx context.Context, own federation.SiteID, name s
 
 // HighestPolicy returns the highest number of a policy that any site has reported.
 func (s *Store) HighestPolicy(ctx context.Context, own federation.SiteID) (int64, error) {
-	n, err := highestPolicy(ctx, s.reader, own)
+	n, err := highestPolicy(ctx, s.db.reader, own)
 	return n, failed("reading the numbers of the policies", err)
 }
 
@@ -246,14 +259,14 @@ func endOldPolicies(ctx context.Context, tx bun.IDB, added []federation.Entry, a
 // NewestPolicy returns the entry with the newest policy of the site whose policies this site applies, or nil if there is
 // none. isComplete is false while this site has not read the whole log of the publisher, which may contain a newer one.
 func (s *Store) NewestPolicy(ctx context.Context, own federation.SiteID) (newest *federation.Entry, isComplete bool, err error) {
-	err = s.read(ctx, "looking for a policy", func(ctx context.Context, tx bun.Tx) error {
-		entries, err := entriesAbout(ctx, tx, federation.AboutPolicies(s.publisher))
+	err = s.db.read(ctx, "looking for a policy", func(ctx context.Context, tx bun.Tx) error {
+		entries, err := entriesAbout(ctx, tx, federation.AboutPolicies(s.inForce.publisher))
 		newest = federation.NewestPolicy(entries)
-		if isComplete = s.publisher == own; err != nil || isComplete {
+		if isComplete = s.inForce.publisher == own; err != nil || isComplete {
 			return err
 		}
 		var peers []logPeerRow
-		err = tx.NewSelect().Model(&peers).Column("read_upto", "announced").Where("peer = ?", s.publisher).Scan(ctx)
+		err = tx.NewSelect().Model(&peers).Column("read_upto", "announced").Where("peer = ?", s.inForce.publisher).Scan(ctx)
 		isComplete = len(peers) == 1 && peers[0].Announced != nil && peers[0].Read >= *peers[0].Announced
 		return err
 	})
@@ -264,14 +277,14 @@ func (s *Store) NewestPolicy(ctx context.Context, own federation.SiteID) (newest
 // It does nothing if the site applies this policy or a newer one of the same publisher.
 func (s *Store) ApplyPolicy(ctx context.Context, e federation.Entry, rules federation.Policy, at time.Time) error {
 	body, _ := e.Policy()
-	return s.piped(ctx, "applying a policy", func(ctx context.Context, p *pipe) error {
-		p.add(s.dialect.lockNewRecords()...) // after the lock, each new alert is compared with the new rules
+	return s.db.piped(ctx, "applying a policy", func(ctx context.Context, p *pipe) error {
+		p.lockNewRecords() // after the lock, each new alert is compared with the new rules
 		tx, err := p.flush(ctx)
 		if err != nil {
 			return err
 		}
 		row := policyRow{One: 1}
-		if err := s.dialect.forUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx); err != nil {
+		if err := forUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx); err != nil {
 			return err
 		}
 		if !row.policy().IsReplacedBy(e) {
@@ -293,8 +306,8 @@ func (s *Store) ApplyPolicy(ctx context.Context, e federation.Entry, rules feder
 
 // EndPolicy lets this site apply no policy from now on. It reports whether there was one.
 func (s *Store) EndPolicy(ctx context.Context, at time.Time) (ended bool, err error) {
-	err = s.piped(ctx, "ending the policy", func(ctx context.Context, p *pipe) error {
-		p.add(s.dialect.lockNewRecords()...)
+	err = s.db.piped(ctx, "ending the policy", func(ctx context.Context, p *pipe) error {
+		p.lockNewRecords()
 		tx, err := p.flush(ctx)
 		if err != nil {
 			return err
@@ -354,7 +367,7 @@ func indexOfPattern(rules []federation.NewMuteRule, r federation.MuteRule) int {
 
 // SetPolicyProblem stores why the newest policy is not applied. Applying a policy clears it.
 func (s *Store) SetPolicyProblem(ctx context.Context, problem string) error {
-	return failed("storing the problem of a policy", setPolicyProblem(ctx, s.writer, problem))
+	return failed("storing the problem of a policy", setPolicyProblem(ctx, s.db.writer, problem))
 }
 
 func setPolicyProblem(ctx context.Context, db bun.IDB, problem string) error {
@@ -364,7 +377,7 @@ func setPolicyProblem(ctx context.Context, db bun.IDB, problem string) error {
 
 // DeletePolicy deletes the entry of a policy that its publisher has not signed, and stores the problem.
 func (s *Store) DeletePolicy(ctx context.Context, entryID, problem string) error {
-	return s.write(ctx, "deleting a policy", func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "deleting a policy", func(ctx context.Context, tx bun.Tx) error {
 		if _, err := tx.NewDelete().Model(&entryRow{ID: entryID}).WherePK().Exec(ctx); err != nil {
 			return err
 		}
@@ -375,17 +388,17 @@ func (s *Store) DeletePolicy(ctx context.Context, entryID, problem string) error
 // TryPolicy returns what a policy would do with the last alerts that this site has raised. It changes nothing. The
 // parameter def is the default gate of the site.
 func (s *Store) TryPolicy(ctx context.Context, own federation.SiteID, def federation.Gate, p federation.Policy, at time.Time) (federation.PolicyEffect, error) {
-	if s.publisher == "" {
+	if s.inForce.publisher == "" {
 		return federation.PolicyEffect{}, fault.New(fault.Conflict, "%s applies no policy", own)
 	}
 	var rows *[]gateRow
 	var inForce **policyRules
-	if err := s.readPiped(ctx, "reading the gates", func(p *pipe) {
-		rows, inForce = s.addGatesQuery(p, own, federation.Outbound), s.addPolicyQuery(p)
+	if err := s.db.readPiped(ctx, "reading the gates", func(p *pipe) {
+		rows, inForce = addGatesQuery(p, own, federation.Outbound), s.inForce.addQuery(p)
 	}); err != nil {
 		return federation.PolicyEffect{}, err
 	}
-	mutes, err := s.MuteRules(ctx)
+	mutes, err := readMuteRules(ctx, s.db.reader)
 	if err != nil {
 		return federation.PolicyEffect{}, err
 	}
@@ -398,11 +411,11 @@ func (s *Store) TryPolicy(ctx context.Context, own federation.SiteID, def federa
 			local = append(local, r)
 		}
 	}
-	gate := federation.PolicyGate{GateSetting: p.Gate, MayWiden: s.mayWiden}
+	gate := federation.PolicyGate{GateSetting: p.Gate, MayWiden: s.inForce.mayWiden}
 	today, next := gatesIn(*rows, federation.Outbound, def, (*inForce).policyGate()), gatesIn(*rows, federation.Outbound, def, &gate)
-	trial := federation.NewPolicyTrial(p, today, next, replaced, s.mayWiden, at)
+	trial := federation.NewPolicyTrial(p, today, next, replaced, s.inForce.mayWiden, at)
 	remaining := federation.NewMuteRules(local)
-	_, err = s.eachLocal(ctx, federation.Cursor{}, s.searchLimits.tried, "1 = 1", func(a federation.Alert) {
+	_, err = eachLocal(ctx, s.db, federation.Cursor{}, s.db.searchLimits.tried, "1 = 1", func(a federation.Alert) {
 		if a.IsMuted() { // as in returnMuted
 			a.MutedBy = cmp.Or(remaining.Match(a), a.MutedBy)
 		}

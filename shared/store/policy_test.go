@@ -41,9 +41,9 @@ func init() {
 	moreCalls["NewestPolicy"] = one(func(ctx context.Context, s *Store) error { _, _, err := s.NewestPolicy(ctx, own.ID); return err })
 	moreCalls["HighestPolicy"] = one(func(ctx context.Context, s *Store) error { _, err := s.HighestPolicy(ctx, own.ID); return err })
 	moreCalls["TryPolicy"] = one(func(ctx context.Context, s *Store) error {
-		limits := s.searchLimits
-		defer func() { s.searchLimits = limits }()
-		s.searchLimits.tried = big / 20 // a small part of the table, as in a large one
+		limits := s.db.searchLimits
+		defer func() { s.db.searchLimits = limits }()
+		s.db.searchLimits.tried = big / 20 // a small part of the table, as in a large one
 		_, err := s.TryPolicy(ctx, own.ID, everyGate, federation.Policy{}, t0)
 		return err
 	})

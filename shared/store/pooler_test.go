@@ -120,7 +120,7 @@ func TestStoreWorksThroughPgBouncer(t *testing.T) {
 				"statement_timeout": "30s", "lock_timeout": "10s", "idle_in_transaction_session_timeout": "1min",
 			} {
 				var got string
-				if err := stores[0].reader.NewRaw("SHOW "+name).Scan(t.Context(), &got); err != nil || got != want {
+				if err := stores[0].db.reader.NewRaw("SHOW "+name).Scan(t.Context(), &got); err != nil || got != want {
 					t.Errorf("%s is %q, %v, want %q", name, got, err, want)
 				}
 			}

@@ -18,9 +18,9 @@ func (s *Store) PageAlerts(ctx context.Context, q federation.AlertQuery) (federa
 		q.Limit = federation.DefaultPageLimit
 	}
 	page := federation.AlertPage{Items: []federation.Alert{}}
-	err := s.read(ctx, "reading a page of the queue", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "reading a page of the queue", func(ctx context.Context, tx bun.Tx) error {
 		// First select the positions from an index alone, then read only the rows of the page.
-		found, end, err := s.searchLimits.findPage(ctx, tx, q)
+		found, end, err := findPage(ctx, tx, s.db.searchLimits, q)
 		if err != nil {
 			return err
 		}
@@ -218,10 +218,10 @@ func (r campaignRow) mark() [2]string { return [2]string{r.Kind, r.Value} }
 // there are too many search marks, only the newest are examined, and the field Since of the result is set.
 func (s *Store) Campaigns(ctx context.Context, q federation.CampaignQuery, since time.Time) (federation.CampaignList, error) {
 	var list federation.CampaignList
-	err := s.read(ctx, "looking for campaigns", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "looking for campaigns", func(ctx context.Context, tx bun.Tx) error {
 		var last []position // the oldest mark within the limit
 		if err := tx.NewSelect().Model((*markRow)(nil)).Column("created_at").Where("created_at >= ?", stamp(since)).
-			OrderExpr("created_at DESC").Offset(int64(s.searchLimits.common)).Limit(1).Scan(ctx, &last); err != nil {
+			OrderExpr("created_at DESC").Offset(int64(s.db.searchLimits.common)).Limit(1).Scan(ctx, &last); err != nil {
 			return err
 		}
 		if len(last) > 0 {

@@ -106,7 +106,7 @@ func searchStopsAtItsLimit(t *testing.T, f fixture) {
 		as = append(as, a)
 	}
 	must(s.ReceiveAlerts(t.Context(), as, nil))(t)
-	everything := s.searchLimits
+	everything := s.db.searchLimits
 	queries := map[string]federation.AlertQuery{
 		"a text": {Text: "needle"}, "a text without matches": {Text: "haystack"}, "marks of all alerts": {Text: "t1071"}, "a text and a condition": {Text: "needle", Severity: federation.Severities()[2]},
 		"marks of all alerts and a condition": {Text: "T1071", Status: federation.AlertStatuses()[1]}, "two conditions": {Severity: federation.Severities()[1], Status: federation.AlertStatuses()[0]},
@@ -117,7 +117,7 @@ func searchStopsAtItsLimit(t *testing.T, f fixture) {
 		for _, back := range []bool{false, true} {
 			ends := federation.Cursor{At: after(-time.Hour), ID: "a"}
 			pages := func(r searchLimits) (found []string, requests int) {
-				s.searchLimits = r
+				s.db.searchLimits = r
 				seen := map[string]bool{}
 				for q, more := q, true; more; requests++ {
 					if back && requests == 0 {
@@ -151,10 +151,10 @@ func searchStopsAtItsLimit(t *testing.T, f fixture) {
 			if len(want) == 0 && requests == 1 && name != "conditions that exclude each other" {
 				t.Errorf("%s: one request has examined all alerts", name)
 			}
-			s.searchLimits = everything
+			s.db.searchLimits = everything
 		}
 	}
-	s.searchLimits = searchLimits{titles: 13, rows: 7, marks: 5}
+	s.db.searchLimits = searchLimits{titles: 13, rows: 7, marks: 5}
 	page := must(s.PageAlerts(t.Context(), federation.AlertQuery{Text: "needle-", Limit: 10}))(t)
 	rarer := federation.AlertQuery{Severity: federation.Severities()[1], Status: federation.AlertStatuses()[0], Limit: 10}
 	equal(t, "the search follows the more selective condition", must(s.PageAlerts(t.Context(), rarer))(t).LookedTo, federation.CursorOf(as[100])) // the seventh alert of this severity; the status is more common
@@ -180,10 +180,10 @@ func campaignsNeedSeveralSites(t *testing.T, f fixture) {
 		{Kind: "ip", Value: "203.0.113.7", Sites: []federation.SiteID{"", "site-b"}, Alerts: 3, First: after(time.Minute), Last: after(time.Hour), Severity: federation.Critical},
 		{Kind: federation.Technique, Value: "T1071", Sites: []federation.SiteID{"", "site-b"}, Alerts: 4, First: t0, Last: after(time.Hour)},
 	})
-	s.searchLimits.common = 4 // of 9 marks: those of the peer's alert, and some of the last local one
+	s.db.searchLimits.common = 4 // of 9 marks: those of the peer's alert, and some of the last local one
 	got = must(s.Campaigns(t.Context(), federation.CampaignQuery{Limit: 5}, t0))(t)
 	equal(t, "among the newest marks", []any{got.Items, got.Since}, []any{[]federation.Campaign(nil), after(2*time.Minute + time.Microsecond)})
-	s.searchLimits.common = 6
+	s.db.searchLimits.common = 6
 	got = must(s.Campaigns(t.Context(), federation.CampaignQuery{Limit: 5}, t0))(t)
 	equal(t, "among more marks", []any{len(got.Items), got.Since}, []any{2, after(time.Minute + time.Microsecond)})
 	if got := must(s.Campaigns(t.Context(), federation.CampaignQuery{Limit: 5}, after(30*time.Minute)))(t); len(got.Items) != 0 {

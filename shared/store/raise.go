@@ -60,14 +60,14 @@ func (s *Store) RaiseAlerts(ctx context.Context, own federation.SiteID, gate fed
 		return StoredRecords{}, nil
 	}
 	isAudited := slices.ContainsFunc(all, func(r NewRecord) bool { return r.Audit != nil })
-	err = s.piped(ctx, "storing "+countAlerts(len(all)), func(ctx context.Context, p *pipe) error {
-		p.add(s.dialect.lockNewRecords()...)
-		gates := s.addGatesQuery(p, own, federation.Outbound)
-		policy := s.addPolicyQuery(p)
-		mutes := s.addMutesQuery(p, all[0].Record.CreatedAt)
+	err = s.db.piped(ctx, "storing "+countAlerts(len(all)), func(ctx context.Context, p *pipe) error {
+		p.lockNewRecords()
+		gates := addGatesQuery(p, own, federation.Outbound)
+		policy := s.inForce.addQuery(p)
+		mutes := addMutesQuery(p, all[0].Record.CreatedAt)
 		var head *access.Head
 		if isAudited {
-			head = s.lockAudit(p)
+			head = lockAudit(p)
 		}
 		tx, err := p.flush(ctx)
 		if err != nil {
@@ -75,7 +75,7 @@ func (s *Store) RaiseAlerts(ctx context.Context, own federation.SiteID, gate fed
 		}
 		stored = StoredRecords{Records: make([]StoredRecord, len(all)), Gates: gatesIn(*gates, federation.Outbound, gate, (*policy).policyGate())}
 		all := muteRecords(rateRecords(all, *policy), *mutes)
-		batch, err := s.readBatch(ctx, tx, all)
+		batch, err := readBatch(ctx, tx, all)
 		if err != nil {
 			return err
 		}
@@ -95,7 +95,7 @@ func (s *Store) RaiseAlerts(ctx context.Context, own federation.SiteID, gate fed
 		countMuted(p, changed)
 		for _, a := range changed {
 			if a.stored != nil {
-				if err := s.offerTimeline(ctx, p, a.stored.alert(), a.Alert); err != nil {
+				if err := offerTimeline(ctx, p, a.stored.alert(), a.Alert); err != nil {
 					return err
 				}
 			}
@@ -116,7 +116,7 @@ func (s *Store) RaiseAlerts(ctx context.Context, own federation.SiteID, gate fed
 		if !isAudited {
 			return nil
 		}
-		return s.appendRecords(p, *head, audit)
+		return appendRecords(p, *head, audit)
 	})
 	if err != nil {
 		return StoredRecords{}, err
@@ -141,8 +141,8 @@ func auditResult(record access.Entry, stored StoredRecord) access.Entry {
 // changed, or has many more records than its last version reports. It handles at most limit alerts and returns how many
 // it handled.
 func (s *Store) ShareDueAlerts(ctx context.Context, own federation.SiteID, gate federation.Gate, at time.Time, limit int, share ShareFunc) (n int, err error) {
-	err = s.piped(ctx, "creating versions of alerts", func(ctx context.Context, p *pipe) error {
-		stored, policy := s.addGatesQuery(p, own, federation.Outbound), s.addPolicyQuery(p)
+	err = s.db.piped(ctx, "creating versions of alerts", func(ctx context.Context, p *pipe) error {
+		stored, policy := addGatesQuery(p, own, federation.Outbound), s.inForce.addQuery(p)
 		tx, err := p.flush(ctx)
 		if err != nil {
 			return err
@@ -150,7 +150,7 @@ func (s *Store) ShareDueAlerts(ctx context.Context, own federation.SiteID, gate 
 		gates := gatesIn(*stored, federation.Outbound, gate, (*policy).policyGate())
 		var rows []alertRow
 		q := tx.NewSelect().Model(&rows).Where("share_at <= ?", stamp(at)).Order("share_at").Limit(int64(limit))
-		if err := s.dialect.forUpdateSkipping(q).Scan(ctx); err != nil {
+		if err := forUpdateSkipping(q).Scan(ctx); err != nil {
 			return err
 		}
 		n = len(rows)
@@ -163,7 +163,7 @@ func (s *Store) ShareDueAlerts(ctx context.Context, own federation.SiteID, gate 
 			if err != nil {
 				return err
 			}
-			if err := s.offerTimeline(ctx, p, rows[i].alert(), a); err != nil {
+			if err := offerTimeline(ctx, p, rows[i].alert(), a); err != nil {
 				return err
 			}
 			rows[i] = rowOf(a)
@@ -178,13 +178,3 @@ func (s *Store) ShareDueAlerts(ctx context.Context, own federation.SiteID, gate 
 
 // versionColumns are the columns that a new version changes.
 var versionColumns = []string{"version", "shared_severity", "tracking", "share_at"}
-
-// lockNewRecords returns the statement with which replicas store records one after the other. This is necessary because
-// each replica must see the alerts that the previous one has stored. SQLite needs no such statement. The number of the
-// lock is arbitrary.
-func (d dialect) lockNewRecords() []statement {
-	if d.supportsPipelining {
-		return []statement{{query: "SELECT pg_advisory_xact_lock(4707111424)"}}
-	}
-	return nil
-}

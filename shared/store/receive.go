@@ -47,7 +47,7 @@ func (s *Store) ReceiveAlerts(ctx context.Context, alerts []federation.Alert, me
 		at = rejected[0].At
 	}
 	receive := func(fresh storeNewFunc) error {
-		return s.piped(ctx, doing, func(ctx context.Context, p *pipe) (err error) {
+		return s.db.piped(ctx, doing, func(ctx context.Context, p *pipe) (err error) {
 			if len(rejected) > 0 {
 				tx, err := p.flush(ctx)
 				if err == nil {
@@ -58,7 +58,7 @@ func (s *Store) ReceiveAlerts(ctx context.Context, alerts []federation.Alert, me
 				}
 			}
 			var arrived []ReceivedAlert
-			if arrivals, arrived, err = s.receive(ctx, p, alerts, fresh); err != nil || messages == nil {
+			if arrivals, arrived, err = storeReceived(ctx, p, alerts, fresh); err != nil || messages == nil {
 				return err
 			}
 			out := messages(arrived)
@@ -75,13 +75,13 @@ func (s *Store) ReceiveAlerts(ctx context.Context, alerts []federation.Alert, me
 }
 
 // SupportsConcurrentWrites reports whether several write transactions can run at the same time.
-func (s *Store) SupportsConcurrentWrites() bool { return s.dialect.supportsCopy }
+func (d Database) SupportsConcurrentWrites() bool { return d.db.dialect.supportsCopy }
 
 // copyOrInsert calls receive with a function that stores new alerts. This function uses COPY if that is faster for n
 // alerts. If another transaction stores one of the alerts at the same time, copyOrInsert calls receive again with a
 // function that uses INSERT.
 func (s *Store) copyOrInsert(n int, receive func(storeNewFunc) error) error {
-	if s.dialect.supportsCopy && n >= minCopyRows {
+	if s.db.dialect.supportsCopy && n >= minCopyRows {
 		if err := receive(copyNew); err == nil || !isConflict(err) {
 			return err
 		}
@@ -89,9 +89,9 @@ func (s *Store) copyOrInsert(n int, receive func(storeNewFunc) error) error {
 	return receive(insertNew)
 }
 
-// receive stores alerts for [Store.ReceiveAlerts]. It stores new alerts with the function fresh. The result arrivals
+// storeReceived stores alerts for [Store.ReceiveAlerts]. It stores new alerts with the function fresh. The result arrivals
 // has one value per alert. The result arrived contains only the new and updated alerts, in the same order.
-func (s *Store) receive(ctx context.Context, p *pipe, alerts []federation.Alert, fresh storeNewFunc) (arrivals []Arrival, arrived []ReceivedAlert, err error) {
+func storeReceived(ctx context.Context, p *pipe, alerts []federation.Alert, fresh storeNewFunc) (arrivals []Arrival, arrived []ReceivedAlert, err error) {
 	arrivals = make([]Arrival, len(alerts))
 	if len(alerts) == 0 {
 		return arrivals, nil, nil
@@ -130,7 +130,7 @@ func (s *Store) receive(ctx context.Context, p *pipe, alerts []federation.Alert,
 			continue
 		}
 		a := alerts[i]
-		updated, err := s.supersede(ctx, p, &a)
+		updated, err := supersede(ctx, p, &a)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -155,7 +155,7 @@ func (s *Store) receive(ctx context.Context, p *pipe, alerts []federation.Alert,
 // stored it.
 func (s *Store) AlertByOrigin(ctx context.Context, origin federation.SiteID, id string) (federation.Alert, error) {
 	var row alertRow
-	err := s.reader.NewSelect().Model(&row).Where("dedup_hash = ?", federation.ReplayHash(origin, id)).Scan(ctx)
+	err := s.db.reader.NewSelect().Model(&row).Where("dedup_hash = ?", federation.ReplayHash(origin, id)).Scan(ctx)
 	if err != nil {
 		return federation.Alert{}, failed("reading an alert of "+string(origin), named(err, id))
 	}
@@ -230,13 +230,13 @@ func filterByHash(rows []alertRow, hashes []string, include bool) []alertRow {
 
 // supersede replaces a stored alert by a version from its origin if that version is newer, and reports whether it did.
 // If so, it also overwrites next with the alert as it is stored.
-func (s *Store) supersede(ctx context.Context, p *pipe, next *federation.Alert) (bool, error) {
+func supersede(ctx context.Context, p *pipe, next *federation.Alert) (bool, error) {
 	tx, err := p.flush(ctx)
 	if err != nil {
 		return false, err
 	}
 	var row alertRow
-	if err := s.dialect.forUpdate(tx.NewSelect().Model(&row).Where("dedup_hash = ?", next.DedupHash)).Scan(ctx); errors.Is(err, sql.ErrNoRows) {
+	if err := forUpdate(tx.NewSelect().Model(&row).Where("dedup_hash = ?", next.DedupHash)).Scan(ctx); errors.Is(err, sql.ErrNoRows) {
 		return false, nil
 	} else if err != nil {
 		return false, err

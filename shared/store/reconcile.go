@@ -36,7 +36,7 @@ type receivedRow struct {
 // EachShared calls f, in order, for each local alert in a span that may have been shared. The alerts contain only the
 // fields that a gate checks. A limit of 0 means no limit.
 func (s *Store) EachShared(ctx context.Context, span federation.Span, limit int, f func(federation.Alert)) error {
-	return eachRow(ctx, s, "reading shared alerts", sharedIn(s.reader.NewSelect(), span, limit), func(r sharedRow) {
+	return eachRow(ctx, s.db, "reading shared alerts", sharedIn(s.db.reader.NewSelect(), span, limit), func(r sharedRow) {
 		a := federation.Alert{ID: r.ID, Version: r.Version, CreatedAt: r.CreatedAt.Time, Severity: r.Severity, SharedSeverity: r.SharedSeverity, TLP: r.TLP, Source: r.Source}
 		if !r.RetractedAt.IsZero() {
 			a.Retraction = &federation.Retraction{At: r.RetractedAt.Time}
@@ -53,7 +53,7 @@ func sharedIn(q *bun.SelectQuery, span federation.Span, limit int) *bun.SelectQu
 // rejected. Reconciliation regards these alerts as present at this site. A limit of 0 means no limit.
 func (s *Store) EachReceived(ctx context.Context, origin federation.SiteID, span federation.Span, limit int, f func(federation.Held)) error {
 	var rejected []rejectedRow // usually few, because many rejections indicate a problem
-	q := inSpan(s.reader.NewSelect().Model(&rejected).Where("origin_site = ?", origin), "raised_at", "origin_alert_id", span, limit)
+	q := inSpan(s.db.reader.NewSelect().Model(&rejected).Where("origin_site = ?", origin), "raised_at", "origin_alert_id", span, limit)
 	if err := q.Scan(ctx); err != nil {
 		return failed("reading rejected alerts", err)
 	}
@@ -77,7 +77,7 @@ func (s *Store) EachReceived(ctx context.Context, origin federation.SiteID, span
 		}
 		return rejectedRow{}
 	}
-	err := eachRow(ctx, s, "reading received alerts", receivedIn(s.reader.NewSelect(), origin, span, limit), func(r receivedRow) {
+	err := eachRow(ctx, s.db, "reading received alerts", receivedIn(s.db.reader.NewSelect(), origin, span, limit), func(r receivedRow) {
 		h := federation.Held{ID: r.ID, Version: r.Version, RaisedAt: r.RaisedAt.Time, Withheld: !r.RetractedAt.IsZero()}
 		if r := reportBefore(h.Mark()); r.appliesTo(h.Version) {
 			h = r.held()
@@ -121,14 +121,14 @@ func (s *Store) ReceivedVersions(ctx context.Context, origin federation.SiteID, 
 		hashes[i] = federation.ReplayHash(origin, id)
 	}
 	var rows []receivedRow
-	if err := s.reader.NewSelect().Model(&rows).Where("dedup_hash IN ?", bun.Tuple(hashes)).Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Where("dedup_hash IN ?", bun.Tuple(hashes)).Scan(ctx); err != nil {
 		return nil, failed("reading alerts of "+string(origin), err)
 	}
 	for _, r := range rows {
 		found[r.ID] = ReceivedVersion{Version: r.Version}
 	}
 	var rejected []rejectedRow
-	if err := s.reader.NewSelect().Model(&rejected).Where("origin_site = ?", origin).Where("origin_alert_id IN ?", bun.Tuple(ids)).Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rejected).Where("origin_site = ?", origin).Where("origin_alert_id IN ?", bun.Tuple(ids)).Scan(ctx); err != nil {
 		return nil, failed("reading rejected alerts of "+string(origin), err)
 	}
 	for _, r := range rejected {
@@ -147,7 +147,7 @@ func (s *Store) CountSharedBetween(ctx context.Context, from, until time.Time, s
 		return 0, nil, nil
 	}
 	var oldest timestamp
-	err = sharedSince(s.reader.NewSelect(), from, severities).Where("created_at <= ?", stamp(until)).ColumnExpr("count(*), min(created_at)").Scan(ctx, &n, &oldest)
+	err = sharedSince(s.db.reader.NewSelect(), from, severities).Where("created_at <= ?", stamp(until)).ColumnExpr("count(*), min(created_at)").Scan(ctx, &n, &oldest)
 	if err != nil {
 		return 0, nil, failed("counting shared alerts", err)
 	}
@@ -161,7 +161,7 @@ func (s *Store) NewestShared(ctx context.Context, since time.Time, severities []
 		return time.Time{}, nil
 	}
 	var newest timestamp
-	err := sharedSince(s.reader.NewSelect(), since, severities).ColumnExpr("max(created_at)").Scan(ctx, &newest)
+	err := sharedSince(s.db.reader.NewSelect(), since, severities).ColumnExpr("max(created_at)").Scan(ctx, &newest)
 	return newest.Time, failed("reading the newest shared alert", err)
 }
 
@@ -181,14 +181,14 @@ func inSpan(q *bun.SelectQuery, at, id string, span federation.Span, limit int) 
 
 // eachRow calls f for each row of the result of q. It reads the rows one by one, because the rows of a long span do not
 // fit in memory.
-func eachRow[R any](ctx context.Context, s *Store, doing string, q *bun.SelectQuery, f func(R)) error {
+func eachRow[R any](ctx context.Context, db *DB, doing string, q *bun.SelectQuery, f func(R)) error {
 	rows, err := q.Rows(ctx)
 	if err != nil {
 		return failed(doing, err)
 	}
 	for rows.Next() {
 		var r R
-		if err := s.reader.ScanRow(ctx, rows, &r); err != nil {
+		if err := db.reader.ScanRow(ctx, rows, &r); err != nil {
 			_ = rows.Close() // the first error is more useful
 			return failed(doing, err)
 		}
@@ -231,7 +231,7 @@ func (s *Store) Resend(ctx context.Context, peer federation.SiteID, ids []string
 	if len(ids) == 0 {
 		return 0, nil
 	}
-	err = s.write(ctx, "resending alerts", func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.write(ctx, "resending alerts", func(ctx context.Context, tx bun.Tx) error {
 		var alerts []alertRow
 		if err := tx.NewSelect().Model(&alerts).Where("id IN ?", bun.Tuple(ids)).Where("origin_site IS NULL").Order("id").Scan(ctx); err != nil {
 			return err
@@ -246,7 +246,7 @@ func (s *Store) Resend(ctx context.Context, peer federation.SiteID, ids []string
 				ready = append(ready, m)
 			}
 		}
-		claimed, err := s.claimResends(ctx, tx, peer, ready, at)
+		claimed, err := claimResends(ctx, tx, peer, ready, at)
 		if err != nil {
 			return err
 		}
@@ -267,7 +267,7 @@ func (s *Store) Resend(ctx context.Context, peer federation.SiteID, ids []string
 
 // claimResends stores which alerts are being resent and returns the alerts that this transaction may send. If two
 // replicas want to resend the same alert, only one of them may do so.
-func (s *Store) claimResends(ctx context.Context, tx bun.Tx, peer federation.SiteID, ready []Outgoing, at time.Time) (map[string]bool, error) {
+func claimResends(ctx context.Context, tx bun.Tx, peer federation.SiteID, ready []Outgoing, at time.Time) (map[string]bool, error) {
 	claimed := map[string]bool{}
 	if len(ready) == 0 {
 		return claimed, nil
@@ -287,7 +287,7 @@ func (s *Store) claimResends(ctx context.Context, tx bun.Tx, peer federation.Sit
 	}
 	var before []resendRow
 	q := tx.NewSelect().Model(&before).Where("peer = ?", peer).Where("alert_id IN ?", bun.Tuple(ids)).Order("alert_id")
-	if err := s.dialect.forUpdate(q).Scan(ctx); err != nil {
+	if err := forUpdate(q).Scan(ctx); err != nil {
 		return nil, err
 	}
 	for _, r := range before {
@@ -305,7 +305,7 @@ func (s *Store) claimResends(ctx context.Context, tx bun.Tx, peer federation.Sit
 
 // ForgetResends deletes the information about alerts that were last resent before the given time.
 func (s *Store) ForgetResends(ctx context.Context, before time.Time) error {
-	_, err := s.writer.NewDelete().Model((*resendRow)(nil)).Where("at < ?", stamp(before)).Exec(ctx)
+	_, err := s.db.writer.NewDelete().Model((*resendRow)(nil)).Where("at < ?", stamp(before)).Exec(ctx)
 	return failed("forgetting what was sent again", err)
 }
 
@@ -343,7 +343,7 @@ func (s *Store) RecordReconciliation(ctx context.Context, peer federation.SiteID
 	if r.Lost+r.Pending > 0 {
 		row.MissingSince = row.Until
 	}
-	q := s.writer.NewInsert().Model(&row).On("CONFLICT (peer, direction) DO UPDATE")
+	q := s.db.writer.NewInsert().Model(&row).On("CONFLICT (peer, direction) DO UPDATE")
 	for _, column := range []string{"at", "window_from", "window_until", "compared", "lost", "resent", "pending", "duplicated", "refused", "extra"} {
 		q = q.Set("? = EXCLUDED.?", bun.Ident(column), bun.Ident(column))
 	}
@@ -361,7 +361,7 @@ type PeerDirection struct {
 // Reconciliations returns the result of the last reconciliation for each peer and direction.
 func (s *Store) Reconciliations(ctx context.Context) (map[PeerDirection]federation.Reconciliation, error) {
 	var rows []reconciliationRow
-	if err := s.reader.NewSelect().Model(&rows).Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Scan(ctx); err != nil {
 		return nil, failed("reading the reconciliations", err)
 	}
 	found := make(map[PeerDirection]federation.Reconciliation, len(rows))

@@ -141,14 +141,14 @@ func reconciledAlertsAreReadFromIndexes(t *testing.T, f fixture) {
 		}
 	}
 	for _, c := range []string{"VACUUM", "ANALYZE"} { // after VACUUM, PostgreSQL can read an index alone
-		if _, err := s.writer.ExecContext(t.Context(), c); err != nil {
+		if _, err := s.db.writer.ExecContext(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
 	}
 	span := federation.Span{After: federation.Mark{At: after(time.Hour), ID: "x"}, Until: after(5 * time.Hour)}
 	for name, query := range map[string]string{
-		"alerts_shared":   sharedIn(s.reader.NewSelect(), span, 100).String(),
-		"alerts_received": receivedIn(s.reader.NewSelect(), "site-b", span, 100).String(),
+		"alerts_shared":   sharedIn(s.db.reader.NewSelect(), span, 100).String(),
+		"alerts_received": receivedIn(s.db.reader.NewSelect(), "site-b", span, 100).String(),
 	} {
 		text := plan(t, s, query)
 		only := strings.Contains(text, "COVERING INDEX "+name) || strings.Contains(text, "Index Only Scan using "+name)

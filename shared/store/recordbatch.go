@@ -70,7 +70,7 @@ type assetRow struct {
 }
 
 // readBatch reads the stored findings and alerts to which a batch of records may belong, and locks the alerts.
-func (s *Store) readBatch(ctx context.Context, tx bun.IDB, all []NewRecord) (*recordBatch, error) {
+func readBatch(ctx context.Context, tx bun.IDB, all []NewRecord) (*recordBatch, error) {
 	b := &recordBatch{
 		findings: map[string]federation.Finding{}, seen: map[string]bool{}, alerts: map[string]*batchAlert{},
 		byKey: map[string][]*batchAlert{}, byHash: map[string]*batchAlert{}, assets: map[assetKey]bool{},
@@ -95,7 +95,7 @@ func (s *Store) readBatch(ctx context.Context, tx bun.IDB, all []NewRecord) (*re
 			}
 		}
 	}
-	if err := s.readCandidates(ctx, tx, b, distinct(keys), distinct(hashes)); err != nil {
+	if err := readCandidates(ctx, tx, b, distinct(keys), distinct(hashes)); err != nil {
 		return nil, err
 	}
 	return b, b.readHiddenAssets(ctx, tx, distinct(assets))
@@ -103,7 +103,7 @@ func (s *Store) readBatch(ctx context.Context, tx bun.IDB, all []NewRecord) (*re
 
 // readCandidates reads the alerts to which the records may belong: the alerts of their findings, the newest open and
 // the newest closed alert for each match key, and the alerts that version 0.1.0 stored.
-func (s *Store) readCandidates(ctx context.Context, tx bun.IDB, b *recordBatch, keys, hashes []string) error {
+func readCandidates(ctx context.Context, tx bun.IDB, b *recordBatch, keys, hashes []string) error {
 	var found []string // alerts of the findings
 	for _, f := range b.findings {
 		if f.AlertID != "" {
@@ -123,7 +123,7 @@ func (s *Store) readCandidates(ctx context.Context, tx bun.IDB, b *recordBatch, 
 		q = q.WhereOr("id IN ?", bun.Tuple(distinct(found)))
 	}
 	// All transactions lock alerts in the order of their IDs, which prevents deadlocks.
-	if err := s.dialect.forUpdate(q.Order("id")).Scan(ctx); err != nil {
+	if err := forUpdate(q.Order("id")).Scan(ctx); err != nil {
 		return err
 	}
 	for i := range rows {

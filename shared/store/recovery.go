@@ -16,7 +16,7 @@ func (s *Store) LocalVersions(ctx context.Context, ids []string) (map[string]int
 		return found, nil
 	}
 	var rows []sharedRow
-	err := s.reader.NewSelect().Model(&rows).Column("id", "version").Where("id IN ?", bun.Tuple(ids)).
+	err := s.db.reader.NewSelect().Model(&rows).Column("id", "version").Where("id IN ?", bun.Tuple(ids)).
 		Where("origin_site IS NULL").Scan(ctx)
 	for _, r := range rows {
 		found[r.ID] = r.Version
@@ -34,7 +34,7 @@ func (s *Store) AlertsByOrigin(ctx context.Context, origin federation.SiteID, id
 		hashes[i] = federation.ReplayHash(origin, id)
 	}
 	var rows []alertRow
-	if err := s.reader.NewSelect().Model(&rows).Where("dedup_hash IN ?", bun.Tuple(hashes)).Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Where("dedup_hash IN ?", bun.Tuple(hashes)).Scan(ctx); err != nil {
 		return nil, failed("reading alerts of "+string(origin), err)
 	}
 	alerts := make([]federation.Alert, len(rows))
@@ -57,14 +57,14 @@ func (s *Store) RecoverAlerts(ctx context.Context, own federation.SiteID, return
 	for i, r := range returned {
 		ids[i] = r.Alert.ID
 	}
-	err = s.piped(ctx, "recovering "+countAlerts(len(returned)), func(ctx context.Context, p *pipe) error {
-		p.add(s.dialect.lockNewRecords()...) // a record may arrive at the same time
+	err = s.db.piped(ctx, "recovering "+countAlerts(len(returned)), func(ctx context.Context, p *pipe) error {
+		p.lockNewRecords() // a record may arrive at the same time
 		tx, err := p.flush(ctx)
 		if err != nil {
 			return err
 		}
 		var rows []alertRow
-		if err := s.dialect.forUpdate(tx.NewSelect().Model(&rows).Where("id IN ?", bun.Tuple(ids)).Order("id")).Scan(ctx); err != nil {
+		if err := forUpdate(tx.NewSelect().Model(&rows).Where("id IN ?", bun.Tuple(ids)).Order("id")).Scan(ctx); err != nil {
 			return err
 		}
 		stored := make(map[string]alertRow, len(rows))
@@ -84,11 +84,11 @@ func (s *Store) RecoverAlerts(ctx context.Context, own federation.SiteID, return
 			}
 			n++
 			if isStored {
-				err = s.updateRecovered(ctx, p, row, alert, at)
+				err = updateRecovered(ctx, p, row, alert, at)
 				events = append(events, EventMessage(own, federation.Event{Kind: federation.AlertUpdated, At: at, Alert: &alert}, alert.ID))
 			} else {
 				if err = insertRecovered(p, r, at); err == nil { // peers may have returned notes about the alert before
-					err = s.offerTimeline(ctx, p, federation.Alert{}, alert)
+					err = offerTimeline(ctx, p, federation.Alert{}, alert)
 				}
 				events = append(events, StoredMessages(own, at, []federation.Alert{alert})...)
 			}
@@ -106,7 +106,7 @@ func (s *Store) RecoverAlerts(ctx context.Context, own federation.SiteID, return
 }
 
 // updateRecovered replaces a stored alert by the version that a peer has returned.
-func (s *Store) updateRecovered(ctx context.Context, p *pipe, before alertRow, after federation.Alert, at time.Time) error {
+func updateRecovered(ctx context.Context, p *pipe, before alertRow, after federation.Alert, at time.Time) error {
 	tx, err := p.flush(ctx)
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ func (s *Store) updateRecovered(ctx context.Context, p *pipe, before alertRow, a
 	if err := updateAssets(p, before.alert(), after, at); err != nil {
 		return err
 	}
-	return s.offerTimeline(ctx, p, before.alert(), after)
+	return offerTimeline(ctx, p, before.alert(), after)
 }
 
 // insertRecovered stores an alert that this site has lost. It also stores the data by which the site recognises further

@@ -88,7 +88,7 @@ func saveRejected(ctx context.Context, tx bun.IDB, rejected []RejectedAlert) err
 // SaveRejectedAlerts stores which alerts this site has rejected. If a batch also contains accepted alerts, use
 // [Store.ReceiveAlerts] instead.
 func (s *Store) SaveRejectedAlerts(ctx context.Context, rejected ...RejectedAlert) error {
-	return s.write(ctx, "saving rejected alerts", func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "saving rejected alerts", func(ctx context.Context, tx bun.Tx) error {
 		return saveRejected(ctx, tx, rejected)
 	})
 }
@@ -115,7 +115,7 @@ func deleteRejections(p *pipe, as []federation.Alert) {
 // RejectedAlerts returns the rejected alerts of an origin, sorted by alert ID.
 func (s *Store) RejectedAlerts(ctx context.Context, origin federation.SiteID) ([]RejectedAlert, error) {
 	var rows []rejectedRow
-	if err := s.reader.NewSelect().Model(&rows).Where("origin_site = ?", origin).Order("origin_alert_id").Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Where("origin_site = ?", origin).Order("origin_alert_id").Scan(ctx); err != nil {
 		return nil, failed("listing the rejected alerts of "+string(origin), err)
 	}
 	rejected := make([]RejectedAlert, len(rows))
@@ -134,7 +134,7 @@ func (s *Store) FindStored(ctx context.Context, hashes []string) (map[string]boo
 		return here, nil
 	}
 	var found []string
-	err := s.reader.NewSelect().Model((*alertRow)(nil)).Column("dedup_hash").Where("dedup_hash IN ?", bun.Tuple(hashes)).Scan(ctx, &found)
+	err := s.db.reader.NewSelect().Model((*alertRow)(nil)).Column("dedup_hash").Where("dedup_hash IN ?", bun.Tuple(hashes)).Scan(ctx, &found)
 	for _, h := range found {
 		here[h] = true
 	}

@@ -45,7 +45,7 @@ func (r Routes) PullsFrom() []federation.SiteID {
 // Routes returns the current routes. They depend on the settings of this site and the last heartbeats of its peers.
 func (s *Store) Routes(ctx context.Context, own federation.Identity) (Routes, error) {
 	var routes Routes
-	err := s.read(ctx, "reading the routes of alerts", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "reading the routes of alerts", func(ctx context.Context, tx bun.Tx) error {
 		routes = Routes{To: map[federation.SiteID]RelayedPeer{}, From: map[federation.SiteID]bool{}}
 		var sites []siteRow
 		if err := sitesInOrder(tx, own.ID).Scan(ctx, &sites); err != nil {
@@ -104,19 +104,19 @@ type relayedRow struct {
 // changes.
 func (s *Store) StartRelaying(ctx context.Context, p RelayedPeer) error {
 	row := relayedRow{Peer: p.Peer, Since: stamp(p.Since), Sequence: int64(p.Sequence), Direct: p.Direct}
-	_, err := s.writer.NewInsert().Model(&row).On("CONFLICT DO NOTHING").Exec(ctx)
+	_, err := s.db.writer.NewInsert().Model(&row).On("CONFLICT DO NOTHING").Exec(ctx)
 	return failed("recording a relayed peer", err)
 }
 
 // FinishDirect records that a peer has pulled all messages that were published before relaying to it began.
 func (s *Store) FinishDirect(ctx context.Context, peer federation.SiteID) error {
-	_, err := s.writer.NewUpdate().Model((*relayedRow)(nil)).Set("direct = ?", false).Where("peer = ?", peer).Exec(ctx)
+	_, err := s.db.writer.NewUpdate().Model((*relayedRow)(nil)).Set("direct = ?", false).Where("peer = ?", peer).Exec(ctx)
 	return failed("updating a relayed peer", err)
 }
 
 // StopRelaying records that a peer now pulls this site's alerts directly again.
 func (s *Store) StopRelaying(ctx context.Context, peer federation.SiteID) error {
-	_, err := s.writer.NewDelete().Model((*relayedRow)(nil)).Where("peer = ?", peer).Exec(ctx)
+	_, err := s.db.writer.NewDelete().Model((*relayedRow)(nil)).Where("peer = ?", peer).Exec(ctx)
 	return failed("deleting a relayed peer", err)
 }
 
@@ -134,9 +134,9 @@ func forwardingPeers(db bun.IDB) *bun.SelectQuery {
 func (s *Store) SetForwarding(ctx context.Context, peer federation.SiteID, forwards bool, at time.Time) (err error) {
 	row := forwardingRow{Peer: peer, Since: stamp(at)}
 	if forwards {
-		_, err = s.writer.NewInsert().Model(&row).On("CONFLICT DO NOTHING").Exec(ctx)
+		_, err = s.db.writer.NewInsert().Model(&row).On("CONFLICT DO NOTHING").Exec(ctx)
 	} else {
-		_, err = s.writer.NewDelete().Model(&row).WherePK().Exec(ctx)
+		_, err = s.db.writer.NewDelete().Model(&row).WherePK().Exec(ctx)
 	}
 	return failed("recording whether alerts are forwarded", err)
 }

@@ -22,8 +22,8 @@ const (
 // ShiftReport returns the report about a period. The lists of alerts have no owners.
 func (s *Store) ShiftReport(ctx context.Context, own federation.SiteID, p federation.ReportPeriod) (r federation.ShiftReport, err error) {
 	r = federation.ShiftReport{ReportPeriod: p, SiteID: own}
-	limit := 5 * s.searchLimits.counted // newest alerts that each figure considers
-	err = s.read(ctx, "reading a report", func(ctx context.Context, tx bun.Tx) error {
+	limit := 5 * s.db.searchLimits.counted // newest alerts that each figure considers
+	err = s.db.read(ctx, "reading a report", func(ctx context.Context, tx bun.Tx) error {
 		for _, part := range []func(context.Context, bun.Tx, *federation.ShiftReport, int) error{
 			countReceived, readOwnerTimes, readClosed, readOpen, readLinkFailures,
 		} {

@@ -15,9 +15,9 @@ func init() {
 		return err
 	}}
 	moreCalls["ShiftReport"] = []func(context.Context, *Store) error{func(ctx context.Context, s *Store) error {
-		limits := s.searchLimits
-		defer func() { s.searchLimits = limits }()
-		s.searchLimits.counted = big / 200 // a report considers a small part of the table, as in a large one
+		limits := s.db.searchLimits
+		defer func() { s.db.searchLimits = limits }()
+		s.db.searchLimits.counted = big / 200 // a report considers a small part of the table, as in a large one
 		_, err := s.ShiftReport(ctx, own.ID, federation.ReportPeriod{From: after(9900 * time.Second), To: after(9950 * time.Second)})
 		return err
 	}}

@@ -27,13 +27,13 @@ func (s *Store) DeleteMutedAlerts(ctx context.Context, before, comparedFrom time
 }
 
 func (s *Store) deleteAlerts(ctx context.Context, condition string, before, comparedFrom time.Time, limit int) (n int, err error) {
-	err = s.write(ctx, "deleting old alerts", func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.write(ctx, "deleting old alerts", func(ctx context.Context, tx bun.Tx) error {
 		var ids []string
 		q := tx.NewSelect().Model((*alertRow)(nil)).Column("id").Where("("+condition+")").Where("updated_at < ?", stamp(before)).
 			Where("COALESCE(raised_at, created_at) < ?", stamp(comparedFrom)).
 			Where("NOT EXISTS (SELECT 1 FROM outbox WHERE outbox.alert_id = a.id)").
 			OrderExpr("updated_at, id").Limit(int64(limit))
-		if err := s.dialect.forUpdateSkipping(q).Scan(ctx, &ids); err != nil || len(ids) == 0 {
+		if err := forUpdateSkipping(q).Scan(ctx, &ids); err != nil || len(ids) == 0 {
 			return err
 		}
 		if _, err := tx.NewDelete().Model((*publishedRow)(nil)).Where("alert_id IN ?", bun.Tuple(ids)).Exec(ctx); err != nil {
@@ -60,8 +60,8 @@ func (s *Store) deleteAlerts(ctx context.Context, condition string, before, comp
 
 // DeleteHistory deletes up to limit status changes of links and sites that are older than the given time.
 func (s *Store) DeleteHistory(ctx context.Context, before time.Time, limit int) (n int, err error) {
-	err = s.write(ctx, "deleting old status changes", func(ctx context.Context, tx bun.Tx) error {
-		oldest := s.dialect.forUpdateSkipping(tx.NewSelect().Model((*transitionRow)(nil)).Column("id").Where("at < ?", stamp(before)).Order("at").Limit(int64(limit)))
+	err = s.db.write(ctx, "deleting old status changes", func(ctx context.Context, tx bun.Tx) error {
+		oldest := forUpdateSkipping(tx.NewSelect().Model((*transitionRow)(nil)).Column("id").Where("at < ?", stamp(before)).Order("at").Limit(int64(limit)))
 		res, err := tx.NewDelete().Model((*transitionRow)(nil)).Where("id IN (?)", oldest).Exec(ctx)
 		n, err = affected(res, err)
 		return err
@@ -72,11 +72,10 @@ func (s *Store) DeleteHistory(ctx context.Context, before time.Time, limit int) 
 // DeleteRejectedAlerts deletes up to limit stored rejections of peers' alerts that are older than the given time. It
 // keeps the rejections of alerts that were raised after comparedFrom; see [Store.DeleteClosedAlerts].
 func (s *Store) DeleteRejectedAlerts(ctx context.Context, before, comparedFrom time.Time, limit int) (n int, err error) {
-	err = s.write(ctx, "deleting old rejected alerts", func(ctx context.Context, tx bun.Tx) error {
-		oldest := s.dialect.forUpdateSkipping(tx.NewSelect().Model((*rejectedRow)(nil)).ColumnExpr(s.dialect.rowAddress).
-			Where("at < ?", stamp(before)).Where("raised_at < ?", stamp(comparedFrom)).Order("at").Limit(int64(limit)))
-		res, err := tx.NewDelete().Model((*rejectedRow)(nil)).Where(s.dialect.rowAddressIn, oldest).Exec(ctx)
-		n, err = affected(res, err)
+	err = s.db.write(ctx, "deleting old rejected alerts", func(ctx context.Context, tx bun.Tx) error {
+		n, err = deleteSome[rejectedRow](ctx, tx, func(q *bun.SelectQuery) *bun.SelectQuery {
+			return q.Where("at < ?", stamp(before)).Where("raised_at < ?", stamp(comparedFrom)).Order("at").Limit(int64(limit))
+		})
 		return err
 	})
 	return n, err
@@ -85,11 +84,10 @@ func (s *Store) DeleteRejectedAlerts(ctx context.Context, before, comparedFrom t
 // DeleteForwardRecords deletes the stored stream positions of up to limit alerts that this site forwarded before the
 // given time. The stream must not contain a message from before that time.
 func (s *Store) DeleteForwardRecords(ctx context.Context, before time.Time, limit int) (n int, err error) {
-	err = s.write(ctx, "deleting records of forwarded alerts", func(ctx context.Context, tx bun.Tx) error {
-		oldest := s.dialect.forUpdateSkipping(tx.NewSelect().Model((*publishedRow)(nil)).ColumnExpr(s.dialect.rowAddress).
-			Where("passed").Where("published_at < ?", stamp(before)).Order("published_at").Limit(int64(limit)))
-		res, err := tx.NewDelete().Model((*publishedRow)(nil)).Where(s.dialect.rowAddressIn, oldest).Exec(ctx)
-		n, err = affected(res, err)
+	err = s.db.write(ctx, "deleting records of forwarded alerts", func(ctx context.Context, tx bun.Tx) error {
+		n, err = deleteSome[publishedRow](ctx, tx, func(q *bun.SelectQuery) *bun.SelectQuery {
+			return q.Where("passed").Where("published_at < ?", stamp(before)).Order("published_at").Limit(int64(limit))
+		})
 		return err
 	})
 	return n, err

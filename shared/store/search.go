@@ -77,7 +77,7 @@ func conditionsOf(of federation.AlertQuery) []condition {
 // findPage returns the positions of the alerts on a page, followed by the position of the next alert if there is one.
 // If the search reached its limit before the page was full, end is the position at which it stopped; otherwise end is
 // zero. Beyond end, the result contains only alerts with an IOC or a technique that begins with the text.
-func (r searchLimits) findPage(ctx context.Context, tx bun.Tx, of federation.AlertQuery) (found []position, end federation.Cursor, err error) {
+func findPage(ctx context.Context, tx bun.Tx, limits searchLimits, of federation.AlertQuery) (found []position, end federation.Cursor, err error) {
 	indexed := conditionsOf(of)
 	all := withOpen(indexed, of.Open)
 	text := strings.ToLower(strings.TrimSpace(of.Text))
@@ -100,16 +100,16 @@ func (r searchLimits) findPage(ctx context.Context, tx bun.Tx, of federation.Ale
 	var marked []position
 	few := true // marks begin with the text
 	if text != "" {
-		if few, err = r.hasFewMarks(ctx, tx, prefix); err == nil && few {
-			marked, err = r.findByMarks(ctx, tx, of, prefix, all)
+		if few, err = hasFewMarks(ctx, tx, limits, prefix); err == nil && few {
+			marked, err = findByMarks(ctx, tx, limits, of, prefix, all)
 		}
 		if err != nil {
 			return nil, federation.Cursor{}, err
 		}
 	}
-	most := r.rows
+	most := limits.rows
 	if len(all) == 0 && few {
-		most = r.titles
+		most = limits.titles
 	}
 	candidates, end, err := selectCandidates(ctx, tx, of, indexed, most)
 	if err != nil {
@@ -240,18 +240,18 @@ func marksWithPrefix(tx bun.IDB, text string) *bun.SelectQuery {
 	return tx.NewSelect().Model((*markRow)(nil)).ColumnExpr("alert_id").Where("head >= ?", from).Where("head < ?", until)
 }
 
-// hasFewMarks reports whether at most r.marks search marks begin with the text.
-func (r searchLimits) hasFewMarks(ctx context.Context, tx bun.IDB, text string) (bool, error) {
+// hasFewMarks reports whether at most limits.marks search marks begin with the text.
+func hasFewMarks(ctx context.Context, tx bun.IDB, limits searchLimits, text string) (bool, error) {
 	var marks int
-	err := tx.NewSelect().ColumnExpr("count(*)").TableExpr("(?) AS few", marksWithPrefix(tx, text).Limit(int64(r.marks+1))).Scan(ctx, &marks)
-	return marks <= r.marks, err
+	err := tx.NewSelect().ColumnExpr("count(*)").TableExpr("(?) AS few", marksWithPrefix(tx, text).Limit(int64(limits.marks+1))).Scan(ctx, &marks)
+	return marks <= limits.marks, err
 }
 
 // findByMarks returns the next alerts with a search mark that begins with the text, but at most one more than fits on
 // the page. It reads the search marks first. This is fast because the caller has checked hasFewMarks, so no other
 // condition is more selective.
-func (r searchLimits) findByMarks(ctx context.Context, tx bun.IDB, of federation.AlertQuery, text string, all []condition) ([]position, error) {
-	marked := selectPositions(tx).Column(filterColumns...).Where("id IN (?)", marksWithPrefix(tx, text).Limit(int64(r.marks))).Limit(int64(r.marks))
+func findByMarks(ctx context.Context, tx bun.IDB, limits searchLimits, of federation.AlertQuery, text string, all []condition) ([]position, error) {
+	marked := selectPositions(tx).Column(filterColumns...).Where("id IN (?)", marksWithPrefix(tx, text).Limit(int64(limits.marks))).Limit(int64(limits.marks))
 	q := inRange(tx.NewSelect().Column("id", "created_at").TableExpr("(?) AS c", marked), of)
 	for _, each := range all {
 		q = each(q)

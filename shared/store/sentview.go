@@ -20,7 +20,7 @@ type sentViewRow struct {
 // this site has not sent it a view.
 func (s *Store) LastSentViews(ctx context.Context) (map[federation.SiteID]federation.LinkView, error) {
 	var rows []sentViewRow
-	if err := s.reader.NewSelect().Model(&rows).Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Scan(ctx); err != nil {
 		return nil, failed("reading the sent link views", err)
 	}
 	sent := make(map[federation.SiteID]federation.LinkView, len(rows))
@@ -41,7 +41,7 @@ func (s *Store) SaveSentViews(ctx context.Context, views []federation.LinkView) 
 	}
 	// The same order as in RecordGossips prevents deadlocks.
 	slices.SortFunc(rows, func(a, b sentViewRow) int { return cmp.Compare(a.Peer, b.Peer) })
-	_, err := s.writer.NewInsert().Model(&rows).On("CONFLICT (peer) DO UPDATE").Set("view = EXCLUDED.view").Exec(ctx)
+	_, err := s.db.writer.NewInsert().Model(&rows).On("CONFLICT (peer) DO UPDATE").Set("view = EXCLUDED.view").Exec(ctx)
 	return failed("saving the sent link views", err)
 }
 

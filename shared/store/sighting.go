@@ -45,10 +45,10 @@ type indicatorWatchRow struct {
 // later than its time.
 func (s *Store) CompareNewAlerts(ctx context.Context, at time.Time) error {
 	watch := indicatorWatchRow{One: 1}
-	if err := s.reader.NewSelect().Model(&watch).WherePK().Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&watch).WherePK().Scan(ctx); err != nil {
 		return failed("reading the state of the indicators", err)
 	}
-	exists, err := s.reader.NewSelect().Model((*indicatorRow)(nil)).Exists(ctx)
+	exists, err := s.db.reader.NewSelect().Model((*indicatorRow)(nil)).Exists(ctx)
 	if err != nil || !exists && watch.ComparedTo.IsZero() {
 		return failed("looking for indicators", err)
 	}
@@ -66,7 +66,7 @@ func (s *Store) CompareNewAlerts(ctx context.Context, at time.Time) error {
 			}
 		}
 	}
-	return failed("storing the state of the indicators", update(ctx, s.writer, &watch))
+	return failed("storing the state of the indicators", update(ctx, s.db.writer, &watch))
 }
 
 func (s *Store) findInNewAlerts(ctx context.Context, from, upto, at time.Time) error {
@@ -77,10 +77,10 @@ func (s *Store) findInNewAlerts(ctx context.Context, from, upto, at time.Time) e
 		return q.Model((*markRow)(nil)).Where("m.created_at > ?", stamp(from)).Where("m.created_at <= ?", stamp(upto)).Where("m.site = ''")
 	}
 	// An asset or technique also matches an indicator that is the part before its first dot.
-	names := isNew(s.reader.NewSelect()).ColumnExpr(s.dialect.beforeDot("m.head")).Where("m.kind IN ?", bun.Tuple([]string{federation.Technique, federation.Asset}))
+	names := isNew(s.db.reader.NewSelect()).ColumnExpr(s.db.dialect.beforeDot("m.head")).Where("m.kind IN ?", bun.Tuple([]string{federation.Technique, federation.Asset}))
 	var rows []indicatorRow
-	if err := s.reader.NewSelect().Model(&rows).Column("id", "reported_at").Where("search_at IS NULL").Where("NOT withdrawn").Where("until > ?", stamp(at)).
-		Where("head IN (?)", isNew(s.reader.NewSelect()).ColumnExpr("m.head").UnionAll(names)).Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Column("id", "reported_at").Where("search_at IS NULL").Where("NOT withdrawn").Where("until > ?", stamp(at)).
+		Where("head IN (?)", isNew(s.db.reader.NewSelect()).ColumnExpr("m.head").UnionAll(names)).Scan(ctx); err != nil {
 		return failed("comparing new alerts with the indicators", err)
 	}
 	due := map[time.Time][]string{}
@@ -100,8 +100,8 @@ func (s *Store) setDue(ctx context.Context, due map[time.Time][]string) error {
 	if len(due) == 0 {
 		return nil
 	}
-	return s.write(ctx, "scheduling the search for indicators", func(ctx context.Context, tx bun.Tx) error {
-		if _, err := s.lockLog(ctx, tx); err != nil { // as all transactions that change indicators
+	return s.db.write(ctx, "scheduling the search for indicators", func(ctx context.Context, tx bun.Tx) error {
+		if _, err := lockLog(ctx, tx); err != nil { // as all transactions that change indicators
 			return err
 		}
 		for next, ids := range due {
@@ -128,12 +128,12 @@ func (d dialect) beforeDot(column string) string {
 func (s *Store) SearchIndicatorsAgain(ctx context.Context, at time.Time) error {
 	for after := ""; ; {
 		var ids []string
-		if err := s.reader.NewSelect().Model((*indicatorRow)(nil)).Column("id").Where("id > ?", after).Order("id").Limit(1000).Scan(ctx, &ids); err != nil || len(ids) == 0 {
+		if err := s.db.reader.NewSelect().Model((*indicatorRow)(nil)).Column("id").Where("id > ?", after).Order("id").Limit(1000).Scan(ctx, &ids); err != nil || len(ids) == 0 {
 			return failed("listing indicators", err)
 		}
 		after = ids[len(ids)-1]
 		var found []string
-		if err := s.reader.NewSelect().Model((*indicatorRow)(nil)).Column("id").Where("i.id IN ?", bun.Tuple(ids)).Where("i.search_at IS NULL").
+		if err := s.db.reader.NewSelect().Model((*indicatorRow)(nil)).Column("id").Where("i.id IN ?", bun.Tuple(ids)).Where("i.search_at IS NULL").
 			Where("NOT i.withdrawn").Where("i.until > ?", stamp(at)).Where(isInOwnAlerts).Scan(ctx, &found); err != nil {
 			return failed("searching for indicators", err)
 		}
@@ -148,7 +148,7 @@ func (s *Store) SearchIndicatorsAgain(ctx context.Context, at time.Time) error {
 // DueIndicators returns up to limit indicators for which the stored alerts are to be searched.
 func (s *Store) DueIndicators(ctx context.Context, at time.Time, limit int) ([]federation.Indicator, error) {
 	var rows []indicatorRow
-	if err := s.reader.NewSelect().Model(&rows).Where("search_at <= ?", stamp(at)).Order("search_at").Limit(int64(limit)).Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Where("search_at <= ?", stamp(at)).Order("search_at").Limit(int64(limit)).Scan(ctx); err != nil {
 		return nil, failed("looking for indicators to search", err)
 	}
 	due := make([]federation.Indicator, len(rows))
@@ -169,12 +169,12 @@ type SearchedIndicator struct {
 // StoreSightings stores the results of searches. Each result that differs from the last report becomes a sighting in the
 // site log, which the site that added the indicator reads.
 func (s *Store) StoreSightings(ctx context.Context, own federation.SiteID, all []SearchedIndicator, at time.Time) error {
-	return s.write(ctx, "storing sightings", func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "storing sightings", func(ctx context.Context, tx bun.Tx) error {
 		ids := make([]string, len(all))
 		for n, i := range all {
 			ids[n] = indicatorID(i.Site, i.Type, i.Value)
 		}
-		head, err := s.lockLog(ctx, tx)
+		head, err := lockLog(ctx, tx)
 		if err != nil {
 			return err
 		}

@@ -86,8 +86,8 @@ func (r linkRow) link() federation.Link {
 func (s *Store) RecordOwnHeartbeat(ctx context.Context, id federation.Identity, at time.Time) (federation.Site, error) {
 	row := ownRow(id, at)
 	row.Status, row.LastHeartbeatAt, row.HeartbeatSentAt, row.Heartbeats = federation.Online, stamp(at), stamp(at), 1
-	err := s.write(ctx, "recording the heartbeat of this site", func(ctx context.Context, tx bun.Tx) error {
-		prev, err := s.insertSite(ctx, tx, &row)
+	err := s.db.write(ctx, "recording the heartbeat of this site", func(ctx context.Context, tx bun.Tx) error {
+		prev, err := insertSite(ctx, tx, &row)
 		if err != nil || prev == nil {
 			return err
 		}
@@ -112,8 +112,8 @@ func (s *Store) RecordOwnHeartbeat(ctx context.Context, id federation.Identity, 
 func (s *Store) SetAgents(ctx context.Context, id federation.Identity, a federation.Agents, at time.Time) (federation.Site, error) {
 	row := ownRow(id, at)
 	row.Status, row.AgentsTotal, row.AgentsOnline = federation.Offline, a.Total, a.Online
-	err := s.write(ctx, "setting the agent counts", func(ctx context.Context, tx bun.Tx) error {
-		prev, err := s.insertSite(ctx, tx, &row)
+	err := s.db.write(ctx, "setting the agent counts", func(ctx context.Context, tx bun.Tx) error {
+		prev, err := insertSite(ctx, tx, &row)
 		if err != nil || prev == nil {
 			return err
 		}
@@ -134,7 +134,7 @@ func ownRow(id federation.Identity, at time.Time) siteRow {
 // Sites returns all sites. This site comes first, and the others follow by ID.
 func (s *Store) Sites(ctx context.Context, own federation.SiteID) ([]federation.Site, error) {
 	var rows []siteRow
-	err := s.read(ctx, "listing the sites", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "listing the sites", func(ctx context.Context, tx bun.Tx) error {
 		return sitesInOrder(tx, own).Scan(ctx, &rows)
 	})
 	sites := make([]federation.Site, len(rows))
@@ -147,7 +147,7 @@ func (s *Store) Sites(ctx context.Context, own federation.SiteID) ([]federation.
 // OwnSite returns this site as its last heartbeat recorded it, or the zero value if there was no heartbeat yet.
 func (s *Store) OwnSite(ctx context.Context, own federation.SiteID) (federation.Site, error) {
 	var rows []siteRow
-	err := s.read(ctx, "reading the local site", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "reading the local site", func(ctx context.Context, tx bun.Tx) error {
 		return tx.NewSelect().Model(&rows).Where("id = ?", own).Scan(ctx)
 	})
 	if err != nil || len(rows) == 0 {
@@ -164,14 +164,14 @@ func sitesInOrder(tx bun.Tx, own federation.SiteID) *bun.SelectQuery {
 // Peers returns the IDs of all other sites in order.
 func (s *Store) Peers(ctx context.Context, own federation.SiteID) ([]federation.SiteID, error) {
 	var peers []federation.SiteID
-	err := s.reader.NewSelect().Model((*siteRow)(nil)).Column("id").Where("id <> ?", own).Order("id").Scan(ctx, &peers)
+	err := s.db.reader.NewSelect().Model((*siteRow)(nil)).Column("id").Where("id <> ?", own).Order("id").Scan(ctx, &peers)
 	return peers, failed("listing the peers", err)
 }
 
 // Links returns all links in the order of their IDs, with the status that was last stored.
 func (s *Store) Links(ctx context.Context) ([]federation.Link, error) {
 	var rows []linkRow
-	if err := s.reader.NewSelect().Model(&rows).Order("id").Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Order("id").Scan(ctx); err != nil {
 		return nil, failed("listing the links", err)
 	}
 	return linksOf(rows), nil
@@ -202,7 +202,7 @@ func (s *Store) LinksTo(ctx context.Context, own federation.SiteID, peers []fede
 // linksOf returns the existing links with the given IDs, in the order of the IDs.
 func (s *Store) linksOf(ctx context.Context, ids []string) ([]federation.Link, error) {
 	var rows []linkRow
-	if err := s.reader.NewSelect().Model(&rows).Where("id IN ?", bun.Tuple(ids)).Order("id").Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Where("id IN ?", bun.Tuple(ids)).Order("id").Scan(ctx); err != nil {
 		return nil, failed("listing links", err)
 	}
 	return linksOf(rows), nil
@@ -217,13 +217,13 @@ func linksOf(rows []linkRow) []federation.Link {
 }
 
 // insertSite inserts row. If the site exists, it locks and returns the stored row instead.
-func (s *Store) insertSite(ctx context.Context, tx bun.Tx, row *siteRow) (prev *siteRow, err error) {
+func insertSite(ctx context.Context, tx bun.Tx, row *siteRow) (prev *siteRow, err error) {
 	inserted, err := insert(ctx, tx, row)
 	if err != nil || inserted {
 		return nil, err
 	}
 	prev = &siteRow{ID: row.ID}
-	return prev, s.dialect.forUpdate(tx.NewSelect().Model(prev).WherePK()).Scan(ctx)
+	return prev, forUpdate(tx.NewSelect().Model(prev).WherePK()).Scan(ctx)
 }
 
 // insert inserts a row unless its key exists.

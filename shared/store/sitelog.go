@@ -39,12 +39,12 @@ type logPeerRow struct {
 
 // lockLogPeer locks and returns the row of a peer. It creates a missing row. A transaction locks it before the head of the
 // log.
-func (s *Store) lockLogPeer(ctx context.Context, tx bun.Tx, peer federation.SiteID) (*logPeerRow, error) {
+func lockLogPeer(ctx context.Context, tx bun.Tx, peer federation.SiteID) (*logPeerRow, error) {
 	row := &logPeerRow{Peer: peer}
 	if _, err := insert(ctx, tx, row); err != nil {
 		return nil, err
 	}
-	return row, s.dialect.forUpdate(tx.NewSelect().Model(row).WherePK()).Scan(ctx)
+	return row, forUpdate(tx.NewSelect().Model(row).WherePK()).Scan(ctx)
 }
 
 // EntriesRequest asks for the next entries of a site log.
@@ -68,15 +68,15 @@ type EntriesPage struct {
 // peer may lack then get new positions. docs/site-log.md describes the protocol.
 func (s *Store) EntriesFor(ctx context.Context, own, peer federation.SiteID, q EntriesRequest, gate federation.Gate,
 	at time.Time, limit int, sign func(*federation.Entry)) (page EntriesPage, err error) {
-	err = s.write(ctx, "reading the site log for "+string(peer), func(ctx context.Context, tx bun.Tx) error {
-		row, err := s.lockLogPeer(ctx, tx, peer)
+	err = s.db.write(ctx, "reading the site log for "+string(peer), func(ctx context.Context, tx bun.Tx) error {
+		row, err := lockLogPeer(ctx, tx, peer)
 		if err != nil {
 			return err
 		}
-		if err := s.offerAgain(ctx, tx, row, q, gate, at); err != nil {
+		if err := offerAgain(ctx, tx, row, q, gate, at); err != nil {
 			return err
 		}
-		if page, err = s.readLogPage(ctx, tx, own, peer, q.After, gate, limit, sign); err != nil {
+		if page, err = readLogPage(ctx, tx, own, peer, q.After, gate, limit, sign); err != nil {
 			return err
 		}
 		row.Sent = max(row.Sent, page.Upto)
@@ -89,7 +89,7 @@ func (s *Store) EntriesFor(ctx context.Context, own, peer federation.SiteID, q E
 }
 
 // offerAgain gives new positions to the entries that a peer may lack although it has read the log beyond them.
-func (s *Store) offerAgain(ctx context.Context, tx bun.Tx, row *logPeerRow, q EntriesRequest, gate federation.Gate, at time.Time) error {
+func offerAgain(ctx context.Context, tx bun.Tx, row *logPeerRow, q EntriesRequest, gate federation.Gate, at time.Time) error {
 	restored, returns, changed := q.After > row.Sent, q.Recovery != row.Returned, !gate.Equal(row.Gate.V)
 	if row.Sent == 0 && changed { // the peer has not read anything yet
 		row.Gate.V, changed = gate, false
@@ -97,7 +97,7 @@ func (s *Store) offerAgain(ctx context.Context, tx bun.Tx, row *logPeerRow, q En
 	if !restored && !returns && !changed {
 		return nil
 	}
-	head, err := s.lockLog(ctx, tx)
+	head, err := lockLog(ctx, tx)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (s *Store) offerAgain(ctx context.Context, tx bun.Tx, row *logPeerRow, q En
 		if err := update(ctx, tx, head); err != nil {
 			return err
 		}
-		err := s.moveEntries(ctx, tx, head, func(q2 *bun.SelectQuery) *bun.SelectQuery {
+		err := moveEntries(ctx, tx, head, func(q2 *bun.SelectQuery) *bun.SelectQuery {
 			return q2.Where("position > 0").Where("position <= ?", q.After)
 		})
 		if err != nil {
@@ -119,7 +119,7 @@ func (s *Store) offerAgain(ctx context.Context, tx bun.Tx, row *logPeerRow, q En
 		row.AskedAt, row.Waiting = timestamp{}, false // ask the peer now for what was lost, even if its log has not changed
 	}
 	if returns { // the peer has restored an older database
-		err := s.moveEntries(ctx, tx, head, func(q *bun.SelectQuery) *bun.SelectQuery {
+		err := moveEntries(ctx, tx, head, func(q *bun.SelectQuery) *bun.SelectQuery {
 			return q.Where("site = ? OR about_site = ?", row.Peer, row.Peer)
 		})
 		if err != nil {
@@ -128,7 +128,7 @@ func (s *Store) offerAgain(ctx context.Context, tx bun.Tx, row *logPeerRow, q En
 		row.Returned = q.Recovery
 	}
 	if changed {
-		if err := s.offerAdmitted(ctx, tx, head, row.Gate.V, gate); err != nil {
+		if err := offerAdmitted(ctx, tx, head, row.Gate.V, gate); err != nil {
 			return err
 		}
 		row.Gate.V = gate
@@ -137,7 +137,7 @@ func (s *Store) offerAgain(ctx context.Context, tx bun.Tx, row *logPeerRow, q En
 }
 
 // offerAdmitted gives new positions to the entries about alerts that a new gate admits and the previous gate did not.
-func (s *Store) offerAdmitted(ctx context.Context, tx bun.Tx, head *logHeadRow, before, now federation.Gate) error {
+func offerAdmitted(ctx context.Context, tx bun.Tx, head *logHeadRow, before, now federation.Gate) error {
 	for after := ""; ; {
 		var ids []string // of the alerts with entries
 		if err := tx.NewSelect().Distinct().Model((*entryRow)(nil)).Column("about_id").Where("about_site = ''").Where("about <> about_id").
@@ -158,7 +158,7 @@ func (s *Store) offerAdmitted(ctx context.Context, tx bun.Tx, head *logHeadRow, 
 		if len(admitted) == 0 {
 			continue
 		}
-		if err := s.moveEntries(ctx, tx, head, func(q *bun.SelectQuery) *bun.SelectQuery {
+		if err := moveEntries(ctx, tx, head, func(q *bun.SelectQuery) *bun.SelectQuery {
 			return q.Where("about_site = ''").Where("about_id IN ?", bun.Tuple(admitted))
 		}); err != nil {
 			return err
@@ -171,12 +171,12 @@ func (s *Store) offerAdmitted(ctx context.Context, tx bun.Tx, head *logHeadRow, 
 // an error for each entry that the peer must not send; such entries are skipped.
 func (s *Store) StoreEntries(ctx context.Context, own, peer federation.SiteID, after int64, page EntriesPage, at time.Time,
 	accept func(e federation.Entry, highestOrder int64) error) (stored []federation.Entry, err error) {
-	err = s.write(ctx, "storing the site log of "+string(peer), func(ctx context.Context, tx bun.Tx) error {
-		row, err := s.lockLogPeer(ctx, tx, peer)
+	err = s.db.write(ctx, "storing the site log of "+string(peer), func(ctx context.Context, tx bun.Tx) error {
+		row, err := lockLogPeer(ctx, tx, peer)
 		if err != nil || row.Read != after {
 			return err
 		}
-		if stored, err = s.storeEntries(ctx, tx, own, page.Entries, at, accept); err != nil {
+		if stored, err = storeEntries(ctx, tx, own, page.Entries, at, accept); err != nil {
 			return err
 		}
 		if row.Read, row.Waiting = page.Upto, false; row.Announced == nil || *row.Announced < page.Upto {
@@ -185,7 +185,7 @@ func (s *Store) StoreEntries(ctx context.Context, own, peer federation.SiteID, a
 		if err := update(ctx, tx, row); err != nil || len(stored) == 0 {
 			return err
 		}
-		return s.enqueueTimelineEvents(ctx, tx, own, stored, at)
+		return enqueueTimelineEvents(ctx, tx, own, stored, at)
 	})
 	if err != nil {
 		return nil, err
@@ -193,7 +193,7 @@ func (s *Store) StoreEntries(ctx context.Context, own, peer federation.SiteID, a
 	return stored, nil
 }
 
-func (s *Store) storeEntries(ctx context.Context, tx bun.Tx, own federation.SiteID, entries []federation.Entry, at time.Time,
+func storeEntries(ctx context.Context, tx bun.Tx, own federation.SiteID, entries []federation.Entry, at time.Time,
 	accept func(federation.Entry, int64) error) (stored []federation.Entry, err error) {
 	if len(entries) == 0 {
 		return nil, nil
@@ -202,7 +202,7 @@ func (s *Store) storeEntries(ctx context.Context, tx bun.Tx, own federation.Site
 	for i, e := range entries {
 		ids[i], abouts[i] = e.ID, entryRowOf(own, e).AboutID
 	}
-	head, err := s.lockLog(ctx, tx) // before the existing entries are read, because another peer may send the same ones
+	head, err := lockLog(ctx, tx) // before the existing entries are read, because another peer may send the same ones
 	if err != nil {
 		return nil, err
 	}
@@ -245,10 +245,10 @@ func (s *Store) storeEntries(ctx context.Context, tx bun.Tx, own federation.Site
 	if err := nameFiles(ctx, tx, stored...); err != nil {
 		return nil, err
 	}
-	if err := s.applyIndicators(ctx, tx, head, own, stored, at); err != nil {
+	if err := applyIndicators(ctx, tx, head, own, stored, at); err != nil {
 		return nil, err
 	}
-	if err := s.applyToCases(ctx, tx, head, own, stored, at); err != nil {
+	if err := applyToCases(ctx, tx, head, own, stored, at); err != nil {
 		return nil, err
 	}
 	if err := endOldPolicies(ctx, tx, stored, at); err != nil {
@@ -270,7 +270,7 @@ func highestOrders(ctx context.Context, tx bun.IDB, aboutIDs []string) (map[stri
 }
 
 // enqueueTimelineEvents adds an event to the outbox for each stored alert whose timeline has new entries.
-func (s *Store) enqueueTimelineEvents(ctx context.Context, tx bun.Tx, own federation.SiteID, entries []federation.Entry, at time.Time) error {
+func enqueueTimelineEvents(ctx context.Context, tx bun.Tx, own federation.SiteID, entries []federation.Entry, at time.Time) error {
 	last := map[string]string{} // ID of the last entry by the dedup hash of the alert, or by its ID
 	for _, e := range entries {
 		switch origin, id, isAlert := e.Alert(); {
@@ -305,7 +305,7 @@ func (s *Store) enqueueTimelineEvents(ctx context.Context, tx bun.Tx, own federa
 // LogPosition returns the highest position in the site log.
 func (s *Store) LogPosition(ctx context.Context) (int64, error) {
 	head := logHeadRow{One: 1}
-	err := s.reader.NewSelect().Model(&head).WherePK().Scan(ctx)
+	err := s.db.reader.NewSelect().Model(&head).WherePK().Scan(ctx)
 	return head.Position, failed("reading the position of the site log", err)
 }
 
@@ -313,10 +313,10 @@ func (s *Store) LogPosition(ctx context.Context) (int64, error) {
 // true for them.
 func (s *Store) AnnounceLog(ctx context.Context) (bool, error) {
 	head := logHeadRow{One: 1}
-	if err := s.reader.NewSelect().Model(&head).WherePK().Scan(ctx); err != nil || head.Position == head.Announced {
+	if err := s.db.reader.NewSelect().Model(&head).WherePK().Scan(ctx); err != nil || head.Position == head.Announced {
 		return false, failed("reading the position of the site log", err)
 	}
-	isFirst, err := changed(s.writer.NewUpdate().Model((*logHeadRow)(nil)).Set("announced = ?", head.Position).
+	isFirst, err := changed(s.db.writer.NewUpdate().Model((*logHeadRow)(nil)).Set("announced = ?", head.Position).
 		Where("one = 1").Where("announced = ?", head.Announced).Exec(ctx))
 	return isFirst, failed("announcing the site log", err)
 }
@@ -329,7 +329,7 @@ func (s *Store) RecordLogPositions(ctx context.Context, announced map[federation
 	}
 	peers := slices.Sorted(maps.Keys(announced))
 	var rows []logPeerRow
-	if err := s.reader.NewSelect().Model(&rows).Column("peer", "read_upto", "announced", "waiting").Where("peer IN ?", bun.Tuple(peers)).Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Column("peer", "read_upto", "announced", "waiting").Where("peer IN ?", bun.Tuple(peers)).Scan(ctx); err != nil {
 		return false, failed("reading the positions of site logs", err)
 	}
 	known := map[federation.SiteID]logPeerRow{}
@@ -348,7 +348,7 @@ func (s *Store) RecordLogPositions(ctx context.Context, announced map[federation
 	if len(changed) == 0 {
 		return isBehind, nil
 	}
-	err = s.write(ctx, "recording the positions of site logs", func(ctx context.Context, tx bun.Tx) error {
+	err = s.db.write(ctx, "recording the positions of site logs", func(ctx context.Context, tx bun.Tx) error {
 		for i := range changed {
 			if _, err := tx.NewInsert().Model(&changed[i]).On("CONFLICT (peer) DO UPDATE").Set("announced = EXCLUDED.announced").Set("waiting = EXCLUDED.waiting").Exec(ctx); err != nil {
 				return err
@@ -370,13 +370,13 @@ type LogRead struct {
 // waited longest, among those that have announced new entries and those that were not asked for an hour. Each result is
 // returned to one replica only. Over all replicas, ClaimLog returns at most perSecond results per second.
 func (s *Store) ClaimLog(ctx context.Context, at time.Time, perSecond int) (read LogRead, ok bool, err error) {
-	recent, err := s.reader.NewSelect().Model((*logPeerRow)(nil)).Where("asked_at > ?", stamp(at.Add(-time.Second))).
+	recent, err := s.db.reader.NewSelect().Model((*logPeerRow)(nil)).Where("asked_at > ?", stamp(at.Add(-time.Second))).
 		Where("asked_at <= ?", stamp(at)).Count(ctx)
 	if err != nil || int(recent) >= perSecond {
 		return LogRead{}, false, failed("looking for site logs to read", err)
 	}
 	var row logPeerRow
-	err = s.reader.NewSelect().Model(&row).Where("announced IS NOT NULL").
+	err = s.db.reader.NewSelect().Model(&row).Where("announced IS NOT NULL").
 		WhereGroup(" AND ", func(q *bun.SelectQuery) *bun.SelectQuery {
 			return q.Where("announced <> read_upto AND (NOT waiting OR asked_at < ?)", stamp(at.Add(-askAgainAfter))).
 				WhereOr("asked_at IS NULL").WhereOr("asked_at < ?", stamp(at.Add(-time.Hour)))
@@ -387,7 +387,7 @@ func (s *Store) ClaimLog(ctx context.Context, at time.Time, perSecond int) (read
 	if err != nil {
 		return LogRead{}, false, failed("looking for site logs to read", err)
 	}
-	q := s.writer.NewUpdate().Model((*logPeerRow)(nil)).Set("asked_at = ?", stamp(at)).Set("waiting = ?", true).Where("peer = ?", row.Peer)
+	q := s.db.writer.NewUpdate().Model((*logPeerRow)(nil)).Set("asked_at = ?", stamp(at)).Set("waiting = ?", true).Where("peer = ?", row.Peer)
 	if row.AskedAt.IsZero() {
 		q = q.Where("asked_at IS NULL")
 	} else {
@@ -404,7 +404,7 @@ const askAgainAfter = 30 * time.Second
 // GatesSeen returns the gate with which each peer has last read the site log.
 func (s *Store) GatesSeen(ctx context.Context) (map[federation.SiteID]federation.Gate, error) {
 	var rows []logPeerRow
-	if err := s.reader.NewSelect().Model(&rows).Column("peer", "gate").Where("sent > 0").Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Column("peer", "gate").Where("sent > 0").Scan(ctx); err != nil {
 		return nil, failed("reading the gates of the site log", err)
 	}
 	gates := map[federation.SiteID]federation.Gate{}
@@ -416,12 +416,12 @@ func (s *Store) GatesSeen(ctx context.Context) (map[federation.SiteID]federation
 
 // OfferEntries gives new positions to the entries that a changed gate admits, so that the peer reads them.
 func (s *Store) OfferEntries(ctx context.Context, peer federation.SiteID, gate federation.Gate, at time.Time) error {
-	return s.write(ctx, "offering entries to "+string(peer), func(ctx context.Context, tx bun.Tx) error {
-		row, err := s.lockLogPeer(ctx, tx, peer)
+	return s.db.write(ctx, "offering entries to "+string(peer), func(ctx context.Context, tx bun.Tx) error {
+		row, err := lockLogPeer(ctx, tx, peer)
 		if err != nil {
 			return err
 		}
-		if err := s.offerAgain(ctx, tx, row, EntriesRequest{After: row.Sent, Recovery: row.Returned}, gate, at); err != nil {
+		if err := offerAgain(ctx, tx, row, EntriesRequest{After: row.Sent, Recovery: row.Returned}, gate, at); err != nil {
 			return err
 		}
 		return update(ctx, tx, row)

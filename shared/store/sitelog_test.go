@@ -37,8 +37,8 @@ func readLog(t *testing.T, site, peer logSite, at time.Time) (isNew bool) {
 	ctx := t.Context()
 	for {
 		var row logPeerRow
-		err := site.store.write(ctx, "reading", func(ctx context.Context, tx bun.Tx) error {
-			r, err := site.store.lockLogPeer(ctx, tx, peer.id)
+		err := site.store.db.write(ctx, "reading", func(ctx context.Context, tx bun.Tx) error {
+			r, err := lockLogPeer(ctx, tx, peer.id)
 			row = *r
 			return err
 		})
@@ -220,14 +220,14 @@ func TestEntriesReachExactlyTheSitesThatMayHaveThem(t *testing.T) {
 
 func hasEntry(t *testing.T, s *Store, id string) bool {
 	t.Helper()
-	n := must(s.reader.NewSelect().Model((*entryRow)(nil)).Where("id = ?", id).Count(t.Context()))(t)
+	n := must(s.db.reader.NewSelect().Model((*entryRow)(nil)).Where("id = ?", id).Count(t.Context()))(t)
 	return n > 0
 }
 
 // backup copies a SQLite database to a file and returns its content.
 func backup(t *testing.T, s *Store, path string) []byte {
 	t.Helper()
-	if _, err := s.writer.ExecContext(t.Context(), "VACUUM INTO ?", path); err != nil {
+	if _, err := s.db.writer.ExecContext(t.Context(), "VACUUM INTO ?", path); err != nil {
 		t.Fatal(err)
 	}
 	return must(os.ReadFile(path))(t)

@@ -23,26 +23,41 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // Store is the database of one site. It is safe for concurrent use.
 type Store struct {
+	Database
+	db      *DB
+	inForce *policyInForce
+}
+
+// DB is an open database with the means to run transactions in it. It is safe for concurrent use.
+type DB struct {
 	dialect      dialect
 	reader       *bun.DB
-	writer       *bun.DB  // PostgreSQL: the same as reader; SQLite: a single connection
-	texts        sync.Map // SQL of the queries of [Store.fixedQuery], by name
+	writer       *bun.DB // PostgreSQL: the same as reader; SQLite: a single connection
 	searchLimits searchLimits
+	texts        sync.Map // SQL of the queries of [pipe.addFixed], by name
+}
 
-	publisher federation.SiteID // see [Store.FollowPolicy]
-	mayWiden  bool
-	policy    atomic.Pointer[policyRules] // the rules that were last read, or nil
+// Database has the operations on the database as a whole. Other programs can use them, unlike the methods of [DB].
+type Database struct{ db *DB }
+
+// newDatabase returns the operations on db as a whole.
+func newDatabase(db *DB) Database { return Database{db} }
+
+// unwrap returns the [DB] behind d, for tests that need SQL.
+func unwrap(d Database) *DB { return d.db }
+
+// assemble returns the store that works in db.
+func assemble(db *DB) *Store {
+	return &Store{Database: newDatabase(db), db: db, inForce: new(policyInForce)}
 }
 
 // Open opens the database with the given DSN: "sqlite:PATH", "sqlite::memory:", "postgres://…" or "postgresql://…".
@@ -53,6 +68,16 @@ func Open(ctx context.Context, dsn string) (*Store, error) {
 
 // OpenWithin is like [Open], but uses the given limits instead of [DefaultLimits].
 func OpenWithin(ctx context.Context, dsn string, limits Limits) (*Store, error) {
+	db, err := openDB(ctx, dsn, limits)
+	if err != nil {
+		return nil, err
+	}
+	return assemble(db), nil
+}
+
+// openDB opens the database with the given DSN. It creates a missing SQLite file and its directory. It does not connect
+// to a PostgreSQL server.
+func openDB(ctx context.Context, dsn string, limits Limits) (*DB, error) {
 	scheme, rest, _ := strings.Cut(dsn, ":")
 	switch {
 	case scheme == "sqlite":
@@ -77,10 +102,10 @@ func CheckExists(dsn string) error {
 }
 
 // Close closes all connections.
-func (s *Store) Close() error {
-	err := s.writer.Close()
-	if s.reader != s.writer {
-		if readerErr := s.reader.Close(); err == nil {
+func (d Database) Close() error {
+	err := d.db.writer.Close()
+	if d.db.reader != d.db.writer {
+		if readerErr := d.db.reader.Close(); err == nil {
 			err = readerErr
 		}
 	}
@@ -91,12 +116,12 @@ func (s *Store) Close() error {
 }
 
 // Stats returns the sum of the statistics of all connection pools.
-func (s *Store) Stats() sql.DBStats {
-	total := s.writer.DB.Stats()
-	if s.reader == s.writer {
+func (d Database) Stats() sql.DBStats {
+	total := d.db.writer.DB.Stats()
+	if d.db.reader == d.db.writer {
 		return total
 	}
-	r := s.reader.DB.Stats()
+	r := d.db.reader.DB.Stats()
 	total.MaxOpenConnections += r.MaxOpenConnections
 	total.OpenConnections += r.OpenConnections
 	total.InUse += r.InUse
@@ -111,8 +136,8 @@ func (s *Store) Stats() sql.DBStats {
 
 // Ready returns nil if the database answers and has all migrations of this program. Otherwise it returns an Unavailable
 // error whose message says what to do next.
-func (s *Store) Ready(ctx context.Context) error {
-	states, err := s.Migrations(ctx)
+func (d Database) Ready(ctx context.Context) error {
+	states, err := d.Migrations(ctx)
 	if err != nil {
 		return err
 	}
@@ -130,14 +155,14 @@ func (s *Store) Ready(ctx context.Context) error {
 
 // write runs f in a read-write transaction. The transaction also stores the audit record that ctx contains; see
 // [access.ChangeRecord]. The parameter doing describes the operation in errors.
-func (s *Store) write(ctx context.Context, doing string, f func(context.Context, bun.Tx) error) error {
+func (db *DB) write(ctx context.Context, doing string, f func(context.Context, bun.Tx) error) error {
 	record := access.ChangeRecordOf(ctx)
 	if !record.Pending() {
-		return failed(doing, s.writer.RunInTx(ctx, nil, f))
+		return failed(doing, db.writer.RunInTx(ctx, nil, f))
 	}
-	err := s.writer.RunInTx(ctx, nil, func(ctx context.Context, tx bun.Tx) error {
+	err := db.writer.RunInTx(ctx, nil, func(ctx context.Context, tx bun.Tx) error {
 		// The log is locked first, as by [Store.RaiseAlerts], so that two transactions never wait for each other.
-		if _, err := s.appendAudit(ctx, tx, []access.Entry{record.Entry()}); err != nil {
+		if _, err := appendAudit(ctx, tx, []access.Entry{record.Entry()}); err != nil {
 			return err
 		}
 		return f(ctx, tx)
@@ -149,6 +174,6 @@ func (s *Store) write(ctx context.Context, doing string, f func(context.Context,
 }
 
 // read runs f in a read-only transaction with a consistent snapshot of the database.
-func (s *Store) read(ctx context.Context, doing string, f func(context.Context, bun.Tx) error) error {
-	return failed(doing, s.reader.RunInTx(ctx, &s.dialect.snapshot, f))
+func (db *DB) read(ctx context.Context, doing string, f func(context.Context, bun.Tx) error) error {
+	return failed(doing, db.reader.RunInTx(ctx, &db.dialect.snapshot, f))
 }

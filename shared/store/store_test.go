@@ -289,7 +289,7 @@ func readyErrorNamesMissingMigrations(t *testing.T, f fixture) {
 	if err := s.Ready(t.Context()); err != nil {
 		t.Errorf("after migrating: %v", err)
 	}
-	if _, err := s.writer.ExecContext(t.Context(), "DELETE FROM auroramesh_migrations WHERE name = '0004_shared_sequence'"); err != nil {
+	if _, err := s.db.writer.ExecContext(t.Context(), "DELETE FROM auroramesh_migrations WHERE name = '0004_shared_sequence'"); err != nil {
 		t.Fatal(err)
 	}
 	isFault(t, s.Ready(t.Context()), fault.Unavailable, "0004_shared_sequence: run auroramesh migrate")

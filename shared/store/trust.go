@@ -36,7 +36,7 @@ func (r trustRow) trusted(own federation.SiteID) federation.TrustedKey {
 // TrustedKeys returns all pinned keys, sorted by site.
 func (s *Store) TrustedKeys(ctx context.Context, own federation.SiteID) ([]federation.TrustedKey, error) {
 	var rows []trustRow
-	if err := s.reader.NewSelect().Model(&rows).Order("site").Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Order("site").Scan(ctx); err != nil {
 		return nil, failed("listing the pinned keys", err)
 	}
 	keys := make([]federation.TrustedKey, len(rows))
@@ -49,7 +49,7 @@ func (s *Store) TrustedKeys(ctx context.Context, own federation.SiteID) ([]feder
 // TrustedKey returns the pinned key of a site. The error is NotFound if no key is pinned.
 func (s *Store) TrustedKey(ctx context.Context, site federation.SiteID) (string, error) {
 	var key string
-	err := s.reader.NewSelect().Model((*trustRow)(nil)).Column("key").Where("site = ?", site).Scan(ctx, &key)
+	err := s.db.reader.NewSelect().Model((*trustRow)(nil)).Column("key").Where("site = ?", site).Scan(ctx, &key)
 	if errors.Is(err, sql.ErrNoRows) {
 		return "", fault.New(fault.NotFound, "no key is pinned for %s", site)
 	}
@@ -63,7 +63,7 @@ func (s *Store) TrustedKeysOf(ctx context.Context, sites []federation.SiteID) (m
 		return keys, nil
 	}
 	var rows []trustRow
-	if err := s.reader.NewSelect().Model(&rows).Column("site", "key").Where("site IN ?", bun.Tuple(sites)).Scan(ctx); err != nil {
+	if err := s.db.reader.NewSelect().Model(&rows).Column("site", "key").Where("site IN ?", bun.Tuple(sites)).Scan(ctx); err != nil {
 		return nil, failed("reading pinned keys", err)
 	}
 	for _, r := range rows {
@@ -81,7 +81,7 @@ func (s *Store) PinFirstSeen(ctx context.Context, heard map[federation.SiteID]st
 	for i, site := range sites {
 		rows[i] = trustRow{Site: site, Key: heard[site], PinnedBy: federation.FirstSeen, PinnedAt: stamp(at)}
 	}
-	err := s.write(ctx, "pinning the keys of sites", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.write(ctx, "pinning the keys of sites", func(ctx context.Context, tx bun.Tx) error {
 		return insertAll(ctx, tx, rows, true, "", nil)
 	})
 	if err != nil {
@@ -94,7 +94,7 @@ func (s *Store) PinFirstSeen(ctx context.Context, heard map[federation.SiteID]st
 // last message that was rejected because of its key.
 func (s *Store) PinKey(ctx context.Context, own, site federation.SiteID, key string, at time.Time) (federation.TrustedKey, error) {
 	row := trustRow{Site: site, Key: key, PinnedBy: federation.Administrator, PinnedAt: stamp(at)}
-	err := s.write(ctx, "pinning the key of "+string(site), func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.write(ctx, "pinning the key of "+string(site), func(ctx context.Context, tx bun.Tx) error {
 		if err := keepFormerKey(ctx, tx, site, key); err != nil {
 			return err
 		}
@@ -122,8 +122,8 @@ func (s *Store) KeysOf(ctx context.Context, sites []federation.SiteID) (map[fede
 	}
 	var rows []trustRow
 	in := bun.Tuple(sites)
-	err := s.reader.NewSelect().Model((*trustRow)(nil)).Column("site", "key").Where("site IN ?", in).
-		UnionAll(s.reader.NewSelect().Table("former_keys").Column("site", "key").Where("site IN ?", in)).Scan(ctx, &rows)
+	err := s.db.reader.NewSelect().Model((*trustRow)(nil)).Column("site", "key").Where("site IN ?", in).
+		UnionAll(s.db.reader.NewSelect().Table("former_keys").Column("site", "key").Where("site IN ?", in)).Scan(ctx, &rows)
 	for _, r := range rows {
 		keys[r.Site] = append(keys[r.Site], r.Key)
 	}
@@ -134,7 +134,7 @@ func (s *Store) KeysOf(ctx context.Context, sites []federation.SiteID) (map[fede
 // NotFound if no key is pinned.
 func (s *Store) UnpinKey(ctx context.Context, own, site federation.SiteID) (federation.TrustedKey, error) {
 	var row trustRow
-	err := s.write(ctx, "unpinning the key of "+string(site), func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.write(ctx, "unpinning the key of "+string(site), func(ctx context.Context, tx bun.Tx) error {
 		if err := keepFormerKey(ctx, tx, site, ""); err != nil {
 			return err
 		}
@@ -150,14 +150,14 @@ func (s *Store) UnpinKey(ctx context.Context, own, site federation.SiteID) (fede
 // RecordKeyRejection stores that a message in the name of a site was rejected, if the site has a pinned key. It also
 // stores the time of the rejection in the link to that site, because the rejection explains why no heartbeat arrives.
 func (s *Store) RecordKeyRejection(ctx context.Context, own, site federation.SiteID, r federation.KeyRefusal) error {
-	return s.write(ctx, "recording a rejected key of "+string(site), func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "recording a rejected key of "+string(site), func(ctx context.Context, tx bun.Tx) error {
 		known, err := changed(tx.NewUpdate().Model((*trustRow)(nil)).Set("refused_reason = ?", r.Reason).Set("refused_key = ?", r.Key).Set("refused_at = ?", stamp(r.At)).
 			Where("site = ?", site).Exec(ctx))
 		if err != nil || !known || site == own {
 			return err
 		}
 		link := linkRow{ID: federation.LinkID(own, site)}
-		err = s.dialect.forUpdate(tx.NewSelect().Model(&link).WherePK()).Scan(ctx)
+		err = forUpdate(tx.NewSelect().Model(&link).WherePK()).Scan(ctx)
 		if errors.Is(err, sql.ErrNoRows) {
 			return nil
 		}

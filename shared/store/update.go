@@ -76,3 +76,12 @@ func updateQuery[R any](d schema.Dialect, rows []R, columns ...string) (query st
 		strings.Join(equal("", written), ", "), unnest(types), strings.Join(names, ", "),
 		strings.Join(equal("was.", table.PKs), " AND ")), arrays, nil
 }
+
+// deleteSome deletes those rows of the table of R that choose selects, and returns their number. It skips rows that
+// another transaction has locked.
+func deleteSome[R any](ctx context.Context, tx bun.Tx, choose func(*bun.SelectQuery) *bun.SelectQuery) (int, error) {
+	q := tx.NewSelect().Model((*R)(nil))
+	d := dialectOf(q)
+	chosen := forUpdateSkipping(choose(q.ColumnExpr(d.rowAddress)))
+	return affected(tx.NewDelete().Model((*R)(nil)).Where(d.rowAddressIn, chosen).Exec(ctx))
+}

@@ -26,7 +26,7 @@ func (s *Store) RecordViolations(ctx context.Context, all []federation.Violation
 	if len(all) == 0 {
 		return nil
 	}
-	return s.write(ctx, "recording violations", func(ctx context.Context, tx bun.Tx) error {
+	return s.db.write(ctx, "recording violations", func(ctx context.Context, tx bun.Tx) error {
 		return recordViolations(ctx, tx, all)
 	})
 }
@@ -58,7 +58,7 @@ func recordViolations(ctx context.Context, tx bun.Tx, all []federation.Violation
 // violations.
 func (s *Store) Violations(ctx context.Context, since time.Time) ([]federation.Violation, error) {
 	var rows []violationRow
-	q := s.reader.NewSelect().Model(&rows).OrderExpr("site, kind")
+	q := s.db.reader.NewSelect().Model(&rows).OrderExpr("site, kind")
 	if !since.IsZero() {
 		q = q.Where("at >= ?", stamp(since))
 	}

@@ -17,14 +17,14 @@ func (s *Store) PageWork(ctx context.Context, q federation.WorkQuery) (federatio
 		q.Limit = federation.DefaultPageLimit
 	}
 	page := federation.WorkPage{Items: []federation.Alert{}}
-	err := s.read(ctx, "reading a page of the queue", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "reading a page of the queue", func(ctx context.Context, tx bun.Tx) error {
 		var ids []string
 		for _, severity := range workSeverities(q) {
 			among := federation.AlertQuery{Severity: severity, Since: q.Since}
 			if !q.BySeverity || severity == q.AfterSeverity {
 				among.After = q.After
 			}
-			end, err := s.searchLimits.endOf(ctx, tx, among)
+			end, err := endOf(ctx, tx, s.db.searchLimits, among)
 			if err != nil {
 				return err
 			}
@@ -74,13 +74,13 @@ func workSeverities(q federation.WorkQuery) []federation.Severity {
 }
 
 // endOf returns the position of the last alert that a query may examine, or zero if it may examine all alerts.
-func (r searchLimits) endOf(ctx context.Context, tx bun.IDB, among federation.AlertQuery) (federation.Cursor, error) {
+func endOf(ctx context.Context, tx bun.IDB, limits searchLimits, among federation.AlertQuery) (federation.Cursor, error) {
 	var last []position
 	q := newest(inRange(selectPositions(tx), among))
 	if among.Severity != "" {
 		q = q.Where("severity = ?", among.Severity)
 	}
-	if err := q.Offset(int64(r.counted-1)).Limit(1).Scan(ctx, &last); err != nil || len(last) == 0 {
+	if err := q.Offset(int64(limits.counted-1)).Limit(1).Scan(ctx, &last); err != nil || len(last) == 0 {
 		return federation.Cursor{}, err
 	}
 	return last[0].cursor(), nil
@@ -137,7 +137,7 @@ func workConditions(sel *bun.SelectQuery, severity federation.Severity, q federa
 // [federation.MaxCountedAlerts] alerts.
 func (s *Store) CountWork(ctx context.Context) (federation.WorkSummary, error) {
 	var all federation.WorkSummary
-	err := s.read(ctx, "counting open alerts", func(ctx context.Context, tx bun.Tx) error {
+	err := s.db.read(ctx, "counting open alerts", func(ctx context.Context, tx bun.Tx) error {
 		for _, severity := range federation.Severities() {
 			var row struct {
 				Read   int       `bun:"looked"`
@@ -145,13 +145,13 @@ func (s *Store) CountWork(ctx context.Context) (federation.WorkSummary, error) {
 				Oldest timestamp `bun:"oldest"`
 			}
 			newest := newest(selectPositions(tx).Column(workColumns...).Where("severity = ?", severity)).
-				Limit(int64(s.searchLimits.counted))
+				Limit(int64(s.db.searchLimits.counted))
 			if err := tx.NewSelect().TableExpr("(?) AS c", newest).ColumnExpr("count(*) AS looked").
 				ColumnExpr("count(CASE WHEN "+isWork+" THEN 1 END) AS opened").
 				ColumnExpr("min(CASE WHEN "+isWork+" THEN created_at END) AS oldest").Scan(ctx, &row); err != nil {
 				return err
 			}
-			c := federation.WorkCounts{Severity: severity, Open: row.Open, More: row.Read >= s.searchLimits.counted,
+			c := federation.WorkCounts{Severity: severity, Open: row.Open, More: row.Read >= s.db.searchLimits.counted,
 				Oldest: row.Oldest.pointer()}
 			if c.Oldest != nil {
 				if err := tx.NewSelect().Model((*alertRow)(nil)).Column("id").Where("severity = ?", severity).

@@ -56,7 +56,7 @@ func workIsListedBySeverityAndState(t *testing.T, f fixture) {
 	oldest := after(time.Minute)
 	equal(t, "critical alerts", must(s.CountWork(t.Context()))(t).Items[0],
 		federation.WorkCounts{Severity: federation.Critical, Open: 2, Oldest: &oldest, OldestID: "critical-1"})
-	s.searchLimits.counted = 1
+	s.db.searchLimits.counted = 1
 	equal(t, "open alerts by severity with a limited search",
 		list(federation.WorkQuery{State: federation.WorkOpen, BySeverity: true}), bySeverity)
 	if !must(s.CountWork(t.Context()))(t).Items[0].More {
