@@ -239,9 +239,7 @@ func TestDisconnectedClientLeavesNoConsumer(t *testing.T) {
 
 func TestMissingEventStreamReturnsUnavailableError(t *testing.T) {
 	s := newSite(t, ":8000")
-	if err := s.bus.JetStream().DeleteStream(t.Context(), subject.EventStream(identity.ID)); err != nil {
-		t.Fatal(err)
-	}
+	natstest.DeleteStream(t, s.bus.JetStream(), subject.EventStream(identity.ID))
 	if r := s.do(t, "GET", "/api/v1/events", ""); r.status != http.StatusServiceUnavailable {
 		t.Errorf("status %d: %s", r.status, r.body)
 	}

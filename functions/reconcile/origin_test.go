@@ -138,9 +138,7 @@ func TestAlertInOutboxOrStreamIsPendingUntilAcknowledged(t *testing.T) {
 	o.expect("deleted from the stream", 0, "never queued", "sent", "purged")
 
 	o.share("old stream", 30*time.Second)
-	if err := o.own.JetStream().DeleteStream(t.Context(), subject.AlertStream(origin)); err != nil {
-		t.Fatal(err)
-	}
+	natstest.DeleteStream(t, o.own.JetStream(), subject.AlertStream(origin))
 	o.expect("without a stream", 0, "never queued", "sent", "purged", "old stream")
 	o.createStream()
 	for i := range 5 { // uses the sequence of the lost alert again
