@@ -206,18 +206,18 @@ func (s *Store) CountAlertsOf(ctx context.Context, origins []federation.SiteID) 
 // are added to the outbox in the same transaction. The function may be nil.
 func (s *Store) UpdateAlert(ctx context.Context, own federation.SiteID, id string, patch federation.AlertPatch, at time.Time,
 	out func(before, after federation.Alert) ([]Outgoing, error)) (federation.Alert, error) {
-	row := alertRow{ID: id}
+	var after federation.Alert
 	err := s.db.piped(ctx, "changing the alert "+id, func(ctx context.Context, p *pipe) error {
 		tx, err := p.flush(ctx)
 		if err != nil {
 			return err
 		}
-		if err := forUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx); err != nil {
-			return named(err, id)
-		}
-		before, oldRow := row.alert(), row
-		after, err := before.Apply(patch, at)
+		row, err := lockAlert(ctx, tx, id)
 		if err != nil {
+			return err
+		}
+		before := row.alert()
+		if after, err = before.Apply(patch, at); err != nil {
 			return err
 		}
 		isReason := own != "" && patch.Status != "" && strings.TrimSpace(patch.Reason) != ""
@@ -227,14 +227,7 @@ func (s *Store) UpdateAlert(ctx context.Context, own federation.SiteID, id strin
 			}
 			return err
 		}
-		row = rowOf(after)
-		if err := update(ctx, tx, &row); err != nil {
-			return err
-		}
-		if err := remark(p, oldRow, row, nil); err != nil {
-			return err
-		}
-		if err := updateAssets(p, before, after, at); err != nil {
+		if err := replaceAlert(ctx, tx, p, row, after, at); err != nil {
 			return err
 		}
 		if tx, err = p.flush(ctx); err != nil {
@@ -265,7 +258,7 @@ func (s *Store) UpdateAlert(ctx context.Context, own federation.SiteID, id strin
 	if err != nil {
 		return federation.Alert{}, err
 	}
-	return row.alert(), nil
+	return rowOf(after).alert(), nil // with the times as they are stored
 }
 
 // statusEntry returns the entry about a change of the status.
@@ -273,4 +266,50 @@ func statusEntry(before, after federation.Alert, patch federation.AlertPatch) Ne
 	return NewEntry{Kind: federation.EntryStatus, Body: federation.StatusBody{
 		From: before.Status, To: after.Status, Reason: strings.TrimSpace(patch.Reason),
 	}}
+}
+
+// lockAlert locks and returns the row of an alert. The error is NotFound if it does not exist.
+func lockAlert(ctx context.Context, tx bun.IDB, id string) (alertRow, error) {
+	row := alertRow{ID: id}
+	err := forUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx)
+	return row, named(err, id)
+}
+
+// replaceAlert writes a new state of a locked alert, and queues the statements that update its search marks and assets.
+// The parameter tx is the result of the last flush of p.
+func replaceAlert(ctx context.Context, tx bun.IDB, p *pipe, was alertRow, now federation.Alert, at time.Time) error {
+	row := rowOf(now)
+	if err := update(ctx, tx, &row); err != nil {
+		return err
+	}
+	if err := remark(p, was, row, nil); err != nil {
+		return err
+	}
+	return updateAssets(p, was.alert(), now, at)
+}
+
+// saveMuted queues the statement that writes the columns that [federation.Alert.Mute] and [federation.Alert.Unmute]
+// change.
+func saveMuted(p *pipe, rows []alertRow) error {
+	return addUpdate(p, rows,
+		"muted_by", "match_key", "shared_severity", "share_at", "updated_at", "tracking", "attention_at")
+}
+
+// saveVersions queues the statement that writes the columns that [federation.Alert.NextVersion] changes.
+func saveVersions(p *pipe, rows []alertRow) error {
+	return addUpdate(p, rows, "version", "shared_severity", "tracking", "share_at")
+}
+
+// deleteAlertRows deletes alerts with their search marks, records and assets.
+func deleteAlertRows(ctx context.Context, tx bun.Tx, ids []string) error {
+	if err := unmark(ctx, tx, ids...); err != nil {
+		return err
+	}
+	in := bun.Tuple(ids)
+	_, err := deleteInOrder(ctx,
+		tx.NewDelete().Model((*occurrenceRow)(nil)).Where("alert_id IN ?", in),
+		tx.NewDelete().Model((*assetRow)(nil)).Where("alert_id IN ?", in),
+		tx.NewDelete().Model((*alertRow)(nil)).Where("id IN ?", in),
+	)
+	return err
 }

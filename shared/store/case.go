@@ -68,46 +68,44 @@ func (s *Store) WriteCase(ctx context.Context, own federation.SiteID, q CaseRequ
 		if err != nil {
 			return err
 		}
-		head, err := lockLog(ctx, tx)
-		if err != nil {
-			return err
-		}
-		entries, err := caseEntries(ctx, tx, q.Case)
-		if err != nil {
-			return err
-		}
-		var isKnown bool
-		c, isKnown = federation.MergeCase(entries)
-		if q.ID != "" {
-			if exists, err := entryExists(ctx, tx, q.ID, q.Case); err != nil || exists {
-				return err
-			}
-		}
-		var present *federation.Case
-		if isKnown {
-			present = &c
-		}
-		added, err := create(present, alerts)
-		if err != nil || len(added) == 0 {
-			return err
-		}
-		label := c.TLP
-		if !isKnown {
-			label = added[0].TLP
-		}
-		for _, n := range added {
-			body, err := federation.Marshal(n.Body)
+		return withLogHead(ctx, tx, func(head *logHeadRow) error {
+			entries, err := caseEntries(ctx, tx, q.Case)
 			if err != nil {
-				return fmt.Errorf("encoding an entry: %w", err)
-			}
-			e := federation.Entry{ID: n.ID, Kind: n.Kind, About: federation.AboutCase(q.Case), TLP: label, Body: body}
-			if e, err = appendToLog(ctx, tx, head, own, e, at); err != nil {
 				return err
 			}
-			entries = append(entries, e)
-		}
-		c, err = saveCase(ctx, tx, head, own, entries, at)
-		return err
+			var isKnown bool
+			c, isKnown = federation.MergeCase(entries)
+			if q.ID != "" {
+				if exists, err := entryExists(ctx, tx, q.ID, q.Case); err != nil || exists {
+					return err
+				}
+			}
+			var present *federation.Case
+			if isKnown {
+				present = &c
+			}
+			added, err := create(present, alerts)
+			if err != nil || len(added) == 0 {
+				return err
+			}
+			label := c.TLP
+			if !isKnown {
+				label = added[0].TLP
+			}
+			for _, n := range added {
+				body, err := federation.Marshal(n.Body)
+				if err != nil {
+					return fmt.Errorf("encoding an entry: %w", err)
+				}
+				e := federation.Entry{ID: n.ID, Kind: n.Kind, About: federation.AboutCase(q.Case), TLP: label, Body: body}
+				if e, err = appendToLog(ctx, tx, head, own, e, at); err != nil {
+					return err
+				}
+				entries = append(entries, e)
+			}
+			c, err = saveCase(ctx, tx, head, own, entries, at)
+			return err
+		})
 	})
 	return c, err
 }
@@ -162,7 +160,7 @@ func aboutCase(q *bun.SelectQuery, id string) *bun.SelectQuery {
 }
 
 // saveCase merges all entries about a case, to which some were added, and stores the result. If the entry that opened the
-// case has not arrived yet, it does nothing. The caller has locked the head of the log.
+// case has not arrived yet, it does nothing.
 //
 // Entries get new positions if further sites may have them. If a closed case is opened again, all of them do, because a
 // peer may have deleted them.
@@ -211,9 +209,6 @@ func saveCase(ctx context.Context, tx bun.Tx, head *logHeadRow, own federation.S
 			return c, err
 		}
 	}
-	if err := update(ctx, tx, head); err != nil {
-		return c, err
-	}
 	event := federation.Event{Kind: federation.CaseUpdated, At: stamp(at).Time, CaseID: c.ID}
 	return c, enqueue(ctx, tx, at, EventMessage(own, event, c.ID, strconv.Itoa(len(entries))))
 }
@@ -250,26 +245,24 @@ func applyToCases(ctx context.Context, tx bun.Tx, head *logHeadRow, own federati
 
 // endOffers ends the offers of this site that a peer has not answered and will never answer.
 func endOffers(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, at time.Time) error {
-	head, err := lockLog(ctx, tx)
-	if err != nil {
-		return err
-	}
-	var rows []caseRow
-	if err := tx.NewSelect().Model(&rows).Where("owner = ?", own).Where("offered_to = ?", peer).Order("id").Scan(ctx); err != nil {
-		return err
-	}
-	for _, r := range rows {
-		entries, err := caseEntries(ctx, tx, r.ID)
-		if err != nil {
+	return withLogHead(ctx, tx, func(head *logHeadRow) error {
+		var rows []caseRow
+		if err := tx.NewSelect().Model(&rows).Where("owner = ?", own).Where("offered_to = ?", peer).Order("id").Scan(ctx); err != nil {
 			return err
 		}
-		e, err := appendAnswer(ctx, tx, head, own, r.State.V, federation.EntryEnded, string(peer)+" was removed from the mesh", at)
-		if err != nil {
-			return err
+		for _, r := range rows {
+			entries, err := caseEntries(ctx, tx, r.ID)
+			if err != nil {
+				return err
+			}
+			e, err := appendAnswer(ctx, tx, head, own, r.State.V, federation.EntryEnded, string(peer)+" was removed from the mesh", at)
+			if err != nil {
+				return err
+			}
+			if _, err := saveCase(ctx, tx, head, own, append(entries, e), at); err != nil {
+				return err
+			}
 		}
-		if _, err := saveCase(ctx, tx, head, own, append(entries, e), at); err != nil {
-			return err
-		}
-	}
-	return nil
+		return nil
+	})
 }

@@ -152,18 +152,15 @@ func (s *Store) PeersWithLog(ctx context.Context) ([]federation.SiteID, error) {
 // entries. It starts with the cases that have been unchanged for longest.
 func (s *Store) DeleteClosedCases(ctx context.Context, before time.Time, limit int) (n int, err error) {
 	err = s.db.write(ctx, "deleting closed cases", func(ctx context.Context, tx bun.Tx) error {
-		if _, err := lockLog(ctx, tx); err != nil { // so that nobody opens one of them again meanwhile
+		if err := lockLog(ctx, tx); err != nil { // so that nobody opens one of them again meanwhile
 			return err
 		}
-		var ids, abouts []string
+		var ids []string
 		if err := tx.NewSelect().Model((*caseRow)(nil)).Column("id").Where("closed").Where("changed_at < ?", stamp(before)).
 			Order("changed_at", "id").Limit(int64(limit)).Scan(ctx, &ids); err != nil || len(ids) == 0 {
 			return err
 		}
-		for _, id := range ids {
-			abouts = append(abouts, federation.AboutCase(id))
-		}
-		if _, err := tx.NewDelete().Model((*entryRow)(nil)).Where("about_id IN ?", bun.Tuple(abouts)).Exec(ctx); err != nil {
+		if err := deleteAboutCases(ctx, tx, ids); err != nil {
 			return err
 		}
 		if _, err := tx.NewDelete().Model((*caseAlertRow)(nil)).Where("case_id IN ?", bun.Tuple(ids)).Exec(ctx); err != nil {

@@ -64,8 +64,7 @@ func (s *Store) DeliveryWatches(ctx context.Context) (map[string]federation.Deli
 func (s *Store) SaveDeliveryWatches(ctx context.Context, own federation.SiteID, before map[string]federation.DeliveryWatch, watches []federation.DeliveryWatch, at time.Time, t federation.Thresholds) ([]Change, error) {
 	diff := compareWatches(own, before, watches)
 	var changes []Change
-	err := s.db.write(ctx, "saving the delivery watches", func(ctx context.Context, tx bun.Tx) error {
-		changes = nil
+	err := s.db.write(ctx, "saving the delivery watches", func(ctx context.Context, tx bun.Tx) (err error) {
 		if len(diff.old) > 0 {
 			if _, err := tx.NewDelete().Model((*watchRow)(nil)).Where("consumer IN ?", bun.Tuple(diff.old)).Exec(ctx); err != nil {
 				return err
@@ -74,24 +73,8 @@ func (s *Store) SaveDeliveryWatches(ctx context.Context, own federation.SiteID, 
 		if err := insertAll(ctx, tx, diff.rows, true, "", nil); err != nil {
 			return err
 		}
-		if len(diff.links) == 0 {
-			return nil
-		}
-		var links []linkRow
-		// All transactions lock links in the order of their IDs, which prevents deadlocks.
-		if err := forUpdate(tx.NewSelect().Model(&links).Where("id IN ?", bun.Tuple(diff.links)).Order("id")).Scan(ctx); err != nil {
-			return err
-		}
-		for i := range links {
-			c, changed, err := updateStalled(ctx, tx, &links[i], diff.stalled[links[i].link().Peer(own)], at, t)
-			if err != nil {
-				return err
-			}
-			if changed {
-				changes = append(changes, c)
-			}
-		}
-		return saveChanges(ctx, tx, own, at, changes)
+		changes, err = setStalled(ctx, tx, own, diff.links, diff.stalled, at, t)
+		return err
 	})
 	if err != nil {
 		return nil, err
@@ -130,6 +113,31 @@ func compareWatches(own federation.SiteID, before map[string]federation.Delivery
 		}
 	}
 	return l
+}
+
+// setStalled stores since when the delivery over the links with the given IDs has been stalled. The parameter since has
+// this time by peer; the delivery to other peers works. It returns the changes of status, and adds their events to the
+// outbox.
+func setStalled(ctx context.Context, tx bun.Tx, own federation.SiteID, ids []string,
+	since map[federation.SiteID]*time.Time, at time.Time, t federation.Thresholds) (changes []Change, err error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	var links []linkRow
+	q := tx.NewSelect().Model(&links).Where("id IN ?", bun.Tuple(ids)).Order("id")
+	if err := forUpdate(q).Scan(ctx); err != nil {
+		return nil, err
+	}
+	for i := range links {
+		c, changed, err := updateStalled(ctx, tx, &links[i], since[links[i].link().Peer(own)], at, t)
+		if err != nil {
+			return nil, err
+		}
+		if changed {
+			changes = append(changes, c)
+		}
+	}
+	return changes, saveChanges(ctx, tx, own, at, changes)
 }
 
 // updateStalled stores the time since which the delivery over a link has been stalled, or nil. If this changes the

@@ -69,12 +69,46 @@ type logHeadRow struct {
 	AddedAt timestamp `bun:"added_at"`
 }
 
-// lockLog locks the head of the site log and returns it. All transactions that give entries a position hold this lock
-// until they commit, so that entries become visible in the order of their positions. A transaction locks alerts before
-// the log.
-func lockLog(ctx context.Context, tx bun.IDB) (*logHeadRow, error) {
-	head := &logHeadRow{One: 1}
-	return head, forUpdate(tx.NewSelect().Model(head).WherePK()).Scan(ctx)
+// withLogHead locks the head of the site log, calls f and saves the head if f has changed it. All transactions that
+// give entries a position hold this lock until they commit, so that entries become visible in the order of their
+// positions. The function f must pass its head on, and must not call withLogHead again.
+func withLogHead(ctx context.Context, tx bun.IDB, f func(*logHeadRow) error) error {
+	head, err := lockLogHead(ctx, tx)
+	if err != nil {
+		return err
+	}
+	before := head
+	if err := f(&head); err != nil || head == before {
+		return err
+	}
+	return update(ctx, tx, &head)
+}
+
+// lockLog takes the lock of [withLogHead], for a transaction that adds no entry.
+func lockLog(ctx context.Context, tx bun.IDB) error {
+	_, err := lockLogHead(ctx, tx)
+	return err
+}
+
+func lockLogHead(ctx context.Context, tx bun.IDB) (logHeadRow, error) {
+	head := logHeadRow{One: 1}
+	err := forUpdate(tx.NewSelect().Model(&head).WherePK()).Scan(ctx)
+	return head, err
+}
+
+// nextPosition returns a new position at the end of the log.
+func (h *logHeadRow) nextPosition() int64 {
+	h.Position++
+	return h.Position
+}
+
+// skipTo makes the following positions higher than the given one.
+func (h *logHeadRow) skipTo(position int64) { h.Position = max(h.Position, position) }
+
+// nextArrival returns the time of an indicator that arrives at the given time. It is later than all before it.
+func (h *logHeadRow) nextArrival(at time.Time) timestamp {
+	h.AddedAt = stamp(latest(at, h.AddedAt.Add(time.Microsecond)))
+	return h.AddedAt
 }
 
 // NewEntry is an entry that a person at this site writes about a stored alert or a case.
@@ -94,9 +128,9 @@ type NewEntry struct {
 func (s *Store) AppendEntry(ctx context.Context, own federation.SiteID, alertID string, at time.Time,
 	create func(existing []federation.Entry) (NewEntry, error)) (e federation.Entry, err error) {
 	err = s.db.write(ctx, "writing to the timeline of the alert "+alertID, func(ctx context.Context, tx bun.Tx) error {
-		row := alertRow{ID: alertID}
-		if err := forUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx); err != nil {
-			return named(err, alertID)
+		row, err := lockAlert(ctx, tx, alertID)
+		if err != nil {
+			return err
 		}
 		alert := row.alert()
 		existing, err := entriesAbout(ctx, tx, federation.AboutOf(own, alert))
@@ -130,18 +164,15 @@ func appendEntry(ctx context.Context, tx bun.IDB, own federation.SiteID, a feder
 	if n.ThisSiteOnly && e.TLP.Shareable() {
 		e.TLP = federation.TLPAmberStrict
 	}
-	head, err := lockLog(ctx, tx)
-	if err != nil {
-		return federation.Entry{}, err
-	}
-	if e, err = appendToLog(ctx, tx, head, own, e, at); err != nil {
-		return federation.Entry{}, err
-	}
-	return e, update(ctx, tx, head)
+	err = withLogHead(ctx, tx, func(head *logHeadRow) (err error) {
+		e, err = appendToLog(ctx, tx, head, own, e, at)
+		return err
+	})
+	return e, err
 }
 
 // appendToLog stores an entry that a person or a function at this site writes, and sets the fields that identify and sort
-// it. The caller has locked the head of the log and must update it.
+// it. The head comes from [withLogHead].
 func appendToLog(ctx context.Context, tx bun.IDB, head *logHeadRow, own federation.SiteID, e federation.Entry, at time.Time) (federation.Entry, error) {
 	if e.ID == "" {
 		id, err := uuid.NewV7()
@@ -162,8 +193,7 @@ func appendToLog(ctx context.Context, tx bun.IDB, head *logHeadRow, own federati
 		return federation.Entry{}, err
 	}
 	if e.TLP.Shareable() {
-		head.Position++
-		row.Position = head.Position
+		row.Position = head.nextPosition()
 	}
 	if _, isIndicator := e.IndicatorAuthor(); isIndicator {
 		row.StrayAt = strayTime(e, at)
@@ -240,19 +270,18 @@ func moveEntries(ctx context.Context, tx bun.IDB, head *logHeadRow, where func(*
 		return err
 	}
 	for i := range rows {
-		head.Position++
-		rows[i].Position = head.Position
+		rows[i].Position = head.nextPosition()
 	}
 	for some := range slices.Chunk(rows, 1000) {
 		if err := updateEach(ctx, tx, some, "position"); err != nil {
 			return err
 		}
 	}
-	return update(ctx, tx, head)
+	return nil
 }
 
-// shareEntries gives new positions to the entries about own alerts that further peers may have now. The parameters are
-// the alerts before and after a change.
+// shareEntries moves the entries about a local alert to the end of the log if a change of the alert lets more peers
+// have it. These peers then read the entries. The parameters are the alert before and after the change.
 func shareEntries(ctx context.Context, tx bun.IDB, before, after federation.Alert) error {
 	if before.Origin != nil || !isSharedFurther(before, after) {
 		return nil
@@ -264,11 +293,7 @@ func shareEntries(ctx context.Context, tx bun.IDB, before, after federation.Aler
 	if err != nil || !exists {
 		return err
 	}
-	head, err := lockLog(ctx, tx)
-	if err != nil {
-		return err
-	}
-	return moveEntries(ctx, tx, head, about)
+	return withLogHead(ctx, tx, func(head *logHeadRow) error { return moveEntries(ctx, tx, head, about) })
 }
 
 // offerTimeline is [shareEntries] for a transaction with a [pipe], which it flushes only if necessary.
@@ -309,11 +334,10 @@ func (s *Store) DeleteStrayEntries(ctx context.Context, before time.Time, limit 
 		}
 		for _, r := range rows {
 			if until, isNeeded := needed[r.ID]; isNeeded || present[r.About] {
-				r.StrayAt = stamp(until) // zero if its alert has arrived
-				_, err = tx.NewUpdate().Model(&r).Column("stray_at").WherePK().Exec(ctx)
+				err = setStrayAt(ctx, tx, r.ID, until) // zero if its alert has arrived
 			} else {
 				n++
-				_, err = tx.NewDelete().Model(&r).WherePK().Exec(ctx)
+				err = deleteEntry(ctx, tx, r.ID)
 			}
 			if err != nil {
 				return err
@@ -366,4 +390,60 @@ func alertsPresent(ctx context.Context, tx bun.IDB, rows []entryRow) (map[string
 // errAhead is returned if a peer claims to have read far more of the site log than exists.
 func errAhead(peer federation.SiteID, after int64) error {
 	return fault.New(fault.Invalid, "%s claims to have read the site log up to position %d", peer, after)
+}
+
+// insertEntries stores entries from peers, and which files they name.
+func insertEntries(ctx context.Context, tx bun.Tx, rows []entryRow) error {
+	if err := insertAll(ctx, tx, rows, false, "", nil); err != nil {
+		return err
+	}
+	entries := make([]federation.Entry, len(rows))
+	for i, r := range rows {
+		entries[i] = r.entry()
+	}
+	return nameFiles(ctx, tx, entries...)
+}
+
+// saveSignature stores the key and the signature of an existing entry.
+func saveSignature(ctx context.Context, tx bun.Tx, e federation.Entry) error {
+	row := entryRow{ID: e.ID, Key: e.Key, Signature: e.Signature}
+	_, err := tx.NewUpdate().Model(&row).Column("key", "signature").WherePK().Exec(ctx)
+	return err
+}
+
+// setStrayAt sets from when an entry is useless. With the zero time, the entry stays as long as its alert or case.
+func setStrayAt(ctx context.Context, tx bun.Tx, id string, at time.Time) error {
+	_, err := tx.NewUpdate().Model(&entryRow{ID: id, StrayAt: stamp(at)}).Column("stray_at").WherePK().Exec(ctx)
+	return err
+}
+
+// markReplaced makes all entries of a timeline useless from the given time on, except for the one with the ID newest.
+func markReplaced(ctx context.Context, tx bun.IDB, about, newest string, at time.Time) error {
+	_, err := tx.NewUpdate().Model((*entryRow)(nil)).Set("stray_at = ?", stamp(at)).Where("about_id = ?", about).
+		Where("about = ?", about).Where("stray_at IS NULL").Where("id <> ?", newest).Exec(ctx)
+	return err
+}
+
+// deleteEntry deletes one entry.
+func deleteEntry(ctx context.Context, tx bun.Tx, id string) error {
+	_, err := tx.NewDelete().Model(&entryRow{ID: id}).WherePK().Exec(ctx)
+	return err
+}
+
+// deleteAboutCases deletes all entries about the cases with the given IDs.
+func deleteAboutCases(ctx context.Context, tx bun.Tx, ids []string) error {
+	abouts := make([]string, len(ids))
+	for i, id := range ids {
+		abouts[i] = federation.AboutCase(id)
+	}
+	_, err := tx.NewDelete().Model((*entryRow)(nil)).Where("about_id IN ?", bun.Tuple(abouts)).Exec(ctx)
+	return err
+}
+
+// deleteAboutAlerts deletes all entries about the alerts with the given IDs. The alerts must still exist.
+func deleteAboutAlerts(ctx context.Context, tx bun.Tx, ids []string) error {
+	about := tx.NewSelect().Model((*alertRow)(nil)).
+		ColumnExpr("COALESCE(origin_site, ''), COALESCE(origin_alert_id, id)").Where("id IN ?", bun.Tuple(ids))
+	_, err := tx.NewDelete().Model((*entryRow)(nil)).Where("(about_site, about_id) IN (?)", about).Exec(ctx)
+	return err
 }

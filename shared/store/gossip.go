@@ -273,13 +273,13 @@ func (s *Store) DowngradeSilent(ctx context.Context, own federation.SiteID, at t
 	for _, r := range sites {
 		age := at.Sub(r.LastHeartbeatAt.Time)
 		if to := t.Site(age); to != r.Status {
-			due = append(due, downgrade{"sites", r.LastHeartbeatAt, "", siteChange(r.ID, r.Status, to, at, age)})
+			due = append(due, downgrade{r.LastHeartbeatAt, "", siteChange(r.ID, r.Status, to, at, age)})
 		}
 	}
 	for _, r := range links {
 		cause := r.Cause
 		if c, changed := r.judge(r.leaving(), at, t); changed && r.Status.Worse(federation.LinkStatus(c.From)) == r.Status {
-			due = append(due, downgrade{"links", r.LastHeartbeatAt, cause, c})
+			due = append(due, downgrade{r.LastHeartbeatAt, cause, c})
 		}
 	}
 	if len(due) == 0 {
@@ -288,7 +288,7 @@ func (s *Store) DowngradeSilent(ctx context.Context, own federation.SiteID, at t
 	var changes []Change
 	err := s.db.write(ctx, "updating silent sites and links", func(ctx context.Context, tx bun.Tx) error {
 		for _, d := range due {
-			q := tx.NewUpdate().Table(d.table).Set("status = ?", d.To)
+			q := updateStatusTable(tx, d.Kind).Set("status = ?", d.To)
 			if d.Kind == federation.LinkTransition {
 				q = q.Set("cause = ?", d.Cause).Where("cause = ?", d.was)
 			}
@@ -313,14 +313,16 @@ func (s *Store) DowngradeSilent(ctx context.Context, own federation.SiteID, at t
 // clocks of replicas are ignored.
 func (s *Store) correctFutureHeartbeats(ctx context.Context, at time.Time) error {
 	late := stamp(at.Add(federation.FreshEcho))
-	for _, table := range []string{"sites", "links"} {
+	for kind, table := range map[federation.EventKind]string{
+		federation.SiteTransition: "sites", federation.LinkTransition: "links",
+	} {
 		var ids []string
 		if err := s.db.reader.NewSelect().Table(table).Column("id").Where("last_heartbeat_at > ?", late).Scan(ctx, &ids); err != nil {
 			return failed("reading heartbeats from the future", err)
 		}
 		for _, id := range ids {
 			// One row per transaction, which prevents deadlocks.
-			if _, err := s.db.writer.NewUpdate().Table(table).Set("last_heartbeat_at = ?", stamp(at)).Where("id = ?", id).Where("last_heartbeat_at > ?", late).Exec(ctx); err != nil {
+			if _, err := updateStatusTable(s.db.writer, kind).Set("last_heartbeat_at = ?", stamp(at)).Where("id = ?", id).Where("last_heartbeat_at > ?", late).Exec(ctx); err != nil {
 				return failed("correcting a heartbeat from the future", err)
 			}
 		}
@@ -328,10 +330,17 @@ func (s *Store) correctFutureHeartbeats(ctx context.Context, at time.Time) error
 	return nil
 }
 
+// updateStatusTable starts an update of the table whose status changes have the given kind: sites or links.
+func updateStatusTable(tx bun.IDB, kind federation.EventKind) *bun.UpdateQuery {
+	if kind == federation.LinkTransition {
+		return tx.NewUpdate().Table("links")
+	}
+	return tx.NewUpdate().Table("sites")
+}
+
 // downgrade is a change to a worse status that is yet to be written. It is written only if no newer heartbeat has
 // arrived and the cause of the link is still the same.
 type downgrade struct {
-	table string
 	heard timestamp
 	was   federation.Cause // previous cause of the link
 	Change

@@ -68,37 +68,32 @@ func (r indicatorRow) isActive(at time.Time) bool { return !r.Withdrawn && r.Unt
 // indicator that a person or another import maintains.
 func (s *Store) AddIndicators(ctx context.Context, own federation.SiteID, all []federation.Indicator, at time.Time) (changed int, err error) {
 	err = s.db.write(ctx, "adding indicators", func(ctx context.Context, tx bun.Tx) error {
-		head, err := lockLog(ctx, tx)
-		if err != nil {
-			return err
-		}
-		stored, err := readIndicators(ctx, tx, own, all)
-		if err != nil {
-			return err
-		}
-		var added, relabelled []federation.Indicator
-		for _, i := range all {
-			i.Site = own
-			r, ok := stored[indicatorID(own, i.Type, i.Value)]
-			if ok && r.isActive(at) {
-				isSame := r.Reason == i.Reason && r.List == i.List && r.TLP == i.TLP && r.Until.Equal(stamp(i.Until).Time)
-				if isSame || i.List != "" && r.List != i.List {
-					continue
-				}
-				if r.TLP.Shareable() && !i.TLP.Shareable() { // the peers do not get the new entry
-					relabelled = append(relabelled, r.indicator())
-				}
+		return withLogHead(ctx, tx, func(head *logHeadRow) error {
+			stored, err := readIndicators(ctx, tx, own, all)
+			if err != nil {
+				return err
 			}
-			added = append(added, i)
-		}
-		changed = len(added)
-		if err := appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, relabelled, at); err != nil {
-			return err
-		}
-		if err := appendIndicators(ctx, tx, head, own, federation.EntryIndicator, added, at); err != nil {
-			return err
-		}
-		return update(ctx, tx, head)
+			var added, relabelled []federation.Indicator
+			for _, i := range all {
+				i.Site = own
+				r, ok := stored[indicatorID(own, i.Type, i.Value)]
+				if ok && r.isActive(at) {
+					isSame := r.Reason == i.Reason && r.List == i.List && r.TLP == i.TLP && r.Until.Equal(stamp(i.Until).Time)
+					if isSame || i.List != "" && r.List != i.List {
+						continue
+					}
+					if r.TLP.Shareable() && !i.TLP.Shareable() { // the peers do not get the new entry
+						relabelled = append(relabelled, r.indicator())
+					}
+				}
+				added = append(added, i)
+			}
+			changed = len(added)
+			if err := appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, relabelled, at); err != nil {
+				return err
+			}
+			return appendIndicators(ctx, tx, head, own, federation.EntryIndicator, added, at)
+		})
 	})
 	return changed, err
 }
@@ -107,24 +102,19 @@ func (s *Store) AddIndicators(ctx context.Context, own federation.SiteID, all []
 // returns those that it has withdrawn.
 func (s *Store) WithdrawIndicators(ctx context.Context, own federation.SiteID, all []federation.Indicator, at time.Time) (withdrawn []federation.Indicator, err error) {
 	err = s.db.write(ctx, "withdrawing indicators", func(ctx context.Context, tx bun.Tx) error {
-		head, err := lockLog(ctx, tx)
-		if err != nil {
-			return err
-		}
-		stored, err := readIndicators(ctx, tx, own, all)
-		if err != nil {
-			return err
-		}
-		withdrawn = nil
-		for _, i := range all {
-			if r, ok := stored[indicatorID(own, i.Type, i.Value)]; ok && r.isActive(at) {
-				withdrawn = append(withdrawn, r.indicator())
+		return withLogHead(ctx, tx, func(head *logHeadRow) error {
+			stored, err := readIndicators(ctx, tx, own, all)
+			if err != nil {
+				return err
 			}
-		}
-		if err := appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, withdrawn, at); err != nil {
-			return err
-		}
-		return update(ctx, tx, head)
+			withdrawn = nil
+			for _, i := range all {
+				if r, ok := stored[indicatorID(own, i.Type, i.Value)]; ok && r.isActive(at) {
+					withdrawn = append(withdrawn, r.indicator())
+				}
+			}
+			return appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, withdrawn, at)
+		})
 	})
 	return withdrawn, err
 }
@@ -189,8 +179,8 @@ func strayTime(e federation.Entry, at time.Time) timestamp {
 	return stamp(last)
 }
 
-// applyIndicators updates the state of the indicators from new entries. The caller has locked the head of the log and must
-// update it. The lock makes the times of the arrivals visible in their order.
+// applyIndicators updates the state of the indicators from new entries. The lock of the head makes the times
+// of the arrivals visible in their order.
 func applyIndicators(ctx context.Context, tx bun.Tx, head *logHeadRow, own federation.SiteID, entries []federation.Entry, at time.Time) error {
 	var ids []string
 	for _, e := range entries {
@@ -237,8 +227,7 @@ func applyChanges(ctx context.Context, tx bun.Tx, head *logHeadRow, entries []fe
 	for _, id := range distinct(ids) {
 		if isChanged[id] {
 			r := state[id]
-			head.AddedAt = stamp(latest(at, head.AddedAt.Add(time.Microsecond)))
-			r.AddedAt = head.AddedAt
+			r.AddedAt = head.nextArrival(at)
 			rows = append(rows, r)
 		}
 	}
@@ -290,7 +279,7 @@ func replaceAll[R any](ctx context.Context, tx bun.Tx, rows []R, conflict string
 // DeleteEndedIndicators deletes up to limit indicators that ended or were withdrawn before the given time.
 func (s *Store) DeleteEndedIndicators(ctx context.Context, before time.Time, limit int) (n int, err error) {
 	err = s.db.write(ctx, "deleting ended indicators", func(ctx context.Context, tx bun.Tx) error {
-		if _, err := lockLog(ctx, tx); err != nil {
+		if err := lockLog(ctx, tx); err != nil {
 			return err
 		}
 		var ids []string

@@ -192,19 +192,12 @@ func (s *Store) CloseSession(ctx context.Context, hash string) error {
 // DeleteSessions deletes the sessions that ended before the given time and returns their number.
 func (s *Store) DeleteSessions(ctx context.Context, before time.Time) (n int64, err error) {
 	err = s.db.write(ctx, "deleting expired sessions", func(ctx context.Context, tx bun.Tx) error {
-		n = 0
-		for _, kind := range []any{(*sessionRow)(nil), (*issuerSessionRow)(nil)} {
-			res, err := tx.NewDelete().Model(kind).Where("expires_at < ?", stamp(before)).Exec(ctx)
-			if err != nil {
-				return err
-			}
-			gone, err := res.RowsAffected()
-			if err != nil {
-				return err
-			}
-			n += gone
-		}
-		return nil
+		deleted, err := deleteInOrder(ctx,
+			tx.NewDelete().Model((*sessionRow)(nil)).Where("expires_at < ?", stamp(before)),
+			tx.NewDelete().Model((*issuerSessionRow)(nil)).Where("expires_at < ?", stamp(before)),
+		)
+		n = int64(deleted)
+		return err
 	})
 	return n, err
 }

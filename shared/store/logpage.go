@@ -31,8 +31,7 @@ func readLogPage(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, af
 			if e.MayReceive(own, peer, admits, participates) {
 				if e.Site == own && e.Signature == "" {
 					sign(&e)
-					r.Key, r.Signature = e.Key, e.Signature
-					if _, err := tx.NewUpdate().Model(&r).Column("key", "signature").WherePK().Exec(ctx); err != nil {
+					if err := saveSignature(ctx, tx, e); err != nil {
 						return EntriesPage{}, err
 					}
 				}

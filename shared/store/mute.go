@@ -209,9 +209,6 @@ func (s *Store) ApplyMuteRules(ctx context.Context, own federation.SiteID, at ti
 	return true, s.hideOpen(ctx, rows[0], at)
 }
 
-// mutedColumns are the columns that [federation.Alert.Mute] and [federation.Alert.Unmute] change.
-var mutedColumns = []string{"muted_by", "match_key", "shared_severity", "share_at", "updated_at", "tracking", "attention_at"}
-
 // hideOpen compares the next open alerts with a new rule and mutes those that match.
 func (s *Store) hideOpen(ctx context.Context, r muteRow, at time.Time) error {
 	from, err := federation.ParseCursor("next", *r.Next)
@@ -255,7 +252,7 @@ func (s *Store) hideOpen(ctx context.Context, r muteRow, at time.Time) error {
 		if _, err := tx.NewUpdate().Model(&now).Column("next", "hidden").WherePK().Exec(ctx); err != nil {
 			return err
 		}
-		return addUpdate(p, muted, mutedColumns...)
+		return saveMuted(p, muted)
 	})
 }
 
@@ -334,7 +331,7 @@ func (s *Store) returnMuted(ctx context.Context, own federation.SiteID, r muteRo
 				return err
 			}
 		}
-		if err := addUpdate(p, rows, mutedColumns...); err != nil || len(arrived) == 0 {
+		if err := saveMuted(p, rows); err != nil || len(arrived) == 0 {
 			return err
 		}
 		return addToOutbox(p, outboxRows(ctx, at, StoredMessages(own, at, arrived)))

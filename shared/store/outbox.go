@@ -410,3 +410,9 @@ func changed(res sql.Result, err error) (bool, error) {
 	n, err := affected(res, err)
 	return n > 0, err
 }
+
+// deletePublished deletes the stream positions of the given alerts.
+func deletePublished(ctx context.Context, tx bun.Tx, alertIDs []string) error {
+	_, err := tx.NewDelete().Model((*publishedRow)(nil)).Where("alert_id IN ?", bun.Tuple(alertIDs)).Exec(ctx)
+	return err
+}

@@ -178,26 +178,21 @@ func rateRecords(all []NewRecord, rules *policyRules) []NewRecord {
 // policy: 1 + the highest number that any site has reported. The author is the person whose request ctx serves.
 func (s *Store) PublishPolicy(ctx context.Context, own federation.SiteID, name string, files []federation.PolicyFile, at time.Time) (e federation.Entry, err error) {
 	err = s.db.write(ctx, "publishing a policy", func(ctx context.Context, tx bun.Tx) error {
-		head, err := lockLog(ctx, tx)
-		if err != nil {
-			return err
-		}
-		highest, err := highestPolicy(ctx, tx, own)
-		if err != nil {
-			return err
-		}
-		body, err := federation.Marshal(federation.PolicyBody{Number: highest + 1, Name: name, Files: files})
-		if err != nil {
-			return err
-		}
-		e = federation.Entry{Kind: federation.EntryPolicy, About: federation.AboutPolicies(own), TLP: federation.DefaultTLP, Body: body}
-		if e, err = appendToLog(ctx, tx, head, own, e, at); err != nil {
-			return err
-		}
-		if err := endOldPolicies(ctx, tx, []federation.Entry{e}, at); err != nil {
-			return err
-		}
-		return update(ctx, tx, head)
+		return withLogHead(ctx, tx, func(head *logHeadRow) error {
+			highest, err := highestPolicy(ctx, tx, own)
+			if err != nil {
+				return err
+			}
+			body, err := federation.Marshal(federation.PolicyBody{Number: highest + 1, Name: name, Files: files})
+			if err != nil {
+				return err
+			}
+			e = federation.Entry{Kind: federation.EntryPolicy, About: federation.AboutPolicies(own), TLP: federation.DefaultTLP, Body: body}
+			if e, err = appendToLog(ctx, tx, head, own, e, at); err != nil {
+				return err
+			}
+			return endOldPolicies(ctx, tx, []federation.Entry{e}, at)
+		})
 	})
 	return e, err
 }
@@ -248,8 +243,7 @@ func endOldPolicies(ctx context.Context, tx bun.IDB, added []federation.Entry, a
 		if err != nil {
 			return err
 		}
-		if _, err := tx.NewUpdate().Model((*entryRow)(nil)).Set("stray_at = ?", stamp(at)).Where("about_id = ?", e.About).Where("about = ?", e.About).
-			Where("stray_at IS NULL").Where("id <> ?", federation.NewestPolicy(all).ID).Exec(ctx); err != nil {
+		if err := markReplaced(ctx, tx, e.About, federation.NewestPolicy(all).ID, at); err != nil {
 			return err
 		}
 	}
@@ -300,7 +294,8 @@ func (s *Store) ApplyPolicy(ctx context.Context, e federation.Entry, rules feder
 		if err := update(ctx, tx, &next); err != nil {
 			return err
 		}
-		return replacePolicyMutes(ctx, tx, next, at)
+		mutes := policyMutes{Number: body.Number, Person: e.Person, Verified: e.Verified, Rules: rules.Mute}
+		return replacePolicyMutes(ctx, tx, mutes, at)
 	})
 }
 
@@ -317,19 +312,27 @@ func (s *Store) EndPolicy(ctx context.Context, at time.Time) (ended bool, err er
 		if err != nil || !ended {
 			return err
 		}
-		return replacePolicyMutes(ctx, tx, none, at)
+		return replacePolicyMutes(ctx, tx, policyMutes{}, at)
 	})
 	return ended, err
 }
 
+// policyMutes are the mute rules of a policy, with its number and its author. The zero value stands for no policy.
+type policyMutes struct {
+	Number   int64
+	Person   string
+	Verified bool
+	Rules    []federation.NewMuteRule
+}
+
 // replacePolicyMutes replaces the mute rules of the policy before. A rule whose pattern both policies have stays with
 // the new reason and end, so that its alerts remain hidden. [Store.ApplyMuteRules] does the rest.
-func replacePolicyMutes(ctx context.Context, tx bun.IDB, policy policyRow, at time.Time) error {
+func replacePolicyMutes(ctx context.Context, tx bun.IDB, policy policyMutes, at time.Time) error {
 	var before []muteRow
 	if err := tx.NewSelect().Model(&before).Where("policy > 0").Where("deleted_at IS NULL").Order("id").Scan(ctx); err != nil {
 		return err
 	}
-	rules := slices.Clone(policy.Rules.V.Mute)
+	rules := slices.Clone(policy.Rules)
 	for _, r := range before {
 		if i := indexOfPattern(rules, r.rule()); i >= 0 {
 			if n := rules[i]; n.Reason != r.Reason || !n.Until.Equal(r.Until.Time) {
@@ -378,7 +381,7 @@ func setPolicyProblem(ctx context.Context, db bun.IDB, problem string) error {
 // DeletePolicy deletes the entry of a policy that its publisher has not signed, and stores the problem.
 func (s *Store) DeletePolicy(ctx context.Context, entryID, problem string) error {
 	return s.db.write(ctx, "deleting a policy", func(ctx context.Context, tx bun.Tx) error {
-		if _, err := tx.NewDelete().Model(&entryRow{ID: entryID}).WherePK().Exec(ctx); err != nil {
+		if err := deleteEntry(ctx, tx, entryID); err != nil {
 			return err
 		}
 		return setPolicyProblem(ctx, tx, problem)

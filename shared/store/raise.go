@@ -171,10 +171,7 @@ func (s *Store) ShareDueAlerts(ctx context.Context, own federation.SiteID, gate 
 				return err
 			}
 		}
-		return addUpdate(p, rows, versionColumns...)
+		return saveVersions(p, rows)
 	})
 	return n, err
 }
-
-// versionColumns are the columns that a new version changes.
-var versionColumns = []string{"version", "shared_severity", "tracking", "share_at"}

@@ -245,10 +245,6 @@ func supersede(ctx context.Context, p *pipe, next *federation.Alert) (bool, erro
 	if !newer {
 		return false, nil
 	}
-	before := row
-	*next, row = a, rowOf(a)
-	if err := update(ctx, tx, &row); err != nil {
-		return false, err
-	}
-	return true, remark(p, before, row, nil)
+	*next = a
+	return true, replaceAlert(ctx, tx, p, row, a, a.UpdatedAt)
 }

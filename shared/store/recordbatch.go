@@ -340,38 +340,62 @@ var (
 
 // save queues the statements that write all changes of the batch.
 func (b *recordBatch) save(p *pipe, changed []*batchAlert) error {
+	changes := make([]recordChange, len(changed))
+	for i, a := range changed {
+		changes[i] = recordChange{
+			Stored: a.stored, Alert: &a.Alert, NewAssets: a.newAssets, Records: a.records, SeenAt: a.seenAt,
+		}
+	}
+	findings := make([]federation.Finding, 0, len(b.seen))
+	for id := range b.seen {
+		findings = append(findings, b.findings[id])
+	}
+	return saveRecords(p, changes, findings)
+}
+
+// recordChange describes how sensor records have created or changed an alert.
+type recordChange struct {
+	Stored    *alertRow // nil if the alert is new
+	Alert     *federation.Alert
+	NewAssets []string // assets that the records added
+	Records   []occurrenceRow
+	SeenAt    map[string][2]time.Time // for each asset in the records, the times of its first and last record
+}
+
+// saveRecords queues the statements that write the changed alerts with their search marks, records and assets, and the
+// changed findings.
+func saveRecords(p *pipe, changes []recordChange, changedFindings []federation.Finding) error {
 	var created, counted, edited []alertRow
 	var occurrences []occurrenceRow
 	var assets []assetRow
 	var hidden []markRow // of assets that new alerts do not list
-	for _, a := range changed {
-		row := rowOf(a.Alert)
-		switch {
-		case a.stored == nil:
+	for _, c := range changes {
+		a, row := c.Alert, rowOf(*c.Alert)
+		switch was := c.Stored; {
+		case was == nil:
 			created = append(created, row)
-			hidden = append(hidden, hiddenMarks(row, a.newAssets)...)
-		case a.UpdatedAt.Equal(a.stored.UpdatedAt.Time) && a.Version == a.stored.Version && a.MatchKey == a.stored.MatchKey:
+			hidden = append(hidden, hiddenMarks(row, c.NewAssets)...)
+		case a.UpdatedAt.Equal(was.UpdatedAt.Time) && a.Version == was.Version && a.MatchKey == was.MatchKey:
 			counted = append(counted, row)
 		default:
 			edited = append(edited, row)
-			if err := remark(p, *a.stored, row, a.newAssets); err != nil {
+			if err := remark(p, *was, row, c.NewAssets); err != nil {
 				return err
 			}
 		}
-		occurrences = append(occurrences, a.records...)
-		for asset, at := range a.seenAt {
-			assets = append(assets, assetRow{AlertID: a.ID, Asset: asset, FirstSeenAt: stamp(at[0]), LastSeenAt: stamp(at[1])})
+		occurrences = append(occurrences, c.Records...)
+		for asset, at := range c.SeenAt {
+			assets = append(assets, assetRow{
+				AlertID: a.ID, Asset: asset, FirstSeenAt: stamp(at[0]), LastSeenAt: stamp(at[1]),
+			})
 		}
 	}
 	slices.SortFunc(assets, func(a, b assetRow) int {
 		return cmp.Or(strings.Compare(a.AlertID, b.AlertID), strings.Compare(a.Asset, b.Asset))
 	})
-	findings := make([]findingRow, 0, len(b.seen))
-	for id := range b.seen {
-		f := b.findings[id]
-		findings = append(findings, findingRow{
-			ID: f.ID, AlertID: f.AlertID, ObservedAt: stampOf(f.ObservedAt), Hashes: f.Hashes, Open: f.Open, SeenAt: stamp(f.SeenAt),
-		})
+	findings := make([]findingRow, len(changedFindings))
+	for i, f := range changedFindings {
+		findings[i] = findingRowOf(f)
 	}
 	return errors.Join(
 		addInsert(p, created, ""), mark(p, created...), addInsert(p, hidden, ""),
@@ -380,6 +404,13 @@ func (b *recordBatch) save(p *pipe, changed []*batchAlert) error {
 		addInsert(p, occurrences, replaceOn("alert_id, slot", "number", "at", "assets", "raw_log")),
 		addInsert(p, assets, extendAssetTimes),
 	)
+}
+
+func findingRowOf(f federation.Finding) findingRow {
+	return findingRow{
+		ID: f.ID, AlertID: f.AlertID, ObservedAt: stampOf(f.ObservedAt), Hashes: f.Hashes, Open: f.Open,
+		SeenAt: stamp(f.SeenAt),
+	}
 }
 
 // extendAssetTimes is the ON CONFLICT clause that keeps the earliest and the latest time of an asset, because records

@@ -111,20 +111,13 @@ func updateRecovered(ctx context.Context, p *pipe, before alertRow, after federa
 	if err != nil {
 		return err
 	}
-	row := rowOf(after)
-	if err := update(ctx, tx, &row); err != nil {
+	if err := replaceAlert(ctx, tx, p, before, after, at); err != nil {
 		return err
 	}
 	if after.Withheld() {
 		if err := deleteUnpublished(ctx, tx, after.ID, after.Version); err != nil {
 			return err
 		}
-	}
-	if err := remark(p, before, row, nil); err != nil {
-		return err
-	}
-	if err := updateAssets(p, before.alert(), after, at); err != nil {
-		return err
 	}
 	return offerTimeline(ctx, p, before.alert(), after)
 }
@@ -140,11 +133,7 @@ func insertRecovered(p *pipe, r federation.Record, at time.Time) error {
 		return err
 	}
 	if r.ID != "" {
-		f := r.RecoveredFinding(at)
-		finding := findingRow{
-			ID: f.ID, AlertID: f.AlertID, ObservedAt: stampOf(f.ObservedAt), Hashes: f.Hashes, Open: f.Open, SeenAt: stamp(f.SeenAt),
-		}
-		if err := addInsert(p, []findingRow{finding}, passOver); err != nil {
+		if err := addInsert(p, []findingRow{findingRowOf(r.RecoveredFinding(at))}, passOver); err != nil {
 			return err
 		}
 	}

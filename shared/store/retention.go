@@ -36,24 +36,14 @@ func (s *Store) deleteAlerts(ctx context.Context, condition string, before, comp
 		if err := forUpdateSkipping(q).Scan(ctx, &ids); err != nil || len(ids) == 0 {
 			return err
 		}
-		if _, err := tx.NewDelete().Model((*publishedRow)(nil)).Where("alert_id IN ?", bun.Tuple(ids)).Exec(ctx); err != nil {
+		if err := deletePublished(ctx, tx, ids); err != nil {
 			return err
 		}
-		if err := unmark(ctx, tx, ids...); err != nil {
-			return err
-		}
-		for _, model := range []any{(*occurrenceRow)(nil), (*assetRow)(nil)} {
-			if _, err := tx.NewDelete().Model(model).Where("alert_id IN ?", bun.Tuple(ids)).Exec(ctx); err != nil {
-				return err
-			}
-		}
-		about := tx.NewSelect().Model((*alertRow)(nil)).ColumnExpr("COALESCE(origin_site, ''), COALESCE(origin_alert_id, id)").Where("id IN ?", bun.Tuple(ids))
-		if _, err := tx.NewDelete().Model((*entryRow)(nil)).Where("(about_site, about_id) IN (?)", about).Exec(ctx); err != nil {
+		if err := deleteAboutAlerts(ctx, tx, ids); err != nil {
 			return err
 		}
 		n = len(ids)
-		_, err := tx.NewDelete().Model((*alertRow)(nil)).Where("id IN ?", bun.Tuple(ids)).Exec(ctx)
-		return err
+		return deleteAlertRows(ctx, tx, ids)
 	})
 	return n, err
 }

@@ -101,7 +101,7 @@ func (s *Store) setDue(ctx context.Context, due map[time.Time][]string) error {
 		return nil
 	}
 	return s.db.write(ctx, "scheduling the search for indicators", func(ctx context.Context, tx bun.Tx) error {
-		if _, err := lockLog(ctx, tx); err != nil { // as all transactions that change indicators
+		if err := lockLog(ctx, tx); err != nil { // as all transactions that change indicators
 			return err
 		}
 		for next, ids := range due {
@@ -174,47 +174,45 @@ func (s *Store) StoreSightings(ctx context.Context, own federation.SiteID, all [
 		for n, i := range all {
 			ids[n] = indicatorID(i.Site, i.Type, i.Value)
 		}
-		head, err := lockLog(ctx, tx)
-		if err != nil {
-			return err
-		}
-		seen, err := sightingsOf(ctx, tx, ids)
-		if err != nil {
-			return err
-		}
-		reports := map[federation.SiteID][]federation.SightingItem{}
-		var rows []sightingRow
-		for n, i := range all {
-			row := sightingRow{IndicatorID: ids[n], Site: own, Found: document[federation.Sighting]{i.Found}}
-			if at := slices.IndexFunc(seen[ids[n]], func(r sightingRow) bool { return r.Site == own }); at >= 0 {
-				row.Reported = seen[ids[n]][at].Reported
-			} else if i.Found.IsEmpty() {
-				continue
-			}
-			isKnown := i.Report.Equal(row.Reported.V) || i.Report.IsEmpty() && row.Reported.V.IsEmpty()
-			if i.Report.State != "" && !isKnown {
-				row.Reported.V = i.Report
-				reports[i.Site] = append(reports[i.Site], federation.SightingItem{Type: i.Type, Value: i.Value, Sighting: i.Report})
-			}
-			rows = append(rows, row)
-		}
-		if err := replaceAll(ctx, tx, rows, replaceOn("indicator_id, site", "ord", "found", "reported")); err != nil {
-			return err
-		}
-		for _, r := range rows {
-			if err := setSeen(ctx, tx, r); err != nil {
+		return withLogHead(ctx, tx, func(head *logHeadRow) error {
+			seen, err := sightingsOf(ctx, tx, ids)
+			if err != nil {
 				return err
 			}
-		}
-		if _, err := tx.NewUpdate().Model((*indicatorRow)(nil)).Set("search_at = NULL").Set("reported_at = ?", stamp(at)).Where("id IN ?", bun.Tuple(ids)).Exec(ctx); err != nil {
-			return err
-		}
-		for _, author := range slices.Sorted(maps.Keys(reports)) {
-			if err := appendSightings(ctx, tx, head, own, author, reports[author], at); err != nil {
+			reports := map[federation.SiteID][]federation.SightingItem{}
+			var rows []sightingRow
+			for n, i := range all {
+				row := sightingRow{IndicatorID: ids[n], Site: own, Found: document[federation.Sighting]{i.Found}}
+				if at := slices.IndexFunc(seen[ids[n]], func(r sightingRow) bool { return r.Site == own }); at >= 0 {
+					row.Reported = seen[ids[n]][at].Reported
+				} else if i.Found.IsEmpty() {
+					continue
+				}
+				isKnown := i.Report.Equal(row.Reported.V) || i.Report.IsEmpty() && row.Reported.V.IsEmpty()
+				if i.Report.State != "" && !isKnown {
+					row.Reported.V = i.Report
+					reports[i.Site] = append(reports[i.Site], federation.SightingItem{Type: i.Type, Value: i.Value, Sighting: i.Report})
+				}
+				rows = append(rows, row)
+			}
+			if err := replaceAll(ctx, tx, rows, replaceOn("indicator_id, site", "ord", "found", "reported")); err != nil {
 				return err
 			}
-		}
-		return update(ctx, tx, head)
+			for _, r := range rows {
+				if err := setSeen(ctx, tx, r); err != nil {
+					return err
+				}
+			}
+			if _, err := tx.NewUpdate().Model((*indicatorRow)(nil)).Set("search_at = NULL").Set("reported_at = ?", stamp(at)).Where("id IN ?", bun.Tuple(ids)).Exec(ctx); err != nil {
+				return err
+			}
+			for _, author := range slices.Sorted(maps.Keys(reports)) {
+				if err := appendSightings(ctx, tx, head, own, author, reports[author], at); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
 	})
 }
 

@@ -226,13 +226,13 @@ func insertSite(ctx context.Context, tx bun.Tx, row *siteRow) (prev *siteRow, er
 	return prev, forUpdate(tx.NewSelect().Model(prev).WherePK()).Scan(ctx)
 }
 
-// insert inserts a row unless its key exists.
-func insert(ctx context.Context, tx bun.Tx, row any) (inserted bool, err error) {
+// insert inserts a row, or a slice of rows, and skips those whose key exists. It reports whether it inserted any.
+func insert[R any](ctx context.Context, tx bun.Tx, row *R) (inserted bool, err error) {
 	return changed(tx.NewInsert().Model(row).On("CONFLICT DO NOTHING").Exec(ctx))
 }
 
 // update writes all columns of an existing row.
-func update(ctx context.Context, tx bun.IDB, row any) error {
+func update[R any](ctx context.Context, tx bun.IDB, row *R) error {
 	_, err := tx.NewUpdate().Model(row).WherePK().Exec(ctx)
 	return err
 }

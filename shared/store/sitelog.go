@@ -37,14 +37,22 @@ type logPeerRow struct {
 	Returned      int64                     `bun:"returned"`
 }
 
-// lockLogPeer locks and returns the row of a peer. It creates a missing row. A transaction locks it before the head of the
-// log.
+// lockLogPeer locks and returns the row of a peer. It creates a missing row.
 func lockLogPeer(ctx context.Context, tx bun.Tx, peer federation.SiteID) (*logPeerRow, error) {
 	row := &logPeerRow{Peer: peer}
 	if _, err := insert(ctx, tx, row); err != nil {
 		return nil, err
 	}
 	return row, forUpdate(tx.NewSelect().Model(row).WherePK()).Scan(ctx)
+}
+
+// saveLogPeer writes a row that [lockLogPeer] has returned.
+func saveLogPeer(ctx context.Context, tx bun.Tx, row *logPeerRow) error { return update(ctx, tx, row) }
+
+// deleteLogPeer deletes how far this site and a peer have read each other's log.
+func deleteLogPeer(ctx context.Context, tx bun.Tx, peer federation.SiteID) error {
+	_, err := tx.NewDelete().Model((*logPeerRow)(nil)).Where("peer = ?", peer).Exec(ctx)
+	return err
 }
 
 // EntriesRequest asks for the next entries of a site log.
@@ -80,7 +88,7 @@ func (s *Store) EntriesFor(ctx context.Context, own, peer federation.SiteID, q E
 			return err
 		}
 		row.Sent = max(row.Sent, page.Upto)
-		return update(ctx, tx, row)
+		return saveLogPeer(ctx, tx, row)
 	})
 	if err != nil {
 		return EntriesPage{}, err
@@ -97,43 +105,39 @@ func offerAgain(ctx context.Context, tx bun.Tx, row *logPeerRow, q EntriesReques
 	if !restored && !returns && !changed {
 		return nil
 	}
-	head, err := lockLog(ctx, tx)
-	if err != nil {
-		return err
-	}
-	if q.After > head.Position+maxLogStep {
-		return errAhead(row.Peer, q.After)
-	}
-	if restored { // this site has restored an older database, and its peers have read positions that it gives again
-		head.Position = max(head.Position, q.After)
-		if err := update(ctx, tx, head); err != nil {
-			return err
+	return withLogHead(ctx, tx, func(head *logHeadRow) error {
+		if q.After > head.Position+maxLogStep {
+			return errAhead(row.Peer, q.After)
 		}
-		err := moveEntries(ctx, tx, head, func(q2 *bun.SelectQuery) *bun.SelectQuery {
-			return q2.Where("position > 0").Where("position <= ?", q.After)
-		})
-		if err != nil {
-			return err
+		if restored { // this site has restored an older database, and its peers have read positions that it gives again
+			head.skipTo(q.After)
+			err := moveEntries(ctx, tx, head, func(read *bun.SelectQuery) *bun.SelectQuery {
+				return read.Where("position > 0").Where("position <= ?", q.After)
+			})
+			if err != nil {
+				return err
+			}
+			row.Sent, row.Recovery = q.After, at.UnixMicro()
+			// Ask the peer now for the lost entries, even if its log has not changed.
+			row.AskedAt, row.Waiting = timestamp{}, false
 		}
-		row.Sent, row.Recovery = q.After, at.UnixMicro()
-		row.AskedAt, row.Waiting = timestamp{}, false // ask the peer now for what was lost, even if its log has not changed
-	}
-	if returns { // the peer has restored an older database
-		err := moveEntries(ctx, tx, head, func(q *bun.SelectQuery) *bun.SelectQuery {
-			return q.Where("site = ? OR about_site = ?", row.Peer, row.Peer)
-		})
-		if err != nil {
-			return err
+		if returns { // the peer has restored an older database
+			err := moveEntries(ctx, tx, head, func(q *bun.SelectQuery) *bun.SelectQuery {
+				return q.Where("site = ? OR about_site = ?", row.Peer, row.Peer)
+			})
+			if err != nil {
+				return err
+			}
+			row.Returned = q.Recovery
 		}
-		row.Returned = q.Recovery
-	}
-	if changed {
-		if err := offerAdmitted(ctx, tx, head, row.Gate.V, gate); err != nil {
-			return err
+		if changed {
+			if err := offerAdmitted(ctx, tx, head, row.Gate.V, gate); err != nil {
+				return err
+			}
+			row.Gate.V = gate
 		}
-		row.Gate.V = gate
-	}
-	return nil
+		return nil
+	})
 }
 
 // offerAdmitted gives new positions to the entries about alerts that a new gate admits and the previous gate did not.
@@ -176,13 +180,20 @@ func (s *Store) StoreEntries(ctx context.Context, own, peer federation.SiteID, a
 		if err != nil || row.Read != after {
 			return err
 		}
-		if stored, err = storeEntries(ctx, tx, own, page.Entries, at, accept); err != nil {
-			return err
+		if len(page.Entries) > 0 {
+			// The lock comes before the existing entries are read, because another peer may send the same ones.
+			err := withLogHead(ctx, tx, func(head *logHeadRow) (err error) {
+				stored, err = storeEntries(ctx, tx, head, own, page.Entries, at, accept)
+				return err
+			})
+			if err != nil {
+				return err
+			}
 		}
 		if row.Read, row.Waiting = page.Upto, false; row.Announced == nil || *row.Announced < page.Upto {
 			row.Announced = &page.Upto
 		}
-		if err := update(ctx, tx, row); err != nil || len(stored) == 0 {
+		if err := saveLogPeer(ctx, tx, row); err != nil || len(stored) == 0 {
 			return err
 		}
 		return enqueueTimelineEvents(ctx, tx, own, stored, at)
@@ -193,18 +204,13 @@ func (s *Store) StoreEntries(ctx context.Context, own, peer federation.SiteID, a
 	return stored, nil
 }
 
-func storeEntries(ctx context.Context, tx bun.Tx, own federation.SiteID, entries []federation.Entry, at time.Time,
-	accept func(federation.Entry, int64) error) (stored []federation.Entry, err error) {
-	if len(entries) == 0 {
-		return nil, nil
-	}
+// storeEntries stores the accepted entries that are new, applies them to indicators, cases and policies, and returns
+// them.
+func storeEntries(ctx context.Context, tx bun.Tx, head *logHeadRow, own federation.SiteID, entries []federation.Entry,
+	at time.Time, accept func(federation.Entry, int64) error) (stored []federation.Entry, err error) {
 	ids, abouts := make([]string, len(entries)), make([]string, len(entries))
 	for i, e := range entries {
 		ids[i], abouts[i] = e.ID, entryRowOf(own, e).AboutID
-	}
-	head, err := lockLog(ctx, tx) // before the existing entries are read, because another peer may send the same ones
-	if err != nil {
-		return nil, err
 	}
 	var known []string
 	if err := tx.NewSelect().Model((*entryRow)(nil)).Column("id").Where("id IN ?", bun.Tuple(ids)).Scan(ctx, &known); err != nil {
@@ -235,14 +241,10 @@ func storeEntries(ctx context.Context, tx bun.Tx, own federation.SiteID, entries
 		}
 		// Only the origin forwards entries about its alerts, because only the origin knows its gates.
 		if r.Site == own || r.AboutSite == "" && r.About != r.AboutID {
-			head.Position++
-			rows[i].Position = head.Position
+			rows[i].Position = head.nextPosition()
 		}
 	}
-	if err := insertAll(ctx, tx, rows, false, "", nil); err != nil {
-		return nil, err
-	}
-	if err := nameFiles(ctx, tx, stored...); err != nil {
+	if err := insertEntries(ctx, tx, rows); err != nil {
 		return nil, err
 	}
 	if err := applyIndicators(ctx, tx, head, own, stored, at); err != nil {
@@ -251,10 +253,7 @@ func storeEntries(ctx context.Context, tx bun.Tx, own federation.SiteID, entries
 	if err := applyToCases(ctx, tx, head, own, stored, at); err != nil {
 		return nil, err
 	}
-	if err := endOldPolicies(ctx, tx, stored, at); err != nil {
-		return nil, err
-	}
-	return stored, update(ctx, tx, head)
+	return stored, endOldPolicies(ctx, tx, stored, at)
 }
 
 // highestOrders returns the highest order of the existing entries, by [federation.Entry.About].
@@ -424,6 +423,6 @@ func (s *Store) OfferEntries(ctx context.Context, peer federation.SiteID, gate f
 		if err := offerAgain(ctx, tx, row, EntriesRequest{After: row.Sent, Recovery: row.Returned}, gate, at); err != nil {
 			return err
 		}
-		return update(ctx, tx, row)
+		return saveLogPeer(ctx, tx, row)
 	})
 }

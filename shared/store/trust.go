@@ -106,6 +106,13 @@ func (s *Store) PinKey(ctx context.Context, own, site federation.SiteID, key str
 	return row.trusted(own), err
 }
 
+// formerKeyRow is a key that was pinned for a site before its current one.
+type formerKeyRow struct {
+	bun.BaseModel `bun:"table:former_keys,alias:fk"`
+	Site          federation.SiteID `bun:"site,pk"`
+	Key           string            `bun:"key,pk"`
+}
+
 // keepFormerKey stores the pinned key of a site that the given key replaces, because it proves who wrote older entries of
 // the site log.
 func keepFormerKey(ctx context.Context, tx bun.Tx, site federation.SiteID, next string) error {
@@ -123,7 +130,7 @@ func (s *Store) KeysOf(ctx context.Context, sites []federation.SiteID) (map[fede
 	var rows []trustRow
 	in := bun.Tuple(sites)
 	err := s.db.reader.NewSelect().Model((*trustRow)(nil)).Column("site", "key").Where("site IN ?", in).
-		UnionAll(s.db.reader.NewSelect().Table("former_keys").Column("site", "key").Where("site IN ?", in)).Scan(ctx, &rows)
+		UnionAll(s.db.reader.NewSelect().Model((*formerKeyRow)(nil)).Column("site", "key").Where("site IN ?", in)).Scan(ctx, &rows)
 	for _, r := range rows {
 		keys[r.Site] = append(keys[r.Site], r.Key)
 	}

@@ -85,3 +85,15 @@ func deleteSome[R any](ctx context.Context, tx bun.Tx, choose func(*bun.SelectQu
 	chosen := forUpdateSkipping(choose(q.ColumnExpr(d.rowAddress)))
 	return affected(tx.NewDelete().Model((*R)(nil)).Where(d.rowAddressIn, chosen).Exec(ctx))
 }
+
+// deleteInOrder runs the queries until one fails, and returns the number of deleted rows.
+func deleteInOrder(ctx context.Context, queries ...*bun.DeleteQuery) (deleted int, err error) {
+	for _, q := range queries {
+		n, err := affected(q.Exec(ctx))
+		if err != nil {
+			return deleted, err
+		}
+		deleted += n
+	}
+	return deleted, nil
+}
