@@ -107,7 +107,8 @@ func (b *testbed) startSearchedSites(ctx context.Context, n int) (*searchedMesh,
 	return s, err
 }
 
-// fillSearched creates the first database, with n own alerts of the site.
+// fillSearched creates the database of the first searched site, stores n local alerts in it, and returns its DSN. The
+// other sites get copies of this database.
 func (b *testbed) fillSearched(ctx context.Context, n int) (dsn string, err error) {
 	if dsn, err = b.createDatabase(ctx, "searched-0"); err != nil {
 		return "", err
@@ -118,7 +119,9 @@ func (b *testbed) fillSearched(ctx context.Context, n int) (dsn string, err erro
 		return "", fmt.Errorf("storing alerts: %w", err)
 	}
 	return dsn, withConnection(ctx, dsn, func(db *pgx.Conn) error {
-		for _, statement := range []string{ // makes the alerts of a peer own ones that were never sent, so that reconciliation ignores them
+		// The alerts were stored as those of a peer. Turn them into local alerts that were never sent, so that
+		// reconciliation ignores them.
+		for _, statement := range []string{
 			"UPDATE alerts SET origin_site = NULL", "UPDATE alert_marks SET site = ''", "VACUUM FULL ANALYZE",
 		} {
 			if _, err := db.Exec(ctx, statement); err != nil {

@@ -395,8 +395,9 @@ func Statuses(a *authority.Authority, now time.Time) []Status {
 	return all
 }
 
-// status returns the status of the newest certificate. Status.Status is the given state, or "rotating", "expiring" or
-// "expired" if one of them applies. For a revoked site it is always "revoked".
+// status describes a site by its newest certificate, which is the last one in certs. The result has the first status
+// that applies: "revoked" if state says so, "expired", "expiring", "rotating" while an older certificate is still
+// valid, or else state.
 func status(site federation.SiteID, certs []authority.Certificate, state string, now time.Time) Status {
 	newest := certs[len(certs)-1]
 	s := Status{Site: site, Status: state, Serial: newest.Serial, Expires: newest.NotAfter,
