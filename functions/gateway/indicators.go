@@ -74,6 +74,7 @@ func (g *gateway) registerIndicators(api huma.API) {
 	documentBody(api, op.Method, op.Path, map[string]*huma.Example{
 		"one": {Summary: "Withdraw one value", Value: ask.WithdrawnIndicators{Items: []ask.IndicatorInput{{Value: "203.0.113.7"}}}},
 	})
+	g.registerIndicatorImport(api)
 }
 
 const tagIndicators = "Indicators"
@@ -118,6 +119,7 @@ func indicatorDocs() map[string]schemaDocs {
 				length(0, federation.MaxIndicatorList)),
 			"confirm": doc("Add values that occur here only in alerts that must not leave this site. Otherwise the response has the status 409"),
 		},
+		"IndicatorImport": indicatorImportDocs(), "IndicatorsImported": indicatorsImportedDocs(),
 		"IndicatorInput": {"value": value, "type": kind, "reason": reason, "until": doc(until), "tlp": tlp},
 		"IndicatorsAdded": {
 			"added":     doc("Number of new or changed indicators", atLeast(0)),

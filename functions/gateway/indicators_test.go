@@ -24,6 +24,9 @@ func answerIndicators(t *testing.T, s *site) {
 	answers(t, s, ask.WithdrawIndicators, func(w ask.WithdrawnIndicators) (ask.IndicatorsWithdrawn, error) {
 		return ask.IndicatorsWithdrawn{Withdrawn: len(w.Items)}, w.Validate()
 	})
+	answers(t, s, ask.ImportIndicators, func(n ask.IndicatorImport) (ask.IndicatorsImported, error) {
+		return ask.IndicatorsImported{Values: len(n.Items), Added: len(n.Items), Next: len(n.Items)}, n.Validate()
+	})
 	answers(t, s, ask.WatchedValues, func(q ask.ValuesQuery) (ask.IndicatorsFound, error) {
 		return ask.IndicatorsFound{Items: []federation.Indicator{watched}}, q.Validate()
 	})

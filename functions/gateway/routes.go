@@ -83,6 +83,7 @@ var routeRules = map[string]routeRule{
 	"DELETE /api/v1/mutes/{id}":                       changes(access.AlertsWrite),
 	"GET /api/v1/indicators":                          reads(access.AlertsRead),
 	"POST /api/v1/indicators":                         creates(access.AlertsWrite),
+	"POST /api/v1/indicators/import":                  changes(access.AlertsWrite),
 	"POST /api/v1/indicators/withdraw":                changes(access.AlertsWrite),
 	"GET /api/v1/deadletters":                         reads(access.AlertsRead),
 	"GET /api/v1/deadletters/{id}":                    reads(access.AlertsRead),

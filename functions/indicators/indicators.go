@@ -43,6 +43,9 @@ func New(gate federation.Gate, reportNotShared bool, st *store.Store, bus *funct
 			function.Reply(ask.WatchedValues, w.watched),
 			function.Reply(ask.AddIndicators, w.add),
 			function.Reply(ask.WithdrawIndicators, w.withdraw),
+			// One import at a time, because a long list needs much memory.
+			function.Reply(ask.ImportIndicators, w.importList,
+				function.Timeout(ask.ImportTimeout), function.Parallel(1)),
 			function.OnWake(w.search, function.CancelOnStop()),
 			function.Every(watchInterval, w.watch, function.Named("watch"), function.CancelOnStop()),
 			function.Every(searchAgainAfter, w.searchAgain, function.Named("again"), function.CancelOnStop()),

@@ -1,0 +1,60 @@
+package gateway
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+func (g *gateway) registerIndicatorImport(api huma.API) {
+	op := withBody[ask.IndicatorImport](api,
+		operation(http.MethodPost, indicatorsPath+"/import", "import-indicators", tagIndicators, "Import a list",
+			"Replaces the indicators of a list with its current values: adds the new values, extends the known ones "+
+				"and withdraws the missing ones. Indicators of people and of other lists do not change. If a value is "+
+				"not valid, nothing changes. A long list needs several requests: while more is true, send the same "+
+				"request again with skip set to next.", http.StatusConflict))
+	huma.Register(api, op,
+		func(ctx context.Context, in *body[ask.IndicatorImport]) (*answer[ask.IndicatorsImported], error) {
+			setCallDeadline(ctx, time.Now().Add(ask.ImportTimeout))
+			return reply(call(ctx, g, ask.ImportIndicators, in.Value))
+		})
+	documentBody(api, op.Method, op.Path, map[string]*huma.Example{
+		"short": {Summary: "A list with two values", Value: ask.IndicatorImport{
+			List: "blocked", Items: []ask.IndicatorInput{{Value: "203.0.113.7"}, {Value: "evil.example"}},
+		}},
+		"long": {Summary: "A list that was uploaded with POST /api/v1/files", Value: ask.IndicatorImport{
+			List: "blocked", SHA256: exampleSHA256,
+		}},
+	})
+}
+
+// indicatorImportDocs documents the request of an import.
+func indicatorImportDocs() schemaDocs {
+	return schemaDocs{
+		"list":  doc("Name of the list", length(1, federation.MaxIndicatorList)),
+		"items": doc("All values of the list. For a longer list, use sha256", maxItems(ask.MaxIndicators)),
+		"sha256": doc("SHA-256 of an uploaded file with up to 100,000 items, one JSON object per line. The file may "+
+			"be compressed with gzip", pattern("^[0-9a-f]{64}$")),
+		"until": doc("End for the values that have none of their own"),
+		"tlp":   doc("Label for the values that have none of their own", oneOf(federation.TLPs())),
+		"confirm": doc("Permit an import that withdraws at least 10 values and more than half of the list. Otherwise " +
+			"the response has the status 409"),
+		"skip": doc("To continue an import, the value of next in the previous response", atLeast(0)),
+	}
+}
+
+// indicatorsImportedDocs documents the response of an import.
+func indicatorsImportedDocs() schemaDocs {
+	return schemaDocs{
+		"values":    doc("Number of distinct values in the list", atLeast(0)),
+		"added":     doc("Number of indicators that this request has added, changed or extended", atLeast(0)),
+		"withdrawn": doc("Number of indicators that this request has withdrawn", atLeast(0)),
+		"more":      doc("Whether the import needs another request"),
+		"next":      doc("Value of skip for the next request", atLeast(0)),
+	}
+}

@@ -1,0 +1,119 @@
+package indicatorimport
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/feed"
+)
+
+// Limits of a file with a list, in bytes after decompression.
+const (
+	maxFile = 128 << 20
+	maxLine = 64 << 10
+)
+
+const invalidFile = "the file with the list is not valid"
+
+// Encode returns a compressed file with one item per line.
+func Encode(items []ask.IndicatorInput) ([]byte, error) {
+	var file bytes.Buffer
+	compressed := gzip.NewWriter(&file)
+	lines := json.NewEncoder(compressed)
+	lines.SetEscapeHTML(false)
+	for _, item := range items {
+		if err := lines.Encode(item); err != nil {
+			return nil, fmt.Errorf("encoding %s: %w", item.Value, err)
+		}
+	}
+	err := compressed.Close()
+	return file.Bytes(), err
+}
+
+// Decode reads and validates a file with one item per line, which may be compressed with gzip. It returns an error if
+// the file is empty, damaged or too large, because importing a part of a list would withdraw the rest.
+func Decode(r io.Reader) ([]ask.IndicatorInput, error) {
+	plain, err := decompress(r)
+	if err != nil {
+		return nil, readError(err)
+	}
+	limited := &io.LimitedReader{R: plain, N: maxFile + 1}
+	lines := bufio.NewReaderSize(limited, maxLine)
+	var items []ask.IndicatorInput
+	for number, isLast := 1, false; !isLast; number++ {
+		line, err := lines.ReadSlice('\n')
+		switch isLast = errors.Is(err, io.EOF); {
+		case limited.N == 0:
+			return nil, fault.New(fault.TooLarge, "the file with the list exceeds the limit of %d bytes", maxFile)
+		case errors.Is(err, bufio.ErrBufferFull):
+			return nil, fault.New(fault.TooLarge, "line %d of the list exceeds the limit of %d bytes", number, maxLine)
+		case err != nil && !isLast:
+			return nil, readError(err)
+		case len(bytes.TrimSpace(line)) == 0:
+			continue
+		case len(items) == feed.MaxItems:
+			return nil, fault.New(fault.TooLarge, "the list exceeds the limit of %d values", feed.MaxItems)
+		}
+		item, err := decodeLine(line, "line "+strconv.Itoa(number))
+		if err != nil {
+			return nil, err
+		}
+		if last := len(items) - 1; last >= 0 && items[last].Reason == item.Reason {
+			item.Reason = items[last].Reason // the values of one event share the memory of their reason
+		}
+		items = append(items, item)
+	}
+	if len(items) == 0 {
+		var wrong fault.Fields
+		wrong.Add("sha256", "an empty file", "a file with at least one value")
+		return nil, wrong.Err(invalidFile)
+	}
+	return items, nil
+}
+
+// decompress returns the content of r, whether it is compressed with gzip or not.
+func decompress(r io.Reader) (io.Reader, error) {
+	buffered := bufio.NewReader(r)
+	switch start, err := buffered.Peek(2); {
+	case err != nil && !errors.Is(err, io.EOF):
+		return nil, err
+	case string(start) == "\x1f\x8b":
+		return gzip.NewReader(buffered)
+	}
+	return buffered, nil
+}
+
+// readError returns an Invalid error for a failure of gzip, and an error of the site unchanged.
+func readError(err error) error {
+	if _, ok := errors.AsType[*fault.Error](err); ok {
+		return err
+	}
+	var wrong fault.Fields
+	wrong.Add("sha256", err.Error(), "a complete file, as text or compressed with gzip")
+	return wrong.Err(invalidFile)
+}
+
+// decodeLine returns the item in a line. The parameter place names the line in errors.
+func decodeLine(line []byte, place string) (item ask.IndicatorInput, err error) {
+	var wrong fault.Fields
+	line = bytes.TrimSpace(line)
+	decoder := json.NewDecoder(bytes.NewReader(line))
+	decoder.DisallowUnknownFields()
+	if decoder.Decode(&item) != nil || decoder.InputOffset() != int64(len(line)) {
+		wrong.Add(place, string(line), "a JSON object with value, and optionally type, reason, until and tlp")
+	} else if err := (ask.IndicatorImport{List: "-", Items: []ask.IndicatorInput{item}}).Validate(); err != nil {
+		for _, f := range fault.Of(err).Fields {
+			wrong.Add(place+": "+strings.TrimPrefix(f.Name, "items[0]."), f.Value, f.Allowed)
+		}
+	}
+	return item, wrong.Err(invalidFile)
+}

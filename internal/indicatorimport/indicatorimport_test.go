@@ -1,0 +1,153 @@
+package indicatorimport_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/auroramesh/auroramesh/internal/indicatorimport"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/feed"
+)
+
+var noon = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
+
+// site keeps one list in memory. Its indicators last from noon for ten hours.
+type site struct {
+	active  map[string]federation.Indicator
+	foreign map[string]bool // values that another list maintains
+}
+
+func (s site) Indicators(context.Context, federation.IndicatorQuery) (ask.List[federation.Indicator], error) {
+	return ask.List[federation.Indicator]{Items: slices.Collect(maps.Values(s.active))}, nil
+}
+
+func (s site) AddIndicators(_ context.Context, n ask.NewIndicators) (r ask.IndicatorsAdded, _ error) {
+	for _, i := range n.Items {
+		if !s.foreign[i.Value] {
+			s.active[i.Value] = federation.Indicator{
+				Type: i.Type, Value: i.Value, TLP: i.TLP, Updated: noon, Until: noon.Add(10 * time.Hour),
+			}
+			r.Added++
+		}
+	}
+	return r, n.Validate()
+}
+
+func (s site) WithdrawIndicators(_ context.Context, w ask.WithdrawnIndicators) (ask.IndicatorsWithdrawn, error) {
+	for _, i := range w.Items {
+		delete(s.active, i.Value)
+	}
+	return ask.IndicatorsWithdrawn{Withdrawn: len(w.Items)}, w.Validate()
+}
+
+// importBatch makes one batch of changes.
+func (s site) importBatch(t *testing.T, n ask.IndicatorImport, now time.Time) (ask.IndicatorsImported, error) {
+	t.Helper()
+	n.List = "blocked"
+	plan, err := indicatorimport.Compare(t.Context(), s, n, now)
+	if err != nil {
+		return ask.IndicatorsImported{}, err
+	}
+	return plan.Apply(t.Context(), s, func() bool { return true })
+}
+
+func addresses(from, to int) (items []ask.IndicatorInput) {
+	for i := from; i < to; i++ {
+		items = append(items, ask.IndicatorInput{Type: "ip", Value: fmt.Sprintf("198.18.%d.%d", i/256, i%256)})
+	}
+	return items
+}
+
+func siteWith(t *testing.T, items []ask.IndicatorInput) site {
+	t.Helper()
+	s := site{map[string]federation.Indicator{}, map[string]bool{}}
+	for more := true; more; {
+		r, err := s.importBatch(t, ask.IndicatorImport{Items: items}, noon)
+		if more = r.More; err != nil {
+			t.Fatal(err)
+		}
+	}
+	return s
+}
+
+func TestPausedImportContinuesBehindValuesOfAnotherList(t *testing.T) {
+	s := siteWith(t, addresses(2000, 2600))
+	for _, item := range addresses(0, 500) {
+		s.foreign[item.Value] = true
+	}
+	n := ask.IndicatorImport{Items: addresses(0, 700), Confirm: true}
+	for _, want := range []ask.IndicatorsImported{
+		{Values: 700, More: true, Next: 500},
+		{Values: 700, Added: 200, More: true, Next: 700},
+		{Values: 700, Withdrawn: 500, More: true, Next: 700},
+		{Values: 700, Withdrawn: 100, Next: 700},
+	} {
+		got, err := s.importBatch(t, n, noon)
+		if n.Skip = got.Next; err != nil || got != want {
+			t.Fatalf("got %+v, %v, want %+v", got, err, want)
+		}
+	}
+}
+
+func TestImportExtendsIndicatorAfterHalfOfItsTime(t *testing.T) {
+	for hours, want := range map[time.Duration]int{4: 0, 6: 1} {
+		n := ask.IndicatorImport{Items: addresses(0, 1)}
+		got, err := siteWith(t, n.Items).importBatch(t, n, noon.Add(hours*time.Hour))
+		if err != nil || got.Added != want {
+			t.Errorf("after %d hours: got %+v, %v", int(hours), got, err)
+		}
+	}
+}
+
+func TestGuardNeedsTenWithdrawalsAndMoreThanHalf(t *testing.T) {
+	for _, c := range []struct {
+		before, gone int
+		isRejected   bool
+	}{{10, 9, false}, {20, 10, false}, {19, 10, true}} {
+		s := siteWith(t, addresses(0, c.before))
+		_, err := s.importBatch(t, ask.IndicatorImport{Items: addresses(c.gone, c.before)}, noon)
+		if fault.Is(err, fault.Conflict) != c.isRejected || (len(s.active) == c.before) != c.isRejected {
+			t.Errorf("%+v: got %v and %d active indicators", c, err, len(s.active))
+		}
+	}
+}
+
+func TestDecodeReadsWholeFileOrNothing(t *testing.T) {
+	items := addresses(0, 3)
+	items[1].Reason, items[1].TLP, items[1].Until = "a <b>", federation.TLPRed, &noon
+	file, err := indicatorimport.Encode(items)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := indicatorimport.Decode(bytes.NewReader(file))
+	if diff := cmp.Diff(items, got); err != nil || diff != "" {
+		t.Errorf("%v (-want +got):\n%s", err, diff)
+	}
+	const line = `{"type":"ip","value":"203.0.113.7"}` + "\n"
+	for _, c := range []struct{ content, want string }{
+		{"\n", "an empty file"},
+		{string(file[:len(file)-4]), "a complete file"},
+		{line + "\n203.0.113.8", "line 3"},
+		{`{"value":"a.example"} {"value":"b.example"}`, "line 1"},
+		{`{"value":"a.example","tpl":"red"}`, "line 1"},
+		{`{"value":"203.0.113"}`, "line 1: value"},
+		{strings.Repeat(" ", 70_000) + line, "line 1 of the list exceeds"},
+		{strings.Repeat(strings.Repeat(" ", 60_000)+"\n", 2300), "limit of 134217728 bytes"},
+		{strings.Repeat(line, feed.MaxItems+1), "limit of 100000 values"},
+	} {
+		_, err := indicatorimport.Decode(strings.NewReader(c.content))
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%.50q: got %v, want %q", c.content, err, c.want)
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package ask
+
+import (
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
+)
+
+// ImportIndicators is the endpoint of the function "indicators" that imports a list.
+var ImportIndicators = function.Endpoint[IndicatorImport, IndicatorsImported]{
+	Function: Indicators, Name: "import", Doc: "replace the indicators of a list with its current values",
+}
+
+// ImportTimeout is the time limit of one request to [ImportIndicators].
+const ImportTimeout = 25 * time.Second
+
+// IndicatorImport is a request to replace the indicators of a list with its current values. The site adds the new
+// values, extends the known ones and withdraws the missing ones.
+type IndicatorImport struct {
+	List string `json:"list"` // name of the list
+	// Items contains all values of the list. A list that does not fit in one request is in a file instead.
+	Items []IndicatorInput `json:"items,omitempty"`
+	// SHA256 identifies an uploaded file with one item per line, as JSON. The file may be compressed with gzip.
+	SHA256 string `json:"sha256,omitempty"`
+	// Until and TLP apply to all items that have none of their own.
+	Until *time.Time     `json:"until,omitempty"`
+	TLP   federation.TLP `json:"tlp,omitempty"`
+	// Confirm permits an import that withdraws more than half of the list.
+	Confirm bool `json:"confirm,omitempty"`
+	// Skip continues an import: see [IndicatorsImported].
+	Skip int `json:"skip,omitempty"`
+}
+
+// IndicatorsImported is the result of [ImportIndicators].
+type IndicatorsImported struct {
+	Values    int `json:"values"` // distinct values in the list
+	Added     int `json:"added"`  // new, changed or extended indicators
+	Withdrawn int `json:"withdrawn"`
+	// More is set if the import is not complete. To continue, send the same request with Skip set to Next.
+	More bool `json:"more"`
+	Next int  `json:"next"`
+}
+
+var sha256Pattern = regexp.MustCompile(`^[0-9a-f]{64}$`)
+
+// Validate returns an error for a missing name, for values that cannot be indicators, and unless the request has either
+// items or a file.
+func (n IndicatorImport) Validate() error {
+	var wrong fault.Fields
+	if strings.TrimSpace(n.List) == "" || !validText(n.List, federation.MaxIndicatorList) {
+		wrong.Add("list", n.List, "1 to "+itoa(federation.MaxIndicatorList)+" characters")
+	}
+	checkWatch(&wrong, "", n.Until, n.TLP)
+	if n.Skip < 0 {
+		wrong.Add("skip", itoa(n.Skip), "0, or the value of next in the previous response")
+	}
+	switch {
+	case n.SHA256 != "" && len(n.Items) > 0:
+		wrong.Add("sha256", n.SHA256, "either items or sha256")
+	case n.SHA256 != "" && !sha256Pattern.MatchString(n.SHA256):
+		wrong.Add("sha256", n.SHA256, "64 characters of 0-9 and a-f")
+	case n.SHA256 != "":
+	case len(n.Items) == 0 || len(n.Items) > MaxIndicators:
+		wrong.Add("items", itoa(len(n.Items))+" items", "1 to "+itoa(MaxIndicators)+" items, or a file in sha256")
+	default:
+		if err := (NewIndicators{Items: n.Items, List: "-"}).Validate(); err != nil { // the name is checked above
+			wrong = append(wrong, fault.Of(err).Fields...)
+		}
+	}
+	return wrong.Err("the import is not valid")
+}
