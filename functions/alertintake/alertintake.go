@@ -256,6 +256,7 @@ func (i intake) update(ctx context.Context, u ask.AlertUpdate) (federation.Alert
 	if err != nil {
 		return federation.Alert{}, err
 	}
+	u.Patch.Reason, u.Patch.Duplicate = u.Patch.StatusReason(), false
 	isChanged := false
 	alert, err := i.store.UpdateAlert(ctx, i.bus.Site().ID, u.ID, u.Patch, i.now(),
 		func(before, after federation.Alert) ([]store.Outgoing, error) {
@@ -291,7 +292,7 @@ func (i intake) updateAll(ctx context.Context, u ask.AlertsUpdate) (ask.AlertsUp
 	all := ask.AlertsUpdated{Items: make([]ask.AlertUpdated, len(u.IDs))}
 	for n, id := range u.IDs {
 		all.Items[n].ID = id
-		one := ask.AlertUpdate{ID: id, Patch: federation.AlertPatch{Status: u.Status, Reason: u.Reason}}
+		one := ask.AlertUpdate{ID: id, Patch: u.Patch()}
 		if read, ok := u.ReadAt[id]; ok {
 			one.ReadAt = &read
 		}

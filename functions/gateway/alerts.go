@@ -166,6 +166,9 @@ func (g *gateway) registerAlerts(api huma.API) {
 	})
 	documentBody(api, op.Method, op.Path, map[string]*huma.Example{
 		"triage": {Summary: "Start an investigation", Value: federation.AlertPatch{Status: federation.Investigating}},
+		"duplicate": {Summary: "Close an alert as a duplicate", Value: federation.AlertPatch{
+			Status: federation.Resolved, Duplicate: true, Reason: "the EDR reported the same beacon",
+		}},
 		"edit": {Summary: "Raise the severity", Value: federation.AlertPatch{
 			Severity: federation.Critical, Description: ptr("The host answers to a second C2 address."),
 		}},

@@ -77,6 +77,8 @@ func alertDocs() map[string]schemaDocs {
 	}
 	patch["status"] = doc("Triage status", oneOf(federation.AlertStatuses()))
 	patch["reason"] = doc("Why the status changes. The timeline of the alert shows it", length(0, federation.MaxReason))
+	patch["duplicate"] = doc("Close the alert as a duplicate; only together with the status resolved. The reason in " +
+		"the timeline then begins with the word Duplicate, so reason may have at most 489 characters")
 	patch["retraction"] = doc("Reason for retracting the alert. A retraction is final: after it, only the status can "+
 		"change",
 		length(1, federation.MaxRetraction))

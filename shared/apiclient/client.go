@@ -14,6 +14,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -277,6 +278,13 @@ func (c *Client) Update(ctx context.Context, id string, p federation.AlertPatch)
 		return a, fault.New(fault.NotFound, "there is no alert with this id")
 	}
 	_, err := c.call(ctx, "changing the alert", http.MethodPatch, "/api/v1/alerts/"+url.PathEscape(id), nil, p, &a)
+	isUnknown := func(f fault.Field) bool {
+		return f.Name == "duplicate" && strings.HasPrefix(f.Allowed, "one of the fields")
+	}
+	if err != nil && slices.ContainsFunc(fault.Of(err).Fields, isUnknown) {
+		return a, fault.New(fault.Unsupported, "the site has an older version, which cannot close an alert as a "+
+			"duplicate: upgrade the site, or set the status resolved")
+	}
 	return a, err
 }
 

@@ -50,6 +50,8 @@ type AlertsUpdate struct {
 	Status federation.AlertStatus `json:"status"`
 	// Reason is why the status changes. The timelines of the alerts show it.
 	Reason string `json:"reason,omitempty"`
+	// Duplicate closes the alerts as duplicates. It needs the status resolved.
+	Duplicate bool `json:"duplicate,omitempty"`
 	// ReadAt contains, by alert ID, the updated_at value that the caller has read; see [AlertUpdate].
 	ReadAt map[string]time.Time `json:"read_at,omitempty"`
 }
@@ -64,7 +66,15 @@ func (u AlertsUpdate) Validate() error {
 	if !validText(u.Reason, federation.MaxReason) {
 		wrong.Add("reason", u.Reason, "at most "+itoa(federation.MaxReason)+" characters")
 	}
+	if len(wrong) == 0 && u.Duplicate {
+		return u.Patch().Validate()
+	}
 	return wrong.Err("the change is not valid")
+}
+
+// Patch returns the change of each alert.
+func (u AlertsUpdate) Patch() federation.AlertPatch {
+	return federation.AlertPatch{Status: u.Status, Reason: u.Reason, Duplicate: u.Duplicate}
 }
 
 func checkIDs(wrong *fault.Fields, ids []string) {

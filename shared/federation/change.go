@@ -33,6 +33,23 @@ type AlertPatch struct {
 	Retraction string `json:"retraction,omitempty"`
 	// Reason is why the status changes. The timeline of the alert shows it.
 	Reason string `json:"reason,omitempty"`
+	// Duplicate closes the alert as a duplicate of another one. It needs the status [Resolved].
+	Duplicate bool `json:"duplicate,omitempty"`
+}
+
+// duplicateMark begins the reason of an alert that was closed as a duplicate.
+const duplicateMark = "Duplicate"
+
+// StatusReason returns the reason for the timeline of the alert: Reason, after the word "Duplicate" for a duplicate.
+func (p AlertPatch) StatusReason() string {
+	switch reason := strings.TrimSpace(p.Reason); {
+	case !p.Duplicate:
+		return p.Reason
+	case reason == "":
+		return duplicateMark
+	default:
+		return duplicateMark + ": " + reason
+	}
 }
 
 // applyTo returns n after replacing the content fields that are set in the patch.
@@ -60,7 +77,7 @@ func setIfGiven[T any](to, from *T) {
 
 // Edits reports whether the patch changes more than the status. Only the origin may make such changes.
 func (p AlertPatch) Edits() bool {
-	p.Status, p.Reason = "", ""
+	p.Status, p.Reason, p.Duplicate = "", "", false
 	return !reflect.ValueOf(p).IsZero()
 }
 
@@ -81,7 +98,14 @@ func (p AlertPatch) Validate() error {
 			wrong.Add("iocs", v, IOCAllowed(v))
 		}
 	}
-	checkText(&wrong, "reason", p.Reason, 0, MaxReason)
+	maxReason := MaxReason
+	if p.Duplicate {
+		maxReason -= len(duplicateMark + ": ")
+		if p.Status != Resolved {
+			wrong.Add("duplicate", "true", "only together with the status resolved")
+		}
+	}
+	checkText(&wrong, "reason", p.Reason, 0, maxReason)
 	if p.Reason != "" && p.Status == "" {
 		wrong.Add("reason", p.Reason, "only together with status")
 	}

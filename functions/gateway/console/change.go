@@ -23,7 +23,7 @@ type outcomePage struct {
 	Wrong bool // whether nothing was changed
 }
 
-// statusDuplicate is a value of the form that closes alerts. It stands for the status resolved and a reason.
+// statusDuplicate is a value of the form that closes alerts. It closes them as duplicates.
 const statusDuplicate = "duplicate"
 
 // seenSeparator separates the ID of an alert from the time of the change that the analyst has seen.
@@ -55,7 +55,7 @@ func (k *Console) changeStatus(w http.ResponseWriter, r *http.Request) {
 		Reason: strings.TrimSpace(r.PostForm.Get("reason"))}
 	word := strings.ReplaceAll(string(u.Status), "_", " ")
 	if u.Status == statusDuplicate {
-		u.Status, u.Reason, word = federation.Resolved, strings.TrimSuffix("Duplicate: "+u.Reason, ": "), "resolved as duplicate"
+		u.Status, u.Duplicate, word = federation.Resolved, true, "resolved as duplicate"
 	}
 	for _, value := range r.PostForm["id"] {
 		id, seen, _ := strings.Cut(value, seenSeparator)
