@@ -31,11 +31,8 @@ func ParseUntil(text string, now time.Time) (*time.Time, error) {
 	if text == "" {
 		return nil, nil
 	}
-	if day, err := time.Parse(time.DateOnly, text); err == nil {
-		return new(day.AddDate(0, 0, 1).Add(-time.Second)), nil
-	}
-	if at, err := time.Parse(time.RFC3339, text); err == nil {
-		return &at, nil
+	if end, ok := period.ParseEnd(text); ok {
+		return &end, nil
 	}
 	d, ok := period.Parse(text, maxAge)
 	if !ok {

@@ -40,11 +40,14 @@ type statusCmd struct {
 	ID     string `arg:"" name:"id" help:"ID of the alert."`
 	Status string `predict:"status" arg:"" help:"new, triaged, investigating, escalated, resolved or false_positive."`
 	Reason string `placeholder:"TEXT" help:"Reason, for the timeline of the alert."`
+
+	Duplicate bool `help:"Close the alert as a duplicate. Needs the status resolved."`
 }
 
 func (*statusCmd) Help() string {
-	return `Example:
-  auroramesh alerts set-status 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f triaged`
+	return `Examples:
+  auroramesh alerts set-status 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f triaged
+  auroramesh alerts set-status 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f resolved --duplicate`
 }
 
 // Run changes the status of one alert.
@@ -52,7 +55,7 @@ func (c *statusCmd) Run(ctx context.Context, env *program.Env) error {
 	if isStatus := federation.AlertStatus(c.ID); slices.Contains(federation.AlertStatuses(), isStatus) {
 		return fault.New(fault.Invalid, "the order of the arguments is: set-status ID STATUS")
 	}
-	patch := federation.AlertPatch{Status: federation.AlertStatus(c.Status), Reason: c.Reason}
+	patch := federation.AlertPatch{Status: federation.AlertStatus(c.Status), Reason: c.Reason, Duplicate: c.Duplicate}
 	a, err := c.change(ctx, env, c.ID, patch, c.JSON)
 	if err != nil || c.JSON {
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/timeline"
+	"github.com/auroramesh/auroramesh/internal/entrytext"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -130,6 +131,6 @@ func (s changeFlags) write(ctx context.Context, env *program.Env, id string, n a
 		return output.WriteJSON(env.Out, e)
 	}
 	_, err = fmt.Fprintf(env.Out, "%s, %s: %s\n", output.Plain(string(e.Site)), output.Person(e.Person, e.Verified),
-		output.Plain(timeline.Describe(e.Entry)))
+		output.Plain(entrytext.Line(e.Entry)))
 	return err
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/timeline"
+	"github.com/auroramesh/auroramesh/internal/entrytext"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -213,7 +213,7 @@ func findTask(tasks []federation.Task, text string) (federation.TaskBody, error)
 // write adds or changes a task.
 func (c caseFlags) write(ctx context.Context, env *program.Env, t federation.TaskBody) error {
 	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryTask, Task: &t}, func(changed federation.Case) string {
-		return timeline.DescribeTask(t) + ". " + openTasks(changed)
+		return entrytext.TaskLine(t) + ". " + openTasks(changed)
 	})
 }
 

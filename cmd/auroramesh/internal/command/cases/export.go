@@ -30,7 +30,7 @@ func (*exportCmd) Help() string {
 	return `The export contains the case with the signatures of all sites, and its evidence files. "auroramesh cases verify" checks it
 without a site. Evidence can contain malware.
 
-The exit code is 5 if a file is missing, because no site that can be reached has it.
+The exit code is 5 if the export lacks a file because no reachable site has it.
 
 Examples:
   auroramesh cases export 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f case.zip
@@ -81,7 +81,9 @@ func (c *exportCmd) Run(ctx context.Context, env *program.Env) error {
 	_, err = fmt.Fprintf(env.Out, "Saved the case %q with %s and %s in %s.\n", output.Plain(d.Title),
 		count(len(d.Entries), "entry", "entries"), count(len(saved), "file", "files"), c.Path)
 	if err == nil && len(missing) > 0 {
-		return fault.New(fault.Unavailable, "the export is not complete: no site that can be reached has %s", strings.Join(missing, ", "))
+		return fault.New(fault.Unavailable,
+			"the export is not complete: these files were not found at any reachable site: %s",
+			strings.Join(missing, ", "))
 	}
 	return err
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/timeline"
+	"github.com/auroramesh/auroramesh/internal/entrytext"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/casefile"
@@ -118,7 +118,8 @@ func writeCheck(w io.Writer, r casefile.Report, hasFiles bool) error {
 		for _, f := range r.Faults {
 			person, text := "-", "-"
 			if f.Entry != nil {
-				person, text = output.Person(f.Entry.Person, f.Entry.Verified), output.Short(timeline.Describe(*f.Entry), 100)
+				person = output.Person(f.Entry.Person, f.Entry.Verified)
+				text = output.Short(entrytext.Line(*f.Entry), 100)
 			}
 			t.Row(output.Plain(f.Place), output.Plain(f.Problem), person, text)
 		}

@@ -6,13 +6,14 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/flagvalue"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
-	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/internal/indicatorimport"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -41,9 +42,6 @@ Examples:
   auroramesh indicators import https://misp.example/feed/ --list misp-feed
   auroramesh indicators import https://taxii.example/api/collections/91a7b528/ --list partner --user soc`
 }
-
-// guardFrom is the number of withdrawals from which an import needs a confirmation if it withdraws more than half of a list.
-const guardFrom = 10
 
 // readTimeout limits the time for reading a source.
 const readTimeout = 10 * time.Minute
@@ -85,90 +83,31 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env) error {
 	if len(list.Items) == 0 {
 		return fault.New(fault.Invalid, "%s has no value that can be an indicator; nothing was changed", c.Source)
 	}
-	known, err := activeList(ctx, client, c.Name)
+	request := ask.IndicatorImport{List: c.Name, Items: inputs(list.Items), Until: until, TLP: tlp, Confirm: c.Yes}
+	result, err := client.ImportIndicators(ctx, request)
+	if fault.Is(err, fault.Conflict) {
+		if problem, ok := strings.CutSuffix(fault.Of(err).Message, indicatorimport.HowToConfirm); ok {
+			return fault.New(fault.Conflict, "%suse --yes", problem)
+		}
+	}
 	if err != nil {
 		return err
 	}
-	before := len(known)
-	var added []ask.IndicatorInput
-	for _, item := range list.Items {
-		input := ask.IndicatorInput{Type: item.Type, Value: item.Value, Reason: item.Reason, TLP: item.TLP, Until: until}
-		if input.TLP == "" {
-			input.TLP = tlp.OrDefault()
-		}
-		if !item.Until.IsZero() {
-			input.Until = &item.Until
-		}
-		key := [2]string{item.Type, item.Value}
-		if was, ok := known[key]; !ok || isOutdated(was, input, !item.Until.IsZero(), now) {
-			added = append(added, input)
-		}
-		delete(known, key)
-	}
-	total := len(list.Items)
-	if gone := len(known); gone >= guardFrom && 2*gone > before && !c.Yes {
-		return fault.New(fault.Conflict, "the import would withdraw %d of the %d values of the list; nothing was changed. If that is right, use --yes", gone, before)
-	}
-	result := ask.IndicatorsAdded{}
-	for some := range slices.Chunk(added, ask.MaxIndicators) {
-		// The values come from a list, so they do not show what this site has seen.
-		r, err := client.AddIndicators(ctx, ask.NewIndicators{Items: some, List: c.Name, Confirm: true})
-		if err != nil {
-			return err
-		}
-		result.Added += r.Added
-	}
-	withdrawn, err := withdrawAll(ctx, client, known)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(env.Out, "%d values: %d added or extended, %d withdrawn, %d rejected, %d skipped.\n", total,
-		result.Added, withdrawn, len(list.Rejected), list.Skipped)
+	_, err = fmt.Fprintf(env.Out, "%d values: %d added or extended, %d withdrawn, %d rejected, %d skipped.\n",
+		result.Values, result.Added, result.Withdrawn, len(list.Rejected), list.Skipped)
 	return err
 }
 
-// isOutdated reports whether an indicator must be added again: with another label or end date, or because half of its time
-// has passed.
-func isOutdated(was federation.Indicator, now ask.IndicatorInput, hasEnd bool, at time.Time) bool {
-	if was.TLP != now.TLP || was.Reason != now.Reason {
-		return true
-	}
-	if hasEnd {
-		return !was.Until.Equal(now.Until.Truncate(time.Microsecond))
-	}
-	return was.Until.Sub(at) < was.Until.Sub(was.Updated)/2
-}
-
-// activeList returns the active indicators that the site has imported from a list, by type and value.
-func activeList(ctx context.Context, client *apiclient.Client, name string) (map[[2]string]federation.Indicator, error) {
-	known, after := map[[2]string]federation.Indicator{}, time.Unix(0, 0)
-	for {
-		page, err := client.Indicators(ctx, federation.IndicatorQuery{Page: ask.Page{Limit: ask.MaxLimit}, List: name, Site: federation.OriginLocal, After: &after})
-		if err != nil {
-			return nil, err
-		}
-		for _, i := range page.Items {
-			known[[2]string{i.Type, i.Value}], after = i, i.Added
-		}
-		if !page.More {
-			return known, nil
+// inputs converts the values of a source to the items of a request.
+func inputs(items []feed.Item) []ask.IndicatorInput {
+	all := make([]ask.IndicatorInput, len(items))
+	for i, item := range items {
+		all[i] = ask.IndicatorInput{Type: item.Type, Value: item.Value, Reason: item.Reason, TLP: item.TLP}
+		if !item.Until.IsZero() {
+			all[i].Until = &items[i].Until
 		}
 	}
-}
-
-func withdrawAll(ctx context.Context, client *apiclient.Client, gone map[[2]string]federation.Indicator) (withdrawn int, err error) {
-	var items []ask.IndicatorInput
-	for key := range gone {
-		items = append(items, ask.IndicatorInput{Type: key[0], Value: key[1]})
-	}
-	for some := range slices.Chunk(items, ask.MaxIndicators) {
-		r, err := client.WithdrawIndicators(ctx, ask.WithdrawnIndicators{Items: some})
-		if err != nil {
-			return withdrawn, err
-		}
-		withdrawn += r.Withdrawn
-	}
-	return withdrawn, nil
+	return all
 }
 
 // maxShownRejections is the number of rejected values that an import prints.
