@@ -6,6 +6,7 @@ package indicatorimport
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -35,65 +36,64 @@ type Plan struct {
 	list  string
 	items []ask.IndicatorInput // the distinct values of the list
 	add   []int                // ascending indexes of the items to add
-	gone  []ask.IndicatorInput
+	gone  []key
 }
 
 type key struct{ kind, value string }
 
-// stored contains the fields of an active indicator that the comparison needs.
-type stored struct {
-	reason         string
-	tlp            federation.TLP
-	until, updated time.Time
-}
-
 // Compare returns the changes that import n.Items, which may have any length. It changes nothing at the site. The error
 // is Conflict if the import would withdraw most of the list without a confirmation.
+//
+// To fit a long list into the memory of a function, Compare overwrites n.Items, and keeps only one page of the stored
+// indicators at a time.
 func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Time) (Plan, error) {
-	items, err := distinct(n.Items)
+	items, index, err := distinct(n.Items)
 	if err != nil {
 		return Plan{}, err
 	}
-	known, err := active(ctx, site, n.List)
-	if err != nil {
-		return Plan{}, err
-	}
-	p, before := Plan{list: n.List, items: items}, len(known)
 	for i := range items {
-		item := &items[i]
-		hasOwnEnd := item.Until != nil
-		item.TLP, item.Until = cmp.Or(item.TLP, n.TLP.OrDefault()), cmp.Or(item.Until, n.Until)
-		was, isKnown := known[key{item.Type, item.Value}]
-		delete(known, key{item.Type, item.Value})
-		if i < n.Skip || isKnown && !was.isOutdated(*item, hasOwnEnd, now) {
+		items[i].TLP = cmp.Or(items[i].TLP, n.TLP.OrDefault())
+	}
+	isCurrent := map[int]bool{} // by index, for each item that the site has
+	gone := map[key]bool{}
+	err = eachActive(ctx, site, n.List, func(was federation.Indicator) {
+		if i, ok := index[key{was.Type, was.Value}]; ok {
+			isCurrent[i] = !isOutdated(was, items[i], now)
+		} else {
+			gone[key{was.Type, was.Value}] = true
+		}
+	})
+	if err != nil {
+		return Plan{}, err
+	}
+	if before := len(isCurrent) + len(gone); len(gone) >= guardFrom && 2*len(gone) > before && !n.Confirm {
+		return Plan{}, fault.New(fault.Conflict,
+			"the import would withdraw %d of the %d values of the list; nothing was changed. If that is right, %s",
+			len(gone), before, HowToConfirm)
+	}
+	p := Plan{list: n.List, items: items, gone: slices.Collect(maps.Keys(gone))}
+	for i := range items {
+		if i < n.Skip || isCurrent[i] {
 			continue
 		}
-		if item.Until != nil && !item.Until.After(now) {
+		item := &items[i]
+		if item.Until = cmp.Or(item.Until, n.Until); item.Until != nil && !item.Until.After(now) {
 			var wrong fault.Fields
 			wrong.Add("until", item.Until.UTC().Format(time.RFC3339), "a time in the future")
 			return Plan{}, wrong.Err("the end of " + item.Value + " is not valid")
 		}
 		p.add = append(p.add, i)
 	}
-	if gone := len(known); gone >= guardFrom && 2*gone > before && !n.Confirm {
-		return Plan{}, fault.New(fault.Conflict,
-			"the import would withdraw %d of the %d values of the list; nothing was changed. If that is right, %s",
-			gone, before, HowToConfirm)
-	}
-	for k := range known {
-		p.gone = append(p.gone, ask.IndicatorInput{Type: k.kind, Value: k.value})
-	}
 	return p, nil
 }
 
-// distinct returns the items with their types and values in the form in which a site stores them. If a value occurs
-// twice, the last item counts.
-func distinct(items []ask.IndicatorInput) ([]ask.IndicatorInput, error) {
-	all, index := make([]ask.IndicatorInput, 0, len(items)), make(map[key]int, len(items))
+// distinct converts the types and values of the items, in place, to the form in which a site stores them. It returns
+// one item per value, and the index of each. If a value occurs twice, the last item counts.
+func distinct(items []ask.IndicatorInput) (all []ask.IndicatorInput, index map[key]int, err error) {
+	all, index = items[:0], make(map[key]int, len(items))
 	for _, item := range items {
-		var err error
 		if item.Type, item.Value, err = item.Read(); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if i, ok := index[key{item.Type, item.Value}]; ok {
 			all[i] = item
@@ -102,38 +102,39 @@ func distinct(items []ask.IndicatorInput) ([]ask.IndicatorInput, error) {
 		index[key{item.Type, item.Value}] = len(all)
 		all = append(all, item)
 	}
-	return all, nil
+	return all, index, nil
 }
 
-// active returns the active indicators that the site has imported from a list.
-func active(ctx context.Context, site Site, list string) (map[key]stored, error) {
-	known, after := map[key]stored{}, time.Unix(0, 0)
+// eachActive calls visit for each active indicator that the site has imported from a list.
+func eachActive(ctx context.Context, site Site, list string, visit func(federation.Indicator)) error {
+	after := time.Unix(0, 0)
 	for {
 		page, err := site.Indicators(ctx, federation.IndicatorQuery{
 			Page: ask.Page{Limit: ask.MaxLimit}, List: list, Site: federation.OriginLocal, After: &after,
 		})
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for _, i := range page.Items {
-			known[key{i.Type, i.Value}], after = stored{i.Reason, i.TLP, i.Until, i.Updated}, i.Added
+			visit(i)
+			after = i.Added
 		}
 		if !page.More {
-			return known, nil
+			return nil
 		}
 	}
 }
 
 // isOutdated reports whether an indicator must be added again: its label, its reason or the end date in the list has
 // changed, or the list has no end date for it and half of its time has passed.
-func (was stored) isOutdated(item ask.IndicatorInput, hasOwnEnd bool, now time.Time) bool {
-	if was.tlp != item.TLP || was.reason != strings.TrimSpace(item.Reason) {
+func isOutdated(was federation.Indicator, item ask.IndicatorInput, now time.Time) bool {
+	if was.TLP != item.TLP || was.Reason != strings.TrimSpace(item.Reason) {
 		return true
 	}
-	if hasOwnEnd {
-		return !was.until.Equal(item.Until.Truncate(time.Microsecond))
+	if item.Until != nil {
+		return !was.Until.Equal(item.Until.Truncate(time.Microsecond))
 	}
-	return was.until.Sub(now) < was.until.Sub(was.updated)/2
+	return was.Until.Sub(now) < was.Until.Sub(was.Updated)/2
 }
 
 // Apply makes the changes in batches, the withdrawals last. Before each batch except the first, it calls pause, and
@@ -157,12 +158,16 @@ func (p Plan) Apply(ctx context.Context, site Site, pause func() bool) (ask.Indi
 		}
 		result.Added, hasStarted = result.Added+r.Added, true
 	}
-	for batch := range slices.Chunk(p.gone, ask.MaxIndicators) {
+	for keys := range slices.Chunk(p.gone, ask.MaxIndicators) {
 		if hasStarted && pause() {
 			result.More = true
 			return result, nil
 		}
-		r, err := site.WithdrawIndicators(ctx, ask.WithdrawnIndicators{Items: batch})
+		var batch ask.WithdrawnIndicators
+		for _, k := range keys {
+			batch.Items = append(batch.Items, ask.IndicatorInput{Type: k.kind, Value: k.value})
+		}
+		r, err := site.WithdrawIndicators(ctx, batch)
 		if err != nil {
 			return result, err
 		}

@@ -53,7 +53,7 @@ func (s site) WithdrawIndicators(_ context.Context, w ask.WithdrawnIndicators) (
 // importBatch makes one batch of changes.
 func (s site) importBatch(t *testing.T, n ask.IndicatorImport, now time.Time) (ask.IndicatorsImported, error) {
 	t.Helper()
-	n.List = "blocked"
+	n.List, n.Items = "blocked", slices.Clone(n.Items)
 	plan, err := indicatorimport.Compare(t.Context(), s, n, now)
 	if err != nil {
 		return ask.IndicatorsImported{}, err

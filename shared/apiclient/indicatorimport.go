@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/indicatorimport"
@@ -30,6 +31,7 @@ func (c *Client) ImportIndicators(ctx context.Context, n ask.IndicatorImport) (a
 		return result, fault.New(fault.Unsupported,
 			"the site has an older version, which cannot import an uploaded file: upgrade it, or pass the items")
 	}
+	n.Items = slices.Clone(n.Items) // Compare overwrites them
 	plan, err := indicatorimport.Compare(ctx, c, n, time.Now())
 	if err != nil {
 		return result, err
