@@ -47,7 +47,7 @@ func TestCIPlansHeavyStepsWhoseInputsChanged(t *testing.T) {
 			not:  []string{"containers", "./cmd/auroramesh/internal/command/mutes"}},
 		{change: "echo >>docs/tutorial.md", want: []string{"debian_package"}, not: []string{"containers"}},
 		{change: "rm infra/prometheus/rules.yaml", want: []string{"alert_rules"}, not: []string{"containers"}},
-		{change: "touch shared/store/migrations/sqlite/9999_new.sql",
+		{change: "touch shared/store/internal/sqldb/migrations/sqlite/9999_new.sql",
 			want: []string{"benchmarks", "containers", "debian_package", "./shared/store", "./functions/staleness"}},
 		{change: "echo >>go.mod", want: all},
 		{change: "echo unknown >.ci/passed", want: all},

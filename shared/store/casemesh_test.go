@@ -1,4 +1,4 @@
-package store
+package store_test
 
 import (
 	"context"
@@ -13,31 +13,44 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
-func init() {
-	suite = append(suite, crossingAnswersLeaveOneOwner, sitesAgreeOnCasesAfterFailures, invitedSiteGetsWholeCase, reopenedCaseReturnsToSiteThatDeletedIt)
+func TestCasemeshOnEveryDatabase(t *testing.T) {
+	dbtest.Run(t,
+		crossingAnswersLeaveOneOwner,
+		sitesAgreeOnCasesAfterFailures,
+		invitedSiteGetsWholeCase,
+		reopenedCaseReturnsToSiteThatDeletedIt,
+	)
 }
 
 // caseMesh contains sites that work on cases, each with its own database.
 type caseMesh struct {
 	t     *testing.T
 	ids   []federation.SiteID
-	sites map[federation.SiteID]*logSite
+	sites map[federation.SiteID]*dbtest.LogSite
 	now   time.Time
 }
 
-func newCaseMesh(t *testing.T, f fixture, n int) *caseMesh {
+func newCaseMesh(t *testing.T, f dbtest.Fixture, n int) *caseMesh {
 	t.Helper()
-	m := &caseMesh{t: t, ids: []federation.SiteID{"a", "b", "c", "d"}[:n], sites: map[federation.SiteID]*logSite{}, now: t0}
+	m := &caseMesh{
+		t: t, ids: []federation.SiteID{"a", "b", "c", "d"}[:n], sites: map[federation.SiteID]*dbtest.LogSite{},
+		now: dbtest.T0,
+	}
 	for i, id := range m.ids {
-		if i > 0 && strings.HasPrefix(f.dsn, "sqlite:") {
-			f = fixture{"sqlite:" + filepath.Join(t.TempDir(), string(id)+".db")}
+		if i > 0 && strings.HasPrefix(f.DSN, "sqlite:") {
+			f = dbtest.Fixture{DSN: "sqlite:" + filepath.Join(t.TempDir(), string(id)+".db")}
 		} else if i > 0 {
-			f = fixture{postgrestest.Start(t)}
+			f = dbtest.Fixture{DSN: postgrestest.Start(t)}
 		}
-		m.sites[id] = &logSite{id: id, store: f.migrated(t), gates: map[federation.SiteID]federation.Gate{}}
+		m.sites[id] = &dbtest.LogSite{ID: id, Store: f.Migrated(t), Gates: map[federation.SiteID]federation.Gate{}}
 	}
 	return m
 }
@@ -46,11 +59,11 @@ func newCaseMesh(t *testing.T, f fixture, n int) *caseMesh {
 func (m *caseMesh) read(site, peer federation.SiteID) (isNew bool) {
 	m.t.Helper()
 	m.now = m.now.Add(time.Second)
-	return readLog(m.t, *m.sites[site], *m.sites[peer], m.now)
+	return dbtest.ReadLog(m.t, *m.sites[site], *m.sites[peer], m.now)
 }
 
-// heal lets all sites read the logs of the others until nothing is new. After the first round, each site knows whether it
-// has restored an older database and must ask again.
+// heal lets all sites read the logs of the others until nothing is new. After the first round, each site knows whether
+// it has restored an older database and must ask again.
 func (m *caseMesh) heal() {
 	m.t.Helper()
 	for round := range 20 {
@@ -72,19 +85,21 @@ func (m *caseMesh) heal() {
 // view returns the case as a site shows it. ok is false if the site has none with this ID.
 func (m *caseMesh) view(site federation.SiteID, id string) (c federation.Case, ok bool) {
 	m.t.Helper()
-	return federation.MergeCase(must(caseEntries(m.t.Context(), m.sites[site].store.db.reader, id))(m.t))
+	return federation.MergeCase(dbtest.Must(casedb.CaseEntries(m.t.Context(), dbtest.DB(m.sites[site].Store).Reader,
+		id))(m.t))
 }
 
 func (m *caseMesh) open(site federation.SiteID) (id string) {
 	m.t.Helper()
-	id = newID(m.t)
-	must(writeCase(m.t.Context(), m.sites[site].store, site, id, id, openedAs("Beacon", federation.High)))(m.t)
+	id = dbtest.NewID(m.t)
+	dbtest.Must(dbtest.WriteCase(m.t.Context(), m.sites[site].Store, site, id, id,
+		dbtest.OpenedAs("Beacon", federation.High)))(m.t)
 	return id
 }
 
-// act lets a site write to a case. The action is one of note, invite, offer, withdraw, accept, reject, forget, close and
-// reopen; to is the site of an invitation or an offer. It returns false if the state of the case at the site does not permit
-// the action; see functions/timeline.
+// act lets a site write to a case. The action is one of note, invite, offer, withdraw, accept, reject, forget, close
+// and reopen; to is the site of an invitation or an offer. It returns false if the state of the case at the site does
+// not permit the action; see functions/timeline.
 func (m *caseMesh) act(site federation.SiteID, action string, to federation.SiteID, id string) bool {
 	m.t.Helper()
 	m.now = m.now.Add(time.Second)
@@ -98,27 +113,27 @@ func (m *caseMesh) act(site federation.SiteID, action string, to federation.Site
 	if isOpen {
 		answer.Offer = c.Offer.ID
 	}
-	n := noteOnCase(fmt.Sprint("by ", site))
+	n := dbtest.NoteOnCase(fmt.Sprint("by ", site))
 	switch action {
 	case "note":
 	case "invite":
-		ok, n = !c.Closed && !c.Participates(to), invited(to)
+		ok, n = !c.Closed && !c.Participates(to), dbtest.Invited(to)
 	case "offer":
 		ok = isOwner && !isOpen && !c.Closed && to != site
-		n = NewEntry{Kind: federation.EntryOffered, Body: federation.OfferBody{
+		n = store.NewEntry{Kind: federation.EntryOffered, Body: federation.OfferBody{
 			To: to, Term: c.Term, Assessment: "a", LastAction: "b", NextStep: "c", Blockers: "d",
 		}}
 	case "withdraw":
-		ok, n = isOwner && isOpen && !c.Offer.Withdrawn, NewEntry{Kind: federation.EntryWithdrawn, Body: answer}
+		ok, n = isOwner && isOpen && !c.Offer.Withdrawn, store.NewEntry{Kind: federation.EntryWithdrawn, Body: answer}
 	case "accept":
-		ok, n = isOffered, NewEntry{Kind: federation.EntryAccepted, Body: answer}
+		ok, n = isOffered, store.NewEntry{Kind: federation.EntryAccepted, Body: answer}
 	case "reject":
-		ok, n = isOffered, NewEntry{Kind: federation.EntryRejected, Body: answer}
+		ok, n = isOffered, store.NewEntry{Kind: federation.EntryRejected, Body: answer}
 	case "forget":
 		if ok = isOwner && isOpen; ok {
-			s := m.sites[site].store
-			if err := s.db.write(m.t.Context(), "forgetting", func(ctx context.Context, tx bun.Tx) error {
-				return endOffers(ctx, tx, site, c.Offer.To, m.now)
+			s := m.sites[site].Store
+			if err := dbtest.DB(s).Write(m.t.Context(), "forgetting", func(ctx context.Context, tx bun.Tx) error {
+				return casedb.EndOffers(ctx, tx, site, c.Offer.To, m.now)
 			}); err != nil {
 				m.t.Fatal(err)
 			}
@@ -127,19 +142,20 @@ func (m *caseMesh) act(site federation.SiteID, action string, to federation.Site
 	case "close", "reopen":
 		isClosing := action == "close"
 		ok = isOwner && c.Closed != isClosing && (!isClosing || !isOpen || c.Offer.Withdrawn)
-		n = NewEntry{Kind: federation.EntryChanged, Body: federation.ChangedBody{Term: c.Term, Closed: &isClosing}}
+		n = store.NewEntry{Kind: federation.EntryChanged, Body: federation.ChangedBody{Term: c.Term, Closed: &isClosing}}
 	default:
 		m.t.Fatalf("unknown action %q", action)
 	}
 	if ok {
-		must(writeCase(m.t.Context(), m.sites[site].store, site, id, "", n))(m.t)
+		dbtest.Must(dbtest.WriteCase(m.t.Context(), m.sites[site].Store, site, id, "", n))(m.t)
 	}
 	return ok
 }
 
-// crossingAnswersLeaveOneOwner follows the table of hand-overs in docs/site-log.md. Site a owns the case and offers it to b.
-// A step is "SITE ACTION [SITE]", "SITE reads SITE", or begins with "rejected:" if the action must not be possible.
-func crossingAnswersLeaveOneOwner(t *testing.T, f fixture) {
+// crossingAnswersLeaveOneOwner follows the table of hand-overs in docs/site-log.md. Site a owns the case and offers it
+// to b. A step is "SITE ACTION [SITE]", "SITE reads SITE", or begins with "rejected:" if the action must not be
+// possible.
+func crossingAnswersLeaveOneOwner(t *testing.T, f dbtest.Fixture) {
 	m := newCaseMesh(t, f, 3)
 	for name, c := range map[string]struct {
 		steps     string
@@ -147,18 +163,29 @@ func crossingAnswersLeaveOneOwner(t *testing.T, f fixture) {
 		state     federation.OfferState
 		withdrawn bool
 	}{
-		"accepted during the outage":    {"b reads a, b accept", "b", federation.OfferAccepted, false},
-		"withdrawn before an answer":    {"b reads a, a withdraw", "a", federation.OfferRejected, true},
-		"withdrawn before it arrived":   {"a withdraw", "a", federation.OfferRejected, true},
-		"accepted before withdrawal":    {"b reads a, a withdraw, b accept", "b", federation.OfferAccepted, true},
-		"rejected before withdrawal":    {"b reads a, b reject, a withdraw", "a", federation.OfferRejected, true},
-		"new offer before the answer":   {"b reads a, a withdraw, rejected:a offer c, b reject, a reads b, a offer c, c reads a, c accept", "c", federation.OfferAccepted, false},
-		"forgotten":                     {"b reads a, a forget, a offer c", "a", federation.OfferOpen, false},
-		"forgotten, answers later":      {"b reads a, b accept, a forget, a offer c, c reads a, c accept", "c", federation.OfferAccepted, false},
-		"forgotten, offered once more":  {"b reads a, b accept, a forget, a offer b", "a", federation.OfferOpen, false},
-		"closed by the former owner":    {"b reads a, b accept, a withdraw, a close, b close, b reopen", "b", federation.OfferAccepted, true},
-		"passed on during the outage":   {"b reads a, b accept, b offer c, c reads b, a withdraw", "b", federation.OfferOpen, false},
-		"third site learns of it first": {"a invite c, b reads a, b accept, c reads b, c reads a", "b", federation.OfferAccepted, false},
+		"accepted during the outage":  {"b reads a, b accept", "b", federation.OfferAccepted, false},
+		"withdrawn before an answer":  {"b reads a, a withdraw", "a", federation.OfferRejected, true},
+		"withdrawn before it arrived": {"a withdraw", "a", federation.OfferRejected, true},
+		"accepted before withdrawal":  {"b reads a, a withdraw, b accept", "b", federation.OfferAccepted, true},
+		"rejected before withdrawal":  {"b reads a, b reject, a withdraw", "a", federation.OfferRejected, true},
+		"new offer before the answer": {
+			"b reads a, a withdraw, rejected:a offer c, b reject, a reads b, a offer c, c reads a, c accept", "c",
+			federation.OfferAccepted, false,
+		},
+		"forgotten": {"b reads a, a forget, a offer c", "a", federation.OfferOpen, false},
+		"forgotten, answers later": {
+			"b reads a, b accept, a forget, a offer c, c reads a, c accept", "c", federation.OfferAccepted, false,
+		},
+		"forgotten, offered once more": {"b reads a, b accept, a forget, a offer b", "a", federation.OfferOpen, false},
+		"closed by the former owner": {
+			"b reads a, b accept, a withdraw, a close, b close, b reopen", "b", federation.OfferAccepted, true,
+		},
+		"passed on during the outage": {
+			"b reads a, b accept, b offer c, c reads b, a withdraw", "b", federation.OfferOpen, false,
+		},
+		"third site learns of it first": {
+			"a invite c, b reads a, b accept, c reads b, c reads a", "b", federation.OfferAccepted, false,
+		},
 	} {
 		id := m.open("a")
 		if !m.act("a", "offer", "b", id) {
@@ -188,17 +215,17 @@ func crossingAnswersLeaveOneOwner(t *testing.T, f fixture) {
 
 // tables contains the rows of a database that the site log uses.
 type tables struct {
-	entries []entryRow
-	head    []logHeadRow
-	peers   []logPeerRow
-	cases   []caseRow
-	alerts  []caseAlertRow
+	entries []logdb.Row
+	head    []logdb.Head
+	peers   []logdb.PeerRow
+	cases   []casedb.Row
+	alerts  []casedb.CaseAlertRow
 }
 
 func (m *caseMesh) backup(site federation.SiteID) (b tables) {
 	m.t.Helper()
 	for _, rows := range []any{&b.entries, &b.head, &b.peers, &b.cases, &b.alerts} {
-		if err := m.sites[site].store.db.reader.NewSelect().Model(rows).Scan(m.t.Context()); err != nil {
+		if err := dbtest.DB(m.sites[site].Store).Reader.NewSelect().Model(rows).Scan(m.t.Context()); err != nil {
 			m.t.Fatal(err)
 		}
 	}
@@ -207,16 +234,17 @@ func (m *caseMesh) backup(site federation.SiteID) (b tables) {
 
 func (m *caseMesh) restore(site federation.SiteID, b tables) {
 	m.t.Helper()
-	s := m.sites[site].store
-	if err := s.db.write(m.t.Context(), "restoring", func(ctx context.Context, tx bun.Tx) error {
+	s := m.sites[site].Store
+	if err := dbtest.DB(s).Write(m.t.Context(), "restoring", func(ctx context.Context, tx bun.Tx) error {
 		for _, table := range []string{"site_log", "site_log_head", "log_peers", "cases", "case_alerts", "outbox"} {
 			if _, err := tx.NewDelete().Table(table).Where("1 = 1").Exec(ctx); err != nil {
 				return err
 			}
 		}
 		for _, err := range []error{
-			insertAll(ctx, tx, b.entries, false, "", nil), insertAll(ctx, tx, b.head, false, "", nil), insertAll(ctx, tx, b.peers, false, "", nil),
-			insertAll(ctx, tx, b.cases, false, "", nil), insertAll(ctx, tx, b.alerts, false, "", nil),
+			sqldb.InsertAll(ctx, tx, b.entries, false, "", nil), sqldb.InsertAll(ctx, tx, b.head, false, "", nil),
+			sqldb.InsertAll(ctx, tx, b.peers, false, "", nil),
+			sqldb.InsertAll(ctx, tx, b.cases, false, "", nil), sqldb.InsertAll(ctx, tx, b.alerts, false, "", nil),
 		} {
 			if err != nil {
 				return err
@@ -231,43 +259,49 @@ func (m *caseMesh) restore(site federation.SiteID, b tables) {
 // entryIDs returns the IDs of the entries about a case that a site has, in the order of the timeline.
 func (m *caseMesh) entryIDs(site federation.SiteID, id string) (ids []string) {
 	m.t.Helper()
-	for _, e := range must(m.sites[site].store.EntriesAbout(m.t.Context(), federation.AboutCase(id)))(m.t) {
+	for _, e := range dbtest.Must(m.sites[site].Store.EntriesAbout(m.t.Context(), federation.AboutCase(id)))(m.t) {
 		ids = append(ids, string(e.Site)+" "+string(e.Kind)+" "+e.ID)
 	}
 	return ids
 }
 
-// sitesAgreeOnCasesAfterFailures lets four sites work on cases while links fail, gates change and databases are restored.
-// When all sites have read the logs of the others, the participating sites have the same entries and the same owner of each
-// case, and no other site has any entry.
-func sitesAgreeOnCasesAfterFailures(t *testing.T, f fixture) {
+// sitesAgreeOnCasesAfterFailures lets four sites work on cases while links fail, gates change and databases are
+// restored. When all sites have read the logs of the others, the participating sites have the same entries and the same
+// owner of each case, and no other site has any entry.
+func sitesAgreeOnCasesAfterFailures(t *testing.T, f dbtest.Fixture) {
 	m, runs, limit := newCaseMesh(t, f, 4), 0, 50
-	if !strings.HasPrefix(f.dsn, "sqlite:") {
+	if !strings.HasPrefix(f.DSN, "sqlite:") {
 		limit = 5 // each statement takes longer
 	}
 	empty := m.backup("a")
-	actions := []string{"note", "note", "invite", "offer", "offer", "withdraw", "accept", "accept", "reject", "forget", "close", "reopen"}
+	actions := []string{
+		"note", "note", "invite", "offer", "offer", "withdraw", "accept", "accept", "reject", "forget", "close", "reopen",
+	}
 	rapid.Check(t, func(rt *rapid.T) {
 		if runs++; runs > limit && !t.Failed() {
 			return
 		}
 		for _, id := range m.ids {
 			m.restore(id, empty)
-			clear(m.sites[id].gates)
+			clear(m.sites[id].Gates)
 		}
 		pick := func(name string) federation.SiteID { return rapid.SampledFrom(m.ids).Draw(rt, name) }
 		cases := []string{m.open("a"), m.open("b")}
 		backups, isComplete := map[federation.SiteID]tables{}, true
 		for range rapid.IntRange(5, 40).Draw(rt, "steps") {
-			switch rapid.SampledFrom([]string{"act", "act", "act", "act", "read", "read", "read", "read", "gate", "backup", "restore"}).Draw(rt, "step") {
+			switch rapid.SampledFrom([]string{"act", "act", "act", "act", "read", "read", "read", "read", "gate", "backup",
+				"restore"}).Draw(rt, "step") {
 			case "act":
-				m.act(pick("site"), rapid.SampledFrom(actions).Draw(rt, "action"), pick("to"), rapid.SampledFrom(cases).Draw(rt, "case"))
+				m.act(pick("site"), rapid.SampledFrom(actions).Draw(rt, "action"), pick("to"),
+					rapid.SampledFrom(cases).Draw(rt, "case"))
 			case "read":
 				if reader, peer := pick("reader"), pick("peer"); reader != peer {
 					m.read(reader, peer)
 				}
 			case "gate":
-				m.sites[pick("site")].gates[pick("peer")] = federation.Gate{MinSeverity: rapid.SampledFrom(federation.Severities()).Draw(rt, "minimum")}
+				m.sites[pick("site")].Gates[pick("peer")] = federation.Gate{
+					MinSeverity: rapid.SampledFrom(federation.Severities()).Draw(rt, "minimum"),
+				}
 			case "backup":
 				for _, id := range m.ids {
 					backups[id] = m.backup(id)
@@ -306,7 +340,8 @@ func (m *caseMesh) checkAgreement(rt *rapid.T, id string) {
 	for _, site := range m.ids {
 		got, has := m.entryIDs(site, id), first.Participates(site)
 		if has && !slices.Equal(got, entries) {
-			rt.Fatalf("sites %s and %s have different entries:\n%s\n\n%s", first.Owner, site, strings.Join(entries, "\n"), strings.Join(got, "\n"))
+			rt.Fatalf("sites %s and %s have different entries:\n%s\n\n%s", first.Owner, site, strings.Join(entries, "\n"),
+				strings.Join(got, "\n"))
 		}
 		if !has && len(got) > 0 {
 			rt.Fatalf("site %s has entries about a case of %v: %v", site, first.Sites, got)
@@ -314,8 +349,8 @@ func (m *caseMesh) checkAgreement(rt *rapid.T, id string) {
 		if !has {
 			continue
 		}
-		row := caseRow{ID: id}
-		if err := m.sites[site].store.db.reader.NewSelect().Model(&row).WherePK().Scan(m.t.Context()); err != nil {
+		row := casedb.Row{ID: id}
+		if err := dbtest.DB(m.sites[site].Store).Reader.NewSelect().Model(&row).WherePK().Scan(m.t.Context()); err != nil {
 			rt.Fatal(err)
 		}
 		if row.Owner != first.Owner || row.Closed != first.Closed || !slices.Equal(row.Sites.V, first.Sites) {
@@ -324,7 +359,7 @@ func (m *caseMesh) checkAgreement(rt *rapid.T, id string) {
 	}
 }
 
-func invitedSiteGetsWholeCase(t *testing.T, f fixture) {
+func invitedSiteGetsWholeCase(t *testing.T, f dbtest.Fixture) {
 	m := newCaseMesh(t, f, 3)
 	id := m.open("a")
 	m.act("a", "invite", "b", id)
@@ -332,15 +367,15 @@ func invitedSiteGetsWholeCase(t *testing.T, f fixture) {
 	m.act("a", "note", "", id)
 	m.act("b", "note", "", id)
 	m.heal()
-	equal(t, "entries at site c", len(m.entryIDs("c", id)), 0)
+	dbtest.Equal(t, "entries at site c", len(m.entryIDs("c", id)), 0)
 	m.act("b", "invite", "c", id) // by a site that does not own the case
 	m.heal()
 	for _, site := range m.ids {
-		equal(t, "entries at site "+string(site), len(m.entryIDs(site, id)), 5)
+		dbtest.Equal(t, "entries at site "+string(site), len(m.entryIDs(site, id)), 5)
 	}
 }
 
-func reopenedCaseReturnsToSiteThatDeletedIt(t *testing.T, f fixture) {
+func reopenedCaseReturnsToSiteThatDeletedIt(t *testing.T, f dbtest.Fixture) {
 	m := newCaseMesh(t, f, 2)
 	id := m.open("a")
 	m.act("a", "invite", "b", id)
@@ -348,7 +383,8 @@ func reopenedCaseReturnsToSiteThatDeletedIt(t *testing.T, f fixture) {
 	m.act("b", "note", "", id)
 	m.act("a", "close", "", id)
 	m.heal()
-	equal(t, "deleted cases", must(m.sites["b"].store.DeleteClosedCases(t.Context(), m.now.Add(time.Hour), 10))(t), 1)
+	dbtest.Equal(t, "deleted cases",
+		dbtest.Must(m.sites["b"].Store.DeleteClosedCases(t.Context(), m.now.Add(time.Hour), 10))(t), 1)
 	m.act("a", "note", "", id)
 	m.heal()
 	if _, ok := m.view("b", id); ok {
@@ -356,7 +392,7 @@ func reopenedCaseReturnsToSiteThatDeletedIt(t *testing.T, f fixture) {
 	}
 	m.act("a", "reopen", "", id)
 	m.heal()
-	equal(t, "entries at site b", m.entryIDs("b", id), m.entryIDs("a", id))
-	found := must(m.sites["b"].store.Cases(t.Context(), CaseFilter{Closed: new(false)}))(t)
-	equal(t, "open cases at site b", found.Total, 1)
+	dbtest.Equal(t, "entries at site b", m.entryIDs("b", id), m.entryIDs("a", id))
+	found := dbtest.Must(m.sites["b"].Store.Cases(t.Context(), store.CaseFilter{Closed: new(false)}))(t)
+	dbtest.Equal(t, "open cases at site b", found.Total, 1)
 }

@@ -1,4 +1,4 @@
-package store
+package store_test
 
 import (
 	"context"
@@ -18,14 +18,29 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
+	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
+
+func TestPlanOnEveryDatabase(t *testing.T) {
+	dbtest.Run(t,
+		everyCallUsesIndexes,
+	)
+}
 
 // big is the number of rows of each table that grows over time.
 const big = 10_000
 
 // bigTables contains the tables that grow over time, each with its alias in queries.
 var bigTables = map[string]string{
-	"alerts": "a", "outbox": "o", "published_alerts": "p", "transitions": "t", "refused_alerts": "r", "refusals": "r", "resends": "r", "alert_marks": "m", "link_minutes": "lm", "audit": "au",
+	"alerts": "a", "outbox": "o", "published_alerts": "p", "transitions": "t", "refused_alerts": "r", "refusals": "r",
+	"resends": "r", "alert_marks": "m", "link_minutes": "lm", "audit": "au",
 	"findings": "f", "occurrences": "oc", "alert_assets": "aa", "site_log": "sl",
 }
 
@@ -34,37 +49,60 @@ var bigTables = map[string]string{
 // expression is empty, the database sets the column.
 func grown() map[reflect.Type]map[string]string {
 	return map[reflect.Type]map[string]string{
-		reflect.TypeFor[alertRow](): {
-			"id": "id || i", "dedup_hash": "dedup_hash || i", "match_key": "match_key || i", "origin_alert_id": "origin_alert_id || i",
-			"created_at": "created_at later", "updated_at": "updated_at later", "raised_at": "raised_at later",
-			"severity": "CASE i % 100 WHEN 1 THEN 'high' ELSE 'low' END", "status": "CASE i % 100 WHEN 2 THEN 'new' WHEN 5 THEN 'resolved' ELSE 'triaged' END",
-			"source": "CASE i % 100 WHEN 3 THEN 'wazuh' ELSE 'edr' END", "tlp": "CASE i % 100 WHEN 4 THEN 'green' ELSE 'amber' END",
+		reflect.TypeFor[alertdb.Row](): {
+			"id": "id || i", "dedup_hash": "dedup_hash || i", "match_key": "match_key || i",
+			"origin_alert_id": "origin_alert_id || i",
+			"created_at":      "created_at later", "updated_at": "updated_at later", "raised_at": "raised_at later",
+			"severity": "CASE i % 100 WHEN 1 THEN 'high' ELSE 'low' END",
+			"status":   "CASE i % 100 WHEN 2 THEN 'new' WHEN 5 THEN 'resolved' ELSE 'triaged' END",
+			"source":   "CASE i % 100 WHEN 3 THEN 'wazuh' ELSE 'edr' END",
+			"tlp":      "CASE i % 100 WHEN 4 THEN 'green' ELSE 'amber' END",
 		},
-		reflect.TypeFor[minuteRow]():        {"link_id": "CASE i % 50 WHEN 1 THEN link_id ELSE link_id || i % 50 END", "minute": "minute + i"},
-		reflect.TypeFor[markRow]():          {"alert_id": "alert_id || i", "value": "value || i", "head": "CASE i % 100 WHEN 1 THEN head ELSE 'x' || i END", "created_at": "created_at later"},
-		reflect.TypeFor[outboxRow]():        {"id": "", "alert_id": "alert_id || i", "msg_id": "msg_id || i", "priority": "i % 5", "queued_at": "queued_at later"},
-		reflect.TypeFor[publishedRow]():     {"alert_id": "alert_id || i", "sequence": "i", "published_at": "published_at later", "passed": "i % 2 = 1"},
-		reflect.TypeFor[transitionRow]():    {"id": "", "at": "at later", "what": "CASE i % 50 WHEN 1 THEN what ELSE what || i % 50 END"},
-		reflect.TypeFor[rejectedRow]():      {"origin_alert_id": "origin_alert_id || i", "raised_at": "raised_at later", "at": "at later"},
-		reflect.TypeFor[peerRejectionRow](): {"sequence": "i", "alert_id": "alert_id || i", "published_at": "published_at later", "at": "at later"},
-		reflect.TypeFor[auditRow]():         {"seq": "seq + i", "id": "id || i"},
-		reflect.TypeFor[findingRow]():       {"id": "id || i", "alert_id": "alert_id || i", "seen_at": "seen_at later"},
-		reflect.TypeFor[occurrenceRow]():    {"alert_id": "alert_id || i"},
-		reflect.TypeFor[assetRow]():         {"alert_id": "alert_id || i"},
-		reflect.TypeFor[entryRow]():         {"id": "id || i", "position": "position + i * 100", "about": "about || i", "about_id": "about_id || i", "at": "at later"},
-		reflect.TypeFor[resendRow]():        {"alert_id": "alert_id || i", "at": "at later"},
+		reflect.TypeFor[meshdb.MinuteRow](): {
+			"link_id": "CASE i % 50 WHEN 1 THEN link_id ELSE link_id || i % 50 END", "minute": "minute + i",
+		},
+		reflect.TypeFor[alertdb.MarkRow](): {
+			"alert_id": "alert_id || i", "value": "value || i", "head": "CASE i % 100 WHEN 1 THEN head ELSE 'x' || i END",
+			"created_at": "created_at later",
+		},
+		reflect.TypeFor[outboxdb.Row](): {
+			"id": "", "alert_id": "alert_id || i", "msg_id": "msg_id || i", "priority": "i % 5", "queued_at": "queued_at later",
+		},
+		reflect.TypeFor[outboxdb.PublishedRow](): {
+			"alert_id": "alert_id || i", "sequence": "i", "published_at": "published_at later", "passed": "i % 2 = 1",
+		},
+		reflect.TypeFor[meshdb.TransitionRow](): {
+			"id": "", "at": "at later", "what": "CASE i % 50 WHEN 1 THEN what ELSE what || i % 50 END",
+		},
+		reflect.TypeFor[deliverydb.RejectedRow](): {
+			"origin_alert_id": "origin_alert_id || i", "raised_at": "raised_at later", "at": "at later",
+		},
+		reflect.TypeFor[deliverydb.PeerRejectionRow](): {
+			"sequence": "i", "alert_id": "alert_id || i", "published_at": "published_at later", "at": "at later",
+		},
+		reflect.TypeFor[sqldb.AuditRow](): {"seq": "seq + i", "id": "id || i"},
+		reflect.TypeFor[alertdb.FindingRow](): {
+			"id": "id || i", "alert_id": "alert_id || i", "seen_at": "seen_at later",
+		},
+		reflect.TypeFor[alertdb.OccurrenceRow](): {"alert_id": "alert_id || i"},
+		reflect.TypeFor[alertdb.AssetRow]():      {"alert_id": "alert_id || i"},
+		reflect.TypeFor[logdb.Row](): {
+			"id": "id || i", "position": "position + i * 100", "about": "about || i",
+			"about_id": "about_id || i", "at": "at later",
+		},
+		reflect.TypeFor[deliverydb.ResendRow](): {"alert_id": "alert_id || i", "at": "at later"},
 	}
 }
 
 // grow copies the rows of each table until it has [big] rows.
-func grow(t *testing.T, s *Store) {
+func grow(t *testing.T, s *store.Store) {
 	t.Helper()
 	later := "+ i * 1000000"
-	if s.db.dialect.name == "postgres" {
+	if dbtest.DB(s).Dialect.Name == "postgres" {
 		later = "+ i * interval '1 second'"
 	}
 	for row, values := range grown() {
-		table := s.db.writer.Table(row)
+		table := dbtest.DB(s).Writer.Table(row)
 		var columns, copies []string
 		for _, f := range table.Fields {
 			value, ok := values[f.Name]
@@ -77,10 +115,11 @@ func grow(t *testing.T, s *Store) {
 			columns, copies = append(columns, f.Name), append(copies, strings.Replace(value, "later", later, 1))
 		}
 		var rows int
-		if err := s.db.writer.NewRaw("SELECT count(*) FROM ?", bun.Ident(table.Name)).Scan(t.Context(), &rows); err != nil || rows == 0 {
+		if err := dbtest.DB(s).Writer.NewRaw("SELECT count(*) FROM ?", bun.Ident(table.Name)).
+			Scan(t.Context(), &rows); err != nil || rows == 0 {
 			t.Fatalf("%s has %d rows to be copied: %v", table.Name, rows, err)
 		}
-		if _, err := s.db.writer.ExecContext(t.Context(), fmt.Sprintf(
+		if _, err := dbtest.DB(s).Writer.ExecContext(t.Context(), fmt.Sprintf(
 			"INSERT INTO %s (%s) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) SELECT %s FROM %s, n",
 			table.Name, strings.Join(columns, ", "), big/rows, strings.Join(copies, ", "), table.Name)); err != nil {
 			t.Fatalf("growing %s: %v", table.Name, err)
@@ -91,23 +130,27 @@ func grow(t *testing.T, s *Store) {
 
 // analyse updates the statistics of the query planner. PostgreSQL reads an index alone only after VACUUM has found that
 // all transactions can see the rows. Other open transactions and commits that are not flushed yet delay this.
-func analyse(t *testing.T, s *Store) {
+func analyse(t *testing.T, s *store.Store) {
 	t.Helper()
 	statements := []string{"ANALYZE"}
-	if s.db.dialect.name == "postgres" {
-		statements = []string{"DO $$ BEGIN SET LOCAL synchronous_commit = on; PERFORM pg_current_xact_id(); END $$", "VACUUM ANALYZE"}
+	if dbtest.DB(s).Dialect.Name == "postgres" {
+		statements = []string{
+			"DO $$ BEGIN SET LOCAL synchronous_commit = on; PERFORM pg_current_xact_id(); END $$", "VACUUM ANALYZE",
+		}
 	}
 	for end := time.Now().Add(30 * time.Second); ; {
 		for _, statement := range statements {
-			if _, err := s.db.writer.ExecContext(t.Context(), statement); err != nil {
+			if _, err := dbtest.DB(s).Writer.ExecContext(t.Context(), statement); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if s.db.dialect.name != "postgres" {
+		if dbtest.DB(s).Dialect.Name != "postgres" {
 			return
 		}
 		var unseen int
-		err := s.db.writer.NewRaw("SELECT count(*) FROM pg_class WHERE relkind = 'r' AND relname IN ? AND relallvisible < relpages / 2", bun.Tuple(slices.Collect(maps.Keys(bigTables)))).Scan(t.Context(), &unseen)
+		err := dbtest.DB(s).Writer.NewRaw(
+			"SELECT count(*) FROM pg_class WHERE relkind = 'r' AND relname IN ? AND relallvisible < relpages / 2",
+			bun.Tuple(slices.Collect(maps.Keys(bigTables)))).Scan(t.Context(), &unseen)
 		if err != nil || time.Now().After(end) {
 			t.Fatalf("%d tables have rows that other transactions cannot see: %v", unseen, err)
 		}
@@ -117,7 +160,7 @@ func analyse(t *testing.T, s *Store) {
 	}
 }
 
-// statements records the queries that are sent to the database, through the query builder or a [pipe].
+// statements records the queries that are sent to the database, through the query builder or a [sqldb.Pipe].
 type statements struct {
 	mu   sync.Mutex
 	sent []sentQuery
@@ -168,314 +211,396 @@ func (n *statements) take() []sentQuery {
 }
 
 // watched returns another store for the database of s, whose queries are recorded in sent.
-func watched(t *testing.T, f fixture, s *Store, sent *statements) *Store {
+func watched(t *testing.T, f dbtest.Fixture, s *store.Store, sent *statements) *store.Store {
 	t.Helper()
-	w := f.open(t)
-	if s.db.dialect.supportsPipelining {
-		config := must(pgx.ParseConfig(f.dsn))(t)
+	w := f.Open(t)
+	if dbtest.DB(s).Dialect.SupportsPipelining {
+		config := dbtest.Must(pgx.ParseConfig(f.DSN))(t)
 		config.DefaultQueryExecMode, config.Tracer = pgx.QueryExecModeExec, sent
-		traced, unused := overPostgres(config, DefaultLimits), w.db.writer
-		w.db.writer, w.db.reader = traced.writer, traced.reader
+		traced, unused := sqldb.OverPostgres(config, store.DefaultLimits), dbtest.DB(w).Writer
+		dbtest.DB(w).Writer, dbtest.DB(w).Reader = traced.Writer, traced.Reader
 		if err := unused.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	w.db.writer, w.db.reader = w.db.writer.WithQueryHook(sent), w.db.reader.WithQueryHook(sent)
+	dbtest.DB(w).Writer, dbtest.DB(w).Reader = dbtest.DB(w).Writer.WithQueryHook(sent),
+		dbtest.DB(w).Reader.WithQueryHook(sent)
 	return w
 }
 
 // moreCalls contains further calls like those of [calls]. Other test files add to it.
-var moreCalls = map[string][]func(context.Context, *Store) error{}
+var moreCalls = map[string][]func(context.Context, *store.Store) error{}
 
 // calls returns calls of every method of the store that runs for requests or periodically, by name. The test fails if a
 // method is missing.
-func calls(alert, other federation.Alert) map[string][]func(context.Context, *Store) error {
-	one := func(f func(context.Context, *Store) error) []func(context.Context, *Store) error {
-		return []func(context.Context, *Store) error{f}
+func calls(alert, other federation.Alert) map[string][]func(context.Context, *store.Store) error {
+	one := func(f func(context.Context, *store.Store) error) []func(context.Context, *store.Store) error {
+		return []func(context.Context, *store.Store) error{f}
 	}
-	list := func(f federation.AlertFilter) func(context.Context, *Store) error {
-		return func(ctx context.Context, s *Store) error { _, err := s.ListAlerts(ctx, f); return err }
+	list := func(f federation.AlertFilter) func(context.Context, *store.Store) error {
+		return func(ctx context.Context, s *store.Store) error { _, err := s.ListAlerts(ctx, f); return err }
 	}
-	page := func(q federation.AlertQuery) func(context.Context, *Store) error {
-		return func(ctx context.Context, s *Store) error { _, err := s.PageAlerts(ctx, q); return err }
+	page := func(q federation.AlertQuery) func(context.Context, *store.Store) error {
+		return func(ctx context.Context, s *store.Store) error { _, err := s.PageAlerts(ctx, q); return err }
 	}
-	work := func(q federation.WorkQuery) func(context.Context, *Store) error {
-		return func(ctx context.Context, s *Store) error { _, err := s.PageWork(ctx, q); return err }
+	work := func(q federation.WorkQuery) func(context.Context, *store.Store) error {
+		return func(ctx context.Context, s *store.Store) error { _, err := s.PageWork(ctx, q); return err }
 	}
-	var ordered []func(context.Context, *Store) error
+	var ordered []func(context.Context, *store.Store) error
 	for _, f := range orderedLists {
 		ordered = append(ordered, list(f))
 	}
 	const peer = federation.SiteID("site-b")
-	span := federation.Span{After: federation.Mark{At: after(time.Hour), ID: "x"}, Until: after(2 * time.Hour)}
-	late := after(1000 * time.Hour)
-	return map[string][]func(context.Context, *Store) error{
-		"Alert": one(func(ctx context.Context, s *Store) error { _, err := s.Alert(ctx, alert.ID); return err }),
+	span := federation.Span{
+		After: federation.Mark{At: dbtest.After(time.Hour), ID: "x"}, Until: dbtest.After(2 * time.Hour),
+	}
+	late := dbtest.After(1000 * time.Hour)
+	return map[string][]func(context.Context, *store.Store) error{
+		"Alert": one(func(ctx context.Context, s *store.Store) error { _, err := s.Alert(ctx, alert.ID); return err }),
 		"ListAlerts": append(ordered, listOpen(""), listOpen("beacon"),
-			list(federation.AlertFilter{}), list(federation.AlertFilter{Severity: federation.High}), list(federation.AlertFilter{Status: federation.New}),
-			list(federation.AlertFilter{Source: "wazuh"}), list(federation.AlertFilter{TLP: federation.TLPGreen}), list(federation.AlertFilter{Severity: federation.High, Source: "wazuh"}),
-			list(federation.AlertFilter{Text: "beacon"}), list(federation.AlertFilter{IOC: "203.0.113.7", Severity: federation.High}),
+			list(federation.AlertFilter{}), list(federation.AlertFilter{Severity: federation.High}),
+			list(federation.AlertFilter{Status: federation.New}),
+			list(federation.AlertFilter{Source: "wazuh"}), list(federation.AlertFilter{TLP: federation.TLPGreen}),
+			list(federation.AlertFilter{Severity: federation.High, Source: "wazuh"}),
+			list(federation.AlertFilter{Text: "beacon"}), list(federation.AlertFilter{
+				IOC: "203.0.113.7", Severity: federation.High,
+			}),
 			list(federation.AlertFilter{Changed: federation.Cursor{At: late, ID: "0"}, Settled: late.Add(time.Hour)}),
-			list(federation.AlertFilter{Changed: federation.Cursor{At: late, ID: "0"}, Settled: late.Add(time.Hour), Severity: federation.High}),
+			list(federation.AlertFilter{
+				Changed: federation.Cursor{At: late, ID: "0"}, Settled: late.Add(time.Hour), Severity: federation.High,
+			}),
 		),
-		"CountAlertsOf": one(func(ctx context.Context, s *Store) error {
+		"CountAlertsOf": one(func(ctx context.Context, s *store.Store) error {
 			_, err := s.CountAlertsOf(ctx, []federation.SiteID{"site-b", "site-c"})
 			return err
 		}),
-		"OpenAlerts": one(func(ctx context.Context, s *Store) error { _, err := s.OpenAlerts(ctx, own.ID); return err }),
-		"CountWork": one(func(ctx context.Context, s *Store) error {
-			limits := s.db.searchLimits
-			defer func() { s.db.searchLimits = limits }()
-			s.db.searchLimits.counted = big / 20 // a small part of the table, as in a large one
+		"OpenAlerts": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.OpenAlerts(ctx, dbtest.Own.ID)
+			return err
+		}),
+		"CountWork": one(func(ctx context.Context, s *store.Store) error {
+			limits := dbtest.DB(s).SearchLimits
+			defer func() { dbtest.DB(s).SearchLimits = limits }()
+			dbtest.DB(s).SearchLimits.Counted = big / 20 // a small part of the table, as in a large one
 			_, err := s.CountWork(ctx)
 			return err
 		}),
 		"PageWork": {
-			work(federation.WorkQuery{State: federation.WorkOpen, BySeverity: true}), work(federation.WorkQuery{State: federation.WorkOpen}),
-			work(federation.WorkQuery{State: federation.WorkClosedAtOrigin, Severity: federation.High, After: federation.CursorOf(other)}),
+			work(federation.WorkQuery{State: federation.WorkOpen, BySeverity: true}),
+			work(federation.WorkQuery{State: federation.WorkOpen}),
+			work(federation.WorkQuery{
+				State: federation.WorkClosedAtOrigin, Severity: federation.High, After: federation.CursorOf(other),
+			}),
 			work(federation.WorkQuery{Origin: "site:site-b", BySeverity: true}),
 		},
-		"CountShareable": one(func(ctx context.Context, s *Store) error {
-			_, _, err := s.CountShareable(ctx, after(5000*time.Second))
+		"CountShareable": one(func(ctx context.Context, s *store.Store) error {
+			_, _, err := s.CountShareable(ctx, dbtest.After(5000*time.Second))
 			return err
 		}),
-		"CountUnacknowledged": one(func(ctx context.Context, s *Store) error {
-			_, err := s.CountUnacknowledged(ctx, after(5000*time.Second), Acknowledged{[]federation.Severity{federation.High}, 7, []federation.SiteID{"", peer}})
-			return err
-		}),
-		"CountReceived": one(func(ctx context.Context, s *Store) error {
-			_, err := s.CountReceived(ctx, after(5000*time.Second), []federation.SiteID{peer, "site-c"})
-			return err
-		}),
-		"OldestQueuedAlert": one(func(ctx context.Context, s *Store) error { _, err := s.OldestQueuedAlert(ctx); return err }),
-		"CountRejectedByPeers": one(func(ctx context.Context, s *Store) error {
-			_, err := s.CountRejectedByPeers(ctx, after(5000*time.Second))
-			return err
-		}),
-		"PageAlerts": {
-			page(federation.AlertQuery{Text: "beacon"}), page(federation.AlertQuery{Text: "no such thing", Severity: federation.High}), page(federation.AlertQuery{Text: "203.0.113.7", Status: federation.New, Before: federation.CursorOf(other)}),
-			page(federation.AlertQuery{Severity: federation.High, Status: federation.New, Origin: federation.OriginPeers}),
-			page(federation.AlertQuery{}), page(federation.AlertQuery{Severity: federation.High}), page(federation.AlertQuery{Status: federation.New}),
-			page(federation.AlertQuery{Origin: federation.OriginLocal}), page(federation.AlertQuery{Origin: federation.OriginPeers}), page(federation.AlertQuery{Origin: "site:site-b"}),
-			page(federation.AlertQuery{After: federation.CursorOf(other)}), page(federation.AlertQuery{Before: federation.CursorOf(other), Severity: federation.High}),
-			page(federation.AlertQuery{Text: "203.0.113."}), page(federation.AlertQuery{Since: late, Until: late.Add(time.Hour)}),
-		},
-		"LinkMinutes": one(func(ctx context.Context, s *Store) error {
-			_, err := s.LinkMinutes(ctx, linkAB, t0, after(time.Hour), 1)
-			return err
-		}),
-		"Campaigns": one(func(ctx context.Context, s *Store) error {
-			_, err := s.Campaigns(ctx, federation.CampaignQuery{Limit: 5}, after(big*time.Second-time.Minute))
-			return err
-		}),
-		"RaiseAlert": one(func(ctx context.Context, s *Store) error {
-			_, _, err := s.RaiseAlert(ctx, alert, nil) // a duplicate
-			return err
-		}),
-		"RaiseAlerts": one(func(ctx context.Context, s *Store) error {
-			_, err := s.RaiseAlerts(ctx, own.ID, federation.Gate{}, []NewRecord{{Record: federation.Record{Alert: alert}}, {Record: federation.Record{
-				Alert: federation.NewAlert{Title: "new", AffectedAssets: []string{"ws-1"}}.Alert(uuid.NewString(), late), ID: "finding", Hash: strings.Repeat("a", 64),
-			}}})
-			return err
-		}),
-		"AlertsOf": one(func(ctx context.Context, s *Store) error {
-			_, err := s.AlertsOf(ctx, []string{alert.ID, other.ID})
-			return err
-		}),
-		"UpdateAlert": one(func(ctx context.Context, s *Store) error {
-			_, err := s.UpdateAlert(ctx, "", alert.ID, federation.AlertPatch{Status: federation.Investigating}, late, func(_, _ federation.Alert) ([]Outgoing, error) { return nil, nil })
-			return err
-		}),
-		"ReceiveAlerts": one(func(ctx context.Context, s *Store) error {
-			newer := other
-			newer.Version = 9
-			_, err := s.ReceiveAlerts(ctx, []federation.Alert{newer}, nil, RejectedAlert{OriginSite: peer, OriginID: "n", Version: 1, RaisedAt: late, At: late})
-			return err
-		}),
-		"AlertsByOrigin": one(func(ctx context.Context, s *Store) error {
-			_, err := s.AlertsByOrigin(ctx, peer, []string{other.Origin.AlertID})
-			return err
-		}),
-		"LocalVersions": one(func(ctx context.Context, s *Store) error {
-			_, err := s.LocalVersions(ctx, []string{alert.ID})
-			return err
-		}),
-		"RecoverAlerts": one(func(ctx context.Context, s *Store) error {
-			newer := alert
-			newer.Version, newer.UpdatedAt = federation.MaxVersion, late
-			_, err := s.RecoverAlerts(ctx, own.ID, []federation.Record{{Alert: newer}}, late)
-			return err
-		}),
-		"AlertByOrigin": one(func(ctx context.Context, s *Store) error {
-			_, err := s.AlertByOrigin(ctx, peer, other.Origin.AlertID)
-			return err
-		}),
-		"SaveRejectedAlerts": one(func(ctx context.Context, s *Store) error {
-			return s.SaveRejectedAlerts(ctx, RejectedAlert{OriginSite: peer, OriginID: "m", Version: 1, RaisedAt: late, At: late})
-		}),
-		"RejectedAlerts": one(func(ctx context.Context, s *Store) error { _, err := s.RejectedAlerts(ctx, "site-c"); return err }),
-		"FindStored": one(func(ctx context.Context, s *Store) error {
-			_, err := s.FindStored(ctx, []string{other.DedupHash})
-			return err
-		}),
-		"Outbox":      one(func(ctx context.Context, s *Store) error { _, err := s.Outbox(ctx, 100); return err }),
-		"OutboxDepth": one(func(ctx context.Context, s *Store) error { _, _, err := s.OutboxDepth(ctx); return err }),
-		"Places":      one(func(ctx context.Context, s *Store) error { _, err := s.Places(ctx, alert.ID, 2); return err }),
-		"Sharing":     one(func(ctx context.Context, s *Store) error { _, err := s.Sharing(ctx, alert.ID, peer); return err }),
-		"OwnSharing":  one(func(ctx context.Context, s *Store) error { _, err := s.OwnSharing(ctx, alert.ID, peer); return err }),
-		"Sharings": one(func(ctx context.Context, s *Store) error {
-			_, err := s.Sharings(ctx, []string{alert.ID, "x"}, "", peer)
-			return err
-		}),
-		"EachShared": one(func(ctx context.Context, s *Store) error {
-			return s.EachShared(ctx, span, 100, func(federation.Alert) {})
-		}),
-		"EachReceived": one(func(ctx context.Context, s *Store) error {
-			return s.EachReceived(ctx, peer, span, 100, func(federation.Held) {})
-		}),
-		"ForgetResends":   one(func(ctx context.Context, s *Store) error { return s.ForgetResends(ctx, t0.Add(-time.Hour)) }),
-		"Reconciliations": one(func(ctx context.Context, s *Store) error { _, err := s.Reconciliations(ctx); return err }),
-		"ReceivedVersions": one(func(ctx context.Context, s *Store) error {
-			_, err := s.ReceivedVersions(ctx, peer, []string{"1", "2"})
-			return err
-		}),
-		"CountSharedBetween": one(func(ctx context.Context, s *Store) error {
-			_, _, err := s.CountSharedBetween(ctx, after(5000*time.Second), late, []federation.Severity{federation.Critical, federation.High})
-			return err
-		}),
-		"NewestShared": one(func(ctx context.Context, s *Store) error {
-			_, err := s.NewestShared(ctx, after(5000*time.Second), []federation.Severity{federation.Critical, federation.High})
-			return err
-		}),
-		"Published": one(func(ctx context.Context, s *Store) error {
-			_, err := s.Published(ctx, late, []Confirmed{{Queued: Queued{ID: 1, Outgoing: Outgoing{AlertID: alert.ID, Version: 1}}, Sequence: 1}})
-			return err
-		}),
-		"Resend": one(func(ctx context.Context, s *Store) error {
-			_, err := s.Resend(ctx, peer, []string{alert.ID}, late, func(a federation.Alert) (Outgoing, bool, error) {
-				return Outgoing{AlertID: a.ID, Version: 9, Peer: peer}, true, nil
+		"CountUnacknowledged": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.CountUnacknowledged(ctx, dbtest.After(5000*time.Second), store.Acknowledged{
+				Severities: []federation.Severity{federation.High}, Sequence: 7, Recipients: []federation.SiteID{"", peer},
 			})
 			return err
 		}),
-		"RecordReconciliation": one(func(ctx context.Context, s *Store) error {
-			return s.RecordReconciliation(ctx, peer, federation.Inbound, federation.Reconciliation{At: late, From: t0, Until: late})
-		}),
-		"RecordPeerRejections": one(func(ctx context.Context, s *Store) error {
-			return s.RecordPeerRejections(ctx, []PeerRejection{{Peer: peer, Sequence: 1, PublishedAt: late, At: after(PeerRejectionAge)}})
-		}),
-		"PeerRejections": one(func(ctx context.Context, s *Store) error { _, err := s.PeerRejections(ctx, alert.ID, 1); return err }),
-		"DeletePeerRejections": one(func(ctx context.Context, s *Store) error {
-			return s.DeletePeerRejections(ctx, "site-c", t0, after(time.Hour))
-		}),
-		"RejectingPeers": one(func(ctx context.Context, s *Store) error { _, err := s.RejectingPeers(ctx, 1, 50); return err }),
-		"CountPeerRejections": one(func(ctx context.Context, s *Store) error {
-			_, err := s.CountPeerRejections(ctx, peer, StreamPart{Subjects: []string{"s"}, First: 1, Last: 50, Since: t0})
+		"CountReceived": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.CountReceived(ctx, dbtest.After(5000*time.Second), []federation.SiteID{peer, "site-c"})
 			return err
 		}),
-		"LinkHistory": one(func(ctx context.Context, s *Store) error {
-			_, _, _, err := s.LinkHistory(ctx, own.ID, linkAB, t0, 10)
+		"OldestQueuedAlert": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.OldestQueuedAlert(ctx)
 			return err
 		}),
-		"RecordGossips": one(func(ctx context.Context, s *Store) error {
-			_, err := s.RecordGossips(ctx, own.ID, []federation.Gossip{gossipOf("site-b", late)}, late, ages) // the link recovers, which creates events
+		"CountRejectedByPeers": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.CountRejectedByPeers(ctx, dbtest.After(5000*time.Second))
 			return err
 		}),
-		"DowngradeSilent": one(func(ctx context.Context, s *Store) error {
-			_, err := s.DowngradeSilent(ctx, own.ID, late.Add(time.Hour), ages)
+		"PageAlerts": {
+			page(federation.AlertQuery{Text: "beacon"}),
+			page(federation.AlertQuery{Text: "no such thing", Severity: federation.High}), page(federation.AlertQuery{
+				Text: "203.0.113.7", Status: federation.New, Before: federation.CursorOf(other),
+			}),
+			page(federation.AlertQuery{Severity: federation.High, Status: federation.New, Origin: federation.OriginPeers}),
+			page(federation.AlertQuery{}), page(federation.AlertQuery{Severity: federation.High}),
+			page(federation.AlertQuery{Status: federation.New}),
+			page(federation.AlertQuery{Origin: federation.OriginLocal}),
+			page(federation.AlertQuery{Origin: federation.OriginPeers}), page(federation.AlertQuery{Origin: "site:site-b"}),
+			page(federation.AlertQuery{After: federation.CursorOf(other)}), page(federation.AlertQuery{
+				Before: federation.CursorOf(other), Severity: federation.High,
+			}),
+			page(federation.AlertQuery{Text: "203.0.113."}),
+			page(federation.AlertQuery{Since: late, Until: late.Add(time.Hour)}),
+		},
+		"LinkMinutes": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.LinkMinutes(ctx, dbtest.LinkAB, dbtest.T0, dbtest.After(time.Hour), 1)
 			return err
 		}),
-		"RecordEchoes": one(func(ctx context.Context, s *Store) error {
-			_, err := s.RecordEchoes(ctx, own.ID, map[string]federation.Echo{linkAB: {At: late}}, late, ages)
+		"Campaigns": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.Campaigns(ctx, federation.CampaignQuery{Limit: 5}, dbtest.After(big*time.Second-time.Minute))
 			return err
 		}),
-		"DeleteMutedAlerts": one(func(ctx context.Context, s *Store) error {
+		"RaiseAlert": one(func(ctx context.Context, s *store.Store) error {
+			_, _, err := s.RaiseAlert(ctx, alert, nil) // a duplicate
+			return err
+		}),
+		"RaiseAlerts": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.RaiseAlerts(ctx, dbtest.Own.ID, federation.Gate{},
+				[]store.NewRecord{{Record: federation.Record{Alert: alert}}, {Record: federation.Record{
+					Alert: federation.NewAlert{Title: "new", AffectedAssets: []string{"ws-1"}}.Alert(uuid.NewString(), late),
+					ID:    "finding", Hash: strings.Repeat("a", 64),
+				}}})
+			return err
+		}),
+		"AlertsOf": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.AlertsOf(ctx, []string{alert.ID, other.ID})
+			return err
+		}),
+		"UpdateAlert": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.UpdateAlert(ctx, "", alert.ID, federation.AlertPatch{Status: federation.Investigating}, late,
+				func(_, _ federation.Alert) ([]store.Outgoing, error) { return nil, nil })
+			return err
+		}),
+		"ReceiveAlerts": one(func(ctx context.Context, s *store.Store) error {
+			newer := other
+			newer.Version = 9
+			_, err := s.ReceiveAlerts(ctx, []federation.Alert{newer}, nil, store.RejectedAlert{
+				OriginSite: peer, OriginID: "n", Version: 1, RaisedAt: late, At: late,
+			})
+			return err
+		}),
+		"AlertsByOrigin": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.AlertsByOrigin(ctx, peer, []string{other.Origin.AlertID})
+			return err
+		}),
+		"LocalVersions": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.LocalVersions(ctx, []string{alert.ID})
+			return err
+		}),
+		"RecoverAlerts": one(func(ctx context.Context, s *store.Store) error {
+			newer := alert
+			newer.Version, newer.UpdatedAt = federation.MaxVersion, late
+			_, err := s.RecoverAlerts(ctx, dbtest.Own.ID, []federation.Record{{Alert: newer}}, late)
+			return err
+		}),
+		"AlertByOrigin": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.AlertByOrigin(ctx, peer, other.Origin.AlertID)
+			return err
+		}),
+		"SaveRejectedAlerts": one(func(ctx context.Context, s *store.Store) error {
+			return s.SaveRejectedAlerts(ctx, store.RejectedAlert{
+				OriginSite: peer, OriginID: "m", Version: 1, RaisedAt: late, At: late,
+			})
+		}),
+		"RejectedAlerts": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.RejectedAlerts(ctx, "site-c")
+			return err
+		}),
+		"FindStored": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.FindStored(ctx, []string{other.DedupHash})
+			return err
+		}),
+		"Outbox":      one(func(ctx context.Context, s *store.Store) error { _, err := s.Outbox(ctx, 100); return err }),
+		"OutboxDepth": one(func(ctx context.Context, s *store.Store) error { _, _, err := s.OutboxDepth(ctx); return err }),
+		"Places": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.Places(ctx, alert.ID, 2)
+			return err
+		}),
+		"Sharing": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.Sharing(ctx, alert.ID, peer)
+			return err
+		}),
+		"OwnSharing": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.OwnSharing(ctx, alert.ID, peer)
+			return err
+		}),
+		"Sharings": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.Sharings(ctx, []string{alert.ID, "x"}, "", peer)
+			return err
+		}),
+		"EachShared": one(func(ctx context.Context, s *store.Store) error {
+			return s.EachShared(ctx, span, 100, func(federation.Alert) {})
+		}),
+		"EachReceived": one(func(ctx context.Context, s *store.Store) error {
+			return s.EachReceived(ctx, peer, span, 100, func(federation.Held) {})
+		}),
+		"ForgetResends": one(func(ctx context.Context, s *store.Store) error {
+			return s.ForgetResends(ctx, dbtest.T0.Add(-time.Hour))
+		}),
+		"Reconciliations": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.Reconciliations(ctx)
+			return err
+		}),
+		"ReceivedVersions": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.ReceivedVersions(ctx, peer, []string{"1", "2"})
+			return err
+		}),
+		"CountSharedBetween": one(func(ctx context.Context, s *store.Store) error {
+			_, _, err := s.CountSharedBetween(ctx, dbtest.After(5000*time.Second), late,
+				[]federation.Severity{federation.Critical, federation.High})
+			return err
+		}),
+		"NewestShared": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.NewestShared(ctx, dbtest.After(5000*time.Second),
+				[]federation.Severity{federation.Critical, federation.High})
+			return err
+		}),
+		"Published": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.Published(ctx, late, []store.Confirmed{
+				{Queued: store.Queued{ID: 1, Outgoing: store.Outgoing{AlertID: alert.ID, Version: 1}}, Sequence: 1},
+			})
+			return err
+		}),
+		"Resend": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.Resend(ctx, peer, []string{alert.ID}, late, func(a federation.Alert) (store.Outgoing, bool, error) {
+				return store.Outgoing{AlertID: a.ID, Version: 9, Peer: peer}, true, nil
+			})
+			return err
+		}),
+		"RecordReconciliation": one(func(ctx context.Context, s *store.Store) error {
+			return s.RecordReconciliation(ctx, peer, federation.Inbound,
+				federation.Reconciliation{At: late, From: dbtest.T0, Until: late})
+		}),
+		"RecordPeerRejections": one(func(ctx context.Context, s *store.Store) error {
+			return s.RecordPeerRejections(ctx, []store.PeerRejection{
+				{Peer: peer, Sequence: 1, PublishedAt: late, At: dbtest.After(store.PeerRejectionAge)},
+			})
+		}),
+		"PeerRejections": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.PeerRejections(ctx, alert.ID, 1)
+			return err
+		}),
+		"DeletePeerRejections": one(func(ctx context.Context, s *store.Store) error {
+			return s.DeletePeerRejections(ctx, "site-c", dbtest.T0, dbtest.After(time.Hour))
+		}),
+		"RejectingPeers": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.RejectingPeers(ctx, 1, 50)
+			return err
+		}),
+		"CountPeerRejections": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.CountPeerRejections(ctx, peer, store.StreamPart{
+				Subjects: []string{"s"}, First: 1, Last: 50, Since: dbtest.T0,
+			})
+			return err
+		}),
+		"LinkHistory": one(func(ctx context.Context, s *store.Store) error {
+			_, _, _, err := s.LinkHistory(ctx, dbtest.Own.ID, dbtest.LinkAB, dbtest.T0, 10)
+			return err
+		}),
+		"RecordGossips": one(func(ctx context.Context, s *store.Store) error {
+			// the link recovers, which creates events
+			_, err := s.RecordGossips(ctx, dbtest.Own.ID, []federation.Gossip{dbtest.GossipOf("site-b", late)}, late,
+				dbtest.Ages)
+			return err
+		}),
+		"DowngradeSilent": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.DowngradeSilent(ctx, dbtest.Own.ID, late.Add(time.Hour), dbtest.Ages)
+			return err
+		}),
+		"RecordEchoes": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.RecordEchoes(ctx, dbtest.Own.ID, map[string]federation.Echo{dbtest.LinkAB: {At: late}}, late,
+				dbtest.Ages)
+			return err
+		}),
+		"DeleteMutedAlerts": one(func(ctx context.Context, s *store.Store) error {
 			_, err := s.DeleteMutedAlerts(ctx, late, late, 20)
 			return err
 		}),
-		"DeleteClosedAlerts": one(func(ctx context.Context, s *Store) error {
+		"DeleteClosedAlerts": one(func(ctx context.Context, s *store.Store) error {
 			_, err := s.DeleteClosedAlerts(ctx, late, late, 20)
 			return err
 		}),
-		"DeleteForwardRecords": one(func(ctx context.Context, s *Store) error {
-			_, err := s.DeleteForwardRecords(ctx, after(time.Minute), 50)
+		"DeleteForwardRecords": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.DeleteForwardRecords(ctx, dbtest.After(time.Minute), 50)
 			return err
 		}),
-		"Occurrences": one(func(ctx context.Context, s *Store) error {
+		"Occurrences": one(func(ctx context.Context, s *store.Store) error {
 			_, err := s.Occurrences(ctx, alert.ID)
 			return err
 		}),
-		"AlertAssets": one(func(ctx context.Context, s *Store) error {
+		"AlertAssets": one(func(ctx context.Context, s *store.Store) error {
 			_, err := s.AlertAssets(ctx, alert.ID, federation.Page{})
 			return err
 		}),
-		"ShareDueAlerts": one(func(ctx context.Context, s *Store) error {
-			_, err := s.ShareDueAlerts(ctx, own.ID, federation.Gate{}, late, 50, func(federation.Gates, federation.Alert) ([]Outgoing, error) { return nil, nil })
+		"ShareDueAlerts": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.ShareDueAlerts(ctx, dbtest.Own.ID, federation.Gate{}, late, 50,
+				func(federation.Gates, federation.Alert) ([]store.Outgoing, error) { return nil, nil })
 			return err
 		}),
 		"FindAlerts": {
-			func(ctx context.Context, s *Store) error {
-				_, _, err := s.FindAlerts(ctx, "", federation.SearchTerm{Type: federation.IP, Value: "203.0.113.7"}, time.Time{}, 20)
+			func(ctx context.Context, s *store.Store) error {
+				_, _, err := s.FindAlerts(ctx, "", federation.SearchTerm{Type: federation.IP, Value: "203.0.113.7"}, time.Time{},
+					20)
 				return err
 			},
-			func(ctx context.Context, s *Store) error {
+			func(ctx context.Context, s *store.Store) error {
 				_, _, err := s.FindAlerts(ctx, peer, federation.SearchTerm{Value: "ws-1"}, late, 20)
 				return err
 			},
 		},
-		"AppendEntry": one(func(ctx context.Context, s *Store) error {
-			_, err := s.AppendEntry(ctx, own.ID, alert.ID, late, func([]federation.Entry) (NewEntry, error) {
-				return NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: "later"}}, nil
+		"AppendEntry": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.AppendEntry(ctx, dbtest.Own.ID, alert.ID, late, func([]federation.Entry) (store.NewEntry, error) {
+				return store.NewEntry{Kind: federation.EntryNote, Body: federation.NoteBody{Text: "later"}}, nil
 			})
 			return err
 		}),
-		"EntriesAbout": one(func(ctx context.Context, s *Store) error {
-			_, err := s.EntriesAbout(ctx, federation.AboutOf(own.ID, alert))
+		"EntriesAbout": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.EntriesAbout(ctx, federation.AboutOf(dbtest.Own.ID, alert))
 			return err
 		}),
-		"OwnersOf": one(func(ctx context.Context, s *Store) error {
-			_, err := s.OwnersOf(ctx, own.ID, []federation.Alert{alert, other})
+		"OwnersOf": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.OwnersOf(ctx, dbtest.Own.ID, []federation.Alert{alert, other})
 			return err
 		}),
-		"EntriesFor": one(func(ctx context.Context, s *Store) error {
-			_, err := s.EntriesFor(ctx, own.ID, peer, EntriesRequest{}, everyGate, late, 5000, func(*federation.Entry) {})
+		"EntriesFor": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.EntriesFor(ctx, dbtest.Own.ID, peer, store.EntriesRequest{}, dbtest.EveryGate, late, 5000,
+				func(*federation.Entry) {})
 			return err
 		}),
-		"StoreEntries": one(func(ctx context.Context, s *Store) error {
-			e := federation.Entry{ID: "new", Site: peer, About: federation.AboutAlert(own.ID, alert.ID), Order: 9, At: late, TLP: federation.TLPAmber}
-			_, err := s.StoreEntries(ctx, own.ID, peer, 0, EntriesPage{Entries: []federation.Entry{e}, Upto: 1}, late, func(federation.Entry, int64) error { return nil })
+		"StoreEntries": one(func(ctx context.Context, s *store.Store) error {
+			e := federation.Entry{
+				ID: "new", Site: peer, About: federation.AboutAlert(dbtest.Own.ID, alert.ID), Order: 9, At: late,
+				TLP: federation.TLPAmber,
+			}
+			_, err := s.StoreEntries(ctx, dbtest.Own.ID, peer, 0, store.EntriesPage{Entries: []federation.Entry{e}, Upto: 1},
+				late, func(federation.Entry, int64) error { return nil })
 			return err
 		}),
-		"DeleteStrayEntries": one(func(ctx context.Context, s *Store) error {
+		"DeleteStrayEntries": one(func(ctx context.Context, s *store.Store) error {
 			_, err := s.DeleteStrayEntries(ctx, late, 20)
 			return err
 		}),
-		"DeleteFindings": one(func(ctx context.Context, s *Store) error {
-			_, err := s.DeleteFindings(ctx, after(time.Minute), 50)
+		"DeleteFindings": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.DeleteFindings(ctx, dbtest.After(time.Minute), 50)
 			return err
 		}),
-		"DeleteHistory": one(func(ctx context.Context, s *Store) error {
-			_, err := s.DeleteHistory(ctx, after(time.Minute), 50)
+		"DeleteHistory": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.DeleteHistory(ctx, dbtest.After(time.Minute), 50)
 			return err
 		}),
-		"DeleteRejectedAlerts": one(func(ctx context.Context, s *Store) error {
-			_, err := s.DeleteRejectedAlerts(ctx, after(time.Minute), late, 50)
+		"DeleteRejectedAlerts": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.DeleteRejectedAlerts(ctx, dbtest.After(time.Minute), late, 50)
 			return err
 		}),
-		"SetGate": one(func(ctx context.Context, s *Store) error {
+		"SetGate": one(func(ctx context.Context, s *store.Store) error {
 			_, err := s.SetGate(ctx, "site-c", federation.Inbound, federation.GateSetting{}, late)
 			return err
 		}),
-		"UpdateGate": one(func(ctx context.Context, s *Store) error {
-			_, err := s.UpdateGate(ctx, "site-c", federation.Inbound, federation.GatePatch{MinSeverity: new(federation.Low)}, late)
+		"UpdateGate": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.UpdateGate(ctx, "site-c", federation.Inbound, federation.GatePatch{MinSeverity: new(federation.Low)},
+				late)
 			return err
 		}),
-		"AppendAudit": one(func(ctx context.Context, s *Store) error {
-			_, err := s.AppendAudit(ctx, []access.Entry{{ID: "a"}, {ID: "a7"}}) // both exist, and the head is not at the last copy
+		"AppendAudit": one(func(ctx context.Context, s *store.Store) error {
+			// both exist, and the head is not at the last copy
+			_, err := s.AppendAudit(ctx, []access.Entry{{ID: "a"}, {ID: "a7"}})
 			return err
 		}),
-		"Audit":       {func(ctx context.Context, s *Store) error { _, err := s.Audit(ctx, 0, 50); return err }, func(ctx context.Context, s *Store) error { _, err := s.Audit(ctx, 9000, 50); return err }},
-		"VerifyAudit": one(func(ctx context.Context, s *Store) error { _, err := s.VerifyAudit(ctx, nil); return err }),
-		"DeleteGate": one(func(ctx context.Context, s *Store) error {
+		"Audit": {func(ctx context.Context, s *store.Store) error {
+			_, err := s.Audit(ctx, 0, 50)
+			return err
+		}, func(ctx context.Context, s *store.Store) error { _, err := s.Audit(ctx, 9000, 50); return err }},
+		"VerifyAudit": one(func(ctx context.Context, s *store.Store) error { _, err := s.VerifyAudit(ctx, nil); return err }),
+		"DeleteGate": one(func(ctx context.Context, s *store.Store) error {
 			return s.DeleteGate(ctx, "site-c", federation.Inbound, late)
 		}),
 	}
@@ -483,57 +608,68 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *St
 
 // small lists the methods that use no big table except the outbox, to which they only add rows.
 var small = []string{
-	"Key", "Keys", "CreateKey", "UseKey", "RevokeKey", "OpenSession", "OpenIssuerSession", "SaveDrill", "Drills", "IssuerSession", "Session", "CloseSession", "DeleteSessions", "AuditHead",
+	"Key", "Keys", "CreateKey", "UseKey", "RevokeKey", "OpenSession", "OpenIssuerSession", "SaveDrill", "Drills",
+	"IssuerSession", "Session", "CloseSession", "DeleteSessions", "AuditHead",
 	"TrustedKey", "TrustedKeys", "TrustedKeysOf", "PinFirstSeen", "PinKey", "UnpinKey", "RecordKeyRejection",
-	"BacklogDrops", "Close", "FindLink", "Gates", "Inbound", "Links", "LinksTo", "Migrate", "Migrations", "OwnSite", "PeerGates", "Peers", "Ready", "SupportsConcurrentWrites",
-	"RecordDrop", "RecordDeliveryRepair", "SaveDeliveryWatches", "SetAgents", "Sites", "Stats", "RecordOwnHeartbeat", "DeliveryWatches",
+	"BacklogDrops", "Close", "FindLink", "Gates", "Inbound", "Links", "LinksTo", "Migrate", "Migrations", "OwnSite",
+	"PeerGates", "Peers", "Ready", "SupportsConcurrentWrites",
+	"RecordDrop", "RecordDeliveryRepair", "SaveDeliveryWatches", "SetAgents", "Sites", "Stats",
+	"RecordOwnHeartbeat", "DeliveryWatches",
 	"StartRelaying", "StopRelaying", "FinishDirect", "Routes", "SetForwarding", "SaveSentViews", "LastSentViews",
-	"RecordViolations", "Violations", "ForgetSite", "KeysOf", "LogPosition", "AnnounceLog", "RecordLogPositions", "ClaimLog", "GatesSeen",
+	"RecordViolations", "Violations", "ForgetSite", "KeysOf", "LogPosition", "AnnounceLog", "RecordLogPositions",
+	"ClaimLog", "GatesSeen",
 	"OfferEntries", // reads the whole log after a gate was changed
 }
 
-func everyCallUsesIndexes(t *testing.T, f fixture) {
-	s := f.migrated(t)
-	alert, other := alertOf(t, "mine", t0), received(t, "1")
-	alert.RawLog, other.RawLog = strings.Repeat("x", 800), strings.Repeat("x", 800) // a row must be much larger than its index entry
-	out := Outgoing{MsgID: "m", AlertID: alert.ID, Version: 1, Subject: "s", Payload: []byte(alert.RawLog)}
-	if _, _, err := s.RaiseAlert(t.Context(), alert, []Outgoing{out}); err != nil {
+func everyCallUsesIndexes(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	alert, other := dbtest.AlertOf(t, "mine", dbtest.T0), dbtest.Received(t, "1")
+	// a row must be much larger than its index entry
+	alert.RawLog, other.RawLog = strings.Repeat("x", 800), strings.Repeat("x", 800)
+	out := store.Outgoing{MsgID: "m", AlertID: alert.ID, Version: 1, Subject: "s", Payload: []byte(alert.RawLog)}
+	if _, _, err := s.RaiseAlert(t.Context(), alert, []store.Outgoing{out}); err != nil {
 		t.Fatal(err)
 	}
 	for _, finding := range []string{"1", "2"} { // so that each table has rows
-		raise(t, s, sensorRecord(t, hostile(finding, "ws-1", federation.Low), t0))
+		dbtest.Raise(t, s, dbtest.SensorRecord(t, dbtest.Hostile(finding, "ws-1", federation.Low), dbtest.T0))
 	}
-	must(s.RecordOwnHeartbeat(t.Context(), own, t0))(t)
-	record(t, s, gossipOf("site-b", t0), t0)
-	echoed(t, s, federation.Answered, t0)
-	echoed(t, s, federation.Answered, after(time.Minute))
-	must(s.DowngradeSilent(t.Context(), own.ID, after(time.Hour), ages))(t)
-	refused := RejectedAlert{OriginSite: "site-b", OriginID: "r", Version: 1, RaisedAt: t0, At: t0}
-	must(s.ReceiveAlerts(t.Context(), []federation.Alert{other}, nil, refused))(t)
-	must(s.Resend(t.Context(), "site-b", []string{alert.ID}, t0, func(federation.Alert) (Outgoing, bool, error) { return out, true, nil }))(t)
-	must(s.Published(t.Context(), t0, []Confirmed{{Queued: Queued{ID: 1, Outgoing: out}, Sequence: 1}}))(t)
+	dbtest.Must(s.RecordOwnHeartbeat(t.Context(), dbtest.Own, dbtest.T0))(t)
+	dbtest.MustRecordGossip(t, s, dbtest.GossipOf("site-b", dbtest.T0), dbtest.T0)
+	dbtest.Echoed(t, s, federation.Answered, dbtest.T0)
+	dbtest.Echoed(t, s, federation.Answered, dbtest.After(time.Minute))
+	dbtest.Must(s.DowngradeSilent(t.Context(), dbtest.Own.ID, dbtest.After(time.Hour), dbtest.Ages))(t)
+	refused := store.RejectedAlert{OriginSite: "site-b", OriginID: "r", Version: 1, RaisedAt: dbtest.T0, At: dbtest.T0}
+	dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{other}, nil, refused))(t)
+	dbtest.Must(s.Resend(t.Context(), "site-b", []string{alert.ID}, dbtest.T0,
+		func(federation.Alert) (store.Outgoing, bool, error) { return out, true, nil }))(t)
+	dbtest.Must(s.Published(t.Context(), dbtest.T0, []store.Confirmed{
+		{Queued: store.Queued{ID: 1, Outgoing: out}, Sequence: 1},
+	}))(t)
 	for _, err := range []error{
-		s.RecordPeerRejections(t.Context(), []PeerRejection{{Peer: "site-b", Sequence: 1, PublishedAt: t0, Subject: "s", AlertID: alert.ID, At: t0}}),
+		s.RecordPeerRejections(t.Context(), []store.PeerRejection{
+			{Peer: "site-b", Sequence: 1, PublishedAt: dbtest.T0, Subject: "s", AlertID: alert.ID, At: dbtest.T0},
+		}),
 	} {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	appended(t, s, "a")
-	must(s.AppendEntry(t.Context(), own.ID, alert.ID, t0, func([]federation.Entry) (NewEntry, error) {
-		return NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: strings.Repeat("x", 90)}}, nil
-	}))(t)
+	dbtest.AppendAudit(t, s, "a")
+	dbtest.Must(s.AppendEntry(t.Context(), dbtest.Own.ID, alert.ID, dbtest.T0,
+		func([]federation.Entry) (store.NewEntry, error) {
+			return store.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: strings.Repeat("x", 90)}}, nil
+		}))(t)
 	grow(t, s)
 
 	all := calls(alert, other)
 	maps.Copy(all, moreCalls)
 	var methods []string
-	for m := range reflect.TypeFor[*Store]().Methods() {
+	for m := range reflect.TypeFor[*store.Store]().Methods() {
 		methods = append(methods, m.Name)
 	}
 	listed := append(slices.Collect(maps.Keys(all)), small...)
 	slices.Sort(listed)
-	equal(t, "methods in this test", listed, methods)
+	dbtest.Equal(t, "methods in this test", listed, methods)
 
 	sent := new(statements)
 	w := watched(t, f, s, sent)
@@ -586,3 +722,44 @@ func TestFullScanOfLargeTableIsDetectedInQueryPlan(t *testing.T) {
 		}
 	}
 }
+
+// plan returns the query plan of the database.
+func plan(t *testing.T, s *store.Store, query string, args ...any) string {
+	t.Helper()
+	explain := "EXPLAIN QUERY PLAN "
+	if dbtest.DB(s).Dialect.Name == "postgres" {
+		explain = "EXPLAIN "
+	}
+	// not through bun, which would replace placeholders
+	rows := dbtest.Must(dbtest.DB(s).Writer.DB.QueryContext(t.Context(), explain+query, args...))(t)
+	cols := dbtest.Must(rows.Columns())(t)
+	var plan strings.Builder
+	for rows.Next() {
+		cells := make([]any, len(cols))
+		for i := range cells {
+			cells[i] = new(any)
+		}
+		if err := rows.Scan(cells...); err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprintln(&plan, *cells[len(cells)-1].(*any))
+	}
+	if err := rows.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return plan.String()
+}
+
+// listOpen returns a call that lists the open alerts with a text.
+func listOpen(text string) func(context.Context, *store.Store) error {
+	return func(ctx context.Context, s *store.Store) error {
+		limits := dbtest.DB(s).SearchLimits
+		defer func() { dbtest.DB(s).SearchLimits = limits }()
+		dbtest.DB(s).SearchLimits.Counted = big / 20 // a small part of the table, as in a large one
+		_, err := s.ListAlerts(ctx, federation.AlertFilter{Text: text}.WithValues("", "open", ""))
+		return err
+	}
+}
+
+// orderedLists are filters of lists whose queries must use indexes.
+var orderedLists []federation.AlertFilter

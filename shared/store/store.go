@@ -1,179 +1,189 @@
-// Package store is the database of a site: its sites and links, its alerts, and the outbox of messages to publish.
-// The same queries work on PostgreSQL, for a site with several machines, and on SQLite, for a single machine and the
-// demo. The differences between the two are in dialect.go and in the migrations.
+// Package store is the database of a site. It works on PostgreSQL, for a site with several machines, and on SQLite, for
+// a single machine and the demo.
 //
-// Callers pass and receive domain values; rows and SQL stay inside the package. The store has no clock: callers pass
-// the current time. All times are stored in UTC with microseconds.
+// Callers pass and receive domain values; rows and SQL stay inside the store. The store has no clock: callers pass the
+// current time. All times are stored in UTC with microseconds.
 //
 // A write and the messages about it are committed in one transaction: for example an alert and its copies for the
-// peers, or a new status and its event. The function alertrelay then reads the messages with [Store.Outbox], publishes
-// them and confirms them with [Store.Published]. A crash therefore loses no message. At worst a message is published
-// twice, with the same message ID.
+// peers, or a new status and its event. The function alertrelay then reads the messages with [outboxdb.Tables.Outbox],
+// publishes them and confirms them with [outboxdb.Tables.Published]. A crash therefore loses no message. At worst a
+// message is published twice, with the same message ID.
 //
 // Any number of replicas may use the same database. If several make the same change at the same time, the database
 // decides which of them succeeds: only one creates the alert, and only one reports that a link went down.
+//
+// # Parts
+//
+// A [Store] has all methods of the following parts. Code that needs only some parts should hold only these. Each line
+// ends with the type that documents the methods of the part:
+//
+//   - [Database]: migrations, readiness and closing; [sqldb.Database]
+//   - [AccessTables]: API keys, sessions and the audit log; [accessdb.Tables]
+//   - [OutboxTables]: messages to publish, and where alerts were published; [outboxdb.Tables]
+//   - [MeshTables]: sites, links, pinned keys and routes; [meshdb.Tables]
+//   - [AlertTables]: single alerts with their records and assets; [alertdb.Tables]
+//   - [ListTables]: lists, searches and counts of alerts; [listdb.Tables]
+//   - [LogTables]: timelines, evidence files and positions in the site log; [logdb.Tables]
+//   - [DeliveryTables]: rejections, reconciliations, stalled deliveries and drills; [deliverydb.Tables]
+//   - [NotifyTables]: notifications and their targets; [notifydb.Tables]
+//   - [CaseTables]: cases; [casedb.Tables]
+//   - [IndicatorTables]: indicators and sightings; [indicatordb.Tables]
+//   - [MuteTables]: mute rules; [mutedb.Tables]
+//   - [PolicyTables]: the policy in force and the gates of the peers; [policydb.Tables]
+//   - [IntakeTables]: raising, changing, receiving and recovering alerts; [intake.Tables]
+//   - [LogSyncTables]: the exchange of the site log with peers; [logsync.Tables]
+//   - [UpkeepTables]: deleting sites and old alerts; the shift report; [upkeep.Tables]
+//
+// Pass that type to go doc. The first command lists the methods of a part, and the second describes one:
+//
+//	go doc meshdb.Tables
+//	go doc meshdb.Tables.Sites
 package store
 
 import (
 	"context"
-	"database/sql"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"strings"
-	"sync"
+	"time"
 
-	"github.com/uptrace/bun"
-
-	"github.com/auroramesh/auroramesh/shared/access"
-	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/indicatordb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/intake"
+	"github.com/auroramesh/auroramesh/shared/store/internal/listdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logsync"
+	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/mutedb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/notifydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/upkeep"
 )
 
-// Store is the database of one site. It is safe for concurrent use.
+// Store is the database of one site. It is safe for concurrent use, and so are its parts. The package comment says
+// where its methods are documented.
 type Store struct {
 	Database
-	db      *DB
-	inForce *policyInForce
+	AccessTables
+	OutboxTables
+	MeshTables
+	AlertTables
+	ListTables
+	LogTables
+	DeliveryTables
+	NotifyTables
+	CaseTables
+	IndicatorTables
+	MuteTables
+	PolicyTables
+	IntakeTables
+	LogSyncTables
+	UpkeepTables
 }
 
-// DB is an open database with the means to run transactions in it. It is safe for concurrent use.
-type DB struct {
-	dialect      dialect
-	reader       *bun.DB
-	writer       *bun.DB // PostgreSQL: the same as reader; SQLite: a single connection
-	searchLimits searchLimits
-	texts        sync.Map // SQL of the queries of [pipe.addFixed], by name
-}
+// Database is the part of a [Store] for the database as a whole. For its methods, run go doc sqldb.Database.
+type Database = sqldb.Database
 
-// Database has the operations on the database as a whole. Other programs can use them, unlike the methods of [DB].
-type Database struct{ db *DB }
+// AccessTables is the part of a [Store] for API keys, sessions and the audit log. For its methods, run go doc
+// accessdb.Tables.
+type AccessTables = accessdb.Tables
 
-// newDatabase returns the operations on db as a whole.
-func newDatabase(db *DB) Database { return Database{db} }
+// OutboxTables is the part of a [Store] for messages to publish, and where alerts were published. For its methods, run
+// go doc outboxdb.Tables.
+type OutboxTables = outboxdb.Tables
 
-// unwrap returns the [DB] behind d, for tests that need SQL.
-func unwrap(d Database) *DB { return d.db }
+// MeshTables is the part of a [Store] for sites, links, pinned keys and routes. For its methods, run go doc
+// meshdb.Tables.
+type MeshTables = meshdb.Tables
 
-// assemble returns the store that works in db.
-func assemble(db *DB) *Store {
-	return &Store{Database: newDatabase(db), db: db, inForce: new(policyInForce)}
+// AlertTables is the part of a [Store] for single alerts with their records and assets. For its methods, run go doc
+// alertdb.Tables.
+type AlertTables = alertdb.Tables
+
+// ListTables is the part of a [Store] for lists, searches and counts of alerts. For its methods, run go doc
+// listdb.Tables.
+type ListTables = listdb.Tables
+
+// LogTables is the part of a [Store] for timelines, evidence files and positions in the site log. For its methods, run
+// go doc logdb.Tables.
+type LogTables = logdb.Tables
+
+// DeliveryTables is the part of a [Store] for rejections, reconciliations, stalled deliveries and drills. For its
+// methods, run go doc deliverydb.Tables.
+type DeliveryTables = deliverydb.Tables
+
+// NotifyTables is the part of a [Store] for notifications and their targets. For its methods, run go doc
+// notifydb.Tables.
+type NotifyTables = notifydb.Tables
+
+// CaseTables is the part of a [Store] for cases. For its methods, run go doc casedb.Tables.
+type CaseTables = casedb.Tables
+
+// IndicatorTables is the part of a [Store] for indicators and sightings. For its methods, run go doc
+// indicatordb.Tables.
+type IndicatorTables = indicatordb.Tables
+
+// MuteTables is the part of a [Store] for mute rules. For its methods, run go doc mutedb.Tables.
+type MuteTables = mutedb.Tables
+
+// PolicyTables is the part of a [Store] for the policy in force and the gates of the peers. For its methods, run go doc
+// policydb.Tables.
+type PolicyTables = policydb.Tables
+
+// IntakeTables is the part of a [Store] for raising, changing, receiving and recovering alerts. For its methods, run go
+// doc intake.Tables.
+type IntakeTables = intake.Tables
+
+// LogSyncTables is the part of a [Store] for the exchange of the site log with peers. For its methods, run go doc
+// logsync.Tables.
+type LogSyncTables = logsync.Tables
+
+// UpkeepTables is the part of a [Store] for deleting sites and old alerts, and for the shift report. For its methods,
+// run go doc upkeep.Tables.
+type UpkeepTables = upkeep.Tables
+
+// DefaultLimits are the limits that [Open] uses.
+var DefaultLimits = Limits{
+	MaxOpen: 10, MaxIdle: 5, MaxLifetime: 30 * time.Minute, MaxIdleTime: 5 * time.Minute,
+	Statement: 30 * time.Second, Lock: 10 * time.Second,
 }
 
 // Open opens the database with the given DSN: "sqlite:PATH", "sqlite::memory:", "postgres://…" or "postgresql://…".
-// It creates a missing SQLite file and its directory. It does not connect to a PostgreSQL server; see [Store.Ready].
+// It creates a missing SQLite file and its directory. It does not connect to a PostgreSQL server; see
+// [sqldb.Database.Ready].
 func Open(ctx context.Context, dsn string) (*Store, error) {
 	return OpenWithin(ctx, dsn, DefaultLimits)
 }
 
 // OpenWithin is like [Open], but uses the given limits instead of [DefaultLimits].
 func OpenWithin(ctx context.Context, dsn string, limits Limits) (*Store, error) {
-	db, err := openDB(ctx, dsn, limits)
+	db, err := sqldb.Open(ctx, dsn, limits)
 	if err != nil {
 		return nil, err
 	}
-	return assemble(db), nil
-}
-
-// openDB opens the database with the given DSN. It creates a missing SQLite file and its directory. It does not connect
-// to a PostgreSQL server.
-func openDB(ctx context.Context, dsn string, limits Limits) (*DB, error) {
-	scheme, rest, _ := strings.Cut(dsn, ":")
-	switch {
-	case scheme == "sqlite":
-		return openSQLite(ctx, rest)
-	case (scheme == "postgres" || scheme == "postgresql") && strings.HasPrefix(rest, "//"):
-		return openPostgres(dsn, limits)
-	}
-	return nil, badDSN(dsn, "sqlite:PATH, sqlite::memory:, postgres://… or postgresql://…")
+	inForce := new(policydb.InForce)
+	return &Store{
+		Database:        sqldb.NewDatabase(db),
+		AccessTables:    accessdb.New(db),
+		OutboxTables:    outboxdb.New(db),
+		MeshTables:      meshdb.New(db),
+		AlertTables:     alertdb.New(db),
+		ListTables:      listdb.New(db),
+		LogTables:       logdb.New(db),
+		DeliveryTables:  deliverydb.New(db),
+		NotifyTables:    notifydb.New(db),
+		CaseTables:      casedb.New(db),
+		IndicatorTables: indicatordb.New(db),
+		MuteTables:      mutedb.New(db),
+		PolicyTables:    policydb.New(db, inForce),
+		IntakeTables:    intake.New(db, inForce),
+		LogSyncTables:   logsync.New(db),
+		UpkeepTables:    upkeep.New(db),
+	}, nil
 }
 
 // CheckExists returns a NotFound error if the DSN names a SQLite file that does not exist. Use it before [Open] if the
-// file must not be created. CheckExists does not check PostgreSQL; see [Store.Ready].
-func CheckExists(dsn string) error {
-	path, isFile := strings.CutPrefix(dsn, "sqlite:")
-	if !isFile || path == ":memory:" {
-		return nil
-	}
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return fault.New(fault.NotFound, "the database %s does not exist: create it with auroramesh migrate, or set DATABASE_URL to the right path", path)
-	}
-	return nil
-}
-
-// Close closes all connections.
-func (d Database) Close() error {
-	err := d.db.writer.Close()
-	if d.db.reader != d.db.writer {
-		if readerErr := d.db.reader.Close(); err == nil {
-			err = readerErr
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("closing the database: %w", err)
-	}
-	return nil
-}
-
-// Stats returns the sum of the statistics of all connection pools.
-func (d Database) Stats() sql.DBStats {
-	total := d.db.writer.DB.Stats()
-	if d.db.reader == d.db.writer {
-		return total
-	}
-	r := d.db.reader.DB.Stats()
-	total.MaxOpenConnections += r.MaxOpenConnections
-	total.OpenConnections += r.OpenConnections
-	total.InUse += r.InUse
-	total.Idle += r.Idle
-	total.WaitCount += r.WaitCount
-	total.WaitDuration += r.WaitDuration
-	total.MaxIdleClosed += r.MaxIdleClosed
-	total.MaxIdleTimeClosed += r.MaxIdleTimeClosed
-	total.MaxLifetimeClosed += r.MaxLifetimeClosed
-	return total
-}
-
-// Ready returns nil if the database answers and has all migrations of this program. Otherwise it returns an Unavailable
-// error whose message says what to do next.
-func (d Database) Ready(ctx context.Context) error {
-	states, err := d.Migrations(ctx)
-	if err != nil {
-		return err
-	}
-	var missing []string
-	for _, m := range states {
-		if m.AppliedAt == nil {
-			missing = append(missing, m.Name)
-		}
-	}
-	if len(missing) > 0 {
-		return fault.New(fault.Unavailable, "the database lacks the migrations %s: run auroramesh migrate", strings.Join(missing, ", "))
-	}
-	return nil
-}
-
-// write runs f in a read-write transaction. The transaction also stores the audit record that ctx contains; see
-// [access.ChangeRecord]. The parameter doing describes the operation in errors.
-func (db *DB) write(ctx context.Context, doing string, f func(context.Context, bun.Tx) error) error {
-	record := access.ChangeRecordOf(ctx)
-	if !record.Pending() {
-		return failed(doing, db.writer.RunInTx(ctx, nil, f))
-	}
-	err := db.writer.RunInTx(ctx, nil, func(ctx context.Context, tx bun.Tx) error {
-		// The log is locked first, as by [Store.RaiseAlerts], so that two transactions never wait for each other.
-		if _, err := appendAudit(ctx, tx, []access.Entry{record.Entry()}); err != nil {
-			return err
-		}
-		return f(ctx, tx)
-	})
-	if err == nil {
-		record.SetStored()
-	}
-	return failed(doing, err)
-}
-
-// read runs f in a read-only transaction with a consistent snapshot of the database.
-func (db *DB) read(ctx context.Context, doing string, f func(context.Context, bun.Tx) error) error {
-	return failed(doing, db.reader.RunInTx(ctx, &db.dialect.snapshot, f))
-}
+// file must not be created. CheckExists does not check PostgreSQL; see [sqldb.Database.Ready].
+func CheckExists(dsn string) error { return sqldb.CheckExists(dsn) }

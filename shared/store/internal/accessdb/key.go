@@ -1,0 +1,209 @@
+package accessdb
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// usedEvery is the shortest interval between two updates of the time at which a key was last used. It avoids a write
+// for each request.
+const usedEvery = time.Minute
+
+type keyRow struct {
+	bun.BaseModel `bun:"table:api_keys,alias:k"`
+	ID            string                   `bun:"id,pk"`
+	Hash          string                   `bun:"hash"`
+	Name          string                   `bun:"name"`
+	Scopes        sqldb.List[access.Scope] `bun:"scopes"`
+	CreatedBy     string                   `bun:"created_by"`
+	CreatedAt     sqldb.Timestamp          `bun:"created_at"`
+	ExpiresAt     sqldb.Timestamp          `bun:"expires_at"`
+	RevokedAt     sqldb.Timestamp          `bun:"revoked_at"`
+	LastUsedAt    sqldb.Timestamp          `bun:"last_used_at"`
+}
+
+func (r keyRow) key() access.Key {
+	return access.Key{
+		ID: r.ID, Name: r.Name, Scopes: r.Scopes, CreatedBy: r.CreatedBy, CreatedAt: r.CreatedAt.Time,
+		ExpiresAt: r.ExpiresAt.Pointer(), RevokedAt: r.RevokedAt.Pointer(), LastUsedAt: r.LastUsedAt.Pointer(),
+	}
+}
+
+// CreateKey stores a key with the hash of its secret.
+func (s Tables) CreateKey(ctx context.Context, k access.Key, hash string) error {
+	row := keyRow{
+		ID: k.ID, Hash: hash, Name: k.Name, Scopes: k.Scopes, CreatedBy: k.CreatedBy,
+		CreatedAt: sqldb.Stamp(k.CreatedAt), ExpiresAt: sqldb.StampOf(k.ExpiresAt),
+	}
+	return s.db.Write(ctx, "storing the key "+k.ID, func(ctx context.Context, tx bun.Tx) error {
+		_, err := tx.NewInsert().Model(&row).Exec(ctx)
+		return err
+	})
+}
+
+// Key returns a key and the hash of its secret.
+func (s Tables) Key(ctx context.Context, id string) (k access.Key, hash string, err error) {
+	row := keyRow{ID: id}
+	if err := s.db.Reader.NewSelect().Model(&row).WherePK().Scan(ctx); err != nil {
+		return k, "", unknownKey(id, err)
+	}
+	return row.key(), row.Hash, nil
+}
+
+func unknownKey(id string, err error) error {
+	if errors.Is(err, sql.ErrNoRows) {
+		return fault.New(fault.NotFound, "there is no key %q at this site", id)
+	}
+	return sqldb.Failed("reading the key "+id, err)
+}
+
+// Keys returns a page of the keys, newest first.
+func (s Tables) Keys(ctx context.Context, p federation.Page) (federation.List[access.Key], error) {
+	var rows []keyRow
+	err := s.db.Reader.NewSelect().Model(&rows).OrderExpr("created_at DESC, id").Scan(ctx)
+	keys, found := make([]access.Key, len(rows)), false
+	for i, r := range rows {
+		keys[i] = r.key()
+	}
+	page := federation.PageOf(keys, p, func(k access.Key) string { return k.ID },
+		func(k access.Key, position string) bool {
+			before := found // whether the key at the position came before
+			found = found || k.ID == position
+			return before
+		})
+	return page, sqldb.Failed("listing the keys", err)
+}
+
+// UseKey records that a key was used, at most once per minute.
+func (s Tables) UseKey(ctx context.Context, k access.Key, at time.Time) error {
+	if k.LastUsedAt != nil && at.Sub(*k.LastUsedAt) < usedEvery {
+		return nil
+	}
+	_, err := s.db.Writer.NewUpdate().Model((*keyRow)(nil)).Set("last_used_at = ?", sqldb.Stamp(at)).
+		Where("id = ?", k.ID).Where("last_used_at IS NULL OR last_used_at < ?", sqldb.Stamp(at)).Exec(ctx)
+	return sqldb.Failed("recording the use of the key "+k.ID, err)
+}
+
+// RevokeKey revokes a key and deletes its sessions. If the key is already revoked, the time of the revocation does not
+// change.
+func (s Tables) RevokeKey(ctx context.Context, id string, at time.Time) (k access.Key, err error) {
+	row := keyRow{ID: id}
+	err = s.db.Write(ctx, "revoking the key "+id, func(ctx context.Context, tx bun.Tx) error {
+		if _, err := tx.NewUpdate().Model(&row).Set("revoked_at = ?", sqldb.Stamp(at)).WherePK().Where("revoked_at IS NULL").
+			Exec(ctx); err != nil {
+			return err
+		}
+		if _, err := tx.NewDelete().Model((*sessionRow)(nil)).Where("key_id = ?", id).Exec(ctx); err != nil {
+			return err
+		}
+		if err := tx.NewSelect().Model(&row).WherePK().Scan(ctx); err != nil {
+			return unknownKey(id, err)
+		}
+		return nil
+	})
+	return row.key(), err
+}
+
+type sessionRow struct {
+	bun.BaseModel `bun:"table:sessions,alias:s"`
+	Hash          string          `bun:"hash,pk"`
+	KeyID         string          `bun:"key_id"`
+	CreatedAt     sqldb.Timestamp `bun:"created_at"`
+	ExpiresAt     sqldb.Timestamp `bun:"expires_at"`
+}
+
+// OpenSession stores a session that was opened with a key.
+func (s Tables) OpenSession(ctx context.Context, hash, keyID string, at, until time.Time) error {
+	row := sessionRow{Hash: hash, KeyID: keyID, CreatedAt: sqldb.Stamp(at), ExpiresAt: sqldb.Stamp(until)}
+	return s.db.Write(ctx, "opening a session", func(ctx context.Context, tx bun.Tx) error {
+		_, err := tx.NewInsert().Model(&row).Exec(ctx)
+		return err
+	})
+}
+
+// Session returns the API key with which a session was opened, and when the session ends.
+func (s Tables) Session(ctx context.Context, hash string) (k access.Key, until time.Time, err error) {
+	err = s.db.Read(ctx, "reading a session", func(ctx context.Context, tx bun.Tx) error {
+		session := sessionRow{Hash: hash}
+		err := tx.NewSelect().Model(&session).WherePK().Scan(ctx)
+		if errors.Is(err, sql.ErrNoRows) {
+			return fault.New(fault.NotFound, "the session does not exist")
+		}
+		if err != nil {
+			return err
+		}
+		row := keyRow{ID: session.KeyID}
+		if err := tx.NewSelect().Model(&row).WherePK().Scan(ctx); err != nil {
+			return err
+		}
+		k, until = row.key(), session.ExpiresAt.Time
+		return nil
+	})
+	return k, until, err
+}
+
+type issuerSessionRow struct {
+	bun.BaseModel `bun:"table:issuer_sessions,alias:i"`
+	Hash          string                   `bun:"hash,pk"`
+	Subject       string                   `bun:"subject"`
+	Name          string                   `bun:"name"`
+	Scopes        sqldb.List[access.Scope] `bun:"scopes"`
+	CreatedAt     sqldb.Timestamp          `bun:"created_at"`
+	ExpiresAt     sqldb.Timestamp          `bun:"expires_at"`
+}
+
+// OpenIssuerSession stores a session of a user who signed in through the OIDC issuer.
+func (s Tables) OpenIssuerSession(ctx context.Context, hash string, p access.Principal, at, until time.Time) error {
+	row := issuerSessionRow{
+		Hash: hash, Subject: p.ID, Name: p.Name, Scopes: p.Scopes, CreatedAt: sqldb.Stamp(at), ExpiresAt: sqldb.Stamp(until),
+	}
+	return s.db.Write(ctx, "opening a session", func(ctx context.Context, tx bun.Tx) error {
+		_, err := tx.NewInsert().Model(&row).Exec(ctx)
+		return err
+	})
+}
+
+// IssuerSession returns the user of a session that was opened through the OIDC issuer, and when the session ends.
+func (s Tables) IssuerSession(ctx context.Context, hash string) (p access.Principal, until time.Time, err error) {
+	row := issuerSessionRow{Hash: hash}
+	err = s.db.Reader.NewSelect().Model(&row).WherePK().Scan(ctx)
+	if errors.Is(err, sql.ErrNoRows) {
+		return p, until, fault.New(fault.NotFound, "the session does not exist")
+	}
+	return access.Principal{Kind: access.KindSession, ID: row.Subject, Name: row.Name, Scopes: row.Scopes},
+		row.ExpiresAt.Time, sqldb.Failed("reading a session", err)
+}
+
+// CloseSession deletes a session, if it exists. The session may have been opened with an API key or through the OIDC
+// issuer.
+func (s Tables) CloseSession(ctx context.Context, hash string) error {
+	return s.db.Write(ctx, "closing a session", func(ctx context.Context, tx bun.Tx) error {
+		if _, err := tx.NewDelete().Model((*sessionRow)(nil)).Where("hash = ?", hash).Exec(ctx); err != nil {
+			return err
+		}
+		_, err := tx.NewDelete().Model((*issuerSessionRow)(nil)).Where("hash = ?", hash).Exec(ctx)
+		return err
+	})
+}
+
+// DeleteSessions deletes the sessions that ended before the given time and returns their number.
+func (s Tables) DeleteSessions(ctx context.Context, before time.Time) (n int64, err error) {
+	err = s.db.Write(ctx, "deleting expired sessions", func(ctx context.Context, tx bun.Tx) error {
+		deleted, err := sqldb.DeleteInOrder(ctx,
+			tx.NewDelete().Model((*sessionRow)(nil)).Where("expires_at < ?", sqldb.Stamp(before)),
+			tx.NewDelete().Model((*issuerSessionRow)(nil)).Where("expires_at < ?", sqldb.Stamp(before)),
+		)
+		n = int64(deleted)
+		return err
+	})
+	return n, err
+}

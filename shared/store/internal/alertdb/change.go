@@ -1,0 +1,111 @@
+package alertdb
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// Lock locks and returns the row of an alert. The error is NotFound if it does not exist.
+func Lock(ctx context.Context, tx bun.IDB, id string) (Row, error) {
+	row := Row{ID: id}
+	err := sqldb.ForUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx)
+	return row, NameIfMissing(err, id)
+}
+
+// Replace writes a new state of a locked alert, and queues the statements that update its search marks and assets.
+// The parameter tx is the result of the last flush of p.
+func Replace(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, was Row, now federation.Alert, at time.Time) error {
+	row := RowOf(now)
+	if err := sqldb.Update(ctx, tx, &row); err != nil {
+		return err
+	}
+	if err := remark(p, was, row, nil); err != nil {
+		return err
+	}
+	return updateAssets(p, was.Alert(), now, at)
+}
+
+// SaveMuted queues the statement that writes the columns that [federation.Alert.Mute] and [federation.Alert.Unmute]
+// change.
+func SaveMuted(p *sqldb.Pipe, rows []Row) error {
+	return sqldb.AddUpdate(p, rows,
+		"muted_by", "match_key", "shared_severity", "share_at", "updated_at", "tracking", "attention_at")
+}
+
+// SaveVersions queues the statement that writes the columns that [federation.Alert.NextVersion] changes.
+func SaveVersions(p *sqldb.Pipe, rows []Row) error {
+	return sqldb.AddUpdate(p, rows, "version", "shared_severity", "tracking", "share_at")
+}
+
+// Delete deletes alerts with their search marks, records and assets.
+func Delete(ctx context.Context, tx bun.Tx, ids []string) error {
+	if err := unmark(ctx, tx, ids...); err != nil {
+		return err
+	}
+	in := bun.Tuple(ids)
+	_, err := sqldb.DeleteInOrder(ctx,
+		tx.NewDelete().Model((*OccurrenceRow)(nil)).Where("alert_id IN ?", in),
+		tx.NewDelete().Model((*AssetRow)(nil)).Where("alert_id IN ?", in),
+		tx.NewDelete().Model((*Row)(nil)).Where("id IN ?", in),
+	)
+	return err
+}
+
+// LockAll locks the alerts with the given IDs and returns them in this order.
+func LockAll(ctx context.Context, tx bun.Tx, ids []string) ([]federation.Alert, error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	var rows []Row
+	q := tx.NewSelect().Model(&rows).ExcludeColumn("raw_log").Where("id IN ?", bun.Tuple(ids)).Order("id")
+	if err := sqldb.ForUpdate(q).Scan(ctx); err != nil {
+		return nil, err
+	}
+	alerts := make([]federation.Alert, len(ids))
+	for i, id := range ids {
+		at := slices.IndexFunc(rows, func(r Row) bool { return r.ID == id })
+		if at < 0 {
+			return nil, fault.New(fault.NotFound, "alert %q not found at this site", id)
+		}
+		alerts[i] = rows[at].Alert()
+	}
+	return alerts, nil
+}
+
+// InsertRecovered stores an alert that this site has lost. It also stores the data by which the site recognises further
+// records of the alert. Of the earlier records it can restore only the first, because peers do not have the others.
+func InsertRecovered(p *sqldb.Pipe, r federation.Record, at time.Time) error {
+	a := RowOf(r.Alert)
+	if err := sqldb.AddInsert(p, []Row{a}, ""); err != nil {
+		return err
+	}
+	if err := mark(p, a); err != nil {
+		return err
+	}
+	if r.ID != "" {
+		if err := sqldb.AddInsert(p, []FindingRow{findingRowOf(r.RecoveredFinding(at))}, sqldb.SkipExisting); err != nil {
+			return err
+		}
+	}
+	if a.Occurrences <= 1 { // such an alert has no rows about its records
+		return nil
+	}
+	var assets []AssetRow
+	for _, asset := range sqldb.Distinct(a.AffectedAssets) {
+		assets = append(assets, AssetRow{AlertID: a.ID, Asset: asset, FirstSeenAt: a.FirstSeenAt, LastSeenAt: a.LastSeenAt})
+	}
+	if err := sqldb.AddInsert(p, assets, sqldb.SkipExisting); err != nil {
+		return err
+	}
+	first := OccurrenceRow{
+		AlertID: a.ID, Slot: 1, Number: 1, At: a.FirstSeenAt, Assets: a.AffectedAssets, RawLog: a.RawLog,
+	}
+	return sqldb.AddInsert(p, []OccurrenceRow{first}, sqldb.SkipExisting)
+}

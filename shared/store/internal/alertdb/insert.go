@@ -1,0 +1,61 @@
+package alertdb
+
+import (
+	"context"
+	"slices"
+
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// InsertNew stores those of the given alerts from peers that are not stored yet, with their search marks, and returns
+// them. It overwrites rows.
+func InsertNew(ctx context.Context, p *sqldb.Pipe, rows []Row) ([]Row, error) {
+	if len(rows) == 0 {
+		return nil, nil
+	}
+	var inserted []string
+	alerts, err := sqldb.InsertStatement(p, rows, sqldb.SkipExisting, "dedup_hash", sqldb.AppendTo(&inserted))
+	if err != nil {
+		return nil, err
+	}
+	p.Add(alerts)
+	if _, err := p.Flush(ctx); err != nil {
+		return nil, err
+	}
+	stored := filterByHash(rows, inserted, true)
+	return stored, mark(p, stored...)
+}
+
+// CopyNew does the same as InsertNew, but with COPY. Because COPY cannot skip existing rows, CopyNew first reads which
+// alerts exist, and stores only the others. If another transaction stores one of these in the meantime, CopyNew returns
+// an error that [sqldb.IsConflict] recognises.
+func CopyNew(ctx context.Context, p *sqldb.Pipe, rows []Row) ([]Row, error) {
+	hashes := make([]string, len(rows))
+	for i, r := range rows {
+		hashes[i] = r.DedupHash
+	}
+	// LATERAL makes the planner look up each hash in the index. Otherwise it would scan a small table as a whole.
+	var existing []string
+	p.Add(sqldb.Statement{
+		Query: "SELECT h FROM unnest($1::text[]) AS h, LATERAL (SELECT FROM alerts WHERE dedup_hash = h LIMIT 1) AS a",
+		Args:  []any{hashes}, Unprepared: true, Row: sqldb.AppendTo(&existing),
+	})
+	if _, err := p.Flush(ctx); err != nil {
+		return nil, err
+	}
+	stored := filterByHash(rows, existing, false)
+	if err := sqldb.CopyAll(ctx, p.Conn, stored); err != nil {
+		return nil, err
+	}
+	return stored, sqldb.CopyAll(ctx, p.Conn, AllMarksOf(stored))
+}
+
+// filterByHash returns the rows whose dedup hash is in hashes. If include is false, it returns the other rows instead.
+// It overwrites rows.
+func filterByHash(rows []Row, hashes []string, include bool) []Row {
+	given := make(map[string]bool, len(hashes))
+	for _, h := range hashes {
+		given[h] = true
+	}
+	return slices.DeleteFunc(rows, func(r Row) bool { return given[r.DedupHash] != include })
+}

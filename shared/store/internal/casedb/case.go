@@ -1,0 +1,256 @@
+package casedb
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// Row is the merged state of a case.
+type Row struct {
+	bun.BaseModel `bun:"table:cases,alias:c"`
+	ID            string                              `bun:"id,pk"`
+	State         sqldb.Document[federation.Case]     `bun:"state"` // the alerts have no copies
+	Title         string                              `bun:"title"` // in lower case
+	Severity      int                                 `bun:"severity"`
+	Closed        bool                                `bun:"closed"`
+	Owner         federation.SiteID                   `bun:"owner"`
+	OfferedTo     federation.SiteID                   `bun:"offered_to"` // the site that has not answered the last offer
+	Sites         sqldb.Document[[]federation.SiteID] `bun:"sites"`
+	UpdatedAt     sqldb.Timestamp                     `bun:"updated_at"`
+	ChangedAt     sqldb.Timestamp                     `bun:"changed_at"` // when this site stored the last entry
+}
+
+// CaseAlertRow says that an alert belongs to a case. About is the value of [federation.Entry.About] for the alert.
+type CaseAlertRow struct {
+	bun.BaseModel `bun:"table:case_alerts,alias:ca"`
+	About         string `bun:"about,pk"`
+	CaseID        string `bun:"case_id,pk"`
+}
+
+func caseRowOf(c federation.Case, at time.Time) Row {
+	c.Alerts = slices.Clone(c.Alerts)
+	for i := range c.Alerts {
+		c.Alerts[i].Copy = nil
+	}
+	r := Row{
+		ID: c.ID, State: sqldb.Document[federation.Case]{V: c}, Title: strings.ToLower(c.Title), Severity: c.Severity.Rank(),
+		Closed: c.Closed, Owner: c.Owner, Sites: sqldb.Document[[]federation.SiteID]{V: c.Sites},
+		UpdatedAt: sqldb.Stamp(c.UpdatedAt), ChangedAt: sqldb.Stamp(at),
+	}
+	if c.Offer != nil && c.Offer.State == federation.OfferOpen {
+		r.OfferedTo = c.Offer.To
+	}
+	return r
+}
+
+// CaseRequest is a request to write entries about a case.
+type CaseRequest struct {
+	Case   string   // ID of the case
+	ID     string   // ID of the first new entry, or empty. If an entry with this ID exists, nothing is written.
+	Alerts []string // IDs at this site of the alerts that the entries are about
+}
+
+// WriteCase adds entries to a case and returns the changed case. The function create returns these entries. It gets the
+// case, or nil if this site has none with the given ID, and the alerts of the request in their order. The author is the
+// person whose request ctx serves.
+func (s Tables) WriteCase(ctx context.Context, own federation.SiteID, q CaseRequest, at time.Time,
+	create func(c *federation.Case, alerts []federation.Alert) ([]logdb.NewEntry, error)) (c federation.Case, err error) {
+	err = s.db.Write(ctx, "writing to the case "+q.Case, func(ctx context.Context, tx bun.Tx) error {
+		alerts, err := alertdb.LockAll(ctx, tx, q.Alerts)
+		if err != nil {
+			return err
+		}
+		return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
+			entries, err := CaseEntries(ctx, tx, q.Case)
+			if err != nil {
+				return err
+			}
+			var isKnown bool
+			c, isKnown = federation.MergeCase(entries)
+			if q.ID != "" {
+				if exists, err := entryExists(ctx, tx, q.ID, q.Case); err != nil || exists {
+					return err
+				}
+			}
+			var present *federation.Case
+			if isKnown {
+				present = &c
+			}
+			added, err := create(present, alerts)
+			if err != nil || len(added) == 0 {
+				return err
+			}
+			label := c.TLP
+			if !isKnown {
+				label = added[0].TLP
+			}
+			for _, n := range added {
+				body, err := federation.Marshal(n.Body)
+				if err != nil {
+					return fmt.Errorf("encoding an entry: %w", err)
+				}
+				e := federation.Entry{ID: n.ID, Kind: n.Kind, About: federation.AboutCase(q.Case), TLP: label, Body: body}
+				if e, err = logdb.Append(ctx, tx, head, own, e, at); err != nil {
+					return err
+				}
+				entries = append(entries, e)
+			}
+			c, err = saveCase(ctx, tx, head, own, entries, at)
+			return err
+		})
+	})
+	return c, err
+}
+
+// entryExists reports whether an entry about a case exists. It returns an error if another entry has the same ID.
+func entryExists(ctx context.Context, tx bun.IDB, id, caseID string) (bool, error) {
+	var about []string
+	err := tx.NewSelect().Model((*logdb.Row)(nil)).Column("about").Where("id = ?", id).Scan(ctx, &about)
+	if err == nil && len(about) > 0 && about[0] != federation.AboutCase(caseID) {
+		err = fault.New(fault.Conflict, "the ID %s belongs to another entry: use a new UUID", id)
+	}
+	return len(about) > 0, err
+}
+
+// CaseEntries returns all entries about a case. Notes and evidence have no content, because [federation.MergeCase] does
+// not need it.
+func CaseEntries(ctx context.Context, db bun.IDB, id string) ([]federation.Entry, error) {
+	var rows []logdb.Row
+	err := logdb.AboutCase(db.NewSelect().Model(&rows), id).ExcludeColumn("body").
+		ColumnExpr("CASE WHEN kind IN (?, ?) THEN '{}' ELSE body END AS body", federation.EntryNote,
+			federation.EntryEvidence).Scan(ctx)
+	entries := make([]federation.Entry, len(rows))
+	for i, r := range rows {
+		entries[i] = r.Entry()
+	}
+	return entries, err
+}
+
+// saveCase merges all entries about a case, to which some were added, and stores the result. If the entry that opened
+// the case has not arrived yet, it does nothing.
+//
+// Entries get new positions if further sites may have them. If a closed case is opened again, all of them do, because a
+// peer may have deleted them.
+func saveCase(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, entries []federation.Entry,
+	at time.Time) (federation.Case, error) {
+	c, ok := federation.MergeCase(entries)
+	if !ok {
+		return c, nil
+	}
+	if o := c.Offer; o != nil && o.To == own && o.State == federation.OfferOpen && o.Withdrawn {
+		e, err := appendAnswer(ctx, tx, head, own, c, federation.EntryRejected,
+			"the offer was withdrawn before it was answered", at)
+		if err != nil {
+			return c, err
+		}
+		entries = append(entries, e)
+		c, _ = federation.MergeCase(entries)
+	}
+	var known []Row
+	if err := tx.NewSelect().Model(&known).Where("id = ?", c.ID).Scan(ctx); err != nil {
+		return c, err
+	}
+	row := caseRowOf(c, at)
+	if len(known) == 0 {
+		known = []Row{{Sites: sqldb.Document[[]federation.SiteID]{V: []federation.SiteID{own}}}}
+		if _, err := sqldb.Insert(ctx, tx, &row); err != nil {
+			return c, err
+		}
+	} else if err := sqldb.Update(ctx, tx, &row); err != nil {
+		return c, err
+	}
+	alerts := make([]CaseAlertRow, len(c.Alerts))
+	for i, a := range c.Alerts {
+		alerts[i] = CaseAlertRow{About: federation.AboutAlert(a.Origin, a.ID), CaseID: c.ID}
+	}
+	if err := sqldb.InsertAll(ctx, tx, alerts, true, "", nil); err != nil {
+		return c, err
+	}
+	isNewSite := func(site federation.SiteID) bool { return !slices.Contains(known[0].Sites.V, site) }
+	var moved func(*bun.SelectQuery) *bun.SelectQuery
+	if known[0].Closed && !c.Closed {
+		moved = func(q *bun.SelectQuery) *bun.SelectQuery { return logdb.AboutCase(q, c.ID) }
+	} else if slices.ContainsFunc(c.Sites, isNewSite) {
+		moved = func(q *bun.SelectQuery) *bun.SelectQuery { return logdb.AboutCase(q, c.ID).Where("site = ?", own) }
+	}
+	if moved != nil {
+		if err := logdb.Move(ctx, tx, head, moved); err != nil {
+			return c, err
+		}
+	}
+	event := federation.Event{Kind: federation.CaseUpdated, At: sqldb.Stamp(at).Time, CaseID: c.ID}
+	return c, outboxdb.Enqueue(ctx, tx, at, outboxdb.EventMessage(own, event, c.ID, strconv.Itoa(len(entries))))
+}
+
+// appendAnswer adds an entry about the present offer of a case.
+func appendAnswer(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, c federation.Case,
+	kind federation.EntryKind,
+	reason string, at time.Time) (federation.Entry, error) {
+	body, err := federation.Marshal(federation.AnswerBody{Offer: c.Offer.ID, Reason: reason})
+	if err != nil {
+		return federation.Entry{}, fmt.Errorf("encoding an entry: %w", err)
+	}
+	return logdb.Append(ctx, tx, head, own, federation.Entry{
+		Kind: kind, About: federation.AboutCase(c.ID), TLP: c.TLP, Body: body,
+	}, at)
+}
+
+// Apply updates the state of the cases to which new entries from peers belong.
+func Apply(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, stored []federation.Entry,
+	at time.Time) error {
+	var ids []string
+	for _, e := range stored {
+		if id, isCase := e.Case(); isCase {
+			ids = append(ids, id)
+		}
+	}
+	for _, id := range sqldb.Distinct(ids) {
+		entries, err := CaseEntries(ctx, tx, id)
+		if err != nil {
+			return err
+		}
+		if _, err := saveCase(ctx, tx, head, own, entries, at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// EndOffers ends the offers of this site that a peer has not answered and will never answer.
+func EndOffers(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, at time.Time) error {
+	return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
+		var rows []Row
+		if err := tx.NewSelect().Model(&rows).Where("owner = ?", own).Where("offered_to = ?", peer).Order("id").
+			Scan(ctx); err != nil {
+			return err
+		}
+		for _, r := range rows {
+			entries, err := CaseEntries(ctx, tx, r.ID)
+			if err != nil {
+				return err
+			}
+			e, err := appendAnswer(ctx, tx, head, own, r.State.V, federation.EntryEnded,
+				string(peer)+" was removed from the mesh", at)
+			if err != nil {
+				return err
+			}
+			if _, err := saveCase(ctx, tx, head, own, append(entries, e), at); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

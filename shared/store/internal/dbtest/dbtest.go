@@ -1,0 +1,46 @@
+// Package dbtest runs the tests of the store on SQLite and on PostgreSQL, and has the data and the actions that the
+// tests of several packages share. A test gets a whole store, so that it can prepare its data through any part.
+package dbtest
+
+import (
+	"path/filepath"
+	"reflect"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
+)
+
+// Run runs each test with an empty database of each kind. The subtests have the names of the functions. Those on
+// PostgreSQL are long tests.
+func Run(t *testing.T, tests ...func(*testing.T, Fixture)) {
+	t.Parallel()
+	runAll := func(t *testing.T, create func(testing.TB) (dsn string)) {
+		t.Parallel()
+		for _, test := range tests {
+			t.Run(nameOf(test), func(t *testing.T) {
+				t.Parallel()
+				test(t, Fixture{create(t)})
+			})
+		}
+	}
+	t.Run("sqlite", func(t *testing.T) {
+		runAll(t, func(t testing.TB) string { return "sqlite:" + filepath.Join(t.TempDir(), "a dir", "50%?#ü.db") })
+	})
+	t.Run("postgres", func(t *testing.T) {
+		natstest.Long(t) // each test creates a database
+		runAll(t, postgrestest.Start)
+	})
+}
+
+func nameOf(f func(*testing.T, Fixture)) string {
+	full := runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name()
+	return full[strings.LastIndex(full, ".")+1:]
+}
+
+// DB returns the database of a store, for tests that need SQL or other limits.
+func DB(s *store.Store) *sqldb.DB { return sqldb.Unwrap(s.Database) }

@@ -1,0 +1,272 @@
+package indicatordb
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/stix"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// indicatorRow is the last state of an indicator.
+type indicatorRow struct {
+	bun.BaseModel `bun:"table:indicators,alias:i"`
+	ID            string            `bun:"id,pk"`
+	STIXID        string            `bun:"stix_id"` // see [stix.ID]
+	Site          federation.SiteID `bun:"site"`
+	Type          string            `bun:"type"`
+	Value         string            `bun:"value"`
+	Head          string            `bun:"head"`
+	Reason        string            `bun:"reason"`
+	List          string            `bun:"list"`
+	TLP           federation.TLP    `bun:"tlp"`
+	Person        string            `bun:"person"`
+	Verified      bool              `bun:"verified"`
+	Until         sqldb.Timestamp   `bun:"until"`
+	Withdrawn     bool              `bun:"withdrawn"`
+	CreatedAt     sqldb.Timestamp   `bun:"created_at"`
+	UpdatedAt     sqldb.Timestamp   `bun:"updated_at"`
+	AddedAt       sqldb.Timestamp   `bun:"added_at"`
+	Order         int64             `bun:"ord"`
+	EntryID       string            `bun:"entry_id"`
+	SearchAt      sqldb.Timestamp   `bun:"search_at"`
+	ReportedAt    sqldb.Timestamp   `bun:"reported_at"`
+	SeenAt        sqldb.Timestamp   `bun:"seen_at"`
+}
+
+// indicatorID returns the key of an indicator. Values are too long for an index.
+func indicatorID(site federation.SiteID, kind, value string) string {
+	return uuid.NewSHA1(uuid.Nil, []byte(string(site)+"\n"+kind+"\n"+value)).String()
+}
+
+func indicatorRowOf(i federation.Indicator) indicatorRow {
+	return indicatorRow{
+		ID: indicatorID(i.Site, i.Type, i.Value), Site: i.Site, Type: i.Type, Value: i.Value,
+		Head:   alertdb.IndexedPart(i.Value),
+		Reason: i.Reason, List: i.List, TLP: i.TLP, Person: i.Person, Verified: i.Verified, Until: sqldb.Stamp(i.Until),
+		Withdrawn: i.Withdrawn, CreatedAt: sqldb.Stamp(i.Created), UpdatedAt: sqldb.Stamp(i.Updated),
+	}
+}
+
+func (r indicatorRow) indicator() federation.Indicator {
+	return federation.Indicator{
+		Site: r.Site, Type: r.Type, Value: r.Value, Reason: r.Reason, List: r.List, TLP: r.TLP, Person: r.Person,
+		Verified: r.Verified, Until: r.Until.Time, Withdrawn: r.Withdrawn, Created: r.CreatedAt.Time,
+		Updated: r.UpdatedAt.Time, Added: r.AddedAt.Time, Sightings: []federation.Sighting{},
+	}
+}
+
+// isActive reports whether sites watch for the value at the given time.
+func (r indicatorRow) isActive(at time.Time) bool { return !r.Withdrawn && r.Until.After(at) }
+
+// AddIndicators adds indicators of this site to the site log and returns how many are new or changed. An import changes
+// no indicator that a person or another import maintains.
+func (s Tables) AddIndicators(ctx context.Context, own federation.SiteID, all []federation.Indicator,
+	at time.Time) (changed int, err error) {
+	err = s.db.Write(ctx, "adding indicators", func(ctx context.Context, tx bun.Tx) error {
+		return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
+			stored, err := readIndicators(ctx, tx, own, all)
+			if err != nil {
+				return err
+			}
+			var added, relabelled []federation.Indicator
+			for _, i := range all {
+				i.Site = own
+				r, ok := stored[indicatorID(own, i.Type, i.Value)]
+				if ok && r.isActive(at) {
+					isSame := r.Reason == i.Reason && r.List == i.List && r.TLP == i.TLP && r.Until.Equal(sqldb.Stamp(i.Until).Time)
+					if isSame || i.List != "" && r.List != i.List {
+						continue
+					}
+					if r.TLP.Shareable() && !i.TLP.Shareable() { // the peers do not get the new entry
+						relabelled = append(relabelled, r.indicator())
+					}
+				}
+				added = append(added, i)
+			}
+			changed = len(added)
+			if err := appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, relabelled, at); err != nil {
+				return err
+			}
+			return appendIndicators(ctx, tx, head, own, federation.EntryIndicator, added, at)
+		})
+	})
+	return changed, err
+}
+
+// WithdrawIndicators withdraws active indicators of this site. Only Type and Value of the parameter all are used. It
+// returns those that it has withdrawn.
+func (s Tables) WithdrawIndicators(ctx context.Context, own federation.SiteID, all []federation.Indicator,
+	at time.Time) (withdrawn []federation.Indicator, err error) {
+	err = s.db.Write(ctx, "withdrawing indicators", func(ctx context.Context, tx bun.Tx) error {
+		return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
+			stored, err := readIndicators(ctx, tx, own, all)
+			if err != nil {
+				return err
+			}
+			withdrawn = nil
+			for _, i := range all {
+				if r, ok := stored[indicatorID(own, i.Type, i.Value)]; ok && r.isActive(at) {
+					withdrawn = append(withdrawn, r.indicator())
+				}
+			}
+			return appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, withdrawn, at)
+		})
+	})
+	return withdrawn, err
+}
+
+// readIndicators returns the stored rows of the given indicators of a site, by their ID.
+func readIndicators(ctx context.Context, tx bun.IDB, site federation.SiteID,
+	all []federation.Indicator) (map[string]indicatorRow, error) {
+	ids := make([]string, len(all))
+	for n, i := range all {
+		ids[n] = indicatorID(site, i.Type, i.Value)
+	}
+	return indicatorsByID(ctx, tx, ids)
+}
+
+func indicatorsByID(ctx context.Context, tx bun.IDB, ids []string) (map[string]indicatorRow, error) {
+	stored := map[string]indicatorRow{}
+	for some := range slices.Chunk(sqldb.Distinct(ids), 1000) {
+		var rows []indicatorRow
+		if err := tx.NewSelect().Model(&rows).Where("id IN ?", bun.Tuple(some)).Scan(ctx); err != nil {
+			return nil, err
+		}
+		for _, r := range rows {
+			stored[r.ID] = r
+		}
+	}
+	return stored, nil
+}
+
+// appendIndicators writes entries of this site that add or withdraw indicators, and applies them.
+func appendIndicators(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID,
+	kind federation.EntryKind,
+	all []federation.Indicator, at time.Time) error {
+	bodies, labels := federation.PackIndicators(all)
+	var entries []federation.Entry
+	for i, b := range bodies {
+		body, err := federation.Marshal(b)
+		if err != nil {
+			return fmt.Errorf("encoding indicators: %w", err)
+		}
+		e := federation.Entry{Kind: kind, About: federation.AboutIndicators(own), TLP: labels[i], Body: body}
+		if e, err = logdb.Append(ctx, tx, head, own, e, at); err != nil {
+			return err
+		}
+		entries = append(entries, e)
+	}
+	return Apply(ctx, tx, head, own, entries, at)
+}
+
+// Apply updates the state of the indicators from new entries. The lock of the head makes the times
+// of the arrivals visible in their order.
+func Apply(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, entries []federation.Entry,
+	at time.Time) error {
+	var ids []string
+	for _, e := range entries {
+		for _, i := range e.Indicators() {
+			ids = append(ids, indicatorID(i.Site, i.Type, i.Value))
+		}
+	}
+	if len(ids) > 0 {
+		if err := applyChanges(ctx, tx, head, entries, ids, at); err != nil {
+			return err
+		}
+	}
+	return applySightings(ctx, tx, own, entries)
+}
+
+func applyChanges(ctx context.Context, tx bun.Tx, head *logdb.Head, entries []federation.Entry, ids []string,
+	at time.Time) error {
+	state, err := indicatorsByID(ctx, tx, ids)
+	if err != nil {
+		return err
+	}
+	isChanged := map[string]bool{}
+	for _, e := range entries {
+		for _, i := range e.Indicators() {
+			r := indicatorRowOf(i)
+			was, exists := state[r.ID]
+			if exists && cmp.Or(cmp.Compare(e.Order, was.Order), strings.Compare(e.ID, was.EntryID)) <= 0 {
+				continue // a later entry has arrived before
+			}
+			r.Order, r.EntryID = e.Order, e.ID
+			if exists {
+				r.ReportedAt, r.SeenAt = was.ReportedAt, was.SeenAt
+				if r.Withdrawn || !was.Withdrawn {
+					r.CreatedAt = was.CreatedAt
+				}
+			}
+			if r.UpdatedAt.Before(r.CreatedAt.Time) { // the clock of the site was set back
+				r.UpdatedAt = r.CreatedAt
+			}
+			r.STIXID = stix.ID(r.indicator())
+			state[r.ID], isChanged[r.ID] = r, true
+		}
+	}
+	var rows []indicatorRow
+	for _, id := range sqldb.Distinct(ids) {
+		if isChanged[id] {
+			r := state[id]
+			r.AddedAt = head.NextArrival(at)
+			rows = append(rows, r)
+		}
+	}
+	if err := sqldb.ReplaceAll(ctx, tx, rows, sqldb.ReplaceOn("id", "stix_id", "reason", "list", "tlp", "person",
+		"verified", "until", "withdrawn", "created_at", "updated_at",
+		"added_at", "ord", "entry_id", "search_at")); err != nil {
+		return err
+	}
+	for some := range slices.Chunk(rows, 1000) {
+		changed := make([]string, len(some))
+		for i, r := range some {
+			changed[i] = r.ID
+		}
+		_, err := tx.NewUpdate().Model((*indicatorRow)(nil)).Set("search_at = ?", sqldb.Stamp(at)).
+			Where("i.id IN ?", bun.Tuple(changed)).Where("NOT i.withdrawn").Where(isInOwnAlerts).Exec(ctx)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isInOwnAlerts is the condition that an alert of this site contains the value of the indicator i. As a search, it also
+// finds subtechniques and the full names of hosts.
+const isInOwnAlerts = `(EXISTS (SELECT 1 FROM alert_marks AS m WHERE m.head = i.head AND m.site = '') OR i.type IN ('technique', 'asset')
+	AND EXISTS (SELECT 1 FROM alert_marks AS m WHERE m.head >= i.head || '.' AND m.head < i.head || '/' AND m.site = ''))`
+
+// DeleteEndedIndicators deletes up to limit indicators that ended or were withdrawn before the given time.
+func (s Tables) DeleteEndedIndicators(ctx context.Context, before time.Time, limit int) (n int, err error) {
+	err = s.db.Write(ctx, "deleting ended indicators", func(ctx context.Context, tx bun.Tx) error {
+		if err := logdb.Lock(ctx, tx); err != nil {
+			return err
+		}
+		var ids []string
+		if err := tx.NewSelect().Model((*indicatorRow)(nil)).Column("id").
+			Where("until < ? OR withdrawn AND added_at < ?", sqldb.Stamp(before), sqldb.Stamp(before)).Limit(int64(limit)).
+			Scan(ctx, &ids); err != nil || len(ids) == 0 {
+			return err
+		}
+		if _, err := tx.NewDelete().Model((*sightingRow)(nil)).Where("indicator_id IN ?", bun.Tuple(ids)).
+			Exec(ctx); err != nil {
+			return err
+		}
+		n = len(ids)
+		_, err := tx.NewDelete().Model((*indicatorRow)(nil)).Where("id IN ?", bun.Tuple(ids)).Exec(ctx)
+		return err
+	})
+	return n, err
+}

@@ -1,0 +1,5 @@
+package intake
+
+// The tests are in another package, because they use the whole store. They need these names.
+
+const MinCopyRows = minCopyRows

@@ -1,0 +1,242 @@
+package intake
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/mutedb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// NewRecord is a record from a sensor or client that is yet to be stored; see [federation.Record].
+type NewRecord struct {
+	Record federation.Record
+	// Share returns the messages about the alert for the peers whose gates admit it. If Share is nil, the alert is not
+	// shared.
+	Share ShareFunc
+	// Audit is the audit record of the request, or nil. The store adds the HTTP status to it: 201 for a new alert, 200
+	// for an existing alert, or 204 if the sensor record belongs to no alert. For a new alert it also adds the alert
+	// ID.
+	Audit *access.Entry
+}
+
+// ShareFunc returns the messages that send one version of an alert to the peers.
+type ShareFunc func(federation.Gates, federation.Alert) ([]outboxdb.Outgoing, error)
+
+// StoredRecord is the result of storing a [NewRecord].
+type StoredRecord struct {
+	Outcome federation.Outcome
+	Alert   federation.Alert // alert as it is stored; its ID is empty if the sensor record belongs to no alert
+	Shared  bool             // set if the alert is new and is sent to peers
+}
+
+// StoredRecords is the result of [Tables.RaiseAlerts].
+type StoredRecords struct {
+	Records []StoredRecord   // one result per sensor record, in the order of the request
+	Gates   federation.Gates // outbound gates that decided whether the alerts are shared
+}
+
+// RaiseAlert stores one local alert with the given messages, without an event or an audit record. created is false if
+// an open alert with the same key exists.
+func (s Tables) RaiseAlert(ctx context.Context, a federation.Alert,
+	out []outboxdb.Outgoing) (stored federation.Alert, created bool, err error) {
+	share := func(federation.Gates, federation.Alert) ([]outboxdb.Outgoing, error) { return out, nil }
+	result, err := s.RaiseAlerts(ctx, "", federation.Gate{}, []NewRecord{
+		{Record: federation.Record{Alert: a}, Share: share},
+	})
+	if err != nil {
+		return federation.Alert{}, false, err
+	}
+	return result.Records[0].Alert, result.Records[0].Outcome == federation.Created, nil
+}
+
+// RaiseAlerts stores sensor records in one transaction, as new alerts or as occurrences of existing alerts. The
+// transaction also contains the messages for the peers, the events about new and changed alerts, and the audit records.
+// The severity and mute rules of the policy in force and the mute rules of the site apply to each record first.
+//
+// The parameter own is the site that raises the alerts. If it is empty, no event is written. The parameter gate is the
+// default gate, which applies to peers without a gate of their own.
+func (s Tables) RaiseAlerts(ctx context.Context, own federation.SiteID, gate federation.Gate,
+	all []NewRecord) (stored StoredRecords, err error) {
+	if len(all) == 0 {
+		return StoredRecords{}, nil
+	}
+	isAudited := slices.ContainsFunc(all, func(r NewRecord) bool { return r.Audit != nil })
+	err = s.db.Piped(ctx, "storing "+countAlerts(len(all)), func(ctx context.Context, p *sqldb.Pipe) error {
+		p.LockNewRecords()
+		gates := policydb.AddGatesQuery(p, own, federation.Outbound)
+		policy := s.inForce.AddQuery(p)
+		mutes := mutedb.AddActiveQuery(p, all[0].Record.CreatedAt)
+		var head *access.Head
+		if isAudited {
+			head = sqldb.LockAudit(p)
+		}
+		tx, err := p.Flush(ctx)
+		if err != nil {
+			return err
+		}
+		stored = StoredRecords{
+			Records: make([]StoredRecord, len(all)),
+			Gates:   policydb.GatesIn(*gates, federation.Outbound, gate, (*policy).Gate()),
+		}
+		all := muteRecords(rateRecords(all, *policy), *mutes)
+		batch, err := readBatch(ctx, tx, all)
+		if err != nil {
+			return err
+		}
+		at := all[0].Record.CreatedAt
+		belongs := make([]*batchAlert, len(all)) // the alert of each record, or nil
+		for i, r := range all {
+			belongs[i], stored.Records[i].Outcome = batch.add(i, r.Record)
+		}
+		changed := batch.changed()
+		out, err := batch.messages(ctx, stored.Gates, own, all, changed, at)
+		if err != nil {
+			return err
+		}
+		if err := batch.save(p, changed); err != nil {
+			return err
+		}
+		countMuted(p, changed)
+		for _, a := range changed {
+			if a.stored != nil {
+				if err := logdb.OfferTimeline(ctx, p, a.stored.Alert(), a.Alert); err != nil {
+					return err
+				}
+			}
+		}
+		if err := outboxdb.Add(p, out); err != nil {
+			return err
+		}
+		var audit []access.Entry
+		for i, r := range all {
+			result := &stored.Records[i]
+			if a := belongs[i]; a != nil {
+				result.Alert, result.Shared = a.Alert, a.shared
+			}
+			if r.Audit != nil {
+				audit = append(audit, auditResult(*r.Audit, *result))
+			}
+		}
+		if !isAudited {
+			return nil
+		}
+		return sqldb.AppendRecords(p, *head, audit)
+	})
+	if err != nil {
+		return StoredRecords{}, err
+	}
+	return stored, nil
+}
+
+// auditResult returns the audit record of a request to raise an alert, after adding the HTTP status.
+func auditResult(record access.Entry, stored StoredRecord) access.Entry {
+	switch {
+	case stored.Outcome == federation.Created:
+		record.Result, record.Target = http.StatusCreated, record.Target+"/"+stored.Alert.ID
+	case stored.Alert.ID == "":
+		record.Result = http.StatusNoContent
+	default:
+		record.Result = http.StatusOK
+	}
+	return record
+}
+
+// ShareDueAlerts creates the next version of each alert for which one is due. This is the case if the alert has
+// changed, or has many more records than its last version reports. It handles at most limit alerts and returns how many
+// it handled.
+func (s Tables) ShareDueAlerts(ctx context.Context, own federation.SiteID, gate federation.Gate, at time.Time,
+	limit int, share ShareFunc) (n int, err error) {
+	err = s.db.Piped(ctx, "creating versions of alerts", func(ctx context.Context, p *sqldb.Pipe) error {
+		stored, policy := policydb.AddGatesQuery(p, own, federation.Outbound), s.inForce.AddQuery(p)
+		tx, err := p.Flush(ctx)
+		if err != nil {
+			return err
+		}
+		gates := policydb.GatesIn(*stored, federation.Outbound, gate, (*policy).Gate())
+		var rows []alertdb.Row
+		q := tx.NewSelect().Model(&rows).Where("share_at <= ?", sqldb.Stamp(at)).Order("share_at").Limit(int64(limit))
+		if err := sqldb.ForUpdateSkipping(q).Scan(ctx); err != nil {
+			return err
+		}
+		n = len(rows)
+		for i := range rows {
+			a, isDue := rows[i].Alert().NextVersion(at)
+			if !isDue {
+				continue
+			}
+			messages, err := share(gates, a)
+			if err != nil {
+				return err
+			}
+			if err := logdb.OfferTimeline(ctx, p, rows[i].Alert(), a); err != nil {
+				return err
+			}
+			rows[i] = alertdb.RowOf(a)
+			if err := outboxdb.Add(p, outboxdb.Rows(ctx, at, messages)); err != nil {
+				return err
+			}
+		}
+		return alertdb.SaveVersions(p, rows)
+	})
+	return n, err
+}
+
+func countAlerts(n int) string {
+	if n == 1 {
+		return "the alert"
+	}
+	return strconv.Itoa(n) + " alerts"
+}
+
+// muteRecords returns the records after muting those that match a rule. It does not change all.
+func muteRecords(all []NewRecord, rules []federation.MuteRule) []NewRecord {
+	if len(rules) == 0 {
+		return all
+	}
+	matchers := federation.NewMuteRules(rules)
+	all = slices.Clone(all)
+	for i, r := range all {
+		all[i].Record.Alert = r.Record.Mute(matchers.Match(r.Record.Alert), false)
+	}
+	return all
+}
+
+// countMuted queues the statements that add the new alerts to the numbers of their mute rules.
+func countMuted(p *sqldb.Pipe, changed []*batchAlert) {
+	hidden := map[string]int{}
+	for _, a := range changed {
+		if a.stored == nil && a.IsMuted() {
+			hidden[a.MutedBy]++
+		}
+	}
+	mutedb.AddHidden(p, hidden)
+}
+
+// rateRecords returns the records with the severities that the policy sets. It does not change all.
+func rateRecords(all []NewRecord, rules *policydb.Rules) []NewRecord {
+	if rules == nil {
+		return all
+	}
+	isCopy := false
+	for i, r := range all {
+		s := rules.Rate(r.Record.Alert)
+		if s == r.Record.Severity {
+			continue
+		}
+		if !isCopy {
+			all, isCopy = slices.Clone(all), true
+		}
+		all[i].Record.Alert = r.Record.WithSeverity(s)
+	}
+	return all
+}

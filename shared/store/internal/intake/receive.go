@@ -1,0 +1,193 @@
+package intake
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// Arrival says what happened to an alert that arrived from a peer.
+type Arrival int
+
+// The values of [Arrival].
+const (
+	Replayed Arrival = iota // this version or a newer version was already stored
+	Stored                  // the alert is new
+	Updated                 // an older version was already stored and has been replaced
+)
+
+// ReceivedAlert is a new or updated alert from a peer, in the form in which it is stored.
+type ReceivedAlert struct {
+	Alert   federation.Alert
+	Arrival Arrival // Stored or Updated
+}
+
+// ReceiveAlerts stores alerts from peers in one transaction. It inserts new alerts together and applies newer versions
+// by the rules of [federation.Alert.Supersede]. If alerts contains several versions of one alert, only the newest is
+// stored, and the others are reported as Replayed. There is one result per alert, in the same order.
+//
+// The parameter messages is a function that returns the messages about the new and updated alerts. It may be nil. The
+// transaction also stores the list of rejected alerts. If an accepted alert was rejected earlier, the earlier rejection
+// is deleted.
+func (s Tables) ReceiveAlerts(ctx context.Context, alerts []federation.Alert,
+	messages func([]ReceivedAlert) []outboxdb.Outgoing, rejected ...deliverydb.RejectedAlert) (arrivals []Arrival,
+	err error) {
+	if len(alerts)+len(rejected) == 0 {
+		return []Arrival{}, nil
+	}
+	const doing = "storing alerts from peers"
+	var at time.Time
+	if len(alerts) > 0 {
+		at = alerts[0].UpdatedAt
+	} else {
+		at = rejected[0].At
+	}
+	receive := func(fresh storeNewFunc) error {
+		return s.db.Piped(ctx, doing, func(ctx context.Context, p *sqldb.Pipe) (err error) {
+			if len(rejected) > 0 {
+				tx, err := p.Flush(ctx)
+				if err == nil {
+					err = deliverydb.SaveRejected(ctx, tx, rejected)
+				}
+				if err != nil {
+					return err
+				}
+			}
+			var arrived []ReceivedAlert
+			if arrivals, arrived, err = storeReceived(ctx, p, alerts, fresh); err != nil || messages == nil {
+				return err
+			}
+			out := messages(arrived)
+			if err := outboxdb.DeleteWithdrawn(ctx, p, out); err != nil {
+				return err
+			}
+			return outboxdb.Add(p, outboxdb.Rows(ctx, at, out))
+		})
+	}
+	if err := s.copyOrInsert(len(alerts), receive); err != nil {
+		return nil, err
+	}
+	return arrivals, nil
+}
+
+// copyOrInsert calls receive with a function that stores new alerts. This function uses COPY if that is faster for n
+// alerts. If another transaction stores one of the alerts at the same time, copyOrInsert calls receive again with a
+// function that uses INSERT.
+func (s Tables) copyOrInsert(n int, receive func(storeNewFunc) error) error {
+	if s.db.Dialect.SupportsCopy && n >= minCopyRows {
+		if err := receive(alertdb.CopyNew); err == nil || !sqldb.IsConflict(err) {
+			return err
+		}
+	}
+	return receive(alertdb.InsertNew)
+}
+
+// storeReceived stores alerts for [Tables.ReceiveAlerts]. It stores new alerts with the function fresh. The result
+// arrivals has one value per alert. The result arrived contains only the new and updated alerts, in the same order.
+func storeReceived(ctx context.Context, p *sqldb.Pipe, alerts []federation.Alert,
+	fresh storeNewFunc) (arrivals []Arrival, arrived []ReceivedAlert, err error) {
+	arrivals = make([]Arrival, len(alerts))
+	if len(alerts) == 0 {
+		return arrivals, nil, nil
+	}
+	newest := make(map[string]int, len(alerts)) // dedup hash to index in alerts
+	for i, a := range alerts {
+		if j, double := newest[a.DedupHash]; !double || a.Version > alerts[j].Version {
+			newest[a.DedupHash] = i
+		}
+	}
+	rows := make([]alertdb.Row, 0, len(newest))
+	for i, a := range alerts {
+		if newest[a.DedupHash] == i {
+			rows = append(rows, alertdb.RowOf(a))
+		}
+	}
+	sortByOrigin(rows)
+	var later []int // indexes of the alerts that may update a stored one; a first version cannot
+	for _, r := range rows {
+		if r.Version > 1 {
+			later = append(later, newest[r.DedupHash])
+		}
+	}
+	deliverydb.DeleteRejections(p, alerts)
+	// A retracted alert has no content, so it is not stored as a new one.
+	stored, err := fresh(ctx, p, slices.DeleteFunc(rows, func(r alertdb.Row) bool { return !r.RetractedAt.IsZero() }))
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, r := range stored {
+		arrivals[newest[r.DedupHash]] = Stored
+	}
+	updates := map[int]federation.Alert{} // updated alerts as they are stored, by index in alerts
+	for _, i := range later {
+		if arrivals[i] == Stored {
+			continue
+		}
+		a := alerts[i]
+		updated, err := supersede(ctx, p, &a)
+		if err != nil {
+			return nil, nil, err
+		}
+		if updated {
+			arrivals[i], updates[i] = Updated, a
+		}
+	}
+	arrived = make([]ReceivedAlert, 0, len(alerts))
+	for i, arrival := range arrivals {
+		switch arrival {
+		case Stored:
+			arrived = append(arrived, ReceivedAlert{alerts[i], arrival})
+		case Updated:
+			arrived = append(arrived, ReceivedAlert{updates[i], arrival})
+		case Replayed:
+		}
+	}
+	return arrivals, arrived, nil
+}
+
+// sortByOrigin sorts alerts from peers by origin and ID. All transactions lock the alerts in this order, which prevents
+// deadlocks. It is close to the order in which the alerts were raised, and so to the order of most indexes.
+func sortByOrigin(rows []alertdb.Row) {
+	slices.SortFunc(rows, func(a, b alertdb.Row) int {
+		return cmp.Or(cmp.Compare(*a.OriginSite, *b.OriginSite), strings.Compare(*a.OriginAlertID, *b.OriginAlertID))
+	})
+}
+
+// storeNewFunc stores those of the given alerts that are not stored yet, with their search marks, and returns them. It
+// may overwrite rows.
+type storeNewFunc func(ctx context.Context, p *sqldb.Pipe, rows []alertdb.Row) (stored []alertdb.Row, err error)
+
+// minCopyRows is the smallest number of alerts for which COPY is faster than INSERT.
+const minCopyRows = 50
+
+// supersede replaces a stored alert by a version from its origin if that version is newer, and reports whether it did.
+// If so, it also overwrites next with the alert as it is stored.
+func supersede(ctx context.Context, p *sqldb.Pipe, next *federation.Alert) (bool, error) {
+	tx, err := p.Flush(ctx)
+	if err != nil {
+		return false, err
+	}
+	var row alertdb.Row
+	if err := sqldb.ForUpdate(tx.NewSelect().Model(&row).Where("dedup_hash = ?", next.DedupHash)).
+		Scan(ctx); errors.Is(err, sql.ErrNoRows) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	a, newer := row.Alert().Supersede(*next)
+	if !newer {
+		return false, nil
+	}
+	*next = a
+	return true, alertdb.Replace(ctx, tx, p, row, a, a.UpdatedAt)
+}

@@ -1,0 +1,96 @@
+package intake
+
+import (
+	"context"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// RecoverAlerts stores local alerts that a peer has returned, by the rules of [federation.Alert.Recover]. It returns
+// how many of them were missing or changed. The transaction also contains the events about these alerts. The parameter
+// own is this site.
+//
+// No messages for the peers are needed, because reconciliation sends each peer the versions that it lacks.
+func (s Tables) RecoverAlerts(ctx context.Context, own federation.SiteID, returned []federation.Record,
+	at time.Time) (n int, err error) {
+	if len(returned) == 0 {
+		return 0, nil
+	}
+	ids := make([]string, len(returned))
+	for i, r := range returned {
+		ids[i] = r.Alert.ID
+	}
+	err = s.db.Piped(ctx, "recovering "+countAlerts(len(returned)), func(ctx context.Context, p *sqldb.Pipe) error {
+		p.LockNewRecords() // a record may arrive at the same time
+		tx, err := p.Flush(ctx)
+		if err != nil {
+			return err
+		}
+		var rows []alertdb.Row
+		if err := sqldb.ForUpdate(tx.NewSelect().Model(&rows).Where("id IN ?", bun.Tuple(ids)).Order("id")).
+			Scan(ctx); err != nil {
+			return err
+		}
+		stored := make(map[string]alertdb.Row, len(rows))
+		for _, r := range rows {
+			stored[r.ID] = r
+		}
+		n = 0
+		var events []outboxdb.Outgoing
+		for _, r := range returned {
+			row, isStored := stored[r.Alert.ID]
+			alert, isChanged := r.Alert, true
+			if isStored {
+				alert, isChanged = row.Alert().Recover(r.Alert)
+			}
+			if !isChanged {
+				continue
+			}
+			n++
+			if isStored {
+				err = updateRecovered(ctx, p, row, alert, at)
+				events = append(events,
+					outboxdb.EventMessage(own, federation.Event{Kind: federation.AlertUpdated, At: at, Alert: &alert}, alert.ID))
+			} else {
+				if err = alertdb.InsertRecovered(p, r, at); err == nil { // peers may have returned notes about the alert before
+					err = logdb.OfferTimeline(ctx, p, federation.Alert{}, alert)
+				}
+				events = append(events, outboxdb.StoredMessages(own, at, []federation.Alert{alert})...)
+			}
+			if err != nil {
+				return err
+			}
+			stored[alert.ID] = alertdb.RowOf(alert) // the peer may return an alert twice
+		}
+		return outboxdb.Add(p, outboxdb.Rows(ctx, at, events))
+	})
+	if err != nil {
+		return 0, err
+	}
+	return n, nil
+}
+
+// updateRecovered replaces a stored alert by the version that a peer has returned.
+func updateRecovered(ctx context.Context, p *sqldb.Pipe, before alertdb.Row, after federation.Alert,
+	at time.Time) error {
+	tx, err := p.Flush(ctx)
+	if err != nil {
+		return err
+	}
+	if err := alertdb.Replace(ctx, tx, p, before, after, at); err != nil {
+		return err
+	}
+	if after.Withheld() {
+		if err := outboxdb.DeleteUnpublished(ctx, tx, after.ID, after.Version); err != nil {
+			return err
+		}
+	}
+	return logdb.OfferTimeline(ctx, p, before.Alert(), after)
+}

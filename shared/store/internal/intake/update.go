@@ -1,0 +1,88 @@
+package intake
+
+import (
+	"context"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// UpdateAlert changes an alert by the rules of [federation.Alert.Apply] and returns the changed alert. If the change
+// has no effect, nothing is written. If the alert may no longer leave this site, its unpublished older versions are
+// deleted from the outbox.
+//
+// The parameter own is the site that changes the alert. If it is not empty, a new status is also added to the timeline
+// of the alert.
+//
+// The parameter out is a function that gets the alert before and after the change and returns messages. These messages
+// are added to the outbox in the same transaction. The function may be nil.
+func (s Tables) UpdateAlert(ctx context.Context, own federation.SiteID, id string,
+	patch federation.AlertPatch, at time.Time,
+	out func(before, after federation.Alert) ([]outboxdb.Outgoing, error)) (federation.Alert, error) {
+	var after federation.Alert
+	err := s.db.Piped(ctx, "changing the alert "+id, func(ctx context.Context, p *sqldb.Pipe) error {
+		tx, err := p.Flush(ctx)
+		if err != nil {
+			return err
+		}
+		row, err := alertdb.Lock(ctx, tx, id)
+		if err != nil {
+			return err
+		}
+		before := row.Alert()
+		if after, err = before.Apply(patch, at); err != nil {
+			return err
+		}
+		isReason := own != "" && patch.Status != "" && strings.TrimSpace(patch.Reason) != ""
+		if reflect.DeepEqual(after, before) {
+			if isReason { // the person adds a reason to the status that the alert already has
+				_, err = logdb.AppendAboutAlert(ctx, tx, own, after, statusEntry(before, after, patch), at)
+			}
+			return err
+		}
+		if err := alertdb.Replace(ctx, tx, p, row, after, at); err != nil {
+			return err
+		}
+		if tx, err = p.Flush(ctx); err != nil {
+			return err
+		}
+		if err := logdb.ShareEntries(ctx, tx, before, after); err != nil {
+			return err
+		}
+		if after.Status != before.Status && own != "" || isReason {
+			if _, err := logdb.AppendAboutAlert(ctx, tx, own, after, statusEntry(before, after, patch), at); err != nil {
+				return err
+			}
+		}
+		if out == nil {
+			return nil
+		}
+		if after.Origin == nil && after.Withheld() {
+			if err := outboxdb.DeleteUnpublished(ctx, tx, after.ID, after.Version); err != nil {
+				return err
+			}
+		}
+		messages, err := out(before, after)
+		if err != nil {
+			return err
+		}
+		return outboxdb.Add(p, outboxdb.Rows(ctx, at, messages))
+	})
+	if err != nil {
+		return federation.Alert{}, err
+	}
+	return alertdb.RowOf(after).Alert(), nil // with the times as they are stored
+}
+
+// statusEntry returns the entry about a change of the status.
+func statusEntry(before, after federation.Alert, patch federation.AlertPatch) logdb.NewEntry {
+	return logdb.NewEntry{Kind: federation.EntryStatus, Body: federation.StatusBody{
+		From: before.Status, To: after.Status, Reason: strings.TrimSpace(patch.Reason),
+	}}
+}

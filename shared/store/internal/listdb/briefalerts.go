@@ -1,0 +1,29 @@
+package listdb
+
+import (
+	"context"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// BriefAlerts returns the alerts with the given IDs that have one of the severities, without their raw logs.
+func (s Tables) BriefAlerts(ctx context.Context, ids []string,
+	severities []federation.Severity) ([]federation.Alert, error) {
+	if len(ids) == 0 || len(severities) == 0 {
+		return nil, nil
+	}
+	var rows []alertdb.Row
+	if err := s.db.Reader.NewSelect().Model(&rows).ExcludeColumn("raw_log").Where("id IN ?", bun.Tuple(ids)).
+		Where("severity IN ?", bun.Tuple(severities)).Order("created_at", "id").Scan(ctx); err != nil {
+		return nil, sqldb.Failed("reading alerts", err)
+	}
+	alerts := make([]federation.Alert, len(rows))
+	for i, r := range rows {
+		alerts[i] = r.Alert().Brief()
+	}
+	return alerts, nil
+}

@@ -1,0 +1,44 @@
+package listdb
+
+import (
+	"context"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// EachLocal calls f for those of the next local alerts that fulfil a condition, newest first. It examines at most limit
+// alerts after the position from. The result end is the position of the last one, or zero if there are no older alerts.
+// The alerts have only the fields that a rule or a gate compares, and those that a list of alerts shows.
+func EachLocal(ctx context.Context, db *sqldb.DB, from federation.Cursor, limit int, condition string,
+	f func(federation.Alert)) (end federation.Cursor, err error) {
+	err = db.Read(ctx, "comparing alerts with rules", func(ctx context.Context, tx bun.Tx) error {
+		next := func(q *bun.SelectQuery) *bun.SelectQuery {
+			return NewestFirst(InRange(q, federation.AlertQuery{After: from})).Where("origin_site IS NULL")
+		}
+		var last []position
+		if err := next(selectPositions(tx)).Offset(int64(limit-1)).Limit(1).Scan(ctx, &last); err != nil {
+			return err
+		}
+		var rows []alertdb.Row
+		q := next(tx.NewSelect().Model(&rows).
+			Column("id", "source", "title", "affected_assets", "iocs", "occurrences", "assets_total", "tracking",
+				"created_at", "severity", "status", "retracted_at", "retraction", "tlp", "muted_by", "shared_severity")).
+			Where(condition)
+		if len(last) > 0 {
+			end = last[0].cursor()
+			q = q.Where("(created_at, id) >= (?, ?)", sqldb.Stamp(end.At), end.ID)
+		}
+		if err := q.Scan(ctx); err != nil {
+			return err
+		}
+		for _, r := range rows {
+			f(r.Alert())
+		}
+		return nil
+	})
+	return end, err
+}

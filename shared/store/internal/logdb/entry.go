@@ -1,0 +1,248 @@
+package logdb
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// Row is a stored entry of the site log.
+type Row struct {
+	bun.BaseModel `bun:"table:site_log,alias:sl"`
+	ID            string               `bun:"id,pk"`
+	Position      int64                `bun:"position"`
+	Site          federation.SiteID    `bun:"site"`
+	Kind          federation.EntryKind `bun:"kind"`
+	About         string               `bun:"about"`
+	AboutSite     federation.SiteID    `bun:"about_site"`
+	AboutID       string               `bun:"about_id"`
+	Order         int64                `bun:"ord"`
+	At            sqldb.Timestamp      `bun:"at"`
+	Person        string               `bun:"person"`
+	Verified      bool                 `bun:"verified"`
+	TLP           federation.TLP       `bun:"tlp"`
+	Body          string               `bun:"body"`
+	Key           string               `bun:"key"`
+	Signature     string               `bun:"signature"`
+	// StrayAt is when the entry was stored if its alert was not stored yet, when the last indicator in the entry ends, or
+	// when a newer policy has replaced the one in the entry. See also [indicatordb.ReplacedUntil].
+	StrayAt sqldb.Timestamp `bun:"stray_at"`
+}
+
+// RowOf returns the row that stores an entry at the site own. It has no position yet.
+func RowOf(own federation.SiteID, e federation.Entry) Row {
+	r := Row{
+		ID: e.ID, Site: e.Site, Kind: e.Kind, About: e.About, AboutID: e.About, Order: e.Order,
+		At: sqldb.Stamp(e.At), Person: e.Person, Verified: e.Verified, TLP: e.TLP, Body: string(e.Body), Key: e.Key,
+		Signature: e.Signature,
+	}
+	if origin, id, ok := e.Alert(); ok {
+		if r.AboutID = id; origin != own {
+			r.AboutSite = origin
+		}
+	} else if author, ok := e.IndicatorAuthor(); ok && author != own {
+		r.AboutSite = author
+	}
+	return r
+}
+
+// Entry returns the entry that the row stores.
+func (r Row) Entry() federation.Entry {
+	return federation.Entry{
+		ID: r.ID, Site: r.Site, Kind: r.Kind, About: r.About, Order: r.Order, At: r.At.Time, Person: r.Person,
+		Verified: r.Verified, TLP: r.TLP, Body: json.RawMessage(r.Body), Key: r.Key, Signature: r.Signature,
+	}
+}
+
+// NewEntry is an entry that a person at this site writes about a stored alert or a case.
+type NewEntry struct {
+	ID   string // a new UUID, or empty. If an entry with this ID exists, it is not added again.
+	Kind federation.EntryKind
+	Body any // is encoded as JSON
+	// ThisSiteOnly keeps the entry at this site. Entries about an alert that must not leave its site never leave it
+	// either.
+	ThisSiteOnly bool
+	// TLP is the label of a new case, in the entry that opens it. Other entries have the label of their alert or case.
+	TLP federation.TLP
+}
+
+// AppendEntry adds an entry about an alert to the site log. The parameter alertID is the ID of the alert at this site.
+// The body can depend on the existing entries about the alert. The author is the person whose request ctx serves.
+func (s Tables) AppendEntry(ctx context.Context, own federation.SiteID, alertID string, at time.Time,
+	create func(existing []federation.Entry) (NewEntry, error)) (e federation.Entry, err error) {
+	err = s.db.Write(ctx, "writing to the timeline of the alert "+alertID, func(ctx context.Context, tx bun.Tx) error {
+		row, err := alertdb.Lock(ctx, tx, alertID)
+		if err != nil {
+			return err
+		}
+		alert := row.Alert()
+		existing, err := EntriesAbout(ctx, tx, federation.AboutOf(own, alert))
+		if err != nil {
+			return err
+		}
+		n, err := create(existing)
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(existing, func(e federation.Entry) bool { return e.ID == n.ID }); i >= 0 {
+			e = existing[i]
+			return nil
+		}
+		if e, err = AppendAboutAlert(ctx, tx, own, alert, n, at); err != nil {
+			return err
+		}
+		event := federation.Event{Kind: federation.AlertUpdated, At: e.At, Alert: &alert}
+		return outboxdb.Enqueue(ctx, tx, at, outboxdb.EventMessage(own, event, alertID, e.ID))
+	})
+	return e, err
+}
+
+// AppendAboutAlert adds an entry about an alert within a transaction that has locked the alert.
+func AppendAboutAlert(ctx context.Context, tx bun.IDB, own federation.SiteID, a federation.Alert, n NewEntry,
+	at time.Time) (federation.Entry, error) {
+	body, err := federation.Marshal(n.Body)
+	if err != nil {
+		return federation.Entry{}, fmt.Errorf("encoding an entry: %w", err)
+	}
+	e := federation.Entry{
+		ID: strings.ToLower(n.ID), Kind: n.Kind, About: federation.AboutOf(own, a), TLP: a.TLP.OrDefault(), Body: body,
+	}
+	if n.ThisSiteOnly && e.TLP.Shareable() {
+		e.TLP = federation.TLPAmberStrict
+	}
+	err = WithHead(ctx, tx, func(head *Head) (err error) {
+		e, err = Append(ctx, tx, head, own, e, at)
+		return err
+	})
+	return e, err
+}
+
+// Append stores an entry that a person or a function at this site writes, and sets the fields that identify and sort
+// it. The head comes from [WithHead].
+func Append(ctx context.Context, tx bun.IDB, head *Head, own federation.SiteID, e federation.Entry,
+	at time.Time) (federation.Entry, error) {
+	if e.ID == "" {
+		id, err := uuid.NewV7()
+		if err != nil {
+			return federation.Entry{}, fmt.Errorf("creating the ID of an entry: %w", err)
+		}
+		e.ID = id.String()
+	}
+	person := access.PersonOf(ctx)
+	e.Site, e.At, e.Person, e.Verified = own, sqldb.Stamp(at).Time, person.Name, person.Verified
+	row := RowOf(own, e)
+	if err := tx.NewSelect().Model((*Row)(nil)).ColumnExpr("COALESCE(MAX(ord), 0) + 1").Where("about_id = ?", row.AboutID).
+		Where("about = ?", row.About).Scan(ctx, &row.Order); err != nil {
+		return federation.Entry{}, err
+	}
+	e.Order = row.Order
+	if err := e.Validate(); err != nil {
+		return federation.Entry{}, err
+	}
+	if e.TLP.Shareable() {
+		row.Position = head.NextPosition()
+	}
+	if _, isIndicator := e.IndicatorAuthor(); isIndicator {
+		row.StrayAt = StrayTime(e, at)
+	}
+	if err := useFiles(ctx, tx, e, at); err != nil {
+		return federation.Entry{}, err
+	}
+	if _, err := tx.NewInsert().Model(&row).Exec(ctx); err != nil {
+		return federation.Entry{}, err
+	}
+	return e, nameFiles(ctx, tx, e)
+}
+
+// EntriesAbout returns the entries of a timeline in their order.
+func EntriesAbout(ctx context.Context, tx bun.IDB, about string) ([]federation.Entry, error) {
+	_, id, isAlert := federation.Entry{About: about}.Alert()
+	if !isAlert {
+		id = about
+	}
+	var rows []Row
+	err := tx.NewSelect().Model(&rows).Where("about_id = ?", id).Where("about = ?", about).
+		Order("ord", "site", "id").Scan(ctx)
+	entries := make([]federation.Entry, len(rows))
+	for i, r := range rows {
+		entries[i] = r.Entry()
+	}
+	return entries, err
+}
+
+// EntriesAbout returns the entries of a timeline in their order; see [federation.AboutAlert].
+func (s Tables) EntriesAbout(ctx context.Context, about string) ([]federation.Entry, error) {
+	entries, err := EntriesAbout(ctx, s.db.Reader, about)
+	return entries, sqldb.Failed("reading a timeline", err)
+}
+
+// OwnersOf returns the present owners of alerts, by the ID of the alert at this site. Alerts without an owner are
+// omitted.
+func (s Tables) OwnersOf(ctx context.Context, own federation.SiteID,
+	alerts []federation.Alert) (map[string][]federation.Owner, error) {
+	owners := map[string][]federation.Owner{}
+	if len(alerts) == 0 {
+		return owners, nil
+	}
+	local := map[string]string{} // ID at this site by [federation.Entry.About]
+	ids := make([]string, len(alerts))
+	for i, a := range alerts {
+		local[federation.AboutOf(own, a)] = a.ID
+		if ids[i] = a.ID; a.Origin != nil {
+			ids[i] = a.Origin.AlertID
+		}
+	}
+	var rows []Row
+	if err := s.db.Reader.NewSelect().Model(&rows).Where("about_id IN ?", bun.Tuple(ids)).
+		Where("kind = ?", federation.EntryOwner).Order("ord", "site", "id").Scan(ctx); err != nil {
+		return nil, sqldb.Failed("reading the owners of alerts", err)
+	}
+	entries := map[string][]federation.Entry{}
+	for _, r := range rows {
+		if id, ok := local[r.About]; ok {
+			entries[id] = append(entries[id], r.Entry())
+		}
+	}
+	for id, about := range entries {
+		if o := federation.Owners(about); len(o) > 0 {
+			owners[id] = o
+		}
+	}
+	return owners, nil
+}
+
+// Insert stores entries from peers, and which files they name.
+func Insert(ctx context.Context, tx bun.Tx, rows []Row) error {
+	if err := sqldb.InsertAll(ctx, tx, rows, false, "", nil); err != nil {
+		return err
+	}
+	entries := make([]federation.Entry, len(rows))
+	for i, r := range rows {
+		entries[i] = r.Entry()
+	}
+	return nameFiles(ctx, tx, entries...)
+}
+
+// SaveSignature stores the key and the signature of an existing entry.
+func SaveSignature(ctx context.Context, tx bun.Tx, e federation.Entry) error {
+	row := Row{ID: e.ID, Key: e.Key, Signature: e.Signature}
+	_, err := tx.NewUpdate().Model(&row).Column("key", "signature").WherePK().Exec(ctx)
+	return err
+}
+
+// AboutCase adds the condition that entries are about a case.
+func AboutCase(q *bun.SelectQuery, id string) *bun.SelectQuery {
+	return q.Where("about_id = ?", federation.AboutCase(id)).Where("about = ?", federation.AboutCase(id))
+}

@@ -1,0 +1,12 @@
+// Package logsync decides which entries and files a peer may read, stores the entries of peers, and deletes entries
+// that have no use. It owns no table. Its transactions join the site log, indicators, cases and the policy.
+// docs/site-log.md describes the protocol.
+package logsync
+
+import "github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+
+// Tables has the operations of this package. Other programs use it as store.LogSyncTables.
+type Tables struct{ db *sqldb.DB }
+
+// New returns the operations in db.
+func New(db *sqldb.DB) Tables { return Tables{db} }

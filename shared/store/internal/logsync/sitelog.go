@@ -1,0 +1,300 @@
+package logsync
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/indicatordb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+const (
+	// maxLogStep is the highest number of positions by which a peer may be ahead of the site log. A site that has restored
+	// a backup is behind its peers.
+	maxLogStep = 1_000_000_000
+	// logPageRows is the number of entries that are read at once for a page.
+	logPageRows = 100
+	// maxLogScan is the highest number of entries that are examined for one page.
+	maxLogScan = 100 * logPageRows
+)
+
+// EntriesRequest asks for the next entries of a site log.
+type EntriesRequest struct {
+	After    int64 // position up to which the peer has read the log
+	Recovery int64 // a new value asks for the return of entries that the peer has lost
+}
+
+// EntriesPage is one page of a site log.
+type EntriesPage struct {
+	Entries []federation.Entry
+	Upto    int64 // position after this page
+	More    bool  // another page follows
+}
+
+// EntriesFor returns the next entries of the site log that a peer may have. The parameter gate is the present gate for
+// the peer, and limit is the maximum size of the page in bytes. The function sign adds the signature to an entry of
+// this site that has none yet.
+//
+// It also notices if this site or the peer has restored an older database, and if the gate has changed. Entries that
+// the peer may lack then get new positions. docs/site-log.md describes the protocol.
+func (s Tables) EntriesFor(ctx context.Context, own, peer federation.SiteID, q EntriesRequest, gate federation.Gate,
+	at time.Time, limit int, sign func(*federation.Entry)) (page EntriesPage, err error) {
+	err = s.db.Write(ctx, "reading the site log for "+string(peer), func(ctx context.Context, tx bun.Tx) error {
+		row, err := logdb.LockPeer(ctx, tx, peer)
+		if err != nil {
+			return err
+		}
+		if err := offerAgain(ctx, tx, row, q, gate, at); err != nil {
+			return err
+		}
+		if page, err = readLogPage(ctx, tx, own, peer, q.After, gate, limit, sign); err != nil {
+			return err
+		}
+		row.Sent = max(row.Sent, page.Upto)
+		return logdb.SavePeer(ctx, tx, row)
+	})
+	if err != nil {
+		return EntriesPage{}, err
+	}
+	return page, nil
+}
+
+// offerAgain gives new positions to the entries that a peer may lack although it has read the log beyond them.
+func offerAgain(ctx context.Context, tx bun.Tx, row *logdb.PeerRow, q EntriesRequest, gate federation.Gate,
+	at time.Time) error {
+	restored, returns, changed := q.After > row.Sent, q.Recovery != row.Returned, !gate.Equal(row.Gate.V)
+	if row.Sent == 0 && changed { // the peer has not read anything yet
+		row.Gate.V, changed = gate, false
+	}
+	if !restored && !returns && !changed {
+		return nil
+	}
+	return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
+		if q.After > head.Position+maxLogStep {
+			return errAhead(row.Peer, q.After)
+		}
+		if restored { // this site has restored an older database, and its peers have read positions that it gives again
+			head.SkipTo(q.After)
+			err := logdb.Move(ctx, tx, head, func(read *bun.SelectQuery) *bun.SelectQuery {
+				return read.Where("position > 0").Where("position <= ?", q.After)
+			})
+			if err != nil {
+				return err
+			}
+			row.Sent, row.Recovery = q.After, at.UnixMicro()
+			// Ask the peer now for the lost entries, even if its log has not changed.
+			row.AskedAt, row.Waiting = sqldb.Timestamp{}, false
+		}
+		if returns { // the peer has restored an older database
+			err := logdb.Move(ctx, tx, head, func(q *bun.SelectQuery) *bun.SelectQuery {
+				return q.Where("site = ? OR about_site = ?", row.Peer, row.Peer)
+			})
+			if err != nil {
+				return err
+			}
+			row.Returned = q.Recovery
+		}
+		if changed {
+			if err := offerAdmitted(ctx, tx, head, row.Gate.V, gate); err != nil {
+				return err
+			}
+			row.Gate.V = gate
+		}
+		return nil
+	})
+}
+
+// offerAdmitted gives new positions to the entries about alerts that a new gate admits and the previous gate did not.
+func offerAdmitted(ctx context.Context, tx bun.Tx, head *logdb.Head, before, now federation.Gate) error {
+	for after := ""; ; {
+		var ids []string // of the alerts with entries
+		if err := tx.NewSelect().Distinct().Model((*logdb.Row)(nil)).Column("about_id").Where("about_site = ''").
+			Where("about <> about_id").Where("position > 0").Where("about_id > ?", after).Order("about_id").Limit(logPageRows).
+			Scan(ctx, &ids); err != nil || len(ids) == 0 {
+			return err
+		}
+		after = ids[len(ids)-1]
+		alerts, err := gateColumns(ctx, tx, ids)
+		if err != nil {
+			return err
+		}
+		var admitted []string
+		for id, a := range alerts {
+			if IsAdmitted(now, a) && !IsAdmitted(before, a) {
+				admitted = append(admitted, id)
+			}
+		}
+		if len(admitted) == 0 {
+			continue
+		}
+		if err := logdb.Move(ctx, tx, head, func(q *bun.SelectQuery) *bun.SelectQuery {
+			return q.Where("about_site = ''").Where("about_id IN ?", bun.Tuple(admitted))
+		}); err != nil {
+			return err
+		}
+	}
+}
+
+// StoreEntries stores a page of the log of a peer and returns the entries that are new. The parameter after is the
+// position that was requested. If another replica has stored the page meanwhile, the result is empty. The function
+// accept returns an error for each entry that the peer must not send; such entries are skipped.
+func (s Tables) StoreEntries(ctx context.Context, own, peer federation.SiteID, after int64,
+	page EntriesPage, at time.Time,
+	accept func(e federation.Entry, highestOrder int64) error) (stored []federation.Entry, err error) {
+	err = s.db.Write(ctx, "storing the site log of "+string(peer), func(ctx context.Context, tx bun.Tx) error {
+		row, err := logdb.LockPeer(ctx, tx, peer)
+		if err != nil || row.Read != after {
+			return err
+		}
+		if len(page.Entries) > 0 {
+			// The lock comes before the existing entries are read, because another peer may send the same ones.
+			err := logdb.WithHead(ctx, tx, func(head *logdb.Head) (err error) {
+				stored, err = storeEntries(ctx, tx, head, own, page.Entries, at, accept)
+				return err
+			})
+			if err != nil {
+				return err
+			}
+		}
+		if row.Read, row.Waiting = page.Upto, false; row.Announced == nil || *row.Announced < page.Upto {
+			row.Announced = &page.Upto
+		}
+		if err := logdb.SavePeer(ctx, tx, row); err != nil || len(stored) == 0 {
+			return err
+		}
+		return enqueueTimelineEvents(ctx, tx, own, stored, at)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return stored, nil
+}
+
+// storeEntries stores the accepted entries that are new, applies them to indicators, cases and policies, and returns
+// them.
+func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, entries []federation.Entry,
+	at time.Time, accept func(federation.Entry, int64) error) (stored []federation.Entry, err error) {
+	ids, abouts := make([]string, len(entries)), make([]string, len(entries))
+	for i, e := range entries {
+		ids[i], abouts[i] = e.ID, logdb.RowOf(own, e).AboutID
+	}
+	var known []string
+	if err := tx.NewSelect().Model((*logdb.Row)(nil)).Column("id").Where("id IN ?", bun.Tuple(ids)).
+		Scan(ctx, &known); err != nil {
+		return nil, err
+	}
+	orders, err := highestOrders(ctx, tx, sqldb.Distinct(abouts))
+	if err != nil {
+		return nil, err
+	}
+	var rows []logdb.Row
+	for _, e := range entries {
+		if slices.Contains(known, e.ID) || accept(e, orders[e.About]) != nil {
+			continue
+		}
+		known, orders[e.About] = append(known, e.ID), max(orders[e.About], e.Order)
+		rows, stored = append(rows, logdb.RowOf(own, e)), append(stored, e)
+	}
+	if len(rows) == 0 {
+		return nil, nil
+	}
+	present, err := alertsPresent(ctx, tx, rows)
+	if err != nil {
+		return nil, err
+	}
+	for i, r := range rows {
+		if !present[r.About] {
+			rows[i].StrayAt = logdb.StrayTime(stored[i], at)
+		}
+		// Only the origin forwards entries about its alerts, because only the origin knows its gates.
+		if r.Site == own || r.AboutSite == "" && r.About != r.AboutID {
+			rows[i].Position = head.NextPosition()
+		}
+	}
+	if err := logdb.Insert(ctx, tx, rows); err != nil {
+		return nil, err
+	}
+	if err := indicatordb.Apply(ctx, tx, head, own, stored, at); err != nil {
+		return nil, err
+	}
+	if err := casedb.Apply(ctx, tx, head, own, stored, at); err != nil {
+		return nil, err
+	}
+	return stored, policydb.EndOldPolicies(ctx, tx, stored, at)
+}
+
+// highestOrders returns the highest order of the existing entries, by [federation.Entry.About].
+func highestOrders(ctx context.Context, tx bun.IDB, aboutIDs []string) (map[string]int64, error) {
+	var rows []logdb.Row
+	err := tx.NewSelect().Model(&rows).Column("about").ColumnExpr("MAX(ord) AS ord").
+		Where("about_id IN ?", bun.Tuple(aboutIDs)).Group("about").Scan(ctx)
+	orders := map[string]int64{}
+	for _, r := range rows {
+		orders[r.About] = r.Order
+	}
+	return orders, err
+}
+
+// enqueueTimelineEvents adds an event to the outbox for each stored alert whose timeline has new entries.
+func enqueueTimelineEvents(ctx context.Context, tx bun.Tx, own federation.SiteID, entries []federation.Entry,
+	at time.Time) error {
+	last := map[string]string{} // ID of the last entry by the dedup hash of the alert, or by its ID
+	for _, e := range entries {
+		switch origin, id, isAlert := e.Alert(); {
+		case !isAlert:
+		case origin == own:
+			last[id] = e.ID
+		default:
+			last[federation.ReplayHash(origin, id)] = e.ID
+		}
+	}
+	if len(last) == 0 {
+		return nil
+	}
+	keys := bun.Tuple(slices.Sorted(maps.Keys(last)))
+	var rows []alertdb.Row
+	if err := tx.NewSelect().Model(&rows).Where("id IN ?", keys).WhereOr("dedup_hash IN ?", keys).Scan(ctx); err != nil {
+		return err
+	}
+	var out []outboxdb.Outgoing
+	for _, r := range rows {
+		a := r.Alert()
+		entry := last[a.ID]
+		if a.Origin != nil {
+			entry = last[a.DedupHash]
+		}
+		event := federation.Event{Kind: federation.AlertUpdated, At: sqldb.Stamp(at).Time, Alert: &a}
+		out = append(out, outboxdb.EventMessage(own, event, a.ID, entry))
+	}
+	return outboxdb.Enqueue(ctx, tx, at, out...)
+}
+
+// OfferEntries gives new positions to the entries that a changed gate admits, so that the peer reads them.
+func (s Tables) OfferEntries(ctx context.Context, peer federation.SiteID, gate federation.Gate, at time.Time) error {
+	return s.db.Write(ctx, "offering entries to "+string(peer), func(ctx context.Context, tx bun.Tx) error {
+		row, err := logdb.LockPeer(ctx, tx, peer)
+		if err != nil {
+			return err
+		}
+		if err := offerAgain(ctx, tx, row, EntriesRequest{After: row.Sent, Recovery: row.Returned}, gate, at); err != nil {
+			return err
+		}
+		return logdb.SavePeer(ctx, tx, row)
+	})
+}
+
+// errAhead is returned if a peer claims to have read far more of the site log than exists.
+func errAhead(peer federation.SiteID, after int64) error {
+	return fault.New(fault.Invalid, "%s claims to have read the site log up to position %d", peer, after)
+}

@@ -1,0 +1,134 @@
+package meshdb
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// echoBatch is the number of echoes per transaction. It limits how many links are locked and in memory at once.
+const echoBatch = 200
+
+// RecordEchoes stores one echo per link and updates the status of the links. The parameter echoes contains the echoes
+// by link ID. The outbox gets an event for each change of status. Unknown links, for example of a site that was just
+// removed, are skipped. If RecordEchoes fails, its result contains the changes that were already committed.
+func (s Tables) RecordEchoes(ctx context.Context, own federation.SiteID, echoes map[string]federation.Echo,
+	at time.Time, t federation.Thresholds) (done Echoed, err error) {
+	done.Doubted = map[string]bool{}
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(echoes)), echoBatch) {
+		some, err := s.recordEchoes(ctx, own, ids, echoes, at, t)
+		if err != nil {
+			return done, err
+		}
+		done.Changes = append(done.Changes, some.Changes...)
+		maps.Copy(done.Doubted, some.Doubted)
+	}
+	return done, nil
+}
+
+// Echoed is the result of [Tables.RecordEchoes].
+type Echoed struct {
+	Changes []Change
+	Doubted map[string]bool // IDs of the links for which [federation.Probe.Doubted] is true
+}
+
+// recordEchoes does the same as [Tables.RecordEchoes] for one batch of links.
+func (s Tables) recordEchoes(ctx context.Context, own federation.SiteID, ids []string,
+	echoes map[string]federation.Echo, at time.Time, t federation.Thresholds) (done Echoed, err error) {
+	err = s.db.Write(ctx, "recording echoes", func(ctx context.Context, tx bun.Tx) error {
+		done = Echoed{Doubted: map[string]bool{}}
+		var rows []LinkRow
+		var over []MinuteRow
+		// All transactions lock links in the order of their IDs, which prevents deadlocks.
+		if err := sqldb.ForUpdate(tx.NewSelect().Model(&rows).Where("id IN ?", bun.Tuple(ids)).Order("id")).
+			Scan(ctx); err != nil {
+			return err
+		}
+		for i := range rows {
+			r := &rows[i]
+			e := echoes[r.ID]
+			if m, ended := completedMinute(r.ID, r.Probe.V, e.At); ended {
+				over = append(over, m)
+			}
+			r.Probe.V = r.Probe.V.Next(e)
+			if c, changed := r.judge(r.leaving(), at, t); changed {
+				done.Changes = append(done.Changes, c)
+			}
+			if r.Probe.V.Doubted() {
+				done.Doubted[r.ID] = true
+			}
+		}
+		if err := sqldb.UpdateAll(ctx, tx, rows, "probe", "status", "cause"); err != nil {
+			return err
+		}
+		if err := saveMinutes(ctx, tx, over, at); err != nil {
+			return err
+		}
+		return saveChanges(ctx, tx, own, at, done.Changes)
+	})
+	if err != nil {
+		return Echoed{}, err
+	}
+	return done, nil
+}
+
+// leaving reports whether the peer announced its shutdown and has sent no heartbeat since.
+func (r *LinkRow) leaving() bool { return r.Cause == federation.PeerLeaving }
+
+// judge updates the status and the cause of the link from its last heartbeat and its echoes. If leaving is set, the
+// peer has announced its shutdown and the link is down. The second result reports whether the status or the cause
+// changed.
+func (r *LinkRow) judge(leaving bool, at time.Time, t federation.Thresholds) (Change, bool) {
+	age := max(at.Sub(r.LastHeartbeatAt.Time), 0)
+	from, cause := r.Status, r.Cause
+	r.Status, r.Cause = federation.Down, federation.PeerLeaving
+	if !leaving {
+		r.Status, r.Cause = t.Judge(age, r.Probe.V, at)
+	}
+	return linkChange(r.ID, from, r.Status, r.Cause, at, age), r.Status != from || r.Cause != cause
+}
+
+// SetStalled stores since when the delivery over the links with the given IDs has been stalled. The parameter since has
+// this time by peer; the delivery to other peers works. It returns the changes of status, and adds their events to the
+// outbox.
+func SetStalled(ctx context.Context, tx bun.Tx, own federation.SiteID, ids []string,
+	since map[federation.SiteID]*time.Time, at time.Time, t federation.Thresholds) (changes []Change, err error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	var links []LinkRow
+	q := tx.NewSelect().Model(&links).Where("id IN ?", bun.Tuple(ids)).Order("id")
+	if err := sqldb.ForUpdate(q).Scan(ctx); err != nil {
+		return nil, err
+	}
+	for i := range links {
+		c, changed, err := updateStalled(ctx, tx, &links[i], since[links[i].link().Peer(own)], at, t)
+		if err != nil {
+			return nil, err
+		}
+		if changed {
+			changes = append(changes, c)
+		}
+	}
+	return changes, saveChanges(ctx, tx, own, at, changes)
+}
+
+// updateStalled stores the time since which the delivery over a link has been stalled, or nil. If this changes the
+// stored value, it also updates the status of the link.
+func updateStalled(ctx context.Context, tx bun.Tx, r *LinkRow, since *time.Time, at time.Time,
+	t federation.Thresholds) (c Change, changed bool, err error) {
+	was := r.Probe.V.StalledAt
+	if was == since || was != nil && since != nil && was.Equal(*since) {
+		return c, false, nil
+	}
+	r.Probe.V.StalledAt = since
+	c, changed = r.judge(r.leaving(), at, t)
+	_, err = tx.NewUpdate().Model(r).Column("probe", "status", "cause").WherePK().Exec(ctx)
+	return c, changed, err
+}

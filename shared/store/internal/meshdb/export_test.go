@@ -1,0 +1,5 @@
+package meshdb
+
+// The tests are in another package, because they use the whole store. They need these names.
+
+const MinutesAge = minutesAge

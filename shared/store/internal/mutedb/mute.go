@@ -1,0 +1,209 @@
+package mutedb
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/listdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+type muteRow struct {
+	bun.BaseModel `bun:"table:mutes,alias:mu"`
+	ID            string          `bun:"id,pk"`
+	Source        string          `bun:"source"`
+	Title         string          `bun:"title"`
+	Asset         string          `bun:"asset"`
+	IOC           string          `bun:"ioc"`
+	Reason        string          `bun:"reason"`
+	Until         sqldb.Timestamp `bun:"until"`
+	AddedAt       sqldb.Timestamp `bun:"added_at"`
+	Person        string          `bun:"person"`
+	Verified      bool            `bun:"verified"`
+	Hidden        int             `bun:"hidden"`
+	Next          *string         `bun:"next"`
+	DeletedAt     sqldb.Timestamp `bun:"deleted_at"`
+	Policy        int64           `bun:"policy"`
+}
+
+// newMuteRow returns the row of a new rule. Unless it has ended, [Tables.ApplyMuteRules] compares the open alerts with
+// it.
+func newMuteRow(id string, n federation.NewMuteRule, at time.Time) muteRow {
+	r := muteRow{ID: id, Source: n.Source, Title: n.Title, Asset: n.Asset, IOC: n.IOC, AddedAt: sqldb.Stamp(at)}
+	r.renew(n, at)
+	return r
+}
+
+// renew sets the reason and the end of a rule. If this makes the rule active, it is compared with all open alerts.
+func (r *muteRow) renew(n federation.NewMuteRule, at time.Time) {
+	if !r.Until.After(at) && n.Until.After(at) {
+		r.Next = new(string)
+	}
+	r.Reason, r.Until = n.Reason, sqldb.Stamp(n.Until)
+}
+
+func (r muteRow) rule() federation.MuteRule {
+	return federation.MuteRule{
+		ID: r.ID, NewMuteRule: federation.NewMuteRule{
+			Source: r.Source, Title: r.Title, Asset: r.Asset, IOC: r.IOC, Reason: r.Reason, Until: r.Until.Time,
+		},
+		AddedAt: r.AddedAt.Time, Person: r.Person, Verified: r.Verified, Hidden: r.Hidden,
+		Applying: r.Next != nil, Policy: r.Policy,
+	}
+}
+
+// MuteRules returns the mute rules, newest first. It includes those that hide nothing new because their time has
+// passed.
+func (s Tables) MuteRules(ctx context.Context) ([]federation.MuteRule, error) {
+	return Rules(ctx, s.db.Reader)
+}
+
+// Rules returns the mute rules that are not deleted, newest first.
+func Rules(ctx context.Context, tx bun.IDB) ([]federation.MuteRule, error) {
+	var rows []muteRow
+	if err := tx.NewSelect().Model(&rows).Where("deleted_at IS NULL").OrderExpr("id DESC").Scan(ctx); err != nil {
+		return nil, sqldb.Failed("listing the mute rules", err)
+	}
+	rules := make([]federation.MuteRule, len(rows))
+	for i, r := range rows {
+		rules[i] = r.rule()
+	}
+	return rules, nil
+}
+
+// AddMuteRule stores a mute rule. From then on it hides new alerts; [Tables.ApplyMuteRules] hides the open ones. The
+// author is the person whose request ctx serves.
+func (s Tables) AddMuteRule(ctx context.Context, id string, n federation.NewMuteRule,
+	at time.Time) (federation.MuteRule, error) {
+	person := access.PersonOf(ctx)
+	row := newMuteRow(id, n, at)
+	row.Person, row.Verified = person.Name, person.Verified
+	err := s.db.Piped(ctx, "adding a mute rule", func(ctx context.Context, p *sqldb.Pipe) error {
+		// After the lock, each alert is either visible to ApplyMuteRules or compared with the rule when it arrives.
+		p.LockNewRecords()
+		tx, err := p.Flush(ctx)
+		if err != nil {
+			return err
+		}
+		rules, err := tx.NewSelect().Model((*muteRow)(nil)).Where("policy = 0").Count(ctx)
+		switch {
+		case err != nil:
+			return err
+		case rules >= federation.MaxMuteRules:
+			return fault.New(fault.Conflict, "this site has %d mute rules, the highest number: delete one first", rules)
+		}
+		_, err = tx.NewInsert().Model(&row).Exec(ctx)
+		return err
+	})
+	return row.rule(), err
+}
+
+// DeleteMuteRule ends a mute rule at once. [Tables.ApplyMuteRules] returns its alerts to the queue.
+func (s Tables) DeleteMuteRule(ctx context.Context, id string, at time.Time) (federation.MuteRule, error) {
+	row := muteRow{ID: id}
+	err := s.db.Piped(ctx, "deleting the mute rule "+id, func(ctx context.Context, p *sqldb.Pipe) error {
+		p.LockNewRecords() // a new alert must not be muted after its rule was deleted
+		tx, err := p.Flush(ctx)
+		if err != nil {
+			return err
+		}
+		err = tx.NewSelect().Model(&row).WherePK().Where("deleted_at IS NULL").Scan(ctx)
+		if errors.Is(err, sql.ErrNoRows) {
+			return fault.New(fault.NotFound, "mute rule %q not found at this site", id)
+		}
+		switch {
+		case err != nil:
+			return err
+		case row.Policy > 0:
+			return fault.New(fault.Conflict, "the mute rule belongs to policy %d: publish a policy without it", row.Policy)
+		}
+		row.Next, row.DeletedAt = nil, sqldb.Stamp(at)
+		return sqldb.Update(ctx, tx, &row)
+	})
+	return row.rule(), err
+}
+
+// AddActiveQuery adds the query of the mute rules that hide alerts at the given time to a pipe. The rules are available
+// after [sqldb.Pipe.Flush].
+func AddActiveQuery(p *sqldb.Pipe, at time.Time) *[]federation.MuteRule {
+	rules := new([]federation.MuteRule)
+	const columns = "id, source, title, asset, ioc"
+	read := func(scan func(...any) error) error {
+		var r federation.MuteRule
+		err := scan(&r.ID, &r.Source, &r.Title, &r.Asset, &r.IOC)
+		*rules = append(*rules, r)
+		return err
+	}
+	p.Add(sqldb.Statement{
+		Query: "SELECT " + columns + " FROM mutes WHERE until > $1 AND deleted_at IS NULL ORDER BY id",
+		Args:  []any{sqldb.Stamp(at).Time}, Row: read,
+		Alone: func(ctx context.Context, tx bun.Tx) error {
+			q := tx.NewSelect().Model((*muteRow)(nil)).ColumnExpr(columns).Where("until > ?", sqldb.Stamp(at)).
+				Where("deleted_at IS NULL").Order("id")
+			return sqldb.ReadRows(q.Rows(ctx))(read)
+		},
+	})
+	return rules
+}
+
+// AddHidden queues the statements that increase the numbers of hidden alerts, given by the ID of their rule.
+func AddHidden(p *sqldb.Pipe, hidden map[string]int) {
+	for id, n := range hidden {
+		p.Add(sqldb.Statement{
+			Query: "UPDATE mutes SET hidden = hidden + $1 WHERE id = $2", Args: []any{n, id},
+			Alone: func(ctx context.Context, tx bun.Tx) error {
+				_, err := tx.NewUpdate().Model((*muteRow)(nil)).Set("hidden = hidden + ?", n).Where("id = ?", id).Exec(ctx)
+				return err
+			},
+		})
+	}
+}
+
+// PreviewMuteRule returns which alerts a mute rule would hide. It examines the newest
+// [federation.MaxCountedAlerts] alerts that this site raised. The parameter since is the start of the period whose
+// alerts are counted whether or not they are open.
+func (s Tables) PreviewMuteRule(ctx context.Context, n federation.NewMuteRule,
+	since time.Time) (federation.MutePreview, error) {
+	preview := federation.MutePreview{Examples: []federation.Alert{}}
+	rule := federation.NewMuteRules([]federation.MuteRule{{ID: "preview", NewMuteRule: n}})
+	var open []string
+	end, err := listdb.EachLocal(ctx, s.db, federation.Cursor{}, s.db.SearchLimits.Counted, "muted_by = ''",
+		func(a federation.Alert) {
+			isOpen, isRecent := !a.IsClosed(), !a.CreatedAt.Before(since)
+			if !isOpen && !isRecent || rule.Match(a) == "" {
+				return
+			}
+			if isRecent {
+				preview.Recent++
+			}
+			if isOpen {
+				open = append(open, a.ID)
+				if len(preview.Examples) < federation.MaxMuteExamples {
+					preview.Examples = append(preview.Examples, a)
+				}
+			}
+		})
+	if err != nil {
+		return preview, err
+	}
+	if preview.Open = len(open); !end.IsZero() {
+		preview.ExaminedTo = &end.At
+	}
+	for ids := range slices.Chunk(open, muteBatch) {
+		shared, err := outboxdb.SharedAmong(ctx, s.db.Reader, ids)
+		if err != nil {
+			return preview, sqldb.Failed("reading which alerts were shared", err)
+		}
+		preview.Shared += len(shared)
+	}
+	return preview, nil
+}

@@ -1,0 +1,236 @@
+package notifydb
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/listdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+type notificationRow struct {
+	bun.BaseModel `bun:"table:notifications,alias:n"`
+	ID            int64                       `bun:"id,pk,autoincrement"`
+	Target        string                      `bun:"target"`
+	About         string                      `bun:"about"`
+	Kind          federation.NotificationKind `bun:"kind"`
+	Label         string                      `bun:"label"`
+	Rank          int                         `bun:"rank"`
+	At            sqldb.Timestamp             `bun:"at"`
+	Body          string                      `bun:"body"`
+	Message       string                      `bun:"message"`
+	DoneAt        sqldb.Timestamp             `bun:"done_at"`
+}
+
+func (r notificationRow) notification() federation.Notification {
+	return federation.Notification{
+		Target: r.Target, About: r.About, Kind: r.Kind, Label: r.Label, Rank: r.Rank, At: r.At.Time,
+		Body: json.RawMessage(r.Body),
+	}
+}
+
+type notificationTargetRow struct {
+	bun.BaseModel `bun:"table:notification_targets,alias:nt"`
+	Target        string                            `bun:"target,pk"`
+	State         sqldb.Document[notificationState] `bun:"state"`
+}
+
+// notificationState is the state of a target, with the ID of the message that is being sent.
+type notificationState struct {
+	federation.NotificationTarget
+	Message string `json:"message,omitempty"`
+}
+
+// AddNotifications stores notifications until they are delivered. It skips those about something of which the target
+// has already been notified.
+func (s Tables) AddNotifications(ctx context.Context, all []federation.Notification) error {
+	if len(all) == 0 {
+		return nil
+	}
+	rows := make([]notificationRow, len(all))
+	for i, n := range all {
+		rows[i] = notificationRow{
+			Target: n.Target, About: n.About, Kind: n.Kind, Label: n.Label, Rank: n.Rank, At: sqldb.Stamp(n.At),
+			Body: string(n.Body),
+		}
+	}
+	return s.db.Write(ctx, "storing notifications", func(ctx context.Context, tx bun.Tx) error {
+		return sqldb.InsertAll(ctx, tx, rows, true, "", nil)
+	})
+}
+
+// NotificationLimits say when a message is complete.
+type NotificationLimits struct {
+	// Before is the time at which the oldest notification of a message must have been stored. A later one waits for
+	// others.
+	Before time.Time
+	// Most is the highest number of notifications in a message; 0: no limit. First is the highest number of those in
+	// [federation.NotificationMessage.First].
+	Most, First int
+}
+
+// NextNotifications returns the next message for a target and the state of the target. The message has no ID if there
+// is nothing to send at the given time. Until [Tables.FinishMessage] is called, the next call returns the same message.
+// The parameter id is the ID of a new message.
+func (s Tables) NextNotifications(ctx context.Context, target, id string, at time.Time,
+	limits NotificationLimits) (m federation.NotificationMessage, state federation.NotificationTarget, err error) {
+	err = s.db.Write(ctx, "reading the notifications for "+target, func(ctx context.Context, tx bun.Tx) error {
+		row, err := lockTarget(ctx, tx, target)
+		if state = row.State.V.NotificationTarget; err != nil || state.NextAt.After(at) {
+			return err
+		}
+		pending := func(q *bun.SelectQuery) *bun.SelectQuery {
+			return q.Where("target = ?", target).Where("done_at IS NULL")
+		}
+		if row.State.V.Message == "" {
+			isDue, err := assignMessage(ctx, tx, pending, id, limits)
+			if err != nil || !isDue {
+				return err
+			}
+			row.State.V.Message = id
+			if err := sqldb.Update(ctx, tx, row); err != nil {
+				return err
+			}
+		}
+		m.ID = row.State.V.Message
+		within := func(q *bun.SelectQuery) *bun.SelectQuery { return pending(q).Where("message = ?", m.ID) }
+		if err := within(tx.NewSelect().Model((*notificationRow)(nil)).Column("kind", "label").
+			ColumnExpr("count(*) AS count")).
+			Group("kind", "label").OrderExpr("max(rank) DESC, kind, label").Scan(ctx, &m.Groups); err != nil {
+			return err
+		}
+		for _, g := range m.Groups {
+			m.Count += g.Count
+		}
+		var first []notificationRow
+		if err := within(tx.NewSelect().Model(&first)).OrderExpr("rank DESC, id").Limit(int64(limits.First)).
+			Scan(ctx); err != nil {
+			return err
+		}
+		for _, r := range first {
+			if m.First = append(m.First, r.notification()); m.At.IsZero() || r.At.Before(m.At) {
+				m.At = r.At.Time
+			}
+		}
+		return nil
+	})
+	return m, state, err
+}
+
+// assignMessage assigns the pending notifications of a target to a new message. It returns false if there are none, or
+// if the message is to wait for more.
+func assignMessage(ctx context.Context, tx bun.Tx, pending func(*bun.SelectQuery) *bun.SelectQuery, id string,
+	limits NotificationLimits) (bool, error) {
+	var oldest, last []notificationRow
+	if err := pending(tx.NewSelect().Model(&oldest).Column("id", "at")).Order("id").Limit(1).Scan(ctx); err != nil ||
+		len(oldest) == 0 {
+		return false, err
+	}
+	if limits.Most > 0 {
+		if err := pending(tx.NewSelect().Model(&last).Column("id")).Order("id").Offset(int64(limits.Most - 1)).Limit(1).
+			Scan(ctx); err != nil {
+			return false, err
+		}
+	}
+	if len(last) == 0 && oldest[0].At.After(limits.Before) {
+		return false, nil
+	}
+	chosen := pending(tx.NewSelect().Model((*notificationRow)(nil)).Column("id"))
+	if len(last) > 0 {
+		chosen = chosen.Where("id <= ?", last[0].ID)
+	}
+	_, err := tx.NewUpdate().Model((*notificationRow)(nil)).Set("message = ?", id).Where("id IN (?)", chosen).Exec(ctx)
+	return err == nil, err
+}
+
+// lockTarget returns the state of a target, and creates it if necessary. Other transactions wait until this one ends.
+func lockTarget(ctx context.Context, tx bun.Tx, target string) (*notificationTargetRow, error) {
+	row := &notificationTargetRow{Target: target}
+	row.State.V.Name = target
+	if _, err := tx.NewInsert().Model(row).On("CONFLICT DO NOTHING").Exec(ctx); err != nil {
+		return row, err
+	}
+	return row, sqldb.ForUpdate(tx.NewSelect().Model(row).WherePK()).Scan(ctx)
+}
+
+// FinishMessage stores the result of an attempt to send a message. The function change updates the state of the target,
+// and returns whether the message needs no further attempt. If another replica has finished the message meanwhile,
+// nothing changes.
+func (s Tables) FinishMessage(ctx context.Context, target, id string, at time.Time,
+	change func(*federation.NotificationTarget) (done bool)) error {
+	return s.db.Write(ctx, "storing the result of a notification for "+target, func(ctx context.Context, tx bun.Tx) error {
+		row, err := lockTarget(ctx, tx, target)
+		if err != nil || row.State.V.Message != id {
+			return err
+		}
+		if change(&row.State.V.NotificationTarget) {
+			row.State.V.Message = ""
+			if _, err := tx.NewUpdate().Model((*notificationRow)(nil)).Set("done_at = ?", sqldb.Stamp(at)).
+				Where("target = ?", target).Where("done_at IS NULL").Where("message = ?", id).Exec(ctx); err != nil {
+				return err
+			}
+		}
+		return sqldb.Update(ctx, tx, row)
+	})
+}
+
+// NotificationTargets returns the state of the given targets, in the same order.
+func (s Tables) NotificationTargets(ctx context.Context, names []string) ([]federation.NotificationTarget, error) {
+	all := make([]federation.NotificationTarget, len(names))
+	err := s.db.Read(ctx, "reading the state of notifications", func(ctx context.Context, tx bun.Tx) error {
+		for i, name := range names {
+			var rows []notificationTargetRow
+			if err := tx.NewSelect().Model(&rows).Where("target = ?", name).Scan(ctx); err != nil {
+				return err
+			}
+			if len(rows) > 0 {
+				all[i] = rows[0].State.V.NotificationTarget
+			}
+			all[i].Name = name
+			n, err := tx.NewSelect().Model((*notificationRow)(nil)).Where("target = ?", name).Where("done_at IS NULL").Count(ctx)
+			if err != nil {
+				return err
+			}
+			all[i].Pending = int(n)
+		}
+		return nil
+	})
+	return all, err
+}
+
+// DeleteNotifications deletes up to limit notifications that were delivered or dropped before the given time. It also
+// deletes those that have waited since then, because their target is not in the file any more.
+func (s Tables) DeleteNotifications(ctx context.Context, before time.Time, limit int) (n int, err error) {
+	err = s.db.Write(ctx, "deleting old notifications", func(ctx context.Context, tx bun.Tx) error {
+		old := tx.NewSelect().Model((*notificationRow)(nil)).Column("id").WhereOr("done_at < ?", sqldb.Stamp(before)).
+			WhereOr("done_at IS NULL AND at < ?", sqldb.Stamp(before)).Order("id").Limit(int64(limit))
+		res, err := tx.NewDelete().Model((*notificationRow)(nil)).Where("id IN (?)", old).Exec(ctx)
+		n, err = sqldb.Affected(res, err)
+		return err
+	})
+	return n, err
+}
+
+// sourceAlerts is the number of alerts among which [Tables.LastRecordOf] looks for the last record.
+const sourceAlerts = 1000
+
+// LastRecordOf returns the time of the last record that a source at this site has sent, or zero if it has sent none.
+func (s Tables) LastRecordOf(ctx context.Context, source string) (time.Time, error) {
+	var last struct {
+		Created sqldb.Timestamp `bun:"created"`
+		Seen    sqldb.Timestamp `bun:"seen"`
+	}
+	newest := listdb.NewestFirst(s.db.Reader.NewSelect().Model((*alertdb.Row)(nil)).Column("created_at", "last_seen_at").
+		Where("source = ?", source)).Limit(sourceAlerts)
+	err := s.db.Reader.NewSelect().TableExpr("(?) AS c", newest).
+		ColumnExpr("max(created_at) AS created, max(last_seen_at) AS seen").Scan(ctx, &last)
+	if last.Seen.After(last.Created.Time) {
+		last.Created = last.Seen
+	}
+	return last.Created.Time, sqldb.Failed("reading the last record of "+source, err)
+}

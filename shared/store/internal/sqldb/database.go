@@ -1,0 +1,75 @@
+package sqldb
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"strings"
+
+	"github.com/auroramesh/auroramesh/shared/fault"
+)
+
+// Database has the operations on the database as a whole. Other programs can use them, unlike the methods of [DB].
+type Database struct{ db *DB }
+
+// NewDatabase returns the operations on db as a whole.
+func NewDatabase(db *DB) Database { return Database{db} }
+
+// Unwrap returns the [DB] behind d, for tests that need SQL.
+func Unwrap(d Database) *DB { return d.db }
+
+// Close closes all connections.
+func (d Database) Close() error {
+	err := d.db.Writer.Close()
+	if d.db.Reader != d.db.Writer {
+		if readerErr := d.db.Reader.Close(); err == nil {
+			err = readerErr
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("closing the database: %w", err)
+	}
+	return nil
+}
+
+// Stats returns the sum of the statistics of all connection pools.
+func (d Database) Stats() sql.DBStats {
+	total := d.db.Writer.DB.Stats()
+	if d.db.Reader == d.db.Writer {
+		return total
+	}
+	r := d.db.Reader.DB.Stats()
+	total.MaxOpenConnections += r.MaxOpenConnections
+	total.OpenConnections += r.OpenConnections
+	total.InUse += r.InUse
+	total.Idle += r.Idle
+	total.WaitCount += r.WaitCount
+	total.WaitDuration += r.WaitDuration
+	total.MaxIdleClosed += r.MaxIdleClosed
+	total.MaxIdleTimeClosed += r.MaxIdleTimeClosed
+	total.MaxLifetimeClosed += r.MaxLifetimeClosed
+	return total
+}
+
+// Ready returns nil if the database answers and has all migrations of this program. Otherwise it returns an Unavailable
+// error whose message says what to do next.
+func (d Database) Ready(ctx context.Context) error {
+	states, err := d.Migrations(ctx)
+	if err != nil {
+		return err
+	}
+	var missing []string
+	for _, m := range states {
+		if m.AppliedAt == nil {
+			missing = append(missing, m.Name)
+		}
+	}
+	if len(missing) > 0 {
+		return fault.New(fault.Unavailable, "the database lacks the migrations %s: run auroramesh migrate",
+			strings.Join(missing, ", "))
+	}
+	return nil
+}
+
+// SupportsConcurrentWrites reports whether several write transactions can run at the same time.
+func (d Database) SupportsConcurrentWrites() bool { return d.db.Dialect.SupportsCopy }

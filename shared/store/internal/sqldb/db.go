@@ -1,0 +1,61 @@
+package sqldb
+
+import (
+	"context"
+	"sync"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// DB is an open database with the means to run transactions in it. It is safe for concurrent use.
+type DB struct {
+	Dialect      Dialect
+	Reader       *bun.DB
+	Writer       *bun.DB // PostgreSQL: the same as Reader; SQLite: a single connection
+	SearchLimits SearchLimits
+	texts        sync.Map // SQL of the queries of [Pipe.AddFixed], by name
+}
+
+// Write runs f in a read-write transaction. The transaction also stores the audit record that ctx contains; see
+// [access.ChangeRecord]. The parameter doing describes the operation in errors.
+func (db *DB) Write(ctx context.Context, doing string, f func(context.Context, bun.Tx) error) error {
+	record := access.ChangeRecordOf(ctx)
+	if !record.Pending() {
+		return Failed(doing, db.Writer.RunInTx(ctx, nil, f))
+	}
+	err := db.Writer.RunInTx(ctx, nil, func(ctx context.Context, tx bun.Tx) error {
+		// The log is locked first, as by [intake.Tables.RaiseAlerts], so that two transactions never wait for each other.
+		if _, err := AppendAudit(ctx, tx, []access.Entry{record.Entry()}); err != nil {
+			return err
+		}
+		return f(ctx, tx)
+	})
+	if err == nil {
+		record.SetStored()
+	}
+	return Failed(doing, err)
+}
+
+// Read runs f in a read-only transaction with a consistent snapshot of the database.
+func (db *DB) Read(ctx context.Context, doing string, f func(context.Context, bun.Tx) error) error {
+	return Failed(doing, db.Reader.RunInTx(ctx, &db.Dialect.snapshot, f))
+}
+
+// SearchLimits limits how many rows one query examines.
+type SearchLimits struct {
+	Titles int // number of alerts, if an index contains all columns that the query needs
+	Rows   int // number of alerts, if the query must read the row of each alert or another table
+	Marks  int // search marks with which a text search may start; if more match the text, it examines alerts instead
+	Common int // search marks that are examined to find campaigns
+	// Counted limits the total number of a list, and the number of alerts that a list with several filters examines.
+	Counted int
+	Tried   int // number of alerts on which a site tries a policy
+}
+
+// DefaultSearchLimits are the limits of each opened database. Only tests use others.
+var DefaultSearchLimits = SearchLimits{
+	Titles: 30_000, Rows: 2_000, Marks: 1_000, Common: 60_000, Counted: federation.MaxCountedAlerts, Tried: 10_000,
+}

@@ -1,0 +1,22 @@
+package sqldb
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestDialectsHaveSameMigrationNames(t *testing.T) {
+	names := func(d Dialect) (names []string) {
+		all, err := d.migrations()
+		if err != nil || len(all) == 0 {
+			t.Fatalf("%s has %d migrations: %v", d.Name, len(all), err)
+		}
+		for _, m := range all {
+			names = append(names, m.name)
+		}
+		return names
+	}
+	if pg, lite := names(postgres), names(sqlite); !slices.Equal(pg, lite) {
+		t.Errorf("PostgreSQL has the migrations %v, but SQLite has %v", pg, lite)
+	}
+}

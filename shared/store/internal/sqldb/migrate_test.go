@@ -1,0 +1,100 @@
+package sqldb_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
+)
+
+func TestMigrateOnEveryDatabase(t *testing.T) {
+	dbtest.Run(t,
+		migratingTwiceChangesNothing,
+		concurrentMigrationsApplyOnce,
+		readyErrorNamesMissingMigrations,
+	)
+}
+
+// migrationNames lists all migrations in their order.
+var migrationNames = []string{
+	"0001_sites_and_links",
+	"0002_alerts",
+	"0003_outbox",
+	"0004_shared_sequence",
+	"0005_tlp",
+	"0006_link_probes",
+	"0007_transitions",
+	"0008_alert_versions",
+	"0009_sharing_gates",
+	"0010_reconciliation",
+	"0011_refusals",
+	"0012_backlog",
+	"0013_leaving",
+	"0014_trust",
+	"0015_retention",
+	"0016_keys_and_sessions",
+	"0017_audit",
+	"0019_traces",
+	"0020_queue_pages",
+	"0021_alert_marks",
+	"0023_link_minutes",
+	"0024_issuer_sessions",
+	"0025_drills", "0026_exchange", "0027_fewer_indexes", "0028_shared_at", "0029_missing_since", "0030_told_views",
+	"0031_occurrences",
+	"0032_violations", "0033_heartbeat_numbers", "0034_search", "0035_site_log",
+	"0036_changes", "0037_mutes", "0038_notifications", "0039_indicators", "0040_files", "0041_cases", "0042_policy",
+}
+
+func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {
+	s := f.Open(t)
+	want := migrationNames
+	before := dbtest.Must(s.Migrations(t.Context()))(t)
+	if len(before) != len(want) || before[0].AppliedAt != nil {
+		t.Errorf("a new database has the migrations %v", before)
+	}
+	dbtest.Equal(t, "first time", dbtest.Must(s.Migrate(t.Context()))(t), want)
+	dbtest.Equal(t, "second time", dbtest.Must(s.Migrate(t.Context()))(t), []string(nil))
+	for i, m := range dbtest.Must(s.Migrations(t.Context()))(t) {
+		if m.Name != want[i] || m.AppliedAt == nil || time.Since(*m.AppliedAt).Abs() > time.Hour ||
+			m.AppliedAt.Location() != time.UTC {
+			t.Errorf("migration %d is %s, applied at %v", i, m.Name, m.AppliedAt)
+		}
+	}
+}
+
+func concurrentMigrationsApplyOnce(t *testing.T, f dbtest.Fixture) {
+	var total []string
+	for _, applied := range dbtest.AtOnce(t, 6, func(int) ([]string, error) {
+		s, err := store.Open(t.Context(), f.DSN)
+		if err != nil {
+			return nil, err
+		}
+		applied, err := s.Migrate(t.Context())
+		return applied, errors.Join(err, s.Close())
+	}) {
+		total = append(total, applied...)
+	}
+	dbtest.Equal(t, "migrations applied by all callers together", total, migrationNames)
+}
+
+func readyErrorNamesMissingMigrations(t *testing.T, f dbtest.Fixture) {
+	s := f.Open(t)
+	dbtest.IsFault(t, s.Ready(t.Context()), fault.Unavailable, "run auroramesh migrate")
+	if _, err := s.Migrate(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Ready(t.Context()); err != nil {
+		t.Errorf("after migrating: %v", err)
+	}
+	if _, err := dbtest.DB(s).Writer.ExecContext(t.Context(),
+		"DELETE FROM auroramesh_migrations WHERE name = '0004_shared_sequence'"); err != nil {
+		t.Fatal(err)
+	}
+	dbtest.IsFault(t, s.Ready(t.Context()), fault.Unavailable, "0004_shared_sequence: run auroramesh migrate")
+	if got := s.Stats().OpenConnections; got == 0 {
+		t.Error("Stats counts no connection")
+	}
+}

@@ -1,0 +1,223 @@
+package store_test
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
+)
+
+func init() {
+	opened := func(f func(context.Context, *store.Store, string) error) []func(context.Context, *store.Store) error {
+		return []func(context.Context, *store.Store) error{func(ctx context.Context, s *store.Store) error {
+			const id = "0195512a-f400-7000-8000-000000000001"
+			if _, err := dbtest.WriteCase(ctx, s, dbtest.Own.ID, id, id,
+				dbtest.OpenedAs("Beacon", federation.High)); err != nil {
+				return err
+			}
+			return f(ctx, s, id)
+		}}
+	}
+	moreCalls["WriteCase"] = opened(func(ctx context.Context, s *store.Store, id string) error {
+		_, err := dbtest.WriteCase(ctx, s, dbtest.Own.ID, id, "", dbtest.Invited("site-b"))
+		return err
+	})
+	moreCalls["Case"] = opened(func(ctx context.Context, s *store.Store, id string) error {
+		_, err := s.Case(ctx, id)
+		return err
+	})
+	moreCalls["CaseEntries"] = opened(func(ctx context.Context, s *store.Store, id string) error {
+		_, _, err := s.CaseEntries(ctx, id, id, 10)
+		return err
+	})
+	moreCalls["LogReaders"] = opened(func(ctx context.Context, s *store.Store, id string) error {
+		_, err := s.LogReaders(ctx, dbtest.Own.ID, id)
+		return err
+	})
+	moreCalls["DeleteClosedCases"] = opened(func(ctx context.Context, s *store.Store, id string) error {
+		if _, err := dbtest.WriteCase(ctx, s, dbtest.Own.ID, id, "", dbtest.ClosedCase(true)); err != nil {
+			return err
+		}
+		_, err := s.DeleteClosedCases(ctx, dbtest.After(time.Hour), 20)
+		return err
+	})
+	small = append(small, "Cases", "PeersWithLog")
+}
+
+func init() {
+	export := func(q federation.WorkQuery) func(context.Context, *store.Store) error {
+		return func(ctx context.Context, s *store.Store) error {
+			q.Limit = 100
+			_, _, err := s.ExportAlerts(ctx, q, dbtest.After(time.Hour))
+			return err
+		}
+	}
+	moreCalls["ExportAlerts"] = []func(context.Context, *store.Store) error{
+		export(federation.WorkQuery{}), export(federation.WorkQuery{State: federation.WorkOpen}),
+		export(federation.WorkQuery{Severity: federation.High, Origin: federation.OriginPeers}),
+	}
+}
+
+func init() {
+	// These read a small part of the files.
+	small = append(small, "StoreFilePart", "FinishFile", "DeleteIncompleteFile", "FileSize", "FileChunk", "FileHolders",
+		"MayShareFile", "DeleteUnusedFiles")
+}
+
+func init() {
+	of := []federation.Indicator{dbtest.WatchedFor("203.0.113.7", "")}
+	moreCalls["AddIndicators"] = []func(context.Context,
+		*store.Store) error{func(ctx context.Context, s *store.Store) error {
+		_, err := s.AddIndicators(ctx, dbtest.Own.ID, of, dbtest.T0)
+		return err
+	}}
+	moreCalls["CompareNewAlerts"] = []func(context.Context,
+		*store.Store) error{func(ctx context.Context, s *store.Store) error {
+		return s.CompareNewAlerts(ctx, dbtest.T0.Add(time.Second))
+	}}
+	moreCalls["OnlyInRestrictedAlerts"] = []func(context.Context,
+		*store.Store) error{func(ctx context.Context, s *store.Store) error {
+		_, err := s.OnlyInRestrictedAlerts(ctx, []federation.SearchTerm{{Type: federation.IP, Value: "203.0.113.7"}})
+		return err
+	}}
+	moreCalls["SearchIndicatorsAgain"] = []func(context.Context,
+		*store.Store) error{func(ctx context.Context, s *store.Store) error {
+		return s.SearchIndicatorsAgain(ctx, dbtest.T0)
+	}}
+	// These read only indicators and sightings.
+	small = append(small, "ActiveIndicators", "DeleteEndedIndicators", "DueIndicators", "Indicators", "StoreSightings",
+		"WithdrawIndicators")
+}
+
+func init() {
+	all := []federation.AlertFilter{
+		{Sort: federation.OldestFirst}, {Sort: federation.HighestSeverityFirst}, {Sort: federation.LatestChangeFirst},
+		{Sort: federation.HighestSeverityFirst, Status: federation.New}, {
+			Sort: federation.LatestChangeFirst, Source: "wazuh",
+		},
+		federation.AlertFilter{Sort: federation.OldestFirst}.WithValues("high,low", "new,triaged", ""),
+	}
+	for _, f := range all {
+		orderedLists = append(orderedLists, f)
+		f.After = f.Position(federation.Alert{
+			ID: "x", CreatedAt: dbtest.After(time.Hour), UpdatedAt: dbtest.After(time.Hour), Severity: federation.High,
+		})
+		orderedLists = append(orderedLists, f)
+	}
+}
+
+func init() {
+	one := func(f func(context.Context, *store.Store) error) []func(context.Context, *store.Store) error {
+		return []func(context.Context, *store.Store) error{f}
+	}
+	late := dbtest.After(1000 * time.Hour)
+	maps.Copy(moreCalls, map[string][]func(context.Context, *store.Store) error{
+		"AddMuteRule": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.AddMuteRule(ctx, "other", federation.NewMuteRule{Source: "none", Until: late}, late)
+			return err
+		}),
+		"ApplyMuteRules": one(muteAndReturn),
+		"DeleteMuteRule": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.DeleteMuteRule(ctx, "other", late)
+			return err
+		}),
+		"MuteRules": one(func(ctx context.Context, s *store.Store) error { _, err := s.MuteRules(ctx); return err }),
+		"PreviewMuteRule": one(func(ctx context.Context, s *store.Store) error {
+			limits := dbtest.DB(s).SearchLimits
+			defer func() { dbtest.DB(s).SearchLimits = limits }()
+			dbtest.DB(s).SearchLimits.Counted = big / 20 // a small part of the table, as in a large one
+			_, err := s.PreviewMuteRule(ctx, federation.NewMuteRule{Source: "wazuh"}, late)
+			return err
+		}),
+	})
+}
+
+// muteAndReturn mutes the first open alerts and returns them to the queue.
+func muteAndReturn(ctx context.Context, s *store.Store) error {
+	at := dbtest.After(1000 * time.Hour)
+	if _, err := s.AddMuteRule(ctx, "rule", federation.NewMuteRule{Source: "sensor", Until: at.Add(time.Hour)},
+		at); err != nil {
+		return err
+	}
+	if _, err := s.ApplyMuteRules(ctx, dbtest.Own.ID, at); err != nil {
+		return err
+	}
+	if _, err := s.DeleteMuteRule(ctx, "rule", at); err != nil {
+		return err
+	}
+	_, err := s.ApplyMuteRules(ctx, dbtest.Own.ID, at)
+	return err
+}
+
+func init() {
+	small = append(small, "AddNotifications", "NextNotifications", "FinishMessage", "NotificationTargets",
+		"DeleteNotifications")
+	moreCalls["LastRecordOf"] = []func(context.Context,
+		*store.Store) error{func(ctx context.Context, s *store.Store) error {
+		_, err := s.LastRecordOf(ctx, "wazuh")
+		return err
+	}}
+}
+
+func init() {
+	one := func(f func(context.Context, *store.Store) error) []func(context.Context, *store.Store) error {
+		return []func(context.Context, *store.Store) error{f}
+	}
+	moreCalls["ApplyPolicy"] = one(func(ctx context.Context, s *store.Store) error {
+		s.FollowPolicy(dbtest.Own.ID, false) // the following calls use the policy
+		data, sum := dbtest.FileContent(1, 7)
+		if _, err := s.StoreFilePart(ctx, store.FilePart{File: sum, Data: data}, dbtest.T0); err != nil {
+			return err
+		}
+		if err := s.FinishFile(ctx, sum, sum, int64(len(data)), dbtest.T0); err != nil {
+			return err
+		}
+		e, err := s.PublishPolicy(ctx, dbtest.Own.ID, "baseline", dbtest.PolicyFiles(), dbtest.T0)
+		if err != nil {
+			return err
+		}
+		return s.ApplyPolicy(ctx, e, federation.Policy{Mute: []federation.NewMuteRule{{Asset: "none", Until: dbtest.T0}}},
+			dbtest.T0)
+	})
+	moreCalls["PublishPolicy"] = one(func(ctx context.Context, s *store.Store) error {
+		_, err := s.PublishPolicy(ctx, dbtest.Own.ID, "baseline", dbtest.PolicyFiles(), dbtest.T0)
+		return err
+	})
+	moreCalls["NewestPolicy"] = one(func(ctx context.Context, s *store.Store) error {
+		_, _, err := s.NewestPolicy(ctx, dbtest.Own.ID)
+		return err
+	})
+	moreCalls["HighestPolicy"] = one(func(ctx context.Context, s *store.Store) error {
+		_, err := s.HighestPolicy(ctx, dbtest.Own.ID)
+		return err
+	})
+	moreCalls["TryPolicy"] = one(func(ctx context.Context, s *store.Store) error {
+		limits := dbtest.DB(s).SearchLimits
+		defer func() { dbtest.DB(s).SearchLimits = limits }()
+		dbtest.DB(s).SearchLimits.Tried = big / 20 // a small part of the table, as in a large one
+		_, err := s.TryPolicy(ctx, dbtest.Own.ID, dbtest.EveryGate, federation.Policy{}, dbtest.T0)
+		return err
+	})
+	small = append(small, "DeletePolicy", "EndPolicy", "FollowPolicy", "Policy", "Publisher", "SetPolicyProblem")
+}
+
+func init() {
+	moreCalls["BriefAlerts"] = []func(context.Context,
+		*store.Store) error{func(ctx context.Context, s *store.Store) error {
+		_, err := s.BriefAlerts(ctx, []string{"a", "b"}, []federation.Severity{federation.High})
+		return err
+	}}
+	moreCalls["ShiftReport"] = []func(context.Context,
+		*store.Store) error{func(ctx context.Context, s *store.Store) error {
+		limits := dbtest.DB(s).SearchLimits
+		defer func() { dbtest.DB(s).SearchLimits = limits }()
+		dbtest.DB(s).SearchLimits.Counted = big / 200 // a report considers a small part of the table, as in a large one
+		_, err := s.ShiftReport(ctx, dbtest.Own.ID, federation.ReportPeriod{
+			From: dbtest.After(9900 * time.Second), To: dbtest.After(9950 * time.Second),
+		})
+		return err
+	}}
+}

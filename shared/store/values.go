@@ -1,0 +1,161 @@
+package store
+
+import (
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/indicatordb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/intake"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logsync"
+	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/notifydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// This file names the parameters and results of the methods for the users of the store. For the fields of a type, pass
+// the right side of its alias to go doc.
+
+// MigrationState reports whether one migration of this program has been applied to the database.
+type MigrationState = sqldb.MigrationState
+
+// Limits limits how many connections one process opens to a PostgreSQL server, and how long a statement may take.
+type Limits = sqldb.Limits
+
+// Outgoing is a message to publish.
+type Outgoing = outboxdb.Outgoing
+
+// Queued is a message in the outbox.
+type Queued = outboxdb.Queued
+
+// Confirmed is a message of the outbox that needs no further work: its stream has confirmed it, or it only withdrew an
+// alert.
+type Confirmed = outboxdb.Confirmed
+
+// Place is the position in the stream at which a version of an alert was published.
+type Place = outboxdb.Place
+
+// Sharing says whether a local alert has been published for one peer.
+type Sharing = outboxdb.Sharing
+
+// Echoed is the result of [meshdb.Tables.RecordEchoes].
+type Echoed = meshdb.Echoed
+
+// Change is a status change of a link or a site.
+type Change = meshdb.Change
+
+// GossipResult is the result of storing one gossip message of a peer.
+type GossipResult = meshdb.GossipResult
+
+// Routes describes how alerts travel between this site and its peers.
+type Routes = meshdb.Routes
+
+// RelayedPeer is a peer that gets this site's alerts from the primary.
+type RelayedPeer = meshdb.RelayedPeer
+
+// NewEntry is an entry that a person at this site writes about a stored alert or a case.
+type NewEntry = logdb.NewEntry
+
+// FilePart is a part of a file: one or more chunks of [federation.FileChunk] bytes.
+type FilePart = logdb.FilePart
+
+// FileChunk is one chunk of a file.
+type FileChunk = logdb.FileChunk
+
+// LogRead says from which position this site reads the log of a peer.
+type LogRead = logdb.LogRead
+
+// SharedGroup counts local alerts that every gate treats alike, because they have the same severity, label and source.
+type SharedGroup = deliverydb.SharedGroup
+
+// Acknowledged says which messages a peer has acknowledged for certain severities.
+type Acknowledged = deliverydb.Acknowledged
+
+// ReceivedCount counts the alerts that this site has received from a peer.
+type ReceivedCount = deliverydb.ReceivedCount
+
+// PeerRejectionAge is how long a rejection by a peer is stored.
+const PeerRejectionAge = deliverydb.PeerRejectionAge
+
+// PeerRejection reports that a peer could not store an alert of this site and therefore rejected it.
+type PeerRejection = deliverydb.PeerRejection
+
+// StreamPart selects messages of the stream of shared alerts.
+type StreamPart = deliverydb.StreamPart
+
+// ReceivedVersion is the newest version of an alert that this site stored or rejected.
+type ReceivedVersion = deliverydb.ReceivedVersion
+
+// PeerDirection is one direction of the alert exchange with a peer.
+type PeerDirection = deliverydb.PeerDirection
+
+// RuleDeadLetter is the Rule of a [RejectedAlert] that was not rejected by a gate.
+const RuleDeadLetter = deliverydb.RuleDeadLetter
+
+// RejectedAlert describes an alert of a peer that this site has rejected, with the reason.
+type RejectedAlert = deliverydb.RejectedAlert
+
+// NotificationLimits say when a message is complete.
+type NotificationLimits = notifydb.NotificationLimits
+
+// CaseRequest is a request to write entries about a case.
+type CaseRequest = casedb.CaseRequest
+
+// CaseFilter selects a page of cases.
+type CaseFilter = casedb.CaseFilter
+
+// SearchedIndicator is an indicator with the result of the search for it.
+type SearchedIndicator = indicatordb.SearchedIndicator
+
+// PeerGate is the stored gate of a peer for one direction.
+type PeerGate = policydb.PeerGate
+
+// Policy is the policy that this site applies.
+type Policy = policydb.Policy
+
+// NewRecord is a record from a sensor or client that is yet to be stored; see [federation.Record].
+type NewRecord = intake.NewRecord
+
+// ShareFunc returns the messages that send one version of an alert to the peers.
+type ShareFunc = intake.ShareFunc
+
+// StoredRecord is the result of storing a [NewRecord].
+type StoredRecord = intake.StoredRecord
+
+// StoredRecords is the result of [intake.Tables.RaiseAlerts].
+type StoredRecords = intake.StoredRecords
+
+// Arrival says what happened to an alert that arrived from a peer.
+type Arrival = intake.Arrival
+
+// The values of [Arrival].
+const (
+	Replayed = intake.Replayed // this version or a newer version was already stored
+	Stored   = intake.Stored   // the alert is new
+	Updated  = intake.Updated  // an older version was already stored and has been replaced
+)
+
+// ReceivedAlert is a new or updated alert from a peer, in the form in which it is stored.
+type ReceivedAlert = intake.ReceivedAlert
+
+// EntriesRequest asks for the next entries of a site log.
+type EntriesRequest = logsync.EntriesRequest
+
+// EntriesPage is one page of a site log.
+type EntriesPage = logsync.EntriesPage
+
+// EventMessage returns the message that publishes an event at its own site. The parameter about identifies the thing
+// that changed, for example by an alert ID.
+func EventMessage(own federation.SiteID, e federation.Event, about ...string) Outgoing {
+	return outboxdb.EventMessage(own, e, about...)
+}
+
+// StoredMessages returns the messages with the events about new alerts. An event about a single alert contains the
+// alert. An event about several alerts contains only their IDs.
+func StoredMessages(own federation.SiteID, at time.Time, alerts []federation.Alert) []Outgoing {
+	return outboxdb.StoredMessages(own, at, alerts)
+}
