@@ -23,7 +23,7 @@ const sweepInterval = 10 * time.Minute
 // New returns the access function. A session ends after sessionLifetime, or earlier if its API key expires or is
 // revoked.
 func New(sessionLifetime time.Duration, st *store.Store, log *slog.Logger, now func() time.Time) function.Function {
-	a := access{sessionLifetime, st, log, now}
+	a := access{sessionLifetime, st.AccessTables, log, now}
 	return function.Function{
 		Name:        "access",
 		Description: "Manages API keys, sessions and the audit log, and authenticates requests.",
@@ -47,7 +47,7 @@ func New(sessionLifetime time.Duration, st *store.Store, log *slog.Logger, now f
 
 type access struct {
 	sessionLifetime time.Duration
-	store           *store.Store
+	store           store.AccessTables
 	log             *slog.Logger
 	now             func() time.Time
 }

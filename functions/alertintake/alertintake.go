@@ -35,7 +35,7 @@ const (
 // without a gate of their own.
 func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
-	i := intake{gate: gate, store: st, bus: bus, log: log, now: now,
+	i := intake{gate: gate, store: tablesOf(st), bus: bus, log: log, now: now,
 		decided: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_sharing_decisions_total",
 			Help: "Decisions of the gates about new and changed alerts: admitted or kept (not shared), by peer and by " +
 				"the rule that decided."},
@@ -62,7 +62,7 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheu
 
 type intake struct {
 	gate    federation.Gate
-	store   *store.Store
+	store   tables
 	bus     *function.Bus
 	raised  *prometheus.CounterVec
 	decided *prometheus.CounterVec

@@ -22,7 +22,7 @@ const openCacheTime = time.Second
 
 // New returns the alertquery function for the site to which bus is connected.
 func New(st *store.Store, bus *function.Bus, now func() time.Time) function.Function {
-	q := query{st, bus, now, &campaignCache{entries: map[ask.CampaignQuery]cachedCampaigns{}}}
+	q := query{tablesOf(st), bus, now, &campaignCache{entries: map[ask.CampaignQuery]cachedCampaigns{}}}
 	return function.Function{
 		Name:        "alertquery",
 		Description: "Answers questions about the alert queue: one alert, a page, campaigns.",
@@ -45,7 +45,7 @@ func New(st *store.Store, bus *function.Bus, now func() time.Time) function.Func
 }
 
 type query struct {
-	store *store.Store
+	store tables
 	bus   *function.Bus
 	now   func() time.Time
 	cache *campaignCache

@@ -38,7 +38,7 @@ const (
 // New returns the alertrelay function for the site to which bus is connected.
 func New(limits stream.Limits, st *store.Store, bus *function.Bus, reg prometheus.Registerer,
 	now func() time.Time) function.Function {
-	r := relay{st, bus, now}
+	r := relay{tablesOf(st), bus, now}
 	site := bus.Site().ID
 	reg.MustRegister(r.outboxMetrics())
 	return function.Function{
@@ -54,7 +54,7 @@ func New(limits stream.Limits, st *store.Store, bus *function.Bus, reg prometheu
 }
 
 type relay struct {
-	store *store.Store
+	store tables
 	bus   *function.Bus
 	now   func() time.Time
 }

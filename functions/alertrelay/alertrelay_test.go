@@ -158,7 +158,7 @@ func TestAlertIsWithdrawnIfSharingEndsDuringPublication(t *testing.T) {
 	}
 	secret := s.commit("secret", federation.High)
 	s.commit("next", federation.Low)
-	r := relay{st, s.bus, time.Now}
+	r := relay{tablesOf(st), s.bus, time.Now}
 	queued, err := st.Outbox(t.Context(), maxBatch)
 	if err != nil {
 		t.Fatal(err)
@@ -249,7 +249,7 @@ func TestAlertIsWithdrawnByTwoTriggersAtOnce(t *testing.T) {
 		s.commit(ids[i], federation.High)
 	}
 	s.eventuallyPublishes(ids...)
-	r := relay{s.store, s.bus, time.Now}
+	r := relay{tablesOf(s.store), s.bus, time.Now}
 	var triggers sync.WaitGroup
 	for range 2 {
 		triggers.Go(func() {

@@ -41,7 +41,7 @@ const (
 // New returns the alertsink function for the site to which bus is connected.
 func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
-	s := sink{store: st, bus: bus, log: log, now: now, splitting: make(chan struct{}, maxSplitting),
+	s := sink{store: tablesOf(st), bus: bus, log: log, now: now, splitting: make(chan struct{}, maxSplitting),
 		received: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_received_total",
 			Help: "Alerts received from a peer, by outcome: stored, updated (newer version of a stored alert), " +
 				"replay (already stored), refused (rejected by the inbound gate for this peer) or echo (raised at this site)."},
@@ -65,7 +65,7 @@ func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slo
 }
 
 type sink struct {
-	store     *store.Store
+	store     tables
 	bus       *function.Bus
 	log       *slog.Logger
 	received  *prometheus.CounterVec

@@ -17,7 +17,7 @@ func version(id string, v int, s federation.Severity) signedAlert {
 
 // After an outage, a batch often has several versions of one alert, in any order.
 func TestGateAdmitsAllVersionsIfItAdmitsOne(t *testing.T) {
-	s := sink{store: storetest.Open(t)}
+	s := sink{store: tablesOf(storetest.Open(t))}
 	gates := federation.Gates{Default: federation.Gate{MinSeverity: federation.Critical}}
 	critical, lowered := version("one", 1, federation.Critical), version("one", 2, federation.Low)
 	for name, batch := range map[string][]signedAlert{

@@ -45,7 +45,7 @@ func New(limit federation.BacklogBound, st *store.Store, bus *function.Bus, reg 
 		return g
 	}
 	b := backlog{
-		limit: limit, store: st, bus: bus, log: log, now: now,
+		limit: limit, store: st.DeliveryTables, bus: bus, log: log, now: now,
 		messages: gauge("aurora_backlog_messages", "Alerts in the stream for the other sites."),
 		bytes:    gauge("aurora_backlog_bytes", "Size of the stream for the other sites."),
 		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_backlog_dropped_total",
@@ -70,7 +70,7 @@ func New(limit federation.BacklogBound, st *store.Store, bus *function.Bus, reg 
 
 type backlog struct {
 	limit           federation.BacklogBound
-	store           *store.Store
+	store           store.DeliveryTables
 	bus             *function.Bus
 	log             *slog.Logger
 	now             func() time.Time

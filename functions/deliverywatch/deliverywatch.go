@@ -43,7 +43,7 @@ func New(stalledAfter time.Duration, t federation.Thresholds, limits stream.Limi
 		reg.MustRegister(c)
 		return c
 	}
-	w := watcher{stalledAfter: stalledAfter, thresholds: t, store: st, bus: bus, log: log, now: now,
+	w := watcher{stalledAfter: stalledAfter, thresholds: t, store: tablesOf(st), bus: bus, log: log, now: now,
 		stalls: counter("aurora_delivery_stalls_total", "Number of times that a peer confirmed no alerts although the link worked."),
 		repairs: counter("aurora_delivery_repairs_total",
 			"Number of times that this site restarted the delivery of alerts to a peer."),
@@ -60,7 +60,7 @@ func New(stalledAfter time.Duration, t federation.Thresholds, limits stream.Limi
 type watcher struct {
 	stalledAfter    time.Duration
 	thresholds      federation.Thresholds
-	store           *store.Store
+	store           tables
 	bus             *function.Bus
 	log             *slog.Logger
 	now             func() time.Time

@@ -30,7 +30,7 @@ const (
 // may have the tier "primary"; if it is empty, any site may.
 func New(primary federation.SiteID, t federation.Thresholds, st *store.Store, bus *function.Bus,
 	now func() time.Time) function.Function {
-	s := sink{primary, t, st, bus, now}
+	s := sink{primary, t, tablesOf(st), bus, now}
 	return function.Function{
 		Name:        "healthsink",
 		Description: "Records the gossip of the peers: updates their sites and links.",
@@ -45,7 +45,7 @@ func New(primary federation.SiteID, t federation.Thresholds, st *store.Store, bu
 type sink struct {
 	primary    federation.SiteID
 	thresholds federation.Thresholds
-	store      *store.Store
+	store      tables
 	bus        *function.Bus
 	now        func() time.Time
 }

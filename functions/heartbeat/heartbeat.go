@@ -31,7 +31,7 @@ const (
 // is its default outbound gate.
 func New(interval time.Duration, federated bool, functions []string, gate federation.Gate, t federation.Thresholds,
 	st *store.Store, bus *function.Bus, now func() time.Time) function.Function {
-	h := heartbeat{interval, federated, functions, gate, t, st, bus, now}
+	h := heartbeat{interval, federated, functions, gate, t, tablesOf(st), bus, now}
 	return function.Function{
 		Name:        ask.Heartbeat,
 		Description: "Publishes the state of this site to its peers once per interval.",
@@ -51,7 +51,7 @@ type heartbeat struct {
 	functions  []string
 	gate       federation.Gate
 	thresholds federation.Thresholds
-	store      *store.Store
+	store      tables
 	bus        *function.Bus
 	now        func() time.Time
 }

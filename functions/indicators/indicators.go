@@ -34,7 +34,7 @@ const (
 // gate of their own. If reportNotShared is set, sightings contain the number of alerts that this site does not share.
 func New(gate federation.Gate, reportNotShared bool, st *store.Store, bus *function.Bus, log *slog.Logger,
 	now func() time.Time) function.Function {
-	w := watcher{gate, reportNotShared, st, bus, log, now, &allowCache{}}
+	w := watcher{gate, reportNotShared, tablesOf(st), bus, log, now, &allowCache{}}
 	return function.Function{
 		Name:        ask.Indicators,
 		Description: "Watches for the values that people at any site have added as indicators.",
@@ -57,7 +57,7 @@ func New(gate federation.Gate, reportNotShared bool, st *store.Store, bus *funct
 type watcher struct {
 	gate            federation.Gate
 	reportNotShared bool
-	store           *store.Store
+	store           tables
 	bus             *function.Bus
 	log             *slog.Logger
 	now             func() time.Time

@@ -40,7 +40,7 @@ const (
 // own.
 func New(gate federation.Gate, limit federation.BacklogBound, st *store.Store, bus *function.Bus,
 	reg prometheus.Registerer, now func() time.Time) function.Function {
-	l := ledger{gate: gate, limit: limit, store: st, bus: bus, now: now, metrics: newMetrics(reg), counts: &countCache{}}
+	l := ledger{gate: gate, limit: limit, store: tablesOf(st), bus: bus, now: now, metrics: newMetrics(reg), counts: &countCache{}}
 	site := bus.Site().ID
 	return function.Function{
 		Name:        "ledger",
@@ -63,7 +63,7 @@ func New(gate federation.Gate, limit federation.BacklogBound, st *store.Store, b
 type ledger struct {
 	gate    federation.Gate
 	limit   federation.BacklogBound
-	store   *store.Store
+	store   tables
 	bus     *function.Bus
 	now     func() time.Time
 	metrics metrics

@@ -45,7 +45,7 @@ const (
 // echoes on a link that carries no alerts.
 func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store, bus *function.Bus,
 	reg prometheus.Registerer, log *slog.Logger, now func() time.Time) function.Function {
-	p := prober{relayedInterval: relayedInterval, thresholds: t, store: st, bus: bus, log: log, now: now,
+	p := prober{relayedInterval: relayedInterval, thresholds: t, store: st.MeshTables, bus: bus, log: log, now: now,
 		echoes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_link_echoes_total",
 			Help: "Echoes sent to a peer by outcome: answered, lost (no answer within 0.8 s), unjudged (lost while this site " +
 				"was overloaded, which says nothing about the link), disconnected (the peer is unreachable) or forbidden " +
@@ -79,7 +79,7 @@ func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store
 type prober struct {
 	relayedInterval time.Duration
 	thresholds      federation.Thresholds
-	store           *store.Store
+	store           store.MeshTables
 	bus             *function.Bus
 	echoes          *prometheus.CounterVec
 	trips           *prometheus.HistogramVec

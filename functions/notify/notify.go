@@ -40,7 +40,7 @@ const (
 // New returns the notify function for the site to which bus is connected. The parameter path is the file with the
 // targets. If it is empty, the function sends nothing.
 func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger, now func() time.Time) function.Function {
-	n := notify{file: newWatchedFile(path, log), store: st, bus: bus, log: log, now: now}
+	n := notify{file: newWatchedFile(path, log), store: tablesOf(st), bus: bus, log: log, now: now}
 	f := function.Function{
 		Name:        "notify",
 		Description: "Sends notifications about alerts, sources and links to chats, webhooks and mailboxes.",
@@ -66,7 +66,7 @@ func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registe
 
 type notify struct {
 	file  *watchedFile
-	store *store.Store
+	store tables
 	bus   *function.Bus
 	log   *slog.Logger
 	now   func() time.Time

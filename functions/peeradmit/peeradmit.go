@@ -47,7 +47,7 @@ const (
 // without a gate of their own. If the primary announces its shutdown, relay mode continues for primaryTimeout.
 func New(gate federation.Gate, primaryTimeout time.Duration, limits stream.Limits, st *store.Store, bus *function.Bus,
 	now func() time.Time) function.Function {
-	a := admitter{gate, primaryTimeout, st, bus, now}
+	a := admitter{gate, primaryTimeout, tablesOf(st), bus, now}
 	site := bus.Site().ID
 	return function.Function{
 		Name:        "peeradmit",
@@ -67,7 +67,7 @@ func New(gate federation.Gate, primaryTimeout time.Duration, limits stream.Limit
 type admitter struct {
 	gate           federation.Gate
 	primaryTimeout time.Duration
-	store          *store.Store
+	store          tables
 	bus            *function.Bus
 	now            func() time.Time
 }

@@ -20,7 +20,7 @@ import (
 // New returns the policy function for the site to which bus is connected. gate is the outbound gate for peers without a
 // gate of their own.
 func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger, now func() time.Time) function.Function {
-	p := policy{gate, st, bus, log, now}
+	p := policy{gate, tablesOf(st), bus, log, now}
 	reg.MustRegister(p.metrics())
 	triggers := []function.Trigger{
 		function.Reply(ask.MuteRules, p.list),
@@ -48,7 +48,7 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheu
 
 type policy struct {
 	gate  federation.Gate
-	store *store.Store
+	store tables
 	bus   *function.Bus
 	log   *slog.Logger
 	now   func() time.Time

@@ -48,7 +48,7 @@ type Config struct {
 // New returns the reconcile function for the site to which bus is connected.
 func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
-	r := reconciler{Config: c, store: st, bus: bus, log: log, now: now,
+	r := reconciler{Config: c, store: tablesOf(st), bus: bus, log: log, now: now,
 		resent: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_resent_total",
 			Help: "Alerts that this site sent again, because they were missing at a peer."}, []string{"peer"}),
 	}
@@ -79,7 +79,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 
 type reconciler struct {
 	Config
-	store  *store.Store
+	store  tables
 	bus    *function.Bus
 	resent *prometheus.CounterVec
 	log    *slog.Logger

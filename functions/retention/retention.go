@@ -43,7 +43,7 @@ type Config struct {
 // New returns the retention function.
 func New(c Config, st *store.Store, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
-	r := retention{Config: c, store: st, log: log, now: now,
+	r := retention{Config: c, store: tablesOf(st), log: log, now: now,
 		deleted: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_retention_deleted_total",
 			Help: "Rows deleted after their retention time, by kind: closed_alerts, muted_alerts, closed_cases, history, refused_alerts " +
 				"(records of rejected alerts), passed_alerts (records of forwarded alerts), " +
@@ -65,7 +65,7 @@ func New(c Config, st *store.Store, reg prometheus.Registerer, log *slog.Logger,
 
 type retention struct {
 	Config
-	store   *store.Store
+	store   tables
 	log     *slog.Logger
 	now     func() time.Time
 	deleted *prometheus.CounterVec

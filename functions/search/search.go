@@ -35,7 +35,7 @@ const (
 // gate of their own. If reportNotShared is set, peers learn how many matching alerts this site does not share with them.
 func New(gate federation.Gate, reportNotShared bool, st *store.Store, bus *function.Bus, log *slog.Logger,
 	now func() time.Time) function.Function {
-	s := search{gate, reportNotShared, st, bus, log, now}
+	s := search{gate, reportNotShared, tablesOf(st), bus, log, now}
 	triggers := []function.Trigger{function.Reply(ask.FindValue, s.find, function.Parallel(4))}
 	if !gate.Closed {
 		triggers = append(triggers, function.Reply(ask.PeerSearch(ask.AnyPeer), s.answerPeer, function.Parallel(4)))
@@ -51,7 +51,7 @@ func New(gate federation.Gate, reportNotShared bool, st *store.Store, bus *funct
 type search struct {
 	gate            federation.Gate
 	reportNotShared bool
-	store           *store.Store
+	store           tables
 	bus             *function.Bus
 	log             *slog.Logger
 	now             func() time.Time

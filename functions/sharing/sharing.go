@@ -18,7 +18,7 @@ import (
 // New returns the sharing function for the site to which bus is connected. gate is the outbound gate for peers without
 // a gate of their own. If federation is disabled, the caller passes a closed gate.
 func New(gate federation.Gate, st *store.Store, bus *function.Bus, now func() time.Time) function.Function {
-	s := sharing{gate, st, bus, now}
+	s := sharing{gate, tablesOf(st), bus, now}
 	return function.Function{
 		Name:        "sharing",
 		Description: "Manages the sharing gates of the peers and previews their decisions.",
@@ -35,7 +35,7 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, now func() ti
 
 type sharing struct {
 	gate  federation.Gate
-	store *store.Store
+	store tables
 	bus   *function.Bus
 	now   func() time.Time
 }

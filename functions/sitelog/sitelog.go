@@ -43,7 +43,7 @@ const (
 // gate of their own.
 func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
-	l := siteLog{gate: gate, store: st, bus: bus, log: log, now: now, transfers: newTransfers(),
+	l := siteLog{gate: gate, store: tablesOf(st), bus: bus, log: log, now: now, transfers: newTransfers(),
 		rejected: prometheus.NewCounter(prometheus.CounterOpts{Name: "aurora_log_entries_rejected_total",
 			Help: "Entries of the site log that a peer sent without permission."}),
 		received: prometheus.NewCounter(prometheus.CounterOpts{Name: "aurora_log_entries_received_total",
@@ -71,7 +71,7 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheu
 
 type siteLog struct {
 	gate               federation.Gate
-	store              *store.Store
+	store              tables
 	bus                *function.Bus
 	rejected, received prometheus.Counter
 	transfers          *transfers

@@ -21,7 +21,7 @@ const maxInterval = 5 * time.Second
 // interval, but at least every 5 s.
 func New(heartbeatInterval time.Duration, t federation.Thresholds, st *store.Store, bus *function.Bus,
 	log *slog.Logger, now func() time.Time) function.Function {
-	s := staleness{t, st, bus, log, now}
+	s := staleness{t, st.MeshTables, bus, log, now}
 	return function.Function{
 		Name:        "staleness",
 		Description: "Lowers the status of links and sites whose heartbeats are missing.",
@@ -34,7 +34,7 @@ func New(heartbeatInterval time.Duration, t federation.Thresholds, st *store.Sto
 
 type staleness struct {
 	thresholds federation.Thresholds
-	store      *store.Store
+	store      store.MeshTables
 	bus        *function.Bus
 	log        *slog.Logger
 	now        func() time.Time

@@ -21,7 +21,7 @@ import (
 
 // New returns the timeline function for the site to which bus is connected.
 func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
-	t := timeline{st, bus, log, now}
+	t := timeline{tablesOf(st), bus, log, now}
 	return function.Function{
 		Name:        "timeline",
 		Description: "Returns the timelines of alerts and cases, and adds notes, owners and changes to them.",
@@ -39,7 +39,7 @@ func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.T
 }
 
 type timeline struct {
-	store *store.Store
+	store tables
 	bus   *function.Bus
 	log   *slog.Logger
 	now   func() time.Time

@@ -36,7 +36,7 @@ func New(t federation.Thresholds, st *store.Store, bus *function.Bus, reg promet
 	now func() time.Time) function.Function {
 	transitions := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_link_transitions_total",
 		Help: "Changes of the status of a link or of its cause, by new status and cause."}, []string{"link", "to", "cause"})
-	q := query{t, st, bus, now, transitions}
+	q := query{t, tablesOf(st), bus, now, transitions}
 	reg.MustRegister(transitions, q.metrics(), q.storageMetrics())
 	return function.Function{
 		Name:        "topologyquery",
@@ -56,7 +56,7 @@ func New(t federation.Thresholds, st *store.Store, bus *function.Bus, reg promet
 
 type query struct {
 	thresholds  federation.Thresholds
-	store       *store.Store
+	store       tables
 	bus         *function.Bus
 	now         func() time.Time
 	transitions *prometheus.CounterVec

@@ -16,7 +16,7 @@ import (
 
 // New returns the trust function for the site to which bus is connected.
 func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
-	t := trust{st, bus, log, now}
+	t := trust{st.MeshTables, bus, log, now}
 	return function.Function{
 		Name:        "trust",
 		Description: "Lists, pins and unpins the public keys of the sites.",
@@ -30,7 +30,7 @@ func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.T
 }
 
 type trust struct {
-	store *store.Store
+	store store.MeshTables
 	bus   *function.Bus
 	log   *slog.Logger
 	now   func() time.Time

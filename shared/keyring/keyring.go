@@ -32,7 +32,7 @@ const (
 // Keyring verifies messages with the pinned keys of a site's peers. It is safe for concurrent use.
 type Keyring struct {
 	own   federation.SiteID
-	store *store.Store
+	store store.MeshTables
 	log   *slog.Logger
 	now   func() time.Time
 	// verifier caches shared signatures. The owner of a key is checked for every message.
@@ -56,7 +56,7 @@ type note struct {
 
 // New returns the keyring of a site.
 func New(own federation.SiteID, st *store.Store, log *slog.Logger, now func() time.Time) *Keyring {
-	return &Keyring{own: own, store: st, log: log, now: now, pinned: map[federation.SiteID]pin{},
+	return &Keyring{own: own, store: st.MeshTables, log: log, now: now, pinned: map[federation.SiteID]pin{},
 		recorded: map[federation.SiteID]note{}}
 }
 

@@ -1,0 +1,13 @@
+package alertintake
+
+import "github.com/auroramesh/auroramesh/shared/store"
+
+// tables are the parts of the store that this function uses.
+type tables struct {
+	store.PolicyTables
+	store.IntakeTables
+}
+
+func tablesOf(st *store.Store) tables {
+	return tables{st.PolicyTables, st.IntakeTables}
+}

@@ -1,0 +1,15 @@
+package alertquery
+
+import "github.com/auroramesh/auroramesh/shared/store"
+
+// tables are the parts of the store that this function uses.
+type tables struct {
+	store.AlertTables
+	store.ListTables
+	store.LogTables
+	store.UpkeepTables
+}
+
+func tablesOf(st *store.Store) tables {
+	return tables{st.AlertTables, st.ListTables, st.LogTables, st.UpkeepTables}
+}

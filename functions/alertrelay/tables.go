@@ -1,0 +1,13 @@
+package alertrelay
+
+import "github.com/auroramesh/auroramesh/shared/store"
+
+// tables are the parts of the store that this function uses.
+type tables struct {
+	store.OutboxTables
+	store.AlertTables
+}
+
+func tablesOf(st *store.Store) tables {
+	return tables{st.OutboxTables, st.AlertTables}
+}

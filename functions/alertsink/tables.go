@@ -1,0 +1,17 @@
+package alertsink
+
+import "github.com/auroramesh/auroramesh/shared/store"
+
+// tables are the parts of the store that this function uses.
+type tables struct {
+	store.Database
+	store.MeshTables
+	store.AlertTables
+	store.DeliveryTables
+	store.PolicyTables
+	store.IntakeTables
+}
+
+func tablesOf(st *store.Store) tables {
+	return tables{st.Database, st.MeshTables, st.AlertTables, st.DeliveryTables, st.PolicyTables, st.IntakeTables}
+}

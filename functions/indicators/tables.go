@@ -1,0 +1,15 @@
+package indicators
+
+import "github.com/auroramesh/auroramesh/shared/store"
+
+// tables are the parts of the store that this function uses.
+type tables struct {
+	store.ListTables
+	store.LogTables
+	store.IndicatorTables
+	store.PolicyTables
+}
+
+func tablesOf(st *store.Store) tables {
+	return tables{st.ListTables, st.LogTables, st.IndicatorTables, st.PolicyTables}
+}

@@ -1,0 +1,15 @@
+package policy
+
+import "github.com/auroramesh/auroramesh/shared/store"
+
+// tables are the parts of the store that this function uses.
+type tables struct {
+	store.MeshTables
+	store.LogTables
+	store.MuteTables
+	store.PolicyTables
+}
+
+func tablesOf(st *store.Store) tables {
+	return tables{st.MeshTables, st.LogTables, st.MuteTables, st.PolicyTables}
+}

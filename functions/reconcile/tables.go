@@ -1,0 +1,17 @@
+package reconcile
+
+import "github.com/auroramesh/auroramesh/shared/store"
+
+// tables are the parts of the store that this function uses.
+type tables struct {
+	store.OutboxTables
+	store.MeshTables
+	store.AlertTables
+	store.DeliveryTables
+	store.PolicyTables
+	store.IntakeTables
+}
+
+func tablesOf(st *store.Store) tables {
+	return tables{st.OutboxTables, st.MeshTables, st.AlertTables, st.DeliveryTables, st.PolicyTables, st.IntakeTables}
+}

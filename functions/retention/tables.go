@@ -1,0 +1,23 @@
+package retention
+
+import "github.com/auroramesh/auroramesh/shared/store"
+
+// tables are the parts of the store that this function uses.
+type tables struct {
+	store.OutboxTables
+	store.MeshTables
+	store.AlertTables
+	store.LogTables
+	store.DeliveryTables
+	store.CaseTables
+	store.IndicatorTables
+	store.LogSyncTables
+	store.UpkeepTables
+}
+
+func tablesOf(st *store.Store) tables {
+	return tables{
+		st.OutboxTables, st.MeshTables, st.AlertTables, st.LogTables, st.DeliveryTables, st.CaseTables, st.IndicatorTables,
+		st.LogSyncTables, st.UpkeepTables,
+	}
+}

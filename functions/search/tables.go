@@ -1,0 +1,16 @@
+package search
+
+import "github.com/auroramesh/auroramesh/shared/store"
+
+// tables are the parts of the store that this function uses.
+type tables struct {
+	store.AccessTables
+	store.MeshTables
+	store.AlertTables
+	store.ListTables
+	store.PolicyTables
+}
+
+func tablesOf(st *store.Store) tables {
+	return tables{st.AccessTables, st.MeshTables, st.AlertTables, st.ListTables, st.PolicyTables}
+}

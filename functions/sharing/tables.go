@@ -1,0 +1,14 @@
+package sharing
+
+import "github.com/auroramesh/auroramesh/shared/store"
+
+// tables are the parts of the store that this function uses.
+type tables struct {
+	store.MeshTables
+	store.MuteTables
+	store.PolicyTables
+}
+
+func tablesOf(st *store.Store) tables {
+	return tables{st.MeshTables, st.MuteTables, st.PolicyTables}
+}

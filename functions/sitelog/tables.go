@@ -1,0 +1,15 @@
+package sitelog
+
+import "github.com/auroramesh/auroramesh/shared/store"
+
+// tables are the parts of the store that this function uses.
+type tables struct {
+	store.MeshTables
+	store.LogTables
+	store.PolicyTables
+	store.LogSyncTables
+}
+
+func tablesOf(st *store.Store) tables {
+	return tables{st.MeshTables, st.LogTables, st.PolicyTables, st.LogSyncTables}
+}
