@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -98,6 +99,44 @@ func TestThreatModelRefersToExistingTests(t *testing.T) {
 		parts := strings.Split(m[1], "/")
 		if !strings.Contains(tests.String(), "func "+parts[len(parts)-1]+"(") {
 			t.Errorf("docs/security.md names the unknown test %s", m[1])
+		}
+	}
+}
+
+func TestArchitectureDiagramShowsAllFunctions(t *testing.T) {
+	diagram := strings.Fields(strings.Split(read(t, "docs/architecture.md"), "```")[1])
+	for _, name := range functions.Names() {
+		if !slices.Contains(diagram, name) {
+			t.Errorf("the diagram in docs/architecture.md lacks the function %s", name)
+		}
+	}
+}
+
+func TestTableOfCapabilitiesNamesExistingCode(t *testing.T) {
+	folders := []string{ // of the columns
+		"", "shared/federation", storeParts, "functions", "functions/gateway", "functions/gateway/console",
+		"cmd/auroramesh/internal/command",
+	}
+	_, table, _ := strings.Cut(read(t, "docs/architecture.md"), "\n| Capability |")
+	table, _, _ = strings.Cut(table, "\n\n")
+	named := map[string]bool{}
+	for _, row := range strings.Split(table, "\n")[2:] {
+		for i, cell := range strings.Split(strings.Trim(row, "|"), "|") {
+			for _, m := range regexp.MustCompile("`(.+?)`").FindAllStringSubmatch(cell, -1) {
+				name := m[1]
+				if !strings.Contains(name, "/") {
+					name = folders[i] + "/" + name
+				}
+				named[name] = true
+				if _, err := os.Stat(name); err != nil {
+					t.Errorf("the table of capabilities in docs/architecture.md: %v", err)
+				}
+			}
+		}
+	}
+	for _, part := range storeOrder {
+		if part != "sqldb" && !named[storeParts+"/"+part] {
+			t.Errorf("the table of capabilities in docs/architecture.md lacks the package %s", part)
 		}
 	}
 }
