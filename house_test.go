@@ -1,9 +1,8 @@
-// Package auroramesh_test checks the design rules of the repository: package comments, file lengths, package names and
-// imports.
+// Package auroramesh_test checks the design rules of the repository: package comments, lengths of files and lines,
+// package names and imports.
 package auroramesh_test
 
 import (
-	"bytes"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -14,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"unicode/utf8"
 )
 
 const module = "github.com/auroramesh/auroramesh/"
@@ -31,6 +31,7 @@ type file struct {
 	path    string // relative to the root, with slashes
 	test    bool
 	lines   int
+	text    string
 	syntax  *ast.File
 	imports []string
 }
@@ -60,7 +61,8 @@ func files(t *testing.T) []file {
 		if err != nil {
 			return err
 		}
-		f := file{path: name, test: strings.HasSuffix(name, "_test.go"), lines: bytes.Count(data, []byte("\n"))}
+		f := file{path: name, test: strings.HasSuffix(name, "_test.go"), text: string(data)}
+		f.lines = strings.Count(f.text, "\n")
 		mode := parser.ParseComments | parser.SkipObjectResolution
 		if f.syntax, err = parser.ParseFile(token.NewFileSet(), name, data, mode); err != nil {
 			return err
@@ -118,6 +120,36 @@ func TestFilesAreNotTooLong(t *testing.T) {
 	for name := range long {
 		if !found[name] {
 			t.Errorf("%s is in long, but has at most %d lines", name, maxLines)
+		}
+	}
+}
+
+const (
+	maxLineLength = 120 // characters
+	// longString is the length from which a string or a struct tag may make its line too long. A message that is not
+	// split can be found with grep.
+	longString = 60
+)
+
+func TestLinesAreNotTooLong(t *testing.T) {
+	for _, f := range files(t) {
+		if f.test {
+			continue
+		}
+		lineOf := func(p token.Pos) int { return strings.Count(f.text[:p-f.syntax.FileStart], "\n") }
+		hasLongString := map[int]bool{}
+		ast.Inspect(f.syntax, func(n ast.Node) bool {
+			if l, ok := n.(*ast.BasicLit); ok && len(l.Value) >= longString {
+				for i := lineOf(l.Pos()); i <= lineOf(l.End()); i++ {
+					hasLongString[i] = true
+				}
+			}
+			return true
+		})
+		for i, line := range strings.Split(f.text, "\n") {
+			if n := utf8.RuneCountInString(line); n > maxLineLength && !hasLongString[i] {
+				t.Errorf("%s:%d has %d characters, more than %d", f.path, i+1, n, maxLineLength)
+			}
 		}
 	}
 }

@@ -87,7 +87,9 @@ func init() { // the gateway entry refers to list, which would be an initializat
 		{Name: "access", New: func(e Env, _ *function.Bus) function.Function {
 			return access.New(e.Settings.Session(), e.Store, e.Log, e.Now)
 		}},
-		{Name: "alertquery", New: func(e Env, b *function.Bus) function.Function { return alertquery.New(e.Store, b, e.Now) }},
+		{Name: "alertquery", New: func(e Env, b *function.Bus) function.Function {
+			return alertquery.New(e.Store, b, e.Now)
+		}},
 		{Name: "topologyquery", New: func(e Env, b *function.Bus) function.Function {
 			return topologyquery.New(e.Settings.Thresholds(), e.Store, b, e.Registerer, e.Now)
 		}},
@@ -131,7 +133,8 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return backlog.New(e.Settings.Backlog(), e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "deliverywatch", Mesh: true, New: func(e Env, b *function.Bus) function.Function {
-			return deliverywatch.New(e.Settings.Stalled(), e.Settings.Thresholds(), limits(e.Settings), e.Store, b, e.Registerer, e.Log, e.Now)
+			return deliverywatch.New(e.Settings.Stalled(), e.Settings.Thresholds(), limits(e.Settings), e.Store, b,
+				e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "reconcile", Mesh: true, Signs: true, New: func(e Env, b *function.Bus) function.Function {
 			c := reconcile.Config{Gate: e.Settings.Gate(), Interval: e.Settings.Reconcile(), Backfill: e.Settings.Backfill()}
@@ -142,7 +145,10 @@ func init() { // the gateway entry refers to list, which would be an initializat
 		}},
 		{Name: "retention", New: func(e Env, _ *function.Bus) function.Function {
 			closed, history, refused := e.Settings.Retention()
-			c := retention.Config{ClosedAlerts: closed, History: history, RefusedAlerts: refused, Backlog: e.Settings.Backlog().Age, Compared: e.Settings.Backfill()}
+			c := retention.Config{
+				ClosedAlerts: closed, History: history, RefusedAlerts: refused, Backlog: e.Settings.Backlog().Age,
+				Compared: e.Settings.Backfill(),
+			}
 			return retention.New(c, e.Store, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "notify", New: func(e Env, b *function.Bus) function.Function {
@@ -155,17 +161,22 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return healthsink.New(federation.SiteID(e.Settings.Primary), e.Settings.Thresholds(), e.Store, b, e.Now)
 		}},
 		{Name: "heartbeat", Signs: true, New: func(e Env, b *function.Bus) function.Function {
-			return heartbeat.New(e.Settings.Heartbeat(), e.Settings.Enabled, expected(e.Settings), e.Settings.Gate(), e.Settings.Thresholds(), e.Store, b, e.Now)
+			return heartbeat.New(e.Settings.Heartbeat(), e.Settings.Enabled, expected(e.Settings), e.Settings.Gate(),
+				e.Settings.Thresholds(), e.Store, b, e.Now)
 		}},
-		{Name: "deadletters", Stateless: true, New: func(_ Env, b *function.Bus) function.Function { return deadletters.New(b) }},
+		{
+			Name: "deadletters", Stateless: true,
+			New: func(_ Env, b *function.Bus) function.Function { return deadletters.New(b) },
+		},
 		{Name: "gateway", Stateless: true, New: func(e Env, b *function.Bus) function.Function {
 			issuer := tokens(e)
 			return gateway.New(gateway.Config{
 				Site: b.Site(), Listen: e.Settings.HTTPListen, Functions: expected(e.Settings), Bus: b,
 				Auth: sharedaccess.Mode(e.Settings.HTTPAuth), RatePerSecond: e.Settings.HTTPRate,
-				Certificates: certificate.Split(e.Settings.CertFiles, e.Settings.HTTPCert), Registry: e.Registry, Log: e.Log, Now: e.Now,
-				CertFile: e.Settings.HTTPCert, KeyFile: e.Settings.HTTPKey, Proxies: e.Settings.TrustedProxies(), Tokens: issuer, SignIn: signIn(e, issuer),
-				StyleGuide: e.Settings.StyleGuide, Mappings: e.Settings.Mappings, HeartbeatInterval: e.Settings.Heartbeat(),
+				Certificates: certificate.Split(e.Settings.CertFiles, e.Settings.HTTPCert), Registry: e.Registry,
+				Log: e.Log, Now: e.Now, CertFile: e.Settings.HTTPCert, KeyFile: e.Settings.HTTPKey,
+				Proxies: e.Settings.TrustedProxies(), Tokens: issuer, SignIn: signIn(e, issuer), StyleGuide: e.Settings.StyleGuide,
+				Mappings: e.Settings.Mappings, HeartbeatInterval: e.Settings.Heartbeat(),
 			})
 		}},
 	}
@@ -177,7 +188,9 @@ func tokens(e Env) *oidc.Verifier {
 	if s.OIDCIssuer == "" {
 		return nil
 	}
-	return oidc.New(oidc.Config{Issuer: s.OIDCIssuer, Audience: s.OIDCAudience, ScopePrefix: s.OIDCPrefix, Client: http.DefaultClient, Now: e.Now})
+	return oidc.New(oidc.Config{
+		Issuer: s.OIDCIssuer, Audience: s.OIDCAudience, ScopePrefix: s.OIDCPrefix, Client: http.DefaultClient, Now: e.Now,
+	})
 }
 
 // signIn returns the OIDC client with which people sign in to the console, or nil if the settings do not configure one.
@@ -187,7 +200,8 @@ func signIn(e Env, issuer *oidc.Verifier) *oidc.Client {
 		return nil
 	}
 	return &oidc.Client{
-		Verifier: issuer, ID: s.OIDCClient, Secret: s.OIDCSecret, Scopes: strings.Fields(s.OIDCScopes), Redirect: s.OIDCRedirect,
+		Verifier: issuer, ID: s.OIDCClient, Secret: s.OIDCSecret, Scopes: strings.Fields(s.OIDCScopes),
+		Redirect: s.OIDCRedirect,
 	}
 }
 
@@ -227,7 +241,8 @@ func Choose(s settings.Settings, names ...string) ([]Entry, error) {
 		case slices.Contains(names[:at], n):
 			wrong.Add("function", n, "each function once per process; start a second process for a second replica")
 		case list[i].Mesh && !s.Enabled:
-			wrong.Add("function", n, strings.Join(expected(s), ", ")+"; the others need federation, which is off (FEDERATION_ENABLED=false)")
+			wrong.Add("function", n,
+				strings.Join(expected(s), ", ")+"; the others need federation, which is off (FEDERATION_ENABLED=false)")
 		}
 	}
 	var chosen []Entry

@@ -29,8 +29,11 @@ func poolMetrics(st *store.Store) prometheus.Collector {
 	},
 		metric.Figure{Name: "aurora_database_connections",
 			Help: "Connections of this process to the database, in use or idle.", Labels: []string{"state"}},
-		metric.Figure{Name: "aurora_database_max_connections", Help: "Maximum number of connections of this process to the database."},
-		metric.Figure{Name: "aurora_database_waits_total", Help: "Number of statements that had to wait for a free connection.",
+		metric.Figure{
+			Name: "aurora_database_max_connections", Help: "Maximum number of connections of this process to the database.",
+		},
+		metric.Figure{Name: "aurora_database_waits_total",
+			Help:    "Number of statements that had to wait for a free connection.",
 			Counter: true},
 		metric.Figure{Name: "aurora_database_wait_seconds_total",
 			Help: "Total time that statements have waited for a free connection.", Counter: true},

@@ -27,7 +27,9 @@ func (q query) export(ctx context.Context, r ask.ExportRequest) (ask.ExportPage,
 	if err := q.addOwners(ctx, page.Items); err != nil {
 		return page, err
 	}
-	page.Items = slices.DeleteFunc(page.Items, func(a federation.Alert) bool { return !r.Matches(a) || !ownedBy(a, r.Owner) })
+	page.Items = slices.DeleteFunc(page.Items, func(a federation.Alert) bool {
+		return !r.Matches(a) || !ownedBy(a, r.Owner)
+	})
 	return page, nil
 }
 

@@ -52,10 +52,12 @@ func New(limit federation.BacklogBound, st *store.Store, bus *function.Bus, reg 
 			Help: "Alerts that this site deleted from the full stream before all other sites had received them."},
 			[]string{"severity"}),
 	}
-	gauge("aurora_backlog_max_messages", "Maximum number of alerts in the stream for the other sites.").Set(float64(limit.Messages))
+	gauge("aurora_backlog_max_messages", "Maximum number of alerts in the stream for the other sites.").
+		Set(float64(limit.Messages))
 	gauge("aurora_backlog_max_bytes", "Maximum size of the stream for the other sites.").Set(float64(limit.Bytes))
 	reg.MustRegister(b.dropped)
-	for _, s := range federation.Severities() { // Prometheus misses the first increase of a counter that does not start at 0
+	// Prometheus misses the first increase of a counter that does not start at 0
+	for _, s := range federation.Severities() {
 		b.dropped.WithLabelValues(string(s))
 	}
 	return function.Function{

@@ -44,7 +44,8 @@ func New(stalledAfter time.Duration, t federation.Thresholds, limits stream.Limi
 		return c
 	}
 	w := watcher{stalledAfter: stalledAfter, thresholds: t, store: tablesOf(st), bus: bus, log: log, now: now,
-		stalls: counter("aurora_delivery_stalls_total", "Number of times that a peer confirmed no alerts although the link worked."),
+		stalls: counter("aurora_delivery_stalls_total",
+			"Number of times that a peer confirmed no alerts although the link worked."),
 		repairs: counter("aurora_delivery_repairs_total",
 			"Number of times that this site restarted the delivery of alerts to a peer."),
 	}

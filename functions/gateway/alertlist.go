@@ -17,8 +17,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// settleTime is the age from which a change is in the list of changed alerts. A transaction that began earlier may still
-// add a change with an earlier time.
+// settleTime is the age from which a change is in the list of changed alerts. A transaction that began earlier may
+// still add a change with an earlier time.
 const settleTime = 10 * time.Second
 
 func (g *gateway) registerAlertList(api huma.API) {
@@ -141,12 +141,16 @@ func alertFilterParams() []*huma.Param {
 func alertFormParams() []*huma.Param {
 	return []*huma.Param{
 		{
-			Name: "sort", In: "query", Description: "Order of the list: newest or oldest alert, highest severity or latest change " +
+			Name: "sort", In: "query",
+			Description: "Order of the list: newest or oldest alert, highest severity or latest change " +
 				"first. With a value other than newest, continue with after, not with skip",
-			Schema: &huma.Schema{Type: huma.TypeString, Enum: enumOf(federation.AlertOrders()), Default: string(federation.NewestFirst)},
+			Schema: &huma.Schema{
+				Type: huma.TypeString, Enum: enumOf(federation.AlertOrders()), Default: string(federation.NewestFirst),
+			},
 		},
 		{
-			Name: "fields", In: "query", Description: "Return only these fields of each alert, separated by commas, also if the " +
+			Name: "fields", In: "query",
+			Description: "Return only these fields of each alert, separated by commas, also if the " +
 				"schema requires others",
 			Explode: ptr(false), Schema: listOf(&huma.Schema{Type: huma.TypeString, Enum: enumOf(federation.AlertFields())}),
 		},
@@ -164,13 +168,15 @@ func alertSearchParams() []*huma.Param {
 			Schema: &huma.Schema{Type: huma.TypeString, Format: "date-time"}}
 	}
 	return []*huma.Param{
-		text("q", "Return only alerts whose title has all of these words, or with an IOC, technique or asset that begins with "+
-			"the text. It may be defanged", federation.MaxSearch),
+		text("q",
+			"Return only alerts whose title has all of these words, or with an IOC, technique or asset that begins with "+
+				"the text. It may be defanged", federation.MaxSearch),
 		text("ioc", "Return only alerts with exactly this IOC, technique or asset. It may be defanged", federation.MaxSearch),
 		text("origin", "Return only alerts of this site (local), of all peers (peers), or of one peer (site:ID)", 80),
 		moment("since", "Return only alerts that were stored at this site since this time"),
 		moment("until", "Return only alerts that were stored at this site before this time"),
-		text("updated_since", "Return alerts that have changed since this time, oldest change first. Later, send the next of the "+
-			"previous response", federation.MaxAlertID+20),
+		text("updated_since",
+			"Return alerts that have changed since this time, oldest change first. Later, send the next of the "+
+				"previous response", federation.MaxAlertID+20),
 	}
 }

@@ -105,7 +105,8 @@ func (g *gateway) registerAlerts(api huma.API) {
 	registered(api, op.Method, op.Path).Responses["200"].Headers["ETag"].Description =
 		"Changes with the alert, but not with a record that only repeats what it says"
 
-	op = operation(http.MethodGet, alertOccurrencesPath, "list-alert-occurrences", tagAlerts, "List the records of an alert",
+	op = operation(http.MethodGet, alertOccurrencesPath, "list-alert-occurrences", tagAlerts,
+		"List the records of an alert",
 		"Returns the last 100 records that belong to an alert, newest first. Of an alert from a peer, only the first one is "+
 			"stored at this site.", http.StatusNotFound)
 	op.Parameters = alertIDParam()
@@ -149,7 +150,8 @@ func (g *gateway) registerAlerts(api huma.API) {
 				"status at each peer stays independent. Of an alert from a peer, only the status can change, and only at "+
 				"this site.", http.StatusNotFound, http.StatusConflict))
 	op.Parameters = append(alertIDParam(), &huma.Param{
-		Name: "If-Match", In: "header", Description: "Apply the change only if the alert still has this ETag. Otherwise the " +
+		Name: "If-Match", In: "header",
+		Description: "Apply the change only if the alert still has this ETag. Otherwise the " +
 			"response has the status 409",
 		Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1)},
 	})

@@ -108,8 +108,9 @@ func operation(method, path, id, tag, summary, description string, errors ...int
 
 // securitySchemes describe how a client authenticates, if the site requires it.
 var securitySchemes = map[string]*huma.SecurityScheme{
-	"bearer": {Type: "http", Scheme: "bearer", Description: "An API key, or an access token of the OIDC issuer of the site. " +
-		"A site without authentication needs none"},
+	"bearer": {Type: "http", Scheme: "bearer",
+		Description: "An API key, or an access token of the OIDC issuer of the site. " +
+			"A site without authentication needs none"},
 	"apiKey": {Type: "apiKey", In: "header", Name: "X-API-Key", Description: "An API key"},
 }
 
@@ -132,7 +133,8 @@ func describeHeaders(op *huma.Operation) {
 		}
 		if status == strconv.Itoa(http.StatusTooManyRequests) || status == strconv.Itoa(http.StatusServiceUnavailable) {
 			r.Headers["Retry-After"] = &huma.Param{
-				Description: "Seconds after which the request can succeed", Schema: &huma.Schema{Type: huma.TypeInteger, Minimum: ptr(1.0)},
+				Description: "Seconds after which the request can succeed",
+				Schema:      &huma.Schema{Type: huma.TypeInteger, Minimum: ptr(1.0)},
 			}
 		}
 	}

@@ -218,7 +218,8 @@ func (g *gateway) curl(op *huma.Operation, body string) string {
 	if op.Method != http.MethodGet {
 		b.WriteString(" -X " + op.Method)
 	}
-	b.WriteString(" '" + g.base + strings.NewReplacer("{id}", placeholder(op.Path), "{sha256}", "SHA-256").Replace(op.Path))
+	b.WriteString(" '" + g.base + strings.NewReplacer("{id}", placeholder(op.Path), "{sha256}", "SHA-256").
+		Replace(op.Path))
 	if op.OperationID == "list-alerts" {
 		b.WriteString("?severity=high&limit=10")
 	}

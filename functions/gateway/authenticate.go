@@ -113,7 +113,8 @@ func (g *gateway) checkCredential(ctx context.Context, c credential) (ask.Authen
 		return call(ctx, g, ask.CheckSession, ask.SessionProof{Hash: c.hash})
 	case access.KindToken:
 		if g.Tokens == nil {
-			return ask.AuthenticatedPrincipal{}, fault.New(fault.Unauthorized, "this site accepts API keys only, no access tokens")
+			return ask.AuthenticatedPrincipal{},
+				fault.New(fault.Unauthorized, "this site accepts API keys only, no access tokens")
 		}
 		p, until, err := g.Tokens.Verify(ctx, c.token)
 		if err != nil && !fault.Is(err, fault.Unauthorized) {

@@ -74,7 +74,8 @@ func checkMediaType(ctx huma.Context) error {
 	var wrong fault.Fields
 	if v := ctx.Header("Content-Type"); v != "" {
 		media, params, err := mime.ParseMediaType(v)
-		isPatch := ctx.Method() == http.MethodPatch && media == "application/merge-patch+json" // RFC 7396, which PATCH follows
+		// RFC 7396, which PATCH follows
+		isPatch := ctx.Method() == http.MethodPatch && media == "application/merge-patch+json"
 		if err != nil || media != "application/json" && !isPatch || !isUTF8(params["charset"]) {
 			wrong.Add("Content-Type", v, "application/json with charset utf-8")
 		}

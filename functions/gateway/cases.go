@@ -25,8 +25,9 @@ func (g *gateway) registerCases(api huma.API) {
 	op.Parameters = slices.Concat(pageParams(), caseFilterParams())
 	huma.Register(api, op, func(ctx context.Context, in *params) (*answer[ask.List[federation.Case]], error) {
 		q := ask.CaseQuery{
-			Page: in.page(), Text: in.text("q"), Status: ask.CaseStatus(in.text("status")), Site: federation.SiteID(in.text("site")),
-			Owner: federation.SiteID(in.text("owner")), Severity: federation.ParseSeverity(in.text("severity")), Alert: in.text("alert"),
+			Page: in.page(), Text: in.text("q"), Status: ask.CaseStatus(in.text("status")),
+			Site: federation.SiteID(in.text("site")), Owner: federation.SiteID(in.text("owner")),
+			Severity: federation.ParseSeverity(in.text("severity")), Alert: in.text("alert"),
 		}
 		if err := q.Validate(); err != nil {
 			return nil, err
@@ -40,7 +41,8 @@ func (g *gateway) registerCases(api huma.API) {
 		ask.OpenCase, func(in *body[ask.NewCase]) ask.NewCase { return in.Value },
 		map[string]*huma.Example{
 			"alert": {Summary: "Open a case about an alert, and invite a site", Value: ask.NewCase{
-				Title: "Beacons to 203.0.113.7", Alerts: []string{"01a21164-02be-7d82-8d9a-fd3e25ede450"}, Sites: []federation.SiteID{"site-b"},
+				Title: "Beacons to 203.0.113.7", Alerts: []string{"01a21164-02be-7d82-8d9a-fd3e25ede450"},
+				Sites: []federation.SiteID{"site-b"},
 			}},
 		})
 
@@ -66,13 +68,15 @@ func (g *gateway) registerCases(api huma.API) {
 			"task": {Summary: "Add a task", Value: ask.CaseInput{Kind: federation.EntryTask, Task: &federation.TaskBody{
 				Text: "Examine the memory image", Person: "ana",
 			}}},
-			"offer": {Summary: "Offer the case to another site", Value: ask.CaseInput{Kind: federation.EntryOffered, Offer: &federation.OfferBody{
-				To: "site-b", Assessment: "One host has contacted the address.", LastAction: "The host is isolated.",
-				NextStep: "Examine the memory image.", Blockers: "None.",
-			}}},
-			"close": {Summary: "Close the case", Value: ask.CaseInput{Kind: federation.EntryChanged, Change: &federation.ChangedBody{
-				Closed: ptr(true), Reason: "The host is clean again.",
-			}}},
+			"offer": {Summary: "Offer the case to another site",
+				Value: ask.CaseInput{Kind: federation.EntryOffered, Offer: &federation.OfferBody{
+					To: "site-b", Assessment: "One host has contacted the address.", LastAction: "The host is isolated.",
+					NextStep: "Examine the memory image.", Blockers: "None.",
+				}}},
+			"close": {Summary: "Close the case",
+				Value: ask.CaseInput{Kind: federation.EntryChanged, Change: &federation.ChangedBody{
+					Closed: ptr(true), Reason: "The host is clean again.",
+				}}},
 		})
 }
 
@@ -103,7 +107,9 @@ func caseFilterParams() []*huma.Param {
 			&huma.Schema{Enum: enumOf(ask.CaseStatuses()), Default: ask.CasesOpen}),
 		filter("site", "A site that participates in the case", text(63)),
 		filter("owner", "The site that owns the case", text(63)),
-		filter("severity", "Return only cases of this severity", &huma.Schema{Enum: enumOf(federation.Severities()), Format: severityFormat}),
+		filter("severity", "Return only cases of this severity", &huma.Schema{
+			Enum: enumOf(federation.Severities()), Format: severityFormat,
+		}),
 		filter("alert", "ID at this site of an alert that belongs to the case", text(federation.MaxAlertID)),
 	}
 }

@@ -11,7 +11,8 @@ import (
 
 // registerCreate registers an operation that adds the item in the body, and returns the status 201 with the reply of an
 // endpoint. The function request returns the request for the endpoint.
-func registerCreate[In, Req validator, Res any](g *gateway, api huma.API, op huma.Operation, e function.Endpoint[Req, Res],
+func registerCreate[In, Req validator, Res any](g *gateway, api huma.API, op huma.Operation,
+	e function.Endpoint[Req, Res],
 	request func(*body[In]) Req, examples map[string]*huma.Example) {
 	op = withBody[In](api, op)
 	op.DefaultStatus = http.StatusCreated

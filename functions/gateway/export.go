@@ -37,7 +37,9 @@ type alertWriter interface {
 }
 
 var exportFormats = []exportFormat{
-	{"csv", "text/csv; charset=utf-8", "csv", func(w io.Writer, site string) (alertWriter, error) { return alertcsv.NewWriter(w, site) }},
+	{"csv", "text/csv; charset=utf-8", "csv", func(w io.Writer, site string) (alertWriter, error) {
+		return alertcsv.NewWriter(w, site)
+	}},
 	{"json", "application/json", "json", func(w io.Writer, _ string) (alertWriter, error) {
 		return &jsonWriter{w: w, separator: "[\n", next: ",\n", end: "\n]\n", empty: "[]\n"}, nil
 	}},
@@ -110,15 +112,17 @@ func (g *gateway) registerExport(api huma.API) {
 			Schema: &huma.Schema{Type: huma.TypeString, Enum: []any{"csv", "json", "ndjson", "ocsf", "cef"}, Default: "csv"},
 		},
 		{
-			Name: "q", In: "query", Description: "Text in titles, IOCs, techniques and assets, as in the search field of the queue",
-			Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(ask.MaxSearch)},
+			Name: "q", In: "query",
+			Description: "Text in titles, IOCs, techniques and assets, as in the search field of the queue",
+			Schema:      &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(ask.MaxSearch)},
 		},
 		{
 			Name: "severity", In: "query", Description: "Export only alerts with this severity",
 			Schema: &huma.Schema{Type: huma.TypeString, Enum: enumOf(federation.Severities()), Format: severityFormat},
 		},
 		{
-			Name: "status", In: "query", Description: "Export only alerts with this status at this site, or all that are open or closed. " +
+			Name: "status", In: "query",
+			Description: "Export only alerts with this status at this site, or all that are open or closed. " +
 				"closed_at_origin: open at this site, but closed at the site that raised them",
 			Schema: &huma.Schema{Type: huma.TypeString, Enum: statuses},
 		},
@@ -127,8 +131,9 @@ func (g *gateway) registerExport(api huma.API) {
 			Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(ask.MaxOwner)},
 		},
 		{
-			Name: "origin", In: "query", Description: "local: alerts of this site; peers: alerts of all others; site:ID: alerts of one site",
-			Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(68)},
+			Name: "origin", In: "query",
+			Description: "local: alerts of this site; peers: alerts of all others; site:ID: alerts of one site",
+			Schema:      &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(68)},
 		},
 		{
 			Name: "since", In: "query", Description: "Export only alerts that were stored at or after this time",
@@ -162,7 +167,9 @@ func (g *gateway) registerExport(api huma.API) {
 		if err != nil {
 			return nil, err
 		}
-		format := exportFormats[max(slices.IndexFunc(exportFormats, func(f exportFormat) bool { return f.name == in.text("format") }), 0)]
+		format := exportFormats[max(slices.IndexFunc(exportFormats, func(f exportFormat) bool {
+			return f.name == in.text("format")
+		}), 0)]
 		return &huma.StreamResponse{Body: func(ctx huma.Context) {
 			r, w := humago.Unwrap(ctx)
 			g.serveExport(w, r, format, request, first)
@@ -186,7 +193,8 @@ func exportRequest(in *params) ask.ExportRequest {
 }
 
 // serveExport writes an export, whose first part has been read already. It holds only one part in memory.
-func (g *gateway) serveExport(w http.ResponseWriter, r *http.Request, f exportFormat, request ask.ExportRequest, part ask.ExportPage) {
+func (g *gateway) serveExport(w http.ResponseWriter, r *http.Request, f exportFormat, request ask.ExportRequest,
+	part ask.ExportPage) {
 	name := fmt.Sprintf("alerts-%s-%s.%s", g.site.ID, g.now().UTC().Format(time.DateOnly), f.extension)
 	w.Header().Set("Content-Type", f.mediaType)
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
@@ -195,7 +203,8 @@ func (g *gateway) serveExport(w http.ResponseWriter, r *http.Request, f exportFo
 		return
 	}
 	rc := http.NewResponseController(w)
-	_ = rc.Flush() // so that the client sees the start of the response even if it fails soon; the next write reports an error
+	// so that the client sees the start of the response even if it fails soon; the next write reports an error
+	_ = rc.Flush()
 	if err := g.writeExport(r.Context(), slowClientGuard{w, rc}, f, request, part); err != nil {
 		if r.Context().Err() == nil {
 			setCause(r.Context(), err)
@@ -204,7 +213,8 @@ func (g *gateway) serveExport(w http.ResponseWriter, r *http.Request, f exportFo
 	}
 }
 
-func (g *gateway) writeExport(ctx context.Context, w io.Writer, f exportFormat, request ask.ExportRequest, part ask.ExportPage) error {
+func (g *gateway) writeExport(ctx context.Context, w io.Writer, f exportFormat, request ask.ExportRequest,
+	part ask.ExportPage) error {
 	buffered := bufio.NewWriterSize(w, 64<<10)
 	file, err := f.open(buffered, g.site.Name)
 	if err != nil {

@@ -24,7 +24,8 @@ import (
 const (
 	filesPath = "/api/v1/files"
 
-	// uploadSilence is the time after which an upload ends if the client sends nothing. uploadTimeout limits the whole upload.
+	// uploadSilence is the time after which an upload ends if the client sends nothing. uploadTimeout limits the whole
+	// upload.
 	uploadSilence = 30 * time.Second
 	uploadTimeout = time.Hour
 	// storeTime is the time for storing the last part of an upload and for the response.
@@ -80,7 +81,9 @@ func (g *gateway) registerFiles(api huma.API) {
 	})
 	registered(api, op.Method, op.Path).RequestBody = &huma.RequestBody{
 		Required: true, Description: "The content of the file, at most " + strconv.Itoa(federation.MaxFile) + " bytes.",
-		Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}}},
+		Content: map[string]*huma.MediaType{
+			"application/octet-stream": {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}},
+		},
 	}
 
 	op = operation(http.MethodGet, filesPath+"/{sha256}", "download-file", tagAlerts, "Download a file",
@@ -127,7 +130,9 @@ func fileResponse() map[string]*huma.Response {
 			"Content-Disposition": {Description: "attachment, with the name of the file", Schema: text},
 			"Content-Length":      {Description: "Size of the file in bytes", Schema: &huma.Schema{Type: huma.TypeInteger}},
 		},
-		Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}}},
+		Content: map[string]*huma.MediaType{
+			"application/octet-stream": {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}},
+		},
 	}}
 }
 
@@ -138,7 +143,8 @@ func checkUpload(ctx huma.Context) error {
 		wrong.Add("Content-Encoding", encoding, "no encoding, because the site stores the body as it is")
 	}
 	if kind, _, _ := mime.ParseMediaType(ctx.Header("Content-Type")); strings.HasPrefix(kind, "multipart/") {
-		wrong.Add("Content-Type", kind, "application/octet-stream with only the file as the body, for example curl --data-binary @FILE")
+		wrong.Add("Content-Type", kind,
+			"application/octet-stream with only the file as the body, for example curl --data-binary @FILE")
 	}
 	if len(wrong) > 0 {
 		return &fault.Error{Code: fault.Unsupported, Message: "unsupported body format", Fields: wrong}

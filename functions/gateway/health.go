@@ -148,7 +148,8 @@ func (g *gateway) health(ctx context.Context) health {
 	checks.Wait()
 
 	h := health{
-		Status: ok, SiteID: g.site.ID, Version: g.site.Version, GeneratedAt: g.now().UTC(), Parts: []part{bus, jetStream, schedules},
+		Status: ok, SiteID: g.site.ID, Version: g.site.Version, GeneratedAt: g.now().UTC(),
+		Parts: []part{bus, jetStream, schedules},
 	}
 	dependencies := map[string]string{} // the first error of each dependency, or "" if no function reports one
 	for _, f := range functions {

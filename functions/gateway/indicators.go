@@ -25,14 +25,17 @@ func (g *gateway) registerIndicators(api huma.API) {
 		text("list", "Name of the import that maintains the indicators", federation.MaxIndicatorList),
 		&huma.Param{
 			Name: "state", In: "query", Description: "active; ended: withdrawn or past their end date, for 30 days; or all",
-			Schema: &huma.Schema{Type: huma.TypeString, Enum: enumOf(federation.IndicatorStates()), Default: federation.IndicatorsActive},
+			Schema: &huma.Schema{
+				Type: huma.TypeString, Enum: enumOf(federation.IndicatorStates()), Default: federation.IndicatorsActive,
+			},
 		},
 		&huma.Param{
 			Name: "site", In: "query", Description: "The site that added the indicators; local: this site",
 			Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(63)},
 		},
 		&huma.Param{
-			Name: "after", In: "query", Description: "Return the indicators that arrived or changed after this time, oldest first. To read " +
+			Name: "after", In: "query",
+			Description: "Return the indicators that arrived or changed after this time, oldest first. To read " +
 				"all, begin with 1970-01-01T00:00:00Z and continue with the added_at of the last one while more is true",
 			Schema: &huma.Schema{Type: huma.TypeString, Format: "date-time"},
 		})
@@ -68,11 +71,14 @@ func (g *gateway) registerIndicators(api huma.API) {
 	op = withBody[ask.WithdrawnIndicators](api,
 		operation(http.MethodPost, indicatorsPath+"/withdraw", "withdraw-indicators", tagIndicators, "Withdraw indicators",
 			"Withdraws indicators that this site added. No site watches for them any more."))
-	huma.Register(api, op, func(ctx context.Context, in *body[ask.WithdrawnIndicators]) (*answer[ask.IndicatorsWithdrawn], error) {
-		return reply(call(ctx, g, ask.WithdrawIndicators, in.Value))
-	})
+	huma.Register(api, op,
+		func(ctx context.Context, in *body[ask.WithdrawnIndicators]) (*answer[ask.IndicatorsWithdrawn], error) {
+			return reply(call(ctx, g, ask.WithdrawIndicators, in.Value))
+		})
 	documentBody(api, op.Method, op.Path, map[string]*huma.Example{
-		"one": {Summary: "Withdraw one value", Value: ask.WithdrawnIndicators{Items: []ask.IndicatorInput{{Value: "203.0.113.7"}}}},
+		"one": {
+			Summary: "Withdraw one value", Value: ask.WithdrawnIndicators{Items: []ask.IndicatorInput{{Value: "203.0.113.7"}}},
+		},
 	})
 	g.registerIndicatorImport(api)
 }
@@ -91,7 +97,8 @@ func indicatorDocs() map[string]schemaDocs {
 			"site_id": siteIDDoc(), "type": doc("Type of an IOC, technique or asset", length(1, 40)),
 			"value":  doc("The value in the form in which alerts contain it", length(1, federation.MaxIOCValue)),
 			"reason": reason, "tlp": tlp, "until": doc(until),
-			"list":       doc("Name of the import that maintains the indicator. It is missing if a person added it", length(1, federation.MaxIndicatorList)),
+			"list": doc("Name of the import that maintains the indicator. It is missing if a person added it",
+				length(1, federation.MaxIndicatorList)),
 			"person":     doc("Who added it", length(0, ask.MaxOwner)),
 			"verified":   doc("Whether this person had signed in"),
 			"withdrawn":  doc("Whether its site has withdrawn the indicator"),
@@ -104,18 +111,21 @@ func indicatorDocs() map[string]schemaDocs {
 		},
 		"ListIndicator": listDocs("The indicators of this page"),
 		"Sighting": {
-			"site_id":    siteIDDoc(),
-			"state":      doc("complete, or partial if only the newest 1,000 alerts were counted", oneOf(federation.SearchStates())),
+			"site_id": siteIDDoc(),
+			"state": doc("complete, or partial if only the newest 1,000 alerts were counted",
+				oneOf(federation.SearchStates())),
 			"alerts":     doc("Number of alerts with the value", upTo(federation.MaxFound)),
 			"not_shared": doc("Number of further alerts that the site does not share with this one; null if unknown"),
 			"first_at":   doc("When the first of the alerts was seen, or null"),
 			"last_at":    doc("When the last of the alerts was seen, or null"),
 		},
 		"NewIndicators": {
-			"items":  doc("The values", maxItems(ask.MaxIndicators)),
-			"reason": doc("Why sites watch for the values that have no reason of their own", length(0, federation.MaxIndicatorReason)),
-			"until":  doc(until), "tlp": tlp,
-			"list": doc("Name of the import that maintains the indicators. It changes none that a person or another import maintains",
+			"items": doc("The values", maxItems(ask.MaxIndicators)),
+			"reason": doc("Why sites watch for the values that have no reason of their own",
+				length(0, federation.MaxIndicatorReason)),
+			"until": doc(until), "tlp": tlp,
+			"list": doc(
+				"Name of the import that maintains the indicators. It changes none that a person or another import maintains",
 				length(0, federation.MaxIndicatorList)),
 			"confirm": doc("Add values that occur here only in alerts that must not leave this site. Otherwise the response has the status 409"),
 		},
@@ -125,7 +135,9 @@ func indicatorDocs() map[string]schemaDocs {
 			"added":     doc("Number of new or changed indicators", atLeast(0)),
 			"unchanged": doc("Number of indicators that were active already, or that another import maintains", atLeast(0)),
 		},
-		"WithdrawnIndicators": {"items": doc("The indicators. Only their types and values count", maxItems(ask.MaxIndicators))},
+		"WithdrawnIndicators": {
+			"items": doc("The indicators. Only their types and values count", maxItems(ask.MaxIndicators)),
+		},
 		"IndicatorsWithdrawn": {
 			"withdrawn": doc("Number of withdrawn indicators", atLeast(0)),
 			"missing":   doc("Values that are no active indicators of this site"),

@@ -62,7 +62,8 @@ func (g *gateway) registerIngest(api huma.API) {
 			Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(64), Default: string(sensor.Auto)},
 		},
 		{
-			Name: "home_net", In: "query", Description: "Public networks of the site, separated by commas. Their addresses are " +
+			Name: "home_net", In: "query",
+			Description: "Public networks of the site, separated by commas. Their addresses are " +
 				"assets and not IOCs", Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1)},
 		},
 	}
@@ -105,7 +106,8 @@ func (g *gateway) registerIngest(api huma.API) {
 func documentRecords(api huma.API, op huma.Operation, schema *huma.Schema, examples map[string]*huma.Example) {
 	registered(api, op.Method, op.Path).RequestBody = &huma.RequestBody{
 		Required: true,
-		Description: "At most " + strconv.Itoa(MaxIngest) + " bytes after decompression, and " + strconv.Itoa(MaxIngestRecords) +
+		Description: "At most " + strconv.Itoa(MaxIngest) + " bytes after decompression, and " +
+			strconv.Itoa(MaxIngestRecords) +
 			" records. The Content-Type does not matter.",
 		Content: map[string]*huma.MediaType{"application/json": {Schema: schema, Examples: examples}},
 	}
@@ -334,9 +336,11 @@ func rejection(report ask.IngestReport) error {
 func ingestDocs() map[string]schemaDocs {
 	return map[string]schemaDocs{
 		"IngestReport": {
-			"new": doc("Records that created an alert", atLeast(0)), "occurrences": doc("Records of existing alerts", atLeast(0)),
-			"known": doc("Records that had arrived before", atLeast(0)), "skipped": doc("Records that are no alerts, or need no action", atLeast(0)),
-			"rejected": doc("Records that are not valid", atLeast(0)), "items": doc("One result per record, in their order"),
+			"new":         doc("Records that created an alert", atLeast(0)),
+			"occurrences": doc("Records of existing alerts", atLeast(0)),
+			"known":       doc("Records that had arrived before", atLeast(0)),
+			"skipped":     doc("Records that are no alerts, or need no action", atLeast(0)),
+			"rejected":    doc("Records that are not valid", atLeast(0)), "items": doc("One result per record, in their order"),
 		},
 		"IngestResult": {
 			"line": doc("Line on which the record begins", atLeast(1)),

@@ -58,7 +58,9 @@ func (g *gateway) registerMeshItems(api huma.API) {
 			return nil, err
 		}
 		id := in.text("id")
-		at := slices.IndexFunc(t.Links, func(l federation.Link) bool { return l.ID == id || federation.ReversedIDs(l.ID, id) })
+		at := slices.IndexFunc(t.Links, func(l federation.Link) bool {
+			return l.ID == id || federation.ReversedIDs(l.ID, id)
+		})
 		if at < 0 {
 			return nil, fault.New(fault.NotFound, "there is no link %q", id)
 		}

@@ -27,15 +27,17 @@ func (g *gateway) registerMutes(api huma.API) {
 				"the new alerts of this site. In a field, * stands for any text, and upper and lower case are equal. Alerts that "+
 				"peers already have stay there.", http.StatusConflict))
 	op.DefaultStatus = http.StatusCreated
-	huma.Register(api, op, func(ctx context.Context, in *body[federation.NewMuteRule]) (*answer[federation.MuteRule], error) {
-		if err := in.Value.Validate(); err != nil {
-			return nil, err
-		}
-		return reply(call(ctx, g, ask.AddMuteRule, in.Value))
-	})
+	huma.Register(api, op,
+		func(ctx context.Context, in *body[federation.NewMuteRule]) (*answer[federation.MuteRule], error) {
+			if err := in.Value.Validate(); err != nil {
+				return nil, err
+			}
+			return reply(call(ctx, g, ask.AddMuteRule, in.Value))
+		})
 	documentBody(api, op.Method, op.Path, map[string]*huma.Example{
 		"scanner": {Summary: "Mute the alerts of a scanner", Value: federation.NewMuteRule{
-			Source: "suricata", Asset: "scan-02", Reason: "weekly vulnerability scan", Until: time.Date(2027, 1, 23, 0, 0, 0, 0, time.UTC),
+			Source: "suricata", Asset: "scan-02", Reason: "weekly vulnerability scan",
+			Until: time.Date(2027, 1, 23, 0, 0, 0, 0, time.UTC),
 		}},
 	})
 
@@ -44,7 +46,8 @@ func (g *gateway) registerMutes(api huma.API) {
 			"the sharing gates decide about them again.",
 		http.StatusForbidden, http.StatusNotFound)
 	op.Parameters = []*huma.Param{{
-		Name: "id", In: "path", Required: true, Description: "ID of the mute rule", Schema: &huma.Schema{Type: huma.TypeString},
+		Name: "id", In: "path", Required: true, Description: "ID of the mute rule",
+		Schema: &huma.Schema{Type: huma.TypeString},
 	}}
 	huma.Register(api, op, func(ctx context.Context, in *params) (*answer[federation.MuteRule], error) {
 		id := ask.MuteRuleID{ID: in.text("id")}
@@ -73,7 +76,8 @@ func muteDocs() map[string]schemaDocs {
 	rule["person"] = doc("Who added the rule; empty if unknown", length(0, ask.MaxOwner))
 	rule["verified"] = doc("Whether this person had signed in")
 	rule["hidden"] = doc("Number of alerts that the rule has hidden", atLeast(0))
-	rule["policy"] = doc("Number of the policy that contains the rule; absent if a person at this site added it", atLeast(1))
+	rule["policy"] = doc("Number of the policy that contains the rule; absent if a person at this site added it",
+		atLeast(1))
 	rule["applying"] = doc("Whether the site still compares older open alerts with the rule")
 	return map[string]schemaDocs{
 		"NewMuteRule": fields(), "MuteRule": rule, "MuteRuleList": {"items": doc("The rules, newest first")},

@@ -10,7 +10,8 @@ import (
 )
 
 func (g *gateway) registerNotifications(api huma.API) {
-	op := operation(http.MethodGet, "/api/v1/notifications/targets", "list-notification-targets", tagState, "List the targets of notifications",
+	op := operation(http.MethodGet, "/api/v1/notifications/targets", "list-notification-targets", tagState,
+		"List the targets of notifications",
 		"Returns, for each target in the file NOTIFY_FILE, how many notifications it has accepted, how many are pending, and the "+
 			"last error.")
 	huma.Register(api, op, func(ctx context.Context, _ *struct{}) (*answer[ask.TargetList], error) {
@@ -24,10 +25,13 @@ func notificationDocs() map[string]schemaDocs {
 		"TargetList": {"items": doc("The targets by name")},
 		"NotificationTarget": {
 			"name": doc("Name of the target"), "pending": doc("Notifications that the target has not accepted yet", atLeast(0)),
-			"sent": doc("Notifications that the target has accepted", atLeast(0)), "dropped": doc("Notifications that no attempt could deliver", atLeast(0)),
-			"last_sent_at": doc("When the target accepted a message last"), "failing_since": doc("When the first attempt after that failed"),
-			"error": doc("Why the last attempt failed"), "attempts": doc("Number of failed attempts since then", atLeast(0)),
-			"next_at": doc("Time of the next attempt"), "last_dropped_at": doc("When notifications were dropped last"),
+			"sent":          doc("Notifications that the target has accepted", atLeast(0)),
+			"dropped":       doc("Notifications that no attempt could deliver", atLeast(0)),
+			"last_sent_at":  doc("When the target accepted a message last"),
+			"failing_since": doc("When the first attempt after that failed"),
+			"error":         doc("Why the last attempt failed"),
+			"attempts":      doc("Number of failed attempts since then", atLeast(0)),
+			"next_at":       doc("Time of the next attempt"), "last_dropped_at": doc("When notifications were dropped last"),
 			"pause_ns": doc("Pause after the last message, in nanoseconds", atLeast(0)),
 		},
 	}

@@ -16,7 +16,9 @@ func (g *gateway) registerReports(api huma.API) {
 			"until alerts had an owner and until they were closed, the closed alerts with reasons, and the link failures.")
 	for _, name := range []string{"from", "to"} {
 		op.Parameters = append(op.Parameters, &huma.Param{
-			Name: name, In: "query", Required: true, Description: map[string]string{"from": "Start of the period", "to": "End of the period, at most 31 days later"}[name],
+			Name: name, In: "query", Required: true, Description: map[string]string{
+				"from": "Start of the period", "to": "End of the period, at most 31 days later",
+			}[name],
 			Schema: &huma.Schema{Type: huma.TypeString, Format: "date-time"},
 		})
 	}
@@ -47,19 +49,26 @@ func reportDocs() map[string]schemaDocs {
 			"link_failures": doc("Times in which a link was not healthy"),
 			"partial":       doc("Whether the period has too many alerts to count. The figures then contain only the newest"),
 		},
-		"ReportCount":  {"name": doc("Severity, source, site or status"), "alerts": doc("Number of alerts", atLeast(0))},
-		"ReportMedian": {"alerts": doc("Number of alerts with this time", atLeast(0)), "seconds": doc("The median. It is missing without alerts", atLeast(0))},
+		"ReportCount": {"name": doc("Severity, source, site or status"), "alerts": doc("Number of alerts", atLeast(0))},
+		"ReportMedian": {
+			"alerts":  doc("Number of alerts with this time", atLeast(0)),
+			"seconds": doc("The median. It is missing without alerts", atLeast(0)),
+		},
 		"ReportAlert": {
-			"id": doc("ID at this site", length(1, federation.MaxAlertID)), "title": doc("Title", length(1, federation.MaxTitle)),
-			"severity": doc("Severity", oneOf(federation.Severities())), "status": doc("Present status at this site", oneOf(federation.AlertStatuses())),
-			"source": doc("Sensor or rule"), "site_id": siteIDDoc(), "created_at": doc("When this site stored the alert"),
+			"id":       doc("ID at this site", length(1, federation.MaxAlertID)),
+			"title":    doc("Title", length(1, federation.MaxTitle)),
+			"severity": doc("Severity", oneOf(federation.Severities())),
+			"status":   doc("Present status at this site", oneOf(federation.AlertStatuses())),
+			"source":   doc("Sensor or rule"), "site_id": siteIDDoc(), "created_at": doc("When this site stored the alert"),
 			"owners": doc("The people who work on the alert"), "closed_at": doc("When the alert was closed"),
 			"reason": doc("Why the alert was closed"), "person": doc("Who closed the alert"),
 		},
 		"LinkFailure": {
-			"link_id": doc("ID of the link"), "status": doc("Worst status of the link in that time", oneOf([]federation.LinkStatus{federation.LinkDegraded, federation.Down})),
-			"cause": doc("Cause, if it is known"), "from": doc("Start of the failure. It is missing if the failure began before the period"),
-			"to": doc("End of the failure. It is missing if the failure lasted beyond the period"),
+			"link_id": doc("ID of the link"), "status": doc("Worst status of the link in that time",
+				oneOf([]federation.LinkStatus{federation.LinkDegraded, federation.Down})),
+			"cause": doc("Cause, if it is known"),
+			"from":  doc("Start of the failure. It is missing if the failure began before the period"),
+			"to":    doc("End of the failure. It is missing if the failure lasted beyond the period"),
 		},
 	}
 }

@@ -125,7 +125,8 @@ const (
 func describeSchemas(r huma.Registry) {
 	docs := map[string]schemaDocs{}
 	for _, area := range []map[string]schemaDocs{
-		alertDocs(), ingestDocs(), sharingDocs(), meshDocs(), deliveryDocs(), stateDocs(), accessDocs(), drillDocs(), searchDocs(), timelineDocs(), caseDocs(),
+		alertDocs(), ingestDocs(), sharingDocs(), meshDocs(), deliveryDocs(), stateDocs(), accessDocs(), drillDocs(),
+		searchDocs(), timelineDocs(), caseDocs(),
 		indicatorDocs(), reportDocs(), notificationDocs(), muteDocs(), policyDocs(),
 	} {
 		maps.Copy(docs, area)

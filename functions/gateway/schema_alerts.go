@@ -36,8 +36,9 @@ func alertDocs() map[string]schemaDocs {
 	}
 	newAlert := commonAlertDocs()
 	maps.Copy(newAlert, seen)
-	newAlert["closed"] = doc("Whether the sensor needs no action: the finding was resolved, or a check has passed. Such a " +
-		"record creates no alert")
+	newAlert["closed"] = doc(
+		"Whether the sensor needs no action: the finding was resolved, or a check has passed. Such a " +
+			"record creates no alert")
 	newAlert["raw_log"] = doc("Log line that led to the alert: text of at most 131072 characters, or any JSON value, "+
 		"which is stored as compact text", anyValue)
 
@@ -47,18 +48,20 @@ func alertDocs() map[string]schemaDocs {
 		"occurrences":   doc("Number of records that belong to the alert", atLeast(1)),
 		"first_seen_at": doc("Time of the earliest record"),
 		"last_seen_at":  doc("Time of the latest record"),
-		"assets_total":  doc("Number of affected assets. affected_assets lists at most "+strconv.Itoa(federation.MaxAssets), atLeast(0)),
-		"closed_at":     doc("When the alert was resolved or became a false positive"),
-		"previous_id":   doc("ID of the closed alert that this one continues"),
-		"attention":     doc("Present if the alert changed after somebody had begun to work on it"),
-		"owners":        doc("People who work on the alert, at any site; absent if there are none"),
-		"muted_by":      doc("ID of the mute rule that hides the alert from the queue; absent if no rule does"),
+		"assets_total": doc("Number of affected assets. affected_assets lists at most "+strconv.Itoa(federation.MaxAssets),
+			atLeast(0)),
+		"closed_at":   doc("When the alert was resolved or became a false positive"),
+		"previous_id": doc("ID of the closed alert that this one continues"),
+		"attention":   doc("Present if the alert changed after somebody had begun to work on it"),
+		"owners":      doc("People who work on the alert, at any site; absent if there are none"),
+		"muted_by":    doc("ID of the mute rule that hides the alert from the queue; absent if no rule does"),
 		"recovered_from": doc("Peer that returned this version of the alert after this site had restored an older database",
 			pattern(siteIDForm)),
 		"id":     doc("ID of the alert at this site"),
 		"status": doc("Triage status at this site", oneOf(federation.AlertStatuses())),
-		"version": doc("Version of the alert at its origin. It starts with 1 and rises with each change, not always by 1. The "+
-			"same version has the same content at every site", atLeast(1)),
+		"version": doc(
+			"Version of the alert at its origin. It starts with 1 and rises with each change, not always by 1. The "+
+				"same version has the same content at every site", atLeast(1)),
 		"retraction": doc("Present if the origin has retracted the alert"),
 		"dedup_hash": doc("Identifies the alert at this site"),
 		"created_at": doc("When the alert was stored at this site"),
@@ -67,9 +70,11 @@ func alertDocs() map[string]schemaDocs {
 	})
 
 	raised := maps.Clone(alert)
-	raised["outcome"] = doc("What the site did with the record: it created the alert, was counted there, or had arrived before",
+	raised["outcome"] = doc(
+		"What the site did with the record: it created the alert, was counted there, or had arrived before",
 		oneOf([]federation.Outcome{federation.Created, federation.Occurred, federation.KnownAgain}))
-	raised["warnings"] = doc("Input that could not be parsed and is not part of the alert; absent if there are no warnings")
+	raised["warnings"] = doc(
+		"Input that could not be parsed and is not part of the alert; absent if there are no warnings")
 
 	patch := commonAlertDocs()
 	for _, immutable := range []string{"source", "raw_log", "observed_at"} {
@@ -90,11 +95,14 @@ func alertDocs() map[string]schemaDocs {
 			"at": doc("When the origin retracted the alert, by its clock"), "reason": doc("Reason that the origin gave"),
 		},
 		"Attention": {
-			"at":     doc("When the alert changed"),
-			"reason": doc("What changed: its severity has risen, or another asset is affected", oneOf([]string{federation.AttentionSeverity, federation.AttentionAsset})),
+			"at": doc("When the alert changed"),
+			"reason": doc("What changed: its severity has risen, or another asset is affected", oneOf([]string{
+				federation.AttentionSeverity, federation.AttentionAsset,
+			})),
 		},
 		"Occurrence": {
-			"number": doc("Number of the record, starting with 1", atLeast(1)), "at": doc("The sensor's time, or the time of arrival"),
+			"number":          doc("Number of the record, starting with 1", atLeast(1)),
+			"at":              doc("The sensor's time, or the time of arrival"),
 			"affected_assets": doc("Assets in the record"), "raw_log": doc("Log line of the record"),
 		},
 		"AffectedAsset": {

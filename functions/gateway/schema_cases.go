@@ -12,14 +12,16 @@ func caseDocs() map[string]schemaDocs {
 	severity := doc("Severity", oneOf(federation.Severities()))
 	title := doc("Short summary in one line", length(1, federation.MaxCaseTitle))
 	follows := doc("ID of the case that this one continues", length(0, 36))
-	alertIDs := doc("IDs of alerts at this site. The participating sites see them without their raw logs", maxItems(ask.MaxCaseAlerts))
+	alertIDs := doc("IDs of alerts at this site. The participating sites see them without their raw logs",
+		maxItems(ask.MaxCaseAlerts))
 	term := doc("ID of the accepted offer that made the site the owner; empty if it opened the case. The site sets it in new entries",
 		length(0, 36))
 	closed := doc("Whether the case is closed")
 	reason := func(of string) schemaOption { return doc("Reason "+of, length(0, federation.MaxReason)) }
 
 	c := schemaDocs{
-		"id": doc("ID of the case, the same at every site", length(36, 36)), "title": title, "follows": follows, "severity": severity,
+		"id": doc("ID of the case, the same at every site", length(36, 36)), "title": title, "follows": follows,
+		"severity":      severity,
 		"tlp":           doc("Label of the case, which never changes", oneOf(federation.ShareableTLPs())),
 		"closed":        closed,
 		"owner_site_id": doc("The site that is responsible for the case", pattern(siteIDForm)),
@@ -44,7 +46,8 @@ func caseDocs() map[string]schemaDocs {
 	shownTask := maps.Clone(task)
 	task[wholeSchema] = optional("task", "done")
 	maps.Copy(shownTask, schemaDocs{
-		"task": doc("UUID of the task", length(36, 36)), "site_id": siteIDDoc(), "updated_at": doc("When the task was last changed"),
+		"task": doc("UUID of the task", length(36, 36)), "site_id": siteIDDoc(),
+		"updated_at": doc("When the task was last changed"),
 	})
 
 	handOver := func(of string) schemaOption { return doc(of, length(1, federation.MaxHandOver)) }
@@ -58,7 +61,9 @@ func caseDocs() map[string]schemaDocs {
 	maps.Copy(shownOffer, schemaDocs{
 		"id": doc("ID of the offer", length(36, 36)), "from": doc("The site that offers the case", pattern(siteIDForm)),
 		"state": doc("open: without an answer; accepted; rejected; or ended, if the other site will never answer",
-			oneOf([]federation.OfferState{federation.OfferOpen, federation.OfferAccepted, federation.OfferRejected, federation.OfferEnded})),
+			oneOf([]federation.OfferState{
+				federation.OfferOpen, federation.OfferAccepted, federation.OfferRejected, federation.OfferEnded,
+			})),
 		"withdrawn": doc("Whether the owner has withdrawn the offer. An offer that was accepted before stays accepted"),
 		"reason":    reason("of the rejection"),
 		"person":    doc("Who made the offer", length(0, ask.MaxOwner)),
@@ -69,29 +74,40 @@ func caseDocs() map[string]schemaDocs {
 	return map[string]schemaDocs{
 		"Case": c, "CaseDocument": document, "ListCase": listDocs("The cases of this page"),
 		"CaseAlert": {
-			"site_id": doc("The site that raised the alert", pattern(siteIDForm)), "id": doc("ID of the alert at that site", length(1, federation.MaxAlertID)),
+			"site_id":      doc("The site that raised the alert", pattern(siteIDForm)),
+			"id":           doc("ID of the alert at that site", length(1, federation.MaxAlertID)),
 			"copy":         doc("The alert without its raw log. It is missing if another site added the alert"),
 			"omitted_iocs": doc("Number of IOCs of the alert, if they were too large for the copy", atLeast(0)),
 			"added_at":     doc("When the alert was added"),
 		},
 		"TaskBody": task, "Task": shownTask, "OfferBody": offer, "Offer": shownOffer,
-		"ChangedBody": {"title": title, "severity": severity, "closed": closed, "reason": reason("of the change"), "term": term},
+		"ChangedBody": {
+			"title": title, "severity": severity, "closed": closed, "reason": reason("of the change"), "term": term,
+		},
 		"EvidenceBody": {
-			"name": doc("Name of the file without its folder", length(1, federation.MaxFileName)), "sha256": doc("SHA-256 of the file", pattern("^[0-9a-f]{64}$")),
-			"size": doc("Size in bytes", upTo(federation.MaxFile)), "text": doc("A note about the file", length(0, federation.MaxNote)),
+			"name":   doc("Name of the file without its folder", length(1, federation.MaxFileName)),
+			"sha256": doc("SHA-256 of the file", pattern("^[0-9a-f]{64}$")),
+			"size":   doc("Size in bytes", upTo(federation.MaxFile)),
+			"text":   doc("A note about the file", length(0, federation.MaxNote)),
 		},
 		"NewCase": {
-			"id":    doc("A new UUID that the client chose. A second request with the same ID opens no second case", length(0, 36)),
-			"title": title, "severity": doc("Severity. Default: the highest severity of the alerts, or medium", oneOf(federation.Severities())),
-			"tlp":     doc("Label of the case. Default: the strictest label of the alerts, or amber", oneOf(federation.ShareableTLPs())),
+			"id": doc("A new UUID that the client chose. A second request with the same ID opens no second case",
+				length(0, 36)),
+			"title": title, "severity": doc("Severity. Default: the highest severity of the alerts, or medium",
+				oneOf(federation.Severities())),
+			"tlp": doc("Label of the case. Default: the strictest label of the alerts, or amber",
+				oneOf(federation.ShareableTLPs())),
 			"follows": follows, "alert_ids": alertIDs, "site_ids": doc("Sites to invite"),
 		},
 		"CaseInput": {
 			"kind": doc("What to add", oneOf([]federation.EntryKind{
-				federation.EntryNote, federation.EntryEvidence, federation.EntryCaseAlert, federation.EntryInvited, federation.EntryTask,
-				federation.EntryOffered, federation.EntryWithdrawn, federation.EntryAccepted, federation.EntryRejected, federation.EntryChanged,
+				federation.EntryNote, federation.EntryEvidence, federation.EntryCaseAlert, federation.EntryInvited,
+				federation.EntryTask,
+				federation.EntryOffered, federation.EntryWithdrawn, federation.EntryAccepted, federation.EntryRejected,
+				federation.EntryChanged,
 			})),
-			"id":        doc("A new UUID that the client chose. A second request with the same ID adds no second entry", length(0, 36)),
+			"id": doc("A new UUID that the client chose. A second request with the same ID adds no second entry",
+				length(0, 36)),
 			"text":      doc("Text of a note", length(1, federation.MaxNote)),
 			"file":      doc("Evidence: a file that was sent to POST /api/v1/files before"),
 			"alert_ids": alertIDs, "site_id": doc("The invited site", pattern(siteIDForm)),

@@ -67,8 +67,9 @@ func deliveryDocs() map[string]schemaDocs {
 			"pending":    doc("Number of alerts that were in flight"),
 			"duplicated": doc("Number of surplus rows for the same alert"),
 			"refused":    doc("Number of alerts that the receiver permanently rejected"),
-			"extra": doc("Number of alerts that the receiver has, but the origin has lost, or has only in an older version. The " +
-				"receiver returns them"),
+			"extra": doc(
+				"Number of alerts that the receiver has, but the origin has lost, or has only in an older version. The " +
+					"receiver returns them"),
 		},
 		"DeliveryWatch": {
 			"peer": peer, "consumer": doc("Name of the durable consumer in the alert stream"),

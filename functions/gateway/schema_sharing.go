@@ -48,7 +48,8 @@ func sharingDocs() map[string]schemaDocs {
 			"federation":   doc("Whether this site shares alerts at all"),
 			"min_severity": doc("Lowest severity that is shared", oneOf(federation.Severities())),
 			"tlps":         doc("TLP labels that are shared", maxItems(len(federation.TLPs()), oneOf(federation.TLPs()))),
-			"policy":       doc("The gate of the policy in force, which restricts the gates of all peers; absent without a policy"),
+			"policy": doc(
+				"The gate of the policy in force, which restricts the gates of all peers; absent without a policy"),
 		},
 		"PolicyGate": policyGate,
 		"PeerDecision": {

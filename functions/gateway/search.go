@@ -33,7 +33,8 @@ func (g *gateway) registerSearch(api huma.API) {
 			Schema: &huma.Schema{Type: huma.TypeString, Format: "date-time"},
 		},
 		{
-			Name: "confirm", In: "query", Description: "With true, other sites are searched even if the value occurs here only " +
+			Name: "confirm", In: "query",
+			Description: "With true, other sites are searched even if the value occurs here only " +
 				"in alerts that must not leave this site. Otherwise the response has the status 409",
 			Schema: &huma.Schema{Type: huma.TypeString, Enum: []any{"true", "false"}},
 		},
@@ -67,16 +68,18 @@ func searchDocs() map[string]schemaDocs {
 				"IOCs of this type; timeout: no answer within 3 seconds; unreachable: no connection; unsupported: the site runs an "+
 				"older version, or its function search is stopped", oneOf(federation.SearchStates())),
 			"alerts": doc("Number of matching alerts", upTo(federation.MaxFound)),
-			"not_shared": doc("Number of matching alerts that the site does not share with this one; null if the site does not " +
-				"report it"),
+			"not_shared": doc(
+				"Number of matching alerts that the site does not share with this one; null if the site does not " +
+					"report it"),
 			"first_at": doc("When the first of the alerts was stored, or null"),
 			"last_at":  doc("When the last of the alerts was stored, or null"),
 			"newest":   doc("The newest alerts", maxItems(federation.MaxNewestFound)),
 			"since":    doc("When the last heartbeat of an unreachable site arrived"),
 		},
 		"FoundAlert": {
-			"id":         doc("ID at the site that raised the alert", length(1, federation.MaxAlertID)),
-			"local_id":   doc("ID at this site. It is missing if the alert has not arrived yet", length(1, federation.MaxAlertID)),
+			"id": doc("ID at the site that raised the alert", length(1, federation.MaxAlertID)),
+			"local_id": doc("ID at this site. It is missing if the alert has not arrived yet",
+				length(1, federation.MaxAlertID)),
 			"title":      doc("Title", length(1, federation.MaxTitle)),
 			"severity":   doc("Severity", oneOf(federation.Severities())),
 			"status":     doc("Status at the site that raised the alert", oneOf(federation.AlertStatuses())),

@@ -29,7 +29,8 @@ func (c *streamCounter) add(p access.Principal) (done func(), err error) {
 	switch {
 	case c.total >= MaxEventStreams:
 		return nil, fault.New(fault.Unavailable, "the site has reached the limit of %d event streams", MaxEventStreams)
-	case p.Kind != access.KindLocal && c.by[p.ID] >= MaxEventStreamsPerKey: // without authentication, everybody is the same
+	case p.Kind != access.KindLocal && c.by[p.ID] >= MaxEventStreamsPerKey:
+		// without authentication, everybody is the same
 		return nil, fault.New(fault.TooMany, "%s has reached the limit of %d event streams: close some, or use another key",
 			p.Name, MaxEventStreamsPerKey)
 	}

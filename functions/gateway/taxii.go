@@ -14,8 +14,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/stix"
 )
 
-// The paths of the TAXII 2.1 server. Clients send an API key as the password of HTTP basic authentication, which only these
-// paths accept.
+// The paths of the TAXII 2.1 server. Clients send an API key as the password of HTTP basic authentication, which only
+// these paths accept.
 const (
 	taxiiPath      = "/taxii2/"
 	taxiiRoot      = taxiiPath + "mesh/"
@@ -37,7 +37,8 @@ type taxiiCollection struct {
 // registerTAXII registers the read-only TAXII 2.1 collection of the indicators of all sites.
 func (g *gateway) registerTAXII(mux *routes) {
 	collection := taxiiCollection{
-		ID: collectionID, Title: "Indicators", Description: "Values for which all sites of the mesh watch", CanRead: true, MediaTypes: []string{stixType},
+		ID: collectionID, Title: "Indicators", Description: "Values for which all sites of the mesh watch", CanRead: true,
+		MediaTypes: []string{stixType},
 	}
 	mux.HandleFunc("GET "+taxiiPath+"{$}", func(w http.ResponseWriter, r *http.Request) {
 		scheme := "http://"
@@ -45,10 +46,14 @@ func (g *gateway) registerTAXII(mux *routes) {
 			scheme = "https://"
 		}
 		root := scheme + r.Host + taxiiRoot
-		writeTAXII(w, http.StatusOK, map[string]any{"title": "auroramesh at " + g.site.Name, "default": root, "api_roots": []string{root}})
+		writeTAXII(w, http.StatusOK, map[string]any{
+			"title": "auroramesh at " + g.site.Name, "default": root, "api_roots": []string{root},
+		})
 	})
 	mux.HandleFunc("GET "+taxiiRoot+"{$}", func(w http.ResponseWriter, _ *http.Request) {
-		writeTAXII(w, http.StatusOK, map[string]any{"title": "Mesh", "versions": []string{taxiiType}, "max_content_length": MaxBody})
+		writeTAXII(w, http.StatusOK, map[string]any{
+			"title": "Mesh", "versions": []string{taxiiType}, "max_content_length": MaxBody,
+		})
 	})
 	mux.HandleFunc("GET "+taxiiRoot+"collections/{$}", func(w http.ResponseWriter, _ *http.Request) {
 		writeTAXII(w, http.StatusOK, map[string]any{"collections": []taxiiCollection{collection}})
@@ -62,16 +67,19 @@ func (g *gateway) registerTAXII(mux *routes) {
 			next(w, r)
 		}
 	}
-	mux.HandleFunc("GET "+collectionPath+"{$}", known(func(w http.ResponseWriter, _ *http.Request) { writeTAXII(w, http.StatusOK, collection) }))
-	mux.HandleFunc("GET "+collectionPath+"objects/{$}", known(g.taxiiPage(func(i federation.Indicator) any { return stix.ObjectOf(i) })))
+	mux.HandleFunc("GET "+collectionPath+"{$}", known(func(w http.ResponseWriter, _ *http.Request) {
+		writeTAXII(w, http.StatusOK, collection)
+	}))
+	mux.HandleFunc("GET "+collectionPath+"objects/{$}",
+		known(g.taxiiPage(func(i federation.Indicator) any { return stix.ObjectOf(i) })))
 	mux.HandleFunc("GET "+collectionPath+"manifest/{$}", known(g.taxiiPage(func(i federation.Indicator) any {
 		o := stix.ObjectOf(i)
 		return map[string]any{"id": o.ID, "date_added": i.Added, "version": o.Modified, "media_type": stixType}
 	})))
 }
 
-// taxiiPage returns the handler for a page of the collection. Pages are in the order in which the indicators arrived at this
-// site, and each arrival has a later time than the one before. So no page repeats or skips an object.
+// taxiiPage returns the handler for a page of the collection. Pages are in the order in which the indicators arrived at
+// this site, and each arrival has a later time than the one before. So no page repeats or skips an object.
 func (g *gateway) taxiiPage(item func(federation.Indicator) any) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		q, isEmpty, err := taxiiQuery(r)
@@ -113,7 +121,9 @@ func taxiiTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.
 func taxiiQuery(r *http.Request) (q federation.IndicatorQuery, isEmpty bool, err error) {
 	values := r.URL.Query()
 	after := time.UnixMicro(0)
-	q = federation.IndicatorQuery{Page: ask.Page{Limit: ask.MaxLimit}, State: federation.IndicatorsAll, Types: stix.Types(), After: &after}
+	q = federation.IndicatorQuery{
+		Page: ask.Page{Limit: ask.MaxLimit}, State: federation.IndicatorsAll, Types: stix.Types(), After: &after,
+	}
 	var wrong fault.Fields
 	if text := values.Get("limit"); text != "" {
 		limit, err := strconv.Atoi(text)
@@ -136,13 +146,16 @@ func taxiiQuery(r *http.Request) (q federation.IndicatorQuery, isEmpty bool, err
 	}
 	matches := func(name string, ours ...string) bool {
 		wanted := values.Get("match[" + name + "]")
-		return wanted == "" || slices.ContainsFunc(strings.Split(wanted, ","), func(v string) bool { return slices.Contains(ours, v) })
+		return wanted == "" || slices.ContainsFunc(strings.Split(wanted, ","), func(v string) bool {
+			return slices.Contains(ours, v)
+		})
 	}
 	if ids := values.Get("match[id]"); ids != "" {
 		q.IDs = strings.Split(ids, ",")
 	}
 	// The collection has only the last version of each object.
-	isEmpty = !matches("type", "indicator") || !matches("spec_version", "2.1") || !matches("version", "last", "first", "all")
+	isEmpty = !matches("type", "indicator") || !matches("spec_version", "2.1") ||
+		!matches("version", "last", "first", "all")
 	return q, isEmpty, wrong.Err("invalid parameters")
 }
 

@@ -25,7 +25,8 @@ func (g *gateway) registerTimeline(api huma.API) {
 		return reply(call(ctx, g, ask.Timeline, id))
 	})
 
-	op = operation(http.MethodPost, alertTimelinePath, "add-to-alert-timeline", tagAlerts, "Write a note, attach a file or choose an owner",
+	op = operation(http.MethodPost, alertTimelinePath, "add-to-alert-timeline", tagAlerts,
+		"Write a note, attach a file or choose an owner",
 		"Adds an entry to the timeline of an alert. Every site that has the alert shows it. Entries about an alert whose "+
 			"label forbids sharing stay at this site. Without authentication, the name in the header Aurora-Person counts as "+
 			"not verified.", http.StatusNotFound, http.StatusConflict)
@@ -35,10 +36,14 @@ func (g *gateway) registerTimeline(api huma.API) {
 			return ask.NewTimelineEntry{AlertID: in.text("id"), Input: in.Value}
 		},
 		map[string]*huma.Example{
-			"note":   {Summary: "Write a note", Value: ask.TimelineInput{Kind: federation.EntryNote, Text: "The host is isolated."}},
+			"note": {
+				Summary: "Write a note", Value: ask.TimelineInput{Kind: federation.EntryNote, Text: "The host is isolated."},
+			},
 			"assign": {Summary: "Assign the alert to yourself", Value: ask.TimelineInput{Kind: federation.EntryOwner}},
 			"evidence": {Summary: "Attach a file that was uploaded with POST /api/v1/files", Value: ask.TimelineInput{
-				Kind: federation.EntryEvidence, File: &federation.EvidenceBody{Name: "beacon.pcap", SHA256: exampleSHA256, Size: 18_204, Text: "The traffic of ws-1"},
+				Kind: federation.EntryEvidence, File: &federation.EvidenceBody{
+					Name: "beacon.pcap", SHA256: exampleSHA256, Size: 18_204, Text: "The traffic of ws-1",
+				},
 			}},
 		})
 }
@@ -64,7 +69,8 @@ func timelineDocs() map[string]schemaDocs {
 		"TimelineInput": {
 			"kind": doc("note, owner to choose the person who works on the alert, or evidence to attach a file",
 				oneOf([]federation.EntryKind{federation.EntryNote, federation.EntryOwner, federation.EntryEvidence})),
-			"id":   doc("A new UUID that the client chose. A second request with the same ID adds no second entry", length(0, 36)),
+			"id": doc("A new UUID that the client chose. A second request with the same ID adds no second entry",
+				length(0, 36)),
 			"text": doc("Text of a note", length(1, federation.MaxNote)),
 			"owner": doc("Name of the new owner. Without it, you become the owner; with an empty name, the alert has none",
 				length(0, ask.MaxOwner)),
@@ -74,7 +80,8 @@ func timelineDocs() map[string]schemaDocs {
 		},
 		"TimelineEntry": {
 			"id": doc("ID of the entry, the same at every site", length(36, 36)), "site_id": siteIDDoc(),
-			"kind":     doc("Kind of the entry, e.g. note, owner, evidence or status. Newer versions can add kinds", length(1, 40)),
+			"kind": doc("Kind of the entry, e.g. note, owner, evidence or status. Newer versions can add kinds",
+				length(1, 40)),
 			"about":    doc("The alert (alert/SITE/ID, with its origin and its ID there) or the case (case/ID)", length(0, 200)),
 			"order":    doc("Place in the timeline. Entries with the same order were written without knowing of each other"),
 			"at":       doc("When the entry was written, by the clock of its site"),

@@ -10,7 +10,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
-// allowCache holds the allow lists of the policy in force, which this site does not search although they are indicators.
+// allowCache holds the allow lists of the policy in force, which this site does not search although they are
+// indicators.
 type allowCache struct {
 	mu     sync.Mutex
 	policy string // ID of the entry with the policy, or empty

@@ -1,6 +1,6 @@
 // Package indicators watches for the values that people at any site have added as indicators. It adds and withdraws the
-// indicators of this site, searches the alerts of this site for the indicators of all sites, and reports each sighting to
-// the site that added the indicator.
+// indicators of this site, searches the alerts of this site for the indicators of all sites, and reports each sighting
+// to the site that added the indicator.
 //
 // Indicators and sightings are entries of the site log, which the function sitelog exchanges with the peers.
 package indicators
@@ -30,8 +30,9 @@ const (
 	maxBatches = 50
 )
 
-// New returns the indicators function for the site to which bus is connected. gate is the outbound gate for peers without a
-// gate of their own. If reportNotShared is set, sightings contain the number of alerts that this site does not share.
+// New returns the indicators function for the site to which bus is connected. gate is the outbound gate for peers
+// without a gate of their own. If reportNotShared is set, sightings contain the number of alerts that this site does
+// not share.
 func New(gate federation.Gate, reportNotShared bool, st *store.Store, bus *function.Bus, log *slog.Logger,
 	now func() time.Time) function.Function {
 	w := watcher{gate, reportNotShared, tablesOf(st), bus, log, now, &allowCache{}}
@@ -87,7 +88,9 @@ func (w watcher) watched(ctx context.Context, q ask.ValuesQuery) (ask.Indicators
 	}
 	lists, err := w.allowLists(ctx)
 	notSearched(found, lists)
-	return ask.IndicatorsFound{Items: slices.DeleteFunc(found, func(i federation.Indicator) bool { return i.AllowList != "" })}, err
+	return ask.IndicatorsFound{
+		Items: slices.DeleteFunc(found, func(i federation.Indicator) bool { return i.AllowList != "" }),
+	}, err
 }
 
 func (w watcher) add(ctx context.Context, n ask.NewIndicators) (ask.IndicatorsAdded, error) {
@@ -143,7 +146,8 @@ func (w watcher) read(n ask.NewIndicators) ([]federation.Indicator, error) {
 	return all, nil
 }
 
-// checkMayLeave returns a Conflict error if a value occurs at this site, but only in alerts whose label forbids sharing.
+// checkMayLeave returns a Conflict error if a value occurs at this site, but only in alerts whose label forbids
+// sharing.
 func (w watcher) checkMayLeave(ctx context.Context, all []federation.Indicator) error {
 	var terms []federation.SearchTerm
 	for _, i := range all {
@@ -159,8 +163,9 @@ func (w watcher) checkMayLeave(ctx context.Context, all []federation.Indicator) 
 	for i, t := range restricted {
 		values[i] = t.Value
 	}
-	return fault.New(fault.Conflict, "these values occur here only in alerts that must not leave this site, and all sites would receive them: %s. "+
-		"To add them anyway, confirm it", strings.Join(values, ", "))
+	return fault.New(fault.Conflict,
+		"these values occur here only in alerts that must not leave this site, and all sites would receive them: %s. "+
+			"To add them anyway, confirm it", strings.Join(values, ", "))
 }
 
 func (w watcher) withdraw(ctx context.Context, q ask.WithdrawnIndicators) (ask.IndicatorsWithdrawn, error) {
@@ -237,11 +242,14 @@ func (w watcher) search(ctx context.Context) error {
 				searched[n] = store.SearchedIndicator{Indicator: i, Found: none, Report: none}
 				continue
 			}
-			alerts, more, err := w.store.FindAlerts(ctx, "", federation.IndicatorTerm(i.Type, i.Value), time.Time{}, federation.MaxFound)
+			alerts, more, err := w.store.FindAlerts(ctx, "", federation.IndicatorTerm(i.Type, i.Value), time.Time{},
+				federation.MaxFound)
 			if err != nil {
 				return err
 			}
-			searched[n] = store.SearchedIndicator{Indicator: i, Found: federation.SightingOf(federation.NewFound(own, alerts, more))}
+			searched[n] = store.SearchedIndicator{
+				Indicator: i, Found: federation.SightingOf(federation.NewFound(own, alerts, more)),
+			}
 			if gate := gates.For(i.Site); i.Site != own && !slices.Contains(gate.StripIOCs, federation.IOCType(i.Type)) {
 				searched[n].Report = federation.SightingOf(gate.Answer(own, alerts, more, w.reportNotShared))
 			}

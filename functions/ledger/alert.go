@@ -126,8 +126,8 @@ func (l ledger) rejection(ctx context.Context, alertID string, peer federation.S
 	return "", false, err
 }
 
-// gateTimes returns the time of the last change of each peer's outbound gate, by a person or by a policy. It is zero for
-// gates that have never changed.
+// gateTimes returns the time of the last change of each peer's outbound gate, by a person or by a policy. It is zero
+// for gates that have never changed.
 func (l ledger) gateTimes(ctx context.Context, peers []federation.SiteID) (map[federation.SiteID]time.Time, error) {
 	policy, err := l.store.Policy(ctx)
 	if err != nil {

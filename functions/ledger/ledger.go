@@ -40,7 +40,9 @@ const (
 // own.
 func New(gate federation.Gate, limit federation.BacklogBound, st *store.Store, bus *function.Bus,
 	reg prometheus.Registerer, now func() time.Time) function.Function {
-	l := ledger{gate: gate, limit: limit, store: tablesOf(st), bus: bus, now: now, metrics: newMetrics(reg), counts: &countCache{}}
+	l := ledger{
+		gate: gate, limit: limit, store: tablesOf(st), bus: bus, now: now, metrics: newMetrics(reg), counts: &countCache{},
+	}
 	site := bus.Site().ID
 	return function.Function{
 		Name:        "ledger",

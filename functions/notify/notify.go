@@ -39,7 +39,8 @@ const (
 
 // New returns the notify function for the site to which bus is connected. The parameter path is the file with the
 // targets. If it is empty, the function sends nothing.
-func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger, now func() time.Time) function.Function {
+func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
+	now func() time.Time) function.Function {
 	n := notify{file: newWatchedFile(path, log), store: tablesOf(st), bus: bus, log: log, now: now}
 	f := function.Function{
 		Name:        "notify",
@@ -57,7 +58,8 @@ func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registe
 		return err
 	}})
 	f.Triggers = append(f.Triggers,
-		function.ConsumeEach(n.source, time.Minute, n.collect, function.Named("events"), function.Batch(200, 100*time.Millisecond)),
+		function.ConsumeEach(n.source, time.Minute, n.collect, function.Named("events"),
+			function.Batch(200, 100*time.Millisecond)),
 		function.Every(sendInterval, n.send, function.Named("send"), function.Timeout(time.Minute)),
 		function.Every(watchInterval, n.watch, function.Named("watch"), function.Timeout(time.Minute)),
 	)
@@ -160,10 +162,11 @@ func (n notify) collect(ctx context.Context, events []event) error {
 }
 
 // isRaised reports whether the event may be about an alert whose severity has risen, or that was opened again. The
-// targets that have been notified of the alert already are not notified again. An event about a note or an owner does not
-// count: it does not change the time of the alert.
+// targets that have been notified of the alert already are not notified again. An event about a note or an owner does
+// not count: it does not change the time of the alert.
 func isRaised(e federation.Event) bool {
-	return e.Kind == federation.AlertUpdated && e.Alert.Status == federation.New && e.At.Sub(e.Alert.UpdatedAt).Abs() < sameTime
+	return e.Kind == federation.AlertUpdated && e.Alert.Status == federation.New && e.At.Sub(e.Alert.UpdatedAt).
+		Abs() < sameTime
 }
 
 // wantedSeverities returns the severities of which at least one target is notified.

@@ -92,7 +92,8 @@ func accepted(s *federation.NotificationTarget, count int, now time.Time, pause 
 }
 
 // rejected updates the state of a target after a failed attempt, and reports whether the message is to be dropped.
-func rejected(s *federation.NotificationTarget, m federation.NotificationMessage, reason error, now time.Time) (drop bool) {
+func rejected(s *federation.NotificationTarget, m federation.NotificationMessage, reason error,
+	now time.Time) (drop bool) {
 	if s.FailingSince == nil {
 		s.FailingSince = &now
 	}
@@ -117,8 +118,8 @@ func rejected(s *federation.NotificationTarget, m federation.NotificationMessage
 }
 
 // pauseAfter returns the pause after a message to a person. If messages follow each other closely, it doubles from the
-// time for which the target groups notifications up to [maxPause]. So a flood of alerts does not flood a chat, and the first
-// alert after a quiet time arrives at once. Programs get messages without a pause.
+// time for which the target groups notifications up to [maxPause]. So a flood of alerts does not flood a chat, and the
+// first alert after a quiet time arrives at once. Programs get messages without a pause.
 func pauseAfter(t *target.Target, s federation.NotificationTarget, now time.Time) time.Duration {
 	shortest := time.Duration(t.GroupFor)
 	switch {

@@ -179,10 +179,11 @@ func (a admitter) readPeers(ctx context.Context,
 		if s.ID == mesh.Own.ID || !selected(s.ID) {
 			continue
 		}
-		state := peerState{wasForwarded: slices.Contains(routes.ForwardsFor, s.ID), hasConsumers: hasConsumers[s.ID], route: route{
-			gate: mesh.Gates.For(s.ID), isRelayed: mesh.Relayed(s.ID), forwards: mesh.Forwards(s.ID),
-			toPrimary: mesh.Own.Exchange == federation.ExchangeHub && s.ID == primary.ID,
-		}}
+		state := peerState{wasForwarded: slices.Contains(routes.ForwardsFor, s.ID), hasConsumers: hasConsumers[s.ID],
+			route: route{
+				gate: mesh.Gates.For(s.ID), isRelayed: mesh.Relayed(s.ID), forwards: mesh.Forwards(s.ID),
+				toPrimary: mesh.Own.Exchange == federation.ExchangeHub && s.ID == primary.ID,
+			}}
 		state.relay, state.hasRelay = routes.To[s.ID]
 		peers[s.ID] = state
 	}

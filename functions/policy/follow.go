@@ -34,7 +34,8 @@ func (p policy) follow(ctx context.Context) error {
 		if _, err := p.store.EndPolicy(ctx, p.now()); err != nil {
 			return err
 		}
-		p.log.InfoContext(ctx, "policy ended, because its publisher is not the one in the settings", "publisher", inForce.Publisher)
+		p.log.InfoContext(ctx, "policy ended, because its publisher is not the one in the settings",
+			"publisher", inForce.Publisher)
 		p.announce(ctx)
 	} else if publisher == "" {
 		return nil
@@ -123,7 +124,8 @@ func (p policy) receive(ctx context.Context, body federation.PolicyBody) (federa
 
 // read loads policy.yaml from the stored files and parses it with parse. It returns the rules, and the files to which
 // the rules refer. The error is Invalid if a file is missing or not valid.
-func (p policy) read(ctx context.Context, files []federation.PolicyFile, parse func([]byte) (federation.Policy, error)) (federation.Policy, []federation.PolicyFile, error) {
+func (p policy) read(ctx context.Context, files []federation.PolicyFile,
+	parse func([]byte) (federation.Policy, error)) (federation.Policy, []federation.PolicyFile, error) {
 	byPath := map[string]federation.PolicyFile{}
 	for _, f := range files {
 		byPath[f.Path] = f
@@ -176,6 +178,9 @@ func (p policy) metrics() prometheus.Collector {
 		return nil
 	},
 		metric.Figure{Name: "aurora_policy_number", Help: "Number of the policy that the site applies, or 0."},
-		metric.Figure{Name: "aurora_policy_pending", Help: "1 if the site cannot apply the newest policy because a file is missing or damaged, otherwise 0."},
+		metric.Figure{
+			Name: "aurora_policy_pending",
+			Help: "1 if the site cannot apply the newest policy because a file is missing or damaged, otherwise 0.",
+		},
 	)
 }

@@ -1,7 +1,7 @@
 // Package policy manages the rules of a site: its mute rules, and the policy that one site publishes for all sites.
 //
-// A policy is an entry of the site log that names its files. Each site applies only the newest policy of the publisher in
-// its settings, after it has stored all files. The store then applies the rules to the gates and to new alerts. This
+// A policy is an entry of the site log that names its files. Each site applies only the newest policy of the publisher
+// in its settings, after it has stored all files. The store then applies the rules to the gates and to new alerts. This
 // function also applies changed mute rules to the alerts that are already open.
 package policy
 
@@ -19,7 +19,8 @@ import (
 
 // New returns the policy function for the site to which bus is connected. gate is the outbound gate for peers without a
 // gate of their own.
-func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger, now func() time.Time) function.Function {
+func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
+	now func() time.Time) function.Function {
 	p := policy{gate, tablesOf(st), bus, log, now}
 	reg.MustRegister(p.metrics())
 	triggers := []function.Trigger{
@@ -32,7 +33,8 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheu
 		function.Reply(ask.TryPolicy, p.try),
 		function.Reply(ask.PublishPolicy, p.publish),
 		function.OnWake(p.follow, function.Timeout(followTimeout), function.CancelOnStop()),
-		function.Every(followInterval, p.follow, function.Named("follow"), function.Timeout(followTimeout), function.CancelOnStop()),
+		function.Every(followInterval, p.follow, function.Named("follow"), function.Timeout(followTimeout),
+			function.CancelOnStop()),
 		function.Every(applyInterval, p.apply, function.Named("apply")),
 	}
 	if !gate.Closed {

@@ -30,19 +30,24 @@ func (p policy) checkPublisher() error {
 	case own:
 		return nil
 	case "":
-		return fault.New(fault.Conflict, "%s applies no policy: set FEDERATION_POLICY_PUBLISHER=%s at each site that is to apply the policies of this one", own, own)
+		return fault.New(fault.Conflict,
+			"%s applies no policy: set FEDERATION_POLICY_PUBLISHER=%s at each site that is to apply the policies of this one",
+			own, own)
 	default:
 		return fault.New(fault.Conflict, "%s publishes the policy of %s: publish it there", publisher, own)
 	}
 }
 
-// readNew returns the rules of a new policy and the files that belong to it. It returns a Conflict error unless this site
-// publishes policies.
-func (p policy) readNew(ctx context.Context, files ask.PolicyFiles) (federation.Policy, []federation.PolicyFile, error) {
+// readNew returns the rules of a new policy and the files that belong to it. It returns a Conflict error unless this
+// site publishes policies.
+func (p policy) readNew(ctx context.Context,
+	files ask.PolicyFiles) (federation.Policy, []federation.PolicyFile, error) {
 	if err := p.checkPublisher(); err != nil {
 		return federation.Policy{}, nil, err
 	}
-	return p.read(ctx, files.Files, func(data []byte) (federation.Policy, error) { return policyfile.ReadNewRules(data, p.now()) })
+	return p.read(ctx, files.Files, func(data []byte) (federation.Policy, error) {
+		return policyfile.ReadNewRules(data, p.now())
+	})
 }
 
 // try returns the effect of a policy at each site.
@@ -151,8 +156,8 @@ func (p policy) status(ctx context.Context, _ ask.None) (ask.PolicyOverview, err
 	state := inForce.State(all.Publisher, gates)
 	if state.Number > 0 {
 		all.Policy = &ask.PolicyInForce{
-			Number: inForce.Number, SHA256: inForce.SHA256, Person: inForce.Person, Verified: inForce.Verified, PublishedAt: inForce.PublishedAt,
-			AppliedAt: inForce.AppliedAt, Rules: inForce.Rules, Files: inForce.Files,
+			Number: inForce.Number, SHA256: inForce.SHA256, Person: inForce.Person, Verified: inForce.Verified,
+			PublishedAt: inForce.PublishedAt, AppliedAt: inForce.AppliedAt, Rules: inForce.Rules, Files: inForce.Files,
 		}
 		if all.Policy.Replaces, all.Policy.Changes, err = p.changes(ctx, inForce); err != nil {
 			return all, err
@@ -180,15 +185,17 @@ func (p policy) status(ctx context.Context, _ ask.None) (ask.PolicyOverview, err
 	return all, err
 }
 
-// changes returns the number of the policy before the one in force, and the differences between both. If this site does not
-// have the earlier one, it returns 0 and all rules.
+// changes returns the number of the policy before the one in force, and the differences between both. If this site does
+// not have the earlier one, it returns 0 and all rules.
 func (p policy) changes(ctx context.Context, inForce store.Policy) (int64, []federation.PolicyChange, error) {
 	entries, err := p.store.EntriesAbout(ctx, federation.AboutPolicies(inForce.Publisher))
 	if err != nil {
 		return 0, nil, err
 	}
 	none := inForce.Rules.ChangesFrom(federation.Policy{}, p.now())
-	before := federation.NewestPolicy(slices.DeleteFunc(entries, func(e federation.Entry) bool { return e.ID == inForce.EntryID || inForce.IsReplacedBy(e) }))
+	before := federation.NewestPolicy(slices.DeleteFunc(entries, func(e federation.Entry) bool {
+		return e.ID == inForce.EntryID || inForce.IsReplacedBy(e)
+	}))
 	if before == nil {
 		return 0, none, nil
 	}
@@ -210,7 +217,8 @@ func (p policy) changes(ctx context.Context, inForce store.Policy) (int64, []fed
 	if err != nil { // an earlier version accepted it
 		return 0, none, nil //nolint:nilerr // see above
 	}
-	return body.Number, append(inForce.Rules.ChangesFrom(rules, p.now()), inForce.Rules.ChangedFiles(body.Files, inForce.Files)...), nil
+	return body.Number, append(inForce.Rules.ChangesFrom(rules, p.now()),
+		inForce.Rules.ChangedFiles(body.Files, inForce.Files)...), nil
 }
 
 // file returns a file of the policy in force.

@@ -105,8 +105,8 @@ func (r reconciler) digest(ctx context.Context, q ask.DigestQuestion) (ask.Diges
 }
 
 // compare handles the second step. It compares one page of alerts and returns those that the peer does not have and
-// that are not in transit. It skips alerts that this site has just raised. The span can contain such alerts if the clock
-// of the peer is behind.
+// that are not in transit. It skips alerts that this site has just raised. The span can contain such alerts if the
+// clock of the peer is behind.
 func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.CompareAnswer, error) {
 	to, err := r.askingReceiver(ctx)
 	if err != nil {

@@ -114,8 +114,8 @@ func (r reconciler) digestReceived(ctx context.Context, origin federation.SiteID
 	return digests, result, err
 }
 
-// future returns the span of the alerts whose time is in the future, because the clock of their origin was ahead when it
-// raised them. There are usually none, so this span needs no digests.
+// future returns the span of the alerts whose time is in the future, because the clock of their origin was ahead when
+// it raised them. There are usually none, so this span needs no digests.
 func (r reconciler) future() federation.Span {
 	from := r.now().UTC().Add(settleTime)
 	return federation.Span{After: federation.Mark{At: from}, Until: from.Add(r.Backfill)}

@@ -75,14 +75,15 @@ type retention struct {
 // arrives again.
 const findingsRetention = 30 * 24 * time.Hour
 
-// strayRetention is the time for which a site keeps notes from peers about an alert that has not arrived. Other notes are
-// deleted together with their alert.
+// strayRetention is the time for which a site keeps notes from peers about an alert that has not arrived. Other notes
+// are deleted together with their alert.
 const strayRetention = 30 * 24 * time.Hour
 
 // indicatorRetention is the time for which a site keeps indicators that have ended or were withdrawn.
 const indicatorRetention = 30 * 24 * time.Hour
 
-// fileRetention is the time for which a site keeps files that no entry names, such as an upload that is not attached yet.
+// fileRetention is the time for which a site keeps files that no entry names, such as an upload that is not attached
+// yet.
 const fileRetention = 24 * time.Hour
 
 // kind is a kind of database row with its retention time. delete deletes rows that are older than a given time, up to a

@@ -32,7 +32,8 @@ const (
 )
 
 // New returns the search function for the site to which bus is connected. gate is the outbound gate for peers without a
-// gate of their own. If reportNotShared is set, peers learn how many matching alerts this site does not share with them.
+// gate of their own. If reportNotShared is set, peers learn how many matching alerts this site does not share with
+// them.
 func New(gate federation.Gate, reportNotShared bool, st *store.Store, bus *function.Bus, log *slog.Logger,
 	now func() time.Time) function.Function {
 	s := search{gate, reportNotShared, tablesOf(st), bus, log, now}
@@ -124,7 +125,9 @@ func (s search) peers(ctx context.Context, site string) ([]federation.Site, erro
 	if err != nil {
 		return nil, err
 	}
-	all = slices.DeleteFunc(all, func(p federation.Site) bool { return p.ID == own || site != ask.AllSites && string(p.ID) != site })
+	all = slices.DeleteFunc(all, func(p federation.Site) bool {
+		return p.ID == own || site != ask.AllSites && string(p.ID) != site
+	})
 	if len(all) == 0 && site != ask.AllSites {
 		return nil, fault.New(fault.NotFound, "%s does not know the site %q", own, site)
 	}
@@ -143,9 +146,10 @@ func (s search) checkMayLeave(ctx context.Context, term federation.SearchTerm) e
 }
 
 // ask searches the alerts of one peer. If the peer does not answer, the result counts the alerts that it has shared
-// before. The parameter gate is the gate for the peer. If it removes this type of IOC from alerts, the peer must not learn
-// the value from a search either, unless the person has confirmed it.
-func (s search) ask(ctx context.Context, peer federation.Site, gate federation.Gate, term federation.SearchTerm, q ask.SearchQuery) (federation.Found, error) {
+// before. The parameter gate is the gate for the peer. If it removes this type of IOC from alerts, the peer must not
+// learn the value from a search either, unless the person has confirmed it.
+func (s search) ask(ctx context.Context, peer federation.Site, gate federation.Gate, term federation.SearchTerm,
+	q ask.SearchQuery) (federation.Found, error) {
 	if slices.Contains(gate.StripIOCs, term.Type) && !q.Confirmed {
 		return s.countShared(ctx, peer.ID, federation.SearchNotSearched, term, q)
 	}
@@ -171,8 +175,10 @@ func (s search) ask(ctx context.Context, peer federation.Site, gate federation.G
 	return found, err
 }
 
-// countShared returns the result for a peer that has not searched. It counts the alerts that the peer has shared before.
-func (s search) countShared(ctx context.Context, peer federation.SiteID, state federation.SearchState, term federation.SearchTerm,
+// countShared returns the result for a peer that has not searched. It counts the alerts that the peer has shared
+// before.
+func (s search) countShared(ctx context.Context, peer federation.SiteID, state federation.SearchState,
+	term federation.SearchTerm,
 	q ask.SearchQuery) (federation.Found, error) {
 	known, more, err := s.store.FindAlerts(ctx, peer, term, q.Since, federation.MaxFound)
 	found := federation.NewFound(peer, known, more)

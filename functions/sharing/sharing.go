@@ -71,7 +71,8 @@ func (s sharing) preview(ctx context.Context, n federation.NewAlert) (ask.Sharin
 }
 
 // severity returns the severity with which the gates decide about an alert, and explains a change by the policy.
-func (s sharing) severity(ctx context.Context, n federation.NewAlert, policy *federation.PolicyGate) (severity federation.Severity, explanation string, err error) {
+func (s sharing) severity(ctx context.Context, n federation.NewAlert,
+	policy *federation.PolicyGate) (severity federation.Severity, explanation string, err error) {
 	if isMuted, err := s.isMuted(ctx, n); err != nil || isMuted {
 		return federation.MutedSeverity, "", err
 	}
@@ -101,7 +102,9 @@ func (s sharing) isMuted(ctx context.Context, n federation.NewAlert) (bool, erro
 }
 
 func (s sharing) defaultGate(gate federation.Gate) ask.SharingGate {
-	g := ask.SharingGate{Federation: !gate.Closed, MinSeverity: gate.WithoutPolicy().MinSeverity, TLPs: federation.ShareableTLPs()}
+	g := ask.SharingGate{
+		Federation: !gate.Closed, MinSeverity: gate.WithoutPolicy().MinSeverity, TLPs: federation.ShareableTLPs(),
+	}
 	if p := gate.Policy(); p != nil {
 		g.Policy = &ask.PolicyGate{Number: p.Number, GateSetting: p.GateSetting}
 	}

@@ -27,8 +27,8 @@ const (
 	// wrongFor is the time for which a site is not asked again for a file after it has returned other content.
 	wrongFor = 10 * time.Minute
 
-	// A part of a file occupies the link to a peer for about maxTransfer, so that echoes and heartbeats never wait long. On
-	// a link of 1 Mbit/s, that is the smallest part. A chunk is the largest.
+	// A part of a file occupies the link to a peer for about maxTransfer, so that echoes and heartbeats never wait long.
+	// On a link of 1 Mbit/s, that is the smallest part. A chunk is the largest.
 	maxTransfer = 100 * time.Millisecond
 	minPart     = 8 << 10
 	// measureEvery is the interval at which the round-trip time without data is measured.
@@ -84,8 +84,8 @@ func (t *transfers) isWrong(sum string, peer federation.SiteID, at time.Time) bo
 // fetch gets a missing chunk from the first site that returns it, and stores it. With the last chunk, the file becomes
 // complete if its SHA-256 is right.
 //
-// The parameter asker is the peer that asked for the file, or empty. In this case the other sites must not ask further ones,
-// because they would ask in a circle.
+// The parameter asker is the peer that asked for the file, or empty. In this case the other sites must not ask further
+// ones, because they would ask in a circle.
 func (l siteLog) fetch(ctx context.Context, q ask.FileChunkQuery, asker federation.SiteID) (ask.FileData, error) {
 	sites, err := l.store.FileHolders(ctx, l.bus.Site().ID, q.SHA256)
 	if err != nil {
@@ -121,7 +121,8 @@ func (l siteLog) fetch(ctx context.Context, q ask.FileChunkQuery, asker federati
 		}
 		asked = append(asked, fmt.Sprintf("%s (%s)", site, reason))
 	}
-	return ask.FileData{}, fault.New(code, "no reachable site has the file %s. Asked: %s", q.SHA256, strings.Join(asked, ", "))
+	return ask.FileData{}, fault.New(code, "no reachable site has the file %s. Asked: %s", q.SHA256,
+		strings.Join(asked, ", "))
 }
 
 // keep stores a fetched chunk. It returns a Conflict error if the file has other content than requested.
@@ -134,7 +135,8 @@ func (l siteLog) keep(ctx context.Context, from federation.SiteID, q ask.FileChu
 	if !fault.Is(err, fault.Conflict) {
 		return err
 	}
-	if _, notStored := l.store.FileSize(ctx, q.SHA256); notStored == nil { // another request has completed the file meanwhile
+	if _, notStored := l.store.FileSize(ctx, q.SHA256); notStored == nil {
+		// another request has completed the file meanwhile
 		return nil
 	}
 	// If several sites returned chunks, this one may be innocent. It is asked again after a while.
@@ -143,11 +145,13 @@ func (l siteLog) keep(ctx context.Context, from federation.SiteID, q ask.FileChu
 	if err := l.store.DeleteIncompleteFile(ctx, q.SHA256); err != nil {
 		return err
 	}
-	return fault.New(fault.Conflict, "%s returned wrong content for the file %s: try again to get it from another site", from, q.SHA256)
+	return fault.New(fault.Conflict, "%s returned wrong content for the file %s: try again to get it from another site",
+		from, q.SHA256)
 }
 
 // fetchFrom gets a chunk from a peer, part by part.
-func (l siteLog) fetchFrom(ctx context.Context, peer federation.SiteID, q ask.PeerFileQuery) (chunk ask.FileData, err error) {
+func (l siteLog) fetchFrom(ctx context.Context, peer federation.SiteID,
+	q ask.PeerFileQuery) (chunk ask.FileData, err error) {
 	link := l.transfers.link(peer)
 	select {
 	case link.busy <- struct{}{}:
@@ -192,7 +196,8 @@ func (l siteLog) measure(ctx context.Context, peer federation.SiteID, link *peer
 }
 
 // fetchPart gets a part of a chunk, and adapts the size of the next part to the time that this one took.
-func (l siteLog) fetchPart(ctx context.Context, peer federation.SiteID, link *peerLink, q ask.PeerFileQuery) (ask.FileData, error) {
+func (l siteLog) fetchPart(ctx context.Context, peer federation.SiteID, link *peerLink,
+	q ask.PeerFileQuery) (ask.FileData, error) {
 	ctx, cancel := context.WithTimeout(ctx, partTimeout)
 	defer cancel()
 	start := time.Now()

@@ -34,8 +34,8 @@ func (l siteLog) fetchChunk(ctx context.Context, q ask.FileChunkQuery) (ask.File
 	return c, err
 }
 
-// answerFile returns a part of a file to a peer that may have an entry that names the file. If the file is missing here, it
-// is fetched from another site: only the origin of an alert may give the evidence of other sites to the peers.
+// answerFile returns a part of a file to a peer that may have an entry that names the file. If the file is missing
+// here, it is fetched from another site: only the origin of an alert may give the evidence of other sites to the peers.
 func (l siteLog) answerFile(ctx context.Context, q ask.PeerFileQuery) (ask.FileData, error) {
 	own, peer := l.bus.Site().ID, subject.ReconcilePeer(function.SubjectOf(ctx))
 	gates, err := l.store.Gates(ctx, own, federation.Outbound, l.gate)

@@ -39,8 +39,8 @@ const (
 	announceLimit = 50
 )
 
-// New returns the sitelog function for the site to which bus is connected. gate is the outbound gate for peers without a
-// gate of their own.
+// New returns the sitelog function for the site to which bus is connected. gate is the outbound gate for peers without
+// a gate of their own.
 func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	l := siteLog{gate: gate, store: tablesOf(st), bus: bus, log: log, now: now, transfers: newTransfers(),
@@ -91,7 +91,8 @@ func (l siteLog) answer(ctx context.Context, q ask.EntriesRequest) (ask.EntriesR
 	}
 	var unsigned error
 	sign := func(e *federation.Entry) { unsigned = errors.Join(unsigned, l.bus.SignEntry(e)) }
-	page, err := l.store.EntriesFor(ctx, own, peer, store.EntriesRequest{After: q.After, Recovery: q.Recovery}, gates.For(peer), l.now(), maxPage, sign)
+	page, err := l.store.EntriesFor(ctx, own, peer, store.EntriesRequest{After: q.After, Recovery: q.Recovery},
+		gates.For(peer), l.now(), maxPage, sign)
 	return ask.EntriesReply{Entries: page.Entries, Upto: page.Upto, More: page.More}, errors.Join(err, unsigned)
 }
 
@@ -153,7 +154,8 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 		}
 		if len(stored) > 0 {
 			l.received.Add(float64(len(stored)))
-			if err := errors.Join(l.bus.Wake(ask.AlertRelay), l.announce(ctx)); err != nil { // publishes the events; entries may go on to other peers
+			if err := errors.Join(l.bus.Wake(ask.AlertRelay), l.announce(ctx)); err != nil {
+				// publishes the events; entries may go on to other peers
 				return err
 			}
 			hasPolicy = hasPolicy || slices.ContainsFunc(stored, isOf(federation.EntryPolicy))
@@ -181,11 +183,13 @@ func isOf(kind federation.EntryKind) func(federation.Entry) bool {
 func (l siteLog) request(ctx context.Context, r store.LogRead) (ask.EntriesReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
-	return function.Ask(ctx, l.bus, r.Peer, ask.LogEntries(l.bus.Site().ID), ask.EntriesRequest{After: r.After, Recovery: r.Recovery})
+	return function.Ask(ctx, l.bus, r.Peer, ask.LogEntries(l.bus.Site().ID),
+		ask.EntriesRequest{After: r.After, Recovery: r.Recovery})
 }
 
 // accept returns the function that checks whether a peer may send an entry.
-func (l siteLog) accept(ctx context.Context, peer federation.SiteID, entries []federation.Entry) (func(federation.Entry, int64) error, error) {
+func (l siteLog) accept(ctx context.Context, peer federation.SiteID,
+	entries []federation.Entry) (func(federation.Entry, int64) error, error) {
 	own := l.bus.Site().ID
 	var authors []federation.SiteID // whose signatures must be verified
 	for _, e := range entries {
@@ -225,7 +229,8 @@ func (l siteLog) accept(ctx context.Context, peer federation.SiteID, entries []f
 	}, nil
 }
 
-// offerChanged offers entries again to each peer whose gate has changed, so that a changed gate applies to old entries too.
+// offerChanged offers entries again to each peer whose gate has changed, so that a changed gate applies to old entries
+// too.
 func (l siteLog) offerChanged(ctx context.Context) error {
 	own := l.bus.Site().ID
 	gates, err := l.store.Gates(ctx, own, federation.Outbound, l.gate)

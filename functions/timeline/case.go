@@ -110,24 +110,25 @@ func (t timeline) openCase(ctx context.Context, n ask.NewCase) (federation.Case,
 	}
 	access.ChangeRecordOf(ctx).AddToTarget(id)
 	request := store.CaseRequest{Case: id, ID: id, Alerts: distinct(n.Alerts)}
-	c, err := t.store.WriteCase(ctx, own, request, t.now(), func(_ *federation.Case, alerts []federation.Alert) ([]store.NewEntry, error) {
-		label, severity := n.TLP, n.Severity
-		if label == "" {
-			label = strictest(alerts)
-		}
-		if severity == "" {
-			severity = highest(alerts)
-		}
-		all := []store.NewEntry{{
-			ID: id, Kind: federation.EntryOpened, TLP: label,
-			Body: federation.OpenedBody{Title: strings.TrimSpace(n.Title), Severity: severity, Follows: follows},
-		}}
-		for _, site := range sites {
-			all = append(all, store.NewEntry{Kind: federation.EntryInvited, Body: federation.InvitedBody{Site: site}})
-		}
-		added, err := alertEntries(own, federation.Case{TLP: label}, alerts)
-		return append(all, added...), err
-	})
+	c, err := t.store.WriteCase(ctx, own, request, t.now(),
+		func(_ *federation.Case, alerts []federation.Alert) ([]store.NewEntry, error) {
+			label, severity := n.TLP, n.Severity
+			if label == "" {
+				label = strictest(alerts)
+			}
+			if severity == "" {
+				severity = highest(alerts)
+			}
+			all := []store.NewEntry{{
+				ID: id, Kind: federation.EntryOpened, TLP: label,
+				Body: federation.OpenedBody{Title: strings.TrimSpace(n.Title), Severity: severity, Follows: follows},
+			}}
+			for _, site := range sites {
+				all = append(all, store.NewEntry{Kind: federation.EntryInvited, Body: federation.InvitedBody{Site: site}})
+			}
+			added, err := alertEntries(own, federation.Case{TLP: label}, alerts)
+			return append(all, added...), err
+		})
 	if err == nil {
 		t.announce(ctx)
 	}
@@ -180,24 +181,25 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 		}
 	}
 	request := store.CaseRequest{Case: canonical(n.CaseID), ID: canonical(in.ID), Alerts: distinct(in.Alerts)}
-	c, err := t.store.WriteCase(ctx, t.bus.Site().ID, request, t.now(), func(c *federation.Case, alerts []federation.Alert) ([]store.NewEntry, error) {
-		if c == nil {
-			return nil, fault.New(fault.NotFound, "there is no case %q at this site", n.CaseID)
-		}
-		all, err := caseChange{t.bus.Site().ID, *c, in, alerts}.entries()
-		if err == nil && len(all) > 0 {
-			all[0].ID = request.ID
-		}
-		return all, err
-	})
+	c, err := t.store.WriteCase(ctx, t.bus.Site().ID, request, t.now(),
+		func(c *federation.Case, alerts []federation.Alert) ([]store.NewEntry, error) {
+			if c == nil {
+				return nil, fault.New(fault.NotFound, "there is no case %q at this site", n.CaseID)
+			}
+			all, err := caseChange{t.bus.Site().ID, *c, in, alerts}.entries()
+			if err == nil && len(all) > 0 {
+				all[0].ID = request.ID
+			}
+			return all, err
+		})
 	if err == nil {
 		t.announce(ctx)
 	}
 	return c, err
 }
 
-// checkPeers returns an error if this site does not know all of the given peers, or if the version of one of them has no
-// cases. The parameter field is the field of the request that contains them.
+// checkPeers returns an error if this site does not know all of the given peers, or if the version of one of them has
+// no cases. The parameter field is the field of the request that contains them.
 func (t timeline) checkPeers(ctx context.Context, field string, sites []federation.SiteID) error {
 	if len(sites) == 0 {
 		return nil

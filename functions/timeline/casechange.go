@@ -18,8 +18,8 @@ type caseChange struct {
 	alerts []federation.Alert // those in the input
 }
 
-// entries returns the new entries, or a Conflict error if the present state of the case does not permit them. There are none
-// if the case would stay the same.
+// entries returns the new entries, or a Conflict error if the present state of the case does not permit them. There are
+// none if the case would stay the same.
 func (w caseChange) entries() ([]store.NewEntry, error) {
 	one := func(body any, err error) ([]store.NewEntry, error) {
 		if err != nil || body == nil {
@@ -58,7 +58,9 @@ func (w caseChange) check() error {
 	isReopening := w.in.Kind == federation.EntryChanged && w.in.Change.Closed != nil && !*w.in.Change.Closed
 	switch {
 	case !w.c.Participates(w.own):
-		return fault.New(fault.Conflict, "the invitation to this case has not arrived: %s can write when the links to %s work", w.own, joined(w.c.Sites, " and "))
+		return fault.New(fault.Conflict,
+			"the invitation to this case has not arrived: %s can write when the links to %s work", w.own,
+			joined(w.c.Sites, " and "))
 	case w.c.Closed && w.in.Kind != federation.EntryNote && !isReopening:
 		return fault.New(fault.Conflict, "the case is closed and accepts only notes: %s can open it again", w.c.Owner)
 	}
@@ -129,12 +131,14 @@ func (w caseChange) change() (any, error) {
 	if c.Title != nil {
 		c.Title = new(strings.TrimSpace(*c.Title))
 	}
-	isSame := (c.Title == nil || *c.Title == w.c.Title) && (c.Severity == nil || *c.Severity == w.c.Severity) && (c.Closed == nil || *c.Closed == w.c.Closed)
+	isSame := (c.Title == nil || *c.Title == w.c.Title) && (c.Severity == nil || *c.Severity == w.c.Severity) &&
+		(c.Closed == nil || *c.Closed == w.c.Closed)
 	if isSame {
 		return nil, nil
 	}
 	if open := w.openOffer(); open != nil && !open.Withdrawn && c.Closed != nil && *c.Closed {
-		return nil, fault.New(fault.Conflict, "the case is offered to %s: withdraw the offer before you close the case", open.To)
+		return nil, fault.New(fault.Conflict, "the case is offered to %s: withdraw the offer before you close the case",
+			open.To)
 	}
 	return c, nil
 }
@@ -158,8 +162,8 @@ func (w caseChange) answer() (any, error) {
 	return federation.AnswerBody{Offer: open.ID, Reason: strings.TrimSpace(w.in.Reason)}, nil
 }
 
-// alertEntries returns the entries that add alerts to a case. It skips alerts of which the case has the present version. It
-// returns a Conflict error for an alert that the participating sites must not see.
+// alertEntries returns the entries that add alerts to a case. It skips alerts of which the case has the present
+// version. It returns a Conflict error for an alert that the participating sites must not see.
 func alertEntries(own federation.SiteID, c federation.Case, alerts []federation.Alert) ([]store.NewEntry, error) {
 	var all []store.NewEntry
 	for _, a := range alerts {
@@ -167,7 +171,8 @@ func alertEntries(own federation.SiteID, c federation.Case, alerts []federation.
 		case !label.Shareable():
 			return nil, fault.New(fault.Conflict, "the alert %s has the label %s and must not leave this site", a.ID, label)
 		case label.Stricter(c.TLP):
-			return nil, fault.New(fault.Conflict, "the alert %s has the label %s, which is stricter than the label %s of the case", a.ID, label, c.TLP)
+			return nil, fault.New(fault.Conflict,
+				"the alert %s has the label %s, which is stricter than the label %s of the case", a.ID, label, c.TLP)
 		case a.Origin == nil && a.Retraction != nil:
 			return nil, fault.New(fault.Conflict, "the alert %s was retracted and must not leave this site", a.ID)
 		}

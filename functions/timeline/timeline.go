@@ -1,5 +1,5 @@
-// Package timeline returns the timelines of alerts and cases and adds entries to them. The entries are stored in the site
-// log, from which the function sitelog of each peer reads them.
+// Package timeline returns the timelines of alerts and cases and adds entries to them. The entries are stored in the
+// site log, from which the function sitelog of each peer reads them.
 package timeline
 
 import (
@@ -151,17 +151,20 @@ func (t timeline) announce(ctx context.Context) {
 	}
 }
 
-// newOwner returns the entry that makes a person the only owner. It returns a Conflict error if the owner is neither this
-// person nor self, who sends the request, and the request does not permit replacing them.
+// newOwner returns the entry that makes a person the only owner. It returns a Conflict error if the owner is neither
+// this person nor self, who sends the request, and the request does not permit replacing them.
 func newOwner(owner, self string, n ask.TimelineInput, existing []federation.Entry) (store.NewEntry, error) {
 	for _, o := range federation.Owners(existing) {
 		if o.Person != owner && o.Person != self && !n.TakeOver {
-			return store.NewEntry{}, fault.New(fault.Conflict, "%s (%s) has been working on this alert since %s: to replace them, confirm it",
+			return store.NewEntry{}, fault.New(fault.Conflict,
+				"%s (%s) has been working on this alert since %s: to replace them, confirm it",
 				o.Person, o.Site, o.Since.UTC().Format("2006-01-02 15:04Z"))
 		}
 	}
 	return store.NewEntry{
-		ID: n.ID, Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: owner, Replaces: federation.ReplacedOwners(existing)},
+		ID: n.ID, Kind: federation.EntryOwner, Body: federation.OwnerBody{
+			Owner: owner, Replaces: federation.ReplacedOwners(existing),
+		},
 		ThisSiteOnly: n.ThisSiteOnly,
 	}, nil
 }

@@ -84,8 +84,8 @@ func oneIf(condition bool) float64 {
 	return 0
 }
 
-// createTransitions creates the counters for the usual changes of a link with the value 0, because Prometheus misses the
-// first increase of a counter that does not start at 0.
+// createTransitions creates the counters for the usual changes of a link with the value 0, because Prometheus misses
+// the first increase of a counter that does not start at 0.
 func (q query) createTransitions(link string) {
 	q.transitions.WithLabelValues(link, string(federation.Healthy), "")
 	q.transitions.WithLabelValues(link, string(federation.LinkDegraded), string(federation.EchoLost))

@@ -28,15 +28,17 @@ const (
 	PostgreSQL = "17"
 )
 
-// FirstMetricsPort is the port for the metrics of the first function in [metricsPorts] if each function is a systemd unit.
-// Each further function uses the next port.
+// FirstMetricsPort is the port for the metrics of the first function in [metricsPorts] if each function is a systemd
+// unit. Each further function uses the next port.
 const FirstMetricsPort = 9101
 
-// metricsPorts contains every function in the order of its port. Add new functions at the end: during an upgrade, functions
-// of both versions run, and a function must not use the port of another one.
+// metricsPorts contains every function in the order of its port. Add new functions at the end: during an upgrade,
+// functions of both versions run, and a function must not use the port of another one.
 var metricsPorts = []string{
-	"access", "alertquery", "topologyquery", "alertrelay", "alertintake", "peeradmit", "sharing", "trust", "alertsink", "ledger",
-	"backlog", "deliverywatch", "reconcile", "staleness", "retention", "linkprobe", "healthsink", "heartbeat", "deadletters",
+	"access", "alertquery", "topologyquery", "alertrelay", "alertintake", "peeradmit", "sharing", "trust",
+	"alertsink", "ledger",
+	"backlog", "deliverywatch", "reconcile", "staleness", "retention", "linkprobe", "healthsink",
+	"heartbeat", "deadletters",
 	"gateway", "search", "timeline", "sitelog", "notify", "policy", "indicators",
 }
 

@@ -132,9 +132,10 @@ func (a Access) Conf() string {
 // Mappings returns the subject mappings of sites.conf, which rename the subjects of acknowledgements.
 func (a Access) Mappings() string {
 	var b strings.Builder
-	b.WriteString("# NATS permissions do not apply to acknowledgements from a leafnode under $JS.ACK. This account therefore\n" +
-		"# accepts them only under other subjects, to which permissions apply.\n" +
-		"# `auroramesh site` reads the last line to check whether the server has loaded this file.\nmappings: {\n")
+	b.WriteString(
+		"# NATS permissions do not apply to acknowledgements from a leafnode under $JS.ACK. This account therefore\n" +
+			"# accepts them only under other subjects, to which permissions apply.\n" +
+			"# `auroramesh site` reads the last line to check whether the server has loaded this file.\nmappings: {\n")
 	for _, m := range append(mappings(a.Own), [2]string{subject.Access, a.Mark()}) {
 		fmt.Fprintf(&b, "  %q: %q\n", m[0], m[1])
 	}

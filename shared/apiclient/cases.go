@@ -48,8 +48,8 @@ func (c *Client) OpenCase(ctx context.Context, n ask.NewCase) (federation.Case, 
 	return opened, err
 }
 
-// AppendToCase adds an entry to a case and returns the changed case. Without an ID in n, it creates one, so that a retry
-// adds no second entry.
+// AppendToCase adds an entry to a case and returns the changed case. Without an ID in n, it creates one, so that a
+// retry adds no second entry.
 func (c *Client) AppendToCase(ctx context.Context, id string, n ask.CaseInput) (federation.Case, error) {
 	var changed federation.Case
 	if id == "" {
@@ -58,7 +58,8 @@ func (c *Client) AppendToCase(ctx context.Context, id string, n ask.CaseInput) (
 	if n.ID == "" {
 		n.ID = uuid.NewString()
 	}
-	_, err := c.call(ctx, "changing the case", http.MethodPost, casesPath+"/"+url.PathEscape(id)+"/timeline", nil, n, &changed)
+	_, err := c.call(ctx, "changing the case", http.MethodPost, casesPath+"/"+url.PathEscape(id)+"/timeline", nil, n,
+		&changed)
 	return changed, err
 }
 

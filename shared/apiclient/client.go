@@ -209,8 +209,8 @@ func gatePath(g ask.GateOf) string {
 	return gatesPath + "/" + url.PathEscape(string(g.Peer)) + "/" + url.PathEscape(string(g.Direction))
 }
 
-// Alerts returns a page of the site's alerts. If f has Fields, all other fields are zero. A site scans a limited number of
-// alerts per request, so Alerts sends further requests until the page is full.
+// Alerts returns a page of the site's alerts. If f has Fields, all other fields are zero. A site scans a limited number
+// of alerts per request, so Alerts sends further requests until the page is full.
 //
 // To poll for changes, set f.Changed to a time, and in each further call to the position in the field Next of the last
 // page.
@@ -249,7 +249,8 @@ func timeText(t time.Time) string {
 func (c *Client) alerts(ctx context.Context, f ask.AlertFilter) (ask.List[federation.Alert], error) {
 	q := pageQuery(f.Page)
 	severities, statuses, tlps := f.Values()
-	for name, value := range map[string]string{"severity": severities, "status": statuses, "tlp": tlps, "source": f.Source, "after": f.After.String(), "q": f.Text, "ioc": f.IOC, "origin": f.Origin,
+	for name, value := range map[string]string{"severity": severities, "status": statuses, "tlp": tlps, "source": f.Source,
+		"after": f.After.String(), "q": f.Text, "ioc": f.IOC, "origin": f.Origin,
 		"since": timeText(f.Since), "until": timeText(f.Until), "updated_since": f.Changed.String(),
 		"sort": string(f.Sort), "fields": strings.Join(f.Fields, ",")} {
 		if value != "" {
@@ -351,7 +352,8 @@ func (c *Client) Sites(ctx context.Context, p ask.Page) (ask.List[federation.Sit
 // ForgetSite deletes a site that was removed from the mesh, and returns its last state.
 func (c *Client) ForgetSite(ctx context.Context, site federation.SiteID) (federation.Site, error) {
 	var was federation.Site
-	_, err := c.call(ctx, "deleting the site", http.MethodDelete, "/api/v1/sites/"+url.PathEscape(string(site)), nil, nil, &was)
+	_, err := c.call(ctx, "deleting the site", http.MethodDelete, "/api/v1/sites/"+url.PathEscape(string(site)), nil, nil,
+		&was)
 	return was, err
 }
 

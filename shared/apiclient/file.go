@@ -19,8 +19,8 @@ import (
 
 const filesPath = "/api/v1/files"
 
-// UploadFile stores the content of r, which has the given size in bytes, as a file at the site. Attach it to an alert with
-// [Client.AppendTimeline]. A retry reads r again from its start.
+// UploadFile stores the content of r, which has the given size in bytes, as a file at the site. Attach it to an alert
+// with [Client.AppendTimeline]. A retry reads r again from its start.
 func (c *Client) UploadFile(ctx context.Context, r io.ReadSeeker, size int64) (ask.File, error) {
 	const doing = "uploading the file: %w"
 	for attempt := 1; ; attempt++ {
@@ -61,7 +61,10 @@ func (c *Client) upload(ctx context.Context, r io.Reader, size int64) (file ask.
 		return file, c.problem(resp, data)
 	}
 	if err := json.Unmarshal(data, &file); err != nil {
-		return file, &failure{err: fault.New(fault.Unsupported, "unexpected response from %s; check that the address is the API of a site: %v", c.Base(), err)}
+		return file, &failure{
+			err: fault.New(fault.Unsupported, "unexpected response from %s; check that the address is the API of a site: %v",
+				c.Base(), err),
+		}
 	}
 	return file, nil
 }
@@ -83,8 +86,8 @@ func (c *Client) interrupted(ctx context.Context, err error) *failure {
 	return c.unreachable(err)
 }
 
-// Download is the content of a file. Its last read returns an error instead of [io.EOF] if the content is not complete or
-// does not have the right SHA-256.
+// Download is the content of a file. Its last read returns an error instead of [io.EOF] if the content is not complete
+// or does not have the right SHA-256.
 type Download struct {
 	Size int64 // in bytes
 
@@ -97,8 +100,8 @@ type Download struct {
 	sum    hash.Hash
 }
 
-// OpenFile starts the download of a file. The parameter sum is its SHA-256. Other than most calls, it does not retry after
-// the download has started.
+// OpenFile starts the download of a file. The parameter sum is its SHA-256. Other than most calls, it does not retry
+// after the download has started.
 func (c *Client) OpenFile(ctx context.Context, sum string) (*Download, error) {
 	return c.download(ctx, filesPath+"/"+url.PathEscape(sum), sum)
 }
@@ -140,7 +143,10 @@ func (c *Client) openDownload(ctx context.Context, path, sum string) (_ *Downloa
 		}
 		return nil, c.problem(resp, data)
 	}
-	return &Download{Size: resp.ContentLength, client: c, ctx: ctx, alive: alive, stop: stop, body: resp.Body, want: sum, sum: sha256.New()}, nil
+	return &Download{
+		Size: resp.ContentLength, client: c, ctx: ctx, alive: alive, stop: stop, body: resp.Body,
+		want: sum, sum: sha256.New(),
+	}, nil
 }
 
 // Read implements [io.Reader].
@@ -155,7 +161,8 @@ func (d *Download) Read(p []byte) (int, error) {
 			return n, fault.New(fault.Unavailable, "the downloaded file has the SHA-256 %s, not %s", got, d.want)
 		}
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return n, fault.New(fault.Unavailable, "the site ended the download before the end of the file: try again; the log of the site names the reason")
+		return n, fault.New(fault.Unavailable,
+			"the site ended the download before the end of the file: try again; the log of the site names the reason")
 	default:
 		return n, d.client.interrupted(d.ctx, err).err
 	}

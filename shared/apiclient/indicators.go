@@ -14,7 +14,9 @@ const indicatorsPath = "/api/v1/indicators"
 // Indicators returns a page of the indicators of all sites with their sightings.
 func (c *Client) Indicators(ctx context.Context, of federation.IndicatorQuery) (ask.List[federation.Indicator], error) {
 	q := pageQuery(of.Page)
-	for name, value := range map[string]string{"q": of.Text, "list": of.List, "state": string(of.State), "site": string(of.Site)} {
+	for name, value := range map[string]string{
+		"q": of.Text, "list": of.List, "state": string(of.State), "site": string(of.Site),
+	} {
 		if value != "" {
 			q.Set(name, value)
 		}

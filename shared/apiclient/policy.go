@@ -21,7 +21,8 @@ func (c *Client) Policy(ctx context.Context) (ask.PolicyOverview, error) {
 // TryPolicy returns what a policy would do at each site. Its files must be uploaded with [Client.UploadFile] before.
 func (c *Client) TryPolicy(ctx context.Context, files []federation.PolicyFile) (ask.TriedPolicy, error) {
 	var tried ask.TriedPolicy
-	_, err := c.call(ctx, "trying the policy", http.MethodPost, policyPath+"/try", nil, ask.PolicyFiles{Files: files}, &tried)
+	_, err := c.call(ctx, "trying the policy", http.MethodPost, policyPath+"/try", nil, ask.PolicyFiles{Files: files},
+		&tried)
 	return tried, err
 }
 

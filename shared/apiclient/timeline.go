@@ -21,8 +21,8 @@ func (c *Client) Timeline(ctx context.Context, id string) (ask.AlertTimeline, er
 	return t, err
 }
 
-// AppendTimeline adds a note to an alert or chooses its owner. Without an ID in n, it creates one, so that a retry adds no
-// second entry.
+// AppendTimeline adds a note to an alert or chooses its owner. Without an ID in n, it creates one, so that a retry adds
+// no second entry.
 func (c *Client) AppendTimeline(ctx context.Context, id string, n ask.TimelineInput) (ask.TimelineEntry, error) {
 	var e ask.TimelineEntry
 	if id == "" {

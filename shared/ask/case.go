@@ -210,7 +210,8 @@ func (n CaseInput) Validate() error {
 			wrong.Add("reason", n.Reason, "at most "+itoa(federation.MaxReason)+" characters")
 		}
 	default:
-		wrong.Add("kind", string(n.Kind), "note, evidence, alert, invited, task, offered, changed, withdrawn, accepted or rejected")
+		wrong.Add("kind", string(n.Kind),
+			"note, evidence, alert, invited, task, offered, changed, withdrawn, accepted or rejected")
 	}
 	return wrong.Err("the entry is not valid")
 }

@@ -5,8 +5,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// CaseDocument is a case with its whole timeline. The case is the result of [federation.MergeCase] for Entries, and each
-// entry has the signature of its site. Therefore, anybody who knows the keys of the sites can check the document.
+// CaseDocument is a case with its whole timeline. The case is the result of [federation.MergeCase] for Entries, and
+// each entry has the signature of its site. Therefore, anybody who knows the keys of the sites can check the document.
 type CaseDocument struct {
 	federation.Case
 	Entries []TimelineEntry `json:"entries"`

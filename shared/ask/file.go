@@ -24,7 +24,8 @@ var (
 	}
 	// FetchFileChunk is apart from FileChunk, because requests for stored files must not wait for other sites.
 	FetchFileChunk = function.Endpoint[FileChunkQuery, FileData]{
-		Function: SiteLog, Name: "fetchchunk", Doc: "return a chunk of a file, which is fetched from another site if it is missing",
+		Function: SiteLog, Name: "fetchchunk",
+		Doc: "return a chunk of a file, which is fetched from another site if it is missing",
 	}
 )
 
@@ -46,8 +47,8 @@ type File struct {
 // MaxFilePart is the maximum size of a part of an upload in bytes.
 const MaxFilePart = 8 * federation.FileChunk
 
-// FilePart is a part of an upload. It contains one or more chunks of [federation.FileChunk] bytes. Only the last chunk of
-// the file can be smaller.
+// FilePart is a part of an upload. It contains one or more chunks of [federation.FileChunk] bytes. Only the last chunk
+// of the file can be smaller.
 type FilePart struct {
 	Upload string `json:"upload"` // a new UUID that the client chose
 	First  int    `json:"first"`  // number of the first chunk, from 0
@@ -61,7 +62,8 @@ func (p FilePart) Validate() error {
 	if p.First < 0 || p.First > federation.MaxFile/federation.FileChunk {
 		wrong.Add("first", itoa(p.First), "a whole number from 0 to "+itoa(federation.MaxFile/federation.FileChunk))
 	} else if len(p.Data) > MaxFilePart || p.First*federation.FileChunk+len(p.Data) > federation.MaxFile {
-		wrong.Add("data", itoa(len(p.Data))+" bytes", "at most "+itoa(MaxFilePart)+" bytes, and "+itoa(federation.MaxFile)+" for the whole file")
+		wrong.Add("data", itoa(len(p.Data))+" bytes", "at most "+itoa(MaxFilePart)+" bytes, and "+itoa(federation.MaxFile)+
+			" for the whole file")
 	}
 	return wrong.Err("the part of the file is not valid")
 }

@@ -29,8 +29,8 @@ var (
 // MaxIndicators is the highest number of indicators in one request.
 const MaxIndicators = 500
 
-// NewIndicators is a request to add indicators of this site. Adding an active indicator again changes its reason, its label
-// and its end date.
+// NewIndicators is a request to add indicators of this site. Adding an active indicator again changes its reason, its
+// label and its end date.
 type NewIndicators struct {
 	Items []IndicatorInput `json:"items"`
 	// Reason, Until and TLP apply to all items that have none of their own.
@@ -47,8 +47,8 @@ type NewIndicators struct {
 // IndicatorInput is one value that sites are to watch for.
 type IndicatorInput struct {
 	Value string `json:"value"`
-	// Type is the type of an IOC, technique or asset. Without it, the type is inferred, and a text that has no other type is
-	// an asset.
+	// Type is the type of an IOC, technique or asset. Without it, the type is inferred, and a text that has no other type
+	// is an asset.
 	Type   string         `json:"type,omitempty"`
 	Reason string         `json:"reason,omitempty"`
 	Until  *time.Time     `json:"until,omitempty"`

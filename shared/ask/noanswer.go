@@ -14,7 +14,8 @@ const reachTimeout = 500 * time.Millisecond
 
 // NoAnswer returns why a request to a peer failed with err: [federation.SearchUnreachable],
 // [federation.SearchUnsupported] or [federation.SearchTimeout]. It returns an error only if ctx has ended.
-func NoAnswer(ctx context.Context, bus *function.Bus, peer federation.SiteID, err error) (federation.SearchState, error) {
+func NoAnswer(ctx context.Context, bus *function.Bus, peer federation.SiteID,
+	err error) (federation.SearchState, error) {
 	if ctx.Err() != nil {
 		return "", ctx.Err()
 	}

@@ -29,9 +29,12 @@ var (
 // publisher.
 func PeerTryPolicy(asker federation.SiteID) function.Endpoint[PolicyRules, federation.PolicyEffect] {
 	return function.Endpoint[PolicyRules, federation.PolicyEffect]{
-		Function: Policy, Name: "peertry", Doc: "return what a policy would do with the last alerts of this site, for its publisher",
-		Subject: func(asked federation.SiteID) string { return subject.Reconcile(asked, asker, "try") },
-		Asker:   subject.ReconcilePeer,
+		Function: Policy, Name: "peertry",
+		Doc: "return what a policy would do with the last alerts of this site, for its publisher",
+		Subject: func(asked federation.SiteID) string {
+			return subject.Reconcile(asked, asker, "try")
+		},
+		Asker: subject.ReconcilePeer,
 	}
 }
 
@@ -121,8 +124,8 @@ type TriedSite struct {
 	federation.PolicyEffect
 }
 
-// Reason says why the site has not tried the policy, or is empty if it has. The parameters return the name of a site and the
-// text for a time.
+// Reason says why the site has not tried the policy, or is empty if it has. The parameters return the name of a site
+// and the text for a time.
 func (s TriedSite) Reason(name func(federation.SiteID) string, format func(time.Time) string) string {
 	switch {
 	case s.State == federation.SearchComplete:

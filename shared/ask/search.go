@@ -12,7 +12,8 @@ import (
 
 // FindValue searches the alerts of several sites for one value.
 var FindValue = function.Endpoint[SearchQuery, SearchResult]{
-	Function: "search", Name: "find", Doc: "search the alerts of this site and its peers for an IOC, a technique or an asset",
+	Function: "search", Name: "find",
+	Doc: "search the alerts of this site and its peers for an IOC, a technique or an asset",
 }
 
 // PeerSearch returns the endpoint with which a site searches the alerts of a peer. The parameter asker is the site that

@@ -50,5 +50,7 @@ func (r WorkRequest) Searches() bool { return strings.TrimSpace(r.Text) != "" }
 // AlertQuery returns the query that finds the alerts with the text of the request. The caller must drop the alerts that
 // do not match the other conditions.
 func (r WorkRequest) AlertQuery() AlertQuery {
-	return federation.AlertQuery{Severity: r.Severity, Status: r.Status, Origin: r.Origin, Since: r.Since, Text: r.Text, After: r.After}
+	return federation.AlertQuery{
+		Severity: r.Severity, Status: r.Status, Origin: r.Origin, Since: r.Since, Text: r.Text, After: r.After,
+	}
 }

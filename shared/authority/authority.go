@@ -99,7 +99,8 @@ func Create(dir string, primary federation.SiteID, hosts []string, now time.Time
 // Open opens the authority in dir. If another process has it open, Open waits until that process closes it.
 func Open(dir string) (*Authority, error) {
 	if _, err := os.Stat(filepath.Join(dir, registerFile)); errors.Is(err, fs.ErrNotExist) {
-		return nil, fault.New(fault.NotFound, "--dir: %q contains no authority: create one with `auroramesh authority init`", dir)
+		return nil, fault.New(fault.NotFound, "--dir: %q contains no authority: create one with `auroramesh authority init`",
+			dir)
 	}
 	a, err := lockDirectory(dir)
 	if err != nil {
@@ -188,7 +189,9 @@ func (a *Authority) SetServerHosts(hosts []string) (previous []string, err error
 	var wrong fault.Fields
 	for id, e := range a.register.Sites {
 		for _, h := range hosts { // the certificate of that site would let it impersonate the primary
-			if id != string(a.register.Primary) && slices.ContainsFunc(e.Hosts, func(o string) bool { return strings.EqualFold(o, h) }) {
+			if id != string(a.register.Primary) && slices.ContainsFunc(e.Hosts, func(o string) bool {
+				return strings.EqualFold(o, h)
+			}) {
 				wrong.Add("host", h, "a name or address that is not the one of "+id)
 			}
 		}

@@ -297,7 +297,8 @@ func (p *Page) Click(selector string) {
 // Point moves the mouse pointer to the centre of the first element that matches a CSS selector.
 func (p *Page) Point(selector string) {
 	p.t.Helper()
-	at := Eval[[]float64](p, `(({x, y, width, height}) => [x + width / 2, y + height / 2])(document.querySelector('`+selector+`').getBoundingClientRect())`)
+	at := Eval[[]float64](p, `(({x, y, width, height}) => [x + width / 2, y + height / 2])(document.querySelector('`+
+		selector+`').getBoundingClientRect())`)
 	call(p, input.DispatchMouseEvent, input.DispatchMouseEventParams{Type: "mouseMoved", X: at[0], Y: at[1]})
 }
 

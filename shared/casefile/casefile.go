@@ -1,9 +1,9 @@
 // Package casefile checks the export of a case without a site. An export is a folder or a ZIP archive that contains the
 // document of the case and its evidence files.
 //
-// Each entry in the document has the signature of its site. The signature proves that nobody has changed the entry since
-// then, but not who signed it: anybody can create a key and write it into the document. Therefore, the receiver needs the
-// keys of the sites from another source.
+// Each entry in the document has the signature of its site. The signature proves that nobody has changed the entry
+// since then, but not who signed it: anybody can create a key and write it into the document. Therefore, the receiver
+// needs the keys of the sites from another source.
 package casefile
 
 import (
@@ -27,9 +27,9 @@ const Document = "case.json"
 // maxDocument is the maximum size of a document in bytes.
 const maxDocument = 256 << 20
 
-// FileName returns the path of an evidence file in an export. It begins with the SHA-256, so that two files with the same
-// name have different paths, and contains only ASCII letters, digits, '.', '-' and '_': some programs change other letters
-// when they unpack an archive, and then the check does not find the file.
+// FileName returns the path of an evidence file in an export. It begins with the SHA-256, so that two files with the
+// same name have different paths, and contains only ASCII letters, digits, '.', '-' and '_': some programs change other
+// letters when they unpack an archive, and then the check does not find the file.
 func FileName(b federation.EvidenceBody) string {
 	const longest = 100
 	name := strings.Map(func(r rune) rune {
@@ -47,7 +47,8 @@ func Evidence(d ask.CaseDocument) (files []federation.EvidenceBody) {
 	known := map[string]bool{}
 	for _, e := range d.Entries {
 		var b federation.EvidenceBody
-		if e.Kind == federation.EntryEvidence && json.Unmarshal(e.Body, &b) == nil && b.Validate() == nil && !known[FileName(b)] {
+		if e.Kind == federation.EntryEvidence && json.Unmarshal(e.Body, &b) == nil && b.Validate() == nil &&
+			!known[FileName(b)] {
 			known[FileName(b)] = true
 			files = append(files, b)
 		}
@@ -114,7 +115,8 @@ func read(r io.Reader) (d ask.CaseDocument, err error) {
 		return d, fault.New(fault.TooLarge, "the document exceeds %d bytes", maxDocument)
 	}
 	if err := json.Unmarshal(data, &d); err != nil || d.ID == "" || len(d.Entries) == 0 {
-		return d, fault.New(fault.Invalid, "this is no document of a case, as written by auroramesh cases export and cases show --json")
+		return d, fault.New(fault.Invalid,
+			"this is no document of a case, as written by auroramesh cases export and cases show --json")
 	}
 	return d, nil
 }

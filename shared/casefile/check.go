@@ -29,8 +29,8 @@ type Report struct {
 	Sites   []Site `json:"sites"`
 	// Faults lists the entries, fields and files that were changed, added or forged.
 	Faults []Fault `json:"faults"`
-	// MissingEntries is the lowest possible number of entries that are missing before the last one. Entries that are missing
-	// after it leave no trace.
+	// MissingEntries is the lowest possible number of entries that are missing before the last one. Entries that are
+	// missing after it leave no trace.
 	MissingEntries int64    `json:"missing_entries"`
 	MissingFiles   []string `json:"missing_files"`
 }

@@ -161,8 +161,8 @@ func MergeCase(entries []Entry) (c Case, ok bool) {
 	}
 	e := entries[first]
 	c = Case{
-		ID: e.ID, Title: opened.Title, Follows: opened.Follows, Severity: opened.Severity, TLP: e.TLP, Owner: e.Site, Sites: []SiteID{e.Site},
-		Alerts: []CaseAlert{}, Tasks: []Task{}, OpenedAt: e.At, UpdatedAt: e.At,
+		ID: e.ID, Title: opened.Title, Follows: opened.Follows, Severity: opened.Severity, TLP: e.TLP, Owner: e.Site,
+		Sites: []SiteID{e.Site}, Alerts: []CaseAlert{}, Tasks: []Task{}, OpenedAt: e.At, UpdatedAt: e.At,
 	}
 	terms := c.handOver(entries)
 	var changes []change
@@ -237,7 +237,8 @@ func offerOf(e Entry, entries []Entry) *Offer {
 	}
 	for _, a := range entries {
 		var answer AnswerBody
-		if !slices.Contains([]EntryKind{EntryWithdrawn, EntryAccepted, EntryRejected, EntryEnded}, a.Kind) || !a.read(&answer) || answer.Offer != o.ID {
+		if !slices.Contains([]EntryKind{EntryWithdrawn, EntryAccepted, EntryRejected, EntryEnded}, a.Kind) ||
+			!a.read(&answer) || answer.Offer != o.ID {
 			continue
 		}
 		switch {

@@ -9,10 +9,12 @@ func NewCaseAlert(own SiteID, a Alert) (CaseAlertBody, error) {
 	}
 	// The other fields are about the work at this site.
 	c := Alert{
-		ID: a.ID, Version: a.Version, Title: a.Title, Description: a.Description, Severity: a.Severity, TLP: a.TLP.OrDefault(), Status: a.Status,
-		Source: a.Source, AssetType: a.AssetType, AffectedAssets: orEmpty(a.AffectedAssets), AssetsTotal: a.AssetsTotal,
-		IOCs: orEmpty(a.IOCs), MitreTechniques: orEmpty(a.MitreTechniques), ExternalID: a.ExternalID, Occurrences: a.Occurrences,
-		ObservedAt: a.ObservedAt, FirstSeenAt: a.FirstSeenAt, LastSeenAt: a.LastSeenAt, CreatedAt: a.CreatedAt, UpdatedAt: a.UpdatedAt, ClosedAt: a.ClosedAt,
+		ID: a.ID, Version: a.Version, Title: a.Title, Description: a.Description, Severity: a.Severity,
+		TLP: a.TLP.OrDefault(), Status: a.Status, Source: a.Source, AssetType: a.AssetType,
+		AffectedAssets: orEmpty(a.AffectedAssets), AssetsTotal: a.AssetsTotal, IOCs: orEmpty(a.IOCs),
+		MitreTechniques: orEmpty(a.MitreTechniques), ExternalID: a.ExternalID, Occurrences: a.Occurrences,
+		ObservedAt: a.ObservedAt, FirstSeenAt: a.FirstSeenAt, LastSeenAt: a.LastSeenAt, CreatedAt: a.CreatedAt,
+		UpdatedAt: a.UpdatedAt, ClosedAt: a.ClosedAt,
 	}
 	body := CaseAlertBody{Origin: own, ID: a.ID, Copy: &c}
 	for {

@@ -125,7 +125,9 @@ func (a Alert) Apply(p AlertPatch, at time.Time) (Alert, error) {
 	switch {
 	case !p.Edits():
 	case a.Origin != nil:
-		return a, fault.New(fault.Conflict, "the alert was raised at %s: only there can it be edited or retracted; here only its status can change", a.Origin.SiteID)
+		return a, fault.New(fault.Conflict,
+			"the alert was raised at %s: only there can it be edited or retracted; here only its status can change",
+			a.Origin.SiteID)
 	case a.Retraction != nil:
 		return a, fault.New(fault.Conflict, "the alert was retracted: only its status can change")
 	}

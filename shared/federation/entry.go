@@ -178,8 +178,8 @@ type Owner struct {
 	EntryID  string    `json:"entry_id"`
 }
 
-// Owners returns the present owners of an alert from the entries about it. There is more than one if several sites chose
-// an owner without knowing of each other.
+// Owners returns the present owners of an alert from the entries about it. There is more than one if several sites
+// chose an owner without knowing of each other.
 func Owners(entries []Entry) []Owner {
 	owners, replaced := []Owner{}, map[string]bool{}
 	for _, e := range entries {
@@ -215,13 +215,13 @@ func ReplacedOwners(entries []Entry) []string {
 	return slices.DeleteFunc(ids, func(id string) bool { return replaced[id] })
 }
 
-// MaxOrderStep limits by how much the order of an entry from a peer may exceed the highest known order, so that one site
-// cannot use up the numbers.
+// MaxOrderStep limits by how much the order of an entry from a peer may exceed the highest known order, so that one
+// site cannot use up the numbers.
 const MaxOrderStep = 1_000_000
 
 // MayReceive reports whether a peer may have an entry that is stored at the site own. The parameter admits reports
-// whether the gate for the peer admits the alert of an entry; it is called only for alerts of the site own. The parameter
-// participates reports whether the peer participates in a case.
+// whether the gate for the peer admits the alert of an entry; it is called only for alerts of the site own. The
+// parameter participates reports whether the peer participates in a case.
 func (e Entry) MayReceive(own, peer SiteID, admits, participates func(id string) bool) bool {
 	if !e.TLP.Shareable() {
 		return false
@@ -232,7 +232,8 @@ func (e Entry) MayReceive(own, peer SiteID, admits, participates func(id string)
 	if e.Kind == EntryPolicy {
 		return e.Site == own
 	}
-	if author, ok := e.IndicatorAuthor(); ok { // indicators go to every peer, sightings to the site that added the indicator
+	if author, ok := e.IndicatorAuthor(); ok {
+		// indicators go to every peer, sightings to the site that added the indicator
 		return e.Site == own && (author == own || author == peer)
 	}
 	if id, isCase := e.Case(); isCase { // each participating site sends its own entries

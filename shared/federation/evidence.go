@@ -10,7 +10,8 @@ const (
 	FileChunk = 64 << 10
 )
 
-// EvidenceBody names a file. The content is stored apart from the site log. A site fetches it when a person opens the file.
+// EvidenceBody names a file. The content is stored apart from the site log. A site fetches it when a person opens the
+// file.
 type EvidenceBody struct {
 	Name   string `json:"name"`
 	SHA256 string `json:"sha256"` // in lower-case hexadecimal digits
@@ -33,12 +34,12 @@ func (e Entry) Files() []string {
 	return sums
 }
 
-// MayShareFiles reports whether the site holder may give the files that the entry names to the site asker. The parameter
-// admits reports whether the gate of holder for asker admits the alert of the entry; it is called only for alerts of holder.
-// The parameter participates reports whether both sites participate in a case.
+// MayShareFiles reports whether the site holder may give the files that the entry names to the site asker. The
+// parameter admits reports whether the gate of holder for asker admits the alert of the entry; it is called only for
+// alerts of holder. The parameter participates reports whether both sites participate in a case.
 //
-// Other than in [Entry.MayReceive], holder need not be the author, because any site that has a file can give it to others.
-// Sites also use this rule to choose whom they ask for a missing file.
+// Other than in [Entry.MayReceive], holder need not be the author, because any site that has a file can give it to
+// others. Sites also use this rule to choose whom they ask for a missing file.
 func (e Entry) MayShareFiles(holder, asker SiteID, admits, participates func(id string) bool) bool {
 	if e.Kind == EntryPolicy { // every site may have it
 		return e.TLP.Shareable()

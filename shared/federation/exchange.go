@@ -126,8 +126,8 @@ type Relay struct {
 	Except []SiteID `json:"except,omitempty"`
 }
 
-// Relay returns the primary's permission to forward the alert, or nil if the default gate rejects it or needs a copy for
-// each peer.
+// Relay returns the primary's permission to forward the alert, or nil if the default gate rejects it or needs a copy
+// for each peer.
 func (g Gates) Relay(a Alert) *Relay {
 	if g.Default.OwnCopy() || !g.Default.Admits(a).Admitted {
 		return nil

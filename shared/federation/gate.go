@@ -255,7 +255,8 @@ func (s GateSetting) Over(g Gate) Gate {
 
 // Equal reports whether two settings have the same values. Both must be canonical.
 func (s GateSetting) Equal(t GateSetting) bool {
-	return s.MinSeverity == t.MinSeverity && slices.Equal(s.Sources, t.Sources) && slices.Equal(s.ExceptSources, t.ExceptSources) &&
+	return s.MinSeverity == t.MinSeverity && slices.Equal(s.Sources, t.Sources) &&
+		slices.Equal(s.ExceptSources, t.ExceptSources) &&
 		slices.Equal(s.StripIOCs, t.StripIOCs)
 }
 

@@ -65,7 +65,8 @@ func (s Sighting) IsEmpty() bool { return s.Alerts == 0 && (s.NotShared == nil |
 func (s Sighting) Equal(o Sighting) bool {
 	sameTime := func(a, b *time.Time) bool { return a == b || a != nil && b != nil && a.Equal(*b) }
 	sameNumber := s.NotShared == o.NotShared || s.NotShared != nil && o.NotShared != nil && *s.NotShared == *o.NotShared
-	return s.Site == o.Site && s.State == o.State && s.Alerts == o.Alerts && sameNumber && sameTime(s.First, o.First) && sameTime(s.Last, o.Last)
+	return s.Site == o.Site && s.State == o.State && s.Alerts == o.Alerts && sameNumber && sameTime(s.First, o.First) &&
+		sameTime(s.Last, o.Last)
 }
 
 // Limits of indicators.
@@ -196,7 +197,8 @@ func PackIndicators(all []Indicator) (bodies []IndicatorBody, labels []TLP) {
 			if count == MaxEntryIndicators || size+cost > maxIndicatorBody {
 				flush()
 			}
-			if last := len(body.Groups) - 1; last < 0 || body.Groups[last].Type != i.Type || !body.Groups[last].Until.Equal(i.Until) {
+			if last := len(body.Groups) - 1; last < 0 || body.Groups[last].Type != i.Type ||
+				!body.Groups[last].Until.Equal(i.Until) {
 				body.Groups = append(body.Groups, IndicatorGroup{Type: i.Type, Until: i.Until})
 				size += 90 // the other fields of a group
 			}
@@ -222,8 +224,9 @@ func (e Entry) Indicators() []Indicator {
 	for _, g := range body.Groups {
 		for _, value := range g.Values {
 			all = append(all, Indicator{
-				Site: e.Site, Type: g.Type, Value: value, Reason: body.Reason, List: body.List, TLP: e.TLP, Person: e.Person, Verified: e.Verified,
-				Until: g.Until.UTC(), Withdrawn: e.Kind == EntryIndicatorWithdrawn, Created: e.At, Updated: e.At,
+				Site: e.Site, Type: g.Type, Value: value, Reason: body.Reason, List: body.List, TLP: e.TLP, Person: e.Person,
+				Verified: e.Verified, Until: g.Until.UTC(), Withdrawn: e.Kind == EntryIndicatorWithdrawn,
+				Created: e.At, Updated: e.At,
 			})
 		}
 	}
@@ -263,7 +266,8 @@ func (e Entry) checkIndicators(wrong *fault.Fields) {
 		}
 		for _, s := range body.Items {
 			checkValue(s.Type, s.Value)
-			if s.Alerts < 0 || s.Alerts > MaxFound || s.NotShared != nil && (*s.NotShared < 0 || *s.NotShared > MaxFound) || !s.State.Searched() ||
+			if s.Alerts < 0 || s.Alerts > MaxFound || s.NotShared != nil && (*s.NotShared < 0 || *s.NotShared > MaxFound) ||
+				!s.State.Searched() ||
 				s.First != nil && !validTime(*s.First) || s.Last != nil && !validTime(*s.Last) {
 				wrong.Add("sighting", s.Value, "the result of a search")
 			}
@@ -304,8 +308,8 @@ func IndicatorTypes() []string {
 const IndicatorForm = "an IP address, domain, URL, hash, e-mail address, CVE, file path, registry key or technique"
 
 // ReadIndicator returns the type of a value and the form in which alerts contain it. The value may be defanged. The
-// parameter kind is the name of its type, or empty if the type is to be inferred. Without a type, ok is false for a text
-// that could only be the name of an asset.
+// parameter kind is the name of its type, or empty if the type is to be inferred. Without a type, ok is false for a
+// text that could only be the name of an asset.
 func ReadIndicator(kind, text string) (typeName, value string, ok bool) {
 	text = strings.TrimSpace(text)
 	if ioc, ok := ReadIOC(kind, text); ok {

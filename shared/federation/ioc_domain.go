@@ -65,7 +65,8 @@ func hasTopLevelDomain(name string) bool {
 }
 
 // fileNamePattern matches the name of a file whose extension is common in reports and is not a top-level domain.
-var fileNamePattern = regexp.MustCompile(`(?i)^[^\\/:*?"<>|@]+\.(7z|apk|asp|aspx|bat|bin|bmp|chm|cmd|cpl|csv|dat|deb|dll|` +
-	`dmg|docm|docx?|dotm|elf|exe|gif|gz|hta|html?|ico|img|ini|iso|jar|jpe?g|jse?|json|jsp|key|lnk|log|msi|odt|one|pdf|` +
-	`php|png|pptm|pptx?|ps1|psm1|rar|reg|rpm|rtf|scr|svg|sys|tar|tgz|tmp|txt|vbe|vbs|vhdx?|wsf|xlam|xlsb|xlsm|xlsx?|` +
-	`xml|xz|ya?ml)$`)
+var fileNamePattern = regexp.MustCompile(
+	`(?i)^[^\\/:*?"<>|@]+\.(7z|apk|asp|aspx|bat|bin|bmp|chm|cmd|cpl|csv|dat|deb|dll|` +
+		`dmg|docm|docx?|dotm|elf|exe|gif|gz|hta|html?|ico|img|ini|iso|jar|jpe?g|jse?|json|jsp|key|lnk|log|msi|odt|one|pdf|` +
+		`php|png|pptm|pptx?|ps1|psm1|rar|reg|rpm|rtf|scr|svg|sys|tar|tgz|tmp|txt|vbe|vbs|vhdx?|wsf|xlam|xlsb|xlsm|xlsx?|` +
+		`xml|xz|ya?ml)$`)

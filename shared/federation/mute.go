@@ -20,8 +20,8 @@ const (
 	mutedKey = "muted:"
 )
 
-// NewMuteRule is a mute rule as a person adds it. It hides the alerts of this site that match all given fields. In a field,
-// "*" stands for any text, and upper and lower case are equal.
+// NewMuteRule is a mute rule as a person adds it. It hides the alerts of this site that match all given fields. In a
+// field, "*" stands for any text, and upper and lower case are equal.
 type NewMuteRule struct {
 	Source string    `json:"source,omitempty"`
 	Title  string    `json:"title,omitempty"`
@@ -93,7 +93,8 @@ func (n NewMuteRule) checkPattern(wrong *fault.Fields) {
 	}
 }
 
-// Validate returns an error that names every missing and every invalid field. [NewMuteRule.ValidateUntil] checks the time.
+// Validate returns an error that names every missing and every invalid field. [NewMuteRule.ValidateUntil] checks the
+// time.
 func (n NewMuteRule) Validate() error {
 	var wrong fault.Fields
 	n.checkPattern(&wrong)
@@ -104,7 +105,8 @@ func (n NewMuteRule) Validate() error {
 	return wrong.Err("the mute rule is not valid")
 }
 
-// ValidateUntil returns an error if the rule, added at the given time, would end in the past or after [MaxMuteDays] days.
+// ValidateUntil returns an error if the rule, added at the given time, would end in the past or after [MaxMuteDays]
+// days.
 func (n NewMuteRule) ValidateUntil(now time.Time) error {
 	var wrong fault.Fields
 	// The last day is included, so that a person can choose it in a calendar.
@@ -112,7 +114,8 @@ func (n NewMuteRule) ValidateUntil(now time.Time) error {
 	case !n.Until.After(now):
 		wrong.Add("until", n.Until.Format(time.RFC3339), "a time in the future")
 	case !n.Until.Before(last):
-		wrong.Add("until", n.Until.Format(time.RFC3339), "at most "+itoa(MaxMuteDays)+" days ahead, before "+last.Format(time.RFC3339))
+		wrong.Add("until", n.Until.Format(time.RFC3339), "at most "+itoa(MaxMuteDays)+" days ahead, before "+
+			last.Format(time.RFC3339))
 	}
 	return wrong.Err("the mute rule is not valid")
 }
@@ -129,15 +132,17 @@ type muteMatcher struct {
 func NewMuteRules(rules []MuteRule) MuteRules {
 	all := make(MuteRules, len(rules))
 	for i, r := range rules {
-		all[i] = muteMatcher{r.ID, strings.ToLower(r.Source), strings.ToLower(r.Title), strings.ToLower(r.Asset), strings.ToLower(r.IOC)}
+		all[i] = muteMatcher{
+			r.ID, strings.ToLower(r.Source), strings.ToLower(r.Title), strings.ToLower(r.Asset), strings.ToLower(r.IOC),
+		}
 	}
 	return all
 }
 
 // Match returns the ID of the first rule that matches a local alert, or an empty string.
 //
-// If other assets have joined the alert through further records, an asset must match all of them. Otherwise the rule for a
-// scanner would hide the other hosts that contact the same address.
+// If other assets have joined the alert through further records, an asset must match all of them. Otherwise the rule
+// for a scanner would hide the other hosts that contact the same address.
 func (m MuteRules) Match(a Alert) string {
 	if i := m.index(a); i >= 0 {
 		return m[i].id
@@ -217,8 +222,8 @@ func (a Alert) Mute(rule string, wasShared bool) Alert {
 	return a
 }
 
-// Unmute returns the alert after its mute rule was deleted. An open alert gets a new version at once, on which the gates
-// decide again. A closed alert is shared only when it changes.
+// Unmute returns the alert after its mute rule was deleted. An open alert gets a new version at once, on which the
+// gates decide again. A closed alert is shared only when it changes.
 func (a Alert) Unmute(at time.Time) Alert {
 	if !a.IsMuted() {
 		return a

@@ -103,7 +103,9 @@ func (a Alert) IsSameSubject(r Record) bool {
 	if r.Tracking.IsIOC || len(r.AffectedAssets) == 0 || len(a.AffectedAssets) == 0 {
 		return true
 	}
-	return slices.ContainsFunc(r.AffectedAssets, func(asset string) bool { return slices.Contains(a.AffectedAssets, asset) })
+	return slices.ContainsFunc(r.AffectedAssets, func(asset string) bool {
+		return slices.Contains(a.AffectedAssets, asset)
+	})
 }
 
 // AddRecord returns the alert with one more record, and the assets that the record added. The parameter finding
@@ -155,7 +157,8 @@ func (a Alert) AddRecord(r Record, finding Finding, hasAsset func(asset string) 
 		a.MitreTechniques = union(a.MitreTechniques, r.MitreTechniques, MaxTechniques)
 	}
 	if a.Tracking.Open <= 0 && a.Status == New && belonged {
-		a.Status, a.ClosedAt = Resolved, &seen // a later record of the finding opens a new alert, even if it arrives with this one
+		// a later record of the finding opens a new alert, even if it arrives with this one
+		a.Status, a.ClosedAt = Resolved, &seen
 	}
 	a.noteChange(before, at)
 	return a, added

@@ -34,8 +34,8 @@ type Policy struct {
 	SensorFiles []string `json:"sensor_files"`
 }
 
-// SeverityRule sets the severity of the new alerts that match all given fields. In a field, "*" stands for any text, and
-// upper and lower case are equal. The first rule that matches decides.
+// SeverityRule sets the severity of the new alerts that match all given fields. In a field, "*" stands for any text,
+// and upper and lower case are equal. The first rule that matches decides.
 type SeverityRule struct {
 	Source string   `json:"source,omitempty"`
 	Title  string   `json:"title,omitempty"`
@@ -132,9 +132,11 @@ const policyPathForm = "the path of a file within the directory, such as suricat
 // ValidPolicyPath reports whether a text is the path of a file within the directory of a policy, on every operating
 // system.
 func ValidPolicyPath(text string) bool {
-	isSafe := text != "" && len(text) <= MaxPolicyPath && storable(text) && !strings.ContainsFunc(text, unicode.IsControl) &&
+	isSafe := text != "" && len(text) <= MaxPolicyPath && storable(text) &&
+		!strings.ContainsFunc(text, unicode.IsControl) &&
 		!strings.ContainsAny(text, `\:*?"<>|`)
-	return isSafe && path.Clean(text) == text && text != "." && text != ".." && !strings.HasPrefix(text, "../") && !path.IsAbs(text)
+	return isSafe && path.Clean(text) == text && text != "." && text != ".." && !strings.HasPrefix(text, "../") &&
+		!path.IsAbs(text)
 }
 
 // ValidateEnds returns an error if a mute rule ends more than [MaxMuteDays] days after the given time. Rules that have

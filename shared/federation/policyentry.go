@@ -34,8 +34,8 @@ type PolicyFile struct {
 	Size   int64  `json:"size"` // in bytes
 }
 
-// PolicyDigest returns the SHA-256 of the paths and the SHA-256 of all files. Two policies with the same digest have the
-// same content.
+// PolicyDigest returns the SHA-256 of the paths and the SHA-256 of all files. Two policies with the same digest have
+// the same content.
 func PolicyDigest(files []PolicyFile) string {
 	lines := make([]string, len(files))
 	for i, f := range files {
@@ -128,8 +128,8 @@ type PolicyState struct {
 	SHA256 string `json:"sha256,omitempty"`
 	// Stricter means that the site's own gates reject alerts or remove IOCs that the policy permits.
 	Stricter bool `json:"stricter,omitempty"`
-	// Pending means that the site cannot apply the newest policy of the publisher, for example because a file was changed on
-	// its way. Sites that do not know the field ignore it.
+	// Pending means that the site cannot apply the newest policy of the publisher, for example because a file was changed
+	// on its way. Sites that do not know the field ignore it.
 	Pending bool `json:"pending,omitempty"`
 }
 
@@ -139,7 +139,8 @@ const policyDigestStart = 12
 // NewPolicyState returns the state of a site that applies the given policy.
 func NewPolicyState(publisher SiteID, number int64, digest string, gates Gates) PolicyState {
 	return PolicyState{
-		Publisher: publisher, Number: number, SHA256: digest[:min(len(digest), policyDigestStart)], Stricter: gates.AreStricter(),
+		Publisher: publisher, Number: number, SHA256: digest[:min(len(digest), policyDigestStart)],
+		Stricter: gates.AreStricter(),
 	}
 }
 

@@ -15,7 +15,8 @@ type PolicyGate struct {
 	MayWiden bool
 }
 
-// Default returns the default gate of a site on which its gates for single peers are based. A nil policy changes nothing.
+// Default returns the default gate of a site on which its gates for single peers are based. A nil policy changes
+// nothing.
 func (p *PolicyGate) Default(own Gate) Gate {
 	if p != nil && p.MayWiden && p.MinSeverity != "" {
 		own.MinSeverity = p.MinSeverity
@@ -38,8 +39,8 @@ type appliedPolicy struct {
 	own  Gate // without the policy
 }
 
-// Under returns the gate with the restrictions of a policy: an alert passes only if the gate and the policy admit it, and
-// both remove their types of IOCs. A nil policy changes nothing.
+// Under returns the gate with the restrictions of a policy: an alert passes only if the gate and the policy admit it,
+// and both remove their types of IOCs. A nil policy changes nothing.
 func (g Gate) Under(p *PolicyGate) Gate {
 	if p == nil {
 		return g
@@ -88,8 +89,8 @@ func (g Gate) explain(d Decision, s Severity, t TLP, source string) Decision {
 	return d
 }
 
-// IsStricter reports whether the site itself rejects alerts or removes types of IOCs that the policy permits. It is false
-// without a policy.
+// IsStricter reports whether the site itself rejects alerts or removes types of IOCs that the policy permits. It is
+// false without a policy.
 func (g Gate) IsStricter() bool {
 	if g.policy == nil {
 		return false
@@ -144,7 +145,8 @@ type PolicyTrial struct {
 // NewPolicyTrial returns a trial of a policy at the given time. The parameters today and next are the outbound gates
 // without and with the policy, and replaced are the mute rules of the policy in force.
 func NewPolicyTrial(p Policy, today, next Gates, replaced []MuteRule, mayWiden bool, now time.Time) *PolicyTrial {
-	t := &PolicyTrial{severity: NewSeverityRules(p.Severity), gate: PolicyGate{MayWiden: mayWiden}, today: today, next: next,
+	t := &PolicyTrial{severity: NewSeverityRules(p.Severity), gate: PolicyGate{MayWiden: mayWiden},
+		today: today, next: next,
 		policy: p.Gate.Over(Gate{MinSeverity: p.Gate.minSeverity(next.Default)})}
 	var rules []MuteRule
 	for i, r := range p.Mute {
@@ -210,8 +212,8 @@ type PolicyChange struct {
 	Removed bool `json:"removed"`
 }
 
-// ChangesFrom returns what the policy changes compared with an earlier one. Mute rules that have ended before the given time
-// are marked, because they hide nothing.
+// ChangesFrom returns what the policy changes compared with an earlier one. Mute rules that have ended before the given
+// time are marked, because they hide nothing.
 func (p Policy) ChangesFrom(old Policy, now time.Time) []PolicyChange {
 	changes := []PolicyChange{}
 	compare := func(part string, before, after []string) {
@@ -226,7 +228,8 @@ func (p Policy) ChangesFrom(old Policy, now time.Time) []PolicyChange {
 				changes = append(changes, PolicyChange{Part: part, Text: text, Removed: true})
 			}
 		}
-		if part == "severity" && len(changes) == known && !slices.Equal(before, after) { // the first rule that matches decides
+		if part == "severity" && len(changes) == known && !slices.Equal(before, after) {
+			// the first rule that matches decides
 			changes = append(changes, PolicyChange{Part: part, Text: "the rules have another order"})
 		}
 	}
@@ -244,8 +247,8 @@ func (p Policy) ChangesFrom(old Policy, now time.Time) []PolicyChange {
 	return changes
 }
 
-// ChangedFiles returns a change for each allow list and each sensor file that an earlier policy had with other content. The
-// parameters are the files of both policies.
+// ChangedFiles returns a change for each allow list and each sensor file that an earlier policy had with other content.
+// The parameters are the files of both policies.
 func (p Policy) ChangedFiles(old, files []PolicyFile) (changes []PolicyChange) {
 	for _, f := range files {
 		part := "sensor_files"

@@ -145,7 +145,8 @@ func ParseCursor(field, s string) (Cursor, error) {
 }
 
 func (c Cursor) valid() bool {
-	return validTime(c.At) && (c.Severity == "" || c.Severity.Valid()) && c.ID != "" && utf8.ValidString(c.ID) && !hasNUL(c.ID) &&
+	return validTime(c.At) && (c.Severity == "" || c.Severity.Valid()) && c.ID != "" &&
+		utf8.ValidString(c.ID) && !hasNUL(c.ID) &&
 		utf8.RuneCountInString(c.ID) <= MaxAlertID
 }
 
@@ -166,17 +167,17 @@ type AlertFilter struct {
 	Fields []string `json:"fields,omitempty"`
 
 	// Text and Origin have the meaning of those in [AlertQuery]. IOC selects alerts with exactly this IOC, technique or
-	// asset. Since and Until limit the time at which the alert was stored at this site. A list with one of these fields has
-	// no total and ignores Skip.
+	// asset. Since and Until limit the time at which the alert was stored at this site. A list with one of these fields
+	// has no total and ignores Skip.
 	Text   string    `json:"text,omitempty"`
 	IOC    string    `json:"ioc,omitempty"`
 	Origin string    `json:"origin,omitempty"`
 	Since  time.Time `json:"since,omitzero"`
 	Until  time.Time `json:"until,omitzero"`
 
-	// Changed selects the alerts that have changed after this position, in the order of their last change. Its time is that
-	// of a change, and not that of an alert. Settled is the time before which all changes are visible; later ones follow on
-	// the next page.
+	// Changed selects the alerts that have changed after this position, in the order of their last change. Its time is
+	// that of a change, and not that of an alert. Settled is the time before which all changes are visible; later ones
+	// follow on the next page.
 	Changed Cursor    `json:"changed,omitzero"`
 	Settled time.Time `json:"settled,omitzero"`
 
@@ -238,7 +239,8 @@ func (f AlertFilter) Validate() error {
 		}
 	}
 	if len(f.AnyOf) > MaxCombinations {
-		wrong.Add("severity", strconv.Itoa(len(f.AnyOf))+" combinations", "at most "+strconv.Itoa(MaxCombinations)+" combinations of values")
+		wrong.Add("severity", strconv.Itoa(len(f.AnyOf))+" combinations", "at most "+strconv.Itoa(MaxCombinations)+
+			" combinations of values")
 	}
 	if len(f.AnyOf) > 0 && f.Skip > 0 {
 		wrong.Add("skip", strconv.Itoa(f.Skip), "after with the next of the previous page, if a filter has several values")
@@ -276,8 +278,8 @@ type AlertQuery struct {
 	Open bool `json:"open,omitempty"`
 	// Origin is OriginLocal, OriginPeers, or OriginSitePrefix followed by a site ID. Empty: all origins.
 	Origin string `json:"origin,omitempty"`
-	// Text matches titles that contain all of its words, the beginning of an IOC, a technique or an asset, and the ID of an
-	// alert. It may be defanged.
+	// Text matches titles that contain all of its words, the beginning of an IOC, a technique or an asset, and the ID of
+	// an alert. It may be defanged.
 	Text string `json:"text,omitempty"`
 	// Since and Until limit the time at which the alert was stored at this site. Until itself is excluded. Zero: no
 	// limit.
@@ -349,9 +351,9 @@ type AlertPage struct {
 	LookedTo Cursor `json:"looked_to,omitzero"`
 }
 
-// WithValues adds severities, statuses and TLP labels to the filter, each separated by commas. If there are several, the
-// result has a filter for each combination in AnyOf. The status "open" selects the alerts in the state [WorkOpen], and
-// counts as four statuses.
+// WithValues adds severities, statuses and TLP labels to the filter, each separated by commas. If there are several,
+// the result has a filter for each combination in AnyOf. The status "open" selects the alerts in the state [WorkOpen],
+// and counts as four statuses.
 func (f AlertFilter) WithValues(severities, statuses, tlps string) AlertFilter {
 	var all []AlertFilter
 	for severity := range strings.SplitSeq(severities, ",") {

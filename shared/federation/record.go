@@ -108,7 +108,8 @@ func matchKey(a Alert) (key string, isIOC bool) {
 		kind, subject = "description", []string{a.Description}
 	}
 	slices.Sort(subject)
-	parts := append([]string{"match", strings.ToLower(a.Source), a.Title, string(a.TLP.OrDefault()), kind}, slices.Compact(subject)...)
+	parts := append([]string{"match", strings.ToLower(a.Source), a.Title, string(a.TLP.OrDefault()), kind},
+		slices.Compact(subject)...)
 	return hash(parts...), isIOC
 }
 

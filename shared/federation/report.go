@@ -112,7 +112,10 @@ type ReportAlert struct {
 
 // ReportAlertOf returns an alert of the site own for a report.
 func ReportAlertOf(own SiteID, a Alert) ReportAlert {
-	r := ReportAlert{ID: a.ID, Title: a.Title, Severity: a.Severity, Status: a.Status, Source: a.Sensor(), SiteID: own, CreatedAt: a.CreatedAt}
+	r := ReportAlert{
+		ID: a.ID, Title: a.Title, Severity: a.Severity, Status: a.Status, Source: a.Sensor(), SiteID: own,
+		CreatedAt: a.CreatedAt,
+	}
 	if a.Origin != nil {
 		r.SiteID = a.Origin.SiteID
 	}

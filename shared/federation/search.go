@@ -25,7 +25,8 @@ func ParseSearchTerm(text string) (SearchTerm, error) {
 	if _, err := netip.ParsePrefix(text); err == nil {
 		wrong.Add("value", text, "a single address; networks cannot be searched")
 	}
-	if _, err := netip.ParseAddr(text); err != nil && strings.Count(text, ".") == 3 && strings.Trim(text, "0123456789.") == "" {
+	if _, err := netip.ParseAddr(text); err != nil && strings.Count(text, ".") == 3 &&
+		strings.Trim(text, "0123456789.") == "" {
 		wrong.Add("value", text, "a valid IP address")
 	}
 	if address, err := netip.ParseAddrPort(refang(text)); err == nil {
@@ -68,7 +69,9 @@ const (
 
 // SearchStates returns every state, the most complete first.
 func SearchStates() []SearchState {
-	return []SearchState{SearchComplete, SearchPartial, SearchNotSearched, SearchTimeout, SearchUnreachable, SearchUnsupported}
+	return []SearchState{
+		SearchComplete, SearchPartial, SearchNotSearched, SearchTimeout, SearchUnreachable, SearchUnsupported,
+	}
 }
 
 // Searched reports whether the site has looked through its alerts.
@@ -136,8 +139,8 @@ func NewFound(site SiteID, alerts []Alert, more bool) Found {
 }
 
 // Answer returns the part of a search result that a peer may see. The parameter gate is the gate for the peer, alerts
-// are the matching alerts of this site, newest first, and more reports whether further alerts match. The result contains
-// neither the content nor the number of alerts whose label forbids sharing.
+// are the matching alerts of this site, newest first, and more reports whether further alerts match. The result
+// contains neither the content nor the number of alerts whose label forbids sharing.
 func (g Gate) Answer(site SiteID, alerts []Alert, more, reportNotShared bool) Found {
 	var admitted []Alert
 	notShared := 0

@@ -2,7 +2,8 @@ package federation
 
 import "time"
 
-// Violation reports that an enrolled site did something that only another site may do. Sites do not exchange violations.
+// Violation reports that an enrolled site did something that only another site may do. Sites do not exchange
+// violations.
 type Violation struct {
 	Site SiteID // ID from the certificate or the signature of the site
 	Kind ViolationKind

@@ -87,7 +87,8 @@ func (q WorkQuery) SelectedState() WorkState {
 // Matches reports whether the alert is one that the query selects, without regard to its time.
 func (q WorkQuery) Matches(a Alert) bool {
 	site, one := strings.CutPrefix(q.Origin, OriginSitePrefix)
-	return q.SelectedState().Matches(a) && (q.Status == "" || q.Status == a.Status) && (q.Severity == "" || q.Severity == a.Severity) &&
+	return q.SelectedState().Matches(a) && (q.Status == "" || q.Status == a.Status) &&
+		(q.Severity == "" || q.Severity == a.Severity) &&
 		(!one || a.Origin != nil && string(a.Origin.SiteID) == site) && (q.Origin != OriginLocal || a.Origin == nil) &&
 		(q.Origin != OriginPeers || a.Origin != nil)
 }

@@ -1,8 +1,8 @@
-// Package feed reads lists of indicators: text, CSV, MISP feeds and TAXII 2.1 collections, from files and from URLs that a
-// person has given.
+// Package feed reads lists of indicators: text, CSV, MISP feeds and TAXII 2.1 collections, from files and from URLs
+// that a person has given.
 //
-// A source is read whole before its result is used. If any part of it is missing or damaged, reading fails, so that nobody
-// takes an incomplete list for a complete one.
+// A source is read whole before its result is used. If any part of it is missing or damaged, reading fails, so that
+// nobody takes an incomplete list for a complete one.
 package feed
 
 import (
@@ -44,8 +44,8 @@ type Item struct {
 // Rejected is a value of a source that cannot be an indicator.
 type Rejected struct{ Where, Value, Why string }
 
-// List is the content of a source. Skipped is the number of values that the source does not give for detection, or that have
-// ended.
+// List is the content of a source. Skipped is the number of values that the source does not give for detection, or that
+// have ended.
 type List struct {
 	Items    []Item
 	Rejected []Rejected
@@ -106,7 +106,8 @@ func (s Source) read(ctx context.Context) (List, error) {
 	if s.Format == "taxii" || s.Format == "" && s.isURL() && strings.Contains(s.Location, "/collections/") {
 		return s.readTAXII(ctx)
 	}
-	if info, err := os.Stat(s.Location); s.isURL() && strings.HasSuffix(s.Location, "/") || !s.isURL() && err == nil && info.IsDir() {
+	if info, err := os.Stat(s.Location); s.isURL() && strings.HasSuffix(s.Location, "/") ||
+		!s.isURL() && err == nil && info.IsDir() {
 		s.Location = strings.TrimSuffix(s.Location, "/") + "/manifest.json" // a MISP feed
 	}
 	data, err := s.open(ctx, s.Location)
@@ -206,7 +207,9 @@ func readText(data []byte) List {
 
 // Names of the columns that readCSV recognises, in lower case.
 var (
-	valueColumns  = []string{"value", "indicator", "ioc", "ioc_value", "url", "ip", "ip_address", "dst_ip", "domain", "sha256_hash", "hash"}
+	valueColumns = []string{
+		"value", "indicator", "ioc", "ioc_value", "url", "ip", "ip_address", "dst_ip", "domain", "sha256_hash", "hash",
+	}
 	typeColumns   = []string{"type", "indicator_type", "ioc_type"}
 	reasonColumns = []string{"reason", "comment", "description", "threat"}
 	untilColumns  = []string{"until", "valid_until", "expires"}
@@ -265,7 +268,8 @@ func (s Source) readCSV(data []byte) (List, error) {
 				isNames = isNames && !isValue
 			}
 			if at["value"] < 0 {
-				return List{}, fault.New(fault.Invalid, "no column has the values: choose one of the columns %s with --column, or its number", strings.Join(names, ", "))
+				return List{}, fault.New(fault.Invalid,
+					"no column has the values: choose one of the columns %s with --column, or its number", strings.Join(names, ", "))
 			}
 			at["type"], at["reason"], at["until"] = column(typeColumns), column(reasonColumns), column(untilColumns)
 			if isNames {

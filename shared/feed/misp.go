@@ -68,7 +68,8 @@ func (s Source) readMISP(ctx context.Context, data []byte) (List, error) {
 	group.SetLimit(parallelEvents)
 	for i, id := range ids {
 		if uuid.Validate(id) != nil {
-			return List{}, fault.New(fault.Invalid, "%s is no manifest of a MISP feed: %q is not the UUID of an event", s.name(), id)
+			return List{}, fault.New(fault.Invalid, "%s is no manifest of a MISP feed: %q is not the UUID of an event", s.name(),
+				id)
 		}
 		group.Go(func() error {
 			data, err := s.open(groupCtx, s.beside(id+".json"))
@@ -112,7 +113,9 @@ func (l *List) addEvent(e mispEvent) {
 		item := Item{Reason: shorten(strings.TrimSpace(e.Info)), TLP: strictest(append(slices.Clone(e.Tags), a.Tags...))}
 		types, values := partsOf(a)
 		if len(types) == 0 {
-			l.Rejected = append(l.Rejected, Rejected{"attribute " + a.UUID, a.Value, "of the type " + a.Type + ", which alerts do not contain"})
+			l.Rejected = append(l.Rejected, Rejected{
+				"attribute " + a.UUID, a.Value, "of the type " + a.Type + ", which alerts do not contain",
+			})
 		}
 		for i := range types {
 			l.add("attribute "+a.UUID, types[i], values[i], item)
@@ -120,16 +123,18 @@ func (l *List) addEvent(e mispEvent) {
 	}
 }
 
-// mispTypes maps the types of MISP to those of indicators. In a type with several parts, such as filename|md5, an empty type
-// stands for a part that is no indicator.
+// mispTypes maps the types of MISP to those of indicators. In a type with several parts, such as filename|md5, an empty
+// type stands for a part that is no indicator.
 var mispTypes = map[string][]string{
 	"ip-src": {"ip"}, "ip-dst": {"ip"}, "ip-src|port": {"ip", ""}, "ip-dst|port": {"ip", ""},
 	"domain": {"domain"}, "hostname": {"domain"}, "hostname|port": {"domain", ""}, "domain|ip": {"domain", "ip"},
 	"url": {"url"}, "uri": {"url"}, "link": {"url"},
 	"md5": {"hash_md5"}, "sha1": {"hash_sha1"}, "sha256": {"hash_sha256"},
-	"filename|md5": {"", "hash_md5"}, "filename|sha1": {"", "hash_sha1"}, "filename|sha256": {"", "hash_sha256"}, "malware-sample": {"", "hash_md5"},
-	"x509-fingerprint-md5": {"hash_md5"}, "x509-fingerprint-sha1": {"hash_sha1"}, "x509-fingerprint-sha256": {"hash_sha256"},
-	"email": {"email"}, "email-src": {"email"}, "email-dst": {"email"}, "email-reply-to": {"email"},
+	"filename|md5": {"", "hash_md5"}, "filename|sha1": {"", "hash_sha1"}, "filename|sha256": {"", "hash_sha256"},
+	"malware-sample":       {"", "hash_md5"},
+	"x509-fingerprint-md5": {"hash_md5"}, "x509-fingerprint-sha1": {"hash_sha1"},
+	"x509-fingerprint-sha256": {"hash_sha256"},
+	"email":                   {"email"}, "email-src": {"email"}, "email-dst": {"email"}, "email-reply-to": {"email"},
 	"filename": {"file_path"}, "mutex": {"mutex"}, "regkey": {"registry_key"}, "regkey|value": {"registry_key", ""},
 	"user-agent": {"user_agent"}, "vulnerability": {"cve"},
 }

@@ -1,5 +1,5 @@
-// Package filetransfer writes and reads the files of a site through its function sitelog. A caller holds only a small part
-// of a file in memory.
+// Package filetransfer writes and reads the files of a site through its function sitelog. A caller holds only a small
+// part of a file in memory.
 package filetransfer
 
 import (
@@ -24,16 +24,16 @@ import (
 const (
 	// chunkTimeout limits the time for storing or reading a part of a file.
 	chunkTimeout = 10 * time.Second
-	// fetchTimeout limits the time for reading a chunk that is missing at this site. It is long, because the site may have to
-	// ask several others, over slow links.
+	// fetchTimeout limits the time for reading a chunk that is missing at this site. It is long, because the site may have
+	// to ask several others, over slow links.
 	fetchTimeout = 40 * time.Second
 )
 
-// Write stores the content of r as a file at the site of the bus. The site deletes the file after a day unless an entry of
-// the site log names it. The error is TooLarge if the content exceeds [federation.MaxFile].
+// Write stores the content of r as a file at the site of the bus. The site deletes the file after a day unless an entry
+// of the site log names it. The error is TooLarge if the content exceeds [federation.MaxFile].
 //
-// The request that ctx serves gets no audit record from this call, because only the entry that names the file is a change
-// that people can see.
+// The request that ctx serves gets no audit record from this call, because only the entry that names the file is a
+// change that people can see.
 func Write(ctx context.Context, bus *function.Bus, r io.Reader) (ask.File, error) {
 	ctx = access.WithChangeRecord(ctx, nil)
 	part := ask.FilePart{Upload: uuid.NewString()}
@@ -70,7 +70,8 @@ func TooLarge() error {
 	return fault.New(fault.TooLarge, "the file is larger than %d MB", federation.MaxFile>>20)
 }
 
-func send[Req, Res any](ctx context.Context, bus *function.Bus, e function.Endpoint[Req, Res], req Req, timeout time.Duration) (Res, error) {
+func send[Req, Res any](ctx context.Context, bus *function.Bus, e function.Endpoint[Req, Res], req Req,
+	timeout time.Duration) (Res, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return function.Ask(ctx, bus, bus.Site().ID, e, req)
@@ -129,7 +130,8 @@ func (r *Reader) next() error {
 	r.sum.Write(chunk.Data)
 	r.read += int64(len(chunk.Data))
 	isWhole := len(chunk.Data) == federation.FileChunk || r.read == r.Size
-	if chunk.Size != r.Size || r.read > r.Size || !isWhole || r.read == r.Size && hex.EncodeToString(r.sum.Sum(nil)) != r.sha256 {
+	if chunk.Size != r.Size || r.read > r.Size || !isWhole ||
+		r.read == r.Size && hex.EncodeToString(r.sum.Sum(nil)) != r.sha256 {
 		if !r.isMissing {
 			return fault.New(fault.Unavailable, "the file %s is damaged at this site: attach it again to repair it", r.sha256)
 		}

@@ -41,7 +41,8 @@ func sendChangeRecord(ctx context.Context, h nats.Header) (received func(nats.He
 
 // receiveChangeRecord returns ctx with the audit record in the headers of a request, if there is one. The response must
 // be sent through the returned request, which tells the sender whether the record was stored.
-func receiveChangeRecord(ctx context.Context, h nats.Header, req micro.Request) (context.Context, micro.Request, error) {
+func receiveChangeRecord(ctx context.Context, h nats.Header,
+	req micro.Request) (context.Context, micro.Request, error) {
 	data := h.Get(HeaderAudit)
 	if data == "" {
 		return ctx, req, nil

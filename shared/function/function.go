@@ -83,7 +83,8 @@ type options struct {
 // trigger uses in addition to Named.
 func newOptions(name string, opts []Option, used ...string) options {
 	o := options{
-		name: name, timeout: 10 * time.Second, responseTimeout: 45 * time.Second, parallel: 4, batch: 1, attempts: 5, used: used,
+		name: name, timeout: 10 * time.Second, responseTimeout: 45 * time.Second, parallel: 4, batch: 1,
+		attempts: 5, used: used,
 	}
 	for _, opt := range opts {
 		opt(&o)

@@ -57,11 +57,13 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, []string{"function", "trigger"})
 	}
 	m.interval = gauge("aurora_schedule_interval_seconds", "Interval of a schedule.")
-	m.lastSuccess = gauge("aurora_schedule_last_success_timestamp_seconds", "When this process last ran a schedule without an "+
-		"error, in seconds since 1970. Before the first run: when the process started. The replicas share the runs, so "+
-		"use max.")
+	m.lastSuccess = gauge("aurora_schedule_last_success_timestamp_seconds",
+		"When this process last ran a schedule without an "+
+			"error, in seconds since 1970. Before the first run: when the process started. The replicas share the runs, so "+
+			"use max.")
 	m.lag = &lag{seen: map[lagKey]pending{}}
-	reg.MustRegister(m.calls, m.seconds, m.inFlight, m.refused, m.redelivered, m.dead, m.restarts, m.interval, m.lastSuccess,
+	reg.MustRegister(m.calls, m.seconds, m.inFlight, m.refused, m.redelivered, m.dead, m.restarts,
+		m.interval, m.lastSuccess,
 		m.lag.collector())
 	return m
 }

@@ -113,9 +113,9 @@ func (t *onBatchTrigger[M]) reject(r *Running, m *meter, subj string, err error)
 
 // subscribeBatches subscribes to a subject and calls handle with the messages that wait.
 //
-// With [Coalesced], a call gets all of them, otherwise up to the batch size. Calls start at least the linger time apart,
-// so a message after a longer pause is handled immediately. This is an ordinary queue subscription, because an endpoint
-// of the micro service gets one message per call.
+// With [Coalesced], a call gets all of them, otherwise up to the batch size. Calls start at least the linger time
+// apart, so a message after a longer pause is handled immediately. This is an ordinary queue subscription, because an
+// endpoint of the micro service gets one message per call.
 func (r *Running) subscribeBatches(m *meter, subj string, o options, handle func([]*nats.Msg)) error {
 	sub, err := r.bus.nc.QueueSubscribeSync(subj, r.queue())
 	if err != nil {

@@ -112,7 +112,8 @@ func (t *consumeTrigger[M]) listen(ctx context.Context, r *Running) (stop func()
 	if err != nil || len(t.listOn) == 0 {
 		return stop, err
 	}
-	// The server must have the subscriptions before the first listing, or a source that is announced between both is missed.
+	// The server must have the subscriptions before the first listing, or a source that is announced between both is
+	// missed.
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	return stop, r.bus.nc.FlushWithContext(ctx)

@@ -159,7 +159,8 @@ func (q *puller) unsubscribe() {
 	if q.sub == nil {
 		return
 	}
-	if err := q.sub.Unsubscribe(); err != nil && !errors.Is(err, nats.ErrBadSubscription) && !errors.Is(err, nats.ErrConnectionClosed) {
+	if err := q.sub.Unsubscribe(); err != nil && !errors.Is(err, nats.ErrBadSubscription) &&
+		!errors.Is(err, nats.ErrConnectionClosed) {
 		q.r.log.Debug("failed to unsubscribe from pulled messages", "subject", q.requests, "error", err)
 	}
 }
@@ -259,7 +260,10 @@ func (q *puller) request(b *deliveries) error {
 		Batch     int           `json:"batch"`
 		MaxBytes  int           `json:"max_bytes,omitempty"`
 		Heartbeat time.Duration `json:"idle_heartbeat"`
-	}{q.pace.expiry, min(q.batch-len(b.msgs), maxRequest, q.limit>>10), min(q.limit, maxBatchBytes-b.bytes), q.pace.heartbeat}
+	}{
+		q.pace.expiry, min(q.batch-len(b.msgs), maxRequest, q.limit>>10), min(q.limit, maxBatchBytes-b.bytes),
+		q.pace.heartbeat,
+	}
 	if q.oversized || req.Batch == 1 {
 		req.Batch, req.MaxBytes = 1, 0
 	}

@@ -22,8 +22,8 @@ func Reply[Req, Res any](
 	return &replyTrigger[Req, Res]{options: o, endpoint: e, handler: handler}
 }
 
-// Limits of the messages that wait for one instance of an endpoint or subscription. A request beyond them would time out
-// before it is handled.
+// Limits of the messages that wait for one instance of an endpoint or subscription. A request beyond them would time
+// out before it is handled.
 const (
 	maxWaiting      = 16_384
 	maxWaitingBytes = 64 << 20 // of an endpoint

@@ -103,8 +103,8 @@ func SignMessage(by *identity.Identity, site federation.SiteID, subj string, dat
 	return msg
 }
 
-// SignMessages signs messages in place, like [SignMessage]. Up to [identity.MaxTogether] of them share one signature, as
-// in [Bus.Store].
+// SignMessages signs messages in place, like [SignMessage]. Up to [identity.MaxTogether] of them share one signature,
+// as in [Bus.Store].
 func SignMessages(by *identity.Identity, site federation.SiteID, msgs []*nats.Msg) {
 	statements := make([]identity.Statement, len(msgs))
 	for i, msg := range msgs {

@@ -45,8 +45,8 @@ func (i *Identity) Key() string { return i.key }
 // String returns the public key, so that printing an identity never reveals the private key.
 func (i *Identity) String() string { return i.key }
 
-// MAC returns a message authentication code of data in base64. The site uses it for data that its peers store, to verify
-// later that the data is its own. Peers cannot create or verify it.
+// MAC returns a message authentication code of data in base64. The site uses it for data that its peers store, to
+// verify later that the data is its own. Peers cannot create or verify it.
 func (i *Identity) MAC(data []byte) string {
 	key := sha256.Sum256(append([]byte("auroramesh mac\n"), i.private.Seed()...)) // separate from the signing key
 	mac := hmac.New(sha256.New, key[:])

@@ -87,7 +87,8 @@ func Chart(h federation.LatencyHistory, periods []Period, title string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg role="img" aria-label="%s">`, html.EscapeString(title))
 	for _, p := range periods {
-		if class := map[federation.LinkStatus]string{federation.Down: "gone", federation.LinkDegraded: "degraded"}[p.Status]; class != "" && p.To.After(x.from) {
+		if class := map[federation.LinkStatus]string{federation.Down: "gone",
+			federation.LinkDegraded: "degraded"}[p.Status]; class != "" && p.To.After(x.from) {
 			fmt.Fprintf(&b, `<rect class="%s" x="%s" y="%d" width="%s%%" height="%d"/>`, class, x.percent(p.From), plotTop,
 				number(max((x.at(p.To)-x.at(p.From))*100, 0.1)), lossBottom-plotTop)
 		}
@@ -102,7 +103,8 @@ func Chart(h federation.LatencyHistory, periods []Period, title string) string {
 		case lines:
 			text += " ms"
 		}
-		fmt.Fprintf(&b, `<line class="%s" x1="0" x2="100%%" y1="%d" y2="%[2]d"/><text x="0" y="%d">%s</text>`, class, y, y-4, text)
+		fmt.Fprintf(&b, `<line class="%s" x1="0" x2="100%%" y1="%d" y2="%[2]d"/><text x="0" y="%d">%s</text>`,
+			class, y, y-4, text)
 	}
 	drawCurves(&b, h, periods, x, highest)
 	drawLoss(&b, h, x, loss)
@@ -112,8 +114,8 @@ func Chart(h federation.LatencyHistory, periods []Period, title string) string {
 	return b.String()
 }
 
-// uptime returns when the link went down in an interval, and when it was up again. Without downtime, both are the end of
-// the interval.
+// uptime returns when the link went down in an interval, and when it was up again. Without downtime, both are the end
+// of the interval.
 func uptime(from, to time.Time, periods []Period) (end, resumed time.Time) {
 	end, resumed = to, to
 	for _, p := range periods {

@@ -58,7 +58,8 @@ func (c *Client) Begin(ctx context.Context) (address string, p Pending, err erro
 	challenge := sha256.Sum256([]byte(p.Verifier))
 	q := to.Query() // the issuer's URL may contain parameters
 	for name, value := range map[string]string{
-		"response_type": "code", "client_id": c.ID, "redirect_uri": c.Redirect, "scope": strings.Join(c.requestedScopes(), " "),
+		"response_type": "code", "client_id": c.ID, "redirect_uri": c.Redirect,
+		"scope": strings.Join(c.requestedScopes(), " "),
 		"state": p.State, "nonce": p.Nonce,
 		"code_challenge": base64.RawURLEncoding.EncodeToString(challenge[:]), "code_challenge_method": "S256",
 	} {
@@ -73,7 +74,9 @@ func (c *Client) requestedScopes() []string {
 	names := c.Scopes
 	if len(names) == 0 {
 		// Issuers reject scopes that they do not know, so new versions must not request more.
-		names = strings.Fields(access.Join([]access.Scope{access.AlertsRead, access.AlertsWrite, access.SitesRead, access.SharingWrite, access.Admin}))
+		names = strings.Fields(access.Join([]access.Scope{
+			access.AlertsRead, access.AlertsWrite, access.SitesRead, access.SharingWrite, access.Admin,
+		}))
 	}
 	requested := []string{"openid"}
 	for _, name := range names {
@@ -126,8 +129,8 @@ func (c *Client) Finish(ctx context.Context, p Pending, query url.Values) (who a
 	return who, nil
 }
 
-// accessHash returns the at_hash claim for an access token: the first half of its hash. The signature algorithm of the ID
-// token determines the hash function, see section 3.1.3.6 of OpenID Connect Core.
+// accessHash returns the at_hash claim for an access token: the first half of its hash. The signature algorithm of the
+// ID token determines the hash function, see section 3.1.3.6 of OpenID Connect Core.
 func accessHash(algorithm, token string) string {
 	h := sha256.New()
 	switch {

@@ -152,8 +152,8 @@ func (c claims) name() string {
 	return cmp.Or(c.Username, c.ClientID, c.Party, c.Subject)
 }
 
-// scopes returns the scopes of this site in the token. Names without the prefix count if the token is for this site only
-// and contains no name with the prefix. Otherwise they can be scopes of another program.
+// scopes returns the scopes of this site in the token. Names without the prefix count if the token is for this site
+// only and contains no name with the prefix. Otherwise they can be scopes of another program.
 func (v *Verifier) scopes(c claims) []access.Scope {
 	var prefixed, plain []access.Scope
 	for _, w := range append(c.Scope, c.SCP...) {

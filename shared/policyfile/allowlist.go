@@ -26,18 +26,20 @@ type network struct {
 // maxLineErrors is the number of invalid lines that an error names.
 const maxLineErrors = 10
 
-// Add adds the values of a list with the given name: one per line, in the forms that an indicator can have, or a network
-// such as 10.0.0.0/8. "#" begins a comment.
+// Add adds the values of a list with the given name: one per line, in the forms that an indicator can have, or a
+// network such as 10.0.0.0/8. "#" begins a comment.
 func (a *AllowLists) Add(name string, data []byte) error {
 	if a.values == nil {
 		a.values = map[string]string{}
 	}
 	var wrong fault.Fields
-	lines := bufio.NewScanner(bytes.NewReader(bytes.TrimPrefix(data, []byte("\uFEFF")))) // some editors add a byte order mark
+	// some editors add a byte order mark
+	lines := bufio.NewScanner(bytes.NewReader(bytes.TrimPrefix(data, []byte("\uFEFF"))))
 	lines.Buffer(nil, 1<<20)
 	for n := 1; lines.Scan(); n++ {
 		text := lines.Text()
-		if at := strings.IndexByte(text, '#'); at == 0 || at > 0 && (text[at-1] == ' ' || text[at-1] == '\t') { // an URL can contain #
+		if at := strings.IndexByte(text, '#'); at == 0 || at > 0 && (text[at-1] == ' ' || text[at-1] == '\t') {
+			// an URL can contain #
 			text = text[:at]
 		}
 		text = strings.TrimSpace(text)
@@ -50,7 +52,8 @@ func (a *AllowLists) Add(name string, data []byte) error {
 			a.networks = append(a.networks, network{prefix.Masked(), name})
 			continue
 		case !utf8.ValidString(text) || len(text) > federation.MaxIOCValue:
-			wrong.Add(name+" line "+strconv.Itoa(n), text, "a value in UTF-8 of at most "+strconv.Itoa(federation.MaxIOCValue)+" bytes")
+			wrong.Add(name+" line "+strconv.Itoa(n), text,
+				"a value in UTF-8 of at most "+strconv.Itoa(federation.MaxIOCValue)+" bytes")
 		case isWrongNetwork(text):
 			wrong.Add(name+" line "+strconv.Itoa(n), text, "a network such as 10.0.0.0/8")
 		}

@@ -70,8 +70,8 @@ func (e *end) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// ReadNewRules reads and checks the content of policy.yaml before it is published. In contrast to [ReadRules], it also checks
-// that no mute rule ends too late.
+// ReadNewRules reads and checks the content of policy.yaml before it is published. In contrast to [ReadRules], it also
+// checks that no mute rule ends too late.
 func ReadNewRules(data []byte, now time.Time) (federation.Policy, error) {
 	p, err := ReadRules(data)
 	if err == nil {
@@ -84,7 +84,8 @@ func ReadNewRules(data []byte, now time.Time) (federation.Policy, error) {
 // its line, its value and what is allowed.
 func ReadRules(data []byte) (federation.Policy, error) {
 	if len(data) > MaxRulesSize {
-		return federation.Policy{}, fault.New(fault.TooLarge, "%s has %d bytes, allowed are %d", rulesFile, len(data), MaxRulesSize)
+		return federation.Policy{}, fault.New(fault.TooLarge, "%s has %d bytes, allowed are %d", rulesFile,
+			len(data), MaxRulesSize)
 	}
 	var f file
 	var wrong fault.Fields
@@ -97,7 +98,9 @@ func ReadRules(data []byte) (federation.Policy, error) {
 	if err := withLines(wrong.Err(""), data); err != nil {
 		return federation.Policy{}, err
 	}
-	p := federation.Policy{Name: f.Name, Gate: federation.GateSetting(f.Gate), AllowLists: f.AllowLists, SensorFiles: f.SensorFiles}
+	p := federation.Policy{
+		Name: f.Name, Gate: federation.GateSetting(f.Gate), AllowLists: f.AllowLists, SensorFiles: f.SensorFiles,
+	}
 	for _, r := range f.Severity {
 		p.Severity = append(p.Severity, federation.SeverityRule(r))
 	}

@@ -62,11 +62,12 @@ func (m *Mapping) mappings() []mapping[node] {
 	if len(m.Source.From) > 0 {
 		note = "in lower case; " + note + " if missing"
 	}
-	rows = append(rows, mapping[node]{m.Source.String(), "source", cmp.Or(m.Source.Note, note), func(record *node, d *draft) {
-		d.Source = cmp.Or(strings.ToLower(m.Source.value(*record)), m.Format)
-	}}, mapping[node]{m.Severity.String(), "severity", m.Severity.severityNote(), func(record *node, d *draft) {
-		m.Severity.setSeverity(*record, d)
-	}})
+	rows = append(rows,
+		mapping[node]{m.Source.String(), "source", cmp.Or(m.Source.Note, note), func(record *node, d *draft) {
+			d.Source = cmp.Or(strings.ToLower(m.Source.value(*record)), m.Format)
+		}}, mapping[node]{m.Severity.String(), "severity", m.Severity.severityNote(), func(record *node, d *draft) {
+			m.Severity.setSeverity(*record, d)
+		}})
 	add(m.ObservedAt, "observed_at", "", func(record node, d *draft) {
 		d.observed(m.ObservedAt.String(), m.ObservedAt.time(record))
 	})
@@ -88,11 +89,12 @@ func (m *Mapping) mappings() []mapping[node] {
 		d.Description = strings.Join(m.Description.values(record), "\n")
 	})
 	if len(m.Details) > 0 {
-		rows = append(rows, mapping[node]{m.Details.String(), "description", "with their names", func(record *node, d *draft) {
-			for _, one := range m.Details {
-				d.detail(one.name, strings.Join(one.path.values(*record), ", "))
-			}
-		}})
+		rows = append(rows,
+			mapping[node]{m.Details.String(), "description", "with their names", func(record *node, d *draft) {
+				for _, one := range m.Details {
+					d.detail(one.name, strings.Join(one.path.values(*record), ", "))
+				}
+			}})
 	}
 	add(m.AssetType, "asset_type", "", func(record node, d *draft) {
 		d.AssetType = oneLine(m.AssetType.value(record), federation.MaxAssetType)

@@ -112,7 +112,8 @@ func decodeLayer(r *bufio.Reader, reserve func(int) error) (io.Reader, error) {
 	case !ok:
 		return nil, nil //nolint:nilnil // plain text is no error
 	case c.open == nil:
-		return nil, fault.New(fault.Invalid, "%s is not supported: extract the file first, or use gzip, bzip2 or zstd", c.name)
+		return nil, fault.New(fault.Invalid, "%s is not supported: extract the file first, or use gzip, bzip2 or zstd",
+			c.name)
 	}
 	window := uint64(largeWindow)
 	if reserve != nil {

@@ -33,8 +33,8 @@ func withoutHeader(line []byte) []byte {
 }
 
 // envelopes are the fields in which other systems store a record, as an object or as text: documents of OpenSearch and
-// Elasticsearch, exports of Splunk and events of its collector, events of Logstash, Filebeat, Fluent Bit and EventBridge,
-// and automations of Sentinel.
+// Elasticsearch, exports of Splunk and events of its collector, events of Logstash, Filebeat, Fluent Bit and
+// EventBridge, and automations of Sentinel.
 var envelopes = []string{"_source", "fields", "result", "_raw", "detail", "event", "object", "message", "log"}
 
 // maxEnvelopes is the maximum number of envelopes around a record.

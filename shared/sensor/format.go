@@ -202,7 +202,8 @@ func (o Options) recognise(data []byte) (*record, format, error) {
 	}
 	for _, m := range o.Mappings {
 		if c := failed(innermost.root, m.when); c != nil {
-			return nil, format{}, fault.New(fault.Invalid, "no format fits; the mapping %s does not, because %s", m.Format, c.failure())
+			return nil, format{}, fault.New(fault.Invalid, "no format fits; the mapping %s does not, because %s",
+				m.Format, c.failure())
 		}
 	}
 	names := slices.Sorted(maps.Keys(innermost.fields))

@@ -166,7 +166,9 @@ func parseFastLog(fields map[string]string, text string) bool {
 	if m == nil {
 		return false
 	}
-	for i, name := range []string{"time", "action", "signature_id", "signature", "classification", "priority", "protocol"} {
+	for i, name := range []string{
+		"time", "action", "signature_id", "signature", "classification", "priority", "protocol",
+	} {
 		fields[name] = m[i+1]
 	}
 	fields["source"], fields["destination"] = withoutPort(m[8]), withoutPort(m[9])

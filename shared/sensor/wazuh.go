@@ -102,7 +102,8 @@ var wazuhMappings = slices.Concat([]mapping[wazuhAlert]{
 			d.detail("at", w.Timestamp)
 		}},
 	{"agent.name, agent.ip; predecoder.hostname, location", "affected_assets",
-		"for agent 000, the device that sent the log by syslog, and the manager only for its own logs", (*wazuhAlert).addAssets},
+		"for agent 000, the device that sent the log by syslog, and the manager only for its own logs",
+		(*wazuhAlert).addAssets},
 	{"syscheck.path", "iocs (registry_key)", "only registry keys; the path of a file is in the description",
 		func(w *wazuhAlert, d *draft) {
 			key := string(w.Syscheck.Path)
@@ -111,23 +112,25 @@ var wazuhMappings = slices.Concat([]mapping[wazuhAlert]{
 			}
 			d.ioc(federation.RegistryKey, key)
 		}},
-	{"syscheck.md5_after, sha1_after, sha256_after", "iocs (hash_…)", "from rule level 12 on, because most changed files " +
-		"are harmless", func(w *wazuhAlert, d *draft) {
-		const minLevel = 12
-		if w.Rule.Level.value < minLevel {
-			return
-		}
-		d.ioc(federation.MD5, string(w.Syscheck.MD5))
-		d.ioc(federation.SHA1, string(w.Syscheck.SHA1))
-		d.ioc(federation.SHA256, string(w.Syscheck.SHA256))
-	}},
+	{"syscheck.md5_after, sha1_after, sha256_after", "iocs (hash_…)",
+		"from rule level 12 on, because most changed files " +
+			"are harmless", func(w *wazuhAlert, d *draft) {
+			const minLevel = 12
+			if w.Rule.Level.value < minLevel {
+				return
+			}
+			d.ioc(federation.MD5, string(w.Syscheck.MD5))
+			d.ioc(federation.SHA1, string(w.Syscheck.SHA1))
+			d.ioc(federation.SHA256, string(w.Syscheck.SHA256))
+		}},
 	{"rule.cve", "iocs (cve)", "", func(w *wazuhAlert, d *draft) { d.ioc(federation.CVE, string(w.Rule.CVE)) }},
 	{"rule.mitre.id", "mitre_techniques", "a list or a string", func(w *wazuhAlert, d *draft) {
 		for _, t := range w.Rule.Mitre.ID {
 			d.technique(t)
 		}
 	}},
-	{"data with event_type alert", "iocs, affected_assets, mitre_techniques", "a Suricata alert, mapped as below *Suricata*",
+	{"data with event_type alert", "iocs, affected_assets, mitre_techniques",
+		"a Suricata alert, mapped as below *Suricata*",
 		func(w *wazuhAlert, d *draft) {
 			if w.suricata != nil {
 				applyAll(suricataIndicators, w.suricata, d)

@@ -75,7 +75,8 @@ func dataMapping(names []string, to, note string, add func(d *draft, f wazuhFiel
 // vulnerabilities and cloud services.
 var wazuhDataMappings = []mapping[wazuhAlert]{
 	dataMapping([]string{
-		"srcip", "dstip", "src_ip", "dest_ip", "dst_ip", "sourceIp", "destinationIp", "sourceAddress", "destAddress", "srcaddr",
+		"srcip", "dstip", "src_ip", "dest_ip", "dst_ip", "sourceIp", "destinationIp", "sourceAddress",
+		"destAddress", "srcaddr",
 		"dstaddr", "remote_ip", "ipAddress", "sourceIPAddress", "client_ip", "clientIPAddress", "actor_ip", "actorIpAddress",
 		"callerIp", "callerIpAddress", "remoteIpDetails.ipAddressV4", "remoteIpDetails.ipAddressV6",
 	}, "iocs (ip) or affected_assets", "see *Addresses*", func(d *draft, f wazuhField) { d.address(f.value) }),
@@ -90,12 +91,13 @@ var wazuhDataMappings = []mapping[wazuhAlert]{
 				d.ioc(federation.URL, f.value)
 			}
 		}),
-	dataMapping([]string{"md5", "sha1", "sha256", "hash", "hashes"}, "iocs (hash_…)", "also as `MD5=…,SHA256=…`; not those "+
-		"that osquery lists or that VirusTotal knows as harmless", func(d *draft, f wazuhField) {
-		if f.parent != "columns" {
-			addHashes(d, f.value)
-		}
-	}),
+	dataMapping([]string{"md5", "sha1", "sha256", "hash", "hashes"}, "iocs (hash_…)",
+		"also as `MD5=…,SHA256=…`; not those "+
+			"that osquery lists or that VirusTotal knows as harmless", func(d *draft, f wazuhField) {
+			if f.parent != "columns" {
+				addHashes(d, f.value)
+			}
+		}),
 	dataMapping([]string{"cve"}, "iocs (cve)", "", func(d *draft, f wazuhField) { d.ioc(federation.CVE, f.value) }),
 	dataMapping([]string{"targetObject"}, "iocs (registry_key)", "", func(d *draft, f wazuhField) {
 		d.ioc(federation.RegistryKey, f.value)

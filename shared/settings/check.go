@@ -200,7 +200,8 @@ func networks(list string) (all []netip.Prefix, ok bool) {
 	return all, true
 }
 
-// validScopes reports whether a list contains at least one scope and only characters that section 3.3 of RFC 6749 allows.
+// validScopes reports whether a list contains at least one scope and only characters that section 3.3 of RFC 6749
+// allows.
 func validScopes(list string) bool {
 	invalid := func(r rune) bool { return r < ' ' || r > '~' || r == '"' || r == '\\' }
 	return strings.TrimSpace(list) != "" && !strings.ContainsFunc(list, invalid)

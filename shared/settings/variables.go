@@ -50,8 +50,9 @@ func variable(field string) Variable {
 
 // topics maps the first setting of each topic to the heading above its table.
 var topics = map[string]string{
-	"FEDERATION_ENABLED": "Site and mesh", "NATS_URL": "NATS", "DATABASE_URL": "Database", "RETENTION_CLOSED_ALERTS_DAYS": "Retention",
-	"HTTP_LISTEN": "API, console and sign-in", "INGEST_MAPPINGS_DIR": "Sensors, monitoring and logs",
+	"FEDERATION_ENABLED": "Site and mesh", "NATS_URL": "NATS", "DATABASE_URL": "Database",
+	"RETENTION_CLOSED_ALERTS_DAYS": "Retention",
+	"HTTP_LISTEN":                  "API, console and sign-in", "INGEST_MAPPINGS_DIR": "Sensors, monitoring and logs",
 }
 
 // Markdown returns a table of the settings of each topic for the documentation.
@@ -59,7 +60,8 @@ func Markdown() string {
 	var b strings.Builder
 	for _, v := range Variables() {
 		if topic, ok := topics[v.Name]; ok {
-			fmt.Fprintf(&b, "\n## %s\n\n| Variable | Type | Default | Allowed | Example | What it does |\n|---|---|---|---|---|---|\n", topic)
+			fmt.Fprintf(&b,
+				"\n## %s\n\n| Variable | Type | Default | Allowed | Example | What it does |\n|---|---|---|---|---|---|\n", topic)
 		}
 		def := "none"
 		if v.Default != "" {

@@ -31,14 +31,16 @@ func WriteCEF(w io.Writer, a federation.Alert) error {
 		b.WriteString(cefHeader(field) + "|")
 	}
 	extension := [][2]string{
-		{"rt", strconv.FormatInt(a.CreatedAt.UnixMilli(), 10)}, {"externalId", a.ID}, {"cnt", strconv.Itoa(max(a.Occurrences, 1))},
+		{"rt", strconv.FormatInt(a.CreatedAt.UnixMilli(), 10)}, {"externalId", a.ID},
+		{"cnt", strconv.Itoa(max(a.Occurrences, 1))},
 		{"outcome", string(a.Status)}, {"msg", a.Description},
 	}
 	if len(a.AffectedAssets) > 0 {
 		extension = append(extension, [2]string{"dhost", a.AffectedAssets[0]})
 	}
 	for i, custom := range []struct{ label, value string }{
-		{"iocs", joinIOCs(a.IOCs)}, {"assets", strings.Join(a.AffectedAssets, ",")}, {"techniques", strings.Join(a.MitreTechniques, ",")},
+		{"iocs", joinIOCs(a.IOCs)}, {"assets", strings.Join(a.AffectedAssets, ",")},
+		{"techniques", strings.Join(a.MitreTechniques, ",")},
 		{"tlp", string(a.TLP)}, {"site", siteOf(a)},
 	} {
 		if custom.value != "" {

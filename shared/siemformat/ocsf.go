@@ -93,18 +93,23 @@ func ocsfStatus(s federation.AlertStatus) int {
 // observableTypes are the values of type_id by type of IOC.
 var observableTypes = map[federation.IOCType]int{
 	federation.Domain: 1, federation.IP: 2, federation.Email: 5, federation.URL: 6, federation.MD5: 8, federation.SHA1: 8,
-	federation.SHA256: 8, federation.UserAgent: 16, federation.CVE: 18, federation.RegistryKey: 28, federation.FilePath: 45,
-	federation.Mutex: 99, // other
+	federation.SHA256: 8, federation.UserAgent: 16, federation.CVE: 18, federation.RegistryKey: 28,
+	federation.FilePath: 45,
+	federation.Mutex:    99, // other
 }
 
 // WriteOCSF writes an alert as a Detection Finding of the Open Cybersecurity Schema Framework.
 func WriteOCSF(w io.Writer, a federation.Alert) error {
 	severity := ocsfSeverities[a.Severity]
 	f := finding{
-		ActivityID: createFinding, CategoryUID: findings, ClassUID: detectionFinding, TypeUID: detectionFinding*100 + createFinding,
-		Time: a.CreatedAt.UnixMilli(), SeverityID: severity.id, Severity: severity.caption, StatusID: ocsfStatus(a.Status), Message: a.Title,
-		Metadata: metadata{Version: "1.3.0", Provider: "auroramesh", Product: product{a.Sensor()}},
-		Info:     info{UID: a.ID, Title: a.Title, Desc: a.Description, Created: a.CreatedAt.UnixMilli(), Modified: a.UpdatedAt.UnixMilli()},
+		ActivityID: createFinding, CategoryUID: findings, ClassUID: detectionFinding,
+		TypeUID: detectionFinding*100 + createFinding, Time: a.CreatedAt.UnixMilli(), SeverityID: severity.id,
+		Severity: severity.caption, StatusID: ocsfStatus(a.Status), Message: a.Title, Metadata: metadata{
+			Version: "1.3.0", Provider: "auroramesh", Product: product{a.Sensor()},
+		},
+		Info: info{
+			UID: a.ID, Title: a.Title, Desc: a.Description, Created: a.CreatedAt.UnixMilli(), Modified: a.UpdatedAt.UnixMilli(),
+		},
 	}
 	if a.FirstSeenAt != nil && a.LastSeenAt != nil {
 		f.Info.FirstSeen, f.Info.LastSeen = a.FirstSeenAt.UnixMilli(), a.LastSeenAt.UnixMilli()

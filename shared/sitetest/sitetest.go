@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package sitetest runs sites in tests as they are deployed: each from the directory that `auroramesh site` writes, with
-// a NATS server over TLS and its functions in processes of their own.
+// Package sitetest runs sites in tests as they are deployed: each from the directory that `auroramesh site` writes,
+// with a NATS server over TLS and its functions in processes of their own.
 package sitetest
 
 import (
@@ -42,7 +42,10 @@ type Process struct {
 // prints the end of that file.
 func Start(t *testing.T, dir, name string, env []string, program string, args ...string) *Process {
 	t.Helper()
-	p := &Process{name: name, cmd: exec.Command(program, args...), log: filepath.Join(dir, name+".log"), ended: make(chan struct{})} //nolint:gosec // the test names the program
+	//nolint:gosec // the test names the program
+	p := &Process{
+		name: name, cmd: exec.Command(program, args...), log: filepath.Join(dir, name+".log"), ended: make(chan struct{}),
+	}
 	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		t.Fatal(err)
@@ -181,7 +184,8 @@ func Database(t *testing.T) string {
 	defer cancel()
 	server, err := localpostgres.Run(ctx, "fsync=off", "max_connections=200")
 	switch {
-	case errors.Is(err, localpostgres.ErrNotInstalled) && !strings.Contains(os.Getenv(postgrestest.EnvRequire), "postgres"):
+	case errors.Is(err, localpostgres.ErrNotInstalled) &&
+		!strings.Contains(os.Getenv(postgrestest.EnvRequire), "postgres"):
 		t.Skipf("SKIPPED, NOT TESTED WITH POSTGRESQL: %v", err)
 	case err != nil:
 		t.Fatal(err)

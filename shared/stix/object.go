@@ -45,8 +45,9 @@ var formerMarkings = map[string]federation.TLP{
 // ObjectOf returns an indicator as a STIX object. Its type must be one of [Types].
 func ObjectOf(i federation.Indicator) Object {
 	o := Object{
-		Type: "indicator", SpecVersion: "2.1", ID: ID(i), Created: milliseconds(i.Created), Modified: milliseconds(i.Updated), Revoked: i.Withdrawn,
-		Name: i.Value, Description: i.Reason, Pattern: patternOf(i.Type, i.Value), PatternType: "stix", ValidFrom: milliseconds(i.Created),
+		Type: "indicator", SpecVersion: "2.1", ID: ID(i), Created: milliseconds(i.Created), Modified: milliseconds(i.Updated),
+		Revoked: i.Withdrawn, Name: i.Value, Description: i.Reason, Pattern: patternOf(i.Type, i.Value), PatternType: "stix",
+		ValidFrom: milliseconds(i.Created),
 	}
 	if until := milliseconds(i.Until); until.After(o.ValidFrom) {
 		o.ValidUntil = &until
@@ -85,7 +86,9 @@ func (o Object) TLP() (label federation.TLP) {
 
 // paths maps the types of indicators to the paths in STIX patterns. The first path is the one that this package writes.
 var paths = map[federation.IOCType][]string{
-	federation.IP:          {"ipv4-addr:value", "ipv6-addr:value", "network-traffic:dst_ref.value", "network-traffic:src_ref.value"},
+	federation.IP: {
+		"ipv4-addr:value", "ipv6-addr:value", "network-traffic:dst_ref.value", "network-traffic:src_ref.value",
+	},
 	federation.Domain:      {"domain-name:value"},
 	federation.URL:         {"url:value"},
 	federation.MD5:         {"file:hashes.MD5", "file:hashes.'MD5'"},
@@ -125,8 +128,8 @@ var (
 	rest       = regexp.MustCompile(`^[\s()\[\]]*$`)
 )
 
-// ParsePattern returns the values for which a pattern looks. ok is false if the pattern needs more than one of them, or has
-// other conditions. The type of a value is empty if alerts do not contain such values.
+// ParsePattern returns the values for which a pattern looks. ok is false if the pattern needs more than one of them, or
+// has other conditions. The type of a value is empty if alerts do not contain such values.
 func ParsePattern(pattern string) (terms []federation.SearchTerm, ok bool) {
 	for _, m := range comparison.FindAllStringSubmatch(pattern, -1) {
 		t := federation.SearchTerm{Value: escaped.ReplaceAllString(m[2], "$1")}

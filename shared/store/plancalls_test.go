@@ -95,9 +95,8 @@ func init() {
 func init() {
 	all := []federation.AlertFilter{
 		{Sort: federation.OldestFirst}, {Sort: federation.HighestSeverityFirst}, {Sort: federation.LatestChangeFirst},
-		{Sort: federation.HighestSeverityFirst, Status: federation.New}, {
-			Sort: federation.LatestChangeFirst, Source: "wazuh",
-		},
+		{Sort: federation.HighestSeverityFirst, Status: federation.New},
+		{Sort: federation.LatestChangeFirst, Source: "wazuh"},
 		federation.AlertFilter{Sort: federation.OldestFirst}.WithValues("high,low", "new,triaged", ""),
 	}
 	for _, f := range all {

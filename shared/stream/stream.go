@@ -128,8 +128,8 @@ func CheckWrites(ctx context.Context, js jetstream.JetStream, site federation.Si
 	return nil
 }
 
-// DeleteMsg deletes a message. It returns [jetstream.ErrMsgNotFound] if the message does not exist. The server returns a
-// general error in this case.
+// DeleteMsg deletes a message. It returns [jetstream.ErrMsgNotFound] if the message does not exist. The server returns
+// a general error in this case.
 func DeleteMsg(ctx context.Context, s jetstream.Stream, sequence uint64) error {
 	err := s.DeleteMsg(ctx, sequence)
 	if errors.Is(err, jetstream.ErrMsgDeleteUnsuccessful) {

@@ -41,8 +41,8 @@ const endpointVariable = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"
 
 // Open returns a tracer that sends the spans of a site to a collector. endpoint is the OTLP/HTTP URL of the collector
 // without the path. If it is empty and OTEL_EXPORTER_OTLP_TRACES_ENDPOINT is not set, Open returns [Off]. The libraries
-// read all other options, such as headers, certificates and the sampler, from the standard OTEL_ variables. The returned
-// function stop sends the remaining spans.
+// read all other options, such as headers, certificates and the sampler, from the standard OTEL_ variables. The
+// returned function stop sends the remaining spans.
 func Open(
 	ctx context.Context, endpoint string, site federation.Identity, log *slog.Logger,
 ) (t trace.Tracer, stop func(context.Context) error, err error) {

@@ -29,14 +29,15 @@ func JetStream(ctx context.Context, js jetstream.JetStream, site federation.Site
 			"(jetstream { … }, and jetstream: enabled in the account), and check whether its disk is full"}
 	}
 	if err := stream.CheckWrites(ctx, js, site); err != nil {
-		return &Problem{err.Error(), "free disk space, then restart the NATS server: after a failed write it accepts no more " +
-			"until it restarts"}
+		return &Problem{err.Error(),
+			"free disk space, then restart the NATS server: after a failed write it accepts no more " +
+				"until it restarts"}
 	}
 	return nil
 }
 
-// Storage returns the size of the site's streams on the disk of the NATS server, and the size up to which they may grow.
-// Both are in bytes.
+// Storage returns the size of the site's streams on the disk of the NATS server, and the size up to which they may
+// grow. Both are in bytes.
 func Storage(ctx context.Context, js jetstream.JetStream) (used, reserved uint64, err error) {
 	info, err := js.AccountInfo(ctx)
 	if err != nil {

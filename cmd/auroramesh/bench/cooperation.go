@@ -135,7 +135,8 @@ func (b *testbed) fillSearched(ctx context.Context, n int) (dsn string, err erro
 // cloneDatabase creates a copy of a database to which nobody is connected.
 func (b *testbed) cloneDatabase(ctx context.Context, from, name string) (dsn string, err error) {
 	err = withConnection(ctx, b.postgres.DSN(), func(admin *pgx.Conn) error {
-		_, err := admin.Exec(ctx, "CREATE DATABASE "+pgx.Identifier{name}.Sanitize()+" TEMPLATE "+pgx.Identifier{from}.Sanitize())
+		_, err := admin.Exec(ctx, "CREATE DATABASE "+pgx.Identifier{name}.Sanitize()+" TEMPLATE "+
+			pgx.Identifier{from}.Sanitize())
 		return err
 	})
 	if err != nil {
@@ -189,7 +190,9 @@ var note = Workload{
 		}
 		until := func(site *deployedSite, alertID string) func(context.Context) (Sample, error) {
 			return func(ctx context.Context) (Sample, error) {
-				return measureLatency(notesPerRound, func(int) error { return writeAndFind(ctx, from, raised.Alert.ID, site, alertID) })
+				return measureLatency(notesPerRound, func(int) error {
+					return writeAndFind(ctx, from, raised.Alert.ID, site, alertID)
+				})
 			}
 		}
 		return sides{own: until(to, copied.ID), baseline: until(from, raised.Alert.ID), end: d.close}, nil
@@ -201,7 +204,9 @@ const notesPerRound = 20
 // writeAndFind writes a note at one site and waits until another site shows it.
 func writeAndFind(ctx context.Context, from *deployedSite, alertID string, to *deployedSite, copyID string) error {
 	id := uuid.NewString()
-	n := ask.NewTimelineEntry{AlertID: alertID, Input: ask.TimelineInput{ID: id, Kind: federation.EntryNote, Text: "checked"}}
+	n := ask.NewTimelineEntry{
+		AlertID: alertID, Input: ask.TimelineInput{ID: id, Kind: federation.EntryNote, Text: "checked"},
+	}
 	if _, err := function.Ask(ctx, from.bus, from.ID, ask.AppendTimeline, n); err != nil {
 		return fmt.Errorf("writing a note: %w", err)
 	}

@@ -47,7 +47,8 @@ var detections = []Workload{
 func detect(name, cause string, f failure, profile string) Workload {
 	return Workload{
 		Name: "detect-" + name, Unit: seconds, fixed: true, Goals: []Goal{atMost(5)},
-		Does:     fmt.Sprintf("the time until two sites report that their link to a third is not healthy, after that %s", cause),
+		Does: fmt.Sprintf("the time until two sites report that their link to a third is not healthy, after that %s",
+			cause),
 		Baseline: fmt.Sprintf("the time until two Serf agents with the %s profile report that a third has failed", profile),
 		prepare: func(ctx context.Context, b *testbed) (sides, error) {
 			d, c, s, err := b.prepareDetection(ctx, profile)

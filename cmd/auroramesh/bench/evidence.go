@@ -48,7 +48,8 @@ var evidence = Workload{
 		return sides{
 			baseline: echoes,
 			own: func(ctx context.Context) (Sample, error) {
-				sum, err := attachRandomFile(ctx, buses[primary], buses[secondary], min(b.scaled(federation.MaxFile), federation.MaxFile))
+				sum, err := attachRandomFile(ctx, buses[primary], buses[secondary],
+					min(b.scaled(federation.MaxFile), federation.MaxFile))
 				if err != nil {
 					return Sample{}, err
 				}
@@ -79,7 +80,8 @@ func measureEchoes(ctx context.Context, from *function.Bus, n int) (Sample, erro
 // attachRandomFile attaches a new file to a new alert at one site, and waits until the other site has the entry.
 func attachRandomFile(ctx context.Context, from, to *function.Bus, size int) (sum string, err error) {
 	content := make([]byte, size)
-	_, _ = rand.NewChaCha8([32]byte{byte(rand.Uint32()), byte(rand.Uint32()), byte(rand.Uint32())}).Read(content) // always succeeds
+	// always succeeds
+	_, _ = rand.NewChaCha8([32]byte{byte(rand.Uint32()), byte(rand.Uint32()), byte(rand.Uint32())}).Read(content)
 	stored, err := filetransfer.Write(ctx, from, bytes.NewReader(content))
 	if err != nil {
 		return "", fmt.Errorf("uploading a file: %w", err)
@@ -101,7 +103,8 @@ func attachRandomFile(ctx context.Context, from, to *function.Bus, size int) (su
 }
 
 // duringDownload runs measure while a site downloads a file. Its result also has the rate of the download.
-func duringDownload(ctx context.Context, to *function.Bus, sum string, measure func(context.Context) (Sample, error)) (Sample, error) {
+func duringDownload(ctx context.Context, to *function.Bus, sum string,
+	measure func(context.Context) (Sample, error)) (Sample, error) {
 	downloading, stop := context.WithCancel(ctx)
 	defer stop()
 	type result struct {

@@ -37,7 +37,9 @@ var indicators = Workload{
 					}
 				}
 				took, bytes := time.Since(started).Seconds(), float64(d.transferred()-before)
-				return Sample{Value: took, More: map[string]float64{"an indicator for a peer (bytes)": bytes / float64(n*(len(d.sites)-1))}}, nil
+				return Sample{
+					Value: took, More: map[string]float64{"an indicator for a peer (bytes)": bytes / float64(n*(len(d.sites)-1))},
+				}, nil
 			},
 			baseline: func(ctx context.Context) (Sample, error) {
 				started := time.Now()
@@ -66,8 +68,8 @@ func addIndicators(ctx context.Context, bus *function.Bus, n int, label federati
 	return last, nil
 }
 
-// waitForIndicator waits until a site has an indicator with the given value. Indicators arrive in the order in which they
-// were added.
+// waitForIndicator waits until a site has an indicator with the given value. Indicators arrive in the order in which
+// they were added.
 func waitForIndicator(ctx context.Context, site *deployedSite, value string) error {
 	return waitFor(ctx, 50*time.Millisecond, func() error {
 		found, err := function.Ask(ctx, site.bus, site.ID, ask.ListIndicators, federation.IndicatorQuery{Text: value})

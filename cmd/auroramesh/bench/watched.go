@@ -58,7 +58,9 @@ func watch(ctx context.Context, bus *function.Bus, n int) error {
 		return err
 	}
 	for i := range muteRules {
-		rule := federation.NewMuteRule{Asset: fmt.Sprintf("scanner-%d", i), Reason: "benchmark", Until: time.Now().Add(time.Hour)}
+		rule := federation.NewMuteRule{
+			Asset: fmt.Sprintf("scanner-%d", i), Reason: "benchmark", Until: time.Now().Add(time.Hour),
+		}
 		if _, err := function.Ask(ctx, bus, bus.Site().ID, ask.AddMuteRule, rule); err != nil {
 			return fmt.Errorf("adding a mute rule: %w", err)
 		}
@@ -71,7 +73,9 @@ func watch(ctx context.Context, bus *function.Bus, n int) error {
 	if err != nil {
 		return fmt.Errorf("uploading a policy: %w", err)
 	}
-	policy := ask.PolicyFiles{Files: []federation.PolicyFile{{Path: federation.PolicyRulesFile, SHA256: file.SHA256, Size: file.Size}}}
+	policy := ask.PolicyFiles{
+		Files: []federation.PolicyFile{{Path: federation.PolicyRulesFile, SHA256: file.SHA256, Size: file.Size}},
+	}
 	if _, err := function.Ask(ctx, bus, bus.Site().ID, ask.PublishPolicy, policy); err != nil {
 		return fmt.Errorf("publishing a policy: %w", err)
 	}

@@ -90,7 +90,8 @@ func notRelayed(m federation.Mesh) []Finding {
 			fmt.Sprintf("At %s, set FEDERATION_EXCHANGE=hub and restart the functions. "+
 				"If its version does not support the setting, upgrade it first.", hub.ID))
 	case m.Gates.Default.OwnCopy():
-		return found(fmt.Sprintf("%sthe gate of policy %d needs a copy of each alert for each peer, and the primary makes none", noEffect,
+		return found(fmt.Sprintf(
+			"%sthe gate of policy %d needs a copy of each alert for each peer, and the primary makes none", noEffect,
 			m.Gates.Default.Policy().Number),
 			"Publish a policy whose gate has only min_severity, or set FEDERATION_EXCHANGE=direct here.")
 	case m.Gates.Own(hub.ID):

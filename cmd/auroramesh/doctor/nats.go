@@ -72,7 +72,8 @@ func startServer(s settings.Settings) string {
 			dir = filepath.Dir(file)
 		}
 	}
-	return fmt.Sprintf("Start its service, or run nats-server -c %s in %s. If it runs elsewhere, set NATS_URL to its address.",
+	return fmt.Sprintf(
+		"Start its service, or run nats-server -c %s in %s. If it runs elsewhere, set NATS_URL to its address.",
 		conf, dir)
 }
 
@@ -162,7 +163,8 @@ func permissions(_ context.Context, p *probe) []Finding {
 				})
 			}
 			continue
-		case <-time.After(200 * time.Millisecond): // the errors arrived before the flush ended, but their handler is asynchronous
+		case <-time.After(200 * time.Millisecond):
+			// the errors arrived before the flush ended, but their handler is asynchronous
 		}
 		return missing
 	}

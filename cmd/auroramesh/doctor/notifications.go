@@ -34,7 +34,8 @@ func notifications(ctx context.Context, p *probe) []Finding {
 		if t.FailingSince != nil {
 			findings = append(findings, Finding{
 				fmt.Sprintf("notifications for %s fail since %s: %s", t.Name, t.FailingSince.UTC().Format(time.DateTime), t.Error),
-				"Check the target with auroramesh notify test " + t.Name + " --file " + p.Settings.NotifyFile + ". Pending notifications are then sent: " + strconv.Itoa(t.Pending) + ".",
+				"Check the target with auroramesh notify test " + t.Name + " --file " + p.Settings.NotifyFile +
+					". Pending notifications are then sent: " + strconv.Itoa(t.Pending) + ".",
 			})
 		}
 		if t.LastDroppedAt != nil && p.Now().Sub(*t.LastDroppedAt) < droppedRecently {

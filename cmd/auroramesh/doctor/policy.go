@@ -19,7 +19,9 @@ func policy(ctx context.Context, p *probe) []Finding {
 		return unreadable("the policy", err)
 	}
 	if inForce.Problem != "" {
-		return found(inForce.Problem, fmt.Sprintf("Check the link to %s. If it works, publish the policy there again: auroramesh policy publish DIR.", publisher))
+		return found(inForce.Problem,
+			fmt.Sprintf("Check the link to %s. If it works, publish the policy there again: auroramesh policy publish DIR.",
+				publisher))
 	}
 	peers, err := p.store.Peers(ctx, federation.SiteID(p.Settings.SiteID))
 	if err != nil {

@@ -24,9 +24,10 @@ func createStreams(want []jetstream.StreamConfig) string {
 	for _, s := range want {
 		size += max(0, s.MaxBytes)
 	}
-	return fmt.Sprintf("Start the functions, which create missing streams: auroramesh run. If their log says insufficient "+
-		"storage resources, JetStream has less than the %.1f GB that the streams need: free disk space, increase "+
-		"max_file_store of the NATS server, or lower FEDERATION_BACKLOG_MAX_MEGABYTES.", float64(size)/1e9)
+	return fmt.Sprintf(
+		"Start the functions, which create missing streams: auroramesh run. If their log says insufficient "+
+			"storage resources, JetStream has less than the %.1f GB that the streams need: free disk space, increase "+
+			"max_file_store of the NATS server, or lower FEDERATION_BACKLOG_MAX_MEGABYTES.", float64(size)/1e9)
 }
 
 // streams checks that the streams of the site exist with the expected configuration.

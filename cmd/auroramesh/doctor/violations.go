@@ -44,8 +44,9 @@ func describe(v federation.Violation) (problem, mistake string) {
 			fmt.Sprintf("If this is a mistake, set another FEDERATION_SITE_NAME at %s and restart its functions.", v.Site)
 	case federation.ClaimedPrimary:
 		return fmt.Sprintf("%s claims to be the primary; this site ignores it", v.Site),
-			fmt.Sprintf("If this is a mistake, set FEDERATION_SITE_TIER=secondary at %s and restart its functions. If %s is the "+
-				"new primary, set FEDERATION_PRIMARY=%s at every site.", v.Site, v.Site, v.Site)
+			fmt.Sprintf(
+				"If this is a mistake, set FEDERATION_SITE_TIER=secondary at %s and restart its functions. If %s is the "+
+					"new primary, set FEDERATION_PRIMARY=%s at every site.", v.Site, v.Site, v.Site)
 	}
 	return fmt.Sprintf("%s exceeded its certificate: %s %s", v.Site, v.Kind, v.Value), "Check the settings of the site."
 }

@@ -52,7 +52,8 @@ func Apply(ctx context.Context, a *authority.Authority, hub, url string, now tim
 			return done, err
 		}
 		if url = env["NATS_URL"]; url == "" {
-			return done, fault.New(fault.NotFound, "%s does not set NATS_URL: add it, or use --nats", filepath.Join(dir, envFile))
+			return done, fault.New(fault.NotFound, "%s does not set NATS_URL: add it, or use --nats",
+				filepath.Join(dir, envFile))
 		}
 	}
 	credentials, err := natsgo.NkeyOptionFromSeed(filepath.Join(dir, systemKey))

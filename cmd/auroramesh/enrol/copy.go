@@ -48,7 +48,8 @@ func UpdateCopy(a *authority.Authority, hub, at string, now time.Time) (written 
 		return written, nil
 	}
 	if given {
-		return nil, errors.Join(fault.New(fault.Invalid, "invalid --at %q: use the directory from which the server of %s runs",
+		return nil, errors.Join(fault.New(fault.Invalid,
+			"invalid --at %q: use the directory from which the server of %s runs",
 			at, hub), err)
 	}
 	return nil, nil

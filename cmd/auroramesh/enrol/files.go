@@ -164,7 +164,8 @@ func relayFiles(name string, l Layout, systemNkey string) files {
 	server := nats.Server{
 		Name: name, ClientListen: natsAddress(l.ClientListen), LeafnodeListen: natsAddress(l.LeafnodeListen),
 		ClusterListen: natsAddress(l.ClusterListen), Routes: l.Routes,
-		CAFile: l.file(authority.CertFile), CertFile: l.file("server.crt"), KeyFile: l.file("server.key"), SystemNkey: systemNkey,
+		CAFile: l.file(authority.CertFile), CertFile: l.file("server.crt"), KeyFile: l.file("server.key"),
+		SystemNkey: systemNkey,
 	}
 	if l.Region != "" {
 		port := l.GatewayListen[strings.LastIndexByte(l.GatewayListen, ':')+1:]

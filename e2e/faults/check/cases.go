@@ -13,18 +13,20 @@ type state struct {
 	Closed    bool
 }
 
-// worked is the result of the check of the cases. The lists contain cases as SITE:ID, with the site that has the problem.
+// worked is the result of the check of the cases. The lists contain cases as SITE:ID, with the site that has the
+// problem.
 type worked struct {
 	Cases     int      `json:"cases"`     // different cases at all sites together
 	Different []string `json:"different"` // a participating site has other entries than the site that opened the case
-	Disputed  []string `json:"disputed"`  // a participating site shows another owner, or only one of the two shows the case as closed
+	// a participating site shows another owner, or only one of the two shows the case as closed
+	Disputed  []string `json:"disputed"`
 	Forbidden []string `json:"forbidden"` // a site has entries although it does not participate
 }
 
 func (w worked) right() bool { return len(w.Different)+len(w.Disputed)+len(w.Forbidden) == 0 }
 
-// compareCases checks that all participating sites have the same entries about each case and agree on its owner, and that no
-// other site has any of these entries.
+// compareCases checks that all participating sites have the same entries about each case and agree on its owner, and
+// that no other site has any of these entries.
 func compareCases(queues []queue) worked {
 	w := worked{Different: []string{}, Disputed: []string{}, Forbidden: []string{}}
 	entries := map[string]map[string][]string{} // sorted IDs of the entries, by case and site

@@ -9,8 +9,8 @@ import (
 // entry contains the columns of an entry of the site log that the check reads.
 type entry struct{ ID, Site, About, TLP, Kind, Body string }
 
-// logged is the result of the check of the site logs. The lists contain entries as SITE:ID, with the site at which they are
-// missing or forbidden.
+// logged is the result of the check of the site logs. The lists contain entries as SITE:ID, with the site at which they
+// are missing or forbidden.
 type logged struct {
 	Entries   int      `json:"entries"`   // different entries at all sites together
 	Forgotten []string `json:"forgotten"` // accepted, but at no site
@@ -20,8 +20,8 @@ type logged struct {
 
 func (l logged) right() bool { return len(l.Forgotten)+len(l.Lost)+len(l.Forbidden) == 0 }
 
-// compareEntries checks that each entry is at its author, at the origin of its alert and at each peer that may have the alert,
-// and that no other site has an entry whose label forbids sharing.
+// compareEntries checks that each entry is at its author, at the origin of its alert and at each peer that may have the
+// alert, and that no other site has an entry whose label forbids sharing.
 func compareEntries(g gate, queues []queue) logged {
 	l := logged{Forgotten: []string{}, Lost: []string{}, Forbidden: []string{}}
 	all, at := map[string]entry{}, map[string]map[string]bool{} // entries by ID, and the sites that have them

@@ -1,8 +1,8 @@
 // Command check checks the databases of the sites of a mesh. Every accepted alert must be stored exactly once at its
-// own site and at every peer whose gate admits it, and nowhere else. The same holds for notes about alerts. The sites that
-// participate in a case must have the same entries about it and agree on its owner. The command uses no code of the mesh,
-// so that a bug of the mesh cannot affect the check. Wait until no alert is in transit, because the check counts such
-// alerts as lost.
+// own site and at every peer whose gate admits it, and nowhere else. The same holds for notes about alerts. The sites
+// that participate in a case must have the same entries about it and agree on its owner. The command uses no code of
+// the mesh, so that a bug of the mesh cannot affect the check. Wait until no alert is in transit, because the check
+// counts such alerts as lost.
 //
 //	go run ./e2e/faults/check --site site-a=postgres://… --site site-b=sqlite:data/site-b.db
 //
@@ -49,7 +49,8 @@ func parse(args []string, errs io.Writer) (options, error) {
 		return nil
 	})
 	f.StringVar(&o.answered, "answered", "", "a file with a line \"SITE ID\" for each alert that a site has answered for")
-	f.StringVar(&o.noted, "noted", "", "a file with a line \"SITE ID\" for each entry of a timeline that a site has answered for")
+	f.StringVar(&o.noted, "noted", "",
+		"a file with a line \"SITE ID\" for each entry of a timeline that a site has answered for")
 	severities := f.String("severities", "critical,high", "the severities that may leave a site")
 	tlps := f.String("tlps", "clear,green,amber", "the labels that may leave a site")
 	f.BoolVar(&o.json, "json", false, "print the report as JSON")

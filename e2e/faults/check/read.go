@@ -62,7 +62,8 @@ func readAll(ctx context.Context, o options) ([]queue, error) {
 }
 
 // read returns the rows of a query.
-func read[T any](ctx context.Context, dsn, query string, next func(scan func(...any) error) (T, error)) (all []T, err error) {
+func read[T any](ctx context.Context, dsn, query string,
+	next func(scan func(...any) error) (T, error)) (all []T, err error) {
 	db, err := open(dsn)
 	if err != nil {
 		return nil, err

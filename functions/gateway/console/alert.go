@@ -146,7 +146,8 @@ func statusChoices(selected federation.AlertStatus) (all []choice) {
 }
 
 // iocRows returns the IOCs with the sites that have seen them, as far as they are known.
-func (k *Console) iocRows(ctx context.Context, iocs []federation.IOC, names map[federation.SiteID]string) (rows []iocRow) {
+func (k *Console) iocRows(ctx context.Context, iocs []federation.IOC,
+	names map[federation.SiteID]string) (rows []iocRow) {
 	common, err := call(ctx, k, ask.Campaigns, ask.CampaignQuery{Hours: 24, Limit: ask.MaxCampaigns})
 	if err != nil {
 		common = ask.CampaignList{} // the list is only an addition
@@ -275,7 +276,8 @@ func (k *Console) addDeliveries(r *http.Request, p *alertPage, names map[federat
 		return
 	}
 	preview, err := call(r.Context(), k, ask.PreviewSharing, federation.NewAlert{
-		Title: p.Title, Severity: p.Severity, TLP: p.TLP, Source: p.Source, AffectedAssets: p.AffectedAssets, IOCs: federation.IOCInput{Items: p.Alert.IOCs},
+		Title: p.Title, Severity: p.Severity, TLP: p.TLP, Source: p.Source, AffectedAssets: p.AffectedAssets,
+		IOCs: federation.IOCInput{Items: p.Alert.IOCs},
 	})
 	if err != nil {
 		preview.Peers = nil // the deliveries remain

@@ -33,8 +33,8 @@ func newAlertRow(a federation.Alert, mayWrite bool) alertRow {
 	return row
 }
 
-// IOCText returns the main IOC as the queue shows it. The style sheet cuts the end of a long address or path, but the end
-// of a hash must be visible.
+// IOCText returns the main IOC as the queue shows it. The style sheet cuts the end of a long address or path, but the
+// end of a hash must be visible.
 func (r alertRow) IOCText() string {
 	switch r.IOC.Type {
 	case federation.IP, federation.MD5, federation.SHA1, federation.SHA256:

@@ -42,8 +42,8 @@ func read(name string) []byte {
 
 var importedScript = regexp.MustCompile(`'/assets/([a-z]+\.js)'`)
 
-// asset returns the handler of a script or a style sheet. Without the current version in the address, browsers do not keep
-// the response.
+// asset returns the handler of a script or a style sheet. Without the current version in the address, browsers do not
+// keep the response.
 func asset(name, media string) http.HandlerFunc {
 	respond := content(importedScript.ReplaceAll(read(name), []byte("'"+assetPath("$1")+"'")), media)
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -58,7 +58,8 @@ func asset(name, media string) http.HandlerFunc {
 // shapes would nearly double the time that a browser needs for the layout of a full queue.
 var icons = func() map[string]template.HTML {
 	all := map[string]template.HTML{}
-	for _, m := range regexp.MustCompile(`<symbol id="([a-z]+)"[^>]*>(.*)</symbol>`).FindAllSubmatch(read("icons.svg"), -1) {
+	for _, m := range regexp.MustCompile(`<symbol id="([a-z]+)"[^>]*>(.*)</symbol>`).
+		FindAllSubmatch(read("icons.svg"), -1) {
 		all[string(m[1])] = template.HTML(m[2]) //nolint:gosec // a file of this package
 	}
 	return all

@@ -223,7 +223,8 @@ func iocsOf(alerts []caseAlertRow) (all []federation.IOC) {
 
 // caseResults describes the changes of a case by the value of the parameter done.
 var caseResults = map[string]string{
-	"evidence": "The file is attached.", "opened": "The case is open.", "edit": "The case is changed.", "close": "The case is closed.",
+	"evidence": "The file is attached.", "opened": "The case is open.", "edit": "The case is changed.",
+	"close":    "The case is closed.",
 	"reopened": "The case is open again.", "alerts": "The alerts are in the case.", "invite": "The site is invited.",
 	"offer": "The case is offered.", "withdrawn": "The offer is withdrawn.", "rejected": "The offer is rejected.",
 	"accepted": "This site owns the case.",

@@ -82,8 +82,8 @@ func (k *Console) showCases(w http.ResponseWriter, r *http.Request) {
 	k.show(w, r, http.StatusOK, "cases", v)
 }
 
-// countOffers returns the number of cases that are offered to this site. It is empty if there are none, or if the number
-// is not available.
+// countOffers returns the number of cases that are offered to this site. It is empty if there are none, or if the
+// number is not available.
 func (k *Console) countOffers(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, offersTimeout)
 	defer cancel()

@@ -185,9 +185,11 @@ func compress(data []byte, level int) []byte {
 
 // mainClasses are the classes of the main element by page.
 var mainClasses = map[string]string{
-	"map": "sheet full", "matrix": "sheet full", "link": "sheet", "site": "sheet", "deliveries": "sheet full", "drill": "sheet",
+	"map": "sheet full", "matrix": "sheet full", "link": "sheet", "site": "sheet",
+	"deliveries": "sheet full", "drill": "sheet",
 	"problem": "sheet", "styleguide": "sheet full",
-	"queue": "split", "alert": "sheet", "campaigns": "sheet", "outcome": "sheet", "search": "sheet", "report": "sheet", "policy": "sheet", "mute": "sheet",
+	"queue": "split", "alert": "sheet", "campaigns": "sheet", "outcome": "sheet", "search": "sheet", "report": "sheet",
+	"policy": "sheet", "mute": "sheet",
 	"indicators": "sheet full", "cases": "sheet", "case": "sheet", "caseform": "sheet", "newcase": "sheet",
 }
 
@@ -332,7 +334,8 @@ func call[Req, Res any](ctx context.Context, k *Console, e function.Endpoint[Req
 }
 
 // callFor is like [call] with another time limit.
-func callFor[Req, Res any](ctx context.Context, k *Console, limit time.Duration, e function.Endpoint[Req, Res], req Req) (Res, error) {
+func callFor[Req, Res any](ctx context.Context, k *Console, limit time.Duration, e function.Endpoint[Req, Res],
+	req Req) (Res, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return function.Ask(ctx, k.Bus, k.Site.ID, e, req)

@@ -54,8 +54,8 @@ func (k *Console) attachFile(w http.ResponseWriter, r *http.Request) {
 	k.showOutcome(w, r, title, outcomePage{Text: "File attached.", Back: backPath(fields.Get("back"))})
 }
 
-// readFileForm reads a form with the file "file" and its description "text". It stores the file while it arrives, so that
-// a large file needs little memory.
+// readFileForm reads a form with the file "file" and its description "text". It stores the file while it arrives, so
+// that a large file needs little memory.
 func (k *Console) readFileForm(r *http.Request) (fields url.Values, file federation.EvidenceBody, err error) {
 	fields = url.Values{}
 	count := 0

@@ -12,7 +12,8 @@ import (
 func exportHref(r ask.WorkRequest, format string) string {
 	q := url.Values{}
 	for name, value := range map[string]string{
-		"q": r.Text, "severity": string(r.Severity), "status": cmp.Or(string(r.State), string(r.Status)), "owner": r.Owner, "origin": r.Origin,
+		"q": r.Text, "severity": string(r.Severity), "status": cmp.Or(string(r.State), string(r.Status)),
+		"owner": r.Owner, "origin": r.Origin,
 	} {
 		if value != "" {
 			q.Set(name, value)

@@ -25,11 +25,14 @@ func (k *Console) readFolder(r *http.Request) (ask.PolicyFiles, error) {
 		// FileName would remove the folder.
 		_, params, _ := mime.ParseMediaType(part.Header.Get("Content-Disposition"))
 		name := path.Clean("/" + strings.ReplaceAll(params["filename"], `\`, "/"))[1:]
-		if name == "" || slices.ContainsFunc(strings.Split(name, "/"), func(s string) bool { return strings.HasPrefix(s, ".") }) {
+		if name == "" || slices.ContainsFunc(strings.Split(name, "/"), func(s string) bool {
+			return strings.HasPrefix(s, ".")
+		}) {
 			return nil
 		}
 		if len(all) == federation.MaxPolicyFiles {
-			return fault.New(fault.Invalid, "the folder has more than %d files: choose one that contains only the policy", federation.MaxPolicyFiles)
+			return fault.New(fault.Invalid, "the folder has more than %d files: choose one that contains only the policy",
+				federation.MaxPolicyFiles)
 		}
 		stored, err := filetransfer.Write(r.Context(), k.Bus, part)
 		all = append(all, federation.PolicyFile{Path: name, SHA256: stored.SHA256, Size: stored.Size})

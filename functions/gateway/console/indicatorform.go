@@ -36,7 +36,8 @@ type wrongLine struct {
 
 // readIndicatorForm returns the form that the browser sent.
 func readIndicatorForm(values url.Values) indicatorForm {
-	return indicatorForm{Values: values.Get("values"), Reason: values.Get("reason"), Until: values.Get("until"), Local: values.Has("local"),
+	return indicatorForm{Values: values.Get("values"), Reason: values.Get("reason"), Until: values.Get("until"),
+		Local:     values.Has("local"),
 		Confirmed: values.Get("confirmed"), Errors: map[string]string{}}
 }
 

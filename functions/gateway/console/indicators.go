@@ -60,7 +60,8 @@ func (r indicatorRow) Day() string { return r.Until.UTC().Format("2 Jan 2006") }
 
 func (k *Console) newIndicatorRow(i federation.Indicator, names map[federation.SiteID]string) indicatorRow {
 	isPast := !i.Until.After(k.Now())
-	row := indicatorRow{Indicator: i, ID: stix.ID(i), Icon: iocIcon(federation.IOCType(i.Type)), Kind: iocName(federation.IOCType(i.Type)),
+	row := indicatorRow{Indicator: i, ID: stix.ID(i), Icon: iocIcon(federation.IOCType(i.Type)),
+		Kind:  iocName(federation.IOCType(i.Type)),
 		Ended: i.Withdrawn || isPast, Restorable: i.Withdrawn && !isPast && i.Site == k.Site.ID}
 	switch i.Type {
 	case federation.Technique:
@@ -112,7 +113,8 @@ func indicatorsHref(values url.Values, name, value string) string {
 // listIndicators returns the page with the indicators that the parameters select.
 func (k *Console) listIndicators(r *http.Request, values url.Values) (indicatorsPage, error) {
 	q := federation.IndicatorQuery{
-		Page: federation.Page{Limit: pageSize}, Text: strings.TrimSpace(values.Get("q")), Site: federation.SiteID(values.Get("site")),
+		Page: federation.Page{Limit: pageSize}, Text: strings.TrimSpace(values.Get("q")),
+		Site:  federation.SiteID(values.Get("site")),
 		State: cmp.Or(federation.IndicatorState(values.Get("state")), federation.IndicatorsActive),
 	}
 	p := indicatorsPage{Text: q.Text, State: string(q.State), Site: string(q.Site)}
@@ -215,7 +217,8 @@ func (k *Console) ownIndicator(r *http.Request, id string) (federation.Indicator
 		return federation.Indicator{}, err
 	}
 	if len(found.Items) == 0 {
-		return federation.Indicator{}, fault.New(fault.NotFound, "this site has no such indicator; it may have been changed or deleted")
+		return federation.Indicator{}, fault.New(fault.NotFound,
+			"this site has no such indicator; it may have been changed or deleted")
 	}
 	return found.Items[0], nil
 }
@@ -224,7 +227,9 @@ func (k *Console) withdrawIndicator(w http.ResponseWriter, r *http.Request) {
 	id := r.PostFormValue("id")
 	i, err := k.ownIndicator(r, id)
 	if err == nil {
-		_, err = call(r.Context(), k, ask.WithdrawIndicators, ask.WithdrawnIndicators{Items: []ask.IndicatorInput{{Type: i.Type, Value: i.Value}}})
+		_, err = call(r.Context(), k, ask.WithdrawIndicators, ask.WithdrawnIndicators{
+			Items: []ask.IndicatorInput{{Type: i.Type, Value: i.Value}},
+		})
 	}
 	if err != nil {
 		k.showError(w, r, "indicators", "Indicators", err)
@@ -233,13 +238,14 @@ func (k *Console) withdrawIndicator(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, "/indicators?"+url.Values{"withdrawn": {id}}.Encode(), http.StatusSeeOther)
 }
 
-// restoreIndicator adds a withdrawn indicator again as it was. The sites that receive it know the value already, so this
-// needs no confirmation.
+// restoreIndicator adds a withdrawn indicator again as it was. The sites that receive it know the value already, so
+// this needs no confirmation.
 func (k *Console) restoreIndicator(w http.ResponseWriter, r *http.Request) {
 	i, err := k.ownIndicator(r, r.PostFormValue("id"))
 	if err == nil {
 		_, err = call(r.Context(), k, ask.AddIndicators, ask.NewIndicators{
-			Items: []ask.IndicatorInput{{Type: i.Type, Value: i.Value}}, Reason: i.Reason, Until: &i.Until, TLP: i.TLP, List: i.List, Confirm: true,
+			Items: []ask.IndicatorInput{{Type: i.Type, Value: i.Value}}, Reason: i.Reason, Until: &i.Until, TLP: i.TLP,
+			List: i.List, Confirm: true,
 		})
 	}
 	if err != nil {

@@ -165,7 +165,8 @@ func (p *linkPage) addLatency(l federation.LatencyHistory, h federation.History,
 		return
 	}
 	title := fmt.Sprintf("Latency from %s to %s. The table below has the values.", p.Own.Name, p.Peer.Name)
-	p.Chart = template.HTML(meshmap.Chart(l, meshmap.Periods(h, of.Out.Status), title)) //nolint:gosec // meshmap escapes the title
+	//nolint:gosec // meshmap escapes the title
+	p.Chart = template.HTML(meshmap.Chart(l, meshmap.Periods(h, of.Out.Status), title))
 	rows, step := meshmap.LatencyRows(l)
 	format := "15:04"
 	if step >= 24*time.Hour {
@@ -174,8 +175,9 @@ func (p *linkPage) addLatency(l federation.LatencyHistory, h federation.History,
 		format = "2 Jan 15:04"
 	}
 	for _, r := range rows {
-		p.Values = append(p.Values, valueRow{r.At.Format(format), meshmap.Milliseconds(r.Median), meshmap.Milliseconds(r.Slowest),
-			meshmap.Percent(r.Loss)})
+		p.Values = append(p.Values,
+			valueRow{r.At.Format(format), meshmap.Milliseconds(r.Median), meshmap.Milliseconds(r.Slowest),
+				meshmap.Percent(r.Loss)})
 	}
 }
 

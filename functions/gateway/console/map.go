@@ -48,7 +48,8 @@ type linkFilter struct{ Site, Status, Backlog string }
 
 func (f linkFilter) matches(l meshmap.Link, waiting int) bool {
 	text := strings.ToLower(strings.TrimSpace(f.Site))
-	return (text == "" || strings.Contains(strings.ToLower(l.Peer.Name), text) || strings.Contains(string(l.Peer.ID), text)) &&
+	return (text == "" || strings.Contains(strings.ToLower(l.Peer.Name), text) ||
+		strings.Contains(string(l.Peer.ID), text)) &&
 		(f.Status == "" || f.Status == string(l.Status())) && (f.Backlog == "" || waiting > 0)
 }
 
@@ -125,7 +126,8 @@ func meshTitle(links []meshmap.Link) string {
 	case degraded == 0:
 		return fmt.Sprintf("%s of %s links %s down", count(down), count(n), are(down))
 	}
-	return fmt.Sprintf("%s of %s links %s down, %s %s degraded", count(down), count(n), are(down), count(degraded), are(degraded))
+	return fmt.Sprintf("%s of %s links %s down, %s %s degraded", count(down), count(n), are(down),
+		count(degraded), are(degraded))
 }
 
 // facts returns the sentences below the title.

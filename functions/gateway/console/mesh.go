@@ -30,7 +30,9 @@ type mesh struct {
 
 // readMesh asks the functions of this site. Only the topology is necessary; other figures can be missing.
 func (k *Console) readMesh(r *http.Request) (mesh, error) {
-	m := mesh{Own: federation.Site{Name: k.Site.Name}, Deliveries: map[federation.SiteID]federation.Delivery{}, now: k.Now().UTC()}
+	m := mesh{
+		Own: federation.Site{Name: k.Site.Name}, Deliveries: map[federation.SiteID]federation.Delivery{}, now: k.Now().UTC(),
+	}
 	var (
 		all sync.WaitGroup
 		err error
@@ -185,7 +187,8 @@ func (m mesh) card(l meshmap.Link) siteCard {
 		}
 	}
 	waiting, _ := m.backlog(l.Peer.ID)
-	c.Upper, c.Lower = lineText{latencyText(l.Out), "from " + m.Own.Name}, lineText{latencyText(l.Back), "from " + l.Peer.Name}
+	c.Upper, c.Lower = lineText{latencyText(l.Out), "from " + m.Own.Name},
+		lineText{latencyText(l.Back), "from " + l.Peer.Name}
 	c.State = "Link healthy, " + latencyText(l.Out)
 	cause := meshmap.CauseText(l.Cause())
 	switch {

@@ -53,9 +53,13 @@ var muteLabels = [][2]string{{"source", "Source"}, {"title", "Title"}, {"asset",
 
 // readMuteForm returns the form that the browser sent.
 func readMuteForm(values url.Values) muteForm {
-	f := muteForm{Alert: values.Get("alert"), Reason: values.Get("reason"), Until: values.Get("until"), Errors: map[string]string{}}
+	f := muteForm{
+		Alert: values.Get("alert"), Reason: values.Get("reason"), Until: values.Get("until"), Errors: map[string]string{},
+	}
 	for _, l := range muteLabels {
-		f.Fields = append(f.Fields, muteInput{Name: l[0], Label: l[1], Value: values.Get(l[0]), Used: slices.Contains(values["use"], l[0])})
+		f.Fields = append(f.Fields, muteInput{
+			Name: l[0], Label: l[1], Value: values.Get(l[0]), Used: slices.Contains(values["use"], l[0]),
+		})
 	}
 	return f
 }

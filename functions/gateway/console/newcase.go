@@ -120,7 +120,8 @@ func (k *Console) openCase(w http.ResponseWriter, r *http.Request) {
 		k.showError(w, r, "newcase", title, fault.New(fault.Malformed, "invalid form data"))
 		return
 	}
-	n := ask.NewCase{ID: r.PostForm.Get("case"), Title: r.PostForm.Get("title"), Alerts: selectedIDs(r.PostForm), Follows: r.PostForm.Get("follows"),
+	n := ask.NewCase{ID: r.PostForm.Get("case"), Title: r.PostForm.Get("title"), Alerts: selectedIDs(r.PostForm),
+		Follows:  r.PostForm.Get("follows"),
 		Severity: federation.Severity(r.PostForm.Get("severity")), TLP: federation.TLP(r.PostForm.Get("tlp"))}
 	for _, site := range r.PostForm["site"] {
 		n.Sites = append(n.Sites, federation.SiteID(site))

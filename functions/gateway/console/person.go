@@ -35,7 +35,8 @@ func PersonOf(r *http.Request) string {
 	return name
 }
 
-// ValidPerson reports whether a name is valid UTF-8 with 1 to [access.MaxPerson] visible characters and no space at its ends.
+// ValidPerson reports whether a name is valid UTF-8 with 1 to [access.MaxPerson] visible characters and no space at its
+// ends.
 func ValidPerson(name string) bool {
 	return name != "" && utf8.ValidString(name) && utf8.RuneCountInString(name) <= access.MaxPerson &&
 		strings.TrimSpace(name) == name && strings.IndexFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) < 0

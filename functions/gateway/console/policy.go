@@ -106,7 +106,9 @@ func (k *Console) policyPage(r *http.Request) (policyPage, error) {
 	for _, rule := range rules.Items {
 		p.Mutes, reasons[rule.ID] = append(p.Mutes, newMuteRow(rule, k.Now())), rule.Reason
 	}
-	muted, err := call(r.Context(), k, ask.PageWork, ask.WorkRequest{WorkQuery: federation.WorkQuery{State: federation.WorkMuted, Limit: maxMutedAlerts}})
+	muted, err := call(r.Context(), k, ask.PageWork, ask.WorkRequest{
+		WorkQuery: federation.WorkQuery{State: federation.WorkMuted, Limit: maxMutedAlerts},
+	})
 	for _, a := range muted.Items {
 		p.Muted = append(p.Muted, mutedRow{newAlertRow(a, false), reasons[a.MutedBy]})
 	}
@@ -161,7 +163,8 @@ func (k *Console) addPolicy(p *policyPage, all ask.PolicyOverview) {
 	if all.Policy == nil {
 		return
 	}
-	p.Heading = "Policy " + strconv.FormatInt(all.Policy.Number, 10) + " is in force at " + strconv.Itoa(applied) + " of " + plural(len(all.Sites), "site")
+	p.Heading = "Policy " + strconv.FormatInt(all.Policy.Number, 10) + " is in force at " + strconv.Itoa(applied) +
+		" of " + plural(len(all.Sites), "site")
 	p.Rules = &all.Policy.Rules
 	by := []string{nameOf(names, all.Publisher)}
 	if all.Publisher == k.Site.ID {
@@ -173,7 +176,9 @@ func (k *Console) addPolicy(p *policyPage, all ask.PolicyOverview) {
 	p.Published = strings.Join(append(by, formatMoment(all.Policy.PublishedAt)), ", ")
 	p.Changes = newPolicyChanges(all.Policy.Replaces, all.Policy.Changes)
 	for _, f := range all.Policy.Files {
-		link := newFileLink(federation.EvidenceBody{Name: f.Path[strings.LastIndexByte(f.Path, '/')+1:], SHA256: f.SHA256, Size: f.Size})
+		link := newFileLink(federation.EvidenceBody{
+			Name: f.Path[strings.LastIndexByte(f.Path, '/')+1:], SHA256: f.SHA256, Size: f.Size,
+		})
 		link.Name = f.Path
 		p.Files = append(p.Files, link)
 	}
@@ -187,7 +192,8 @@ func formatAway(s federation.SitePolicy) string {
 	return formatMoment(*s.UnreachableSince)
 }
 
-// policyChanges are the differences between two policies. Without an earlier one, Replaces is 0 and List contains all rules.
+// policyChanges are the differences between two policies. Without an earlier one, Replaces is 0 and List contains all
+// rules.
 type policyChanges struct {
 	Replaces int64
 	List     []federation.PolicyChange

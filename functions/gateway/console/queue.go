@@ -18,8 +18,8 @@ import (
 // pageSize is the number of alerts on one page of the queue.
 const pageSize = 50
 
-// newAlertMargin is the maximum delay between the timestamp of an alert and its storage. An alert that is older than the
-// page by less than this may be new.
+// newAlertMargin is the maximum delay between the timestamp of an alert and its storage. An alert that is older than
+// the page by less than this may be new.
 const newAlertMargin = 2 * time.Second
 
 type queuePage struct {
@@ -62,12 +62,6 @@ type queueGroup struct {
 	Count    string
 	Href     string // path of all alerts of the group, if the page does not show all
 	Rows     []alertRow
-}
-
-// choice is an option of a filter, or a button.
-type choice struct {
-	Value, Name string
-	Selected    bool
 }
 
 // timeFilters are the options of the filter by time.
@@ -165,8 +159,8 @@ func (k *Console) queueRequest(values url.Values, me string) (ask.WorkRequest, e
 	return r, r.Validate()
 }
 
-// queueHref returns the path of the queue with the given parameters, and with the changes, which are pairs of a name and
-// a value.
+// queueHref returns the path of the queue with the given parameters, and with the changes, which are pairs of a name
+// and a value.
 func queueHref(values url.Values, changes ...string) string {
 	next := url.Values{}
 	for _, name := range queueParams {
@@ -313,7 +307,10 @@ func workFigures(counts ask.WorkSummary, values url.Values, now time.Time) []fig
 	}
 	figures := []figure{of(federation.Critical, "critical"), of(federation.High, "")}
 	if oldest := counts.Items[0].Oldest; oldest != nil {
-		figures = append(figures, figure{Value: meshmap.Duration(max(now.Sub(*oldest), 0)), Name: "oldest critical", Href: "/alerts/" + url.PathEscape(counts.Items[0].OldestID)})
+		figures = append(figures, figure{
+			Value: meshmap.Duration(max(now.Sub(*oldest), 0)), Name: "oldest critical",
+			Href: "/alerts/" + url.PathEscape(counts.Items[0].OldestID),
+		})
 	}
 	if values.Get("status") == statusMuted {
 		figures = append(figures, figure{Name: "Mute rules", Href: "/policy"})
@@ -400,75 +397,6 @@ func groupByDay(rows []alertRow) []queueGroup {
 		groups[len(groups)-1].Rows = append(groups[len(groups)-1].Rows, row)
 	}
 	return groups
-}
-
-func stateChoices(r ask.WorkRequest) []choice {
-	selected := cmp.Or(string(r.State), string(r.Status), statusAll)
-	all := []choice{
-		{Value: statusOpen, Name: "Open"}, {Value: string(federation.New), Name: "New"},
-		{Value: string(federation.Triaged), Name: "Triaged"}, {Value: string(federation.Investigating), Name: "Investigating"},
-		{Value: string(federation.Escalated), Name: "Escalated"}, {Value: statusAway, Name: "Closed at origin"}, {Value: statusMuted, Name: "Muted"},
-		{Value: statusClosed, Name: "Closed"}, {Value: string(federation.Resolved), Name: "Resolved"},
-		{Value: string(federation.FalsePositive), Name: "False positive"}, {Value: statusAll, Name: "All"},
-	}
-	for i := range all {
-		all[i].Selected = all[i].Value == selected
-		if all[i].Value == statusOpen && !r.Searches() || all[i].Value == statusAll && r.Searches() {
-			all[i].Value = "" // the default is not in the URL
-		}
-	}
-	return all
-}
-
-func ownerChoices(selected string) []choice {
-	all := []choice{{"", "Any", false}, {ownerMe, "Me", selected == ownerMe}, {ownerNobody, "Unassigned", selected == ownerNobody}}
-	if selected != "" && selected != ownerMe && selected != ownerNobody {
-		all = append(all, choice{selected, selected, true})
-	}
-	return all
-}
-
-// orderChoices returns the options for the order. The result of a search cannot be sorted by severity.
-func orderChoices(selected string, searches bool) []choice {
-	if searches {
-		return []choice{{"", "Newest", false}, {sortRule, "Rule", selected == sortRule}}
-	}
-	return []choice{{"", "Severity", false}, {sortNewest, "Newest", selected == sortNewest}, {sortRule, "Rule", selected == sortRule}}
-}
-
-func timeChoices(selected string) []choice {
-	all := []choice{{"", "Any time", false}}
-	for _, f := range timeFilters {
-		all = append(all, choice{f.value, f.name, f.value == selected})
-	}
-	return all
-}
-
-// origins returns the options of the filter by origin. If the list of sites is not available, the options contain at
-// least the selected site.
-func (k *Console) origins(r *http.Request, selected string) []choice {
-	all := []choice{
-		{"", "All", false},
-		{ask.OriginLocal, "This site", selected == ask.OriginLocal},
-		{ask.OriginPeers, "Any peer", selected == ask.OriginPeers},
-	}
-	sites, err := call(r.Context(), k, ask.Sites, ask.Page{Limit: ask.MaxLimit})
-	if err != nil {
-		k.OnInternalError(r.Context(), err)
-	}
-	found := false
-	for _, s := range sites.Items {
-		if s.Local {
-			continue
-		}
-		value := ask.OriginSitePrefix + string(s.ID)
-		found = found || value == selected
-		all = append(all, choice{value, s.Name, value == selected})
-	}
-	if site, ok := strings.CutPrefix(selected, ask.OriginSitePrefix); ok && !found {
-		all = append(all, choice{selected, site, true})
-	}
-	return all
 }
 
 func (k *Console) showCampaigns(w http.ResponseWriter, r *http.Request) {

@@ -15,8 +15,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
-// reportTimeout limits the time for which the page waits for the report. It is longer than that of other pages, because the
-// report counts many alerts.
+// reportTimeout limits the time for which the page waits for the report. It is longer than that of other pages, because
+// the report counts many alerts.
 const reportTimeout = 10 * time.Second
 
 // shiftHours are the lengths of a shift that the report page offers. The first one is the default.
@@ -50,13 +50,18 @@ func (k *Console) showReport(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	page := reportPage{
-		ShiftReport: report, Names: k.siteNames(r), FromValue: p.From.Format(reportLayouts[0]), ToValue: p.To.Format(reportLayouts[0]),
-		ToOwner: medianText(report.ToOwner), ToClose: medianText(report.ToClose), Closed: sumCounts(report.Closed), OpenTotal: sumCounts(report.Open),
+		ShiftReport: report, Names: k.siteNames(r), FromValue: p.From.Format(reportLayouts[0]),
+		ToValue: p.To.Format(reportLayouts[0]), ToOwner: medianText(report.ToOwner), ToClose: medianText(report.ToClose),
+		Closed: sumCounts(report.Closed), OpenTotal: sumCounts(report.Open),
 	}
 	now := endOfMinute(k.Now())
 	for _, hours := range shiftHours {
-		q := url.Values{"from": {now.Add(-time.Duration(hours) * time.Hour).Format(reportLayouts[0])}, "to": {now.Format(reportLayouts[0])}}
-		page.Shifts = append(page.Shifts, choice{Value: "/report?" + q.Encode(), Name: "Last " + strconv.Itoa(hours) + " hours"})
+		q := url.Values{
+			"from": {now.Add(-time.Duration(hours) * time.Hour).Format(reportLayouts[0])}, "to": {now.Format(reportLayouts[0])},
+		}
+		page.Shifts = append(page.Shifts, choice{
+			Value: "/report?" + q.Encode(), Name: "Last " + strconv.Itoa(hours) + " hours",
+		})
 	}
 	v := k.view(r, "report", title, page)
 	v.Live = false // the report is about the past

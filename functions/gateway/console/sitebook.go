@@ -25,7 +25,9 @@ type siteBook struct {
 
 // siteBook returns the known sites. If they are not available, it contains only this site.
 func (k *Console) siteBook(r *http.Request) siteBook {
-	b := siteBook{own: k.Site.ID, names: map[federation.SiteID]string{k.Site.ID: k.Site.Name}, away: map[federation.SiteID]*time.Time{}}
+	b := siteBook{
+		own: k.Site.ID, names: map[federation.SiteID]string{k.Site.ID: k.Site.Name}, away: map[federation.SiteID]*time.Time{},
+	}
 	t, err := call(r.Context(), k, ask.Topology, ask.None{})
 	if err != nil {
 		k.OnInternalError(r.Context(), err)

@@ -7,8 +7,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/access"
 )
 
-// showStart sends a browser to the queue. People who may not read alerts get the map instead. So do programs and addresses
-// with a query, because the map had this address in the released versions.
+// showStart sends a browser to the queue. People who may not read alerts get the map instead. So do programs and
+// addresses with a query, because the map had this address in the released versions.
 func (k *Console) showStart(w http.ResponseWriter, r *http.Request) {
 	p, _ := access.PrincipalOf(r.Context())
 	opened := r.URL.RawQuery == "" && strings.Contains(r.Header.Get("Accept"), "text/html")

@@ -80,9 +80,12 @@ func (k *Console) guide() guidePage {
 			Matrix: meshmap.NewMatrix(guideMesh(8).Topology), Names: siteNames(guideMesh(8).Topology)})}},
 		{"Link", false, []guidePart{
 			part("degraded, with a history", "link", "live", guideLink()),
-			part("without history", "link", "live", linkPage{State: "Healthy", Own: guideMesh(2).Own, Peer: guideMesh(2).Links[0].Peer,
-				Availability: "100 % available in 1 h", Directions: []direction{{"Site 0", meshmap.Half{Status: federation.Healthy}}},
-				NoChart: "No latency was measured in this period.", Failed: "The function ledger is not available."}),
+			part("without history", "link", "live",
+				linkPage{State: "Healthy", Own: guideMesh(2).Own, Peer: guideMesh(2).Links[0].Peer,
+					Availability: "100 % available in 1 h", Directions: []direction{
+						{"Site 0", meshmap.Half{Status: federation.Healthy}},
+					},
+					NoChart: "No latency was measured in this period.", Failed: "The function ledger is not available."}),
 		}},
 		{"Site", false, []guidePart{
 			part("with open alerts", "site", "live", guideSite(2, 1)),
@@ -113,7 +116,9 @@ func (k *Console) guide() guidePage {
 				SignIn{Next: "/", Error: "The API key was rejected: unknown key."}),
 			part("with an identity provider", "sign-in", "live", SignIn{Next: "/", Issuer: "/sign-in"}),
 			part("without sign-in", "person", "live", Person{Next: "/", Name: "Ana"}),
-			part("with an invalid name", "person", "live", Person{Next: "/", Name: "Ana", Error: "Use at most 100 visible characters."}),
+			part("with an invalid name", "person", "live", Person{
+				Next: "/", Name: "Ana", Error: "Use at most 100 visible characters.",
+			}),
 		}},
 	}...)}
 }
@@ -184,8 +189,9 @@ func guideMesh(n int) mesh {
 	lossy := &federation.Latency{LastMs: &slow, MedianMs: &slow, P99Ms: &slow, JitterMs: &fast, Loss: 0.15, Echoes: 120,
 		MeasuredAt: guideTime}
 	causes := append([]federation.Cause{""}, federation.Causes()...)
-	m := mesh{now: guideTime, Deliveries: map[federation.SiteID]federation.Delivery{}, Histories: map[string]federation.History{},
-		Open: &federation.OpenAlertsList{}}
+	m := mesh{now: guideTime, Deliveries: map[federation.SiteID]federation.Delivery{},
+		Histories: map[string]federation.History{},
+		Open:      &federation.OpenAlertsList{}}
 	for i := range n {
 		id := federation.SiteID(fmt.Sprintf("site-%02d", i))
 		m.Open.Items = append(m.Open.Items, federation.OpenAlerts{Site: id, Critical: (i * 5) % 7, High: i,
@@ -213,10 +219,13 @@ func guideMesh(n int) mesh {
 				s.Status = federation.SiteDegraded
 			}
 			m.Histories[l.ID] = federation.NewHistory(l.ID, guideTime.Add(-24*time.Hour), guideTime, federation.Healthy,
-				[]federation.Transition{{ID: l.ID, From: "healthy", To: string(l.Status), At: guideTime.Add(-3 * time.Minute), Cause: cause}})
+				[]federation.Transition{
+					{ID: l.ID, From: "healthy", To: string(l.Status), At: guideTime.Add(-3 * time.Minute), Cause: cause},
+				})
 		}
 		m.Deliveries[id] = federation.Delivery{Peer: id, Direction: federation.Outbound, Reachable: true, Pending: &waiting,
-			LastDay: &federation.AlertCounts{Shared: new(1204), Stored: 1204 - waiting}, Reconciliation: &federation.Reconciliation{At: guideTime}}
+			LastDay:        &federation.AlertCounts{Shared: new(1204), Stored: 1204 - waiting},
+			Reconciliation: &federation.Reconciliation{At: guideTime}}
 		t.Links, t.Sites = append(t.Links, l), append(t.Sites, s)
 	}
 	m.setTopology(t)
@@ -231,7 +240,10 @@ func guideSite(n, i int) sitePage {
 		p.Alerts = openAlertRows(guideAlerts(), guideTime, maxSiteAlerts)
 		p.Functions = []functionRow{
 			{Name: "alertsink", Version: "1.2.0", processes: map[string]bool{"1": true, "2": true}, Mean: "–"},
-			{Name: "topologyquery", Version: "1.2.0", processes: map[string]bool{"1": true}, Requests: 1204, Errors: 1, Mean: "2.1 ms"},
+			{
+				Name: "topologyquery", Version: "1.2.0", processes: map[string]bool{"1": true}, Requests: 1204,
+				Errors: 1, Mean: "2.1 ms",
+			},
 		}
 	}
 	return p
@@ -242,7 +254,8 @@ func guideLink() linkPage {
 	l := m.Links[slices.IndexFunc(m.Links, func(l meshmap.Link) bool { return l.Cause() == federation.EchoLost })]
 	at := func(hours float64) time.Time { return guideTime.Add(-time.Duration(hours * float64(time.Hour))) }
 	h := federation.NewHistory(l.ID, at(24), guideTime, federation.Healthy, []federation.Transition{
-		{From: "healthy", To: "down", At: at(18), Cause: federation.TransportDisconnected}, {From: "down", To: "healthy", At: at(17)},
+		{From: "healthy", To: "down", At: at(18), Cause: federation.TransportDisconnected},
+		{From: "down", To: "healthy", At: at(17)},
 		{From: "healthy", To: "degraded", At: at(2), Cause: federation.EchoLost},
 	})
 	latency := federation.LatencyHistory{LinkID: h.LinkID, From: h.From, To: h.To, StepMinutes: 6}

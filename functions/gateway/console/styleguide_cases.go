@@ -15,7 +15,9 @@ func (k *Console) guideCases() []guideSection {
 		return guidePart{Name: name, HTML: k.part(page, template, data, true)}
 	}
 	own := k.Site.ID
-	sites := siteBook{own: own, names: map[federation.SiteID]string{own: k.Site.Name, "site-01": "Site 1", "site-02": "Site 2"},
+	sites := siteBook{own: own, names: map[federation.SiteID]string{
+		own: k.Site.Name, "site-01": "Site 1", "site-02": "Site 2",
+	},
 		away: map[federation.SiteID]*time.Time{"site-02": &guideTime}}
 	c, entries := guideCase(own)
 	offers := []guidePart{}
@@ -55,9 +57,10 @@ func (k *Console) guideCases() []guideSection {
 	list := casesPage{Offers: []handover{*k.newHandover(withOffer(c, "site-01", own), sites, true)}, Groups: []caseGroup{
 		{Name: "Owned by this site", Count: "1", Rows: k.caseRows([]federation.Case{withOffer(c, own, "site-01")}, sites)},
 	}}
-	form := caseForm{Case: c, Name: "offer", Heading: "Offer this case to another site", Button: "Offer case", Fields: []formField{
-		siteField("to", "", sites, nil), {Name: "next_step", Label: "Next step", Rows: 3, Max: 10, Error: "Required."},
-	}}
+	form := caseForm{Case: c, Name: "offer", Heading: "Offer this case to another site", Button: "Offer case",
+		Fields: []formField{
+			siteField("to", "", sites, nil), {Name: "next_step", Label: "Next step", Rows: 3, Max: 10, Error: "Required."},
+		}}
 	return []guideSection{
 		{"Offers of a case", false, offers},
 		{"Cases", false, []guidePart{
@@ -99,7 +102,11 @@ func guideCase(own federation.SiteID) (federation.Case, []ask.TimelineEntry) {
 		{own, "Lea", federation.EntryCaseAlert, federation.CaseAlertBody{Origin: own, ID: alerts[0].ID, Copy: &alerts[0]}},
 		{own, "Lea", federation.EntryCaseAlert, federation.CaseAlertBody{Origin: own, ID: alerts[2].ID}},
 		{own, "Lea", federation.EntryInvited, federation.InvitedBody{Site: "site-01"}},
-		{own, "Ana", federation.EntryChanged, federation.ChangedBody{Severity: &critical, Reason: "A third site reported it."}},
+		{
+			own, "Ana", federation.EntryChanged, federation.ChangedBody{
+				Severity: &critical, Reason: "A third site reported it.",
+			},
+		},
 		{"site-01", "Mara", federation.EntryTask, federation.TaskBody{Task: task, Text: "Isolate ws-2210", Person: "Mara"}},
 		{"site-01", "Mara", federation.EntryTask, federation.TaskBody{Task: task, Text: "Isolate ws-2210", Done: true}},
 		{own, "Ana", federation.EntryTask, federation.TaskBody{Task: id, Text: "Block 203.0.113.7"}},
@@ -112,8 +119,10 @@ func guideCase(own federation.SiteID) (federation.Case, []ask.TimelineEntry) {
 		if err != nil {
 			panic(err) // every test finds this
 		}
-		entry := federation.Entry{ID: guideEntry(i), Site: e.site, Kind: e.kind, About: federation.AboutCase(id), Order: int64(i + 1),
-			At: guideTime.Add(time.Duration(i) * time.Minute), Person: e.person, Verified: true, TLP: federation.TLPAmber, Body: body}
+		entry := federation.Entry{ID: guideEntry(i), Site: e.site, Kind: e.kind, About: federation.AboutCase(id),
+			Order: int64(i + 1),
+			At:    guideTime.Add(time.Duration(i) * time.Minute), Person: e.person, Verified: true,
+			TLP: federation.TLPAmber, Body: body}
 		all, entries = append(all, entry), append(entries, ask.TimelineEntry{Entry: entry, SignatureVerified: true})
 	}
 	c, _ := federation.MergeCase(all)

@@ -19,11 +19,14 @@ func (k *Console) guideWork(alerts []federation.Alert) []guideSection {
 	oldest := guideTime.Add(-42 * time.Minute)
 	counts := ask.WorkSummary{}
 	for i, s := range federation.Severities() {
-		counts.Items = append(counts.Items, federation.WorkCounts{Severity: s, Open: 12 * (i + 1), Oldest: &oldest, OldestID: alerts[0].ID})
+		counts.Items = append(counts.Items, federation.WorkCounts{
+			Severity: s, Open: 12 * (i + 1), Oldest: &oldest, OldestID: alerts[0].ID,
+		})
 	}
 	queue := queuePage{Base: k.Base, Work: workFigures(counts, url.Values{}, guideTime),
 		Groups: groupAlerts(alerts, url.Values{}, counts, true), NextHref: "/alerts"}
-	reading, byRule, searched, filtered, partial := queue, queue, queuePage{Text: "203.0.113.99"}, queuePage{Filtered: 1}, queuePage{}
+	reading, byRule, searched, filtered, partial := queue, queue, queuePage{Text: "203.0.113.99"},
+		queuePage{Filtered: 1}, queuePage{}
 	reading.Groups = groupAlerts(alerts, url.Values{}, counts, false)
 	byRule.Groups = groupAlerts(alerts, url.Values{"sort": {sortRule}}, counts, true)
 	partial.SearchedTo, partial.NextHref = &oldest, "/alerts"
@@ -38,7 +41,9 @@ func (k *Console) guideWork(alerts []federation.Alert) []guideSection {
 			part("filters without a result", "queue", "table", filtered),
 			part("search without a result so far", "queue", "table", partial),
 			part("keyboard shortcuts", "queue", "keys", queuePage{}),
-			part("campaigns", "campaigns", "live", campaignsPage{CampaignList: ask.CampaignList{Items: guideCampaigns(), Since: oldest}}),
+			part("campaigns", "campaigns", "live", campaignsPage{
+				CampaignList: ask.CampaignList{Items: guideCampaigns(), Since: oldest},
+			}),
 			part("no campaigns", "campaigns", "live", campaignsPage{}),
 		}},
 		{"Result of a change", true, []guidePart{
@@ -51,7 +56,9 @@ func (k *Console) guideWork(alerts []federation.Alert) []guideSection {
 }
 
 func guideAlert(a federation.Alert) alertPage {
-	p := alertPage{alertRow: newAlertRow(a, true), Me: "Ana", Statuses: statusChoices(a.Status), People: peopleOf(a, "Ana"), Records: 3}
+	p := alertPage{
+		alertRow: newAlertRow(a, true), Me: "Ana", Statuses: statusChoices(a.Status), People: peopleOf(a, "Ana"), Records: 3,
+	}
 	for i, ioc := range a.IOCs {
 		p.IOCs = append(p.IOCs, iocRow{IOC: ioc, Sites: []string{"Site 1", "Site 2"}[:2*(i%2)], Alerts: 6 * (i % 2)})
 	}

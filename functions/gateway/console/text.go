@@ -97,7 +97,9 @@ func iocName(t federation.IOCType) string {
 
 // mainIOC returns the IOC that says most about an alert: an address before a hash, and a hash before all others.
 func mainIOC(iocs []federation.IOC) federation.IOC {
-	order := []federation.IOCType{federation.IP, federation.Domain, federation.URL, federation.SHA256, federation.SHA1, federation.MD5}
+	order := []federation.IOCType{
+		federation.IP, federation.Domain, federation.URL, federation.SHA256, federation.SHA1, federation.MD5,
+	}
 	for _, t := range order {
 		if i := slices.IndexFunc(iocs, func(i federation.IOC) bool { return i.Type == t }); i >= 0 {
 			return iocs[i]

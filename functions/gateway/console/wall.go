@@ -76,7 +76,9 @@ func newWallPage(m mesh) wallPage {
 	}
 	shown := m.Links[:min(len(m.Links), wallSites-1)] // the worst
 	p.Left = len(m.Links) - len(shown)
-	shown = slices.SortedFunc(slices.Values(shown), func(a, b meshmap.Link) int { return cmp.Compare(a.Peer.ID, b.Peer.ID) })
+	shown = slices.SortedFunc(slices.Values(shown), func(a, b meshmap.Link) int {
+		return cmp.Compare(a.Peer.ID, b.Peer.ID)
+	})
 	for _, l := range shown {
 		p.Sites = append(p.Sites, m.card(l))
 	}
@@ -119,7 +121,9 @@ func openAlertRows(found []federation.Alert, now time.Time, limit int) []wallAle
 		if !isOpen(a) || len(all) == limit {
 			continue
 		}
-		row := wallAlert{Alert: a, Assets: summarise(a.AffectedAssets, a.AssetsTotal), Age: "now", Status: capitalise(string(a.Status))}
+		row := wallAlert{
+			Alert: a, Assets: summarise(a.AffectedAssets, a.AssetsTotal), Age: "now", Status: capitalise(string(a.Status)),
+		}
 		if age := now.Sub(a.CreatedAt); age >= time.Minute {
 			row.Age = meshmap.Duration(age)
 		}

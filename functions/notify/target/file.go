@@ -166,7 +166,9 @@ func (f *File) check(wrong *fault.Fields, dir string) {
 // checkAddress checks where the target is.
 func (t *Target) checkAddress(add func(field, value, allowed string), dir string) {
 	const fileForm = "the path of a readable file that is not empty"
-	for field, path := range map[string]*string{"url_file": &t.URLFile, "secret_file": &t.SecretFile, "password_file": &t.PasswordFile} {
+	for field, path := range map[string]*string{
+		"url_file": &t.URLFile, "secret_file": &t.SecretFile, "password_file": &t.PasswordFile,
+	} {
 		if *path == "" {
 			continue
 		}
@@ -177,7 +179,10 @@ func (t *Target) checkAddress(add func(field, value, allowed string), dir string
 			add(field, *path, fileForm)
 		}
 	}
-	foreign := map[string]string{"server": t.Server, "from": t.From, "to": strings.Join(t.To, ", "), "username": t.Username, "password_file": t.PasswordFile}
+	foreign := map[string]string{
+		"server": t.Server, "from": t.From, "to": strings.Join(t.To, ", "), "username": t.Username,
+		"password_file": t.PasswordFile,
+	}
 	switch t.Kind {
 	case JSON, Slack, Teams:
 		t.checkURL(add)

@@ -50,9 +50,11 @@ func (r AlertRule) Matches(a federation.Alert) bool {
 		origin = a.Origin.SiteID
 	}
 	from := func(o string) bool {
-		return o == federation.OriginLocal && a.Origin == nil || o == federation.OriginPeers && a.Origin != nil || origin != "" && o == string(origin)
+		return o == federation.OriginLocal && a.Origin == nil || o == federation.OriginPeers && a.Origin != nil ||
+			origin != "" && o == string(origin)
 	}
-	return !a.IsMuted() && a.Severity.Rank() >= r.MinSeverity.Rank() && (len(r.Sources) == 0 || slices.Contains(r.Sources, a.Sensor())) &&
+	return !a.IsMuted() && a.Severity.Rank() >= r.MinSeverity.Rank() &&
+		(len(r.Sources) == 0 || slices.Contains(r.Sources, a.Sensor())) &&
 		(len(r.Origins) == 0 || slices.ContainsFunc(r.Origins, from))
 }
 
@@ -62,8 +64,10 @@ func (t *Target) WantsLink(change federation.Transition) bool {
 }
 
 // AlertNotification returns the notification about an alert. The site own sends it.
-func (f *File) AlertNotification(t *Target, own federation.SiteID, kind federation.NotificationKind, a federation.Alert, at time.Time) (federation.Notification, error) {
-	shown := Alert{ID: a.ID, Title: a.Title, Severity: a.Severity, Status: a.Status, TLP: a.TLP, Source: a.Sensor(), SiteID: own,
+func (f *File) AlertNotification(t *Target, own federation.SiteID, kind federation.NotificationKind, a federation.Alert,
+	at time.Time) (federation.Notification, error) {
+	shown := Alert{ID: a.ID, Title: a.Title, Severity: a.Severity, Status: a.Status, TLP: a.TLP,
+		Source: a.Sensor(), SiteID: own,
 		Assets: a.AffectedAssets[:min(len(a.AffectedAssets), maxValues)], IOCs: []string{}, CreatedAt: a.CreatedAt}
 	if a.Origin != nil {
 		shown.SiteID = a.Origin.SiteID
@@ -99,13 +103,16 @@ func (f *File) LinkNotification(t *Target, change federation.Transition) (federa
 	if change.Cause != "" {
 		text += ": " + strings.ReplaceAll(string(change.Cause), "_", " ")
 	}
-	item := Item{Kind: federation.NotifyLink, At: change.At, Text: text, URL: f.page("/links/" + url.PathEscape(change.ID)), Link: &change}
+	item := Item{
+		Kind: federation.NotifyLink, At: change.At, Text: text, URL: f.page("/links/" + url.PathEscape(change.ID)),
+		Link: &change,
+	}
 	rank := map[string]int{string(federation.Down): 11, string(federation.LinkDegraded): 7}[change.To]
 	return newNotification(t, item, fmt.Sprintf("link/%s/%d", change.ID, change.At.UnixMicro()), change.To, rank)
 }
 
-// SilenceNotification returns the notification about a source that has sent nothing since the given time. If the time is
-// zero, the source has never sent anything.
+// SilenceNotification returns the notification about a source that has sent nothing since the given time. If the time
+// is zero, the source has never sent anything.
 func (f *File) SilenceNotification(t *Target, source string, last, now time.Time) (federation.Notification, error) {
 	text, about := "Source "+source+" has never sent an alert", "silence/"+source
 	if !last.IsZero() {
@@ -121,7 +128,9 @@ func newNotification(t *Target, item Item, about, label string, rank int) (feder
 	if err != nil {
 		return federation.Notification{}, fmt.Errorf("encoding a notification: %w", err)
 	}
-	return federation.Notification{Target: t.Name, About: about, Kind: item.Kind, Label: label, Rank: rank, At: item.At, Body: body}, nil
+	return federation.Notification{
+		Target: t.Name, About: about, Kind: item.Kind, Label: label, Rank: rank, At: item.At, Body: body,
+	}, nil
 }
 
 func (f *File) page(path string) string {
@@ -131,7 +140,8 @@ func (f *File) page(path string) string {
 	return f.Console + path
 }
 
-// oneLine replaces line breaks by spaces and removes other invisible characters, which could change the order of a text.
+// oneLine replaces line breaks by spaces and removes other invisible characters, which could change the order of a
+// text.
 func oneLine(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {

@@ -115,7 +115,8 @@ func mailText(m Message, from *mail.Address, to []string, now time.Time) []byte 
 	_, domain, _ := strings.Cut(from.Address, "@")
 	for _, h := range [][2]string{
 		{"Date", now.Format(time.RFC1123Z)}, {"From", from.String()}, {"To", strings.Join(to, ", ")},
-		{"Subject", mime.QEncoding.Encode("utf-8", shorten(oneLine(m.title()), 200))}, {"Message-ID", "<" + m.ID + "@" + domain + ">"},
+		{"Subject", mime.QEncoding.Encode("utf-8", shorten(oneLine(m.title()), 200))},
+		{"Message-ID", "<" + m.ID + "@" + domain + ">"},
 		{"Auto-Submitted", "auto-generated"}, {"MIME-Version", "1.0"}, {"Content-Type", "text/plain; charset=utf-8"},
 		{"Content-Transfer-Encoding", "quoted-printable"},
 	} {

@@ -41,7 +41,10 @@ func (t *Target) Limits() (most, shown int) {
 
 // NewMessage returns the message with the given notifications.
 func (f *File) NewMessage(site federation.Identity, n federation.NotificationMessage) (Message, error) {
-	m := Message{ID: n.ID, At: n.At, Site: site, Count: n.Count, Groups: n.Groups, Summary: summarise(n.Groups), URL: f.page("/alerts")}
+	m := Message{
+		ID: n.ID, At: n.At, Site: site, Count: n.Count, Groups: n.Groups, Summary: summarise(n.Groups),
+		URL: f.page("/alerts"),
+	}
 	for _, one := range n.First {
 		var item Item
 		if err := json.Unmarshal(one.Body, &item); err != nil {
@@ -54,8 +57,11 @@ func (f *File) NewMessage(site federation.Identity, n federation.NotificationMes
 
 // TestMessage returns a message that says that it is a test.
 func (f *File) TestMessage(site federation.Identity, id string, at time.Time) Message {
-	return Message{ID: id, At: at, Site: site, Count: 1, Summary: "Test", URL: f.page("/alerts"), Groups: []federation.NotificationGroup{{Kind: "test", Count: 1}},
-		Items: []Item{{Kind: "test", At: at, Text: "This is a test of the notifications of " + site.Name + ". Nothing happened."}}}
+	return Message{ID: id, At: at, Site: site, Count: 1, Summary: "Test", URL: f.page("/alerts"),
+		Groups: []federation.NotificationGroup{{Kind: "test", Count: 1}},
+		Items: []Item{
+			{Kind: "test", At: at, Text: "This is a test of the notifications of " + site.Name + ". Nothing happened."},
+		}}
 }
 
 var kindTitles = map[federation.NotificationKind]string{

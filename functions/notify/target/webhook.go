@@ -117,7 +117,8 @@ func signingKey(path string) ([]byte, error) {
 	encoded, prefixed := strings.CutPrefix(text, "whsec_")
 	key, err := base64.StdEncoding.DecodeString(encoded)
 	if !prefixed || err != nil || len(key) < minKey {
-		return nil, fmt.Errorf("a file that contains whsec_ and at least %d random bytes in base64: echo whsec_$(openssl rand -base64 32)", minKey)
+		return nil, fmt.Errorf(
+			"a file that contains whsec_ and at least %d random bytes in base64: echo whsec_$(openssl rand -base64 32)", minKey)
 	}
 	return key, nil
 }

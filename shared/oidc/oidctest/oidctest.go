@@ -70,7 +70,8 @@ func start(t testing.TB, now func() time.Time, p *Provider) *Issuer {
 		t.Fatal(err)
 	}
 	i := &Issuer{
-		t: t, now: now, key: key, provider: p, scopes: "openid soc/alerts:read soc/sites:read", codes: map[string]url.Values{},
+		t: t, now: now, key: key, provider: p, scopes: "openid soc/alerts:read soc/sites:read",
+		codes: map[string]url.Values{},
 	}
 	path := ""
 	if p != nil {
@@ -201,8 +202,8 @@ func (i *Issuer) token(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// hashOf returns the value of at_hash for an access token: half of its SHA-256 hash, because the ID token has a signature
-// with SHA-256.
+// hashOf returns the value of at_hash for an access token: half of its SHA-256 hash, because the ID token has a
+// signature with SHA-256.
 func hashOf(accessToken string) string {
 	sum := sha256.Sum256([]byte(accessToken))
 	return base64.RawURLEncoding.EncodeToString(sum[:len(sum)/2])

@@ -96,7 +96,8 @@ func entra() Provider {
 		reject: func(requested []string) (code, description string) {
 			for _, s := range requested {
 				if s != "openid" && s != "profile" && !strings.HasPrefix(s, prefix) {
-					return "invalid_scope", "AADSTS650053: The application asked for scope '" + s + "' that doesn't exist on the resource."
+					return "invalid_scope", "AADSTS650053: The application asked for scope '" + s +
+						"' that doesn't exist on the resource."
 				}
 			}
 			return "", ""
@@ -120,8 +121,8 @@ func entra() Provider {
 	}
 }
 
-// keycloak returns a realm in which the scopes of the site are optional client scopes. Both tokens have the same subject.
-// A request with a scope that the client does not have is rejected.
+// keycloak returns a realm in which the scopes of the site are optional client scopes. Both tokens have the same
+// subject. A request with a scope that the client does not have is rejected.
 func keycloak() Provider {
 	const user = "f1c4f64e-2c0c-4cda-8c9f-9f3f8f3a2b0e"
 	return Provider{

@@ -68,7 +68,8 @@ func Start(t testing.TB) (dsn string) {
 // createDatabase creates a database. If possible, the database uses a collation that ignores punctuation, as on most
 // servers. Such a collation reveals code that relies on the order of bytes.
 func createDatabase(admin, name string) error {
-	english := execute(admin, "CREATE DATABASE "+name+" TEMPLATE template0 ENCODING 'UTF8' LOCALE_PROVIDER icu ICU_LOCALE 'en-US-u-ka-shifted'")
+	english := execute(admin,
+		"CREATE DATABASE "+name+" TEMPLATE template0 ENCODING 'UTF8' LOCALE_PROVIDER icu ICU_LOCALE 'en-US-u-ka-shifted'")
 	if english == nil {
 		return nil
 	}

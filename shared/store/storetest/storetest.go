@@ -78,12 +78,16 @@ func AddPeers(t testing.TB, st *store.Store, own federation.SiteID, n int, at ti
 func NumberedSite(i int) federation.SiteID { return federation.SiteID(fmt.Sprintf("site-%05d", i)) }
 
 func gossip(peer federation.SiteID, at time.Time) federation.Gossip {
-	return federation.Gossip{Version: federation.GossipVersion, SiteID: peer, SiteName: string(peer), Tier: federation.Secondary, SentAt: at, IntervalSeconds: 15}
+	return federation.Gossip{
+		Version: federation.GossipVersion, SiteID: peer, SiteName: string(peer), Tier: federation.Secondary, SentAt: at,
+		IntervalSeconds: 15,
+	}
 }
 
 func hear(t testing.TB, st *store.Store, own federation.SiteID, gossips []federation.Gossip, at time.Time) {
 	t.Helper()
-	if _, err := st.RecordGossips(t.Context(), own, gossips, at, federation.Thresholds{Degraded: time.Minute, Down: time.Hour}); err != nil {
+	if _, err := st.RecordGossips(t.Context(), own, gossips, at,
+		federation.Thresholds{Degraded: time.Minute, Down: time.Hour}); err != nil {
 		t.Fatal(err)
 	}
 }

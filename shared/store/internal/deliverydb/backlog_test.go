@@ -60,9 +60,8 @@ func backlogDropsAddUp(t *testing.T, f dbtest.Fixture) {
 		drops = append(drops, *e.Dropped)
 	}
 	dbtest.Equal(t, "events", drops, []federation.BacklogDrop{
-		{Severity: federation.Info, Dropped: 4, Total: 4}, {Severity: federation.Info, Dropped: 3, Total: 7}, {
-			Severity: federation.Low, Dropped: 5, Total: 5,
-		},
+		{Severity: federation.Info, Dropped: 4, Total: 4}, {Severity: federation.Info, Dropped: 3, Total: 7},
+		{Severity: federation.Low, Dropped: 5, Total: 5},
 	})
 }
 

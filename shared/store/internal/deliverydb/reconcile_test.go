@@ -39,9 +39,8 @@ func reconciledAlertsAreReadInOrder(t *testing.T, f dbtest.Fixture) {
 	local("at the end", dbtest.After(time.Second), federation.High, "")
 	var held []federation.Held
 	for _, h := range []federation.Held{
-		{ID: "b", Version: 2, RaisedAt: dbtest.T0}, {ID: "Z", Version: 1, RaisedAt: dbtest.T0}, {
-			ID: "a", Version: 1, RaisedAt: dbtest.After(time.Second),
-		},
+		{ID: "b", Version: 2, RaisedAt: dbtest.T0}, {ID: "Z", Version: 1, RaisedAt: dbtest.T0},
+		{ID: "a", Version: 1, RaisedAt: dbtest.After(time.Second)},
 	} {
 		shared := federation.SharedAlert{
 			Version: 1, OriginSite: "site-b", OriginID: h.ID, AlertVersion: h.Version, RaisedAt: h.RaisedAt,

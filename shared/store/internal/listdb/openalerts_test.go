@@ -45,9 +45,8 @@ func openAlertsAreCountedBySite(t *testing.T, f dbtest.Fixture) {
 	list := dbtest.Must(s.OpenAlerts(t.Context(), dbtest.Own.ID))(t)
 	oldest, raised := dbtest.After(time.Minute), dbtest.Received(t, "open").Origin.RaisedAt
 	dbtest.Equal(t, "by site", list, federation.OpenAlertsList{Items: []federation.OpenAlerts{
-		{Site: dbtest.Own.ID, Critical: 2, High: 1, OldestCritical: &oldest}, {
-			Site: "site-b", Critical: 1, OldestCritical: &raised,
-		},
+		{Site: dbtest.Own.ID, Critical: 2, High: 1, OldestCritical: &oldest},
+		{Site: "site-b", Critical: 1, OldestCritical: &raised},
 	}})
 	dbtest.DB(s).SearchLimits.Counted = 3
 	if !dbtest.Must(s.OpenAlerts(t.Context(), dbtest.Own.ID))(t).More {

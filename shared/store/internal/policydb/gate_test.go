@@ -173,9 +173,8 @@ func updateGateRejectsInvalidResult(t *testing.T, f dbtest.Fixture) {
 // Each store changes another field of the same gate at the same time. The gate does not exist before.
 func concurrentGateUpdatesAllApply(t *testing.T, f dbtest.Fixture) {
 	patches := []federation.GatePatch{
-		{MinSeverity: new(federation.Critical)}, {Sources: &[]string{"edr"}}, {ExceptSources: &[]string{"ids"}}, {
-			StripIOCs: &[]federation.IOCType{federation.IP},
-		},
+		{MinSeverity: new(federation.Critical)}, {Sources: &[]string{"edr"}}, {ExceptSources: &[]string{"ids"}},
+		{StripIOCs: &[]federation.IOCType{federation.IP}},
 	}
 	want := federation.GateSetting{
 		MinSeverity: federation.Critical, Sources: []string{"edr"}, ExceptSources: []string{"ids"},

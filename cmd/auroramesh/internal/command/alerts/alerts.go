@@ -129,7 +129,8 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 	}
 	if c.Follow {
 		if filter.Text+filter.IOC+c.Since+c.Sort != "" {
-			return fault.New(fault.Invalid, "--follow prints new alerts as they arrive: omit --search, --ioc, --since and --sort")
+			return fault.New(fault.Invalid,
+				"--follow prints new alerts as they arrive: omit --search, --ioc, --since and --sort")
 		}
 		return c.follow(ctx, env, filter)
 	}
@@ -219,8 +220,8 @@ func (c *listCmd) follow(ctx context.Context, env *program.Env, filter ask.Alert
 	return err
 }
 
-// matches reports whether an alert has the severity, status, label, source and origin in the filter. If one of these fields of
-// the filter is empty, every value matches.
+// matches reports whether an alert has the severity, status, label, source and origin in the filter. If one of these
+// fields of the filter is empty, every value matches.
 func matches(f ask.AlertFilter, a *federation.Alert) bool {
 	if len(f.AnyOf) > 0 {
 		return slices.ContainsFunc(f.AnyOf, func(one ask.AlertFilter) bool { return matches(one, a) })

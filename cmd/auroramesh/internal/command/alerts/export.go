@@ -47,7 +47,8 @@ func (c *exportCmd) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	format := c.Format
-	if extension := strings.TrimPrefix(filepath.Ext(c.File), "."); format == "" && slices.Contains([]string{"csv", "json", "ndjson", "cef"}, extension) {
+	if extension := strings.TrimPrefix(filepath.Ext(c.File), "."); format == "" &&
+		slices.Contains([]string{"csv", "json", "ndjson", "cef"}, extension) {
 		format = extension
 	}
 	query := url.Values{}

@@ -74,8 +74,9 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	q := ask.CaseQuery{
-		Page: ask.Page{Skip: c.Skip, Limit: c.Limit}, Text: c.Search, Status: ask.CaseStatus(c.Status), Site: federation.SiteID(c.Site),
-		Owner: federation.SiteID(c.Owner), Severity: federation.ParseSeverity(c.Severity), Alert: c.Alert,
+		Page: ask.Page{Skip: c.Skip, Limit: c.Limit}, Text: c.Search, Status: ask.CaseStatus(c.Status),
+		Site: federation.SiteID(c.Site), Owner: federation.SiteID(c.Owner), Severity: federation.ParseSeverity(c.Severity),
+		Alert: c.Alert,
 	}
 	if err := q.Validate(); err != nil {
 		return err
@@ -183,7 +184,8 @@ func (c *showCmd) Run(ctx context.Context, env *program.Env) error {
 	return caseSheet(env.Out, d)
 }
 
-// addStoredAlerts fills in missing copies of alerts from the alerts that the site has stored. It stops at the first error.
+// addStoredAlerts fills in missing copies of alerts from the alerts that the site has stored. It stops at the first
+// error.
 func addStoredAlerts(ctx context.Context, client *apiclient.Client, alerts []federation.CaseAlert) {
 	for i, a := range alerts {
 		if a.Copy != nil {
@@ -283,7 +285,8 @@ Examples:
 // Run opens a case.
 func (c *openCmd) Run(ctx context.Context, env *program.Env) error {
 	n := ask.NewCase{
-		Title: c.Title, Severity: federation.ParseSeverity(c.Severity), TLP: federation.ParseTLP(c.TLP), Follows: c.Follows, Alerts: c.Alerts,
+		Title: c.Title, Severity: federation.ParseSeverity(c.Severity), TLP: federation.ParseTLP(c.TLP),
+		Follows: c.Follows, Alerts: c.Alerts,
 	}
 	for _, site := range c.Invite {
 		n.Sites = append(n.Sites, federation.SiteID(site))

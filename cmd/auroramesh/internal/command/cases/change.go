@@ -24,7 +24,8 @@ type caseFlags struct {
 	ID string `arg:"" name:"id" help:"ID of the case."`
 }
 
-// change adds an entry to the case. It prints the text that done returns for the changed case or, with --json, the case.
+// change adds an entry to the case. It prints the text that done returns for the changed case or, with --json, the
+// case.
 func (c caseFlags) change(ctx context.Context, env *program.Env, n ask.CaseInput,
 	done func(federation.Case) string) error {
 	if err := n.Validate(); err != nil {
@@ -98,7 +99,8 @@ func (c *addAlertCmd) Run(ctx context.Context, env *program.Env) error {
 	}
 	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryCaseAlert, Alerts: c.Alerts},
 		func(changed federation.Case) string {
-			return fmt.Sprintf("The case %q has %s. Sites that see it: %s.", changed.Title, count(len(changed.Alerts), "alert", "alerts"), joinSites(changed.Sites))
+			return fmt.Sprintf("The case %q has %s. Sites that see it: %s.", changed.Title,
+				count(len(changed.Alerts), "alert", "alerts"), joinSites(changed.Sites))
 		})
 }
 

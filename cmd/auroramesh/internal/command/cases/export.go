@@ -42,7 +42,8 @@ func (c *exportCmd) Run(ctx context.Context, env *program.Env) error {
 	extension := strings.ToLower(filepath.Ext(c.Path))
 	if extension == ".json" {
 		var wrong fault.Fields
-		wrong.Add("path", c.Path, "a folder, or a name that ends in .zip; \"auroramesh cases show ID --json\" writes a case without its files")
+		wrong.Add("path", c.Path,
+			"a folder, or a name that ends in .zip; \"auroramesh cases show ID --json\" writes a case without its files")
 		return wrong.Err("the arguments are not valid")
 	}
 	client, err := c.Client(env)
@@ -88,8 +89,8 @@ func (c *exportCmd) Run(ctx context.Context, env *program.Env) error {
 	return err
 }
 
-// saveCase passes the document and the evidence files of a case to put, with their paths in the export. It returns the names
-// of the files, and of those that no site returns.
+// saveCase passes the document and the evidence files of a case to put, with their paths in the export. It returns the
+// names of the files, and of those that no site returns.
 func saveCase(ctx context.Context, client *apiclient.Client, d ask.CaseDocument, errs io.Writer,
 	put func(path string, data []byte) error) (saved, missing []string, err error) {
 	var document bytes.Buffer

@@ -29,7 +29,8 @@ Example:
 func (c *inviteCmd) Run(ctx context.Context, env *program.Env) error {
 	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryInvited, Site: federation.SiteID(c.Site)},
 		func(changed federation.Case) string {
-			return fmt.Sprintf("Invited %s to the case %q. Sites that see it: %s.", c.Site, changed.Title, joinSites(changed.Sites))
+			return fmt.Sprintf("Invited %s to the case %q. Sites that see it: %s.", c.Site, changed.Title,
+				joinSites(changed.Sites))
 		})
 }
 
@@ -79,11 +80,13 @@ func (c *offerCmd) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	offer := &federation.OfferBody{
-		To: federation.SiteID(c.Site), Assessment: c.Assessment, LastAction: c.LastAction, NextStep: c.NextStep, Blockers: c.Blockers,
+		To: federation.SiteID(c.Site), Assessment: c.Assessment, LastAction: c.LastAction, NextStep: c.NextStep,
+		Blockers: c.Blockers,
 	}
 	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryOffered, Offer: offer},
 		func(changed federation.Case) string {
-			return fmt.Sprintf("Offered the case %q to %s. Until %s accepts it, %s owns it.", changed.Title, c.Site, c.Site, changed.Owner)
+			return fmt.Sprintf("Offered the case %q to %s. Until %s accepts it, %s owns it.", changed.Title, c.Site,
+				c.Site, changed.Owner)
 		})
 }
 
@@ -143,7 +146,8 @@ func (c *withdrawCmd) Run(ctx context.Context, env *program.Env) error {
 		func(changed federation.Case) string {
 			text := fmt.Sprintf("Withdrew the offer of the case %q.", changed.Title)
 			if o := changed.Offer; o != nil && o.State == federation.OfferOpen {
-				text += fmt.Sprintf(" You can offer it again when %s has confirmed this. If %s had accepted it before, %s owns it.", o.To, o.To, o.To)
+				text += fmt.Sprintf(" You can offer it again when %s has confirmed this. If %s had accepted it before, %s owns it.",
+					o.To, o.To, o.To)
 			}
 			return text
 		})

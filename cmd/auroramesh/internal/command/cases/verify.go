@@ -68,8 +68,8 @@ func (c *verifyCmd) Run(ctx context.Context, env *program.Env) error {
 	return verdict(report, export.Files != nil)
 }
 
-// keys returns the known keys of the sites: those in the file, or those that the selected site knows. Without a file and a
-// selected site, there are none.
+// keys returns the known keys of the sites: those in the file, or those that the selected site knows. Without a file
+// and a selected site, there are none.
 func (c *verifyCmd) keys(ctx context.Context, env *program.Env) (casefile.Keys, error) {
 	var all ask.TrustOverview
 	switch {
@@ -152,8 +152,8 @@ func unknownSites(r casefile.Report) (sites []federation.SiteID) {
 	return sites
 }
 
-// verdict returns a Conflict error if somebody has changed the export, and an Unavailable error if something is missing for
-// a complete check.
+// verdict returns a Conflict error if somebody has changed the export, and an Unavailable error if something is missing
+// for a complete check.
 func verdict(r casefile.Report, hasFiles bool) error {
 	if len(r.Faults) > 0 {
 		places := make([]string, 0, len(r.Faults))

@@ -215,7 +215,8 @@ func (c *ReplaceCommand) Run(ctx context.Context, env *program.Env) error {
 	case patch == (federation.GatePatch{}):
 		return c.show(ctx, env)
 	case empty:
-		return fault.New(fault.Invalid, "the fields of the gate are empty: use --reset to give the peer the default gate again")
+		return fault.New(fault.Invalid,
+			"the fields of the gate are empty: use --reset to give the peer the default gate again")
 	}
 	return c.changeGate(ctx, env, gateChange{
 		next:    func(federation.GateSetting) federation.GateSetting { return gate },

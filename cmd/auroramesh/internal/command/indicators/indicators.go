@@ -59,7 +59,8 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	q := federation.IndicatorQuery{
-		Page: ask.Page{Skip: c.Skip, Limit: c.Limit}, Text: c.Search, State: federation.IndicatorState(c.State), Site: federation.SiteID(c.Site), List: c.Name,
+		Page: ask.Page{Skip: c.Skip, Limit: c.Limit}, Text: c.Search, State: federation.IndicatorState(c.State),
+		Site: federation.SiteID(c.Site), List: c.Name,
 	}
 	if err := q.Validate(); err != nil {
 		return err
@@ -203,7 +204,8 @@ func (c *withdrawCmd) Run(ctx context.Context, env *program.Env) error {
 	case err != nil:
 		return err
 	case result.Withdrawn == 0:
-		return fault.New(fault.NotFound, "%s is no active indicator of this site; only the site that added an indicator can withdraw it",
+		return fault.New(fault.NotFound,
+			"%s is no active indicator of this site; only the site that added an indicator can withdraw it",
 			strings.Join(result.Missing, ", "))
 	case c.JSON:
 		return output.WriteJSON(env.Out, result)

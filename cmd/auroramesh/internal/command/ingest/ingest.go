@@ -389,8 +389,8 @@ func (in *ingestion) count(path string, t ingested) error {
 	return nil
 }
 
-// reject adds a rejected record to the summary. With --follow it also prints the first ones, because the summary comes only
-// at the end.
+// reject adds a rejected record to the summary. With --follow it also prints the first ones, because the summary comes
+// only at the end.
 func (in *ingestion) reject(path string, line int, reason error) {
 	in.summary.reject(path, line, reason)
 	if in.follow && in.summary.Refused <= maxRejections {

@@ -19,7 +19,8 @@ import (
 )
 
 // fetchFiles writes those sensor files of a policy that are missing in dir or have other content there.
-func fetchFiles(ctx context.Context, client *apiclient.Client, dir *os.Root, p ask.PolicyInForce) (fetchedFiles, error) {
+func fetchFiles(ctx context.Context, client *apiclient.Client, dir *os.Root,
+	p ask.PolicyInForce) (fetchedFiles, error) {
 	fetched := fetchedFiles{Number: p.Number, Written: []string{}, Unchanged: []string{}}
 	for _, f := range p.Files {
 		if !slices.Contains(p.Rules.SensorFiles, f.Path) {
@@ -49,7 +50,8 @@ func sumOf(dir *os.Root, name string) (string, error) {
 	return hex.EncodeToString(sum.Sum(nil)), err
 }
 
-// fetchFile downloads a file to a temporary name, checks its SHA-256 and renames it, so that a sensor never reads a part.
+// fetchFile downloads a file to a temporary name, checks its SHA-256 and renames it, so that a sensor never reads a
+// part.
 func fetchFile(ctx context.Context, client *apiclient.Client, dir *os.Root, f federation.PolicyFile) error {
 	content, err := client.OpenPolicyFile(ctx, f)
 	if err != nil {

@@ -96,7 +96,8 @@ func writeReport(w io.Writer, r federation.ShiftReport) error {
 		if m.Seconds == nil {
 			return "no alerts"
 		}
-		return fmt.Sprintf("%s (median of %d alerts)", time.Duration(*m.Seconds*float64(time.Second)).Round(time.Second), m.Alerts)
+		return fmt.Sprintf("%s (median of %d alerts)", time.Duration(*m.Seconds*float64(time.Second)).
+			Round(time.Second), m.Alerts)
 	}
 	var b output.Sheet
 	b.Field("Site", string(r.SiteID))

@@ -67,7 +67,8 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 		// The functions keep trying, and /health reports the same error.
 		log.Warn("process started, but not ready yet", "error", err)
 	} else {
-		log.Info("functions ready", "site", s.SiteID, "functions", cmp.Or(strings.Join(c.Functions, " "), "all"), "api", running.Addr(),
+		log.Info("functions ready", "site", s.SiteID, "functions", cmp.Or(strings.Join(c.Functions, " "), "all"),
+			"api", running.Addr(),
 			"version", env.Version)
 	}
 	if err := systemd.Ready(); err != nil {

@@ -88,7 +88,8 @@ func incomplete(r ask.SearchResult) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	return fault.New(fault.Unavailable, "%d of %d sites did not answer completely: %s", len(missing), len(r.Items), strings.Join(missing, ", "))
+	return fault.New(fault.Unavailable, "%d of %d sites did not answer completely: %s", len(missing), len(r.Items),
+		strings.Join(missing, ", "))
 }
 
 // searchTable writes one row per site.
