@@ -72,6 +72,7 @@ func TestConsolePagesWorkInBrowser(t *testing.T) {
 		{"keys act on the alert at the cursor", s.keysActOnCursor},
 		{"a change has a reason and can be undone", s.changesCanBeUndone},
 		{"a closed alert can be reopened", s.closedAlertCanBeReopened},
+		{"updates keep the forms of an alert", s.formsSurviveUpdates},
 		{"a reloaded list goes on after the cursor", s.reloadedListGoesOn},
 		{"new alerts do not change the row under the pointer", s.rowStaysUnderPointer},
 		{"search finds every field", s.searchFindsEveryField},

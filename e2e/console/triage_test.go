@@ -149,3 +149,34 @@ func (s *sites) largestCampaignIsFirst(t *testing.T) {
 	p.Await("the campaign with the most sites is first", `/sites: 203\.0\.113\.200 at 4 sites/.test(document.querySelector('#campaign-line').textContent) &&
 		document.querySelector('#campaigns li .site').textContent === 'far-0'`)
 }
+
+// formsSurviveUpdates checks that an update of the page keeps what a person is typing, but shows a colleague's status.
+func (s *sites) formsSurviveUpdates(t *testing.T) {
+	a := raise(t, s.a, "Changed while somebody types", federation.Medium)
+	p := s.browser.Open(t, s.Sites[0].API+"/alerts/"+a.ID, laptop)
+	colleagueSets := func(status federation.AlertStatus) {
+		t.Helper()
+		if _, err := s.a.Update(t.Context(), a.ID, federation.AlertPatch{Status: status}); err != nil {
+			t.Fatal(err)
+		}
+		p.Await("the page shows the change", `document.querySelector('#alert').dataset.status === '`+string(status)+`'`)
+	}
+	p.Await("the page is live", isLive)
+	p.Keys("c")
+	p.Keys("same")
+	colleagueSets(federation.Investigating)
+	const typed = `document.querySelector('.closing[open] input:focus')?.value ?? 'no open field'`
+	if got := browsertest.Eval[string](p, typed); got != "same" {
+		t.Errorf("the reason after an update is %q", got)
+	}
+
+	const choice = `document.querySelector('form.set [name=status]')`
+	browsertest.Eval[bool](p, choice+`.value = 'triaged', `+choice+`.dispatchEvent(new Event('change', {bubbles: true}))`)
+	p.Await("the choice is saved", `document.querySelector('#alert').dataset.status === 'triaged'`)
+	for _, status := range []federation.AlertStatus{federation.New, federation.Triaged} {
+		colleagueSets(status)
+		if got := browsertest.Eval[string](p, choice+`.value`); got != string(status) {
+			t.Errorf("the form shows the status %s, want %s", got, status)
+		}
+	}
+}

@@ -3,6 +3,9 @@
 
 const local = new Set(['open', 'hidden']); // attributes that updates do not change on elements with data-own
 
+// The property id is no use here: for a form with a field named "id", it returns that field.
+const idOf = (node) => node.getAttribute?.('id');
+
 export function morph(from, to) {
   if (from.nodeType !== to.nodeType || from.nodeName !== to.nodeName) {
     from.replaceWith(to);
@@ -19,22 +22,24 @@ export function morph(from, to) {
   for (const { name } of [...from.attributes]) {
     if (!to.hasAttribute(name) && !(local.has(name) && from.hasAttribute('data-own'))) from.removeAttribute(name);
   }
+  const choice = from.matches('[data-change] select') ? to.value : null;
   children(from, to);
+  if (choice !== null && from.value !== choice) from.value = choice; // it shows the stored value, not the last choice
 }
 
 function children(from, to) {
   const known = new Map();
-  for (const c of from.children) if (c.id) known.set(c.id, c);
+  for (const c of from.children) if (idOf(c)) known.set(idOf(c), c);
   const wanted = new Set();
-  for (const c of to.children) if (c.id) wanted.add(c.id);
+  for (const c of to.children) if (idOf(c)) wanted.add(idOf(c));
   let at = from.firstChild;
   for (const next of [...to.childNodes]) {
-    while (at && at.id && !wanted.has(at.id)) { // remove deleted elements first, so that the others stay in place
+    while (at && idOf(at) && !wanted.has(idOf(at))) { // remove deleted elements first, so that the others stay in place
       const gone = at;
       at = at.nextSibling;
       gone.remove();
     }
-    const same = next.id ? known.get(next.id) : at && !at.id && at.nodeName === next.nodeName ? at : null;
+    const same = idOf(next) ? known.get(idOf(next)) : at && !idOf(at) && at.nodeName === next.nodeName ? at : null;
     if (!same) {
       from.insertBefore(next, at);
     } else if (same === at) {
