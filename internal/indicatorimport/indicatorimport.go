@@ -8,6 +8,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -50,6 +51,11 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 	items, index, err := distinct(n.Items)
 	if err != nil {
 		return Plan{}, err
+	}
+	if n.Skip > len(items) {
+		var wrong fault.Fields
+		wrong.Add("skip", strconv.Itoa(n.Skip), "0, or the value of next in the previous response for the same list")
+		return Plan{}, wrong.Err("the import is not valid")
 	}
 	for i := range items {
 		items[i].TLP = cmp.Or(items[i].TLP, n.TLP.OrDefault())

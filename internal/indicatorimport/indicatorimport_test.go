@@ -99,6 +99,14 @@ func TestPausedImportContinuesBehindValuesOfAnotherList(t *testing.T) {
 	}
 }
 
+func TestImportThatSkipsMoreThanItsValuesChangesNothing(t *testing.T) {
+	s := siteWith(t, addresses(0, 2))
+	_, err := s.importBatch(t, ask.IndicatorImport{Items: addresses(2, 3), Skip: 2}, noon)
+	if !fault.Is(err, fault.Invalid) || len(s.active) != 2 {
+		t.Errorf("got %v and %d active indicators", err, len(s.active))
+	}
+}
+
 func TestImportExtendsIndicatorAfterHalfOfItsTime(t *testing.T) {
 	for hours, want := range map[time.Duration]int{4: 0, 6: 1} {
 		n := ask.IndicatorImport{Items: addresses(0, 1)}
@@ -141,6 +149,7 @@ func TestDecodeReadsWholeFileOrNothing(t *testing.T) {
 		{`{"value":"a.example"} {"value":"b.example"}`, "line 1"},
 		{`{"value":"a.example","tpl":"red"}`, "line 1"},
 		{`{"value":"203.0.113"}`, "line 1: value"},
+		{`{"value":"404 Not Found"}`, "a host needs the type asset"},
 		{strings.Repeat(" ", 70_000) + line, "line 1 of the list exceeds"},
 		{strings.Repeat(strings.Repeat(" ", 60_000)+"\n", 2300), "limit of 134217728 bytes"},
 		{strings.Repeat(line, feed.MaxItems+1), "limit of 100000 values"},

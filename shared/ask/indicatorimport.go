@@ -69,7 +69,19 @@ func (n IndicatorImport) Validate() error {
 	default:
 		if err := (NewIndicators{Items: n.Items, List: "-"}).Validate(); err != nil { // the name is checked above
 			wrong = append(wrong, fault.Of(err).Fields...)
+		} else {
+			checkListed(&wrong, n.Items)
 		}
 	}
 	return wrong.Err("the import is not valid")
+}
+
+// checkListed rejects the texts without a type that could only be the name of an asset, as the readers of lists do.
+// Otherwise the lines of an error page would become indicators.
+func checkListed(wrong *fault.Fields, items []IndicatorInput) {
+	for i, item := range items {
+		if _, _, ok := federation.ReadIndicator(item.Type, item.Value); !ok {
+			wrong.Add("items["+itoa(i)+"].value", item.Value, federation.IndicatorForm+"; a host needs the type asset")
+		}
+	}
 }
