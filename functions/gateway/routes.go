@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"net/http"
-	"slices"
 
 	"github.com/auroramesh/auroramesh/shared/access"
 )
@@ -248,16 +247,4 @@ func (r routeRule) errors() []int {
 		return []int{http.StatusUnauthorized, http.StatusTooManyRequests}
 	}
 	return []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests}
-}
-
-// unused returns the patterns in [routeRules] that have no route in m.
-func (m *routes) unused() []string {
-	var unused []string
-	for pattern := range routeRules {
-		if !slices.Contains(m.patterns, pattern) {
-			unused = append(unused, pattern)
-		}
-	}
-	slices.Sort(unused)
-	return unused
 }

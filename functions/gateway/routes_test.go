@@ -52,3 +52,15 @@ func TestRoutesThatChangeDataRequireWriteScopes(t *testing.T) {
 		}
 	}
 }
+
+// unused returns the patterns in [routeRules] that have no route in m.
+func (m *routes) unused() []string {
+	var unused []string
+	for pattern := range routeRules {
+		if !slices.Contains(m.patterns, pattern) {
+			unused = append(unused, pattern)
+		}
+	}
+	slices.Sort(unused)
+	return unused
+}
