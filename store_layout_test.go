@@ -3,9 +3,12 @@ package auroramesh_test
 import (
 	"maps"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // storeParts is the folder with the packages of the store.
@@ -63,21 +66,25 @@ func TestStorePackagesAreNotTooLarge(t *testing.T) {
 	}
 }
 
-// TestStoreCommentLeadsToEveryPart is needed because go doc does not list the methods of embedded types.
-func TestStoreCommentLeadsToEveryPart(t *testing.T) {
+// TestStoreCommentLeadsToEveryMethod is needed because go doc does not list the methods of embedded types.
+func TestStoreCommentLeadsToEveryMethod(t *testing.T) {
 	var comment string
 	for _, f := range files(t) {
 		if f.dir() == "shared/store" {
 			comment += f.syntax.Doc.Text()
 		}
 	}
-	for name := range storeFiles(t) {
-		link := "[" + name + ".Tables]"
-		if name == "sqldb" {
-			link = "[sqldb.Database]"
+	for part := range reflect.TypeFor[store.Store]().Fields() {
+		var methods []string
+		for m := range part.Type.Methods() {
+			methods = append(methods, m.Name)
 		}
-		if !strings.Contains(comment, link) {
-			t.Errorf("the package comment of shared/store lacks the link %s", link)
+		start, end := "["+part.Name+"] is ["+part.Type.String()+"]", ": "+strings.Join(methods, ", ")+"."
+		if !slices.ContainsFunc(strings.Split(comment, "\n\n"), func(paragraph string) bool {
+			paragraph = strings.Join(strings.Fields(paragraph), " ")
+			return strings.HasPrefix(paragraph, start) && strings.HasSuffix(paragraph, end)
+		}) {
+			t.Errorf("the package comment in shared/store/store.go needs this paragraph:\n%s, for …%s", start, end)
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package auroramesh_test
 
 import (
+	"cmp"
+	"fmt"
 	"go/ast"
 	"go/constant"
 	"go/token"
@@ -50,7 +52,7 @@ func TestOnlyOwnerWritesTable(t *testing.T) {
 			written[table] = true
 			switch owner := owners[table]; {
 			case table == "" && p.Name != "sqldb": // its helpers write the rows of their callers
-				t.Errorf("%s: the written table is not evident: use a row type or a constant", p.Fset.Position(at))
+				t.Errorf("%s: the written table is not evident: use a row type, or name it in the SQL", p.Fset.Position(at))
 			case table != "" && owner != p.Name:
 				t.Errorf("%s writes the table %s: call a step of its owner %s", p.Fset.Position(at), table, owner)
 			}
@@ -102,7 +104,9 @@ func tableOf(t types.Type) string {
 }
 
 var (
-	writingSQL   = regexp.MustCompile(`(?i)\b(?:insert into|delete from|truncate)\s+(\w+)|\bupdate\s+(\w+)\s+(?:set|as)\b`)
+	// writingSQL matches the beginning of a statement that writes. Its group is empty if no table follows.
+	writingSQL = regexp.MustCompile(`(?i)(?:^|[(;)]\s*)(?:(?:INSERT(?: OR \w+)?|REPLACE|MERGE) INTO|DELETE FROM|` +
+		`TRUNCATE(?: TABLE)?|UPDATE(?: OR \w+)?)\b\s*"?(\w*)`)
 	writingQuery = regexp.MustCompile(`^\(\*github.com/uptrace/bun\.(Insert|Update|Delete|Merge|TruncateTable)Query\)\.` +
 		`(Model|Table|TableExpr|ModelTableExpr)$`)
 )
@@ -113,8 +117,10 @@ func writesOf(p *packages.Package) map[token.Pos]string {
 	writes := map[token.Pos]string{}
 	for expr, v := range p.TypesInfo.Types {
 		if _, isLiteral := expr.(*ast.BasicLit); isLiteral && v.Value != nil && v.Value.Kind() == constant.String {
-			for i, m := range writingSQL.FindAllStringSubmatch(constant.StringVal(v.Value), -1) {
-				writes[expr.Pos()+token.Pos(i)] = m[1] + m[2]
+			for i, m := range writingSQL.FindAllStringSubmatch(strings.TrimSpace(constant.StringVal(v.Value)), -1) {
+				if m[0] != "UPDATE SKIP" { // FOR UPDATE SKIP LOCKED only locks
+					writes[expr.Pos()+token.Pos(i)] = m[1]
+				}
 			}
 		}
 		call, isCall := expr.(*ast.CallExpr)
@@ -135,6 +141,27 @@ func writesOf(p *packages.Package) map[token.Pos]string {
 		}
 	}
 	return writes
+}
+
+func TestWritingSQLIsRecognised(t *testing.T) {
+	for sql, want := range map[string]string{
+		"UPDATE mutes m SET hidden = 0":                  "[mutes]",
+		`delete from "mutes"`:                            "[mutes]",
+		"INSERT OR REPLACE INTO mutes VALUES (1)":        "[mutes]",
+		"WITH x AS (DELETE FROM links) UPDATE sites SET": "[links sites]",
+		"DELETE FROM ?":                                  "[?]",
+		"DELETE FROM":                                    "[?]",
+		"CONFLICT (peer) DO UPDATE SET at = 1":           "[]",
+		"SELECT 1 FROM mutes FOR UPDATE":                 "[]",
+	} {
+		var tables []string
+		for _, m := range writingSQL.FindAllStringSubmatch(sql, -1) {
+			tables = append(tables, cmp.Or(m[1], "?"))
+		}
+		if got := fmt.Sprint(tables); got != want {
+			t.Errorf("%s writes %s, want %s", sql, got, want)
+		}
+	}
 }
 
 // migratedTables returns the tables that exist after all migrations.
@@ -183,6 +210,25 @@ func TestFunctionsHoldOnlyPartsOfStoreThatTheyUse(t *testing.T) {
 				t.Errorf("%s holds the whole store: hold the parts that the function uses, such as store.MeshTables", at)
 			case isPart && strings.HasPrefix(part, module+storeParts) && !used[part]:
 				t.Errorf("%s holds %s, but the function calls none of its methods", at, field.Type())
+			}
+		}
+	}
+}
+
+// TestTypesOfStoreMethodsHaveAliases checks that other programs can name the parameters and results of each method.
+func TestTypesOfStoreMethodsHaveAliases(t *testing.T) {
+	scope := typed(t, "./shared/store")[0].Types.Scope()
+	hasAlias := map[string]bool{}
+	for _, name := range scope.Names() {
+		if alias, ok := scope.Lookup(name).(*types.TypeName); ok {
+			hasAlias[types.Unalias(alias.Type()).String()] = true
+		}
+	}
+	internal := regexp.MustCompile(regexp.QuoteMeta(module+storeParts) + `/\w+\.\w+`)
+	for m := range types.NewMethodSet(types.NewPointer(scope.Lookup("Store").Type())).Methods() {
+		for _, name := range internal.FindAllString(m.Type().String(), -1) {
+			if m.Obj().Exported() && !hasAlias[name] {
+				t.Errorf("the method %s uses %s, which has no alias in shared/store/values.go", m.Obj().Name(), name)
 			}
 		}
 	}

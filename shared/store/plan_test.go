@@ -669,7 +669,8 @@ func everyCallUsesIndexes(t *testing.T, f dbtest.Fixture) {
 	}
 	listed := append(slices.Collect(maps.Keys(all)), small...)
 	slices.Sort(listed)
-	dbtest.Equal(t, "methods in this test", listed, methods)
+	dbtest.Equal(t, "each method needs a call in calls or moreCalls, or its name in small if it reads no big table",
+		listed, methods)
 
 	sent := new(statements)
 	w := watched(t, f, s, sent)

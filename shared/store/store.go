@@ -14,30 +14,69 @@
 //
 // # Parts
 //
-// A [Store] has all methods of the following parts. Code that needs only some parts should hold only these. Each line
-// ends with the type that documents the methods of the part:
+// A [Store] has all methods of the parts below. Code that needs only some parts should hold only these. To read the
+// documentation of a method or the fields of a type, name its internal package:
 //
-//   - [Database]: migrations, readiness and closing; [sqldb.Database]
-//   - [AccessTables]: API keys, sessions and the audit log; [accessdb.Tables]
-//   - [OutboxTables]: messages to publish, and where alerts were published; [outboxdb.Tables]
-//   - [MeshTables]: sites, links, pinned keys and routes; [meshdb.Tables]
-//   - [AlertTables]: single alerts with their records and assets; [alertdb.Tables]
-//   - [ListTables]: lists, searches and counts of alerts; [listdb.Tables]
-//   - [LogTables]: timelines, evidence files and positions in the site log; [logdb.Tables]
-//   - [DeliveryTables]: rejections, reconciliations, stalled deliveries and drills; [deliverydb.Tables]
-//   - [NotifyTables]: notifications and their targets; [notifydb.Tables]
-//   - [CaseTables]: cases; [casedb.Tables]
-//   - [IndicatorTables]: indicators and sightings; [indicatordb.Tables]
-//   - [MuteTables]: mute rules; [mutedb.Tables]
-//   - [PolicyTables]: the policy in force and the gates of the peers; [policydb.Tables]
-//   - [IntakeTables]: raising, changing, receiving and recovering alerts; [intake.Tables]
-//   - [LogSyncTables]: the exchange of the site log with peers; [logsync.Tables]
-//   - [UpkeepTables]: deleting sites and old alerts; the shift report; [upkeep.Tables]
-//
-// Pass that type to go doc. The first command lists the methods of a part, and the second describes one:
-//
-//	go doc meshdb.Tables
 //	go doc meshdb.Tables.Sites
+//	go doc outboxdb.Outgoing
+//
+// [Database] is [sqldb.Database], for migrations, readiness and closing: Close, Migrate, Migrations, Ready, Stats,
+// SupportsConcurrentWrites.
+//
+// [AccessTables] is [accessdb.Tables], for API keys, sessions and the audit log: AppendAudit, Audit, AuditHead,
+// CloseSession, CreateKey, DeleteSessions, IssuerSession, Key, Keys, OpenIssuerSession, OpenSession, RevokeKey,
+// Session, UseKey, VerifyAudit.
+//
+// [OutboxTables] is [outboxdb.Tables], for messages to publish, and where alerts were published: DeleteForwardRecords,
+// OldestQueuedAlert, Outbox, OutboxDepth, OwnSharing, Places, Published, Sharing, Sharings.
+//
+// [MeshTables] is [meshdb.Tables], for sites, links, pinned keys and routes: DeleteHistory, DowngradeSilent, FindLink,
+// FinishDirect, KeysOf, LastSentViews, LinkHistory, LinkMinutes, Links, LinksTo, OwnSite, Peers, PinFirstSeen, PinKey,
+// RecordEchoes, RecordGossips, RecordKeyRejection, RecordOwnHeartbeat, RecordViolations, Routes, SaveSentViews,
+// SetAgents, SetForwarding, Sites, StartRelaying, StopRelaying, TrustedKey, TrustedKeys, TrustedKeysOf, UnpinKey,
+// Violations.
+//
+// [AlertTables] is [alertdb.Tables], for single alerts with their records and assets: Alert, AlertAssets,
+// AlertByOrigin, AlertsByOrigin, AlertsOf, CountAlertsOf, DeleteFindings, FindStored, LocalVersions, Occurrences.
+//
+// [ListTables] is [listdb.Tables], for lists, searches and counts of alerts: BriefAlerts, Campaigns, CountWork,
+// ExportAlerts, FindAlerts, ListAlerts, OnlyInRestrictedAlerts, OpenAlerts, PageAlerts, PageWork.
+//
+// [LogTables] is [logdb.Tables], for timelines, evidence files and positions in the site log: AnnounceLog, AppendEntry,
+// ClaimLog, DeleteIncompleteFile, DeleteUnusedFiles, EntriesAbout, FileChunk, FileSize, FinishFile, GatesSeen,
+// LogPosition, LogReaders, OwnersOf, PeersWithLog, RecordLogPositions, StoreFilePart.
+//
+// [DeliveryTables] is [deliverydb.Tables], for rejections, reconciliations, stalled deliveries and drills:
+// BacklogDrops, CountPeerRejections, CountReceived, CountRejectedByPeers, CountShareable, CountSharedBetween,
+// CountUnacknowledged, DeletePeerRejections, DeleteRejectedAlerts, DeliveryWatches, Drills, EachReceived, EachShared,
+// ForgetResends, NewestShared, PeerRejections, ReceivedVersions, Reconciliations, RecordDeliveryRepair, RecordDrop,
+// RecordPeerRejections, RecordReconciliation, RejectedAlerts, RejectingPeers, Resend, SaveDeliveryWatches, SaveDrill,
+// SaveRejectedAlerts.
+//
+// [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, DeleteNotifications,
+// FinishMessage, LastRecordOf, NextNotifications, NotificationTargets.
+//
+// [CaseTables] is [casedb.Tables], for cases: Case, CaseEntries, Cases, DeleteClosedCases, WriteCase.
+//
+// [IndicatorTables] is [indicatordb.Tables], for indicators and sightings: ActiveIndicators, AddIndicators,
+// CompareNewAlerts, DeleteEndedIndicators, DueIndicators, Indicators, SearchIndicatorsAgain, StoreSightings,
+// WithdrawIndicators.
+//
+// [MuteTables] is [mutedb.Tables], for mute rules: AddMuteRule, ApplyMuteRules, DeleteMuteRule, MuteRules,
+// PreviewMuteRule.
+//
+// [PolicyTables] is [policydb.Tables], for the policy in force and the gates of the peers: ApplyPolicy, DeleteGate,
+// DeletePolicy, EndPolicy, FollowPolicy, Gates, HighestPolicy, Inbound, NewestPolicy, PeerGates, Policy, PublishPolicy,
+// Publisher, SetGate, SetPolicyProblem, TryPolicy, UpdateGate.
+//
+// [IntakeTables] is [intake.Tables], for raising, changing, receiving and recovering alerts: RaiseAlert, RaiseAlerts,
+// ReceiveAlerts, RecoverAlerts, ShareDueAlerts, UpdateAlert.
+//
+// [LogSyncTables] is [logsync.Tables], for the exchange of the site log with peers: DeleteStrayEntries, EntriesFor,
+// FileHolders, MayShareFile, OfferEntries, StoreEntries.
+//
+// [UpkeepTables] is [upkeep.Tables], for deleting sites and old alerts, and for the shift report: DeleteClosedAlerts,
+// DeleteMutedAlerts, ForgetSite, ShiftReport.
 package store
 
 import (

@@ -53,7 +53,7 @@ func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {
 	want := migrationNames
 	before := dbtest.Must(s.Migrations(t.Context()))(t)
 	if len(before) != len(want) || before[0].AppliedAt != nil {
-		t.Errorf("a new database has the migrations %v", before)
+		t.Fatalf("a new database has the migrations %v, but migrationNames lists %v", before, want)
 	}
 	dbtest.Equal(t, "first time", dbtest.Must(s.Migrate(t.Context()))(t), want)
 	dbtest.Equal(t, "second time", dbtest.Must(s.Migrate(t.Context()))(t), []string(nil))
