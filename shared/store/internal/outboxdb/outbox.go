@@ -115,8 +115,6 @@ func (p proof) AppendQuery(gen schema.QueryGen, b []byte) ([]byte, error) {
 }
 
 // Text implements [sqldb.texter].
-//
-//nolint:unparam // other values have other types, and may be NULL
 func (p proof) Text() (sql, text string, null bool, err error) {
 	if p.Proof == nil {
 		return "text", "", false, nil

@@ -45,7 +45,7 @@ func (t Timestamp) AppendQuery(gen schema.QueryGen, b []byte) ([]byte, error) {
 }
 
 // Text implements [texter].
-func (t Timestamp) Text() (sql, text string, null bool, err error) { //nolint:unparam // other types return errors
+func (t Timestamp) Text() (sql, text string, null bool, err error) {
 	return "timestamptz", t.UTC().Format("2006-01-02 15:04:05.999999-07"), t.IsZero(), nil
 }
 
