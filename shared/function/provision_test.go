@@ -141,9 +141,12 @@ func TestTriggersRecoverAfterTheServerLostItsStorage(t *testing.T) {
 
 	natstest.RestartEmpty(t, s, site)
 	natstest.Eventually(t, "the streams are back", func() bool {
+		// A request is lost if the client has not noticed the restart yet. It must not use up the whole time.
+		attempt, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
 		for _, name := range []string{subject.AlertStream(site), subject.EventStream(site), subject.DeadLetterStream(site),
 			subject.TickStream(site)} {
-			if _, err := b.JetStream().Stream(ctx(t), name); err != nil {
+			if _, err := b.JetStream().Stream(attempt, name); err != nil {
 				return false
 			}
 		}

@@ -114,7 +114,7 @@ func (p proof) AppendQuery(gen schema.QueryGen, b []byte) ([]byte, error) {
 	return gen.Dialect().AppendString(b, text), err
 }
 
-// Text implements [sqldb.texter].
+// Text returns the column type and the value for the functions of sqldb that write many rows.
 func (p proof) Text() (sql, text string, null bool, err error) {
 	if p.Proof == nil {
 		return "text", "", false, nil
