@@ -116,6 +116,8 @@ func TestTypedTextNeverRunsAsShortcuts(t *testing.T) {
 		p.Await("the page of the alert is live", isLive)
 		p.Keys("n")
 		sendNote(t, p, second, "also unsent")
+		// Without the confirmation of the site, the text would be a draft again.
+		p.Await("the site has confirmed the note", `!`+outcome+`.startsWith('Saving')`)
 		p.Do(chromedp.Reload())
 		p.Await("a sent note is no draft", isLive+` && document.querySelector('[data-note] textarea').value === ''`)
 	})

@@ -1,4 +1,5 @@
 // Keeps the unsent note of each alert until the tab is closed.
+// Note forms have autocomplete="off", so that a reload does not bring back a note that was sent a moment ago.
 
 const read = (id) => sessionStorage.getItem(`aurora-draft-${id}`) ?? '';
 
