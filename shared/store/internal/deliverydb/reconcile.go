@@ -200,6 +200,9 @@ func (r reconciliationRow) reconciliation() federation.Reconciliation {
 // RecordReconciliation stores the result of a reconciliation with a peer. It replaces the previous result even if that
 // has a later time, because the clock may have been ahead. If both results have missing alerts, MissingSince keeps its
 // value.
+//
+// Two reconciliations can run at the same time. So the previous result stays if it has missing alerts, begins earlier
+// and was stored after the end of the new period. The new result cannot tell whether these alerts have arrived.
 func (s Tables) RecordReconciliation(ctx context.Context, peer federation.SiteID, d federation.Direction,
 	r federation.Reconciliation) error {
 	row := reconciliationRow{
@@ -217,6 +220,7 @@ func (s Tables) RecordReconciliation(ctx context.Context, peer federation.SiteID
 		q = q.Set("? = EXCLUDED.?", bun.Ident(column), bun.Ident(column))
 	}
 	q = q.Set("missing_since = CASE WHEN EXCLUDED.missing_since IS NOT NULL THEN coalesce(rc.missing_since, EXCLUDED.missing_since) END")
+	q = q.Where("rc.lost + rc.pending = 0 OR rc.window_from >= EXCLUDED.window_from OR rc.at <= EXCLUDED.window_until")
 	_, err := q.Exec(ctx)
 	return sqldb.Failed("recording a reconciliation", err)
 }

@@ -19,6 +19,7 @@ func TestReconcileOnEveryDatabase(t *testing.T) {
 		resendsBecomeLessFrequent,
 		concurrentResendsSendEachAlertOnce,
 		lastReconciliationIsStored,
+		concurrentShortReconciliationKeepsMissingAlerts,
 	)
 }
 
@@ -302,4 +303,24 @@ func lastReconciliationIsStored(t *testing.T, f dbtest.Fixture) {
 				i+2, since, c.since)
 		}
 	}
+}
+
+func concurrentShortReconciliationKeepsMissingAlerts(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	// record stores a reconciliation of the given length and returns the number of pending alerts in the stored result.
+	record := func(at, length time.Duration, pending int) int {
+		t.Helper()
+		r := federation.Reconciliation{
+			At: dbtest.After(at), From: dbtest.After(at - length), Until: dbtest.After(at - 10*time.Second), Pending: pending,
+		}
+		if err := s.RecordReconciliation(t.Context(), "site-b", federation.Inbound, r); err != nil {
+			t.Fatal(err)
+		}
+		all := dbtest.Must(s.Reconciliations(t.Context()))(t)
+		return all[store.PeerDirection{Peer: "site-b", Direction: federation.Inbound}].Pending
+	}
+	record(0, dbtest.Day, 1)
+	dbtest.Equal(t, "after a short one at the same time", record(time.Second, time.Hour, 0), 1)
+	dbtest.Equal(t, "after one of the same period", record(2*time.Second, dbtest.Day+2*time.Second, 2), 2)
+	dbtest.Equal(t, "after a later short one", record(time.Minute, time.Hour, 0), 0)
 }
