@@ -162,8 +162,16 @@ func TestPullRequestsManyMessagesOnlyWhileManyArrive(t *testing.T) {
 	if p.pulls.wide() {
 		t.Error("an idle pull requested many messages")
 	}
+	// Requests grow only if messages are waiting. Without the pause, the reader could keep up with the publisher.
+	js := p.peer.JetStream()
+	if _, err := js.PauseConsumer(ctx(t), source.Stream, source.Consumer, time.Now().Add(time.Hour)); err != nil {
+		t.Fatal(err)
+	}
 	for n := range 1000 {
 		p.publish(`{"n":` + strconv.Itoa(n+1) + `}`)
+	}
+	if _, err := js.ResumeConsumer(ctx(t), source.Stream, source.Consumer); err != nil {
+		t.Fatal(err)
 	}
 	p.receives(t, 1000)
 	natstest.Eventually(t, "many messages are requested", p.pulls.wide)
