@@ -228,7 +228,7 @@ func watched(t *testing.T, f dbtest.Fixture, s *store.Store, sent *statements) *
 	return w
 }
 
-// moreCalls contains further calls like those of [calls]. Other test files add to it.
+// moreCalls contains further calls like those of [calls]. plancalls_test.go adds them.
 var moreCalls = map[string][]func(context.Context, *store.Store) error{}
 
 // calls returns calls of every method of the store that runs for requests or periodically, by name. The test fails if a

@@ -39,7 +39,7 @@ func (f Flags) Local() error {
 	all := program.Environ()
 	s, err := settings.Load(all)
 	if err != nil || all["DATABASE_URL"] != "" || all["DATABASE_URL"+settings.FileSuffix] != "" {
-		return nil // With reports what is wrong
+		return nil // the function With reports invalid settings
 	}
 	return store.CheckExists(s.DatabaseURL)
 }

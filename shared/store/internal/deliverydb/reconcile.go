@@ -201,8 +201,8 @@ func (r reconciliationRow) reconciliation() federation.Reconciliation {
 // has a later time, because the clock may have been ahead. If both results have missing alerts, MissingSince keeps its
 // value.
 //
-// Two reconciliations can run at the same time. So the previous result stays if it has missing alerts, begins earlier
-// and was stored after the end of the new period. The new result cannot tell whether these alerts have arrived.
+// The exception is a shorter reconciliation that ran at the same time, because it has not checked the older alerts. So
+// a result with missing alerts stays if it begins before the new period and was stored after the end of that period.
 func (s Tables) RecordReconciliation(ctx context.Context, peer federation.SiteID, d federation.Direction,
 	r federation.Reconciliation) error {
 	row := reconciliationRow{

@@ -125,5 +125,5 @@ func claimResends(ctx context.Context, tx bun.Tx, peer federation.SiteID, ready 
 // ForgetResends deletes the information about alerts that were last resent before the given time.
 func (s Tables) ForgetResends(ctx context.Context, before time.Time) error {
 	_, err := s.db.Writer.NewDelete().Model((*ResendRow)(nil)).Where("at < ?", sqldb.Stamp(before)).Exec(ctx)
-	return sqldb.Failed("forgetting what was sent again", err)
+	return sqldb.Failed("deleting old resends", err)
 }

@@ -23,7 +23,7 @@ type Head struct {
 
 // WithHead locks the head of the site log, calls f and saves the head if f has changed it. All transactions that
 // give entries a position hold this lock until they commit, so that entries become visible in the order of their
-// positions. The function f must pass its head on, and must not call WithHead again.
+// positions. Steps within f must use the head that f gets, and must not call WithHead again.
 func WithHead(ctx context.Context, tx bun.IDB, f func(*Head) error) error {
 	head, err := lockHead(ctx, tx)
 	if err != nil {
