@@ -278,6 +278,12 @@ func (l *resultList) add(rec sensor.Record) {
 		result.Outcome, result.Reason = federation.Skipped, l.reason(rec.Skipped)
 	case len(rec.Alert.IOCs.Unreadable) > 0:
 		result.Warnings = iocWarnings(rec.Alert.IOCs.Unreadable)
+		if rec.Unresolved != "" {
+			result.Warnings = append(result.Warnings, fault.Field{
+				Name: "marking", Value: rec.Unresolved,
+				Allowed: "a label of TLP; an unknown marking counts as amber+strict, so the alert stays at this site",
+			})
+		}
 		for _, w := range result.Warnings {
 			l.details += len(w.String())
 		}

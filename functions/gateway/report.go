@@ -59,6 +59,7 @@ func reportDocs() map[string]schemaDocs {
 			"title":    doc("Title", length(1, federation.MaxTitle)),
 			"severity": doc("Severity", oneOf(federation.Severities())),
 			"status":   doc("Present status at this site", oneOf(federation.AlertStatuses())),
+			"tlp":      doc("Label", oneOf(federation.TLPs())),
 			"source":   doc("Sensor or rule"), "site_id": siteIDDoc(), "created_at": doc("When this site stored the alert"),
 			"owners": doc("The people who work on the alert"), "closed_at": doc("When the alert was closed"),
 			"reason": doc("Why the alert was closed"), "person": doc("Who closed the alert"),

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -111,7 +112,8 @@ func (w watcher) add(ctx context.Context, n ask.NewIndicators) (ask.IndicatorsAd
 	return ask.IndicatorsAdded{Added: added, Unchanged: len(all) - added}, err
 }
 
-// read returns the indicators of a request without duplicates. If a value occurs twice, the last one counts.
+// read returns the indicators of a request without duplicates. If a value occurs twice, the last one counts, with
+// the strictest label. An indicator has no label if the request names none.
 func (w watcher) read(n ask.NewIndicators) ([]federation.Indicator, error) {
 	at := w.now()
 	var wrong fault.Fields
@@ -129,7 +131,7 @@ func (w watcher) read(n ask.NewIndicators) ([]federation.Indicator, error) {
 			i.Reason = strings.TrimSpace(n.Reason)
 		}
 		if i.TLP == "" {
-			i.TLP = n.TLP.OrDefault()
+			i.TLP = n.TLP
 		}
 		for _, until := range []*time.Time{n.Until, item.Until} {
 			if until != nil {
@@ -140,7 +142,10 @@ func (w watcher) read(n ask.NewIndicators) ([]federation.Indicator, error) {
 			wrong.Add("until", i.Until.UTC().Format(time.RFC3339), "a time in the future")
 			return nil, wrong.Err("the indicators are not valid")
 		}
-		all = slices.DeleteFunc(all, isSame(i))
+		if earlier := slices.IndexFunc(all, isSame(i)); earlier >= 0 {
+			i.TLP = label.Strictest(all[earlier].TLP, i.TLP)
+			all = slices.Delete(all, earlier, earlier+1)
+		}
 		all = append(all, i)
 	}
 	return all, nil
@@ -149,6 +154,10 @@ func (w watcher) read(n ask.NewIndicators) ([]federation.Indicator, error) {
 // checkMayLeave returns a Conflict error if a value occurs at this site, but only in alerts whose label forbids
 // sharing.
 func (w watcher) checkMayLeave(ctx context.Context, all []federation.Indicator) error {
+	all, err := w.store.WithStoredLabels(ctx, w.bus.Site().ID, all)
+	if err != nil {
+		return err
+	}
 	var terms []federation.SearchTerm
 	for _, i := range all {
 		if i.TLP.Shareable() {

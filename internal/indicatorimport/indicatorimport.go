@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -58,12 +59,13 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 		return Plan{}, wrong.Err("the import is not valid")
 	}
 	for i := range items {
-		items[i].TLP = cmp.Or(items[i].TLP, n.TLP.OrDefault())
+		items[i].TLP = cmp.Or(items[i].TLP, n.TLP)
 	}
 	isCurrent := map[int]bool{} // by index, for each item that the site has
 	gone := map[key]bool{}
 	err = eachActive(ctx, site, n.List, func(was federation.Indicator) {
 		if i, ok := index[key{was.Type, was.Value}]; ok {
+			items[i].TLP = cmp.Or(items[i].TLP, was.TLP) // a site of version 0.2.0 would set amber
 			isCurrent[i] = !isOutdated(was, items[i], now)
 		} else {
 			gone[key{was.Type, was.Value}] = true
@@ -94,7 +96,7 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 }
 
 // distinct converts the types and values of the items, in place, to the form in which a site stores them. It returns
-// one item per value, and the index of each. If a value occurs twice, the last item counts.
+// one item per value, and the index of each. If a value occurs twice, the last item counts, with the strictest label.
 func distinct(items []ask.IndicatorInput) (all []ask.IndicatorInput, index map[key]int, err error) {
 	all, index = items[:0], make(map[key]int, len(items))
 	for _, item := range items {
@@ -102,6 +104,7 @@ func distinct(items []ask.IndicatorInput) (all []ask.IndicatorInput, index map[k
 			return nil, nil, err
 		}
 		if i, ok := index[key{item.Type, item.Value}]; ok {
+			item.TLP = label.Strictest(all[i].TLP, item.TLP)
 			all[i] = item
 			continue
 		}

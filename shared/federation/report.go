@@ -100,6 +100,7 @@ type ReportAlert struct {
 	Title     string      `json:"title"`
 	Severity  Severity    `json:"severity"`
 	Status    AlertStatus `json:"status"`
+	TLP       TLP         `json:"tlp"`
 	Source    string      `json:"source"`
 	SiteID    SiteID      `json:"site_id"`
 	CreatedAt time.Time   `json:"created_at"`
@@ -110,11 +111,19 @@ type ReportAlert struct {
 	Person   string     `json:"person,omitempty"`
 }
 
+// MarkedTitle returns the title, after the label if the alert must not leave its site.
+func (a ReportAlert) MarkedTitle() string {
+	if a.TLP.OrDefault().Shareable() {
+		return a.Title
+	}
+	return "[" + a.TLP.Mark() + "] " + a.Title
+}
+
 // ReportAlertOf returns an alert of the site own for a report.
 func ReportAlertOf(own SiteID, a Alert) ReportAlert {
 	r := ReportAlert{
 		ID: a.ID, Title: a.Title, Severity: a.Severity, Status: a.Status, Source: a.Sensor(), SiteID: own,
-		CreatedAt: a.CreatedAt,
+		CreatedAt: a.CreatedAt, TLP: a.TLP.OrDefault(),
 	}
 	if a.Origin != nil {
 		r.SiteID = a.Origin.SiteID

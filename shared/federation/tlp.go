@@ -64,3 +64,6 @@ func (t TLP) OrDefault() TLP {
 	}
 	return t
 }
+
+// Mark returns the label as documents show it, for example "TLP:RED".
+func (t TLP) Mark() string { return "TLP:" + strings.ToUpper(string(t.OrDefault())) }

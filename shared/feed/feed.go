@@ -22,6 +22,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/period"
@@ -50,6 +51,19 @@ type List struct {
 	Items    []Item
 	Rejected []Rejected
 	Skipped  int
+	// Unresolved lists the markings that are no known labels. Their values have the label amber+strict, or a stricter one.
+	Unresolved []string
+}
+
+// maxUnresolved is the highest number of markings in [List.Unresolved].
+const maxUnresolved = 20
+
+// labelOf returns the label of a value, and notes a marking that could not be resolved.
+func (l *List) labelOf(found label.Found) federation.TLP {
+	if m := found.Unresolved; m != "" && len(l.Unresolved) < maxUnresolved && !slices.Contains(l.Unresolved, m) {
+		l.Unresolved = append(l.Unresolved, m)
+	}
+	return found.TLP
 }
 
 // Source says where a list is and how to read it.
@@ -62,6 +76,8 @@ type Source struct {
 	User, Password string // for the URL
 	Client         *http.Client
 	Now            time.Time
+	// Markings gives labels to markings, in lower case, that are unknown. An empty label restricts nothing.
+	Markings map[string]federation.TLP
 }
 
 // Formats returns every format.
@@ -73,9 +89,12 @@ func (s Source) Read(ctx context.Context) (List, error) {
 	if err != nil {
 		return List{}, err
 	}
-	// The last of several equal values counts.
+	// The last of several equal values counts, with the strictest of their labels.
 	last := map[[2]string]int{}
 	for i, item := range list.Items {
+		if earlier, ok := last[[2]string{item.Type, item.Value}]; ok {
+			list.Items[i].TLP = label.Strictest(list.Items[earlier].TLP, item.TLP)
+		}
 		last[[2]string{item.Type, item.Value}] = i
 	}
 	var distinct []Item
@@ -212,6 +231,8 @@ var (
 	}
 	typeColumns   = []string{"type", "indicator_type", "ioc_type"}
 	reasonColumns = []string{"reason", "comment", "description", "threat"}
+	labelColumns  = []string{"tlp", "tlp_level", "tlp level", "marking", "markings", "traffic light protocol"}
+	tagColumns    = []string{"tags", "tag", "labels", "attribute_tag", "event_tag"}
 	untilColumns  = []string{"until", "valid_until", "expires"}
 )
 
@@ -283,6 +304,7 @@ func (s Source) readCSV(data []byte) (List, error) {
 			return ""
 		}
 		item := Item{Reason: shorten(field("reason"))}
+		item.TLP = list.labelOf(labelsInRow(names, record, s.Markings))
 		if until := field("until"); until != "" {
 			var ok bool
 			if item.Until, ok = period.ParseEnd(until); !ok {
@@ -301,6 +323,22 @@ func (s Source) readCSV(data []byte) (List, error) {
 		}
 		list.add("line "+strconv.Itoa(line), kind, value, item)
 	}
+}
+
+// labelsInRow returns the labels in all columns of a row that contain labels or tags.
+func labelsInRow(names, row []string, markings label.Markings) (found label.Found) {
+	for i, name := range names[:min(len(names), len(row))] {
+		add := found.AddTag
+		if slices.Contains(labelColumns, name) {
+			add = found.AddValue
+		} else if !slices.Contains(tagColumns, name) {
+			continue
+		}
+		for text := range strings.FieldsFuncSeq(row[i], func(r rune) bool { return strings.ContainsRune(",;|", r) }) {
+			add(text, markings)
+		}
+	}
+	return found
 }
 
 // shorten returns a reason of the permitted length.

@@ -2,6 +2,7 @@ package feed
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,8 +11,8 @@ import (
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // parallelEvents is the number of event files that are read at the same time.
@@ -21,20 +22,36 @@ type mispTag struct {
 	Name string `json:"name"`
 }
 
+// mispMarks contains the fields with which an event, an object or an attribute limits its receivers.
+type mispMarks struct {
+	Tags         []mispTag       `json:"Tag"`
+	Distribution json.RawMessage `json:"distribution"` // a number, usually in quotes
+}
+
+// addTo returns found with the labels of m.
+func (m mispMarks) addTo(found label.Found, markings label.Markings) label.Found {
+	for _, t := range m.Tags {
+		found.AddTag(t.Name, markings)
+	}
+	found.AddDistribution(strings.Trim(string(m.Distribution), `"`))
+	return found
+}
+
 type mispAttribute struct {
-	UUID    string    `json:"uuid"`
-	Type    string    `json:"type"`
-	Value   string    `json:"value"`
-	ToIDs   bool      `json:"to_ids"` // for detection
-	Deleted bool      `json:"deleted"`
-	Tags    []mispTag `json:"Tag"`
+	mispMarks
+	UUID    string `json:"uuid"`
+	Type    string `json:"type"`
+	Value   string `json:"value"`
+	ToIDs   bool   `json:"to_ids"` // for detection
+	Deleted bool   `json:"deleted"`
 }
 
 type mispEvent struct {
+	mispMarks
 	Info       string          `json:"info"`
-	Tags       []mispTag       `json:"Tag"`
 	Attributes []mispAttribute `json:"Attribute"`
 	Objects    []struct {
+		mispMarks
 		Attributes []mispAttribute `json:"Attribute"`
 		Deleted    bool            `json:"deleted"`
 	} `json:"Object"`
@@ -52,10 +69,10 @@ func (s Source) readMISP(ctx context.Context, data []byte) (List, error) {
 	var list List
 	switch {
 	case single.Event != nil:
-		list.addEvent(*single.Event)
+		list.addEvent(*single.Event, s.Markings)
 		return list, nil
 	case single.Objects != nil: // a STIX bundle in a file
-		list.addObjects(single.Objects, s.Now)
+		list.addObjects(single.Objects, s)
 		return list, nil
 	}
 	manifest := map[string]struct{}{}
@@ -93,24 +110,29 @@ func (s Source) readMISP(ctx context.Context, data []byte) (List, error) {
 		return List{}, err
 	}
 	for _, e := range events {
-		list.addEvent(e)
+		list.addEvent(e, s.Markings)
 	}
 	return list, nil
 }
 
-func (l *List) addEvent(e mispEvent) {
-	all := e.Attributes
+func (l *List) addEvent(e mispEvent, markings label.Markings) {
+	event := e.addTo(label.Found{}, markings)
+	l.addAttributes(e.Attributes, e.Info, event, markings)
 	for _, o := range e.Objects {
 		if !o.Deleted {
-			all = append(all, o.Attributes...)
+			l.addAttributes(o.Attributes, e.Info, o.addTo(event, markings), markings)
 		}
 	}
+}
+
+// addAttributes adds the attributes of an event or object, whose labels are in outer.
+func (l *List) addAttributes(all []mispAttribute, reason string, outer label.Found, markings label.Markings) {
 	for _, a := range all {
 		if !a.ToIDs || a.Deleted {
 			l.Skipped++
 			continue
 		}
-		item := Item{Reason: shorten(strings.TrimSpace(e.Info)), TLP: strictest(append(slices.Clone(e.Tags), a.Tags...))}
+		item := Item{Reason: shorten(strings.TrimSpace(reason)), TLP: l.labelOf(a.addTo(outer, markings))}
 		types, values := partsOf(a)
 		if len(types) == 0 {
 			l.Rejected = append(l.Rejected, Rejected{
@@ -152,18 +174,4 @@ func partsOf(a mispAttribute) (types, values []string) {
 		}
 	}
 	return types, values
-}
-
-// strictest returns the most restrictive label among the tags, or an empty label.
-func strictest(tags []mispTag) (label federation.TLP) {
-	for _, t := range tags {
-		name, ok := strings.CutPrefix(strings.ToLower(t.Name), "tlp:")
-		if name == "white" {
-			name = string(federation.TLPClear)
-		}
-		if tlp := federation.ParseTLP(name); ok && tlp.Valid() && (label == "" || tlp.Stricter(label)) {
-			label = tlp
-		}
-	}
-	return label
 }

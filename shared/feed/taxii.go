@@ -2,10 +2,11 @@ package feed
 
 import (
 	"context"
+	"encoding/json"
 	"net/url"
 	"strings"
-	"time"
 
+	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/stix"
 )
@@ -13,7 +14,49 @@ import (
 // maxPages limits the number of pages of a TAXII collection, in case that a server never ends the list.
 const maxPages = 10_000
 
-type object = stix.Object
+// object is an indicator or a marking definition.
+type object struct {
+	stix.Object
+	Labels   []string `json:"labels"`
+	Granular []struct {
+		Marking string `json:"marking_ref"`
+	} `json:"granular_markings"`
+	DefinitionType string `json:"definition_type"`
+	// Definition and Extensions have another form in other types of objects.
+	Definition json.RawMessage `json:"definition"`
+	Extensions json.RawMessage `json:"extensions"`
+}
+
+// definition returns the marking that the object defines.
+func (o object) definition() label.Definition {
+	var level struct {
+		TLP string `json:"tlp"`
+	}
+	var extensions map[string]struct {
+		TLP string `json:"tlp_2_0"`
+	}
+	// A field that is missing or has another form contains no level.
+	_, _ = json.Unmarshal(o.Definition, &level), json.Unmarshal(o.Extensions, &extensions)
+	d := label.Definition{ID: o.ID, Type: o.DefinitionType, Texts: []string{o.Name, level.TLP}}
+	for _, e := range extensions {
+		d.Texts = append(d.Texts, e.TLP)
+	}
+	return d
+}
+
+// labels returns the labels of an indicator.
+func (o object) labels(m label.Markings) (found label.Found) {
+	for _, ref := range o.Markings {
+		found.AddValue(ref, m)
+	}
+	for _, part := range o.Granular {
+		found.AddValue(part.Marking, m)
+	}
+	for _, tag := range o.Labels {
+		found.AddTag(tag, m)
+	}
+	return found
+}
 
 // readTAXII reads all indicators of a TAXII 2.1 collection.
 func (s Source) readTAXII(ctx context.Context) (List, error) {
@@ -25,7 +68,7 @@ func (s Source) readTAXII(ctx context.Context) (List, error) {
 		base.Path += "objects/"
 	}
 	query := base.Query()
-	query.Set("match[type]", "indicator")
+	query.Set("match[type]", "indicator,marking-definition")
 	query.Set("limit", "1000")
 	var all []object
 	for range maxPages {
@@ -45,7 +88,7 @@ func (s Source) readTAXII(ctx context.Context) (List, error) {
 		all = append(all, page.Objects...)
 		if !page.More {
 			var list List
-			list.addObjects(all, s.Now)
+			list.addObjects(all, s)
 			return list, nil
 		}
 		if page.Next == "" || page.Next == query.Get("next") {
@@ -57,10 +100,14 @@ func (s Source) readTAXII(ctx context.Context) (List, error) {
 }
 
 // addObjects adds the indicators among STIX objects. The last version of an object counts.
-func (l *List) addObjects(all []object, now time.Time) {
+func (l *List) addObjects(all []object, s Source) {
+	markings := label.Markings(s.Markings).Clone()
 	last := map[string]object{}
 	var order []string
 	for _, o := range all {
+		if o.Type == "marking-definition" {
+			markings.Define(o.definition())
+		}
 		if o.Type != "indicator" {
 			continue
 		}
@@ -74,11 +121,11 @@ func (l *List) addObjects(all []object, now time.Time) {
 	}
 	for _, id := range order {
 		o := last[id]
-		if o.Revoked || o.ValidUntil != nil && !o.ValidUntil.After(now) {
+		if o.Revoked || o.ValidUntil != nil && !o.ValidUntil.After(s.Now) {
 			l.Skipped++
 			continue
 		}
-		item := Item{Reason: shorten(o.Reason()), TLP: o.TLP()}
+		item := Item{Reason: shorten(o.Reason()), TLP: l.labelOf(o.labels(markings))}
 		if o.ValidUntil != nil {
 			item.Until = *o.ValidUntil
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -182,10 +183,18 @@ func (r rule) setTLP(record node, d *draft) {
 		if t, ok := r.translate(v); ok {
 			v = t
 		}
-		if label := federation.ParseTLP(v); label.Valid() && (d.TLP == "" || label.Stricter(d.TLP)) {
-			d.TLP = label
-		}
+		d.addLabel(v)
 	}
+}
+
+// addLabel adds a text that may be a label, with or without the prefix "TLP:".
+func (d *draft) addLabel(text string) {
+	found := label.Found{TLP: d.TLP, Unresolved: d.unresolved}
+	if t := federation.ParseTLP(text); t.Valid() {
+		found.TLP = label.Strictest(found.TLP, t)
+	}
+	found.AddTag(text, d.markings)
+	d.TLP, d.unresolved = found.TLP, found.Unresolved
 }
 
 // endpoint adds the addresses, names and URLs of one host. If an address belongs to the site, its names are assets and

@@ -13,6 +13,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -42,6 +43,8 @@ type draft struct {
 	details    []string            // texts that are added to the description
 	err        error               // the first invalid field
 	reason     string              // why the record is not an alert; empty if its kind is never an alert
+	markings   label.Markings      // further markings that the user or the source has defined
+	unresolved string              // the first marking that is no known label
 	// trace is called after each [mapping] with the fields that it reads. It can be nil.
 	trace func(from string)
 }

@@ -79,6 +79,8 @@ type record struct {
 	data   []byte
 	root   node
 	fields map[string]json.RawMessage
+	// envelope is the record that contains this one, or nil.
+	envelope *record
 }
 
 // newRecord returns the record in a valid JSON object, or an error if it exceeds a limit.
@@ -187,6 +189,9 @@ func (o Options) recognise(data []byte) (*record, format, error) {
 	}
 	innermost := outermost
 	for r, n := outermost, 0; r != nil && n <= maxEnvelopes; n++ {
+		if r != outermost {
+			r.envelope = innermost
+		}
 		innermost = r
 		for _, f := range all {
 			if f.fits(r) {

@@ -31,6 +31,7 @@ type finding struct {
 	Message  text `json:"message"`
 	Finding  info `json:"finding_info"`
 	Metadata struct {
+		Labels  lenient[[]text] `json:"labels"`
 		Product struct {
 			Name   text `json:"name"`
 			Vendor text `json:"vendor_name"`
@@ -185,6 +186,13 @@ var ocsfMappings = []mapping[finding]{
 	{"finding_info.uid", "external_id", "", func(f *finding, d *draft) { d.setExternalID(string(f.Finding.UID)) }},
 	{"status_id, status, status_code, activity_id, compliance", "closed", "see below", func(f *finding, d *draft) {
 		d.Closed = f.closed()
+	}},
+	{"metadata.labels", "tlp", "a label such as `TLP:GREEN`", func(f *finding, d *draft) {
+		for _, tag := range f.Metadata.Labels.value {
+			if strings.HasPrefix(strings.ToLower(string(tag)), "tlp") {
+				d.addLabel(string(tag))
+			}
+		}
 	}},
 	{"finding_info.desc, finding_info.uid, metadata.product", "description", "the text and one line with the rest",
 		func(f *finding, d *draft) {

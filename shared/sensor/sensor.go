@@ -14,8 +14,10 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"maps"
 	"net/netip"
 
+	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -32,6 +34,8 @@ type Options struct {
 	From Position
 	// MaxBytes limits the stream after decompression. 0 is no limit. A longer stream ends with the error TooLarge.
 	MaxBytes int64
+	// Markings gives labels to markings, in lower case, that are unknown. An empty label restricts nothing.
+	Markings map[string]federation.TLP
 
 	explanation *Explanation // of the next record, or nil
 }
@@ -45,6 +49,8 @@ type Record struct {
 	Alert   *federation.NewAlert
 	Skipped string // the kind of a record that is not an alert, such as "suricata flow"
 	Refused error  // the reason why the record is invalid
+	// Unresolved is a marking of the record that is no known label. The alert is then amber+strict or red.
+	Unresolved string
 }
 
 // Read returns the records of r in order. It decompresses gzip, bzip2 and zstd, and converts UTF-16. An error ends the
@@ -74,6 +80,7 @@ func Read(r io.Reader, o Options) iter.Seq2[Record, error] {
 // records converts the records of a splitter.
 func (o Options) records(s *splitter) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
+		o.Markings = label.Markings(o.Markings).Clone() // the records add their definitions
 		for {
 			v, err := s.next()
 			if errors.Is(err, io.EOF) {
@@ -86,7 +93,8 @@ func (o Options) records(s *splitter) iter.Seq2[Record, error] {
 			case v.err != nil:
 				rec.Refused = v.err
 			default:
-				rec.Alert, rec.Skipped, rec.Refused = o.convert(v.data, v.raw)
+				rec = o.convert(v.data, v.raw)
+				rec.Line, rec.Next = v.line, v.next
 			}
 			if !yield(rec, err) || err != nil {
 				return
@@ -122,39 +130,46 @@ func (l *limitedReader) Read(p []byte) (int, error) {
 // says that no action is needed, the alert has Closed set.
 func Map(data []byte, o Options) (alert *federation.NewAlert, skipped string, err error) {
 	object, raw := parseText(data)
-	return o.convert(object, raw)
+	if o.Markings != nil {
+		o.Markings = maps.Clone(o.Markings) // the record may be a definition
+	}
+	rec := o.convert(object, raw)
+	return rec.Alert, rec.Skipped, rec.Refused
 }
 
 // convert converts a record in JSON. raw is the original text of a record that had another format, and nil otherwise.
-func (o Options) convert(data, raw []byte) (alert *federation.NewAlert, skipped string, err error) {
+// The result has no position.
+func (o Options) convert(data, raw []byte) Record {
 	if err := checkObject(data); err != nil {
-		return nil, "", err
+		return Record{Refused: err}
 	}
 	rec, f, err := o.recognise(data)
 	if err == nil && f.mapping == nil {
 		err = rec.checkDecodable()
 	}
 	if err != nil {
-		return nil, "", err
+		return Record{Refused: err}
 	}
 	if raw == nil {
 		raw = rec.data
 	}
-	d := &draft{home: o.Home}
+	rec.defineMarking(o.Markings)
+	d := &draft{home: o.Home, markings: o.Markings}
 	if o.explanation != nil {
 		o.explanation.begin(rec, f, o.Mappings, d)
 	}
-	if skipped = f.apply(rec, d); d.err != nil || skipped != "" {
-		return nil, skipped, d.err
+	if skipped := f.apply(rec, d); d.err != nil || skipped != "" {
+		return Record{Skipped: skipped, Refused: d.err}
 	}
 	n := d.NewAlert
-	if f.name != Native {
+	if f.name != Native { // a native record states its label, and its raw log is not read
+		d.addLabels(rec)
 		n = d.finish(raw)
 	}
 	if err := n.Validate(); err != nil {
-		return nil, "", err
+		return Record{Refused: err}
 	}
-	return &n, "", nil
+	return Record{Alert: &n, Unresolved: truncate(d.unresolved, maxNames)}
 }
 
 // checkObject returns an error unless data is a valid JSON object.

@@ -27,9 +27,10 @@ type finding struct {
 }
 
 type metadata struct {
-	Version  string  `json:"version"`
-	Provider string  `json:"log_provider"`
-	Product  product `json:"product"`
+	Version  string   `json:"version"`
+	Provider string   `json:"log_provider"`
+	Product  product  `json:"product"`
+	Labels   []string `json:"labels"`
 }
 
 type product struct {
@@ -106,6 +107,7 @@ func WriteOCSF(w io.Writer, a federation.Alert) error {
 		TypeUID: detectionFinding*100 + createFinding, Time: a.CreatedAt.UnixMilli(), SeverityID: severity.id,
 		Severity: severity.caption, StatusID: ocsfStatus(a.Status), Message: a.Title, Metadata: metadata{
 			Version: "1.3.0", Provider: "auroramesh", Product: product{a.Sensor()},
+			Labels: []string{a.TLP.Mark()},
 		},
 		Info: info{
 			UID: a.ID, Title: a.Title, Desc: a.Description, Created: a.CreatedAt.UnixMilli(), Modified: a.UpdatedAt.UnixMilli(),

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -26,22 +27,6 @@ type Object struct {
 	Markings    []string   `json:"object_marking_refs,omitempty"`
 }
 
-// markings maps the labels to the marking definitions of TLP 2.0, and the definitions of TLP 1 to labels.
-var markings = map[string]federation.TLP{
-	"marking-definition--94868c89-83c2-464b-929b-a1a8aa3c8487": federation.TLPClear,
-	"marking-definition--bab4a63c-aed9-4cf5-a766-dfca5abac2bb": federation.TLPGreen,
-	"marking-definition--55d920b0-5e8b-4f79-9ee9-91f868d9b421": federation.TLPAmber,
-	"marking-definition--939a9414-2ddd-4d32-a0cd-375ea402b003": federation.TLPAmberStrict,
-	"marking-definition--e828b379-4e03-4974-9ac4-e53a884c97c1": federation.TLPRed,
-}
-
-var formerMarkings = map[string]federation.TLP{
-	"marking-definition--613f2e26-407d-48c7-9eca-b8e91df99dc9": federation.TLPClear,
-	"marking-definition--34098fce-860f-48ae-8e50-ebd3cc5e41da": federation.TLPGreen,
-	"marking-definition--f88d31f6-486f-44da-b317-01333bde0b82": federation.TLPAmber,
-	"marking-definition--5e57c739-391a-4eb3-b6be-7d15ca92d5ed": federation.TLPRed,
-}
-
 // ObjectOf returns an indicator as a STIX object. Its type must be one of [Types].
 func ObjectOf(i federation.Indicator) Object {
 	o := Object{
@@ -52,10 +37,8 @@ func ObjectOf(i federation.Indicator) Object {
 	if until := milliseconds(i.Until); until.After(o.ValidFrom) {
 		o.ValidUntil = &until
 	}
-	for id, label := range markings {
-		if label == i.TLP {
-			o.Markings = []string{id}
-		}
+	if id := label.STIXID(i.TLP); id != "" {
+		o.Markings = []string{id}
 	}
 	return o
 }
@@ -70,18 +53,14 @@ func (o Object) Reason() string {
 	return o.Name
 }
 
-// TLP returns the most restrictive label of the object, or an empty label.
-func (o Object) TLP() (label federation.TLP) {
+// TLP returns the most restrictive label of the object, or an empty label. It knows only the standard markings. Any
+// other marking counts as amber+strict.
+func (o Object) TLP() federation.TLP {
+	var found label.Found
 	for _, ref := range o.Markings {
-		tlp := markings[ref]
-		if tlp == "" {
-			tlp = formerMarkings[ref]
-		}
-		if tlp != "" && (label == "" || tlp.Stricter(label)) {
-			label = tlp
-		}
+		found.AddValue(ref, nil)
 	}
-	return label
+	return found.TLP
 }
 
 // paths maps the types of indicators to the paths in STIX patterns. The first path is the one that this package writes.

@@ -88,7 +88,8 @@ func init() {
 		return s.SearchIndicatorsAgain(ctx, dbtest.T0)
 	}}
 	// These read only indicators and sightings.
-	small = append(small, "ActiveIndicators", "DeleteEndedIndicators", "DueIndicators", "Indicators", "StoreSightings",
+	small = append(small, "WithStoredLabels",
+		"ActiveIndicators", "DeleteEndedIndicators", "DueIndicators", "Indicators", "StoreSightings",
 		"WithdrawIndicators")
 }
 

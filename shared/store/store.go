@@ -60,7 +60,7 @@
 //
 // [IndicatorTables] is [indicatordb.Tables], for indicators and sightings: ActiveIndicators, AddIndicators,
 // CompareNewAlerts, DeleteEndedIndicators, DueIndicators, Indicators, SearchIndicatorsAgain, StoreSightings,
-// WithdrawIndicators.
+// WithStoredLabels, WithdrawIndicators.
 //
 // [MuteTables] is [mutedb.Tables], for mute rules: AddMuteRule, ApplyMuteRules, DeleteMuteRule, MuteRules,
 // PreviewMuteRule.

@@ -70,7 +70,7 @@ func (r indicatorRow) indicator() federation.Indicator {
 func (r indicatorRow) isActive(at time.Time) bool { return !r.Withdrawn && r.Until.After(at) }
 
 // AddIndicators adds indicators of this site to the site log and returns how many are new or changed. An import changes
-// no indicator that a person or another import maintains.
+// no indicator that a person or another import maintains. An indicator without a label keeps its stored label.
 func (s Tables) AddIndicators(ctx context.Context, own federation.SiteID, all []federation.Indicator,
 	at time.Time) (changed int, err error) {
 	err = s.db.Write(ctx, "adding indicators", func(ctx context.Context, tx bun.Tx) error {
@@ -83,6 +83,7 @@ func (s Tables) AddIndicators(ctx context.Context, own federation.SiteID, all []
 			for _, i := range all {
 				i.Site = own
 				r, ok := stored[indicatorID(own, i.Type, i.Value)]
+				i.TLP = cmp.Or(i.TLP, r.TLP).OrDefault()
 				if ok && r.isActive(at) {
 					isSame := r.Reason == i.Reason && r.List == i.List && r.TLP == i.TLP && r.Until.Equal(sqldb.Stamp(i.Until).Time)
 					if isSame || i.List != "" && r.List != i.List {
@@ -102,6 +103,17 @@ func (s Tables) AddIndicators(ctx context.Context, own federation.SiteID, all []
 		})
 	})
 	return changed, err
+}
+
+// WithStoredLabels returns the indicators with the labels that [Tables.AddIndicators] would give them.
+func (s Tables) WithStoredLabels(ctx context.Context, own federation.SiteID,
+	all []federation.Indicator) ([]federation.Indicator, error) {
+	stored, err := readIndicators(ctx, s.db.Reader, own, all)
+	all = slices.Clone(all)
+	for n, i := range all {
+		all[n].TLP = cmp.Or(i.TLP, stored[indicatorID(own, i.Type, i.Value)].TLP).OrDefault()
+	}
+	return all, sqldb.Failed("reading the labels of indicators", err)
 }
 
 // WithdrawIndicators withdraws active indicators of this site. Only Type and Value of the parameter all are used. It

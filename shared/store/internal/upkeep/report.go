@@ -125,7 +125,7 @@ func readClosed(ctx context.Context, tx bun.Tx, r *federation.ShiftReport, _ int
 	var rows []alertdb.Row
 	// An alert can change after its close, but not before. This finds it by the index of closed alerts.
 	err := tx.NewSelect().Model(&rows).
-		Column("id", "title", "severity", "status", "source", "created_at", "updated_at", "closed_at", "tracking",
+		Column("id", "title", "severity", "tlp", "status", "source", "created_at", "updated_at", "closed_at", "tracking",
 			"origin_site", "origin_name", "origin_alert_id", "origin_status", "origin_source").
 		Where("("+alertdb.WhereClosed+")").Where("status IN "+listdb.ClosedStatuses).
 		Where("updated_at >= ?", sqldb.Stamp(r.From)).Where("COALESCE(closed_at, updated_at) >= ?", sqldb.Stamp(r.From)).

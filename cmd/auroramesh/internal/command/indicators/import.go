@@ -14,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/internal/indicatorimport"
+	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -22,15 +23,16 @@ import (
 
 type importCmd struct {
 	siteclient.Flags
-	Source   string `arg:"" help:"File, folder or URL: text, CSV, a MISP feed or event, or a TAXII 2.1 collection. - is standard input."`
-	Name     string `name:"list" required:"" placeholder:"NAME" help:"Name of the list. The next import with this name withdraws the values that are missing."`
-	Format   string `placeholder:"WORD" help:"Format, if it is not recognised: text, csv, misp or taxii."`
-	Column   string `placeholder:"NAME" help:"Column of a CSV file with the values: its name or its number."`
-	Until    string `placeholder:"TIME" help:"End for values without one, for example 30d (default: by type, as for indicators add)."`
-	TLP      string `name:"tlp" placeholder:"WORD" help:"Label for values without one (default: amber)."`
-	User     string `placeholder:"NAME" help:"User name for the URL."`
-	Password string `env:"AURORAMESH_IMPORT_PASSWORD" placeholder:"TEXT" help:"Password for the URL (${env})."`
-	Yes      bool   `short:"y" help:"Permit an import that withdraws more than half of the list."`
+	Source   string   `arg:"" help:"File, folder or URL: text, CSV, a MISP feed or event, or a TAXII 2.1 collection. - is standard input."`
+	Name     string   `name:"list" required:"" placeholder:"NAME" help:"Name of the list. The next import with this name withdraws the values that are missing."`
+	Format   string   `placeholder:"WORD" help:"Format, if it is not recognised: text, csv, misp or taxii."`
+	Column   string   `placeholder:"NAME" help:"Column of a CSV file with the values: its name or its number."`
+	Until    string   `placeholder:"TIME" help:"End for values without one, for example 30d (default: by type, as for indicators add)."`
+	TLP      string   `name:"tlp" placeholder:"WORD" help:"Label for values without one (default: the stored label, or amber)."`
+	Marking  []string `sep:"none" placeholder:"MARKING=LABEL" help:"Label for a marking that is unknown, or none if it restricts nothing."`
+	User     string   `placeholder:"NAME" help:"User name for the URL."`
+	Password string   `env:"AURORAMESH_IMPORT_PASSWORD" placeholder:"TEXT" help:"Password for the URL (${env})."`
+	Yes      bool     `short:"y" help:"Permit an import that withdraws more than half of the list."`
 }
 
 func (*importCmd) Help() string {
@@ -61,6 +63,7 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env) error {
 	if c.TLP != "" && !tlp.Valid() {
 		wrong.Add("tlp", c.TLP, federation.TLPForm)
 	}
+	markings := label.ParseMarkings(&wrong, c.Marking)
 	if err := wrong.Err("the flags are not valid"); err != nil {
 		return err
 	}
@@ -72,13 +75,16 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env) error {
 	defer cancel()
 	list, err := feed.Source{
 		Location: c.Source, Stdin: env.In, Format: c.Format, Column: c.Column, User: c.User, Password: c.Password,
-		Client: http.DefaultClient, Now: now,
+		Client: http.DefaultClient, Now: now, Markings: markings,
 	}.Read(readCtx)
 	if err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
 	if err := rejectedValues(env.Err, list.Rejected); err != nil {
 		return err
+	}
+	for _, marking := range list.Unresolved {
+		fmt.Fprintln(env.Err, "auroramesh:", label.Warning(output.Short(marking, 100)))
 	}
 	if len(list.Items) == 0 {
 		return fault.New(fault.Invalid, "%s has no value that can be an indicator; nothing was changed", c.Source)

@@ -131,7 +131,7 @@ type addCmd struct {
 	Values []string `arg:"" name:"value" help:"IP address, domain, URL, hash, e-mail address, technique or asset. It may be defanged."`
 	Reason string   `required:"" placeholder:"TEXT" help:"Why the sites watch for it, for example the number of an advisory."`
 	Until  string   `placeholder:"TIME" help:"End, for example 30d or 2027-01-31 (default: 30 days for an IP address, 365 for a hash, 90 for others)."`
-	TLP    string   `name:"tlp" placeholder:"WORD" help:"Label: clear, green, amber, amber+strict or red (default: amber). With the last two, only this site watches."`
+	TLP    string   `name:"tlp" placeholder:"WORD" help:"Label: clear, green, amber, amber+strict or red (default: the stored label, or amber). With the last two, only this site watches."`
 	Type   string   `placeholder:"WORD" help:"Type of the values, if it cannot be inferred, for example asset or file_path."`
 	Yes    bool     `short:"y" help:"Add values that occur here only in alerts that must not leave this site."`
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/sensor"
@@ -71,6 +72,9 @@ func writeExplanation(w io.Writer, e sensor.Explanation) error {
 		s.Field("result", "the sensor needs no action")
 	default:
 		s.Field("result", "an alert")
+	}
+	if e.Unresolved != "" {
+		s.Field("warning", label.Warning(e.Unresolved))
 	}
 	if err := s.Print(w); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"net/netip"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/sensor"
@@ -33,6 +35,7 @@ type Command struct {
 	Concurrency int      `default:"8" placeholder:"N" help:"Number of concurrent requests to a site of version 0.1.0, 1 to 64 (default ${default})."`
 	State       string   `placeholder:"FILE" help:"Store the position in each file in FILE, and continue there."`
 	HomeNet     []string `placeholder:"CIDR,..." help:"Your public networks. Their addresses are assets, not IOCs."`
+	Marking     []string `sep:"none" placeholder:"MARKING=LABEL" help:"Label for a marking that is unknown, or none if it restricts nothing."`
 	JSON        bool     `name:"json" help:"Print the summary as JSON."`
 	Files       []string `arg:"" name:"file" help:"Files to read; - is standard input."`
 }
@@ -73,6 +76,7 @@ func (c *Command) options() (sensor.Options, error) {
 	if err := o.CheckFormat(); err != nil {
 		wrong.Add("format", c.Format, sensor.FormatNames(o.Mappings...))
 	}
+	o.Markings = label.ParseMarkings(&wrong, c.Marking)
 	flagvalue.CheckConcurrency(&wrong, c.Concurrency)
 	for _, s := range c.HomeNet {
 		p, err := netip.ParsePrefix(s)
@@ -378,6 +382,10 @@ func (in *ingestion) count(path string, t ingested) error {
 	s.Read++
 	if t.Alert != nil {
 		s.UnreadableIOCs += len(t.Alert.IOCs.Unreadable)
+	}
+	if m := t.Unresolved; m != "" && len(s.Unresolved) < maxRejections && !slices.Contains(s.Unresolved, m) {
+		s.Unresolved = append(s.Unresolved, m)
+		in.bar.Printf("auroramesh: %s, line %d: %s", output.Plain(path), t.Line, label.Warning(output.Plain(m)))
 	}
 	for _, w := range t.warnings {
 		if w.Name == "tlp" {

@@ -25,8 +25,9 @@ type summary struct {
 	Refused        int            `json:"refused"`
 	Refusals       []rejection    `json:"refusals"` // the first rejected records
 	UnreadableIOCs int            `json:"unreadable_iocs"`
-	KeptLabels     int            `json:"kept_labels"` // duplicates with a stricter label than the existing alert
-	Kept           []rejection    `json:"kept"`        // the first of these duplicates
+	KeptLabels     int            `json:"kept_labels"`                   // duplicates with a stricter label than the existing alert
+	Kept           []rejection    `json:"kept"`                          // the first of these duplicates
+	Unresolved     []string       `json:"unresolved_markings,omitempty"` // the first markings that are no known labels
 	Seconds        float64        `json:"seconds"`
 }
 

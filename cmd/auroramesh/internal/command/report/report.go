@@ -121,11 +121,11 @@ func writeReport(w io.Writer, r federation.ShiftReport) error {
 		output.NewTable(w, "CLOSED", "AT", "AS", "BY", "REASON", "TITLE")
 	for _, a := range r.OpenAlerts {
 		open.Row(string(a.Severity), output.Stamp(&a.CreatedAt),
-			cmp.Or(output.Plain(strings.Join(a.Owners, ", ")), "-"), output.Short(a.Title, 64), output.Plain(a.ID))
+			cmp.Or(output.Plain(strings.Join(a.Owners, ", ")), "-"), output.Short(a.MarkedTitle(), 64), output.Plain(a.ID))
 	}
 	for _, a := range r.ClosedAlerts {
 		closed.Row(string(a.Severity), output.Stamp(a.ClosedAt), string(a.Status), cmp.Or(output.Plain(a.Person), "-"),
-			cmp.Or(output.Short(a.Reason, 60), "-"), output.Short(a.Title, 64))
+			cmp.Or(output.Short(a.Reason, 60), "-"), output.Short(a.MarkedTitle(), 64))
 	}
 	links := output.NewTable(w, "LINK", "STATUS", "FROM", "TO", "CAUSE")
 	for _, f := range r.LinkFailures {
