@@ -109,7 +109,8 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return timeline.New(e.Store, b, e.Log, e.Now)
 		}},
 		{Name: "policy", Signs: true, New: func(e Env, b *function.Bus) function.Function {
-			return policy.New(e.Settings.Gate(), e.Store, b, e.Registerer, e.Log, e.Now)
+			c := policy.Config{Gate: e.Settings.Gate(), ReportNotShared: e.Settings.ReportNotShared}
+			return policy.NewWith(c, e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "indicators", New: func(e Env, b *function.Bus) function.Function {
 			return indicators.New(e.Settings.Gate(), e.Settings.ReportNotShared, e.Store, b, e.Log, e.Now)

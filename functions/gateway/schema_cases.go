@@ -110,6 +110,7 @@ func caseDocs() map[string]schemaDocs {
 				length(0, 36)),
 			"text":      doc("Text of a note", length(1, federation.MaxNote)),
 			"file":      doc("Evidence: a file that was sent to POST /api/v1/files before"),
+			"confirm":   doc("Send an invitation or offer although the site has warned about it with the status 409"),
 			"alert_ids": alertIDs, "site_id": doc("The invited site", pattern(siteIDForm)),
 			"task":   doc("A new task, or the new state of an existing one"),
 			"offer":  doc("The offer. All of its texts are required"),

@@ -160,7 +160,7 @@ func (w watcher) checkMayLeave(ctx context.Context, all []federation.Indicator) 
 	}
 	var terms []federation.SearchTerm
 	for _, i := range all {
-		if i.TLP.Shareable() {
+		if federation.PeerAudience(w.gate).SeesLabel(i.TLP) {
 			terms = append(terms, federation.IndicatorTerm(i.Type, i.Value))
 		}
 	}
@@ -251,16 +251,8 @@ func (w watcher) search(ctx context.Context) error {
 				searched[n] = store.SearchedIndicator{Indicator: i, Found: none, Report: none}
 				continue
 			}
-			alerts, more, err := w.store.FindAlerts(ctx, "", federation.IndicatorTerm(i.Type, i.Value), time.Time{},
-				federation.MaxFound)
-			if err != nil {
+			if searched[n], err = w.searchFor(ctx, i, gates.For(i.Site)); err != nil {
 				return err
-			}
-			searched[n] = store.SearchedIndicator{
-				Indicator: i, Found: federation.SightingOf(federation.NewFound(own, alerts, more)),
-			}
-			if gate := gates.For(i.Site); i.Site != own && !slices.Contains(gate.StripIOCs, federation.IOCType(i.Type)) {
-				searched[n].Report = federation.SightingOf(gate.Answer(own, alerts, more, w.reportNotShared))
 			}
 		}
 		if err := w.store.StoreSightings(ctx, own, searched, w.now()); err != nil {
@@ -269,4 +261,20 @@ func (w watcher) search(ctx context.Context) error {
 		w.wake(ctx, ask.SiteLog)
 	}
 	return nil
+}
+
+// searchFor searches the alerts of this site for one indicator. The parameter gate is the gate for its site.
+func (w watcher) searchFor(ctx context.Context, i federation.Indicator,
+	gate federation.Gate) (store.SearchedIndicator, error) {
+	own, term := w.bus.Site().ID, federation.IndicatorTerm(i.Type, i.Value)
+	alerts, more, err := w.store.FindAlerts(ctx, "", term, time.Time{}, federation.MaxFound)
+	searched := store.SearchedIndicator{Indicator: i, Found: federation.SightingOf(federation.NewFound(own, alerts, more))}
+	if err != nil || i.Site == own {
+		return searched, err
+	}
+	found, err := w.store.FindForPeer(ctx, own, gate, w.reportNotShared, term, time.Time{})
+	if found.State.Searched() {
+		searched.Report = federation.SightingOf(found)
+	}
+	return searched, err
 }

@@ -17,11 +17,23 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
-// New returns the policy function for the site to which bus is connected. gate is the outbound gate for peers without a
-// gate of their own.
+// Config contains the settings of the function.
+type Config struct {
+	Gate federation.Gate // outbound gate for peers without a gate of their own
+	// ReportNotShared lets a trial of the publisher count the alerts that the gate for the publisher keeps back.
+	ReportNotShared bool
+}
+
+// New is [NewWith] without ReportNotShared.
 func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
-	p := policy{gate, tablesOf(st), bus, log, now}
+	return NewWith(Config{Gate: gate}, st, bus, reg, log, now)
+}
+
+// NewWith returns the policy function for the site to which bus is connected.
+func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
+	now func() time.Time) function.Function {
+	p := policy{c.Gate, c.ReportNotShared, tablesOf(st), bus, log, now}
 	reg.MustRegister(p.metrics())
 	triggers := []function.Trigger{
 		function.Reply(ask.MuteRules, p.list),
@@ -37,7 +49,7 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheu
 			function.CancelOnStop()),
 		function.Every(applyInterval, p.apply, function.Named("apply")),
 	}
-	if !gate.Closed {
+	if !c.Gate.Closed {
 		triggers = append(triggers, function.Reply(ask.PeerTryPolicy(ask.AnyPeer), p.answerTry))
 	}
 	return function.Function{
@@ -49,9 +61,10 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheu
 }
 
 type policy struct {
-	gate  federation.Gate
-	store tables
-	bus   *function.Bus
-	log   *slog.Logger
-	now   func() time.Time
+	gate            federation.Gate
+	reportNotShared bool
+	store           tables
+	bus             *function.Bus
+	log             *slog.Logger
+	now             func() time.Time
 }

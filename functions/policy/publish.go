@@ -2,11 +2,16 @@ package policy
 
 import (
 	"context"
+	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/google/uuid"
+
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -116,13 +121,25 @@ func (p policy) tryAt(ctx context.Context, site federation.Site, rules federatio
 	return tried, nil
 }
 
-// answerTry tries a policy of the publisher on the last alerts of this site.
+// answerTry tries a policy of the publisher on those of the last alerts that the publisher may learn of. It first records
+// the trial in the audit log.
 func (p policy) answerTry(ctx context.Context, q ask.PolicyRules) (federation.PolicyEffect, error) {
 	own, peer := p.bus.Site().ID, subject.ReconcilePeer(function.SubjectOf(ctx))
 	if peer != p.store.Publisher() {
 		return federation.PolicyEffect{}, fault.New(fault.Forbidden, "%s applies no policy of %s", own, peer)
 	}
-	return p.store.TryPolicy(ctx, own, p.gate, q.Rules, p.now())
+	id, err := uuid.NewV7()
+	if err != nil {
+		return federation.PolicyEffect{}, fmt.Errorf("creating the ID of an audit record: %w", err)
+	}
+	if _, err := p.store.AppendAudit(ctx, []access.Entry{{
+		ID: id.String(), At: p.now(), Kind: access.KindPeer, Who: string(peer), Name: "somebody at " + string(peer),
+		From: string(peer), Action: "policy try", Target: q.Rules.Name, Result: http.StatusOK,
+		RequestID: function.RequestID(ctx),
+	}}); err != nil {
+		return federation.PolicyEffect{}, err
+	}
+	return p.store.TryPolicyFor(ctx, own, peer, p.gate, p.reportNotShared, q.Rules, p.now())
 }
 
 // publish publishes a policy, and applies it to this site.

@@ -4,6 +4,7 @@ import "github.com/auroramesh/auroramesh/shared/store"
 
 // tables are the parts of the store that this function uses.
 type tables struct {
+	store.AccessTables
 	store.MeshTables
 	store.LogTables
 	store.MuteTables
@@ -11,5 +12,5 @@ type tables struct {
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.MeshTables, st.LogTables, st.MuteTables, st.PolicyTables}
+	return tables{st.AccessTables, st.MeshTables, st.LogTables, st.MuteTables, st.PolicyTables}
 }

@@ -305,11 +305,11 @@ func (r reconciler) resend(ctx context.Context, q ask.AlertIDs) (ask.Resent, err
 // resentMessage returns the message that sends an alert to one peer again. It returns false if the alert must not be
 // shared with this peer. This check is necessary, because a peer can request any ID.
 func (r reconciler) resentMessage(to receiver, a federation.Alert, at time.Time) (store.Outgoing, bool, error) {
-	if a.SharedSeverity == "" || a.CreatedAt.Before(r.backfillStart()) || !to.gate.Admits(a).Admitted {
+	a, d := federation.PeerAudience(to.gate).Version(a)
+	if !d.Admitted || a.SharedSeverity == "" || a.CreatedAt.Before(r.backfillStart()) {
 		return store.Outgoing{}, false, nil
 	}
 	site := r.bus.Site()
-	a.IOCs = to.gate.Strip(a.IOCs)
 	payload, err := federation.Marshal(federation.Share(a, site))
 	if err != nil {
 		return store.Outgoing{}, false, fmt.Errorf("encoding a shared alert: %w", err)

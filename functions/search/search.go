@@ -134,9 +134,24 @@ func (s search) peers(ctx context.Context, site string) ([]federation.Site, erro
 	return all, nil
 }
 
-// checkMayLeave returns a Conflict error if the value occurs at this site, but only in alerts whose label forbids
-// sharing. A search of other sites would reveal it.
+// checkMayLeave returns a Conflict error if the value is an indicator that must not leave this site, or occurs here
+// only in such alerts. A search of other sites would reveal it.
 func (s search) checkMayLeave(ctx context.Context, term federation.SearchTerm) error {
+	values := []string{term.Value}
+	if host, ok := term.Host(); ok {
+		values = append(values, host.Value)
+	}
+	watched, err := s.store.ActiveIndicators(ctx, values, s.now())
+	if err != nil {
+		return err
+	}
+	for _, i := range watched {
+		if !federation.PeerAudience(s.gate).SeesLabel(i.TLP) {
+			return fault.New(fault.Conflict,
+				"%s is an indicator that must not leave this site, and a search tells it to the other sites: "+
+					"to search anyway, confirm it", i.Value)
+		}
+	}
 	restricted, err := s.store.OnlyInRestrictedAlerts(ctx, []federation.SearchTerm{term})
 	if err != nil || len(restricted) == 0 {
 		return err
@@ -150,7 +165,7 @@ func (s search) checkMayLeave(ctx context.Context, term federation.SearchTerm) e
 // learn the value from a search either, unless the person has confirmed it.
 func (s search) ask(ctx context.Context, peer federation.Site, gate federation.Gate, term federation.SearchTerm,
 	q ask.SearchQuery) (federation.Found, error) {
-	if slices.Contains(gate.StripIOCs, term.Type) && !q.Confirmed {
+	if !federation.PeerAudience(gate).SeesType(term.Type) && !q.Confirmed {
 		return s.countShared(ctx, peer.ID, federation.SearchNotSearched, term, q)
 	}
 	peerCtx, cancel := context.WithTimeout(ctx, peerTimeout)
@@ -220,15 +235,7 @@ func (s search) answerPeer(ctx context.Context, q ask.PeerSearchQuery) (federati
 	if err := s.record(ctx, peerPrincipal(peer, q.Person), term, "search"); err != nil {
 		return federation.Found{}, err
 	}
-	gate := gates.For(peer)
-	if term.Type != "" && slices.Contains(gate.StripIOCs, term.Type) {
-		return federation.Found{Site: own, State: federation.SearchNotSearched, Newest: []federation.FoundAlert{}}, nil
-	}
-	alerts, more, err := s.store.FindAlerts(ctx, "", term, q.Since, federation.MaxFound)
-	if err != nil {
-		return federation.Found{}, err
-	}
-	return gate.Answer(own, alerts, more, s.reportNotShared), nil
+	return s.store.FindForPeer(ctx, own, gates.For(peer), s.reportNotShared, term, q.Since)
 }
 
 // peerPrincipal returns the principal for the audit record of a search that a person at a peer started.

@@ -8,9 +8,10 @@ type tables struct {
 	store.MeshTables
 	store.AlertTables
 	store.ListTables
+	store.IndicatorTables
 	store.PolicyTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.AccessTables, st.MeshTables, st.AlertTables, st.ListTables, st.PolicyTables}
+	return tables{st.AccessTables, st.MeshTables, st.AlertTables, st.ListTables, st.IndicatorTables, st.PolicyTables}
 }

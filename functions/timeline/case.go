@@ -174,6 +174,11 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 		if err := t.checkPeers(ctx, field, []federation.SiteID{invited}); err != nil {
 			return federation.Case{}, err
 		}
+		if !in.Confirm {
+			if err := t.checkCopies(ctx, canonical(n.CaseID), invited); err != nil {
+				return federation.Case{}, err
+			}
+		}
 	}
 	if in.Kind == federation.EntryEvidence {
 		if err := t.checkFile(ctx, *in.File); err != nil {

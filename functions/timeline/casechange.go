@@ -167,14 +167,10 @@ func (w caseChange) answer() (any, error) {
 func alertEntries(own federation.SiteID, c federation.Case, alerts []federation.Alert) ([]store.NewEntry, error) {
 	var all []store.NewEntry
 	for _, a := range alerts {
-		switch label := a.TLP.OrDefault(); {
-		case !label.Shareable():
-			return nil, fault.New(fault.Conflict, "the alert %s has the label %s and must not leave this site", a.ID, label)
-		case label.Stricter(c.TLP):
-			return nil, fault.New(fault.Conflict,
-				"the alert %s has the label %s, which is stricter than the label %s of the case", a.ID, label, c.TLP)
-		case a.Origin == nil && a.Retraction != nil:
-			return nil, fault.New(fault.Conflict, "the alert %s was retracted and must not leave this site", a.ID)
+		// The entry about an alert of a peer has only its ID, so it may be retracted.
+		_, d := federation.CaseAudience(c.TLP).See(a)
+		if !d.Admitted && (a.Origin == nil || d.Rule != federation.RuleRetracted) {
+			return nil, fault.New(fault.Conflict, "the alert %s %s", a.ID, d.Reason)
 		}
 		body, err := federation.NewCaseAlert(own, a)
 		if err != nil {

@@ -106,7 +106,12 @@ type CaseInput struct {
 	Offer  *federation.OfferBody    `json:"offer,omitempty"`     // without Term, which this site adds
 	Change *federation.ChangedBody  `json:"change,omitempty"`    // without Term, which this site adds
 	Reason string                   `json:"reason,omitempty"`    // of a withdrawal, an acceptance or a rejection
+	// Confirm permits an invitation or offer that was rejected with a message that ends with [HowToConfirm].
+	Confirm bool `json:"confirm,omitempty"`
 }
+
+// HowToConfirm ends the message of a Conflict error that [CaseInput.Confirm] overrides.
+const HowToConfirm = "confirm it"
 
 // Validate returns a NotFound error for an ID that no case can have.
 func (c CaseID) Validate() error {

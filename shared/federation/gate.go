@@ -171,19 +171,17 @@ type Route struct {
 func (g Gates) Routes(a Alert) []Route {
 	var common bool
 	var copies []Route
-	admits := func(gate Gate) bool { return gate.Admits(a).Admitted }
 	for _, peer := range slices.Sorted(maps.Keys(g.Peers)) {
-		switch gate := g.Peers[peer]; {
-		case !admits(gate):
+		gate := g.Peers[peer]
+		switch own, d := PeerAudience(gate).Version(a); {
+		case !d.Admitted:
 		case gate.OwnCopy():
-			own := a
-			own.IOCs = gate.Strip(a.IOCs)
 			copies = append(copies, Route{peer, own})
 		default:
 			common = true
 		}
 	}
-	if common || admits(g.Default) && !g.Default.OwnCopy() {
+	if common || g.Default.Admits(a).Admitted && !g.Default.OwnCopy() {
 		return append([]Route{{Alert: a}}, copies...)
 	}
 	return copies

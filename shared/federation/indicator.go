@@ -132,6 +132,8 @@ type IndicatorQuery struct {
 	// Types and IDs limit a page of the TAXII collection to types of indicators and to STIX IDs. Empty: all.
 	Types []string `json:"types,omitempty"`
 	IDs   []string `json:"ids,omitempty"`
+	// Labels selects the indicators with these labels; see [Audience.Labels]. Empty: all.
+	Labels []TLP `json:"labels,omitempty"`
 }
 
 // Validate returns an error for an unknown state and for values that no indicator has.

@@ -161,17 +161,31 @@ func NewPolicyTrial(p Policy, today, next Gates, replaced []MuteRule, mayWiden b
 	return t
 }
 
-// Add counts one alert of the site.
-func (t *PolicyTrial) Add(a Alert) {
+// Add counts one alert of the site, for the people of this site.
+func (t *PolicyTrial) Add(a Alert) { t.add(a, t.severity, t.mute) }
+
+// AddFor counts one alert of the site for a peer, as a search would. An alert that only a gate keeps back counts if
+// reportNotShared is set. It is compared with the gates but not with the rules, whose patterns could narrow down its
+// content.
+func (t *PolicyTrial) AddFor(peer Audience, a Alert, reportNotShared bool) {
+	switch seen, d := peer.See(a); {
+	case d.Admitted:
+		t.Add(seen)
+	case d.isCounted() && reportNotShared:
+		t.add(a, SeverityRules{}, nil)
+	}
+}
+
+func (t *PolicyTrial) add(a Alert, severity SeverityRules, mute MuteRules) {
 	t.Effect.Alerts++
 	if a.SharedSeverity.Valid() { // with which the gates decided about it
 		a.Severity = a.SharedSeverity
 	}
-	wanted, applied := t.severity.Severity(a), t.gate.Severity(t.severity, a)
+	wanted, applied := severity.Severity(a), t.gate.Severity(severity, a)
 	if applied != a.Severity {
 		t.Effect.OtherSeverity++
 	}
-	isMuted := t.mute.Match(a) != ""
+	isMuted := mute.Match(a) != ""
 	if isMuted {
 		t.Effect.Muted++
 	}

@@ -145,11 +145,10 @@ func (g Gate) Answer(site SiteID, alerts []Alert, more, reportNotShared bool) Fo
 	var admitted []Alert
 	notShared := 0
 	for _, a := range alerts {
-		switch {
-		case a.Withheld():
-		case g.Admits(a).Admitted:
-			admitted = append(admitted, a)
-		default:
+		switch seen, d := PeerAudience(g).See(a); {
+		case d.Admitted:
+			admitted = append(admitted, seen)
+		case d.isCounted():
 			notShared++
 		}
 	}

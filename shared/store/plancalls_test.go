@@ -201,6 +201,17 @@ func init() {
 		_, err := s.TryPolicy(ctx, dbtest.Own.ID, dbtest.EveryGate, federation.Policy{}, dbtest.T0)
 		return err
 	})
+	moreCalls["TryPolicyFor"] = one(func(ctx context.Context, s *store.Store) error {
+		limits := dbtest.DB(s).SearchLimits
+		defer func() { dbtest.DB(s).SearchLimits = limits }()
+		dbtest.DB(s).SearchLimits.Tried = big / 20
+		_, err := s.TryPolicyFor(ctx, dbtest.Own.ID, "site-b", dbtest.EveryGate, true, federation.Policy{}, dbtest.T0)
+		return err
+	})
+	moreCalls["FindForPeer"] = one(func(ctx context.Context, s *store.Store) error {
+		_, err := s.FindForPeer(ctx, dbtest.Own.ID, dbtest.EveryGate, false, federation.SearchTerm{Value: "none"}, time.Time{})
+		return err
+	})
 	small = append(small, "DeletePolicy", "EndPolicy", "FollowPolicy", "Policy", "Publisher", "SetPolicyProblem")
 }
 

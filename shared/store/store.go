@@ -40,7 +40,7 @@
 // AlertByOrigin, AlertsByOrigin, AlertsOf, CountAlertsOf, DeleteFindings, FindStored, LocalVersions, Occurrences.
 //
 // [ListTables] is [listdb.Tables], for lists, searches and counts of alerts: BriefAlerts, Campaigns, CountWork,
-// ExportAlerts, FindAlerts, ListAlerts, OnlyInRestrictedAlerts, OpenAlerts, PageAlerts, PageWork.
+// ExportAlerts, FindAlerts, FindForPeer, ListAlerts, OnlyInRestrictedAlerts, OpenAlerts, PageAlerts, PageWork.
 //
 // [LogTables] is [logdb.Tables], for timelines, evidence files and positions in the site log: AnnounceLog, AppendEntry,
 // ClaimLog, DeleteIncompleteFile, DeleteUnusedFiles, EntriesAbout, FileChunk, FileSize, FinishFile, GatesSeen,
@@ -67,7 +67,7 @@
 //
 // [PolicyTables] is [policydb.Tables], for the policy in force and the gates of the peers: ApplyPolicy, DeleteGate,
 // DeletePolicy, EndPolicy, FollowPolicy, Gates, HighestPolicy, Inbound, NewestPolicy, PeerGates, Policy, PublishPolicy,
-// Publisher, SetGate, SetPolicyProblem, TryPolicy, UpdateGate.
+// Publisher, SetGate, SetPolicyProblem, TryPolicy, TryPolicyFor, UpdateGate.
 //
 // [IntakeTables] is [intake.Tables], for raising, changing, receiving and recovering alerts: RaiseAlert, RaiseAlerts,
 // ReceiveAlerts, RecoverAlerts, ShareDueAlerts, UpdateAlert.

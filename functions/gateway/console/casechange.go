@@ -159,13 +159,16 @@ func (k *Console) submitCaseForm(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	f.Failed = k.explain(r, f.Fields, err)
+	if f.Confirm = fault.Is(err, fault.Conflict) && strings.HasSuffix(fault.Of(err).Message, ask.HowToConfirm); f.Confirm {
+		f.Button += " anyway"
+	}
 	k.renderCaseForm(w, r, fault.Of(err).Code.HTTPStatus(), f)
 }
 
 // formInput returns the entry that one of the forms describes.
 func formInput(name string, values url.Values) ask.CaseInput {
 	get := func(name string) string { return strings.TrimSpace(values.Get(name)) }
-	input := ask.CaseInput{ID: values.Get("entry")}
+	input := ask.CaseInput{ID: values.Get("entry"), Confirm: values.Has("confirm")}
 	switch name {
 	case "offer":
 		input.Kind = federation.EntryOffered

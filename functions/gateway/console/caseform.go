@@ -70,6 +70,7 @@ type caseForm struct {
 	Fields  []formField
 	Notice  string
 	Failed  string
+	Confirm bool   // whether Failed is a warning, which the next submission confirms
 	Blocked string // why there is no form
 	Sight   *sight // what the chosen site will see, or nil
 }

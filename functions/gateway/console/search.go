@@ -57,6 +57,9 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 		case err != nil && fault.Of(err).Code == fault.Conflict:
 			row.Icon, row.Class, row.Text = "lock", "warn",
 				"Not searched: the value occurs here only in alerts that must not leave this site"
+			if strings.Contains(fault.Of(err).Message, " is an indicator ") {
+				row.Text = "Not searched: the value is an indicator that must not leave this site"
+			}
 			row.Confirm = "/search?" + url.Values{"value": {p.Value}, "sites": {"all"}, "confirmed": {"1"}}.Encode()
 		case err != nil || len(result.Items) == 0:
 			row.Icon, row.Class, row.Text = "cut", "bad", "Failed"

@@ -75,7 +75,7 @@ func (f *File) AlertNotification(t *Target, own federation.SiteID, kind federati
 	for _, i := range a.IOCs[:min(len(a.IOCs), maxValues)] {
 		shown.IOCs = append(shown.IOCs, i.Value)
 	}
-	if !a.TLP.OrDefault().Shareable() && !bool(t.Restricted) {
+	if !federation.OutsideAudience(bool(t.Restricted)).SeesLabel(a.TLP) {
 		shown.Title, shown.Assets, shown.IOCs = "Alert with the label "+string(a.TLP), []string{}, []string{}
 	}
 	text := capitalise(string(a.Severity)) + ": " + shown.Title

@@ -78,6 +78,9 @@ func selectIndicators(sel *bun.SelectQuery, q federation.IndicatorQuery, at time
 	if len(q.Types) > 0 {
 		sel = sel.Where("type IN ?", bun.Tuple(q.Types))
 	}
+	if len(q.Labels) > 0 {
+		sel = sel.Where("tlp IN ?", bun.Tuple(q.Labels))
+	}
 	if len(q.IDs) > 0 {
 		sel = sel.Where("stix_id IN ?", bun.Tuple(q.IDs))
 	}

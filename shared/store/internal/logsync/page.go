@@ -86,7 +86,7 @@ func conditions(ctx context.Context, tx bun.IDB, peer federation.SiteID, gate fe
 
 // IsAdmitted reports whether a peer with the given gate may have an alert and its entries.
 func IsAdmitted(g federation.Gate, a federation.Alert) bool {
-	return !a.Withheld() && g.Admits(a).Admitted
+	return federation.PeerAudience(g).Sees(a)
 }
 
 // gateColumns returns the alerts with the given IDs with the fields that a gate needs.

@@ -263,6 +263,21 @@ func (s Tables) DeletePolicy(ctx context.Context, entryID, problem string) error
 // parameter def is the default gate of the site.
 func (s Tables) TryPolicy(ctx context.Context, own federation.SiteID, def federation.Gate, p federation.Policy,
 	at time.Time) (federation.PolicyEffect, error) {
+	return s.tryPolicy(ctx, own, def, p, at, func(t *federation.PolicyTrial, _ federation.Gates, a federation.Alert) {
+		t.Add(a)
+	})
+}
+
+// TryPolicyFor is [Tables.TryPolicy] for a peer: see [federation.PolicyTrial.AddFor].
+func (s Tables) TryPolicyFor(ctx context.Context, own, peer federation.SiteID, def federation.Gate,
+	reportNotShared bool, p federation.Policy, at time.Time) (federation.PolicyEffect, error) {
+	return s.tryPolicy(ctx, own, def, p, at, func(t *federation.PolicyTrial, today federation.Gates, a federation.Alert) {
+		t.AddFor(federation.PeerAudience(today.For(peer)), a, reportNotShared)
+	})
+}
+
+func (s Tables) tryPolicy(ctx context.Context, own federation.SiteID, def federation.Gate, p federation.Policy,
+	at time.Time, add func(*federation.PolicyTrial, federation.Gates, federation.Alert)) (federation.PolicyEffect, error) {
 	if s.inForce.publisher == "" {
 		return federation.PolicyEffect{}, fault.New(fault.Conflict, "%s applies no policy", own)
 	}
@@ -295,7 +310,7 @@ func (s Tables) TryPolicy(ctx context.Context, own federation.SiteID, def federa
 		if a.IsMuted() { // as in returnMuted
 			a.MutedBy = cmp.Or(remaining.Match(a), a.MutedBy)
 		}
-		trial.Add(a)
+		add(trial, today, a)
 	})
 	return trial.Effect, err
 }

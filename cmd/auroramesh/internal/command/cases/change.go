@@ -36,6 +36,9 @@ func (c caseFlags) change(ctx context.Context, env *program.Env, n ask.CaseInput
 		return err
 	}
 	changed, err := client.AppendToCase(ctx, c.ID, n)
+	if fault.Is(err, fault.Conflict) && strings.HasSuffix(fault.Of(err).Message, ask.HowToConfirm) {
+		return fmt.Errorf("%w with --yes", err)
+	}
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 type inviteCmd struct {
 	caseFlags
 	Site string `arg:"" predict:"site" help:"ID of the site."`
+	Yes  bool   `short:"y" help:"Invite the site although the command has warned about it."`
 }
 
 func (*inviteCmd) Help() string {
@@ -27,7 +28,7 @@ Example:
 
 // Run invites a site.
 func (c *inviteCmd) Run(ctx context.Context, env *program.Env) error {
-	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryInvited, Site: federation.SiteID(c.Site)},
+	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryInvited, Site: federation.SiteID(c.Site), Confirm: c.Yes},
 		func(changed federation.Case) string {
 			return fmt.Sprintf("Invited %s to the case %q. Sites that see it: %s.", c.Site, changed.Title,
 				joinSites(changed.Sites))
@@ -41,6 +42,7 @@ type offerCmd struct {
 	LastAction string `placeholder:"TEXT" help:"What was done last (required)."`
 	NextStep   string `placeholder:"TEXT" help:"What to do next (required)."`
 	Blockers   string `placeholder:"TEXT" help:"What prevents progress, or none (required)."`
+	Yes        bool   `short:"y" help:"Offer the case although the command has warned about it."`
 }
 
 func (*offerCmd) Help() string {
@@ -83,7 +85,7 @@ func (c *offerCmd) Run(ctx context.Context, env *program.Env) error {
 		To: federation.SiteID(c.Site), Assessment: c.Assessment, LastAction: c.LastAction, NextStep: c.NextStep,
 		Blockers: c.Blockers,
 	}
-	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryOffered, Offer: offer},
+	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryOffered, Offer: offer, Confirm: c.Yes},
 		func(changed federation.Case) string {
 			return fmt.Sprintf("Offered the case %q to %s. Until %s accepts it, %s owns it.", changed.Title, c.Site,
 				c.Site, changed.Owner)

@@ -1,0 +1,46 @@
+package timeline
+
+import (
+	"context"
+	"strings"
+
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// maxNamedCopies is the highest number of alerts that the error of [timeline.checkCopies] names.
+const maxNamedCopies = 10
+
+// checkCopies returns a Conflict error if a further site would get copies of alerts that were relabelled or retracted
+// after they were added to the case.
+func (t timeline) checkCopies(ctx context.Context, caseID string, invited federation.SiteID) error {
+	c, err := t.store.Case(ctx, caseID)
+	if err != nil || c.Participates(invited) {
+		return err
+	}
+	var restricted []string
+	for _, in := range c.Alerts {
+		if in.Copy == nil || len(restricted) == maxNamedCopies {
+			continue
+		}
+		var a federation.Alert
+		if in.Origin == t.bus.Site().ID {
+			a, err = t.store.Alert(ctx, in.ID)
+		} else {
+			a, err = t.store.AlertByOrigin(ctx, in.Origin, in.ID)
+		}
+		switch _, d := federation.CaseAudience(c.TLP).See(a); {
+		case fault.Is(err, fault.NotFound): // this site has only the copy
+		case err != nil:
+			return err
+		case !d.Admitted:
+			restricted = append(restricted, "the alert "+a.ID+" "+d.Reason)
+		}
+	}
+	if len(restricted) == 0 {
+		return nil
+	}
+	return fault.New(fault.Conflict, "%s would get the copies of alerts in the case, but %s. To send them anyway, %s",
+		invited, strings.Join(restricted, "; "), ask.HowToConfirm)
+}
