@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -41,12 +42,37 @@ func (t *everyTrigger) start(r *Running, m *meter) error {
 		if err != nil {
 			return err
 		}
+		ctx, stop := context.WithCancel(ctx)
+		defer stop()
+		var hasTicked atomic.Bool
+		r.loops.Go(func() { t.keepSchedule(ctx, r, &hasTicked) })
 		return r.pull(ctx, m, pulling{
 			origin: r.bus.site.ID, consumer: c, links: &linkEvents{}, batch: 1, answered: func() {},
-			open: func(msgs []*delivery) func() { return func() { t.tick(r, m, msgs[0]) } },
+			open: func(msgs []*delivery) func() {
+				hasTicked.Store(true)
+				return func() { t.tick(r, m, msgs[0]) }
+			},
 		})
 	})
 	return nil
+}
+
+// keepSchedule publishes the schedule again if it is lost, until ctx ends. Any other message on its subject replaces a
+// schedule, and a peer can direct an answer of the server there.
+func (t *everyTrigger) keepSchedule(ctx context.Context, r *Running, hasTicked *atomic.Bool) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(t.interval + tickWait):
+		}
+		if hasTicked.Swap(false) {
+			continue
+		}
+		if err := t.schedule(ctx, r); err != nil && ctx.Err() == nil {
+			r.log.Debug("failed to check a schedule", "trigger", t.name, "error", err) // the pull reports an outage
+		}
+	}
 }
 
 // tick calls the handler once. It acknowledges the tick even if the handler fails, because the next tick follows.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // Reply answers requests to an endpoint. One replica handles each request.
@@ -61,9 +62,25 @@ func (t *replyTrigger[Req, Res]) start(r *Running, m *meter) error {
 	return nil
 }
 
+// mayAnswer reports whether a request has an acceptable reply subject. NATS does not check reply subjects, so a peer
+// could make this site publish an answer on one of its internal subjects. Such an answer has no reply subject itself.
+func (t *replyTrigger[Req, Res]) mayAnswer(req micro.Request) bool {
+	switch {
+	case t.endpoint.Asker != nil:
+		return subject.IsInbox(req.Reply(), t.endpoint.Asker(req.Subject()))
+	case t.endpoint.Subject != nil: // for peers, without a signature
+		return subject.IsInbox(req.Reply(), "")
+	}
+	return req.Reply() != ""
+}
+
 // serve handles one request: it verifies the sender, looks for a cached response, decodes the request, calls the
 // handler and responds.
 func (t *replyTrigger[Req, Res]) serve(r *Running, m *meter, req micro.Request) {
+	if !t.mayAnswer(req) {
+		m.countDropped("reply subject")
+		return
+	}
 	id := req.Headers().Get(HeaderRequestID)
 	in := message{req.Subject(), nats.Header(req.Headers()), req.Data()}
 	sign := r.responseSigner(in, t.endpoint.Asker != nil)

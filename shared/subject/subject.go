@@ -348,5 +348,16 @@ func TickConsumer(function, trigger string) string { return function + "_" + tri
 // Inbox returns the inbox prefix of a site's connections. Permissions use it to decide which site may receive replies.
 func Inbox(site federation.SiteID) string { return "_INBOX." + string(site) }
 
+// IsInbox reports whether a reply subject is an inbox of the site, or of any connection if site is empty.
+func IsInbox(reply string, site federation.SiteID) bool {
+	if tokens := strings.SplitN(reply, ".", 4); len(tokens) == 4 && tokens[0] == "_GR_" {
+		reply = tokens[3] // a gateway between regions adds its cluster and server
+	}
+	if site == "" {
+		return strings.HasPrefix(reply, Inbox(""))
+	}
+	return strings.HasPrefix(reply, Inbox(site)+".")
+}
+
 // Domain returns the JetStream domain of a site.
 func Domain(site federation.SiteID) string { return string(site) }
