@@ -93,6 +93,7 @@ func timelineDocs() map[string]schemaDocs {
 				anyValue),
 			"key":                doc("Public key of the site that signed the entry", length(0, 56)),
 			"signature":          doc("Signature of the entry", length(0, 100)),
+			"void":               doc("Whether the entry does not count, because another hand-over of the case has replaced that to its site"),
 			"signature_verified": doc("Whether the signature fits a known key of the site"),
 		},
 	}

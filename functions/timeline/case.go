@@ -59,7 +59,12 @@ func (t timeline) caseEntries(ctx context.Context, q ask.CaseTimelineQuery) (ask
 	if err != nil {
 		return ask.CaseTimelinePage{}, err
 	}
+	void, err := t.store.VoidEntries(ctx, canonical(q.ID))
+	if err != nil {
+		return ask.CaseTimelinePage{}, err
+	}
 	for i := range items { // entries that no peer has read yet have no signature, but the timeline is also an export
+		items[i].Void = void[items[i].ID]
 		if e := &items[i].Entry; e.Site == t.bus.Site().ID && e.Signature == "" {
 			if err := t.bus.SignEntry(e); err != nil {
 				return ask.CaseTimelinePage{}, err

@@ -136,11 +136,17 @@ func (w caseChange) change() (any, error) {
 	if isSame {
 		return nil, nil
 	}
-	if open := w.openOffer(); open != nil && !open.Withdrawn && c.Closed != nil && *c.Closed {
+	switch open := w.openOffer(); {
+	case open == nil || c.Closed == nil || !*c.Closed:
+		return c, nil
+	case open.Withdrawn:
+		return nil, fault.New(fault.Conflict,
+			"%[1]s may have accepted the case before the offer was withdrawn: wait for its answer, or run "+
+				"\"auroramesh sites forget %[1]s\" if it never returns", open.To)
+	default:
 		return nil, fault.New(fault.Conflict, "the case is offered to %s: withdraw the offer before you close the case",
 			open.To)
 	}
-	return c, nil
 }
 
 // answer returns the body of the entry that withdraws, accepts or rejects the open offer.

@@ -132,3 +132,6 @@ func (t *Timeline) name(site federation.SiteID) string {
 	}
 	return t.SiteName(site)
 }
+
+// Void marks an entry that does not count.
+const Void = "does not count: the case was handed over twice, and the other hand-over counts"

@@ -36,6 +36,8 @@ type EntriesRequest struct {
 	After int64 `json:"after"` // position up to which the asking site has read this log
 	// Recovery asks for the return of lost entries if it has a new value. It is 0 at first.
 	Recovery int64 `json:"recovery"`
+	// Forwarded asks also for the entries of other sites about cases. Version 0.2.0 would reject them.
+	Forwarded bool `json:"forwarded,omitempty"`
 }
 
 // Validate returns an error for negative numbers.
@@ -69,6 +71,8 @@ type TimelineEntry struct {
 	federation.Entry
 	// SignatureVerified is false if another site forwarded the entry and no known key of its author fits.
 	SignatureVerified bool `json:"signature_verified"`
+	// Void is set for an entry about a case that does not count: see [federation.VoidEntries].
+	Void bool `json:"void,omitempty"`
 }
 
 // NewTimelineEntry is a request to add an entry to the timeline of an alert.

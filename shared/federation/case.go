@@ -319,3 +319,27 @@ func (c Case) OpenTasks() int {
 	}
 	return n
 }
+
+// VoidEntries returns the IDs of those entries about a case that do not count, because their site owned the case only
+// through an offer that a later one has replaced. This happens if a site restores its database and offers a case twice.
+func VoidEntries(entries []Entry) map[string]bool {
+	entries = slices.SortedFunc(slices.Values(entries), CompareEntries)
+	first := slices.IndexFunc(entries, func(e Entry) bool { return e.Kind == EntryOpened && e.About == AboutCase(e.ID) })
+	if first < 0 {
+		return nil
+	}
+	terms, void := (&Case{Owner: entries[first].Site}).handOver(entries), map[string]bool{}
+	for _, e := range entries {
+		var body struct {
+			Term  string `json:"term"`
+			Offer string `json:"offer"`
+		}
+		switch {
+		case !e.read(&body):
+		case e.Kind == EntryAccepted && terms[body.Offer].owner != e.Site,
+			(e.Kind == EntryChanged || e.Kind == EntryOffered) && terms[body.Term].owner != e.Site:
+			void[e.ID] = true
+		}
+	}
+	return void
+}

@@ -236,8 +236,8 @@ func (e Entry) MayReceive(own, peer SiteID, admits, participates func(id string)
 		// indicators go to every peer, sightings to the site that added the indicator
 		return e.Site == own && (author == own || author == peer)
 	}
-	if id, isCase := e.Case(); isCase { // each participating site sends its own entries
-		return e.Site == own && participates(id)
+	if id, isCase := e.Case(); isCase { // also the entries of other sites, which may be away
+		return participates(id)
 	}
 	origin, id, isAlert := e.Alert()
 	switch {
@@ -252,6 +252,9 @@ func (e Entry) MayReceive(own, peer SiteID, admits, participates func(id string)
 // MaySend reports whether a site accepts an entry from a peer: an entry that the peer wrote, or an entry about an alert
 // of the peer, which the peer forwards. After a restore, a site also accepts its own entries and those about its own
 // alerts. The receiver must verify the signatures of the latter, because the peer could have changed them.
+//
+// A peer also forwards the entries of the other sites in a case. The receiver must verify these if it knows a key of
+// the author. A site that joined after the author had left knows none.
 func (e Entry) MaySend(own, peer SiteID) (ok, mustVerify bool) {
 	origin, _, isAlert := e.Alert()
 	switch {
@@ -262,5 +265,6 @@ func (e Entry) MaySend(own, peer SiteID) (ok, mustVerify bool) {
 	case e.Site == peer, isAlert && origin == peer:
 		return true, false
 	}
-	return false, false
+	_, isCase := e.Case()
+	return isCase, isCase
 }

@@ -29,6 +29,10 @@ func init() {
 		_, err := s.Case(ctx, id)
 		return err
 	})
+	moreCalls["VoidEntries"] = opened(func(ctx context.Context, s *store.Store, id string) error {
+		_, err := s.VoidEntries(ctx, id)
+		return err
+	})
 	moreCalls["CaseEntries"] = opened(func(ctx context.Context, s *store.Store, id string) error {
 		_, _, err := s.CaseEntries(ctx, id, id, 10)
 		return err

@@ -56,7 +56,7 @@
 // [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, DeleteNotifications,
 // FinishMessage, LastRecordOf, NextNotifications, NotificationTargets.
 //
-// [CaseTables] is [casedb.Tables], for cases: Case, CaseEntries, Cases, DeleteClosedCases, WriteCase.
+// [CaseTables] is [casedb.Tables], for cases: Case, CaseEntries, Cases, DeleteClosedCases, VoidEntries, WriteCase.
 //
 // [IndicatorTables] is [indicatordb.Tables], for indicators and sightings: ActiveIndicators, AddIndicators,
 // CompareNewAlerts, DeleteEndedIndicators, DueIndicators, Indicators, SearchIndicatorsAgain, StoreSightings,

@@ -255,6 +255,9 @@ func (k *Console) newEntryRow(e ask.TimelineEntry, text entrytext.Description,
 	if e.Site != k.Site.ID {
 		row.Site = nameOf(names, e.Site)
 	}
+	if e.Void {
+		row.What += " (" + entrytext.Void + ")"
+	}
 	if e.Kind == federation.EntryEvidence {
 		row.File = newFileLink(bodyOf[federation.EvidenceBody](e))
 	}

@@ -18,6 +18,9 @@ func Table(w io.Writer, entries []ask.TimelineEntry) *output.Table {
 		if !e.TLP.Shareable() {
 			text += " (this site only)"
 		}
+		if e.Void {
+			text += " (" + entrytext.Void + ")"
+		}
 		if !e.SignatureVerified {
 			text += " (signature not verified)"
 		}

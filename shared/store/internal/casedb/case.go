@@ -142,8 +142,8 @@ func CaseEntries(ctx context.Context, db bun.IDB, id string) ([]federation.Entry
 // saveCase merges all entries about a case, to which some were added, and stores the result. If the entry that opened
 // the case has not arrived yet, it does nothing.
 //
-// Entries get new positions if further sites may have them. If a closed case is opened again, all of them do, because a
-// peer may have deleted them.
+// The entries get new positions if further sites may have them, and if a closed case is opened again, because a peer
+// may have deleted them.
 func saveCase(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, entries []federation.Entry,
 	at time.Time) (federation.Case, error) {
 	c, ok := federation.MergeCase(entries)
@@ -180,14 +180,9 @@ func saveCase(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.S
 		return c, err
 	}
 	isNewSite := func(site federation.SiteID) bool { return !slices.Contains(known[0].Sites.V, site) }
-	var moved func(*bun.SelectQuery) *bun.SelectQuery
-	if known[0].Closed && !c.Closed {
-		moved = func(q *bun.SelectQuery) *bun.SelectQuery { return logdb.AboutCase(q, c.ID) }
-	} else if slices.ContainsFunc(c.Sites, isNewSite) {
-		moved = func(q *bun.SelectQuery) *bun.SelectQuery { return logdb.AboutCase(q, c.ID).Where("site = ?", own) }
-	}
-	if moved != nil {
-		if err := logdb.Move(ctx, tx, head, moved); err != nil {
+	if known[0].Closed && !c.Closed || slices.ContainsFunc(c.Sites, isNewSite) {
+		all := func(q *bun.SelectQuery) *bun.SelectQuery { return logdb.AboutCase(q, c.ID) }
+		if err := logdb.Move(ctx, tx, head, all); err != nil {
 			return c, err
 		}
 	}

@@ -87,6 +87,12 @@ func (s Tables) Case(ctx context.Context, id string) (federation.Case, error) {
 	return c, nil
 }
 
+// VoidEntries returns the IDs of the entries about a case that do not count: see [federation.VoidEntries].
+func (s Tables) VoidEntries(ctx context.Context, id string) (map[string]bool, error) {
+	entries, err := CaseEntries(ctx, s.db.Reader, id)
+	return federation.VoidEntries(entries), sqldb.Failed("reading the case "+id, err)
+}
+
 func noCase(id string) error {
 	return fault.New(fault.NotFound, "there is no case %q at this site", id)
 }

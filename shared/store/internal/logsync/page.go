@@ -10,18 +10,19 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
 // readLogPage returns the entries after a position that a peer may have. It reads the head of the log first: entries up
 // to that position are visible to the following queries.
-func readLogPage(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, after int64, gate federation.Gate,
+func readLogPage(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, q EntriesRequest, gate federation.Gate,
 	limit int, sign func(*federation.Entry)) (EntriesPage, error) {
 	head := logdb.Head{One: 1}
 	if err := tx.NewSelect().Model(&head).WherePK().Scan(ctx); err != nil {
 		return EntriesPage{}, err
 	}
-	page, size := EntriesPage{Upto: after, Entries: []federation.Entry{}}, 0
+	page, size := EntriesPage{Upto: q.After, Entries: []federation.Entry{}}, 0
 	for scanned := 0; ; {
 		var rows []logdb.Row
 		if err := tx.NewSelect().Model(&rows).Where("position > ?", page.Upto).Order("position").Limit(logPageRows).
@@ -34,7 +35,9 @@ func readLogPage(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, af
 		}
 		for _, r := range rows {
 			e := r.Entry()
-			if e.MayReceive(own, peer, admits, participates) {
+			_, isCase := e.Case()
+			isForwarded := isCase && e.Site != own && e.Site != peer
+			if (q.Forwarded || !isForwarded) && e.MayReceive(own, peer, admits, participates) {
 				if e.Site == own && e.Signature == "" {
 					sign(&e)
 					if err := logdb.SaveSignature(ctx, tx, e); err != nil {
@@ -79,7 +82,18 @@ func conditions(ctx context.Context, tx bun.IDB, peer federation.SiteID, gate fe
 	if err != nil {
 		return nil, nil, err
 	}
-	admits = func(id string) bool { a, ok := alerts[id]; return ok && IsAdmitted(gate, a) }
+	var known []meshdb.SiteRow
+	if err := tx.NewSelect().Model(&known).Column("first_seen_at").Where("id = ?", peer).Scan(ctx); err != nil {
+		return nil, nil, err
+	}
+	admits = func(id string) bool {
+		a, ok := alerts[id]
+		// A peer keeps an alert that is retracted, so it still gets the timeline. A later peer has never had the alert.
+		if a.Retraction != nil && len(known) > 0 && known[0].FirstSeenAt.Before(a.Retraction.At) {
+			a.Retraction = nil
+		}
+		return ok && IsAdmitted(gate, a)
+	}
 	participates = func(id string) bool { return slices.Contains(sites[id], peer) }
 	return admits, participates, nil
 }

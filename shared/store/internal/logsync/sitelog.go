@@ -33,6 +33,8 @@ const (
 type EntriesRequest struct {
 	After    int64 // position up to which the peer has read the log
 	Recovery int64 // a new value asks for the return of entries that the peer has lost
+	// Forwarded asks also for the entries of other sites about cases.
+	Forwarded bool
 }
 
 // EntriesPage is one page of a site log.
@@ -58,7 +60,7 @@ func (s Tables) EntriesFor(ctx context.Context, own, peer federation.SiteID, q E
 		if err := offerAgain(ctx, tx, row, q, gate, at); err != nil {
 			return err
 		}
-		if page, err = readLogPage(ctx, tx, own, peer, q.After, gate, limit, sign); err != nil {
+		if page, err = readLogPage(ctx, tx, own, peer, q, gate, limit, sign); err != nil {
 			return err
 		}
 		row.Sent = max(row.Sent, page.Upto)
@@ -218,7 +220,7 @@ func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own federati
 			rows[i].StrayAt = logdb.StrayTime(stored[i], at)
 		}
 		// Only the origin forwards entries about its alerts, because only the origin knows its gates.
-		if r.Site == own || r.AboutSite == "" && r.About != r.AboutID {
+		if _, isCase := stored[i].Case(); isCase || r.Site == own || r.AboutSite == "" && r.About != r.AboutID {
 			rows[i].Position = head.NextPosition()
 		}
 	}

@@ -1,0 +1,107 @@
+package e2e_test
+
+import (
+	"testing"
+
+	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/linkproxy"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+)
+
+// setLine cuts or heals the link between the primary and site i.
+func (m mesh) setLine(t *testing.T, i int, s linkproxy.Setting) {
+	t.Helper()
+	if _, err := m.Lines.Set(t.Context(), federation.LinkID(demo.SiteID(0), demo.SiteID(i)), s); err != nil {
+		t.Fatal(err)
+	}
+}
+
+var (
+	cutLine    = linkproxy.Setting{Mode: linkproxy.LineCut}
+	healedLine = linkproxy.Setting{Mode: linkproxy.LinePass}
+)
+
+// addToCase adds an entry to a case at site i, as soon as the site accepts it.
+func (m mesh) addToCase(t *testing.T, i int, id string, in ask.CaseInput) {
+	t.Helper()
+	natstest.Eventually(t, "the site accepts the entry "+string(in.Kind), func() bool {
+		_, err := m.api[i].AppendToCase(t.Context(), id, in)
+		return err == nil
+	})
+}
+
+func offerTo(i int) ask.CaseInput {
+	return ask.CaseInput{Kind: federation.EntryOffered, Offer: &federation.OfferBody{
+		To: demo.SiteID(i), Assessment: "a", LastAction: "b", NextStep: "c", Blockers: "none",
+	}}
+}
+
+func (m mesh) openCase(t *testing.T, i int, n ask.NewCase) string {
+	t.Helper()
+	c, err := m.api[i].OpenCase(t.Context(), n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c.ID
+}
+
+func TestCaseReachesFurtherSiteWhileItsAuthorIsAway(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	m := start(t, demo.Options{Sites: 3, Lines: true})
+	accept := ask.CaseInput{Kind: federation.EntryAccepted}
+	id := m.openCase(t, 1, ask.NewCase{Title: "Ransomware"})
+	m.addToCase(t, 1, id, offerTo(0))
+	m.addToCase(t, 0, id, accept)
+	m.setLine(t, 1, cutLine)
+	m.addToCase(t, 0, id, offerTo(2))
+	m.addToCase(t, 2, id, accept)
+
+	// Site-c offers the case to the absent site. That site may accept at any time, so a withdrawal is not enough.
+	m.addToCase(t, 2, id, offerTo(1))
+	m.addToCase(t, 2, id, ask.CaseInput{Kind: federation.EntryWithdrawn})
+	closing := ask.CaseInput{Kind: federation.EntryChanged, Change: &federation.ChangedBody{Closed: new(true)}}
+	if _, err := m.api[2].AppendToCase(t.Context(), id, closing); !fault.Is(err, fault.Conflict) {
+		t.Errorf("closing before the answer: got %v, want a conflict", err)
+	}
+	m.setLine(t, 1, healedLine)
+	m.addToCase(t, 2, id, closing)
+}
+
+// note writes a note about an alert at site i, and returns its ID.
+func (m mesh) note(t *testing.T, i int, alertID, text string) string {
+	t.Helper()
+	e, err := m.api[i].AppendTimeline(t.Context(), alertID, ask.TimelineInput{Kind: federation.EntryNote, Text: text})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e.ID
+}
+
+// hasEntries waits until the timeline of the alert with a title has n entries at every site.
+func (m mesh) hasEntries(t *testing.T, title string, n int) {
+	t.Helper()
+	for i := range m.Sites {
+		id := m.arrives(t, i, title)[0].ID
+		natstest.Eventually(t, "the timeline is complete at "+string(demo.SiteID(i)), func() bool {
+			got, err := m.api[i].Timeline(t.Context(), id)
+			return err == nil && len(got.Items) == n
+		})
+	}
+}
+
+func TestRetractedAlertHasSameTimelineAtAllSites(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	m := start(t, demo.Options{Sites: 3})
+	a := m.raise(t, 0, alert("Beacon", federation.High))
+	atPeer := m.arrives(t, 1, a.Title)[0]
+	m.arrives(t, 2, a.Title)
+	m.change(t, 0, a.ID, federation.AlertPatch{Retraction: "a test"})
+	m.note(t, 1, atPeer.ID, "we see it too")
+	m.note(t, 0, a.ID, "you are right")
+	m.hasEntries(t, a.Title, 2)
+}
