@@ -119,6 +119,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return sitelog.New(e.Settings.Gate(), e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "sharing", New: func(e Env, b *function.Bus) function.Function {
+			e.Registerer.MustRegister(sharing.Metrics(e.Store.RestrictionTables))
 			return sharing.New(e.Settings.Gate(), e.Store, b, e.Now)
 		}},
 		{Name: "trust", Mesh: true, New: func(e Env, b *function.Bus) function.Function {

@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -120,10 +121,41 @@ func Start(ctx context.Context, o Options) (d *Demo, err error) {
 			return d, err
 		}
 	}
+	if o.LeafURL == nil {
+		if err := d.awaitPolicy(ctx); err != nil {
+			return d, err
+		}
+	}
 	if d.Lines != nil {
 		d.Lines.SetSites(d.ends())
 	}
 	return d, nil
+}
+
+// awaitPolicy waits until each site has read the log of its publisher, because it holds its alerts before that. It does
+// not wait for a publisher outside the demo, nor for a policy that a site cannot get within a few seconds.
+func (d *Demo) awaitPolicy(ctx context.Context) error {
+	const patience = 15 * time.Second
+	deadline := time.Now().Add(patience)
+	for _, s := range d.Sites {
+		if !slices.ContainsFunc(d.Sites, func(p *Site) bool { return p.Settings.SiteID == s.Settings.PolicyPublisher }) {
+			continue
+		}
+		st, err := store.Open(ctx, s.Settings.DatabaseURL)
+		if err != nil {
+			return err
+		}
+		isWaiting := func(h federation.Hold) bool { return h.Reason == federation.HoldPolicy }
+		holds, err := st.Holds(ctx)
+		for err == nil && slices.ContainsFunc(holds, isWaiting) && time.Now().Before(deadline) {
+			time.Sleep(20 * time.Millisecond)
+			holds, err = st.Holds(ctx)
+		}
+		if err := errors.Join(err, st.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // ends returns the sites and their API addresses for [linkproxy.Control.SetSites].

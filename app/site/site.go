@@ -19,6 +19,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/functions/gateway"
+	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/shared/certificate"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -124,10 +125,18 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 		}
 	}
 	labelled.MustRegister(certificate.Split(certs))
+	var first *function.Bus
 	for _, e := range chosen {
 		bus, err := function.Connect(ctx, id, e.Name, c.Settings.NATSURL, log, opts...)
 		if err != nil {
 			return s, err
+		}
+		if first == nil && st != nil { // no function may use a restored database before this
+			first = bus
+			if err := restriction.New(st, bus, c.Settings.Enabled, c.Now).Recover(ctx, log); err != nil {
+				bus.Conn().Close()
+				return s, err
+			}
 		}
 		bus.SetTracer(tracer)
 		bus.SetReplicas(c.Settings.Replicas)
@@ -146,6 +155,9 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 		}
 		s.running = append(s.running, r)
 		log.Debug("function started", "function", e.Name)
+	}
+	if first != nil {
+		restriction.Wake(ctx, first, log)
 	}
 	s.started.Store(&s.running)
 	return s, nil

@@ -67,7 +67,7 @@ type cli struct {
 	Files       files.Command       `cmd:"" group:"daily" help:"Download files that are attached to alerts and cases."`
 	Indicators  indicators.Command  `cmd:"" group:"daily" help:"List, add and withdraw the values for which all sites watch."`
 	Ingest      ingest.Command      `cmd:"" group:"daily" help:"Create alerts from the files of security sensors."`
-	Sharing     sharingCmd          `cmd:"" group:"daily" help:"Preview which peers get an alert."`
+	Sharing     sharingCmd          `cmd:"" group:"daily" help:"Preview which peers get an alert, and resume sharing after a restore."`
 	Mutes       mutes.Command       `cmd:"" group:"daily" help:"Hide known noise from the queue until a date."`
 	Deliveries  deliveries.Command  `cmd:"" group:"daily" help:"Show which alerts each peer has stored, and the backlog."`
 	Report      report.Command      `cmd:"" group:"daily" help:"Summarise the alerts and link failures of a shift."`
@@ -118,6 +118,7 @@ type cli struct {
 // sharingCmd joins the preview with two commands for gates.
 type sharingCmd struct {
 	Preview sharing.PreviewCommand `cmd:"" help:"Show which peers would get an alert, and why, without storing it."`
+	Resume  sharing.ResumeCommand  `cmd:"" help:"Let a site that holds its alerts share them again, after a restore."`
 	Gates   gates.ListCommand      `cmd:"" hidden:"" help:"List the gates of all peers, in both directions."`
 	Gate    gates.ReplaceCommand   `cmd:"" help:"Show or replace the whole gate of a peer. To change single fields, use gates set."`
 }

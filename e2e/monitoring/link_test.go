@@ -9,6 +9,7 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"math/big"
 	"os"
 	"path/filepath"
@@ -24,6 +25,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
@@ -68,6 +70,10 @@ var linkFaults = []fault{
 		alerts: []alert{{"AuroraPolicyPending", siteA}},
 	},
 	{
+		name: "a site has lost restrictions", cause: loseRestrictions,
+		alerts: []alert{{"AuroraSiteHoldsAlerts", siteA}},
+	},
+	{
 		name:   "a site uses the name of another, and a certificate expires soon", // see linkOptions
 		alerts: []alert{{"AuroraSiteViolation", siteA}, {"AuroraCertificateExpires", siteA}},
 	},
@@ -105,6 +111,22 @@ func interruptAndRaise(t *testing.T, p *pair) func() {
 	end := setLine(linkproxy.Setting{Mode: linkproxy.LineCut})(t, p)
 	p.raise(t, 0, 300, "flood", federation.High)
 	return end
+}
+
+// loseRestrictions gives site A the token of a change that it does not know, as a peer does after a restore.
+func loseRestrictions(t *testing.T, p *pair) func() {
+	st, err := store.Open(t.Context(), p.Sites[0].Settings.DatabaseURL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := st.CheckToken(t.Context(), time.Now().UnixMicro(), time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	return func() {
+		if err := errors.Join(st.ResumeSharing(t.Context(), time.Now()), st.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // changePolicy changes a policy of site B before site A can read it.

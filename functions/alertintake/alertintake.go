@@ -15,6 +15,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -281,6 +282,9 @@ func (i intake) update(ctx context.Context, u ask.AlertUpdate) (federation.Alert
 	}
 	if isChanged && alert.Origin == nil {
 		i.countDecisions(gates, alert)
+		if u.Patch.Edits() {
+			restriction.Wake(ctx, i.bus, i.log)
+		}
 	}
 	outbox.Wake(ctx, i.bus, i.log)
 	return alert, nil

@@ -135,6 +135,7 @@ func (g *gateway) health(ctx context.Context) health {
 		jetStream part
 		schedules part
 		mesh      []part
+		holds     []part
 		checks    sync.WaitGroup
 	)
 	checks.Go(func() { jetStream = g.jetStreamHealth(ctx) })
@@ -145,6 +146,7 @@ func (g *gateway) health(ctx context.Context) health {
 	if slices.Contains(g.functions, ask.Topology.Function) {
 		checks.Go(func() { mesh = g.meshHealth(ctx) })
 	}
+	checks.Go(func() { holds = g.holdHealth(ctx) })
 	checks.Wait()
 
 	h := health{
@@ -165,7 +167,7 @@ func (g *gateway) health(ctx context.Context) health {
 		}
 		h.Parts = append(h.Parts, p)
 	}
-	h.Parts = append(h.Parts, mesh...)
+	h.Parts = slices.Concat(h.Parts, mesh, holds)
 	if len(g.Certificates) > 0 {
 		h.Parts = append(h.Parts, g.certificateHealth())
 	}
@@ -235,6 +237,19 @@ func (g *gateway) functionHealth(ctx context.Context, name string) functionHealt
 		}
 	}
 	return functionHealth{p, h.Checks}
+}
+
+// holdHealth returns a component if the site holds its alerts. The function sharing has its own, which reports errors.
+func (g *gateway) holdHealth(ctx context.Context) []part {
+	holds, err := function.Ask(ctx, g.bus, g.site.ID, ask.SharingHolds, ask.None{})
+	if err != nil || len(holds.Items) == 0 {
+		return nil
+	}
+	var reason federation.HoldReason
+	for _, h := range holds.Items {
+		reason = reason.Worse(h.Reason)
+	}
+	return []part{{"hold", degraded, "this site sends no alerts, because " + reason.Cause() + ". " + reason.Solution()}}
 }
 
 func (g *gateway) certificateHealth() part {

@@ -16,8 +16,12 @@ func meshDocs() map[string]schemaDocs {
 		},
 		"ListSite": listDocs("The sites of this page"),
 		"ListLink": listDocs("The links of this page"),
+		"SharingState": {
+			"hold": doc("Why the site sends no alerts, e.g. rules_lost or no_policy; absent if it shares as usual", length(1, 40)),
+		},
 		"Site": {
-			"id": siteIDDoc(), "name": doc("Name of the site"),
+			"sharing": doc("Whether a peer holds its alerts; absent for this site, and for peers of version 0.2.0 or older"),
+			"id":      siteIDDoc(), "name": doc("Name of the site"),
 			"tier": doc("Tier of the site", oneOf([]federation.Tier{federation.Primary, federation.Secondary})),
 			"status": doc("Status, derived from the age of the last heartbeat",
 				oneOf([]federation.SiteStatus{federation.Online, federation.SiteDegraded, federation.Offline})),

@@ -92,6 +92,7 @@ func (h heartbeat) beat(ctx context.Context) error {
 	if g.Policy, err = h.policy(ctx, gates); err != nil {
 		return err
 	}
+	g.Sharing = &federation.SharingState{Hold: gates.Default.Hold}
 	if own.Exchange == federation.ExchangeHub {
 		g.SharedAt, err = h.store.NewestShared(ctx, now.Add(-newestSharedWindow), gates.Default.Severities())
 		if err != nil {

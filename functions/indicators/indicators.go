@@ -272,6 +272,7 @@ func (w watcher) searchFor(ctx context.Context, i federation.Indicator,
 	if err != nil || i.Site == own {
 		return searched, err
 	}
+	searched.Postponed = gate.Hold != ""
 	found, err := w.store.FindForPeer(ctx, own, gate, w.reportNotShared, term, time.Time{})
 	if found.State.Searched() {
 		searched.Report = federation.SightingOf(found)

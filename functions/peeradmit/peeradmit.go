@@ -159,6 +159,9 @@ func (a admitter) readPeers(ctx context.Context,
 	if err != nil {
 		return nil, nil, err
 	}
+	if gates.Default.Hold == federation.HoldUnchecked { // a restored gate must not widen the filter of a consumer
+		return nil, nil, nil
+	}
 	mesh := federation.Mesh{Own: own, Sites: routes.Sites, Gates: gates, At: a.now(), Patience: a.primaryTimeout}
 	alerts, err := a.bus.JetStream().Stream(ctx, subject.AlertStream(a.bus.Site().ID))
 	if err != nil {

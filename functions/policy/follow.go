@@ -24,20 +24,34 @@ const (
 	followTimeout = time.Minute
 )
 
-// follow applies the newest policy of the publisher if the site has all its files.
+// follow applies the newest policy, and ends the hold of a site that has waited for it.
 func (p policy) follow(ctx context.Context) error {
+	if err := p.applyNewest(ctx); err != nil || ctx.Err() != nil || p.gate.Closed {
+		return err
+	}
+	isChanged, err := p.store.CheckPolicyHold(ctx, p.bus.Site().ID, p.now())
+	if isChanged {
+		p.announce(ctx)
+	}
+	return err
+}
+
+// applyNewest applies the newest policy of the publisher if the site has all its files. Until then, the policy in force
+// stays, even if it is from a former publisher.
+func (p policy) applyNewest(ctx context.Context) error {
 	inForce, err := p.store.Policy(ctx)
 	if err != nil {
 		return err
 	}
-	if publisher := p.store.Publisher(); inForce.Number > 0 && inForce.Publisher != publisher {
+	if p.store.Publisher() == "" {
+		if inForce.Number == 0 {
+			return nil
+		}
 		if _, err := p.store.EndPolicy(ctx, p.now()); err != nil {
 			return err
 		}
-		p.log.InfoContext(ctx, "policy ended, because its publisher is not the one in the settings",
-			"publisher", inForce.Publisher)
+		p.log.InfoContext(ctx, "policy ended, because the settings name no publisher", "publisher", inForce.Publisher)
 		p.announce(ctx)
-	} else if publisher == "" {
 		return nil
 	}
 	newest, isComplete, err := p.store.NewestPolicy(ctx, p.bus.Site().ID)
@@ -86,7 +100,7 @@ func (p policy) postpone(ctx context.Context, known, problem string) error {
 
 // announce wakes the functions that use the policy. It is no error if that fails, because they also run on a schedule.
 func (p policy) announce(ctx context.Context) {
-	for _, name := range []string{ask.PeerAdmit, ask.Heartbeat, ask.SiteLog, ask.Indicators} {
+	for _, name := range []string{ask.PeerAdmit, ask.Heartbeat, ask.SiteLog, ask.Indicators, ask.Sharing} {
 		if err := p.bus.Wake(name); err != nil {
 			p.log.WarnContext(ctx, "failed to wake a function", "function", name, "error", err)
 		}

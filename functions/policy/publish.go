@@ -128,6 +128,13 @@ func (p policy) answerTry(ctx context.Context, q ask.PolicyRules) (federation.Po
 	if peer != p.store.Publisher() {
 		return federation.PolicyEffect{}, fault.New(fault.Forbidden, "%s applies no policy of %s", own, peer)
 	}
+	gates, err := p.store.Gates(ctx, own, federation.Outbound, p.gate)
+	if err != nil {
+		return federation.PolicyEffect{}, err
+	}
+	if hold := gates.Default.Hold; hold != "" {
+		return federation.PolicyEffect{}, fault.New(fault.Unavailable, "%s holds its alerts", own)
+	}
 	id, err := uuid.NewV7()
 	if err != nil {
 		return federation.PolicyEffect{}, fmt.Errorf("creating the ID of an audit record: %w", err)
@@ -171,7 +178,7 @@ func (p policy) status(ctx context.Context, _ ask.None) (ask.PolicyOverview, err
 		return all, err
 	}
 	state := inForce.State(all.Publisher, gates)
-	if state.Number > 0 {
+	if inForce.Number > 0 && all.Publisher != "" {
 		all.Policy = &ask.PolicyInForce{
 			Number: inForce.Number, SHA256: inForce.SHA256, Person: inForce.Person, Verified: inForce.Verified,
 			PublishedAt: inForce.PublishedAt, AppliedAt: inForce.AppliedAt, Rules: inForce.Rules, Files: inForce.Files,
@@ -182,6 +189,10 @@ func (p policy) status(ctx context.Context, _ ask.None) (ask.PolicyOverview, err
 	}
 	if all.Publisher != "" {
 		all.Problem = inForce.Problem
+		if all.Problem == "" && inForce.Number > 0 && inForce.Publisher != all.Publisher {
+			all.Problem = fmt.Sprintf("%s has published no policy yet, so policy %d of %s still applies", all.Publisher,
+				inForce.Number, inForce.Publisher)
+		}
 	}
 	sites, err := p.store.Sites(ctx, own)
 	for _, site := range sites {
@@ -244,7 +255,7 @@ func (p policy) file(ctx context.Context, q ask.PolicyPath) (federation.PolicyFi
 	if err != nil {
 		return federation.PolicyFile{}, err
 	}
-	if inForce.Number == 0 || inForce.Publisher != p.store.Publisher() {
+	if inForce.Number == 0 || p.store.Publisher() == "" {
 		return federation.PolicyFile{}, fault.New(fault.NotFound, "no policy is in force at %s", p.bus.Site().ID)
 	}
 	for _, f := range inForce.Files {

@@ -85,7 +85,7 @@ func (r reconciler) digest(ctx context.Context, q ask.DigestQuestion) (ask.Diges
 	answer, shared := ask.DigestAnswer{From: from, Until: until}, federation.Digests{}
 	span := federation.Span{After: federation.Mark{At: from}, Until: until}
 	err = r.store.EachShared(ctx, span, 0, func(a federation.Alert) {
-		if to.gate.Admits(a).Admitted {
+		if to.gate.WithoutHold().Admits(a).Admitted {
 			shared.Add(a.Held())
 			if !a.Withheld() {
 				answer.Compared++
@@ -124,7 +124,7 @@ func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.Com
 	now := r.now()
 	err = r.store.EachShared(ctx, q.Span, ask.MaxHeld, func(a federation.Alert) {
 		read, last = read+1, a.Held().Mark()
-		if now.Sub(a.CreatedAt).Abs() >= settleTime && to.gate.Admits(a).Admitted {
+		if now.Sub(a.CreatedAt).Abs() >= settleTime && to.gate.WithoutHold().Admits(a).Admitted {
 			page.Held = append(page.Held, a.Held())
 			severities[a.ID] = a.SharedSeverity
 		}
@@ -170,6 +170,9 @@ func (r reconciler) recoverAlerts(ctx context.Context, q ask.ReturnedAlerts) (as
 	if err != nil {
 		return ask.None{}, err
 	}
+	if err := r.checkBeforeReturn(ctx, from.peer); err != nil {
+		return ask.None{}, err
+	}
 	var returned []federation.Record
 	for _, s := range q.Items {
 		if !r.bus.IsOwnAlert(s) {
@@ -192,10 +195,11 @@ func (r reconciler) recoverAlerts(ctx context.Context, q ask.ReturnedAlerts) (as
 }
 
 // withoutPending removes the alerts that are still on their way to the receiver. These alerts are in the outbox, or
-// they are in the stream and not every puller has acknowledged them.
+// they are in the stream and not every puller has acknowledged them. While this site holds its alerts, all of them count
+// as being on their way.
 func (r reconciler) withoutPending(ctx context.Context, to receiver, missing []federation.Held,
 	severities map[string]federation.Severity) ([]federation.Held, error) {
-	if len(missing) == 0 {
+	if len(missing) == 0 || to.gate.Hold != "" {
 		return nil, nil
 	}
 	recipients := []federation.SiteID{to.peer}

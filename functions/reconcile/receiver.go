@@ -40,7 +40,9 @@ func (r reconciler) reconcile(ctx context.Context, o origin, from time.Time) err
 		r.log.DebugContext(ctx, "peer unreachable, skipping reconciliation", "peer", o.id, "error", err)
 		return nil
 	}
-	err = r.run(ctx, o, from)
+	if _, err = r.exchangeToken(ctx, o); err == nil {
+		err = r.run(ctx, o, from)
+	}
 	if errors.Is(err, context.Canceled) || fault.Is(err, fault.Unavailable) || fault.Is(err, fault.Timeout) ||
 		fault.Is(err, fault.NotFound) {
 		r.log.DebugContext(ctx, "reconciliation not finished", "peer", o.id, "error", err)

@@ -58,7 +58,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 		return append(opts, function.Timeout(runTimeout), function.CancelOnStop())
 	}
 	return function.Function{
-		Name:        "reconcile",
+		Name:        ask.Reconcile,
 		Description: "Compares the alerts that each peer has shared with those stored here, and requests the missing ones.",
 		Triggers: []function.Trigger{
 			function.Every(c.Interval, r.reconcileRecent, options(function.Named("recent"))...),
@@ -72,6 +72,8 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 			function.Reply(ask.ReconcileConclude(ask.AnyPeer), r.conclude),
 			function.Reply(ask.ReconcileReturn(ask.AnyPeer), r.recoverAlerts),
 			function.Reply(ask.ReconcileHeld(ask.AnyPeer), r.held),
+			function.Reply(ask.ReconcileToken(ask.AnyPeer), r.keepToken),
+			function.OnWake(r.exchangeTokens, options(function.Lingering(100*time.Millisecond))...),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}
@@ -160,6 +162,8 @@ type origin struct {
 	primary federation.SiteID
 	// sharedAt is the time at which the newest shared alert of the peer was raised, according to its last heartbeat.
 	sharedAt time.Time
+	// keepsTokens is false for peers of version 0.2.0 or older.
+	keepsTokens bool
 }
 
 func (o origin) relayed() bool { return o.primary != "" }
@@ -180,7 +184,7 @@ func (r reconciler) origins(ctx context.Context) ([]origin, error) {
 		if s.ID == own {
 			continue
 		}
-		o := origin{id: s.ID, link: federation.LinkID(own, s.ID), sharedAt: s.SharedAt}
+		o := origin{id: s.ID, link: federation.LinkID(own, s.ID), sharedAt: s.SharedAt, keepsTokens: s.Sharing != nil}
 		if routes.From[s.ID] {
 			o.primary = routes.Primary
 		}

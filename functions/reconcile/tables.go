@@ -4,6 +4,7 @@ import "github.com/auroramesh/auroramesh/shared/store"
 
 // tables are the parts of the store that this function uses.
 type tables struct {
+	store.RestrictionTables
 	store.OutboxTables
 	store.MeshTables
 	store.AlertTables
@@ -13,5 +14,5 @@ type tables struct {
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.OutboxTables, st.MeshTables, st.AlertTables, st.DeliveryTables, st.PolicyTables, st.IntakeTables}
+	return tables{st.RestrictionTables, st.OutboxTables, st.MeshTables, st.AlertTables, st.DeliveryTables, st.PolicyTables, st.IntakeTables}
 }

@@ -1,5 +1,6 @@
 // Package sharing manages the sharing gates: it lists and changes them, and previews their decisions on an alert. The
-// functions alertintake, peeradmit and alertsink apply the gates.
+// functions alertintake, peeradmit and alertsink apply the gates. It also keeps the copy of the site's restrictions in
+// JetStream.
 package sharing
 
 import (
@@ -8,19 +9,23 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/stream"
 )
 
 // New returns the sharing function for the site to which bus is connected. gate is the outbound gate for peers without
 // a gate of their own. If federation is disabled, the caller passes a closed gate.
 func New(gate federation.Gate, st *store.Store, bus *function.Bus, now func() time.Time) function.Function {
-	s := sharing{gate, tablesOf(st), bus, now}
+	s := sharing{gate, tablesOf(st), restriction.New(st, bus, !gate.Closed, now), bus, now}
 	return function.Function{
-		Name:        "sharing",
+		Name:        ask.Sharing,
 		Description: "Manages the sharing gates of the peers and previews their decisions.",
 		Triggers: []function.Trigger{
 			function.Reply(ask.PreviewSharing, s.preview),
@@ -28,14 +33,19 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, now func() ti
 			function.Reply(ask.SetGate, s.set),
 			function.Reply(ask.UpdateGate, s.update),
 			function.Reply(ask.ResetGate, s.reset),
+			function.Reply(ask.SharingHolds, s.holds),
+			function.OnWake(s.copyRestrictions, function.Lingering(100*time.Millisecond), function.CancelOnStop()),
+			function.Every(copyInterval, s.copyRestrictions, function.Named("copy"), function.CancelOnStop()),
 		},
-		Checks: []function.Check{{Part: "database", Run: st.Ready}},
+		Streams: []jetstream.StreamConfig{stream.Restrictions(bus.Site().ID)},
+		Checks:  []function.Check{{Part: "database", Run: st.Ready}},
 	}
 }
 
 type sharing struct {
 	gate  federation.Gate
 	store tables
+	copy  restriction.Copy
 	bus   *function.Bus
 	now   func() time.Time
 }
@@ -160,6 +170,7 @@ func (s sharing) change(ctx context.Context, g ask.GateOf, save func() error) (a
 	if err := save(); err != nil {
 		return ask.PeerGate{}, err
 	}
+	_ = s.copyRestrictions(ctx)                               // the schedule repeats it, and reports the error
 	if g.Direction == federation.Outbound && !s.gate.Closed { // without federation, the peers have no consumers
 		if _, err := function.Ask(ctx, s.bus, own, ask.AdmitPeers, ask.None{}); err != nil {
 			return ask.PeerGate{}, fault.New(fault.Unavailable,

@@ -4,11 +4,12 @@ import "github.com/auroramesh/auroramesh/shared/store"
 
 // tables are the parts of the store that this function uses.
 type tables struct {
+	store.RestrictionTables
 	store.MeshTables
 	store.MuteTables
 	store.PolicyTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.MeshTables, st.MuteTables, st.PolicyTables}
+	return tables{st.RestrictionTables, st.MeshTables, st.MuteTables, st.PolicyTables}
 }

@@ -63,7 +63,7 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheu
 			function.Reply(ask.LogReaders, l.readers),
 			function.OnWake(l.exchange, function.CancelOnStop()),
 			function.Every(time.Second, l.exchange, function.Named("exchange"), function.CancelOnStop()),
-			function.Every(time.Minute, l.offerChanged, function.Named("gates"), function.CancelOnStop()),
+			function.Every(time.Minute, l.sweep, function.Named("gates"), function.CancelOnStop()),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}
@@ -131,7 +131,7 @@ func (l siteLog) readAll(ctx context.Context) error {
 
 // read reads the next pages of the log of a peer. It is no error if the peer does not answer: it is asked again.
 func (l siteLog) read(ctx context.Context, r store.LogRead) error {
-	hasPolicy := false
+	hasPolicy := r.After == 0 // a site that waits for a policy also needs to know that there is none
 	for range maxPages {
 		page, err := l.request(ctx, r)
 		if err != nil {
@@ -156,6 +156,11 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 			if err := errors.Join(l.bus.Wake(ask.AlertRelay), l.announce(ctx)); err != nil {
 				// publishes the events; entries may go on to other peers
 				return err
+			}
+			if slices.ContainsFunc(stored, func(e federation.Entry) bool { return e.Site == l.bus.Site().ID }) {
+				if err := l.store.RestoreStatuses(ctx, l.bus.Site().ID, l.now()); err != nil {
+					return err
+				}
 			}
 			hasPolicy = hasPolicy || slices.ContainsFunc(stored, isOf(federation.EntryPolicy))
 			if slices.ContainsFunc(stored, isOf(federation.EntryIndicator)) {
@@ -229,6 +234,11 @@ func (l siteLog) accept(ctx context.Context, peer federation.SiteID,
 		}
 		return err
 	}, nil
+}
+
+// sweep does the work that no new entry triggers.
+func (l siteLog) sweep(ctx context.Context) error {
+	return errors.Join(l.offerChanged(ctx), l.store.RestoreStatuses(ctx, l.bus.Site().ID, l.now()))
 }
 
 // offerChanged offers entries again to each peer whose gate has changed, so that a changed gate applies to old entries

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -180,7 +181,11 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 			return federation.Case{}, err
 		}
 		if !in.Confirm {
-			if err := t.checkCopies(ctx, canonical(n.CaseID), invited); err != nil {
+			err := t.checkCopies(ctx, canonical(n.CaseID), invited)
+			if err == nil && in.Kind == federation.EntryOffered {
+				err = t.checkLostOffer(ctx, canonical(n.CaseID))
+			}
+			if err != nil {
 				return federation.Case{}, err
 			}
 		}
@@ -203,6 +208,9 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 			return all, err
 		})
 	if err == nil {
+		if in.Kind == federation.EntryOffered {
+			restriction.Wake(ctx, t.bus, t.log)
+		}
 		t.announce(ctx)
 	}
 	return c, err

@@ -44,3 +44,14 @@ func (t timeline) checkCopies(ctx context.Context, caseID string, invited federa
 	return fault.New(fault.Conflict, "%s would get the copies of alerts in the case, but %s. To send them anyway, %s",
 		invited, strings.Join(restricted, "; "), ask.HowToConfirm)
 }
+
+// checkLostOffer returns a Conflict error if another site may own a case without this site knowing it.
+func (t timeline) checkLostOffer(ctx context.Context, caseID string) error {
+	isLost, err := t.store.HasLostOffer(ctx, caseID)
+	if err != nil || !isLost {
+		return err
+	}
+	return fault.New(fault.Conflict,
+		"this site has lost an offer of the case in a restore, so another site may own the case: wait until all links "+
+			"work and the offer has returned. To offer it anyway, %s", ask.HowToConfirm)
+}

@@ -48,6 +48,35 @@ func ReconcileHeld(origin federation.SiteID) function.Endpoint[AlertIDs, Recepti
 	return step[AlertIDs, Receptions](origin, "held", "return which versions of the requester's alerts are stored here")
 }
 
+// ReconcileToken returns the endpoint with which a site gives a peer the token of its newest restriction, and gets back
+// the token that the peer has. If the site does not know that token, it has lost restrictions in a restore.
+func ReconcileToken(asker federation.SiteID) function.Endpoint[TokenOffer, KeptToken] {
+	return step[TokenOffer, KeptToken](asker, "token", "keep the token of a peer's newest restriction")
+}
+
+// TokenOffer asks a peer to keep a token. The peer does so only if it has none, or has the one in Replaces.
+type TokenOffer struct {
+	Token    string `json:"token"`
+	Replaces string `json:"replaces,omitempty"`
+}
+
+// maxToken is the maximum length of a token, in characters.
+const maxToken = 200
+
+// Validate returns an error for an empty or too long token.
+func (o TokenOffer) Validate() error {
+	var wrong fault.Fields
+	if o.Token == "" || !validText(o.Token, maxToken) || !validText(o.Replaces, maxToken) {
+		wrong.Add("token, replaces", o.Token, "1 to "+itoa(maxToken)+" characters")
+	}
+	return wrong.Err("the request is not valid")
+}
+
+// KeptToken is the token that a peer has after a [TokenOffer].
+type KeptToken struct {
+	Token string `json:"token"`
+}
+
 func step[Req, Res any](peer federation.SiteID, name, doc string) function.Endpoint[Req, Res] {
 	return function.Endpoint[Req, Res]{
 		Function: "reconcile", Name: name, Doc: doc,

@@ -25,6 +25,9 @@ var (
 	ResetGate = function.Endpoint[GateOf, PeerGate]{
 		Function: "sharing", Name: "reset", Doc: "reset a peer to the default gate in one direction",
 	}
+	SharingHolds = function.Endpoint[None, List[federation.Hold]]{
+		Function: "sharing", Name: "holds", Doc: "list the reasons for which this site holds its alerts",
+	}
 	AdmitPeers = function.Endpoint[None, None]{
 		Function: "peeradmit", Name: "admit", Doc: "update the consumers of all peers immediately",
 	}

@@ -9,5 +9,7 @@ const (
 	LinkProbe  = "linkprobe"  // measures the links to all peers
 	PeerAdmit  = "peeradmit"  // creates the consumers of the peers
 	Policy     = "policy"     // applies new policies
+	Reconcile  = "reconcile"  // gives the peers the token of the newest restriction
+	Sharing    = "sharing"    // copies new restrictions to JetStream
 	SiteLog    = "sitelog"    // reads the site logs of the peers
 )

@@ -151,6 +151,9 @@ func (a Alert) Apply(p AlertPatch, at time.Time) (Alert, error) {
 		return was, nil
 	}
 	a.UpdatedAt = at
+	if a.Origin == nil {
+		a.noteChangedFields(&was, at)
+	}
 	if a.Origin == nil && (!was.Withheld() || !a.Withheld()) {
 		a.Version = a.nextVersion(at)
 		a.updateSharedSeverity()

@@ -23,6 +23,8 @@ type Gate struct {
 	ExceptSources []string
 	// StripIOCs lists the types of IOCs that are removed from each alert that passes.
 	StripIOCs []IOCType
+	// Hold is set while the site holds its alerts. The gate then admits only retractions.
+	Hold HoldReason `json:",omitempty"`
 	// policy is the policy whose restrictions the other fields include, or nil.
 	policy *appliedPolicy
 }
@@ -37,12 +39,13 @@ const (
 	RuleMuted         SharingRule = "muted"          // a mute rule hides the alert
 	RuleMinSeverity   SharingRule = "min_severity"   // the severity is too low
 	RuleSource        SharingRule = "source"         // the source is excluded
+	RuleHolding       SharingRule = "holding"        // the site holds its alerts
 	RuleAdmitted      SharingRule = "admitted"       // no rule rejects the alert
 )
 
 // SharingRules returns every rule in the order in which a gate applies them.
 func SharingRules() []SharingRule {
-	return []SharingRule{RuleFederationOff, RuleTLP, RuleMuted, RuleMinSeverity, RuleSource, RuleAdmitted}
+	return []SharingRule{RuleFederationOff, RuleTLP, RuleMuted, RuleMinSeverity, RuleSource, RuleHolding, RuleAdmitted}
 }
 
 // Decision says whether an alert passes a gate, and why.
@@ -80,6 +83,8 @@ func (g Gate) decide(s Severity, t TLP, source string) Decision {
 	case len(g.Sources) > 0 && !slices.Contains(g.Sources, source):
 		return reject(RuleSource, "source %s is not one of the shared sources: %s", source,
 			strings.Join(g.Sources, ", "))
+	case g.Hold != "":
+		return reject(RuleHolding, "this site holds its alerts, because %s", g.Hold.Cause())
 	}
 	return Decision{Admitted: true, Rule: RuleAdmitted,
 		Reason: fmt.Sprintf("severity %s is at least %s, and tlp %s may be shared", s, g.MinSeverity, t)}
@@ -92,6 +97,9 @@ func (g Gate) Admits(a Alert) Decision {
 	if a.SharedSeverity == "" {
 		return g.Decide(a.Severity, a.TLP, a.Source)
 	}
+	if a.Withheld() {
+		g = g.WithoutHold()
+	}
 	label := a.TLP
 	if !label.Shareable() {
 		label = DefaultTLP
@@ -101,13 +109,14 @@ func (g Gate) Admits(a Alert) Decision {
 
 // Equal reports whether two gates have the same rules, whether or not they come from a policy.
 func (g Gate) Equal(h Gate) bool {
-	return g.MinSeverity == h.MinSeverity && g.Closed == h.Closed && slices.Equal(g.Sources, h.Sources) &&
+	return g.MinSeverity == h.MinSeverity && g.Closed == h.Closed && g.Hold == h.Hold &&
+		slices.Equal(g.Sources, h.Sources) &&
 		slices.Equal(g.ExceptSources, h.ExceptSources) && slices.Equal(g.StripIOCs, h.StripIOCs)
 }
 
-// Severities returns the severities that the gate admits, highest first, regardless of label and source.
+// Severities returns the severities that the gate admits, highest first, regardless of label, source and hold.
 func (g Gate) Severities() []Severity {
-	g.Sources, g.ExceptSources = nil, nil
+	g.Sources, g.ExceptSources, g.Hold = nil, nil, ""
 	var admitted []Severity
 	for _, s := range Severities() {
 		if g.Decide(s, TLPClear, "").Admitted {

@@ -48,6 +48,8 @@ type Gossip struct {
 	LogPosition *int64 `json:"log_position,omitempty"`
 	// Policy is the policy that the sender applies. It is nil if the sender does not know policies.
 	Policy *PolicyState `json:"policy,omitempty"`
+	// Sharing says whether the sender holds its alerts. It is nil if the version of the sender cannot hold them.
+	Sharing *SharingState `json:"sharing,omitempty"`
 	// Lacks lists the peers whose view of their link to the sender is unknown to the sender. They must send it again.
 	Lacks []SiteID `json:"lacks,omitempty"`
 }
@@ -118,6 +120,9 @@ func (g Gossip) Validate() error {
 	}
 	if g.Policy != nil {
 		g.Policy.check(&wrong)
+	}
+	if s := g.Sharing; s != nil && s.Hold != "" && !causePattern.MatchString(string(s.Hold)) {
+		wrong.Add("sharing.hold", string(s.Hold), "1 to 40 of a-z and '_'")
 	}
 	if len(g.Lacks) > MaxLacks {
 		wrong.Add("lacks", itoa(len(g.Lacks))+" entries", "at most "+itoa(MaxLacks)+" entries")

@@ -231,6 +231,7 @@ func (a *Alert) noteChange(before Alert, at time.Time) {
 		!slices.Equal(a.MitreTechniques, before.MitreTechniques)
 	if isChanged {
 		a.UpdatedAt = at
+		a.noteChangedFields(&before, at)
 	}
 	if before.Status != New && !a.IsMuted() {
 		switch {

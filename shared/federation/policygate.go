@@ -96,7 +96,7 @@ func (g Gate) IsStricter() bool {
 		return false
 	}
 	p := g.policy.gate.GateSetting
-	return !g.Equal(p.Canonical().Over(Gate{MinSeverity: p.minSeverity(g)}))
+	return !g.WithoutHold().Equal(p.Canonical().Over(Gate{MinSeverity: p.minSeverity(g)}))
 }
 
 // minSeverity returns the minimum severity of the setting, or that of a gate if the setting has none.

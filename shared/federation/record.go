@@ -61,6 +61,8 @@ type Tracking struct {
 	Sender string `json:"sender,omitempty"`
 	// Edited lists the fields that a person has set. Records do not change these fields.
 	Edited []string `json:"edited,omitempty"`
+	// ChangedAt contains when a person or a record last changed each field; see [Alert.Recover].
+	ChangedAt map[string]time.Time `json:"changed_at,omitempty"`
 	// Removed lists the assets that a person has removed. Records do not add these assets again.
 	Removed []string `json:"removed,omitempty"`
 	// SharedOccurrences is the number of records that the current version of the alert reports to other sites. SharedAt

@@ -1,7 +1,11 @@
 package federation
 
 import (
+	"cmp"
 	"encoding/json"
+	"maps"
+	"reflect"
+	"slices"
 	"time"
 )
 
@@ -71,15 +75,11 @@ func (s SharedAlert) Recovered(from SiteID, admitted Severity) (Record, error) {
 }
 
 // Recover returns a local alert after a peer has returned a version of it, and whether that changes the local alert.
-// The version that was changed last wins. If this is the local version, it gets a higher version number than the peer's
-// version.
+// For each field, the later change counts. The stricter label and a retraction always remain. If the result differs
+// from the returned version, it gets a higher version number, so that the peers get it.
 func (a Alert) Recover(returned Alert) (Alert, bool) {
 	if returned.Version <= a.Version {
 		return a, false
-	}
-	if a.UpdatedAt.After(returned.UpdatedAt) {
-		a.Version = returned.Version + 1
-		return a, true
 	}
 	next := returned
 	if returned.Withheld() { // its content is older than that of this site
@@ -87,9 +87,27 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 		next.Version, next.Status, next.ClosedAt = returned.Version, returned.Status, returned.ClosedAt
 		next.UpdatedAt, next.Retraction, next.Attention = returned.UpdatedAt, returned.Retraction, nil
 		next.RecoveredFrom = returned.RecoveredFrom
-		if returned.Retraction == nil {
+		if returned.Retraction == nil && a.TLP.OrDefault().Shareable() {
 			next.TLP = returned.TLP
 		}
+	}
+	asReturned := next
+	for _, f := range mergedFields {
+		if a.Tracking.ChangedAt[f.name].After(returned.UpdatedAt) {
+			f.set(&next, a)
+		}
+	}
+	if a.TLP.OrDefault().Stricter(next.TLP.OrDefault()) {
+		next.TLP = a.TLP
+	}
+	if next.Retraction == nil {
+		next.Retraction = a.Retraction
+	}
+	if !reflect.DeepEqual(next, asReturned) {
+		next.Version++
+	}
+	if a.UpdatedAt.After(next.UpdatedAt) {
+		next.UpdatedAt = a.UpdatedAt
 	}
 	next.MutedBy = a.MutedBy
 	next.DedupHash, next.MatchKey, next.PreviousID, next.Tracking = a.DedupHash, a.MatchKey, a.PreviousID, a.Tracking
@@ -98,6 +116,71 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 	}
 	next.noteShared(next.UpdatedAt)
 	return next, true
+}
+
+// mergedFields are the fields that [Alert.Recover] merges by the time of their last change.
+var mergedFields = []struct {
+	name    string
+	differs func(a, b *Alert) bool
+	set     func(to *Alert, from Alert)
+}{
+	{"status", func(a, b *Alert) bool { return a.Status != b.Status },
+		func(to *Alert, from Alert) { to.Status, to.ClosedAt = from.Status, from.ClosedAt }},
+	{"title", func(a, b *Alert) bool { return a.Title != b.Title }, func(to *Alert, from Alert) { to.Title = from.Title }},
+	{"description", func(a, b *Alert) bool { return a.Description != b.Description },
+		func(to *Alert, from Alert) { to.Description = from.Description }},
+	{"severity", func(a, b *Alert) bool { return a.Severity != b.Severity },
+		func(to *Alert, from Alert) { to.Severity = from.Severity }},
+	{"asset_type", func(a, b *Alert) bool { return a.AssetType != b.AssetType },
+		func(to *Alert, from Alert) { to.AssetType = from.AssetType }},
+	{"affected_assets", func(a, b *Alert) bool { return !slices.Equal(a.AffectedAssets, b.AffectedAssets) },
+		func(to *Alert, from Alert) { to.AffectedAssets, to.AssetsTotal = from.AffectedAssets, from.AssetsTotal }},
+	{"iocs", func(a, b *Alert) bool { return !slices.Equal(a.IOCs, b.IOCs) },
+		func(to *Alert, from Alert) { to.IOCs = from.IOCs }},
+	{"mitre_techniques", func(a, b *Alert) bool { return !slices.Equal(a.MitreTechniques, b.MitreTechniques) },
+		func(to *Alert, from Alert) { to.MitreTechniques = from.MitreTechniques }},
+}
+
+// noteChangedFields stores the time for each field in which a local alert differs from its earlier state.
+func (a *Alert) noteChangedFields(was *Alert, at time.Time) {
+	changed := map[string]time.Time{}
+	maps.Copy(changed, a.Tracking.ChangedAt)
+	for _, f := range mergedFields {
+		if f.differs(a, was) {
+			changed[f.name], a.Tracking.ChangedAt = at, changed
+		}
+	}
+}
+
+// AlertRestriction contains the fields with which a person decides where a local alert may go.
+type AlertRestriction struct {
+	TLP        TLP         `json:"tlp"`
+	Severity   Severity    `json:"severity,omitempty"` // empty unless a person has set it
+	Retraction *Retraction `json:"retraction,omitempty"`
+}
+
+// Restriction returns the decisions of people about a local alert.
+func (a Alert) Restriction() AlertRestriction {
+	r := AlertRestriction{TLP: a.TLP.OrDefault(), Retraction: a.Retraction}
+	if a.isEdited("severity") {
+		r.Severity = a.Severity
+	}
+	return r
+}
+
+// returnTime is the time within which the peers return the versions that a restored site has lost.
+const returnTime = 15 * time.Minute
+
+// Restrict returns a local alert with decisions that a restore had undone. It keeps its version, so that the peers
+// still return the newer one. If none does, they get the decisions after [returnTime].
+func (a Alert) Restrict(r AlertRestriction, now time.Time) Alert {
+	a.TLP, a.Retraction = r.TLP, cmp.Or(r.Retraction, a.Retraction)
+	if r.Severity != "" {
+		a.Severity = r.Severity
+		a.noteEdit(AlertPatch{Severity: r.Severity}, a)
+	}
+	a.scheduleShare(now.UTC().Truncate(time.Microsecond).Add(returnTime))
+	return a
 }
 
 // RecoveredFinding returns the finding of a recovered alert. The site needs it to recognise the records of the alert if

@@ -121,6 +121,16 @@ type Site struct {
 	HeartbeatSentAt time.Time `json:"-"`
 	// Policy is the policy that the site applies. It is nil for this site, and if the site does not know policies.
 	Policy *PolicyState `json:"-"`
+	// Sharing says whether a peer holds its alerts. It is nil for this site, and for peers of version 0.2.0 or older.
+	Sharing *SharingState `json:"sharing,omitempty"`
 	// Heartbeats is the highest heartbeat number that was received from the site.
 	Heartbeats int64 `json:"-"`
+}
+
+// Hold returns why a peer holds its alerts, or an empty reason.
+func (s Site) Hold() HoldReason {
+	if s.Sharing == nil {
+		return ""
+	}
+	return s.Sharing.Hold
 }

@@ -26,3 +26,11 @@ func (b *Bus) IsOwnAlert(s federation.SharedAlert) bool {
 	return b.own != nil && s.OriginSite == b.site.ID &&
 		hmac.Equal([]byte(b.own.MAC(s.Authenticated())), []byte(s.OriginMAC))
 }
+
+// MAC returns a code for data that only this site can compute. It is empty if the function has no signing key.
+func (b *Bus) MAC(data []byte) string {
+	if b.own == nil {
+		return ""
+	}
+	return b.own.MAC(data)
+}

@@ -236,3 +236,11 @@ func init() {
 		return err
 	}}
 }
+
+func init() {
+	small = append(small, "CheckPolicyHold", "CheckToken", "ForgetCopies", "HasLostOffer", "Holds", "ImportRestriction",
+		"KeepToken", "LastCopy", "NewestRestriction", "ResumeSharing", "SetHold", "StartRestrictions", "Uncopied")
+	moreCalls["RestoreStatuses"] = []func(context.Context, *store.Store) error{func(ctx context.Context, s *store.Store) error {
+		return s.RestoreStatuses(ctx, dbtest.Own.ID, dbtest.T0)
+	}}
+}

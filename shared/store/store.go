@@ -23,6 +23,9 @@
 // [Database] is [sqldb.Database], for migrations, readiness and closing: Close, Migrate, Migrations, Ready, Stats,
 // SupportsConcurrentWrites.
 //
+// [RestrictionTables] is [restrictiondb.Tables], for the copies of restrictions, holds and the tokens of peers:
+// CheckToken, ForgetCopies, Holds, KeepToken, LastCopy, NewestRestriction, SetHold, Uncopied.
+//
 // [AccessTables] is [accessdb.Tables], for API keys, sessions and the audit log: AppendAudit, Audit, AuditHead,
 // CloseSession, CreateKey, DeleteSessions, IssuerSession, Key, Keys, OpenIssuerSession, OpenSession, RevokeKey,
 // Session, UseKey, VerifyAudit.
@@ -56,7 +59,8 @@
 // [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, DeleteNotifications,
 // FinishMessage, LastRecordOf, NextNotifications, NotificationTargets.
 //
-// [CaseTables] is [casedb.Tables], for cases: Case, CaseEntries, Cases, DeleteClosedCases, VoidEntries, WriteCase.
+// [CaseTables] is [casedb.Tables], for cases: Case, CaseEntries, Cases, DeleteClosedCases, HasLostOffer, VoidEntries,
+// WriteCase.
 //
 // [IndicatorTables] is [indicatordb.Tables], for indicators and sightings: ActiveIndicators, AddIndicators,
 // CompareNewAlerts, DeleteEndedIndicators, DueIndicators, Indicators, SearchIndicatorsAgain, StoreSightings,
@@ -65,18 +69,19 @@
 // [MuteTables] is [mutedb.Tables], for mute rules: AddMuteRule, ApplyMuteRules, DeleteMuteRule, MuteRules,
 // PreviewMuteRule.
 //
-// [PolicyTables] is [policydb.Tables], for the policy in force and the gates of the peers: ApplyPolicy, DeleteGate,
-// DeletePolicy, EndPolicy, FollowPolicy, Gates, HighestPolicy, Inbound, NewestPolicy, PeerGates, Policy, PublishPolicy,
-// Publisher, SetGate, SetPolicyProblem, TryPolicy, TryPolicyFor, UpdateGate.
+// [PolicyTables] is [policydb.Tables], for the policy in force and the gates of the peers: ApplyPolicy,
+// CheckPolicyHold, DeleteGate, DeletePolicy, EndPolicy, FollowPolicy, Gates, HighestPolicy, Inbound, NewestPolicy,
+// PeerGates, Policy, PublishPolicy, Publisher, ResumeSharing, SetGate, SetPolicyProblem, TryPolicy, TryPolicyFor,
+// UpdateGate.
 //
 // [IntakeTables] is [intake.Tables], for raising, changing, receiving and recovering alerts: RaiseAlert, RaiseAlerts,
 // ReceiveAlerts, RecoverAlerts, ShareDueAlerts, UpdateAlert.
 //
 // [LogSyncTables] is [logsync.Tables], for the exchange of the site log with peers: DeleteStrayEntries, EntriesFor,
-// FileHolders, MayShareFile, OfferEntries, StoreEntries.
+// FileHolders, MayShareFile, OfferEntries, RestoreStatuses, StoreEntries.
 //
-// [UpkeepTables] is [upkeep.Tables], for deleting sites and old alerts, and for the shift report: DeleteClosedAlerts,
-// DeleteMutedAlerts, ForgetSite, ShiftReport.
+// [UpkeepTables] is [upkeep.Tables], for deleting sites and old alerts, lost restrictions and the shift report:
+// DeleteClosedAlerts, DeleteMutedAlerts, ForgetSite, ImportRestriction, ShiftReport, StartRestrictions.
 package store
 
 import (
@@ -97,6 +102,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/notifydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/upkeep"
 )
@@ -105,6 +111,7 @@ import (
 // where its methods are documented.
 type Store struct {
 	Database
+	RestrictionTables
 	AccessTables
 	OutboxTables
 	MeshTables
@@ -124,6 +131,10 @@ type Store struct {
 
 // Database is the part of a [Store] for the database as a whole. For its methods, run go doc sqldb.Database.
 type Database = sqldb.Database
+
+// RestrictionTables is the part of a [Store] for the copies of restrictions, holds and the tokens of peers. For its
+// methods, run go doc restrictiondb.Tables.
+type RestrictionTables = restrictiondb.Tables
 
 // AccessTables is the part of a [Store] for API keys, sessions and the audit log. For its methods, run go doc
 // accessdb.Tables.
@@ -204,22 +215,23 @@ func OpenWithin(ctx context.Context, dsn string, limits Limits) (*Store, error) 
 	}
 	inForce := new(policydb.InForce)
 	return &Store{
-		Database:        sqldb.NewDatabase(db),
-		AccessTables:    accessdb.New(db),
-		OutboxTables:    outboxdb.New(db),
-		MeshTables:      meshdb.New(db),
-		AlertTables:     alertdb.New(db),
-		ListTables:      listdb.New(db),
-		LogTables:       logdb.New(db),
-		DeliveryTables:  deliverydb.New(db),
-		NotifyTables:    notifydb.New(db),
-		CaseTables:      casedb.New(db),
-		IndicatorTables: indicatordb.New(db),
-		MuteTables:      mutedb.New(db),
-		PolicyTables:    policydb.New(db, inForce),
-		IntakeTables:    intake.New(db, inForce),
-		LogSyncTables:   logsync.New(db),
-		UpkeepTables:    upkeep.New(db),
+		Database:          sqldb.NewDatabase(db),
+		RestrictionTables: restrictiondb.New(db),
+		AccessTables:      accessdb.New(db),
+		OutboxTables:      outboxdb.New(db),
+		MeshTables:        meshdb.New(db),
+		AlertTables:       alertdb.New(db),
+		ListTables:        listdb.New(db),
+		LogTables:         logdb.New(db),
+		DeliveryTables:    deliverydb.New(db),
+		NotifyTables:      notifydb.New(db),
+		CaseTables:        casedb.New(db),
+		IndicatorTables:   indicatordb.New(db),
+		MuteTables:        mutedb.New(db),
+		PolicyTables:      policydb.New(db, inForce),
+		IntakeTables:      intake.New(db, inForce),
+		LogSyncTables:     logsync.New(db),
+		UpkeepTables:      upkeep.New(db),
 	}, nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/notifydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -25,6 +26,9 @@ type MigrationState = sqldb.MigrationState
 
 // Limits limits how many connections one process opens to a PostgreSQL server, and how long a statement may take.
 type Limits = sqldb.Limits
+
+// Restriction is one change of something that limits what leaves a site, or who may use it.
+type Restriction = restrictiondb.Restriction
 
 // Outgoing is a message to publish.
 type Outgoing = outboxdb.Outgoing

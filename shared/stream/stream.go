@@ -74,6 +74,15 @@ func Refusals(site federation.SiteID) jetstream.StreamConfig {
 	return c
 }
 
+// Restrictions returns the configuration of the stream with a copy of each change of a site's gates, keys and labels.
+// It deletes nothing, because a backup can have any age.
+func Restrictions(site federation.SiteID) jetstream.StreamConfig {
+	c := base(subject.RestrictionStream(site), "restrictions of "+string(site)+", for a restored database", Limits{})
+	c.Subjects = []string{subject.Restriction(site)}
+	c.AllowDirect = false // a replica that is behind would report that a copy is missing
+	return c
+}
+
 // Ticks returns the configuration of the stream with a site's schedules. The server sends one tick per interval,
 // regardless of the number of replicas, and only one tick after a downtime.
 func Ticks(site federation.SiteID) jetstream.StreamConfig {
@@ -106,7 +115,7 @@ func base(name, description string, l Limits) jetstream.StreamConfig {
 func CheckWrites(ctx context.Context, js jetstream.JetStream, site federation.SiteID) error {
 	for _, name := range []string{
 		subject.AlertStream(site), subject.EventStream(site), subject.TickStream(site),
-		subject.DeadLetterStream(site), subject.RefusalStream(site),
+		subject.DeadLetterStream(site), subject.RefusalStream(site), subject.RestrictionStream(site),
 	} {
 		s, err := js.Stream(ctx, name)
 		if errors.Is(err, jetstream.ErrStreamNotFound) {

@@ -26,6 +26,7 @@
 //	aurora.site.<site_id>.nudge.<function>               wakes a function, without payload
 //	aurora.site.<site_id>.nudge.<function>.<trigger>     wakes a function, with the work as payload
 //	aurora.site.<site_id>.deadletter.<function>          messages that a function could not process
+//	aurora.site.<site_id>.sharing.restriction            copies of the changes of gates, keys and labels
 //	aurora.site.<site_id>.ack.<stream>.<consumer>.<...>  acknowledgements within the site
 //
 // Without the site ID, a peer could answer a request that is meant for a function of another site.
@@ -341,6 +342,12 @@ func TickStream(site federation.SiteID) string { return "TICKS_" + string(site) 
 
 // DeadLetterStream returns the name of the stream with a site's dead letters.
 func DeadLetterStream(site federation.SiteID) string { return "DEADLETTERS_" + string(site) }
+
+// Restriction returns the subject of the copies of a site's restrictions.
+func Restriction(site federation.SiteID) string { return local(site) + "sharing.restriction" }
+
+// RestrictionStream returns the name of the stream with the copies of a site's restrictions.
+func RestrictionStream(site federation.SiteID) string { return "RESTRICTIONS_" + string(site) }
 
 // TickConsumer returns the name of the durable consumer that the replicas of a function share for one trigger.
 func TickConsumer(function, trigger string) string { return function + "_" + trigger }

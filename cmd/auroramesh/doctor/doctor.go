@@ -101,6 +101,7 @@ var checks = []check{
 	{"audit", []string{"database", "migrations"}, audit},
 	{"peer-clocks", []string{"database", "migrations"}, peerClocks},
 	{"restore", []string{"database", "migrations"}, lostAlerts},
+	{"hold", []string{"database", "migrations"}, holds},
 	{"policy", []string{"database", "migrations"}, policy},
 	{"notifications", []string{"database", "migrations"}, notifications},
 }

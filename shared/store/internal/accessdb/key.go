@@ -11,6 +11,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -98,19 +99,43 @@ func (s Tables) UseKey(ctx context.Context, k access.Key, at time.Time) error {
 func (s Tables) RevokeKey(ctx context.Context, id string, at time.Time) (k access.Key, err error) {
 	row := keyRow{ID: id}
 	err = s.db.Write(ctx, "revoking the key "+id, func(ctx context.Context, tx bun.Tx) error {
-		if _, err := tx.NewUpdate().Model(&row).Set("revoked_at = ?", sqldb.Stamp(at)).WherePK().Where("revoked_at IS NULL").
-			Exec(ctx); err != nil {
-			return err
-		}
-		if _, err := tx.NewDelete().Model((*sessionRow)(nil)).Where("key_id = ?", id).Exec(ctx); err != nil {
+		isNew, err := Revoke(ctx, tx, id, at)
+		if err != nil {
 			return err
 		}
 		if err := tx.NewSelect().Model(&row).WherePK().Scan(ctx); err != nil {
 			return unknownKey(id, err)
 		}
-		return nil
+		if !isNew {
+			return nil
+		}
+		return restrictiondb.Record(ctx, tx, restrictiondb.KeyAPIKey+id, struct{}{}, at)
 	})
 	return row.key(), err
+}
+
+// Revoke revokes a key and deletes its sessions. isNew is false if the key does not exist or was revoked before.
+func Revoke(ctx context.Context, tx bun.IDB, id string, at time.Time) (isNew bool, err error) {
+	isNew, err = sqldb.Changed(tx.NewUpdate().Model(&keyRow{ID: id}).Set("revoked_at = ?", sqldb.Stamp(at)).WherePK().
+		Where("revoked_at IS NULL").Exec(ctx))
+	if err == nil {
+		_, err = tx.NewDelete().Model((*sessionRow)(nil)).Where("key_id = ?", id).Exec(ctx)
+	}
+	return isNew, err
+}
+
+// RecordRevocations records each revoked key as a restriction.
+func RecordRevocations(ctx context.Context, tx bun.IDB, at time.Time) error {
+	var ids []string
+	if err := tx.NewSelect().Model((*keyRow)(nil)).Column("id").Where("revoked_at IS NOT NULL").Scan(ctx, &ids); err != nil {
+		return err
+	}
+	for _, id := range ids {
+		if err := restrictiondb.Record(ctx, tx, restrictiondb.KeyAPIKey+id, struct{}{}, at); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 type sessionRow struct {

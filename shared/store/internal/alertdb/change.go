@@ -32,6 +32,14 @@ func Replace(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, was Row, now federa
 	return updateAssets(p, was.Alert(), now, at)
 }
 
+// SaveStatus writes the columns that a change of the status changes at a locked alert.
+func SaveStatus(ctx context.Context, tx bun.IDB, a federation.Alert) error {
+	row := RowOf(a)
+	_, err := tx.NewUpdate().Model(&row).Column("status", "closed_at", "updated_at", "tracking", "attention_at").WherePK().
+		Exec(ctx)
+	return err
+}
+
 // SaveMuted queues the statement that writes the columns that [federation.Alert.Mute] and [federation.Alert.Unmute]
 // change.
 func SaveMuted(p *sqldb.Pipe, rows []Row) error {

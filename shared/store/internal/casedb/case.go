@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -106,6 +107,11 @@ func (s Tables) WriteCase(ctx context.Context, own federation.SiteID, q CaseRequ
 				if e, err = logdb.Append(ctx, tx, head, own, e, at); err != nil {
 					return err
 				}
+				if e.Kind == federation.EntryOffered {
+					if err := restrictiondb.Record(ctx, tx, restrictiondb.KeyOffer+q.Case, e.ID, at); err != nil {
+						return err
+					}
+				}
 				entries = append(entries, e)
 			}
 			c, err = saveCase(ctx, tx, head, own, entries, at)
@@ -113,6 +119,16 @@ func (s Tables) WriteCase(ctx context.Context, own federation.SiteID, q CaseRequ
 		})
 	})
 	return c, err
+}
+
+// HasLostOffer reports whether this site has offered a case, and has lost this offer in a restore.
+func (s Tables) HasLostOffer(ctx context.Context, caseID string) (bool, error) {
+	id, wasOffered, err := restrictiondb.Newest[string](ctx, s.db.Reader, restrictiondb.KeyOffer+caseID)
+	exists := false
+	if err == nil && wasOffered {
+		exists, err = entryExists(ctx, s.db.Reader, id, caseID)
+	}
+	return wasOffered && !exists, sqldb.Failed("reading the offers of the case "+caseID, err)
 }
 
 // entryExists reports whether an entry about a case exists. It returns an error if another entry has the same ID.

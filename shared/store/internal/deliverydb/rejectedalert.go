@@ -50,7 +50,7 @@ func (r RejectedRow) appliesTo(stored int) bool {
 
 // DeleteGateRejections deletes the stored rejections by the inbound gate of a peer. It is called after the gate
 // changed.
-func DeleteGateRejections(ctx context.Context, tx bun.Tx, origin federation.SiteID, d federation.Direction) error {
+func DeleteGateRejections(ctx context.Context, tx bun.IDB, origin federation.SiteID, d federation.Direction) error {
 	if d != federation.Inbound {
 		return nil
 	}

@@ -166,6 +166,8 @@ type SearchedIndicator struct {
 	Found federation.Sighting // for the people of this site
 	// Report is for the site that added the indicator. Without a State, that site gets no sighting.
 	Report federation.Sighting
+	// Postponed makes the indicator due again soon, because this site cannot report a sighting yet.
+	Postponed bool
 }
 
 // StoreSightings stores the results of searches. Each result that differs from the last report becomes a sighting in
@@ -212,6 +214,15 @@ func (s Tables) StoreSightings(ctx context.Context, own federation.SiteID, all [
 			if _, err := tx.NewUpdate().Model((*indicatorRow)(nil)).Set("search_at = NULL").
 				Set("reported_at = ?", sqldb.Stamp(at)).Where("id IN ?", bun.Tuple(ids)).Exec(ctx); err != nil {
 				return err
+			}
+			for n, i := range all {
+				if !i.Postponed {
+					continue
+				}
+				if _, err := tx.NewUpdate().Model((*indicatorRow)(nil)).Set("search_at = ?", sqldb.Stamp(at.Add(sightingDelay))).
+					Where("id = ?", ids[n]).Exec(ctx); err != nil {
+					return err
+				}
 			}
 			for _, author := range slices.Sorted(maps.Keys(reports)) {
 				if err := appendSightings(ctx, tx, head, own, author, reports[author], at); err != nil {

@@ -153,7 +153,7 @@ func auditResult(record access.Entry, stored StoredRecord) access.Entry {
 
 // ShareDueAlerts creates the next version of each alert for which one is due. This is the case if the alert has
 // changed, or has many more records than its last version reports. It handles at most limit alerts and returns how many
-// it handled.
+// it handled. While the site holds its alerts, it handles none.
 func (s Tables) ShareDueAlerts(ctx context.Context, own federation.SiteID, gate federation.Gate, at time.Time,
 	limit int, share ShareFunc) (n int, err error) {
 	err = s.db.Piped(ctx, "creating versions of alerts", func(ctx context.Context, p *sqldb.Pipe) error {
@@ -163,6 +163,9 @@ func (s Tables) ShareDueAlerts(ctx context.Context, own federation.SiteID, gate 
 			return err
 		}
 		gates := policydb.GatesIn(*stored, federation.Outbound, gate, (*policy).Gate())
+		if gates.Default.Hold != "" {
+			return nil
+		}
 		var rows []alertdb.Row
 		q := tx.NewSelect().Model(&rows).Where("share_at <= ?", sqldb.Stamp(at)).Order("share_at").Limit(int64(limit))
 		if err := sqldb.ForUpdateSkipping(q).Scan(ctx); err != nil {

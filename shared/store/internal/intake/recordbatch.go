@@ -279,10 +279,14 @@ func (b *recordBatch) messages(ctx context.Context, gates federation.Gates, own 
 	for _, a := range changed {
 		isNew := a.stored == nil
 		next, isDue := a.NextVersion(at)
-		if isDue && !isNew {
+		isHeld := gates.Default.Hold != ""
+		if isHeld && isNew {
+			a.Alert = a.Postpone(at)
+		}
+		if isDue && !isNew && !isHeld {
 			a.Alert = next
 		}
-		if share := all[a.lastRecord].Share; share != nil && (isNew || isDue) {
+		if share := all[a.lastRecord].Share; share != nil && (isNew || isDue) && !isHeld {
 			messages, err := share(gates, a.Alert)
 			if err != nil {
 				return nil, err

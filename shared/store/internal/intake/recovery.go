@@ -6,6 +6,7 @@ import (
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
@@ -93,4 +94,26 @@ func updateRecovered(ctx context.Context, p *sqldb.Pipe, before alertdb.Row, aft
 		}
 	}
 	return logdb.OfferTimeline(ctx, p, before.Alert(), after)
+}
+
+// RestoreAlert applies decisions about a local alert that the database has lost. It ignores a missing alert.
+func RestoreAlert(ctx context.Context, p *sqldb.Pipe, id string, r federation.AlertRestriction, at time.Time) error {
+	tx, err := p.Flush(ctx)
+	if err != nil {
+		return err
+	}
+	row, err := alertdb.Lock(ctx, tx, id)
+	if fault.Is(err, fault.NotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	a := row.Alert().Restrict(r, at)
+	if a.Withheld() {
+		if err := outboxdb.DeleteUnpublished(ctx, tx, id, a.Version+1); err != nil {
+			return err
+		}
+	}
+	return alertdb.Replace(ctx, tx, p, row, a, at)
 }

@@ -6,10 +6,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/uptrace/bun"
+
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -46,6 +49,9 @@ func (s Tables) UpdateAlert(ctx context.Context, own federation.SiteID, id strin
 			}
 			return err
 		}
+		if after, err = postponeIfHolding(ctx, tx, before, after, at); err != nil {
+			return err
+		}
 		if err := alertdb.Replace(ctx, tx, p, row, after, at); err != nil {
 			return err
 		}
@@ -57,6 +63,11 @@ func (s Tables) UpdateAlert(ctx context.Context, own federation.SiteID, id strin
 		}
 		if after.Status != before.Status && own != "" || isReason {
 			if _, err := logdb.AppendAboutAlert(ctx, tx, own, after, statusEntry(before, after, patch), at); err != nil {
+				return err
+			}
+		}
+		if r := after.Restriction(); after.Origin == nil && !reflect.DeepEqual(r, before.Restriction()) {
+			if err := restrictiondb.Record(ctx, tx, restrictiondb.KeyAlert+id, r, at); err != nil {
 				return err
 			}
 		}
@@ -78,6 +89,21 @@ func (s Tables) UpdateAlert(ctx context.Context, own federation.SiteID, id strin
 		return federation.Alert{}, err
 	}
 	return alertdb.RowOf(after).Alert(), nil // with the times as they are stored
+}
+
+// postponeIfHolding returns a changed alert without its new version while the site holds its alerts. A peer can then
+// still return a version that this site has lost.
+func postponeIfHolding(ctx context.Context, tx bun.IDB, before, after federation.Alert,
+	at time.Time) (federation.Alert, error) {
+	if after.Version == before.Version || after.Withheld() {
+		return after, nil
+	}
+	isHolding, err := restrictiondb.IsHolding(ctx, tx)
+	if isHolding {
+		after.Version = before.Version
+		after = after.Postpone(at)
+	}
+	return after, err
 }
 
 // statusEntry returns the entry about a change of the status.

@@ -27,7 +27,7 @@ func (s Tables) FindAlerts(ctx context.Context, origin federation.SiteID, term f
 func (s Tables) FindForPeer(ctx context.Context, own federation.SiteID, gate federation.Gate, reportNotShared bool,
 	term federation.SearchTerm, since time.Time) (federation.Found, error) {
 	peer := federation.PeerAudience(gate)
-	if !peer.SeesType(term.Type) || len(gate.Severities()) == 0 {
+	if !peer.SeesType(term.Type) || gate.Hold != "" || len(gate.Severities()) == 0 {
 		return federation.Found{Site: own, State: federation.SearchNotSearched, Newest: []federation.FoundAlert{}}, nil
 	}
 	seen := s.db.Reader.NewSelect().Model((*alertdb.Row)(nil)).ColumnExpr("1").Where("a.id = m.alert_id").

@@ -216,7 +216,7 @@ func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own federati
 		return nil, err
 	}
 	for i, r := range rows {
-		if !present[r.About] {
+		if !present[r.About] || isReturnedStatus(own, r) {
 			rows[i].StrayAt = logdb.StrayTime(stored[i], at)
 		}
 		// Only the origin forwards entries about its alerts, because only the origin knows its gates.
@@ -227,7 +227,7 @@ func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own federati
 	if err := logdb.Insert(ctx, tx, rows); err != nil {
 		return nil, err
 	}
-	if err := indicatordb.Apply(ctx, tx, head, own, stored, at); err != nil {
+	if err := indicatordb.ApplyReceived(ctx, tx, head, own, stored, at); err != nil {
 		return nil, err
 	}
 	if err := casedb.Apply(ctx, tx, head, own, stored, at); err != nil {

@@ -224,12 +224,14 @@ func (k *knownPeer) apply(g federation.Gossip, own federation.SiteID, at time.Ti
 		AgentsOnline: g.AgentsOnline, Version: g.SoftwareVersion, LastHeartbeatAt: sqldb.Stamp(at),
 		HeartbeatSentAt: sqldb.Stamp(g.SentAt), FirstSeenAt: k.site.FirstSeenAt, Exchange: g.Exchange.OrDefault(),
 		PassesFor: g.PassesFor, SharedAt: sqldb.Stamp(g.SharedAt), Heartbeats: g.Number,
-		Policy: sqldb.Document[*federation.PolicyState]{V: g.Policy},
+		Policy:  sqldb.Document[*federation.PolicyState]{V: g.Policy},
+		Sharing: sqldb.Document[*federation.SharingState]{V: g.Sharing},
 	}
 	var cause federation.Cause
 	if g.Leaving {
 		row.Status, row.Reason, cause = federation.Offline, federation.Leaving, federation.PeerLeaving
-		row.PassesFor, row.Policy = k.site.PassesFor, k.site.Policy // the last gossip before a shutdown does not contain them
+		// The last gossip before a shutdown does not contain these fields.
+		row.PassesFor, row.Policy, row.Sharing = k.site.PassesFor, k.site.Policy, k.site.Sharing
 	}
 	if result.FirstSeen = k.newSite; !result.FirstSeen {
 		last := federation.LastHeartbeat{Number: k.site.Heartbeats, SentAt: k.site.HeartbeatSentAt.Time,

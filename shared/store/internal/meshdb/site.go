@@ -37,7 +37,8 @@ type SiteRow struct {
 	PassesFor sqldb.List[federation.SiteID] `bun:"passes_for"`
 	SharedAt  sqldb.Timestamp               `bun:"shared_at"`
 
-	Policy sqldb.Document[*federation.PolicyState] `bun:"policy"`
+	Policy  sqldb.Document[*federation.PolicyState]  `bun:"policy"`
+	Sharing sqldb.Document[*federation.SharingState] `bun:"sharing"`
 }
 
 // newestSentAt returns the latest send time of all heartbeats of the site.
@@ -54,6 +55,7 @@ func (r SiteRow) site(own federation.SiteID) federation.Site {
 		AgentsTotal: r.AgentsTotal, AgentsOnline: r.AgentsOnline, Version: r.Version, Exchange: r.Exchange,
 		LastHeartbeatAt: r.LastHeartbeatAt.Pointer(), FirstSeenAt: r.FirstSeenAt.Time,
 		HeartbeatSentAt: r.HeartbeatSentAt.Time, SharedAt: r.SharedAt.Time, Heartbeats: r.Heartbeats, Policy: r.Policy.V,
+		Sharing: r.Sharing.V,
 	}
 	if len(r.PassesFor) > 0 {
 		s.PassesFor = r.PassesFor

@@ -12,6 +12,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -101,16 +102,43 @@ func (s Tables) PinKey(ctx context.Context, own, site federation.SiteID, key str
 	at time.Time) (federation.TrustedKey, error) {
 	row := trustRow{Site: site, Key: key, PinnedBy: federation.Administrator, PinnedAt: sqldb.Stamp(at)}
 	err := s.db.Write(ctx, "pinning the key of "+string(site), func(ctx context.Context, tx bun.Tx) error {
-		if err := keepFormerKey(ctx, tx, site, key); err != nil {
+		if err := SetPin(ctx, tx, site, key, at); err != nil {
 			return err
 		}
-		_, err := tx.NewInsert().Model(&row).On("CONFLICT (site) DO UPDATE").
-			Set("key = EXCLUDED.key").Set("pinned_by = EXCLUDED.pinned_by").Set("pinned_at = EXCLUDED.pinned_at").
-			Set("refused_reason = EXCLUDED.refused_reason").Set("refused_key = EXCLUDED.refused_key").
-			Set("refused_at = EXCLUDED.refused_at").Exec(ctx)
-		return err
+		return restrictiondb.Record(ctx, tx, restrictiondb.KeyPin+string(site), key, at)
 	})
 	return row.trusted(own), err
+}
+
+// SetPin replaces the pinned key of a site for an administrator. With an empty key, it deletes the pinned one.
+func SetPin(ctx context.Context, tx bun.IDB, site federation.SiteID, key string, at time.Time) error {
+	if err := keepFormerKey(ctx, tx, site, key); err != nil {
+		return err
+	}
+	row := trustRow{Site: site, Key: key, PinnedBy: federation.Administrator, PinnedAt: sqldb.Stamp(at)}
+	if key == "" {
+		_, err := tx.NewDelete().Model(&row).WherePK().Exec(ctx)
+		return err
+	}
+	_, err := tx.NewInsert().Model(&row).On("CONFLICT (site) DO UPDATE").
+		Set("key = EXCLUDED.key").Set("pinned_by = EXCLUDED.pinned_by").Set("pinned_at = EXCLUDED.pinned_at").
+		Set("refused_reason = EXCLUDED.refused_reason").Set("refused_key = EXCLUDED.refused_key").
+		Set("refused_at = EXCLUDED.refused_at").Exec(ctx)
+	return err
+}
+
+// RecordPins records each key that an administrator has pinned as a restriction.
+func RecordPins(ctx context.Context, tx bun.IDB, at time.Time) error {
+	var rows []trustRow
+	if err := tx.NewSelect().Model(&rows).Where("pinned_by = ?", federation.Administrator).Scan(ctx); err != nil {
+		return err
+	}
+	for _, r := range rows {
+		if err := restrictiondb.Record(ctx, tx, restrictiondb.KeyPin+string(r.Site), r.Key, at); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // formerKeyRow is a key that was pinned for a site before its current one.
@@ -122,7 +150,7 @@ type formerKeyRow struct {
 
 // keepFormerKey stores the pinned key of a site that the given key replaces, because it proves who wrote older entries
 // of the site log.
-func keepFormerKey(ctx context.Context, tx bun.Tx, site federation.SiteID, next string) error {
+func keepFormerKey(ctx context.Context, tx bun.IDB, site federation.SiteID, next string) error {
 	_, err := tx.NewRaw("INSERT INTO former_keys (site, key) SELECT site, key FROM trusted_keys WHERE site = ? AND key <> ? ON CONFLICT DO NOTHING",
 		site, next).Exec(ctx)
 	return err
@@ -157,7 +185,10 @@ func (s Tables) UnpinKey(ctx context.Context, own, site federation.SiteID) (fede
 		if errors.Is(err, sql.ErrNoRows) {
 			return fault.New(fault.NotFound, "no key is pinned for %s", site)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return restrictiondb.Record(ctx, tx, restrictiondb.KeyPin+string(site), "", row.PinnedAt.Time)
 	})
 	return row.trusted(own), err
 }

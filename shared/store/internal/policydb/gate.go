@@ -2,6 +2,8 @@ package policydb
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"time"
 
 	"github.com/uptrace/bun"
@@ -9,6 +11,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -91,8 +94,11 @@ func (s Tables) Inbound(ctx context.Context, own federation.SiteID,
 	return GatesIn(*rows, federation.Inbound, def, nil), forwardsFor, nil
 }
 
-// gatesOf selects one row per known peer and one row per gate of the direction. It is a single statement because it
-// runs for every alert.
+// holdRow is the direction of the rows of [gatesOf] that stand for holds. Their peer is the reason.
+const holdRow federation.Direction = "hold"
+
+// gatesOf selects one row per known peer, one row per gate of the direction, and one row per hold. It is a single
+// statement because it runs for every alert.
 func gatesOf(db bun.IDB, own federation.SiteID, d federation.Direction) *bun.SelectQuery {
 	known := db.NewSelect().Model((*meshdb.SiteRow)(nil)).
 		ColumnExpr(
@@ -100,15 +106,27 @@ func gatesOf(db bun.IDB, own federation.SiteID, d federation.Direction) *bun.Sel
 		Where("id <> ?", own)
 	set := db.NewSelect().Model((*GateRow)(nil)).
 		Column("peer", "direction", "min_severity", "sources", "except_sources", "strip_iocs").Where("direction = ?", d)
-	return known.UnionAll(set)
+	if d == federation.Inbound {
+		return known.UnionAll(set)
+	}
+	holds := db.NewSelect().Model((*restrictiondb.HoldRow)(nil)).ColumnExpr("reason, ?, '', '[]', '[]', '[]'", holdRow)
+	return known.UnionAll(set).UnionAll(holds)
 }
 
 // GatesIn converts the rows of [gatesOf] to gates. The parameter policy is the gate of the policy in force, or nil.
 func GatesIn(rows []GateRow, d federation.Direction, def federation.Gate,
 	policy *federation.PolicyGate) federation.Gates {
 	def = policy.Default(def)
+	for _, r := range rows {
+		if r.Direction == holdRow {
+			def.Hold = def.Hold.Worse(federation.HoldReason(r.Peer))
+		}
+	}
 	gates := federation.Gates{Default: def.Under(policy), Peers: make(map[federation.SiteID]federation.Gate, len(rows))}
 	for _, r := range rows {
+		if r.Direction == holdRow {
+			continue
+		}
 		if r.Direction == d {
 			gates.Peers[r.Peer] = r.setting().Over(def).Under(policy)
 		} else if _, set := gates.Peers[r.Peer]; !set { // the row of a known peer; its gate may come before or after it
@@ -162,12 +180,11 @@ func (s Tables) changeGate(ctx context.Context, peer federation.SiteID, d federa
 		if err != nil {
 			return err
 		}
-		row.MinSeverity, row.Sources, row.ExceptSources, row.StripIOCs = g.MinSeverity, g.Sources,
-			g.ExceptSources, g.StripIOCs
-		if _, err := tx.NewUpdate().Model(&row).WherePK().Exec(ctx); err != nil {
-			return err
+		was := row.setting()
+		if row = gateRowOf(peer, d, g, at); was.Canonical().Equal(g.Canonical()) {
+			return saveGate(ctx, tx, row)
 		}
-		return deliverydb.DeleteGateRejections(ctx, tx, peer, d)
+		return errors.Join(saveGate(ctx, tx, row), recordGate(ctx, tx, row))
 	})
 	if err != nil {
 		return PeerGate{}, err
@@ -184,6 +201,50 @@ func (s Tables) DeleteGate(ctx context.Context, peer federation.SiteID, d federa
 		if err != nil || !was {
 			return err
 		}
-		return deliverydb.DeleteGateRejections(ctx, tx, peer, d)
+		return errors.Join(deliverydb.DeleteGateRejections(ctx, tx, peer, d), recordGate(ctx, tx, none))
 	})
+}
+
+func gateRowOf(peer federation.SiteID, d federation.Direction, g federation.GateSetting, at time.Time) GateRow {
+	return GateRow{
+		Peer: peer, Direction: d, MinSeverity: g.MinSeverity, Sources: g.Sources, ExceptSources: g.ExceptSources,
+		StripIOCs: g.StripIOCs, UpdatedAt: sqldb.Stamp(at),
+	}
+}
+
+// saveGate writes an existing gate.
+func saveGate(ctx context.Context, tx bun.IDB, row GateRow) error {
+	if _, err := tx.NewUpdate().Model(&row).WherePK().Exec(ctx); err != nil {
+		return err
+	}
+	return deliverydb.DeleteGateRejections(ctx, tx, row.Peer, row.Direction)
+}
+
+func recordGate(ctx context.Context, tx bun.IDB, row GateRow) error {
+	key := restrictiondb.KeyGate + string(row.Peer) + "/" + string(row.Direction)
+	return restrictiondb.Record(ctx, tx, key, row.setting(), row.UpdatedAt.Time)
+}
+
+// RecordGates records each stored gate as a restriction.
+func RecordGates(ctx context.Context, tx bun.IDB) error {
+	var rows []GateRow
+	if err := tx.NewSelect().Model(&rows).Scan(ctx); err != nil {
+		return err
+	}
+	for _, r := range rows {
+		if err := recordGate(ctx, tx, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// RestoreGate sets a gate that the database has lost. The parameter of has the form PEER/DIRECTION.
+func RestoreGate(ctx context.Context, tx bun.IDB, of string, g federation.GateSetting, at time.Time) error {
+	peer, direction, _ := strings.Cut(of, "/")
+	row := gateRowOf(federation.SiteID(peer), federation.Direction(direction), g, at)
+	if _, err := tx.NewInsert().Model(&row).On("CONFLICT DO NOTHING").Exec(ctx); err != nil {
+		return err
+	}
+	return saveGate(ctx, tx, row)
 }

@@ -36,7 +36,7 @@ type Rules struct {
 
 // AddQuery adds the query of the policy in force to a pipe. After [sqldb.Pipe.Flush], the result points to its rules,
 // or to nil if the site applies no policy. The database returns the rules only if they have changed since the last
-// query.
+// query. The policy of a former publisher applies until one of the new publisher replaces it.
 func (f *InForce) AddQuery(p *sqldb.Pipe) **Rules {
 	rules := new(*Rules)
 	if f.publisher == "" {
@@ -58,12 +58,11 @@ func (f *InForce) AddQuery(p *sqldb.Pipe) **Rules {
 		return nil
 	}
 	p.Add(sqldb.Statement{
-		Query: "SELECT entry_id, number, CASE WHEN entry_id = $1 THEN '{}' ELSE rules END FROM policy WHERE number > 0 AND publisher = $2",
-		Args:  []any{known.entryID, string(f.publisher)}, Row: read,
+		Query: "SELECT entry_id, number, CASE WHEN entry_id = $1 THEN '{}' ELSE rules END FROM policy WHERE number > 0",
+		Args:  []any{known.entryID}, Row: read,
 		Alone: func(ctx context.Context, tx bun.Tx) error {
 			q := tx.NewSelect().Model((*PolicyRow)(nil)).Column("entry_id", "number").
-				ColumnExpr("CASE WHEN entry_id = ? THEN '{}' ELSE rules END", known.entryID).Where("number > 0").
-				Where("publisher = ?", f.publisher)
+				ColumnExpr("CASE WHEN entry_id = ? THEN '{}' ELSE rules END", known.entryID).Where("number > 0")
 			return sqldb.ReadRows(q.Rows(ctx))(read)
 		},
 	})

@@ -3,6 +3,7 @@ package policydb
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/mutedb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -217,7 +219,14 @@ func (s Tables) ApplyPolicy(ctx context.Context, e federation.Entry, rules feder
 			return err
 		}
 		mutes := mutedb.PolicyRules{Number: body.Number, Person: e.Person, Verified: e.Verified, Rules: rules.Mute}
-		return mutedb.ReplacePolicyRules(ctx, tx, mutes, at)
+		if err := mutedb.ReplacePolicyRules(ctx, tx, mutes, at); err != nil {
+			return err
+		}
+		reached, _, err := restrictiondb.Newest[reachedPolicy](ctx, tx, restrictiondb.KeyPolicy)
+		if err != nil || reached.Publisher == e.Site && reached.Number >= body.Number {
+			return err
+		}
+		return restrictiondb.Record(ctx, tx, restrictiondb.KeyPolicy, reachedPolicy{e.Site, body.Number}, at)
 	})
 }
 
@@ -234,7 +243,8 @@ func (s Tables) EndPolicy(ctx context.Context, at time.Time) (ended bool, err er
 		if err != nil || !ended {
 			return err
 		}
-		return mutedb.ReplacePolicyRules(ctx, tx, mutedb.PolicyRules{}, at)
+		return errors.Join(mutedb.ReplacePolicyRules(ctx, tx, mutedb.PolicyRules{}, at),
+			restrictiondb.Record(ctx, tx, restrictiondb.KeyPolicy, reachedPolicy{}, at))
 	})
 	return ended, err
 }

@@ -46,6 +46,7 @@ var migrationNames = []string{
 	"0031_occurrences",
 	"0032_violations", "0033_heartbeat_numbers", "0034_search", "0035_site_log",
 	"0036_changes", "0037_mutes", "0038_notifications", "0039_indicators", "0040_files", "0041_cases", "0042_policy",
+	"0043_restrictions",
 }
 
 func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {

@@ -12,6 +12,7 @@
 //  2. the head of the audit log: [DB.Write] takes it for a request that is audited
 //  3. alerts, by ID
 //  4. the head of the site log
+//  5. the head of the restrictions
 //
 // The row of a log peer comes before the head of the site log. Sites come before links, each by ID.
 package sqldb

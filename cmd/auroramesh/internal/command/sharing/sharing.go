@@ -1,5 +1,5 @@
-// Package sharing implements "auroramesh sharing preview": show which peers would get an alert. The commands "sharing
-// gate" and "sharing gates" are in package gates.
+// Package sharing implements "auroramesh sharing preview" and "sharing resume": show which peers would get an alert,
+// and end a hold. The commands "sharing gate" and "sharing gates" are in package gates.
 package sharing
 
 import (

@@ -1,0 +1,140 @@
+package sharing
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+// ResumeCommand contains the flags of "auroramesh sharing resume".
+type ResumeCommand struct{ prompt.YesFlag }
+
+// Help returns the details for --help.
+func (*ResumeCommand) Help() string {
+	return `A site that may have lost changes of its sharing rules holds its alerts. The command lists
+the gates, API keys and pinned keys that the site has now, and asks before it resumes.
+Repeat the missing changes first: the waiting alerts pass the gates of this moment.
+
+Run it on a machine of the site with the settings of the site. It does not use the API,
+because a revoked API key may be valid again.
+
+Example:
+  set -a; . /etc/auroramesh/site.env; set +a
+  auroramesh sharing resume`
+}
+
+// Run lists the restrictions of a site, and ends its holds.
+func (c *ResumeCommand) Run(ctx context.Context, env *program.Env) error {
+	s, err := settings.Load(program.Environ())
+	if err != nil {
+		return err
+	}
+	return sitestore.With(ctx, func(st *store.Store) error {
+		st.FollowPolicy(federation.SiteID(s.PolicyPublisher), false)
+		holds, err := st.Holds(ctx)
+		if err != nil {
+			return err
+		}
+		if len(holds) == 0 {
+			_, err := fmt.Fprintf(env.Out, "%s does not hold its alerts.\n", s.SiteID)
+			return err
+		}
+		for _, h := range holds {
+			fmt.Fprintf(env.Out, "%s has sent no alerts since %s, because %s.\n", s.SiteID, output.Stamp(&h.Since),
+				h.Reason.Cause())
+		}
+		for _, list := range []func(context.Context, io.Writer, *store.Store, settings.Settings) error{
+			listGates, listKeys, listPins,
+		} {
+			if err := list(ctx, env.Out, st, s); err != nil {
+				return err
+			}
+		}
+		fmt.Fprintln(env.Out, "\nLabels, retractions and erasures after the backup may be lost too. "+
+			"Peers return those that they know within ten minutes.")
+		if !c.Yes && !(output.IsTerminal(env.In) && output.IsTerminal(env.Err)) {
+			return fault.New(fault.Conflict, "nothing was changed: to resume with these rules, use --yes")
+		}
+		if err := c.Confirm(ctx, env, "Share the waiting alerts with these rules?"); err != nil {
+			return err
+		}
+		entry, err := sitestore.AuditEntry("sharing resume", s.SiteID, time.Now())
+		if err != nil {
+			return err
+		}
+		if err := st.ResumeSharing(access.WithChangeRecord(ctx, access.NewChangeRecord(entry)), time.Now()); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(env.Out, "%s shares its alerts again.\n", s.SiteID)
+		return err
+	})
+}
+
+func listGates(ctx context.Context, w io.Writer, st *store.Store, s settings.Settings) error {
+	gates, err := st.PeerGates(ctx)
+	if err != nil {
+		return err
+	}
+	policy, err := st.Policy(ctx)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(w)
+	t := output.NewTable(w, "GATE", "RULES", "CHANGED")
+	t.Row("default", "severity "+string(s.Gate().MinSeverity)+" or worse", "-")
+	add := func(name string, g federation.GateSetting, at time.Time) {
+		if rules := g.Describe(); len(rules) > 0 {
+			t.Row(name, output.Plain(strings.Join(rules, "; ")), output.Stamp(&at))
+		}
+	}
+	add(fmt.Sprintf("policy %d", policy.Number), policy.Rules.Gate, policy.AppliedAt)
+	for _, g := range gates {
+		add(string(g.Peer)+" "+string(g.Direction), g.GateSetting, g.UpdatedAt)
+	}
+	return t.Print(w)
+}
+
+func listKeys(ctx context.Context, w io.Writer, st *store.Store, _ settings.Settings) error {
+	fmt.Fprintln(w)
+	t := output.NewTable(w, "VALID API KEY", "NAME", "SCOPES", "CREATED")
+	for page := (ask.Page{Limit: ask.MaxLimit}); ; {
+		keys, err := st.Keys(ctx, page)
+		if err != nil {
+			return err
+		}
+		for _, k := range keys.Items {
+			if k.Good(time.Now()) == nil {
+				t.Row(k.ID, output.Plain(k.Name), access.Join(k.Scopes), output.Stamp(&k.CreatedAt))
+			}
+		}
+		if page.After = keys.Next; page.After == "" {
+			return t.Print(w)
+		}
+	}
+}
+
+func listPins(ctx context.Context, w io.Writer, st *store.Store, s settings.Settings) error {
+	pins, err := st.TrustedKeys(ctx, federation.SiteID(s.SiteID))
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(w)
+	t := output.NewTable(w, "SITE", "PINNED KEY", "SINCE")
+	for _, p := range pins {
+		t.Row(string(p.Site), p.Key, output.Stamp(&p.PinnedAt))
+	}
+	return t.Print(w)
+}

@@ -1,0 +1,86 @@
+package federation
+
+import (
+	"slices"
+	"time"
+)
+
+// HoldReason says why a site holds its alerts. Such a site accepts, receives and shows alerts, but sends none, answers
+// no searches and reports no sightings, because it may not know its sharing rules.
+type HoldReason string
+
+// The reasons. Only HoldLost needs a person.
+const (
+	HoldLost        HoldReason = "rules_lost"   // a peer has proved that the site has lost changes of its rules
+	HoldUnchecked   HoldReason = "no_jetstream" // the site cannot read the copy of its rules
+	HoldUnconfirmed HoldReason = "no_copy"      // the copy of its rules is missing, and no peer has confirmed them yet
+	HoldPolicy      HoldReason = "no_policy"    // the site waits for the policy of its publisher
+)
+
+// HoldReasons returns every reason, the most serious first.
+func HoldReasons() []HoldReason {
+	return []HoldReason{HoldLost, HoldUnchecked, HoldUnconfirmed, HoldPolicy}
+}
+
+// Worse returns the more serious of two reasons. Both may be empty.
+func (r HoldReason) Worse(o HoldReason) HoldReason {
+	if r == "" || o != "" && slices.Index(HoldReasons(), o) < slices.Index(HoldReasons(), r) {
+		return o
+	}
+	return r
+}
+
+// Cause returns the reason as a clause about the site.
+func (r HoldReason) Cause() string {
+	switch r {
+	case HoldLost:
+		return "it has lost changes of its gates, keys or labels in a restore"
+	case HoldUnchecked:
+		return "it cannot read the copy of its sharing rules in JetStream"
+	case HoldUnconfirmed:
+		return "JetStream has no copy of its sharing rules, and no peer has confirmed them yet"
+	case HoldPolicy:
+		return "it has not received the current policy of its publisher yet"
+	}
+	return "of the reason " + string(r) // of a newer version
+}
+
+// Solution returns what ends the hold, for the operator of the site.
+func (r HoldReason) Solution() string {
+	switch r {
+	case HoldLost:
+		return "Repeat the changes that were made after the backup, then run auroramesh sharing resume."
+	case HoldUnchecked:
+		return "It resumes when JetStream works and the function sharing runs."
+	case HoldUnconfirmed:
+		return "It resumes when a link works. If no peer will return, run auroramesh sharing resume."
+	default:
+		return "It resumes when the link to the site in FEDERATION_POLICY_PUBLISHER works. To share without its " +
+			"policy, run auroramesh sharing resume."
+	}
+}
+
+// Hold is one reason for which a site holds its alerts.
+type Hold struct {
+	Reason HoldReason `json:"reason"`
+	Since  time.Time  `json:"since"`
+}
+
+// SharingState is what a site reports about its sharing. A site that reports it also keeps tokens and obeys erasures.
+type SharingState struct {
+	Hold HoldReason `json:"hold,omitempty"`
+}
+
+// WithoutHold returns the gate as it is when the site does not hold its alerts.
+func (g Gate) WithoutHold() Gate {
+	g.Hold = ""
+	return g
+}
+
+// Postpone returns a local alert whose next version is shared when the site resumes, by the gates of that moment.
+func (a Alert) Postpone(at time.Time) Alert {
+	if a.SharedSeverity.Valid() && !a.Withheld() {
+		a.scheduleShare(at.UTC().Truncate(time.Microsecond))
+	}
+	return a
+}

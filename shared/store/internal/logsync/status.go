@@ -1,0 +1,82 @@
+package logsync
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// isReturnedStatus reports whether an entry from a peer is a change of the status that this site has made at an alert of
+// another site, and then lost. It counts as stray until [Tables.RestoreStatuses] has applied it.
+func isReturnedStatus(own federation.SiteID, r logdb.Row) bool {
+	return r.Site == own && r.Kind == federation.EntryStatus && r.AboutSite != ""
+}
+
+// RestoreStatuses sets the status of each alert of a peer for which entries have returned after a restore. The last
+// change at this site counts.
+func (s Tables) RestoreStatuses(ctx context.Context, own federation.SiteID, at time.Time) error {
+	var rows []logdb.Row
+	if err := s.db.Reader.NewSelect().Model(&rows).Column("id", "about", "about_site", "about_id").
+		Where("stray_at > ?", sqldb.Stamp(time.Unix(0, 0))).Where("site = ?", own).Where("kind = ?", federation.EntryStatus).
+		Scan(ctx); err != nil {
+		return sqldb.Failed("looking for returned statuses", err)
+	}
+	for some := range slices.Chunk(rows, logPageRows) {
+		present, err := alertsPresent(ctx, s.db.Reader, some)
+		if err != nil {
+			return sqldb.Failed("looking for returned statuses", err)
+		}
+		for _, r := range some {
+			if !present[r.About] || r.AboutSite == "" {
+				continue
+			}
+			if err := s.db.Write(ctx, "restoring the status of an alert", func(ctx context.Context, tx bun.Tx) error {
+				return restoreStatus(ctx, tx, own, r, at)
+			}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func restoreStatus(ctx context.Context, tx bun.Tx, own federation.SiteID, r logdb.Row, at time.Time) error {
+	var row alertdb.Row
+	q := tx.NewSelect().Model(&row).Where("dedup_hash = ?", federation.ReplayHash(r.AboutSite, r.AboutID))
+	if err := sqldb.ForUpdate(q).Scan(ctx); err != nil {
+		return err
+	}
+	entries, err := logdb.EntriesAbout(ctx, tx, r.About)
+	if err != nil {
+		return err
+	}
+	var last federation.Entry // by the clock of this site, because a restored site uses its orders again
+	for _, e := range entries {
+		if e.Site == own && e.Kind == federation.EntryStatus && !e.At.Before(last.At) {
+			last = e
+		}
+	}
+	var change federation.StatusBody
+	if json.Unmarshal(last.Body, &change) == nil && change.To.Valid() && change.To != row.Status {
+		a, err := row.Alert().Apply(federation.AlertPatch{Status: change.To}, sqldb.Latest(last.At, row.UpdatedAt.Time))
+		if err != nil {
+			return err
+		}
+		event := federation.Event{Kind: federation.AlertUpdated, At: sqldb.Stamp(at).Time, Alert: &a}
+		if err := errors.Join(alertdb.SaveStatus(ctx, tx, a),
+			outboxdb.Enqueue(ctx, tx, at, outboxdb.EventMessage(own, event, a.ID, last.ID))); err != nil {
+			return err
+		}
+	}
+	return logdb.SetStrayAt(ctx, tx, r.ID, time.Time{})
+}

@@ -1,0 +1,145 @@
+package restrictiondb
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// The keys of restrictions. Those that end with a slash are followed by what has changed.
+const (
+	KeyStart  = "start"  // the restrictions of an earlier version were recorded
+	KeyResume = "resume" // a person has accepted that earlier changes may be lost
+	KeyPolicy = "policy"
+	KeyGate   = "gate/"  // PEER/DIRECTION
+	KeyPin    = "pin/"   // SITE
+	KeyAPIKey = "key/"   // ID of a revoked API key
+	KeyAlert  = "alert/" // ID of a local alert
+	KeyOffer  = "offer/" // ID of a case
+)
+
+// Restriction is one change of something that limits what leaves a site, or who may use it.
+type Restriction struct {
+	// Number identifies and sorts the changes. It is the time in microseconds since 1970, or the previous number plus 1.
+	Number int64           `json:"number"`
+	Key    string          `json:"key"`  // what has changed
+	Body   json.RawMessage `json:"body"` // its new state
+	// Sequence is the position of its copy in JetStream, or 0.
+	Sequence uint64 `json:"-"`
+}
+
+// At returns about when the change was made.
+func (r Restriction) At() time.Time { return time.UnixMicro(r.Number).UTC() }
+
+type row struct {
+	bun.BaseModel `bun:"table:restrictions,alias:rs"`
+	Number        int64  `bun:"number,pk"`
+	Key           string `bun:"key"`
+	Body          string `bun:"body"`
+	Sequence      int64  `bun:"sequence"`
+}
+
+func (r row) restriction() Restriction {
+	return Restriction{r.Number, r.Key, json.RawMessage(r.Body), uint64(r.Sequence)}
+}
+
+type headRow struct {
+	bun.BaseModel `bun:"table:restriction_head,alias:rh"`
+	One           int   `bun:"one,pk"`
+	Number        int64 `bun:"number"`
+}
+
+// advance locks the head and returns a new number that is at least the given one.
+func advance(ctx context.Context, tx bun.IDB, least int64) (int64, error) {
+	head := headRow{One: 1}
+	if err := sqldb.ForUpdate(tx.NewSelect().Model(&head).WherePK()).Scan(ctx); err != nil {
+		return 0, err
+	}
+	head.Number = max(head.Number+1, least)
+	return head.Number, sqldb.Update(ctx, tx, &head)
+}
+
+// Record adds a change. Its lock is the last one of a transaction.
+func Record[State any](ctx context.Context, tx bun.IDB, key string, state State, at time.Time) error {
+	body, err := json.Marshal(state)
+	if err != nil {
+		return fmt.Errorf("encoding the restriction %s: %w", key, err)
+	}
+	number, err := advance(ctx, tx, at.UnixMicro())
+	if err != nil {
+		return err
+	}
+	_, err = tx.NewInsert().Model(&row{Number: number, Key: key, Body: string(body)}).Exec(ctx)
+	return err
+}
+
+// Newest returns the state in the newest change with a key. ok is false if there is none.
+func Newest[State any](ctx context.Context, tx bun.IDB, key string) (state State, ok bool, err error) {
+	var rows []row
+	err = tx.NewSelect().Model(&rows).Where("key = ?", key).Order("number DESC").Limit(1).Scan(ctx)
+	if err != nil || len(rows) == 0 {
+		return state, false, err
+	}
+	return state, true, json.Unmarshal([]byte(rows[0].Body), &state)
+}
+
+// Import stores a change that was read from JetStream. It calls apply if the database lacked the change, and has no
+// later one with the same key.
+func Import(ctx context.Context, tx bun.IDB, r Restriction, apply func() error) error {
+	copied := row{Number: r.Number, Key: r.Key, Body: string(r.Body), Sequence: int64(r.Sequence)}
+	isNew, err := sqldb.Changed(tx.NewInsert().Model(&copied).On("CONFLICT DO NOTHING").Exec(ctx))
+	if err != nil {
+		return err
+	}
+	if !isNew {
+		_, err := tx.NewUpdate().Model(&copied).Column("sequence").WherePK().Where("sequence < ?", copied.Sequence).Exec(ctx)
+		return err
+	}
+	isReplaced, err := tx.NewSelect().Model((*row)(nil)).Where("key = ?", r.Key).Where("number > ?", r.Number).Exists(ctx)
+	if err == nil && !isReplaced {
+		err = apply()
+	}
+	if err != nil {
+		return err
+	}
+	_, err = advance(ctx, tx, r.Number)
+	return err
+}
+
+// LastCopy returns the change whose copy has the highest sequence. Its sequence is 0 if no change has a copy.
+func (s Tables) LastCopy(ctx context.Context) (Restriction, error) {
+	var rows []row
+	err := s.db.Reader.NewSelect().Model(&rows).Order("sequence DESC").Limit(1).Scan(ctx)
+	if err != nil || len(rows) == 0 {
+		return Restriction{}, sqldb.Failed("reading the restrictions", err)
+	}
+	return rows[0].restriction(), nil
+}
+
+// Uncopied returns up to limit changes that have no copy in JetStream, oldest first.
+func (s Tables) Uncopied(ctx context.Context, limit int) ([]Restriction, error) {
+	var rows []row
+	err := s.db.Reader.NewSelect().Model(&rows).Where("sequence = 0").Order("number").Limit(int64(limit)).Scan(ctx)
+	all := make([]Restriction, len(rows))
+	for i, r := range rows {
+		all[i] = r.restriction()
+	}
+	return all, sqldb.Failed("reading the restrictions", err)
+}
+
+// ForgetCopies stores that JetStream has lost copies, so that the site reads the remaining ones and writes the others.
+func (s Tables) ForgetCopies(ctx context.Context) error {
+	_, err := s.db.Writer.NewUpdate().Model((*row)(nil)).Set("sequence = 0").Where("sequence > 0").Exec(ctx)
+	return sqldb.Failed("resetting the copies of the restrictions", err)
+}
+
+// NewestRestriction returns the number of the newest change, or 0.
+func (s Tables) NewestRestriction(ctx context.Context) (number int64, err error) {
+	err = s.db.Reader.NewSelect().Model((*row)(nil)).ColumnExpr("COALESCE(MAX(number), 0)").Scan(ctx, &number)
+	return number, sqldb.Failed("reading the restrictions", err)
+}

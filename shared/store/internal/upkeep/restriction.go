@@ -1,0 +1,77 @@
+package upkeep
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/intake"
+	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// ImportRestriction stores a change that was read from JetStream, and applies it if the database lacked it. It reports
+// whether it has applied it.
+func (s Tables) ImportRestriction(ctx context.Context, r restrictiondb.Restriction,
+	at time.Time) (isApplied bool, err error) {
+	err = s.db.Piped(ctx, "applying the restriction "+r.Key, func(ctx context.Context, p *sqldb.Pipe) error {
+		tx, err := p.Flush(ctx)
+		if err != nil {
+			return err
+		}
+		return restrictiondb.Import(ctx, tx, r, func() error {
+			isApplied = true
+			return applyRestriction(ctx, tx, p, r, at)
+		})
+	})
+	return isApplied, err
+}
+
+func applyRestriction(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, r restrictiondb.Restriction, at time.Time) error {
+	switch kind, of, _ := strings.Cut(r.Key, "/"); kind + "/" {
+	case restrictiondb.KeyGate:
+		return withState(r, func(g federation.GateSetting) error { return policydb.RestoreGate(ctx, tx, of, g, r.At()) })
+	case restrictiondb.KeyPin:
+		return withState(r, func(key string) error { return meshdb.SetPin(ctx, tx, federation.SiteID(of), key, r.At()) })
+	case restrictiondb.KeyAPIKey:
+		_, err := accessdb.Revoke(ctx, tx, of, r.At())
+		return err
+	case restrictiondb.KeyAlert:
+		return withState(r, func(a federation.AlertRestriction) error { return intake.RestoreAlert(ctx, p, of, a, at) })
+	}
+	return nil // the owners of the other kinds read the newest change when they need it
+}
+
+// withState decodes the body of a change and passes it to apply.
+func withState[State any](r restrictiondb.Restriction, apply func(State) error) error {
+	var state State
+	if err := json.Unmarshal(r.Body, &state); err != nil {
+		return err
+	}
+	return apply(state)
+}
+
+// StartRestrictions records the gates, pinned keys and revoked API keys that an earlier version has stored, unless that
+// was done before.
+func (s Tables) StartRestrictions(ctx context.Context, at time.Time) error {
+	const doing = "recording the restrictions"
+	if _, isDone, err := restrictiondb.Newest[struct{}](ctx, s.db.Reader, restrictiondb.KeyStart); err != nil || isDone {
+		return sqldb.Failed(doing, err)
+	}
+	return s.db.Write(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
+		// This takes the lock first, so that a change at the same time gets a higher number.
+		if err := restrictiondb.Record(ctx, tx, restrictiondb.KeyStart, struct{}{}, at); err != nil {
+			return err
+		}
+		return errors.Join(policydb.RecordGates(ctx, tx), meshdb.RecordPins(ctx, tx, at),
+			accessdb.RecordRevocations(ctx, tx, at))
+	})
+}
