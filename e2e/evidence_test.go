@@ -19,6 +19,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // attach writes a file with random content and attaches it to an alert at site i.
@@ -120,5 +121,25 @@ func TestEvidenceTravelsToTheSitesThatMayHaveIt(t *testing.T) {
 		if got, err := function.Ask(t.Context(), speaker, "site-a", ask.PeerFile("site-b"), q); (err == nil) != (want == "") || err != nil && !fault.Is(err, want) {
 			t.Errorf("site-a gave %d bytes to site-b, %v; want the error %q", len(got.Data), err, want)
 		}
+	}
+}
+
+func TestUploadAboveLimitForAllFilesIsRejected(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	m := start(t, demo.Options{Configure: func(i int, s *settings.Settings) {
+		quick(i, s)
+		s.FilesMaxMB = 1
+	}})
+	upload := func(letter string) error {
+		_, err := m.api[0].UploadFile(t.Context(), strings.NewReader(strings.Repeat(letter, 600_000)), 600_000)
+		return err
+	}
+	must(0, upload("a"))(t)
+	if err := upload("b"); err == nil || !strings.Contains(err.Error(), "FILES_MAX_MB") {
+		t.Errorf("got %v, want an error that names the setting", err)
+	}
+	if !strings.Contains(metrics(t, m.Sites[0].API), " 600000\n") {
+		t.Error("no metric has the size of the stored file")
 	}
 }

@@ -116,7 +116,8 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return indicators.New(e.Settings.Gate(), e.Settings.ReportNotShared, e.Store, b, e.Log, e.Now)
 		}},
 		{Name: "sitelog", Signs: true, New: func(e Env, b *function.Bus) function.Function {
-			return sitelog.New(e.Settings.Gate(), e.Store, b, e.Registerer, e.Log, e.Now)
+			c := sitelog.Config{Gate: e.Settings.Gate(), MaxFileBytes: int64(e.Settings.FilesMaxMB) << 20}
+			return sitelog.NewWith(c, e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "sharing", New: func(e Env, b *function.Bus) function.Function {
 			e.Registerer.MustRegister(sharing.Metrics(e.Store.RestrictionTables))
@@ -149,7 +150,8 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			closed, history, refused := e.Settings.Retention()
 			c := retention.Config{
 				ClosedAlerts: closed, History: history, RefusedAlerts: refused, Backlog: e.Settings.Backlog().Age,
-				Compared: e.Settings.Backfill(),
+				Compared: e.Settings.Backfill(), PeerAlerts: time.Duration(e.Settings.RetentionPeerDays) * 24 * time.Hour,
+				Audit: time.Duration(e.Settings.RetentionAuditDays) * 24 * time.Hour,
 			}
 			return retention.New(c, e.Store, e.Registerer, e.Log, e.Now)
 		}},

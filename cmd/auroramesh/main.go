@@ -31,6 +31,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/demo"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/doctor"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/drill"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/erase"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/files"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/gates"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/identity"
@@ -69,6 +70,7 @@ type cli struct {
 	Ingest      ingest.Command      `cmd:"" group:"daily" help:"Create alerts from the files of security sensors."`
 	Sharing     sharingCmd          `cmd:"" group:"daily" help:"Preview which peers get an alert, and resume sharing after a restore."`
 	Mutes       mutes.Command       `cmd:"" group:"daily" help:"Hide known noise from the queue until a date."`
+	Erase       erase.Command       `cmd:"" group:"daily" help:"Erase a note, a file, a raw log or an alert at all sites."`
 	Deliveries  deliveries.Command  `cmd:"" group:"daily" help:"Show which alerts each peer has stored, and the backlog."`
 	Report      report.Command      `cmd:"" group:"daily" help:"Summarise the alerts and link failures of a shift."`
 	DeadLetters deadletters.Command `cmd:"" group:"daily" name:"deadletters" help:"List, show, retry and drop messages that a site could not handle."`

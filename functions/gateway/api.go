@@ -68,6 +68,7 @@ func (g *gateway) api(mux *routes, metrics prometheus.Gatherer) huma.API {
 	g.registerSearch(api)
 	g.registerReports(api)
 	g.registerTimeline(api)
+	g.registerErasures(api)
 	g.registerCases(api)
 	g.registerFiles(api)
 	g.registerMutes(api)

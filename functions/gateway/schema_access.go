@@ -50,7 +50,8 @@ func accessDocs() map[string]schemaDocs {
 		},
 		"Verification": {
 			"records": doc("Number of valid records from the start of the log"), "head": doc("Last valid record"),
-			"broken": doc("First invalid record; absent if all are valid"),
+			"deleted": doc("Number of records at the start of the log that were deleted after RETENTION_AUDIT_DAYS"),
+			"broken":  doc("First invalid record; absent if all are valid"),
 		},
 		"Break": {"seq": sequence, "id": doc("ID of the record"), "reason": doc("Why the record is invalid")},
 	}

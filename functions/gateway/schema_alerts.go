@@ -55,6 +55,8 @@ func alertDocs() map[string]schemaDocs {
 		"attention":   doc("Present if the alert changed after somebody had begun to work on it"),
 		"owners":      doc("People who work on the alert, at any site; absent if there are none"),
 		"muted_by":    doc("ID of the mute rule that hides the alert from the queue; absent if no rule does"),
+		"erased": doc("The part of the alert that was erased, if any",
+			oneOf([]federation.ErasureTarget{federation.EraseRawLog, federation.EraseAlert})),
 		"recovered_from": doc("Peer that returned this version of the alert after this site had restored an older database",
 			pattern(siteIDForm)),
 		"id":     doc("ID of the alert at this site"),
@@ -122,6 +124,8 @@ func alertDocs() map[string]schemaDocs {
 			"status":      doc("Triage status at the origin", oneOf(federation.AlertStatuses())),
 			"updated_at":  doc("When the origin last changed the alert, by its clock"),
 			"source":      doc("Sensor or rule that raised the alert at its origin"),
+			"muted":       doc("Whether a mute rule hides the alert at its origin"),
+			"excluded_at": doc("Since when this site knows that the gate of the origin lets no further versions pass"),
 		},
 	}
 }

@@ -294,6 +294,9 @@ func newWholeSite(t *testing.T) *site {
 	answers(t, s, ask.TryPolicy, func(ask.PolicyFiles) (ask.TriedPolicy, error) { return ask.TriedPolicy{Number: 1}, nil })
 	answers(t, s, ask.PublishPolicy, func(ask.PolicyFiles) (ask.PolicyOverview, error) { return ask.PolicyOverview{SiteID: identity.ID}, nil })
 	answers(t, s, ask.MuteRules, func(ask.None) (ask.MuteRuleList, error) { return ask.MuteRuleList{}, nil })
+	answers(t, s, ask.Erase, func(n ask.NewErasure) (federation.Erasure, error) {
+		return federation.Erasure{Target: n.Target, Sites: []federation.SiteErasure{}}, n.Validate()
+	})
 	answers(t, s, ask.AddMuteRule, func(n federation.NewMuteRule) (federation.MuteRule, error) {
 		return federation.MuteRule{NewMuteRule: n}, nil
 	})

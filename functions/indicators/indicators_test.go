@@ -149,7 +149,7 @@ func TestRestrictedIndicatorStaysAtItsSite(t *testing.T) {
 	if position, err := s.stores["site-a"].LogPosition(t.Context()); position != 0 || err != nil {
 		t.Errorf("the log for the peers has the position %d, %v, want none", position, err)
 	}
-	if err := s.add("site-a", ask.NewIndicators{Confirm: true}); err != nil {
+	if err := s.add("site-a", ask.NewIndicators{TLP: federation.TLPAmber, Confirm: true}); err != nil {
 		t.Fatal(err)
 	}
 	natstest.Eventually(t, "site-b has the confirmed indicator", func() bool { s.exchange(); return len(s.list("site-b")) == 1 })

@@ -76,11 +76,15 @@ func (l ledger) countLastDay(ctx context.Context, s snapshot) (dayCounts, error)
 	if err != nil {
 		return d, err
 	}
-	usual := judge(gates.Default, groups, withheld)
+	excluded, err := l.store.CountExcluded(ctx, since)
+	if err != nil {
+		return d, err
+	}
+	usual := judge(gates.Default, groups, nil, withheld)
 	for _, p := range s.peers {
 		c, gate := usual, gates.For(p)
-		if gates.Own(p) {
-			c = judge(gate, groups, withheld)
+		if gates.Own(p) || len(excluded[p]) > 0 {
+			c = judge(gate, groups, excluded[p], withheld)
 		}
 		c.Since, c.Rejected = since, rejected[p]
 		var pending int
@@ -101,8 +105,9 @@ func (l ledger) countLastDay(ctx context.Context, s snapshot) (dayCounts, error)
 	return d, nil
 }
 
-// judge returns how many alerts a gate admits, and why it rejects the others.
-func judge(gate federation.Gate, groups []store.SharedGroup, withheld int) federation.AlertCounts {
+// judge returns how many alerts a gate admits, and why it rejects the others. The alerts in left count as shared,
+// because an earlier gate has admitted them.
+func judge(gate federation.Gate, groups, left []store.SharedGroup, withheld int) federation.AlertCounts {
 	var (
 		c    federation.AlertCounts
 		kept = map[federation.NotShared]int{}
@@ -110,8 +115,14 @@ func judge(gate federation.Gate, groups []store.SharedGroup, withheld int) feder
 	c.Shared = new(int)
 	for _, g := range groups {
 		a := g.Alert()
+		for _, l := range left {
+			if l.SharedSeverity == g.SharedSeverity && l.TLP == g.TLP && l.Source == g.Source {
+				n := min(l.Alerts, g.Alerts)
+				*c.Shared, g.Alerts = *c.Shared+n, g.Alerts-n
+			}
+		}
 		switch decision := gate.Admits(a); {
-		case decision.Admitted:
+		case decision.Admitted || g.Alerts == 0:
 			*c.Shared += g.Alerts
 		case decision.Rule == federation.RuleSource:
 			kept[federation.NotShared{Rule: decision.Rule, Source: a.Source}] += g.Alerts

@@ -121,7 +121,7 @@ func (p policy) tryAt(ctx context.Context, site federation.Site, rules federatio
 	return tried, nil
 }
 
-// answerTry tries a policy of the publisher on those of the last alerts that the publisher may learn of. It first records
+// answerTry tries a policy of the publisher on the last alerts that the publisher may learn of. It first records
 // the trial in the audit log.
 func (p policy) answerTry(ctx context.Context, q ask.PolicyRules) (federation.PolicyEffect, error) {
 	own, peer := p.bus.Site().ID, subject.ReconcilePeer(function.SubjectOf(ctx))

@@ -120,11 +120,13 @@ func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.Com
 		last       federation.Mark
 		read       int
 		severities = map[string]federation.Severity{} // with which the alerts were published
+		isExcluded = map[string]bool{}
 	)
 	now := r.now()
 	err = r.store.EachShared(ctx, q.Span, ask.MaxHeld, func(a federation.Alert) {
 		read, last = read+1, a.Held().Mark()
-		if now.Sub(a.CreatedAt).Abs() >= settleTime && to.gate.WithoutHold().Admits(a).Admitted {
+		isExcluded[a.ID] = !to.gate.WithoutHold().Admits(a).Admitted
+		if now.Sub(a.CreatedAt).Abs() >= settleTime && !isExcluded[a.ID] {
 			page.Held = append(page.Held, a.Held())
 			severities[a.ID] = a.SharedSeverity
 		}
@@ -144,10 +146,26 @@ func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.Com
 	if err != nil {
 		return ask.CompareAnswer{}, err
 	}
+	excluded, err := r.recordExcluded(ctx, to.peer, diff.Ahead, isExcluded)
+	if err != nil {
+		return ask.CompareAnswer{}, err
+	}
 	ahead, err := r.lostHere(ctx, diff.Ahead)
 	return ask.CompareAnswer{
-		Extra: len(ahead), Lost: ahead, Upto: diff.Upto, Missing: lost, Pending: missing - len(lost),
+		Extra: len(ahead), Lost: ahead, Upto: diff.Upto, Missing: lost, Pending: missing - len(lost), Excluded: excluded,
 	}, err
+}
+
+// recordExcluded stores and returns the IDs of those alerts of a peer that its gate excludes. Its input is
+// [federation.Difference.Ahead].
+func (r reconciler) recordExcluded(ctx context.Context, peer federation.SiteID, ahead []federation.Held,
+	isExcluded map[string]bool) (ids []string, err error) {
+	for _, h := range ahead {
+		if isExcluded[h.ID] && !h.Refused {
+			ids = append(ids, h.ID)
+		}
+	}
+	return ids, r.store.RecordExcluded(ctx, peer, ids)
 }
 
 // lostHere returns the IDs of the alerts that this site has lost. Its input is [federation.Difference.Ahead]. An alert
@@ -195,8 +213,8 @@ func (r reconciler) recoverAlerts(ctx context.Context, q ask.ReturnedAlerts) (as
 }
 
 // withoutPending removes the alerts that are still on their way to the receiver. These alerts are in the outbox, or
-// they are in the stream and not every puller has acknowledged them. While this site holds its alerts, all of them count
-// as being on their way.
+// they are in the stream and not every puller has acknowledged them. While this site holds its alerts, all of them
+// count as being on their way.
 func (r reconciler) withoutPending(ctx context.Context, to receiver, missing []federation.Held,
 	severities map[string]federation.Severity) ([]federation.Held, error) {
 	if len(missing) == 0 || to.gate.Hold != "" {

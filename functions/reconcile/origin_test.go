@@ -338,12 +338,14 @@ func TestReconcileRejectsForgedOrReplayedAnswer(t *testing.T) {
 
 func TestReconcileRejectsUnknownSite(t *testing.T) {
 	t.Parallel()
-	o := newOrigin(t)
+	s := natstest.Start(t, origin)
+	o := originSite{T: t, store: newStore(t, origin, peer)}
+	start(t, s, origin, o.store, rarely)
 	raise(t, o.store, "shared", federation.High, time.Minute)
 	now := time.Now()
 	span := federation.Span{After: federation.Mark{At: now}, Until: now}
 	for _, site := range []federation.SiteID{"site-x", origin} {
-		bus := newBus(t, o.peer, natstest.Identity(site), site)
+		bus := natstest.Bus(t, s, site, "other")
 		_, digest := function.Ask(t.Context(), bus, origin, ask.ReconcileDigest(site),
 			ask.DigestQuestion{From: now, Until: now})
 		_, compare := function.Ask(t.Context(), bus, origin, ask.ReconcileCompare(site), ask.CompareQuestion{Span: span})

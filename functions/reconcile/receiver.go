@@ -153,6 +153,9 @@ func (r reconciler) compareSpan(ctx context.Context, o origin, span federation.S
 		if err := r.returnLost(ctx, o.id, answer.Lost); err != nil {
 			return err
 		}
+		if err := r.store.MarkExcluded(ctx, o.id, answer.Excluded, r.now().UTC()); err != nil {
+			return err
+		}
 		if answer.Upto == nil {
 			return nil
 		}

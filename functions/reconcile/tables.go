@@ -14,5 +14,8 @@ type tables struct {
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.RestrictionTables, st.OutboxTables, st.MeshTables, st.AlertTables, st.DeliveryTables, st.PolicyTables, st.IntakeTables}
+	return tables{
+		st.RestrictionTables, st.OutboxTables, st.MeshTables, st.AlertTables, st.DeliveryTables, st.PolicyTables,
+		st.IntakeTables,
+	}
 }

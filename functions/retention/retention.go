@@ -7,6 +7,7 @@ package retention
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -31,6 +32,8 @@ const (
 // Config contains the retention time of each kind of row. Rows with the time 0 are kept forever.
 type Config struct {
 	ClosedAlerts  time.Duration // also of muted alerts and closed cases
+	PeerAlerts    time.Duration // of those that their origin has closed and nobody here has worked on
+	Audit         time.Duration
 	History       time.Duration
 	RefusedAlerts time.Duration
 	// Backlog is the maximum age of messages in the stream for the peers. Records of forwarded alerts have the same
@@ -45,12 +48,12 @@ func New(c Config, st *store.Store, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	r := retention{Config: c, store: tablesOf(st), log: log, now: now,
 		deleted: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_retention_deleted_total",
-			Help: "Rows deleted after their retention time, by kind: closed_alerts, muted_alerts, closed_cases, history, refused_alerts " +
+			Help: "Rows deleted after their retention time, by kind: closed_alerts, muted_alerts, peer_alerts, closed_cases, audit, history, refused_alerts " +
 				"(records of rejected alerts), passed_alerts (records of forwarded alerts), " +
 				"findings (IDs of sensor records), entries (notes about alerts and cases that never arrived, and the history of indicators), " +
 				"indicators (after their end date) or files (that no entry names)."}, []string{"kind"}),
 	}
-	reg.MustRegister(r.deleted)
+	reg.MustRegister(r.deleted, sizeMetrics(r.store, now))
 	for _, k := range r.kinds() { // so that the metric exists, with the value 0, before anything is deleted
 		r.deleted.WithLabelValues(k.name)
 	}
@@ -104,6 +107,13 @@ func (r retention) kinds() []kind {
 			return r.store.DeleteMutedAlerts(ctx, before, comparedFrom(), limit)
 		}},
 		{"closed_cases", r.ClosedAlerts, r.store.DeleteClosedCases},
+		{"peer_alerts", r.PeerAlerts, func(ctx context.Context, before time.Time, limit int) (int, error) {
+			return r.store.DeleteAlertsClosedAtOrigin(ctx, before, comparedFrom(), limit)
+		}},
+		{"audit", r.Audit, func(ctx context.Context, before time.Time, limit int) (int, error) {
+			// Each deletion adds a record, so the records of one day expire together.
+			return r.store.DeleteAudit(ctx, before.Truncate(24*time.Hour), r.now(), limit)
+		}},
 		{"history", r.History, r.store.DeleteHistory},
 		{"refused_alerts", r.RefusedAlerts, func(ctx context.Context, before time.Time, limit int) (int, error) {
 			return r.store.DeleteRejectedAlerts(ctx, before, comparedFrom(), limit)
@@ -119,7 +129,7 @@ func (r retention) kinds() []kind {
 }
 
 // deleteExpired deletes expired rows of each kind, up to the limit of one run.
-func (r retention) deleteExpired(ctx context.Context) error {
+func (r retention) deleteExpired(ctx context.Context) (failed error) {
 	for _, k := range r.kinds() {
 		if k.retention == 0 {
 			continue
@@ -127,8 +137,9 @@ func (r retention) deleteExpired(ctx context.Context) error {
 		before, total := r.now().Add(-k.retention), 0
 		for range maxBatches {
 			n, err := k.delete(ctx, before, batchSize)
-			if err != nil {
-				return err
+			if err != nil { // a broken audit log must not stop the other kinds
+				failed = errors.Join(failed, err)
+				break
 			}
 			total += n
 			r.deleted.WithLabelValues(k.name).Add(float64(n))
@@ -141,5 +152,5 @@ func (r retention) deleteExpired(ctx context.Context) error {
 				"older_than", before.UTC().Format(time.RFC3339))
 		}
 	}
-	return nil
+	return failed
 }

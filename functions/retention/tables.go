@@ -4,6 +4,7 @@ import "github.com/auroramesh/auroramesh/shared/store"
 
 // tables are the parts of the store that this function uses.
 type tables struct {
+	store.AccessTables
 	store.OutboxTables
 	store.MeshTables
 	store.AlertTables
@@ -17,7 +18,7 @@ type tables struct {
 
 func tablesOf(st *store.Store) tables {
 	return tables{
-		st.OutboxTables, st.MeshTables, st.AlertTables, st.LogTables, st.DeliveryTables, st.CaseTables, st.IndicatorTables,
-		st.LogSyncTables, st.UpkeepTables,
+		st.AccessTables, st.OutboxTables, st.MeshTables, st.AlertTables, st.LogTables, st.DeliveryTables, st.CaseTables,
+		st.IndicatorTables, st.LogSyncTables, st.UpkeepTables,
 	}
 }

@@ -2,7 +2,6 @@ package sharing
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -27,7 +26,7 @@ func (s sharing) copyRestrictions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if isChanged || slices.ContainsFunc(holds, func(h federation.Hold) bool { return h.Reason == federation.HoldUnconfirmed }) {
+	if isChanged || federation.HoldUnconfirmed.In(holds) {
 		return s.bus.Wake(ask.Reconcile)
 	}
 	return nil
@@ -48,7 +47,7 @@ func Metrics(st store.RestrictionTables) prometheus.Collector {
 		}
 		for _, reason := range federation.HoldReasons() {
 			value := 0.0
-			if slices.ContainsFunc(holds, func(h federation.Hold) bool { return h.Reason == reason }) {
+			if reason.In(holds) {
 				value = 1
 			}
 			put(name, value, string(reason))

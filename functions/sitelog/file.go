@@ -2,6 +2,7 @@ package sitelog
 
 import (
 	"context"
+	"errors"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -12,8 +13,24 @@ import (
 )
 
 func (l siteLog) storePart(ctx context.Context, p ask.FilePart) (ask.None, error) {
+	if err := l.checkRoom(ctx, int64(p.First)*federation.FileChunk+int64(len(p.Data))); err != nil {
+		return ask.None{}, errors.Join(err, l.store.DeleteIncompleteFile(ctx, p.Upload))
+	}
 	_, err := l.store.StoreFilePart(ctx, store.FilePart{File: p.Upload, First: p.First, Data: p.Data}, l.now())
 	return ask.None{}, err
+}
+
+// checkRoom returns an error if an upload of the given size would exceed the limit for all files.
+func (l siteLog) checkRoom(ctx context.Context, size int64) error {
+	if l.maxFileBytes == 0 {
+		return nil
+	}
+	used, err := l.store.FileBytes(ctx)
+	if err == nil && used+size > l.maxFileBytes {
+		err = fault.New(fault.TooLarge, "the files of this site take %d MiB, and FILES_MAX_MB allows %d: raise the "+
+			"setting, or erase files", used>>20, l.maxFileBytes>>20)
+	}
+	return err
 }
 
 func (l siteLog) finishFile(ctx context.Context, u ask.FinishedUpload) (ask.File, error) {

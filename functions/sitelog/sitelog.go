@@ -43,7 +43,21 @@ const (
 // a gate of their own.
 func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
-	l := siteLog{gate: gate, store: tablesOf(st), bus: bus, log: log, now: now, transfers: newTransfers(),
+	return NewWith(Config{Gate: gate}, st, bus, reg, log, now)
+}
+
+// Config contains the settings of the function.
+type Config struct {
+	Gate federation.Gate // for peers without a gate of their own
+	// MaxFileBytes is the size of all files above which the site rejects uploads; 0: no limit.
+	MaxFileBytes int64
+}
+
+// NewWith is like [New], with all settings.
+func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
+	now func() time.Time) function.Function {
+	l := siteLog{gate: c.Gate, maxFileBytes: c.MaxFileBytes, store: tablesOf(st), bus: bus, log: log, now: now,
+		transfers: newTransfers(),
 		rejected: prometheus.NewCounter(prometheus.CounterOpts{Name: "aurora_log_entries_rejected_total",
 			Help: "Entries of the site log that a peer sent without permission."}),
 		received: prometheus.NewCounter(prometheus.CounterOpts{Name: "aurora_log_entries_received_total",
@@ -71,6 +85,7 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheu
 
 type siteLog struct {
 	gate               federation.Gate
+	maxFileBytes       int64
 	store              tables
 	bus                *function.Bus
 	rejected, received prometheus.Counter
@@ -163,6 +178,11 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 				}
 			}
 			hasPolicy = hasPolicy || slices.ContainsFunc(stored, isOf(federation.EntryPolicy))
+			if slices.ContainsFunc(stored, isOf(federation.EntryErasure)) {
+				if err := l.bus.Wake(ask.Erasures); err != nil {
+					return err
+				}
+			}
 			if slices.ContainsFunc(stored, isOf(federation.EntryIndicator)) {
 				if err := l.bus.Wake(ask.Indicators); err != nil {
 					return err

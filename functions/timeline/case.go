@@ -66,7 +66,7 @@ func (t timeline) caseEntries(ctx context.Context, q ask.CaseTimelineQuery) (ask
 	}
 	for i := range items { // entries that no peer has read yet have no signature, but the timeline is also an export
 		items[i].Void = void[items[i].ID]
-		if e := &items[i].Entry; e.Site == t.bus.Site().ID && e.Signature == "" {
+		if e := &items[i].Entry; e.Site == t.bus.Site().ID && e.Signature == "" && !e.IsErased() {
 			if err := t.bus.SignEntry(e); err != nil {
 				return ask.CaseTimelinePage{}, err
 			}

@@ -8,8 +8,9 @@ type tables struct {
 	store.AlertTables
 	store.LogTables
 	store.CaseTables
+	store.UpkeepTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.MeshTables, st.AlertTables, st.LogTables, st.CaseTables}
+	return tables{st.MeshTables, st.AlertTables, st.LogTables, st.CaseTables, st.UpkeepTables}
 }

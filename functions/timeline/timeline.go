@@ -1,5 +1,5 @@
 // Package timeline returns the timelines of alerts and cases and adds entries to them. The entries are stored in the
-// site log, from which the function sitelog of each peer reads them.
+// site log, from which the function sitelog of each peer reads them. It also applies erasures.
 package timeline
 
 import (
@@ -24,7 +24,7 @@ func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.T
 	t := timeline{tablesOf(st), bus, log, now}
 	return function.Function{
 		Name:        "timeline",
-		Description: "Returns the timelines of alerts and cases, and adds notes, owners and changes to them.",
+		Description: "Returns the timelines of alerts and cases, adds entries to them, and erases content.",
 		Triggers: []function.Trigger{
 			function.Reply(ask.Timeline, t.entries),
 			function.Reply(ask.AppendTimeline, t.append),
@@ -33,6 +33,11 @@ func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.T
 			function.Reply(ask.CaseTimeline, t.caseEntries),
 			function.Reply(ask.OpenCase, t.openCase),
 			function.Reply(ask.AppendToCase, t.appendToCase),
+			function.Reply(ask.Erase, t.erase),
+			function.Reply(ask.GetErasure, t.erasure),
+			function.OnWake(t.applyErasures, function.Timeout(eraseTimeout), function.CancelOnStop()),
+			function.Every(time.Minute, t.applyErasures, function.Named("erasures"), function.Timeout(eraseTimeout),
+				function.CancelOnStop()),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}
@@ -86,7 +91,7 @@ func (t timeline) verify(ctx context.Context, entries []federation.Entry) ([]ask
 	}
 	items := make([]ask.TimelineEntry, len(entries))
 	for i, e := range entries {
-		isVerified := e.Site == t.bus.Site().ID && e.Signature == "" || function.IsSignedBy(e, keys[e.Site])
+		isVerified := e.IsErased() || e.Site == t.bus.Site().ID && e.Signature == "" || function.IsSignedBy(e, keys[e.Site])
 		items[i] = ask.TimelineEntry{Entry: e, SignatureVerified: isVerified}
 	}
 	return items, nil

@@ -284,6 +284,19 @@ tests:
             exp_annotations:
               summary: 'A process of site-a (1) uses nearly all of its connections to the database.'
               action: 'Look for slow statements, or increase DATABASE_MAX_OPEN_CONNS up to the limit of the database server.'
+  - name: AuroraSiteHoldsAlerts fires
+    interval: 1m
+    input_series:
+      - {series: 'aurora_sharing_hold{site="site-a",reason="rules_lost"}', values: '0x3 1x60'}
+      - {series: 'aurora_sharing_hold{site="site-b",reason="no_policy"}', values: '1x2 0x60'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: AuroraSiteHoldsAlerts
+        exp_alerts:
+          - exp_labels: {severity: 'page', site: 'site-a'}
+            exp_annotations:
+              summary: 'site-a sends no alerts, because it may not know its sharing rules.'
+              action: 'Run auroramesh doctor at site-a for the reason. After a restore, check its gates and keys with auroramesh sharing resume.'
   - name: AuroraPolicyPending fires
     interval: 1m
     input_series:

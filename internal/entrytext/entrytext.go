@@ -39,7 +39,12 @@ func (t *Timeline) Next(e federation.Entry) Description {
 	if t.tasks == nil {
 		t.tasks, t.offers = map[string]federation.TaskBody{}, map[string]federation.SiteID{}
 	}
+	if e.IsErased() {
+		return erased(e.Kind)
+	}
 	switch e.Kind {
+	case federation.EntryErasure:
+		return describe(e, erasure)
 	case federation.EntryNote:
 		return describe(e, note)
 	case federation.EntryEvidence:

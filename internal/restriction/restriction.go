@@ -90,7 +90,7 @@ func (c Copy) Sync(ctx context.Context) (isChanged bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	isUnchecked := slices.ContainsFunc(holds, func(h federation.Hold) bool { return h.Reason == federation.HoldUnchecked })
+	isUnchecked := federation.HoldUnchecked.In(holds)
 	applied, err := c.read(ctx, isUnchecked)
 	if err != nil {
 		return applied > 0, err
@@ -140,7 +140,7 @@ func (c Copy) write(ctx context.Context) (int, error) {
 }
 
 // read stores the copies that the database has not seen, and returns how many of them it had to apply. With
-// mayBeRestored, the loss of a copy begins a hold. Otherwise the database has been in use all the time, and is complete.
+// mayBeRestored, the loss of a copy begins a hold. Otherwise the database has been in use and is complete.
 func (c Copy) read(ctx context.Context, mayBeRestored bool) (applied int, err error) {
 	last, err := c.store.LastCopy(ctx)
 	if err != nil {
@@ -170,7 +170,7 @@ func (c Copy) read(ctx context.Context, mayBeRestored bool) (applied int, err er
 		r, err := readCopy(ctx, s, sequence)
 		isApplied := false
 		if err == nil && r.Number > 0 {
-			isApplied, err = c.store.ImportRestriction(ctx, r, c.now())
+			isApplied, err = c.store.ImportRestriction(ctx, c.bus.Site().ID, r, c.now())
 		}
 		if err != nil {
 			return applied, err
@@ -196,10 +196,11 @@ func readCopy(ctx context.Context, s jetstream.Stream, sequence uint64) (r store
 	return r, nil
 }
 
-// forgetCopies handles the loss of copies. If the database may be restored, only a peer can confirm that it is complete.
+// forgetCopies handles the loss of copies. Only a peer can confirm that a restored database is complete.
 func (c Copy) forgetCopies(ctx context.Context, mayBeRestored bool) error {
 	sites, err := c.store.Sites(ctx, c.bus.Site().ID)
-	if err == nil && mayBeRestored && slices.ContainsFunc(sites, func(s federation.Site) bool { return s.Sharing != nil }) {
+	keepsTokens := func(s federation.Site) bool { return s.Sharing != nil }
+	if err == nil && mayBeRestored && slices.ContainsFunc(sites, keepsTokens) {
 		err = c.holdIfCopied(ctx, federation.HoldUnconfirmed)
 	}
 	if err != nil {

@@ -113,6 +113,8 @@ type Verification struct {
 	// Records counts the valid records before the first broken one.
 	Records int64 `json:"records"`
 	Head    Head  `json:"head"`
+	// Deleted counts the records at the start of the log that retention has deleted.
+	Deleted int64 `json:"deleted,omitempty"`
 	// Broken is the first broken record, or nil.
 	Broken *Break `json:"broken,omitempty"`
 }

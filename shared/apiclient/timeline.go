@@ -9,6 +9,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // Timeline returns the notes, owners and status changes of an alert at all sites.
@@ -32,6 +33,21 @@ func (c *Client) AppendTimeline(ctx context.Context, id string, n ask.TimelineIn
 		n.ID = uuid.NewString()
 	}
 	_, err := c.call(ctx, "writing to the timeline", http.MethodPost, timelinePath(id), nil, n, &e)
+	return e, err
+}
+
+// Erase erases a note, a file, a raw log or an alert.
+func (c *Client) Erase(ctx context.Context, n ask.NewErasure) (e federation.Erasure, err error) {
+	_, err = c.call(ctx, "erasing", http.MethodPost, "/api/v1/erasures", nil, n, &e)
+	return e, err
+}
+
+// Erasure returns which sites have confirmed an erasure.
+func (c *Client) Erasure(ctx context.Context, id string) (e federation.Erasure, err error) {
+	if err := (ask.ErasureID{ID: id}).Validate(); err != nil {
+		return e, err
+	}
+	_, err = c.call(ctx, "reading the erasure", http.MethodGet, "/api/v1/erasures/"+url.PathEscape(id), nil, nil, &e)
 	return e, err
 }
 

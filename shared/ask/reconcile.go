@@ -150,8 +150,10 @@ type CompareAnswer struct {
 	// Extra counts the alerts that the peer has, but that the origin lacks or has only in an older version.
 	Extra int `json:"extra"`
 	// Lost contains the IDs of the alerts that Extra counts. Version 0.1.0 does not send this field.
-	Lost []string         `json:"lost,omitempty"`
-	Upto *federation.Mark `json:"upto,omitempty"` // start of the next page; nil: the span is complete
+	Lost []string `json:"lost,omitempty"`
+	// Excluded contains the IDs of the alerts that the peer has, and that the present gate of the origin excludes.
+	Excluded []string         `json:"excluded,omitempty"`
+	Upto     *federation.Mark `json:"upto,omitempty"` // start of the next page; nil: the span is complete
 }
 
 // ReturnedAlerts contains alerts that a peer returns to their origin.

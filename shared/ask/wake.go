@@ -12,4 +12,5 @@ const (
 	Reconcile  = "reconcile"  // gives the peers the token of the newest restriction
 	Sharing    = "sharing"    // copies new restrictions to JetStream
 	SiteLog    = "sitelog"    // reads the site logs of the peers
+	Erasures   = "timeline"   // applies new erasures
 )

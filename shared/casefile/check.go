@@ -33,6 +33,16 @@ type Report struct {
 	// missing after it leave no trace.
 	MissingEntries int64    `json:"missing_entries"`
 	MissingFiles   []string `json:"missing_files"`
+	// Erased lists the entries whose content was erased. The signature of the erasure covers their other fields.
+	Erased []Erased `json:"erased,omitempty"`
+}
+
+// Erased names an erased entry and its erasure.
+type Erased struct {
+	Entry   string            `json:"entry_id"`
+	Erasure string            `json:"erasure_id"`
+	Site    federation.SiteID `json:"site_id"` // that erased it
+	Reason  string            `json:"reason"`
 }
 
 // Site says who signed the entries of a site.
@@ -60,9 +70,15 @@ func Check(e Export, keys Keys) (Report, error) {
 	}
 	seen := map[string]bool{}
 	for i := range d.Entries {
+		d.Entries[i].Body = signedForm(d.Entries[i].Body)
+	}
+	for i := range d.Entries {
 		entry := &d.Entries[i].Entry
-		entry.Body = signedForm(entry.Body)
-		if problem := check(*entry, d.ID, keys[entry.Site]); problem != "" {
+		problem := check(*entry, d.ID, keys[entry.Site])
+		if entry.IsErased() {
+			problem = r.checkErased(*entry, d.Entries)
+		}
+		if problem != "" {
 			r.Faults = append(r.Faults, Fault{"entry " + entry.ID, problem, entry})
 		} else if seen[entry.ID] {
 			r.Faults = append(r.Faults, Fault{"entry " + entry.ID, "is in the document more than once", entry})
@@ -91,6 +107,18 @@ func check(e federation.Entry, caseID string, known []string) string {
 		return "belongs to something else: " + e.About
 	}
 	return ""
+}
+
+// checkErased returns the problem of an erased entry, or an empty text if an erasure in the document has its fields.
+func (r *Report) checkErased(e federation.Entry, all []ask.TimelineEntry) string {
+	for _, erasure := range all {
+		b, ok := erasure.Erasure()
+		if ok && b.Entry != nil && bytes.Equal(b.Entry.Remains(erasure.Entry).Signed(), e.Signed()) {
+			r.Erased = append(r.Erased, Erased{e.ID, erasure.ID, erasure.Site, b.Reason})
+			return ""
+		}
+	}
+	return "is marked as erased, but no erasure has its fields"
 }
 
 func (r *Report) addSite(e federation.Entry, keys Keys) {

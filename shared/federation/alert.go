@@ -265,6 +265,8 @@ type Alert struct {
 	Attention *Attention `json:"attention,omitempty"`
 	// Retraction is set if the origin retracted the alert.
 	Retraction *Retraction `json:"retraction,omitempty"`
+	// Erased is [EraseRawLog] or [EraseAlert] if this part of the alert was erased, and empty otherwise.
+	Erased ErasureTarget `json:"erased,omitempty"`
 	// Owners are the people who work on the alert. There is more than one if several sites chose an owner without knowing
 	// of each other. The database does not contain them; the function alertquery adds them.
 	Owners []Owner `json:"owners,omitempty"`
@@ -301,6 +303,11 @@ type Origin struct {
 	UpdatedAt time.Time `json:"updated_at"`
 	// Source is the sensor or rule that raised the alert. It is empty if version 0.1.0 stored the alert.
 	Source string `json:"source,omitempty"`
+	// Muted is set if a mute rule hides the alert at its origin, which then reports no further records.
+	Muted bool `json:"muted,omitempty"`
+	// ExcludedAt is when this site learned that the gate of the origin excludes the alert, or nil. From then on, it gets
+	// no further versions.
+	ExcludedAt *time.Time `json:"excluded_at,omitempty"`
 }
 
 // Alert returns the new alert as it is stored in the local queue. id is a UUIDv7.

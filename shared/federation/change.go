@@ -255,13 +255,14 @@ func (a Alert) Supersede(next Alert) (Alert, bool) {
 	}
 	was := a
 	if next.Retraction == nil {
-		a = next
+		a = next.without(was.Erased)
+		a.Erased = was.Erased
 	}
 	a.ID, a.Status, a.CreatedAt, a.DedupHash = was.ID, was.Status, was.CreatedAt, was.DedupHash
 	a.ClosedAt, a.Attention = was.ClosedAt, was.Attention
 	a.Version, a.Retraction, a.UpdatedAt, a.OriginMAC = next.Version, next.Retraction, next.UpdatedAt, next.OriginMAC
 	switch {
-	case a.Retraction != nil:
+	case a.Retraction != nil, a.Erased == EraseAlert:
 		a.Attention = nil
 	case a.Severity.Rank() > was.Severity.Rank() && was.Status != New:
 		a.Attention = &Attention{At: next.UpdatedAt, Reason: AttentionSeverity}

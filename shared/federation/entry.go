@@ -13,8 +13,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
-// Entry is one record of a site log, for example a note about an alert. An entry never changes. Its ID identifies it at
-// every site.
+// Entry is one record of a site log, for example a note about an alert. Only an erasure changes an entry. Its ID
+// identifies it at every site.
 type Entry struct {
 	ID   string    `json:"id"` // a UUIDv7
 	Site SiteID    `json:"site_id"`
@@ -152,7 +152,9 @@ func (e Entry) Validate() error {
 	if e.Kind == EntryIndicator || e.Kind == EntryIndicatorWithdrawn || e.Kind == EntrySighting {
 		e.checkIndicators(&wrong)
 	}
-	e.checkCase(&wrong)
+	if !e.IsErased() {
+		e.checkCase(&wrong)
+	}
 	e.checkPolicy(&wrong)
 	return wrong.Err("the entry is not valid")
 }
@@ -223,11 +225,14 @@ const MaxOrderStep = 1_000_000
 // whether the gate for the peer admits the alert of an entry; it is called only for alerts of the site own. The
 // parameter participates reports whether the peer participates in a case.
 func (e Entry) MayReceive(own, peer SiteID, admits, participates func(id string) bool) bool {
-	if !e.TLP.Shareable() {
+	if !e.TLP.Shareable() || e.IsErased() {
 		return false
 	}
 	if e.Site == peer { // it gets back what it has lost
 		return true
+	}
+	if e.isErasureResultFor(peer) {
+		return e.Site == own
 	}
 	if e.Kind == EntryPolicy {
 		return e.Site == own
@@ -243,6 +248,8 @@ func (e Entry) MayReceive(own, peer SiteID, admits, participates func(id string)
 	switch {
 	case !isAlert:
 		return false
+	case e.Kind == EntryErasure && (e.Site == own || origin == own): // an earlier gate may have admitted the content
+		return true
 	case origin == own:
 		return admits(id)
 	}
@@ -258,7 +265,7 @@ func (e Entry) MayReceive(own, peer SiteID, admits, participates func(id string)
 func (e Entry) MaySend(own, peer SiteID) (ok, mustVerify bool) {
 	origin, _, isAlert := e.Alert()
 	switch {
-	case !e.TLP.Shareable():
+	case !e.TLP.Shareable(), e.IsErased():
 		return false, false
 	case e.Site == own, isAlert && origin == own && e.Site != peer:
 		return true, true

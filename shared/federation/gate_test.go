@@ -110,7 +110,7 @@ func TestRoutesReachEachAdmittedPeerOnce(t *testing.T) {
 			var want []federation.Alert
 			if gate.Decide(a.Severity, a.TLP, a.Source).Admitted {
 				left := a
-				if gate.OwnCopy() {
+				if len(gate.StripIOCs) > 0 {
 					left.IOCs = gate.Strip(a.IOCs)
 				}
 				want = append(want, left)

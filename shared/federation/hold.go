@@ -66,6 +66,11 @@ type Hold struct {
 	Since  time.Time  `json:"since"`
 }
 
+// In reports whether one of the holds has this reason.
+func (r HoldReason) In(holds []Hold) bool {
+	return slices.ContainsFunc(holds, func(h Hold) bool { return h.Reason == r })
+}
+
 // SharingState is what a site reports about its sharing. A site that reports it also keeps tokens and obeys erasures.
 type SharingState struct {
 	Hold HoldReason `json:"hold,omitempty"`

@@ -103,13 +103,13 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 	if next.Retraction == nil {
 		next.Retraction = a.Retraction
 	}
-	if !reflect.DeepEqual(next, asReturned) {
+	if next = next.without(a.Erased); !reflect.DeepEqual(next, asReturned) {
 		next.Version++
 	}
 	if a.UpdatedAt.After(next.UpdatedAt) {
 		next.UpdatedAt = a.UpdatedAt
 	}
-	next.MutedBy = a.MutedBy
+	next.MutedBy, next.Erased = a.MutedBy, a.Erased
 	next.DedupHash, next.MatchKey, next.PreviousID, next.Tracking = a.DedupHash, a.MatchKey, a.PreviousID, a.Tracking
 	if a.SharedSeverity.Rank() > next.SharedSeverity.Rank() {
 		next.SharedSeverity = a.SharedSeverity
@@ -168,18 +168,18 @@ func (a Alert) Restriction() AlertRestriction {
 	return r
 }
 
-// returnTime is the time within which the peers return the versions that a restored site has lost.
-const returnTime = 15 * time.Minute
+// ReturnTime is the time within which the peers return the versions that a restored site has lost.
+const ReturnTime = 15 * time.Minute
 
 // Restrict returns a local alert with decisions that a restore had undone. It keeps its version, so that the peers
-// still return the newer one. If none does, they get the decisions after [returnTime].
+// still return the newer one. If none does, they get the decisions after [ReturnTime].
 func (a Alert) Restrict(r AlertRestriction, now time.Time) Alert {
 	a.TLP, a.Retraction = r.TLP, cmp.Or(r.Retraction, a.Retraction)
 	if r.Severity != "" {
 		a.Severity = r.Severity
 		a.noteEdit(AlertPatch{Severity: r.Severity}, a)
 	}
-	a.scheduleShare(now.UTC().Truncate(time.Microsecond).Add(returnTime))
+	a.scheduleShare(now.UTC().Truncate(time.Microsecond).Add(ReturnTime))
 	return a
 }
 

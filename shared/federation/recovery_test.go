@@ -131,3 +131,31 @@ func TestNewerChangeWinsAfterRestore(t *testing.T) {
 		}
 	}
 }
+
+func TestReturnedVersionMergesByField(t *testing.T) {
+	at := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	backup := federation.NewAlert{Title: "Beacon", Severity: federation.High, Source: "edr"}.Alert("1", at)
+	apply := func(p federation.AlertPatch, minutes time.Duration) federation.Alert {
+		a, err := backup.Apply(p, at.Add(minutes*time.Minute))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a
+	}
+	restored := apply(federation.AlertPatch{Status: federation.Triaged}, 2)
+	restored.Version = backup.Version // a site that holds its alerts postpones the next version
+	for name, c := range map[string]struct {
+		lost     federation.AlertPatch
+		survives func(federation.Alert) bool
+	}{
+		"severity":   {federation.AlertPatch{Severity: federation.Critical}, func(a federation.Alert) bool { return a.Severity == federation.Critical }},
+		"label":      {federation.AlertPatch{TLP: federation.TLPRed}, func(a federation.Alert) bool { return a.TLP == federation.TLPRed }},
+		"retraction": {federation.AlertPatch{Retraction: "a test"}, func(a federation.Alert) bool { return a.Retraction != nil }},
+	} {
+		back := recovered(t, returned(t, backup, apply(c.lost, 1))).Alert
+		got, isChanged := restored.Recover(back)
+		if !isChanged || !c.survives(got) || got.Status != federation.Triaged || got.Version <= back.Version {
+			t.Errorf("%s: got %+v, want both changes in a new version", name, got)
+		}
+	}
+}

@@ -61,7 +61,7 @@ type SearchState string
 const (
 	SearchComplete    SearchState = "complete"
 	SearchPartial     SearchState = "partial"      // only the newest [MaxFound] alerts were counted
-	SearchNotSearched SearchState = "not_searched" // the site does not share this type of IOC
+	SearchNotSearched SearchState = "not_searched" // the site does not share this type of IOC, or holds its alerts
 	SearchTimeout     SearchState = "timeout"      // the site did not answer in time
 	SearchUnreachable SearchState = "unreachable"  // there is no connection to the site
 	SearchUnsupported SearchState = "unsupported"  // the site runs an older version, or its function search is stopped

@@ -26,11 +26,13 @@ type SharedAlert struct {
 	FirstSeenAt *time.Time `json:"first_seen_at,omitempty"`
 	LastSeenAt  *time.Time `json:"last_seen_at,omitempty"`
 	AssetsTotal int        `json:"assets_total,omitempty"`
+	// Muted is set if a mute rule has hidden the alert at its origin after it was shared.
+	Muted bool `json:"muted,omitempty"`
 	// Retraction is set if the content of the alert may no longer leave the site. The message then has no content.
 	Retraction *Retraction `json:"retraction,omitempty"`
 	// Relay permits the primary to forward the alert. If it is nil, the primary must not forward the alert.
 	Relay *Relay `json:"relay,omitempty"`
-	// OriginMAC is a message authentication code of all other fields except Relay. Only the origin has the key. If a
+	// OriginMAC is a message authentication code of all fields but Muted and Relay. Only the origin has the key. If a
 	// peer returns the alert, the origin can verify that it had shared the alert with exactly this content. Version
 	// 0.1.0 does not send this field.
 	OriginMAC string `json:"origin_mac,omitempty"`
@@ -55,6 +57,7 @@ func Share(a Alert, origin Identity) SharedAlert {
 		s.NewAlert = NewAlert{Title: retractedTitle, Severity: a.SharedSeverity, Source: retractedSource}
 		return s
 	}
+	s.Muted = a.IsMuted()
 	s.Occurrences, s.FirstSeenAt, s.LastSeenAt, s.AssetsTotal = a.Occurrences, a.FirstSeenAt, a.LastSeenAt, a.AssetsTotal
 	return s
 }
@@ -156,7 +159,7 @@ func (s SharedAlert) Received(id string, at time.Time) Alert {
 	a.Origin = &Origin{
 		SiteID: s.OriginSite, SiteName: s.OriginName, AlertID: s.OriginID,
 		RaisedAt: s.RaisedAt.UTC().Truncate(time.Microsecond), ReceivedAt: a.CreatedAt, Status: s.Status,
-		Source: s.Source,
+		Source: s.Source, Muted: s.Muted,
 	}
 	a.Origin.UpdatedAt = a.Origin.RaisedAt
 	if s.UpdatedAt != nil {

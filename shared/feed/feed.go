@@ -76,8 +76,21 @@ type Source struct {
 	User, Password string // for the URL
 	Client         *http.Client
 	Now            time.Time
-	// Markings gives labels to markings, in lower case, that are unknown. An empty label restricts nothing.
-	Markings map[string]federation.TLP
+	markings       *label.Markings // a pointer, so that sources stay comparable
+}
+
+// WithMarkings returns the source with labels for markings, in lower case, that are unknown. An empty label restricts
+// nothing.
+func (s Source) WithMarkings(m map[string]federation.TLP) Source {
+	s.markings = new(label.Markings(m))
+	return s
+}
+
+func (s Source) knownMarkings() label.Markings {
+	if s.markings == nil {
+		return nil
+	}
+	return *s.markings
 }
 
 // Formats returns every format.
@@ -304,7 +317,7 @@ func (s Source) readCSV(data []byte) (List, error) {
 			return ""
 		}
 		item := Item{Reason: shorten(field("reason"))}
-		item.TLP = list.labelOf(labelsInRow(names, record, s.Markings))
+		item.TLP = list.labelOf(labelsInRow(names, record, s.knownMarkings()))
 		if until := field("until"); until != "" {
 			var ok bool
 			if item.Until, ok = period.ParseEnd(until); !ok {

@@ -69,7 +69,7 @@ func (s Source) readMISP(ctx context.Context, data []byte) (List, error) {
 	var list List
 	switch {
 	case single.Event != nil:
-		list.addEvent(*single.Event, s.Markings)
+		list.addEvent(*single.Event, s.knownMarkings())
 		return list, nil
 	case single.Objects != nil: // a STIX bundle in a file
 		list.addObjects(single.Objects, s)
@@ -110,7 +110,7 @@ func (s Source) readMISP(ctx context.Context, data []byte) (List, error) {
 		return List{}, err
 	}
 	for _, e := range events {
-		list.addEvent(e, s.Markings)
+		list.addEvent(e, s.knownMarkings())
 	}
 	return list, nil
 }

@@ -101,7 +101,7 @@ func (s Source) readTAXII(ctx context.Context) (List, error) {
 
 // addObjects adds the indicators among STIX objects. The last version of an object counts.
 func (l *List) addObjects(all []object, s Source) {
-	markings := label.Markings(s.Markings).Clone()
+	markings := s.knownMarkings().Clone()
 	last := map[string]object{}
 	var order []string
 	for _, o := range all {

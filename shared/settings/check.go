@@ -78,8 +78,18 @@ func (s Settings) check(wrong *fault.Fields) {
 			add(v.field, strconv.Itoa(v.value))
 		}
 	}
-	if d := s.RetentionAlertsDays; d != 0 && (d < 0 || d > maxRetention || d*24 < s.BackfillHours+24) {
-		add("RetentionAlertsDays", strconv.Itoa(d))
+	checkAlertDays := func(field string, d int) {
+		if d != 0 && (d < 0 || d > maxRetention || d*24 < s.BackfillHours+24) {
+			add(field, strconv.Itoa(d))
+		}
+	}
+	checkAlertDays("RetentionAlertsDays", s.RetentionAlertsDays)
+	checkAlertDays("RetentionPeerDays", s.RetentionPeerDays)
+	if d := s.RetentionAuditDays; d != 0 && (d < 30 || d > maxRetention) {
+		add("RetentionAuditDays", strconv.Itoa(d))
+	}
+	if s.FilesMaxMB < 0 || s.FilesMaxMB > 1_000_000_000 {
+		add("FilesMaxMB", strconv.Itoa(s.FilesMaxMB))
 	}
 	if d := s.RetentionHistoryDays; d != 0 && (d < 90 || d > maxRetention) {
 		add("RetentionHistoryDays", strconv.Itoa(d))

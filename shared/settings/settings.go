@@ -59,6 +59,9 @@ type Settings struct {
 	DatabaseLockSeconds      int `env:"DATABASE_LOCK_TIMEOUT_SECONDS" envDefault:"10" allowed:"a whole number from 1 to 3600" help:"Time that a statement waits for a lock, in seconds."`
 
 	RetentionAlertsDays  int `env:"RETENTION_CLOSED_ALERTS_DAYS" envDefault:"0" example:"365" allowed:"0, or a whole number from 1 to 36500 that exceeds FEDERATION_BACKFILL_HOURS by at least a day" help:"The site deletes closed alerts, muted alerts and closed cases this many days after their last change. 0: never."`
+	RetentionPeerDays    int `env:"RETENTION_PEER_ALERTS_DAYS" envDefault:"0" example:"365" allowed:"0, or a whole number from 1 to 36500 that exceeds FEDERATION_BACKFILL_HOURS by at least a day" help:"The site deletes alerts of peers that their origin has closed and that nobody here has worked on, this many days after their last change. 0: never."`
+	RetentionAuditDays   int `env:"RETENTION_AUDIT_DAYS" envDefault:"0" example:"730" allowed:"0, or a whole number from 30 to 36500" help:"The site deletes records of the audit log after this many days. The remaining chain stays verifiable. 0: never."`
+	FilesMaxMB           int `env:"FILES_MAX_MB" envDefault:"0" example:"20480" allowed:"a whole number from 0 to 1000000000" help:"The site rejects uploads while its files take more than this many MiB. 0: no limit."`
 	RetentionHistoryDays int `env:"RETENTION_HISTORY_DAYS" envDefault:"90" allowed:"0, or a whole number from 90 to 36500" help:"The site deletes the history of links and sites after this many days. 0: never."`
 	RetentionRefusedDays int `env:"RETENTION_REFUSED_ALERTS_DAYS" envDefault:"90" allowed:"0, or a whole number from 1 to 36500" help:"The site deletes its records of rejected alerts after this many days, but not before FEDERATION_BACKFILL_HOURS. 0: never."`
 

@@ -1,6 +1,7 @@
 package siemformat
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -22,7 +23,7 @@ var (
 // WriteCEF writes an alert in the Common Event Format.
 func WriteCEF(w io.Writer, a federation.Alert) error {
 	var b strings.Builder
-	signature := a.ExternalID
+	signature := cmp.Or(a.ExternalID, "alert") // CEF requires one
 	if len(a.MitreTechniques) > 0 {
 		signature = a.MitreTechniques[0]
 	}

@@ -244,3 +244,17 @@ func init() {
 		return s.RestoreStatuses(ctx, dbtest.Own.ID, dbtest.T0)
 	}}
 }
+
+func init() {
+	type call = func(context.Context, *store.Store) error
+	moreCalls["DeleteAlertsClosedAtOrigin"] = []call{func(ctx context.Context, s *store.Store) error {
+		_, err := s.DeleteAlertsClosedAtOrigin(ctx, dbtest.After(time.Hour), dbtest.After(time.Hour), 20)
+		return err
+	}}
+	moreCalls["MarkExcluded"] = []call{func(ctx context.Context, s *store.Store) error {
+		return s.MarkExcluded(ctx, "site-b", []string{"1"}, dbtest.T0)
+	}}
+	small = append(small, "RecordExcluded", "CountExcluded")
+	// An erasure is rare, and searches the outbox and the notifications. CountRows runs every five minutes.
+	small = append(small, "Erase", "EraseDue", "Erasure", "FinishErasure", "CountRows", "FileBytes", "AuditStart", "DeleteAudit")
+}

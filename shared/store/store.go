@@ -27,8 +27,8 @@
 // CheckToken, ForgetCopies, Holds, KeepToken, LastCopy, NewestRestriction, SetHold, Uncopied.
 //
 // [AccessTables] is [accessdb.Tables], for API keys, sessions and the audit log: AppendAudit, Audit, AuditHead,
-// CloseSession, CreateKey, DeleteSessions, IssuerSession, Key, Keys, OpenIssuerSession, OpenSession, RevokeKey,
-// Session, UseKey, VerifyAudit.
+// AuditStart, CloseSession, CreateKey, DeleteAudit, DeleteSessions, IssuerSession, Key, Keys, OpenIssuerSession,
+// OpenSession, RevokeKey, Session, UseKey, VerifyAudit.
 //
 // [OutboxTables] is [outboxdb.Tables], for messages to publish, and where alerts were published: DeleteForwardRecords,
 // OldestQueuedAlert, Outbox, OutboxDepth, OwnSharing, Places, Published, Sharing, Sharings.
@@ -40,21 +40,22 @@
 // Violations.
 //
 // [AlertTables] is [alertdb.Tables], for single alerts with their records and assets: Alert, AlertAssets,
-// AlertByOrigin, AlertsByOrigin, AlertsOf, CountAlertsOf, DeleteFindings, FindStored, LocalVersions, Occurrences.
+// AlertByOrigin, AlertsByOrigin, AlertsOf, CountAlertsOf, DeleteFindings, FindStored, LocalVersions, MarkExcluded,
+// Occurrences.
 //
 // [ListTables] is [listdb.Tables], for lists, searches and counts of alerts: BriefAlerts, Campaigns, CountWork,
 // ExportAlerts, FindAlerts, FindForPeer, ListAlerts, OnlyInRestrictedAlerts, OpenAlerts, PageAlerts, PageWork.
 //
 // [LogTables] is [logdb.Tables], for timelines, evidence files and positions in the site log: AnnounceLog, AppendEntry,
-// ClaimLog, DeleteIncompleteFile, DeleteUnusedFiles, EntriesAbout, FileChunk, FileSize, FinishFile, GatesSeen,
-// LogPosition, LogReaders, OwnersOf, PeersWithLog, RecordLogPositions, StoreFilePart.
+// ClaimLog, DeleteIncompleteFile, DeleteUnusedFiles, EntriesAbout, FileBytes, FileChunk, FileSize, FinishFile,
+// GatesSeen, LogPosition, LogReaders, OwnersOf, PeersWithLog, RecordLogPositions, StoreFilePart.
 //
 // [DeliveryTables] is [deliverydb.Tables], for rejections, reconciliations, stalled deliveries and drills:
-// BacklogDrops, CountPeerRejections, CountReceived, CountRejectedByPeers, CountShareable, CountSharedBetween,
-// CountUnacknowledged, DeletePeerRejections, DeleteRejectedAlerts, DeliveryWatches, Drills, EachReceived, EachShared,
-// ForgetResends, NewestShared, PeerRejections, ReceivedVersions, Reconciliations, RecordDeliveryRepair, RecordDrop,
-// RecordPeerRejections, RecordReconciliation, RejectedAlerts, RejectingPeers, Resend, SaveDeliveryWatches, SaveDrill,
-// SaveRejectedAlerts.
+// BacklogDrops, CountExcluded, CountPeerRejections, CountReceived, CountRejectedByPeers, CountShareable,
+// CountSharedBetween, CountUnacknowledged, DeletePeerRejections, DeleteRejectedAlerts, DeliveryWatches, Drills,
+// EachReceived, EachShared, ForgetResends, NewestShared, PeerRejections, ReceivedVersions, Reconciliations,
+// RecordDeliveryRepair, RecordDrop, RecordExcluded, RecordPeerRejections, RecordReconciliation, RejectedAlerts,
+// RejectingPeers, Resend, SaveDeliveryWatches, SaveDrill, SaveRejectedAlerts.
 //
 // [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, DeleteNotifications,
 // FinishMessage, LastRecordOf, NextNotifications, NotificationTargets.
@@ -81,7 +82,8 @@
 // FileHolders, MayShareFile, OfferEntries, RestoreStatuses, StoreEntries.
 //
 // [UpkeepTables] is [upkeep.Tables], for deleting sites and old alerts, lost restrictions and the shift report:
-// DeleteClosedAlerts, DeleteMutedAlerts, ForgetSite, ImportRestriction, ShiftReport, StartRestrictions.
+// CountRows, DeleteAlertsClosedAtOrigin, DeleteClosedAlerts, DeleteMutedAlerts, Erase, EraseDue, Erasure,
+// FinishErasure, ForgetSite, ImportRestriction, ShiftReport, StartRestrictions.
 package store
 
 import (

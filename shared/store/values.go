@@ -16,6 +16,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/upkeep"
 )
 
 // This file names the parameters and results of the methods for the users of the store. For the fields of a type, pass
@@ -26,6 +27,12 @@ type MigrationState = sqldb.MigrationState
 
 // Limits limits how many connections one process opens to a PostgreSQL server, and how long a statement may take.
 type Limits = sqldb.Limits
+
+// NewErasure is the order of a person to erase content.
+type NewErasure = upkeep.NewErasure
+
+// DueErasure is an erasure whose content is gone from the tables, and may still be in streams.
+type DueErasure = upkeep.DueErasure
 
 // Restriction is one change of something that limits what leaves a site, or who may use it.
 type Restriction = restrictiondb.Restriction

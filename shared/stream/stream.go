@@ -140,7 +140,11 @@ func CheckWrites(ctx context.Context, js jetstream.JetStream, site federation.Si
 // DeleteMsg deletes a message. It returns [jetstream.ErrMsgNotFound] if the message does not exist. The server returns
 // a general error in this case.
 func DeleteMsg(ctx context.Context, s jetstream.Stream, sequence uint64) error {
-	err := s.DeleteMsg(ctx, sequence)
+	return deleted(ctx, s, sequence, s.DeleteMsg(ctx, sequence))
+}
+
+// deleted returns the error of a deletion, or [jetstream.ErrMsgNotFound] if the message does not exist.
+func deleted(ctx context.Context, s jetstream.Stream, sequence uint64, err error) error {
 	if errors.Is(err, jetstream.ErrMsgDeleteUnsuccessful) {
 		if _, missing := s.GetMsg(ctx, sequence); errors.Is(missing, jetstream.ErrMsgNotFound) {
 			return missing

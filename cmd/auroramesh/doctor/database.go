@@ -98,8 +98,12 @@ func audit(ctx context.Context, p *probe) []Finding {
 			return found(fmt.Sprintf("the audit log is empty, but its head is record %d", head.Seq), solution)
 		}
 		if len(page) == 0 { // the beginning of the log
-			if next != nil && next.Follows(access.Head{}) != "" {
-				return broken(next, access.Head{})
+			start, err := p.store.AuditStart(ctx)
+			if err != nil {
+				return unreadable("the audit log", err)
+			}
+			if next != nil && next.Seq > start.Seq && next.Follows(start) != "" {
+				return broken(next, start)
 			}
 			return nil
 		}

@@ -37,7 +37,7 @@ func streams(ctx context.Context, p *probe) []Finding {
 		stream.Alerts(site, stream.Above(p.Settings.Backlog())), stream.Events(site), stream.Ticks(site),
 	}
 	if p.Settings.Enabled {
-		want = append(want, stream.DeadLetters(site), stream.Refusals(site))
+		want = append(want, stream.DeadLetters(site), stream.Refusals(site), stream.Restrictions(site))
 	}
 	var findings []Finding
 	missing := 0

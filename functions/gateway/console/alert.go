@@ -78,6 +78,9 @@ type entryRow struct {
 	Alerts []caseAlertRow        // that the entry adds to a case
 	Offer  *federation.OfferBody // of a case
 	kind   federation.EntryKind
+	// Action is the text of a link next to the entry, and ActionPath its target.
+	Action, ActionPath string
+	isErasable         bool
 }
 
 // sharedRow is the delivery of an alert to one peer.
@@ -236,6 +239,7 @@ func (k *Console) addTimeline(r *http.Request, p *alertPage, names map[federatio
 		p.Entries = append(p.Entries, k.newEntryRow(e, texts.Next(e.Entry), names))
 	}
 	slices.Reverse(p.Entries)
+	k.linkErasures(r, p.Entries, "/alerts/"+p.ID)
 	for _, e := range slices.Backward(timeline.Items) {
 		if e.Kind == federation.EntryStatus {
 			if at := e.At; e.Site == k.Site.ID && p.StatusAt == nil {
@@ -258,7 +262,8 @@ func (k *Console) newEntryRow(e ask.TimelineEntry, text entrytext.Description,
 	if e.Void {
 		row.What += " (" + entrytext.Void + ")"
 	}
-	if e.Kind == federation.EntryEvidence {
+	row.isErasable = !e.IsErased() && (e.Kind == federation.EntryNote || e.Kind == federation.EntryEvidence)
+	if e.Kind == federation.EntryEvidence && !e.IsErased() {
 		row.File = newFileLink(bodyOf[federation.EvidenceBody](e))
 	}
 	return row

@@ -130,6 +130,7 @@ func (k *Console) newCasePage(r *http.Request) (casePage, error) {
 		shown = p.Handover.ID
 	}
 	p.Entries = k.caseEntries(c.Entries, alerts, shown, sites.names)
+	k.linkErasures(r, p.Entries, "/cases/"+c.ID)
 	k.addReaders(r, &sites, c.ID)
 	for i, e := range p.Entries {
 		for _, site := range c.Sites {

@@ -66,7 +66,7 @@ func New(c Config) *Console {
 	k := &Console{Config: c, pages: map[string]func() *template.Template{}}
 	for _, name := range []string{
 		"map", "matrix", "queue", "campaigns", "outcome", "problem", "alert", "link", "site", "deliveries", "search",
-		"drill", "policy", "mute", "sign-in", "person", "wall",
+		"drill", "policy", "mute", "sign-in", "person", "wall", "erasure",
 		"continue", "styleguide", "report", "indicators", "cases", "case", "caseform", "newcase",
 	} {
 		k.pages[name] = sync.OnceValue(func() *template.Template {
@@ -90,6 +90,9 @@ func (k *Console) Routes() map[string]http.HandlerFunc {
 		"POST /alerts/timeline":    k.changeTimeline,
 		"POST " + EvidencePath:     k.attachFile,
 		"GET /alerts/{id}":         k.showAlert,
+		"GET /erasures/new":        k.showErasureForm,
+		"POST /erasures":           k.erase,
+		"GET /erasures/{id}":       k.showErasure,
 		"GET /search":              k.showSearch,
 		"GET /report":              k.showReport,
 		"GET /policy":              k.showPolicy,
@@ -189,7 +192,7 @@ var mainClasses = map[string]string{
 	"deliveries": "sheet full", "drill": "sheet",
 	"problem": "sheet", "styleguide": "sheet full",
 	"queue": "split", "alert": "sheet", "campaigns": "sheet", "outcome": "sheet", "search": "sheet", "report": "sheet",
-	"policy": "sheet", "mute": "sheet",
+	"policy": "sheet", "mute": "sheet", "erasure": "sheet",
 	"indicators": "sheet full", "cases": "sheet", "case": "sheet", "caseform": "sheet", "newcase": "sheet",
 }
 
@@ -207,6 +210,7 @@ type view struct {
 	Authenticated bool // true for every client of a site without authentication
 	SignedIn      bool
 	MayWrite      bool // whether the client may change alerts
+	MayErase      bool
 	Mesh          bool // whether the client may see the sites and links
 	Who, Scopes   string
 	Person        string // the name that the person has entered; see [PersonOf]
@@ -227,7 +231,7 @@ func (k *Console) view(r *http.Request, page, title string, data any) view {
 		Page: page, Title: title, Home: "/", Main: mainClasses[page],
 		Site: k.Site, Live: true, Refresh: r.URL.RequestURI(), Events: p.May(access.AlertsRead),
 		Authenticated: authenticated, SignedIn: authenticated && p.Kind != access.KindLocal,
-		MayWrite: p.May(access.AlertsWrite), Mesh: p.May(access.SitesRead),
+		MayWrite: p.May(access.AlertsWrite), MayErase: p.May(access.Admin), Mesh: p.May(access.SitesRead),
 		Who: p.Name, Scopes: access.Join(p.Scopes), Person: PersonOf(r), Data: data,
 	}
 	for _, n := range []struct {

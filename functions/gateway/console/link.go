@@ -210,6 +210,8 @@ func notSharedText(n federation.NotShared) string {
 		return "not shared: federation is off"
 	case federation.RuleTLP:
 		return "not shared: restricted by the TLP label"
+	case federation.RuleHolding:
+		return "not shared yet: the site holds its alerts"
 	case federation.RuleMuted:
 		return "not shared: muted"
 	case federation.RuleMinSeverity:

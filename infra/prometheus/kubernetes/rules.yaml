@@ -70,6 +70,13 @@ spec:
           annotations:
             summary: "For half an hour, {{ $labels.peer }} has had alerts of {{ $labels.site }} that {{ $labels.site }} has lost."
             action: "{{ $labels.site }} was restored from a backup, and the peer returns these alerts. Check the log of reconcile at {{ $labels.site }}."
+        - alert: AuroraSiteHoldsAlerts
+          expr: max by (site) (aurora_sharing_hold) == 1
+          for: 5m
+          labels: {severity: page}
+          annotations:
+            summary: "{{ $labels.site }} sends no alerts, because it may not know its sharing rules."
+            action: "Run auroramesh doctor at {{ $labels.site }} for the reason. After a restore, check its gates and keys with auroramesh sharing resume."
         - alert: AuroraPolicyPending
           expr: max by (site) (aurora_policy_pending) == 1
           for: 30m

@@ -25,6 +25,9 @@ func WriteSites(w io.Writer, sites []federation.Site) error {
 		if s.Reason != "" {
 			status += " (" + Plain(string(s.Reason)) + ")"
 		}
+		if s.Sharing != nil && s.Sharing.Hold != "" {
+			status += " (holds its alerts)"
+		}
 		agents := strconv.Itoa(s.AgentsOnline) + "/" + strconv.Itoa(s.AgentsTotal)
 		row := []string{Plain(id), status, Plain(string(s.Tier)), agents, Short(s.Version, 20), Stamp(s.LastHeartbeatAt)}
 		if relayMode {

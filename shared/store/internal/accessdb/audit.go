@@ -53,7 +53,17 @@ func (s Tables) AuditHead(ctx context.Context) (access.Head, error) {
 // VerifyAudit also checks that the log still contains the record that it identifies.
 func (s Tables) VerifyAudit(ctx context.Context, noted *access.Head) (v access.Verification, err error) {
 	err = s.db.Read(ctx, "checking the audit log", func(ctx context.Context, tx bun.Tx) error {
-		v = access.Verification{}
+		start, err := auditStart(ctx, tx)
+		if err != nil {
+			return err
+		}
+		v = access.Verification{Head: start, Deleted: start.Seq}
+		if noted != nil && noted.Seq <= start.Seq && *noted != start && start.Seq > 0 {
+			v.Broken = &access.Break{
+				Seq: noted.Seq, Reason: "the record that was noted is deleted, because of RETENTION_AUDIT_DAYS: use a later one",
+			}
+			return nil
+		}
 		for {
 			var rows []sqldb.AuditRow
 			if err := tx.NewSelect().Model(&rows).Where("seq > ?", v.Head.Seq).OrderExpr("seq").Limit(auditPage).
@@ -73,7 +83,7 @@ func (s Tables) VerifyAudit(ctx context.Context, noted *access.Head) (v access.V
 					}
 					return nil
 				}
-				v.Head, v.Records = r.Head(), r.Seq
+				v.Head, v.Records = r.Head(), r.Seq-start.Seq
 			}
 			if len(rows) < auditPage {
 				break

@@ -127,7 +127,8 @@ func Revoke(ctx context.Context, tx bun.IDB, id string, at time.Time) (isNew boo
 // RecordRevocations records each revoked key as a restriction.
 func RecordRevocations(ctx context.Context, tx bun.IDB, at time.Time) error {
 	var ids []string
-	if err := tx.NewSelect().Model((*keyRow)(nil)).Column("id").Where("revoked_at IS NOT NULL").Scan(ctx, &ids); err != nil {
+	if err := tx.NewSelect().Model((*keyRow)(nil)).Column("id").Where("revoked_at IS NOT NULL").
+		Scan(ctx, &ids); err != nil {
 		return err
 	}
 	for _, id := range ids {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"time"
 
 	"github.com/uptrace/bun"
 
@@ -63,9 +64,12 @@ type Row struct {
 // tracking contains the fields of an alert that no query filters or sorts by. They are stored in one JSON document.
 type tracking struct {
 	federation.Tracking
-	Attention     *federation.Attention `json:"attention,omitempty"`
-	RecoveredFrom federation.SiteID     `json:"recovered_from,omitempty"`
-	OriginMAC     string                `json:"origin_mac,omitempty"`
+	Attention     *federation.Attention    `json:"attention,omitempty"`
+	RecoveredFrom federation.SiteID        `json:"recovered_from,omitempty"`
+	OriginMAC     string                   `json:"origin_mac,omitempty"`
+	Erased        federation.ErasureTarget `json:"erased,omitempty"`
+	OriginMuted   bool                     `json:"origin_muted,omitempty"`
+	ExcludedAt    *time.Time               `json:"excluded_at,omitempty"`
 }
 
 // RowOf returns the row that stores an alert.
@@ -79,8 +83,11 @@ func RowOf(a federation.Alert) Row {
 		ExternalID: a.ExternalID, Occurrences: a.Occurrences, FirstSeenAt: sqldb.StampOf(a.FirstSeenAt),
 		LastSeenAt: sqldb.StampOf(a.LastSeenAt), AssetsTotal: a.AssetsTotal, ClosedAt: sqldb.StampOf(a.ClosedAt),
 		PreviousID: a.PreviousID, MatchKey: a.MatchKey, MutedBy: a.MutedBy,
-		Tracking: sqldb.Document[tracking]{V: tracking{a.Tracking, a.Attention, a.RecoveredFrom, a.OriginMAC}},
-		ShareAt:  sqldb.StampOf(a.ShareAt),
+		Tracking: sqldb.Document[tracking]{V: tracking{
+			Tracking: a.Tracking, Attention: a.Attention, RecoveredFrom: a.RecoveredFrom, OriginMAC: a.OriginMAC,
+			Erased: a.Erased,
+		}},
+		ShareAt: sqldb.StampOf(a.ShareAt),
 	}
 	if a.Attention != nil {
 		r.AttentionAt = sqldb.Stamp(a.Attention.At)
@@ -90,7 +97,7 @@ func RowOf(a federation.Alert) Row {
 	}
 	if o := a.Origin; o != nil {
 		r.OriginSite, r.OriginName, r.OriginAlertID, r.OriginStatus = &o.SiteID, &o.SiteName, &o.AlertID, &o.Status
-		r.OriginSource = &o.Source
+		r.OriginSource, r.Tracking.V.OriginMuted, r.Tracking.V.ExcludedAt = &o.Source, o.Muted, o.ExcludedAt
 		r.RaisedAt, r.ReceivedAt, r.OriginUpdatedAt = sqldb.Stamp(o.RaisedAt), sqldb.Stamp(o.ReceivedAt),
 			sqldb.Stamp(o.UpdatedAt)
 	}
@@ -109,7 +116,7 @@ func (r Row) Alert() federation.Alert {
 		LastSeenAt: r.LastSeenAt.Pointer(), AssetsTotal: max(r.AssetsTotal, len(r.AffectedAssets)),
 		ClosedAt: r.ClosedAt.Pointer(), PreviousID: r.PreviousID, MatchKey: r.MatchKey, MutedBy: r.MutedBy,
 		Tracking: r.Tracking.V.Tracking, Attention: r.Tracking.V.Attention, ShareAt: r.ShareAt.Pointer(),
-		RecoveredFrom: r.Tracking.V.RecoveredFrom, OriginMAC: r.Tracking.V.OriginMAC,
+		RecoveredFrom: r.Tracking.V.RecoveredFrom, OriginMAC: r.Tracking.V.OriginMAC, Erased: r.Tracking.V.Erased,
 	}
 	if a.FirstSeenAt == nil { // stored by version 0.1.0
 		seen := a.CreatedAt
@@ -125,6 +132,7 @@ func (r Row) Alert() federation.Alert {
 		a.Origin = &federation.Origin{
 			SiteID: *r.OriginSite, SiteName: *r.OriginName, AlertID: *r.OriginAlertID, Status: *r.OriginStatus,
 			RaisedAt: r.RaisedAt.Time, ReceivedAt: r.ReceivedAt.Time, UpdatedAt: r.OriginUpdatedAt.Time,
+			Muted: r.Tracking.V.OriginMuted, ExcludedAt: r.Tracking.V.ExcludedAt,
 		}
 		if r.OriginSource != nil {
 			a.Origin.Source = *r.OriginSource

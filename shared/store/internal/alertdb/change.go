@@ -117,3 +117,51 @@ func InsertRecovered(p *sqldb.Pipe, r federation.Record, at time.Time) error {
 	}
 	return sqldb.AddInsert(p, []OccurrenceRow{first}, sqldb.SkipExisting)
 }
+
+// SaveErased writes a locked alert after [federation.Alert.Erase], and erases the same content in its records, assets
+// and search marks.
+func SaveErased(ctx context.Context, tx bun.IDB, a federation.Alert) error {
+	row := RowOf(a)
+	if err := sqldb.Update(ctx, tx, &row); err != nil {
+		return err
+	}
+	if a.Erased == federation.EraseRawLog {
+		_, err := tx.NewUpdate().Model((*OccurrenceRow)(nil)).Set("raw_log = ''").Where("alert_id = ?", a.ID).Exec(ctx)
+		return err
+	}
+	if err := unmark(ctx, tx, a.ID); err != nil {
+		return err
+	}
+	_, err := sqldb.DeleteInOrder(ctx,
+		tx.NewDelete().Model((*OccurrenceRow)(nil)).Where("alert_id = ?", a.ID),
+		tx.NewDelete().Model((*AssetRow)(nil)).Where("alert_id = ?", a.ID),
+	)
+	return err
+}
+
+// MarkExcluded stores that an origin sends no further versions of the alerts with the given IDs there. It writes only
+// those that lack this mark. The next version of an alert removes it.
+func (s Tables) MarkExcluded(ctx context.Context, origin federation.SiteID, ids []string, at time.Time) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	hashes := make([]string, len(ids))
+	for i, id := range ids {
+		hashes[i] = federation.ReplayHash(origin, id)
+	}
+	return s.db.Write(ctx, "marking excluded alerts of "+string(origin), func(ctx context.Context, tx bun.Tx) error {
+		var rows []Row
+		q := tx.NewSelect().Model(&rows).Column("id", "tracking").Where("dedup_hash IN ?", bun.Tuple(hashes)).
+			Where("tracking NOT LIKE ?", `%"excluded_at"%`).Order("origin_alert_id")
+		if err := sqldb.ForUpdateSkipping(q).Scan(ctx); err != nil {
+			return err
+		}
+		for _, r := range rows {
+			r.Tracking.V.ExcludedAt = &at
+			if _, err := tx.NewUpdate().Model(&r).Column("tracking").WherePK().Exec(ctx); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

@@ -76,6 +76,7 @@ func (s Tables) RaiseAlerts(ctx context.Context, own federation.SiteID, gate fed
 		gates := policydb.AddGatesQuery(p, own, federation.Outbound)
 		policy := s.inForce.AddQuery(p)
 		mutes := mutedb.AddActiveQuery(p, all[0].Record.CreatedAt)
+		hasErased := logdb.AddErasedQuery(p)
 		var head *access.Head
 		if isAudited {
 			head = sqldb.LockAudit(p)
@@ -92,6 +93,11 @@ func (s Tables) RaiseAlerts(ctx context.Context, own federation.SiteID, gate fed
 		batch, err := readBatch(ctx, tx, all)
 		if err != nil {
 			return err
+		}
+		if *hasErased {
+			if err := batch.readErasures(ctx, tx, all); err != nil {
+				return err
+			}
 		}
 		at := all[0].Record.CreatedAt
 		belongs := make([]*batchAlert, len(all)) // the alert of each record, or nil

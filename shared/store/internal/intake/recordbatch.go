@@ -10,6 +10,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -23,6 +24,7 @@ type recordBatch struct {
 	byKey    map[string][]*batchAlert // by match key, oldest first
 	byHash   map[string]*batchAlert   // alerts that version 0.1.0 stored, by dedup hash
 	assets   map[assetKey]bool        // stored assets that are missing in AffectedAssets of their alert
+	erasures []logdb.ErasureRow       // of alerts with the match keys of the records
 }
 
 type assetKey struct{ alertID, asset string }
@@ -132,6 +134,16 @@ func (b *recordBatch) readHiddenAssets(ctx context.Context, tx bun.IDB, assets [
 	return err
 }
 
+// readErasures reads the erasures of the alerts to which the records may belong, even if these alerts are deleted.
+func (b *recordBatch) readErasures(ctx context.Context, tx bun.IDB, all []NewRecord) (err error) {
+	keys := make([]string, len(all))
+	for i, r := range all {
+		keys[i] = r.Record.MatchKey
+	}
+	b.erasures, err = logdb.ErasuresOf(ctx, tx, sqldb.Distinct(keys))
+	return err
+}
+
 // hasAsset reports whether an alert has an asset.
 func (b *recordBatch) hasAsset(a *batchAlert, asset string) bool {
 	return slices.Contains(a.AffectedAssets, asset) || slices.Contains(a.newAssets, asset) ||
@@ -145,7 +157,19 @@ func (b *recordBatch) add(i int, r federation.Record) (*batchAlert, federation.O
 	if r.ID != "" && isKnown && finding.Has(r) {
 		return of, federation.KnownAgain
 	}
+	for _, e := range b.erasures {
+		isErased := false
+		if e.MatchKey == r.MatchKey {
+			r, isErased = r.EraseIn(e.Target, e.At.Time)
+		}
+		if isErased {
+			return nil, federation.KnownAgain
+		}
+	}
 	a := b.match(r, of)
+	if a != nil && a.Erased == federation.EraseAlert { // a new event must not vanish in it
+		a = nil
+	}
 	if r.Closed && (a == nil || a != of || a.IsClosed()) {
 		b.remember(finding, r, finding.AlertID)
 		return nil, federation.Skipped
@@ -210,6 +234,9 @@ func (b *recordBatch) remember(f federation.Finding, r federation.Record, alertI
 
 // addRecord adds a record to an existing alert.
 func (a *batchAlert) addRecord(b *recordBatch, i int, r federation.Record, finding federation.Finding) {
+	if a.Erased != "" { // the further records of an alert probably contain the same secret
+		r.RawLog = ""
+	}
 	if a.Occurrences <= 1 {
 		// The first record has no rows, because most alerts have only one.
 		a.addOccurrence(1, *a.FirstSeenAt, a.AffectedAssets, a.RawLog)

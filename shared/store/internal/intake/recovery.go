@@ -24,9 +24,9 @@ func (s Tables) RecoverAlerts(ctx context.Context, own federation.SiteID, return
 	if len(returned) == 0 {
 		return 0, nil
 	}
-	ids := make([]string, len(returned))
+	ids, abouts := make([]string, len(returned)), make([]string, len(returned))
 	for i, r := range returned {
-		ids[i] = r.Alert.ID
+		ids[i], abouts[i] = r.Alert.ID, federation.AboutOf(own, r.Alert)
 	}
 	err = s.db.Piped(ctx, "recovering "+countAlerts(len(returned)), func(ctx context.Context, p *sqldb.Pipe) error {
 		p.LockNewRecords() // a record may arrive at the same time
@@ -43,10 +43,17 @@ func (s Tables) RecoverAlerts(ctx context.Context, own federation.SiteID, return
 		for _, r := range rows {
 			stored[r.ID] = r
 		}
+		erased, err := logdb.ErasedParts(ctx, tx, abouts)
+		if err != nil {
+			return err
+		}
 		n = 0
 		var events []outboxdb.Outgoing
-		for _, r := range returned {
+		for i, r := range returned {
 			row, isStored := stored[r.Alert.ID]
+			if part := erased[abouts[i]]; part != "" && !isStored {
+				r.Alert = r.Alert.Erase(part, at, at)
+			}
 			alert, isChanged := r.Alert, true
 			if isStored {
 				alert, isChanged = row.Alert().Recover(r.Alert)

@@ -33,6 +33,7 @@ func updateChangesAlertAndAddsMessages(t *testing.T, f dbtest.Fixture) {
 	want := a
 	want.Version, want.Status, want.UpdatedAt, want.Tracking.SharedAt = 600, federation.Investigating,
 		dbtest.After(time.Minute), dbtest.After(time.Minute)
+	want.Tracking.ChangedAt = map[string]time.Time{"status": dbtest.After(time.Minute)}
 	dbtest.Equal(t, "the answer",
 		dbtest.Must(s.UpdateAlert(t.Context(), "", a.ID, federation.AlertPatch{Status: federation.Investigating},
 			dbtest.After(time.Minute), event))(t), want)

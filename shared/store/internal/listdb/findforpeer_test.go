@@ -17,7 +17,7 @@ func TestHiddenAlertsDoNotChangeAnswerForPeer(t *testing.T) {
 }
 
 func moreHiddenAlertsThanTheLimit(t *testing.T, f dbtest.Fixture) {
-	s := f.Open(t)
+	s := f.Migrated(t)
 	var all []store.NewRecord
 	for n := range 2*federation.MaxFound + 10 { // the oldest one is shared
 		a := federation.NewAlert{Title: strconv.Itoa(n), Severity: federation.High, Source: "edr", AffectedAssets: []string{"pc"}}

@@ -12,6 +12,7 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
@@ -88,6 +89,9 @@ func (s Tables) AppendEntry(ctx context.Context, own federation.SiteID, alertID 
 			return err
 		}
 		alert := row.Alert()
+		if alert.Erased == federation.EraseAlert {
+			return fault.New(fault.Conflict, "the alert was erased: nothing can be added to its timeline")
+		}
 		existing, err := EntriesAbout(ctx, tx, federation.AboutOf(own, alert))
 		if err != nil {
 			return err
@@ -163,6 +167,9 @@ func Append(ctx context.Context, tx bun.IDB, head *Head, own federation.SiteID, 
 	if _, err := tx.NewInsert().Model(&row).Exec(ctx); err != nil {
 		return federation.Entry{}, err
 	}
+	if err := noteErasures(ctx, tx, e); err != nil {
+		return federation.Entry{}, err
+	}
 	return e, nameFiles(ctx, tx, e)
 }
 
@@ -231,6 +238,9 @@ func Insert(ctx context.Context, tx bun.Tx, rows []Row) error {
 	entries := make([]federation.Entry, len(rows))
 	for i, r := range rows {
 		entries[i] = r.Entry()
+	}
+	if err := noteErasures(ctx, tx, entries...); err != nil {
+		return err
 	}
 	return nameFiles(ctx, tx, entries...)
 }

@@ -279,3 +279,9 @@ func (s Tables) deleteUnusedFile(ctx context.Context, before, at time.Time) (del
 	})
 	return deleted, err
 }
+
+// FileBytes returns the size of all complete files, and of those that are being fetched.
+func (s Tables) FileBytes(ctx context.Context) (size int64, err error) {
+	err = s.db.Reader.NewSelect().Model((*fileRow)(nil)).ColumnExpr("COALESCE(SUM(size), 0)").Scan(ctx, &size)
+	return size, sqldb.Failed("measuring the files", err)
+}

@@ -183,26 +183,39 @@ func (s Tables) StoreEntries(ctx context.Context, own, peer federation.SiteID, a
 	return stored, nil
 }
 
+// StoreLost stores an entry that this site had accepted before its database was restored, unless it exists.
+func StoreLost(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, e federation.Entry,
+	at time.Time) error {
+	accept := func(federation.Entry, int64) error { return nil }
+	_, err := storeEntries(ctx, tx, head, own, []federation.Entry{e}, at, accept)
+	return err
+}
+
 // storeEntries stores the accepted entries that are new, applies them to indicators, cases and policies, and returns
 // them.
 func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, entries []federation.Entry,
 	at time.Time, accept func(federation.Entry, int64) error) (stored []federation.Entry, err error) {
-	ids, abouts := make([]string, len(entries)), make([]string, len(entries))
-	for i, e := range entries {
-		ids[i], abouts[i] = e.ID, logdb.RowOf(own, e).AboutID
+	var ids, aboutIDs, abouts []string
+	for _, e := range entries {
+		ids, aboutIDs, abouts = append(ids, e.ID), append(aboutIDs, logdb.RowOf(own, e).AboutID), append(abouts, e.About)
+	}
+	erased, err := logdb.ErasedParts(ctx, tx, sqldb.Distinct(abouts))
+	if err != nil {
+		return nil, err
 	}
 	var known []string
 	if err := tx.NewSelect().Model((*logdb.Row)(nil)).Column("id").Where("id IN ?", bun.Tuple(ids)).
 		Scan(ctx, &known); err != nil {
 		return nil, err
 	}
-	orders, err := highestOrders(ctx, tx, sqldb.Distinct(abouts))
+	orders, err := highestOrders(ctx, tx, sqldb.Distinct(aboutIDs))
 	if err != nil {
 		return nil, err
 	}
 	var rows []logdb.Row
 	for _, e := range entries {
-		if slices.Contains(known, e.ID) || accept(e, orders[e.About]) != nil {
+		isErased := erased[e.About] == federation.EraseAlert && e.Kind != federation.EntryErasure
+		if isErased || slices.Contains(known, e.ID) || accept(e, orders[e.About]) != nil {
 			continue
 		}
 		known, orders[e.About] = append(known, e.ID), max(orders[e.About], e.Order)

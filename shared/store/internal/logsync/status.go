@@ -16,7 +16,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
-// isReturnedStatus reports whether an entry from a peer is a change of the status that this site has made at an alert of
+// isReturnedStatus reports whether an entry from a peer is a status change that this site has made at an alert of
 // another site, and then lost. It counts as stray until [Tables.RestoreStatuses] has applied it.
 func isReturnedStatus(own federation.SiteID, r logdb.Row) bool {
 	return r.Site == own && r.Kind == federation.EntryStatus && r.AboutSite != ""

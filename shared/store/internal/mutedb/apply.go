@@ -108,7 +108,7 @@ func muteAll(ctx context.Context, tx bun.IDB, ids []string, rule federation.Mute
 		if a := r.Alert(); !a.IsClosed() && !a.IsMuted() {
 			if id := rule.Match(a); id != "" {
 				a.Tracking.MutedSince = sqldb.Latest(sqldb.Stamp(at).Time, a.CreatedAt)
-				muted = append(muted, alertdb.RowOf(a.Mute(id, shared[a.ID])))
+				muted = append(muted, alertdb.RowOf(a.Mute(id, shared[a.ID]).Postpone(at))) // peers that have it learn of it
 			}
 		}
 	}

@@ -104,7 +104,7 @@ func deletedMuteRuleReturnsItsOpenAlerts(t *testing.T, f dbtest.Fixture) {
 	arrived := s.Report(dbtest.Scan("after", "scan-02"))
 	closed := s.Report(dbtest.Scan("closed", "scan-02"))
 	s.Edit(closed.ID, federation.AlertPatch{Status: federation.Resolved})
-	dbtest.Equal(t, "versions that are due while the alerts are muted", s.ShareDue(), []string(nil))
+	dbtest.Equal(t, "versions that report the mute rule to the peers", s.ShareDue(), []string{"before v2400"})
 
 	s.Now = s.Now.Add(time.Minute)
 	dbtest.Must(s.DeleteMuteRule(t.Context(), rule.ID, s.Now))(t)

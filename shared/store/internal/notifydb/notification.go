@@ -107,6 +107,10 @@ func (s Tables) NextNotifications(ctx context.Context, target, id string, at tim
 		for _, g := range m.Groups {
 			m.Count += g.Count
 		}
+		if m.Count == 0 { // an erasure has dropped all of them
+			m.ID, row.State.V.Message = "", ""
+			return sqldb.Update(ctx, tx, row)
+		}
 		var first []notificationRow
 		if err := within(tx.NewSelect().Model(&first)).OrderExpr("rank DESC, id").Limit(int64(limits.First)).
 			Scan(ctx); err != nil {
@@ -214,6 +218,14 @@ func (s Tables) DeleteNotifications(ctx context.Context, before time.Time, limit
 		return err
 	})
 	return n, err
+}
+
+// Erase drops the waiting notifications about an alert, and deletes the content of all of them.
+func Erase(ctx context.Context, tx bun.IDB, alertID string, at time.Time) error {
+	_, err := tx.NewUpdate().Model((*notificationRow)(nil)).Set("body = '{}'").
+		Set("done_at = COALESCE(done_at, ?)", sqldb.Stamp(at)).Where("about LIKE ?", "%/"+alertID+"%").
+		Where("body <> '{}'").Exec(ctx)
+	return err
 }
 
 // sourceAlerts is the number of alerts among which [Tables.LastRecordOf] looks for the last record.

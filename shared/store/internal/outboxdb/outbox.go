@@ -238,3 +238,18 @@ func (s Tables) OldestQueuedAlert(ctx context.Context) (*time.Time, error) {
 		Where("alert_id > ''").Scan(ctx, &oldest)
 	return oldest.Pointer(), sqldb.Failed("reading the oldest alert in the outbox", err)
 }
+
+// DeleteMatching deletes the messages about an alert whose payload matches. The parameter id is the ID of the alert at
+// this site or at its origin.
+func DeleteMatching(ctx context.Context, tx bun.IDB, id string, matches func(payload []byte) bool) error {
+	var rows []Row
+	if err := tx.NewSelect().Model(&rows).Column("id", "payload").Where("msg_id LIKE ?", "%"+id+"%").
+		Scan(ctx); err != nil {
+		return err
+	}
+	if rows = slices.DeleteFunc(rows, func(r Row) bool { return !matches(r.Payload) }); len(rows) == 0 {
+		return nil
+	}
+	_, err := tx.NewDelete().Model(&rows).WherePK().Exec(ctx)
+	return err
+}

@@ -55,9 +55,9 @@ func policyAppliesToNewRecordsAndGates(t *testing.T, f dbtest.Fixture) {
 
 	other := f.Open(t) // a process whose settings name another publisher
 	other.FollowPolicy("site-b", false)
-	dbtest.Equal(t, "gate with another publisher",
+	dbtest.Equal(t, "gate until the other publisher has a policy",
 		dbtest.Must(other.Gates(t.Context(), dbtest.Own.ID, federation.Outbound, dbtest.EveryGate))(t).Default.MinSeverity,
-		federation.Info)
+		federation.High)
 	widening := f.Open(t)
 	widening.FollowPolicy(dbtest.Own.ID, true)
 	low := federation.Gate{MinSeverity: federation.Critical}

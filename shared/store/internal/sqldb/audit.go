@@ -131,3 +131,9 @@ func AppendRecords(p *Pipe, head access.Head, entries []access.Entry) error {
 	})
 	return err
 }
+
+// DeleteAudit deletes the records of the audit log up to a sequence number.
+func DeleteAudit(ctx context.Context, tx bun.Tx, upto int64) error {
+	_, err := tx.NewDelete().Model((*AuditRow)(nil)).Where("seq <= ?", upto).Exec(ctx)
+	return err
+}

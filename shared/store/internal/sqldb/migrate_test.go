@@ -47,6 +47,8 @@ var migrationNames = []string{
 	"0032_violations", "0033_heartbeat_numbers", "0034_search", "0035_site_log",
 	"0036_changes", "0037_mutes", "0038_notifications", "0039_indicators", "0040_files", "0041_cases", "0042_policy",
 	"0043_restrictions",
+	"0044_erasures",
+	"0045_excluded_alerts",
 }
 
 func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {

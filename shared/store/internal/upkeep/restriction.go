@@ -20,9 +20,19 @@ import (
 
 // ImportRestriction stores a change that was read from JetStream, and applies it if the database lacked it. It reports
 // whether it has applied it.
-func (s Tables) ImportRestriction(ctx context.Context, r restrictiondb.Restriction,
+func (s Tables) ImportRestriction(ctx context.Context, own federation.SiteID, r restrictiondb.Restriction,
 	at time.Time) (isApplied bool, err error) {
-	err = s.db.Piped(ctx, "applying the restriction "+r.Key, func(ctx context.Context, p *sqldb.Pipe) error {
+	doing := "applying the restriction " + r.Key
+	if strings.HasPrefix(r.Key, restrictiondb.KeyErasure) { // the steps of the site log need a transaction without a pipe
+		err = s.db.Write(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
+			return restrictiondb.Import(ctx, tx, r, func() error {
+				isApplied = true
+				return withState(r, func(e federation.Entry) error { return restoreErasure(ctx, tx, own, e, at) })
+			})
+		})
+		return isApplied, err
+	}
+	err = s.db.Piped(ctx, doing, func(ctx context.Context, p *sqldb.Pipe) error {
 		tx, err := p.Flush(ctx)
 		if err != nil {
 			return err
@@ -35,7 +45,8 @@ func (s Tables) ImportRestriction(ctx context.Context, r restrictiondb.Restricti
 	return isApplied, err
 }
 
-func applyRestriction(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, r restrictiondb.Restriction, at time.Time) error {
+func applyRestriction(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, r restrictiondb.Restriction,
+	at time.Time) error {
 	switch kind, of, _ := strings.Cut(r.Key, "/"); kind + "/" {
 	case restrictiondb.KeyGate:
 		return withState(r, func(g federation.GateSetting) error { return policydb.RestoreGate(ctx, tx, of, g, r.At()) })

@@ -17,7 +17,7 @@ import (
 // deletes the stream positions that are stored for these alerts.
 //
 // It keeps alerts that were raised after comparedFrom, because reconciliation would find them missing and request them
-// again. It also keeps alerts with messages in the outbox.
+// again. It also keeps alerts with messages in the outbox, with a newer entry other than a status, and those of a case.
 func (s Tables) DeleteClosedAlerts(ctx context.Context, before, comparedFrom time.Time, limit int) (int, error) {
 	return s.deleteAlerts(ctx, alertdb.WhereClosed, before, comparedFrom, limit)
 }
@@ -27,6 +27,15 @@ func (s Tables) DeleteMutedAlerts(ctx context.Context, before, comparedFrom time
 	return s.deleteAlerts(ctx, "muted_by <> ''", before, comparedFrom, limit)
 }
 
+// DeleteAlertsClosedAtOrigin deletes alerts of peers that their origin has closed, that are still new at this site and
+// about which no other site has written, in the same way as [Tables.DeleteClosedAlerts].
+func (s Tables) DeleteAlertsClosedAtOrigin(ctx context.Context, before, comparedFrom time.Time,
+	limit int) (int, error) {
+	return s.deleteAlerts(ctx, "status = 'new' AND origin_status IN ('resolved', 'false_positive') AND NOT EXISTS ("+
+		"SELECT 1 FROM site_log WHERE about_id = a.origin_alert_id AND site <> a.origin_site AND kind <> 'status')",
+		before, comparedFrom, limit)
+}
+
 func (s Tables) deleteAlerts(ctx context.Context, condition string, before, comparedFrom time.Time,
 	limit int) (n int, err error) {
 	err = s.db.Write(ctx, "deleting old alerts", func(ctx context.Context, tx bun.Tx) error {
@@ -34,6 +43,10 @@ func (s Tables) deleteAlerts(ctx context.Context, condition string, before, comp
 		q := tx.NewSelect().Model((*alertdb.Row)(nil)).Column("id").Where("("+condition+")").
 			Where("updated_at < ?", sqldb.Stamp(before)).Where("COALESCE(raised_at, created_at) < ?", sqldb.Stamp(comparedFrom)).
 			Where("NOT EXISTS (SELECT 1 FROM outbox WHERE outbox.alert_id = a.id)").
+			Where("NOT EXISTS (SELECT 1 FROM case_alerts WHERE substr(about, length(about) - 35) = a.id)").
+			Where("NOT EXISTS (SELECT 1 FROM case_alerts WHERE about = 'alert/' || a.origin_site || '/' || a.origin_alert_id)").
+			Where("NOT EXISTS (SELECT 1 FROM site_log WHERE about_id = COALESCE(a.origin_alert_id, a.id) AND at >= ? "+
+				"AND kind <> 'status')", sqldb.Stamp(before)).
 			OrderExpr("updated_at, id").Limit(int64(limit))
 		if err := sqldb.ForUpdateSkipping(q).Scan(ctx, &ids); err != nil || len(ids) == 0 {
 			return err
@@ -48,4 +61,26 @@ func (s Tables) deleteAlerts(ctx context.Context, condition string, before, comp
 		return alertdb.Delete(ctx, tx, ids)
 	})
 	return n, err
+}
+
+// GrowingTables returns the names of the tables that can grow for longer than 90 days.
+func GrowingTables() []string {
+	return []string{"alerts", "audit", "cases", "erasures", "files", "indicators", "restrictions", "site_log"}
+}
+
+// CountRows returns the number of rows in each of the [GrowingTables].
+func (s Tables) CountRows(ctx context.Context) (map[string]int64, error) {
+	counts := map[string]int64{}
+	for _, table := range GrowingTables() {
+		count := "count(*)"
+		if table == "audit" { // its numbers have no gaps, and it can be too large to count
+			count = "COALESCE((SELECT max(seq) FROM audit) - min(seq) + 1, 0)"
+		}
+		var n int64
+		if err := s.db.Reader.NewSelect().Table(table).ColumnExpr(count).Scan(ctx, &n); err != nil {
+			return nil, sqldb.Failed("counting the rows of "+table, err)
+		}
+		counts[table] = n
+	}
+	return counts, nil
 }

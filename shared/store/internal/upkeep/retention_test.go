@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
@@ -15,6 +16,8 @@ func TestRetentionOnEveryDatabase(t *testing.T) {
 		oldClosedAlertsAreDeleted,
 		alertsInReconciledPeriodAreNotDeleted,
 		concurrentDeletionsDeleteEachAlertOnce,
+		alertsOfCasesAndWithNewNotesAreKept,
+		untouchedAlertsClosedAtOriginAreDeleted,
 	)
 }
 
@@ -31,6 +34,45 @@ func put(t *testing.T, s *store.Store, title string, at time.Time, status federa
 		t.Fatal(err)
 	}
 	return a
+}
+
+func writeNote(t *testing.T, s *store.Store, alertID string, at time.Time) federation.Entry {
+	t.Helper()
+	return dbtest.Must(s.AppendEntry(t.Context(), dbtest.Own.ID, alertID, at,
+		func([]federation.Entry) (store.NewEntry, error) { return dbtest.NoteOnCase("secret"), nil }))(t)
+}
+
+func alertsOfCasesAndWithNewNotesAreKept(t *testing.T, f dbtest.Fixture) {
+	s, cut := f.Migrated(t), dbtest.After(10*dbtest.Day)
+	local, ofPeer := put(t, s, "in a case", dbtest.T0, federation.Resolved), dbtest.Received(t, "1")
+	ofPeer.Status = federation.Resolved
+	dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{ofPeer}, nil))(t)
+	entries := []store.NewEntry{dbtest.OpenedAs("Case", federation.High)}
+	for _, a := range []federation.Alert{local, ofPeer} {
+		entries = append(entries,
+			store.NewEntry{Kind: federation.EntryCaseAlert, Body: dbtest.Must(federation.NewCaseAlert(dbtest.Own.ID, a))(t)})
+	}
+	id := dbtest.OpenCase(t, s, entries...)
+	writeNote(t, s, put(t, s, "old note", dbtest.T0, federation.Resolved).ID, dbtest.T0)
+	writeNote(t, s, put(t, s, "new note", dbtest.T0, federation.Resolved).ID, cut)
+	dbtest.Equal(t, "deleted while the case is open", dbtest.Must(s.DeleteClosedAlerts(t.Context(), cut, cut, 10))(t), 1)
+
+	dbtest.Must(dbtest.WriteCase(t.Context(), s, dbtest.Own.ID, id, "", dbtest.ClosedCase(true)))(t)
+	dbtest.Must(s.DeleteClosedCases(t.Context(), cut, 10))(t)
+	dbtest.Equal(t, "deleted after the case", dbtest.Must(s.DeleteClosedAlerts(t.Context(), cut, cut, 10))(t), 2)
+}
+
+func untouchedAlertsClosedAtOriginAreDeleted(t *testing.T, f dbtest.Fixture) {
+	s, cut := f.Migrated(t), dbtest.After(10*dbtest.Day)
+	untouched, open := dbtest.Received(t, "1"), dbtest.Received(t, "2")
+	triaged, noted := dbtest.Received(t, "3"), dbtest.Received(t, "4")
+	untouched.Origin.Status, triaged.Origin.Status = federation.Resolved, federation.Resolved
+	noted.Origin.Status, triaged.Status = federation.Resolved, federation.Triaged
+	dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{untouched, open, triaged, noted}, nil))(t)
+	writeNote(t, s, noted.ID, dbtest.T0)
+	dbtest.Equal(t, "deleted", dbtest.Must(s.DeleteAlertsClosedAtOrigin(t.Context(), cut, cut, 10))(t), 1)
+	_, err := s.Alert(t.Context(), untouched.ID)
+	dbtest.IsFault(t, err, fault.NotFound, untouched.ID)
 }
 
 func oldClosedAlertsAreDeleted(t *testing.T, f dbtest.Fixture) {

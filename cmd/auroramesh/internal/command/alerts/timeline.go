@@ -61,7 +61,7 @@ type noteCmd struct {
 }
 
 func (*noteCmd) Help() string {
-	return `Every site that has the alert shows the note. A note cannot be changed or deleted.
+	return `Every site that has the alert shows the note. A note cannot be changed; auroramesh erase removes it.
 
 Example:
   auroramesh alerts note 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f "the host is isolated"`

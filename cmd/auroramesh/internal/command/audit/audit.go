@@ -143,6 +143,9 @@ func (c *verifyCmd) Run(ctx context.Context, env *program.Env) error {
 	}
 	if !c.JSON {
 		fmt.Fprintf(env.Out, "The audit log is valid. Records: %d\n", v.Records)
+		if v.Deleted > 0 {
+			fmt.Fprintf(env.Out, "Deleted after their retention time: records 1 to %d\n", v.Deleted)
+		}
 		if v.Records > 0 {
 			fmt.Fprintf(env.Out, "Head: %d:%s\n", v.Head.Seq, v.Head.Hash)
 		}

@@ -55,7 +55,7 @@ type noteCmd struct {
 }
 
 func (*noteCmd) Help() string {
-	return `All sites that participate in the case show the note. A note cannot be changed or deleted.
+	return `All sites that participate in the case show the note. A note cannot be changed; auroramesh erase removes it.
 
 Example:
   auroramesh cases note 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f "the host is isolated"`

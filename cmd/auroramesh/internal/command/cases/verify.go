@@ -126,6 +126,10 @@ func writeCheck(w io.Writer, r casefile.Report, hasFiles bool) error {
 		return writeSection(w, t)
 	}
 	var b strings.Builder
+	for _, e := range r.Erased {
+		fmt.Fprintf(&b, "\nThe entry %s was erased by %s. Reason: %s\n", output.Plain(e.Entry), output.Plain(string(e.Site)),
+			output.Plain(e.Reason))
+	}
 	if sites := unknownSites(r); len(sites) == 0 {
 		fmt.Fprintf(&b, "\nThe case %q is as its sites have signed it. Entries: %d.", output.Plain(r.Title), r.Entries)
 	} else {

@@ -75,8 +75,8 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env) error {
 	defer cancel()
 	list, err := feed.Source{
 		Location: c.Source, Stdin: env.In, Format: c.Format, Column: c.Column, User: c.User, Password: c.Password,
-		Client: http.DefaultClient, Now: now, Markings: markings,
-	}.Read(readCtx)
+		Client: http.DefaultClient, Now: now,
+	}.WithMarkings(markings).Read(readCtx)
 	if err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}

@@ -25,7 +25,7 @@ type summary struct {
 	Refused        int            `json:"refused"`
 	Refusals       []rejection    `json:"refusals"` // the first rejected records
 	UnreadableIOCs int            `json:"unreadable_iocs"`
-	KeptLabels     int            `json:"kept_labels"`                   // duplicates with a stricter label than the existing alert
+	KeptLabels     int            `json:"kept_labels"`                   // duplicates with a stricter label
 	Kept           []rejection    `json:"kept"`                          // the first of these duplicates
 	Unresolved     []string       `json:"unresolved_markings,omitempty"` // the first markings that are no known labels
 	Seconds        float64        `json:"seconds"`

@@ -1,0 +1,150 @@
+package e2e_test
+
+import (
+	"bytes"
+	"database/sql"
+	"errors"
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
+)
+
+// must returns a function that returns v, or ends the test if err is not nil.
+func must[T any](v T, err error) func(*testing.T) T {
+	return func(t *testing.T) T {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return v
+	}
+}
+
+// installation is a mesh of three sites whose data outlives their processes.
+type installation struct {
+	demo.Options
+	databases []string // by site
+}
+
+// onEachDatabase runs a test with a new installation on SQLite and on PostgreSQL.
+func onEachDatabase(t *testing.T, configure func(int, *settings.Settings), test func(*testing.T, *installation)) {
+	t.Helper()
+	for _, kind := range []string{"sqlite", "postgres"} {
+		t.Run(kind, func(t *testing.T) {
+			in := &installation{Options: demo.Options{Sites: 3, DataDir: t.TempDir()}}
+			for range in.Sites {
+				dsn := "sqlite:" + filepath.Join(t.TempDir(), "site.db")
+				if kind == "postgres" {
+					dsn = postgrestest.Start(t)
+				}
+				in.databases = append(in.databases, dsn)
+			}
+			in.Configure = func(i int, s *settings.Settings) {
+				configure(i, s)
+				s.DatabaseURL = in.databases[i]
+			}
+			test(t, in)
+		})
+	}
+}
+
+// phase starts the sites, runs f and stops them. It ends the test if f fails.
+func (in *installation) phase(t *testing.T, name string, f func(*testing.T, mesh)) {
+	t.Helper()
+	if !t.Run(name, func(t *testing.T) { f(t, start(t, in.Options)) }) {
+		t.FailNow()
+	}
+}
+
+func connect(t *testing.T, dsn string) (db *sql.DB, isSQLite bool) {
+	t.Helper()
+	if path, ok := strings.CutPrefix(dsn, "sqlite:"); ok {
+		return must(sql.Open("sqlite", "file:"+path+"?_pragma=busy_timeout(10000)"))(t), true
+	}
+	return must(sql.Open("pgx", dsn))(t), false
+}
+
+// backUp copies the database of the stopped site i, and returns the address of the copy.
+func (in *installation) backUp(t *testing.T, i int) string {
+	t.Helper()
+	if path, ok := strings.CutPrefix(in.databases[i], "sqlite:"); ok {
+		backup := filepath.Join(t.TempDir(), "backup.db")
+		copyDatabase(t, path, backup)
+		return "sqlite:" + backup
+	}
+	address, name := must(url.Parse(in.databases[i]))(t), "backup_"+uuid.NewString()[:8]
+	db, _ := connect(t, in.databases[i])
+	_, err := db.ExecContext(t.Context(), fmt.Sprintf("CREATE DATABASE %s TEMPLATE %q", name, address.Path[1:]))
+	if err := errors.Join(err, db.Close()); err != nil {
+		t.Fatal(err)
+	}
+	address.Path = "/" + name
+	return address.String()
+}
+
+// tablesWith returns the tables of site i that contain a text.
+func (m mesh) tablesWith(t *testing.T, i int, text string) (found []string) {
+	t.Helper()
+	db, isSQLite := connect(t, m.Sites[i].Settings.DatabaseURL)
+	defer db.Close()
+	list := "SELECT tablename FROM pg_tables WHERE schemaname = 'public'"
+	if isSQLite {
+		list = "SELECT name FROM sqlite_master WHERE type = 'table'"
+	}
+	for _, table := range cells(t, db, list) {
+		if strings.Contains(strings.Join(cells(t, db, fmt.Sprintf("SELECT * FROM %q", table)), " "), text) {
+			found = append(found, table)
+		}
+	}
+	return found
+}
+
+// cells returns all values in the result of a query.
+func cells(t *testing.T, db *sql.DB, query string) (all []string) {
+	t.Helper()
+	rows, err := db.QueryContext(t.Context(), query)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer rows.Close()
+	row := make([]any, len(must(rows.Columns())(t)))
+	for rows.Next() {
+		for i := range row {
+			row[i] = new(sql.NullString)
+		}
+		if err := rows.Scan(row...); err != nil {
+			t.Fatal(err)
+		}
+		for _, cell := range row {
+			all = append(all, cell.(*sql.NullString).String)
+		}
+	}
+	return must(all, rows.Err())(t)
+}
+
+// streamsWith returns the streams of site i that contain a text.
+func (m mesh) streamsWith(t *testing.T, i int, text string) (found []string) {
+	t.Helper()
+	js := m.reader(t, i).JetStream()
+	streams := js.ListStreams(t.Context())
+	for info := range streams.Info() {
+		s := must(js.Stream(t.Context(), info.Config.Name))(t)
+		for sequence := max(info.State.FirstSeq, 1); sequence <= info.State.LastSeq; sequence++ {
+			msg, err := s.GetMsg(t.Context(), sequence)
+			if !errors.Is(err, jetstream.ErrMsgNotFound) && bytes.Contains(must(msg, err)(t).Data, []byte(text)) {
+				found = append(found, info.Config.Name)
+				break
+			}
+		}
+	}
+	return must(found, streams.Err())(t)
+}

@@ -1,0 +1,79 @@
+package timeline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/restriction"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/stream"
+	"github.com/auroramesh/auroramesh/shared/subject"
+)
+
+const (
+	// eraseTimeout limits one run of applyErasures, which may have to read a full backlog.
+	eraseTimeout = 15 * time.Minute
+	// clockMargin covers the difference between the clocks of this function and of the NATS server.
+	clockMargin = 5 * time.Minute
+)
+
+func (t timeline) erase(ctx context.Context, n ask.NewErasure) (federation.Erasure, error) {
+	n.ID, n.Reason = canonical(n.ID), strings.TrimSpace(n.Reason)
+	erasure, err := t.store.Erase(ctx, t.bus.Site().ID, store.NewErasure(n), t.now())
+	if err != nil {
+		return erasure, err
+	}
+	restriction.Wake(ctx, t.bus, t.log)
+	t.announce(ctx)
+	if err := t.bus.Wake(ask.Erasures); err != nil { // its schedule does the work within a minute
+		t.log.WarnContext(ctx, "failed to wake a function", "function", ask.Erasures, "error", err)
+	}
+	return erasure, nil
+}
+
+func (t timeline) erasure(ctx context.Context, of ask.ErasureID) (federation.Erasure, error) {
+	return t.store.Erasure(ctx, t.bus.Site().ID, canonical(of.ID))
+}
+
+// applyErasures removes the content of each erasure that is due from the tables and the streams, and confirms it.
+func (t timeline) applyErasures(ctx context.Context) error {
+	own := t.bus.Site().ID
+	for {
+		at := t.now()
+		due, ok, err := t.store.EraseDue(ctx, own, at)
+		if err != nil || !ok {
+			return err
+		}
+		isNew := due.CheckedAt.IsZero()
+		if isNew {
+			restriction.Wake(ctx, t.bus, t.log)
+			t.log.InfoContext(ctx, "erasure received", "id", due.ID, "author", due.Site, "obeyed", due.Obeyed)
+		}
+		if b, _ := due.Erasure(); due.Obeyed && b.Target != federation.EraseEntry { // streams contain no entries
+			if err := t.eraseInStreams(ctx, due); err != nil {
+				return fmt.Errorf("applying the erasure %s: %w", due.ID, err)
+			}
+		}
+		if err := t.store.FinishErasure(ctx, own, due, at); err != nil {
+			return err
+		}
+		t.announce(ctx)
+	}
+}
+
+// eraseInStreams deletes the messages with erased content that were stored since the last search.
+func (t timeline) eraseInStreams(ctx context.Context, due store.DueErasure) (err error) {
+	own, since := t.bus.Site().ID, due.CheckedAt
+	if !since.IsZero() {
+		since = since.Add(-clockMargin)
+	}
+	for _, name := range []string{subject.AlertStream(own), subject.EventStream(own), subject.DeadLetterStream(own)} {
+		err = errors.Join(err, stream.Erase(ctx, t.bus.JetStream(), name, since, due.IsErasedIn))
+	}
+	return err
+}

@@ -1,0 +1,58 @@
+package ask
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
+)
+
+// Endpoints of the function "timeline" for erasures.
+var (
+	Erase = function.Endpoint[NewErasure, federation.Erasure]{
+		Function: Erasures, Name: "erase", Doc: "erase a note, a file, a raw log or an alert at all sites",
+	}
+	GetErasure = function.Endpoint[ErasureID, federation.Erasure]{
+		Function: Erasures, Name: "erasure", Doc: "return which sites have confirmed an erasure",
+	}
+)
+
+// NewErasure is a request to erase content.
+type NewErasure struct {
+	Target federation.ErasureTarget `json:"target"`
+	// ID is that of the entry, or that of the alert at this site.
+	ID     string `json:"id"`
+	Reason string `json:"reason"`
+	// ThisSiteOnly erases only the copy of this site.
+	ThisSiteOnly bool `json:"this_site_only,omitempty"`
+}
+
+// Validate returns an error that names every missing and every invalid field.
+func (n NewErasure) Validate() error {
+	var wrong fault.Fields
+	if !slices.Contains(federation.ErasureTargets(), n.Target) {
+		wrong.Add("target", string(n.Target), federation.ErasureTargetForm)
+	}
+	if n.ID == "" || !validText(n.ID, federation.MaxAlertID) {
+		wrong.Add("id", n.ID, "the ID of an entry or an alert")
+	}
+	if strings.TrimSpace(n.Reason) == "" || !validText(n.Reason, federation.MaxReason) {
+		wrong.Add("reason", n.Reason, "1 to "+itoa(federation.MaxReason)+" characters")
+	}
+	return wrong.Err("the erasure is not valid")
+}
+
+// ErasureID identifies an erasure.
+type ErasureID struct {
+	ID string `json:"id"`
+}
+
+// Validate returns an error for a text that cannot be an ID.
+func (e ErasureID) Validate() error {
+	if e.ID == "" || !validText(e.ID, federation.MaxAlertID) {
+		return fault.New(fault.NotFound, "erasure %q not found at this site", e.ID)
+	}
+	return nil
+}

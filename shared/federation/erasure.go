@@ -1,0 +1,267 @@
+package federation
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/fault"
+)
+
+// The kinds of entries about erasures. docs/erasure.md describes the rules.
+const (
+	EntryErasure       EntryKind = "erasure"        // its body is an [ErasureBody]
+	EntryErasureResult EntryKind = "erasure_result" // its body is an [ErasureResultBody]
+)
+
+// ErasureTarget says what an erasure removes.
+type ErasureTarget string
+
+// The targets.
+const (
+	EraseEntry  ErasureTarget = "entry"   // a note, a file, or the copy of an alert in a case
+	EraseRawLog ErasureTarget = "raw_log" // the raw logs of an alert and its records
+	EraseAlert  ErasureTarget = "alert"   // the content of an alert, and its timeline
+)
+
+// ErasureTargets returns every target.
+func ErasureTargets() []ErasureTarget { return []ErasureTarget{EraseEntry, EraseRawLog, EraseAlert} }
+
+// ErasureTargetForm lists the targets for error messages.
+const ErasureTargetForm = "entry, raw_log or alert"
+
+// ErasureBody is the body of an [EntryErasure], which is about the alert or case with the content.
+type ErasureBody struct {
+	Target ErasureTarget `json:"target"`
+	Reason string        `json:"reason"`
+	Entry  *ErasedEntry  `json:"entry,omitempty"` // set for [EraseEntry]
+}
+
+// ErasedEntry contains the fields that remain of an entry. Its own signature covers the erased body, so the erasure
+// signs them instead.
+type ErasedEntry struct {
+	ID       string    `json:"id"`
+	Site     SiteID    `json:"site_id"`
+	Kind     EntryKind `json:"kind"`
+	Order    int64     `json:"order"`
+	At       time.Time `json:"at"`
+	Person   string    `json:"person,omitempty"`
+	Verified bool      `json:"verified,omitempty"`
+	TLP      TLP       `json:"tlp"`
+	AlertID  string    `json:"alert_id,omitempty"` // of the copy in an [EntryCaseAlert]
+}
+
+// ErasureResultBody is the body of an [EntryErasureResult], with which a site answers an erasure.
+type ErasureResultBody struct {
+	Erased bool `json:"erased"` // false if the author had no right to erase the content
+}
+
+// AboutErasure returns the value of [Entry.About] for the results of an erasure.
+func AboutErasure(author SiteID, id string) string { return "erasure/" + string(author) + "/" + id }
+
+// isErasureResultFor reports whether the entry answers an erasure of the given site.
+func (e Entry) isErasureResultFor(author SiteID) bool {
+	return e.Kind == EntryErasureResult && strings.HasPrefix(e.About, AboutErasure(author, ""))
+}
+
+// Erasure returns the body of an [EntryErasure]. ok is false for other entries and for an invalid body.
+func (e Entry) Erasure() (b ErasureBody, ok bool) {
+	if e.Kind != EntryErasure || !e.read(&b) {
+		return b, false
+	}
+	if b.Target != EraseEntry {
+		_, _, isAlert := e.Alert()
+		return b, isAlert && slices.Contains(ErasureTargets(), b.Target)
+	}
+	return b, b.Entry != nil && b.Entry.Order < e.Order && isErasable(b.Entry.Kind) && b.Entry.Remains(e).Validate() == nil
+}
+
+func isErasable(k EntryKind) bool { return k == EntryNote || k == EntryEvidence || k == EntryCaseAlert }
+
+// Erasable returns the fields that remain if the entry is erased. The error is Conflict if it has no content to erase.
+func (e Entry) Erasable() (*ErasedEntry, error) {
+	var alert CaseAlertBody
+	switch {
+	case e.IsErased():
+		return nil, fault.New(fault.Conflict, "the entry %s is erased already", e.ID)
+	case !isErasable(e.Kind), e.Kind == EntryCaseAlert && (!e.read(&alert) || alert.Copy == nil || alert.Origin != e.Site):
+		return nil, fault.New(fault.Conflict,
+			"the entry %s of the kind %s cannot be erased: use a note, a file or the copy of an alert", e.ID, e.Kind)
+	}
+	return &ErasedEntry{e.ID, e.Site, e.Kind, e.Order, e.At, e.Person, e.Verified, e.TLP, alert.ID}, nil
+}
+
+// erasedBody is the body of an erased entry. The first field marks it.
+type erasedBody struct {
+	Erasure string `json:"erased"`
+	Origin  SiteID `json:"site_id,omitempty"`
+	AlertID string `json:"id,omitempty"`
+}
+
+// Remains returns the entry that takes the place of the erased one. It has no signature and never leaves its site.
+func (r ErasedEntry) Remains(erasure Entry) Entry {
+	b := erasedBody{Erasure: erasure.ID}
+	if r.AlertID != "" {
+		b.Origin, b.AlertID = r.Site, r.AlertID
+	}
+	body, err := Marshal(b)
+	if err != nil {
+		panic(err) // cannot fail for texts
+	}
+	return Entry{
+		ID: r.ID, Site: r.Site, Kind: r.Kind, About: erasure.About, Order: r.Order, At: r.At, Person: r.Person,
+		Verified: r.Verified, TLP: r.TLP, Body: body,
+	}
+}
+
+// IsErased reports whether the content of the entry was erased.
+func (e Entry) IsErased() bool { return bytes.HasPrefix(e.Body, []byte(`{"erased":"`)) }
+
+// MayErase reports whether all sites obey an erasure by the given site: if it wrote the entry, raised the alert, or
+// owned the case. The parameter owner is the owner of the case, or empty.
+func (b ErasureBody) MayErase(site SiteID, about string, owner SiteID) bool {
+	origin, _, isAlert := Entry{About: about}.Alert()
+	return b.Target == EraseEntry && b.Entry.Site == site || isAlert && origin == site || owner == site
+}
+
+// IsErasedIn reports whether a shared alert or an event, as JSON, contains content that this erasure removes. A message
+// that cannot be decoded counts if it contains the ID of the alert.
+func (e Entry) IsErasedIn(message []byte) bool {
+	origin, id, isAlert := e.Alert()
+	if !isAlert || !bytes.Contains(message, []byte(id)) {
+		return false
+	}
+	b, _ := e.Erasure()
+	var m struct {
+		SharedAlert
+		Alert *Alert `json:"alert"`
+	}
+	switch {
+	case b.Target == EraseEntry:
+		return false
+	case json.Unmarshal(message, &m) != nil:
+		return true
+	case m.Alert != nil:
+		return AboutOf(origin, *m.Alert) == e.About &&
+			(m.Alert.RawLog != "" || b.Target == EraseAlert && m.Alert.Erased != EraseAlert)
+	}
+	return m.OriginSite == origin && m.OriginID == id && (m.RawLog != "" || b.Target == EraseAlert && m.Retraction == nil)
+}
+
+// erasedTitle replaces the title of an erased alert.
+const erasedTitle = "Erased alert"
+
+// Erase returns the alert without its raw log or its whole content. If that is a change of a local alert, the peers
+// get its next version at the time shareAt, so that peers that do not know erasures drop as much as they can.
+func (a Alert) Erase(target ErasureTarget, at, shareAt time.Time) Alert {
+	if a.Erased == target || a.Erased == EraseAlert {
+		return a
+	}
+	at = at.UTC().Truncate(time.Microsecond)
+	if a.Origin == nil {
+		a = a.Postpone(shareAt)
+	}
+	a.Erased, a.UpdatedAt = target, at
+	switch {
+	case target != EraseAlert:
+	case a.Origin == nil && a.Retraction == nil:
+		a.Retraction, a.Attention = &Retraction{At: at, Reason: "its content was erased"}, nil
+	case a.Origin != nil && !a.IsClosed(): // only the origin can retract it
+		a.setStatus(Resolved, at)
+	}
+	return a.without(target)
+}
+
+// without returns the alert without the content that an erasure removes. The target may be empty.
+func (a Alert) without(target ErasureTarget) Alert {
+	if target != "" {
+		a.RawLog = ""
+	}
+	if target == EraseAlert {
+		a.Title, a.Description, a.AssetType, a.ExternalID, a.AssetsTotal = erasedTitle, "", "", "", 0
+		a.AffectedAssets, a.IOCs, a.MitreTechniques, a.Tracking.Removed = []string{}, []IOC{}, []string{}, nil
+	}
+	return a
+}
+
+// EraseIn returns a record after an earlier erasure of an alert with the same match key. A record that was observed
+// after the erasure is a new event and stays whole. isErased reports whether the record must not be stored at all.
+func (r Record) EraseIn(target ErasureTarget, erasedAt time.Time) (next Record, isErased bool) {
+	if r.ObservedAt != nil && r.ObservedAt.After(erasedAt) {
+		return r, false
+	}
+	r.RawLog = ""
+	return r, target == EraseAlert && r.ObservedAt != nil
+}
+
+// ErasureState says how far an erasure has come at one site.
+type ErasureState string
+
+// The states of an erasure at a site.
+const (
+	ErasureConfirmed   ErasureState = "confirmed"
+	ErasureWaiting     ErasureState = "waiting"
+	ErasureUnreachable ErasureState = "unreachable" // the site erases the content when it returns
+	ErasureTooOld      ErasureState = "too_old"     // the site erases the content after its upgrade
+	ErasureRejected    ErasureState = "rejected"    // the site does not know that the author has the right
+)
+
+// ErasureStates returns every state.
+func ErasureStates() []ErasureState {
+	return []ErasureState{ErasureConfirmed, ErasureWaiting, ErasureUnreachable, ErasureTooOld, ErasureRejected}
+}
+
+// Erasure is an erasure that a person at this site has ordered, with its state at each site that may have the content.
+type Erasure struct {
+	ID     string        `json:"id"`
+	Target ErasureTarget `json:"target"`
+	About  string        `json:"about"`
+	Reason string        `json:"reason"`
+	Person string        `json:"person,omitempty"`
+	At     time.Time     `json:"at"`
+	Sites  []SiteErasure `json:"sites"` // this site first
+	// Warning says which of the content remains at this site. It is only set in the answer to the order.
+	Warning string `json:"warning,omitempty"`
+}
+
+// SiteErasure is the state of an erasure at one site.
+type SiteErasure struct {
+	Site  SiteID       `json:"site_id"`
+	State ErasureState `json:"state"`
+	At    *time.Time   `json:"at,omitempty"` // of the answer
+}
+
+// IsWaiting reports whether a reachable site has not answered yet.
+func (e Erasure) IsWaiting() bool {
+	return slices.ContainsFunc(e.Sites, func(s SiteErasure) bool { return s.State == ErasureWaiting })
+}
+
+// ErasureStateAt returns the state of an erasure at a peer, from the entries about its results.
+func ErasureStateAt(peer Site, results []Entry) SiteErasure {
+	for _, e := range slices.Backward(results) {
+		var result ErasureResultBody
+		switch {
+		case e.Site != peer.ID || e.Kind != EntryErasureResult || !e.read(&result):
+		case result.Erased:
+			return SiteErasure{peer.ID, ErasureConfirmed, &e.At}
+		default:
+			return SiteErasure{peer.ID, ErasureRejected, &e.At}
+		}
+	}
+	switch {
+	case peer.Sharing == nil && peer.LastHeartbeatAt != nil:
+		return SiteErasure{Site: peer.ID, State: ErasureTooOld}
+	case peer.Status != Online:
+		return SiteErasure{Site: peer.ID, State: ErasureUnreachable}
+	}
+	return SiteErasure{Site: peer.ID, State: ErasureWaiting}
+}
+
+// ErasureLimits names the copies that no erasure reaches.
+const ErasureLimits = "Backups, exports and notifications that were sent are out of reach. " +
+	"Change a password that was exposed."
+
+// ErasureFileRemains is the warning if an erased entry was not the only one that names its file.
+const ErasureFileRemains = "A file remains, because it is also attached elsewhere. Erase these entries too."

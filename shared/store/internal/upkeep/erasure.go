@@ -1,0 +1,232 @@
+package upkeep
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// NewErasure is the order of a person to erase content.
+type NewErasure struct {
+	Target federation.ErasureTarget
+	ID     string // of the entry, or of the alert at this site
+	Reason string
+	// ThisSiteOnly erases only the copy of this site, which needs no right to the content.
+	ThisSiteOnly bool
+}
+
+// Erase removes content from the tables of this site, and writes the erasure for the other sites. The author is the
+// person whose request ctx serves. If this site has ordered the same erasure before, Erase returns that one.
+func (s Tables) Erase(ctx context.Context, own federation.SiteID, n NewErasure,
+	at time.Time) (federation.Erasure, error) {
+	var id string
+	var remaining int
+	err := s.db.Write(ctx, "erasing "+n.ID, func(ctx context.Context, tx bun.Tx) error {
+		about, err := aboutOf(ctx, tx, own, n)
+		if err != nil {
+			return err
+		}
+		return withEraser(ctx, tx, own, about, at, func(x *eraser) (err error) {
+			if id, err = x.order(ctx, about, n); err == nil && n.Target == federation.EraseAlert {
+				err = x.orderCopies(ctx, about, n)
+			}
+			remaining = x.remaining
+			return err
+		})
+	})
+	if err != nil {
+		return federation.Erasure{}, err
+	}
+	erasure, err := s.Erasure(ctx, own, id)
+	if remaining > 0 {
+		erasure.Warning = federation.ErasureFileRemains
+	}
+	return erasure, err
+}
+
+// aboutOf returns the alert or case with the content of an order.
+func aboutOf(ctx context.Context, tx bun.IDB, own federation.SiteID, n NewErasure) (string, error) {
+	if n.Target != federation.EraseEntry {
+		row, err := alertdb.Lock(ctx, tx, n.ID)
+		return federation.AboutOf(own, row.Alert()), err
+	}
+	row, isStored, err := logdb.Find(ctx, tx, n.ID)
+	if err == nil && !isStored {
+		err = fault.New(fault.NotFound, "entry %q not found at this site", n.ID)
+	}
+	return row.About, err
+}
+
+// order writes an erasure unless it exists, removes its content, and returns its ID.
+func (x *eraser) order(ctx context.Context, about string, n NewErasure) (string, error) {
+	entries, err := logdb.EntriesAbout(ctx, x.tx, about)
+	if err != nil {
+		return "", err
+	}
+	b, label, err := x.newErasure(about, entries, n)
+	if err != nil {
+		return "", err
+	}
+	for _, e := range entries {
+		if was, ok := e.Erasure(); ok && e.Site == x.own && was.Target == b.Target &&
+			(e.TLP.Shareable() || !label.Shareable()) && (b.Entry == nil || was.Entry.ID == n.ID) {
+			return e.ID, nil
+		}
+	}
+	body, err := federation.Marshal(b)
+	if err != nil {
+		return "", fmt.Errorf("encoding an erasure: %w", err)
+	}
+	e, err := logdb.Append(ctx, x.tx, x.head, x.own,
+		federation.Entry{Kind: federation.EntryErasure, About: about, TLP: label, Body: body}, x.at)
+	if err != nil {
+		return "", err
+	}
+	if err := x.erase(ctx, e); err != nil {
+		return "", err
+	}
+	return e.ID, restrictiondb.Record(ctx, x.tx, restrictiondb.KeyErasure+e.ID, e, x.at)
+}
+
+// newErasure returns the body and the label of the erasure for an order. The entries are those about the same thing.
+func (x *eraser) newErasure(about string, entries []federation.Entry,
+	n NewErasure) (b federation.ErasureBody, label federation.TLP, err error) {
+	b = federation.ErasureBody{Target: n.Target, Reason: n.Reason}
+	c, isCase := federation.MergeCase(entries)
+	origin, _, isAlert := federation.Entry{About: about}.Alert()
+	mayHaveLeft := !isAlert || x.alert == nil || x.alert.Origin != nil || x.alert.SharedSeverity.Valid()
+	if n.Target == federation.EraseEntry {
+		i := slices.IndexFunc(entries, func(e federation.Entry) bool { return e.ID == n.ID })
+		if i < 0 {
+			return b, "", fault.New(fault.NotFound, "entry %q not found at this site", n.ID)
+		}
+		if b.Entry, err = erasable(entries[i], entries); err != nil {
+			return b, "", err
+		}
+		mayHaveLeft = mayHaveLeft && b.Entry.TLP.Shareable()
+	}
+	switch {
+	case n.ThisSiteOnly || !mayHaveLeft:
+		return b, federation.TLPAmberStrict, nil
+	case !b.MayErase(x.own, about, c.Owner):
+		who := string(origin) + ", which raised the alert"
+		if isCase {
+			who = string(c.Owner) + ", which owns the case"
+		}
+		if b.Entry != nil && b.Entry.Site != origin && b.Entry.Site != c.Owner {
+			who += ", or " + string(b.Entry.Site) + ", which wrote the entry"
+		}
+		return b, "", fault.New(fault.Conflict, "only %s, can erase this at all sites: ask there, or erase the copy "+
+			"of this site only", who)
+	case isCase:
+		return b, c.TLP, nil
+	}
+	return b, federation.DefaultTLP, nil
+}
+
+// erasable returns the remaining fields of an entry. If it is erased already, they are in its erasure.
+func erasable(e federation.Entry, entries []federation.Entry) (*federation.ErasedEntry, error) {
+	for _, other := range entries {
+		if b, ok := other.Erasure(); ok && e.IsErased() && b.Entry != nil && b.Entry.ID == e.ID {
+			return b.Entry, nil
+		}
+	}
+	return e.Erasable()
+}
+
+// orderCopies erases the copies of an alert in all cases.
+func (x *eraser) orderCopies(ctx context.Context, about string, n NewErasure) error {
+	var cases []string
+	if err := x.tx.NewSelect().Model((*casedb.CaseAlertRow)(nil)).Column("case_id").Where("about = ?", about).
+		Scan(ctx, &cases); err != nil {
+		return err
+	}
+	inCase := *x
+	inCase.alert = nil
+	for _, id := range cases {
+		entries, err := casedb.CaseEntries(ctx, x.tx, id)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			var b federation.CaseAlertBody
+			if e.Kind != federation.EntryCaseAlert || json.Unmarshal(e.Body, &b) != nil || b.Origin != e.Site ||
+				b.Copy == nil && !e.IsErased() || federation.AboutAlert(b.Origin, b.ID) != about {
+				continue
+			}
+			n.Target, n.ID = federation.EraseEntry, e.ID
+			if _, err := inCase.order(ctx, e.About, n); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Erasure returns an erasure that was ordered at this site, with its state at each site that may have the content.
+func (s Tables) Erasure(ctx context.Context, own federation.SiteID, id string) (erasure federation.Erasure, err error) {
+	sites, err := meshdb.New(s.db).Sites(ctx, own)
+	if err != nil {
+		return erasure, err
+	}
+	err = s.db.Read(ctx, "reading the erasure "+id, func(ctx context.Context, tx bun.Tx) error {
+		stored, _, err := logdb.Find(ctx, tx, id)
+		e := stored.Entry()
+		b, isErasure := e.Erasure()
+		switch {
+		case err != nil:
+			return err
+		case !isErasure:
+			return fault.New(fault.NotFound, "erasure %q not found at this site", id)
+		case e.Site != own:
+			return fault.New(fault.NotFound, "the erasure %s was ordered at %s: only that site gets the results", id, e.Site)
+		}
+		row := logdb.ErasureRow{ID: id}
+		if err := tx.NewSelect().Model(&row).WherePK().Scan(ctx); err != nil {
+			return err
+		}
+		here := federation.SiteErasure{Site: own, State: federation.ErasureWaiting, At: row.FirstAt.Pointer()}
+		if here.At != nil {
+			here.State = federation.ErasureConfirmed
+		}
+		erasure = federation.Erasure{
+			ID: id, Target: b.Target, About: e.About, Reason: b.Reason, Person: e.Person, At: e.At,
+			Sites: []federation.SiteErasure{here},
+		}
+		peers, err := statesAtPeers(ctx, tx, e, sites)
+		erasure.Sites = append(erasure.Sites, peers...)
+		return err
+	})
+	return erasure, sqldb.Failed("reading the erasure "+id, err)
+}
+
+// statesAtPeers returns the state of an erasure of this site at each peer that receives it.
+func statesAtPeers(ctx context.Context, tx bun.IDB, e federation.Entry,
+	sites []federation.Site) (states []federation.SiteErasure, err error) {
+	results, err := logdb.EntriesAbout(ctx, tx, federation.AboutErasure(e.Site, e.ID))
+	if err != nil {
+		return nil, err
+	}
+	caseID, _ := e.Case()
+	participants, err := casedb.SitesOf(ctx, tx, []string{caseID})
+	for _, peer := range sites {
+		participates := func(id string) bool { return slices.Contains(participants[id], peer.ID) }
+		if peer.ID != e.Site && e.MayReceive(e.Site, peer.ID, nil, participates) {
+			states = append(states, federation.ErasureStateAt(peer, results))
+		}
+	}
+	return states, err
+}
