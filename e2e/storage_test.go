@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"path/filepath"
 	"strings"
@@ -65,6 +66,13 @@ func (in *installation) phase(t *testing.T, name string, f func(*testing.T, mesh
 	}
 }
 
+func closeOrFail(t *testing.T, c io.Closer) {
+	t.Helper()
+	if err := c.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
 func connect(t *testing.T, dsn string) (db *sql.DB, isSQLite bool) {
 	t.Helper()
 	if path, ok := strings.CutPrefix(dsn, "sqlite:"); ok {
@@ -95,7 +103,7 @@ func (in *installation) backUp(t *testing.T, i int) string {
 func (m mesh) tablesWith(t *testing.T, i int, text string) (found []string) {
 	t.Helper()
 	db, isSQLite := connect(t, m.Sites[i].Settings.DatabaseURL)
-	defer db.Close()
+	defer closeOrFail(t, db)
 	list := "SELECT tablename FROM pg_tables WHERE schemaname = 'public'"
 	if isSQLite {
 		list = "SELECT name FROM sqlite_master WHERE type = 'table'"
@@ -115,7 +123,7 @@ func cells(t *testing.T, db *sql.DB, query string) (all []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer rows.Close()
+	defer func() { _ = rows.Close() }() // Err returns the error
 	row := make([]any, len(must(rows.Columns())(t)))
 	for rows.Next() {
 		for i := range row {

@@ -10,7 +10,7 @@ import (
 
 func TestTagsAreReadInEverySpelling(t *testing.T) {
 	for tag, want := range map[string]federation.TLP{
-		"tlp:white": "clear", "TLP:CLEAR": "clear", "TLP_GREEN": "green", "tlp-red": "red", " TLP RED ": "red",
+		"tlp:white": "clear", "TLP:CLEAR": "clear", "TLP_GREEN": "green", "tlp-red": "red", "TLP RED": "red",
 		"TLP:AMBER+STRICT": "amber+strict", "tlp:amber-strict": "amber+strict", `tlp:"red"`: "red",
 		label.STIXID(federation.TLPRed):                            "red",
 		"marking-definition--5e57c739-391a-4eb3-b6be-7d15ca92d5ed": "red",

@@ -254,7 +254,7 @@ func init() {
 	moreCalls["MarkExcluded"] = []call{func(ctx context.Context, s *store.Store) error {
 		return s.MarkExcluded(ctx, "site-b", []string{"1"}, dbtest.T0)
 	}}
-	small = append(small, "RecordExcluded", "CountExcluded")
 	// An erasure is rare, and searches the outbox and the notifications. CountRows runs every five minutes.
-	small = append(small, "Erase", "EraseDue", "Erasure", "FinishErasure", "CountRows", "FileBytes", "AuditStart", "DeleteAudit")
+	small = append(small, "Erase", "EraseDue", "Erasure", "FinishErasure", "CountRows", "FileBytes", "AuditStart", "DeleteAudit",
+		"RecordExcluded", "CountExcluded")
 }

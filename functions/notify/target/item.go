@@ -77,6 +77,7 @@ func (f *File) AlertNotification(t *Target, own federation.SiteID, kind federati
 	}
 	if !federation.OutsideAudience(bool(t.Restricted)).SeesLabel(a.TLP) {
 		shown.Title, shown.Assets, shown.IOCs = "Alert with the label "+string(a.TLP), []string{}, []string{}
+		shown.Source = ""
 	}
 	text := capitalise(string(a.Severity)) + ": " + shown.Title
 	if len(shown.Assets) > 0 {

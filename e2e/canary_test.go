@@ -1,0 +1,281 @@
+package e2e_test
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	natsgo "github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/micro"
+
+	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/settings"
+)
+
+// The canary test stores unique texts in data that must stay at site-b. Site-c then asks for everything that a peer can
+// ask for. No text may cross a link, and no text of restricted data may reach an outside receiver.
+const (
+	holder, asker = 1, 2
+	// The texts begin with these words. The second kind only stays away from peers.
+	restrictedText, gatedText = "restricted-canary", "gated-canary"
+	openText                  = "open-canary" // proves that the taps see what leaves
+	// Site-c guesses these values, so they cross the links. Site-b has the first three.
+	redGuess, retractedGuess, strippedGuess = "red.example.org", "retracted.example.org", "stripped@example.org"
+	wrongGuess, wrongAddress                = "wrong.example.org", "wrong@example.org"
+)
+
+type canaries struct {
+	mesh
+	links, outside *tap
+	alerts, files  []string // IDs and SHA-256 of the data that must stay
+}
+
+func TestNothingRestrictedLeavesSite(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	for _, exchange := range []federation.Exchange{federation.ExchangeDirect, federation.ExchangeHub} {
+		t.Run(string(exchange), func(t *testing.T) {
+			onEachDatabase(t, func(i int, s *settings.Settings) {
+				comparing(i, s)
+				s.Exchange, s.ReportNotShared, s.PolicyPublisher = string(exchange), true, "site-c"
+			}, func(t *testing.T, in *installation) {
+				c := startCanaries(t, in)
+				c.relayed(t, exchange == federation.ExchangeHub)
+				c.store(t)
+				c.useFeatures(t)
+				c.askForEverything(t)
+				c.guess(t)
+				c.checkEndpoints(t)
+				c.checkTaps(t)
+			})
+		})
+	}
+}
+
+func startCanaries(t *testing.T, in *installation) *canaries {
+	c := &canaries{links: new(tap), outside: new(tap)}
+	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if _, err := io.Copy(c.outside.part(), r.Body); err != nil {
+			t.Error(err)
+		}
+	}))
+	t.Cleanup(hook.Close)
+	dir := t.TempDir()
+	targets := filepath.Join(dir, "notify.yaml")
+	must(0, os.WriteFile(filepath.Join(dir, "hook.key"), []byte("whsec_"+base64.StdEncoding.EncodeToString([]byte(rand.Text()))), 0o600))(t)
+	must(0, os.WriteFile(targets, fmt.Appendf(nil,
+		"targets:\n  hook: {kind: json, url: %q, secret_file: hook.key, group_for: 1s, alerts: {min_severity: info}}\n", hook.URL), 0o600))(t)
+	configure := in.Configure
+	in.Configure = func(i int, s *settings.Settings) {
+		if configure(i, s); i == holder {
+			s.NotifyFile = targets
+		}
+	}
+	in.LeafURL = func(_ int, listener string) string { return c.links.forward(t, listener) }
+	c.mesh = start(t, in.Options)
+	return c
+}
+
+// canary returns an alert that has a text in each field, and the given IOCs.
+func canary(text, source string, s federation.Severity, label federation.TLP, more ...federation.IOC) federation.NewAlert {
+	return federation.NewAlert{
+		Title: text + " title", Description: text, Severity: s, TLP: label, Source: source, AssetType: text,
+		AffectedAssets: []string{text, "common-host"}, RawLog: federation.RawLog(text), ExternalID: text,
+		IOCs: federation.IOCInput{Items: append(more, federation.IOC{Type: federation.Domain, Value: text + ".example.org"})},
+	}
+}
+
+func (c *canaries) store(t *testing.T) {
+	for _, peer := range []federation.SiteID{"site-a", "site-c"} {
+		c.setGate(t, holder, peer, federation.Outbound,
+			federation.GateSetting{ExceptSources: []string{"hr"}, StripIOCs: []federation.IOCType{federation.Email}})
+	}
+	must(c.api[holder].AddMuteRule(t.Context(),
+		federation.NewMuteRule{Source: "scanner", Reason: gatedText, Until: time.Now().Add(time.Hour)}))(t)
+	domain := func(value string) federation.IOC { return federation.IOC{Type: federation.Domain, Value: value} }
+	retracted := c.raise(t, holder, canary("retracted", "edr", federation.Info, "", domain(retractedGuess)))
+	c.change(t, holder, retracted.ID, federation.AlertPatch{Retraction: gatedText})
+	for _, n := range []federation.NewAlert{
+		canary(restrictedText+"-red", restrictedText, federation.Critical, federation.TLPRed, domain(redGuess)),
+		canary(restrictedText+"-strict", "edr", federation.Critical, federation.TLPAmberStrict),
+		canary(gatedText+"-source", "hr", federation.Critical, ""),
+		canary(gatedText+"-severity", "edr", federation.Info, ""),
+		canary(gatedText+"-muted", "scanner", federation.Critical, ""),
+	} {
+		a := c.raise(t, holder, n)
+		c.note(t, holder, a.ID, n.Title)
+		_, sum := c.attachText(t, holder, a.ID, n.Title, false)
+		c.change(t, holder, a.ID, federation.AlertPatch{Status: federation.Triaged, Reason: n.Title})
+		c.alerts, c.files = append(c.alerts, a.ID), append(c.files, sum)
+	}
+	open := c.raise(t, holder, canary(openText, "edr", federation.High, "",
+		federation.IOC{Type: federation.Email, Value: gatedText + "@example.org"},
+		federation.IOC{Type: federation.Email, Value: strippedGuess}))
+	must(c.api[holder].AppendTimeline(t.Context(), open.ID,
+		ask.TimelineInput{Kind: federation.EntryNote, Text: restrictedText, ThisSiteOnly: true}))(t)
+	_, sum := c.attachText(t, holder, open.ID, restrictedText+"-file", true)
+	c.alerts, c.files = append(c.alerts, open.ID), append(c.files, sum)
+
+	relabelled := c.raise(t, holder, from("edr", "relabelled", federation.High))
+	c.arrives(t, asker, relabelled.Title)
+	c.change(t, holder, relabelled.ID, federation.AlertPatch{TLP: federation.TLPRed, Description: new(restrictedText)})
+	c.note(t, holder, relabelled.ID, restrictedText)
+	c.alerts = append(c.alerts, relabelled.ID)
+
+	must(c.api[holder].AddIndicators(t.Context(), ask.NewIndicators{Reason: "advisory", Items: []ask.IndicatorInput{
+		{Value: restrictedText + "-indicator.example.org", Reason: restrictedText, TLP: federation.TLPRed},
+		{Value: openText + "-indicator.example.org"},
+	}}))(t)
+}
+
+// useFeatures does what an analyst at the holding site can do by mistake, and reads TAXII.
+func (c *canaries) useFeatures(t *testing.T) {
+	api, value := c.api[holder], restrictedText+"-red.example.org"
+	_, search := api.Search(t.Context(), ask.SearchQuery{Value: value, Site: ask.AllSites})
+	_, searchIndicator := api.Search(t.Context(), ask.SearchQuery{Value: restrictedText + "-indicator.example.org", Site: ask.AllSites})
+	_, watch := api.AddIndicators(t.Context(), ask.NewIndicators{Reason: "advisory", Items: []ask.IndicatorInput{{Value: value}}})
+	_, invite := api.OpenCase(t.Context(), ask.NewCase{
+		Title: "Case", TLP: federation.TLPAmber, Alerts: c.alerts[:1], Sites: []federation.SiteID{"site-c"},
+	})
+	for what, err := range map[string]error{"search": search, "search for an indicator": searchIndicator, "watch": watch, "case": invite} {
+		if err == nil {
+			t.Errorf("%s: restricted data left without a confirmation", what)
+		}
+	}
+	_, body := get(t, c.Sites[holder].API+"/taxii2/mesh/collections/6f2c5f4e-3f0d-5f0a-8d6e-4a1b0c7d9e21/objects/")
+	must(io.WriteString(c.outside.part(), body))(t)
+}
+
+// asPeer sends a request of site-c to site-b.
+func asPeer[Req, Res any](t *testing.T, bus *function.Bus, e func(federation.SiteID) function.Endpoint[Req, Res], q Req) (Res, error) {
+	return function.Ask(t.Context(), bus, demo.SiteID(holder), e(demo.SiteID(asker)), q)
+}
+
+func (c *canaries) peer(t *testing.T) *function.Bus {
+	bus := c.speaker(t, asker)
+	bus.SetKeys(c.key(t, asker), trusting{})
+	return bus
+}
+
+// askForEverything sends each request for peers with the IDs of the data that must stay.
+func (c *canaries) askForEverything(t *testing.T) {
+	bus, now := c.peer(t), time.Now()
+	from := now.Add(-time.Hour)
+	must(asPeer(t, bus, ask.ReconcileDigest, ask.DigestQuestion{From: from, Until: now}))(t)
+	must(asPeer(t, bus, ask.ReconcileCompare, ask.CompareQuestion{Span: federation.Span{After: federation.Mark{At: from}, Until: now}}))(t)
+	must(asPeer(t, bus, ask.ReconcileResend, ask.AlertIDs{IDs: c.alerts}))(t)
+	must(asPeer(t, bus, ask.ReconcileConclude, federation.Reconciliation{At: now, From: from, Until: now}))(t)
+	must(asPeer(t, bus, ask.ReconcileHeld, ask.AlertIDs{IDs: c.alerts}))(t)
+	must(asPeer(t, bus, ask.ReconcileToken, ask.TokenOffer{Token: "none"}))(t)
+	must(asPeer(t, bus, ask.ReconcileReturn, ask.ReturnedAlerts{Items: []federation.SharedAlert{
+		federation.Share(alert("forged", federation.High).Alert(c.alerts[0], now), c.Sites[holder].ID()),
+	}}))(t)
+	must(asPeer(t, bus, ask.LogEntries, ask.EntriesRequest{Forwarded: true}))(t)
+	must(asPeer(t, bus, ask.PeerSearch, ask.PeerSearchQuery{Value: "common-host"}))(t)
+	for _, sum := range c.files {
+		if _, err := asPeer(t, bus, ask.PeerFile, ask.PeerFileQuery{FileChunkQuery: ask.FileChunkQuery{SHA256: sum}, Length: 1000}); err == nil {
+			t.Errorf("the peer got the file %s", sum)
+		}
+	}
+}
+
+// guess checks that a right and a wrong guess at a hidden value get the same answer.
+func (c *canaries) guess(t *testing.T) {
+	bus := c.peer(t)
+	search := func(value string) federation.Found {
+		return must(asPeer(t, bus, ask.PeerSearch, ask.PeerSearchQuery{Value: value}))(t)
+	}
+	try := func(value string) federation.PolicyEffect {
+		return must(asPeer(t, bus, ask.PeerTryPolicy, ask.PolicyRules{Rules: federation.Policy{
+			Name: "guess", Mute: []federation.NewMuteRule{{IOC: value, Reason: "guess", Until: time.Now().Add(time.Hour)}},
+		}}))(t)
+	}
+	if cmp.Equal(search(openText+".example.org"), search(wrongGuess)) || cmp.Equal(try(openText+".example.org"), try(wrongGuess), sameTimes) {
+		t.Error("a value of a shared alert gets the same answer as a wrong guess")
+	}
+	for right, wrong := range map[string]string{redGuess: wrongGuess, retractedGuess: wrongGuess, strippedGuess: wrongAddress} {
+		if diff := cmp.Diff(search(wrong), search(right)) + cmp.Diff(try(wrong), try(right), sameTimes); diff != "" {
+			t.Errorf("%s (-wrong +right):\n%s", right, diff)
+		}
+	}
+	values := []ask.IndicatorInput{{Value: redGuess}, {Value: retractedGuess}, {Value: strippedGuess}, {Value: wrongGuess}}
+	must(c.api[asker].AddIndicators(t.Context(), ask.NewIndicators{Reason: "advisory", Items: append(values, ask.IndicatorInput{Value: openText + ".example.org"})}))(t)
+	var seen []string
+	natstest.Eventually(t, "site-b reports the sighting of the shared value", func() bool {
+		seen = nil
+		for _, i := range must(c.api[asker].Indicators(t.Context(), federation.IndicatorQuery{}))(t).Items {
+			for _, s := range i.Sightings {
+				if s.Site == demo.SiteID(holder) && !s.IsEmpty() {
+					seen = append(seen, i.Value)
+				}
+			}
+		}
+		return len(seen) > 0
+	})
+	if diff := cmp.Diff([]string{openText + ".example.org"}, seen); diff != "" {
+		t.Errorf("sightings (-want +got):\n%s", diff)
+	}
+}
+
+var sameTimes = cmp.Comparer(func(_, _ time.Time) bool { return true })
+
+// checkEndpoints fails if the holding site has an endpoint for peers that was never called.
+func (c *canaries) checkEndpoints(t *testing.T) {
+	conn := c.reader(t, holder).Conn()
+	inbox := conn.NewRespInbox() + ".stats"
+	answers := must(conn.SubscribeSync(inbox))(t)
+	must(0, conn.PublishRequest("$SRV.STATS", inbox, nil))(t)
+	requests := map[string]int{}
+	for msg, err := answers.NextMsg(natstest.Limit); !errors.Is(err, natsgo.ErrTimeout); msg, err = answers.NextMsg(time.Second) {
+		var stats micro.Stats
+		must(0, json.Unmarshal(must(msg, err)(t).Data, &stats))(t)
+		for _, e := range stats.Endpoints {
+			if strings.HasPrefix(e.Subject, "aurora.federation.") && strings.Contains(e.Subject, string(demo.SiteID(holder))) {
+				requests[e.Subject] += e.NumRequests
+			}
+		}
+	}
+	if len(requests) == 0 {
+		t.Error("found no endpoint for peers")
+	}
+	for subj, n := range requests {
+		if n == 0 {
+			t.Errorf("the test does not call the endpoint %s: add it to askForEverything", subj)
+		}
+	}
+}
+
+func (c *canaries) checkTaps(t *testing.T) {
+	marker := c.raise(t, holder, from("edr", "last marker", federation.High))
+	c.note(t, holder, marker.ID, "last note")
+	c.hasEntries(t, marker.Title, 1)
+	natstest.Eventually(t, "the webhook has the marker", func() bool { return c.outside.has(marker.Title) })
+	for _, text := range []string{openText + " title", openText + "-indicator"} {
+		if !c.links.has(text) || !c.outside.has(text) {
+			t.Errorf("a tap has not seen %q", text)
+		}
+	}
+	for _, text := range []string{restrictedText, gatedText} {
+		if c.links.has(text) {
+			t.Errorf("%q has crossed a link", text)
+		}
+	}
+	if c.outside.has(restrictedText) {
+		t.Error("restricted data has reached an outside receiver")
+	}
+}
