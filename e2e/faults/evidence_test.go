@@ -57,11 +57,12 @@ func (l *load) attach(ctx context.Context, n *node, toCase bool) (sha256 string,
 		_, err = n.api.AppendToCase(ctx, page.Items[l.draw(len(page.Items))].ID, ask.CaseInput{ID: id, Kind: federation.EntryEvidence, File: body})
 		return f.SHA256, l.accept(n, id, err)
 	}
-	page, err := n.api.Alerts(ctx, ask.AlertFilter{Page: ask.Page{Limit: 20}})
-	if err != nil || len(page.Items) == 0 {
+	alerts, err := l.newest(ctx, n)
+	if err != nil || len(alerts) == 0 {
 		return "", errors.Join(err, errors.New("there is no alert"))
 	}
-	_, err = n.api.AppendTimeline(ctx, page.Items[l.draw(len(page.Items))].ID, ask.TimelineInput{ID: id, Kind: federation.EntryEvidence, File: body})
+	_, err = n.api.AppendTimeline(ctx, alerts[l.draw(len(alerts))].ID,
+		ask.TimelineInput{ID: id, Kind: federation.EntryEvidence, File: body})
 	return f.SHA256, l.accept(n, id, err)
 }
 

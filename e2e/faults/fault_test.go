@@ -314,7 +314,7 @@ func fillDisk(n *node) error {
 
 // duplicates publishes the latest alerts of the site again, half of them with a new message ID and half without one.
 func duplicates(ctx context.Context, _ *mesh, n *node, _ *rand.Rand) (func() error, error) {
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for {
 		err := republish(ctx, n)
@@ -409,6 +409,7 @@ func restored(ctx context.Context, m *mesh, n *node, _ *rand.Rand) (func() error
 	path := strings.TrimPrefix(n.dsn, "sqlite:")
 	backup := path + ".backup"
 	m.load.backedUp(n.id)
+	n.backups.phase.Add(1)
 	db, err := sql.Open("sqlite", "file:"+path+"?_pragma=busy_timeout(60000)")
 	if err != nil {
 		return nil, err
@@ -419,7 +420,9 @@ func restored(ctx context.Context, m *mesh, n *node, _ *rand.Rand) (func() error
 	}
 	return func() error {
 		start, err := away(n.functions()...)
-		return errors.Join(err, os.RemoveAll(path+"-wal"), os.RemoveAll(path+"-shm"), os.Rename(backup, path), start())
+		return errors.Join(err, n.backups.replace(func() error {
+			return errors.Join(os.RemoveAll(path+"-wal"), os.RemoveAll(path+"-shm"), os.Rename(backup, path))
+		}), start())
 	}, nil
 }
 
@@ -428,6 +431,7 @@ func restoredServer(_ context.Context, m *mesh, n *node, _ *rand.Rand) (func() e
 	data := n.cluster.Data()
 	backup := data + ".backup"
 	m.load.backedUp(n.id)
+	n.backups.phase.Add(1)
 	start, err := away(n.database)
 	copied := exec.Command("cp", "-a", data, backup) // keeps the owner, as which the server runs
 	if err := errors.Join(err, os.RemoveAll(backup), copied.Run(), start()); err != nil {
@@ -435,7 +439,9 @@ func restoredServer(_ context.Context, m *mesh, n *node, _ *rand.Rand) (func() e
 	}
 	return func() error {
 		start, err := away(append(n.functions(), n.database)...)
-		return errors.Join(err, os.RemoveAll(data), os.Rename(backup, data), start())
+		return errors.Join(err, n.backups.replace(func() error {
+			return errors.Join(os.RemoveAll(data), os.Rename(backup, data))
+		}), start())
 	}, nil
 }
 

@@ -97,6 +97,9 @@ func (m *mesh) suffer(all []planned) {
 				return
 			}
 			tell("begin")
+			if p.isRestore() {
+				n.backups.keepsCopy.Store(p.keepsJetStream(all))
+			}
 			end, err := named(p.kind).begin(m.t.Context(), m, n, rand.New(rand.NewPCG(p.draw, 3)))
 			if err != nil {
 				m.t.Errorf("failed to start %s at %s: %v", p.kind, p.site, err)
@@ -132,11 +135,15 @@ func (m *mesh) raising(rate int) (enough func()) {
 func TestAdmittedAlertsReachPeersOnceInDirectMode(t *testing.T) {
 	t.Parallel() // the tests mostly wait
 	p, w := wanted(t), wishes(t)
-	m := up(t, options{programs: p, postgres: true, seed: w.seed})
+	m := up(t, options{programs: p, postgres: true, seed: w.seed, decisions: true})
 	all := m.draw(w)
-	enough := m.raising(rate)
-	m.suffer(all)
-	enough()
+	m.disturb(w, all, m.raising(rate))
+	m.verify(w, len(all))
+
+	m.leave()
+	for _, n := range m.sites {
+		m.load.burst(t.Context(), n, guestAlerts, m.load.next)
+	}
 	m.verify(w, len(all))
 }
 
@@ -145,19 +152,29 @@ func TestAdmittedAlertsReachPeersOnceInDirectMode(t *testing.T) {
 func TestAdmittedAlertsReachPeersOnceInRelayMode(t *testing.T) {
 	t.Parallel()
 	p, w := wanted(t), wishes(t)
-	m := up(t, options{programs: p, postgres: true, seed: w.seed, compare: 5})
+	m := up(t, options{programs: p, postgres: true, seed: w.seed, compare: 5, decisions: true})
 	all := m.draw(w)
 	enough := m.raising(rate)
 	m.switchTo(federation.ExchangeHub)
-	m.suffer(all)
-	enough()
+	m.disturb(w, all, enough)
 	m.passes(true)
 	m.verify(w, len(all))
 
+	m.leave()
 	enough = m.raising(rate)
 	m.switchTo(federation.ExchangeDirect)
 	enough()
 	m.verify(w, len(all))
+}
+
+// disturb injects the faults while the sites make decisions and the guest joins. Then it calls enough to end the load.
+func (m *mesh) disturb(w wish, all []planned, enough func()) {
+	m.t.Helper()
+	decided, joined := m.deciding(w.length), m.joining(w.length*2/3)
+	m.suffer(all)
+	enough()
+	decided()
+	joined()
 }
 
 // draw returns the schedule of the requested faults for the seed.
@@ -181,6 +198,7 @@ func (m *mesh) verify(w wish, faults int) {
 	m.t.Logf("seed %d: %d faults in %v; %d alerts accepted, %d requests failed", w.seed, faults, w.length, answered,
 		failed)
 	m.openFiles()
+	m.verifyDecisions()
 	if !v.Right {
 		m.t.Errorf("alerts were lost, duplicated or changed; AURORAMESH_FAULTS_SEED=%d repeats the schedule", w.seed)
 	}

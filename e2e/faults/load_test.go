@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -167,19 +168,36 @@ func (l *load) repeat(ctx context.Context, n *node) {
 // peers.
 func (l *load) notes(ctx context.Context, n *node) {
 	for i := 0; pause(ctx, 200*time.Millisecond) == nil; i++ {
-		page, err := n.api.Alerts(ctx, ask.AlertFilter{Page: ask.Page{Limit: 20}})
-		if err != nil || len(page.Items) == 0 {
+		alerts, err := l.newest(ctx, n)
+		if err != nil || len(alerts) == 0 {
 			continue
 		}
 		note := ask.TimelineInput{Kind: federation.EntryNote, Text: fmt.Sprintf("%s: note %d of %s", l.name, i, n.id), ThisSiteOnly: i%7 == 0}
-		e, err := n.api.AppendTimeline(context.WithoutCancel(ctx), page.Items[i%len(page.Items)].ID, note)
-		if err != nil {
-			continue
-		}
-		l.mu.Lock()
-		l.noted[n.id] = append(l.noted[n.id], e.ID)
-		l.mu.Unlock()
+		l.note(context.WithoutCancel(ctx), n, alerts[i%len(alerts)].ID, note)
 	}
+}
+
+// note writes a note about an alert, and records it if the site accepts it.
+func (l *load) note(ctx context.Context, n *node, alertID string, note ask.TimelineInput) {
+	if e, err := n.api.AppendTimeline(ctx, alertID, note); err == nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.noted[n.id] = append(l.noted[n.id], e.ID)
+	}
+}
+
+// newest returns the newest alerts of the load at a site. It omits the alerts of decisions, whose timelines may be
+// erased.
+func (l *load) newest(ctx context.Context, n *node) ([]federation.Alert, error) {
+	page, err := n.api.Alerts(ctx, ask.AlertFilter{Page: ask.Page{Limit: 20}})
+	return slices.DeleteFunc(page.Items, func(a federation.Alert) bool { return !strings.HasPrefix(a.Title, l.name) }), err
+}
+
+// forgetSite removes the alerts of a site that has left.
+func (l *load) forgetSite(site string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.answered, site)
 }
 
 // forgetNotes removes the notes that a site accepted after the backup that it has restored. Those that no peer had read are

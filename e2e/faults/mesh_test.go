@@ -86,20 +86,23 @@ func TestMain(m *testing.M) {
 
 // mesh contains three sites. site-a is the hub.
 type mesh struct {
-	t     *testing.T
-	dir   string
-	check string
-	sites []*node
-	load  *load
+	t        *testing.T
+	dir      string
+	check    string
+	sites    []*node
+	guest    *node // joins late and leaves; nil without the option decisions
+	load     *load
+	expected *expected
 }
 
 // options contains the options of a mesh.
 type options struct {
 	programs
-	postgres bool // for the hub; without it every site has SQLite
-	seed     uint64
-	without  []string // functions that no site runs
-	compare  int      // reconciliation interval in seconds; 0: the default
+	postgres  bool // for the hub; without it every site has SQLite
+	seed      uint64
+	without   []string // functions that no site runs
+	compare   int      // reconciliation interval in seconds; 0: the default
+	decisions bool     // the sites follow a policy, and have an operator and a guest
 }
 
 // up starts a mesh and waits until all links are healthy.
@@ -111,9 +114,13 @@ func up(t *testing.T, o options) *mesh {
 	} else if dir = filepath.Join(dir, strings.ReplaceAll(t.Name(), "/", "-")); os.MkdirAll(dir, 0o700) != nil {
 		t.Fatalf("cannot create %s", dir)
 	}
-	m := &mesh{t: t, dir: dir, check: o.check, load: newLoad(o.seed)}
+	m := &mesh{t: t, dir: dir, check: o.check, load: newLoad(o.seed), expected: newExpected()}
 	for _, id := range []string{"site-a", "site-b", "site-c"} {
-		m.add(o, id)
+		m.sites = append(m.sites, m.add(o, id))
+	}
+	if o.decisions {
+		m.guest = m.add(o, "site-d")
+		m.operate(o.auroramesh)
 	}
 	for _, n := range m.sites {
 		if err := each(n.everything(), start); err != nil {
@@ -139,7 +146,7 @@ func (m *mesh) fatal(err error) {
 }
 
 // add creates a site and migrates its database, but starts no process.
-func (m *mesh) add(o options, id string) {
+func (m *mesh) add(o options, id string) *node {
 	m.t.Helper()
 	dir := filepath.Join(m.dir, id)
 	n := &node{id: id, storeDir: filepath.Join(dir, "jetstream"), dsn: "sqlite:" + filepath.Join(dir, "site.db")}
@@ -174,6 +181,9 @@ func (m *mesh) add(o options, id string) {
 		"FEDERATION_RECONCILE_INTERVAL_SECONDS=" + strconv.Itoa(cmp.Or(o.compare, 30)),
 		"FEDERATION_IDENTITY_DIR=" + filepath.Join(dir, "identity"), // outside of the data that faults change
 	}
+	if o.decisions {
+		n.env = append(n.env, "FEDERATION_POLICY_PUBLISHER="+publisher)
+	}
 	natstest.Within(m.t, time.Minute, "the database of "+id+" is migrated", func() bool {
 		migrate := exec.Command(o.auroramesh, "migrate")
 		migrate.Env = n.env
@@ -192,7 +202,7 @@ func (m *mesh) add(o options, id string) {
 	var err error
 	n.api, err = apiclient.New("http://"+address(n.ports.api), apiclient.Attempts(2), apiclient.Timeout(5*time.Second))
 	m.fatal(err)
-	m.sites = append(m.sites, n)
+	return n
 }
 
 // diskSize is the size of the small disk for JetStream.
@@ -246,15 +256,15 @@ type verdict struct {
 
 // judge runs the check on the databases of the sites.
 func (m *mesh) judge(more ...string) (out []byte, err error) {
-	answers := filepath.Join(m.dir, "answered")
-	if err := os.WriteFile(answers, m.load.answers(), 0o600); err != nil {
-		return nil, err
+	lists, args := m.expected.lists(), slices.Clone(more)
+	lists["answered"], lists["noted"] = m.load.answers(), m.load.notedIDs()
+	for flag, list := range lists {
+		path := filepath.Join(m.dir, flag)
+		if err := os.WriteFile(path, list, 0o600); err != nil {
+			return nil, err
+		}
+		args = append(args, "--"+flag, path)
 	}
-	notes := filepath.Join(m.dir, "noted")
-	if err := os.WriteFile(notes, m.load.notedIDs(), 0o600); err != nil {
-		return nil, err
-	}
-	args := append([]string{"--answered", answers, "--noted", notes}, more...)
 	for _, n := range m.sites {
 		args = append(args, "--site", n.id+"="+n.dsn)
 	}

@@ -78,7 +78,9 @@ func (p *program) run(ctx context.Context) error {
 	}
 	err = cmd.Wait()
 	p.mu.Lock()
-	p.running = nil
+	if p.running == cmd.Process { // a late fault may have started the next process already
+		p.running = nil
+	}
 	p.mu.Unlock()
 	return err
 }

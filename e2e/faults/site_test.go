@@ -48,6 +48,7 @@ type node struct {
 	front    *program
 	sinks    []*program
 	rest     *program
+	backups  backups
 }
 
 type ports struct{ api, nats, leaf, monitor int }

@@ -16,18 +16,21 @@ type logged struct {
 	Forgotten []string `json:"forgotten"` // accepted, but at no site
 	Lost      []string `json:"lost"`
 	Forbidden []string `json:"forbidden"`
+	Changed   []string `json:"changed"` // notes whose text differs from that at their author
 }
 
-func (l logged) right() bool { return len(l.Forgotten)+len(l.Lost)+len(l.Forbidden) == 0 }
+func (l logged) right() bool {
+	return len(l.Forgotten)+len(l.Lost)+len(l.Forbidden)+len(l.Changed) == 0
+}
 
 // compareEntries checks that each entry is at its author, at the origin of its alert and at each peer that may have the
-// alert, and that no other site has an entry whose label forbids sharing.
+// alert, and that no other site has an entry whose label forbids sharing, or whose alert it must not have.
 func compareEntries(g gate, queues []queue) logged {
-	l := logged{Forgotten: []string{}, Lost: []string{}, Forbidden: []string{}}
+	l := logged{Forgotten: []string{}, Lost: []string{}, Forbidden: []string{}, Changed: changedNotes(queues)}
 	all, at := map[string]entry{}, map[string]map[string]bool{} // entries by ID, and the sites that have them
-	alerts := map[string]map[string]row{}
+	alerts, sites := map[string]map[string]row{}, map[string]queue{}
 	for _, q := range queues {
-		alerts[q.Site] = q.local()
+		alerts[q.Site], sites[q.Site] = q.local(), q
 		for _, e := range q.Entries {
 			if all[e.ID] = e; at[e.ID] == nil {
 				at[e.ID] = map[string]bool{}
@@ -45,22 +48,54 @@ func compareEntries(g gate, queues []queue) logged {
 	}
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		e := all[id]
-		parts := strings.SplitN(e.About, "/", 3) // alert/SITE/ID
-		if len(parts) != 3 {                     // see compareCases
+		parts := strings.SplitN(e.About, "/", 3)      // alert/SITE/ID
+		if len(parts) != 3 || parts[0] == "erasure" { // see compareCases; only its author gets the results of an erasure
 			continue
 		}
 		origin := parts[1]
 		alert, known := alerts[origin][parts[2]]
 		isShared := slices.Contains(g.TLPs, e.TLP)
+		if sites[origin].hasWithdrawn(parts[2]) { // who has the entry depends on the time of the withdrawal
+			continue
+		}
 		for _, q := range queues {
-			should := q.Site == e.Site || isShared && (q.Site == origin || known && g.admits(alert))
+			should := q.Site == e.Site || isShared && (q.Site == origin || known && g.admits(alert, q))
 			switch has := at[id][q.Site]; {
 			case should && !has:
 				l.Lost = append(l.Lost, q.Site+":"+id)
-			case has && !isShared && q.Site != e.Site:
+			case has && !should && (!isShared || known && e.Kind != "erasure"): // every peer gets an erasure
 				l.Forbidden = append(l.Forbidden, q.Site+":"+id)
 			}
 		}
 	}
 	return l
+}
+
+// changedNotes returns the notes whose text differs from that at their author, as SITE:ID.
+func changedNotes(queues []queue) []string {
+	written := map[string]string{}
+	for _, q := range queues {
+		for _, e := range q.Entries {
+			if e.Kind == "note" && e.Site == q.Site {
+				written[e.ID] = e.text()
+			}
+		}
+	}
+	changed := []string{}
+	for _, q := range queues {
+		for _, e := range q.Entries {
+			if text, found := written[e.ID]; found && text != e.text() {
+				changed = append(changed, q.Site+":"+e.ID)
+			}
+		}
+	}
+	return changed
+}
+
+// text returns the body of the entry, or "" if it is erased. Sites can name different erasures of the same entry.
+func (e entry) text() string {
+	if strings.HasPrefix(e.Body, `{"erased":`) {
+		return ""
+	}
+	return e.Body
 }

@@ -26,11 +26,14 @@ func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 
 // options contains the flags.
 type options struct {
-	sites    []source
-	answered string
-	noted    string
-	gate     gate
-	json     bool
+	sites     []source
+	answered  string
+	noted     string
+	excluded  string
+	withdrawn string
+	delayed   string
+	gate      gate
+	json      bool
 }
 
 // source is a site with the DSN of its database.
@@ -51,6 +54,11 @@ func parse(args []string, errs io.Writer) (options, error) {
 	f.StringVar(&o.answered, "answered", "", "a file with a line \"SITE ID\" for each alert that a site has answered for")
 	f.StringVar(&o.noted, "noted", "",
 		"a file with a line \"SITE ID\" for each entry of a timeline that a site has answered for")
+	f.StringVar(&o.excluded, "excluded", "",
+		"a file with a line \"SITE SOURCE\" for each source whose alerts must not reach a site; * stands for all sites")
+	f.StringVar(&o.withdrawn, "withdrawn", "",
+		"a file with a line \"SITE ID\" for each alert that its site has retracted, erased or labelled red")
+	f.StringVar(&o.delayed, "delayed", "", "like --withdrawn, for alerts whose retraction may not have reached the peers")
 	severities := f.String("severities", "critical,high", "the severities that may leave a site")
 	tlps := f.String("tlps", "clear,green,amber", "the labels that may leave a site")
 	f.BoolVar(&o.json, "json", false, "print the report as JSON")
@@ -120,6 +128,7 @@ func (r report) write(w io.Writer) error {
 		list("forgotten at "+o.Site, o.Forgotten)
 		list("doubled at "+o.Site, o.Doubled)
 		list("echoed to "+o.Site, o.Echoed)
+		list("not withdrawn at "+o.Site, o.Revived)
 	}
 	for _, p := range r.Pairs {
 		way := " from " + p.From + " to " + p.To
@@ -133,6 +142,7 @@ func (r report) write(w io.Writer) error {
 	list("forgotten entries", r.Log.Forgotten)
 	list("lost entries", r.Log.Lost)
 	list("forbidden entries", r.Log.Forbidden)
+	list("changed notes", r.Log.Changed)
 	fmt.Fprintf(w, "%d cases\n", r.Cases.Cases)
 	list("cases with different entries", r.Cases.Different)
 	list("cases with different owners", r.Cases.Disputed)

@@ -8,15 +8,18 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	_ "github.com/jackc/pgx/v5/stdlib" // registers the driver "pgx"
 	_ "modernc.org/sqlite"             // registers the driver "sqlite"
 )
 
-const question = `SELECT id, severity, tlp, source, title, dedup_hash, coalesce(origin_site, ''), coalesce(origin_alert_id, '') FROM alerts`
+const question = `SELECT id, severity, tlp, source, title, dedup_hash, coalesce(origin_site, ''),
+	coalesce(origin_alert_id, ''), retracted_at IS NOT NULL FROM alerts`
 
-const logQuestion = `SELECT id, site, about, tlp, kind, CASE WHEN kind IN ('invited', 'offered') THEN body ELSE '' END FROM site_log`
+const logQuestion = `SELECT id, site, about, tlp, kind,
+	CASE WHEN kind IN ('invited', 'offered', 'note') THEN body ELSE '' END FROM site_log`
 
 const caseQuestion = `SELECT id, owner, closed FROM cases`
 
@@ -29,6 +32,12 @@ func readAll(ctx context.Context, o options) ([]queue, error) {
 	if err != nil {
 		return nil, err
 	}
+	excluded, errExcluded := readAnswered(o.excluded)
+	withdrawn, errWithdrawn := readAnswered(o.withdrawn)
+	delayed, errDelayed := readAnswered(o.delayed)
+	if err := errors.Join(errExcluded, errWithdrawn, errDelayed); err != nil {
+		return nil, err
+	}
 	var queues []queue
 	for _, s := range o.sites {
 		// The log is read first: an entry about a newer alert would have no alert to compare it with.
@@ -39,7 +48,8 @@ func readAll(ctx context.Context, o options) ([]queue, error) {
 			return nil, fmt.Errorf("reading the site log of %s: %w", s.site, err)
 		}
 		rows, err := read(ctx, s.dsn, question, func(scan func(...any) error) (r row, err error) {
-			return r, scan(&r.ID, &r.Severity, &r.TLP, &r.Source, &r.Title, &r.DedupHash, &r.OriginSite, &r.OriginID)
+			return r, scan(&r.ID, &r.Severity, &r.TLP, &r.Source, &r.Title, &r.DedupHash, &r.OriginSite, &r.OriginID,
+				&r.Retracted)
 		})
 		if err != nil {
 			return nil, fmt.Errorf("reading the alerts of %s: %w", s.site, err)
@@ -52,6 +62,7 @@ func readAll(ctx context.Context, o options) ([]queue, error) {
 		}
 		queues = append(queues, queue{
 			Site: s.site, Rows: rows, Answered: answered[s.site], Entries: entries, Noted: noted[s.site], Cases: cases,
+			Excluded: slices.Concat(excluded[s.site], excluded["*"]), Withdrawn: withdrawn[s.site], Delayed: delayed[s.site],
 		})
 		delete(answered, s.site)
 	}
@@ -97,7 +108,7 @@ func open(dsn string) (*sql.DB, error) {
 	return sql.Open("sqlite", "file://"+(&url.URL{Path: path}).EscapedPath()+"?mode=ro&_pragma=busy_timeout(5000)")
 }
 
-// readAnswered reads the IDs of the accepted alerts or entries by site.
+// readAnswered reads a file with lines of the form "SITE VALUE", and returns the values by site.
 func readAnswered(name string) (map[string][]string, error) {
 	answered := map[string][]string{}
 	if name == "" {
