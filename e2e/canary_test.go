@@ -152,7 +152,14 @@ func (c *canaries) useFeatures(t *testing.T) {
 	_, invite := api.OpenCase(t.Context(), ask.NewCase{
 		Title: "Case", TLP: federation.TLPAmber, Alerts: c.alerts[:1], Sites: []federation.SiteID{"site-c"},
 	})
-	for what, err := range map[string]error{"search": search, "search for an indicator": searchIndicator, "watch": watch, "case": invite} {
+	must(api.Search(t.Context(), ask.SearchQuery{Value: gatedText + "@example.org", Site: ask.AllSites}))(t)
+	later := c.raise(t, holder, canary(gatedText+"-in-a-case", "hr", federation.High, ""))
+	id := c.openCase(t, holder, ask.NewCase{Title: "Relabelled", Alerts: []string{later.ID}})
+	c.change(t, holder, later.ID, federation.AlertPatch{TLP: federation.TLPRed})
+	_, inviteLater := api.AppendToCase(t.Context(), id, ask.CaseInput{Kind: federation.EntryInvited, Site: "site-c"})
+	for what, err := range map[string]error{
+		"search": search, "search for an indicator": searchIndicator, "watch": watch, "case": invite, "invitation": inviteLater,
+	} {
 		if err == nil {
 			t.Errorf("%s: restricted data left without a confirmation", what)
 		}

@@ -56,3 +56,9 @@ func (s Tables) CountExcluded(ctx context.Context, since time.Time) (map[federat
 	}
 	return groups, sqldb.Failed(doing, err)
 }
+
+// DeleteExcluded deletes which peers have the given alerts.
+func DeleteExcluded(ctx context.Context, tx bun.Tx, ids []string) error {
+	_, err := tx.NewDelete().Model((*excludedRow)(nil)).Where("alert_id IN ?", bun.Tuple(ids)).Exec(ctx)
+	return err
+}

@@ -7,6 +7,7 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
@@ -55,6 +56,9 @@ func (s Tables) deleteAlerts(ctx context.Context, condition string, before, comp
 			return err
 		}
 		if err := logdb.DeleteAboutAlerts(ctx, tx, ids); err != nil {
+			return err
+		}
+		if err := deliverydb.DeleteExcluded(ctx, tx, ids); err != nil {
 			return err
 		}
 		n = len(ids)
