@@ -20,6 +20,7 @@ import (
 	"github.com/nats-io/nats.go/micro"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -58,6 +59,7 @@ func TestNothingRestrictedLeavesSite(t *testing.T) {
 				c.relayed(t, exchange == federation.ExchangeHub)
 				c.store(t)
 				c.useFeatures(t)
+				c.readTAXII(t)
 				c.askForEverything(t)
 				c.guess(t)
 				c.checkEndpoints(t)
@@ -143,7 +145,7 @@ func (c *canaries) store(t *testing.T) {
 	}}))(t)
 }
 
-// useFeatures does what an analyst at the holding site can do by mistake, and reads TAXII.
+// useFeatures does what an analyst at the holding site can do by mistake.
 func (c *canaries) useFeatures(t *testing.T) {
 	api, value := c.api[holder], restrictedText+"-red.example.org"
 	_, search := api.Search(t.Context(), ask.SearchQuery{Value: value, Site: ask.AllSites})
@@ -164,8 +166,22 @@ func (c *canaries) useFeatures(t *testing.T) {
 			t.Errorf("%s: restricted data left without a confirmation", what)
 		}
 	}
-	_, body := get(t, c.Sites[holder].API+"/taxii2/mesh/collections/6f2c5f4e-3f0d-5f0a-8d6e-4a1b0c7d9e21/objects/")
-	must(io.WriteString(c.outside.part(), body))(t)
+}
+
+// readTAXII reads the collection with the key of a firewall, from a further gateway that requires keys.
+func (c *canaries) readTAXII(t *testing.T) {
+	key := must(c.api[holder].CreateKey(t.Context(), access.NewKey{Name: "firewall", Scopes: []access.Scope{access.IndicatorsRead}}))(t)
+	s := &c.Sites[holder].Settings
+	s.HTTPAuth, s.HTTPListen = string(access.Required), "127.0.0.1:0"
+	address := "http://" + c.process(t, holder, "gateway").Addr() + "/taxii2/mesh/collections/6f2c5f4e-3f0d-5f0a-8d6e-4a1b0c7d9e21/objects/"
+	request := must(http.NewRequestWithContext(t.Context(), http.MethodGet, address, http.NoBody))(t)
+	request.Header.Set("Authorization", "Bearer "+key.Secret)
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = io.Copy(c.outside.part(), response.Body)
+	must(0, errors.Join(err, response.Body.Close()))(t)
 }
 
 // asPeer sends a request of site-c to site-b.

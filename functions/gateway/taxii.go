@@ -18,13 +18,11 @@ import (
 // The paths of the TAXII 2.1 server. Clients send an API key as the password of HTTP basic authentication, which only
 // these paths accept.
 const (
-	taxiiPath    = "/taxii2/"
-	taxiiRoot    = taxiiPath + "mesh/"
-	taxiiType    = "application/taxii+json;version=2.1"
-	stixType     = "application/stix+json;version=2.1"
-	collectionID = "6f2c5f4e-3f0d-5f0a-8d6e-4a1b0c7d9e21"
-	// restrictedID is the collection that also contains the values that must not leave this site.
-	restrictedID   = "0b7d6c1a-52e4-5c8b-9a37-7e1f4d2c6b90"
+	taxiiPath      = "/taxii2/"
+	taxiiRoot      = taxiiPath + "mesh/"
+	taxiiType      = "application/taxii+json;version=2.1"
+	stixType       = "application/stix+json;version=2.1"
+	collectionID   = "6f2c5f4e-3f0d-5f0a-8d6e-4a1b0c7d9e21"
 	collectionPath = taxiiRoot + "collections/{id}/"
 )
 
@@ -37,38 +35,12 @@ type taxiiCollection struct {
 	MediaTypes  []string `json:"media_types"`
 }
 
-// taxiiCollections returns the collections that the client of a request may read. The restricted one needs the scope
-// alerts:read, with which the API shows the same values.
-func taxiiCollections(r *http.Request) []taxiiCollection {
-	all := []taxiiCollection{{
+// registerTAXII registers the read-only TAXII 2.1 collection of the indicators of all sites.
+func (g *gateway) registerTAXII(mux *routes) {
+	collection := taxiiCollection{
 		ID: collectionID, Title: "Indicators", Description: "Values for which all sites of the mesh watch", CanRead: true,
 		MediaTypes: []string{stixType},
-	}}
-	if p, _ := access.PrincipalOf(r.Context()); p.May(access.AlertsRead) {
-		all = append(all, taxiiCollection{
-			ID: restrictedID, Title: "Indicators with restricted values", CanRead: true, MediaTypes: []string{stixType},
-			Description: "Also the values with the label amber+strict or red, which must not leave this site",
-		})
 	}
-	return all
-}
-
-// requestedCollection returns the collection in the path of a request.
-func requestedCollection(r *http.Request) (taxiiCollection, error) {
-	id := r.PathValue("id")
-	for _, c := range taxiiCollections(r) {
-		if c.ID == id {
-			return c, nil
-		}
-	}
-	if id == restrictedID {
-		return taxiiCollection{}, fault.New(fault.Forbidden, "the collection %s also needs the scope alerts:read", id)
-	}
-	return taxiiCollection{}, fault.New(fault.NotFound, "unknown collection %q: use %s", id, collectionID)
-}
-
-// registerTAXII registers the read-only TAXII 2.1 collections of the indicators of all sites.
-func (g *gateway) registerTAXII(mux *routes) {
 	mux.HandleFunc("GET "+taxiiPath+"{$}", func(w http.ResponseWriter, r *http.Request) {
 		scheme := "http://"
 		if connOf(r).secure {
@@ -84,36 +56,37 @@ func (g *gateway) registerTAXII(mux *routes) {
 			"title": "Mesh", "versions": []string{taxiiType}, "max_content_length": MaxBody,
 		})
 	})
-	mux.HandleFunc("GET "+taxiiRoot+"collections/{$}", func(w http.ResponseWriter, r *http.Request) {
-		writeTAXII(w, http.StatusOK, map[string]any{"collections": taxiiCollections(r)})
+	mux.HandleFunc("GET "+taxiiRoot+"collections/{$}", func(w http.ResponseWriter, _ *http.Request) {
+		writeTAXII(w, http.StatusOK, map[string]any{"collections": []taxiiCollection{collection}})
 	})
-	mux.HandleFunc("GET "+collectionPath+"{$}", func(w http.ResponseWriter, r *http.Request) {
-		collection, err := requestedCollection(r)
-		if err != nil {
-			writeTAXIIError(w, err)
-			return
+	known := func(next http.HandlerFunc) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			if r.PathValue("id") != collectionID {
+				writeTAXIIError(w, fault.New(fault.NotFound, "unknown collection %q: use %s", r.PathValue("id"), collectionID))
+				return
+			}
+			next(w, r)
 		}
+	}
+	mux.HandleFunc("GET "+collectionPath+"{$}", known(func(w http.ResponseWriter, _ *http.Request) {
 		writeTAXII(w, http.StatusOK, collection)
-	})
+	}))
 	mux.HandleFunc("GET "+collectionPath+"objects/{$}",
-		g.taxiiPage(func(i federation.Indicator) any { return stix.ObjectOf(i) }))
-	mux.HandleFunc("GET "+collectionPath+"manifest/{$}", g.taxiiPage(func(i federation.Indicator) any {
+		known(g.taxiiPage(func(i federation.Indicator) any { return stix.ObjectOf(i) })))
+	mux.HandleFunc("GET "+collectionPath+"manifest/{$}", known(g.taxiiPage(func(i federation.Indicator) any {
 		o := stix.ObjectOf(i)
 		return map[string]any{"id": o.ID, "date_added": i.Added, "version": o.Modified, "media_type": stixType}
-	}))
+	})))
 }
 
 // taxiiPage returns the handler for a page of the collection. Pages are in the order in which the indicators arrived at
 // this site, and each arrival has a later time than the one before. So no page repeats or skips an object.
 func (g *gateway) taxiiPage(item func(federation.Indicator) any) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		collection, err := requestedCollection(r)
-		if err != nil {
-			writeTAXIIError(w, err)
-			return
-		}
 		q, isEmpty, err := taxiiQuery(r)
-		q.Labels = federation.OutsideAudience(collection.ID == restrictedID).Labels()
+		// With the scope alerts:read, the API shows the restricted values too.
+		p, _ := access.PrincipalOf(r.Context())
+		q.Labels = federation.OutsideAudience(p.May(access.AlertsRead)).Labels()
 		if err != nil {
 			writeTAXIIError(w, err)
 			return
