@@ -19,6 +19,7 @@ func TestNoteIsErasedFromPageOfItsAlert(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := s.browser.Open(t, s.Sites[0].API+"/alerts/"+a.ID, browsertest.Desk)
+	p.Expect("422") // the browser logs rejected requests
 	p.Await("the page is live", `document.body.classList.contains('live')`)
 	p.Click(`.entries a[href^="/erasures/new"]`)
 	p.Await("the form is shown", `location.pathname === '/erasures/new' && !!document.querySelector('button.primary')`)
