@@ -3,9 +3,11 @@ package e2e_test
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -88,7 +90,15 @@ func TestNATSCommandListsFunctionsOfEverySite(t *testing.T) {
 		decode(micro("ls", "--json"), &list)
 		return len(functionSites(list)) == 2*len(functions.Names())
 	})
-	table := micro("ls")
+	// The command does not know how many instances exist, and stops at the first pause between their responses.
+	shows := func(texts []string, args ...string) {
+		t.Helper()
+		natstest.Eventually(t, fmt.Sprintf("nats micro %v shows %v", args, texts), func() bool {
+			out := micro(args...)
+			return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
+		})
+	}
+	shows(functions.Names(), "ls")
 	for _, s := range list {
 		site, tier := m.Sites[0].ID(), "primary"
 		if s.Metadata["site"] == "site-b" {
@@ -100,9 +110,6 @@ func TestNATSCommandListsFunctionsOfEverySite(t *testing.T) {
 		}
 	}
 	for _, name := range functions.Names() {
-		if !strings.Contains(table, name) {
-			t.Errorf("nats micro ls does not show %s: %s", name, table)
-		}
 		shown := false
 		for _, s := range list {
 			if s.Name != name {
@@ -124,10 +131,7 @@ func TestNATSCommandListsFunctionsOfEverySite(t *testing.T) {
 		if !shown {
 			t.Errorf("nats micro info %s shows the health endpoint at no instance", name)
 		}
-		if stats := micro("stats", name); !strings.Contains(stats, "site-a_"+name) ||
-			!strings.Contains(stats, "site-b_"+name) {
-			t.Errorf("nats micro stats %s does not show both sites: %s", name, stats)
-		}
+		shows([]string{"site-a_" + name, "site-b_" + name}, "stats", name)
 	}
 }
 
