@@ -317,7 +317,8 @@ func duplicates(ctx context.Context, _ *mesh, n *node, _ *rand.Rand) (func() err
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for {
-		err := republish(ctx, n)
+		// Without a deadline, each request has a timeout of its own. A server that is killed never answers its last one.
+		err := republish(context.WithoutCancel(ctx), n)
 		if err == nil {
 			return func() error { return nil }, nil
 		}
