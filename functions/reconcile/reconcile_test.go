@@ -59,10 +59,17 @@ func newStore(t *testing.T, own, other federation.SiteID) *store.Store {
 // start runs the function at a site and returns its bus.
 func start(t *testing.T, s *server.Server, own federation.SiteID, st *store.Store, c reconcile.Config) *function.Bus {
 	t.Helper()
+	return startAt(t, time.Now, s, own, st, c)
+}
+
+// startAt is start with a clock.
+func startAt(t *testing.T, now func() time.Time, s *server.Server, own federation.SiteID, st *store.Store,
+	c reconcile.Config) *function.Bus {
+	t.Helper()
 	id := natstest.Identity(own)
 	id.Tier, id.Exchange = federation.Secondary, federation.ExchangeHub
 	bus := newBus(t, natstest.Bus(t, s, own, "reconcile"), id, own)
-	natstest.Run(t, bus, reconcile.New(c, st, bus, prometheus.NewRegistry(), slog.New(slog.DiscardHandler), time.Now))
+	natstest.Run(t, bus, reconcile.New(c, st, bus, prometheus.NewRegistry(), slog.New(slog.DiscardHandler), now))
 	return bus
 }
 

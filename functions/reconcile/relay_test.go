@@ -41,6 +41,12 @@ type relayedPair struct {
 // newRelayedPair starts both sites. last is the previous reconciliation, if there is one.
 func newRelayedPair(t *testing.T, last ...federation.Reconciliation) relayedPair {
 	t.Helper()
+	return newRelayedPairAt(t, time.Now, last...)
+}
+
+// newRelayedPairAt is newRelayedPair with a clock for both sites.
+func newRelayedPairAt(t *testing.T, now func() time.Time, last ...federation.Reconciliation) relayedPair {
+	t.Helper()
 	top, secondary := startServers(t)
 	primaryServer := natstest.StartLeaf(t, nats.DevLeaf, top, func(o *server.Options) {
 		o.ServerName, o.JetStreamDomain = string(primary), subject.Domain(primary)
@@ -71,8 +77,8 @@ func newRelayedPair(t *testing.T, last ...federation.Reconciliation) relayedPair
 	}
 	awaitReachable(t, secondary, peer, origin)
 	awaitReachable(t, secondary, peer, primary)
-	start(t, top, origin, p.origin, rarely)
-	p.receiverBus = start(t, secondary, peer, p.receiver, often)
+	startAt(t, now, top, origin, p.origin, rarely)
+	p.receiverBus = startAt(t, now, secondary, peer, p.receiver, often)
 	return p
 }
 
@@ -117,7 +123,11 @@ func awaitTicks(t *testing.T, bus *function.Bus, n uint64) {
 func TestNewAlertOfRelayedOriginCausesOneReconciliation(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	p := newRelayedPair(t)
+	// A full reconciliation is due at a fixed time every ten minutes, so the clock starts just after this time.
+	const interval = 10 * time.Minute
+	passed := time.Duration(time.Now().Add(federation.Shift(peer, origin, interval)).UnixNano()) % interval
+	now := func() time.Time { return time.Now().Add(-passed) }
+	p := newRelayedPairAt(t, now)
 	natstest.Eventually(t, "the first reconciliation is done", func() bool { return !p.last().At.IsZero() })
 	first := p.last()
 	if first.Until.Sub(first.From) < 23*time.Hour {
@@ -127,7 +137,7 @@ func TestNewAlertOfRelayedOriginCausesOneReconciliation(t *testing.T) {
 	if at := p.last().At; !at.Equal(first.At) {
 		t.Errorf("reconciled again without new alerts, %s after the first time", at.Sub(first.At))
 	}
-	raised := time.Now()
+	raised := now()
 	p.receiveGossip(raised)
 	natstest.Eventually(t, "the new alert is reconciled", func() bool { return p.last().Until.After(raised) })
 	second := p.last()
