@@ -16,6 +16,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/alertquery"
 	"github.com/auroramesh/auroramesh/functions/alertrelay"
 	"github.com/auroramesh/auroramesh/functions/alertsink"
+	"github.com/auroramesh/auroramesh/functions/authority"
 	"github.com/auroramesh/auroramesh/functions/backlog"
 	"github.com/auroramesh/auroramesh/functions/deadletters"
 	"github.com/auroramesh/auroramesh/functions/deliverywatch"
@@ -29,6 +30,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/peeradmit"
 	"github.com/auroramesh/auroramesh/functions/policy"
 	"github.com/auroramesh/auroramesh/functions/reconcile"
+	"github.com/auroramesh/auroramesh/functions/renewal"
 	"github.com/auroramesh/auroramesh/functions/retention"
 	"github.com/auroramesh/auroramesh/functions/search"
 	"github.com/auroramesh/auroramesh/functions/sharing"
@@ -37,6 +39,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/timeline"
 	"github.com/auroramesh/auroramesh/functions/topologyquery"
 	"github.com/auroramesh/auroramesh/functions/trust"
+	"github.com/auroramesh/auroramesh/internal/enrol"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/certificate"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -73,7 +76,7 @@ type Entry struct {
 	New   func(Env, *function.Bus) function.Function
 }
 
-// All returns all functions in the order in which they start. Functions that answer requests start before those that
+// All returns the functions that every site needs, in the order in which they start. Functions that answer requests start before those that
 // send them.
 func All() []Entry { return list }
 
@@ -186,6 +189,28 @@ func init() { // the gateway entry refers to list, which would be an initializat
 	}
 }
 
+// forCertificates contains the functions that write to the directory of the site. A site also works without them, but a
+// person must then renew its certificate.
+var forCertificates = []Entry{
+	{Name: "authority", Signs: true, New: func(e Env, b *function.Bus) function.Function {
+		return authority.New(enrol.Dir(e.Settings.Dir).Authority(), e.Store, b, e.Log, e.Now)
+	}},
+	{Name: "renewal", Signs: true, New: func(e Env, b *function.Bus) function.Function {
+		return renewal.New(e.Settings.Dir, federation.SiteID(e.Settings.Primary), b, e.Log, e.Now)
+	}},
+}
+
+// unmetNeed returns what a function in forCertificates lacks with these settings, or an empty text.
+func unmetNeed(s settings.Settings, name string) string {
+	switch {
+	case s.Dir == "" || s.Primary == "":
+		return "the directory of the site in AURORAMESH_DIR, and FEDERATION_PRIMARY"
+	case name == "authority" && enrol.Dir(s.Dir).Authority() == "":
+		return "the authority with its key in " + enrol.Dir(s.Dir).File(enrol.AuthorityDir)
+	}
+	return ""
+}
+
 // tokens returns the verifier for access tokens, or nil if the settings name no OIDC issuer.
 func tokens(e Env) *oidc.Verifier {
 	s := e.Settings
@@ -230,27 +255,35 @@ func Names() []string {
 }
 
 // Choose returns the functions with the given names in the order in which they start. Without names, it returns all
-// functions that the settings need. It returns an error for an unknown or repeated name, and for a function that needs
-// federation if federation is disabled.
+// functions that the settings need, and "authority" and "renewal" if they can run. It returns an error for an unknown
+// or repeated name, and for a function that cannot run with the settings.
 func Choose(s settings.Settings, names ...string) ([]Entry, error) {
 	if len(names) == 0 {
 		names = expected(s)
+		for _, e := range forCertificates {
+			if unmetNeed(s, e.Name) == "" {
+				names = append(names, e.Name)
+			}
+		}
 	}
+	all := slices.Concat(forCertificates, list)
 	var wrong fault.Fields
 	for at, n := range names {
-		i := slices.IndexFunc(list, func(e Entry) bool { return e.Name == n })
+		i := slices.IndexFunc(all, func(e Entry) bool { return e.Name == n })
 		switch {
 		case i < 0:
-			wrong.Add("function", n, strings.Join(Names(), ", "))
+			wrong.Add("function", n, strings.Join(Names(), ", ")+", authority, renewal")
 		case slices.Contains(names[:at], n):
 			wrong.Add("function", n, "each function once per process; start a second process for a second replica")
-		case list[i].Mesh && !s.Enabled:
+		case i < len(forCertificates) && unmetNeed(s, n) != "":
+			wrong.Add("function", n, "this function only with "+unmetNeed(s, n))
+		case all[i].Mesh && !s.Enabled:
 			wrong.Add("function", n,
 				strings.Join(expected(s), ", ")+"; the others need federation, which is off (FEDERATION_ENABLED=false)")
 		}
 	}
 	var chosen []Entry
-	for _, e := range list {
+	for _, e := range all {
 		if slices.Contains(names, e.Name) {
 			chosen = append(chosen, e)
 		}

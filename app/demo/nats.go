@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/natslog"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -59,7 +60,7 @@ func (o Options) startNATS(i int, dir string, started []*Site) (*server.Server, 
 	if err != nil {
 		return nil, fmt.Errorf("creating the NATS server: %w", err)
 	}
-	srv.SetLoggerV2(natsLog{o.Log.With("site", id)}, false, false, false)
+	srv.SetLoggerV2(natslog.Logger{Log: o.Log.With("site", id), Warnings: slog.LevelDebug}, false, false, false)
 	srv.Start()
 	if !srv.ReadyForConnections(10 * time.Second) {
 		srv.Shutdown()
@@ -122,25 +123,3 @@ func (s *Site) WipeJetStream() error {
 
 // Server returns the embedded NATS server of the site.
 func (s *Site) Server() *server.Server { return s.server }
-
-// natsLog writes the log of an embedded NATS server to the log of the demo. Notices and warnings have the level debug.
-type natsLog struct{ log *slog.Logger }
-
-func (l natsLog) Noticef(format string, v ...any) {
-	l.log.Debug("NATS server log", "line", fmt.Sprintf(format, v...))
-}
-func (l natsLog) Warnf(format string, v ...any) {
-	l.log.Debug("NATS server log", "line", fmt.Sprintf(format, v...))
-}
-func (l natsLog) Errorf(format string, v ...any) {
-	l.log.Warn("NATS server log", "line", fmt.Sprintf(format, v...))
-}
-func (l natsLog) Fatalf(format string, v ...any) {
-	l.log.Error("NATS server log", "line", fmt.Sprintf(format, v...))
-}
-func (l natsLog) Debugf(format string, v ...any) {
-	l.log.Debug("NATS server log", "line", fmt.Sprintf(format, v...))
-}
-func (l natsLog) Tracef(format string, v ...any) {
-	l.log.Debug("NATS server log", "line", fmt.Sprintf(format, v...))
-}

@@ -39,6 +39,16 @@ func NATSOptions(s settings.Settings) ([]nats.Option, error) {
 	return opts, nil
 }
 
+// connection returns the options and the URL with which the functions connect to NATS.
+func (c Config) connection() (opts []nats.Option, url string, err error) {
+	if c.Server == nil {
+		opts, err = NATSOptions(c.Settings)
+		return opts, c.Settings.NATSURL, err
+	}
+	opts, err = NATSOptions(settings.Settings{NATSNkey: c.Settings.NATSNkey})
+	return append(opts, nats.InProcessServer(c.Server)), nats.DefaultURL, err
+}
+
 // unusableFile returns the error for a setting whose file cannot be used.
 func unusableFile(setting, path, allowed string, err error) error {
 	var wrong fault.Fields

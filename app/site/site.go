@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
@@ -40,6 +41,9 @@ type Config struct {
 	Log       *slog.Logger
 	// Now returns the time. Default: [time.Now].
 	Now func() time.Time
+	// Server is a NATS server in this process. If it is set, the functions connect to it without TCP and TLS, so that
+	// they also work with an expired certificate.
+	Server nats.InProcessConnProvider
 }
 
 // Site is a running process of a site.
@@ -110,7 +114,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 		}
 	}
 
-	opts, err := NATSOptions(c.Settings)
+	opts, url, err := c.connection()
 	if err != nil {
 		return s, err
 	}
@@ -127,7 +131,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 	labelled.MustRegister(certificate.Split(certs))
 	var first *function.Bus
 	for _, e := range chosen {
-		bus, err := function.Connect(ctx, id, e.Name, c.Settings.NATSURL, log, opts...)
+		bus, err := function.Connect(ctx, id, e.Name, url, log, opts...)
 		if err != nil {
 			return s, err
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/apikey"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/audit"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/authority"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/backup"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/bench"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/cases"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/completion"
@@ -49,12 +50,15 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/report"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/run"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/search"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/serve"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/setup"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/sharing"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/simulate"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/sites"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/topology"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -74,6 +78,14 @@ type cli struct {
 	Deliveries  deliveries.Command  `cmd:"" group:"daily" help:"Show which alerts each peer has stored, and the backlog."`
 	Report      report.Command      `cmd:"" group:"daily" help:"Summarise the alerts and link failures of a shift."`
 	DeadLetters deadletters.Command `cmd:"" group:"daily" name:"deadletters" help:"List, show, retry and drop messages that a site could not handle."`
+
+	Serve   serve.Command         `cmd:"" group:"site" help:"Run a whole site in one process."`
+	Init    setup.InitCommand     `cmd:"" group:"site" help:"Make this site the primary of a new mesh."`
+	Invite  setup.InviteCommand   `cmd:"" group:"site" help:"Print the command with which another site joins the mesh."`
+	Join    setup.JoinCommand     `cmd:"" group:"site" help:"Join a mesh with the token of an invitation."`
+	Backup  backup.Command        `cmd:"" group:"site" help:"Write the database, keys and settings of a site to one file."`
+	Restore backup.RestoreCommand `cmd:"" group:"site" help:"Restore a site from its backup."`
+	Promote setup.PromoteCommand  `cmd:"" group:"site" help:"Make this site the primary, after the loss of the primary."`
 
 	Run       run.Command        `cmd:"" group:"setup" help:"Run the functions of a site."`
 	Migrate   migrate.Command    `cmd:"" group:"setup" help:"Migrate the database of a site to this version."`
@@ -106,7 +118,8 @@ type cli struct {
 	Version versionCmd       `cmd:"" group:"help" help:"Print the version."`
 	V       kong.VersionFlag `name:"version" help:"Print the version and exit."`
 
-	NoHeaders bool `name:"no-headers" help:"Print tables without column names and totals, for scripts."`
+	SiteDir   string `name:"site-dir" placeholder:"DIR" help:"Directory of the site (AURORAMESH_DIR). Default: /etc/auroramesh, or that of the user."`
+	NoHeaders bool   `name:"no-headers" help:"Print tables without column names and totals, for scripts."`
 
 	// Names of version 0.1.0, which keep working.
 	Site    authority.Command    `cmd:"" group:"help" hidden:"" help:"Older name of auroramesh authority."`
@@ -127,7 +140,8 @@ type sharingCmd struct {
 
 // groups are the headings of the commands in the help.
 var groups = kong.Groups{
-	"daily": "Daily work:", "setup": "Site setup:", "diagnosis": "Diagnosis:", "test": "Demo and tests:", "help": "Help:",
+	"daily": "Daily work:", "site": "Running a site:", "setup": "Site setup:", "diagnosis": "Diagnosis:",
+	"test": "Demo and tests:", "help": "Help:",
 }
 
 // execute runs the program with arguments and returns the exit code.
@@ -155,7 +169,7 @@ func execute(args []string, in io.Reader, out, errs io.Writer) (code int) {
 		kong.Description("Connects the security operations centres of an organisation: "+
 			"each site sees its peers and receives the alerts that they share."),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true}),
-		kong.Help(printHelp), groups,
+		kong.Help(printHelp), groups, kong.PostBuild(sitedir.AddFlag),
 		kong.Writers(out, errs),
 		kong.Vars{"version": version},
 		kong.Exit(func(c int) { panic(exit(c)) }),
@@ -177,8 +191,13 @@ func execute(args []string, in io.Reader, out, errs io.Writer) (code int) {
 	if err != nil {
 		return printError(errs, fault.New(fault.Invalid, "%v", err), slices.Contains(args, "--json"))
 	}
-	if name, _, _ := strings.Cut(command.Command(), " "); name != "run" { // its standard error is a log
+	if name, _, _ := strings.Cut(command.Command(), " "); name != "run" && name != "serve" { // they write a log
 		program.WarnUnknownVariables(errs, os.Environ())
+	}
+	if c.SiteDir != "" {
+		if err := os.Setenv(sitedir.Variable, c.SiteDir); err != nil {
+			return printError(errs, err, false)
+		}
 	}
 	if c.NoHeaders {
 		env.Out = output.RowsOnly{Writer: out}
@@ -188,7 +207,7 @@ func execute(args []string, in io.Reader, out, errs io.Writer) (code int) {
 			return 130
 		}
 		asJSON := slices.ContainsFunc(command.Flags(), func(f *kong.Flag) bool { return f.Name == "json" && f.Target.Bool() })
-		return printError(errs, err, asJSON)
+		return printError(errs, sitedir.Explain(err), asJSON)
 	}
 	return 0
 }

@@ -66,7 +66,12 @@ func upgradeSites(t *testing.T, r *release) {
 	}
 	old[0].stop(t)
 
-	upgraded := []*site{startA(current), startB(current)}
+	var upgraded []*site
+	if r.atLeast("0.2.0") { // the directories run in one process each
+		upgraded = []*site{serveSite(t, current, old[0]), serveSite(t, current, old[1])}
+	} else {
+		upgraded = []*site{startA(current), startB(current)}
+	}
 	checkUpgraded(upgraded)
 	waitForAlerts(t, upgraded[1], upgraded[0], unsent)
 	for i, s := range upgraded {
@@ -74,11 +79,27 @@ func upgradeSites(t *testing.T, r *release) {
 	}
 }
 
+// serveSite runs the directory of a stopped site with `auroramesh serve`.
+func serveSite(t *testing.T, binary string, stopped *site) *site {
+	t.Helper()
+	s := &site{id: stopped.id, dir: stopped.dir, env: stopped.env, api: stopped.api}
+	s.functions = sitetest.Start(t, s.dir, "functions", s.env, binary, "serve", "--dir", s.dir)
+	natstest.Within(t, sitetest.Timeout, s.id+" answers", func() bool {
+		_, err := s.api.Topology(t.Context())
+		return err == nil
+	})
+	return s
+}
+
 // acceptsKey restarts the functions of an upgraded site so that they require keys, and raises an alert with a key.
 func (s *site) acceptsKey(t *testing.T, key string) {
 	t.Helper()
 	sitetest.Stop(t, s.functions)
-	s.functions = sitetest.Start(t, s.dir, "functions", append(s.env, "HTTP_AUTH=required"), currentBinary(t), "run")
+	args := []string{"run"}
+	if s.nats == nil {
+		args = []string{"serve", "--dir", s.dir}
+	}
+	s.functions = sitetest.Start(t, s.dir, "functions", append(s.env, "HTTP_AUTH=required"), currentBinary(t), args...)
 	sensor := must(apiclient.New(s.api.Base(), apiclient.APIKey(key)))(t)
 	alert := federation.NewAlert{Title: "Raised with a key", Severity: federation.Low, Source: "test"}
 	natstest.Within(t, sitetest.Timeout, s.id+" accepts a key of the released version", func() bool {

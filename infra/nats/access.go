@@ -122,6 +122,15 @@ type Access struct {
 	// Nkeys are the public keys of the site's own functions.
 	Nkeys []string
 	Peers []Peer
+	// Invitations are the users that may only ask for the first certificate of a site.
+	Invitations []Invitation
+}
+
+// Invitation is the user of an invitation. It may send requests to one subject and receive the answers.
+type Invitation struct {
+	User    string
+	Subject string
+	Inbox   string // prefix of the subjects of the answers
 }
 
 // Conf returns the content of sites.conf, which is included in the account.
@@ -156,17 +165,32 @@ func (a Access) users() string {
 	var b strings.Builder
 	b.WriteString("users: [\n")
 	for _, key := range a.Nkeys {
-		fmt.Fprintf(&b, "  # The functions of this site.\n  { nkey: %s, allowed_connection_types: [STANDARD] }\n", key)
+		fmt.Fprintf(&b, "  # The functions of this site.\n  { nkey: %s, allowed_connection_types: %s }\n", key, ownTypes)
+	}
+	leafnode := func(user string, publish, subscribe []string) {
+		fmt.Fprintf(&b, "  {\n    user: %q, allowed_connection_types: [LEAFNODE]\n    permissions: {\n      publish: { allow: [\n%s      ] }\n      subscribe: { allow: [\n%s      ] }\n    }\n  }\n",
+			user, quoted(publish), quoted(subscribe))
 	}
 	for _, p := range a.Peers {
 		publish, subscribe := Permissions(p.Site)
 		for _, user := range p.Users {
-			fmt.Fprintf(&b, "  {\n    user: %q, allowed_connection_types: [LEAFNODE]\n    permissions: {\n      publish: { allow: [\n%s      ] }\n      subscribe: { allow: [\n%s      ] }\n    }\n  }\n",
-				user, quoted(publish), quoted(subscribe))
+			leafnode(user, publish, subscribe)
 		}
+	}
+	for _, i := range a.Invitations {
+		leafnode(i.User, []string{i.Subject}, []string{i.Inbox + ".>"})
 	}
 	b.WriteString("]\n")
 	return b.String()
+}
+
+// ownTypes are the connection types of the functions: over TCP, or in the process of an embedded server.
+const ownTypes = "[STANDARD, IN_PROCESS]"
+
+// AllowInProcess returns the content of a sites.conf of version 0.2.0 or older with the permission for the functions to
+// run in the process of the server.
+func AllowInProcess(conf string) string {
+	return strings.ReplaceAll(conf, "allowed_connection_types: [STANDARD]", "allowed_connection_types: "+ownTypes)
 }
 
 // quoted returns one line with a quoted string for each subject.

@@ -11,6 +11,8 @@ package apiclient
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"net/http"
 	"net/url"
@@ -69,6 +71,15 @@ func UserAgent(s string) Option { return func(c *Client) { c.agent = s } }
 
 // Person sets the name of the person. Sites without authentication show it in the timelines of alerts.
 func Person(name string) Option { return func(c *Client) { c.person = name } }
+
+// RootCAs sets the certificate authorities that the client trusts, instead of those of the system.
+func RootCAs(pool *x509.CertPool) Option {
+	return func(c *Client) {
+		if t, ok := c.http.Transport.(*http.Transport); ok {
+			t.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
+		}
+	}
+}
 
 // APIKey sets the API key.
 func APIKey(key string) Option { return func(c *Client) { c.key = key } }

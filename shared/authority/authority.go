@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/owner"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -40,6 +41,10 @@ type register struct {
 	Server  []Certificate      `json:"server"`
 	Sites   map[string]Enrolee `json:"sites"`
 	Relays  map[string]Enrolee `json:"relays,omitempty"`
+	// Invitations contains the newest invitation of each site.
+	Invitations map[string]invitation `json:"invitations,omitempty"`
+	// Predecessor is the fingerprint of the authority that this one replaces, after the loss of a primary.
+	Predecessor string `json:"predecessor,omitempty"`
 }
 
 const registerVersion = 1
@@ -50,11 +55,13 @@ type Enrolee struct {
 	EnrolledAt   time.Time     `json:"enrolled_at"` // most recent enrolment
 	RevokedAt    *time.Time    `json:"revoked_at,omitempty"`
 	Certificates []Certificate `json:"certificates"` // newest last
+	// Joined is set if the site has created its own keys, and has joined with an invitation.
+	Joined bool `json:"joined,omitempty"`
 }
 
 // Certificate describes an issued certificate.
 type Certificate struct {
-	Serial   string    `json:"serial"`
+	Serial   string    `json:"serial"` // of the first certificate; a renewal keeps it, because it is part of the user
 	IssuedAt time.Time `json:"issued_at"`
 	NotAfter time.Time `json:"not_after"`
 	// Until is the time at which a rotated or revoked certificate stops being valid. It is nil for other certificates.
@@ -69,7 +76,7 @@ func (c Certificate) HoldsAt(now time.Time) bool {
 // Create creates an authority for a primary in dir and opens it. The directory must not contain an authority. hosts are
 // the host names and IP addresses of the primary's server.
 func Create(dir string, primary federation.SiteID, hosts []string, now time.Time) (*Authority, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := owner.MkdirAll(dir); err != nil {
 		return nil, fmt.Errorf("creating the directory of the authority: %w", err)
 	}
 	a, err := lockDirectory(dir)
@@ -112,11 +119,21 @@ func Open(dir string) (*Authority, error) {
 	return a, nil
 }
 
+// Exists reports whether dir contains an authority with its key.
+func Exists(dir string) bool {
+	_, noRegister := os.Stat(filepath.Join(dir, registerFile))
+	_, noKey := os.Stat(filepath.Join(dir, keyFile))
+	return noRegister == nil && noKey == nil
+}
+
 // lockDirectory locks dir and returns its authority without loading the register and the key.
 func lockDirectory(dir string) (*Authority, error) {
 	unlock, err := lock(filepath.Join(dir, lockFile))
 	if err != nil {
 		return nil, fmt.Errorf("locking the directory of the authority: %w", err)
+	}
+	if err := owner.Inherit(filepath.Join(dir, lockFile)); err != nil {
+		return nil, errors.Join(err, unlock())
 	}
 	return &Authority{dir: dir, unlock: unlock}, nil
 }
@@ -228,6 +245,21 @@ func issued(p Pair, now time.Time) Certificate {
 // Enrol adds a new site, or adds a revoked site again, and issues a certificate to it. hosts are the host names and IP
 // addresses at which the functions of the site reach its server. If hosts is empty, the site keeps its previous hosts.
 func (a *Authority) Enrol(site federation.SiteID, hosts []string, now time.Time, valid time.Duration) (Pair, error) {
+	if err := a.checkSite(site, hosts).Err("the site cannot be enrolled"); err != nil {
+		return Pair{}, err
+	}
+	e, known := a.register.Sites[string(site)]
+	if known && e.RevokedAt == nil {
+		return Pair{}, fault.New(fault.Conflict,
+			"%s is already enrolled: `auroramesh authority rotate %s` issues a new certificate", site, site)
+	}
+	e.Hosts, e.EnrolledAt, e.RevokedAt, e.Joined = a.hostsOf(site, hosts), now.UTC(), nil, false
+	delete(a.register.Invitations, string(site))
+	return a.issue(site, e, now, valid)
+}
+
+// checkSite returns the reasons why a site with these host names cannot be part of the mesh.
+func (a *Authority) checkSite(site federation.SiteID, hosts []string) *fault.Fields {
 	var wrong fault.Fields
 	if !site.Valid() {
 		wrong.Add("site_id", string(site), federation.SiteIDForm)
@@ -243,23 +275,19 @@ func (a *Authority) Enrol(site federation.SiteID, hosts []string, now time.Time,
 			wrong.Add("host", h, "a name or address that is not the primary's or a relay's")
 		}
 	}
-	if err := wrong.Err("the site cannot be enrolled"); err != nil {
-		return Pair{}, err
+	return &wrong
+}
+
+// hostsOf returns the given host names of a site or, if there are none, its previous ones.
+func (a *Authority) hostsOf(site federation.SiteID, given []string) []string {
+	if len(given) > 0 {
+		return given
 	}
 	e, known := a.register.Sites[string(site)]
-	if known && e.RevokedAt == nil {
-		return Pair{}, fault.New(fault.Conflict,
-			"%s is already enrolled: `auroramesh authority rotate %s` issues a new certificate", site, site)
+	if site == a.register.Primary && !known {
+		e.Hosts = a.register.Hosts
 	}
-	if len(hosts) == 0 {
-		hosts = e.Hosts
-		if site == a.register.Primary && !known {
-			hosts = a.register.Hosts
-		}
-		hosts = slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return a.ownedByHub(site, h) })
-	}
-	e.Hosts, e.EnrolledAt, e.RevokedAt = hosts, now.UTC(), nil
-	return a.issue(site, e, now, valid)
+	return slices.DeleteFunc(slices.Clone(e.Hosts), func(h string) bool { return a.ownedByHub(site, h) })
 }
 
 // ownedByHub reports whether a host name already belongs to a relay or to the primary, so that the site cannot use it.
@@ -280,13 +308,22 @@ func (a *Authority) Rotate(site federation.SiteID, now time.Time, valid, grace t
 	if err != nil {
 		return Pair{}, err
 	}
+	if e.Joined {
+		return Pair{}, fault.New(fault.Conflict, "%s creates its own keys and renews its certificate itself. "+
+			"For a new key, run `auroramesh invite %s --again`", site, site)
+	}
 	e.Certificates = endBy(e.Certificates, now.Add(grace))
 	return a.issue(site, e, now, valid)
 }
 
-// Revoke invalidates all certificates of a site.
+// Revoke invalidates all certificates of a site, and withdraws its invitation.
 func (a *Authority) Revoke(site federation.SiteID, now time.Time) error {
+	_, invited := a.register.Invitations[string(site)]
+	delete(a.register.Invitations, string(site))
 	e, err := a.enrolled(site)
+	if err != nil && invited {
+		return a.save()
+	}
 	if err != nil {
 		return err
 	}
@@ -363,7 +400,7 @@ func (a *Authority) RelayPair(name string, hosts []string, now time.Time, valid 
 // Relays returns the relays by name.
 func (a *Authority) Relays() map[string]Enrolee { return a.register.Relays }
 
-// Users returns the NATS users in the valid certificates of each site.
+// Users returns the NATS users in the valid certificates of each site, and those that invited sites will get.
 func (a *Authority) Users(now time.Time) map[federation.SiteID][]string {
 	users := map[federation.SiteID][]string{}
 	for id, e := range a.register.Sites {
@@ -374,17 +411,23 @@ func (a *Authority) Users(now time.Time) map[federation.SiteID][]string {
 			}
 		}
 	}
+	for id, i := range a.register.Invitations {
+		if site := federation.SiteID(id); i.UsedBy == "" && now.Before(i.ExpiresAt) {
+			users[site] = append(users[site], User(site, i.Serial))
+		}
+	}
 	return users
 }
 
-// Write replaces a file atomically: other processes read either the old or the new content.
+// Write replaces a file atomically: other processes read either the old or the new content. If root writes to a
+// directory of another user, the file belongs to that user.
 func Write(path string, data []byte, mode fs.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-")
 	if err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)
 	}
 	_, err = f.Write(data)
-	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close())
+	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close(), owner.Inherit(f.Name()))
 	if err == nil {
 		err = os.Rename(f.Name(), path)
 	}

@@ -7,6 +7,7 @@
 package authority
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -19,6 +20,7 @@ import (
 	"math/big"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -147,54 +149,78 @@ func (c *CA) relay(name string, hosts []string, now time.Time, valid time.Durati
 }
 
 // issue creates a key and signs a certificate for it. The function user returns the NATS user for a serial number. If
-// it is nil, the certificate has no NATS user. The certificate expires no later than the authority's certificate.
+// it is nil, the certificate has no NATS user.
 func (c *CA) issue(
 	name string, hosts []string, now time.Time, valid time.Duration, user func(serial string) string,
 ) (Pair, error) {
+	return withNewKey(func(key crypto.PublicKey) (Pair, error) {
+		return c.sign(holder{name, key, append(slices.Clone(loopback), hosts...), user}, now, valid)
+	})
+}
+
+// loopback contains the names at which the functions of a site reach its server on the same machine.
+var loopback = []string{"localhost", "127.0.0.1", "::1"}
+
+// withNewKey creates a key and returns it with the certificate that sign issues for it.
+func withNewKey(sign func(crypto.PublicKey) (Pair, error)) (Pair, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return Pair{}, fmt.Errorf("generating a key: %w", err)
+	}
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return Pair{}, fmt.Errorf("encoding a key: %w", err)
+	}
+	pair, err := sign(&key.PublicKey)
+	pair.Key = encode("PRIVATE KEY", private)
+	return pair, err
+}
+
+// holder describes for whom a certificate is issued.
+type holder struct {
+	name  string
+	key   crypto.PublicKey
+	hosts []string                   // without hosts, a server cannot use the certificate
+	user  func(serial string) string // nil if a client cannot use the certificate
+}
+
+// sign issues a certificate that expires no later than the authority's certificate. The result has no key.
+func (c *CA) sign(h holder, now time.Time, valid time.Duration) (Pair, error) {
 	number, text, err := serial()
 	if err != nil {
 		return Pair{}, err
-	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return Pair{}, fmt.Errorf("generating a key for %s: %w", name, err)
 	}
 	end := now.Add(valid)
 	if end.After(c.cert.NotAfter) {
 		end = c.cert.NotAfter
 	}
 	template := &x509.Certificate{
-		SerialNumber: number, Subject: pkix.Name{CommonName: name, Organization: []string{"auroramesh"}},
-		NotBefore: now.Add(-backdate), NotAfter: end,
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		SerialNumber: number, Subject: pkix.Name{CommonName: h.name, Organization: []string{"auroramesh"}},
+		NotBefore: now.Add(-backdate), NotAfter: end, KeyUsage: x509.KeyUsageDigitalSignature,
 	}
-	if user != nil {
-		uri, err := url.Parse(user(text))
+	if len(h.hosts) > 0 {
+		template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	}
+	if h.user != nil {
+		uri, err := url.Parse(h.user(text))
 		if err != nil {
-			return Pair{}, fmt.Errorf("parsing the user of %s: %w", name, err)
+			return Pair{}, fmt.Errorf("parsing the user of %s: %w", h.name, err)
 		}
 		template.URIs = []*url.URL{uri}
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
 	}
-	for _, h := range append([]string{"localhost", "127.0.0.1", "::1"}, hosts...) {
-		if ip := net.ParseIP(h); ip != nil {
+	for _, host := range h.hosts {
+		if ip := net.ParseIP(host); ip != nil {
 			template.IPAddresses = append(template.IPAddresses, ip)
 		} else {
-			template.DNSNames = append(template.DNSNames, h)
+			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, c.cert, &key.PublicKey, c.key)
+	der, err := x509.CreateCertificate(rand.Reader, template, c.cert, h.key, c.key)
 	if err != nil {
-		return Pair{}, fmt.Errorf("signing the certificate of %s: %w", name, err)
+		return Pair{}, fmt.Errorf("signing the certificate of %s: %w", h.name, err)
 	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return Pair{}, fmt.Errorf("encoding the key of %s: %w", name, err)
-	}
-	return Pair{
-		Cert: encode("CERTIFICATE", der), Key: encode("PRIVATE KEY", private),
-		Serial: text, NotAfter: end.UTC().Truncate(time.Second),
-	}, nil
+	return Pair{Cert: encode("CERTIFICATE", der), Serial: text, NotAfter: end.UTC().Truncate(time.Second)}, nil
 }
 
 // serial returns a random serial number as an integer and as 32 hexadecimal digits.

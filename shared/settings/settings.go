@@ -23,6 +23,7 @@ type Settings struct {
 	SiteTier string `env:"FEDERATION_SITE_TIER" envDefault:"secondary" example:"primary" allowed:"primary or secondary" help:"Role of this site. The secondary sites connect to the primary one."`
 	Primary  string `env:"FEDERATION_PRIMARY" example:"site-a" allowed:"1 to 63 of a-z, 0-9 and '-', the first not '-'" help:"ID of the primary site. The site reports every other site that claims to be the primary. Default: the site accepts any primary."`
 
+	Dir         string `env:"AURORAMESH_DIR" example:"/etc/auroramesh" allowed:"the path of a directory" help:"Directory of the site. Commands read the settings in its site.env, and the site renews its certificate there. Default: /etc/auroramesh if it exists, or else auroramesh/site in the configuration directory of the user."`
 	IdentityDir string `env:"FEDERATION_IDENTITY_DIR" envDefault:"data/identity" example:"/etc/auroramesh" allowed:"the path of a directory" help:"Directory of the private key for signing messages to other sites. The site creates the key if it does not exist. All processes of the site need the same key. Protect it from other readers."`
 
 	HeartbeatSeconds int    `env:"FEDERATION_HEARTBEAT_INTERVAL_SECONDS" envDefault:"15" allowed:"a whole number from 1 to 3600" help:"Interval between heartbeats, in seconds."`

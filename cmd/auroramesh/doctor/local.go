@@ -61,7 +61,9 @@ func certificateFile(setting, path string, now time.Time) []Finding {
 
 // expiry returns a finding if a certificate has expired or will expire soon.
 func expiry(what string, end, now time.Time) []Finding {
-	const solution = "Renew it. For a certificate of auroramesh, run auroramesh authority rotate."
+	const solution = "Renew it. A certificate of auroramesh is renewed automatically while the site is linked to a " +
+		"primary that has the key of the authority. If it has expired, run auroramesh invite SITE_ID --again at the " +
+		"primary, and join again. For a site of auroramesh authority enrol, auroramesh authority rotate also works."
 	switch left := end.Sub(now); {
 	case left <= 0:
 		return found(fmt.Sprintf("%s expired on %s", what, end.UTC().Format(time.DateOnly)), solution)

@@ -7,12 +7,14 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"os/user"
 	"sync"
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -20,7 +22,7 @@ import (
 
 // Flags select the site to which a command sends requests.
 type Flags struct {
-	APIBase    string        `name:"api-base" env:"AURORAMESH_API_BASE,AURORA_API" placeholder:"URL" help:"Address of the site (${env}, or its older name AURORA_API; default http://localhost:8000)."`
+	APIBase    string        `name:"api-base" env:"AURORAMESH_API_BASE,AURORA_API" placeholder:"URL" help:"Address of the site (${env}, or its older name AURORA_API). Default: the site on this machine, or http://localhost:8000."`
 	APIKey     string        `name:"api-key" env:"AURORAMESH_API_KEY" placeholder:"KEY" help:"API key, if the site requires one (${env}). Other users of this machine can see a flag, but not a variable or a file."`
 	APIKeyFile string        `name:"api-key-file" env:"AURORAMESH_API_KEY_FILE" placeholder:"FILE" help:"File with the API key (${env})."`
 	Context    string        `name:"context" env:"AURORAMESH_CONTEXT" placeholder:"NAME" predict:"context" help:"Site that was saved with auroramesh context add (${env})."`
@@ -38,6 +40,15 @@ func (s Flags) Client(env *program.Env, opts ...apiclient.Option) (*apiclient.Cl
 	to, err := s.target()
 	if err != nil {
 		return nil, err
+	}
+	// The API may answer although its directory cannot be read, so that is an error only if the user has named it.
+	local, roots, err := sitedir.API()
+	if err != nil && to.url == "" && os.Getenv(sitedir.Variable) != "" {
+		return nil, err
+	}
+	to.url = cmp.Or(to.url, local, apiclient.DefaultBase)
+	if roots != nil {
+		opts = append(opts, apiclient.RootCAs(roots))
 	}
 	if s.Timeout > 0 {
 		opts = append(opts, apiclient.Timeout(s.Timeout))

@@ -8,12 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
 // target is the address of a site and the key for it.
-type target struct{ url, key string }
+type target struct{ url, key string } // the URL is empty for the site on this machine
 
 // target returns the site that the flags select. Flags have precedence over variables. If a flag selects the site, the
 // variables with an API key are ignored, because that key may belong to another site.
@@ -31,7 +30,7 @@ func (s Flags) target() (target, error) {
 	file := s.APIKeyFile
 	if s.Context == "" || base {
 		key, err := ReadKey(s.APIKey, file)
-		return target{cmp.Or(s.APIBase, apiclient.DefaultBase), key}, err
+		return target{s.APIBase, key}, err
 	}
 	site, err := FindContext(s.Context)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/settings"
@@ -22,10 +23,13 @@ type Flags struct {
 
 // Client returns a client for the API of the site in the flags or, without them, in the variables.
 func (f Flags) Client(env *program.Env) (*apiclient.Client, error) {
-	base := cmp.Or(f.APIBase, os.Getenv("AURORAMESH_API_BASE"), os.Getenv("AURORA_API"))
+	base := cmp.Or(f.APIBase, variableBase())
 	site := siteclient.Flags{APIBase: base, APIKey: f.APIKey, APIKeyFile: os.Getenv("AURORAMESH_API_KEY_FILE")}
 	return site.Client(env)
 }
+
+// variableBase returns the address of the site in the variables, or an empty text.
+func variableBase() string { return cmp.Or(os.Getenv("AURORAMESH_API_BASE"), os.Getenv("AURORA_API")) }
 
 // errRemote is the result of [Flags.Local] if the flags select the API of a site.
 var errRemote = errors.New("the flags select the API of a site")
@@ -36,9 +40,18 @@ func (f Flags) Local() error {
 	if f.APIBase != "" {
 		return errRemote
 	}
+	if os.Getenv("DATABASE_URL") != "" || os.Getenv("DATABASE_URL"+settings.FileSuffix) != "" {
+		return nil
+	}
 	all := program.Environ()
+	if variableBase() == "" || all[sitedir.Variable] != "" {
+		var err error
+		if all, err = sitedir.Environ(); err != nil {
+			return err
+		}
+	}
 	s, err := settings.Load(all)
-	if err != nil || all["DATABASE_URL"] != "" || all["DATABASE_URL"+settings.FileSuffix] != "" {
+	if err != nil {
 		return nil // the function With reports invalid settings
 	}
 	return store.CheckExists(s.DatabaseURL)

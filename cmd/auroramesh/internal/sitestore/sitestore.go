@@ -5,14 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/user"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/auroramesh/auroramesh/app/site"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/internal/owner"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -30,11 +34,16 @@ func AuditEntry(action, target string, at time.Time) (access.Entry, error) {
 }
 
 // With opens the database at DATABASE_URL and calls do with it.
-func With(ctx context.Context, do func(*store.Store) error) (err error) {
-	s, err := settings.Load(program.Environ())
+func With(ctx context.Context, do func(*store.Store) error) error {
+	s, err := sitedir.Settings()
 	if err != nil {
 		return err
 	}
+	return WithSettings(ctx, s, do)
+}
+
+// WithSettings opens the database in the settings and calls do with it.
+func WithSettings(ctx context.Context, s settings.Settings, do func(*store.Store) error) (err error) {
 	if err := store.CheckExists(s.DatabaseURL); err != nil {
 		return err
 	}
@@ -47,6 +56,21 @@ func With(ctx context.Context, do func(*store.Store) error) (err error) {
 		return err
 	}
 	return do(st)
+}
+
+// CreateKey creates an API key in the name of [Operator].
+func CreateKey(ctx context.Context, st *store.Store, n access.NewKey, now time.Time) (access.MadeKey, error) {
+	by := Operator()
+	created, err := access.Make(n, string(by.Kind)+" "+by.ID, now)
+	if err != nil {
+		return created, err
+	}
+	entry, err := AuditEntry("key create", created.ID, now)
+	if err != nil {
+		return created, err
+	}
+	ctx = access.WithChangeRecord(ctx, access.NewChangeRecord(entry))
+	return created, st.CreateKey(ctx, created.Key, access.Hash(created.Secret))
 }
 
 // Operator returns the principal for commands that change the database directly. It is the current user of this
@@ -65,10 +89,32 @@ func Operator() access.Principal {
 
 // Migrate applies the missing migrations to the database of a site and returns their names.
 func Migrate(ctx context.Context, s settings.Settings) (applied []string, err error) {
+	if err := createFile(s.DatabaseURL); err != nil {
+		return nil, fmt.Errorf("creating the database: %w", err)
+	}
 	st, err := site.OpenStore(ctx, s)
 	if err != nil {
 		return nil, err
 	}
 	applied, err = st.Migrate(ctx)
 	return applied, errors.Join(err, st.Close())
+}
+
+// createFile creates a missing SQLite file for root, so that it belongs to the owner of its directory.
+func createFile(url string) error {
+	path, isFile := strings.CutPrefix(url, "sqlite:")
+	if !isFile || os.Geteuid() != 0 || path == "" || path == ":memory:" || strings.HasPrefix(path, "//") {
+		return nil
+	}
+	if err := owner.MkdirAll(filepath.Dir(path)); err != nil {
+		return err
+	}
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return nil // the store reports other errors
+	}
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Close(), owner.Inherit(path))
 }

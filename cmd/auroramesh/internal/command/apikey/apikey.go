@@ -116,16 +116,8 @@ func (c *createCmd) create(ctx context.Context, env *program.Env, n access.NewKe
 		return client.CreateKey(ctx, n)
 	}
 	err = sitestore.With(ctx, func(st *store.Store) error {
-		by := sitestore.Operator()
-		if created, err = access.Make(n, string(by.Kind)+" "+by.ID, now); err != nil {
-			return err
-		}
-		entry, err := sitestore.AuditEntry("key create", created.ID, now)
-		if err != nil {
-			return err
-		}
-		ctx := access.WithChangeRecord(ctx, access.NewChangeRecord(entry))
-		return st.CreateKey(ctx, created.Key, access.Hash(created.Secret))
+		created, err = sitestore.CreateKey(ctx, st, n, now)
+		return err
 	})
 	return created, err
 }

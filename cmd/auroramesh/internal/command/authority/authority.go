@@ -1,5 +1,5 @@
 // Package authority implements "auroramesh authority": enrol sites, and rotate and revoke their certificates. Package
-// cmd/auroramesh/enrol writes the directories of the sites.
+// internal/enrol writes the directories of the sites.
 package authority
 
 import (
@@ -7,17 +7,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/enrol"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/enrol"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -37,25 +40,48 @@ type Command struct {
 
 // Help returns the details for --help.
 func (Command) Help() string {
-	return `The authority is a directory at the primary site. It contains one directory per site:
-run the NATS server of the primary from its own, and copy each other one to its site.
-All contents are secret. See docs/deployment.md.
+	return `The authority is a directory at the primary site. All its contents are secret.
+"auroramesh init" creates it, and "auroramesh invite" adds sites. See docs/deployment.md.
+
+The subcommands init and enrol are for sites that cannot write their own directory,
+such as those on Kubernetes. They write one directory per site, which you copy there.
 
   auroramesh authority init --primary site-a --dir sites --host hub.example.org
   auroramesh authority enrol site-b --dir sites`
 }
 
 type authorityFlag struct {
-	Dir string `placeholder:"DIR" default:"sites" help:"Directory of the authority."`
+	Dir string `placeholder:"DIR" help:"Directory of the authority, or of the primary. Default: sites, or the site on this machine."`
+}
+
+// defaultDir is the directory in which `authority init` creates an authority.
+const defaultDir = "sites"
+
+// find returns the directory of the authority.
+func (f authorityFlag) find() (string, error) {
+	dir := cmp.Or(f.Dir, defaultDir)
+	if _, err := os.Stat(dir); f.Dir == "" && errors.Is(err, fs.ErrNotExist) {
+		site, _, err := sitedir.Open()
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return "", err
+		}
+		if err == nil {
+			return cmp.Or(site.Authority(), site.File(enrol.AuthorityDir)), nil
+		}
+	}
+	if inSite := filepath.Join(dir, enrol.AuthorityDir); !authority.Exists(dir) && authority.Exists(inSite) {
+		return inSite, nil
+	}
+	return dir, nil
 }
 
 // open opens the authority, calls do and closes the authority.
 func (f authorityFlag) open(do func(*authority.Authority) error) error {
-	a, err := authority.Open(f.Dir)
+	dir, err := f.find()
 	if err != nil {
 		return err
 	}
-	return errors.Join(do(a), a.Close())
+	return enrol.WithAuthority(dir, do)
 }
 
 // layoutFlags set the addresses, the paths and the certificate validity of a site.
@@ -90,7 +116,7 @@ type initCmd struct {
 func (c *initCmd) Run(env *program.Env) error {
 	p := c.layout(env)
 	p.LeafnodeListen = c.LeafnodeListen
-	dir, err := enrol.Init(c.Dir, federation.SiteID(c.Primary), p, time.Now())
+	dir, err := enrol.Init(cmp.Or(c.Dir, defaultDir), federation.SiteID(c.Primary), p, time.Now())
 	if err != nil {
 		return err
 	}
@@ -186,10 +212,14 @@ func (c *listCmd) Run(env *program.Env) error {
 			return err
 		}
 		for _, s := range all {
-			if s.Status == "expiring" || s.Status == "expired" {
-				fmt.Fprintf(env.Err, "warning: the certificate of %s is %s; "+
-					"issue a new one with: auroramesh authority rotate %s --dir %s\n", s.Site, s.Status, s.Site, c.Dir)
+			if s.Status != "expiring" && s.Status != "expired" {
+				continue
 			}
+			solution := fmt.Sprintf("issue a new one with: auroramesh authority rotate %s --dir %s", s.Site, a.Dir())
+			if a.Enrolled()[string(s.Site)].Joined {
+				solution = fmt.Sprintf("if the site does not renew it, run: auroramesh invite %s --again", s.Site)
+			}
+			fmt.Fprintf(env.Err, "warning: the certificate of %s is %s; %s\n", s.Site, s.Status, solution)
 		}
 		return nil
 	})

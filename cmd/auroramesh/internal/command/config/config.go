@@ -3,9 +3,11 @@ package config
 
 import (
 	"fmt"
+	"os"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
@@ -21,11 +23,20 @@ type Command struct {
 type checkCmd struct{ output.JSONFlag }
 
 func (c checkCmd) Run(env *program.Env) error {
-	all, err := settings.Explain(program.Environ())
+	variables, err := sitedir.Environ()
 	if err != nil {
 		return err
 	}
-	for _, v := range settings.Unknown(program.Environ()) {
+	all, err := settings.Explain(variables)
+	if err != nil {
+		return err
+	}
+	for i, e := range all {
+		if e.From == settings.FromEnvironment && os.Getenv(e.Name) == "" {
+			all[i].From = "directory " + variables[sitedir.Variable]
+		}
+	}
+	for _, v := range settings.Unknown(variables) {
 		fmt.Fprintln(env.Err, "warning: "+v.String())
 	}
 	if c.JSON {

@@ -16,6 +16,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/demofile"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -30,7 +31,7 @@ type Command struct {
 
 // Help returns the details for --help.
 func (Command) Help() string {
-	return `Run it on a machine of the site with the settings of the site, or with --demo. It
+	return `Run it on a machine of the site, as a user who may read its directory, or with --demo. It
 changes nothing. The exit code is 0 if all checks succeed. Checks: ` + strings.Join(doctor.Names(), ", ") + "."
 }
 
@@ -78,7 +79,10 @@ func (c Command) environ() (map[string]string, error) {
 		if c.Site != "" {
 			wrong.Add("site", c.Site, "this option only with --demo")
 		}
-		return program.Environ(), wrong.Err("the flags are not valid")
+		if err := wrong.Err("the flags are not valid"); err != nil {
+			return nil, err
+		}
+		return sitedir.Environ()
 	}
 	d, err := demofile.Read()
 	if err != nil {

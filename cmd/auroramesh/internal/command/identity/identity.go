@@ -6,8 +6,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/shared/identity"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // Command has the flag for all its subcommands, because in version 0.1.0 `identity` had it and no subcommands.
@@ -35,7 +35,7 @@ func (c *Command) directory() (string, error) {
 	if c.Dir != "" {
 		return c.Dir, nil
 	}
-	s, err := settings.Load(program.Environ())
+	s, err := sitedir.Settings()
 	return s.IdentityDir, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -22,7 +23,7 @@ type Command struct {
 
 // Run migrates the database, or lists its migrations.
 func (c Command) Run(ctx context.Context, env *program.Env) error {
-	s, err := settings.Load(program.Environ())
+	s, err := sitedir.Settings()
 	if err != nil {
 		return err
 	}

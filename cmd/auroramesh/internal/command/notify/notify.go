@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	notification "github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -142,9 +142,13 @@ func (c *testCmd) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return fmt.Errorf("creating the ID of a message: %w", err)
 	}
-	siteID := cmp.Or(os.Getenv("FEDERATION_SITE_ID"), "site-a")
+	variables, err := sitedir.Environ()
+	if err != nil { // the name of the site is only part of the text
+		variables = program.Environ()
+	}
+	siteID := cmp.Or(variables["FEDERATION_SITE_ID"], "site-a")
 	site := federation.Identity{ID: federation.SiteID(siteID),
-		Name: cmp.Or(os.Getenv("FEDERATION_SITE_NAME"), siteID), Version: env.Version}
+		Name: cmp.Or(variables["FEDERATION_SITE_NAME"], siteID), Version: env.Version}
 	now := time.Now()
 	if err := t.Send(ctx, file.TestMessage(site, "test_"+id.String(), now), now); err != nil {
 		return fault.New(fault.Unavailable, "%s did not accept the message: %v", t.Name, err)
@@ -155,6 +159,13 @@ func (c *testCmd) Run(ctx context.Context, env *program.Env) error {
 
 // readTargets reads the file with the targets of notifications.
 func readTargets(path string) (*notification.File, error) {
+	if path == "" {
+		variables, err := sitedir.Environ()
+		if err != nil {
+			return nil, err
+		}
+		path = variables["NOTIFY_FILE"]
+	}
 	if path == "" {
 		return nil, fault.New(fault.Invalid, "name the file with the targets, or set NOTIFY_FILE")
 	}

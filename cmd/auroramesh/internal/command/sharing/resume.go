@@ -10,6 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -38,7 +39,7 @@ Example:
 
 // Run lists the restrictions of a site, and ends its holds.
 func (c *ResumeCommand) Run(ctx context.Context, env *program.Env) error {
-	s, err := settings.Load(program.Environ())
+	s, err := sitedir.Settings()
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/owner"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -25,7 +26,7 @@ func UpdateCopy(a *authority.Authority, hub, at string, now time.Time) (written 
 	if err := writeAccess(a, now); err != nil {
 		return nil, err
 	}
-	dir, given := filepath.Join(a.Dir(), hub), at != ""
+	dir, given := siteDir(a, federation.SiteID(hub)), at != ""
 	if !given {
 		l, err := readLayout(dir)
 		if err != nil {
@@ -88,5 +89,5 @@ func copyChanged(from, to, name string) (written string, err error) {
 	if err := authority.Write(path, text, before.Mode().Perm()); err != nil {
 		return "", err
 	}
-	return path, setOwner(path, before)
+	return path, owner.Set(path, before)
 }

@@ -3,10 +3,13 @@ package enrol
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -16,6 +19,7 @@ import (
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -45,25 +49,10 @@ func Apply(ctx context.Context, a *authority.Authority, hub, url string, now tim
 	if err != nil {
 		return done, err
 	}
-	dir := filepath.Join(a.Dir(), hub)
-	if url == "" {
-		env, err := values(filepath.Join(dir, envFile), envVariable)
-		if err != nil {
-			return done, err
-		}
-		if url = env["NATS_URL"]; url == "" {
-			return done, fault.New(fault.NotFound, "%s does not set NATS_URL: add it, or use --nats",
-				filepath.Join(dir, envFile))
-		}
-	}
-	credentials, err := natsgo.NkeyOptionFromSeed(filepath.Join(dir, systemKey))
+	dir := siteDir(a, federation.SiteID(hub))
+	nc, err := connectSystem(dir, hub, url)
 	if err != nil {
-		return done, fmt.Errorf("reading the key of the system account: %w", err)
-	}
-	nc, err := natsgo.Connect(url, credentials, natsgo.RootCAs(filepath.Join(dir, authority.CertFile)),
-		natsgo.Name("auroramesh site"), natsgo.NoReconnect())
-	if err != nil {
-		return done, fault.New(fault.Unavailable, "the NATS server of %s does not answer at %s: %v", hub, url, err)
+		return done, err
 	}
 	defer nc.Close()
 	done.Server = nc.ConnectedServerName()
@@ -77,6 +66,9 @@ func Apply(ctx context.Context, a *authority.Authority, hub, url string, now tim
 		for _, u := range users {
 			valid[u] = true
 		}
+	}
+	for _, i := range acc.Invitations {
+		valid[i.User] = true
 	}
 	var connected struct {
 		Conns []struct {
@@ -101,6 +93,61 @@ func Apply(ctx context.Context, a *authority.Authority, hub, url string, now tim
 	}
 	slices.Sort(done.Cut)
 	return done, errors.Join(append(failed, checkAccess(ctx, nc, acc, dir))...)
+}
+
+// ApplyChanges updates each hub whose sites.conf is out of date, for example because an invitation or an old
+// certificate has expired.
+func ApplyChanges(ctx context.Context, a *authority.Authority, now time.Time) error {
+	var outdated []string
+	for _, hub := range Hubs(a) {
+		acc, err := accessRules(a, hub, now)
+		if err != nil {
+			return err
+		}
+		text, err := os.ReadFile(filepath.Join(siteDir(a, federation.SiteID(hub)), nats.AccessFile))
+		if err != nil || string(text) != acc.Conf() {
+			outdated = append(outdated, hub)
+		}
+	}
+	var failed []error
+	for _, hub := range outdated {
+		_, notCopied := UpdateCopy(a, hub, "", now)
+		_, notApplied := Apply(ctx, a, hub, "", now)
+		failed = append(failed, notCopied, notApplied)
+	}
+	return errors.Join(failed...)
+}
+
+// connectSystem connects to the system account of the server whose directory is dir. If url is empty, it uses the
+// address in site.env.
+func connectSystem(dir, name, url string) (*natsgo.Conn, error) {
+	if url == "" {
+		env, err := values(filepath.Join(dir, EnvFile), envVariable)
+		if err != nil {
+			return nil, err
+		}
+		if url = env["NATS_URL"]; url == "" {
+			return nil, fault.New(fault.NotFound, "%s does not set NATS_URL: add it, or use --nats",
+				filepath.Join(dir, EnvFile))
+		}
+	}
+	credentials, err := natsgo.NkeyOptionFromSeed(filepath.Join(dir, systemKey))
+	if err != nil {
+		return nil, fmt.Errorf("reading the key of the system account: %w", err)
+	}
+	connect := func(now func() time.Time) (*natsgo.Conn, error) {
+		return natsgo.Connect(url, credentials, natsgo.Secure(&tls.Config{MinVersion: tls.VersionTLS13, Time: now}),
+			natsgo.RootCAs(filepath.Join(dir, authority.CertFile)), natsgo.Name("auroramesh site"), natsgo.NoReconnect())
+	}
+	nc, err := connect(time.Now)
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		// Only a reload can replace the expired certificate of a running server.
+		nc, err = connect(func() time.Time { return invalid.Cert.NotAfter })
+	}
+	if err != nil {
+		return nil, fault.New(fault.Unavailable, "the NATS server of %s does not answer at %s: %v", name, url, err)
+	}
+	return nc, nil
 }
 
 // checkAccess returns an error if the server does not use the sites.conf in dir. This happens if the hub runs from a

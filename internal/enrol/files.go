@@ -1,20 +1,24 @@
 package enrol
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/nats-io/nkeys"
 
 	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/owner"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/identity"
@@ -24,8 +28,10 @@ import (
 const (
 	functionsKey = "functions.nk" // the functions use it to connect to the site's server
 	systemKey    = "system.nk"    // the command `auroramesh site` uses it to reload the site's server
-	envFile      = "site.env"
 )
+
+// EnvFile is the name of the file with the settings of a site.
+const EnvFile = "site.env"
 
 // deleteKeys deletes the keys of a site that was revoked, because others may have them.
 func deleteKeys(dir string) error {
@@ -45,7 +51,7 @@ func readLayout(dir string) (Layout, error) {
 	if err != nil {
 		return Layout{}, err
 	}
-	env, err := values(filepath.Join(dir, envFile), envVariable)
+	env, err := values(filepath.Join(dir, EnvFile), envVariable)
 	if err != nil {
 		return Layout{}, err
 	}
@@ -71,50 +77,100 @@ func readLayout(dir string) (Layout, error) {
 	return l, nil
 }
 
-// writeSite writes the directory of a site. It keeps existing keys, such as the identity that peers have pinned. In the
-// other files, it keeps the changes that people have made. The parameter previous is the layout before this call.
-func writeSite(a *authority.Authority, site federation.SiteID, previous, l Layout,
+// member describes a site and its role in a mesh.
+type member struct {
+	dir         string
+	id, primary federation.SiteID
+	ca          []byte      // certificate of the authority in PEM
+	hub         bool        // its server accepts the other sites
+	accepted    nats.Access // the other users of a hub
+}
+
+// certName returns the file name of the certificate and key of the site, without extension.
+func (m member) certName() string {
+	if m.hub {
+		return "server"
+	}
+	return "site"
+}
+
+// writeMember writes the directory of a site on the machine of the authority.
+func writeMember(a *authority.Authority, site federation.SiteID, previous, l Layout,
 	pair authority.Pair, now time.Time) error {
-	dir, hub, wasHub := siteDir(a, site), isHub(a, site), previous.LeafnodeListen != ""
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("creating the directory of %s: %w", site, err)
-	}
-	functions, err := publicKey(filepath.Join(dir, functionsKey))
+	ca, err := a.Cert()
 	if err != nil {
 		return err
 	}
-	system, err := publicKey(filepath.Join(dir, systemKey))
-	if err != nil {
-		return err
+	m := member{dir: siteDir(a, site), id: site, primary: a.Primary(), ca: ca, hub: isHub(a, site)}
+	if m.hub {
+		m.accepted = accepted(a, now)
+	}
+	return writeSite(m, previous, l, pair)
+}
+
+// createKeys creates the directory of a site and those of its keys that are missing. It returns the public keys
+// for the NATS server.
+func createKeys(dir string) (functions, system string, err error) {
+	if err := owner.MkdirAll(dir); err != nil {
+		return "", "", fmt.Errorf("creating the directory of the site: %w", err)
+	}
+	if functions, err = publicKey(filepath.Join(dir, functionsKey)); err != nil {
+		return "", "", err
+	}
+	if system, err = publicKey(filepath.Join(dir, systemKey)); err != nil {
+		return "", "", err
 	}
 	if _, err := identity.Open(dir); err != nil { // the key that signs messages to the peers
+		return "", "", err
+	}
+	return functions, system, owner.Inherit(filepath.Join(dir, identity.File))
+}
+
+// writeSite writes the directory of a site. It keeps existing keys, such as the identity that peers have pinned. In the
+// other files, it keeps the changes that people have made. The parameter previous is the layout before this call.
+func writeSite(m member, previous, l Layout, pair authority.Pair) error {
+	env, err := values(filepath.Join(m.dir, EnvFile), envVariable)
+	if err != nil {
 		return err
 	}
-	if previous, err = previous.withDefaults(dir); err != nil {
+	was := m
+	was.hub, was.primary = previous.LeafnodeListen != "", cmp.Or(federation.SiteID(env["FEDERATION_PRIMARY"]), m.primary)
+	functions, system, err := createKeys(m.dir)
+	if err != nil {
+		return err
+	}
+	if previous, err = previous.withDefaults(m.dir); err != nil {
 		return err
 	}
 	l = l.withFallback(previous)
-	before, after := siteFiles(a, site, wasHub, previous, ""), siteFiles(a, site, hub, l, system)
-	confName, conf, users := nats.LeafFile, nats.Leaf, nats.Access{Own: site, Nkeys: []string{functions}}
-	if hub {
-		confName, conf, users.Peers = nats.HubFile, nats.Hub, peers(a, now)
-	} else if wasHub {
-		before.conf += "AURORA_COMPRESSION: \"\"\n" // nats-leaf.conf does not use it, so NATS would reject it
+	before, after := siteFiles(was, previous, ""), siteFiles(m, l, system)
+	confName, conf := nats.LeafFile, nats.Leaf
+	// NATS rejects a variable that its configuration does not use.
+	if m.hub {
+		confName, conf = nats.HubFile, nats.Hub
+		before.conf += "AURORA_HUBS: []\n"
+	} else if was.hub {
+		before.conf += "AURORA_COMPRESSION: \"\"\n"
 	}
-	if _, err := writePair(dir, certName(a, site), pair); err != nil {
+	if _, err := writePair(m.dir, m.certName(), pair); err != nil {
 		return err
 	}
-	if err := authority.Write(filepath.Join(dir, nats.AccessFile), []byte(users.Conf()), 0o600); err != nil {
+	m.accepted.Own, m.accepted.Nkeys = m.id, []string{functions}
+	if err := authority.Write(filepath.Join(m.dir, nats.AccessFile), []byte(m.accepted.Conf()), 0o600); err != nil {
 		return err
 	}
-	return writeFiles(a, dir, confName, conf, before, after, l.Changes)
+	return writeFiles(m.dir, m.ca, confName, conf, before, after, l.Changes)
 }
 
 // writeRelay writes the directory of a relay. It keeps the changes that people have made in the files. The parameter
 // previous is the layout before this call.
 func writeRelay(a *authority.Authority, name string, previous, l Layout, pair authority.Pair) error {
 	dir := filepath.Join(a.Dir(), name)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	ca, err := a.Cert()
+	if err != nil {
+		return err
+	}
+	if err := owner.MkdirAll(dir); err != nil {
 		return fmt.Errorf("creating the directory of %s: %w", name, err)
 	}
 	system, err := publicKey(filepath.Join(dir, systemKey))
@@ -128,7 +184,7 @@ func writeRelay(a *authority.Authority, name string, previous, l Layout, pair au
 	if _, err := writePair(dir, "server", pair); err != nil {
 		return err
 	}
-	return writeFiles(a, dir, nats.RelayFile, nats.Relay, relayFiles(name, previous, ""),
+	return writeFiles(dir, ca, nats.RelayFile, nats.Relay, relayFiles(name, previous, ""),
 		relayFiles(name, l, system), l.Changes)
 }
 
@@ -136,7 +192,7 @@ func writeRelay(a *authority.Authority, name string, previous, l Layout, pair au
 func (l Layout) withDefaults(dir string) (Layout, error) {
 	at, err := filepath.Abs(dir)
 	return l.withFallback(Layout{
-		At: at, ClientListen: "127.0.0.1:4222", LeafnodeListen: "0.0.0.0:7422", HTTPListen: "127.0.0.1:8000",
+		At: at, ClientListen: "127.0.0.1:4222", LeafnodeListen: defaultLeafnodeListen, HTTPListen: "127.0.0.1:8000",
 		ClusterListen: "0.0.0.0:6222", GatewayListen: "0.0.0.0:7222",
 	}), wrap(err, "resolving the path of the directory")
 }
@@ -145,17 +201,22 @@ func (l Layout) withDefaults(dir string) (Layout, error) {
 type files struct{ conf, env string }
 
 // siteFiles returns the generated files of a site.
-func siteFiles(a *authority.Authority, site federation.SiteID, hub bool, l Layout, systemNkey string) files {
-	cert := "site"
+func siteFiles(m member, l Layout, systemNkey string) files {
+	site, cert := m.id, m.certName()
 	server := nats.Server{Site: site, Name: string(site), ClientListen: natsAddress(l.ClientListen), Hubs: l.Hubs,
 		StoreDir: l.storeDir(), SystemNkey: systemNkey}
-	if hub {
-		cert, server.LeafnodeListen = "server", natsAddress(l.LeafnodeListen)
+	if m.hub {
+		server.LeafnodeListen = natsAddress(l.LeafnodeListen)
 	} else { // a file that exists keeps the name that it has
-		server.LeafCluster = string(site) + "-" + strings.ToLower(rand.Text())
+		server.LeafCluster = leafCluster(site)
 	}
 	server.CAFile, server.CertFile, server.KeyFile = l.file(authority.CertFile), l.file(cert+".crt"), l.file(cert+".key")
-	return files{server.Conf(), environment(a, site, cert, l)}
+	return files{server.Conf(), environment(m, l)}
+}
+
+// leafCluster returns a new value for [nats.Server.LeafCluster].
+func leafCluster(site federation.SiteID) string {
+	return string(site) + "-" + strings.ToLower(rand.Text())
 }
 
 // relayFiles returns the generated files of a relay.
@@ -177,11 +238,7 @@ func relayFiles(name string, l Layout, systemNkey string) files {
 
 // writeFiles writes the certificate of the authority, the configuration of the NATS server and the files that people
 // may edit. If existing files change, it writes a list of the changed lines to the writer changes.
-func writeFiles(a *authority.Authority, dir, confName, conf string, before, after files, changes io.Writer) error {
-	ca, err := a.Cert()
-	if err != nil {
-		return err
-	}
+func writeFiles(dir string, ca []byte, confName, conf string, before, after files, changes io.Writer) error {
 	if err := authority.Write(filepath.Join(dir, authority.CertFile), ca, 0o600); err != nil {
 		return err
 	}
@@ -193,8 +250,8 @@ func writeFiles(a *authority.Authority, dir, confName, conf string, before, afte
 		form                *regexp.Regexp
 	}{
 		{confName, conf, conf, confVariable},
-		{envFile, before.env, after.env, envVariable},
-		{nats.SiteFile, before.conf, after.conf, confVariable}, // the last one, because readPlace finds the layout in it
+		{EnvFile, before.env, after.env, envVariable},
+		{nats.SiteFile, before.conf, after.conf, confVariable}, // the last one, because readLayout finds the layout in it
 	} {
 		path := filepath.Join(dir, f.name)
 		text, err := os.ReadFile(path)
@@ -242,16 +299,17 @@ func natsAddress(addr string) string {
 }
 
 // environment returns the content of site.env, which contains the settings for the functions of a site.
-func environment(a *authority.Authority, site federation.SiteID, cert string, l Layout) string {
+func environment(m member, l Layout) string {
+	site, cert := m.id, m.certName()
 	var b strings.Builder
 	tier := federation.Secondary
-	if site == a.Primary() {
+	if site == m.primary {
 		tier = federation.Primary
 	}
 	fmt.Fprintf(&b, "# Settings of %s. The command auroramesh config reference lists all settings.\n", site)
 	for _, v := range [][2]string{
 		{"FEDERATION_SITE_ID", string(site)}, {"FEDERATION_SITE_TIER", string(tier)},
-		{"FEDERATION_PRIMARY", string(a.Primary())},
+		{"FEDERATION_PRIMARY", string(m.primary)},
 		{"FEDERATION_IDENTITY_DIR", l.file("")},
 		{"NATS_URL", clientURL("127.0.0.1", l.ClientListen)},
 		{"NATS_CA", l.file(authority.CertFile)}, {"NATS_NKEY", l.file(functionsKey)},
@@ -270,18 +328,34 @@ func environment(a *authority.Authority, site federation.SiteID, cert string, l 
 
 // writePair writes a certificate and its key, and returns their paths.
 func writePair(dir, name string, pair authority.Pair) ([]string, error) {
+	if err := owner.MkdirAll(dir); err != nil { // the primary does not have to keep the directory of another site
+		return nil, fmt.Errorf("creating the directory for the certificate: %w", err)
+	}
 	cert, private := filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key")
 	return []string{cert, private}, errors.Join(authority.Write(private, pair.Key, 0o600),
 		authority.Write(cert, pair.Cert, 0o600))
 }
 
+// accepted returns the sites and invitations that may connect now.
+func accepted(a *authority.Authority, now time.Time) nats.Access {
+	acc := nats.Access{Peers: peers(a, now)}
+	invitations := a.Invitations(now)
+	for _, site := range slices.Sorted(maps.Keys(invitations)) {
+		i := invitations[site]
+		acc.Invitations = append(acc.Invitations, nats.Invitation{
+			User: i.User, Subject: JoinEndpoint(site).Subject(a.Primary()), Inbox: joinInbox(site, i.Serial),
+		})
+	}
+	return acc
+}
+
 // accessRules returns the users that a hub accepts, with their permissions.
 func accessRules(a *authority.Authority, hub string, now time.Time) (nats.Access, error) {
-	acc := nats.Access{Peers: peers(a, now)}
+	acc := accepted(a, now)
 	if _, relay := a.Relays()[hub]; relay {
 		return acc, nil
 	}
-	functions, err := publicKey(filepath.Join(a.Dir(), hub, functionsKey))
+	functions, err := publicKey(filepath.Join(siteDir(a, federation.SiteID(hub)), functionsKey))
 	acc.Own, acc.Nkeys = federation.SiteID(hub), []string{functions}
 	return acc, err
 }
@@ -292,7 +366,8 @@ func writeAccess(a *authority.Authority, now time.Time) error {
 	for _, hub := range Hubs(a) {
 		acc, err := accessRules(a, hub, now)
 		if err == nil {
-			err = authority.Write(filepath.Join(a.Dir(), hub, nats.AccessFile), []byte(acc.Conf()), 0o600)
+			path := filepath.Join(siteDir(a, federation.SiteID(hub)), nats.AccessFile)
+			err = authority.Write(path, []byte(acc.Conf()), 0o600)
 		}
 		failed = append(failed, err)
 	}

@@ -1,0 +1,105 @@
+// Package backup implements "auroramesh backup" and "auroramesh restore".
+package backup
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/archive"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+)
+
+// Command contains the flags of "auroramesh backup".
+type Command struct {
+	File string `arg:"" type:"path" help:"File to write. It replaces an older backup only when it is complete."`
+}
+
+// Help returns the details for --help.
+func (Command) Help() string {
+	return `The file contains the database, the settings and all private keys of the site, and at
+the primary the authority. Keep it secret. The site can keep running. With PostgreSQL,
+the command needs pg_dump.
+
+  auroramesh backup site-a.tar.gz`
+}
+
+// Run writes the backup.
+func (c Command) Run(ctx context.Context, env *program.Env) error {
+	dir, s, err := sitedir.Open()
+	if err != nil {
+		return err
+	}
+	bar := output.NewProgress(env.Err, "Writing")
+	omitted, err := archive.Write(ctx, c.File, dir, env.Version, bar)
+	bar.End()
+	if err != nil {
+		return err
+	}
+	for _, text := range omitted {
+		fmt.Fprintf(env.Err, "warning: not in the backup: %s\n", text)
+	}
+	fmt.Fprintf(env.Out, "Wrote the backup of %s to %s. It contains private keys: keep it secret.\n", s.ID, c.File)
+	return nil
+}
+
+// RestoreCommand contains the flags of "auroramesh restore".
+type RestoreCommand struct {
+	File  string `arg:"" type:"path" help:"File that auroramesh backup has written."`
+	Check bool   `help:"Only check that the file is complete, and print its site and time."`
+	prompt.YesFlag
+}
+
+// Help returns the details for --help.
+func (RestoreCommand) Help() string {
+	return `Stop the site first. The command replaces the database, and keeps the replaced one. It
+restores only those keys and settings that are missing, because existing ones may be
+newer. After its start, the site gets newer alerts back from its peers. With
+PostgreSQL, the command needs pg_dump, pg_restore and psql. See docs/restore.md.`
+}
+
+// Run checks a backup and restores it.
+func (c RestoreCommand) Run(ctx context.Context, env *program.Env) error {
+	bar := output.NewProgress(env.Err, "Checking")
+	b, err := archive.Read(ctx, c.File, bar)
+	bar.End()
+	if err != nil {
+		return err
+	}
+	about := fmt.Sprintf("backup of %s from %sZ", b.Site, b.CreatedAt.UTC().Format(time.DateTime))
+	if c.Check {
+		fmt.Fprintf(env.Out, "The %s is complete. Version %s has written it.\n", about, output.Plain(b.Version))
+		return nil
+	}
+	dir, err := sitedir.Find()
+	if err != nil {
+		return err
+	}
+	if err := c.Confirm(ctx, env, fmt.Sprintf("Restore the %s to %s?", about, dir)); err != nil {
+		return err
+	}
+	bar = output.NewProgress(env.Err, "Restoring")
+	done, err := b.Restore(ctx, dir, time.Now(), bar)
+	bar.End()
+	for _, path := range done.Replaced {
+		fmt.Fprintf(env.Out, "Kept the replaced data in %s.\n", path)
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(env.Out, "Restored the %s.\n", about)
+	if done.Authority {
+		fmt.Fprintf(env.Out, "The list of sites is that of the backup. Revoke each site again that was revoked later, "+
+			"and invite each site again that joined later:\n  %s\n", sitedir.Command("authority list"))
+	}
+	start := sitedir.Command("serve")
+	if sitedir.HasService(dir) {
+		start = "sudo systemctl enable --now auroramesh"
+	}
+	fmt.Fprintf(env.Out, "Start the site. Then check whether it holds its alerts until you confirm its sharing rules:\n"+
+		"  %s\n  %s\n", start, sitedir.Command("doctor"))
+	return nil
+}

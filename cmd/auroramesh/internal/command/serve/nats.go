@@ -1,0 +1,83 @@
+package serve
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"os/signal"
+	"strconv"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/internal/natslog"
+	"github.com/auroramesh/auroramesh/shared/fault"
+)
+
+var errNATS = errors.New("the NATS server failed")
+
+// startNATS starts the NATS server of a site with the files in its directory. The signal SIGHUP reloads them. If the
+// server fails later, it calls fail with an error that wraps errNATS.
+func startNATS(s enrol.Site, log *slog.Logger, fail func(error)) (srv *server.Server, stop func(), err error) {
+	opts, err := server.ProcessConfigFile(s.NATSFile)
+	if err != nil {
+		return nil, nil, fault.New(fault.Invalid, "the configuration of the NATS server is not valid: %v", err)
+	}
+	// The server opens its data before its port, and two servers would damage the data.
+	if err := checkFree(opts.Host, opts.Port); err != nil {
+		return nil, nil, err
+	}
+	opts.NoSigs = true
+	if srv, err = server.NewServer(opts); err != nil {
+		return nil, nil, fmt.Errorf("creating the NATS server: %w", err)
+	}
+	var fatal atomic.Pointer[error]
+	srv.SetLoggerV2(natslog.Logger{Log: log, Warnings: slog.LevelInfo, OnFatal: func(line string) {
+		err := fmt.Errorf("%w: %s", errNATS, line)
+		fatal.CompareAndSwap(nil, &err)
+		fail(err)
+	}}, false, false, false)
+	srv.Start()
+	for fatal.Load() == nil && !srv.ReadyForConnections(100*time.Millisecond) {
+		if !srv.Running() {
+			fatal.CompareAndSwap(nil, &errNATS)
+		}
+	}
+	if err := fatal.Load(); err != nil {
+		srv.Shutdown()
+		return nil, nil, *err
+	}
+	hangUp := make(chan os.Signal, 1)
+	signal.Notify(hangUp, syscall.SIGHUP)
+	go func() {
+		for range hangUp {
+			if err := srv.Reload(); err != nil {
+				log.Error("failed to reload the NATS server", "error", err)
+			} else {
+				log.Info("NATS server reloaded")
+			}
+		}
+	}()
+	return srv, func() {
+		signal.Stop(hangUp)
+		close(hangUp)
+		srv.Shutdown()
+		srv.WaitForShutdown()
+	}, nil
+}
+
+// checkFree returns an error if the server could not listen for clients.
+func checkFree(host string, port int) error {
+	address := net.JoinHostPort(host, strconv.Itoa(max(port, 0)))
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return fault.New(fault.Conflict, "the NATS server cannot listen at %s (%v). If this site runs already, stop it. "+
+			"Otherwise, change the port in AURORA_CLIENT_LISTEN in site.conf and in NATS_URL in site.env", address, err)
+	}
+	return l.Close()
+}

@@ -1,0 +1,199 @@
+// Package serve implements "auroramesh serve": run a whole site in one process.
+package serve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteprocess"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/functions"
+	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/internal/owner"
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+// Command contains the flags of "auroramesh serve".
+type Command struct {
+	Site    string   `placeholder:"SITE_ID" help:"ID of a new site. Default: the name of this machine."`
+	Without []string `placeholder:"FUNCTION" help:"Function that this process does not run. Repeat the flag for several."`
+	sitedir.AddressFlags
+}
+
+// Help returns the details for --help.
+func (Command) Help() string {
+	return `One process runs the NATS server, migrates the database and runs all functions. The
+settings are in the file site.env in the directory of the site. Environment variables
+replace them: see "auroramesh config reference".
+
+In an empty directory, it creates a single site. "auroramesh init" makes this site
+the primary of a mesh, and "auroramesh join" a secondary. The flags for addresses and
+for the database apply only to a new site.
+
+If other machines can reach the API, it requires keys and TLS, and prints the first
+key once.`
+}
+
+// Run runs the site until ctx ends.
+func (c Command) Run(ctx context.Context, env *program.Env) error {
+	dir, s, err := c.directory(env)
+	if err != nil {
+		return err
+	}
+	variables, secured, err := sitedir.Read(dir)
+	if err != nil {
+		return err
+	}
+	config, err := siteprocess.Configure(env, variables)
+	if err != nil {
+		return err
+	}
+	if config.Functions, err = c.functions(config.Settings); err != nil {
+		return err
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	server, stop, err := startNATS(s, config.Log, fail)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	config.Server = server
+	applied, err := sitestore.Migrate(ctx, config.Settings)
+	if err != nil {
+		return err
+	}
+	if len(applied) > 0 {
+		config.Log.Info("database migrated", "migrations", len(applied))
+	}
+	if secured {
+		if err := printFirstKey(ctx, env); err != nil {
+			return err
+		}
+	}
+	err = siteprocess.Run(ctx, config, func(running *site.Site) { printStart(env, config.Settings, s, running.Addr()) })
+	if cause := context.Cause(ctx); errors.Is(cause, errNATS) {
+		return cause
+	}
+	return err
+}
+
+// directory returns the directory of the site, ready to run. It creates a single site if there is none.
+func (c Command) directory(env *program.Env) (dir enrol.Dir, s enrol.Site, err error) {
+	if dir, err = sitedir.Find(); err != nil {
+		return dir, s, err
+	}
+	if s, err = dir.Read(); err != nil {
+		return dir, s, err
+	}
+	id := federation.SiteID(cmp.Or(c.Site, os.Getenv("FEDERATION_SITE_ID")))
+	switch {
+	case s.ID == "":
+		if err := dir.CreateSingle(cmp.Or(id, machineName()), c.Layout(dir, s), time.Now()); err != nil {
+			return dir, s, err
+		}
+		fmt.Fprintf(env.Out, "Created a single site in %s.\n", dir)
+	case id != "" && id != s.ID:
+		return dir, s, fault.New(fault.Conflict, "%s contains the site %s, not %s: use another directory with --dir",
+			dir, s.ID, id)
+	case c.AddressFlags != sitedir.AddressFlags{}:
+		fmt.Fprintf(env.Err, "warning: the site exists, so its addresses and its database are those in site.env and "+
+			"site.conf in %s\n", dir)
+	}
+	if err := owner.Become(string(dir)); err != nil {
+		return dir, s, err
+	}
+	from, err := dir.Prepare()
+	if err != nil {
+		return dir, s, err
+	}
+	if from != "" {
+		fmt.Fprintf(env.Out, "Changed the paths in site.env and site.conf from %s to %s.\n", from, dir)
+	}
+	s, err = dir.Read()
+	return dir, s, err
+}
+
+var notInID = regexp.MustCompile(`[^a-z0-9]+`)
+
+// machineName returns the host name of this machine as a site ID.
+func machineName() federation.SiteID {
+	host, err := os.Hostname()
+	label, _, _ := strings.Cut(strings.ToLower(host), ".")
+	if id := federation.SiteID(strings.Trim(notInID.ReplaceAllString(label, "-"), "-")); err == nil && id.Valid() {
+		return id
+	}
+	return "site-a"
+}
+
+// functions returns the names of the functions to run, or nil for all.
+func (c Command) functions(s settings.Settings) ([]string, error) {
+	all, err := functions.Choose(s)
+	if err != nil || len(c.Without) == 0 {
+		return nil, err
+	}
+	var names []string
+	for _, e := range all {
+		names = append(names, e.Name)
+	}
+	var wrong fault.Fields
+	for _, name := range c.Without {
+		if !slices.Contains(names, name) {
+			wrong.Add("--without", name, strings.Join(names, ", "))
+		}
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(c.Without, name) })
+	if len(names) == 0 {
+		wrong.Add("--without", strings.Join(c.Without, ","), "fewer than all functions")
+	}
+	return names, wrong.Err("the flags are not valid")
+}
+
+// printFirstKey creates and prints a key with the scope admin, unless the site has ever had a key.
+func printFirstKey(ctx context.Context, env *program.Env) error {
+	return sitestore.With(ctx, func(st *store.Store) error {
+		keys, err := st.Keys(ctx, federation.Page{Limit: 1})
+		if err != nil || keys.Total > 0 {
+			return err
+		}
+		key, err := sitestore.CreateKey(ctx, st, access.NewKey{Name: "first key", Scopes: []access.Scope{access.Admin}},
+			time.Now())
+		if err == nil {
+			fmt.Fprintf(env.Out, "API key: %s\nSave the key now: the site stores only its hash and cannot show it again.\n",
+				key.Secret)
+		}
+		return err
+	})
+}
+
+// printStart prints the address of the console and the next step. listen is empty if another process is the gateway.
+func printStart(env *program.Env, set settings.Settings, s enrol.Site, listen string) {
+	fmt.Fprintf(env.Out, "%s is running.", s.ID)
+	if listen != "" {
+		fmt.Fprintf(env.Out, " Console: %s", sitedir.URL(set, listen))
+	}
+	fmt.Fprintln(env.Out)
+	switch {
+	case s.Single:
+		fmt.Fprintf(env.Out, "To start a mesh here: auroramesh init %s --host NAME\n"+
+			"To join a mesh: auroramesh invite %s (at its primary)\n", s.ID, s.ID)
+	case enrol.Dir(set.Dir).Authority() != "":
+		fmt.Fprintln(env.Out, "To add a site: auroramesh invite SITE_ID")
+	default:
+		fmt.Fprintln(env.Out, "To see the mesh: auroramesh topology")
+	}
+}

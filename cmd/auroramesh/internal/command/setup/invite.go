@@ -1,0 +1,116 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/shared/authority"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/identity"
+)
+
+// InviteCommand contains the flags of "auroramesh invite".
+type InviteCommand struct {
+	SiteID    string   `arg:"" name:"site_id" help:"ID of the other site, such as paris. It cannot be changed later."`
+	Host      []string `placeholder:"NAME" help:"Name or address of the other site for its certificate, if analysts open its console there. Repeat the flag for several."`
+	Hub       []string `placeholder:"HOST:PORT" help:"Address at which the other site reaches the primary or a relay. Repeat the flag for several. Default: the first --host of the primary, or of each relay."`
+	Region    string   `placeholder:"REGION" help:"Region whose relays the site uses. Default: the only one."`
+	Expires   string   `default:"24h" placeholder:"PERIOD" help:"Time until the invitation expires (default ${default})."`
+	Valid     string   `default:"365d" placeholder:"PERIOD" help:"Validity of the certificate of the site, which is renewed automatically (default ${default})."`
+	Again     bool     `help:"Invite a site that is already part of the mesh, for example after the loss of its disk."`
+	TokenOnly bool     `help:"Print only the token, for scripts."`
+}
+
+// Help returns the details for --help.
+func (InviteCommand) Help() string {
+	return `Run it at the primary. It prints the command for the other site. Whoever has the token
+can join once as this site, so send it over a secure channel. A new invitation
+replaces the last one for the same site, and "auroramesh authority revoke" withdraws it.`
+}
+
+// Run creates an invitation and prints its token.
+func (c InviteCommand) Run(ctx context.Context, env *program.Env) error {
+	lifetime, wrongLifetime := parsePeriod("--expires", c.Expires, time.Second)
+	valid, wrongValid := parsePeriod("--valid", c.Valid, minValid)
+	if err := errors.Join(wrongLifetime, wrongValid); err != nil {
+		return err
+	}
+	dir, signingKey, err := findAuthority()
+	if err != nil {
+		return err
+	}
+	return enrol.WithAuthority(dir, func(a *authority.Authority) error {
+		site, now := federation.SiteID(c.SiteID), time.Now()
+		if e := a.Enrolled()[c.SiteID]; !c.Again && len(e.Certificates) > 0 &&
+			e.Certificates[len(e.Certificates)-1].HoldsAt(now) {
+			return fault.New(fault.Conflict, "%s is already part of the mesh. To replace its certificate and to accept "+
+				"a new signing key for it, add --again", site)
+		}
+		l := enrol.Layout{Hosts: c.Host, Hubs: c.Hub, Region: c.Region, Valid: valid}
+		token, err := enrol.Invite(a, site, signingKey, l, lifetime, now)
+		if err != nil {
+			return err
+		}
+		if c.TokenOnly {
+			fmt.Fprintln(env.Out, token)
+		} else {
+			fmt.Fprintf(env.Out, "Run this at %s before %sZ. With the package, put sudo before it. Keep it secret.\n\n"+
+				"auroramesh join %s\n", site, now.Add(lifetime).UTC().Format(time.DateTime), token)
+		}
+		if copied := filepath.Join(dir, c.SiteID); exists(filepath.Join(copied, identity.File)) {
+			fmt.Fprintf(env.Err, "warning: %s contains private keys of %s. Unless the site runs from this directory, "+
+				"delete it when the site has joined\n", copied, site)
+		}
+		return updateHubs(ctx, env, a, now)
+	})
+}
+
+// findAuthority returns the directory of the authority, and the public signing key of the primary.
+func findAuthority() (dir, signingKey string, err error) {
+	site, s, err := sitedir.Open()
+	if err != nil {
+		return "", "", err
+	}
+	set, err := settingsOf(site)
+	if err != nil {
+		return "", "", err
+	}
+	switch dir = site.Authority(); {
+	case s.Single:
+		return "", "", fault.New(fault.Conflict, "%s is a single site: first run `auroramesh init %s --host NAME`",
+			s.ID, s.ID)
+	case set.Primary != set.SiteID:
+		return "", "", fault.New(fault.Conflict, "%s is a secondary site: run this command at %s", s.ID, set.Primary)
+	case dir == "":
+		return "", "", fault.New(fault.NotFound, "%s does not contain the authority with its key ca.key. If "+
+			"`auroramesh authority init` has created it, move its directory there", site.File(enrol.AuthorityDir))
+	}
+	own, err := identity.Load(set.IdentityDir)
+	if err != nil {
+		return "", "", err
+	}
+	return dir, own.Key(), nil
+}
+
+// updateHubs lets the running hubs accept the invitation. A hub that does not answer reads it when it starts.
+func updateHubs(ctx context.Context, env *program.Env, a *authority.Authority, now time.Time) error {
+	for _, hub := range enrol.Hubs(a) {
+		if _, err := enrol.UpdateCopy(a, hub, "", now); err != nil {
+			return err
+		}
+		_, err := enrol.Apply(ctx, a, hub, "", now)
+		if fault.Is(err, fault.Unavailable) {
+			fmt.Fprintf(env.Err, "warning: the site can join only when %s runs with the new list of sites: %v\n", hub, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}

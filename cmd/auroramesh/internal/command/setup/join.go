@@ -1,0 +1,138 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+// maxTokenFile is the number of bytes that join reads from a file with a token.
+const maxTokenFile = 1 << 20
+
+// JoinCommand contains the flags of "auroramesh join".
+type JoinCommand struct {
+	Token string `arg:"" help:"Token that auroramesh invite has printed, a file that contains it, or - for standard input."`
+	sitedir.AddressFlags
+	LeaveMesh bool `help:"Join although the site is part of another mesh."`
+}
+
+// Help returns the details for --help.
+func (JoinCommand) Help() string {
+	return `The site creates its own keys, and gets a certificate from the primary. An existing
+site with the same ID keeps its data. If the command is interrupted, run it again.
+
+  auroramesh join TOKEN
+  auroramesh serve`
+}
+
+// Run makes this site a secondary.
+func (c JoinCommand) Run(ctx context.Context, env *program.Env) error {
+	token, err := c.readToken(ctx, env)
+	if err != nil {
+		return err
+	}
+	dir, err := sitedir.Find()
+	if err != nil {
+		return err
+	}
+	was, err := dir.Read()
+	if err != nil {
+		return err
+	}
+	o := enrol.JoinOptions{
+		Layout: c.Layout(dir, was), LeaveMesh: c.LeaveMesh,
+		Pin: func() error { return pinPrimary(ctx, dir, token) },
+	}
+	if was.ID != "" {
+		s, err := settingsOf(dir)
+		if err != nil {
+			return err
+		}
+		o.IdentityDir = s.IdentityDir
+	}
+	slow := time.AfterFunc(2*time.Second, func() {
+		fmt.Fprintf(env.Err, "Waiting for %s at %s.\n", token.Primary, output.Plain(strings.Join(token.Hubs, ", ")))
+	})
+	joined, err := dir.Join(ctx, token, o, time.Now())
+	slow.Stop()
+	switch {
+	case err != nil:
+		return err
+	case !joined:
+		fmt.Fprintf(env.Out, "%s has already joined with this token. Nothing was changed.\n", token.Site)
+		return nil
+	}
+	fmt.Fprintf(env.Out, "%s has joined the mesh of %s. Its directory is %s.\n", token.Site, token.Primary, dir)
+	printStart(env, dir, was)
+	return nil
+}
+
+// readToken returns the token in the argument, in the file that it names, or on standard input.
+func (c JoinCommand) readToken(ctx context.Context, env *program.Env) (enrol.Token, error) {
+	in := env.In
+	switch {
+	case c.Token == "-" && output.IsTerminal(in):
+		line, err := prompt.ReadLine(ctx, env, "Token: ")
+		if err != nil {
+			return enrol.Token{}, err
+		}
+		return enrol.ParseToken(line)
+	case c.Token == "-":
+	case !exists(c.Token) && strings.ContainsAny(c.Token, "./") && !strings.Contains(c.Token, enrol.TokenPrefix):
+		return enrol.Token{}, fault.New(fault.NotFound, "the file %s with the token does not exist", c.Token)
+	case !exists(c.Token):
+		return enrol.ParseToken(c.Token)
+	default:
+		f, err := os.Open(c.Token)
+		if err != nil {
+			return enrol.Token{}, fmt.Errorf("reading the token: %w", err)
+		}
+		defer f.Close()
+		in = f
+	}
+	text, err := io.ReadAll(io.LimitReader(in, maxTokenFile))
+	if err != nil {
+		return enrol.Token{}, fmt.Errorf("reading the token: %w", err)
+	}
+	return enrol.ParseToken(string(text))
+}
+
+func settingsOf(dir enrol.Dir) (settings.Settings, error) {
+	variables, _, err := sitedir.Read(dir)
+	if err != nil {
+		return settings.Settings{}, err
+	}
+	return settings.Load(variables)
+}
+
+// pinPrimary migrates the database, and pins the signing key of the primary in it.
+func pinPrimary(ctx context.Context, dir enrol.Dir, t enrol.Token) error {
+	s, err := settingsOf(dir)
+	if err == nil {
+		_, err = sitestore.Migrate(ctx, s)
+	}
+	if err == nil {
+		err = sitestore.WithSettings(ctx, s, func(st *store.Store) error {
+			_, err := st.PinKey(ctx, federation.SiteID(s.SiteID), t.Primary, t.PrimaryKey, time.Now())
+			return err
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("preparing the database: %w. Correct this, and run the same command again", err)
+	}
+	return nil
+}

@@ -1,0 +1,72 @@
+package sitedir_test
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/shared/fault"
+)
+
+func TestMergeReadsFileAsShellDoesAndPrefersVariables(t *testing.T) {
+	text := "\ufeff# comment\r\nA=1\r\n export B='x # y' # note\nC=\"a \\\"b\\\"\"\nD=p#q # note\nE=\nOWN=file\n" +
+		"DATABASE_URL=sqlite:x\nOIDC_CLIENT_SECRET_FILE=/secret\nEMPTY=file"
+	own := map[string]string{"OWN": "variable", "DATABASE_URL_FILE": "/url", "OIDC_CLIENT_SECRET": "s", "EMPTY": ""}
+	want := maps.Clone(own)
+	maps.Copy(want, map[string]string{"A": "1", "B": "x # y", "C": `a "b"`, "D": "p#q", "E": "", "EMPTY": "file"})
+	if got, err := sitedir.Merge(text, own); err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %q, %v, want %q", got, err, want)
+	}
+	if _, err := sitedir.Merge("A=1\nPASSWORD: s3cret\n", own); err == nil ||
+		!strings.Contains(err.Error(), "line 2") || strings.Contains(err.Error(), "s3cret") {
+		t.Errorf("an invalid line gives %v, want its number without its content", err)
+	}
+}
+
+func TestVariablesThatDescribeSiteHideDirectoryOfUser(t *testing.T) {
+	if _, err := os.Stat("/etc/auroramesh"); err == nil {
+		t.Skip("this machine has a site in /etc/auroramesh")
+	}
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	t.Setenv("HOME", t.TempDir())
+	dir, err := sitedir.Find()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.MkdirAll(string(dir), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(dir.File("site.env"), []byte("FEDERATION_SITE_ID=berlin\nNATS_CA=/ca\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct{ variable, value, want string }{
+		{"LOG_LEVEL", "warn", "berlin /ca"},
+		{"FEDERATION_SITE_ID", "paris", "paris "},
+		{sitedir.Variable, string(dir), "paris /ca"},
+	} {
+		t.Setenv(step.variable, step.value)
+		if s, err := sitedir.Settings(); err != nil || s.SiteID+" "+s.NATSCA != step.want {
+			t.Errorf("with %s, the site is %s %s (%v), want %s", step.variable, s.SiteID, s.NATSCA, err, step.want)
+		}
+	}
+	t.Setenv(sitedir.Variable, t.TempDir())
+	if _, err := sitedir.Settings(); !fault.Is(err, fault.NotFound) {
+		t.Errorf("a named directory without a site gives %v", err)
+	}
+}
+
+func TestExplainSuggestsSudoOnlyForFilesOfSite(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv(sitedir.Variable, dir)
+	for path, want := range map[string]bool{filepath.Join(dir, "site.env"): true, "/var/log/eve.json": false} {
+		err := sitedir.Explain(fmt.Errorf("reading: %w", &fs.PathError{Op: "open", Path: path, Err: fs.ErrPermission}))
+		if got := strings.Contains(err.Error(), "sudo") && fault.Is(err, fault.Forbidden); got != want {
+			t.Errorf("%s gives %v", path, err)
+		}
+	}
+}

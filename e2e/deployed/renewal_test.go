@@ -1,0 +1,130 @@
+//go:build linux
+
+package deployed_test
+
+import (
+	"cmp"
+	"crypto/x509"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/sitetest"
+)
+
+// lifetime is the validity of the certificates in the test of renewals.
+var lifetime = cmp.Or(os.Getenv("AURORAMESH_TEST_CERTIFICATE_LIFETIME"), "21s")
+
+// certificate returns the current certificate of the site.
+func (m *machine) certificate() *x509.Certificate {
+	m.t.Helper()
+	c, err := enrol.Dir(m.dir).Certificate()
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return c
+}
+
+// useRelays starts two relays for a new primary, and returns them.
+func (m *machine) useRelays() (relays []*sitetest.Process) {
+	m.t.Helper()
+	routes := []string{sitetest.FreeAddress(m.t), sitetest.FreeAddress(m.t)}
+	for i := range routes {
+		m.run("authority", "relay", fmt.Sprint("relay-", i), "--host", "127.0.0.1", "--listen", sitetest.FreeAddress(m.t),
+			"--leafnode-listen", sitetest.FreeAddress(m.t), "--cluster-listen", routes[i], "--route", routes[1-i])
+	}
+	m.run("authority", "enrol", m.id)
+	for i := range routes {
+		dir := filepath.Join(m.dir, "authority", fmt.Sprint("relay-", i))
+		relays = append(relays, sitetest.StartNATS(m.t, m.programs.nats, dir, nats.RelayFile))
+	}
+	return relays
+}
+
+func TestMeshUnderLoadRenewsCertificatesFiveTimes(t *testing.T) {
+	t.Parallel()
+	for name, withRelays := range map[string]bool{"direct": false, "relays": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := newMachine(t, "site-a")
+			a.init("--valid", lifetime)
+			renewing := []*machine{a}
+			if withRelays {
+				a.useRelays()
+				renewing = nil // its certificate is from `authority enrol`, and lasts a year
+			}
+			a.serve()
+			b, c := a.add("site-b", "--valid", lifetime), a.add("site-c", "--valid", lifetime)
+			renewing = append(renewing, b, c)
+			keys := b.files()["site.key"]
+			seen, raised := map[*machine]map[time.Time]bool{a: {}, b: {}, c: {}}, 0
+			pace := time.NewTicker(100 * time.Millisecond)
+			defer pace.Stop()
+			natstest.Within(t, 6*time.Minute, "each site has renewed five times", func() bool {
+				<-pace.C
+				for _, m := range []*machine{a, b, c} {
+					raised++
+					m.raise(fmt.Sprint("alert ", raised))
+				}
+				done := true
+				for _, m := range renewing {
+					seen[m][m.certificate().NotAfter] = true
+					done = done && len(seen[m]) > 5
+				}
+				return done
+			})
+			b.stop() // a new connection needs the renewed certificates at both ends
+			b.serve()
+			b.raise("after a restart")
+			for _, m := range []*machine{a, b, c} {
+				m.has(raised + 1)
+			}
+			if b.files()["site.key"] != keys {
+				t.Error("the renewal has changed the key")
+			}
+			t.Logf("%d alerts during five renewals of certificates that last %s", raised, lifetime)
+
+			a.run("authority", "revoke", "site-c")
+			natstest.Within(t, sitetest.Timeout, "the certificate of the revoked site expires", func() bool {
+				return time.Now().After(c.certificate().NotAfter)
+			})
+			if log := c.log(); !strings.Contains(log, "renewing the certificate") {
+				t.Errorf("site-c does not log that the renewal fails: %s", log)
+			}
+			crosses(t, b.deployed, a.deployed, 0, "after the revocation")
+		})
+	}
+}
+
+func TestSitesWithExpiredCertificatesWorkAndRecover(t *testing.T) {
+	t.Parallel()
+	a := newMachine(t, "site-a")
+	a.init("--valid", "15s")
+	a.serve()
+	b := a.add("site-b", "--valid", "10s")
+	b.stop()
+	a.stop()
+	natstest.Within(t, sitetest.Timeout, "both certificates have expired", func() bool {
+		return time.Now().After(a.certificate().NotAfter) && time.Now().After(b.certificate().NotAfter)
+	})
+	a.serve()
+	b.serve()
+	b.raise("with an expired certificate")
+	if out, err := sitetest.Try(t, b.env, b.programs.auroramesh, "doctor"); err == nil ||
+		!strings.Contains(string(out), "join again") {
+		t.Errorf("doctor printed %s with the error %v, want that the site must join again", out, err)
+	}
+	natstest.Within(t, sitetest.Timeout, "the primary has renewed its own certificate", func() bool {
+		return strings.Contains(a.log(), "certificate renewed")
+	})
+	b.stop()
+	b.run("join", a.invite("site-b"))
+	b.serve()
+	a.has(1)
+}

@@ -1,0 +1,88 @@
+// Package authority issues and renews the certificates of the sites. It runs at the primary, and is the only function
+// that reads the key of the authority.
+package authority
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/internal/restriction"
+	"github.com/auroramesh/auroramesh/shared/authority"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/function"
+	"github.com/auroramesh/auroramesh/shared/identity"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/subject"
+)
+
+// New returns the authority function for the site to which bus is connected. dir is the directory of the authority.
+func New(dir string, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
+	f := issuer{dir, st.MeshTables, bus, log, now}
+	return function.Function{
+		Name:        "authority",
+		Description: "Issues certificates to invited sites, renews them, and disconnects expired ones.",
+		Triggers: []function.Trigger{
+			function.Reply(enrol.JoinEndpoint("*"), f.join, function.Parallel(1)),
+			function.Reply(enrol.RenewEndpoint("*"), f.renew, function.Parallel(1)),
+			function.Every(time.Minute, f.apply, function.Timeout(time.Minute), function.CancelOnStop()),
+		},
+		Checks: []function.Check{{Part: "database", Run: st.Ready}},
+	}
+}
+
+type issuer struct {
+	dir   string
+	store store.MeshTables
+	bus   *function.Bus
+	log   *slog.Logger
+	now   func() time.Time
+}
+
+// join pins the signing key of an invited site and returns its certificate.
+func (f issuer) join(ctx context.Context, r authority.JoinRequest) (answer enrol.Certificate, err error) {
+	if !identity.ValidKey(r.SigningKey) {
+		var wrong fault.Fields
+		wrong.Add("signing_key", r.SigningKey, identity.KeyForm)
+		return answer, wrong.Err("the site cannot join")
+	}
+	pinned := false
+	err = enrol.WithAuthority(f.dir, func(a *authority.Authority) error {
+		cert, err := a.Join(r, f.now(), func() error {
+			_, err := f.store.PinKey(ctx, f.bus.Site().ID, r.Site, r.SigningKey, f.now())
+			pinned = err == nil
+			return err
+		})
+		answer.PEM = string(cert)
+		return err
+	})
+	if err == nil && pinned {
+		restriction.Wake(ctx, f.bus, f.log)
+		f.log.InfoContext(ctx, "site joined", "peer", r.Site, "key", r.SigningKey)
+	}
+	return answer, err
+}
+
+// renew returns a new certificate for the site that has signed the request, if the renewal is due.
+func (f issuer) renew(ctx context.Context, current enrol.Certificate) (answer enrol.Certificate, err error) {
+	site := subject.ReconcilePeer(function.SubjectOf(ctx))
+	cert, err := enrol.ParseCertificate([]byte(current.PEM))
+	if err != nil {
+		return answer, fault.New(fault.Invalid, "the certificate cannot be read: %v", err)
+	}
+	err = enrol.WithAuthority(f.dir, func(a *authority.Authority) error {
+		renewed, err := a.Renew(site, cert, f.now())
+		answer.PEM = string(renewed)
+		return err
+	})
+	if err == nil && answer.PEM != "" {
+		f.log.InfoContext(ctx, "certificate issued", "peer", site)
+	}
+	return answer, err
+}
+
+// apply removes expired invitations and certificates from the hubs.
+func (f issuer) apply(ctx context.Context) error {
+	return enrol.WithAuthority(f.dir, func(a *authority.Authority) error { return enrol.ApplyChanges(ctx, a, f.now()) })
+}

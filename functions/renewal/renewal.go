@@ -1,0 +1,70 @@
+// Package renewal renews the certificate of the site over its link, and reloads the NATS server. The key of the
+// certificate stays the same and never leaves the site.
+package renewal
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/shared/authority"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
+)
+
+// New returns the renewal function for the site to which bus is connected. dir is the directory of the site.
+func New(dir string, primary federation.SiteID, bus *function.Bus, log *slog.Logger,
+	now func() time.Time) function.Function {
+	r := &renewal{dir: enrol.Dir(dir), primary: primary, bus: bus, log: log, now: now, pause: time.Minute}
+	if cert, err := r.dir.Certificate(); err == nil { // otherwise each tick reports the error
+		r.pause = min(max(authority.Lifetime(cert)/20, time.Second), time.Hour).Truncate(time.Second)
+	}
+	return function.Function{
+		Name:        "renewal",
+		Description: "Renews the certificate of the site after two thirds of its lifetime.",
+		Triggers:    []function.Trigger{function.Every(min(r.pause, time.Minute), r.tick, function.CancelOnStop())},
+	}
+}
+
+type renewal struct {
+	dir     enrol.Dir
+	primary federation.SiteID
+	bus     *function.Bus
+	log     *slog.Logger
+	now     func() time.Time
+	// pause is the time between two requests. The ticks can be more frequent, so that a site with an expired
+	// certificate asks soon after its start.
+	pause time.Duration
+	asked atomic.Int64 // time of the last request of this replica, in Unix nanoseconds
+}
+
+// tick shows the certificate to the authority, which decides whether to renew it. It also does so if no renewal is due,
+// because an authority that was restored from a backup may not know the last one.
+func (r *renewal) tick(ctx context.Context) error {
+	now := r.now()
+	if r.pause > time.Minute && now.Sub(time.Unix(0, r.asked.Load())) < r.pause {
+		return nil
+	}
+	r.asked.Store(now.UnixNano())
+	cert, err := r.dir.Certificate()
+	if err != nil {
+		return err
+	}
+	renewed, err := r.dir.Renew(ctx, func(current enrol.Certificate) (enrol.Certificate, error) {
+		return function.Ask(ctx, r.bus, r.primary, enrol.RenewEndpoint(r.bus.Site().ID), current)
+	})
+	switch {
+	case renewed != nil:
+		r.log.InfoContext(ctx, "certificate renewed", "expires", renewed.NotAfter)
+	case err != nil && !authority.RenewalDue(cert, now):
+		r.log.DebugContext(ctx, "certificate not checked", "error", err)
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("renewing the certificate that expires at %s: %w", cert.NotAfter.Format(time.RFC3339), err)
+	}
+	return nil
+}

@@ -1,0 +1,44 @@
+// Package natslog writes the log of an embedded NATS server to a structured log.
+package natslog
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+)
+
+// Logger implements the logger of a NATS server. Notices have the level debug, and errors have the level warn, because
+// the server continues after them.
+type Logger struct {
+	Log *slog.Logger
+	// Warnings is the level for the warnings of the server.
+	Warnings slog.Level
+	// OnError and OnFatal receive the errors, and those after which the server cannot work. Each may be nil.
+	OnError, OnFatal func(line string)
+}
+
+func (l Logger) write(level slog.Level, notify func(string), format string, v []any) {
+	line := fmt.Sprintf(format, v...)
+	l.Log.Log(context.Background(), level, "NATS server log", "line", line)
+	if notify != nil {
+		notify(line)
+	}
+}
+
+// Noticef logs a notice.
+func (l Logger) Noticef(format string, v ...any) { l.write(slog.LevelDebug, nil, format, v) }
+
+// Warnf logs a warning.
+func (l Logger) Warnf(format string, v ...any) { l.write(l.Warnings, nil, format, v) }
+
+// Errorf logs an error.
+func (l Logger) Errorf(format string, v ...any) { l.write(slog.LevelWarn, l.OnError, format, v) }
+
+// Fatalf logs an error after which the server cannot work.
+func (l Logger) Fatalf(format string, v ...any) { l.write(slog.LevelError, l.OnFatal, format, v) }
+
+// Debugf logs a debug message.
+func (l Logger) Debugf(format string, v ...any) { l.write(slog.LevelDebug, nil, format, v) }
+
+// Tracef logs a trace of the protocol.
+func (l Logger) Tracef(format string, v ...any) { l.write(slog.LevelDebug, nil, format, v) }
