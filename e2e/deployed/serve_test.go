@@ -66,12 +66,12 @@ func (m *machine) run(args ...string) string {
 	return string(sitetest.Command(m.t, m.env, m.programs.auroramesh, args...))
 }
 
-// fails runs a command that must fail with an error that contains want, and must not change the site.
+// fails runs a command that must fail with an output that contains want, and must not change the site.
 func (m *machine) fails(want string, args ...string) {
 	m.t.Helper()
 	before := m.files()
 	out, err := sitetest.Try(m.t, m.env, m.programs.auroramesh, args...)
-	if err == nil || !strings.Contains(err.Error(), want) {
+	if err == nil || !strings.Contains(string(out)+err.Error(), want) {
 		m.t.Errorf("%s at %s printed %q with the error %v, want an error with %q", args[0], m.id, out, err, want)
 	}
 	if after := m.files(); !maps.Equal(before, after) {
@@ -193,13 +193,13 @@ func (m *machine) has(n int) {
 func (m *machine) isHealthy() {
 	m.t.Helper()
 	var out []byte
+	var err error
 	defer func() {
-		if m.t.Failed() {
+		if err != nil {
 			m.t.Logf("doctor at %s printed:\n%s", m.id, out)
 		}
 	}()
-	natstest.Within(m.t, sitetest.Timeout, "doctor finds no problem at "+m.id, func() (ok bool) {
-		var err error
+	natstest.Within(m.t, sitetest.Timeout, "doctor finds no problem at "+m.id, func() bool {
 		out, err = sitetest.Try(m.t, m.env, m.programs.auroramesh, "doctor")
 		return err == nil
 	})
@@ -287,7 +287,7 @@ func TestServeRequiresKeysAndTLSIfOtherMachinesReachIt(t *testing.T) {
 	if _, err := m.api[0].Topology(t.Context()); err == nil || fault.Is(err, fault.Unauthorized) {
 		t.Error("the API answers without TLS")
 	}
-	m.fails("notify", "doctor")
+	m.fails("no replica of the function notify", "doctor")
 	m.stop()
 	if printed := m.serve(); strings.Contains(printed, "API key") {
 		t.Errorf("the second start printed a key again: %s", printed)

@@ -74,7 +74,7 @@ func (b *Backup) Restore(ctx context.Context, dir enrol.Dir, now time.Time, bar 
 	}
 	stamp := replacedMark + now.UTC().Format("20060102T150405Z")
 	if displace {
-		if done.Replaced, err = moveAside(dir, was, stamp); err != nil {
+		if done.Replaced, err = b.moveAside(dir, was, stamp); err != nil {
 			return done, fmt.Errorf("moving the single site %s aside: %w", was.ID, err)
 		}
 	}
@@ -169,7 +169,7 @@ func (b *Backup) writeMissing(dir enrol.Dir, identityDir string, hasAuthority bo
 }
 
 // moveAside moves the files of a site and its data of JetStream, and returns their new paths.
-func moveAside(dir enrol.Dir, s enrol.Site, stamp string) (kept []string, err error) {
+func (b *Backup) moveAside(dir enrol.Dir, s enrol.Site, stamp string) (kept []string, err error) {
 	entries, err := os.ReadDir(string(dir))
 	if err != nil {
 		return nil, err
@@ -179,7 +179,7 @@ func moveAside(dir enrol.Dir, s enrol.Site, stamp string) (kept []string, err er
 	}
 	kept = []string{dir.File(stamp)}
 	for _, e := range entries {
-		if strings.Contains(e.Name(), replacedMark) || strings.HasSuffix(e.Name(), ".gz") { // may be the backup
+		if strings.Contains(e.Name(), replacedMark) || strings.HasPrefix(b.file, dir.File(e.Name())) {
 			continue
 		}
 		if err := os.Rename(dir.File(e.Name()), filepath.Join(dir.File(stamp), e.Name())); err != nil {

@@ -1,6 +1,8 @@
 package enrol_test
 
 import (
+	"crypto/tls"
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -44,6 +46,27 @@ func TestParseTokenRejectsEveryShortenedOrChangedToken(t *testing.T) {
 				t.Fatalf("a token that differs from character %d on gives %v, want that it is invalid", i, err)
 			}
 		}
+	}
+}
+
+func TestRotateWorksAfterDirectoryOfSiteWasDeleted(t *testing.T) {
+	dir, l := t.TempDir(), enrol.Layout{Days: 1}
+	if _, err := enrol.Init(dir, "site-a", l, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	err := enrol.WithAuthority(dir, func(a *authority.Authority) error {
+		copied, err := enrol.Enrol(a, "site-b", l, time.Now())
+		if err = errors.Join(err, os.RemoveAll(copied)); err != nil {
+			return err
+		}
+		files, err := enrol.Rotate(a, "site-b", 1, time.Hour, time.Now())
+		if err == nil {
+			_, err = tls.LoadX509KeyPair(files[0], files[1])
+		}
+		return err
+	})
+	if err != nil {
+		t.Error(err)
 	}
 }
 
