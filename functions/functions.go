@@ -76,8 +76,8 @@ type Entry struct {
 	New   func(Env, *function.Bus) function.Function
 }
 
-// All returns the functions that every site needs, in the order in which they start. Functions that answer requests start before those that
-// send them.
+// All returns the functions that every site needs, in the order in which they start. Functions that answer requests
+// start before those that send them.
 func All() []Entry { return list }
 
 // limits returns the limits of the alert stream.

@@ -81,7 +81,8 @@ func (d Dir) Authority() string {
 	// `authority init` puts the directories of all sites into that of the authority.
 	env, err := values(d.File(EnvFile), envVariable)
 	parent := filepath.Dir(string(d))
-	if err == nil && env["FEDERATION_PRIMARY"] == filepath.Base(string(d)) && authority.Exists(parent) {
+	if err == nil && env["FEDERATION_SITE_TIER"] == string(federation.Primary) &&
+		env["FEDERATION_SITE_ID"] == filepath.Base(string(d)) && authority.Exists(parent) {
 		return parent
 	}
 	return ""

@@ -56,7 +56,7 @@ func TestRotateWorksAfterDirectoryOfSiteWasDeleted(t *testing.T) {
 	}
 	err := enrol.WithAuthority(dir, func(a *authority.Authority) error {
 		copied, err := enrol.Enrol(a, "site-b", l, time.Now())
-		if err = errors.Join(err, os.RemoveAll(copied)); err != nil {
+		if err := errors.Join(err, os.RemoveAll(copied)); err != nil {
 			return err
 		}
 		files, err := enrol.Rotate(a, "site-b", 1, time.Hour, time.Now())

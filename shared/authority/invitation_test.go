@@ -21,7 +21,7 @@ import (
 
 var invitedAt = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
 
-const threeHours = 3 * time.Hour
+const validity = 3 * time.Hour
 
 func value[T any](v T, err error) T {
 	if err != nil {
@@ -45,7 +45,7 @@ func invited(t *testing.T) (*authority.Authority, authority.JoinRequest, func(au
 			t.Error(err)
 		}
 	})
-	pair := value(a.Invite("site-b", []string{"b.example.org"}, invitedAt, time.Hour, threeHours))
+	pair := value(a.Invite("site-b", []string{"b.example.org"}, invitedAt, time.Hour, validity))
 	invitationKey := value(x509.ParsePKCS8PrivateKey(decodePEM(pair.Key))).(*ecdsa.PrivateKey)
 	sign := func(r authority.JoinRequest) authority.JoinRequest {
 		r.Signature = value(ecdsa.SignASN1(rand.Reader, invitationKey, r.Digest()))
@@ -98,14 +98,14 @@ func TestRenewalKeepsUserAndKeyUntilSiteIsRevoked(t *testing.T) {
 		t.Error("the certificate was renewed before two thirds of its lifetime")
 	}
 	second := value(x509.ParseCertificate(decodePEM(value(a.Renew("site-b", first, due)))))
-	if !second.NotAfter.Equal(due.Add(threeHours)) || second.URIs[0].String() != first.URIs[0].String() ||
+	if !second.NotAfter.Equal(due.Add(validity)) || second.URIs[0].String() != first.URIs[0].String() ||
 		!bytes.Equal(second.RawSubjectPublicKeyInfo, first.RawSubjectPublicKeyInfo) {
 		t.Errorf("the new certificate is for %v until %v", second.URIs, second.NotAfter)
 	}
 	if users := a.Users(first.NotAfter.Add(time.Hour))["site-b"]; len(users) != 1 {
 		t.Errorf("after the end of the first certificate, the hubs accept %v", users)
 	}
-	value(a.Enrol("site-c", nil, invitedAt, threeHours))
+	value(a.Enrol("site-c", nil, invitedAt, validity))
 	for _, site := range []federation.SiteID{"site-a", "site-c"} {
 		if _, err := a.Renew(site, second, second.NotAfter); !fault.Is(err, fault.Forbidden) {
 			t.Errorf("%s renews the certificate of site-b: %v", site, err)
@@ -117,7 +117,7 @@ func TestRenewalKeepsUserAndKeyUntilSiteIsRevoked(t *testing.T) {
 	if _, err := a.Renew("site-b", second, second.NotAfter.Add(-time.Minute)); !fault.Is(err, fault.Conflict) {
 		t.Errorf("a revoked site renews: %v", err)
 	}
-	value(a.Enrol("site-b", nil, due, threeHours))
+	value(a.Enrol("site-b", nil, due, validity))
 	if _, err := a.Renew("site-b", second, second.NotAfter.Add(-time.Minute)); !fault.Is(err, fault.Conflict) {
 		t.Errorf("a revoked certificate is renewed after the site was enrolled again: %v", err)
 	}

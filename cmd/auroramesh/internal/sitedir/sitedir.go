@@ -26,9 +26,15 @@ const (
 )
 
 // Find returns the absolute path of the directory of the site, which may not exist yet: the one in [Variable], or else
-// that of the packages if it exists, or else that of the user.
+// the one whose site.env the user has loaded, or else that of the packages if it exists, or else that of the user.
 func Find() (enrol.Dir, error) {
-	if dir := os.Getenv(Variable); dir != "" {
+	dir := os.Getenv(Variable)
+	if loaded := os.Getenv("FEDERATION_IDENTITY_DIR"); dir == "" && loaded != "" {
+		if _, err := os.Stat(enrol.Dir(loaded).File(enrol.EnvFile)); err == nil { //nolint:gosec // the user names it
+			dir = loaded
+		}
+	}
+	if dir != "" {
 		abs, err := filepath.Abs(dir)
 		return enrol.Dir(abs), err
 	}

@@ -60,6 +60,19 @@ func TestVariablesThatDescribeSiteHideDirectoryOfUser(t *testing.T) {
 	}
 }
 
+func TestFindReturnsDirectoryWhoseSettingsWereLoaded(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("FEDERATION_IDENTITY_DIR", dir)
+	for _, isSite := range []bool{false, true} {
+		if got, err := sitedir.Find(); err != nil || (string(got) == dir) != isSite {
+			t.Errorf("Find() = %s, %v, if %s has a site.env: %t", got, err, dir, isSite)
+		}
+		if err := os.WriteFile(filepath.Join(dir, "site.env"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestExplainSuggestsSudoOnlyForFilesOfSite(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv(sitedir.Variable, dir)

@@ -65,6 +65,9 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	if config.Functions, err = c.functions(config.Settings); err != nil {
 		return err
 	}
+	if config.Settings.Primary == "" { // version 0.1.0 did not write it
+		config.Log.Warn("certificate is not renewed; set FEDERATION_PRIMARY in site.env")
+	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	server, stop, err := startNATS(s, config.Log, fail)

@@ -86,6 +86,9 @@ func findAuthority() (dir, signingKey string, err error) {
 	case s.Single:
 		return "", "", fault.New(fault.Conflict, "%s is a single site: first run `auroramesh init %s --host NAME`",
 			s.ID, s.ID)
+	case set.Primary == "": // version 0.1.0 did not write it
+		return "", "", fault.New(fault.Invalid, "%s lacks FEDERATION_PRIMARY: add it with the ID of the primary, and "+
+			"restart the site", site.File(enrol.EnvFile))
 	case set.Primary != set.SiteID:
 		return "", "", fault.New(fault.Conflict, "%s is a secondary site: run this command at %s", s.ID, set.Primary)
 	case dir == "":

@@ -20,8 +20,8 @@ import (
 	natsgo "github.com/nats-io/nats.go"
 
 	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/enrol"
 	"github.com/auroramesh/auroramesh/infra/nats"
-	"github.com/auroramesh/auroramesh/internal/enrol"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/authority"
