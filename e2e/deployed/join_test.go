@@ -46,7 +46,7 @@ func TestJoinNamesWhyItRejectsTokenAndChangesNothing(t *testing.T) {
 	empty.fails("already used", "join", token)
 	empty.fails("expired", "join", expired)
 	empty.fails("incomplete", "join", token[:len(token)-20])
-	empty.fails("no token", "join", "site-b")
+	empty.fails("not a token", "join", "site-b")
 	empty.fails("withdrawn or replaced", "join", replaced)
 	empty.fails("withdrawn or replaced", "join", withdrawn)
 	empty.fails("belongs to another mesh", "join", foreign.invite("site-f", "--hub", a.leafnodes))

@@ -5,6 +5,7 @@ package deployed_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -57,18 +58,26 @@ func TestBackupBringsDeletedPrimaryBack(t *testing.T) {
 			a.destroy()
 			b.raise("of site-b without a primary")
 
-			// On the new machine, the directory has another path, and somebody has started a single site.
+			// On the new machine, the directory has another path, and somebody has created a site.
 			fresh := newMachine(t, "site-a")
-			fresh.serve(fresh.addresses()...)
-			fresh.stop()
 			fresh.api = a.api
-			if kind == "PostgreSQL" {
-				fresh.env = append(fresh.env, "DATABASE_URL="+sitetest.Database(t))
-			}
-			if out := fresh.run("restore", backup); !strings.Contains(out, "Kept the replaced data") {
-				t.Errorf("restore printed %q, want where it keeps the single site", out)
+			if env := fresh.env; kind == "PostgreSQL" {
+				fresh.init()
+				fresh.fails("contains data that may be newer", "restore", backup)
+				fresh.env = append(slices.Clone(env), "DATABASE_URL="+sitetest.Database(t))
+				fresh.run("restore", backup)
+				fresh.env = env
+			} else {
+				fresh.serve(fresh.addresses()...)
+				fresh.stop()
+				if out := fresh.run("restore", backup); !strings.Contains(out, "Kept the replaced data") {
+					t.Errorf("restore printed %q, want where it keeps the single site", out)
+				}
 			}
 			fresh.serve()
+			if out := fresh.run("config", "show"); len(database) > 0 && strings.Contains(out, database[1]) {
+				t.Errorf("the restored site uses the database of the original: %s", out)
+			}
 			fresh.has(5)
 			fresh.isHealthy()
 			c := fresh.add("site-c")
@@ -87,6 +96,8 @@ func TestRestoreChecksBackupAndKeepsNewerRestrictions(t *testing.T) {
 	b := a.add("site-b")
 	crosses(t, a.deployed, b.deployed, 0, "before the backup")
 	backup := a.backUp()
+	a.run("backup", backup)
+	a.fails("is not a backup", "backup", filepath.Join(a.dir, "identity.nk"))
 	a.run("gates", "set", "site-b", "--except-sources", "hr")
 	a.run("authority", "revoke", "site-b")
 	a.raise("after the backup")

@@ -41,7 +41,7 @@ type renewal struct {
 	asked atomic.Int64 // time of the last request of this replica, in Unix nanoseconds
 }
 
-// tick shows the certificate to the authority, which decides whether to renew it. It also does so if no renewal is due,
+// tick sends the certificate to the authority, which decides whether to renew it. It also does so if no renewal is due,
 // because an authority that was restored from a backup may not know the last one.
 func (r *renewal) tick(ctx context.Context) error {
 	now := r.now()

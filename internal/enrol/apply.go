@@ -95,8 +95,9 @@ func Apply(ctx context.Context, a *authority.Authority, hub, url string, now tim
 	return done, errors.Join(append(failed, checkAccess(ctx, nc, acc, dir))...)
 }
 
-// ApplyChanges updates each hub whose sites.conf is out of date, for example because an invitation or an old
-// certificate has expired.
+// ApplyChanges updates each hub whose list of sites is out of date, for example because an invitation or an old
+// certificate has expired, or because an earlier update has failed. A relay may be on another machine, to which a
+// person must copy the list, so ApplyChanges tries it only once per change.
 func ApplyChanges(ctx context.Context, a *authority.Authority, now time.Time) error {
 	var outdated []string
 	for _, hub := range Hubs(a) {
@@ -104,8 +105,9 @@ func ApplyChanges(ctx context.Context, a *authority.Authority, now time.Time) er
 		if err != nil {
 			return err
 		}
-		text, err := os.ReadFile(filepath.Join(siteDir(a, federation.SiteID(hub)), nats.AccessFile))
-		if err != nil || string(text) != acc.Conf() {
+		dir := siteDir(a, federation.SiteID(hub))
+		text, err := os.ReadFile(filepath.Join(dir, nats.AccessFile))
+		if err != nil || string(text) != acc.Conf() || isHub(a, federation.SiteID(hub)) && !isLoaded(ctx, dir, hub, acc) {
 			outdated = append(outdated, hub)
 		}
 	}
@@ -116,6 +118,16 @@ func ApplyChanges(ctx context.Context, a *authority.Authority, now time.Time) er
 		failed = append(failed, notCopied, notApplied)
 	}
 	return errors.Join(failed...)
+}
+
+// isLoaded reports whether the server of a hub answers and uses the given list of sites.
+func isLoaded(ctx context.Context, dir, hub string, acc nats.Access) bool {
+	nc, err := connectSystem(dir, hub, "")
+	if err != nil {
+		return false
+	}
+	defer nc.Close()
+	return checkAccess(ctx, nc, acc, dir) == nil
 }
 
 // connectSystem connects to the system account of the server whose directory is dir. If url is empty, it uses the

@@ -32,6 +32,8 @@ type Site struct {
 	ID federation.SiteID
 	// Single is set for a site that is not part of a mesh.
 	Single bool
+	// Alone is set for a single site, and for a primary that accepts no other site.
+	Alone bool
 	// Hub is set if the server of the site accepts other sites.
 	Hub bool
 	// Mesh is the fingerprint of the certificate of the authority.
@@ -62,7 +64,8 @@ func (d Dir) Read() (Site, error) {
 		if err != nil {
 			return s, fmt.Errorf("reading the list of sites: %w", err)
 		}
-		s.Single = listen == natsAddress(singleListen) && !strings.Contains(string(users), "LEAFNODE")
+		s.Alone = !strings.Contains(string(users), "LEAFNODE")
+		s.Single = s.Alone && listen == natsAddress(singleListen)
 	}
 	ca, err := ReadCertificate(d.File(authority.CertFile))
 	if err != nil {

@@ -136,7 +136,7 @@ func (d Dir) requestPair(ctx context.Context, t Token, identityDir string) (auth
 	}
 	cert, err := ParseCertificate([]byte(answer.PEM))
 	if err != nil || cert.CheckSignatureFrom(t.ca) != nil || !key.PublicKey.Equal(cert.PublicKey) {
-		return authority.Pair{}, errors.New("the answer is no certificate of the authority for the key of this site")
+		return authority.Pair{}, errors.New("the answer is not a certificate of the authority for the key of this site")
 	}
 	return authority.Pair{Cert: []byte(answer.PEM), Key: keyPEM}, nil
 }

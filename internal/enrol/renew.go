@@ -19,7 +19,7 @@ func (d Dir) Certificate() (*x509.Certificate, error) {
 	return ReadCertificate(s.CertFile)
 }
 
-// Renew lets ask renew the certificate of the site, and returns the new certificate or nil. Also if ask fails, the
+// Renew calls ask to renew the certificate of the site, and returns the new certificate or nil. Even if ask fails, the
 // NATS server then uses the certificate in the file.
 func (d Dir) Renew(ctx context.Context, ask func(Certificate) (Certificate, error)) (*x509.Certificate, error) {
 	s, err := d.Read()
@@ -46,7 +46,7 @@ func (d Dir) replaceCertificate(s Site, ask func(Certificate) (Certificate, erro
 	renewed, err := ParseCertificate([]byte(answer.PEM))
 	if err != nil || renewed.CheckSignatureFrom(ca) != nil ||
 		!bytes.Equal(renewed.RawSubjectPublicKeyInfo, current.RawSubjectPublicKeyInfo) {
-		return nil, errors.New("the answer is no certificate of the authority for the key of this site")
+		return nil, errors.New("the answer is not a certificate of the authority for the key of this site")
 	}
 	if err := authority.Write(s.CertFile, []byte(answer.PEM), 0o600); err != nil {
 		return nil, err

@@ -86,7 +86,7 @@ func Invite(a *authority.Authority, site federation.SiteID, primaryKey string, l
 func ParseToken(text string) (Token, error) {
 	_, rest, ok := strings.Cut(text, TokenPrefix)
 	if !ok {
-		return Token{}, fault.New(fault.Invalid, "this is no token of auroramesh: a token starts with %s. "+
+		return Token{}, fault.New(fault.Invalid, "this is not a token of auroramesh: a token starts with %s. "+
 			"`auroramesh invite SITE` at the primary prints one", TokenPrefix)
 	}
 	var encoded string
@@ -139,7 +139,7 @@ func parseKey(der []byte) (*ecdsa.PrivateKey, error) {
 	}
 	ec, ok := key.(*ecdsa.PrivateKey)
 	if !ok {
-		return nil, errors.New("the key is no ECDSA key")
+		return nil, errors.New("the key is not an ECDSA key")
 	}
 	return ec, nil
 }

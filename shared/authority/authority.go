@@ -249,6 +249,10 @@ func (a *Authority) Enrol(site federation.SiteID, hosts []string, now time.Time,
 		return Pair{}, err
 	}
 	e, known := a.register.Sites[string(site)]
+	if e.Joined && e.RevokedAt == nil {
+		return Pair{}, fault.New(fault.Conflict, "%s has already joined: `auroramesh invite %s --again` lets it get a "+
+			"new certificate", site, site)
+	}
 	if known && e.RevokedAt == nil {
 		return Pair{}, fault.New(fault.Conflict,
 			"%s is already enrolled: `auroramesh authority rotate %s` issues a new certificate", site, site)
@@ -340,6 +344,9 @@ func (a *Authority) enrolled(site federation.SiteID) (Enrolee, error) {
 	case !known:
 		return e, fault.New(fault.NotFound,
 			"site_id: %q is not enrolled: `auroramesh authority list` lists all sites", string(site))
+	case e.RevokedAt != nil && e.Joined:
+		return e, fault.New(fault.Conflict, "%s was revoked at %s: `auroramesh invite %s` lets it join again",
+			site, e.RevokedAt.Format(time.RFC3339), site)
 	case e.RevokedAt != nil:
 		return e, fault.New(fault.Conflict, "%s was revoked at %s: `auroramesh authority enrol %s` enrols it again",
 			site, e.RevokedAt.Format(time.RFC3339), site)
@@ -405,7 +412,8 @@ func (a *Authority) Users(now time.Time) map[federation.SiteID][]string {
 	users := map[federation.SiteID][]string{}
 	for id, e := range a.register.Sites {
 		for _, c := range e.Certificates {
-			if c.HoldsAt(now) {
+			// TLS enforces the expiry. A register from a backup may not know that a site has renewed its certificate.
+			if c.HoldsAt(now) || e.Joined && c.Until == nil {
 				site := federation.SiteID(id)
 				users[site] = append(users[site], User(site, c.Serial))
 			}

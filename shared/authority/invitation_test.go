@@ -102,8 +102,8 @@ func TestRenewalKeepsUserAndKeyUntilSiteIsRevoked(t *testing.T) {
 		!bytes.Equal(second.RawSubjectPublicKeyInfo, first.RawSubjectPublicKeyInfo) {
 		t.Errorf("the new certificate is for %v until %v", second.URIs, second.NotAfter)
 	}
-	if users := a.Users(first.NotAfter.Add(time.Hour))["site-b"]; len(users) != 1 {
-		t.Errorf("after the end of the first certificate, the hubs accept %v", users)
+	if end := a.Enrolled()["site-b"].Certificates[0].NotAfter; !end.Equal(second.NotAfter) {
+		t.Errorf("the register has the end %v, want %v", end, second.NotAfter)
 	}
 	value(a.Enrol("site-c", nil, invitedAt, validity))
 	for _, site := range []federation.SiteID{"site-a", "site-c"} {
@@ -133,9 +133,13 @@ func TestRestoredRegisterLearnsOfLaterRenewal(t *testing.T) {
 	due := invitedAt.Add(2 * time.Hour)
 	second := value(x509.ParseCertificate(decodePEM(value(a.Renew("site-b", first, due)))))
 	restored := value(authority.Open(backup))
-	value(restored.Renew("site-b", second, due))
-	if users := restored.Users(first.NotAfter.Add(time.Hour))["site-b"]; len(users) != 1 {
+	late := first.NotAfter.Add(time.Minute)
+	if users := restored.Users(late)["site-b"]; len(users) != 1 {
 		t.Errorf("after the end of the first certificate, the hubs accept %v", users)
+	}
+	value(restored.Renew("site-b", second, late))
+	if end := restored.Enrolled()["site-b"].Certificates[0].NotAfter; !end.Equal(second.NotAfter) {
+		t.Errorf("the register has the end %v, want %v", end, second.NotAfter)
 	}
 	if err := restored.Close(); err != nil {
 		t.Error(err)

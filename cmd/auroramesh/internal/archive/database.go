@@ -171,7 +171,7 @@ func (p postgres) replace(ctx context.Context, dir enrol.Dir, stamp string, read
 func (p postgres) run(ctx context.Context, tool string, args ...string) error {
 	u, err := url.Parse(string(p))
 	if err != nil {
-		return fault.New(fault.Invalid, "DATABASE_URL is no valid URL")
+		return fault.New(fault.Invalid, "DATABASE_URL is not a valid URL")
 	}
 	var env []string
 	if password, ok := u.User.Password(); ok {

@@ -9,8 +9,10 @@ import (
 	"io/fs"
 	"maps"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +26,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/owner"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
@@ -33,106 +36,186 @@ type Restored struct {
 	Replaced []string
 	// Authority is set if the list of sites is that of the backup.
 	Authority bool
+	// Warnings name the files of the directory that do not fit the backup.
+	Warnings []string
 }
 
-// Restore restores the backup to dir, whose site must not run. It replaces the database and migrates it. If dir
-// contains the same site, its files and the data of JetStream stay, because they may contain newer restrictions. Only
-// missing files are restored then. A single site, which `serve` creates in an empty directory, is moved aside.
-func (b *Backup) Restore(ctx context.Context, dir enrol.Dir, now time.Time, bar *output.Progress) (done Restored,
-	err error) {
+// Plan is a restore that was checked, but has not changed anything.
+type Plan struct {
+	// Database is the URL of the database that the restore replaces, without secrets. It is empty if the database stays.
+	Database string
+
+	backup   *Backup
+	dir      enrol.Dir
+	was      enrol.Site
+	settings settings.Settings
+	sameMesh bool // the directory is empty or has the authority of the backup
+	displace bool // the directory contains a new site, which is moved aside
+}
+
+// Plan checks that the backup can be restored to dir. If dir contains the same site, its files and the data of
+// JetStream stay, because they may contain newer restrictions. Only missing files are restored then. A site without
+// peers, which `serve` or `init` has created on a new machine, is moved aside.
+func (b *Backup) Plan(ctx context.Context, dir enrol.Dir, keepDatabase bool) (*Plan, error) {
 	was, err := dir.Read()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a site that lacks files needs them from the backup
-		return done, err
+		return nil, err
 	}
-	ca, err := os.ReadFile(dir.File(authority.CertFile))
-	sameMesh := errors.Is(err, fs.ErrNotExist) || bytes.Equal(ca, b.files[authority.CertFile])
-	displace := was.Single && !sameMesh
-	if was.ID != "" && was.ID != b.Site && !displace {
-		return done, fault.New(fault.Conflict, "%s contains the site %s, but the backup is of %s: use another "+
-			"directory with --dir", dir, was.ID, b.Site)
+	p := &Plan{backup: b, dir: dir, was: was, sameMesh: !b.differs(dir.File(authority.CertFile))}
+	p.displace = !p.sameMesh && (was.Single || was.Alone && was.ID == b.Site)
+	if was.ID != "" && was.ID != b.Site && !p.displace {
+		return nil, fault.New(fault.Conflict, "%s contains the site %s, but the backup is of %s", dir, was.ID, b.Site)
 	}
 	text, err := os.ReadFile(dir.File(enrol.EnvFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return done, err
+		return nil, err
 	}
-	if err == nil {
-		if err := checkStopped(string(text), dir); err != nil {
-			return done, err
+	exists := err == nil
+	if exists {
+		if p.settings, err = b.loadSettings(text, dir); err != nil {
+			return nil, err
+		}
+		if err := checkStopped(p.settings, dir); err != nil {
+			return nil, err
 		}
 	}
-	if err != nil || displace {
-		text = b.content(enrol.EnvFile, dir)
-	}
-	s, err := loadSettings(string(text))
-	if err != nil {
-		return done, err
-	}
-	db := databaseAt(s.DatabaseURL)
-	if db.entry() != b.Database {
-		return done, fault.New(fault.Conflict, "the backup contains %s, which does not fit the database %s: "+
-			"set DATABASE_URL to a database of that kind", b.Database, settings.Redact(s.DatabaseURL))
-	}
-	stamp := replacedMark + now.UTC().Format("20060102T150405Z")
-	if displace {
-		if done.Replaced, err = b.moveAside(dir, was, stamp); err != nil {
-			return done, fmt.Errorf("moving the single site %s aside: %w", was.ID, err)
+	if !exists || p.displace {
+		if p.settings, err = b.loadSettings(b.content(enrol.EnvFile, dir), dir); err != nil {
+			return nil, err
 		}
 	}
-	kept, err := db.replace(ctx, dir, stamp, func(w io.Writer) error { return b.read(ctx, w, bar) })
-	if kept != "" {
-		done.Replaced = append(done.Replaced, kept)
+	if keepDatabase {
+		return p, nil
+	}
+	p.Database = settings.Redact(p.settings.DatabaseURL)
+	if databaseAt(p.settings.DatabaseURL).entry() != b.Database {
+		return nil, fault.New(fault.Conflict, "the backup contains %s, which does not fit the database %s: "+
+			"set DATABASE_URL to a database of that kind", b.Database, p.Database)
+	}
+	if (!exists || p.displace) && os.Getenv("DATABASE_URL") == "" {
+		return p, p.checkUnused(ctx)
+	}
+	return p, nil
+}
+
+// differs reports whether a file exists and has another content than the file with the same name in the backup.
+func (b *Backup) differs(path string) bool {
+	content, err := os.ReadFile(path)
+	return !errors.Is(err, fs.ErrNotExist) && !bytes.Equal(content, b.files[filepath.Base(path)])
+}
+
+// checkUnused returns an error if the database that the backup names contains data, and is not that of a site which is
+// moved aside. The original site may still use it.
+func (p *Plan) checkUnused(ctx context.Context) error {
+	if p.displace && filepath.Dir(sqlitePath(p.settings.DatabaseURL)) == sitedir.DataDir(p.dir) {
+		return nil
+	}
+	last, err := lastMigration(ctx, p.settings)
+	if fault.Is(err, fault.NotFound) || err == nil && last == "" {
+		return nil
 	}
 	if err != nil {
-		return done, fmt.Errorf("restoring the database: %w", err)
+		return fmt.Errorf("checking the database %s, which the backup names: %w", p.Database, err)
 	}
-	if sameMesh || displace { // the files of another mesh would not fit
+	return fault.New(fault.Conflict, "the backup names the database %s, which contains data that may be newer. To use "+
+		"this data, add --keep-database. To replace it, or to restore to another database, set DATABASE_URL", p.Database)
+}
+
+// Restore replaces the database, writes the missing files and migrates the database.
+func (p *Plan) Restore(ctx context.Context, now time.Time, bar *output.Progress) (done Restored, err error) {
+	b, dir, stamp := p.backup, p.dir, replacedMark+now.UTC().Format("20060102T150405Z")
+	if p.displace {
+		if done.Replaced, err = b.moveAside(dir, p.was, stamp); err != nil {
+			return done, fmt.Errorf("moving the site %s aside: %w", p.was.ID, err)
+		}
+	}
+	if p.Database != "" {
+		read := func(w io.Writer) error { return b.read(ctx, w, bar) }
+		kept, err := databaseAt(p.settings.DatabaseURL).replace(ctx, dir, stamp, read)
+		if kept != "" {
+			done.Replaced = append(done.Replaced, kept)
+		}
+		if err != nil {
+			return done, fmt.Errorf("restoring the database: %w", err)
+		}
+	}
+	if p.sameMesh || p.displace {
 		hadAuthority := dir.Authority() != ""
-		if err := b.writeMissing(dir, s.IdentityDir, hadAuthority); err != nil {
+		if err := b.writeMissing(dir, p.settings.IdentityDir, hadAuthority); err != nil {
 			return done, err
 		}
 		done.Authority = !hadAuthority && dir.Authority() != ""
+	} else {
+		done.Warnings = append(done.Warnings, "the site is part of another mesh than at the time of the backup, so no "+
+			"keys, settings or authority were restored. To restore them, move "+string(dir)+" away and restore again")
 	}
-	_, err = sitestore.Migrate(ctx, s)
+	if key := filepath.Join(p.settings.IdentityDir, identity.File); b.differs(key) {
+		done.Warnings = append(done.Warnings, key+" is not the signing key in the backup. Unless you have replaced it "+
+			"on purpose, delete it and restore again, so that the site recognises its alerts. Then pin it at the peers")
+	}
+	_, err = sitestore.Migrate(ctx, p.settings)
 	return done, err
 }
 
 // loadSettings returns the settings of a site.env that a restore needs. Others may name files that are still missing.
-func loadSettings(text string) (settings.Settings, error) {
-	all, err := sitedir.Merge(text, program.Environ())
+func (b *Backup) loadSettings(text []byte, dir enrol.Dir) (settings.Settings, error) {
+	all, err := sitedir.Merge(string(text), program.Environ())
 	if err != nil {
 		return settings.Settings{}, fmt.Errorf("%s: %w", enrol.EnvFile, err)
 	}
 	maps.DeleteFunc(all, func(name, _ string) bool {
-		return !strings.HasPrefix(name, "DATABASE_") && name != "FEDERATION_IDENTITY_DIR" && name != "HTTP_LISTEN"
+		return !strings.HasPrefix(name, "DATABASE_") &&
+			!slices.Contains([]string{"FEDERATION_IDENTITY_DIR", "HTTP_LISTEN", "NATS_URL"}, name)
 	})
+	const urlFile = "DATABASE_URL" + settings.FileSuffix
+	if _, err := os.Stat(all[urlFile]); errors.Is(err, fs.ErrNotExist) {
+		if url, ok := b.files[strings.TrimPrefix(all[urlFile], string(dir)+"/")]; ok {
+			all["DATABASE_URL"], all[urlFile] = strings.TrimSpace(string(url)), ""
+		}
+	}
 	all["HTTP_AUTH"] = "required" // fits every address
 	return settings.Load(all)
 }
 
-// checkStopped returns an error if a program listens at the address of the API in the text of a site.env.
-func checkStopped(text string, dir enrol.Dir) error {
-	s, err := loadSettings(text)
-	if err != nil {
-		return err
+// checkStopped returns an error if a program listens at the address of the API or of the NATS server.
+func checkStopped(s settings.Settings, dir enrol.Dir) error {
+	addresses := []string{s.HTTPListen}
+	if u, err := url.Parse(s.NATSURL); err == nil && settings.Loopback(u.Host) {
+		addresses = append(addresses, u.Host)
 	}
-	conn, err := net.DialTimeout("tcp", s.HTTPListen, time.Second)
-	if err != nil {
-		return nil
+	for _, address := range addresses {
+		conn, err := net.DialTimeout("tcp", address, time.Second)
+		if err != nil {
+			continue
+		}
+		conn.Close()
+		stop := "stop it first"
+		if sitedir.HasService(dir) {
+			stop += " with `sudo systemctl stop auroramesh auroramesh.target auroramesh-nats`"
+		}
+		return fault.New(fault.Conflict, "the site is running at %s: %s", address, stop)
 	}
-	conn.Close()
-	stop := "stop it first"
-	if sitedir.HasService(dir) {
-		stop += " with `sudo systemctl stop auroramesh auroramesh.target`"
-	}
-	return fault.New(fault.Conflict, "the site is running at %s: %s", s.HTTPListen, stop)
+	return nil
 }
 
-// content returns a file of the backup, with the paths that it needs in dir.
+// databaseLine matches the lines of site.env that name the database.
+var databaseLine = regexp.MustCompile(`(?m)^\s*(export\s+)?DATABASE_URL(_FILE)?=.*$`)
+
+// content returns a file of the backup, with the paths that it needs in dir, and with the database in DATABASE_URL.
 func (b *Backup) content(name string, dir enrol.Dir) []byte {
-	if base := filepath.Base(name); base != enrol.EnvFile && base != nats.SiteFile || string(dir) == b.Dir {
-		return b.files[name]
-	}
 	text := string(b.files[name])
+	if base := filepath.Base(name); (base == enrol.EnvFile || base == nats.SiteFile) && string(dir) != b.Dir {
+		text = b.movePaths(text, dir)
+	}
+	if url := os.Getenv("DATABASE_URL"); name == enrol.EnvFile && url != "" {
+		quoted := strings.NewReplacer(`\`, `\\`, `"`, `\"`, `$`, `\$`).Replace(url)
+		text = databaseLine.ReplaceAllLiteralString(text, "") + "\nDATABASE_URL=\"" + quoted + "\"\n"
+	}
+	return []byte(text)
+}
+
+// movePaths returns the text of a site.env or site.conf of the backup with the paths for dir.
+func (b *Backup) movePaths(text string, dir enrol.Dir) string {
 	if data := sitedir.DataDir(enrol.Dir(b.Dir)); data != b.Dir {
 		text = enrol.MovePaths(text, data, b.Dir)
 	}
@@ -141,7 +224,7 @@ func (b *Backup) content(name string, dir enrol.Dir) []byte {
 			text = enrol.MovePaths(text, b.Dir+name, data+name)
 		}
 	}
-	return []byte(enrol.MovePaths(text, b.Dir, string(dir)))
+	return enrol.MovePaths(text, b.Dir, string(dir))
 }
 
 // writeMissing writes the files of the backup that do not exist. site.conf is the last one, so that a directory

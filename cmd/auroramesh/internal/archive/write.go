@@ -69,8 +69,8 @@ func Write(ctx context.Context, file string, dir enrol.Dir, version string, bar 
 	if err != nil {
 		return nil, err
 	}
-	if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() {
-		return nil, fault.New(fault.Invalid, "%s is not a regular file: use a name such as %s.tar.gz", file, s.SiteID)
+	if !mayReplace(file) {
+		return nil, fault.New(fault.Conflict, "%s exists and is not a backup: use a name such as %s.tar.gz", file, s.SiteID)
 	}
 	db := databaseAt(s.DatabaseURL)
 	m := Manifest{Format: format, Site: federation.SiteID(s.SiteID), Version: version, Dir: string(dir),
@@ -82,6 +82,7 @@ func Write(ctx context.Context, file string, dir enrol.Dir, version string, bar 
 	if err != nil {
 		return nil, err
 	}
+	omitted = append(omitted, filesOutside(dir, variables)...)
 	work, err := os.MkdirTemp(filepath.Dir(file), ".auroramesh-backup-")
 	if err != nil {
 		return nil, fmt.Errorf("writing the backup: %w", err)
@@ -95,6 +96,42 @@ func Write(ctx context.Context, file string, dir enrol.Dir, version string, bar 
 		return nil, fmt.Errorf("writing the backup: %w", err)
 	}
 	return omitted, os.Rename(packed, file)
+}
+
+// mayReplace reports whether a file is missing, empty or a backup.
+func mayReplace(file string) bool {
+	info, err := os.Stat(file)
+	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
+		return err != nil || info.Mode().IsRegular()
+	}
+	f, err := os.Open(file)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	plain, err := gzip.NewReader(f)
+	if err != nil {
+		return false
+	}
+	first, err := tar.NewReader(plain).Next()
+	return err == nil && first.Name == manifestName
+}
+
+// filesOutside describes the files that the settings name outside the directory of the site.
+func filesOutside(dir enrol.Dir, variables map[string]string) (all []string) {
+	for _, v := range settings.Variables() {
+		paths := []string{variables[v.Name+settings.FileSuffix]}
+		if strings.HasSuffix(v.Name, settings.FileSuffix) ||
+			slices.Contains([]string{"NATS_CREDS", "NATS_NKEY", "NATS_CA", "INGEST_MAPPINGS_DIR"}, v.Name) {
+			paths = append(paths, variables[v.Name])
+		}
+		for _, p := range paths {
+			if rel, err := filepath.Rel(string(dir), p); p != "" && (err != nil || !filepath.IsLocal(rel)) {
+				all = append(all, p+" is outside the directory of the site")
+			}
+		}
+	}
+	return all
 }
 
 // pack writes the archive. files contains the content of the files of the site, and database is the path of the copy.
@@ -198,11 +235,6 @@ func siteFiles(dir enrol.Dir, s settings.Settings, backup string) (files map[str
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("reading the files of the site: %w", err)
-	}
-	for _, other := range []string{s.NotifyFile, s.Mappings, s.HTTPCert, s.HTTPKey} {
-		if rel, err := filepath.Rel(string(dir), other); other != "" && (err != nil || !filepath.IsLocal(rel)) {
-			omitted = append(omitted, other+" is outside the directory of the site")
-		}
 	}
 	return files, omitted, nil
 }

@@ -110,7 +110,8 @@ func Environ() (map[string]string, error) {
 		return nil, err
 	}
 	all, _, err := Read(dir)
-	if !named && (fault.Is(err, fault.NotFound) || errors.Is(err, fs.ErrPermission) && isSet(own, "DATABASE_URL")) {
+	notNeeded := errors.Is(err, fs.ErrPermission) && isSet(own, "DATABASE_URL", "FEDERATION_IDENTITY_DIR")
+	if !named && (fault.Is(err, fault.NotFound) || notNeeded) {
 		return own, nil
 	}
 	return all, err

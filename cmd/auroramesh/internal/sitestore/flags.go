@@ -31,6 +31,15 @@ func (f Flags) Client(env *program.Env) (*apiclient.Client, error) {
 // variableBase returns the address of the site in the variables, or an empty text.
 func variableBase() string { return cmp.Or(os.Getenv("AURORAMESH_API_BASE"), os.Getenv("AURORA_API")) }
 
+// environ returns the variables that name the database. If a variable has the address of a site, the user may mean
+// another site than the one on this machine, so its directory counts only if it is named.
+func environ() (map[string]string, error) {
+	if variableBase() != "" && os.Getenv(sitedir.Variable) == "" {
+		return program.Environ(), nil
+	}
+	return sitedir.Environ()
+}
+
 // errRemote is the result of [Flags.Local] if the flags select the API of a site.
 var errRemote = errors.New("the flags select the API of a site")
 
@@ -43,12 +52,9 @@ func (f Flags) Local() error {
 	if os.Getenv("DATABASE_URL") != "" || os.Getenv("DATABASE_URL"+settings.FileSuffix) != "" {
 		return nil
 	}
-	all := program.Environ()
-	if variableBase() == "" || all[sitedir.Variable] != "" {
-		var err error
-		if all, err = sitedir.Environ(); err != nil {
-			return err
-		}
+	all, err := environ()
+	if err != nil {
+		return err
 	}
 	s, err := settings.Load(all)
 	if err != nil {

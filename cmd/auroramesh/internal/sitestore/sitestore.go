@@ -15,7 +15,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/auroramesh/auroramesh/app/site"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/internal/owner"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/settings"
@@ -35,7 +34,11 @@ func AuditEntry(action, target string, at time.Time) (access.Entry, error) {
 
 // With opens the database at DATABASE_URL and calls do with it.
 func With(ctx context.Context, do func(*store.Store) error) error {
-	s, err := sitedir.Settings()
+	all, err := environ()
+	if err != nil {
+		return err
+	}
+	s, err := settings.Load(all)
 	if err != nil {
 		return err
 	}

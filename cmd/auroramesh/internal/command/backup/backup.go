@@ -48,8 +48,9 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 
 // RestoreCommand contains the flags of "auroramesh restore".
 type RestoreCommand struct {
-	File  string `arg:"" type:"path" help:"File that auroramesh backup has written."`
-	Check bool   `help:"Only check that the file is complete, and print its site and time."`
+	File         string `arg:"" type:"path" help:"File that auroramesh backup has written."`
+	Check        bool   `help:"Only check that the file is complete, and print its site and time."`
+	KeepDatabase bool   `help:"Restore only the keys and settings, for a site whose database has survived."`
 	prompt.YesFlag
 }
 
@@ -78,11 +79,19 @@ func (c RestoreCommand) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
-	if err := c.Confirm(ctx, env, fmt.Sprintf("Restore the %s to %s?", about, dir)); err != nil {
+	plan, err := b.Plan(ctx, dir, c.KeepDatabase)
+	if err != nil {
+		return err
+	}
+	question := fmt.Sprintf("Restore the %s to %s?", about, dir)
+	if plan.Database != "" {
+		question = fmt.Sprintf("Replace the database %s with the %s?", plan.Database, about)
+	}
+	if err := c.Confirm(ctx, env, question); err != nil {
 		return err
 	}
 	bar = output.NewProgress(env.Err, "Restoring")
-	done, err := b.Restore(ctx, dir, time.Now(), bar)
+	done, err := plan.Restore(ctx, time.Now(), bar)
 	bar.End()
 	for _, path := range done.Replaced {
 		fmt.Fprintf(env.Out, "Kept the replaced data in %s.\n", path)
@@ -91,9 +100,12 @@ func (c RestoreCommand) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	fmt.Fprintf(env.Out, "Restored the %s.\n", about)
+	for _, text := range done.Warnings {
+		fmt.Fprintf(env.Err, "warning: %s\n", text)
+	}
 	if done.Authority {
-		fmt.Fprintf(env.Out, "The list of sites is that of the backup. Revoke each site again that was revoked later, "+
-			"and invite each site again that joined later:\n  %s\n", sitedir.Command("authority list"))
+		fmt.Fprintf(env.Out, "The list of sites is that of the backup. Before the start, revoke each site again that was "+
+			"revoked later. After it, invite each site again that joined later.\n  %s\n", sitedir.Command("authority list"))
 	}
 	start := sitedir.Command("serve")
 	if sitedir.HasService(dir) {

@@ -1,12 +1,14 @@
 package serve
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strconv"
 	"sync/atomic"
 	"syscall"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/enrol"
 	"github.com/auroramesh/auroramesh/internal/natslog"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -24,6 +27,11 @@ var errNATS = errors.New("the NATS server failed")
 // startNATS starts the NATS server of a site with the files in its directory. The signal SIGHUP reloads them. If the
 // server fails later, it calls fail with an error that wraps errNATS.
 func startNATS(s enrol.Site, log *slog.Logger, fail func(error)) (srv *server.Server, stop func(), err error) {
+	sitesFile := filepath.Join(filepath.Dir(s.NATSFile), nats.AccessFile)
+	sites, err := os.ReadFile(sitesFile)
+	if err != nil {
+		return nil, nil, fmt.Errorf("reading the list of sites: %w", err)
+	}
 	opts, err := server.ProcessConfigFile(s.NATSFile)
 	if err != nil {
 		return nil, nil, fault.New(fault.Invalid, "the configuration of the NATS server is not valid: %v", err)
@@ -53,6 +61,9 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error)) (srv *server.Se
 		return nil, nil, *err
 	}
 	hangUp := make(chan os.Signal, 1)
+	if now, err := os.ReadFile(sitesFile); err != nil || !bytes.Equal(now, sites) {
+		hangUp <- syscall.SIGHUP // a command has changed the list while the server could not answer it
+	}
 	signal.Notify(hangUp, syscall.SIGHUP)
 	go func() {
 		for range hangUp {

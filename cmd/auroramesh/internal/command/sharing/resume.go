@@ -43,7 +43,7 @@ func (c *ResumeCommand) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
-	return sitestore.With(ctx, func(st *store.Store) error {
+	return sitestore.WithSettings(ctx, s, func(st *store.Store) error {
 		st.FollowPolicy(federation.SiteID(s.PolicyPublisher), false)
 		holds, err := st.Holds(ctx)
 		if err != nil {
