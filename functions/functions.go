@@ -40,6 +40,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/topologyquery"
 	"github.com/auroramesh/auroramesh/functions/trust"
 	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/internal/linkmetrics"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/certificate"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -62,6 +63,8 @@ type Env struct {
 	Registerer prometheus.Registerer
 	Log        *slog.Logger
 	Now        func() time.Time
+	// Links adds the metrics of links from the other processes of the site to /metrics. It may be nil.
+	Links *linkmetrics.Process
 }
 
 // Entry describes one function.
@@ -183,7 +186,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 				Certificates: certificate.Split(e.Settings.CertFiles, e.Settings.HTTPCert), Registry: e.Registry,
 				Log: e.Log, Now: e.Now, CertFile: e.Settings.HTTPCert, KeyFile: e.Settings.HTTPKey,
 				Proxies: e.Settings.TrustedProxies(), Tokens: issuer, SignIn: signIn(e, issuer), StyleGuide: e.Settings.StyleGuide,
-				Mappings: e.Settings.Mappings, HeartbeatInterval: e.Settings.Heartbeat(),
+				Mappings: e.Settings.Mappings, HeartbeatInterval: e.Settings.Heartbeat(), Links: e.Links,
 			})
 		}},
 	}

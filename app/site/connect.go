@@ -58,7 +58,11 @@ func unusableFile(setting, path, allowed string, err error) error {
 
 // OpenStore opens the database of a site with the limits and the publisher of policies from its settings.
 func OpenStore(ctx context.Context, s settings.Settings) (*store.Store, error) {
-	st, err := store.OpenWithin(ctx, s.DatabaseURL, Limits(s))
+	return openStore(ctx, s, Limits(s))
+}
+
+func openStore(ctx context.Context, s settings.Settings, limits store.Limits) (*store.Store, error) {
+	st, err := store.OpenWithin(ctx, s.DatabaseURL, limits)
 	if err != nil {
 		return nil, err
 	}

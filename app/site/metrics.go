@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/shared/metric"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
@@ -70,4 +71,12 @@ func (s *Site) serveMetrics(listen string, reg prometheus.Gatherer, log *slog.Lo
 		return err
 	})
 	return nil
+}
+
+func namesOf(chosen []functions.Entry) []string {
+	names := make([]string, len(chosen))
+	for i, e := range chosen {
+		names[i] = e.Name
+	}
+	return names
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/functions/gateway"
+	"github.com/auroramesh/auroramesh/internal/linkmetrics"
 	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/shared/certificate"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -53,6 +54,8 @@ type Site struct {
 	running  []*function.Running
 	started  atomic.Pointer[[]*function.Running] // nil until all functions have been started
 	cleanup  cleanups
+	// stopFirst ends what uses the connections of the functions.
+	stopFirst cleanups
 }
 
 // Start connects to NATS and the database and starts the functions. After an error it stops the functions that it has
@@ -89,7 +92,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 	var st *store.Store
 	for _, e := range chosen {
 		if !e.Stateless && st == nil {
-			if st, err = OpenStore(ctx, c.Settings); err != nil {
+			if st, err = openStore(ctx, c.Settings, limitsFor(c.Settings, chosen)); err != nil {
 				return s, err
 			}
 			s.cleanup.add("closing the database", func(context.Context) error { return st.Close() })
@@ -130,6 +133,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 	}
 	labelled.MustRegister(certificate.Split(certs))
 	var first *function.Bus
+	links := linkmetrics.New(registry, namesOf(chosen), log)
 	for _, e := range chosen {
 		bus, err := function.Connect(ctx, id, e.Name, url, log, opts...)
 		if err != nil {
@@ -151,7 +155,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 			bus.SetKeys(own, peers)
 		}
 		env := functions.Env{Settings: c.Settings, Store: st, Registry: registry, Registerer: labelled,
-			Log: log.With("function", e.Name), Now: c.Now}
+			Log: log.With("function", e.Name), Now: c.Now, Links: links}
 		r, err := function.Start(e.New(env, bus), bus, metrics, log)
 		if err != nil {
 			bus.Conn().Close()
@@ -162,6 +166,11 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 	}
 	if first != nil {
 		restriction.Wake(ctx, first, log)
+		stop, err := links.Serve(first)
+		if err != nil {
+			return s, err
+		}
+		s.stopFirst.add("ending the metrics of links", stop)
 	}
 	s.started.Store(&s.running)
 	return s, nil
@@ -244,7 +253,7 @@ func (s *Site) Stop(ctx context.Context) error {
 		ctx, cancel = context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
 	}
-	var failed []error
+	failed := []error{s.stopFirst.run(ctx)}
 	n := len(s.running)
 	if n > 0 && s.running[n-1].Addr() != "" { // the gateway: it needs the other functions
 		n--

@@ -62,7 +62,6 @@ var linkFaults = []fault{
 		name: "the link is interrupted while a site raises many alerts", cause: interruptAndRaise,
 		alerts: []alert{
 			{"AuroraLinkDown", siteA}, {"AuroraLinkDown", siteB}, {"AuroraBacklogDropped", siteA}, {"AuroraBacklogFull", siteA},
-			{"AuroraDeliveriesOld", siteA}, {"AuroraReconciliationOld", siteA}, {"AuroraReconciliationOld", siteB},
 		},
 	},
 	{

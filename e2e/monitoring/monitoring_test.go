@@ -138,7 +138,7 @@ func TestEachRuleHasFault(t *testing.T) {
 	}
 	for _, g := range fasterRules(t).Groups {
 		for _, r := range g.Rules {
-			if !caused[r.Alert] {
+			if r.Alert != "" && !caused[r.Alert] {
 				t.Errorf("no fault raises the alert %s", r.Alert)
 			}
 		}
@@ -165,4 +165,28 @@ func TestFaultsOfSiteRaiseAlerts(t *testing.T) {
 	alone(t)
 	t.Parallel()
 	start(t, siteOptions(t), siteProcesses).run(t, siteFaults)
+}
+
+func TestOneCauseFiresOneAlert(t *testing.T) {
+	alone(t)
+	for _, f := range []fault{
+		{name: "database", cause: stopDatabase, alerts: []alert{{"AuroraComponentDown", siteB}}},
+		{name: "site", cause: stopSite, alerts: []alert{{"AuroraMetricsMissing", siteB}}},
+		{name: "NATS server", alerts: []alert{{"AuroraComponentDown", siteB}}, cause: func(t *testing.T, p *pair) func() {
+			p.Sites[1].Server().Shutdown()
+			return p.requestSites(t)
+		}},
+	} {
+		t.Run(f.name, func(t *testing.T) {
+			p := start(t, siteOptions(t), nil)
+			f.cause(t, p)
+			p.raise(t, 0, 1, "waits for site B", federation.High)
+			// After 20 s, the symptoms have lasted longer than their rules wait.
+			p.wait(t, "the cause has lasted", `count_over_time(auroramesh:site_down{site="site-b"}[1m]) >= 20`)
+			firing := p.query(t, `ALERTS{alertstate="firing"}`)
+			if len(firing) != 1 || (alert{firing[0].Metric["alertname"], firing[0].Metric["site"]}) != f.alerts[0] {
+				t.Errorf("the alerts are %v, want only %v", firing, f.alerts)
+			}
+		})
+	}
 }

@@ -36,10 +36,11 @@ type ruleFile struct {
 }
 
 type rule struct {
-	Alert  string            `yaml:"alert" json:"alert"`
+	Record string            `yaml:"record" json:"record,omitempty"`
+	Alert  string            `yaml:"alert" json:"alert,omitempty"`
 	Expr   string            `yaml:"expr" json:"expr"`
 	For    string            `yaml:"for" json:"for,omitempty"`
-	Labels map[string]string `yaml:"labels" json:"labels"`
+	Labels map[string]string `yaml:"labels" json:"labels,omitempty"`
 }
 
 var (

@@ -82,11 +82,19 @@ var siteFaults = []fault{
 	},
 	{
 		name: "a site cannot store alerts", cause: lockAlerts,
-		alerts: []alert{{"AuroraDeliveryStalls", siteA}},
+		alerts: []alert{{"AuroraDeliveryStalls", siteA}, {"AuroraDeliveriesOld", siteA}},
+	},
+	{
+		name: "a database rejects some writes", cause: rejectWrites,
+		alerts: []alert{{"AuroraOutboxOld", siteB}, {"AuroraReconciliationOld", siteB}},
+	},
+	{
+		name: "a table is missing", cause: renameSites,
+		alerts: []alert{{"AuroraAPIFails", siteB}, {"AuroraScheduleStopped", siteB}, {"AuroraFunctionFails", siteB}},
 	},
 	{
 		name: "a database is down", cause: stopDatabase,
-		alerts: []alert{{"AuroraComponentDown", siteB}, {"AuroraAPIFails", siteB}, {"AuroraScheduleStopped", siteB}, {"AuroraFunctionFails", siteB}},
+		alerts: []alert{{"AuroraComponentDown", siteB}},
 	},
 	{
 		name: "JetStream is down", cause: func(t *testing.T, p *pair) func() {
@@ -96,17 +104,19 @@ var siteFaults = []fault{
 			p.raise(t, 0, 1, "not published", federation.High)
 			return nil
 		},
-		alerts: []alert{{"AuroraOutboxOld", siteA}, {"AuroraComponentDown", siteA}},
+		alerts: []alert{{"AuroraComponentDown", siteA}},
 	},
 	{
-		name: "a site is down", cause: func(t *testing.T, p *pair) func() {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			_ = p.Sites[1].Stop(ctx) // it cannot end its work without the database
-			return nil
-		},
+		name: "a site is down", cause: stopSite,
 		alerts: []alert{{"AuroraMetricsMissing", siteB}},
 	},
+}
+
+func stopSite(t *testing.T, p *pair) func() {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	_ = p.Sites[1].Stop(ctx) // it cannot end its work without the database
+	return nil
 }
 
 // execute runs statements as the administrator of the database server of site i.
@@ -133,8 +143,48 @@ func (p *pair) execute(t *testing.T, i int, statements ...string) {
 func stopDatabase(t *testing.T, p *pair) func() {
 	p.execute(t, 1, "ALTER DATABASE DATABASE_NAME ALLOW_CONNECTIONS false",
 		"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = 'DATABASE_NAME'")
+	return p.requestSites(t)
+}
+
+// change runs statements in the database of site B.
+func (p *pair) change(t *testing.T, statements string) {
+	t.Helper()
+	conn, err := pgx.Connect(t.Context(), p.Sites[1].Settings.DatabaseURL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = conn.Close(t.Context()) }()
+	if _, err := conn.Exec(t.Context(), statements); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// rejectWrites keeps site B from emptying its outbox and from recording reconciliations.
+func rejectWrites(t *testing.T, p *pair) func() {
+	p.change(t, "CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE $$rejected$$; END'")
+	p.change(t, "CREATE TRIGGER reject BEFORE DELETE ON outbox EXECUTE FUNCTION reject()")
+	p.change(t, "CREATE TRIGGER reject BEFORE INSERT OR UPDATE ON reconciliations EXECUTE FUNCTION reject()")
+	p.raise(t, 1, 1, "stays in the outbox", federation.High)
+	return func() {
+		p.change(t, "DROP TRIGGER reject ON outbox")
+		p.change(t, "DROP TRIGGER reject ON reconciliations")
+	}
+}
+
+// renameSites hides the table of sites at site B while a client requests them.
+func renameSites(t *testing.T, p *pair) func() {
+	p.change(t, "ALTER TABLE sites RENAME TO hidden")
+	stop := p.requestSites(t)
+	return func() {
+		stop()
+		p.change(t, "ALTER TABLE hidden RENAME TO sites")
+	}
+}
+
+// requestSites requests the sites from the API of site B until stop is called.
+func (p *pair) requestSites(t *testing.T) (stop func()) {
 	return repeat(t, func(ctx context.Context) {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.Sites[1].API+"/api/v1/alerts", nil)
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.Sites[1].API+"/api/v1/sites", nil)
 		if err != nil {
 			t.Error(err)
 			return

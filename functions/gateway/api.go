@@ -83,6 +83,9 @@ func (g *gateway) api(mux *routes, metrics prometheus.Gatherer) huma.API {
 	g.registerDeadLetters(api)
 	g.registerAccess(api)
 	g.registerNotifications(api)
+	if g.Links != nil {
+		metrics = g.Links.Gatherer(g.bus, g.functions)
+	}
 	g.registerState(api, promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
 	describeSchemas(registry)
 	for _, path := range api.OpenAPI().Paths {

@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
+	"github.com/auroramesh/auroramesh/internal/linkmetrics"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/certificate"
@@ -74,6 +75,8 @@ type Config struct {
 	Bus       *function.Bus
 	// Certificates are the certificate files whose expiry dates /health reports.
 	Certificates certificate.Files
+	// Links adds the metrics of links from the other processes of the site to /metrics. It may be nil.
+	Links *linkmetrics.Process
 	// Registry holds the metrics that /metrics exposes. The gateway registers its own metrics there.
 	Registry *prometheus.Registry
 	Log      *slog.Logger

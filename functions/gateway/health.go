@@ -111,7 +111,8 @@ func (g *gateway) registerState(api huma.API, metrics http.Handler) {
 	})
 
 	op = operation(http.MethodGet, "/metrics", "get-metrics", tagState, "Get the metrics",
-		"Returns the metrics of the functions that run in this process, in the Prometheus text format.")
+		"Returns the metrics of the functions that run in this process, and the metrics of the links from all processes "+
+			"of the site, in the Prometheus text format.")
 	op.Errors = append(routeRules["GET /metrics"].errors(), http.StatusUnprocessableEntity)
 	op.Responses = map[string]*huma.Response{"200": {
 		Description: "The metrics",

@@ -41,6 +41,9 @@ func TestRulesUseExistingMetricsAndDescribeAction(t *testing.T) {
 			if unknown := promtest.Unknown(r.Expr, known); len(unknown) > 0 {
 				t.Errorf("%s uses the unknown metrics %v", r.Alert, unknown)
 			}
+			if r.Alert == "" { // a recording rule
+				continue
+			}
 			if s := r.Labels["severity"]; s != "page" && s != "ticket" {
 				t.Errorf("%s has the severity %q", r.Alert, s)
 			}

@@ -126,7 +126,7 @@ tests:
           - exp_labels: {severity: 'ticket', site: 'site-a', peer: 'site-b', direction: 'inbound'}
             exp_annotations:
               summary: 'The last reconciliation between site-a and site-b (inbound) is more than half an hour old.'
-              action: 'This is expected while the link is down. Otherwise check that the function reconcile runs at both sites.'
+              action: 'Check that the function reconcile runs at both sites.'
   - name: AuroraBacklogFull fires
     interval: 1m
     input_series:
@@ -203,7 +203,7 @@ tests:
           - exp_labels: {severity: 'page', site: 'site-a'}
             exp_annotations:
               summary: 'Prometheus gets no metrics from the gateway of site-a, so other alerts of the site may be missing.'
-              action: 'Request /health of the site. If it works, check the targets in Prometheus.'
+              action: 'Request /health of the site. If it does not answer, start the site. If it works, check the targets in Prometheus.'
   - name: AuroraScheduleStopped fires
     interval: 1m
     input_series:
@@ -387,3 +387,112 @@ tests:
       - eval_time: 30m
         alertname: AuroraBacklogFull
         exp_alerts: []
+  - name: a stopped NATS server fires one alert
+    interval: 1m
+    input_series:
+      - {series: 'up{job="auroramesh",site="site-a",function="gateway"}', values: '1x135'}
+      - {series: 'up{job="auroramesh",site="site-a",function="ledger"}', values: '1x5 0x130'}
+      - {series: 'aurora_component_up{site="site-a",component="nats"}', values: '1x5 0x130'}
+      - {series: 'aurora_component_up{site="site-a",component="jetstream"}', values: '1x5 0x130'}
+      - {series: 'aurora_component_up{site="site-a",component="schedules"}', values: '1x5 0x130'}
+      - {series: 'aurora_component_up{site="site-a",component="heartbeat"}', values: '1x5 0x130'}
+      - {series: 'aurora_component_up{site="site-a",component="ledger"}', values: '1x5 0x130'}
+      - {series: 'aurora_link_status{site="site-a",peer="site-b",status="down"}', values: '0x5 1x130'}
+      - {series: 'aurora_outbox_oldest_seconds{site="site-a"}', values: '0x5 0+60x130'}
+      - {series: 'aurora_http_requests_total{site="site-a",code="503"}', values: '0x5 0+10x130'}
+      - {series: 'aurora_function_invocations_total{site="site-a",function="heartbeat",trigger="beat",outcome="unavailable"}', values: '0x5 0+4x130'}
+      - {series: 'aurora_schedule_last_success_timestamp_seconds{site="site-a",function="heartbeat",trigger="beat"}', values: '0+60x5 300x130'}
+      - {series: 'aurora_schedule_interval_seconds{site="site-a",function="heartbeat",trigger="beat"}', values: '15x135'}
+      - {series: 'aurora_link_status{site="site-b",peer="site-a",status="down"}', values: '0x5 1x130'}
+      - {series: 'aurora_link_echo_loss_ratio{site="site-b",peer="site-a"}', values: '0x5 1x130'}
+      - {series: 'aurora_federation_delivery_oldest_pending_seconds{site="site-b",peer="site-a"}', values: '0x5 0+60x130'}
+      - {series: 'aurora_federation_reconciliation_age_seconds{site="site-b",peer="site-a",direction="inbound"}', values: '0x5 0+60x130'}
+    promql_expr_test:
+      - expr: count by (alertname, site, component, function) (count_over_time(ALERTS{alertstate="firing"}[3h]))
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="AuroraComponentDown", site="site-a", component="nats"}', value: 1}
+  - name: a stopped database fires one alert
+    interval: 1m
+    input_series:
+      - {series: 'up{job="auroramesh",site="site-a",function="gateway"}', values: '1x135'}
+      - {series: 'up{job="auroramesh",site="site-a",function="ledger"}', values: '1x5 0x130'}
+      - {series: 'aurora_component_up{site="site-a",component="nats"}', values: '1x135'}
+      - {series: 'aurora_component_up{site="site-a",component="database"}', values: '1x5 0x130'}
+      - {series: 'aurora_component_up{site="site-a",component="ledger"}', values: '1x5 0x130'}
+      - {series: 'aurora_link_status{site="site-a",peer="site-b",status="down"}', values: '0x5 1x130'}
+      - {series: 'aurora_outbox_oldest_seconds{site="site-a"}', values: '0x5 0+60x130'}
+      - {series: 'aurora_http_requests_total{site="site-a",code="503"}', values: '0x5 0+10x130'}
+      - {series: 'aurora_function_invocations_total{site="site-a",function="heartbeat",trigger="beat",outcome="unavailable"}', values: '0x5 0+4x130'}
+      - {series: 'aurora_schedule_last_success_timestamp_seconds{site="site-a",function="heartbeat",trigger="beat"}', values: '0+60x5 300x130'}
+      - {series: 'aurora_schedule_interval_seconds{site="site-a",function="heartbeat",trigger="beat"}', values: '15x135'}
+      - {series: 'aurora_link_status{site="site-b",peer="site-a",status="down"}', values: '0x5 1x130'}
+      - {series: 'aurora_link_echo_loss_ratio{site="site-b",peer="site-a"}', values: '0x5 1x130'}
+      - {series: 'aurora_federation_delivery_oldest_pending_seconds{site="site-b",peer="site-a"}', values: '0x5 0+60x130'}
+      - {series: 'aurora_federation_reconciliation_age_seconds{site="site-b",peer="site-a",direction="inbound"}', values: '0x5 0+60x130'}
+    promql_expr_test:
+      - expr: count by (alertname, site, component, function) (count_over_time(ALERTS{alertstate="firing"}[3h]))
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="AuroraComponentDown", site="site-a", component="database"}', value: 1}
+  - name: a stopped site fires one alert
+    interval: 1m
+    input_series:
+      - {series: 'up{job="auroramesh",site="site-a",function="gateway"}', values: '1x5 0x130'}
+      - {series: 'up{job="auroramesh",site="site-a",function="ledger"}', values: '1x5 0x130'}
+      - {series: 'aurora_component_up{site="site-a",component="nats"}', values: '1x5 stale'}
+      - {series: 'aurora_link_status{site="site-b",peer="site-a",status="down"}', values: '0x5 1x130'}
+      - {series: 'aurora_link_echo_loss_ratio{site="site-b",peer="site-a"}', values: '0x5 1x130'}
+      - {series: 'aurora_federation_delivery_oldest_pending_seconds{site="site-b",peer="site-a"}', values: '0x5 0+60x130'}
+      - {series: 'aurora_federation_reconciliation_age_seconds{site="site-b",peer="site-a",direction="inbound"}', values: '0x5 0+60x130'}
+    promql_expr_test:
+      - expr: count by (alertname, site, component, function) (count_over_time(ALERTS{alertstate="firing"}[3h]))
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="AuroraMetricsMissing", site="site-a"}', value: 1}
+  - name: a stopped site that Prometheus does not scrape fires one alert at a peer
+    interval: 1m
+    input_series:
+      - {series: 'aurora_link_status{site="site-b",peer="site-a",status="down"}', values: '0x5 1x130'}
+      - {series: 'aurora_link_echo_loss_ratio{site="site-b",peer="site-a"}', values: '0x5 1x130'}
+      - {series: 'aurora_federation_delivery_oldest_pending_seconds{site="site-b",peer="site-a"}', values: '0x5 0+60x130'}
+      - {series: 'aurora_federation_reconciliation_age_seconds{site="site-b",peer="site-a",direction="inbound"}', values: '0x5 0+60x130'}
+    promql_expr_test:
+      - expr: count by (alertname, site, component, function) (count_over_time(ALERTS{alertstate="firing"}[3h]))
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="AuroraLinkDown", site="site-b"}', value: 1}
+  - name: a stopped function fires one alert
+    interval: 1m
+    input_series:
+      - {series: 'up{job="auroramesh",site="site-a",function="gateway"}', values: '1x135'}
+      - {series: 'up{job="auroramesh",site="site-a",function="ledger"}', values: '1x5 0x130'}
+      - {series: 'aurora_component_up{site="site-a",component="nats"}', values: '1x135'}
+      - {series: 'aurora_component_up{site="site-a",component="ledger"}', values: '1x5 0x130'}
+    promql_expr_test:
+      - expr: count by (alertname, site, component, function) (count_over_time(ALERTS{alertstate="firing"}[3h]))
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="AuroraFunctionGone", site="site-a", function="ledger"}', value: 1}
+  - name: a stopped gateway fires one alert
+    interval: 1m
+    input_series:
+      - {series: 'up{job="auroramesh",site="site-a",function="gateway"}', values: '1x5 0x130'}
+      - {series: 'up{job="auroramesh",site="site-a",function="ledger"}', values: '1x135'}
+      - {series: 'aurora_component_up{site="site-a",component="nats"}', values: '1x5 stale'}
+    promql_expr_test:
+      - expr: count by (alertname, site, component, function) (count_over_time(ALERTS{alertstate="firing"}[3h]))
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="AuroraFunctionGone", site="site-a", function="gateway"}', value: 1}
+  - name: short failures of the database do not hide a failing API
+    interval: 1m
+    input_series:
+      - {series: 'up{job="auroramesh",site="site-a",function="gateway"}', values: '1x135'}
+      - {series: 'aurora_component_up{site="site-a",component="database"}', values: '1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0 1 0'}
+      - {series: 'aurora_http_requests_total{site="site-a",code="503"}', values: '0x5 0+10x130'}
+    promql_expr_test:
+      - expr: count by (alertname, site, component, function) (count_over_time(ALERTS{alertstate="firing"}[3h]))
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="AuroraAPIFails", site="site-a"}', value: 1}

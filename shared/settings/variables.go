@@ -28,6 +28,9 @@ func Variables() []Variable {
 	t := reflect.TypeFor[Settings]()
 	vs := make([]Variable, 0, t.NumField())
 	for f := range t.Fields() {
+		if f.Tag.Get("env") == "" {
+			continue
+		}
 		vs = append(vs, Variable{
 			Name: f.Tag.Get("env"), Type: f.Type.String(), Default: f.Tag.Get("envDefault"),
 			Allowed: f.Tag.Get("allowed"), Help: f.Tag.Get("help"),

@@ -612,7 +612,7 @@ var small = []string{
 	"IssuerSession", "Session", "CloseSession", "DeleteSessions", "AuditHead",
 	"TrustedKey", "TrustedKeys", "TrustedKeysOf", "PinFirstSeen", "PinKey", "UnpinKey", "RecordKeyRejection",
 	"BacklogDrops", "Close", "FindLink", "Gates", "Inbound", "Links", "LinksTo", "Migrate", "Migrations", "OwnSite",
-	"PeerGates", "Peers", "Ready", "SupportsConcurrentWrites",
+	"PeerGates", "Peers", "Ready", "ServerConnections", "SupportsConcurrentWrites",
 	"RecordDrop", "RecordDeliveryRepair", "SaveDeliveryWatches", "SetAgents", "Sites", "Stats",
 	"RecordOwnHeartbeat", "DeliveryWatches",
 	"StartRelaying", "StopRelaying", "FinishDirect", "Routes", "SetForwarding", "SaveSentViews", "LastSentViews",

@@ -20,8 +20,8 @@
 //	go doc meshdb.Tables.Sites
 //	go doc outboxdb.Outgoing
 //
-// [Database] is [sqldb.Database], for migrations, readiness and closing: Close, Migrate, Migrations, Ready, Stats,
-// SupportsConcurrentWrites.
+// [Database] is [sqldb.Database], for migrations, readiness and closing: Close, Migrate, Migrations, Ready,
+// ServerConnections, Stats, SupportsConcurrentWrites.
 //
 // [RestrictionTables] is [restrictiondb.Tables], for the copies of restrictions, holds and the tokens of peers:
 // CheckToken, ForgetCopies, Holds, KeepToken, LastCopy, NewestRestriction, SetHold, Uncopied.

@@ -346,6 +346,9 @@ func DeadLetterStream(site federation.SiteID) string { return "DEADLETTERS_" + s
 // Restriction returns the subject of the copies of a site's restrictions.
 func Restriction(site federation.SiteID) string { return local(site) + "sharing.restriction" }
 
+// LinkMetrics returns the subject on which every process of a site that measures links answers with these metrics.
+func LinkMetrics(site federation.SiteID) string { return local(site) + "topologyquery.metrics" }
+
 // RestrictionStream returns the name of the stream with the copies of a site's restrictions.
 func RestrictionStream(site federation.SiteID) string { return "RESTRICTIONS_" + string(site) }
 

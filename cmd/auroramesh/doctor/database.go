@@ -2,8 +2,11 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -22,8 +25,35 @@ func database(ctx context.Context, p *probe) []Finding {
 		return found("cannot open the database: "+settings.Redact(err.Error()), solution)
 	}
 	p.store = st
-	if _, err := st.Migrations(ctx); err != nil {
+	_, err = st.Migrations(ctx)
+	var rejected *pgconn.PgError
+	switch {
+	case errors.As(err, &rejected) && rejected.Code == tooManyConnections:
+		return found("the database has no free connection: "+rejected.Message, moreConnections)
+	case err != nil:
 		return found("the database does not answer: "+settings.Redact(err.Error()), solution)
+	}
+	return nil
+}
+
+const (
+	// tooManyConnections is the error code with which PostgreSQL rejects a connection above its limit.
+	tooManyConnections = "53300"
+	// spareConnections is the number of free connections that commands and restarting functions need.
+	spareConnections = 5
+	moreConnections  = "Increase max_connections of PostgreSQL and restart it. Or run fewer replicas, or lower " +
+		"DATABASE_MAX_OPEN_CONNS if you have set it."
+)
+
+// connections checks that the PostgreSQL server accepts further connections.
+func connections(ctx context.Context, p *probe) []Finding {
+	open, limit, err := p.store.ServerConnections(ctx)
+	switch {
+	case err != nil:
+		return unreadable("the number of connections", err)
+	case limit > 0 && limit-open < spareConnections:
+		return found(fmt.Sprintf("%d of the %d connections that PostgreSQL accepts are in use", open, limit),
+			moreConnections)
 	}
 	return nil
 }

@@ -87,6 +87,7 @@ var checks = []check{
 	{"site-id", []string{"nats"}, siteID},
 	{"database", nil, database},
 	{"migrations", []string{"database"}, migrations},
+	{"connections", []string{"database"}, connections},
 	{"certificates", nil, certificates},
 	{"ports", nil, ports},
 	{"functions", []string{"nats", "permissions"}, functionHealth},

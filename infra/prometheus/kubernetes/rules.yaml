@@ -5,17 +5,40 @@ metadata:
   name: auroramesh
 spec:
   groups:
+    # A stopped site, NATS server or database fires one alert. The other rules use these series to leave out its symptoms.
+    - name: causes
+      rules:
+        # No process of the site can be scraped.
+        - record: auroramesh:site_stopped
+          expr: |
+            (max by (site) (up{job="auroramesh", site!=""}) == 0
+              or count by (site) (last_over_time(aurora_component_up[1h])) unless max by (site) (up{job="auroramesh"}) == 1)
+            unless on (site) aurora_component_up
+        # The site cannot work at this moment. The label peer repeats the site, for the rules about the links to it.
+        - record: auroramesh:site_failing
+          expr: |
+            label_replace(auroramesh:site_stopped or min by (site) (aurora_component_up{component=~"nats|jetstream|database"}) == 0,
+              "peer", "$1", "site", "(.+)")
+        # The same, but only after the cause has fired its alert, so that short failures cannot hide other alerts.
+        - record: auroramesh:site_down
+          expr: auroramesh:site_failing and on (site) ALERTS{alertname=~"AuroraComponentDown|AuroraMetricsMissing", alertstate="firing"}
+
     - name: links
       rules:
         - alert: AuroraLinkDown
-          expr: max by (site, peer) (aurora_link_status{status="down"}) == 1
+          expr: |
+            max by (site, peer) (aurora_link_status{status="down"}) == 1
+              unless on (site) auroramesh:site_failing unless on (peer) auroramesh:site_failing
           for: 1m
           labels: {severity: page}
           annotations:
             summary: The link from {{ $labels.site }} to {{ $labels.peer }} is down.
             action: "Run auroramesh topology for the cause. The alerts wait at their site and are delivered when the link works again. If the site was closed, run auroramesh sites forget {{ $labels.peer }}."
         - alert: AuroraLinkDegraded
-          expr: max by (site, peer) (aurora_link_status{status="degraded"}) == 1
+          expr: |
+            max by (site, peer) (aurora_link_status{status="degraded"}) == 1
+              unless on (site) last_over_time(auroramesh:site_down[2m])
+              unless on (peer) last_over_time(auroramesh:site_down[2m])
           for: 10m
           labels: {severity: ticket}
           annotations:
@@ -28,7 +51,11 @@ spec:
             summary: "At {{ $labels.site }}, the status of {{ $labels.link }} changed more than eight times within half an hour."
             action: "Check the network between the sites for packet loss, a firewall that drops idle connections, or a tunnel that reconnects."
         - alert: AuroraEchoesLost
-          expr: max by (site, peer) (aurora_link_echo_loss_ratio) > 0.1
+          expr: |
+            max by (site, peer) (aurora_link_echo_loss_ratio) > 0.1
+              unless on (site) last_over_time(auroramesh:site_down[2m])
+              unless on (peer) last_over_time(auroramesh:site_down[2m])
+              unless on (site, peer) ALERTS{alertname="AuroraLinkDown", alertstate="firing"}
           for: 10m
           labels: {severity: ticket}
           annotations:
@@ -44,14 +71,21 @@ spec:
     - name: deliveries
       rules:
         - alert: AuroraDeliveriesOld
-          expr: max by (site, peer) (aurora_federation_delivery_oldest_pending_seconds) > 600
+          expr: |
+            max by (site, peer) (aurora_federation_delivery_oldest_pending_seconds) > 600
+              unless on (site) last_over_time(auroramesh:site_down[2m])
+              unless on (peer) last_over_time(auroramesh:site_down[2m])
+              unless on (site, peer) ALERTS{alertname="AuroraLinkDown", alertstate="firing"}
           for: 5m
           labels: {severity: page}
           annotations:
             summary: An alert of {{ $labels.site }} has waited for {{ $labels.peer }} for more than ten minutes.
             action: "Run auroramesh deliveries for the pending alerts. If the link works, check the log of alertsink at the peer."
         - alert: AuroraDeliveryStalls
-          expr: sum by (site, peer) (increase(aurora_delivery_stalls_total[1h])) > 2
+          expr: |
+            sum by (site, peer) (increase(aurora_delivery_stalls_total[1h])) > 2
+              unless on (site) last_over_time(auroramesh:site_down[2m])
+              unless on (peer) last_over_time(auroramesh:site_down[2m])
           labels: {severity: ticket}
           annotations:
             summary: "Deliveries from {{ $labels.site }} to {{ $labels.peer }} stalled more than twice within an hour, although the link works."
@@ -85,12 +119,16 @@ spec:
             summary: "{{ $labels.site }} has not applied the newest policy for half an hour."
             action: "Run auroramesh doctor at {{ $labels.site }} for the reason. If a file was changed on its way, publish the policy again."
         - alert: AuroraReconciliationOld
-          expr: min by (site, peer, direction) (aurora_federation_reconciliation_age_seconds) > 1800
+          expr: |
+            min by (site, peer, direction) (aurora_federation_reconciliation_age_seconds) > 1800
+              unless on (site) last_over_time(auroramesh:site_down[2m])
+              unless on (peer) last_over_time(auroramesh:site_down[2m])
+              unless on (site, peer) ALERTS{alertname="AuroraLinkDown", alertstate="firing"}
           for: 5m
           labels: {severity: ticket}
           annotations:
             summary: "The last reconciliation between {{ $labels.site }} and {{ $labels.peer }} ({{ $labels.direction }}) is more than half an hour old."
-            action: "This is expected while the link is down. Otherwise check that the function reconcile runs at both sites."
+            action: "Check that the function reconcile runs at both sites."
         - alert: AuroraBacklogFull
           expr: max by (site) (aurora_backlog_messages / aurora_backlog_max_messages) > 0.8 or max by (site) (aurora_backlog_bytes / aurora_backlog_max_bytes) > 0.8
           for: 5m
@@ -105,14 +143,18 @@ spec:
             summary: "The backlog of {{ $labels.site }} was full, and alerts were dropped before every peer had acknowledged them."
             action: "The alerts remain in the queue of their site. Reconciliation sends them again when the link works and the backlog has room."
         - alert: AuroraConsumerLags
-          expr: max by (site, stream, consumer) (aurora_jetstream_consumer_pending) > 10000
+          expr: |
+            max by (site, stream, consumer) (aurora_jetstream_consumer_pending) > 10000
+              unless on (site) last_over_time(auroramesh:site_down[2m])
           for: 10m
           labels: {severity: ticket}
           annotations:
             summary: "More than 10,000 messages wait for {{ $labels.site }} in the consumer {{ $labels.consumer }} of the stream {{ $labels.stream }}."
             action: "Start more replicas of the function that reads from it, for example: auroramesh run alertsink."
         - alert: AuroraOutboxOld
-          expr: max by (site) (aurora_outbox_oldest_seconds) > 60
+          expr: |
+            max by (site) (aurora_outbox_oldest_seconds) > 60
+              unless on (site) last_over_time(auroramesh:site_down[2m])
           for: 2m
           labels: {severity: page}
           annotations:
@@ -122,30 +164,42 @@ spec:
     - name: functions
       rules:
         - alert: AuroraComponentDown
-          expr: min by (site, component) (aurora_component_up) == 0
+          expr: |
+            min by (site, component) (aurora_component_up{component="nats"}) == 0
+            or min by (site, component) (aurora_component_up{component=~"jetstream|database"}) == 0
+              unless on (site) aurora_component_up{component="nats"} == 0
+            or min by (site, component) (aurora_component_up) == 0
+              unless on (site) auroramesh:site_failing
+              unless on (site, component) label_replace(sum by (site, function) (up{job="auroramesh"}) == 0, "component", "$1", "function", "(.+)")
           for: 2m
           labels: {severity: page}
           annotations:
             summary: "{{ $labels.component }} is down at {{ $labels.site }}."
             action: "Run auroramesh doctor, or request /health of the site: both name the cause and the next step."
         - alert: AuroraFunctionGone
-          expr: sum by (site, function) (up{job="auroramesh", function!=""}) == 0
+          expr: |
+            sum by (site, function) (up{job="auroramesh", function!=""}) == 0
+              unless on (site) auroramesh:site_failing
           for: 2m
           labels: {severity: page}
           annotations:
             summary: No process of the function {{ $labels.function }} at {{ $labels.site }} can be scraped.
             action: "Start it with auroramesh run {{ $labels.function }}, and check its log for the reason."
         - alert: AuroraMetricsMissing
-          expr: count by (site) (last_over_time(aurora_component_up[1h])) unless count by (site) (aurora_component_up)
-          for: 5m
+          expr: |
+            auroramesh:site_stopped
+            or count by (site) (last_over_time(aurora_component_up[1h])) unless count by (site) (aurora_component_up)
+              unless sum by (site) (up{job="auroramesh", function="gateway"}) == 0
+          for: 2m
           labels: {severity: page}
           annotations:
             summary: "Prometheus gets no metrics from the gateway of {{ $labels.site }}, so other alerts of the site may be missing."
-            action: "Request /health of the site. If it works, check the targets in Prometheus."
+            action: "Request /health of the site. If it does not answer, start the site. If it works, check the targets in Prometheus."
         - alert: AuroraScheduleStopped
           expr: |
             time() - max by (site, function, trigger) (aurora_schedule_last_success_timestamp_seconds)
               - 3 * max by (site, function, trigger) (aurora_schedule_interval_seconds) > 60
+              unless on (site) last_over_time(auroramesh:site_down[2m])
           for: 2m
           labels: {severity: ticket}
           annotations:
@@ -155,6 +209,7 @@ spec:
           expr: |
             sum by (site, function, trigger) (rate(aurora_function_invocations_total{outcome!~"ok|invalid|not_found|conflict"}[10m]))
               / sum by (site, function, trigger) (rate(aurora_function_invocations_total[10m])) > 0.05
+              unless on (site) last_over_time(auroramesh:site_down[2m])
           for: 10m
           labels: {severity: ticket}
           annotations:
@@ -175,13 +230,16 @@ spec:
         - alert: AuroraAPIFails
           expr: |
             sum by (site) (rate(aurora_http_requests_total{code=~"5.."}[5m])) / sum by (site) (rate(aurora_http_requests_total[5m])) > 0.05
+              unless on (site) last_over_time(auroramesh:site_down[2m])
           for: 5m
           labels: {severity: page}
           annotations:
             summary: "More than 5 % of the requests to the API of {{ $labels.site }} fail."
             action: "Request /health of the site, which shows the failed component."
         - alert: AuroraDatabasePoolFull
-          expr: max by (site, instance) (aurora_database_connections{state="in_use"} / on (site, instance) aurora_database_max_connections) > 0.9
+          expr: |
+            max by (site, instance) (aurora_database_connections{state="in_use"} / on (site, instance) aurora_database_max_connections) > 0.9
+              unless on (site) last_over_time(auroramesh:site_down[2m])
           for: 5m
           labels: {severity: ticket}
           annotations:

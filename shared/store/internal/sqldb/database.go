@@ -54,6 +54,9 @@ func (d Database) Stats() sql.DBStats {
 // Ready returns nil if the database answers and has all migrations of this program. Otherwise it returns an Unavailable
 // error whose message says what to do next.
 func (d Database) Ready(ctx context.Context) error {
+	if pool := d.Stats(); d.db.readyWhenBusy && pool.InUse >= pool.MaxOpenConnections {
+		return nil
+	}
 	states, err := d.Migrations(ctx)
 	if err != nil {
 		return err
@@ -73,3 +76,17 @@ func (d Database) Ready(ctx context.Context) error {
 
 // SupportsConcurrentWrites reports whether several write transactions can run at the same time.
 func (d Database) SupportsConcurrentWrites() bool { return d.db.Dialect.SupportsCopy }
+
+// ServerConnections returns how many connections all clients have to the PostgreSQL server, and how many the server
+// accepts from ordinary users. Both are 0 for SQLite.
+func (d Database) ServerConnections(ctx context.Context) (open, limit int, err error) {
+	if !d.SupportsConcurrentWrites() { // SQLite
+		return 0, 0, nil
+	}
+	// reserved_connections exists from PostgreSQL 16.
+	err = d.db.Reader.QueryRowContext(ctx, `SELECT count(*), current_setting('max_connections')::int
+		- current_setting('superuser_reserved_connections')::int
+		- coalesce(current_setting('reserved_connections', true)::int, 0)
+		FROM pg_stat_activity WHERE datname IS NOT NULL AND usename IS NOT NULL`).Scan(&open, &limit)
+	return open, limit, Failed("counting the connections to the database", err)
+}

@@ -12,11 +12,12 @@ import (
 
 // DB is an open database with the means to run transactions in it. It is safe for concurrent use.
 type DB struct {
-	Dialect      Dialect
-	Reader       *bun.DB
-	Writer       *bun.DB // PostgreSQL: the same as Reader; SQLite: a single connection
-	SearchLimits SearchLimits
-	texts        sync.Map // SQL of the queries of [Pipe.AddFixed], by name
+	Dialect       Dialect
+	Reader        *bun.DB
+	Writer        *bun.DB // PostgreSQL: the same as Reader; SQLite: a single connection
+	SearchLimits  SearchLimits
+	texts         sync.Map // SQL of the queries of [Pipe.AddFixed], by name
+	readyWhenBusy bool     // see [Limits]
 }
 
 // Write runs f in a read-write transaction. The transaction also stores the audit record that ctx contains; see

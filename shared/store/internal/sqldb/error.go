@@ -35,9 +35,10 @@ func Failed(doing string, err error) error {
 
 // Messages for errors that the caller did not cause.
 const (
-	noAnswer = "the database does not answer"
-	tooSlow  = "the database did not finish in time"
-	broken   = "the database needs a repair by its operator"
+	noAnswer     = "the database does not answer"
+	noConnection = "the database has no free connection"
+	tooSlow      = "the database did not finish in time"
+	broken       = "the database needs a repair by its operator"
 )
 
 // isBusy reports whether another connection has locked the SQLite database.
@@ -61,6 +62,8 @@ func kindOf(err error) (fault.Code, string) {
 		network net.Error
 	)
 	switch {
+	case errors.As(err, &pg) && pg.Code == "53300": // too_many_connections
+		return fault.Unavailable, noConnection
 	case errors.As(err, &connect):
 		return fault.Unavailable, noAnswer
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):

@@ -3,9 +3,10 @@ package sqldb
 // The tests are in another package, because they use the whole store. They need these names.
 
 const (
-	Broken   = broken
-	NoAnswer = noAnswer
-	TooSlow  = tooSlow
+	Broken       = broken
+	NoAnswer     = noAnswer
+	NoConnection = noConnection
+	TooSlow      = tooSlow
 )
 
 var (

@@ -1,6 +1,8 @@
 package sqldb_test
 
 import (
+	"context"
+	"errors"
 	"net/url"
 	"testing"
 	"time"
@@ -60,5 +62,20 @@ func TestPostgresConnectionsUseConfiguredLimits(t *testing.T) {
 			got != want {
 			t.Errorf("%s is %q, %v, want %q", name, got, err, want)
 		}
+	}
+}
+
+func TestSmallPoolIsReadyWhileItsConnectionsAreInUse(t *testing.T) {
+	t.Parallel()
+	dsn := postgrestest.Start(t)
+	dbtest.Fixture{DSN: dsn}.Migrated(t)
+	limits := store.DefaultLimits
+	limits.MaxOpen, limits.ReadyWhenBusy = 1, true
+	s := dbtest.Must(store.OpenWithin(t.Context(), dsn, limits))(t)
+	tx := dbtest.Must(dbtest.DB(s).Writer.BeginTx(t.Context(), nil))(t)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if err := errors.Join(s.Ready(ctx), tx.Rollback(), s.Close()); err != nil {
+		t.Error(err)
 	}
 }

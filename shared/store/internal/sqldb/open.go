@@ -49,6 +49,9 @@ type Limits struct {
 	MaxIdleTime time.Duration // maximum time for which an unused connection stays open
 	Statement   time.Duration // timeout of a statement
 	Lock        time.Duration // timeout for acquiring a lock
+	// ReadyWhenBusy makes [Database.Ready] succeed while all connections are in use. A small pool is often full, and a
+	// check that waits for a connection would report the database as down.
+	ReadyWhenBusy bool
 }
 
 const (
@@ -92,7 +95,8 @@ func OverPostgres(config *pgx.ConnConfig, limits Limits) *DB {
 	pool.SetConnMaxIdleTime(limits.MaxIdleTime)
 	pool.SetConnMaxLifetime(limits.MaxLifetime)
 	db := bun.NewDB(pool, postgres.bun())
-	return &DB{SearchLimits: DefaultSearchLimits, Dialect: postgres, Reader: db, Writer: db}
+	return &DB{SearchLimits: DefaultSearchLimits, Dialect: postgres, Reader: db, Writer: db,
+		readyWhenBusy: limits.ReadyWhenBusy}
 }
 
 // sqliteSettings apply to every SQLite connection. synchronous(FULL) protects acknowledged alerts from a power failure.

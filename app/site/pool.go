@@ -1,0 +1,35 @@
+package site
+
+import (
+	"github.com/auroramesh/auroramesh/functions"
+	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+// connections contains the number of connections to PostgreSQL for the functions that need more or fewer than
+// [defaultConnections]. Two replicas of all functions must fit into the 97 connections that a default server gives to
+// its users, with room for commands. The functions with one connection run only short statements.
+var connections = map[string]int{
+	"alertquery": 4, "alertintake": 3, "alertsink": 3,
+	"backlog": 1, "deliverywatch": 1, "healthsink": 1, "linkprobe": 1, "notify": 1,
+	"sharing": 1, "staleness": 1, "trust": 1,
+}
+
+const defaultConnections = 2
+
+// limitsFor returns the limits of the database for a process that runs the chosen functions. Unless the settings name
+// a size, the pool has only as many connections as these functions need.
+func limitsFor(s settings.Settings, chosen []functions.Entry) store.Limits {
+	limits, needed := Limits(s), 0
+	for _, e := range chosen {
+		if n, ok := connections[e.Name]; ok {
+			needed += n
+		} else if !e.Stateless {
+			needed += defaultConnections
+		}
+	}
+	if !s.DatabaseMaxOpenSet && limits.MaxOpen == store.DefaultLimits.MaxOpen && needed < limits.MaxOpen {
+		limits.MaxOpen, limits.ReadyWhenBusy = needed, true
+	}
+	return limits
+}

@@ -1,0 +1,46 @@
+package site
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/functions"
+	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+func loadSettings(t *testing.T, environ map[string]string) settings.Settings {
+	t.Helper()
+	s, err := settings.Load(environ)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func TestTwoReplicasOfEachFunctionFitDefaultPostgreSQL(t *testing.T) {
+	s, total := loadSettings(t, map[string]string{}), 0
+	for _, e := range functions.All() {
+		total += 2 * limitsFor(s, []functions.Entry{e}).MaxOpen
+	}
+	if total != 88 { // a default server accepts 97
+		t.Errorf("the replicas may open %d connections, but docs/high-availability.md says 88", total)
+	}
+	for name := range connections {
+		if !slices.Contains(functions.Names(), name) {
+			t.Errorf("there is no function %s", name)
+		}
+	}
+}
+
+func TestPoolKeepsItsSizeForAllFunctionsAndIfItIsSet(t *testing.T) {
+	if got := limitsFor(loadSettings(t, map[string]string{}), functions.All()); got != store.DefaultLimits {
+		t.Errorf("all functions have the limits %+v", got)
+	}
+	for value, want := range map[string]int{"10": 10, "30": 30} {
+		s := loadSettings(t, map[string]string{"DATABASE_MAX_OPEN_CONNS": value})
+		if got := limitsFor(s, functions.All()[:1]).MaxOpen; got != want {
+			t.Errorf("with the setting %s, one function has %d connections", value, got)
+		}
+	}
+}

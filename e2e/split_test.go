@@ -1,0 +1,120 @@
+package e2e_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/functions"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
+)
+
+// run starts a further process of site i with the given functions, or with all of them.
+func (m mesh) run(t *testing.T, i int, names ...string) *site.Site {
+	t.Helper()
+	s := m.Sites[i].Settings
+	s.HTTPListen = "127.0.0.1:0"
+	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
+	defer cancel()
+	p, err := site.Start(ctx,
+		site.Config{Settings: s, Version: "0.0.1", Functions: names, Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { stopProcess(t, p) })
+	if err := p.Ready(ctx); err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func stopProcess(t *testing.T, p *site.Site) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), natstest.Limit)
+	defer cancel()
+	if err := p.Stop(ctx); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestSiteWithTwoProcessesPerFunctionWorksAndServesLinkMetrics(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	dsn := postgrestest.Start(t)
+	m := start(t, demo.Options{Configure: func(i int, s *settings.Settings) {
+		quick(i, s)
+		if s.ReconcileSeconds = 2; i == 0 {
+			s.DatabaseURL = dsn
+		}
+	}})
+	stopProcess(t, m.Sites[0].Site)
+	var api string
+	for range 2 {
+		for _, name := range functions.Names() {
+			if addr := m.run(t, 0, name).Addr(); addr != "" {
+				api = "http://" + addr
+			}
+		}
+	}
+	m.api[0] = client(t, api)
+
+	var readers sync.WaitGroup
+	for range 16 {
+		readers.Go(func() {
+			for _, path := range []string{"alerts", "sites", "system/topology", "cases", "indicators", "deliveries"} {
+				res, err := http.Get(api + "/api/v1/" + path)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				if res.Body.Close(); res.StatusCode >= http.StatusInternalServerError {
+					t.Errorf("%s has the status %d", path, res.StatusCode)
+				}
+			}
+		})
+	}
+	for i := range 2 {
+		title := fmt.Sprint("raised at ", i)
+		m.raise(t, i, alert(title, federation.High))
+		m.arrives(t, 1-i, title)
+	}
+	readers.Wait()
+
+	var text string
+	echoes := regexp.MustCompile(`(?m)^aurora_link_echoes_total\{outcome="answered",.*process="\w+"`)
+	natstest.Eventually(t, "the API has the link, and the echoes of both replicas", func() bool {
+		text = metrics(t, api)
+		return strings.Contains(text, `aurora_link_status{peer="site-b",site="site-a",status="healthy"} 1`) &&
+			len(echoes.FindAllString(text, -1)) == 2
+	})
+	if n := strings.Count(text, "\naurora_link_status{"); n != len(federation.LinkStatuses()) {
+		t.Errorf("the API has %d series of aurora_link_status for one link", n)
+	}
+	natstest.Eventually(t, "the site is healthy", func() bool {
+		status, _ := get(t, api+"/health")
+		return status == http.StatusOK
+	})
+}
+
+func TestProcessDoesNotCollectItsOwnLinkMetrics(t *testing.T) {
+	t.Parallel()
+	m := start(t, demo.Options{})
+	var text string
+	natstest.Eventually(t, "an echo is counted", func() bool {
+		text = metrics(t, m.Sites[0].API)
+		return strings.Contains(text, "aurora_link_echoes_total{")
+	})
+	if strings.Contains(text, `process="`) {
+		t.Errorf("a site with one process has the metrics of another: %s", text)
+	}
+}
