@@ -1,9 +1,7 @@
 package e2e_test
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"regexp"
 	"strings"
@@ -11,41 +9,12 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/demo"
-	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
-
-// run starts a further process of site i with the given functions, or with all of them.
-func (m mesh) run(t *testing.T, i int, names ...string) *site.Site {
-	t.Helper()
-	s := m.Sites[i].Settings
-	s.HTTPListen = "127.0.0.1:0"
-	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
-	defer cancel()
-	p, err := site.Start(ctx,
-		site.Config{Settings: s, Version: "0.0.1", Functions: names, Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { stopProcess(t, p) })
-	if err := p.Ready(ctx); err != nil {
-		t.Fatal(err)
-	}
-	return p
-}
-
-func stopProcess(t *testing.T, p *site.Site) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), natstest.Limit)
-	defer cancel()
-	if err := p.Stop(ctx); err != nil {
-		t.Error(err)
-	}
-}
 
 func TestSiteWithTwoProcessesPerFunctionWorksAndServesLinkMetrics(t *testing.T) {
 	natstest.Long(t)
@@ -57,11 +26,11 @@ func TestSiteWithTwoProcessesPerFunctionWorksAndServesLinkMetrics(t *testing.T) 
 			s.DatabaseURL = dsn
 		}
 	}})
-	stopProcess(t, m.Sites[0].Site)
+	leave(t, m.Sites[0].Site)
 	var api string
 	for range 2 {
 		for _, name := range functions.Names() {
-			if addr := m.run(t, 0, name).Addr(); addr != "" {
+			if addr := m.process(t, 0, name).Addr(); addr != "" {
 				api = "http://" + addr
 			}
 		}

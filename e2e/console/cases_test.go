@@ -5,6 +5,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/browsertest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -98,4 +99,36 @@ func TestCaseMovesToOtherSite(t *testing.T) {
 	a.Await("both sites show it", `document.querySelector('.crumb').textContent.includes('Closed')`)
 	a.Do(chromedp.Navigate(s.Sites[0].API + "/cases"))
 	a.Await("the list has it among the closed ones", `document.querySelector('.group').textContent.startsWith('Closed') && document.querySelector('tr.off')`)
+}
+
+func TestParticipantTakesOverCaseOfRemovedSite(t *testing.T) {
+	natstest.Long(t)
+	s := start(t)
+	c, err := s.b.OpenCase(t.Context(), ask.NewCase{Title: "Beacons", Sites: []federation.SiteID{"site-a"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	natstest.Eventually(t, "the case has arrived", func() bool {
+		got, err := s.a.Case(t.Context(), c.ID)
+		return err == nil && got.Participates("site-a")
+	})
+	a := s.browser.Open(t, s.Sites[0].API+"/cases/"+c.ID, browsertest.Desk)
+	a.Await("a case with an owner has no button", `document.querySelector('.crumb') && !document.querySelector('#take-over')`)
+	if err := s.Sites[1].Stop(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	natstest.Eventually(t, "the last heartbeat has arrived", func() bool {
+		top, err := s.a.Topology(t.Context())
+		return err == nil && top.Sites[1].Status == federation.Offline
+	})
+	if _, err := s.a.ForgetSite(t.Context(), "site-b"); err != nil {
+		t.Fatal(err)
+	}
+	a.Do(chromedp.Navigate(s.Sites[0].API + "/cases/" + c.ID))
+	a.Await("the page offers the takeover", `document.querySelector('#take-over') && document.body.classList.contains('live')`)
+	a.Accessible()
+	picture(t, a, "case-take-over")
+	a.Click(`button[value=taken_over]`)
+	a.Await("this site owns the case", `document.querySelector('.crumb').textContent.includes('Owned by this site') &&
+		document.querySelector('.entries li').textContent.includes('took over the case from site-b') && !document.querySelector('#take-over')`)
 }

@@ -14,7 +14,7 @@ func caseDocs() map[string]schemaDocs {
 	follows := doc("ID of the case that this one continues", length(0, 36))
 	alertIDs := doc("IDs of alerts at this site. The participating sites see them without their raw logs",
 		maxItems(ask.MaxCaseAlerts))
-	term := doc("ID of the accepted offer that made the site the owner; empty if it opened the case. The site sets it in new entries",
+	term := doc("ID of the accepted offer or the takeover that made the site the owner; empty if it opened the case. The site sets it in new entries",
 		length(0, 36))
 	closed := doc("Whether the case is closed")
 	reason := func(of string) schemaOption { return doc("Reason "+of, length(0, federation.MaxReason)) }
@@ -28,7 +28,7 @@ func caseDocs() map[string]schemaDocs {
 		"term":          term,
 		"site_ids":      doc("All participating sites, with the owner"),
 		"offer": doc("The last offer of the case by its owner. If there is none, it is the offer that made this site the owner, or null " +
-			"if the case was never handed over"),
+			"if the case was never handed over or was taken over"),
 		"alerts":     doc("The alerts that belong to the case"),
 		"tasks":      doc("The tasks of the case"),
 		"opened_at":  doc("When the case was opened, by the clock of that site"),
@@ -100,11 +100,11 @@ func caseDocs() map[string]schemaDocs {
 			"follows": follows, "alert_ids": alertIDs, "site_ids": doc("Sites to invite"),
 		},
 		"CaseInput": {
-			"kind": doc("What to add", oneOf([]federation.EntryKind{
+			"kind": doc("What to add. With taken_over, this site becomes the owner in place of a deleted site", oneOf([]federation.EntryKind{
 				federation.EntryNote, federation.EntryEvidence, federation.EntryCaseAlert, federation.EntryInvited,
 				federation.EntryTask,
 				federation.EntryOffered, federation.EntryWithdrawn, federation.EntryAccepted, federation.EntryRejected,
-				federation.EntryChanged,
+				federation.EntryChanged, federation.EntryTakenOver,
 			})),
 			"id": doc("A new UUID that the client chose. A second request with the same ID adds no second entry",
 				length(0, 36)),
@@ -115,7 +115,7 @@ func caseDocs() map[string]schemaDocs {
 			"task":   doc("A new task, or the new state of an existing one"),
 			"offer":  doc("The offer. All of its texts are required"),
 			"change": doc("The fields that change"),
-			"reason": reason("of a withdrawal, an acceptance or a rejection"),
+			"reason": reason("of a withdrawal, an acceptance, a rejection or a takeover"),
 		},
 	}
 }

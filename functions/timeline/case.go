@@ -195,13 +195,20 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 			return federation.Case{}, err
 		}
 	}
+	var peers []federation.SiteID
+	if in.Kind == federation.EntryTakenOver {
+		var err error
+		if peers, err = t.store.Peers(ctx, t.bus.Site().ID); err != nil {
+			return federation.Case{}, err
+		}
+	}
 	request := store.CaseRequest{Case: canonical(n.CaseID), ID: canonical(in.ID), Alerts: distinct(in.Alerts)}
 	c, err := t.store.WriteCase(ctx, t.bus.Site().ID, request, t.now(),
 		func(c *federation.Case, alerts []federation.Alert) ([]store.NewEntry, error) {
 			if c == nil {
 				return nil, fault.New(fault.NotFound, "there is no case %q at this site", n.CaseID)
 			}
-			all, err := caseChange{t.bus.Site().ID, *c, in, alerts}.entries()
+			all, err := caseChange{t.bus.Site().ID, *c, in, alerts, peers}.entries()
 			if err == nil && len(all) > 0 {
 				all[0].ID = request.ID
 			}

@@ -15,7 +15,8 @@ type caseChange struct {
 	own    federation.SiteID
 	c      federation.Case
 	in     ask.CaseInput
-	alerts []federation.Alert // those in the input
+	alerts []federation.Alert  // those in the input
+	peers  []federation.SiteID // the known peers; only set for a takeover
 }
 
 // entries returns the new entries, or a Conflict error if the present state of the case does not permit them. There are
@@ -48,6 +49,8 @@ func (w caseChange) entries() ([]store.NewEntry, error) {
 		return one(w.offer())
 	case federation.EntryChanged:
 		return one(w.change())
+	case federation.EntryTakenOver:
+		return one(w.takeOver())
 	default:
 		return one(w.answer())
 	}
@@ -61,7 +64,7 @@ func (w caseChange) check() error {
 		return fault.New(fault.Conflict,
 			"the invitation to this case has not arrived: %s can write when the links to %s work", w.own,
 			joined(w.c.Sites, " and "))
-	case w.c.Closed && w.in.Kind != federation.EntryNote && !isReopening:
+	case w.c.Closed && w.in.Kind != federation.EntryNote && w.in.Kind != federation.EntryTakenOver && !isReopening:
 		return fault.New(fault.Conflict, "the case is closed and accepts only notes: %s can open it again", w.c.Owner)
 	}
 	return nil
@@ -111,6 +114,19 @@ func (w caseChange) offer() (any, error) {
 	}
 	o.Term = w.c.Term
 	return o, nil
+}
+
+// takeOver returns the body of the entry that makes this site the owner in place of a removed one.
+func (w caseChange) takeOver() (any, error) {
+	switch {
+	case w.c.Owner == w.own:
+		return nil, fault.New(fault.Conflict, "%s owns the case already", w.own)
+	case slices.Contains(w.peers, w.c.Owner):
+		return nil, fault.New(fault.Conflict,
+			"%[1]s owns the case and is a site of the mesh: ask it for an offer, or run \"auroramesh sites forget %[1]s\" "+
+				"if it never returns", w.c.Owner)
+	}
+	return federation.TakeOverBody{From: w.c.Owner, Term: w.c.Term, Reason: strings.TrimSpace(w.in.Reason)}, nil
 }
 
 // openOffer returns the offer that has no answer yet, or nil.

@@ -126,6 +126,11 @@ func answered(text string) func(federation.AnswerBody) Description {
 	return func(b federation.AnswerBody) Description { return withReason(text, text, b.Reason) }
 }
 
+func (t *Timeline) takenOver(b federation.TakeOverBody) Description {
+	const text = "took over the case from "
+	return withReason(text+t.name(b.From), text+string(b.From), b.Reason)
+}
+
 func (t *Timeline) name(site federation.SiteID) string {
 	if t.SiteName == nil {
 		return string(site)

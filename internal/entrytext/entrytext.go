@@ -73,6 +73,8 @@ func (t *Timeline) Next(e federation.Entry) Description {
 		return describe(e, answered("accepted the case"))
 	case federation.EntryRejected:
 		return describe(e, answered("rejected the case"))
+	case federation.EntryTakenOver:
+		return describe(e, t.takenOver)
 	}
 	return unknown(e.Kind)
 }

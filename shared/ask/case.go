@@ -105,7 +105,7 @@ type CaseInput struct {
 	Task   *federation.TaskBody     `json:"task,omitempty"`      // without the ID of a task, a new one is added
 	Offer  *federation.OfferBody    `json:"offer,omitempty"`     // without Term, which this site adds
 	Change *federation.ChangedBody  `json:"change,omitempty"`    // without Term, which this site adds
-	Reason string                   `json:"reason,omitempty"`    // of a withdrawal, an acceptance or a rejection
+	Reason string                   `json:"reason,omitempty"`    // of a withdrawal, an answer or a takeover
 	// Confirm permits an invitation or offer that was rejected with a message that ends with [HowToConfirm].
 	Confirm bool `json:"confirm,omitempty"`
 }
@@ -210,13 +210,13 @@ func (n CaseInput) Validate() error {
 		check("offer", n.Offer != nil, func() error { return n.Offer.Validate() })
 	case federation.EntryChanged:
 		check("change", n.Change != nil, func() error { return n.Change.Validate() })
-	case federation.EntryWithdrawn, federation.EntryAccepted, federation.EntryRejected:
+	case federation.EntryWithdrawn, federation.EntryAccepted, federation.EntryRejected, federation.EntryTakenOver:
 		if !validText(n.Reason, federation.MaxReason) {
 			wrong.Add("reason", n.Reason, "at most "+itoa(federation.MaxReason)+" characters")
 		}
 	default:
 		wrong.Add("kind", string(n.Kind),
-			"note, evidence, alert, invited, task, offered, changed, withdrawn, accepted or rejected")
+			"note, evidence, alert, invited, task, offered, changed, withdrawn, accepted, rejected or taken_over")
 	}
 	return wrong.Err("the entry is not valid")
 }

@@ -9,16 +9,17 @@ import (
 
 // The kinds of entries about cases. Notes and evidence belong to cases as well as to alerts.
 const (
-	EntryOpened    EntryKind = "opened"    // its body is an [OpenedBody]
-	EntryChanged   EntryKind = "changed"   // its body is a [ChangedBody]
-	EntryCaseAlert EntryKind = "alert"     // its body is a [CaseAlertBody]
-	EntryTask      EntryKind = "task"      // its body is a [TaskBody]
-	EntryInvited   EntryKind = "invited"   // its body is an [InvitedBody]
-	EntryOffered   EntryKind = "offered"   // its body is an [OfferBody]
-	EntryWithdrawn EntryKind = "withdrawn" // its body is an [AnswerBody]
-	EntryAccepted  EntryKind = "accepted"  // its body is an [AnswerBody]
-	EntryRejected  EntryKind = "rejected"  // its body is an [AnswerBody]
-	EntryEnded     EntryKind = "ended"     // its body is an [AnswerBody]
+	EntryOpened    EntryKind = "opened"     // its body is an [OpenedBody]
+	EntryChanged   EntryKind = "changed"    // its body is a [ChangedBody]
+	EntryCaseAlert EntryKind = "alert"      // its body is a [CaseAlertBody]
+	EntryTask      EntryKind = "task"       // its body is a [TaskBody]
+	EntryInvited   EntryKind = "invited"    // its body is an [InvitedBody]
+	EntryOffered   EntryKind = "offered"    // its body is an [OfferBody]
+	EntryWithdrawn EntryKind = "withdrawn"  // its body is an [AnswerBody]
+	EntryAccepted  EntryKind = "accepted"   // its body is an [AnswerBody]
+	EntryRejected  EntryKind = "rejected"   // its body is an [AnswerBody]
+	EntryEnded     EntryKind = "ended"      // its body is an [AnswerBody]
+	EntryTakenOver EntryKind = "taken_over" // its body is a [TakeOverBody]
 )
 
 // OpenedBody is the body of an [EntryOpened]. The ID of this entry is the ID of the case, and its label is the label of
@@ -80,6 +81,14 @@ type AnswerBody struct {
 	Reason string `json:"reason,omitempty"`
 }
 
+// TakeOverBody is the body of an [EntryTakenOver]. A participating site becomes the owner of a case whose owner was
+// removed from the mesh.
+type TakeOverBody struct {
+	From   SiteID `json:"from"`           // the removed owner
+	Term   string `json:"term,omitempty"` // the term of that owner: see [Case.Term]
+	Reason string `json:"reason,omitempty"`
+}
+
 // AboutCase returns the value of [Entry.About] for a case.
 func AboutCase(id string) string { return "case/" + id }
 
@@ -98,7 +107,7 @@ type Case struct {
 	TLP      TLP      `json:"tlp"`
 	Closed   bool     `json:"closed"`
 	Owner    SiteID   `json:"owner_site_id"`
-	// Term is the ID of the offer that made Owner the owner, or empty if it opened the case.
+	// Term is the ID of the offer or takeover that made Owner the owner, or empty if it opened the case.
 	Term  string   `json:"term,omitempty"`
 	Sites []SiteID `json:"site_ids"` // all participating sites, sorted, with the owner
 	// Offer is the last offer of the present owner. If there is none, it is the offer that made this site the owner.
@@ -199,10 +208,12 @@ type change struct {
 // read decodes the body of an entry. It returns false for a body that does not fit.
 func (e Entry) read(body any) bool { return json.Unmarshal(e.Body, body) == nil }
 
-// handOver follows the accepted offers from the site that opened the case to its present owner. It returns the terms by
-// the ID of the accepted offer.
+// handOver follows the accepted offers and the takeovers from the site that opened the case to its present owner. It
+// returns the terms by the ID of the offer or takeover. An accepted offer counts before a takeover of the same term,
+// and the first takeover before later ones.
 func (c *Case) handOver(entries []Entry) (terms map[string]term) {
 	terms = map[string]term{c.Term: {c.Owner, 0}}
+	takeOvers := takeOversOf(c.Owner, entries)
 	for {
 		var last, accepted *Offer
 		for _, e := range entries {
@@ -215,18 +226,49 @@ func (c *Case) handOver(entries []Entry) (terms map[string]term) {
 				accepted = o
 			}
 		}
-		if accepted == nil {
+		var owner SiteID
+		var id string
+		switch i := slices.IndexFunc(takeOvers, func(t takeOver) bool { return t.From == c.Owner && t.Term == c.Term }); {
+		case accepted != nil:
+			owner, id = accepted.To, accepted.ID
+		case i >= 0:
+			owner, id = takeOvers[i].by, takeOvers[i].id
+		default:
 			if last != nil {
 				c.Offer = last
 			}
 			return terms
 		}
-		if _, isKnown := terms[accepted.ID]; isKnown { // only possible if a site has forged its entries
+		if _, isKnown := terms[id]; isKnown { // only possible if a site has forged its entries
 			return terms
 		}
-		c.Offer, c.Owner, c.Term = accepted, accepted.To, accepted.ID
+		c.Offer, c.Owner, c.Term = accepted, owner, id
 		terms[c.Term] = term{c.Owner, len(terms)}
 	}
+}
+
+// takeOver is an [EntryTakenOver] with its ID and its author.
+type takeOver struct {
+	TakeOverBody
+	id string
+	by SiteID
+}
+
+// takeOversOf returns the takeovers by sites that participated in the case when they wrote them. The entries are
+// sorted, and opener is the site that opened the case.
+func takeOversOf(opener SiteID, entries []Entry) (all []takeOver) {
+	c := Case{Sites: []SiteID{opener}}
+	for _, e := range entries {
+		t := takeOver{id: e.ID, by: e.Site}
+		switch {
+		case !c.Participates(e.Site):
+		case e.Kind == EntryInvited || e.Kind == EntryOffered:
+			c.add(e, nil)
+		case e.Kind == EntryTakenOver && e.read(&t.TakeOverBody):
+			all = append(all, t)
+		}
+	}
+	return all
 }
 
 // offerOf returns the offer that an entry makes, with its answer, or nil if the entry makes no offer.
@@ -322,6 +364,7 @@ func (c Case) OpenTasks() int {
 
 // VoidEntries returns the IDs of those entries about a case that do not count, because their site owned the case only
 // through an offer that a later one has replaced. This happens if a site restores its database and offers a case twice.
+// The same holds for a takeover that an accepted offer or an earlier takeover replaces.
 func VoidEntries(entries []Entry) map[string]bool {
 	entries = slices.SortedFunc(slices.Values(entries), CompareEntries)
 	first := slices.IndexFunc(entries, func(e Entry) bool { return e.Kind == EntryOpened && e.About == AboutCase(e.ID) })
@@ -337,6 +380,7 @@ func VoidEntries(entries []Entry) map[string]bool {
 		switch {
 		case !e.read(&body):
 		case e.Kind == EntryAccepted && terms[body.Offer].owner != e.Site,
+			e.Kind == EntryTakenOver && terms[e.ID].owner != e.Site,
 			(e.Kind == EntryChanged || e.Kind == EntryOffered) && terms[body.Term].owner != e.Site:
 			void[e.ID] = true
 		}

@@ -77,3 +77,45 @@ func TestCopyOfLargestAlertFitsIntoEntry(t *testing.T) {
 		}
 	}
 }
+
+func TestTakeOverGivesCaseOneOwner(t *testing.T) {
+	offered := caseEntry(t, "site-a", 4, EntryOffered,
+		OfferBody{To: "site-d", Assessment: "a", LastAction: "b", NextStep: "c", Blockers: "d"})
+	start := []Entry{
+		caseEntry(t, "site-a", 1, EntryOpened, OpenedBody{Title: "Beacon", Severity: Low}),
+		caseEntry(t, "site-a", 2, EntryInvited, InvitedBody{Site: "site-b"}),
+		caseEntry(t, "site-a", 3, EntryInvited, InvitedBody{Site: "site-c"}), offered,
+	}
+	byB := caseEntry(t, "site-b", 6, EntryTakenOver, TakeOverBody{From: "site-a"})
+	closedByB := caseEntry(t, "site-b", 9, EntryChanged, ChangedBody{Term: byB.ID, Closed: new(true)})
+	for name, test := range map[string]struct {
+		entries []Entry
+		owner   SiteID
+		closed  bool
+		void    int
+	}{
+		"one takeover": {[]Entry{byB, closedByB}, "site-b", true, 0},
+		"the first of two": {
+			[]Entry{caseEntry(t, "site-c", 5, EntryTakenOver, TakeOverBody{From: "site-a"}), byB, closedByB}, "site-c", false, 2,
+		},
+		"an accepted offer": {
+			[]Entry{byB, closedByB, caseEntry(t, "site-d", 7, EntryAccepted, AnswerBody{Offer: offered.ID})}, "site-d", false, 2,
+		},
+		"the new owner is lost too": {
+			[]Entry{byB, caseEntry(t, "site-c", 7, EntryTakenOver, TakeOverBody{From: "site-b", Term: byB.ID})}, "site-c", false, 0,
+		},
+		"no participant": {[]Entry{caseEntry(t, "site-x", 5, EntryTakenOver, TakeOverBody{From: "site-a"})}, "site-a", false, 1},
+	} {
+		entries := slices.Concat(start, test.entries)
+		for range 2 {
+			c, _ := MergeCase(entries)
+			if c.Owner != test.owner || c.Closed != test.closed || len(VoidEntries(entries)) != test.void {
+				t.Errorf("%s: got %+v with the void entries %v", name, c, VoidEntries(entries))
+			}
+			if c.Offer != nil && c.Offer.State == OfferOpen && c.Owner != "site-a" {
+				t.Errorf("%s: the offer of the lost owner is still open", name)
+			}
+			slices.Reverse(entries)
+		}
+	}
+}

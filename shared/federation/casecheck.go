@@ -100,6 +100,16 @@ func (b AnswerBody) Validate() error {
 	return wrong.Err("the answer is not valid")
 }
 
+// Validate returns an error for a takeover from no site.
+func (b TakeOverBody) Validate() error {
+	var wrong fault.Fields
+	if !b.From.Valid() {
+		wrong.Add("from", string(b.From), SiteIDForm)
+	}
+	checkText(&wrong, "reason", b.Reason, 0, MaxReason)
+	return wrong.Err("the takeover is not valid")
+}
+
 var sha256Pattern = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
 // ValidSHA256 reports whether s is a SHA-256 in lower-case hexadecimal digits.
@@ -140,6 +150,8 @@ func (e Entry) checkCase(wrong *fault.Fields) {
 		body = &OfferBody{}
 	case EntryWithdrawn, EntryAccepted, EntryRejected, EntryEnded:
 		body = &AnswerBody{}
+	case EntryTakenOver:
+		body = &TakeOverBody{}
 	case EntryEvidence:
 		body = &EvidenceBody{}
 	default:

@@ -24,13 +24,15 @@ type casePage struct {
 	federation.Case
 	IsOwner   bool   // whether this site owns the case
 	OwnerName string // empty: this site
-	Others    string // names of the other sites
-	Handover  *handover
-	Entries   []entryRow
-	Older     int // number of entries that are not shown
-	Tasks     []taskRow
-	Done      int // number of finished tasks
-	Evidence  []entryRow
+	// MayTakeOver is whether the owner was removed from the mesh, and the person can make this site the owner.
+	MayTakeOver bool
+	Others      string // names of the other sites
+	Handover    *handover
+	Entries     []entryRow
+	Older       int // number of entries that are not shown
+	Tasks       []taskRow
+	Done        int // number of finished tasks
+	Evidence    []entryRow
 
 	Alerts, FoldedAlerts []caseAlertRow
 	IOCs, FoldedIOCs     []iocRow
@@ -114,6 +116,7 @@ func (k *Console) newCasePage(r *http.Request) (casePage, error) {
 		NoteID: uuid.NewString(), TaskID: uuid.NewString()}
 	if !p.IsOwner {
 		p.OwnerName = sites.name(c.Owner)
+		p.MayTakeOver = mayWrite && sites.isRemoved(c.Owner)
 	}
 	for _, t := range c.Tasks {
 		p.Tasks = append(p.Tasks, taskRow{t, c.ID, p.Me, mayWrite && !c.Closed})
@@ -228,7 +231,7 @@ var caseResults = map[string]string{
 	"close":    "The case is closed.",
 	"reopened": "The case is open again.", "alerts": "The alerts are in the case.", "invite": "The site is invited.",
 	"offer": "The case is offered.", "withdrawn": "The offer is withdrawn.", "rejected": "The offer is rejected.",
-	"accepted": "This site owns the case.",
+	"accepted": "This site owns the case.", "taken_over": "This site owns the case.",
 }
 
 // fold divides a list into the rows that the page shows, and those that the reader must unfold.

@@ -21,6 +21,8 @@ type siteBook struct {
 	// unread contains the peers that can work on cases, with the entries that they have not received yet. It is nil if
 	// this is not known.
 	unread map[federation.SiteID][]string
+	// isComplete is false if the known sites could not be read.
+	isComplete bool
 }
 
 // siteBook returns the known sites. If they are not available, it contains only this site.
@@ -32,6 +34,7 @@ func (k *Console) siteBook(r *http.Request) siteBook {
 	if err != nil {
 		k.OnInternalError(r.Context(), err)
 	}
+	b.isComplete = err == nil
 	for _, s := range t.Sites {
 		b.names[s.ID] = s.Name
 	}
@@ -93,6 +96,12 @@ func (b siteBook) others(ids []federation.SiteID, except federation.SiteID) []st
 		}
 	}
 	return names
+}
+
+// isRemoved reports whether a site is not among the sites of the mesh.
+func (b siteBook) isRemoved(id federation.SiteID) bool {
+	_, isKnown := b.names[id]
+	return b.isComplete && !isKnown
 }
 
 // isAway reports whether the link to a site is down.

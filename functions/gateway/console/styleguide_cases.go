@@ -41,6 +41,7 @@ func (k *Console) guideCases() []guideSection {
 			Withdrawn: o.withdrawn, Person: "Ana", Verified: true, At: guideTime, OfferBody: guideOffer(o.to)}
 		offers = append(offers, part(o.name, "case", "handover", k.newHandover(offered, sites, true)))
 	}
+	offers = append(offers, part("owner removed", "case", "take-over", casePage{Case: c, OwnerName: "site-09"}))
 	alerts := []caseAlertRow{}
 	for _, a := range c.Alerts {
 		alerts = append(alerts, caseAlertRow{CaseAlert: a, CaseID: c.ID, MayCopy: a.Origin == own && a.Copy == nil})

@@ -219,6 +219,8 @@ func applyChanges(ctx context.Context, tx bun.Tx, head *logdb.Head, entries []fe
 				r.ReportedAt, r.SeenAt = was.ReportedAt, was.SeenAt
 				if r.Withdrawn || !was.Withdrawn {
 					r.CreatedAt = was.CreatedAt
+				} else if was.isForgotten() { // STIX revokes for ever, so the indicator needs a new ID
+					r.CreatedAt = sqldb.Stamp(at)
 				}
 			}
 			if r.UpdatedAt.Before(r.CreatedAt.Time) { // the clock of the site was set back
@@ -236,9 +238,7 @@ func applyChanges(ctx context.Context, tx bun.Tx, head *logdb.Head, entries []fe
 			rows = append(rows, r)
 		}
 	}
-	if err := sqldb.ReplaceAll(ctx, tx, rows, sqldb.ReplaceOn("id", "stix_id", "reason", "list", "tlp", "person",
-		"verified", "until", "withdrawn", "created_at", "updated_at",
-		"added_at", "ord", "entry_id", "search_at")); err != nil {
+	if err := replaceIndicators(ctx, tx, rows); err != nil {
 		return err
 	}
 	for some := range slices.Chunk(rows, 1000) {
@@ -253,6 +253,12 @@ func applyChanges(ctx context.Context, tx bun.Tx, head *logdb.Head, entries []fe
 		}
 	}
 	return nil
+}
+
+// replaceIndicators stores rows, and replaces existing ones.
+func replaceIndicators(ctx context.Context, tx bun.Tx, rows []indicatorRow) error {
+	return sqldb.ReplaceAll(ctx, tx, rows, sqldb.ReplaceOn("id", "stix_id", "reason", "list", "tlp", "person",
+		"verified", "until", "withdrawn", "created_at", "updated_at", "added_at", "ord", "entry_id", "search_at"))
 }
 
 // isInOwnAlerts is the condition that an alert of this site contains the value of the indicator i. As a search, it also

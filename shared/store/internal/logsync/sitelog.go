@@ -212,6 +212,14 @@ func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own federati
 	if err != nil {
 		return nil, err
 	}
+	// A site that was forgotten sends its log again when it returns, which brings back its indicators.
+	repeated := slices.DeleteFunc(slices.Clone(entries), func(e federation.Entry) bool {
+		isIndicator := e.Kind == federation.EntryIndicator || e.Kind == federation.EntryIndicatorWithdrawn
+		return !isIndicator || e.Site == own || !slices.Contains(known, e.ID) || accept(e, orders[e.About]) != nil
+	})
+	if err := indicatordb.Apply(ctx, tx, head, own, repeated, at); err != nil {
+		return nil, err
+	}
 	var rows []logdb.Row
 	for _, e := range entries {
 		isErased := erased[e.About] == federation.EraseAlert && e.Kind != federation.EntryErasure

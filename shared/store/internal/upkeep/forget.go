@@ -10,6 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/indicatordb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 )
@@ -19,6 +20,9 @@ import (
 // new peer.
 //
 // It also ends the offers of cases that the peer has not answered, so that this site can offer these cases again.
+//
+// The indicators of the peer end at this site. There can be many, so they end in further transactions. If some are
+// left from an earlier call, ForgetSite ends them and returns a site with only the ID, although the site is unknown.
 func (s Tables) ForgetSite(ctx context.Context, own, peer federation.SiteID, at time.Time) (federation.Site, error) {
 	if peer == own {
 		return federation.Site{}, fault.New(fault.Conflict, "%s is this site itself, which cannot be deleted", own)
@@ -36,8 +40,32 @@ func (s Tables) ForgetSite(ctx context.Context, own, peer federation.SiteID, at 
 		}
 		return casedb.EndOffers(ctx, tx, own, peer, at)
 	})
-	if err != nil {
+	if err != nil && !fault.Is(err, fault.NotFound) {
 		return federation.Site{}, err
 	}
-	return deleted, nil
+	hadIndicators, endErr := s.endIndicators(ctx, peer, at)
+	switch {
+	case endErr != nil:
+		return federation.Site{}, endErr
+	case err != nil && hadIndicators:
+		return federation.Site{
+			ID: peer, Name: string(peer), Tier: federation.Secondary, Status: federation.Offline,
+			Exchange: federation.ExchangeDirect, FirstSeenAt: at.UTC(),
+		}, nil
+	}
+	return deleted, err
+}
+
+// endIndicators ends all active indicators of a peer, and reports whether there were any.
+func (s Tables) endIndicators(ctx context.Context, peer federation.SiteID, at time.Time) (found bool, err error) {
+	for last := ""; ; found = true {
+		after := last
+		err := s.db.Write(ctx, "ending the indicators of "+string(peer), func(ctx context.Context, tx bun.Tx) (err error) {
+			last, err = indicatordb.EndOfSite(ctx, tx, peer, after, at)
+			return err
+		})
+		if err != nil || last == "" {
+			return found, err
+		}
+	}
 }

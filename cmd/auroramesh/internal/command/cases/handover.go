@@ -155,3 +155,24 @@ func (c *withdrawCmd) Run(ctx context.Context, env *program.Env) error {
 			return text
 		})
 }
+
+type takeOverCmd struct {
+	caseFlags
+	Reason string `placeholder:"TEXT" help:"Reason, for the timeline."`
+}
+
+func (*takeOverCmd) Help() string {
+	return `Run "auroramesh sites forget" for the lost owner first. If several sites take over the
+same case, all sites agree on one of them.
+
+Example:
+  auroramesh cases take-over 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f --reason "site-a was closed"`
+}
+
+// Run takes over a case.
+func (c *takeOverCmd) Run(ctx context.Context, env *program.Env) error {
+	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryTakenOver, Reason: c.Reason},
+		func(changed federation.Case) string {
+			return fmt.Sprintf("%s owns the case %q.", changed.Owner, changed.Title)
+		})
+}

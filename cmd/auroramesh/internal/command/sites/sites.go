@@ -58,6 +58,9 @@ func (*forgetCmd) Help() string {
 alerts of the site, its sharing gates and its pinned key stay. Run the command at each
 site that knows the removed one.
 
+The indicators of the site end here. To continue or close its cases, list them with
+"auroramesh cases --owner SITE", and run "auroramesh cases take-over" at one site.
+
 A site that still sends heartbeats appears again. Revoke its certificate first:
 auroramesh authority revoke.
 
@@ -84,6 +87,7 @@ func (f *forgetCmd) Run(ctx context.Context, env *program.Env, c *Command) error
 	}
 	name := output.Plain(string(was.ID))
 	fmt.Fprintf(env.Out, "Deleted %s and the link to it. Its alerts stay.\n", name)
+	fmt.Fprintf(env.Out, "Its indicators have ended. This site can take over its cases: auroramesh cases --owner %s\n", name)
 	if was.Status == federation.Offline {
 		_, err = fmt.Fprintln(env.Out, "If it sends a heartbeat, it appears again.")
 		return err
