@@ -107,6 +107,11 @@ func (l siteLog) answer(ctx context.Context, q ask.EntriesRequest) (ask.EntriesR
 	var unsigned error
 	sign := func(e *federation.Entry) { unsigned = errors.Join(unsigned, l.bus.SignEntry(e)) }
 	page, err := l.store.EntriesFor(ctx, own, peer, store.EntriesRequest(q), gates.For(peer), l.now(), maxPage, sign)
+	for i, e := range page.Entries {
+		if l.hasOldKey(e) { // the peer may never have known that key, and could not forward the entry
+			sign(&page.Entries[i])
+		}
+	}
 	return ask.EntriesReply{Entries: page.Entries, Upto: page.Upto, More: page.More}, errors.Join(err, unsigned)
 }
 
@@ -215,14 +220,7 @@ func (l siteLog) request(ctx context.Context, r store.LogRead) (ask.EntriesReply
 func (l siteLog) accept(ctx context.Context, peer federation.SiteID,
 	entries []federation.Entry) (func(federation.Entry, int64) error, error) {
 	own := l.bus.Site().ID
-	var authors []federation.SiteID // whose signatures must be verified
-	for _, e := range entries {
-		if _, mustVerify := e.MaySend(own, peer); mustVerify {
-			authors = append(authors, e.Site)
-		}
-	}
-	slices.Sort(authors)
-	keys, err := l.store.KeysOf(ctx, slices.Compact(authors))
+	keys, err := l.forwardedKeys(ctx, peer, entries)
 	if err != nil {
 		return nil, err
 	}

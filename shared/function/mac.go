@@ -2,7 +2,6 @@ package function
 
 import (
 	"bytes"
-	"crypto/hmac"
 	"fmt"
 
 	fastjson "github.com/go-json-experiment/json/v1"
@@ -23,8 +22,7 @@ func (b *Bus) AddMAC(encoded []byte) []byte {
 
 // IsOwnAlert reports whether an alert that a peer returned was shared by this site and has not been changed since.
 func (b *Bus) IsOwnAlert(s federation.SharedAlert) bool {
-	return b.own != nil && s.OriginSite == b.site.ID &&
-		hmac.Equal([]byte(b.own.MAC(s.Authenticated())), []byte(s.OriginMAC))
+	return b.own != nil && s.OriginSite == b.site.ID && b.own.IsMAC(s.Authenticated(), s.OriginMAC)
 }
 
 // MAC returns a code for data that only this site can compute. It is empty if the function has no signing key.
@@ -33,4 +31,13 @@ func (b *Bus) MAC(data []byte) string {
 		return ""
 	}
 	return b.own.MAC(data)
+}
+
+// OwnKeys returns the public key of this site, followed by the replaced keys that it still has. It returns nil if the
+// function has no signing key.
+func (b *Bus) OwnKeys() []string {
+	if b.own == nil {
+		return nil
+	}
+	return b.own.Keys()
 }

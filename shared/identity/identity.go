@@ -37,6 +37,7 @@ func ValidKey(s string) bool { return len(s) == 56 && nkeys.IsValidPublicUserKey
 type Identity struct {
 	private ed25519.PrivateKey
 	key     string
+	former  []*Identity // see [FormerFile]
 }
 
 // Key returns the public key.
@@ -79,7 +80,7 @@ func FromSeed(seed [ed25519.SeedSize]byte) (*Identity, error) {
 	if err != nil {
 		return nil, fmt.Errorf("writing the public key: %w", err)
 	}
-	return &Identity{private, string(key)}, nil
+	return &Identity{private: private, key: string(key)}, nil
 }
 
 // fromNkeySeed returns the identity with a seed in nkey format.
@@ -119,6 +120,23 @@ func Load(dir string) (*Identity, error) {
 }
 
 func read(path string) (*Identity, error) {
+	text, err := readPrivate(path)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(text)
+	i, err := fromNkeySeed(bytes.TrimSpace(text))
+	if err != nil { // the content can be a secret, so the error omits it
+		return nil, invalidFile(path, "", "the seed of an nkey of a user, as nk -gen user writes it")
+	}
+	if i.former, err = readFormer(filepath.Dir(path)); err != nil {
+		return nil, err
+	}
+	return i, nil
+}
+
+// readPrivate returns the content of a file with private keys, unless everybody may read it.
+func readPrivate(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, fmt.Errorf("reading the identity of the site: %w", err)
@@ -132,12 +150,7 @@ func read(path string) (*Identity, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the identity of the site: %w", err)
 	}
-	defer clear(text)
-	i, err := fromNkeySeed(bytes.TrimSpace(text))
-	if err != nil { // the content can be a secret, so the error omits it
-		return nil, invalidFile(path, "", "the seed of an nkey of a user, as nk -gen user writes it")
-	}
-	return i, nil
+	return text, nil
 }
 
 func invalidFile(path, value, allowed string) error {

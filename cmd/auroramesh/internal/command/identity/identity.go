@@ -1,4 +1,4 @@
-// Package identity implements "auroramesh identity": show or create the key with which a site signs its messages.
+// Package identity implements "auroramesh identity": show, create or replace the signing key of a site.
 package identity
 
 import (
@@ -12,10 +12,11 @@ import (
 
 // Command has the flag for all its subcommands, because in version 0.1.0 `identity` had it and no subcommands.
 type Command struct {
-	Dir    string    `type:"path" placeholder:"DIR" help:"Directory of the key. Default: FEDERATION_IDENTITY_DIR."`
-	Show   showCmd   `cmd:"" help:"Print the public key of a site."`
-	Create createCmd `cmd:"" help:"Create the key of a site if it does not exist, and print its public part."`
-	Print  createCmd `cmd:"" default:"1" hidden:""`
+	Dir     string     `type:"path" placeholder:"DIR" help:"Directory of the key. Default: FEDERATION_IDENTITY_DIR."`
+	Show    showCmd    `cmd:"" help:"Print the public key of a site."`
+	Create  createCmd  `cmd:"" help:"Create the key of a site if it does not exist, and print its public part."`
+	Replace replaceCmd `cmd:"" help:"Replace the key of a site with a new one."`
+	Print   createCmd  `cmd:"" default:"1" hidden:""`
 }
 
 // Help returns the details for --help.
