@@ -13,41 +13,54 @@ import (
 )
 
 // ApplyReceived is [Apply] for entries from a peer. After a restore, they include entries that this site has lost.
-// These have a higher order than the entries that the site has written since, so it writes the later ones again. A
+// These can have a higher order than the entries that the site has written since, so it writes the later ones again. A
 // withdrawal that returns stays in force.
 func ApplyReceived(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, entries []federation.Entry,
 	at time.Time) error {
-	var returned []federation.Indicator
-	for _, e := range entries {
-		if e.Site == own {
-			returned = append(returned, e.Indicators()...)
+	returned := map[string]federation.Indicator{} // the last returned change of each indicator
+	for _, e := range slices.SortedFunc(slices.Values(entries), federation.CompareEntries) {
+		if e.Site != own {
+			continue
+		}
+		for _, i := range e.Indicators() {
+			returned[indicatorID(own, i.Type, i.Value)] = i
 		}
 	}
-	before, err := readIndicators(ctx, tx, own, returned)
+	ids := slices.Sorted(maps.Keys(returned))
+	before, err := indicatorsByID(ctx, tx, ids)
 	if err != nil {
 		return err
 	}
 	if err := Apply(ctx, tx, head, own, entries, at); err != nil {
 		return err
 	}
-	after, err := readIndicators(ctx, tx, own, returned)
+	after, err := indicatorsByID(ctx, tx, ids)
 	if err != nil {
 		return err
 	}
-	var added, withdrawn []federation.Indicator
-	for _, id := range slices.Sorted(maps.Keys(before)) {
-		switch was, now := before[id], after[id]; {
-		case was.EntryID == now.EntryID, now.Withdrawn && was.TLP.Shareable(), !was.UpdatedAt.After(now.UpdatedAt.Time):
-		case was.Withdrawn:
-			withdrawn = append(withdrawn, now.indicator())
-		case was.TLP.Shareable():
+	var atPeers, withdrawn, added []federation.Indicator
+	for _, id := range ids {
+		was, lost := before[id], returned[id]
+		if !was.UpdatedAt.After(lost.Updated) {
+			continue
+		}
+		isReplaced, isShared := was.EntryID != after[id].EntryID, was.TLP.Shareable()
+		switch {
+		case lost.Withdrawn && (isShared || !isReplaced), isShared && !isReplaced:
+			continue
+		case !isShared && !lost.Withdrawn: // the peers do not get the later entry
+			atPeers = append(atPeers, lost)
+		}
+		if was.Withdrawn {
+			withdrawn = append(withdrawn, was.indicator())
+		} else {
 			added = append(added, was.indicator())
-		default: // the peers do not get the new entry
-			added, withdrawn = append(added, was.indicator()), append(withdrawn, now.indicator())
 		}
 	}
-	if err := appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, withdrawn, at); err != nil {
-		return err
+	for _, some := range [][]federation.Indicator{atPeers, withdrawn} {
+		if err := appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, some, at); err != nil {
+			return err
+		}
 	}
 	return appendIndicators(ctx, tx, head, own, federation.EntryIndicator, added, at)
 }
