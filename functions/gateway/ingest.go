@@ -276,7 +276,7 @@ func (l *resultList) add(rec sensor.Record) {
 		result.Reason = l.reason(rec.Refused.Error())
 	case rec.Skipped != "":
 		result.Outcome, result.Reason = federation.Skipped, l.reason(rec.Skipped)
-	case len(rec.Alert.IOCs.Unreadable) > 0:
+	case len(rec.Alert.IOCs.Unreadable) > 0 || rec.Unresolved != "":
 		result.Warnings = iocWarnings(rec.Alert.IOCs.Unreadable)
 		if rec.Unresolved != "" {
 			result.Warnings = append(result.Warnings, fault.Field{
@@ -355,7 +355,7 @@ func ingestDocs() map[string]schemaDocs {
 			})),
 			"alert_id": doc("ID of the alert to which the record belongs"),
 			"reason":   doc("Why the record was skipped or rejected"),
-			"warnings": doc("Input that is not part of the alert; absent if there is none"),
+			"warnings": doc("Input that is not part of the alert, or an unknown marking; absent if there is none"),
 		},
 	}
 }

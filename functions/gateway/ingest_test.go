@@ -52,6 +52,14 @@ func TestIngestReturnsOneResultPerRecord(t *testing.T) {
 	}
 }
 
+func TestIngestWarnsAboutUnknownMarking(t *testing.T) {
+	record := strings.Replace(suricataAlert, "{", `{"tags":["tlp:purple"],`, 1)
+	got := decode[ask.IngestReport](t, newWholeSite(t).do(t, http.MethodPost, "/api/v1/ingest", record)).Items[0].Warnings
+	if len(got) != 1 || got[0].Name != "marking" || got[0].Value != "tlp:purple" {
+		t.Errorf("got the warnings %v, want one that names the marking", got)
+	}
+}
+
 func TestIngestWithoutValidRecordFails(t *testing.T) {
 	s := newWholeSite(t)
 	for _, tc := range []struct {
