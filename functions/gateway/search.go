@@ -65,9 +65,11 @@ func searchDocs() map[string]schemaDocs {
 		"Found": {
 			"site_id": siteIDDoc(),
 			"state": doc("complete; partial: only the newest 1,000 alerts were counted; not_searched: the site does not share "+
-				"IOCs of this type; timeout: no answer within 3 seconds; unreachable: no connection; unsupported: the site runs an "+
-				"older version, or its function search is stopped", oneOf(federation.SearchStates())),
-			"alerts": doc("Number of matching alerts", upTo(federation.MaxFound)),
+				"IOCs of this type, or holds its alerts; timeout: no answer within 3 seconds; unreachable: no connection; "+
+				"unsupported: the site runs an older version, or its function search is stopped",
+				oneOf(federation.SearchStates())),
+			"on_hold": doc("Present if the site has not searched because it holds its alerts"),
+			"alerts":  doc("Number of matching alerts", upTo(federation.MaxFound)),
 			"not_shared": doc(
 				"Number of matching alerts that the site does not share with this one; null if the site does not " +
 					"report it"),

@@ -176,7 +176,7 @@ func (s search) ask(ctx context.Context, peer federation.Site, gate federation.G
 		found.Site = peer.ID
 		return found, s.addLocalIDs(ctx, &found)
 	}
-	state := found.State
+	state, isOnHold := found.State, found.OnHold
 	if err != nil {
 		s.log.DebugContext(ctx, "peer did not answer a search", "peer", peer.ID, "error", err)
 		if state, err = ask.NoAnswer(ctx, s.bus, peer.ID, err); err != nil {
@@ -184,7 +184,7 @@ func (s search) ask(ctx context.Context, peer federation.Site, gate federation.G
 		}
 	}
 	found, err = s.countShared(ctx, peer.ID, state, term, q)
-	if state == federation.SearchUnreachable {
+	if found.OnHold = isOnHold; state == federation.SearchUnreachable {
 		found.Since = peer.LastHeartbeatAt
 	}
 	return found, err

@@ -111,8 +111,19 @@ func TestPeerDoesNotSearchForStrippedTypeOfIOC(t *testing.T) {
 	if _, err := m.b.SetGate(t.Context(), "site-a", federation.Outbound, setting, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	if f := m.search(ask.SearchQuery{Value: address})["site-b"]; f.State != federation.SearchNotSearched || f.Alerts != 0 {
+	if f := m.search(ask.SearchQuery{Value: address})["site-b"]; f.State != federation.SearchNotSearched || f.Alerts != 0 || f.OnHold {
 		t.Errorf("got %+v, want %s", f, federation.SearchNotSearched)
+	}
+}
+
+func TestPeerSaysThatItHoldsItsAlerts(t *testing.T) {
+	m := newMesh(t, true)
+	m.raise(m.b, federation.High, "")
+	if _, err := m.b.SetHold(t.Context(), federation.HoldLost, true, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	if f := m.search(ask.SearchQuery{Value: address})["site-b"]; f.State != federation.SearchNotSearched || f.Alerts != 0 || !f.OnHold {
+		t.Errorf("got %+v, want %s because of a hold", f, federation.SearchNotSearched)
 	}
 }
 

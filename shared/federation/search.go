@@ -87,6 +87,8 @@ const MaxNewestFound = 20
 type Found struct {
 	Site  SiteID      `json:"site_id"`
 	State SearchState `json:"state"`
+	// OnHold is set if the site has not searched because it holds its alerts.
+	OnHold bool `json:"on_hold,omitempty"`
 	// Alerts is the number of matching alerts that the site shares with the site that asks. If the site has not searched,
 	// it is the number of alerts that the site had shared before.
 	Alerts int `json:"alerts"`

@@ -120,8 +120,10 @@ func (k *Console) newAnswer(f federation.Found, names map[federation.SiteID]stri
 	case federation.SearchPartial:
 		row.Icon, row.Class, row.Text = "slow", "warn", "Partial"
 	case federation.SearchNotSearched:
-		row.Icon, row.Class, row.Text = "lock", "soft", "Not searched: its gate removes this type of IOC"+
-			", or it holds its alerts"
+		row.Icon, row.Class, row.Text = "lock", "soft", "Not searched: a gate removes this type of IOC"
+		if f.OnHold {
+			row.Text = "Not searched: the site holds its alerts"
+		}
 	case federation.SearchTimeout:
 		row.Icon, row.Class, row.Text = "clock", "warn", "Timeout"
 	case federation.SearchUnreachable:

@@ -28,7 +28,9 @@ func (s Tables) FindForPeer(ctx context.Context, own federation.SiteID, gate fed
 	term federation.SearchTerm, since time.Time) (federation.Found, error) {
 	peer := federation.PeerAudience(gate)
 	if !peer.SeesType(term.Type) || gate.Hold != "" || len(gate.Severities()) == 0 {
-		return federation.Found{Site: own, State: federation.SearchNotSearched, Newest: []federation.FoundAlert{}}, nil
+		return federation.Found{
+			Site: own, State: federation.SearchNotSearched, OnHold: gate.Hold != "", Newest: []federation.FoundAlert{},
+		}, nil
 	}
 	seen := s.db.Reader.NewSelect().Model((*alertdb.Row)(nil)).ColumnExpr("1").Where("a.id = m.alert_id").
 		Where("a.tlp IN ?", bun.Tuple(peer.Labels())).Where("a.retracted_at IS NULL")

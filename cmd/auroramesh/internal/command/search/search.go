@@ -158,7 +158,10 @@ func searchAnswer(f federation.Found, kind federation.IOCType) string {
 	case federation.SearchPartial:
 		return fmt.Sprintf("partial: newest %d", f.Alerts)
 	case federation.SearchNotSearched:
-		return "not searched: " + output.Plain(string(kind)) + ", or on hold"
+		if f.OnHold {
+			return "not searched: holds its alerts"
+		}
+		return "not searched: " + output.Plain(string(kind))
 	case federation.SearchUnreachable:
 		if f.Since != nil {
 			return "unreachable since " + f.Since.UTC().Format("2006-01-02 15:04Z")
