@@ -135,8 +135,8 @@ func Start(ctx context.Context, o Options) (d *Demo, err error) {
 // awaitPolicy waits until each site has read the log of its publisher, because it holds its alerts before that. It does
 // not wait for a publisher outside the demo, nor for a policy that a site cannot get within a few seconds.
 func (d *Demo) awaitPolicy(ctx context.Context) error {
-	const patience = 15 * time.Second
-	deadline := time.Now().Add(patience)
+	const timeout = 15 * time.Second
+	deadline := time.Now().Add(timeout)
 	for _, s := range d.Sites {
 		if !slices.ContainsFunc(d.Sites, func(p *Site) bool { return p.Settings.SiteID == s.Settings.PolicyPublisher }) {
 			continue
@@ -145,9 +145,8 @@ func (d *Demo) awaitPolicy(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		isWaiting := func(h federation.Hold) bool { return h.Reason == federation.HoldPolicy }
 		holds, err := st.Holds(ctx)
-		for err == nil && slices.ContainsFunc(holds, isWaiting) && time.Now().Before(deadline) {
+		for err == nil && federation.HoldPolicy.In(holds) && time.Now().Before(deadline) {
 			time.Sleep(20 * time.Millisecond)
 			holds, err = st.Holds(ctx)
 		}
