@@ -3,6 +3,7 @@ package e2e_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 
@@ -88,10 +89,29 @@ func TestSitesExchangeMissedAlertsAfterLinkFailure(t *testing.T) {
 	}
 }
 
+// The ages of the last heartbeat at which a peer is degraded and offline in [silence].
+const degradedSeconds, downSeconds = 4, 8
+
+// silentPeer returns the status of the only peer of site i. It checks that neither the peer nor the link to it has a
+// better status than the age of the last heartbeat allows.
+func (m mesh) silentPeer(t *testing.T, i int, link string) federation.SiteStatus {
+	t.Helper()
+	topology := m.topology(t, i)
+	peer := topology.Sites[slices.IndexFunc(topology.Sites, func(s federation.Site) bool { return s.ID == demo.SiteID(1-i) })]
+	age := topology.GeneratedAt.Sub(*peer.LastHeartbeatAt).Seconds()
+	if age >= degradedSeconds && peer.Status == federation.Online || age >= downSeconds && peer.Status != federation.Offline {
+		t.Fatalf("site %d shows its peer as %s after %v s", i, peer.Status, age)
+	}
+	if peer.Status != federation.Online && m.link(t, i, link) == federation.Healthy {
+		t.Fatalf("site %d shows its peer as %s, but the link as healthy", i, peer.Status)
+	}
+	return peer.Status
+}
+
 func silence(t *testing.T, mode linkproxy.Mode) {
 	m, proxy := proxied(t, demo.Options{Configure: func(i int, s *settings.Settings) {
 		quick(i, s)
-		s.DegradedSeconds, s.DownSeconds = 4, 8
+		s.DegradedSeconds, s.DownSeconds = degradedSeconds, downSeconds
 	}})
 	const link = "link-site-a-site-b"
 	natstest.Eventually(t, "the link is healthy", func() bool {
@@ -104,16 +124,15 @@ func silence(t *testing.T, mode linkproxy.Mode) {
 
 	proxy.Set(mode)
 	raised := 0
-	for _, want := range []federation.SiteStatus{federation.SiteDegraded, federation.Offline} {
-		natstest.Eventually(t, "the peer is "+string(want), func() bool {
-			for i := range 2 { // local alerts must be accepted all the time
-				m.raise(t, i, alert(fmt.Sprintf("alone %d", raised), federation.High))
-			}
-			raised++
-			return m.link(t, 0, link) != federation.Healthy && m.status(t, 0, "site-b") == want &&
-				m.link(t, 1, link) != federation.Healthy && m.status(t, 1, "site-a") == want
-		})
-	}
+	// The requests can miss the short status degraded. The published transitions prove below that both sites had it.
+	natstest.Eventually(t, "the peer is offline", func() bool {
+		for i := range 2 { // local alerts must be accepted all the time
+			m.raise(t, i, alert(fmt.Sprintf("alone %d", raised), federation.High))
+		}
+		raised++
+		atA, atB := m.silentPeer(t, 0, link), m.silentPeer(t, 1, link)
+		return atA == federation.Offline && atB == federation.Offline
+	})
 	// A request shows the current status immediately, but the transition is published at the next check. Do not restore
 	// the link before that.
 	natstest.Eventually(t, "both sites have published that the other one is offline", func() bool {
@@ -164,7 +183,10 @@ func silence(t *testing.T, mode linkproxy.Mode) {
 		for _, c := range []struct {
 			id, from, to string
 			least        float64 // age of the last heartbeat
-		}{{peer, "online", "degraded", 4}, {peer, "degraded", "offline", 8}, {peer, "offline", "online", 0}} {
+		}{
+			{peer, "online", "degraded", degradedSeconds}, {peer, "degraded", "offline", downSeconds},
+			{peer, "offline", "online", 0},
+		} {
 			natstest.Eventually(t, fmt.Sprintf("site %d publishes that %s changes from %s to %s", i, c.id, c.from, c.to),
 				func() bool { return len(published[i].find(c.id, c.from, c.to)) > 0 })
 			all := published[i].find(c.id, c.from, c.to)
