@@ -314,7 +314,7 @@ func fillDisk(n *node) error {
 
 // duplicates publishes the latest alerts of the site again, half of them with a new message ID and half without one.
 func duplicates(ctx context.Context, _ *mesh, n *node, _ *rand.Rand) (func() error, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	for {
 		// Without a deadline, each request has a timeout of its own. A server that is killed never answers its last one.
