@@ -5,6 +5,7 @@
 package label
 
 import (
+	"iter"
 	"maps"
 	"strings"
 
@@ -165,11 +166,18 @@ func (f *Found) AddValue(text string, m Markings) {
 	f.TLP = Strictest(f.TLP, t)
 }
 
-// AddTag adds a tag that may be a label. It ignores other tags.
+// AddTag adds a tag that may be a label, or tags with spaces between them. It ignores other tags.
 func (f *Found) AddTag(text string, m Markings) {
 	if text = strings.TrimSpace(text); isMarking(text) {
 		f.AddValue(text, m)
+	} else if _, level, ok := strings.Cut(strings.ToLower(text), " tlp:"); ok {
+		f.AddValue("tlp:"+level, m) // with further words it is unresolved, because they can be part of the label
 	}
+}
+
+// Split returns the labels or tags in a text that lists several of them.
+func Split(list string) iter.Seq[string] {
+	return strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' || r == ';' || r == '|' })
 }
 
 // AddDistribution adds the distribution of an event, object or attribute of MISP. 0 is "your organisation only".

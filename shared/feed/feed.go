@@ -244,7 +244,7 @@ var (
 	}
 	typeColumns   = []string{"type", "indicator_type", "ioc_type"}
 	reasonColumns = []string{"reason", "comment", "description", "threat"}
-	labelColumns  = []string{"tlp", "tlp_level", "tlp level", "marking", "markings", "traffic light protocol"}
+	labelColumns  = []string{"tlp", "tlp_level", "tlp_marking", "marking", "markings", "traffic_light_protocol"}
 	tagColumns    = []string{"tags", "tag", "labels", "attribute_tag", "event_tag"}
 	untilColumns  = []string{"until", "valid_until", "expires"}
 )
@@ -342,12 +342,12 @@ func (s Source) readCSV(data []byte) (List, error) {
 func labelsInRow(names, row []string, markings label.Markings) (found label.Found) {
 	for i, name := range names[:min(len(names), len(row))] {
 		add := found.AddTag
-		if slices.Contains(labelColumns, name) {
+		if slices.Contains(labelColumns, strings.ReplaceAll(name, " ", "_")) {
 			add = found.AddValue
 		} else if !slices.Contains(tagColumns, name) {
 			continue
 		}
-		for text := range strings.FieldsFuncSeq(row[i], func(r rune) bool { return strings.ContainsRune(",;|", r) }) {
+		for text := range label.Split(row[i]) {
 			add(text, markings)
 		}
 	}

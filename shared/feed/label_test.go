@@ -31,6 +31,9 @@ func TestValueHasStrictestLabelOfItsSource(t *testing.T) {
 		"own organisation":     {"", `{"Event":{"Object":[{"distribution":"0","Attribute":[` + attribute + `]}]}}`, "amber+strict", ""},
 		"column":               {"csv", "value,tlp\na.example,TLP:RED\na.example,green\n", "red", ""},
 		"tags":                 {"csv", "value,tags\na.example,\"apt,tlp:red\"\n", "red", ""},
+		"tags with spaces":     {"csv", "value,tags\na.example,apt TLP:RED\n", "red", ""},
+		"long name":            {"csv", "value,Traffic_Light_Protocol\na.example,red\n", "red", ""},
+		"name with a space":    {"csv", "value,TLP Marking\na.example,red\n", "red", ""},
 		"unknown word":         {"csv", "value,tlp\na.example,secret\n", "amber+strict", "secret"},
 		"empty column":         {"csv", "value,tlp\na.example,\n", "", ""},
 	} {

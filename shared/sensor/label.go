@@ -37,7 +37,7 @@ func (d *draft) addLabelsOf(field node, isMISP bool, found *label.Found) {
 		return false
 	}
 	switch {
-	case is("tlp", "object_marking_refs", "marking_ref"):
+	case is("tlp", "tlp_level", "tlp_marking", "traffic_light_protocol", "object_marking_refs", "marking_ref"):
 		field.eachText(func(text string) {
 			if strings.Trim(text, "0123456789") != "" { // only the format knows what a number means
 				found.AddValue(text, d.markings)
@@ -45,7 +45,7 @@ func (d *draft) addLabelsOf(field node, isMISP bool, found *label.Found) {
 		})
 	case is("tag", "tags", "label", "labels", "marking", "markings"):
 		field.eachText(func(text string) {
-			for tag := range strings.SplitSeq(text, ",") {
+			for tag := range label.Split(text) {
 				found.AddTag(tag, d.markings)
 			}
 		})

@@ -50,6 +50,8 @@ func TestStrictestLabelAtAnyLevelCounts(t *testing.T) {
 		"own organisation": {misp(`"distribution":"0"`), "amber+strict", ""},
 		"white":            {misp(`"distribution":"3","Tag":[{"name":"tlp:white"},{"name":"apt"}]`), "clear", ""},
 		"envelope":         {`{"tags":["TLP:RED"],"event":` + misp(`"date":"2026-01-01"`) + `}`, "red", ""},
+		"list of tags":     {misp(`"tags":"apt;TLP:RED"`), "red", ""},
+		"tags with spaces": {misp(`"tags":"apt tlp:red c2"`), "amber+strict", "tlp:red c2"},
 		"TLP 2.0":          {indicator("marking-definition--e828b379-4e03-4974-9ac4-e53a884c97c1"), "red", ""},
 		"unknown marking":  {indicator(own), "amber+strict", own},
 		"own definition":   {bundle(`"definition_type":"tlp","definition":{"tlp":"red"}`), "red", ""},
