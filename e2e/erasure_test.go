@@ -132,6 +132,10 @@ func TestSiteWithoutRightErasesOnlyItsOwnCopy(t *testing.T) {
 	if _, err := m.api[1].Erase(t.Context(), order); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "site-a") {
 		t.Errorf("got %v, want a conflict that names the origin", err)
 	}
+	denied := run(t, nil, "erase", "raw-log", order.ID, "--reason", order.Reason, "--api-base", m.Sites[1].API)
+	if code, out := denied.finish(t); code != fault.Conflict.ExitCode() || !strings.Contains(out, "with --this-site-only") {
+		t.Errorf("exit code %d, want a conflict that names the flag: %s", code, out)
+	}
 	out := command(t, "erase", "raw-log", order.ID, "--reason", order.Reason, "--this-site-only", "--api-base", m.Sites[1].API)
 	if !strings.Contains(out, "confirmed") || strings.Contains(out, "site-a") {
 		t.Errorf("got:\n%s\nwant only the confirmation of site-b", out)

@@ -44,6 +44,13 @@ func (n NewErasure) Validate() error {
 	return wrong.Err("the erasure is not valid")
 }
 
+// LacksRight reports whether err rejects the request because the site may erase only its own copy. Such a Conflict
+// error names the field this_site_only.
+func (n NewErasure) LacksRight(err error) bool {
+	namesField := func(f fault.Field) bool { return f.Name == "this_site_only" }
+	return !n.ThisSiteOnly && fault.Is(err, fault.Conflict) && slices.ContainsFunc(fault.Of(err).Fields, namesField)
+}
+
 // ErasureID identifies an erasure.
 type ErasureID struct {
 	ID string `json:"id"`

@@ -186,8 +186,17 @@ func (a Alert) without(target ErasureTarget) Alert {
 	return a
 }
 
-// EraseIn returns a record after an earlier erasure of an alert with the same match key. A record that was observed
-// after the erasure is a new event and stays whole. isErased reports whether the record must not be stored at all.
+// ErasureKey returns the key by which a site recognises the records of an alert after its erasure. It is the match key,
+// regardless of mute rules. It is empty for an alert of a peer.
+func (a Alert) ErasureKey() string {
+	if a.Origin == nil && a.MatchKey == "" { // stored by version 0.1.0
+		a.MatchKey, _ = matchKey(a)
+	}
+	return strings.TrimPrefix(a.MatchKey, mutedKey)
+}
+
+// EraseIn returns a record after an earlier erasure of an alert with the same key. A record that was observed after the
+// erasure is a new event and stays whole. isErased reports whether the record must not be stored at all.
 func (r Record) EraseIn(target ErasureTarget, erasedAt time.Time) (next Record, isErased bool) {
 	if r.ObservedAt != nil && r.ObservedAt.After(erasedAt) {
 		return r, false

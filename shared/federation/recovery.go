@@ -183,6 +183,19 @@ func (a Alert) Restrict(r AlertRestriction, now time.Time) Alert {
 	return a
 }
 
+// RestrictReturned is [Alert.Restrict] for an alert that a peer has returned to a site that no longer had it. The
+// stricter label remains. If the alert already has all decisions, no further version becomes due.
+func (a Alert) RestrictReturned(r AlertRestriction, now time.Time) Alert {
+	if a.TLP.OrDefault().Stricter(r.TLP) {
+		r.TLP = a.TLP.OrDefault()
+	}
+	next := a.Restrict(r, now)
+	if next.TLP == a.TLP.OrDefault() && next.Severity == a.Severity && (r.Retraction == nil || a.Retraction != nil) {
+		next.ShareAt = a.ShareAt
+	}
+	return next
+}
+
 // RecoveredFinding returns the finding of a recovered alert. The site needs it to recognise the records of the alert if
 // a sensor sends them again.
 func (r Record) RecoveredFinding(at time.Time) Finding {

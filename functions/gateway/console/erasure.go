@@ -80,7 +80,9 @@ func (k *Console) erase(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		fields := []formField{p.Field}
 		p.Failed = k.explain(r, fields, err)
-		p.Field = fields[0]
+		if p.Field = fields[0]; p.LacksRight(err) {
+			p.Failed = capitalise(fault.Of(err).Message) + ". Ask there, or erase only the copy of this site."
+		}
 		k.showErasurePage(w, r, http.StatusUnprocessableEntity, p)
 		return
 	}

@@ -138,7 +138,7 @@ func (b *recordBatch) readHiddenAssets(ctx context.Context, tx bun.IDB, assets [
 func (b *recordBatch) readErasures(ctx context.Context, tx bun.IDB, all []NewRecord) (err error) {
 	keys := make([]string, len(all))
 	for i, r := range all {
-		keys[i] = r.Record.MatchKey
+		keys[i] = r.Record.ErasureKey()
 	}
 	b.erasures, err = logdb.ErasuresOf(ctx, tx, sqldb.Distinct(keys))
 	return err
@@ -159,7 +159,7 @@ func (b *recordBatch) add(i int, r federation.Record) (*batchAlert, federation.O
 	}
 	for _, e := range b.erasures {
 		isErased := false
-		if e.MatchKey == r.MatchKey {
+		if e.MatchKey == r.ErasureKey() {
 			r, isErased = r.EraseIn(e.Target, e.At.Time)
 		}
 		if isErased {

@@ -11,6 +11,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -47,10 +48,17 @@ func (s Tables) RecoverAlerts(ctx context.Context, own federation.SiteID, return
 		if err != nil {
 			return err
 		}
+		restrictions, err := restrictiondb.NewestOf[federation.AlertRestriction](ctx, tx, restrictiondb.KeyAlert, ids)
+		if err != nil {
+			return err
+		}
 		n = 0
 		var events []outboxdb.Outgoing
 		for i, r := range returned {
 			row, isStored := stored[r.Alert.ID]
+			if restriction, ok := restrictions[r.Alert.ID]; ok && !isStored { // the peer may have missed it
+				r.Alert = r.Alert.RestrictReturned(restriction, at)
+			}
 			if part := erased[abouts[i]]; part != "" && !isStored {
 				r.Alert = r.Alert.Erase(part, at, at)
 			}
@@ -103,7 +111,8 @@ func updateRecovered(ctx context.Context, p *sqldb.Pipe, before alertdb.Row, aft
 	return logdb.OfferTimeline(ctx, p, before.Alert(), after)
 }
 
-// RestoreAlert applies decisions about a local alert that the database has lost. It ignores a missing alert.
+// RestoreAlert applies decisions about a local alert that the database has lost. A missing alert gets them when a
+// peer returns it.
 func RestoreAlert(ctx context.Context, p *sqldb.Pipe, id string, r federation.AlertRestriction, at time.Time) error {
 	tx, err := p.Flush(ctx)
 	if err != nil {

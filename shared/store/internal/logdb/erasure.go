@@ -17,7 +17,7 @@ type ErasureRow struct {
 	About         string                   `bun:"about"`
 	At            sqldb.Timestamp          `bun:"at"`
 	Target        federation.ErasureTarget `bun:"target"`    // empty until this site has obeyed the erasure
-	MatchKey      string                   `bun:"match_key"` // of an erased local alert
+	MatchKey      string                   `bun:"match_key"` // see [federation.Alert.ErasureKey]
 	FirstAt       sqldb.Timestamp          `bun:"first_at"`
 	CheckedAt     sqldb.Timestamp          `bun:"checked_at"`
 	DueAt         sqldb.Timestamp          `bun:"due_at"`
@@ -41,6 +41,14 @@ func noteErasures(ctx context.Context, tx bun.IDB, entries ...federation.Entry) 
 // SaveErasure writes the given columns of an erasure.
 func SaveErasure(ctx context.Context, tx bun.IDB, row ErasureRow, columns ...string) error {
 	_, err := tx.NewUpdate().Model(&row).Column(columns...).WherePK().Exec(ctx)
+	return err
+}
+
+// SaveErasureKey stores the key of an erased alert, unless the erasure has one. An alert that a peer has returned after
+// its erasure has another key than its records.
+func SaveErasureKey(ctx context.Context, tx bun.IDB, id, key string) error {
+	_, err := tx.NewUpdate().Model(&ErasureRow{ID: id, MatchKey: key}).Column("match_key").WherePK().
+		Where("match_key = ''").Exec(ctx)
 	return err
 }
 

@@ -146,11 +146,18 @@ func ownRow(id federation.Identity, at time.Time) SiteRow {
 }
 
 // Sites returns all sites. This site comes first, and the others follow by ID.
-func (s Tables) Sites(ctx context.Context, own federation.SiteID) ([]federation.Site, error) {
-	var rows []SiteRow
-	err := s.db.Read(ctx, "listing the sites", func(ctx context.Context, tx bun.Tx) error {
-		return sitesInOrder(tx, own).Scan(ctx, &rows)
+func (s Tables) Sites(ctx context.Context, own federation.SiteID) (sites []federation.Site, err error) {
+	err = s.db.Read(ctx, "listing the sites", func(ctx context.Context, tx bun.Tx) error {
+		sites, err = ReadSites(ctx, tx, own)
+		return err
 	})
+	return sites, err
+}
+
+// ReadSites is [Tables.Sites] within a transaction.
+func ReadSites(ctx context.Context, tx bun.Tx, own federation.SiteID) ([]federation.Site, error) {
+	var rows []SiteRow
+	err := sitesInOrder(tx, own).Scan(ctx, &rows)
 	sites := make([]federation.Site, len(rows))
 	for i, r := range rows {
 		sites[i] = r.site(own)

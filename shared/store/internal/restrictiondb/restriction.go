@@ -89,6 +89,27 @@ func Newest[State any](ctx context.Context, tx bun.IDB, key string) (state State
 	return state, true, json.Unmarshal([]byte(rows[0].Body), &state)
 }
 
+// NewestOf is [Newest] for the keys that consist of a prefix and one of the IDs. It returns the states by ID.
+func NewestOf[State any](ctx context.Context, tx bun.IDB, prefix string, ids []string) (map[string]State, error) {
+	keys := make([]string, len(ids))
+	for i, id := range ids {
+		keys[i] = prefix + id
+	}
+	var rows []row
+	if err := tx.NewSelect().Model(&rows).Where("key IN ?", bun.Tuple(keys)).Order("key", "number").Scan(ctx); err != nil {
+		return nil, err
+	}
+	states := map[string]State{}
+	for _, r := range rows {
+		var state State
+		if err := json.Unmarshal([]byte(r.Body), &state); err != nil {
+			return nil, fmt.Errorf("decoding the restriction %s: %w", r.Key, err)
+		}
+		states[r.Key[len(prefix):]] = state
+	}
+	return states, nil
+}
+
 // Import stores a change that was read from JetStream. It calls apply if the database lacked the change, and has no
 // later one with the same key.
 func Import(ctx context.Context, tx bun.IDB, r Restriction, apply func() error) error {

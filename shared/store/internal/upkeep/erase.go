@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -25,6 +26,7 @@ type eraser struct {
 	head    *logdb.Head
 	own     federation.SiteID
 	alert   *federation.Alert // nil for a case, and if the alert is not stored
+	key     string            // the [federation.Alert.ErasureKey] of the alert
 	at      time.Time
 	shareAt time.Time // when the peers get the next version of a local alert
 	// remaining counts the files that other entries still name.
@@ -48,6 +50,7 @@ func withEraser(ctx context.Context, tx bun.Tx, own federation.SiteID, about str
 		}
 		if len(rows) > 0 {
 			x.alert = new(rows[0].Alert())
+			x.key = x.alert.ErasureKey()
 		}
 	}
 	return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
@@ -87,20 +90,28 @@ func (x *eraser) obeys(ctx context.Context, e federation.Entry) (bool, error) {
 // erase removes the content that a valid erasure names.
 func (x *eraser) erase(ctx context.Context, e federation.Entry) error {
 	b, _ := e.Erasure()
-	row, columns := logdb.ErasureRow{ID: e.ID, Target: b.Target}, []string{"target"}
 	var err error
 	if b.Target == federation.EraseEntry {
 		err = x.eraseEntry(ctx, e, b.Entry.Remains(e))
-	} else {
-		if x.alert != nil {
-			row.MatchKey, columns = x.alert.MatchKey, append(columns, "match_key")
-		}
+	} else if err = logdb.SaveErasureKey(ctx, x.tx, e.ID, x.key); err == nil {
 		err = x.eraseAlert(ctx, e, b.Target)
 	}
 	if err != nil {
 		return err
 	}
-	return logdb.SaveErasure(ctx, x.tx, row, columns...)
+	return logdb.SaveErasure(ctx, x.tx, logdb.ErasureRow{ID: e.ID, Target: b.Target}, "target")
+}
+
+// recordedErasure is the restriction with which a site repeats an erasure after a restore.
+type recordedErasure struct {
+	federation.Entry
+	// AlertKey is the [federation.Alert.ErasureKey], because the backup may be older than the alert.
+	AlertKey string `json:"alert_key,omitempty"`
+}
+
+// record stores an erasure as a restriction.
+func (x *eraser) record(ctx context.Context, e federation.Entry) error {
+	return restrictiondb.Record(ctx, x.tx, restrictiondb.KeyErasure+e.ID, recordedErasure{e, x.key}, x.at)
 }
 
 // eraseEntry stores the remains of an entry, also if the entry has not arrived, so that it is never stored.
@@ -164,12 +175,13 @@ func (x *eraser) announce(ctx context.Context, e federation.Entry) error {
 }
 
 // restoreErasure repeats an erasure that a restore has undone.
-func restoreErasure(ctx context.Context, tx bun.Tx, own federation.SiteID, e federation.Entry, at time.Time) error {
+func restoreErasure(ctx context.Context, tx bun.Tx, own federation.SiteID, r recordedErasure, at time.Time) error {
+	e := r.Entry
 	if _, isValid := e.Erasure(); !isValid {
 		return fmt.Errorf("the copy of the erasure %s is not valid", e.ID)
 	}
 	return withEraser(ctx, tx, own, e.About, at, func(x *eraser) error {
-		x.shareAt = at.Add(federation.ReturnTime)
+		x.key, x.shareAt = cmp.Or(r.AlertKey, x.key), at.Add(federation.ReturnTime)
 		if err := logsync.StoreLost(ctx, tx, x.head, own, e, at); err != nil {
 			return err
 		}
@@ -212,7 +224,7 @@ func (s Tables) EraseDue(ctx context.Context, own federation.SiteID,
 			if err := x.erase(ctx, due.Entry); err != nil {
 				return err
 			}
-			return restrictiondb.Record(ctx, tx, restrictiondb.KeyErasure+row.ID, due.Entry, at)
+			return x.record(ctx, due.Entry)
 		})
 	})
 	return due, true, err

@@ -15,6 +15,8 @@ func TestErasureOnEveryDatabase(t *testing.T) {
 		erasureWithoutRightIsRejected,
 		contentThatArrivesAfterItsErasureIsErased,
 		erasedAlertDoesNotReturnFromLogOrPeer,
+		erasedAlertDoesNotReturnFromLogWhenMuteRulesChange,
+		erasedAlertOfFirstVersionDoesNotReturnFromLog,
 		waitingNotificationsOfErasedAlertAreDropped,
 	)
 }
@@ -113,6 +115,38 @@ func erasedAlertDoesNotReturnFromLogOrPeer(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "the returned alert", dbtest.Must(s.Alert(t.Context(), first.Alert.ID))(t).Title, "Erased alert")
 	_, outcome = raise(late, late)
 	dbtest.Equal(t, "a new event", outcome, federation.Created)
+}
+
+// readSecret stores the same record of a sensor log each time.
+func readSecret(t *testing.T, s *store.Store, at time.Time) store.StoredRecord {
+	t.Helper()
+	n := federation.NewAlert{Title: "secret", Severity: federation.High, Source: "edr", ObservedAt: &dbtest.T0}
+	return dbtest.Raise(t, s, store.NewRecord{Record: dbtest.Must(n.Record(dbtest.NewID(t), at))(t)}).Records[0]
+}
+
+func eraseAlert(t *testing.T, s *store.Store, id string, at time.Time) {
+	t.Helper()
+	dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID, store.NewErasure{Target: federation.EraseAlert, ID: id, Reason: "r"}, at))(t)
+}
+
+func erasedAlertDoesNotReturnFromLogWhenMuteRulesChange(t *testing.T, f dbtest.Fixture) {
+	s, late := dbtest.NewMuteSite(t, f), dbtest.After(100*dbtest.Day)
+	s.Mute(federation.NewMuteRule{Source: "edr"})
+	a := readSecret(t, s.Store, s.Now).Alert
+	dbtest.Equal(t, "muted", a.IsMuted(), true)
+	eraseAlert(t, s.Store, a.ID, dbtest.After(time.Hour))
+	dbtest.Must(s.DeleteFindings(t.Context(), late, 10))(t)
+	dbtest.Equal(t, "with the rule", readSecret(t, s.Store, dbtest.After(dbtest.Day)).Outcome, federation.KnownAgain)
+	dbtest.Equal(t, "after its end", readSecret(t, s.Store, late).Outcome, federation.KnownAgain)
+}
+
+func erasedAlertOfFirstVersionDoesNotReturnFromLog(t *testing.T, f dbtest.Fixture) {
+	s, late := f.Migrated(t), dbtest.After(100*dbtest.Day)
+	id := readSecret(t, s, dbtest.T0).Alert.ID
+	dbtest.Must(dbtest.DB(s).Writer.ExecContext(t.Context(), "UPDATE alerts SET match_key = ''"))(t) // as in 0.1.0
+	dbtest.Must(s.DeleteFindings(t.Context(), late, 10))(t)
+	eraseAlert(t, s, id, dbtest.After(time.Hour))
+	dbtest.Equal(t, "outcome", readSecret(t, s, late).Outcome, federation.KnownAgain)
 }
 
 func waitingNotificationsOfErasedAlertAreDropped(t *testing.T, f dbtest.Fixture) {

@@ -15,7 +15,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
-	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -98,7 +97,7 @@ func (x *eraser) order(ctx context.Context, about string, n NewErasure) (string,
 	if err := x.erase(ctx, e); err != nil {
 		return "", err
 	}
-	return e.ID, restrictiondb.Record(ctx, x.tx, restrictiondb.KeyErasure+e.ID, e, x.at)
+	return e.ID, x.record(ctx, e)
 }
 
 // newErasure returns the body and the label of the erasure for an order. The entries are those about the same thing.
@@ -129,8 +128,9 @@ func (x *eraser) newErasure(about string, entries []federation.Entry,
 		if b.Entry != nil && b.Entry.Site != origin && b.Entry.Site != c.Owner {
 			who += ", or " + string(b.Entry.Site) + ", which wrote the entry"
 		}
-		return b, "", fault.New(fault.Conflict, "only %s, can erase this at all sites: ask there, or erase the copy "+
-			"of this site only", who)
+		conflict := fault.New(fault.Conflict, "only %s, can erase this at all sites", who)
+		conflict.Fields = []fault.Field{{Name: "this_site_only", Allowed: "set it to erase the copy of this site"}}
+		return b, "", conflict
 	case isCase:
 		return b, c.TLP, nil
 	}
@@ -155,7 +155,7 @@ func (x *eraser) orderCopies(ctx context.Context, about string, n NewErasure) er
 		return err
 	}
 	inCase := *x
-	inCase.alert = nil
+	inCase.alert, inCase.key = nil, ""
 	for _, id := range cases {
 		entries, err := casedb.CaseEntries(ctx, x.tx, id)
 		if err != nil {
@@ -178,10 +178,6 @@ func (x *eraser) orderCopies(ctx context.Context, about string, n NewErasure) er
 
 // Erasure returns an erasure that was ordered at this site, with its state at each site that may have the content.
 func (s Tables) Erasure(ctx context.Context, own federation.SiteID, id string) (erasure federation.Erasure, err error) {
-	sites, err := meshdb.New(s.db).Sites(ctx, own)
-	if err != nil {
-		return erasure, err
-	}
 	err = s.db.Read(ctx, "reading the erasure "+id, func(ctx context.Context, tx bun.Tx) error {
 		stored, _, err := logdb.Find(ctx, tx, id)
 		e := stored.Entry()
@@ -206,7 +202,7 @@ func (s Tables) Erasure(ctx context.Context, own federation.SiteID, id string) (
 			ID: id, Target: b.Target, About: e.About, Reason: b.Reason, Person: e.Person, At: e.At,
 			Sites: []federation.SiteErasure{here},
 		}
-		peers, err := statesAtPeers(ctx, tx, e, sites)
+		peers, err := statesAtPeers(ctx, tx, e)
 		erasure.Sites = append(erasure.Sites, peers...)
 		return err
 	})
@@ -214,8 +210,11 @@ func (s Tables) Erasure(ctx context.Context, own federation.SiteID, id string) (
 }
 
 // statesAtPeers returns the state of an erasure of this site at each peer that receives it.
-func statesAtPeers(ctx context.Context, tx bun.IDB, e federation.Entry,
-	sites []federation.Site) (states []federation.SiteErasure, err error) {
+func statesAtPeers(ctx context.Context, tx bun.Tx, e federation.Entry) (states []federation.SiteErasure, err error) {
+	sites, err := meshdb.ReadSites(ctx, tx, e.Site)
+	if err != nil {
+		return nil, err
+	}
 	results, err := logdb.EntriesAbout(ctx, tx, federation.AboutErasure(e.Site, e.ID))
 	if err != nil {
 		return nil, err

@@ -27,7 +27,7 @@ func (s Tables) ImportRestriction(ctx context.Context, own federation.SiteID, r 
 		err = s.db.Write(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
 			return restrictiondb.Import(ctx, tx, r, func() error {
 				isApplied = true
-				return withState(r, func(e federation.Entry) error { return restoreErasure(ctx, tx, own, e, at) })
+				return withState(r, func(e recordedErasure) error { return restoreErasure(ctx, tx, own, e, at) })
 			})
 		})
 		return isApplied, err

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
@@ -97,8 +96,9 @@ func (f orderFlags) order(ctx context.Context, env *program.Env, target federati
 		return err
 	}
 	e, err := client.Erase(ctx, n)
-	if fault.Is(err, fault.Conflict) && !f.ThisSiteOnly && isAboutRights(err) {
-		return fmt.Errorf("%w with --this-site-only", err)
+	if n.LacksRight(err) {
+		return fault.New(fault.Conflict, "%s: ask there, or erase the copy of this site with --this-site-only",
+			fault.Of(err).Message)
 	}
 	if err != nil {
 		return err
@@ -117,8 +117,6 @@ func (f orderFlags) order(ctx context.Context, env *program.Env, target federati
 	}
 	return write(env.Out, e, f.JSON)
 }
-
-func isAboutRights(err error) bool { return strings.HasSuffix(err.Error(), "of this site only") }
 
 type statusCmd struct {
 	siteclient.Flags
