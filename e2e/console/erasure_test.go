@@ -36,3 +36,16 @@ func TestNoteIsErasedFromPageOfItsAlert(t *testing.T) {
 		!document.body.textContent.includes('hunter2')`)
 	picture(t, p, "erased")
 }
+
+func TestErasedAlertHasNoFormForNotes(t *testing.T) {
+	natstest.Long(t)
+	s := start(t)
+	a := raise(t, s.a, "Credentials read from memory", federation.High)
+	p := s.browser.Open(t, s.Sites[0].API+"/alerts/"+a.ID, browsertest.Desk)
+	p.Await("the page is live", `document.body.classList.contains('live') && !!document.querySelector('textarea[name=text]')`)
+	if _, err := s.a.Erase(t.Context(), ask.NewErasure{Target: federation.EraseAlert, ID: a.ID, Reason: "a password"}); err != nil {
+		t.Fatal(err)
+	}
+	p.Await("the form is gone", `document.querySelector('h1').textContent.includes('Erased alert') &&
+		!document.querySelector('textarea[name=text]')`)
+}
