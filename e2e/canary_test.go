@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -35,9 +36,10 @@ const (
 	// The texts begin with these words. The second kind only stays away from peers.
 	restrictedText, gatedText = "restricted-canary", "gated-canary"
 	openText                  = "open-canary" // proves that the taps see what leaves
-	// Site-c guesses these values, so they cross the links. Site-b has the first three.
+	// Site-c guesses these values, so they cross the links. Site-b has all but the wrong ones.
 	redGuess, retractedGuess, strippedGuess = "red.example.org", "retracted.example.org", "stripped@example.org"
 	wrongGuess, wrongAddress                = "wrong.example.org", "wrong@example.org"
+	strippedMutex, wrongMutex               = "stripped-mutex", "wrong-mutex" // a search cannot infer their type
 )
 
 type canaries struct {
@@ -81,7 +83,7 @@ func startCanaries(t *testing.T, in *installation) *canaries {
 	targets := filepath.Join(dir, "notify.yaml")
 	must(0, os.WriteFile(filepath.Join(dir, "hook.key"), []byte("whsec_"+base64.StdEncoding.EncodeToString([]byte(rand.Text()))), 0o600))(t)
 	must(0, os.WriteFile(targets, fmt.Appendf(nil,
-		"targets:\n  hook: {kind: json, url: %q, secret_file: hook.key, group_for: 1s, alerts: {min_severity: info}}\n", hook.URL), 0o600))(t)
+		"targets:\n  hook: {kind: json, url: %q, secret_file: hook.key, group_for: 1s, alerts: {min_severity: low}}\n", hook.URL), 0o600))(t)
 	configure := in.Configure
 	in.Configure = func(i int, s *settings.Settings) {
 		if configure(i, s); i == holder {
@@ -105,7 +107,7 @@ func canary(text, source string, s federation.Severity, label federation.TLP, mo
 func (c *canaries) store(t *testing.T) {
 	for _, peer := range []federation.SiteID{"site-a", "site-c"} {
 		c.setGate(t, holder, peer, federation.Outbound,
-			federation.GateSetting{ExceptSources: []string{"hr"}, StripIOCs: []federation.IOCType{federation.Email}})
+			federation.GateSetting{ExceptSources: []string{"hr"}, StripIOCs: []federation.IOCType{federation.Email, federation.Mutex}})
 	}
 	must(c.api[holder].AddMuteRule(t.Context(),
 		federation.NewMuteRule{Source: "scanner", Reason: gatedText, Until: time.Now().Add(time.Hour)}))(t)
@@ -127,7 +129,8 @@ func (c *canaries) store(t *testing.T) {
 	}
 	open := c.raise(t, holder, canary(openText, "edr", federation.High, "",
 		federation.IOC{Type: federation.Email, Value: gatedText + "@example.org"},
-		federation.IOC{Type: federation.Email, Value: strippedGuess}))
+		federation.IOC{Type: federation.Email, Value: strippedGuess},
+		federation.IOC{Type: federation.Mutex, Value: strippedMutex}))
 	must(c.api[holder].AppendTimeline(t.Context(), open.ID,
 		ask.TimelineInput{Kind: federation.EntryNote, Text: restrictedText, ThisSiteOnly: true}))(t)
 	_, sum := c.attachText(t, holder, open.ID, restrictedText+"-file", true)
@@ -138,6 +141,14 @@ func (c *canaries) store(t *testing.T) {
 	c.change(t, holder, relabelled.ID, federation.AlertPatch{TLP: federation.TLPRed, Description: new(restrictedText)})
 	c.note(t, holder, relabelled.ID, restrictedText)
 	c.alerts = append(c.alerts, relabelled.ID)
+
+	many := make([]federation.NewAlert, federation.MaxFound) // with these, a search of all alerts is partial
+	for i := range many {
+		many[i] = canary(fmt.Sprint(restrictedText, "-", i), "edr", federation.Info, federation.TLPRed, domain(redGuess))
+	}
+	for some := range slices.Chunk(many, 250) {
+		must(c.api[holder].RaiseRecords(t.Context(), some))(t)
+	}
 
 	must(c.api[holder].AddIndicators(t.Context(), ask.NewIndicators{Reason: "advisory", Items: []ask.IndicatorInput{
 		{Value: restrictedText + "-indicator.example.org", Reason: restrictedText, TLP: federation.TLPRed},
@@ -151,6 +162,8 @@ func (c *canaries) useFeatures(t *testing.T) {
 	_, search := api.Search(t.Context(), ask.SearchQuery{Value: value, Site: ask.AllSites})
 	_, searchIndicator := api.Search(t.Context(), ask.SearchQuery{Value: restrictedText + "-indicator.example.org", Site: ask.AllSites})
 	_, watch := api.AddIndicators(t.Context(), ask.NewIndicators{Reason: "advisory", Items: []ask.IndicatorInput{{Value: value}}})
+	stays := []ask.IndicatorInput{{Value: restrictedText + "-strict.example.org", TLP: federation.TLPRed}}
+	must(api.AddIndicators(t.Context(), ask.NewIndicators{Reason: "advisory", Items: stays}))(t) // it needs no confirmation
 	_, invite := api.OpenCase(t.Context(), ask.NewCase{
 		Title: "Case", TLP: federation.TLPAmber, Alerts: c.alerts[:1], Sites: []federation.SiteID{"site-c"},
 	})
@@ -231,7 +244,12 @@ func (c *canaries) guess(t *testing.T) {
 	if cmp.Equal(search(openText+".example.org"), search(wrongGuess)) || cmp.Equal(try(openText+".example.org"), try(wrongGuess), sameTimes) {
 		t.Error("a value of a shared alert gets the same answer as a wrong guess")
 	}
-	for right, wrong := range map[string]string{redGuess: wrongGuess, retractedGuess: wrongGuess, strippedGuess: wrongAddress} {
+	if got := search(strippedGuess).State; got != federation.SearchNotSearched {
+		t.Errorf("the search for a removed type of IOC is %s", got)
+	}
+	for right, wrong := range map[string]string{
+		redGuess: wrongGuess, retractedGuess: wrongGuess, strippedGuess: wrongAddress, strippedMutex: wrongMutex,
+	} {
 		if diff := cmp.Diff(search(wrong), search(right)) + cmp.Diff(try(wrong), try(right), sameTimes); diff != "" {
 			t.Errorf("%s (-wrong +right):\n%s", right, diff)
 		}
