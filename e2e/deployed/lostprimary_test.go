@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
@@ -136,6 +137,22 @@ func TestRestoreChecksBackupAndKeepsNewerRestrictions(t *testing.T) {
 	}
 	if sites := a.run("authority", "list"); !strings.Contains(sites, "revoked") {
 		t.Errorf("the restore has lost the revocation:\n%s", sites)
+	}
+}
+
+func TestRestoreLeavesReplacedSigningKeyDeleted(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, "site-a")
+	m.init()
+	m.run("migrate")
+	m.run("identity", "replace", "--yes")
+	backup, former := m.backUp(), filepath.Join(m.dir, identity.FormerFile)
+	if err := os.Remove(former); err != nil {
+		t.Fatal(err)
+	}
+	m.run("restore", backup)
+	if _, err := os.Stat(former); err == nil {
+		t.Error("the restore has brought the replaced key back")
 	}
 }
 

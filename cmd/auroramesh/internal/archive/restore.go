@@ -230,7 +230,11 @@ func (b *Backup) movePaths(text string, dir enrol.Dir) string {
 // writeMissing writes the files of the backup that do not exist. site.conf is the last one, so that a directory
 // contains a site only when it is complete.
 func (b *Backup) writeMissing(dir enrol.Dir, identityDir string, hasAuthority bool) error {
+	_, noKey := os.Stat(filepath.Join(identityDir, identity.File))
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(b.files)), func(name string) bool {
+		if name == identity.FormerFile { // a site that has its key has deleted the replaced ones on purpose
+			return noKey == nil
+		}
 		return name == nats.SiteFile || hasAuthority && strings.HasPrefix(name, enrol.AuthorityDir+"/")
 	})
 	for _, name := range append(names, nats.SiteFile) {
