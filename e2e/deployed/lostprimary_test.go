@@ -167,7 +167,7 @@ func TestPromoteBringsMeshBackWithoutPrimary(t *testing.T) {
 	}
 	b.has(3)
 	c.has(3)
-	a.fails("already the primary", "promote", "--host", "127.0.0.1")
+	a.fails("already the primary", "promote", "--yes", "--host", "127.0.0.1")
 	a.destroy()
 	keys := b.run("identity", "show") + c.run("identity", "show")
 	for _, m := range []*machine{b, c} {
@@ -176,7 +176,8 @@ func TestPromoteBringsMeshBackWithoutPrimary(t *testing.T) {
 	}
 
 	b.fails("--host", "promote")
-	b.run("promote", "--host", "127.0.0.1", "--leafnode-listen", b.leafnodes)
+	b.fails("use --yes", "promote", "--host", "127.0.0.1")
+	b.run("promote", "--yes", "--host", "127.0.0.1", "--leafnode-listen", b.leafnodes)
 	b.serve()
 	c.run("join", b.invite("site-c"))
 	c.serve()

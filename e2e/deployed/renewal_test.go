@@ -97,6 +97,9 @@ func TestMeshUnderLoadRenewsCertificatesFiveTimes(t *testing.T) {
 			if log := c.log(); !strings.Contains(log, "renewing the certificate") {
 				t.Errorf("site-c does not log that the renewal fails: %s", log)
 			}
+			if n := strings.Count(a.log(), "authentication error"); n > 2 {
+				t.Errorf("the primary has logged %d rejected connections, want at most one per minute", n)
+			}
 			crosses(t, b.deployed, a.deployed, 0, "after the revocation")
 		})
 	}

@@ -120,7 +120,8 @@ func (d Dir) makePrimary(id federation.SiteID, was Site, l Layout, now time.Time
 // otherSite returns the error for a directory that belongs to another site than the wanted one.
 func (d Dir) otherSite(has, wanted federation.SiteID) error {
 	return fault.New(fault.Conflict, "%s contains the site %s, not %s. A site keeps its ID, because its signatures "+
-		"contain it: use the ID %s, or another directory with --dir", d, has, wanted, has)
+		"contain it. To keep its data, use the ID %s for init or invite. To start again, stop the site, and delete "+
+		"its directory and its database", d, has, wanted, has)
 }
 
 // WithAuthority opens the authority in dir, calls do and closes the authority.

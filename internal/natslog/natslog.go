@@ -13,13 +13,17 @@ type Logger struct {
 	Log *slog.Logger
 	// Warnings is the level for the warnings of the server.
 	Warnings slog.Level
+	// Skip reports whether to omit a line from the log. It may be nil.
+	Skip func(line string) bool
 	// OnError and OnFatal receive the errors, and those after which the server cannot work. Each may be nil.
 	OnError, OnFatal func(line string)
 }
 
 func (l Logger) write(level slog.Level, notify func(string), format string, v []any) {
 	line := fmt.Sprintf(format, v...)
-	l.Log.Log(context.Background(), level, "NATS server log", "line", line)
+	if l.Skip == nil || !l.Skip(line) {
+		l.Log.Log(context.Background(), level, "NATS server log", "line", line)
+	}
 	if notify != nil {
 		notify(line)
 	}

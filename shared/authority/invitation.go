@@ -38,11 +38,10 @@ type invitation struct {
 // invitation of the site. hosts and valid apply to the certificate that the site gets from [Authority.Join].
 func (a *Authority) Invite(site federation.SiteID, hosts []string, now time.Time,
 	lifetime, valid time.Duration) (Pair, error) {
-	wrong := a.checkSite(site, hosts)
-	if site == a.register.Primary && len(a.register.Relays) > 0 {
-		wrong.Add("site_id", string(site), "a site that is not the primary")
+	if site == a.register.Primary {
+		return Pair{}, fault.New(fault.Invalid, "%s is the primary itself: use the ID of the other site", site)
 	}
-	if err := wrong.Err("the site cannot be invited"); err != nil {
+	if err := a.checkSite(site, hosts).Err("the site cannot be invited"); err != nil {
 		return Pair{}, err
 	}
 	i := invitation{Hosts: a.hostsOf(site, hosts), ValidSeconds: int64(valid / time.Second)}

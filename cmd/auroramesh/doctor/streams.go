@@ -126,8 +126,8 @@ func leafnode(ctx context.Context, p *probe) []Finding {
 		return nil
 	}
 	const solution = "Run auroramesh topology for the cause, and check the log of the NATS server: " +
-		"whether the primary listens (port 7422), whether it accepts the certificate and the user, and whether a firewall " +
-		"blocks the connection."
+		"whether the primary listens (by default at port 7422), whether it has revoked this site (auroramesh authority " +
+		"list there), and whether a firewall blocks the connection."
 	peers, err := p.store.Peers(ctx, p.bus.Site().ID)
 	if err != nil {
 		return unreadable("the peers", err)
@@ -158,8 +158,8 @@ func leafnode(ctx context.Context, p *probe) []Finding {
 			add(fmt.Sprintf("At %s, set domain: %s in the jetstream block of the NATS server.", peer, domain),
 				"%s answers echoes, but no server has the JetStream domain %q: its alerts cannot be pulled", peer, domain)
 		case !reached && rejected[peer]:
-			add(fmt.Sprintf("If the site was not revoked on purpose, check its certificate with auroramesh authority list, "+
-				"and enrol a revoked site again: auroramesh authority enrol %s.", peer),
+			add(fmt.Sprintf("If the site was revoked on purpose, run auroramesh sites forget %s. Otherwise, run "+
+				"auroramesh authority list at the primary, and accept the site again: auroramesh invite %[1]s --again.", peer),
 				"the NATS server of %s cannot be reached: the primary rejects its certificate", peer)
 		case !reached:
 			add(solution, "the NATS server of %s cannot be reached: the leafnode is down", peer)

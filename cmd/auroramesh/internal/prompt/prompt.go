@@ -17,6 +17,11 @@ type YesFlag struct {
 	Yes bool `short:"y" help:"Do not ask for confirmation."`
 }
 
+// CanConfirm reports whether the user has given --yes or can answer a question.
+func (f YesFlag) CanConfirm(env *program.Env) bool {
+	return f.Yes || output.IsTerminal(env.In) && output.IsTerminal(env.Err)
+}
+
 // Confirm asks a question on standard error and returns an error if the answer is not yes. With --yes, or if standard
 // input or standard error is not a terminal, it returns nil without asking.
 func (f YesFlag) Confirm(ctx context.Context, env *program.Env, question string) error {

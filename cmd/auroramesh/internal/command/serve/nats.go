@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -45,11 +46,13 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error)) (srv *server.Se
 		return nil, nil, fmt.Errorf("creating the NATS server: %w", err)
 	}
 	var fatal atomic.Pointer[error]
-	srv.SetLoggerV2(natslog.Logger{Log: log, Warnings: slog.LevelInfo, OnFatal: func(line string) {
+	onFatal := func(line string) {
 		err := fmt.Errorf("%w: %s", errNATS, line)
 		fatal.CompareAndSwap(nil, &err)
 		fail(err)
-	}}, false, false, false)
+	}
+	logger := natslog.Logger{Log: log, Warnings: slog.LevelInfo, Skip: repeatedRejection(), OnFatal: onFatal}
+	srv.SetLoggerV2(logger, false, false, false)
 	srv.Start()
 	for fatal.Load() == nil && !srv.ReadyForConnections(100*time.Millisecond) {
 		if !srv.Running() {
@@ -80,6 +83,19 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error)) (srv *server.Se
 		srv.Shutdown()
 		srv.WaitForShutdown()
 	}, nil
+}
+
+// repeatedRejection returns a function that reports whether a line of the log is about a rejected connection, within a
+// minute after the last such line that it let through. A revoked site tries to connect twice per second.
+func repeatedRejection() func(line string) bool {
+	var logged atomic.Int64
+	return func(line string) bool {
+		if !strings.Contains(line, "authentication error") && !strings.Contains(line, "Authorization Violation") {
+			return false
+		}
+		now, last := time.Now().Unix(), logged.Load()
+		return now-last < 60 || !logged.CompareAndSwap(last, now)
+	}
 }
 
 // checkFree returns an error if the server could not listen for clients.

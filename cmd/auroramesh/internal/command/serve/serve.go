@@ -106,10 +106,11 @@ func (c Command) directory(env *program.Env) (dir enrol.Dir, s enrol.Site, err e
 	id := federation.SiteID(cmp.Or(c.Site, os.Getenv("FEDERATION_SITE_ID")))
 	switch {
 	case s.ID == "":
-		if err := dir.CreateSingle(cmp.Or(id, machineName()), c.Layout(dir, s), time.Now()); err != nil {
+		id = cmp.Or(id, machineName())
+		if err := dir.CreateSingle(id, c.Layout(dir, s), time.Now()); err != nil {
 			return dir, s, err
 		}
-		fmt.Fprintf(env.Out, "Created a single site in %s.\n", dir)
+		fmt.Fprintf(env.Out, "Created the single site %s in %s. Its ID cannot be changed.\n", id, dir)
 	case id != "" && id != s.ID:
 		return dir, s, fault.New(fault.Conflict, "%s contains the site %s, not %s: use another directory with --dir",
 			dir, s.ID, id)

@@ -2,8 +2,10 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"time"
 
@@ -31,7 +33,7 @@ const minValid = 10 * time.Second
 
 // primaryFlags describe the server of a primary.
 type primaryFlags struct {
-	Host           []string `placeholder:"NAME" help:"Name or address at which the other sites reach this machine. Repeat the flag for several; invitations use the first. Default: localhost."`
+	Host           []string `placeholder:"NAME" help:"Name or address at which the other sites reach this machine. Repeat the flag for several; invitations use the first. Without it, init allows only sites on this machine, and promote fails."`
 	LeafnodeListen string   `placeholder:"HOST:PORT" help:"Address at which it accepts the other sites. Default: 0.0.0.0:7422."`
 	Valid          string   `default:"365d" placeholder:"PERIOD" help:"Validity of the certificate, which is renewed automatically (default ${default})."`
 }
@@ -82,9 +84,31 @@ func (c InitCommand) Run(env *program.Env) error {
 		fmt.Fprintf(env.Out, "Only sites on this machine can join. For others, first run:\n"+
 			"  auroramesh authority rotate %s --host NAME\n", c.SiteID)
 	}
+	warnOfUsedPorts(env, was, l)
 	printStart(env, dir, was)
 	fmt.Fprintf(env.Out, "Then add a site with:\n  %s\n", sitedir.Command("invite SITE_ID"))
 	return nil
+}
+
+// warnOfUsedPorts warns if another program listens at an address of a new site. Commands for the new site would reach
+// that program. was is the site before the command.
+func warnOfUsedPorts(env *program.Env, was enrol.Site, l enrol.Layout) {
+	if was.ID != "" {
+		return
+	}
+	for _, port := range [][2]string{
+		{cmp.Or(l.ClientListen, "127.0.0.1:4222"), "AURORA_CLIENT_LISTEN in site.conf and NATS_URL in site.env"},
+		{cmp.Or(l.HTTPListen, "127.0.0.1:8000"), "HTTP_LISTEN in site.env"},
+	} {
+		listener, err := net.Listen("tcp", port[0])
+		if err == nil {
+			err = listener.Close()
+		}
+		if err != nil {
+			fmt.Fprintf(env.Err, "warning: the site cannot listen at %s (%v). Stop the program that listens there, or "+
+				"change %s\n", port[0], err, port[1])
+		}
+	}
 }
 
 // printStart prints how to start the site after its files have changed. was is the site before the change.
@@ -128,7 +152,7 @@ func (c PromoteCommand) Run(ctx context.Context, env *program.Env) error {
 	}
 	if len(c.Host) == 0 {
 		var wrong fault.Fields
-		wrong.Add("--host", "", "the name or address at which the other sites reach this machine")
+		wrong.Add("--host", "", "this flag is required, with the name at which the other sites reach this machine")
 		return wrong.Err("the flags are not valid")
 	}
 	variables, _, err := sitedir.Read(dir)
@@ -136,6 +160,9 @@ func (c PromoteCommand) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	lost := variables["FEDERATION_PRIMARY"]
+	if !c.CanConfirm(env) {
+		return fault.New(fault.Conflict, "nothing was changed: to leave the mesh of %s, use --yes", lost)
+	}
 	question := fmt.Sprintf("Leave the mesh of %s, and make %s the primary of a new one?", lost, was.ID)
 	if err := c.Confirm(ctx, env, question); err != nil {
 		return err

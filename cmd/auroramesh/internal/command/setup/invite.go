@@ -108,11 +108,9 @@ func updateHubs(ctx context.Context, env *program.Env, a *authority.Authority, n
 		if _, err := enrol.UpdateCopy(a, hub, "", now); err != nil {
 			return err
 		}
-		_, err := enrol.Apply(ctx, a, hub, "", now)
-		if fault.Is(err, fault.Unavailable) {
-			fmt.Fprintf(env.Err, "warning: the site can join only when %s runs with the new list of sites: %v\n", hub, err)
-		} else if err != nil {
-			return err
+		if _, err := enrol.Apply(ctx, a, hub, "", now); err != nil {
+			fmt.Fprintf(env.Err, "warning: the token is valid, but %s does not accept it yet. If it has not been started "+
+				"since init or promote, start or restart it. The cause: %v\n", hub, err)
 		}
 	}
 	return nil

@@ -73,10 +73,12 @@ func (c JoinCommand) Run(ctx context.Context, env *program.Env) error {
 	case err != nil:
 		return err
 	case !joined:
-		fmt.Fprintf(env.Out, "%s has already joined with this token. Nothing was changed.\n", token.Site)
+		fmt.Fprintf(env.Out, "%s has already joined with this token. Nothing was changed: its settings are in %s.\n",
+			token.Site, dir)
 		return nil
 	}
 	fmt.Fprintf(env.Out, "%s has joined the mesh of %s. Its directory is %s.\n", token.Site, token.Primary, dir)
+	warnOfUsedPorts(env, was, o.Layout)
 	printStart(env, dir, was)
 	return nil
 }
@@ -107,6 +109,10 @@ func (c JoinCommand) readToken(ctx context.Context, env *program.Env) (enrol.Tok
 	text, err := io.ReadAll(io.LimitReader(in, maxTokenFile))
 	if err != nil {
 		return enrol.Token{}, fmt.Errorf("reading the token: %w", err)
+	}
+	if len(text) == 0 {
+		return enrol.Token{}, fault.New(fault.Invalid, "%s is empty: it must contain the output of `auroramesh invite`",
+			c.Token)
 	}
 	return enrol.ParseToken(string(text))
 }

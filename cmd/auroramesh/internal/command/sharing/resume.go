@@ -66,7 +66,7 @@ func (c *ResumeCommand) Run(ctx context.Context, env *program.Env) error {
 		}
 		fmt.Fprintln(env.Out, "\nLabels, retractions and erasures after the backup may be lost too. "+
 			"Peers return those that they know within ten minutes.")
-		if canAsk := output.IsTerminal(env.In) && output.IsTerminal(env.Err); !c.Yes && !canAsk {
+		if !c.CanConfirm(env) {
 			return fault.New(fault.Conflict, "nothing was changed: to resume with these rules, use --yes")
 		}
 		if err := c.Confirm(ctx, env, "Share the waiting alerts with these rules?"); err != nil {
