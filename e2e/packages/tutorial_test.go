@@ -14,14 +14,10 @@ import (
 
 // TestTutorialWorksWithSuricata runs docs/tutorial.md as it is written, as a user with sudo and with Debian's Suricata.
 func TestTutorialWorksWithSuricata(t *testing.T) {
-	m := boot(t)
-	const version = "1.0.0"
-	m.install(t, version, "")
-	install, setUp, _ := strings.Cut(commands(t, "docs/install.md", "Packages", version), "\n")
-	m.sh(t, install+`
-useradd --create-home analyst
-echo 'analyst ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/analyst
-echo "127.0.0.1 $(hostname) hub.example.org" >>/etc/hosts`)
+	network := newNetwork(t)
+	m := primaryFromPackage(t, network)
+	peer := m.addFromPackage(t, network, "site-b")
+	m.sh(t, "systemctl stop auroramesh") // the demo uses the same ports
 	page, err := os.ReadFile(filepath.Join(root, "docs/tutorial.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -51,20 +47,15 @@ echo "127.0.0.1 $(hostname) hub.example.org" >>/etc/hosts`)
 	m.asAnalyst(t, step(7)+"\nkill $(cat terminals)")
 	shows("Stopped.", "cat demo.log")
 
-	// The service starts before its site, as it may at boot. The other site follows docs/deployment.md.
-	m.sh(t, setUp+`
-auroramesh authority enrol site-b --listen 127.0.0.1:4223 --http-listen 127.0.0.1:8002
-/usr/lib/auroramesh/nats-server -c sites/site-b/nats-leaf.conf >nats.log 2>&1 &
-(set -a; . sites/site-b/site.env; auroramesh migrate; auroramesh run >run.log 2>&1 &)
-echo HTTP_AUTH=required >>/etc/auroramesh/site.env
-systemctl stop auroramesh.target 'auroramesh@*'
+	// The service starts before its site, as it may at boot.
+	m.sh(t, `echo HTTP_AUTH=required >>/etc/auroramesh/site.env
 suricata -i lo -S /home/analyst/tutorial.rules -D icmp`)
-	m.asAnalyst(t, commands(t, "docs/tutorial.md", "As a service", ""))
+	m.asAnalyst(t, commands(t, "docs/tutorial.md", "As a service")[0])
 	shows("Engine started", "cat /var/log/suricata/suricata.log")
 	m.asAnalyst(t, "ping -c 1 127.0.0.1")
 	shows("aiting", "sudo journalctl -u auroramesh-ingest")
-	m.sh(t, "systemctl start auroramesh.target")
-	shows("Tutorial: ping", "auroramesh alerts --api-base http://localhost:8002 --source federation:site-a")
+	m.sh(t, "systemctl start auroramesh")
+	peer.shows(t, "Tutorial: ping", "auroramesh alerts --source federation:site-a")
 	if got := m.sh(t, "systemctl show --value -p NRestarts auroramesh-ingest"); got != "0" {
 		t.Errorf("the service was restarted %s times, want 0", got)
 	}
@@ -72,10 +63,4 @@ suricata -i lo -S /home/analyst/tutorial.rules -D icmp`)
 		"localhost:8000/api/v1/alerts"); got != "403" {
 		t.Errorf("the key of the sensor gets the status %s for the list of alerts, want 403", got)
 	}
-}
-
-// asAnalyst runs shell commands as a user with sudo and returns their output. The test fails if one of them fails.
-func (m machine) asAnalyst(t *testing.T, script string) string {
-	t.Helper()
-	return run(t, "docker", "exec", "--user=analyst", "--workdir=/home/analyst", m.id, "bash", "-eo", "pipefail", "-c", script)
 }

@@ -42,6 +42,11 @@ tree() {
 	install -D -m 644 -t "$lib/auroramesh/functions" infra/systemd/functions/*.env
 	install -D -m 644 -t "$lib/systemd/system" infra/systemd/*.service infra/systemd/auroramesh.target
 	install -D -m 644 -t "$lib/systemd/system/auroramesh@heartbeat.service.d" infra/systemd/last-to-stop.conf
+	if [ -e infra/systemd/site-directory.conf ]; then # the source of 0.2.0 and older lacks it
+		for unit in authority renewal; do
+			install -D -m 644 -t "$lib/systemd/system/auroramesh@$unit.service.d" infra/systemd/site-directory.conf
+		done
+	fi
 	for unit in "$lib"/systemd/system/*.service; do
 		sed -i -e 's|/usr/local/bin/auroramesh|/usr/bin/auroramesh|' \
 			-e 's|/usr/local/bin/nats-server|/usr/lib/auroramesh/nats-server|' \
