@@ -1,4 +1,4 @@
-# One image for every function: the function is the command, e.g. `run heartbeat`.
+# One image for every function: the function is the command, e.g. `run heartbeat`. `serve` runs a whole site.
 FROM golang:1.26.8-alpine AS build
 WORKDIR /src
 COPY go.mod go.sum ./
@@ -7,10 +7,13 @@ COPY . .
 ARG VERSION=0.0.0-dev
 RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/auroramesh ./cmd/auroramesh \
  && /out/auroramesh --version # fails for a VERSION that is not a semantic version
+RUN mkdir -p /data/auroramesh && chmod 700 /data/auroramesh
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /out/auroramesh /auroramesh
+# A new volume at /var/lib/auroramesh gets the owner of this directory.
+COPY --from=build --chown=65532:65532 /data /var/lib
 USER 65532:65532
 ENTRYPOINT ["/auroramesh"]
 CMD ["run"]

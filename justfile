@@ -14,13 +14,17 @@ build:
 export AURORA_UID := `id -u`
 export AURORA_GID := `id -g`
 
-# Run site A in containers, one per function. docs/containers.md says what it needs first.
+# Run site A in containers, one per function, and print its address and API key (docs/containers.md).
 stack-up:
-    docker compose up --detach --build --wait
+    @infra/compose/stack.sh prepare site-a
+    docker compose up --detach --build --wait $(infra/compose/stack.sh scale)
+    @infra/compose/stack.sh show site-a
 
 # Run both sites in containers.
 stack-up-site-b:
-    docker compose --profile site-b up --detach --build --wait
+    @infra/compose/stack.sh prepare site-a site-b
+    docker compose --profile site-b up --detach --build --wait $(COMPOSE_PROFILES=site-b infra/compose/stack.sh scale)
+    @infra/compose/stack.sh show site-a site-b
 
 # Stop both sites and keep their data.
 stack-down:
@@ -39,15 +43,33 @@ upgrade $COMPOSE_PROFILES *migrations:
     for m in {{migrations}}; do docker compose run --rm "$m"; done
     # The port of a gateway can only have one process, so the last command replaces the gateways.
     functions=$(docker compose config --services | grep -Ev '^(nats|postgres|migrate|gateway)(-b)?$')
-    docker compose up --detach --wait --no-deps --no-recreate $(printf -- '--scale %s=2 ' $functions) $functions
-    docker compose up --detach --wait
+    scale=$(infra/compose/stack.sh scale)
+    docker compose up --detach --wait --no-deps --no-recreate $(printf -- '--scale %s=2 ' $functions) $scale $functions
+    docker compose up --detach --wait $scale
 
 # Migrate the database of site A. stack-up does it too.
 migrate:
+    @infra/compose/stack.sh prepare site-a
     docker compose run --rm migrate
+    @infra/compose/stack.sh show site-a
 
+# Migrate the database of site B. stack-up-site-b does it too.
 migrate-site-b:
+    @infra/compose/stack.sh prepare site-a site-b
     docker compose --profile site-b run --rm migrate-b
+    @infra/compose/stack.sh show site-b
+
+# Run site A in a single container, and print its address and API key. It also upgrades the site to this checkout.
+small-up:
+    @infra/compose/stack.sh small-up site-a
+
+# Run both sites in one container each.
+small-up-site-b:
+    @infra/compose/stack.sh small-up site-a site-b
+
+# Stop both of these containers and keep their data.
+small-down:
+    docker compose --file compose.small.yaml --profile site-b down
 
 test:
     go test ./...

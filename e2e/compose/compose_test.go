@@ -1,6 +1,7 @@
 //go:build linux
 
-// Package compose_test runs the commands of docs/containers.md: two sites in containers, as compose.yaml defines them.
+// Package compose_test runs the commands of docs/containers.md: two sites in containers, as compose.yaml and
+// compose.small.yaml define them.
 //
 // It needs Docker with Compose, root and debootstrap, but no image registry: images/build.sh builds the images that
 // compose.yaml and the Dockerfile name. They stay on the machine for the next run. Everything else is removed. The
@@ -9,7 +10,6 @@ package compose_test
 
 import (
 	"context"
-	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,7 +21,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -57,13 +56,25 @@ func TestDocumentedCommandsRunSitesInContainers(t *testing.T) {
 	}
 	s := prepare(t)
 
-	s.documented(t, "Prepare")
-	s.write(t, ".env", s.read(t, ".env")+`POSTGRES_PASSWORD='a@b/c#d:e%f $g'`+"\n") // the last value counts
-	s.documented(t, "Start")
+	t.Run("one container per site", s.small)
+	s.reset(t)
+	t.Run("migrate-site-b works in a new clone", func(t *testing.T) {
+		printedSite(t, "site-b", s.run(t, "just migrate-site-b"))
+		// A new password would not open the existing database.
+		if out := s.run(t, "rm .env; ! just migrate-site-b"); !strings.Contains(out, "POSTGRES_PASSWORD is not set") {
+			t.Errorf("the recipe does not report the lost password: %s", out)
+		}
+	})
+	s.reset(t)
+	t.Run("the files and keys of a released version stay", s.released)
+	s.reset(t)
+
+	blocks := s.blocks(t, "One container per function")
+	a := printedSite(t, "site-a", s.run(t, blocks[0]))
+	b := printedSite(t, "site-b", s.run(t, blocks[1]))
 	if out := s.documented(t, "Send an alert"); !strings.Contains(out, "TITLE") {
 		t.Errorf("the documented commands do not list the alerts: %s", out)
 	}
-	a, b := s.site(t, "site-a", "migrate", "8000"), s.site(t, "site-b", "migrate-b", "8002")
 	b.raise(t, "at first").arrives(t, a)
 
 	t.Run("a link that was cut delivers the alerts", func(t *testing.T) {
@@ -94,8 +105,10 @@ func TestDocumentedCommandsRunSitesInContainers(t *testing.T) {
 
 	last := b.raise(t, "before the stop")
 	last.arrives(t, a)
-	s.documented(t, "Stop and start again")
+	s.documented(t, "Settings")
+	a = printedSite(t, "site-a", s.documented(t, "Stop and start again"))
 	last.arrives(t, a)
+	checkSettings(t, a, b)
 
 	t.Run("an upgrade replaces every process of site-a", func(t *testing.T) {
 		old := strings.TrimSpace(s.run(t, "docker image inspect --format '{{.ID}}' auroramesh:"+project))
@@ -108,6 +121,65 @@ func TestDocumentedCommandsRunSitesInContainers(t *testing.T) {
 		}
 		last.arrives(t, a)
 		b.raise(t, "after the upgrade").arrives(t, a)
+	})
+
+	t.Run("a site runs without federation", func(t *testing.T) {
+		s.run(t, "echo FEDERATION_ENABLED=false >>.env; just stack-up")
+		a.raise(t, "alone")
+		if id := s.container(t, "heartbeat"); id != "" {
+			t.Errorf("the container %s sends heartbeats", id)
+		}
+	})
+}
+
+// small starts, uses, stops and starts again the sites of compose.small.yaml.
+func (s *stack) small(t *testing.T) {
+	blocks := s.blocks(t, "One container per site")
+	out := s.run(t, blocks[0])
+	a, b := printedSite(t, "site-a", out), printedSite(t, "site-b", out)
+	if out := s.run(t, blocks[1]); !strings.Contains(out, "TITLE") {
+		t.Errorf("the documented commands do not list the alerts: %s", out)
+	}
+	alert := b.raise(t, "before the stop")
+	alert.arrives(t, a)
+	s.documented(t, "Settings")
+	s.run(t, blocks[2])
+	a = printedSite(t, "site-a", s.run(t, blocks[0]))
+	alert.arrives(t, a)
+	checkSettings(t, a, b)
+}
+
+// released prepares the files and a key with the commands that version 0.2.0 documents, and runs a recipe with them.
+func (s *stack) released(t *testing.T) {
+	const flags = " --at /etc/auroramesh --store-dir /var/lib/nats --listen 0.0.0.0:4222"
+	s.write(t, ".env", "POSTGRES_PASSWORD='a@b/c#d:e%f $g'\n")
+	s.run(t, `auroramesh authority init --primary site-a --host nats`+flags+`
+auroramesh authority enrol site-b --host nats-b --hub nats:7422`+flags+`
+echo "AURORA_UID=$(id -u)" >>.env
+echo "AURORA_GID=$(id -g)" >>.env
+docker compose run --rm migrate
+docker compose run --rm migrate api-key create --name ops --scope admin`)
+	const list = "find .env sites -type f | sort | xargs sha256sum"
+	before := s.run(t, list)
+	if out := s.run(t, "just migrate"); !strings.Contains(out, "has API keys already") {
+		t.Errorf("the recipe does not mention the existing key: %s", out)
+	}
+	if after := s.run(t, list); after != before {
+		t.Errorf("the recipe changed the files from\n%s\nto\n%s", before, after)
+	}
+}
+
+// checkSettings checks that the sites use the settings from the section "Settings" of docs/containers.md.
+func checkSettings(t *testing.T, a, b site) {
+	t.Helper()
+	b.raiseAs(t, "shared because of .env", federation.Medium).arrives(t, a)
+	natstest.Within(t, sitetest.Timeout, "only site-a has the name from .env", func() bool {
+		top, err := b.client.Topology(t.Context())
+		names := map[federation.SiteID]string{}
+		for _, site := range top.Sites {
+			names[site.ID] = site.Name
+		}
+		return err == nil && names["site-a"] == "Head office" && names["site-b"] == "Site B"
 	})
 }
 
@@ -137,17 +209,22 @@ func prepare(t *testing.T) *stack {
 		s.run(t, "sh e2e/compose/images/just.sh bin")
 	}
 	remove := func() {
-		s.run(t, "POSTGRES_PASSWORD=x docker compose --profile site-b down --volumes --remove-orphans --timeout 1\n"+
-			"docker image rm --no-prune auroramesh:"+project+" || true")
+		s.reset(t)
+		s.run(t, "docker image rm --no-prune auroramesh:"+project+" || true")
 	}
 	remove()
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(s.run(t, "docker compose --profile site-b ps --all; docker compose --profile site-b logs --tail 5"))
-		}
-		remove()
-	})
+	t.Cleanup(remove)
 	return s
+}
+
+// reset removes the containers, networks and volumes of the project, and the files that a new clone lacks.
+func (s *stack) reset(t *testing.T) {
+	t.Helper()
+	const compose = "docker compose --project-name " + project // outside the clone, it finds them by their labels
+	if t.Failed() {
+		t.Log(s.run(t, "cd /; "+compose+" ps --all; "+compose+" logs --tail 5"))
+	}
+	s.run(t, "rm -rf sites .env; cd /; "+compose+" down --volumes --remove-orphans --timeout 1")
 }
 
 // run runs shell commands in the copy of the repository and returns their output. They must succeed.
@@ -171,16 +248,22 @@ func (s *stack) run(t *testing.T, script string) string {
 // documented runs the commands below a heading of docs/containers.md and returns their output.
 func (s *stack) documented(t *testing.T, heading string) string {
 	t.Helper()
-	_, section, ok := strings.Cut(s.doc, "\n## "+heading+"\n")
+	return s.run(t, strings.Join(s.blocks(t, heading), ""))
+}
+
+// blocks returns the blocks of commands below a heading of docs/containers.md.
+func (s *stack) blocks(t *testing.T, heading string) []string {
+	t.Helper()
+	_, section, _ := strings.Cut(s.doc, "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	var script strings.Builder
+	var blocks []string
 	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
-		script.WriteString(m[1])
+		blocks = append(blocks, m[1])
 	}
-	if !ok || script.Len() == 0 {
+	if len(blocks) == 0 {
 		t.Fatalf("docs/containers.md has no commands below %q", heading)
 	}
-	return s.run(t, script.String())
+	return blocks
 }
 
 func (s *stack) read(t *testing.T, path string) string {
@@ -217,15 +300,14 @@ type site struct {
 	client *apiclient.Client
 }
 
-// site returns a site with a new API key. The service migrate has access to its database.
-func (s *stack) site(t *testing.T, id, migrate, port string) site {
+// printedSite returns a site with the address and the API key that a recipe has printed.
+func printedSite(t *testing.T, id, printed string) site {
 	t.Helper()
-	out := s.run(t, "docker compose run --rm "+migrate+" key create --name test --scope admin --json 2>/dev/null")
-	var key access.MadeKey
-	if err := json.Unmarshal([]byte(out), &key); err != nil {
-		t.Fatalf("%q is not a key: %v", out, err)
+	m := regexp.MustCompile(`(?m)^` + id + `\n  Console and API: (\S+)\n  API key: (\S+)`).FindStringSubmatch(printed)
+	if m == nil {
+		t.Fatalf("the recipe did not print the address and the key of %s: %s", id, printed)
 	}
-	c, err := apiclient.New("http://localhost:"+port, apiclient.Timeout(10*time.Second), apiclient.APIKey(key.Secret))
+	c, err := apiclient.New(m[1], apiclient.Timeout(10*time.Second), apiclient.APIKey(m[2]))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -238,11 +320,17 @@ type raised struct {
 	at site
 }
 
-// raise creates an alert.
+// raise creates a critical alert.
 func (s site) raise(t *testing.T, title string) raised {
 	t.Helper()
+	return s.raiseAs(t, title, federation.Critical)
+}
+
+// raiseAs creates an alert with a severity.
+func (s site) raiseAs(t *testing.T, title string, severity federation.Severity) raised {
+	t.Helper()
 	alert, _, _, err := s.client.Raise(t.Context(),
-		federation.NewAlert{Title: title, Severity: federation.Critical, Source: "test"})
+		federation.NewAlert{Title: title, Severity: severity, Source: "test"})
 	if err != nil {
 		t.Fatalf("%s: raising %q: %v", s.id, title, err)
 	}

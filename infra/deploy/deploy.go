@@ -20,6 +20,8 @@ type Function struct {
 	Stateless bool
 	// Signs is set if the function needs the signing key of the site.
 	Signs bool
+	// Mesh is set if the function cannot run with FEDERATION_ENABLED=false.
+	Mesh bool
 }
 
 // Versions of the programs that auroramesh needs.
@@ -72,22 +74,23 @@ type data struct {
 // siteData describes one of the two sites in compose.yaml.
 type siteData struct {
 	ID, Name, Tier string
+	NameVariable   string // variable in .env that replaces Name
 	Suffix         string // appended to the names of its services
 	Profile        string // empty: the site is always started
 	Conf           string // configuration file of its NATS server
 	APIPort        int
-	NATSPort       int // on loopback, for auroramesh site and the nats command
+	NATSPort       int // on loopback, for auroramesh authority and the nats command
 	LeafPort       int // port for leafnodes; 0 if the server does not accept them
 }
 
 var sites = []siteData{
 	{
 		ID: "site-a", Name: "Site A", Tier: "primary", Conf: "nats-server.conf", APIPort: 8000, NATSPort: 4222,
-		LeafPort: 7422,
+		LeafPort: 7422, NameVariable: "FEDERATION_SITE_NAME",
 	},
 	{
 		ID: "site-b", Name: "Site B", Tier: "secondary", Suffix: "-b", Profile: "site-b", Conf: "nats-leaf.conf",
-		APIPort: 8002, NATSPort: 4223,
+		APIPort: 8002, NATSPort: 4223, NameVariable: "AURORA_SITE_NAME_B",
 	},
 }
 

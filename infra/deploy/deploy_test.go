@@ -30,7 +30,7 @@ var update = flag.Bool("update", false, "update the generated files")
 func list() []deploy.Function {
 	var all []deploy.Function
 	for _, e := range functions.All() {
-		all = append(all, deploy.Function{Name: e.Name, Stateless: e.Stateless, Signs: e.Signs})
+		all = append(all, deploy.Function{Name: e.Name, Stateless: e.Stateless, Signs: e.Signs, Mesh: e.Mesh})
 	}
 	return all
 }
@@ -441,7 +441,7 @@ func TestSystemdUnitsCoverAllFunctions(t *testing.T) {
 // If the database starts minutes after the site, systemd must keep restarting all units, and no unit may fail because
 // the migration failed.
 func TestSystemdUnitsRestartWithoutLimit(t *testing.T) {
-	for _, name := range []string{"auroramesh@", "auroramesh-migrate", "auroramesh-nats"} {
+	for _, name := range []string{"auroramesh", "auroramesh@", "auroramesh-migrate", "auroramesh-nats"} {
 		unit := read(t, "infra/systemd/"+name+".service")
 		if !strings.Contains(unit, "\nStartLimitIntervalSec=0\n") ||
 			!regexp.MustCompile(`\nRestart=(always|on-failure)\n`).MatchString(unit) {
@@ -472,7 +472,7 @@ func TestSystemdAcceptsUnits(t *testing.T) {
 		}
 	}
 	out, err := exec.Command(analyze, "verify", "--man=no", "--recursive-errors=no",
-		filepath.Join(dir, "auroramesh@heartbeat.service"),
+		filepath.Join(dir, "auroramesh.service"), filepath.Join(dir, "auroramesh@heartbeat.service"),
 		filepath.Join(dir, "auroramesh-migrate.service"), filepath.Join(dir, "auroramesh-nats.service"), filepath.Join(dir,
 			"auroramesh.target")).CombinedOutput()
 	if err != nil || strings.Contains(string(out), dir) {
