@@ -6,8 +6,8 @@ RUN go mod download
 COPY . .
 ARG VERSION=0.0.0-dev
 RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/auroramesh ./cmd/auroramesh \
+ && mkdir /data && mkdir -m 700 /data/auroramesh \
  && /out/auroramesh --version # fails for a VERSION that is not a semantic version
-RUN mkdir -p /data/auroramesh && chmod 700 /data/auroramesh
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/

@@ -126,8 +126,8 @@ func TestDocumentedCommandsRunSitesInContainers(t *testing.T) {
 	t.Run("a site runs without federation", func(t *testing.T) {
 		s.run(t, "echo FEDERATION_ENABLED=false >>.env; just stack-up")
 		a.raise(t, "alone")
-		if id := s.container(t, "heartbeat"); id != "" {
-			t.Errorf("the container %s sends heartbeats", id)
+		if id := s.container(t, "alertsink"); id != "" {
+			t.Errorf("the container %s receives alerts", id)
 		}
 	})
 }
