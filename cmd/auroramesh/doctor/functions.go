@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions"
@@ -27,6 +28,9 @@ func functionHealth(ctx context.Context, p *probe) []Finding {
 		cancel()
 		if err != nil {
 			silent++
+			if !slices.Contains(functions.Names(), e.Name) {
+				continue // a site also works without authority and renewal, and another check reports its certificates
+			}
 			add("Start it: auroramesh run "+e.Name+". If it runs, check its log.",
 				"the function %s does not answer: %s", e.Name, fault.Of(err).Message)
 			continue
