@@ -20,6 +20,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -77,15 +78,27 @@ func (a admitter) onSitesSeen(ctx context.Context, events []function.Received[fe
 	for _, e := range events {
 		seen[e.Value.SiteID] = true
 	}
-	return a.admit(ctx, func(peer federation.SiteID) bool { return seen[peer] })
+	return unlessUnchecked(a.admit(ctx, func(peer federation.SiteID) bool { return seen[peer] }))
 }
 
+// admitNow succeeds only if all filters match the gates, because the change of a gate is then confirmed.
 func (a admitter) admitNow(ctx context.Context, _ ask.None) (ask.None, error) {
-	return ask.None{}, a.admitAll(ctx)
+	return ask.None{}, a.admit(ctx, anyPeer)
 }
 
-func (a admitter) admitAll(ctx context.Context) error {
-	return a.admit(ctx, func(federation.SiteID) bool { return true })
+func (a admitter) admitAll(ctx context.Context) error { return unlessUnchecked(a.admit(ctx, anyPeer)) }
+
+func anyPeer(federation.SiteID) bool { return true }
+
+// errUnchecked says that no consumer was changed, because a gate from a backup must not widen its filter.
+var errUnchecked = fault.New(fault.Unavailable, "the site cannot read the copy of its restrictions in JetStream")
+
+// unlessUnchecked returns nil for errUnchecked, which the site already reports as a hold.
+func unlessUnchecked(err error) error {
+	if errors.Is(err, errUnchecked) {
+		return nil
+	}
+	return err
 }
 
 // admit updates the consumers of the selected peers to match the gates and routes.
@@ -159,8 +172,8 @@ func (a admitter) readPeers(ctx context.Context,
 	if err != nil {
 		return nil, nil, err
 	}
-	if gates.Default.Hold == federation.HoldUnchecked { // a restored gate must not widen the filter of a consumer
-		return nil, nil, nil
+	if gates.Default.Hold == federation.HoldUnchecked {
+		return nil, nil, errUnchecked
 	}
 	mesh := federation.Mesh{Own: own, Sites: routes.Sites, Gates: gates, At: a.now(), Patience: a.primaryTimeout}
 	alerts, err := a.bus.JetStream().Stream(ctx, subject.AlertStream(a.bus.Site().ID))

@@ -2,6 +2,7 @@ package peeradmit_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"testing"
 	"time"
@@ -12,6 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/peeradmit"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -179,4 +182,21 @@ func TestRecreatedCriticalConsumerStartsAtBeginningOfStream(t *testing.T) {
 	}
 	admit(t, s, federation.High)
 	equal(t, "critical", fetchAll(t, js, "site-b_critical", 1), []uint64{1})
+}
+
+// A change of a gate is confirmed if this request succeeds. The peer would then still pull with its old filter.
+func TestRequestFailsWhileFiltersCannotChange(t *testing.T) {
+	st, s := storetest.Open(t), natstest.Start(t, own)
+	storetest.AddPeer(t, st, own, peer, time.Now())
+	bus := natstest.Bus(t, s, own, "peeradmit")
+	natstest.Run(t, bus, peeradmit.New(federation.Gate{MinSeverity: federation.High}, 0, stream.Limits{}, st, bus, time.Now))
+	for _, holds := range []bool{false, true} {
+		if _, err := st.SetHold(t.Context(), federation.HoldUnchecked, holds, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		natstest.Eventually(t, fmt.Sprint("the request fails: ", holds), func() bool {
+			_, err := function.Ask(t.Context(), bus, own, ask.AdmitPeers, ask.None{})
+			return holds && fault.Is(err, fault.Unavailable) || !holds && err == nil
+		})
+	}
 }
