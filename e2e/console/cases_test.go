@@ -104,6 +104,10 @@ func TestCaseMovesToOtherSite(t *testing.T) {
 func TestParticipantTakesOverCaseOfRemovedSite(t *testing.T) {
 	natstest.Long(t)
 	s := start(t)
+	natstest.Eventually(t, "site-b knows site-a", func() bool {
+		top, err := s.b.Topology(t.Context())
+		return err == nil && len(top.Sites) == 2
+	})
 	c, err := s.b.OpenCase(t.Context(), ask.NewCase{Title: "Beacons", Sites: []federation.SiteID{"site-a"}})
 	if err != nil {
 		t.Fatal(err)
