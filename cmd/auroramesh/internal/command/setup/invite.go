@@ -30,7 +30,7 @@ type InviteCommand struct {
 
 // Help returns the details for --help.
 func (InviteCommand) Help() string {
-	return `Run it at the primary. It prints the command for the other site. Whoever has the token
+	return `Run it at the primary. It prints the command for the other site. With the token, anybody
 can join once as this site, so send it over a secure channel. A new invitation
 replaces the last one for the same site, and "auroramesh authority revoke" withdraws it.`
 }
