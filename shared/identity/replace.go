@@ -11,6 +11,8 @@ import (
 	"slices"
 
 	"github.com/nats-io/nkeys"
+
+	"github.com/auroramesh/auroramesh/internal/owner"
 )
 
 // FormerFile is the name of the file with the private keys that [Replace] has replaced, one per line. While it exists,
@@ -58,7 +60,7 @@ func writeKeys(path string, like os.FileInfo, all []*Identity) error {
 		return err
 	}
 	_, err = f.Write(text)
-	err = errors.Join(err, setOwner(f.Name(), like), f.Chmod(like.Mode().Perm()), f.Sync(), f.Close())
+	err = errors.Join(err, owner.Set(f.Name(), like), f.Chmod(like.Mode().Perm()), f.Sync(), f.Close())
 	if err == nil {
 		err = os.Rename(f.Name(), path)
 	}

@@ -1,7 +1,0 @@
-//go:build !unix
-
-package identity
-
-import "os"
-
-func setOwner(string, os.FileInfo) error { return nil }
