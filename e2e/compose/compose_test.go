@@ -247,7 +247,16 @@ func (s *stack) reset(t *testing.T) {
 	if t.Failed() {
 		t.Log(s.run(t, "cd /; "+compose+" ps --all; "+compose+" logs --tail 5"))
 	}
-	s.run(t, "rm -rf sites .env; cd /; "+compose+" down --volumes --remove-orphans --timeout 1")
+	// Docker 20.10 can miscount the endpoints of a network whose containers stop at the same time. It then cannot remove
+	// the empty network until it restarts (moby/moby#43286). The next start uses that network again.
+	const own = " --quiet --filter label=com.docker.compose.project=" + project
+	out := s.run(t, "rm -rf sites .env; cd /; "+compose+" down --volumes --remove-orphans --timeout 1 2>&1 || echo FAILED")
+	if strings.HasSuffix(out, "FAILED\n") && !strings.Contains(out, "has active endpoints") {
+		t.Fatalf("the project was not removed: %s", out)
+	}
+	if left := s.run(t, "docker volume ls"+own+" | xargs -r docker volume rm >/dev/null; docker ps --all"+own); left != "" {
+		t.Fatalf("these containers are left: %s", left)
+	}
 }
 
 // run runs shell commands in the copy of the repository and returns their output. They must succeed.
