@@ -2,6 +2,7 @@ package sensor
 
 import (
 	"cmp"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -326,11 +327,21 @@ func (d *draft) endpoint(values []string) {
 			d.host(v, own)
 		case own || strings.HasPrefix(v, "/"): // the path of a request does not name its server
 		case !strings.Contains(v, "://"):
-			d.ioc(federation.URL, "http://"+v)
+			d.requested("http://" + v)
 		default:
-			d.ioc(federation.URL, v)
+			d.requested(v)
 		}
 	}
+}
+
+// requested adds the URL of a request to the IOCs. If the URL has an address of the site, that server is an asset
+// instead: a web application firewall names the protected server only there.
+func (d *draft) requested(address string) {
+	if u, err := url.Parse(address); err == nil && d.isOwnText(u.Hostname()) && d.corrects() {
+		d.address(u.Hostname())
+		return
+	}
+	d.ioc(federation.URL, address)
 }
 
 // anyIOC adds the IOCs in a value. The value can be a single IOC, a list that is separated by commas, semicolons or

@@ -57,6 +57,7 @@ func TestRecordsOfProductsAreReadCorrectly(t *testing.T) {
 		return defender(`{"imageFile":{"fileName":"cmd.exe","filePath":"` + folder + `","sha256":"` + hash + `"}}`)
 	}
 	for name, c := range map[string][]string{
+		"own server in a URL":  {cef + "src=203.0.113.9 request=http://10.1.0.10:81/a.php", "10.1.0.10", "!url:", "203.0.113.9"},
 		"system program":       {image(`C:\\Windows\\System32`), "!sha256:", "program hash " + hash},
 		"its name elsewhere":   {image(`C:\\Users\\ann`), "sha256: " + hash},
 		"system program in Go": {fmt.Sprintf(wazuh, "9", `,"data":{"image":"/usr/bin/curl","sha256":"`+hash+`"}`), "!sha256:"},
