@@ -209,6 +209,9 @@ var jsonStart = regexp.MustCompile(`^\s*(\{|\[\s*[{"\]])`)
 // wrappedJSON matches JSON after comments or in a code block of Markdown.
 var wrappedJSON = regexp.MustCompile(`^(\s*((#|//|` + "```" + `).*\n|/\*(?s:.*?)\*/))+\s*(\[\s*)?\{\s*"`)
 
+// excelDelimiter matches the first line of a table that names its delimiter for Excel.
+var excelDelimiter = regexp.MustCompile(`^"?sep=([,;\t|])"?\r?\n`)
+
 // readFile reads the file at the location. If the source names no format, the content decides, and then the name.
 func (s Source) readFile(ctx context.Context) (List, error) {
 	data, name, err := s.load(ctx)
@@ -227,6 +230,9 @@ func (s Source) readFile(ctx context.Context) (List, error) {
 			"%s is JSON with a comment or a code fence before it: remove the text around the JSON", s.Name())
 	}
 	extension := strings.ToLower(path.Ext(name))
+	if m := excelDelimiter.FindSubmatch(data); m != nil {
+		return s.readCSV(data[len(m[0])-1:], rune(m[1][0])) // the end of the line stays, for the numbers of the lines
+	}
 	delimiter, isTable := findDelimiter(data)
 	if isTable || s.Format == "csv" || s.Column != "" || extension == ".csv" || extension == ".tsv" {
 		return s.readCSV(data, delimiter)

@@ -17,6 +17,7 @@ func TestListAsPeopleSaveItGivesSameValues(t *testing.T) {
 	const table = "value,type,notes\n203.0.113.7:443,url,C2 server\nbad.example,domain,Phishing\n"
 	for name, c := range map[string]struct{ clean, from, to string }{
 		"coloured line":         {"bad.example\n", "bad", "\x1b[01;31m\x1b[Kbad\x1b[m\x1b[K"},
+		"delimiter for Excel":   {table, "value,", "sep=,\r\nvalue,"},
 		"coloured cell":         {table, "bad.example", "\x1b[32mbad.example\x1b[0m"},
 		"type with a period":    {table, "url", "url."},
 		"type in wide letters":  {table, "url", "\uff55\uff52\uff4c"},
