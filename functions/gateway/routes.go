@@ -194,6 +194,8 @@ var routeRules = map[string]routeRule{
 	"GET /assets/keys.js":     public,
 	"GET /assets/notify.js":   public,
 	"GET /assets/report.css":  public,
+	"GET /assets/record.js":   public,
+	"GET /assets/zone.js":     public,
 
 	"GET /{$}":                 page(""),
 	"GET /mesh":                page(access.SitesRead),

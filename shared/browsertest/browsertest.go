@@ -312,6 +312,12 @@ func (p *Page) Scheme(scheme string) {
 	call(p, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: features})
 }
 
+// Zone sets the time zone of the page, for example "Asia/Kolkata".
+func (p *Page) Zone(name string) {
+	p.t.Helper()
+	call(p, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: name})
+}
+
 // Print shows the page as it is printed.
 func (p *Page) Print() {
 	p.t.Helper()

@@ -14,6 +14,15 @@ import (
 // padding contains the characters that are ignored around a record. An interrupted write can leave NUL bytes.
 const padding = " \t\r\n\x00"
 
+// RecordJSON returns the fields of a raw log as a JSON object, with the names that mappings use. It reads JSON, CEF,
+// LEEF and fast.log, with or without a syslog header. For any other text, it returns nil.
+func RecordJSON(rawLog string) []byte {
+	if object, _ := parseText([]byte(rawLog), false); bytes.HasPrefix(object, []byte("{")) && json.Valid(object) {
+		return object
+	}
+	return nil
+}
+
 // parseText returns the record in a text as JSON. raw is the text itself if its format is not JSON, and nil otherwise.
 // For isFormer, see [parseLine].
 func parseText(text []byte, isFormer bool) (object, raw []byte) {

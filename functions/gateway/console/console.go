@@ -78,7 +78,7 @@ func New(c Config) *Console {
 		k.pages[name] = sync.OnceValue(func() *template.Template {
 			return template.Must(template.New(name).Funcs(templateFuncs).Funcs(workFuncs).ParseFS(web, "web/layout.html",
 				"web/work.html", "web/who.html", "web/links.html", "web/caseparts.html", "web/results.html",
-				"web/"+name+".html"))
+				"web/record.html", "web/"+name+".html"))
 		})
 	}
 	return k
@@ -144,6 +144,9 @@ func (k *Console) Routes() map[string]http.HandlerFunc {
 		"POST /functions/calls":            k.callFunction,
 		"GET /functions/{name}/calls/{id}": k.showCall,
 		"GET /assets/functions.js":         asset("functions.js", "text/javascript; charset=utf-8"),
+
+		"GET /assets/record.js": asset("record.js", "text/javascript; charset=utf-8"),
+		"GET /assets/zone.js":   asset("zone.js", "text/javascript; charset=utf-8"),
 
 		"GET /sources":          k.showSources,
 		"GET /sources/rejected": k.showRejected,

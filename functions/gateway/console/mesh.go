@@ -126,13 +126,14 @@ func (m mesh) since(l meshmap.Link) string {
 	return " since " + shortTime(at, m.now)
 }
 
-// shortTime formats a time of today as 15:04, and another one with its day.
+// shortTime formats a time of today as 15:04, and another one with its day. It names the zone, because the browser does
+// not convert times inside sentences.
 func shortTime(at, now time.Time) string {
 	at, now = at.UTC(), now.UTC()
 	if at.YearDay() == now.YearDay() && at.Year() == now.Year() {
-		return at.Format("15:04")
+		return at.Format("15:04 UTC")
 	}
-	return at.Format("2 Jan 15:04")
+	return at.Format("2 Jan 15:04 UTC")
 }
 
 // backlog returns the number of messages that wait for a peer. known is false if the ledger did not answer.

@@ -173,7 +173,7 @@ func (k *Console) addPolicy(p *policyPage, all ask.PolicyOverview) {
 	if all.Policy.Person != "" {
 		by = append(by, all.Policy.Person)
 	}
-	p.Published = strings.Join(append(by, formatMoment(all.Policy.PublishedAt)), ", ")
+	p.Published = strings.Join(append(by, momentInText(all.Policy.PublishedAt)), ", ")
 	p.Changes = newPolicyChanges(all.Policy.Replaces, all.Policy.Changes)
 	for _, f := range all.Policy.Files {
 		link := newFileLink(federation.EvidenceBody{
@@ -189,7 +189,7 @@ func formatAway(s federation.SitePolicy) string {
 	if s.UnreachableSince == nil {
 		return ""
 	}
-	return formatMoment(*s.UnreachableSince)
+	return momentInText(*s.UnreachableSince)
 }
 
 // policyChanges are the differences between two policies. Without an earlier one, Replaces is 0 and List contains all
@@ -232,7 +232,7 @@ func (k *Console) newTrial(tried ask.TriedPolicy) *trial {
 	}
 	t := &trial{TriedPolicy: tried, Changes: newPolicyChanges(tried.Replaces, tried.Changes)}
 	name := func(s federation.SiteID) string { return nameOf(names, s) }
-	at := func(t time.Time) string { return formatMoment(t) }
+	at := func(t time.Time) string { return momentInText(t) }
 	for _, s := range tried.Sites {
 		row := trialRow{TriedSite: s, Name: name(s.Site), Reason: upperFirst(s.Reason(name, at)), Class: "soft"}
 		if s.Site == k.Site.ID {

@@ -148,7 +148,7 @@ func (k *Console) newAnswer(f federation.Found, names map[federation.SiteID]stri
 	case federation.SearchUnreachable:
 		row.Icon, row.Class, row.Text = "cut", "bad", "Unreachable"
 		if f.Since != nil {
-			row.Text += " since " + formatMoment(f.Since)
+			row.Text += " since " + momentInText(f.Since)
 		}
 	default:
 		row.Icon, row.Class, row.Text = "info", "soft", "Version too old"

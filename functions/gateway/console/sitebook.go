@@ -110,7 +110,7 @@ func (b siteBook) isAway(id federation.SiteID) bool { _, away := b.away[id]; ret
 // unreachable returns that a site is unreachable, and since when if this is known.
 func (b siteBook) unreachable(id federation.SiteID) string {
 	if at := b.away[id]; at != nil {
-		return b.name(id) + " is unreachable since " + formatMoment(at)
+		return b.name(id) + " is unreachable since " + momentInText(at)
 	}
 	return b.name(id) + " is unreachable"
 }

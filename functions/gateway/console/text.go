@@ -15,6 +15,7 @@ import (
 var workFuncs = template.FuncMap{
 	"foreign":  foreign,
 	"short":    shorten,
+	"record":   newRawRecord,
 	"when":     formatMoment,
 	"day":      func(t time.Time) string { return t.UTC().Format("2 Jan") },
 	"iocIcon":  iocIcon,
@@ -84,6 +85,9 @@ func formatMoment(t any) string {
 	}
 	return at.Format("2 Jan 2006")
 }
+
+// momentInText returns a moment with its zone, for a sentence. The browser converts only times in a <time> element.
+func momentInText(t any) string { return formatMoment(t) + " UTC" }
 
 func iocIcon(t federation.IOCType) string {
 	switch t {

@@ -8,8 +8,10 @@ import * as map from '/assets/map.js';
 import * as mute from '/assets/mute.js';
 import * as notify from '/assets/notify.js';
 import * as queue from '/assets/queue.js';
+import * as record from '/assets/record.js';
 import * as search from '/assets/search.js';
 import * as upload from '/assets/upload.js';
+import * as zone from '/assets/zone.js';
 
 document.addEventListener('click', (e) => { // confirm actions that cannot be undone
   const question = e.target.closest?.('[data-confirm]')?.dataset.confirm;
@@ -18,6 +20,8 @@ document.addEventListener('click', (e) => { // confirm actions that cannot be un
 });
 
 const { page } = document.body.dataset;
+zone.start();
+record.start();
 if (page === 'map') map.start();
 if (page === 'queue' && document.getElementById('queue')) queue.start();
 if (page === 'search') search.start();

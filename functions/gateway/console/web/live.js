@@ -3,6 +3,7 @@
 // colours, because the shown status may be outdated.
 
 import { morph } from '/assets/morph.js';
+import { timeOfDay } from '/assets/zone.js';
 
 const { events, page } = document.body.dataset;
 let address = document.body.dataset.refresh; // path of the live part
@@ -96,10 +97,9 @@ function showState() {
   banner.hidden = !stale;
   if (stale) {
     const reason = error || 'This page was inactive';
-    const since = new Date(lastResponse).toISOString().slice(11, 19);
     if (!banner.firstChild) banner.append(document.createElement('strong'), ' ', document.createElement('span'));
     if (banner.firstChild.textContent !== `${reason}.`) banner.firstChild.textContent = `${reason}.`;
-    banner.lastChild.textContent = `This page shows the state at ${since} UTC, ${formatAge(age)} ago.`;
+    banner.lastChild.textContent = `This page shows the state at ${timeOfDay(new Date(lastResponse))}, ${formatAge(age)} ago.`;
   } else {
     banner.replaceChildren();
   }
