@@ -181,9 +181,10 @@ type Owner struct {
 }
 
 // Owners returns the present owners of an alert from the entries about it. There is more than one if several sites
-// chose an owner without knowing of each other.
+// chose an owner without knowing of each other. The site of an owner is that of the entry. But a former owner to whom
+// somebody else returns the alert keeps their site.
 func Owners(entries []Entry) []Owner {
-	owners, replaced := []Owner{}, map[string]bool{}
+	owners, replaced, siteOf := []Owner{}, map[string]bool{}, map[string]SiteID{}
 	for _, e := range entries {
 		if e.Kind != EntryOwner {
 			continue
@@ -195,7 +196,11 @@ func Owners(entries []Entry) []Owner {
 		for _, id := range body.Replaces {
 			replaced[id] = true
 		}
-		owners = append(owners, Owner{Person: body.Owner, Site: e.Site, Verified: e.Verified, Since: e.At, EntryID: e.ID})
+		if siteOf[body.Owner] == "" || body.Owner == e.Person {
+			siteOf[body.Owner] = e.Site
+		}
+		owners = append(owners,
+			Owner{Person: body.Owner, Site: siteOf[body.Owner], Verified: e.Verified, Since: e.At, EntryID: e.ID})
 	}
 	return slices.DeleteFunc(owners, func(o Owner) bool { return o.Person == "" || replaced[o.EntryID] })
 }
