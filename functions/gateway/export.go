@@ -15,7 +15,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/alertcsv"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -176,7 +175,7 @@ func (g *gateway) registerExport(api huma.API) {
 	}}
 	huma.Register(api, op, func(ctx context.Context, in *params) (*huma.StreamResponse, error) {
 		request := exportRequest(in)
-		request.Query, request.Me = in.text("query"), access.PersonOf(ctx).Name
+		request.Query, request.Me = in.text("query"), readerName(ctx)
 		if err := request.Validate(); err != nil {
 			return nil, err
 		}

@@ -35,7 +35,7 @@ func (g *gateway) listMatching(ctx context.Context, in *params, f ask.AlertFilte
 		wrong.Add("skip", in.text("skip"), "after with the next of the previous page, if the request has a query")
 	}
 	r := ask.QueryRequest{
-		Query: in.text("query"), Me: access.PersonOf(ctx).Name, Sort: f.Sort, After: f.After, Limit: f.Limit,
+		Query: in.text("query"), Me: readerName(ctx), Sort: f.Sort, After: f.After, Limit: f.Limit,
 	}
 	if err := cmp.Or(wrong.Err("invalid parameters"), r.Validate()); err != nil {
 		return ask.List[federation.Alert]{}, err
@@ -66,7 +66,7 @@ func (g *gateway) registerQueries(api huma.API) {
 	}
 	huma.Register(api, groups, func(ctx context.Context, in *params) (*answer[federation.AlertGroups], error) {
 		r := ask.GroupRequest{
-			Query: in.text("query"), Me: access.PersonOf(ctx).Name, By: in.text("by"), Limit: in.number("limit"),
+			Query: in.text("query"), Me: readerName(ctx), By: in.text("by"), Limit: in.number("limit"),
 		}
 		if err := r.Validate(); err != nil {
 			return nil, err
@@ -163,4 +163,11 @@ func queryDocs() map[string]schemaDocs {
 			"first_at": doc("Time of the first record, or null"), "last_at": doc("Time of the last record, or null"),
 		},
 	}
+}
+
+// readerName returns the name for which owner:me stands. Unlike [access.PersonOf], it needs no audit record, which a
+// request that only reads does not have.
+func readerName(ctx context.Context) string {
+	principal, _ := access.PrincipalOf(ctx)
+	return principal.Person().Name
 }
