@@ -37,6 +37,8 @@ func New(st *store.Store, bus *function.Bus, now func() time.Time) function.Func
 			function.Reply(ask.OpenAlerts, q.open, function.CacheFor(openCacheTime), function.Parallel(1)),
 			function.Reply(ask.PageWork, q.work),
 			function.Reply(ask.CountWork, q.countWork, function.CacheFor(openCacheTime), function.Parallel(1)),
+			function.Reply(ask.CaseOfAlerts, q.caseOfAlerts),
+			function.Reply(ask.People, q.people),
 			function.Reply(ask.ExportAlerts, q.export),
 			function.Reply(ask.ShiftReport, q.report),
 			function.Reply(ask.QueryAlerts, q.matching),

@@ -114,6 +114,16 @@ func (q query) countWork(ctx context.Context, _ ask.None) (ask.WorkSummary, erro
 	return q.store.CountWork(ctx)
 }
 
+func (q query) caseOfAlerts(ctx context.Context, of ask.AlertsByID) (ask.CaseByAlert, error) {
+	cases, err := q.store.CaseOfAlerts(ctx, q.bus.Site().ID, of.IDs)
+	return ask.CaseByAlert{Cases: cases}, err
+}
+
+func (q query) people(ctx context.Context, _ ask.None) (ask.List[string], error) {
+	all, err := q.store.People(ctx, q.bus.Site().ID)
+	return ask.List[string]{Items: all, Total: len(all)}, err
+}
+
 // ownedBy reports whether the owners of an alert match the owner of a [ask.WorkRequest].
 func ownedBy(a federation.Alert, owner string) bool {
 	switch owner {

@@ -15,7 +15,18 @@ var (
 	CountWork = function.Endpoint[None, WorkSummary]{
 		Function: "alertquery", Name: "workcounts", Doc: "count the open alerts by severity",
 	}
+	CaseOfAlerts = function.Endpoint[AlertsByID, CaseByAlert]{
+		Function: "alertquery", Name: "cases", Doc: "return a case for each of several alerts that is in one",
+	}
+	People = function.Endpoint[None, List[string]]{
+		Function: "alertquery", Name: "people", Doc: "list the people who have recently worked at this site",
+	}
 )
+
+// CaseByAlert contains a case for each alert that is in any, by the ID of the alert. Open cases are preferred.
+type CaseByAlert struct {
+	Cases map[string]federation.RelatedCase `json:"cases"`
+}
 
 // WorkRequest selects a page of the alerts on which analysts work.
 type WorkRequest struct {

@@ -313,6 +313,12 @@ func init() {
 		_, relatedErr := s.RelatedAlerts(ctx, dbtest.Own.ID, id)
 		return errors.Join(err, relatedErr)
 	})
+	add("CaseOfAlerts", func(ctx context.Context, s *store.Store) error {
+		id, err := newest(ctx, s)
+		_, caseErr := s.CaseOfAlerts(ctx, dbtest.Own.ID, []string{id})
+		return errors.Join(err, caseErr)
+	})
+	add("People", func(ctx context.Context, s *store.Store) error { _, err := s.People(ctx, dbtest.Own.ID); return err })
 	add("IndicatorsInAlerts", func(ctx context.Context, s *store.Store) error {
 		_, err := s.IndicatorsInAlerts(ctx, []string{"x"}, dbtest.T0)
 		return err

@@ -71,8 +71,8 @@
 // [CaseTables] is [casedb.Tables], for cases: Case, CaseEntries, Cases, DeleteClosedCases, HasLostOffer, VoidEntries,
 // WriteCase.
 //
-// [QueryTables] is [querydb.Tables], for queries and related alerts: AlertSources, GroupAlerts, MatchingIDs,
-// QueryAlerts, RelatedAlerts, ResultColumns.
+// [QueryTables] is [querydb.Tables], for queries and related alerts: AlertSources, CaseOfAlerts, GroupAlerts,
+// MatchingIDs, People, QueryAlerts, RelatedAlerts, ResultColumns.
 //
 // [IndicatorTables] is [indicatordb.Tables], for indicators and sightings: ActiveIndicators, AddIndicators,
 // CompareNewAlerts, DeleteEndedIndicators, DueIndicators, ImportIndicators, Indicators, IndicatorsInAlerts,

@@ -1,0 +1,81 @@
+package querydb
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// peopleEntries is the number of the newest entries in which [Tables.People] looks for names.
+const peopleEntries = 5000
+
+// CaseOfAlerts returns one case for each of the given alerts that is in any, by the ID of the alert. It prefers an open
+// case, and then the one with the latest entry.
+func (s Tables) CaseOfAlerts(ctx context.Context, own federation.SiteID,
+	ids []string) (map[string]federation.RelatedCase, error) {
+	found := map[string]federation.RelatedCase{}
+	err := s.db.Read(ctx, "reading the cases of alerts", func(ctx context.Context, tx bun.Tx) error {
+		var alerts []alertdb.Row
+		if err := tx.NewSelect().Model(&alerts).Column("id", "origin_site", "origin_alert_id").
+			Where("?", sqldb.In("id", ids)).Scan(ctx); err != nil || len(alerts) == 0 {
+			return err
+		}
+		idOf := map[string]string{}
+		for _, a := range alerts {
+			idOf[aboutOf(own, a)] = a.ID
+		}
+		var links []casedb.CaseAlertRow
+		if err := tx.NewSelect().Model(&links).Where("?", sqldb.In("about", slices.Collect(maps.Keys(idOf)))).
+			Scan(ctx); err != nil || len(links) == 0 {
+			return err
+		}
+		alertsOf := map[string][]string{}
+		for _, l := range links {
+			alertsOf[l.CaseID] = append(alertsOf[l.CaseID], idOf[l.About])
+		}
+		var cases []casedb.Row
+		err := tx.NewSelect().Model(&cases).Where("?", sqldb.In("id", slices.Collect(maps.Keys(alertsOf)))).
+			OrderExpr("closed, updated_at DESC, id").Scan(ctx)
+		for _, c := range slices.Backward(cases) {
+			for _, id := range alertsOf[c.ID] {
+				found[id] = federation.RelatedCase{ID: c.ID, Title: c.State.V.Title, Closed: c.Closed}
+			}
+		}
+		return err
+	})
+	return found, err
+}
+
+// People returns the sorted names of the people who have recently written entries at the site own, or to whom alerts
+// were assigned there.
+func (s Tables) People(ctx context.Context, own federation.SiteID) ([]string, error) {
+	newest := s.db.Reader.NewSelect().Model((*logdb.Row)(nil)).Column("site", "person", "verified").
+		ColumnExpr("CASE WHEN kind = ? THEN body ELSE '{}' END AS body", federation.EntryOwner).
+		Where("position > 0").OrderExpr("position DESC").Limit(peopleEntries)
+	var rows []logdb.Row
+	if err := s.db.Reader.NewSelect().TableExpr("(?) AS newest", newest).Distinct().Column("person", "verified", "body").
+		Where("site = ?", own).Scan(ctx, &rows); err != nil {
+		return nil, sqldb.Failed("reading the names of people", err)
+	}
+	names := map[string]bool{}
+	for _, r := range rows {
+		if !r.Entry().IsByFunction() {
+			names[r.Person] = true
+		}
+		var body federation.OwnerBody
+		if json.Unmarshal([]byte(r.Body), &body) == nil {
+			names[body.Owner] = true
+		}
+	}
+	delete(names, "")
+	return slices.Sorted(maps.Keys(names)), nil
+}
