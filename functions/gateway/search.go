@@ -95,6 +95,7 @@ func searchDocs() map[string]schemaDocs {
 			"local_id": doc("ID at this site. It is missing if the alert has not arrived yet",
 				length(1, federation.MaxAlertID)),
 			"matched":    doc("The value in the alert that matches"),
+			"muted":      doc("Present if a mute rule hides the alert at the site that raised it"),
 			"title":      doc("Title", length(1, federation.MaxTitle)),
 			"severity":   doc("Severity", oneOf(federation.Severities())),
 			"status":     doc("Status at the site that raised the alert", oneOf(federation.AlertStatuses())),

@@ -264,7 +264,10 @@ type MutePreview struct {
 	Open   int `json:"open"`   // open alerts, which it would hide at once
 	Shared int `json:"shared"` // those of the open alerts that peers have, where they stay visible
 	Recent int `json:"recent"` // alerts of the last 30 days, open or closed
-	// Examples are the newest of the open alerts. They have no description and no raw log.
+	// Severities contains the number of open alerts of each severity that has any.
+	Severities map[Severity]int `json:"severities,omitempty"`
+	// Examples are the most severe of the open alerts, and of equally severe ones the newest. They have no description
+	// and no raw log.
 	Examples []Alert `json:"examples"`
 	// ExaminedTo is set if there are too many alerts to examine. The preview then ignores alerts from before this time.
 	ExaminedTo *time.Time `json:"examined_to,omitempty"`

@@ -114,6 +114,8 @@ type FoundAlert struct {
 	CreatedAt time.Time   `json:"created_at"`
 	// Matched is the value in the alert that matches. It is empty if the site runs version 0.2.0.
 	Matched string `json:"matched,omitempty"`
+	// Muted is set if a mute rule hides the alert at the site that raised it. Version 0.2.0 does not report it.
+	Muted bool `json:"muted,omitempty"`
 }
 
 // NewFound returns the result of a site from its matching alerts, newest first. The parameter more reports whether
@@ -133,7 +135,8 @@ func NewFound(site SiteID, alerts []Alert, more bool) Found {
 	}
 	for _, a := range first(alerts, MaxNewestFound) {
 		found := FoundAlert{ID: a.ID, Title: a.Title, Severity: a.Severity, Status: a.Status, CreatedAt: a.CreatedAt}
-		if a.Origin != nil {
+		if found.Muted = a.IsMuted(); a.Origin != nil {
+			found.Muted = a.Origin.Muted
 			found.ID, found.LocalID, found.Status, found.CreatedAt = a.Origin.AlertID, a.ID, a.Origin.Status, a.Origin.RaisedAt
 		}
 		f.Newest = append(f.Newest, found)

@@ -129,7 +129,8 @@ func (s Tables) find(ctx context.Context, q match.Question, f alertdb.HitFilter,
 	err = NewestFirst(s.db.Reader.NewSelect().Model(&rows).Where("?", sqldb.In("id", ids))).
 		Column("id", "title", "severity", "status", "tlp", "source", "created_at", "updated_at",
 			"shared_severity", "retraction", "retracted_at", "origin_site", "origin_name", "origin_alert_id", "origin_status",
-			"raised_at", "received_at", "origin_updated_at", "first_seen_at", "last_seen_at", "observed_at").Scan(ctx)
+			"raised_at", "received_at", "origin_updated_at", "first_seen_at", "last_seen_at", "observed_at",
+			"muted_by", "tracking").Scan(ctx)
 	m.Alerts = alertsOf(rows)
 	return m, sqldb.Failed(doing, err)
 }

@@ -173,7 +173,7 @@ func AddHidden(p *sqldb.Pipe, hidden map[string]int) {
 // alerts are counted whether or not they are open.
 func (s Tables) PreviewMuteRule(ctx context.Context, n federation.NewMuteRule,
 	since time.Time) (federation.MutePreview, error) {
-	preview := federation.MutePreview{Examples: []federation.Alert{}}
+	preview := federation.MutePreview{Examples: []federation.Alert{}, Severities: map[federation.Severity]int{}}
 	rule := federation.NewMuteRules([]federation.MuteRule{{ID: "preview", NewMuteRule: n}})
 	var open []string
 	end, err := listdb.EachLocal(ctx, s.db, federation.Cursor{}, s.db.SearchLimits.Counted, "muted_by = ''",
@@ -187,9 +187,10 @@ func (s Tables) PreviewMuteRule(ctx context.Context, n federation.NewMuteRule,
 			}
 			if isOpen {
 				open = append(open, a.ID)
-				if len(preview.Examples) < federation.MaxMuteExamples {
-					preview.Examples = append(preview.Examples, a)
-				}
+				preview.Severities[a.Severity]++
+				all := slices.Concat(preview.Examples, []federation.Alert{a})
+				slices.SortStableFunc(all, func(a, b federation.Alert) int { return b.Severity.Rank() - a.Severity.Rank() })
+				preview.Examples = all[:min(len(all), federation.MaxMuteExamples)]
 			}
 		})
 	if err != nil {
