@@ -159,7 +159,7 @@ func (s *sites) changesCanBeUndone(t *testing.T) {
 		t.Error("a phone shows the buttons for selected alerts without a selection")
 	}
 	phone.Click("#live input[name=id]")
-	phone.Click("#bulk summary")
+	phone.Click("#bulk .closing summary")
 	phone.Click("#bulk button[value=resolved]")
 	phone.Await("a phone shows the result with its undo", outcome+`.includes('resolved') && document.querySelector('#outcome button')?.checkVisibility()`)
 	phone.Click("#outcome button")

@@ -225,6 +225,9 @@ var routeRules = map[string]routeRule{
 	"POST /alerts/matching":    form,
 	"POST /alerts/status":      form,
 	"POST /alerts/timeline":    form,
+	"GET /alerts/people":       page(access.AlertsWrite),
+	"GET /alerts/{id}/edit":    page(access.AlertsWrite),
+	"POST /alerts/{id}/edit":   form,
 	"POST /alerts/evidence":    form,
 	"GET /files/{sha256}":      {scope: access.AlertsRead, page: true, streaming: true},
 

@@ -87,6 +87,7 @@ type entryRow struct {
 	What     string
 	File     *fileLink
 	Text     string
+	IsLocal  bool     // whether the author has kept the entry at this site
 	Pending  []string // names of the sites that have not received the entry yet
 
 	Alerts []caseAlertRow        // that the entry adds to a case
@@ -155,6 +156,9 @@ func (k *Console) showAlert(w http.ResponseWriter, r *http.Request) {
 	}
 	k.show(w, r, http.StatusOK, "alert", v)
 }
+
+// IsMine reports whether the reader is the only owner of the alert.
+func (p alertPage) IsMine() bool { return p.Me != "" && p.OwnerNames() == p.Me }
 
 // peopleOf returns the people who may own the alert: the reader and the present owners.
 func peopleOf(a federation.Alert, me string) (all []choice) {
@@ -266,7 +270,9 @@ func (k *Console) addTimeline(r *http.Request, p *alertPage, names map[federatio
 	}
 	var texts entrytext.Timeline
 	for _, e := range timeline.Items {
-		p.Entries = append(p.Entries, k.newEntryRow(e, texts.Next(e.Entry), names))
+		row := k.newEntryRow(e, texts.Next(e.Entry), names)
+		row.IsLocal = !e.IsErased() && !e.TLP.Shareable() && p.TLP.OrDefault().Shareable()
+		p.Entries = append(p.Entries, row)
 	}
 	slices.Reverse(p.Entries)
 	k.linkErasures(r, p.Entries, "/alerts/"+p.ID)

@@ -17,6 +17,8 @@ type alertRow struct {
 	IOC                     federation.IOC
 	Indicator               string   // an active indicator that matches the alert, or empty
 	Columns                 []string // names of the fields that the queue shows
+	// Case is a case that contains the alert, or nil.
+	Case *federation.RelatedCase
 	// Unread is whether nobody at this site has begun to work on the alert.
 	Unread bool
 }
@@ -39,10 +41,28 @@ func newAlertRow(a federation.Alert, mayWrite bool) alertRow {
 // end of a hash must be visible.
 func (r alertRow) IOCText() string {
 	switch r.IOC.Type {
-	case federation.IP, federation.MD5, federation.SHA1, federation.SHA256:
+	case federation.IP:
+		return shorten(len("255.255.255.255"), r.IOC.Value)
+	case federation.MD5, federation.SHA1, federation.SHA256:
 		return shorten(14, r.IOC.Value)
 	}
 	return r.IOC.Value
+}
+
+// OwnerNames returns the names of all owners as one text.
+func (r alertRow) OwnerNames() string { return ownerNames(r.Alert) }
+
+func ownerNames(a federation.Alert) string {
+	names := make([]string, len(a.Owners))
+	for i, o := range a.Owners {
+		names[i] = o.Person
+	}
+	return strings.Join(names, ", ")
+}
+
+// IsEditable reports whether this site can edit and retract the alert.
+func (r alertRow) IsEditable() bool {
+	return r.Origin == nil && r.Retraction == nil && r.Erased != federation.EraseAlert
 }
 
 // Threat returns the worst verdict if it is suspicious or malicious, and otherwise nil.

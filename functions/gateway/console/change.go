@@ -1,7 +1,8 @@
 package console
 
 import (
-	"fmt"
+	"cmp"
+	"encoding/json"
 	"net/http"
 	"net/url"
 	"slices"
@@ -21,6 +22,25 @@ type outcomePage struct {
 	// Owned contains the IDs of the alerts on which other people work. The reader may take them over.
 	Owned []string
 	Wrong bool // whether nothing was changed
+
+	Changes []alertChange
+}
+
+// alertChange is a change of one alert. The script of the page needs it for further changes, and to undo it.
+type alertChange struct {
+	ID string `json:"id"`
+	// From and To are the versions before and after a change of the status; see [seen]. For a change of the owner, To is
+	// the new owner.
+	From string `json:"from,omitempty"`
+	To   string `json:"to"`
+	// Was is the former status or owner. It is nil if there is nothing to undo.
+	Was *string `json:"was,omitempty"`
+}
+
+// ChangesJSON returns the changes as JSON.
+func (p outcomePage) ChangesJSON() (string, error) {
+	data, err := json.Marshal(p.Changes)
+	return string(data), err
 }
 
 // statusDuplicate is a value of the form that closes alerts. It closes them as duplicates.
@@ -33,6 +53,13 @@ const seenSeparator = "@"
 // version of the alert that the analyst has seen.
 func seen(a federation.Alert) string {
 	return a.ID + seenSeparator + a.UpdatedAt.Format(time.RFC3339Nano)
+}
+
+// readerName returns the name of the person who sends a request, or an empty text if it is unknown. Unlike
+// [access.PersonOf], it also works for requests that change nothing.
+func readerName(r *http.Request) string {
+	principal, _ := access.PrincipalOf(r.Context())
+	return principal.Person().Name
 }
 
 // attentionText returns the text that explains how an alert has changed since an analyst started to work on it.
@@ -77,21 +104,97 @@ func (k *Console) changeStatus(w http.ResponseWriter, r *http.Request) {
 		k.showOutcome(w, r, title, p)
 		return
 	}
-	done, err := call(r.Context(), k, ask.UpdateAlerts, u)
+	err := k.changeEach(r, &p, u.IDs, func(a federation.Alert) error { return k.setStatus(r, &p, a, u) })
 	if err != nil {
 		k.showError(w, r, "outcome", title, err)
 		return
 	}
-	p.Failed = slices.DeleteFunc(done.Items, func(i ask.AlertUpdated) bool { return i.Problem == "" })
-	changed := len(u.IDs) - len(p.Failed)
-	p.Text = plural(changed, "alert") + " marked as " + word + "."
-	if u.Status == federation.New {
-		p.Text = plural(changed, "alert") + " reopened."
+	if word = "marked as " + word; u.Status == federation.New {
+		word = "reopened"
 	}
-	if len(p.Failed) > 0 {
-		p.Text = fmt.Sprintf("%s %s not changed.", p.Text, plural(len(p.Failed), "alert"))
-	}
+	p.describe(r, len(u.IDs), word)
 	k.showOutcome(w, r, title, p)
+}
+
+// changeEach calls change for each of the alerts, and adds those that it rejects to the failures of p. If the site
+// stops responding, the remaining alerts fail too.
+func (k *Console) changeEach(r *http.Request, p *outcomePage, ids []string, change func(federation.Alert) error) error {
+	stored, err := call(r.Context(), k, ask.PageWork, ask.WorkRequest{IDs: ids})
+	if err != nil {
+		return err
+	}
+	for _, id := range ids {
+		switch i := slices.IndexFunc(stored.Items, func(a federation.Alert) bool { return a.ID == id }); {
+		case fault.Is(err, fault.Unavailable) || fault.Is(err, fault.Timeout):
+		case i < 0:
+			err = fault.New(fault.NotFound, "alert %q not found at this site", id)
+		default:
+			err = change(stored.Items[i])
+		}
+		if err != nil {
+			p.Failed = append(p.Failed, ask.AlertUpdated{ID: id, Problem: k.problemText(r, err)})
+		}
+	}
+	return nil
+}
+
+// problemText returns why an alert was not changed. Unlike [Console.errorText], it keeps the case of a name at the start.
+func (k *Console) problemText(r *http.Request, err error) string {
+	if f := fault.Of(err); f.Code == fault.Conflict {
+		return f.Message + "."
+	}
+	return k.errorText(r, err)
+}
+
+// describe sets the text of a change of the given number of alerts. The parameter done says what happened to them.
+func (p *outcomePage) describe(r *http.Request, alerts int, done string) {
+	changed, failed := alerts-len(p.Failed), "Nothing changed: "
+	p.Text = plural(changed, "alert") + " " + done + "."
+	if r.PostForm.Has("undo") {
+		p.Text, failed = "Undone for "+plural(changed, "alert")+".", "Not undone: "
+	}
+	if changed == 0 {
+		p.Text, p.Wrong = failed+p.Failed[0].Problem, true
+	} else if len(p.Failed) > 0 {
+		p.Text += " " + plural(len(p.Failed), "alert") + " not changed:"
+	}
+}
+
+// setStatus changes the status of one alert, unless it has changed since the version that the person has seen.
+func (k *Console) setStatus(r *http.Request, p *outcomePage, a federation.Alert, u ask.AlertsUpdate) error {
+	one := ask.AlertUpdate{ID: a.ID, Patch: u.Patch()}
+	if at, ok := u.ReadAt[a.ID]; ok {
+		one.ReadAt = &at
+	}
+	after, err := call(r.Context(), k, ask.UpdateAlert, one)
+	switch {
+	case fault.Is(err, fault.Conflict) && one.ReadAt != nil && len(p.Failed) == 0: // the page shows only the first reason
+		return k.explainConflict(r, a.ID, *one.ReadAt, err)
+	case err != nil:
+		return err
+	case one.ReadAt != nil && a.UpdatedAt.After(*one.ReadAt): // somebody else has set the same status
+	case a.Status == after.Status:
+		p.Changes = append(p.Changes, alertChange{ID: a.ID, From: seen(a), To: seen(after)})
+	default:
+		p.Changes = append(p.Changes, alertChange{ID: a.ID, From: seen(a), To: seen(after), Was: new(string(a.Status))})
+	}
+	return nil
+}
+
+// explainConflict returns an error that says who has changed the status of an alert since the given time. If nobody has,
+// it returns conflict.
+func (k *Console) explainConflict(r *http.Request, id string, since time.Time, conflict error) error {
+	timeline, err := call(r.Context(), k, ask.Timeline, ask.AlertID{ID: id})
+	if err != nil {
+		k.OnInternalError(r.Context(), err)
+	}
+	for _, e := range slices.Backward(timeline.Items) {
+		if e.Kind == federation.EntryStatus && e.Site == k.Site.ID && e.At.After(since) {
+			return fault.New(fault.Conflict, "%s has changed the status to %s in the meantime", cmp.Or(e.Person, "somebody"),
+				strings.ReplaceAll(string(bodyOf[federation.StatusBody](e).To), "_", " "))
+		}
+	}
+	return conflict
 }
 
 // showOutcome shows the result of a change. Without a problem, and without the script, it opens the page before.
@@ -113,58 +216,96 @@ func (k *Console) changeTimeline(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	p := outcomePage{Back: backPath(r.PostForm.Get("back"))}
-	input := ask.TimelineInput{Kind: federation.EntryKind(r.PostForm.Get("kind"))}
-	principal, _ := access.PrincipalOf(r.Context())
-	me := principal.Person().Name
-	owner := me
-	if input.Kind == federation.EntryNote {
-		input.Text = strings.TrimSpace(r.PostForm.Get("text"))
-	} else {
-		input.TakeOver = r.PostForm.Get("take_over") != ""
-		if r.PostForm.Has("owner") {
-			owner = r.PostForm.Get("owner")
-			input.Owner = &owner
-		}
-		if me == "" && input.Owner == nil {
+	var ids []string
+	for _, value := range r.PostForm["id"] {
+		id, _, _ := strings.Cut(value, seenSeparator)
+		ids = append(ids, id)
+	}
+	if len(ids) == 0 || len(ids) > ask.MaxUpdates {
+		k.showError(w, r, "outcome", title, fault.New(fault.Invalid, "select 1 to %d alerts", ask.MaxUpdates))
+		return
+	}
+	me := readerName(r)
+	input, err := readTimelineInput(r.PostForm)
+	if err == nil && input.Kind == federation.EntryOwner && input.Owner == nil {
+		if input.Owner = &me; me == "" {
 			http.Redirect(w, r, "/person?next="+url.QueryEscape(p.Back), http.StatusSeeOther)
 			return
 		}
 	}
-	if len(r.PostForm["id"]) == 0 || len(r.PostForm["id"]) > ask.MaxUpdates {
-		k.showError(w, r, "outcome", title, fault.New(fault.Invalid, "select 1 to %d alerts", ask.MaxUpdates))
-		return
-	}
-	changed := 0
-	for _, value := range r.PostForm["id"] {
-		id, _, _ := strings.Cut(value, seenSeparator)
-		_, err := call(r.Context(), k, ask.AppendTimeline, ask.NewTimelineEntry{AlertID: id, Input: input})
-		switch f := fault.Of(err); {
-		case err == nil:
-			changed++
-		case f.Code == fault.Conflict && input.Kind == federation.EntryOwner:
-			p.Owned = append(p.Owned, id)
-			p.Failed = append(p.Failed, ask.AlertUpdated{ID: id, Problem: f.Message})
-		case f.Code == fault.Internal:
-			k.showError(w, r, "outcome", title, err)
-			return
-		default:
-			p.Failed = append(p.Failed, ask.AlertUpdated{ID: id, Problem: f.Message})
-		}
+	if err == nil {
+		err = k.changeEach(r, &p, ids, func(a federation.Alert) error {
+			if input.Kind == federation.EntryOwner {
+				return k.setOwner(r, &p, a, input)
+			}
+			_, err := call(r.Context(), k, ask.AppendTimeline, ask.NewTimelineEntry{AlertID: a.ID, Input: input})
+			return err
+		})
 	}
 	switch {
+	case err != nil:
+		k.showError(w, r, "outcome", title, err)
+		return
 	case input.Kind == federation.EntryNote:
-		p.Text = "Note added."
-	case owner == "":
-		p.Text = plural(changed, "alert") + " unassigned."
-	case owner == me:
-		p.Text = plural(changed, "alert") + " assigned to you."
+		if p.describe(r, len(ids), "got the note"); len(p.Failed) == 0 {
+			p.Text = "Note added."
+		}
+	case *input.Owner == "":
+		p.describe(r, len(ids), "unassigned")
+	case *input.Owner == me:
+		p.describe(r, len(ids), "assigned to you")
 	default:
-		p.Text = plural(changed, "alert") + " assigned to " + owner + "."
-	}
-	if changed == 0 {
-		p.Text, p.Wrong = "Nothing changed: "+p.Failed[0].Problem+".", true
+		p.describe(r, len(ids), "assigned to "+*input.Owner)
 	}
 	k.showOutcome(w, r, title, p)
+}
+
+// readTimelineInput returns the note or the owner that a form contains.
+func readTimelineInput(form url.Values) (ask.TimelineInput, error) {
+	input := ask.TimelineInput{Kind: federation.EntryKind(form.Get("kind"))}
+	if input.Kind == federation.EntryNote {
+		input.Text, input.ThisSiteOnly = strings.TrimSpace(form.Get("text")), form.Get("this_site_only") != ""
+		return input, input.Validate()
+	}
+	input.TakeOver = form.Get("take_over") != ""
+	switch {
+	case form.Has("assign"): // the button next to the field colleague
+		input.Kind, input.Owner = federation.EntryOwner, new(strings.TrimSpace(form.Get("colleague")))
+		if *input.Owner == "" {
+			return input, fault.New(fault.Invalid, "enter the name of a colleague")
+		}
+	case form.Has("unassign"):
+		input.Kind, input.Owner = federation.EntryOwner, new("")
+	case form.Has("owner"):
+		input.Owner = new(strings.TrimSpace(form.Get("owner")))
+	}
+	return input, input.Validate()
+}
+
+// setOwner sets the owner of one alert. The field seen_owner of the form names the owners whom the person has seen, and
+// whom the change replaces without a confirmation. An undo replaces nobody else.
+func (k *Console) setOwner(r *http.Request, p *outcomePage, a federation.Alert, input ask.TimelineInput) error {
+	present := ownerNames(a)
+	switch {
+	case present == *input.Owner:
+		return nil
+	case r.PostForm.Has("seen_owner") && r.PostForm.Get("seen_owner") == present:
+		// Nobody needs a confirmation to replace themselves. Without one, a colleague who is faster stays the owner.
+		input.TakeOver = present != "" && present != readerName(r)
+	case r.PostForm.Has("undo"):
+		return fault.New(fault.Conflict, "the owner has changed to %s in the meantime", cmp.Or(present, "nobody"))
+	}
+	_, err := call(r.Context(), k, ask.AppendTimeline, ask.NewTimelineEntry{AlertID: a.ID, Input: input})
+	if err == nil {
+		change := alertChange{ID: a.ID, To: *input.Owner, Was: new("")}
+		if len(a.Owners) > 0 {
+			change.Was = &a.Owners[0].Person
+		}
+		p.Changes = append(p.Changes, change)
+	} else if fault.Is(err, fault.Conflict) && a.Erased != federation.EraseAlert {
+		p.Owned = append(p.Owned, a.ID)
+	}
+	return err
 }
 
 // backPath returns the given path if it is a page of this site, and the path of the queue otherwise.

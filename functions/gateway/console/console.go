@@ -71,7 +71,7 @@ func New(c Config) *Console {
 	k.functions = functionlist.New(c.Bus, c.Functions)
 	for _, name := range []string{
 		"map", "matrix", "queue", "campaigns", "outcome", "problem", "alert", "link", "site", "deliveries", "search",
-		"drill", "policy", "mute", "sign-in", "person", "wall", "erasure", "matching",
+		"drill", "policy", "mute", "sign-in", "person", "wall", "erasure", "matching", "alertedit",
 		"continue", "styleguide", "report", "indicators", "cases", "case", "caseform", "newcase", "functions", "call",
 		"sources", "rejected",
 	} {
@@ -99,6 +99,9 @@ func (k *Console) Routes() map[string]http.HandlerFunc {
 		"POST /alerts/timeline":    k.changeTimeline,
 		"POST " + EvidencePath:     k.attachFile,
 		"GET /alerts/{id}":         k.showAlert,
+		"GET /alerts/people":       k.showPeople,
+		"GET /alerts/{id}/edit":    k.showAlertForm,
+		"POST /alerts/{id}/edit":   k.editAlert,
 		"GET /erasures/new":        k.showErasureForm,
 		"POST /erasures":           k.erase,
 		"GET /erasures/{id}":       k.showErasure,
@@ -213,7 +216,7 @@ var mainClasses = map[string]string{
 	"deliveries": "sheet full", "drill": "sheet", "functions": "sheet full", "call": "sheet",
 	"problem": "sheet", "styleguide": "sheet full", "sources": "sheet full", "rejected": "sheet",
 	"queue": "split", "alert": "sheet", "campaigns": "sheet", "outcome": "sheet", "search": "sheet", "report": "sheet",
-	"policy": "sheet", "mute": "sheet", "erasure": "sheet", "matching": "sheet",
+	"policy": "sheet", "mute": "sheet", "erasure": "sheet", "matching": "sheet", "alertedit": "sheet",
 	"indicators": "sheet full", "cases": "sheet", "case": "sheet", "caseform": "sheet", "newcase": "sheet",
 }
 
@@ -261,7 +264,7 @@ func (k *Console) view(r *http.Request, page, title string, data any) view {
 		pages            []string
 	}{
 		{access.AlertsRead, "Alerts", "/alerts", "alerts", []string{
-			"queue", "alert", "campaigns", "outcome", "report", "matching", "call",
+			"queue", "alert", "campaigns", "outcome", "report", "matching", "call", "alertedit",
 		}},
 		{access.AlertsRead, "Cases", "/cases", "cases", []string{"cases", "case", "caseform", "newcase"}},
 		{access.AlertsRead, "Search", "/search", "search", []string{"search"}},

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -40,7 +39,7 @@ func (k *Console) showMatchingForm(w http.ResponseWriter, r *http.Request, statu
 	if !p.IsStarted {
 		p.SeenAt = k.Now().UTC().Format(time.RFC3339Nano)
 		groups, err := call(r.Context(), k, ask.GroupAlerts,
-			ask.GroupRequest{Query: p.Query, Me: access.PersonOf(r.Context()).Name, By: "severity"})
+			ask.GroupRequest{Query: p.Query, Me: readerName(r), By: "severity"})
 		if err != nil {
 			k.showError(w, r, "matching", title, err)
 			return

@@ -1,7 +1,9 @@
 package console
 
 import (
+	"context"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -64,10 +66,10 @@ func readMuteForm(values url.Values) muteForm {
 	return f
 }
 
-// fill sets the fields of the form to the values of an alert.
+// fill sets the form to the narrowest rule that hides an alert.
 func (f *muteForm) fill(a federation.Alert) {
 	values := map[string][]string{"source": {a.Source}, "title": {a.Title}, "asset": a.AffectedAssets}
-	if i := mainIOC(a.IOCs); i.Value != "" {
+	if i := outsideIOC(a); i.Value != "" {
 		values["ioc"] = []string{i.Value}
 	}
 	for _, i := range a.IOCs {
@@ -77,9 +79,46 @@ func (f *muteForm) fill(a federation.Alert) {
 	}
 	for i, field := range f.Fields {
 		if of := values[field.Name]; len(of) > 0 {
-			f.Fields[i].Value, f.Fields[i].Choices, f.Fields[i].Used = of[0], of[1:], field.Name != "ioc"
+			f.Fields[i].Value, f.Fields[i].Choices, f.Fields[i].Used = of[0], of[1:], true
 		}
 	}
+}
+
+// dropJoinedAsset deselects the asset of a suggested rule that would hide nothing. A rule with one asset does not hide
+// an alert that other assets have joined.
+func (k *Console) dropJoinedAsset(ctx context.Context, f *muteForm, a federation.Alert) error {
+	if a.Occurrences < 2 || len(a.AffectedAssets) < 2 || !federation.WorkOpen.Matches(a) {
+		return nil
+	}
+	preview, err := call(ctx, k, ask.PreviewMuteRule, ask.MutePattern{Rule: f.rule()})
+	if err == nil && preview.Open == 0 {
+		f.Fields[slices.IndexFunc(f.Fields, func(i muteInput) bool { return i.Name == "asset" })].Used = false
+	}
+	return err
+}
+
+// outsideIOC returns the main IOC of an alert. It prefers those that are neither an asset nor a private address, because
+// a rule with the address of the victim or its proxy would hide every attacker.
+func outsideIOC(a federation.Alert) federation.IOC {
+	outside := slices.DeleteFunc(slices.Clone(a.IOCs), func(i federation.IOC) bool {
+		address, err := netip.ParseAddr(i.Value)
+		return err == nil && (address.IsPrivate() || !address.IsGlobalUnicast()) ||
+			slices.ContainsFunc(a.AffectedAssets, func(asset string) bool { return strings.EqualFold(asset, i.Value) })
+	})
+	if len(outside) == 0 {
+		return mainIOC(a.IOCs)
+	}
+	return mainIOC(outside)
+}
+
+// Severities returns the numbers of open alerts that the rule would hide, by severity, highest first.
+func (f muteForm) Severities() (all []federation.AlertGroup) {
+	for _, s := range federation.Severities() {
+		if n := f.Preview.Severities[s]; n > 0 {
+			all = append(all, federation.AlertGroup{Severity: s, Alerts: n})
+		}
+	}
+	return all
 }
 
 // rule returns the mute rule that the form describes. It ends at the end of the chosen day.
@@ -122,6 +161,9 @@ func (k *Console) showMuteForm(w http.ResponseWriter, r *http.Request) {
 		}
 		if f.Title = a.Title; !values.Has("source") {
 			f.fill(a)
+			if err := k.dropJoinedAsset(r.Context(), &f, a); err != nil {
+				f.Failed = k.errorText(r, err)
+			}
 		}
 	}
 	if f.Until == "" {

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"net/url"
 	"slices"
@@ -9,7 +10,6 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/query"
-	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -29,6 +29,7 @@ type queuePage struct {
 	Shown  []alertRow // rows that the browser still shows although they are not on the page any more
 	At     int64      // microseconds since 1970; later alerts are new to the reader
 	Base   string
+	Me     string // name of the reader
 
 	Case *federation.Case // to which the reader adds alerts, or nil
 
@@ -46,6 +47,7 @@ type queuePage struct {
 	Total                 string // number of matches from the start of the page on
 	Partial               string // why further alerts may match, unless SearchedTo says it
 	WatchedFailed         string
+	CasesFailed           string
 	FirstHref, NextHref   string
 	ChangeHref            string // path of the form that changes all matching alerts
 	ExportCSV, ExportJSON string // paths of files with all matching alerts
@@ -75,7 +77,7 @@ type figure struct {
 func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 	const title = "Alerts"
 	at, v := k.Now(), k.view(r, "queue", title, nil)
-	request, invalid := readQueueRequest(r.URL.Query(), access.PersonOf(r.Context()).Name, at)
+	request, invalid := readQueueRequest(r.URL.Query(), readerName(r), at)
 	counts, err := call(r.Context(), k, ask.CountWork, ask.None{})
 	if err != nil {
 		k.showError(w, r, "queue", title, cmp.Or(invalid, err))
@@ -83,7 +85,7 @@ func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 	}
 	p := queuePage{
 		Work: workFigures(counts, request, at), At: at.Add(-newAlertMargin).UnixMicro(), Base: k.Base,
-		Query: request.terms.String(), Statuses: stateChoices(request),
+		Me: request.me, Query: request.terms.String(), Statuses: stateChoices(request),
 		Owners: ownerChoices(request), Periods: timeChoices(request), Orders: orderChoices(request),
 		ExportCSV: request.exportHref("csv"), ExportJSON: request.exportHref("json"), Columns: request.columns,
 	}
@@ -143,6 +145,9 @@ func (k *Console) addMatches(r *http.Request, request queueRequest, p *queuePage
 	if err := cmp.Or(k.markWatched(ctx, rows), k.markWatched(ctx, p.Shown)); err != nil {
 		p.WatchedFailed = k.errorText(r, err)
 	}
+	if err := cmp.Or(k.markCases(ctx, rows), k.markCases(ctx, p.Shown)); err != nil {
+		p.CasesFailed = k.errorText(r, err)
+	}
 	switch {
 	case request.sort == sortRule && len(rows) > 0:
 		all, err := call(ctx, k, ask.GroupAlerts,
@@ -158,6 +163,36 @@ func (k *Console) addMatches(r *http.Request, request queueRequest, p *queuePage
 	}
 	p.describe(page, request, mayWrite)
 	return nil
+}
+
+// markCases sets the case of each row whose alert is in one.
+func (k *Console) markCases(ctx context.Context, rows []alertRow) error {
+	for some := range slices.Chunk(rows, ask.MaxLimit) {
+		ids := make([]string, len(some))
+		for i, row := range some {
+			ids[i] = row.ID
+		}
+		found, err := call(ctx, k, ask.CaseOfAlerts, ask.AlertsByID{IDs: ids})
+		if err != nil {
+			return err
+		}
+		for i, id := range ids {
+			if c, ok := found.Cases[id]; ok {
+				some[i].Case, some[i].Unread = &c, false
+			}
+		}
+	}
+	return nil
+}
+
+// showPeople sends the names that a form suggests as owners.
+func (k *Console) showPeople(w http.ResponseWriter, r *http.Request) {
+	people, err := call(r.Context(), k, ask.People, ask.None{})
+	if err != nil {
+		k.showError(w, r, "queue", "People", err)
+		return
+	}
+	k.write(w, r, http.StatusOK, "queue", "people", view{Data: people.Items})
 }
 
 // describe sets the total and the links of a page.

@@ -14,13 +14,53 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// searchPeriod is the time that the strip of each site shows. The search covers older alerts too.
-const searchPeriod = 30 * 24 * time.Hour
+// searchPeriod is a value of the parameter within.
+type searchPeriod struct {
+	value, name string
+	// Start is the label of the start of the strip in which each site shows its alerts, and length its length.
+	Start  string
+	length time.Duration
+}
+
+// searchPeriods are the periods of a search. The first one covers all alerts, although its strip does not.
+var searchPeriods = []searchPeriod{
+	{"", "Any time", "30 days ago", 30 * 24 * time.Hour},
+	{"24h", "Last 24 hours", "24 hours ago", 24 * time.Hour},
+	{"7d", "Last 7 days", "7 days ago", 7 * 24 * time.Hour},
+	{"30d", "Last 30 days", "30 days ago", 30 * 24 * time.Hour},
+	{"90d", "Last 90 days", "90 days ago", 90 * 24 * time.Hour},
+	{"365d", "Last 365 days", "365 days ago", 365 * 24 * time.Hour},
+}
+
+// readSearchPeriod returns the period with the given value, and the options of the form.
+func readSearchPeriod(value string) (period searchPeriod, options []choice, err error) {
+	for _, p := range searchPeriods {
+		if options = append(options, choice{p.value, p.name, p.value == value}); p.value == value {
+			period = p
+		}
+	}
+	if period.length == 0 {
+		var wrong fault.Fields
+		wrong.Add("within", value, "24h, 7d, 30d, 90d or 365d")
+		err = wrong.Err("the search is not valid")
+	}
+	return period, options, err
+}
+
+// Scope returns which alerts a search of the period covers.
+func (p searchPeriod) Scope() string {
+	if p.value == "" {
+		return "all stored alerts"
+	}
+	return "the " + strings.ToLower(p.name)
+}
 
 type searchPage struct {
 	Value, Kind string
 	All         bool // whether other sites are searched too
 	Exact       bool
+	Period      searchPeriod
+	Periods     []choice
 	AllHref     string
 	Watched     bool // whether the value is an active indicator
 	Answers     []answerRow
@@ -44,19 +84,23 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 	values := r.URL.Query()
 	p := searchPage{Value: strings.TrimSpace(values.Get("value")), All: values.Get("sites") == "all"}
 	p.Exact = values.Get("match") == string(federation.MatchExact)
+	var err error
+	if p.Period, p.Periods, err = readSearchPeriod(values.Get("within")); err != nil {
+		p.Failed = k.errorText(r, err)
+	}
 	href := func(pairs ...string) string {
 		next := url.Values{"value": {p.Value}}
 		if p.Exact {
 			next.Set("match", string(federation.MatchExact))
 		}
-		for pair := range slices.Chunk(pairs, 2) {
+		for pair := range slices.Chunk(append(pairs, "within", p.Period.value), 2) {
 			if pair[1] != "" {
 				next.Set(pair[0], pair[1])
 			}
 		}
 		return "/search?" + next.Encode()
 	}
-	if p.Value == "" {
+	if p.Value == "" || err != nil {
 		v := k.view(r, "search", title, p)
 		v.Live = false
 		k.show(w, r, http.StatusOK, "search", v)
@@ -64,7 +108,7 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 	}
 	names := k.siteNames(r)
 	site := values.Get("site")
-	result, err := k.find(r, p.Value, site, values.Get("confirmed") != "")
+	result, err := k.find(r, p, site, values.Get("confirmed") != "")
 	if site != "" {
 		row := answerRow{Found: federation.Found{Site: federation.SiteID(site)}, Name: nameOf(names, federation.SiteID(site))}
 		switch {
@@ -78,7 +122,7 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 		case err != nil || len(result.Items) == 0:
 			row.Icon, row.Class, row.Text = "cut", "bad", "Failed"
 		default:
-			row = k.newAnswer(result.Items[0], names)
+			row = k.newAnswer(result.Items[0], names, p.Period)
 		}
 		k.write(w, r, http.StatusOK, "search", "answer", k.view(r, "search", title, row))
 		return
@@ -94,7 +138,7 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 			p.Kind = "Network"
 		}
 		for _, f := range result.Items {
-			p.Answers = append(p.Answers, k.newAnswer(f, names))
+			p.Answers = append(p.Answers, k.newAnswer(f, names, p.Period))
 		}
 	}
 	if watched, err := k.watched(r.Context(), []string{p.Value}); err == nil { // otherwise, the person can add it again
@@ -120,13 +164,17 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 }
 
 // find searches the alerts of one site, or of this site if site is empty.
-func (k *Console) find(r *http.Request, value, site string, confirmed bool) (ask.SearchResult, error) {
+func (k *Console) find(r *http.Request, p searchPage, site string, confirmed bool) (ask.SearchResult, error) {
 	principal, _ := access.PrincipalOf(r.Context())
-	return call(r.Context(), k, ask.FindValue, ask.SearchQuery{Value: value, Site: site,
-		Match: federation.MatchMode(r.URL.Query().Get("match")), Confirmed: confirmed, Principal: principal})
+	q := ask.SearchQuery{Value: p.Value, Site: site, Match: federation.MatchMode(r.URL.Query().Get("match")),
+		Confirmed: confirmed, Principal: principal}
+	if p.Period.value != "" {
+		q.Since = k.Now().Add(-p.Period.length)
+	}
+	return call(r.Context(), k, ask.FindValue, q)
 }
 
-func (k *Console) newAnswer(f federation.Found, names map[federation.SiteID]string) answerRow {
+func (k *Console) newAnswer(f federation.Found, names map[federation.SiteID]string, period searchPeriod) answerRow {
 	row := answerRow{Found: f, Name: nameOf(names, f.Site), Local: f.Site == k.Site.ID}
 	switch f.State {
 	case federation.SearchComplete:
@@ -155,8 +203,8 @@ func (k *Console) newAnswer(f federation.Found, names map[federation.SiteID]stri
 	}
 	now := k.Now()
 	for _, a := range f.Newest {
-		if age := now.Sub(a.CreatedAt); age >= 0 && age <= searchPeriod {
-			row.Marks = append(row.Marks, int(297*(1-float64(age)/float64(searchPeriod))))
+		if age := now.Sub(a.CreatedAt); age >= 0 && age <= period.length {
+			row.Marks = append(row.Marks, int(297*(1-float64(age)/float64(period.length))))
 		}
 	}
 	return row

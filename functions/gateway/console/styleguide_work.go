@@ -29,6 +29,7 @@ func (k *Console) guideWork(alerts []federation.Alert) []guideSection {
 		page.Severities[a.Severity] += 12
 	}
 	rows[1].Indicator = "203.0.113.0/24"
+	rows[2].Case = &federation.RelatedCase{Title: "Beacons from the finance network"}
 	queue := queuePage{Base: k.Base, Work: workFigures(counts, queueRequest{}, guideTime), Total: "180 alerts",
 		Groups: groupBySeverity(rows, page, queueRequest{}), NextHref: "/alerts", ChangeHref: "/alerts/matching"}
 	reading, byRule := queue, queue
@@ -57,8 +58,8 @@ func (k *Console) guideWork(alerts []federation.Alert) []guideSection {
 		}},
 		{"Result of a change", true, []guidePart{
 			part("changed", "outcome", "live", outcomePage{Text: "3 alerts marked as resolved."}),
-			part("partly changed", "outcome", "live", outcomePage{Text: "2 alerts marked as resolved. 1 alert not changed.",
-				Failed: []ask.AlertUpdated{{ID: alerts[0].ID, Problem: "the alert has changed"}}}),
+			part("partly changed", "outcome", "live", outcomePage{Text: "2 alerts marked as resolved. 1 alert not changed:",
+				Failed: []ask.AlertUpdated{{ID: alerts[0].ID, Problem: "Ben has changed the status to escalated."}}}),
 		}},
 		{"Alert", false, []guidePart{part("panel", "alert", "panel", guideAlert(alerts[0]))}},
 	}
@@ -90,6 +91,7 @@ func guideAlert(a federation.Alert) alertPage {
 		{At: guideTime, Person: "Ana", Verified: true, Text: "The traffic of the first host.",
 			File: newFileLink(federation.EvidenceBody{Name: "beacon.pcap", SHA256: strings.Repeat("0", 64), Size: 18_204})},
 		{At: guideTime, Person: "Tom", What: "status: triaged → new", Text: "Not the red team."},
+		{At: guideTime, Person: "Tom", Text: "The user is on leave.", IsLocal: true},
 	}
 	for _, s := range federation.DeliveryStates() {
 		row := newSharedRow(federation.AlertDelivery{State: s, Detail: "as reported by the peer"})

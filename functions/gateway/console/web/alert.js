@@ -2,7 +2,7 @@
 // person saw last.
 
 import { refresh } from '/assets/live.js';
-import { Changes, closeMenu, remembered } from '/assets/change.js';
+import { Changes, closeMenu, openMenu, remembered } from '/assets/change.js';
 import { showDrafts } from '/assets/drafts.js';
 import { leave, listen } from '/assets/keys.js';
 
@@ -37,9 +37,9 @@ export function start() {
     return {
       Escape: () => closeMenu() || e.target.blur?.(), j: () => follow($('next')), k: () => follow($('previous')),
       a: may && (() => changes.assign(rows())), t: may && (() => changes.status('triaged', '', rows())), r: may && (() => changes.status('resolved', '', rows())),
-      c: may && (() => { const menu = document.querySelector('.closing'); if (menu) { menu.open = true; menu.querySelector('input').focus(); } }),
+      c: may && (() => openMenu(document.querySelector('.closing'))), A: may && (() => openMenu(document.querySelector('.assigning'))),
       '+': may && (() => follow($('to-case'))), u: may && (() => changes.undo()),
       n: may && (() => { showDrafts(); document.querySelector('[data-note] textarea').focus(); }),
     };
-  }, ['n', 'c', '+'], changes.say);
+  }, ['n', 'c', 'A', '+'], changes.say);
 }

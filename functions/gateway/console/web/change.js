@@ -15,6 +15,21 @@ export function closeMenu() {
   return true;
 }
 
+/** Opens a menu, if it exists, and focuses its field. */
+export function openMenu(menu) {
+  if (!menu) return;
+  menu.open = true;
+  menu.querySelector('input').focus();
+}
+
+/** Loads the names that the field for a colleague suggests. */
+async function showPeople() {
+  try {
+    const response = await fetch('/alerts/people', { signal: AbortSignal.timeout(8_000), redirect: 'manual' });
+    if (response.ok) $('people').innerHTML = await response.text();
+  } catch { /* the field accepts any name */ }
+}
+
 /** Keeps the list that the person sees, for the pages of its alerts. */
 export const remember = (list) => localStorage.setItem(listKey, JSON.stringify(list));
 
@@ -53,6 +68,7 @@ function closingKey(e, menu) {
 export class Changes {
   #past = []; // how to undo the last changes: for each one a list of requests
   #rowsOf; #done;
+  #versions = new Map(); // by the version of an alert, the one that an own change has made of it
   #queue = Promise.resolve(); // one change after the other, in the order of the keys
 
   /** rowsOf returns the elements of alerts by ID, and done runs after a change with the IDs of the changed alerts. */
@@ -75,15 +91,22 @@ export class Changes {
     return b;
   }
 
-  /** Sends a change. Returns the IDs of the changed alerts, or null if the result is unknown. */
-  #send(path, ids, fields, again) {
-    const result = this.#queue.then(() => this.#sendNow(path, ids, fields, again));
-    this.#queue = result;
+  /** Runs a function after the changes before it, including their effects on what can be undone. */
+  #inTurn(run) {
+    const result = this.#queue.then(run);
+    this.#queue = result.catch(reportError);
     return result;
   }
 
-  async #sendNow(path, ids, fields, again) {
-    const form = new URLSearchParams(ids.map((id) => ['id', id]));
+  /** Returns the version of an alert after the own changes since the given one. These are no conflicts. */
+  #latest(version) { return this.#versions.has(version) ? this.#latest(this.#versions.get(version)) : version; }
+
+  /**
+   * Sends a change. Returns the IDs of the alerts that have the new value, the changes of the site, and the IDs of the alerts
+   * that other people own. Returns null if the result is unknown.
+   */
+  async #send(path, ids, fields, again) {
+    const form = new URLSearchParams(ids.map((id) => ['id', this.#latest(id)]));
     for (const [name, value] of Object.entries(fields)) form.set(name, value);
     form.set('part', 'live');
     this.say('Saving …');
@@ -100,80 +123,109 @@ export class Changes {
         this.say(`Not saved: ${result.querySelector('p')?.textContent ?? response.statusText}`, true);
         return null;
       }
-      const failed = said.dataset.failed.split(' '), owned = said.dataset.owned.split(' ').filter(Boolean);
+      const failed = said.dataset.failed.split(' '), changes = JSON.parse(said.dataset.changes) ?? [];
+      for (const { from, to } of changes) if (from && from !== to) this.#versions.set(from, to);
       this.say(said.textContent, said.classList.contains('failed'));
-      if (owned.length) $('outcome').append(this.#button('Take over', () => this.#assign(owned, { take_over: '1' })));
-      if (said.textContent.startsWith('Not changed')) return [];
-      return ids.map((id) => id.split('@')[0]).filter((id) => !failed.includes(id));
+      const saved = said.textContent.startsWith('Not changed') ? [] : ids.map((id) => id.split('@')[0]).filter((id) => !failed.includes(id));
+      return { saved, changes, owned: said.dataset.owned.split(' ').filter(Boolean) };
     } catch {
       this.say('Change not confirmed: the site did not answer. Check the alert when the site is back.', true, this.#button('Try again', again));
       return null;
     }
   }
 
-  #offerUndo(requests) {
+  /** Offers to undo changes. The function request returns the request that restores a former value of some of them. */
+  #offerUndo(changes, request) {
+    const requests = [...Map.groupBy(changes.filter((c) => 'was' in c), (c) => c.was)].map(([was, some]) => request(was, some));
     if (!requests.length) return;
     this.#past = [...this.#past.slice(1 - maxPast), requests];
     $('outcome').append(this.#button('Undo', () => this.undo()));
   }
 
-  /** Sets the status of alerts. */
+  /** Sets the status of alerts. Resolves to whether all of them have it. */
   async status(status, reason, rows) {
-    if (!rows.length) return;
-    const before = new Map(rows.map((r) => [r.dataset.id, r.dataset.status]));
+    if (!rows.length) return false;
     const seen = rows.map((r) => r.dataset.seen ?? r.querySelector('input').value);
-    const changed = await this.#send('/alerts/status', seen, { status, reason }, () => this.status(status, reason, rows));
-    if (!changed?.length) return;
-    showReasons(reason);
-    const previous = Map.groupBy(changed, (id) => before.get(id));
-    this.#offerUndo([...previous].filter(([was]) => was !== status)
-      .map(([was, ids]) => ['/alerts/status', ids, { status: was, reason: 'Undone' }]));
-    this.#done(changed);
+    return this.#inTurn(async () => {
+      const result = await this.#send('/alerts/status', seen, { status, reason }, () => this.status(status, reason, rows));
+      if (!result) return false;
+      if (result.saved.length) showReasons(reason);
+      this.#offerUndo(result.changes, (was, some) => ['/alerts/status', some.map((c) => c.to), { status: was, reason: 'Undone' }]);
+      this.#done(result.saved);
+      return result.saved.length === rows.length;
+    });
   }
 
-  /** Makes the person the owner of alerts. */
-  assign(rows) { if (rows.length) return this.#assign(rows.map((r) => r.dataset.id), {}); }
+  /** Makes the person the owner of alerts, unless the fields name another one. Resolves to whether the site has answered. */
+  async assign(rows, fields = {}) { return rows.length > 0 && this.#assign(rows.map((r) => r.dataset.id), fields); }
 
-  /** Sets another owner; an empty one means nobody. */
-  own(owner, rows) { return this.#assign(rows.map((r) => r.dataset.id), { owner, take_over: '1' }); }
-
-  async #assign(ids, fields) {
-    const before = new Map(this.#rowsOf(ids).map((r) => [r.dataset.id, r.dataset.owner ?? '']));
-    const changed = await this.#send('/alerts/timeline', ids, { kind: 'owner', ...fields }, () => this.#assign(ids, fields));
-    if (!changed?.length) return;
-    const previous = Map.groupBy(changed, (id) => before.get(id) ?? '');
-    this.#offerUndo([...previous].map(([owner, of]) => ['/alerts/timeline', of, { kind: 'owner', owner, take_over: '1' }]));
-    this.#done(changed);
+  #assign(ids, fields) {
+    return this.#inTurn(async () => {
+      const result = await this.#send('/alerts/timeline', ids, { kind: 'owner', ...fields }, () => this.#assign(ids, fields));
+      if (!result) return false;
+      if (result.owned.length) {
+        $('outcome').append(this.#button('owner' in fields ? 'Replace the owner' : 'Take over', () => this.#assign(result.owned, { ...fields, take_over: '1' })));
+      }
+      this.#offerUndo(result.changes, (was, some) => ['/alerts/timeline', some.map((c) => c.id), { kind: 'owner', owner: was, seen_owner: some[0].to }]);
+      this.#done(result.saved);
+      return true;
+    });
   }
 
-  /** Undoes the last change that was not undone yet. */
-  async undo() {
-    await this.#queue; // the last change may not be saved yet
-    const requests = this.#past.pop();
-    if (!requests) { this.say('Nothing to undo.'); return; }
-    let undone = [];
-    for (const [path, ids, fields] of requests) {
-      const changed = await this.#send(path, ids, fields, () => this.undo());
-      if (changed === null) { this.#past.push(requests); return; }
-      undone = [...undone, ...changed];
-    }
-    this.say(undone.length === 1 ? 'Undone for 1 alert.' : `Undone for ${undone.length} alerts.`);
-    if (this.#past.length) $('outcome').append(this.#button('Undo the change before', () => this.undo()));
-    this.#done(undone);
+  /** Undoes the last change that was not undone yet, except at the alerts that somebody else has changed since. */
+  undo() {
+    return this.#inTurn(async () => {
+      const requests = this.#past.pop();
+      if (!requests) { this.say('Nothing to undo.'); return; }
+      const undone = [];
+      let rejected = '';
+      for (const [i, [path, ids, fields]] of requests.entries()) {
+        const result = await this.#send(path, ids, { ...fields, undo: '1' }, () => this.undo());
+        if (!result) { this.#past.push(requests.slice(i)); return; }
+        undone.push(...result.saved);
+        if (result.saved.length < ids.length) rejected ||= $('outcome').textContent.replace(/^.*?: /, '');
+      }
+      const all = requests.flatMap(([, ids]) => ids).length;
+      if (!rejected) this.say(all === 1 ? 'Undone for 1 alert.' : `Undone for ${all} alerts.`);
+      else this.say(undone.length ? `Undone for ${undone.length} of ${all} alerts: ${rejected}` : `Not undone: ${rejected}`, true);
+      if (this.#past.length) $('outcome').append(this.#button('Undo the change before', () => this.undo()));
+      this.#done(undone);
+    });
   }
 
   /** Adds a note to an alert. If the site does not confirm it, the text is a draft again. */
-  async note(id, text) {
+  note(id, text, siteOnly) {
     removeFromDraft(id, text);
-    const changed = await this.#send('/alerts/timeline', [id], { kind: 'note', text }, () => this.note(id, text));
-    if (changed?.length) this.#done(changed); else returnToDraft(id, text);
+    return this.#inTurn(async () => {
+      const fields = { kind: 'note', text, this_site_only: siteOnly ? 'on' : '' };
+      const result = await this.#send('/alerts/timeline', [id], fields, () => this.note(id, text, siteOnly));
+      if (result?.saved.length) this.#done(result.saved); else returnToDraft(id, text);
+    });
+  }
+
+  /** Sends the menu that assigns alerts. Its field keeps the name until the site has answered. */
+  async #submitOwner(menu, button, rows) {
+    const field = menu.querySelector('input'), owner = button.name === 'assign' ? field.value.trim() : '';
+    if (button.name === 'assign' && !owner) { field.focus(); this.say('Enter the name of a colleague.', true); return; }
+    menu.open = false;
+    field.blur();
+    if (await this.assign(rows, { owner }) && !menu.open) field.value = '';
+  }
+
+  /** Sends a new status with the reason next to its button. If it is not saved, the reason returns to its field. */
+  async #submitStatus(button, rows) {
+    const box = button.closest('.menu, .reason'), reason = box?.querySelector('[name=reason]'), text = reason?.value.trim() ?? '';
+    if (button.value === 'false_positive' && !text) { reason.focus(); this.say('Give a reason for a false positive.', true); return; }
+    if (box?.matches('.menu')) box.open = false; else if (box) box.hidden = true;
+    if (reason) { reason.value = ''; reason.blur(); }
+    if (!await this.status(button.value, text, rows) && reason) reason.value ||= text;
   }
 
   /** Sends a note form. Its field keeps the focus, so that further text does not run as shortcuts. */
   #submitNote(form) {
-    const { id, text } = form.elements;
+    const { id, text, this_site_only: siteOnly } = form.elements;
     if (!text.value.trim()) return;
-    this.note(id.value, text.value);
+    this.note(id.value, text.value, siteOnly.checked);
     form.closest('dialog')?.close();
   }
 
@@ -190,23 +242,34 @@ export class Changes {
       if (!form.matches('[data-change], #bulk')) return;
       e.preventDefault();
       const rows = form.matches('#bulk') ? chosen() : this.#rowsOf([form.elements.id.value.split('@')[0]]);
-      const menu = button?.closest('.menu');
-      if (button?.value === 'owner') { this.assign(rows); return; }
-      if (!button?.value) return;
-      const reason = menu?.querySelector('[name=reason]');
-      if (button.value === 'false_positive' && !reason.value.trim()) { reason.focus(); this.say('Give a reason for a false positive.', true); return; }
-      if (menu) menu.open = false;
-      this.status(button.value, reason?.value.trim() ?? '', rows);
-      if (reason) reason.value = '';
+      const assigning = button?.closest('.assigning');
+      if (assigning) this.#submitOwner(assigning, button, rows);
+      else if (button?.value === 'owner') this.assign(rows);
+      else if (button?.value) this.#submitStatus(button, rows);
     });
-    document.addEventListener('change', (e) => {
-      const form = e.target.closest('form.set');
-      if (!form) return;
+    document.addEventListener('change', ({ target }) => {
+      const form = target.closest('form.set');
+      if (!form || !target.matches('select')) return;
       const rows = this.#rowsOf([form.elements.id.value.split('@')[0]]);
-      if (e.target.name === 'status') this.status(e.target.value, '', rows); else this.own(e.target.value, rows);
+      if (target.name === 'owner') {
+        this.assign(rows, { owner: target.value, seen_owner: form.dataset.owner });
+      } else if (target.value === 'false_positive') { // the field shows the stored status until there is a reason
+        target.value = target.querySelector('[selected]').value;
+        form.querySelector('.reason').hidden = false;
+        form.elements.reason.focus();
+      } else {
+        this.status(target.value, '', rows);
+      }
     });
+    document.addEventListener('focusin', (e) => { if (e.target.name === 'colleague') showPeople(); });
     document.addEventListener('click', (e) => {
       if (e.target.closest('#bulk [data-do=assign]')) this.assign(chosen());
+      if (e.target.closest('.reason [data-cancel]')) {
+        e.target.closest('.reason').hidden = true;
+        e.target.form.querySelector('select').focus();
+      }
+      const assigning = e.target.closest('summary')?.closest('.assigning:not([open])');
+      if (assigning) { e.preventDefault(); openMenu(assigning); }
       const copy = e.target.closest('[data-copy], [data-copy-of]');
       if (copy) {
         navigator.clipboard.writeText(copy.dataset.copy ?? $(copy.dataset.copyOf).textContent)
@@ -216,6 +279,10 @@ export class Changes {
     document.addEventListener('keydown', (e) => {
       const menu = e.target.closest?.('.closing[open]');
       if (menu) closingKey(e, menu);
+      if (e.key === 'Enter' && !e.isComposing && e.target.name === 'colleague') { // not the first button of the form
+        e.preventDefault();
+        e.target.form.requestSubmit(e.target.form.elements.assign);
+      }
       if (e.key === 'Enter' && (e.ctrlKey || e.metaKey) && e.target.closest?.('[data-note]')) e.target.form.requestSubmit();
     });
   }

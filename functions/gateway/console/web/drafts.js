@@ -7,8 +7,11 @@ function write(id, text) {
   if (text) sessionStorage.setItem(`aurora-draft-${id}`, text); else sessionStorage.removeItem(`aurora-draft-${id}`);
 }
 
-/** Stores the text of a note form as the draft of its alert. */
-export const saveDraft = (form) => write(form.elements.id.value, form.elements.text.value);
+/** Stores the text of a note form as the draft of its alert, and whether the notes on this alert stay at this site. */
+export function saveDraft({ elements: { id, text, this_site_only: siteOnly } }) {
+  write(id.value, text.value);
+  write(`site-only-${id.value}`, siteOnly.checked ? 'on' : '');
+}
 
 /** Removes a text that is being sent from the start of a draft. */
 export function removeFromDraft(id, text) {
@@ -24,7 +27,8 @@ export function returnToDraft(id, text) {
 
 /** Fills each note form of the page with the draft of its alert. */
 export function showDrafts() {
-  for (const { elements: { id, text } } of document.querySelectorAll('[data-note]')) {
+  for (const { elements: { id, text, this_site_only: siteOnly } } of document.querySelectorAll('[data-note]')) {
     if (text.value !== read(id.value)) text.value = read(id.value); // setting a value moves the caret
+    siteOnly.checked = read(`site-only-${id.value}`) !== '';
   }
 }

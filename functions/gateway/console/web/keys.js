@@ -35,7 +35,7 @@ export function listen(actions, textKeys, say) {
     if (e.defaultPrevented || e.ctrlKey || e.metaKey || e.altKey) return;
     if (letter && field && !e.target.matches('select')) expectText();
     if (document.querySelector('dialog[open]') || field && e.key !== 'Escape') return;
-    if (letter && (!keysAreOn() || e.target.closest?.('.closing[open]'))) return;
+    if (letter && (!keysAreOn() || e.target.closest?.('.closing[open], .assigning[open]'))) return;
     if (letter && typedWithin(pause)) {
       e.preventDefault();
       expectText();

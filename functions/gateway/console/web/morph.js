@@ -1,10 +1,17 @@
 // Updates a part of the page to match new HTML and changes only what differs, so that focus, selection and scroll position
-// are kept. Elements with the same id are the same element, even if they have moved.
+// are kept. Elements with the same id, or siblings with the same data-key, are the same element, even if they have moved.
 
 const local = new Set(['open', 'hidden']); // attributes that updates do not change on elements with data-own
 
 // The property id is no use here: for a form with a field named "id", it returns that field.
-const idOf = (node) => node.getAttribute?.('id');
+const idOf = (node) => node.getAttribute?.('id') ?? node.getAttribute?.('data-key');
+
+/** Removes a node and returns the next one. An open menu stays, because somebody may be typing in it. */
+function drop(node) {
+  const next = node.nextSibling;
+  if (!node.matches?.('.menu[open]')) node.remove();
+  return next;
+}
 
 export function morph(from, to) {
   if (from.nodeType !== to.nodeType || from.nodeName !== to.nodeName) {
@@ -34,11 +41,8 @@ function children(from, to) {
   for (const c of to.children) if (idOf(c)) wanted.add(idOf(c));
   let at = from.firstChild;
   for (const next of [...to.childNodes]) {
-    while (at && idOf(at) && !wanted.has(idOf(at))) { // remove deleted elements first, so that the others stay in place
-      const gone = at;
-      at = at.nextSibling;
-      gone.remove();
-    }
+    // Remove deleted nodes first, so that the others stay in place: an element that moves loses the focus.
+    while (at && (idOf(at) || known.has(idOf(next))) && !wanted.has(idOf(at))) at = drop(at);
     const same = idOf(next) ? known.get(idOf(next)) : at && !idOf(at) && at.nodeName === next.nodeName ? at : null;
     if (!same) {
       from.insertBefore(next, at);
@@ -50,9 +54,5 @@ function children(from, to) {
       morph(same, next);
     }
   }
-  while (at) {
-    const gone = at;
-    at = at.nextSibling;
-    gone.remove();
-  }
+  while (at) at = drop(at);
 }

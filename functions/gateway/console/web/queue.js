@@ -3,7 +3,7 @@
 
 import { morph } from '/assets/morph.js';
 import { setAddress, onLive, painted, refresh } from '/assets/live.js';
-import { Changes, closeMenu, remember } from '/assets/change.js';
+import { Changes, closeMenu, openMenu, remember } from '/assets/change.js';
 import { complete } from '/assets/complete.js';
 import { showDrafts } from '/assets/drafts.js';
 import { isField, keysAreOn, leave, listen } from '/assets/keys.js';
@@ -31,6 +31,10 @@ function addressOf(shown) {
 }
 
 function update(live, next) {
+  if (Date.now() > panelDue) { // events can be missing, and a delivery has none
+    panelDue = Date.now() + 10_000;
+    loadPanelSoon();
+  }
   const work = next.querySelector('#work');
   morph($('work'), work.cloneNode(true));
   work.remove();
@@ -47,12 +51,12 @@ function update(live, next) {
     return;
   }
   const since = Number($('bar').dataset.at);
-  let fresh = 0;
-  for (const row of sent) {
-    const shown = known.get(row.dataset.id);
-    if (shown) updateRow(shown, row);
-    else if (Date.parse(row.querySelector('time').dateTime) * 1000 >= since - 1e6 && !row.closest('#shown')) fresh += 1;
-  }
+  // An old alert after the last known one has only moved up from the next page. Any other has begun to match.
+  const matching = sent.filter((r) => !r.closest('#shown'));
+  const end = $('bar').dataset.next ? matching.findLastIndex((r) => known.has(r.dataset.id)) : matching.length;
+  const isRecent = (row) => Date.parse(row.querySelector('time').dateTime) * 1000 >= since - 1e6;
+  const fresh = matching.filter((row, i) => !known.has(row.dataset.id) && (i < end || isRecent(row))).length;
+  for (const row of sent) if (known.has(row.dataset.id)) updateRow(known.get(row.dataset.id), row);
   for (const group of next.querySelectorAll('.group[id]')) if ($(group.id)) morph($(group.id), group);
   setFresh(fresh);
   showSelection();
@@ -62,9 +66,9 @@ function updateRow(from, to) {
   const box = to.querySelector('input');
   if (box && from.querySelector('input')?.checked) box.setAttribute('checked', '');
   if (from.classList.contains('here')) { to.classList.add('here'); to.setAttribute('aria-current', 'true'); }
-  const changed = from.querySelector('input')?.value !== box?.value;
+  const changed = from.querySelector('input')?.value !== box?.value || from.dataset.owner !== to.dataset.owner;
   morph(from, to);
-  if (changed && from.dataset.id === here) loadPanel();
+  if (changed && from.dataset.id === here) loadPanelSoon();
 }
 
 function setFresh(n) {
@@ -121,7 +125,8 @@ function move(by) {
   row?.scrollIntoView({ block: 'nearest' });
 }
 
-let request = null;
+let request = null; // controller of the running request for the panel
+let panelDue = 0;   // time after which an update of the list also loads the panel
 async function loadPanel() {
   const panel = $('panel');
   if (!here || !wide()) return;
@@ -135,9 +140,7 @@ async function loadPanel() {
     next.innerHTML = await response.text();
     if (signal.aborted) return;
     if (inPanel() === id) {
-      const writing = panel.querySelector('textarea:focus');
       morph(panel, next);
-      if (writing) panel.querySelector('textarea')?.focus(); // the update may have replaced the field
     } else {
       panel.replaceChildren(...next.childNodes);
       panel.scrollTop = 0;
@@ -152,13 +155,15 @@ async function loadPanel() {
       text.textContent = 'The details of this alert are not available. The site did not answer.';
       panel.replaceChildren(text);
     }
+  } finally {
+    if (!signal.aborted) request = null;
   }
 }
 
 let panelTimer = 0;
-/** Loads the panel once for several events in a row. */
+/** Loads the panel once for several events in a row. It waits for a running request, so that a slow one can end. */
 function loadPanelSoon() {
-  panelTimer ||= setTimeout(() => { panelTimer = 0; loadPanel(); }, 300);
+  panelTimer ||= setTimeout(() => { panelTimer = 0; if (request) loadPanelSoon(); else loadPanel(); }, 300);
 }
 
 // ---------- Selection ----------
@@ -168,6 +173,8 @@ function showSelection() {
   if (!bar) return;
   $('selected').textContent = n === 0 ? 'None selected' : `${n} selected`;
   for (const b of bar.querySelectorAll(':scope > button')) b.disabled = n === 0;
+  const take = bar.querySelector('[data-do=assign]');
+  if (take) take.disabled = selected().every((r) => r.dataset.owner === bar.dataset.me);
   bar.classList.toggle('none', n === 0);
   for (const box of document.querySelectorAll('[data-of]')) {
     const of = rowsOf(box), some = of.filter((r) => r.querySelector('input').checked).length;
@@ -270,7 +277,7 @@ function actions(e) {
     Enter: (e.target === document.body || e.target.matches?.('tr.here .title a')) && here && openAlert,
     x: may && (() => { rows()[at].querySelector('input').click(); }),
     X: may && (() => { rows()[at].parentNode.querySelector('[data-of]')?.click(); }),
-    a: may && (() => changes.assign(chosen())), c: may && openClose, '+': may && addToCase,
+    a: may && (() => changes.assign(chosen())), A: may && (() => openOf('.assigning')), c: may && (() => openOf('.closing')), '+': may && addToCase,
     t: may && (() => changes.status('triaged', '', chosen())), r: may && (() => changes.status('resolved', '', chosen())),
     n: may && openNote, u: may && (() => changes.undo()),
     '/': () => { const field = document.querySelector('#filters input[type=search]'); field.focus(); field.select(); },
@@ -292,11 +299,8 @@ function addToCase() {
 /** Returns an element of the panel, unless the panel is hidden or does not show the marked alert yet. */
 const ofPanel = (selector) => (wide() && inPanel() === here ? $('panel').querySelector(selector) : null);
 
-function openClose() {
-  const menu = !selected().length && ofPanel('.closing') || $('bulk').querySelector('.closing');
-  menu.open = true;
-  menu.querySelector('input').focus();
-}
+/** Opens a menu of the panel, or else that of the bar below the list. */
+const openOf = (selector) => openMenu(!selected().length && ofPanel(selector) || $('bulk').querySelector(selector));
 
 /** Focuses the note field of the panel, or else that of a dialog. */
 function openNote() {
@@ -315,10 +319,12 @@ function openNote() {
 export function start() {
   onLive(update);
   changes.start(chosen);
-  listen(actions, ['n', 'c', '+'], changes.say);
-  document.addEventListener('mesh', ({ detail }) => { // a result of a function does not change the time of its alert
-    if (detail.kind === 'alert-updated' && detail.event.alert?.id === here) loadPanelSoon();
+  listen(actions, ['n', 'c', 'A', '+'], changes.say);
+  document.addEventListener('mesh', ({ detail: { kind, event } }) => { // entries and results do not change the time of their alert
+    if (kind === 'alert-updated' && event.alert?.id === here || kind === 'case-updated' || kind === 'gap') loadPanelSoon();
   });
+  document.addEventListener('visibilitychange', () => { panelDue = 0; }); // a hidden page gets no events
+  addEventListener('resize', () => { if (inPanel() !== here) loadPanelSoon(); });
   document.addEventListener('called', loadPanelSoon);
   $('note')?.addEventListener('close', showDrafts);
   document.addEventListener('change', (e) => {
@@ -331,6 +337,7 @@ export function start() {
   document.addEventListener('click', (e) => {
     const row = e.target.closest('#live tr[data-id]'), step = e.target.closest('[data-move]');
     if (e.target.closest('#fresh')) showNew();
+    if (e.target.matches('#panel [data-key=edit]')) e.target.search = new URLSearchParams({ back: location.pathname + location.search });
     if (e.target.closest('[data-clear]')) clear();
     if (e.target.closest('[data-close]')) e.target.closest('dialog').close();
     if (e.target.closest('[data-help]')) $('help').showModal();
