@@ -222,7 +222,7 @@ func (s *sites) hostileTextsStayInPlace(t *testing.T) {
 
 func (s *sites) queueFitsEveryScreen(t *testing.T) {
 	for i := range 20 {
-		raise(t, s.a, fmt.Sprintf("Row %02d", i), federation.Critical, federation.IOC{Type: federation.IP, Value: "198.51.100.7"})
+		raise(t, s.a, fmt.Sprintf("Row %02d", i), federation.Critical, federation.IOC{Type: federation.IP, Value: "198.208.208.208"})
 	}
 	p := s.queue(t, "", laptop)
 	visible := rows + `.filter(r => r.getBoundingClientRect().bottom <= document.querySelector('.foot').getBoundingClientRect().top + 1).length`
@@ -254,7 +254,7 @@ func (s *sites) queueFitsEveryScreen(t *testing.T) {
 	}
 	for _, width := range []int64{769, 1050, 1100, laptop.Width} {
 		p := s.queue(t, "", browsertest.Size{Width: width, Height: 800})
-		if cut := browsertest.Eval[bool](p, rows+`.some(r => { const c = r.querySelector('.ioc'); return c.textContent === '198.51.100.7' && (c.clientWidth < 60 || c.scrollWidth > c.clientWidth) })`); cut {
+		if cut := browsertest.Eval[bool](p, rows+`.some(r => { const c = r.querySelector('.ioc'); return c.textContent === '198.208.208.208' && (c.clientWidth < 60 || c.scrollWidth > c.clientWidth) })`); cut {
 			t.Errorf("at %d an IP address is cut off or hidden", width)
 		}
 		p.Close()

@@ -138,7 +138,7 @@ func (k *Console) changeEach(r *http.Request, p *outcomePage, ids []string, chan
 	return nil
 }
 
-// problemText returns why an alert was not changed. Unlike [Console.errorText], it keeps the case of a name at the start.
+// problemText returns why an alert was not changed. It does not capitalise a conflict, which may start with a name.
 func (k *Console) problemText(r *http.Request, err error) string {
 	if f := fault.Of(err); f.Code == fault.Conflict {
 		return f.Message + "."
@@ -181,8 +181,8 @@ func (k *Console) setStatus(r *http.Request, p *outcomePage, a federation.Alert,
 	return nil
 }
 
-// explainConflict returns an error that says who has changed the status of an alert since the given time. If nobody has,
-// it returns conflict.
+// explainConflict returns an error that says who has changed the status of an alert since the given time. If nobody
+// has, it returns conflict.
 func (k *Console) explainConflict(r *http.Request, id string, since time.Time, conflict error) error {
 	timeline, err := call(r.Context(), k, ask.Timeline, ask.AlertID{ID: id})
 	if err != nil {

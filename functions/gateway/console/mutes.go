@@ -97,8 +97,8 @@ func (k *Console) dropJoinedAsset(ctx context.Context, f *muteForm, a federation
 	return err
 }
 
-// outsideIOC returns the main IOC of an alert. It prefers those that are neither an asset nor a private address, because
-// a rule with the address of the victim or its proxy would hide every attacker.
+// outsideIOC returns the main IOC of an alert. It prefers those that are neither an asset nor a private address,
+// because a rule with the address of the victim or its proxy would hide every attacker.
 func outsideIOC(a federation.Alert) federation.IOC {
 	outside := slices.DeleteFunc(slices.Clone(a.IOCs), func(i federation.IOC) bool {
 		address, err := netip.ParseAddr(i.Value)
