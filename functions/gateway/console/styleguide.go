@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -137,6 +138,8 @@ func (k *Console) part(page, name string, data any, mayWrite bool) template.HTML
 		panic(fmt.Errorf("rendering %s of %s: %w", name, page, err)) // a defect in a template
 	}
 	unique := idAttributes.ReplaceAllString(out.String(), fmt.Sprintf(` $1="$2-%d"`, guideIDs.Add(1)))
+	// The focus would scroll the page to this example.
+	unique = strings.ReplaceAll(unique, " autofocus", "")
 	return template.HTML(unique) //nolint:gosec // the template has escaped its data
 }
 
