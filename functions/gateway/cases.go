@@ -27,7 +27,7 @@ func (g *gateway) registerCases(api huma.API) {
 		q := ask.CaseQuery{
 			Page: in.page(), Text: in.text("q"), Status: ask.CaseStatus(in.text("status")),
 			Site: federation.SiteID(in.text("site")), Owner: federation.SiteID(in.text("owner")),
-			Severity: federation.ParseSeverity(in.text("severity")), Alert: in.text("alert"),
+			Severity: federation.ParseSeverity(in.text("severity")), Alert: in.text("alert"), Person: in.text("person"),
 		}
 		if err := q.Validate(); err != nil {
 			return nil, err
@@ -111,5 +111,6 @@ func caseFilterParams() []*huma.Param {
 			Enum: enumOf(federation.Severities()), Format: severityFormat,
 		}),
 		filter("alert", "ID at this site of an alert that belongs to the case", text(federation.MaxAlertID)),
+		filter("person", "A person to whom the case or one of its open tasks is assigned", text(ask.MaxOwner)),
 	}
 }

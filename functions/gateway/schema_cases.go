@@ -17,6 +17,8 @@ func caseDocs() map[string]schemaDocs {
 	term := doc("ID of the accepted offer or the takeover that made the site the owner; empty if it opened the case. The site sets it in new entries",
 		length(0, 36))
 	closed := doc("Whether the case is closed")
+	assignee := doc("The person at the owning site who leads the work. A new owner starts without one",
+		length(0, ask.MaxOwner))
 	reason := func(of string) schemaOption { return doc("Reason "+of, length(0, federation.MaxReason)) }
 
 	c := schemaDocs{
@@ -33,6 +35,9 @@ func caseDocs() map[string]schemaDocs {
 		"tasks":      doc("The tasks of the case"),
 		"opened_at":  doc("When the case was opened, by the clock of that site"),
 		"updated_at": doc("When the last entry was written, by the clock of its site"),
+		"summary":    doc("What happened and what was done. Lists of cases omit it", length(0, federation.MaxCaseSummary)),
+		"verdict":    doc("The conclusion, if the owner has reached one", oneOf(federation.CaseVerdicts())),
+		"assignee":   assignee,
 	}
 	document := maps.Clone(c)
 	document["entries"] = doc("The timeline, which is the same at every site. The other fields are computed from it")
@@ -83,6 +88,9 @@ func caseDocs() map[string]schemaDocs {
 		"TaskBody": task, "Task": shownTask, "OfferBody": offer, "Offer": shownOffer,
 		"ChangedBody": {
 			"title": title, "severity": severity, "closed": closed, "reason": reason("of the change"), "term": term,
+			"summary":  doc("What happened and what was done", length(0, federation.MaxCaseSummary)),
+			"verdict":  doc("The conclusion. An empty text clears it", oneOf(append(federation.CaseVerdicts(), ""))),
+			"assignee": assignee,
 		},
 		"EvidenceBody": {
 			"name":   doc("Name of the file without its folder", length(1, federation.MaxFileName)),
@@ -115,6 +123,8 @@ func caseDocs() map[string]schemaDocs {
 			"task":   doc("A new task, or the new state of an existing one"),
 			"offer":  doc("The offer. All of its texts are required"),
 			"change": doc("The fields that change"),
+			"previous_summary": doc("The summary that you have edited. If the case has another one, a change of the "+
+				"summary fails with the status 409", length(0, federation.MaxCaseSummary)),
 			"reason": reason("of a withdrawal, an acceptance, a rejection or a takeover"),
 		},
 	}

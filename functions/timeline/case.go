@@ -22,7 +22,9 @@ const maxCaseEntries = 200
 
 func (t timeline) cases(ctx context.Context, q ask.CaseQuery) (ask.List[federation.Case], error) {
 	own := t.bus.Site().ID
-	f := store.CaseFilter{Page: q.Page, Text: q.Text, Site: q.Site, Owner: q.Owner, Severity: q.Severity}
+	f := store.CaseFilter{
+		Page: q.Page, Text: q.Text, Site: q.Site, Owner: q.Owner, Severity: q.Severity, Person: strings.TrimSpace(q.Person),
+	}
 	switch q.Status {
 	case ask.CasesAll:
 	case ask.CasesOffered:

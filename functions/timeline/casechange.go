@@ -137,20 +137,26 @@ func (w caseChange) openOffer() *federation.Offer {
 	return w.c.Offer
 }
 
-// change returns the body of the entry that changes title, severity or status.
+// change returns the body of the entry that changes the fields of the case.
 func (w caseChange) change() (any, error) {
 	if err := w.mustOwn(); err != nil {
 		return nil, err
 	}
 	c := *w.in.Change
 	c.Term, c.Reason = w.c.Term, strings.TrimSpace(c.Reason)
-	if c.Title != nil {
-		c.Title = new(strings.TrimSpace(*c.Title))
-	}
-	isSame := (c.Title == nil || *c.Title == w.c.Title) && (c.Severity == nil || *c.Severity == w.c.Severity) &&
-		(c.Closed == nil || *c.Closed == w.c.Closed)
-	if isSame {
+	c.Title, c.Severity = ifOther(trimmed(c.Title), w.c.Title), ifOther(c.Severity, w.c.Severity)
+	c.Closed, c.Summary = ifOther(c.Closed, w.c.Closed), ifOther(trimmed(c.Summary), w.c.Summary)
+	c.Verdict, c.Assignee = ifOther(c.Verdict, w.c.Verdict), ifOther(trimmed(c.Assignee), w.c.Assignee)
+	if c == (federation.ChangedBody{Term: c.Term, Reason: c.Reason}) {
 		return nil, nil
+	}
+	if c.Summary != nil && ifOther(trimmed(w.in.PreviousSummary), w.c.Summary) != nil {
+		conflict := fault.New(fault.Conflict, "somebody has changed the summary while you edited it")
+		conflict.Fields = []fault.Field{{Name: "previous_summary", Allowed: "the present summary of the case"}}
+		return nil, conflict
+	}
+	if c.Title == nil && c.Severity == nil && c.Closed == nil { // version 0.2.0 rejects a change without one of them
+		c.Severity = &w.c.Severity
 	}
 	switch open := w.openOffer(); {
 	case open == nil || c.Closed == nil || !*c.Closed:
@@ -163,6 +169,22 @@ func (w caseChange) change() (any, error) {
 		return nil, fault.New(fault.Conflict, "the case is offered to %s: withdraw the offer before you close the case",
 			open.To)
 	}
+}
+
+// ifOther returns value, or nil if it is nil or equals the present one.
+func ifOther[T comparable](value *T, present T) *T {
+	if value == nil || *value == present {
+		return nil
+	}
+	return value
+}
+
+// trimmed returns a text without space at its ends, and without the carriage returns that browsers add to its lines.
+func trimmed(text *string) *string {
+	if text == nil {
+		return nil
+	}
+	return new(strings.TrimSpace(strings.ReplaceAll(*text, "\r\n", "\n")))
 }
 
 // answer returns the body of the entry that withdraws, accepts or rejects the open offer.

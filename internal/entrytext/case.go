@@ -1,6 +1,7 @@
 package entrytext
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -82,7 +83,8 @@ func (t *Timeline) changed(b federation.ChangedBody) Description {
 		}
 		t.title, line = *b.Title, append(line, fmt.Sprintf("title: %q", *b.Title))
 	}
-	if b.Severity != nil {
+	// A change of only the summary, the verdict or the assignee repeats the severity, for sites of version 0.2.0.
+	if b.Severity != nil && (*b.Severity != t.severity || b.Summary == nil && b.Verdict == nil && b.Assignee == nil) {
 		if *b.Severity != t.severity {
 			summary = append(summary, "severity: "+string(t.severity)+" → "+string(*b.Severity))
 		}
@@ -92,6 +94,16 @@ func (t *Timeline) changed(b federation.ChangedBody) Description {
 		summary, line = append(summary, "closed the case"), append(line, "closed the case")
 	} else if b.Closed != nil {
 		summary, line = append(summary, "reopened the case"), append(line, openedCase+" again")
+	}
+	both := func(text string) { summary, line = append(summary, text), append(line, text) }
+	if b.Verdict != nil {
+		both("verdict: " + cmp.Or(b.Verdict.Words(), "none"))
+	}
+	if b.Assignee != nil {
+		both("assigned the case to " + cmp.Or(*b.Assignee, "nobody"))
+	}
+	if b.Summary != nil {
+		both("changed the summary")
 	}
 	return withReason(strings.Join(summary, ", "), strings.Join(line, ", "), b.Reason)
 }

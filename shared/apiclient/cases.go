@@ -18,7 +18,7 @@ const casesPath = "/api/v1/cases"
 func (c *Client) Cases(ctx context.Context, of ask.CaseQuery) (ask.List[federation.Case], error) {
 	q := pageQuery(of.Page)
 	for name, value := range map[string]string{"q": of.Text, "status": string(of.Status), "site": string(of.Site),
-		"owner": string(of.Owner), "severity": string(of.Severity), "alert": of.Alert} {
+		"owner": string(of.Owner), "severity": string(of.Severity), "alert": of.Alert, "person": of.Person} {
 		if value != "" {
 			q.Set(name, value)
 		}

@@ -40,6 +40,9 @@ type CaseQuery struct {
 	Owner    federation.SiteID   `json:"owner,omitempty"`    // empty: any
 	Severity federation.Severity `json:"severity,omitempty"` // empty: any
 	Alert    string              `json:"alert_id,omitempty"` // ID at this site of an alert in the case; empty: any
+	// Person selects the cases that are assigned to this person or have an open task of this person: see
+	// [federation.Case.OpenTasksOf]. Empty: any.
+	Person string `json:"person,omitempty"`
 }
 
 // CaseStatus selects cases by their state.
@@ -108,6 +111,9 @@ type CaseInput struct {
 	Reason string                   `json:"reason,omitempty"`    // of a withdrawal, an answer or a takeover
 	// Confirm permits an invitation or offer that was rejected with a message that ends with [HowToConfirm].
 	Confirm bool `json:"confirm,omitempty"`
+	// PreviousSummary is the summary that the person has edited. If the case has another one, a change of the summary
+	// fails with a Conflict error. Nil: the change replaces any summary.
+	PreviousSummary *string `json:"previous_summary,omitempty"`
 }
 
 // HowToConfirm ends the message of a Conflict error that [CaseInput.Confirm] overrides.
@@ -140,6 +146,9 @@ func (q CaseQuery) Validate() error {
 	}
 	if q.Severity != "" && !q.Severity.Valid() {
 		wrong.Add("severity", string(q.Severity), federation.SeverityForm)
+	}
+	if !validText(q.Person, MaxOwner) {
+		wrong.Add("person", q.Person, "at most "+itoa(MaxOwner)+" characters")
 	}
 	return wrong.Err("the query is not valid")
 }

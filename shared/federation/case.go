@@ -37,7 +37,36 @@ type ChangedBody struct {
 	Severity *Severity `json:"severity,omitempty"`
 	Closed   *bool     `json:"closed,omitempty"`
 	Reason   string    `json:"reason,omitempty"`
+	// An empty text clears each of the following fields.
+	Summary  *string      `json:"summary,omitempty"`
+	Verdict  *CaseVerdict `json:"verdict,omitempty"`
+	Assignee *string      `json:"assignee,omitempty"`
 }
+
+// CaseVerdict is the conclusion about a case. It is empty until the owner has reached one.
+type CaseVerdict string
+
+// The verdicts.
+const (
+	CaseTruePositive  CaseVerdict = "true_positive"  // an attack or a violation
+	CaseFalsePositive CaseVerdict = "false_positive" // the alerts were wrong
+	CaseBenign        CaseVerdict = "benign"         // the alerts were right, but the activity was harmless
+	CaseUndetermined  CaseVerdict = "undetermined"   // the evidence permits no conclusion
+)
+
+// CaseVerdictForm lists the verdicts for error messages.
+const CaseVerdictForm = "true_positive, false_positive, benign or undetermined"
+
+// CaseVerdicts returns every verdict.
+func CaseVerdicts() []CaseVerdict {
+	return []CaseVerdict{CaseTruePositive, CaseFalsePositive, CaseBenign, CaseUndetermined}
+}
+
+// Valid reports whether v is one of [CaseVerdicts].
+func (v CaseVerdict) Valid() bool { return slices.Contains(CaseVerdicts(), v) }
+
+// Words returns the verdict as people write it, for example "true positive".
+func (v CaseVerdict) Words() string { return strings.ReplaceAll(string(v), "_", " ") }
 
 // CaseAlertBody is the body of an [EntryCaseAlert]. It adds an alert to a case, or replaces an earlier copy of it.
 type CaseAlertBody struct {
@@ -116,6 +145,11 @@ type Case struct {
 	Tasks     []Task      `json:"tasks"`
 	OpenedAt  time.Time   `json:"opened_at"`
 	UpdatedAt time.Time   `json:"updated_at"` // the time of the last entry
+
+	Summary string      `json:"summary,omitempty"`
+	Verdict CaseVerdict `json:"verdict,omitempty"`
+	// Assignee is the person at the owning site who leads the work. A new owner starts without one.
+	Assignee string `json:"assignee,omitempty"`
 }
 
 // Offer is an offer of a case to another site.
@@ -188,6 +222,11 @@ func MergeCase(entries []Entry) (c Case, ok bool) {
 		setIfGiven(&c.Title, ch.Title)
 		setIfGiven(&c.Severity, ch.Severity)
 		setIfGiven(&c.Closed, ch.Closed)
+		setIfGiven(&c.Summary, ch.Summary)
+		setIfGiven(&c.Verdict, ch.Verdict)
+		if ch.Term == c.Term {
+			setIfGiven(&c.Assignee, ch.Assignee)
+		}
 	}
 	slices.Sort(c.Sites)
 	return c, true
@@ -360,6 +399,11 @@ func (c Case) OpenTasks() int {
 		}
 	}
 	return n
+}
+
+// OpenTasksOf returns the tasks of a person that are not done.
+func (c Case) OpenTasksOf(person string) []Task {
+	return slices.DeleteFunc(slices.Clone(c.Tasks), func(t Task) bool { return t.Done || t.Person != person })
 }
 
 // VoidEntries returns the IDs of those entries about a case that do not count, because their site owned the case only

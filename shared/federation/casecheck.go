@@ -11,10 +11,11 @@ import (
 
 // Limits of the texts in a case, in characters.
 const (
-	MaxCaseTitle = MaxTitle
-	MaxTask      = 500
-	MaxHandOver  = 2000 // of each of the four texts of an offer
-	MaxFileName  = 255
+	MaxCaseTitle   = MaxTitle
+	MaxCaseSummary = 4000
+	MaxTask        = 500
+	MaxHandOver    = 2000 // of each of the four texts of an offer
+	MaxFileName    = 255
 )
 
 // Validate returns an error that names every missing and every invalid field.
@@ -33,14 +34,27 @@ func (b OpenedBody) Validate() error {
 // Validate returns an error for invalid values and if nothing changes.
 func (b ChangedBody) Validate() error {
 	var wrong fault.Fields
-	if b.Title == nil && b.Severity == nil && b.Closed == nil {
-		wrong.Add("change", "", "at least one of title, severity and closed")
+	if b.Title == nil && b.Severity == nil && b.Closed == nil && b.Summary == nil && b.Verdict == nil &&
+		b.Assignee == nil {
+		wrong.Add("change", "", "at least one of title, severity, closed, summary, verdict and assignee")
 	}
 	if b.Title != nil {
 		checkText(&wrong, "title", strings.TrimSpace(*b.Title), 1, MaxCaseTitle)
 	}
 	if b.Severity != nil && !b.Severity.Valid() {
 		wrong.Add("severity", string(*b.Severity), SeverityForm)
+	}
+	if b.Summary != nil {
+		checkText(&wrong, "summary", *b.Summary, 0, MaxCaseSummary)
+	}
+	if b.Verdict != nil && *b.Verdict != "" && !b.Verdict.Valid() {
+		wrong.Add("verdict", string(*b.Verdict), CaseVerdictForm)
+	}
+	if b.Assignee != nil {
+		checkText(&wrong, "assignee", *b.Assignee, 0, maxEntryPerson)
+		if strings.ContainsFunc(*b.Assignee, unicode.IsControl) {
+			wrong.Add("assignee", *b.Assignee, "text without control characters")
+		}
 	}
 	checkText(&wrong, "reason", b.Reason, 0, MaxReason)
 	return wrong.Err("the change is not valid")

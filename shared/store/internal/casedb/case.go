@@ -23,7 +23,7 @@ import (
 type Row struct {
 	bun.BaseModel `bun:"table:cases,alias:c"`
 	ID            string                              `bun:"id,pk"`
-	State         sqldb.Document[federation.Case]     `bun:"state"` // the alerts have no copies
+	State         sqldb.Document[federation.Case]     `bun:"state"` // without the summary and the copies of alerts
 	Title         string                              `bun:"title"` // in lower case
 	Severity      int                                 `bun:"severity"`
 	Closed        bool                                `bun:"closed"`
@@ -42,7 +42,7 @@ type CaseAlertRow struct {
 }
 
 func caseRowOf(c federation.Case, at time.Time) Row {
-	c.Alerts = slices.Clone(c.Alerts)
+	c.Summary, c.Alerts = "", slices.Clone(c.Alerts)
 	for i := range c.Alerts {
 		c.Alerts[i].Copy = nil
 	}

@@ -3,7 +3,9 @@ package casedb
 import (
 	"context"
 	"database/sql"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -25,10 +27,11 @@ type CaseFilter struct {
 	Owner     federation.SiteID
 	Severity  federation.Severity
 	Alert     string // an alert in the case, as in [federation.Entry.About]
+	Person    string // the assignee, or the person of an open task
 }
 
 // Cases returns a page of cases, and the number of all selected cases. Open cases come first, then those with the
-// highest severity, then those with the latest entry. The alerts in the cases have no copies.
+// highest severity, then those with the latest entry. The cases have no summaries, and their alerts no copies.
 func (s Tables) Cases(ctx context.Context, f CaseFilter) (federation.List[federation.Case], error) {
 	f.Page = f.WithDefaults()
 	page := federation.List[federation.Case]{Skip: f.Skip, Limit: f.Limit, Items: []federation.Case{}}
@@ -70,6 +73,15 @@ func selectCases(q *bun.SelectQuery, f CaseFilter) *bun.SelectQuery {
 	}
 	if f.Alert != "" {
 		q = q.Where("id IN (SELECT case_id FROM case_alerts WHERE about = ?)", f.Alert)
+	}
+	if f.Person != "" {
+		// JSON escapes the quotes within texts, so only these fields can match. Both databases have replace.
+		name, err := json.Marshal(f.Person)
+		if err != nil {
+			return q.Err(err)
+		}
+		q = q.Where("(replace(state, ?, '') <> state OR replace(state, ?, '') <> state)",
+			fmt.Sprintf(`"assignee":%s`, name), fmt.Sprintf(`"person":%s,"done":false`, name))
 	}
 	return q
 }
