@@ -195,7 +195,7 @@ func (g *gateway) downloadPage(w http.ResponseWriter, r *http.Request) {
 	name := cmp.Or(r.URL.Query().Get("name"), sum)
 	file, err := g.openFile(r, sum, name)
 	if err != nil {
-		g.console.Rejected(w, r, fault.Of(err))
+		g.console.DownloadFailed(w, r, fault.Of(err))
 		return
 	}
 	g.serveFile(w, r, file, name)

@@ -94,6 +94,7 @@ func timelineDocs() map[string]schemaDocs {
 			"key":                doc("Public key of the site that signed the entry", length(0, 56)),
 			"signature":          doc("Signature of the entry", length(0, 100)),
 			"void":               doc("Whether the entry does not count, because another hand-over of the case has replaced that to its site"),
+			"file_missing":       doc("Whether the file of the evidence is still at another site"),
 			"signature_verified": doc("Whether the signature fits a known key of the site"),
 		},
 	}

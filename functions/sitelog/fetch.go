@@ -24,6 +24,8 @@ const (
 	partTimeout = 5 * time.Second
 	// fetchTimeout limits the time for fetching a chunk, over all asked sites.
 	fetchTimeout = 35 * time.Second
+	// reachTimeout limits the check whether a site that did not return a file is connected.
+	reachTimeout = 2 * time.Second
 	// wrongFor is the time for which a site is not asked again for a file after it has returned other content.
 	wrongFor = 10 * time.Minute
 
@@ -93,10 +95,10 @@ func (l siteLog) fetch(ctx context.Context, q ask.FileChunkQuery, asker federati
 	}
 	sites = slices.DeleteFunc(sites, func(s federation.SiteID) bool { return s == asker })
 	if len(sites) == 0 {
-		return ask.FileData{}, fault.New(fault.NotFound, "this site has no file %s, and no entry that names it", q.SHA256)
+		return ask.FileData{}, unknownFile(q.SHA256)
 	}
 	code := fault.NotFound // if a later request cannot succeed
-	var asked []string
+	var asked, cut []string
 	for _, site := range sites[:min(len(sites), maxAsked)] {
 		reason := "returned other content"
 		if !l.transfers.isWrong(q.SHA256, site, l.now()) {
@@ -111,6 +113,8 @@ func (l siteLog) fetch(ctx context.Context, q ask.FileChunkQuery, asker federati
 			case isFetched: // a file of one chunk, which the next site may have
 			case fault.Is(err, fault.NotFound):
 				reason = "does not have it"
+			case l.isCutOff(ctx, site, err):
+				reason, cut = "not reachable", append(cut, string(site))
 			default:
 				l.log.InfoContext(ctx, "peer did not return a file", "peer", site, "sha256", q.SHA256, "error", err)
 				reason = "did not return it"
@@ -121,15 +125,33 @@ func (l siteLog) fetch(ctx context.Context, q ask.FileChunkQuery, asker federati
 		}
 		asked = append(asked, fmt.Sprintf("%s (%s)", site, reason))
 	}
-	return ask.FileData{}, fault.New(code, "no reachable site has the file %s. Asked: %s", q.SHA256,
+	cause := ""
+	if len(cut) > 0 {
+		cause = ", because the link to " + strings.Join(cut, " and to ") + " is down"
+	}
+	return ask.FileData{}, fault.New(code, "%s %s%s. Asked: %s", ask.FileNotFetched, q.SHA256, cause,
 		strings.Join(asked, ", "))
+}
+
+// isCutOff reports whether a request to a peer failed with err because not even the NATS server of the peer answers.
+func (l siteLog) isCutOff(ctx context.Context, peer federation.SiteID, err error) bool {
+	if ctx.Err() != nil || !fault.Is(err, fault.Unavailable) && !fault.Is(err, fault.Timeout) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	reached, err := l.bus.Reaches(ctx, peer)
+	return err != nil || !reached // a link that drops all packets causes a timeout
 }
 
 // keep stores a fetched chunk. It returns a Conflict error if the file has other content than requested.
 func (l siteLog) keep(ctx context.Context, from federation.SiteID, q ask.FileChunkQuery, c ask.FileData) error {
 	part := store.FilePart{File: q.SHA256, First: q.Number, Data: c.Data, Size: c.Size}
 	isWhole, err := l.store.StoreFilePart(ctx, part, l.now())
-	if err == nil && isWhole {
+	if err == nil {
+		err = l.dropIfErased(ctx, q.SHA256)
+	}
+	if err == nil && (isWhole || c.Size == 0) {
 		err = l.store.FinishFile(ctx, q.SHA256, q.SHA256, c.Size, l.now())
 	}
 	if !fault.Is(err, fault.Conflict) {
@@ -147,6 +169,23 @@ func (l siteLog) keep(ctx context.Context, from federation.SiteID, q ask.FileChu
 	}
 	return fault.New(fault.Conflict, "%s returned wrong content for the file %s: try again to get it from another site",
 		from, q.SHA256)
+}
+
+// dropIfErased deletes the fetched chunks of a file and returns a NotFound error if its entries were erased while a
+// chunk was on its way. A later erasure deletes the chunks itself.
+func (l siteLog) dropIfErased(ctx context.Context, sum string) error {
+	sites, err := l.store.FileHolders(ctx, l.bus.Site().ID, sum)
+	if err != nil || len(sites) > 0 {
+		return err
+	}
+	if err := l.store.DeleteIncompleteFile(ctx, sum); err != nil {
+		return err
+	}
+	return unknownFile(sum)
+}
+
+func unknownFile(sum string) error {
+	return fault.New(fault.NotFound, "this site has no file %s, and no entry that names it", sum)
 }
 
 // fetchFrom gets a chunk from a peer, part by part.

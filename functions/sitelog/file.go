@@ -20,7 +20,7 @@ func (l siteLog) storePart(ctx context.Context, p ask.FilePart) (ask.None, error
 	return ask.None{}, err
 }
 
-// checkRoom returns an error if an upload of the given size would exceed the limit for all files.
+// checkRoom returns an error if a new file of the given size would exceed the limit for all files.
 func (l siteLog) checkRoom(ctx context.Context, size int64) error {
 	if l.maxFileBytes == 0 {
 		return nil

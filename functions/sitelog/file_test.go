@@ -154,7 +154,7 @@ func TestErrorNamesSitesThatWereAsked(t *testing.T) {
 			return ask.FileData{}, fault.New(fault.NotFound, "lost")
 		},
 		"site-c": func(ask.PeerFileQuery) (ask.FileData, error) {
-			return ask.FileData{}, fault.New(fault.Unavailable, "busy")
+			return ask.FileData{}, fault.New(fault.TooMany, "busy")
 		},
 	})
 	_, err := open(t, client, sum)

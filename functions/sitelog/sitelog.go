@@ -49,7 +49,8 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheu
 // Config contains the settings of the function.
 type Config struct {
 	Gate federation.Gate // for peers without a gate of their own
-	// MaxFileBytes is the size of all files above which the site rejects uploads; 0: no limit.
+	// MaxFileBytes is the size of all files above which the site rejects uploads, and fetches a file only when
+	// somebody opens it; 0: no limit.
 	MaxFileBytes int64
 }
 
@@ -76,6 +77,7 @@ func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Regist
 			function.Reply(ask.PeerFile(ask.AnyPeer), l.answerFile, function.Parallel(maxFetches)),
 			function.Reply(ask.LogReaders, l.readers),
 			function.OnWake(l.exchange, function.CancelOnStop()),
+			function.OnWork(caseFilesTrigger, l.fetchCaseFiles, function.Timeout(time.Hour), function.CancelOnStop()),
 			function.Every(time.Second, l.exchange, function.Named("exchange"), function.CancelOnStop()),
 			function.Every(time.Minute, l.sweep, function.Named("gates"), function.CancelOnStop()),
 		},
@@ -182,6 +184,9 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 					return err
 				}
 			}
+			if err := l.requestFiles(casesOf(stored)); err != nil {
+				return err
+			}
 			hasPolicy = hasPolicy || slices.ContainsFunc(stored, isOf(federation.EntryPolicy))
 			if slices.ContainsFunc(stored, isOf(federation.EntryErasure)) {
 				if err := l.bus.Wake(ask.Erasures); err != nil {
@@ -256,7 +261,8 @@ func (l siteLog) accept(ctx context.Context, peer federation.SiteID,
 
 // sweep does the work that no new entry triggers.
 func (l siteLog) sweep(ctx context.Context) error {
-	return errors.Join(l.offerChanged(ctx), l.store.RestoreStatuses(ctx, l.bus.Site().ID, l.now()))
+	return errors.Join(l.offerChanged(ctx), l.store.RestoreStatuses(ctx, l.bus.Site().ID, l.now()),
+		l.requestAllFiles(ctx))
 }
 
 // offerChanged offers entries again to each peer whose gate has changed, so that a changed gate applies to old entries

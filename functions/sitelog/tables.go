@@ -6,10 +6,11 @@ import "github.com/auroramesh/auroramesh/shared/store"
 type tables struct {
 	store.MeshTables
 	store.LogTables
+	store.CaseTables
 	store.PolicyTables
 	store.LogSyncTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.MeshTables, st.LogTables, st.PolicyTables, st.LogSyncTables}
+	return tables{st.MeshTables, st.LogTables, st.CaseTables, st.PolicyTables, st.LogSyncTables}
 }

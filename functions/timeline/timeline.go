@@ -78,7 +78,7 @@ func (t timeline) entries(ctx context.Context, of ask.AlertID) (ask.AlertTimelin
 // entrySize estimates the length of an entry as JSON, in bytes.
 func entrySize(e federation.Entry) int { return len(e.Body) + 600 }
 
-// verify returns the entries with the results of checking their signatures.
+// verify returns the entries with the results of checking their signatures, and whether their files are stored.
 func (t timeline) verify(ctx context.Context, entries []federation.Entry) ([]ask.TimelineEntry, error) {
 	var authors []federation.SiteID
 	for _, e := range entries {
@@ -93,6 +93,13 @@ func (t timeline) verify(ctx context.Context, entries []federation.Entry) ([]ask
 	for i, e := range entries {
 		isVerified := e.IsErased() || e.Site == t.bus.Site().ID && e.Signature == "" || function.IsSignedBy(e, keys[e.Site])
 		items[i] = ask.TimelineEntry{Entry: e, SignatureVerified: isVerified}
+		for _, sum := range e.Files() {
+			if _, err := t.store.FileSize(ctx, sum); fault.Is(err, fault.NotFound) {
+				items[i].FileMissing = true
+			} else if err != nil {
+				return nil, err
+			}
+		}
 	}
 	return items, nil
 }

@@ -29,6 +29,10 @@ var (
 	}
 )
 
+// FileNotFetched begins the message of the error of [FetchFileChunk] if this site works, but no other site has returned
+// the file.
+const FileNotFetched = "no reachable site has the file"
+
 // PeerFile returns the endpoint with which a site reads a file of a peer. The parameter asker is the site that reads.
 func PeerFile(asker federation.SiteID) function.Endpoint[PeerFileQuery, FileData] {
 	return function.Endpoint[PeerFileQuery, FileData]{

@@ -73,6 +73,8 @@ type TimelineEntry struct {
 	SignatureVerified bool `json:"signature_verified"`
 	// Void is set for an entry about a case that does not count: see [federation.VoidEntries].
 	Void bool `json:"void,omitempty"`
+	// FileMissing is set for evidence whose file is not stored at this site yet.
+	FileMissing bool `json:"file_missing,omitempty"`
 }
 
 // NewTimelineEntry is a request to add an entry to the timeline of an alert.

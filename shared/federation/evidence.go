@@ -11,7 +11,7 @@ const (
 )
 
 // EvidenceBody names a file. The content is stored apart from the site log. A site fetches it when a person opens the
-// file.
+// file, or when the case is offered to this site.
 type EvidenceBody struct {
 	Name   string `json:"name"`
 	SHA256 string `json:"sha256"` // in lower-case hexadecimal digits

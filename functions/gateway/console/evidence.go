@@ -28,10 +28,29 @@ const (
 )
 
 // fileLink is a file in a timeline.
-type fileLink struct{ Name, Size, Href, SHA256 string }
+type fileLink struct {
+	Name, Size, Href, SHA256 string
+	IsMissing                bool // the file is still at another site
+}
 
 func newFileLink(f federation.EvidenceBody) *fileLink {
-	return &fileLink{f.Name, byteSize(f.Size), FilesPath + f.SHA256 + "?name=" + url.QueryEscape(f.Name), f.SHA256}
+	return &fileLink{
+		Name: f.Name, Size: byteSize(f.Size), Href: FilesPath + f.SHA256 + "?name=" + url.QueryEscape(f.Name),
+		SHA256: f.SHA256,
+	}
+}
+
+// DownloadFailed shows why a file cannot be downloaded. If the cause is another site or the link to it, the page does
+// not suggest that this site has failed.
+func (k *Console) DownloadFailed(w http.ResponseWriter, r *http.Request, f *fault.Error) {
+	if f.Code != fault.Unavailable || !strings.HasPrefix(f.Message, ask.FileNotFetched) {
+		k.Rejected(w, r, f)
+		return
+	}
+	const title = "The file is still at another site"
+	v := k.view(r, "problem", title, errorPage{Heading: title, Text: errorSentence(f) + " Try again later."})
+	v.Live = false // an update would download the file
+	k.show(w, r, f.Code.HTTPStatus(), "problem", v)
 }
 
 // attachFile uploads a file and attaches it to an alert or a case.
