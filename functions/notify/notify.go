@@ -1,5 +1,5 @@
 // Package notify sends notifications to chats, ticket systems and mailboxes: about new alerts, alerts without an owner,
-// sightings of indicators, hand-overs and tasks of cases, silent sources and links.
+// sightings of indicators, hand-overs of cases, assignments, silent sources and links.
 //
 // The function reads the events of the site. It stores a notification for each target in the database before it
 // acknowledges an event. Another trigger then sends the stored notifications until the target has accepted them. So a
@@ -158,6 +158,11 @@ func (n notify) collect(ctx context.Context, events []event) error {
 	if err != nil {
 		return err
 	}
+	assigned, err := n.aboutOwners(ctx, file, events)
+	if err != nil {
+		return err
+	}
+	all = append(all, assigned...)
 	for _, t := range file.Sorted() {
 		candidates := slices.Concat(alerts, together)
 		if t.NeedsResults() {

@@ -28,7 +28,7 @@ const (
 	NotifyLink       NotificationKind = "link"          // the status of a link changed
 	NotifySighting   NotificationKind = "sighting"      // alerts match an indicator
 	NotifyOffer      NotificationKind = "offer"         // a case was offered, or the offer was answered or withdrawn
-	NotifyAssignment NotificationKind = "assignment"    // a task of a case was assigned to a person
+	NotifyAssignment NotificationKind = "assignment"    // an alert, a case or a task was assigned to a person
 )
 
 // NotificationMessage is a message with all notifications that a target gets together.

@@ -25,9 +25,9 @@ type Case struct {
 	Person string `json:"person,omitempty"`
 }
 
-// caseEventsFor is the age up to which an entry about a case causes a notification. It can arrive late after an outage.
+// entryEventsFor is the age up to which an entry causes a notification. It can arrive late after an outage.
 // Delivered notifications are stored for longer, so that no entry causes a second one.
-const caseEventsFor = 7 * 24 * time.Hour
+const entryEventsFor = 7 * 24 * time.Hour
 
 // CaseNotifications returns the notifications about the offers and tasks in the entries of one case, which are in their
 // order. The site own sends them. The result includes those of earlier calls, which the store skips.
@@ -51,7 +51,7 @@ func (f *File) CaseNotifications(t *Target, own federation.SiteID, entries []fed
 	}
 	var all []federation.Notification
 	for _, e := range events {
-		if now.Sub(e.at) >= caseEventsFor {
+		if now.Sub(e.at) >= entryEventsFor {
 			continue
 		}
 		item := Item{Kind: e.kind, At: now, Text: e.text, URL: f.page("/cases/" + url.PathEscape(c.ID)), Case: &e.shown}

@@ -26,7 +26,7 @@ type Item struct {
 	Alert    *Alert                       `json:"alert,omitempty"`
 	Link     *federation.Transition       `json:"link,omitempty"`
 	Source   string                       `json:"source,omitempty"`
-	// Case is set for offers and assignments.
+	// Case is set for offers, and for assignments of cases and tasks.
 	Case *Case `json:"case,omitempty"`
 }
 
@@ -43,6 +43,8 @@ type Alert struct {
 	Assets    []string  `json:"assets"`
 	IOCs      []string  `json:"iocs"`
 	CreatedAt time.Time `json:"created_at"`
+	// Person is set for an assignment that the target may see.
+	Person string `json:"person,omitempty"`
 	// Fields and Verdicts are the results of own functions at the time of sending, with the worst [maxValues] verdicts.
 	Fields   map[string]string    `json:"fields,omitempty"`
 	Verdicts []federation.Verdict `json:"verdicts,omitempty"`
@@ -74,6 +76,17 @@ func (t *Target) WantsLink(change federation.Transition) bool {
 // AlertNotification returns the notification about an alert. The site own sends it.
 func (f *File) AlertNotification(t *Target, own federation.SiteID, kind federation.NotificationKind, a federation.Alert,
 	at time.Time) (federation.Notification, error) {
+	item, rank := f.alertItem(t, own, kind, a, at), a.Severity.Rank()*2
+	if kind == federation.NotifyUnowned {
+		item.Text += ", received " + a.CreatedAt.UTC().Format("15:04") + " UTC"
+		rank++
+	}
+	return newNotification(t, item, string(kind)+"/"+a.ID, string(a.Severity), rank)
+}
+
+// alertItem returns an item with those parts of an alert that the target may see.
+func (f *File) alertItem(t *Target, own federation.SiteID, kind federation.NotificationKind, a federation.Alert,
+	at time.Time) Item {
 	shown := Alert{ID: a.ID, Title: a.Title, Severity: a.Severity, Status: a.Status, TLP: a.TLP,
 		Source: a.Sensor(), SiteID: own,
 		Assets: a.AffectedAssets[:min(len(a.AffectedAssets), maxValues)], IOCs: []string{}, CreatedAt: a.CreatedAt}
@@ -95,15 +108,7 @@ func (f *File) AlertNotification(t *Target, own federation.SiteID, kind federati
 		}
 	}
 	text += " (" + strings.TrimPrefix(shown.Source+" at ", " at ") + string(shown.SiteID) + ")"
-	if kind == federation.NotifyUnowned {
-		text += ", received " + a.CreatedAt.UTC().Format("15:04") + " UTC"
-	}
-	item := Item{Kind: kind, At: at, Text: text, URL: f.page("/alerts/" + url.PathEscape(a.ID)), Alert: &shown}
-	rank := a.Severity.Rank() * 2
-	if kind == federation.NotifyUnowned {
-		rank++
-	}
-	return newNotification(t, item, string(kind)+"/"+a.ID, string(a.Severity), rank)
+	return Item{Kind: kind, At: at, Text: text, URL: f.page("/alerts/" + url.PathEscape(a.ID)), Alert: &shown}
 }
 
 // LinkNotification returns the notification about a new status of a link.

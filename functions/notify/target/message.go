@@ -70,7 +70,7 @@ var kindTitles = map[federation.NotificationKind]string{
 	federation.NotifyAlert: "New alerts", federation.NotifyUnowned: "Alerts without an owner",
 	federation.NotifySilence: "Silent sources", federation.NotifyLink: "Links",
 	federation.NotifySighting: "Indicators seen", federation.NotifyOffer: "Hand-overs",
-	federation.NotifyAssignment: "Assigned tasks",
+	federation.NotifyAssignment: "Assignments",
 }
 
 // summarise counts notifications by kind and label.
