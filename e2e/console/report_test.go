@@ -20,7 +20,7 @@ func TestReportAndNotificationsWorkInBrowser(t *testing.T) {
 	}
 	t.Run("report is complete, accessible and printable", s.reportIsPrintable)
 	t.Run("export has the filters of the queue", s.exportHasFilters)
-	t.Run("new alert causes a browser notification", s.browserNotifies)
+	t.Run("new alerts and offers are noticed", s.browserNotifies)
 }
 
 func (s *sites) reportIsPrintable(t *testing.T) {
@@ -72,6 +72,7 @@ func (s *sites) browserNotifies(t *testing.T) {
 		raise(t, s.a, fmt.Sprint("To be noticed ", n), federation.Critical)
 		return browsertest.Eval[bool](p, `new Promise(r => setTimeout(() => r(shown.some(n => n.includes('To be noticed'))), 2500))`)
 	})
+	s.offerIsNoticed(t, p)
 	p.Click("#notifications")
 	natstest.Eventually(t, "no tab listens", func() bool { return listening() == 0 })
 }

@@ -13,7 +13,8 @@ import (
 func (g *gateway) registerReports(api huma.API) {
 	op := operation(http.MethodGet, "/api/v1/reports/shift", "get-shift-report", tagAlerts, "Summarise a shift",
 		"Returns the alerts of a period by severity, source and site, the alerts that were open at its end, the median times "+
-			"until alerts had an owner and until they were closed, the closed alerts with reasons, and the link failures.")
+			"until alerts had an owner and until they were closed, the closed alerts with reasons, the cases, and the link "+
+			"failures.")
 	for _, name := range []string{"from", "to"} {
 		op.Parameters = append(op.Parameters, &huma.Param{
 			Name: name, In: "query", Required: true, Description: map[string]string{
@@ -47,7 +48,10 @@ func reportDocs() map[string]schemaDocs {
 			"closed":        doc("Alerts that were closed in the period, by status"),
 			"closed_alerts": doc("Those with the highest severity", maxItems(federation.MaxReportAlerts)),
 			"link_failures": doc("Times in which a link was not healthy"),
-			"partial":       doc("Whether the period has too many alerts to count. The figures then contain only the newest"),
+			"cases": doc("Cases that were open at some time in the period, as they were at its end, highest severity first",
+				maxItems(federation.MaxReportCases)),
+			"more_cases": doc("Whether further cases are omitted"),
+			"partial":    doc("Whether the period has too many alerts to count. The figures then contain only the newest"),
 		},
 		"ReportCount": {"name": doc("Severity, source, site or status"), "alerts": doc("Number of alerts", atLeast(0))},
 		"ReportMedian": {
@@ -63,6 +67,19 @@ func reportDocs() map[string]schemaDocs {
 			"source":   doc("Sensor or rule"), "site_id": siteIDDoc(), "created_at": doc("When this site stored the alert"),
 			"owners": doc("The people who work on the alert"), "closed_at": doc("When the alert was closed"),
 			"reason": doc("Why the alert was closed"), "person": doc("Who closed the alert"),
+		},
+		"ReportCase": {
+			"id": doc("ID of the case", length(36, 36)), "title": doc("Title", length(1, federation.MaxCaseTitle)),
+			"severity":      doc("Severity", oneOf(federation.Severities())),
+			"tlp":           doc("Label", oneOf(federation.TLPs())),
+			"owner_site_id": doc("The site that owned the case"),
+			"offered_to":    doc("The site that had not answered an offer"),
+			"opened_at":     doc("When the case was opened"),
+			"closed_at":     doc("When the case was closed. It is missing if the case was still open"),
+			"hand_overs":    doc("Changes of the owner in the period, oldest first"),
+		},
+		"ReportHandOver": {
+			"from": doc("The former owner"), "to": doc("The new owner"), "at": doc("When the new owner accepted the case"),
 		},
 		"LinkFailure": {
 			"link_id": doc("ID of the link"), "status": doc("Worst status of the link in that time",

@@ -10,5 +10,5 @@ type ReportPeriod = federation.ReportPeriod
 
 // ShiftReport returns the report about a period.
 var ShiftReport = function.Endpoint[ReportPeriod, federation.ShiftReport]{
-	Function: "alertquery", Name: "report", Doc: "summarise the alerts and link failures of a period",
+	Function: "alertquery", Name: "report", Doc: "summarise the alerts, cases and link failures of a period",
 }

@@ -57,6 +57,10 @@ type ShiftReport struct {
 	Closed       []ReportCount `json:"closed"`
 	ClosedAlerts []ReportAlert `json:"closed_alerts"`
 	LinkFailures []LinkFailure `json:"link_failures"`
+	// Cases contains the cases that were open at some time in the period, highest severity first. MoreCases is set if
+	// some are omitted, because the limit is [MaxReportCases].
+	Cases     []ReportCase `json:"cases"`
+	MoreCases bool         `json:"more_cases,omitempty"`
 	// Partial is set if the period has too many alerts or changes to count. The figures then contain only the newest.
 	Partial bool `json:"partial,omitempty"`
 }

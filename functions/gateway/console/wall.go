@@ -18,6 +18,7 @@ const (
 	wallSites     = 10
 	maxWallAlerts = 10
 	wallTrouble   = 6
+	wallOffers    = 4
 	// wallSearch is the number of open alerts among which the wall looks for those that are open at their origin too.
 	wallSearch = 50
 )
@@ -31,7 +32,14 @@ type wallPage struct {
 	Alerts  []wallAlert
 	Failed  string
 	Trouble []trouble
+
+	Offers       []wallOffer // those to this site first
+	MoreOffers   int         // number of offers that are not shown
+	OffersFailed string
 }
+
+// wallOffer is an offer of a case from or to this site that has no answer.
+type wallOffer struct{ CaseID, Heading, Title, Age string }
 
 type wallAlert struct {
 	federation.Alert
@@ -54,6 +62,9 @@ func (k *Console) showWall(w http.ResponseWriter, r *http.Request) {
 			p.Failed = k.errorText(r, err)
 		}
 		p.Alerts = openAlertRows(found, m.now, maxWallAlerts)
+		if err := k.addWallOffers(r, &p, m); err != nil {
+			p.OffersFailed = k.errorText(r, err)
+		}
 	}
 	title := "Wall view"
 	if p.Open != nil {
@@ -97,6 +108,37 @@ func newWallPage(m mesh) wallPage {
 		p.Trouble = append(p.Trouble, t)
 	}
 	return p
+}
+
+// addWallOffers adds the open offers from and to this site to the page.
+func (k *Console) addWallOffers(r *http.Request, p *wallPage, m mesh) error {
+	names := map[federation.SiteID]string{}
+	for _, l := range m.Links {
+		names[l.Peer.ID] = l.Peer.Name
+	}
+	for _, q := range []ask.CaseQuery{{Status: ask.CasesOffered}, {Status: ask.CasesOpen, Owner: k.Site.ID}} {
+		q.Limit = federation.MaxPageLimit
+		found, err := call(r.Context(), k, ask.Cases, q)
+		if err != nil {
+			return err
+		}
+		for _, c := range found.Items {
+			o := c.Offer
+			if o == nil || o.State != federation.OfferOpen || o.Withdrawn {
+				continue
+			}
+			if len(p.Offers) == wallOffers {
+				p.MoreOffers++
+				continue
+			}
+			heading := "Case offered to " + nameOf(names, o.To)
+			if o.To == k.Site.ID {
+				heading = "Case offered by " + nameOf(names, o.From)
+			}
+			p.Offers = append(p.Offers, wallOffer{c.ID, heading, c.Title, meshmap.Duration(max(m.now.Sub(o.At), 0))})
+		}
+	}
+	return nil
 }
 
 // ageFigure divides an age into a number and its unit.

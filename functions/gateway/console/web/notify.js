@@ -1,7 +1,9 @@
-// Shows browser notifications of new critical and high alerts, and of links that are down, while the console is open. They
-// are off until the person switches them on. All tabs share one event stream for them, which stays open in hidden tabs.
+// Shows browser notifications of new critical and high alerts, of cases that are offered to this site, and of links that
+// are down, while the console is open. They are off until the person switches them on. All tabs share one event stream
+// for them, which stays open in hidden tabs.
 
 const chosen = 'notifications'; // in the local storage
+const shownOffers = 'notified-offers'; // in the local storage: the IDs of the last offers, so that each is shown once
 const wait = 2_000; // in milliseconds; alerts that arrive within this time cause one notification
 
 let news = [];
@@ -10,10 +12,10 @@ let timer = 0;
 function show() {
   const first = news[0];
   const more = news.length - 1;
-  const note = new Notification(more ? `${news.length} new alerts and link changes` : first.title, {
+  const note = new Notification(more ? `${news.length} notifications` : first.title, {
     body: more ? `${first.title}: ${first.body}\nand ${more} more` : first.body, tag: 'auroramesh',
   });
-  note.onclick = () => { window.focus(); location.assign(more ? '/alerts' : first.href); note.close(); };
+  note.onclick = () => { window.focus(); location.assign(more && first.href.startsWith('/alerts') ? '/alerts' : first.href); note.close(); };
   news = [];
 }
 
@@ -24,8 +26,25 @@ function add(title, body, href, urgent) {
   timer = setTimeout(show, wait);
 }
 
+/** Adds a notification if a changed case has a new offer to this site. */
+async function checkOffer(id) {
+  const path = `/cases/${encodeURIComponent(id)}`;
+  let offer, title;
+  try {
+    const response = await fetch(`/api/v1${path}`);
+    if (!response.ok) return;
+    ({ offer, title } = await response.json());
+  } catch { return; /* the banner reports that this site does not respond */ }
+  if (offer?.state !== 'open' || offer.to !== document.body.dataset.site) return;
+  const shown = localStorage.getItem(shownOffers)?.split(' ') ?? [];
+  if (shown.includes(offer.id)) return;
+  localStorage.setItem(shownOffers, [...shown.slice(-99), offer.id].join(' '));
+  add(`Case offered by ${offer.from}`, title, path, true);
+}
+
 function onEvent(e) {
-  const { kind, alert, transition } = JSON.parse(e.data);
+  const { kind, alert, transition, case_id: caseID } = JSON.parse(e.data);
+  if (kind === 'case-updated') checkOffer(caseID);
   if (kind === 'alert-stored' && !alert.muted_by && ['critical', 'high'].includes(alert.severity)) {
     const from = alert.origin ? ` from ${alert.origin.site_name}` : '';
     add(`New ${alert.severity} alert${from}`, alert.title, `/alerts/${encodeURIComponent(alert.id)}`, alert.severity === 'critical');
@@ -42,7 +61,7 @@ function listen(events) {
     let source;
     const connect = () => {
       source = new EventSource(events);
-      for (const kind of ['alert-stored', 'link-transition']) source.addEventListener(kind, onEvent);
+      for (const kind of ['alert-stored', 'case-updated', 'link-transition']) source.addEventListener(kind, onEvent);
       source.addEventListener('error', () => { // after this state, the browser does not reconnect by itself
         if (source.readyState === EventSource.CLOSED && !end.signal.aborted) setTimeout(connect, 10_000);
       });
@@ -73,7 +92,7 @@ export function start() {
     button.textContent = on ? 'Notifications on' : 'Notify me';
     button.setAttribute('aria-pressed', String(on));
     button.title = Notification.permission === 'denied' ? 'The browser blocks notifications of this site. Allow them in its settings.'
-      : 'Browser notifications of new critical and high alerts, while the console is open';
+      : 'Browser notifications of new critical and high alerts and of offered cases, while the console is open';
   };
   button.addEventListener('click', async () => {
     const on = button.getAttribute('aria-pressed') === 'true';

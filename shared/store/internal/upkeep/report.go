@@ -31,7 +31,7 @@ func (s Tables) ShiftReport(ctx context.Context, own federation.SiteID,
 	limit := 5 * s.db.SearchLimits.Counted // newest alerts that each figure considers
 	err = s.db.Read(ctx, "reading a report", func(ctx context.Context, tx bun.Tx) error {
 		for _, part := range []func(context.Context, bun.Tx, *federation.ShiftReport, int) error{
-			countReceived, readOwnerTimes, readClosed, readOpen, readLinkFailures,
+			countReceived, readOwnerTimes, readClosed, readOpen, readCases, readLinkFailures,
 		} {
 			if err := part(ctx, tx, &r, limit); err != nil {
 				return err

@@ -40,9 +40,15 @@ func reportSummarisesShift(t *testing.T, f dbtest.Fixture) {
 	resolve("later", 70, "too late for the shift")
 	dbtest.MustRecordGossip(t, s, dbtest.GossipOf("site-b", dbtest.T0), dbtest.T0)
 	dbtest.Must(s.DowngradeSilent(t.Context(), dbtest.Own.ID, minute(40), dbtest.Ages))(t)
+	dbtest.OpenCase(t, s, dbtest.OpenedAs("still open", federation.Low))
+	dbtest.OpenCase(t, s, dbtest.OpenedAs("done", federation.High), dbtest.ClosedCase(true))
+	next := dbtest.Must(s.ShiftReport(t.Context(), dbtest.Own.ID,
+		federation.ReportPeriod{From: minute(60), To: minute(120)}))(t)
+	dbtest.Equal(t, "cases of the next shift", next.CaseFigures(), federation.CaseFigures{Open: 1})
 
 	r := dbtest.Must(s.ShiftReport(t.Context(), dbtest.Own.ID,
 		federation.ReportPeriod{From: dbtest.T0, To: minute(60)}))(t)
+	dbtest.Equal(t, "cases", r.CaseFigures(), federation.CaseFigures{Opened: 2, Closed: 1, Open: 1})
 	dbtest.Equal(t, "received", r.Received, 4)
 	dbtest.Equal(t, "by severity", r.BySeverity[0], federation.ReportCount{Name: "critical", Alerts: 4})
 	dbtest.Equal(t, "by source", r.BySource, []federation.ReportCount{{Name: "edr", Alerts: 4}})

@@ -1,4 +1,4 @@
-// Package report implements "auroramesh report": summarise the alerts and link failures of a shift.
+// Package report implements "auroramesh report": summarise the alerts, cases and link failures of a shift.
 package report
 
 import (
@@ -114,6 +114,7 @@ func writeReport(w io.Writer, r federation.ShiftReport) error {
 	b.Field("Until owner", median(r.ToOwner))
 	b.Field("Until closed", median(r.ToClose))
 	b.Field("Closed", counts(r.Closed))
+	b.Field("Cases", caseFigures(r))
 	if err := b.Print(w); err != nil {
 		return err
 	}
@@ -135,7 +136,10 @@ func writeReport(w io.Writer, r federation.ShiftReport) error {
 	for _, part := range []struct {
 		rows  int
 		write func(io.Writer) error
-	}{{len(r.OpenAlerts), open.Print}, {len(r.ClosedAlerts), closed.Print}, {len(r.LinkFailures), links.Print}} {
+	}{
+		{len(r.Cases), caseTable(w, r.Cases).Print}, {len(r.OpenAlerts), open.Print}, {len(r.ClosedAlerts), closed.Print},
+		{len(r.LinkFailures), links.Print},
+	} {
 		if part.rows == 0 {
 			continue
 		}
@@ -147,6 +151,32 @@ func writeReport(w io.Writer, r federation.ShiftReport) error {
 		}
 	}
 	return nil
+}
+
+func caseFigures(r federation.ShiftReport) string {
+	n := r.CaseFigures()
+	text := fmt.Sprintf("%d opened, %d handed over, %d closed, %d still open", n.Opened, n.HandedOver, n.Closed, n.Open)
+	if r.MoreCases {
+		text += fmt.Sprintf(" (of the %d most severe)", len(r.Cases))
+	}
+	return text
+}
+
+func caseTable(w io.Writer, cases []federation.ReportCase) *output.Table {
+	t := output.NewTable(w, "CASE", "OPENED", "CLOSED", "OWNER", "HAND-OVER", "TITLE", "ID")
+	for _, c := range cases {
+		var steps []string
+		for _, h := range c.HandOvers {
+			steps = append(steps, fmt.Sprintf("%s to %s", h.From, h.To))
+		}
+		if c.OfferedTo != "" {
+			steps = append(steps, "offered to "+string(c.OfferedTo))
+		}
+		t.Row(string(c.Severity), output.Stamp(&c.OpenedAt), cmp.Or(stampOrEmpty(c.ClosedAt), "-"),
+			output.Plain(string(c.Owner)), cmp.Or(output.Plain(strings.Join(steps, ", ")), "-"),
+			output.Short(c.MarkedTitle(), 64), output.Plain(c.ID))
+	}
+	return t
 }
 
 func stampOrEmpty(t *time.Time) string {
