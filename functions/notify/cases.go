@@ -8,7 +8,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// aboutCases returns the notifications about the offers and tasks of changed cases. It overwrites ids.
+// aboutCases returns the notifications about the offers and assignments of changed cases. It overwrites ids.
 func (n notify) aboutCases(ctx context.Context, file *target.File, ids []string) ([]federation.Notification, error) {
 	targets := slices.DeleteFunc(file.Sorted(), func(t *target.Target) bool { return !bool(t.Offers || t.Assignments) })
 	if len(targets) == 0 {

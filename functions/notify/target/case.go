@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -29,8 +30,8 @@ type Case struct {
 // Delivered notifications are stored for longer, so that no entry causes a second one.
 const entryEventsFor = 7 * 24 * time.Hour
 
-// CaseNotifications returns the notifications about the offers and tasks in the entries of one case, which are in their
-// order. The site own sends them. The result includes those of earlier calls, which the store skips.
+// CaseNotifications returns the notifications about the offers and assignments in the entries of one case, which are in
+// their order. The site own sends them. The result includes those of earlier calls, which the store skips.
 func (f *File) CaseNotifications(t *Target, own federation.SiteID, entries []federation.Entry,
 	now time.Time) ([]federation.Notification, error) {
 	c, ok := federation.MergeCase(entries)
@@ -48,6 +49,9 @@ func (f *File) CaseNotifications(t *Target, own federation.SiteID, entries []fed
 	}
 	if bool(t.Assignments) && !c.Closed {
 		events = append(events, assignmentEvents(shown, visible, c.Tasks)...)
+		if c.Owner == own && c.Assignee != "" { // the assignee works at the site that owns the case
+			events = append(events, assigneeEvent(shown, visible, c, entries))
+		}
 	}
 	var all []federation.Notification
 	for _, e := range events {
@@ -100,6 +104,26 @@ func offerEvents(shown Case, own federation.SiteID, entries []federation.Entry) 
 		all = append(all, caseEvent{federation.NotifyOffer, e.ID, text + ": " + o.Title, e.At, o})
 	}
 	return all
+}
+
+// assigneeEvent returns the assignment of a case to its present assignee. A change that repeats the name does not count.
+func assigneeEvent(shown Case, visible bool, c federation.Case, entries []federation.Entry) caseEvent {
+	e := caseEvent{kind: federation.NotifyAssignment, text: "A case was assigned: " + shown.Title, shown: shown}
+	if visible {
+		e.shown.Person, e.text = c.Assignee, "Case for "+c.Assignee+": "+shown.Title
+	}
+	for _, entry := range slices.Backward(entries) {
+		var change federation.ChangedBody
+		if entry.Kind != federation.EntryChanged || entry.Site != c.Owner || json.Unmarshal(entry.Body, &change) != nil ||
+			change.Term != c.Term || change.Assignee == nil {
+			continue
+		}
+		if *change.Assignee != c.Assignee {
+			break
+		}
+		e.about, e.at = entry.ID, entry.At
+	}
+	return e
 }
 
 // assignmentEvents returns the open tasks that have a person. A task is reported once per person.
