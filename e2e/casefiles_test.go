@@ -68,6 +68,11 @@ func TestNewOwnerHasEvidenceWhileLinkIsCut(t *testing.T) {
 			t.Errorf("got the status %d and %d bytes, want %d bytes", status, len(got), len(want))
 		}
 	}
+	for id, want := range map[string]string{offered: "Stored here", shared: "Still at"} {
+		if _, got := open("/cases/" + id); !strings.Contains(got, want) {
+			t.Errorf("the page of the case lacks %q", want)
+		}
+	}
 	const cause = "the link to site-a is down"
 	for _, path := range []string{"/files/", "/api/v1/files/"} {
 		status, got := open(path + elsewhere)

@@ -64,15 +64,15 @@ func (q query) workOf(ctx context.Context, ids []string, peer federation.SiteID)
 		for _, a := range received {
 			page.Items = append(page.Items, a.Brief())
 		}
-		return page, fitWork(&page)
-	}
-	alerts, err := q.store.AlertsOf(ctx, ids)
-	if err != nil {
-		return page, err
-	}
-	for _, id := range ids {
-		if a, ok := alerts[id]; ok {
-			page.Items = append(page.Items, a.Brief())
+	} else {
+		alerts, err := q.store.AlertsOf(ctx, ids)
+		if err != nil {
+			return page, err
+		}
+		for _, id := range ids {
+			if a, ok := alerts[id]; ok {
+				page.Items = append(page.Items, a.Brief())
+			}
 		}
 	}
 	if err := q.addOwnersAndResults(ctx, page.Items); err != nil {

@@ -37,7 +37,7 @@ func (g *gateway) registerCases(api huma.API) {
 
 	registerCreate(g, api, operation(http.MethodPost, casesPath, "open-case", tagCases, "Open a case",
 		"Opens a case that belongs to this site. The invited sites see all of it, also alerts that the sharing gates do not "+
-			"admit. An alert whose label forbids sharing cannot be added.", http.StatusNotFound, http.StatusConflict),
+			"admit. A case with the label amber+strict or red stays at this site, and only such a case can have alerts with these labels.", http.StatusNotFound, http.StatusConflict),
 		ask.OpenCase, func(in *body[ask.NewCase]) ask.NewCase { return in.Value },
 		map[string]*huma.Example{
 			"alert": {Summary: "Open a case about an alert, and invite a site", Value: ask.NewCase{

@@ -221,18 +221,21 @@ func TestNewCaseContinuesAnother(t *testing.T) {
 func TestCaseIsOpenedWithSelectedAlerts(t *testing.T) {
 	s := newSite(t, "127.0.0.1:0")
 	c := newCabinet(t, s)
-	answers(t, s, ask.PageWork, func(ask.WorkRequest) (ask.WorkPage, error) {
+	answers(t, s, ask.PageWork, func(r ask.WorkRequest) (ask.WorkPage, error) {
 		return ask.WorkPage{Items: []federation.Alert{
 			{ID: "alert-1", Title: "Beacon", Severity: federation.Medium, TLP: federation.TLPGreen},
 			{ID: "alert-2", Title: "Encryption", Severity: federation.Critical, TLP: federation.TLPClear},
 			{ID: "alert-3", Title: "Secret", Severity: federation.Critical, TLP: federation.TLPRed},
-		}}, nil
+		}[:len(r.IDs)]}, nil
 	})
-	r := s.do(t, http.MethodGet, "/cases/new?id=alert-1@2026-01-31T12:00:00Z&id=alert-2&id=alert-3", "")
+	r := s.do(t, http.MethodGet, "/cases/new?id=alert-1@2026-01-31T12:00:00Z&id=alert-2", "")
 	contains(t, r, http.StatusOK, "Add 2 alerts to a case", `value="Encryption"`, `<option value="critical" selected`, `<option value="green" selected`,
-		"Their label does not allow", "Or add to an open case", "Fake &lt;updater&gt;", `value="site-d" disabled`)
-	if strings.Contains(string(r.body), `value="alert-3"`) {
-		t.Error("the form contains an alert that must not leave this site")
+		"Or add to an open case", "Fake &lt;updater&gt;", `value="site-d" disabled`)
+	r = s.do(t, http.MethodGet, "/cases/new?id=alert-1&id=alert-2&id=alert-3", "")
+	contains(t, r, http.StatusOK, "Add 3 alerts to a case", `<option value="red" selected`, `<option value="amber" disabled`,
+		"the case stays at this site", "only up to TLP:AMBER")
+	if strings.Contains(string(r.body), `name="site"`) {
+		t.Error("the form offers to invite sites to a case with a red alert")
 	}
 	contains(t, s.submit(t, "/cases", "title", "", "id", "alert-1", "site", "site-b"), http.StatusUnprocessableEntity, `value="site-b" checked`, "Required.")
 	contains(t, s.submit(t, "/cases", "title", "Beacons", "severity", "high", "tlp", "amber", "id", "alert-1", "site", "site-b"), http.StatusSeeOther)

@@ -215,6 +215,7 @@ var routeRules = map[string]routeRule{
 	"POST /erasures":           {scope: access.Admin, page: true, audited: true},
 	"GET /erasures/{id}":       page(access.Admin),
 	"GET /search":              page(access.AlertsRead),
+	"GET /work":                page(access.AlertsRead),
 	"GET /report":              page(access.AlertsRead),
 	"GET /links/{id}":          page(access.SitesRead),
 	"GET /sites/{id}":          page(access.SitesRead),
@@ -248,6 +249,7 @@ var routeRules = map[string]routeRule{
 	"GET /cases/new":          page(access.AlertsWrite),
 	"GET /cases/{id}":         page(access.AlertsRead),
 	"POST /cases/{id}":        form,
+	"GET /cases/{id}/report":  page(access.AlertsRead),
 	"GET /cases/{id}/{form}":  page(access.AlertsWrite),
 	"POST /cases/{id}/{form}": form,
 }

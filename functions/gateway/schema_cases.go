@@ -24,7 +24,7 @@ func caseDocs() map[string]schemaDocs {
 	c := schemaDocs{
 		"id": doc("ID of the case, the same at every site", length(36, 36)), "title": title, "follows": follows,
 		"severity":      severity,
-		"tlp":           doc("Label of the case, which never changes", oneOf(federation.ShareableTLPs())),
+		"tlp":           doc("Label of the case, which never changes", oneOf(federation.TLPs())),
 		"closed":        closed,
 		"owner_site_id": doc("The site that is responsible for the case", pattern(siteIDForm)),
 		"term":          term,
@@ -38,6 +38,8 @@ func caseDocs() map[string]schemaDocs {
 		"summary":    doc("What happened and what was done. Lists of cases omit it", length(0, federation.MaxCaseSummary)),
 		"verdict":    doc("The conclusion, if the owner has reached one", oneOf(federation.CaseVerdicts())),
 		"assignee":   assignee,
+
+		"removed_alerts": doc("The alerts that were removed from the case. Lists of cases omit them"),
 	}
 	document := maps.Clone(c)
 	document["entries"] = doc("The timeline, which is the same at every site. The other fields are computed from it")
@@ -103,14 +105,14 @@ func caseDocs() map[string]schemaDocs {
 				length(0, 36)),
 			"title": title, "severity": doc("Severity. Default: the highest severity of the alerts, or medium",
 				oneOf(federation.Severities())),
-			"tlp": doc("Label of the case. Default: the strictest label of the alerts, or amber",
-				oneOf(federation.ShareableTLPs())),
+			"tlp": doc("Label of the case. Default: the strictest label of the alerts, or amber. With amber+strict or red, the case stays at this site",
+				oneOf(federation.TLPs())),
 			"follows": follows, "alert_ids": alertIDs, "site_ids": doc("Sites to invite"),
 		},
 		"CaseInput": {
 			"kind": doc("What to add. With taken_over, this site becomes the owner in place of a deleted site", oneOf([]federation.EntryKind{
 				federation.EntryNote, federation.EntryEvidence, federation.EntryCaseAlert, federation.EntryInvited,
-				federation.EntryTask,
+				federation.EntryTask, federation.EntryAlertRemoved,
 				federation.EntryOffered, federation.EntryWithdrawn, federation.EntryAccepted, federation.EntryRejected,
 				federation.EntryChanged, federation.EntryTakenOver,
 			})),
@@ -123,6 +125,8 @@ func caseDocs() map[string]schemaDocs {
 			"task":   doc("A new task, or the new state of an existing one"),
 			"offer":  doc("The offer. All of its texts are required"),
 			"change": doc("The fields that change"),
+			"close_alerts": doc("With a change that closes the case: also close its alerts at this site. If the case is " +
+				"closed already, each participating site can do this"),
 			"previous_summary": doc("The summary that you have edited. If the case has another one, a change of the "+
 				"summary fails with the status 409", length(0, federation.MaxCaseSummary)),
 			"reason": reason("of a withdrawal, an acceptance, a rejection or a takeover"),

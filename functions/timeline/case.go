@@ -127,6 +127,9 @@ func (t timeline) openCase(ctx context.Context, n ask.NewCase) (federation.Case,
 			if severity == "" {
 				severity = highest(alerts)
 			}
+			if !label.Shareable() && len(sites) > 0 {
+				return nil, staysHere(label)
+			}
 			all := []store.NewEntry{{
 				ID: id, Kind: federation.EntryOpened, TLP: label,
 				Body: federation.OpenedBody{Title: strings.TrimSpace(n.Title), Severity: severity, Follows: follows},
@@ -205,6 +208,13 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 		}
 	}
 	request := store.CaseRequest{Case: canonical(n.CaseID), ID: canonical(in.ID), Alerts: distinct(in.Alerts)}
+	if in.Kind == federation.EntryAlertRemoved {
+		var err error
+		if in.Alerts, err = t.idsAtOrigin(ctx, in.Alerts); err != nil {
+			return federation.Case{}, err
+		}
+		request.Alerts = nil // they need not be stored here
+	}
 	c, err := t.store.WriteCase(ctx, t.bus.Site().ID, request, t.now(),
 		func(c *federation.Case, alerts []federation.Alert) ([]store.NewEntry, error) {
 			if c == nil {
@@ -216,13 +226,19 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 			}
 			return all, err
 		})
-	if err == nil {
-		if in.Kind == federation.EntryOffered {
-			restriction.Wake(ctx, t.bus, t.log)
-		}
-		t.announce(ctx)
+	if err != nil {
+		return c, err
 	}
-	return c, err
+	if in.Kind == federation.EntryOffered {
+		restriction.Wake(ctx, t.bus, t.log)
+	}
+	t.announce(ctx)
+	if in.CloseAlerts && c.Closed {
+		if err := t.closeAlerts(ctx, c); err != nil {
+			return c, alertsStayOpen(err)
+		}
+	}
+	return c, nil
 }
 
 // checkPeers returns an error if this site does not know all of the given peers, or if the version of one of them has

@@ -31,6 +31,9 @@ func (w caseChange) entries() ([]store.NewEntry, error) {
 	if err := w.check(); err != nil {
 		return nil, err
 	}
+	if w.in.CloseAlerts && w.c.Closed {
+		return nil, nil
+	}
 	switch w.in.Kind {
 	case federation.EntryNote:
 		return one(federation.NoteBody{Text: strings.TrimSpace(w.in.Text)}, nil)
@@ -38,6 +41,8 @@ func (w caseChange) entries() ([]store.NewEntry, error) {
 		return one(*w.in.File, nil)
 	case federation.EntryCaseAlert:
 		return alertEntries(w.own, w.c, w.alerts)
+	case federation.EntryAlertRemoved:
+		return w.removals()
 	case federation.EntryInvited:
 		if w.c.Participates(w.in.Site) {
 			return nil, fault.New(fault.Conflict, "%s already participates in the case", w.in.Site)
@@ -64,10 +69,19 @@ func (w caseChange) check() error {
 		return fault.New(fault.Conflict,
 			"the invitation to this case has not arrived: %s can write when the links to %s work", w.own,
 			joined(w.c.Sites, " and "))
-	case w.c.Closed && w.in.Kind != federation.EntryNote && w.in.Kind != federation.EntryTakenOver && !isReopening:
+	case w.c.IsLocal() && (w.in.Kind == federation.EntryInvited || w.in.Kind == federation.EntryOffered):
+		return staysHere(w.c.TLP)
+	case w.in.Kind == federation.EntryNote, w.in.Kind == federation.EntryTakenOver, isReopening, w.in.CloseAlerts:
+	case w.c.Closed:
 		return fault.New(fault.Conflict, "the case is closed and accepts only notes: %s can open it again", w.c.Owner)
 	}
 	return nil
+}
+
+// staysHere returns the error for an invitation to a case with a label that forbids sharing.
+func staysHere(label federation.TLP) error {
+	return fault.New(fault.Conflict,
+		"a case with the label %s stays at this site: for other sites, open one without the restricted alerts", label)
 }
 
 func (w caseChange) mustOwn() error {
@@ -213,7 +227,11 @@ func alertEntries(own federation.SiteID, c federation.Case, alerts []federation.
 	for _, a := range alerts {
 		// The entry about an alert of a peer has only its ID, so it may be retracted.
 		_, d := federation.CaseAudience(c.TLP).See(a)
-		if !d.Admitted && (a.Origin == nil || d.Rule != federation.RuleRetracted) {
+		switch {
+		case d.Rule == federation.RuleTLP && !a.TLP.OrDefault().Shareable():
+			return nil, fault.New(fault.Conflict, "the alert %s %s: add it to a case with the label %s, which stays at this site",
+				a.ID, d.Reason, a.TLP)
+		case !d.Admitted && (a.Origin == nil || d.Rule != federation.RuleRetracted):
 			return nil, fault.New(fault.Conflict, "the alert %s %s", a.ID, d.Reason)
 		}
 		body, err := federation.NewCaseAlert(own, a)

@@ -2,6 +2,7 @@ package timeline
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -16,11 +17,11 @@ const maxNamedCopies = 10
 // after they were added to the case.
 func (t timeline) checkCopies(ctx context.Context, caseID string, invited federation.SiteID) error {
 	c, err := t.store.Case(ctx, caseID)
-	if err != nil || c.Participates(invited) {
+	if err != nil || c.Participates(invited) || c.IsLocal() {
 		return err
 	}
 	var restricted []string
-	for _, in := range c.Alerts {
+	for _, in := range slices.Concat(c.Alerts, c.RemovedAlerts) {
 		if in.Copy == nil || len(restricted) == maxNamedCopies {
 			continue
 		}

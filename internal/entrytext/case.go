@@ -108,12 +108,19 @@ func (t *Timeline) changed(b federation.ChangedBody) Description {
 	return withReason(strings.Join(summary, ", "), strings.Join(line, ", "), b.Reason)
 }
 
-func caseAlert(b federation.CaseAlertBody) Description {
-	name := b.ID
+func (t *Timeline) caseAlert(b federation.CaseAlertBody) Description {
 	if b.Copy != nil {
-		name = fmt.Sprintf("%q", b.Copy.Title)
+		t.titles[federation.AboutAlert(b.Origin, b.ID)] = fmt.Sprintf("%q", b.Copy.Title)
 	}
-	return Description{Summary: AddedAlerts(1), Line: "added the alert " + name + " of " + string(b.Origin)}
+	return Description{Summary: AddedAlerts(1), Line: "added " + t.alertName(b)}
+}
+
+func (t *Timeline) removedAlert(b federation.CaseAlertBody) Description {
+	return Description{Summary: "removed an alert", Line: "removed " + t.alertName(b)}
+}
+
+func (t *Timeline) alertName(b federation.CaseAlertBody) string {
+	return "the alert " + cmp.Or(t.titles[federation.AboutAlert(b.Origin, b.ID)], b.ID) + " of " + string(b.Origin)
 }
 
 func (t *Timeline) invited(b federation.InvitedBody) Description {

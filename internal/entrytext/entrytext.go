@@ -29,6 +29,7 @@ type Timeline struct {
 	severity federation.Severity
 	tasks    map[string]federation.TaskBody
 	offers   map[string]federation.SiteID // the receiver of each offer, by the ID of its entry
+	titles   map[string]string            // of the alerts in a case, by [federation.AboutAlert]
 }
 
 // Line describes an entry in one line, without knowing the entries before it.
@@ -38,6 +39,7 @@ func Line(e federation.Entry) string { return new(Timeline).Next(e).Line }
 func (t *Timeline) Next(e federation.Entry) Description {
 	if t.tasks == nil {
 		t.tasks, t.offers = map[string]federation.TaskBody{}, map[string]federation.SiteID{}
+		t.titles = map[string]string{}
 	}
 	if e.IsErased() {
 		return erased(e.Kind)
@@ -58,7 +60,9 @@ func (t *Timeline) Next(e federation.Entry) Description {
 	case federation.EntryChanged:
 		return describe(e, t.changed)
 	case federation.EntryCaseAlert:
-		return describe(e, caseAlert)
+		return describe(e, t.caseAlert)
+	case federation.EntryAlertRemoved:
+		return describe(e, t.removedAlert)
 	case federation.EntryTask:
 		return describe(e, t.task)
 	case federation.EntryInvited:

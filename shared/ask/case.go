@@ -83,7 +83,8 @@ type NewCase struct {
 	ID       string              `json:"id,omitempty"`
 	Title    string              `json:"title"`
 	Severity federation.Severity `json:"severity,omitempty"` // default: the highest severity of the alerts, or medium
-	// TLP is the label of the case, which never changes. Default: the strictest label of the alerts, or amber.
+	// TLP is the label of the case, which never changes. Default: the strictest label of the alerts, or amber. A case
+	// with the label amber+strict or red stays at this site.
 	TLP     federation.TLP      `json:"tlp,omitempty"`
 	Follows string              `json:"follows,omitempty"`   // ID of the case that this one continues
 	Alerts  []string            `json:"alert_ids,omitempty"` // IDs at this site
@@ -103,7 +104,7 @@ type CaseInput struct {
 	ID     string                   `json:"id,omitempty"`
 	Text   string                   `json:"text,omitempty"`      // of a note
 	File   *federation.EvidenceBody `json:"file,omitempty"`      // of evidence
-	Alerts []string                 `json:"alert_ids,omitempty"` // IDs at this site, for the kind alert
+	Alerts []string                 `json:"alert_ids,omitempty"` // IDs at this site, to add or remove alerts
 	Site   federation.SiteID        `json:"site_id,omitempty"`   // the invited site
 	Task   *federation.TaskBody     `json:"task,omitempty"`      // without the ID of a task, a new one is added
 	Offer  *federation.OfferBody    `json:"offer,omitempty"`     // without Term, which this site adds
@@ -114,6 +115,9 @@ type CaseInput struct {
 	// PreviousSummary is the summary that the person has edited. If the case has another one, a change of the summary
 	// fails with a Conflict error. Nil: the change replaces any summary.
 	PreviousSummary *string `json:"previous_summary,omitempty"`
+	// CloseAlerts also closes the alerts of the case at this site. It needs a change that closes the case. If the case
+	// is closed already, each participating site can use it, and the case stays as it is.
+	CloseAlerts bool `json:"close_alerts,omitempty"`
 }
 
 // HowToConfirm ends the message of a Conflict error that [CaseInput.Confirm] overrides.
@@ -164,8 +168,10 @@ func (n NewCase) Validate() error {
 	if err := opened.Validate(); err != nil {
 		wrong = append(wrong, fault.Of(err).Fields...)
 	}
-	if n.TLP != "" && (!n.TLP.Valid() || !n.TLP.Shareable()) {
-		wrong.Add("tlp", string(n.TLP), "clear, green or amber, because a case is for several sites")
+	if n.TLP != "" && !n.TLP.Valid() {
+		wrong.Add("tlp", string(n.TLP), federation.TLPForm)
+	} else if !n.TLP.OrDefault().Shareable() && len(n.Sites) > 0 {
+		wrong.Add("tlp", string(n.TLP), "clear, green or amber, because other sites are invited")
 	}
 	checkCaseAlerts(&wrong, n.Alerts)
 	for i, site := range n.Sites {
@@ -202,9 +208,9 @@ func (n CaseInput) Validate() error {
 		}
 	case federation.EntryEvidence:
 		check("file", n.File != nil, func() error { return n.File.Validate() })
-	case federation.EntryCaseAlert:
+	case federation.EntryCaseAlert, federation.EntryAlertRemoved:
 		if len(n.Alerts) == 0 {
-			wrong.Add("alert_ids", "", "is required for the kind alert")
+			wrong.Add("alert_ids", "", "is required for the kind "+string(n.Kind))
 		}
 		checkCaseAlerts(&wrong, n.Alerts)
 	case federation.EntryInvited:
@@ -225,7 +231,12 @@ func (n CaseInput) Validate() error {
 		}
 	default:
 		wrong.Add("kind", string(n.Kind),
-			"note, evidence, alert, invited, task, offered, changed, withdrawn, accepted, rejected or taken_over")
+			"note, evidence, alert, alert_removed, invited, task, offered, changed, withdrawn, accepted, rejected or "+
+				"taken_over")
+	}
+	closes := n.Kind == federation.EntryChanged && n.Change != nil && n.Change.Closed != nil && *n.Change.Closed
+	if n.CloseAlerts && !closes {
+		wrong.Add("close_alerts", "true", "false, unless the entry closes the case")
 	}
 	return wrong.Err("the entry is not valid")
 }

@@ -16,13 +16,9 @@ type Audience struct {
 func PeerAudience(g Gate) Audience { return Audience{gate: &g, strictest: TLPAmber} }
 
 // CaseAudience returns the audience of the sites that participate in a case with the given label. Gates do not apply
-// to it, because a person has chosen the alerts and the sites.
-func CaseAudience(label TLP) Audience {
-	if !label.Shareable() {
-		label = TLPAmber
-	}
-	return Audience{strictest: label}
-}
+// to it, because a person has chosen the alerts and the sites. In a case with the label amber+strict or red, only this
+// site participates.
+func CaseAudience(label TLP) Audience { return Audience{strictest: label.OrDefault()} }
 
 // OutsideAudience returns the audience of another program, such as a chat or a TAXII client. With restricted, a person
 // has chosen that it also gets data that must not leave the site.
@@ -58,7 +54,7 @@ func (u Audience) SeesType(t IOCType) bool { return !slices.Contains(u.HiddenTyp
 func (u Audience) See(a Alert) (Alert, Decision) {
 	switch label := a.TLP.OrDefault(); {
 	case u.SeesLabel(label):
-	case label.Shareable():
+	case label.Shareable() || !u.strictest.Shareable():
 		reason := fmt.Sprintf("has the label %s, which is stricter than the label %s of the case", label, u.strictest)
 		return Alert{}, Decision{Rule: RuleTLP, Reason: reason}
 	default:

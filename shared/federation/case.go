@@ -20,6 +20,9 @@ const (
 	EntryRejected  EntryKind = "rejected"   // its body is an [AnswerBody]
 	EntryEnded     EntryKind = "ended"      // its body is an [AnswerBody]
 	EntryTakenOver EntryKind = "taken_over" // its body is a [TakeOverBody]
+
+	// EntryAlertRemoved removes an alert from a case. Its body is a [CaseAlertBody] without a copy.
+	EntryAlertRemoved EntryKind = "alert_removed"
 )
 
 // OpenedBody is the body of an [EntryOpened]. The ID of this entry is the ID of the case, and its label is the label of
@@ -67,6 +70,14 @@ func (v CaseVerdict) Valid() bool { return slices.Contains(CaseVerdicts(), v) }
 
 // Words returns the verdict as people write it, for example "true positive".
 func (v CaseVerdict) Words() string { return strings.ReplaceAll(string(v), "_", " ") }
+
+// AlertStatus returns the status of the alerts that are closed with a case that has this verdict.
+func (v CaseVerdict) AlertStatus() AlertStatus {
+	if v == CaseFalsePositive {
+		return FalsePositive
+	}
+	return Resolved
+}
 
 // CaseAlertBody is the body of an [EntryCaseAlert]. It adds an alert to a case, or replaces an earlier copy of it.
 type CaseAlertBody struct {
@@ -150,7 +161,12 @@ type Case struct {
 	Verdict CaseVerdict `json:"verdict,omitempty"`
 	// Assignee is the person at the owning site who leads the work. A new owner starts without one.
 	Assignee string `json:"assignee,omitempty"`
+	// RemovedAlerts belonged to the case. Their copies stay in its timeline.
+	RemovedAlerts []CaseAlert `json:"removed_alerts,omitempty"`
 }
+
+// IsLocal reports whether the label of the case keeps it at the site that opened it.
+func (c Case) IsLocal() bool { return !c.TLP.OrDefault().Shareable() }
 
 // Offer is an offer of a case to another site.
 type Offer struct {
@@ -352,7 +368,10 @@ func (c *Case) add(e Entry, terms map[string]term) (changes []change) {
 	case e.Kind == EntryChanged && e.read(&changed) && terms[changed.Term].owner == e.Site:
 		changes = append(changes, change{changed, terms[changed.Term].number})
 	case e.Kind == EntryCaseAlert && e.read(&alert):
+		moveAlert(&c.RemovedAlerts, &c.Alerts, alert)
 		c.addAlert(e, alert)
+	case e.Kind == EntryAlertRemoved && e.read(&alert):
+		moveAlert(&c.Alerts, &c.RemovedAlerts, alert)
 	case e.Kind == EntryTask && e.read(&task):
 		t := Task{task, e.Site, e.At}
 		if i := slices.IndexFunc(c.Tasks, func(known Task) bool { return known.Task == t.Task }); i >= 0 {
@@ -384,6 +403,15 @@ func (c *Case) addAlert(e Entry, body CaseAlertBody) {
 		c.Alerts = append(c.Alerts, CaseAlert{body, e.At})
 	case body.Copy != nil:
 		c.Alerts[i].CaseAlertBody = body
+	}
+}
+
+// moveAlert moves an alert from one list to the end of the other, if the first list has it.
+func moveAlert(from, to *[]CaseAlert, alert CaseAlertBody) {
+	i := slices.IndexFunc(*from, func(a CaseAlert) bool { return a.Origin == alert.Origin && a.ID == alert.ID })
+	if i >= 0 {
+		*to = append(*to, (*from)[i])
+		*from = slices.Delete(*from, i, i+1)
 	}
 }
 

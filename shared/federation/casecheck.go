@@ -154,7 +154,7 @@ func (e Entry) checkCase(wrong *fault.Fields) {
 		body = &OpenedBody{}
 	case EntryChanged:
 		body = &ChangedBody{}
-	case EntryCaseAlert:
+	case EntryCaseAlert, EntryAlertRemoved:
 		body = &CaseAlertBody{}
 	case EntryTask:
 		body = &TaskBody{}

@@ -92,7 +92,9 @@ type entryRow struct {
 
 	Alerts []caseAlertRow        // that the entry adds to a case
 	Offer  *federation.OfferBody // of a case
-	kind   federation.EntryKind
+	// Restores is the removed alert that the person can add to the case again, or nil.
+	Restores *caseAlertRow
+	kind     federation.EntryKind
 	// Action is the text of a link next to the entry, and ActionPath its target.
 	Action, ActionPath string
 	isErasable         bool
@@ -301,6 +303,7 @@ func (k *Console) newEntryRow(e ask.TimelineEntry, text entrytext.Description,
 	row.isErasable = !e.IsErased() && (e.Kind == federation.EntryNote || e.Kind == federation.EntryEvidence)
 	if e.Kind == federation.EntryEvidence && !e.IsErased() {
 		row.File = newFileLink(bodyOf[federation.EvidenceBody](e))
+		row.File.IsMissing = e.FileMissing
 	}
 	return row
 }

@@ -36,6 +36,7 @@ type casePage struct {
 
 	Alerts, FoldedAlerts []caseAlertRow
 	IOCs, FoldedIOCs     []iocRow
+	OpenAlerts           int // number of alerts that are open at this site
 
 	Me        string
 	NoteID    string // ID of the next note, so that a repeated request adds no second one
@@ -63,8 +64,13 @@ type caseAlertRow struct {
 	Site  string // name of the site that raised it; empty: this site
 	// MayCopy is whether the person can add the missing copy, because this site raised the alert.
 	MayCopy bool
-	CaseID  string
+	// MayChange is whether the person can remove the alert, or add it again if IsRemoved is set.
+	MayChange, IsRemoved bool
+	CaseID               string
 }
+
+// Row returns the texts that the queue shows for the alert.
+func (a caseAlertRow) Row() alertRow { return newAlertRow(a.Shown(), false) }
 
 // Shown returns the alert as far as this site knows it.
 func (a caseAlertRow) Shown() federation.Alert {
@@ -127,12 +133,14 @@ func (k *Console) newCasePage(r *http.Request) (casePage, error) {
 	slices.SortStableFunc(p.Tasks, func(a, b taskRow) int { return compareBools(a.Done, b.Done) })
 	alerts := k.caseAlerts(r.Context(), c.Case, sites, mayWrite)
 	p.Alerts, p.FoldedAlerts = fold(alerts)
+	p.OpenAlerts = countOpen(alerts)
 	p.IOCs, p.FoldedIOCs = fold(k.iocRows(r.Context(), iocsOf(alerts), sites.names))
 	shown := ""
 	if p.Handover != nil && p.Handover.HasTexts {
 		shown = p.Handover.ID
 	}
-	p.Entries = k.caseEntries(c.Entries, alerts, shown, sites.names)
+	p.Entries = k.caseEntries(c.Entries, slices.Concat(alerts, k.removedAlerts(r.Context(), c.Case, sites, mayWrite)),
+		shown, sites.names)
 	k.linkErasures(r, p.Entries, "/cases/"+c.ID)
 	k.addReaders(r, &sites, c.ID)
 	for i, e := range p.Entries {
@@ -196,20 +204,30 @@ func (k *Console) caseAlerts(ctx context.Context, c federation.Case, sites siteB
 	}
 	rows := make([]caseAlertRow, len(c.Alerts))
 	for i, a := range c.Alerts {
-		row := caseAlertRow{CaseAlert: a, CaseID: c.ID}
+		row := caseAlertRow{CaseAlert: a, CaseID: c.ID, MayChange: mayWrite && !c.Closed}
 		if local, ok := stored[key{a.Origin, a.ID}]; ok {
 			row.Local = &local
 		}
 		if a.Origin != k.Site.ID {
 			row.Site = sites.name(a.Origin)
 		} else if a.Copy == nil && row.Local != nil {
-			row.MayCopy = mayWrite && !c.Closed && row.Local.TLP.OrDefault().Shareable()
+			row.MayCopy = row.MayChange && federation.CaseAudience(c.TLP).SeesLabel(row.Local.TLP)
 		}
 		rows[i] = row
 	}
 	slices.SortStableFunc(rows, func(a, b caseAlertRow) int {
 		return cmp.Compare(b.Shown().Severity.Rank(), a.Shown().Severity.Rank())
 	})
+	return rows
+}
+
+// removedAlerts is like [Console.caseAlerts] for the alerts that were removed from the case.
+func (k *Console) removedAlerts(ctx context.Context, c federation.Case, sites siteBook, mayWrite bool) []caseAlertRow {
+	c.Alerts = c.RemovedAlerts
+	rows := k.caseAlerts(ctx, c, sites, mayWrite)
+	for i := range rows {
+		rows[i].IsRemoved = true
+	}
 	return rows
 }
 
@@ -231,6 +249,7 @@ var caseResults = map[string]string{
 	"close":    "The case is closed.",
 	"reopened": "The case is open again.", "alerts": "The alerts are in the case.", "invite": "The site is invited.",
 	"offer": "The case is offered.", "withdrawn": "The offer is withdrawn.", "rejected": "The offer is rejected.",
+	"alert_removed": "The alert is removed. The timeline can add it again.", "alerts_closed": "The alerts are closed.",
 	"accepted": "This site owns the case.", "taken_over": "This site owns the case.",
 }
 

@@ -71,13 +71,32 @@ func (k *Console) caseInput(r *http.Request) (input ask.CaseInput, done string, 
 		input.Task, err = k.task(r)
 	case federation.EntryCaseAlert:
 		input.Alerts, done = selectedIDs(r.PostForm), "alerts"
+	case federation.EntryAlertRemoved:
+		input.Alerts, done = selectedIDs(r.PostForm), string(input.Kind)
 	case federation.EntryChanged:
-		isClosed := false
-		input.Change, input.Reason, done = &federation.ChangedBody{Closed: &isClosed}, "", "reopened"
+		input.Change, input.Reason, done = &federation.ChangedBody{Closed: new(false)}, "", "reopened"
+	case "assigned":
+		principal, _ := access.PrincipalOf(r.Context())
+		input.Kind, input.Change = federation.EntryChanged, &federation.ChangedBody{Assignee: new(principal.Person().Name)}
+		done = "edit"
+	case "alerts_closed":
+		input, err = k.closingAlerts(r)
+		done = "alerts_closed"
 	default:
 		done = string(input.Kind)
 	}
 	return input, done, err
+}
+
+// closingAlerts returns the request that closes the alerts of a closed case. It fails if a colleague has opened the case
+// again, because the request would then close it.
+func (k *Console) closingAlerts(r *http.Request) (ask.CaseInput, error) {
+	c, err := call(r.Context(), k, ask.GetCase, ask.CaseID{ID: r.PathValue("id")})
+	if err == nil && !c.Closed {
+		err = fault.New(fault.Conflict, "the case is open again")
+	}
+	change := &federation.ChangedBody{Closed: new(true)}
+	return ask.CaseInput{Kind: federation.EntryChanged, Change: change, CloseAlerts: true}, err
 }
 
 // selectedIDs returns the IDs of the alerts that a form of the queue contains.
@@ -148,7 +167,12 @@ func (k *Console) submitCaseForm(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	name := r.PathValue("form")
-	err := k.appendCase(r.Context(), r.PathValue("id"), formInput(name, r.PostForm))
+	input := formInput(name, r.PostForm)
+	if changesNothing(input) {
+		http.Redirect(w, r, casePath(r.PathValue("id"), ""), http.StatusSeeOther)
+		return
+	}
+	err := k.appendCase(r.Context(), r.PathValue("id"), input)
 	if err == nil {
 		http.Redirect(w, r, casePath(r.PathValue("id"), name), http.StatusSeeOther)
 		return
@@ -159,6 +183,10 @@ func (k *Console) submitCaseForm(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	f.Failed = k.explain(r, f.Fields, err)
+	f.showNewerSummary(err)
+	if f.Blocked != "" && input.CloseAlerts { // the case is closed, but not all of its alerts
+		f.Blocked = f.Failed
+	}
 	if f.Confirm = fault.Is(err, fault.Conflict) && strings.HasSuffix(fault.Of(err).Message, ask.HowToConfirm); f.Confirm {
 		f.Button += " anyway"
 	}
@@ -177,12 +205,10 @@ func formInput(name string, values url.Values) ask.CaseInput {
 	case "invite":
 		input.Kind, input.Site = federation.EntryInvited, federation.SiteID(get("site_id"))
 	case "edit":
-		title, severity := get("title"), federation.Severity(get("severity"))
-		input.Kind = federation.EntryChanged
-		input.Change = &federation.ChangedBody{Title: &title, Severity: &severity, Reason: get("reason")}
+		input = changeInput(values)
 	case "close":
-		isClosed := true
-		input.Kind, input.Change = federation.EntryChanged, &federation.ChangedBody{Closed: &isClosed, Reason: get("reason")}
+		input = changeInput(values)
+		input.Change.Closed, input.CloseAlerts = new(true), values.Has("close_alerts")
 	}
 	return input
 }

@@ -23,6 +23,10 @@ type formField struct {
 	Optional           bool
 	Place              string // class: alone in its row, or the whole row
 	Options            []option
+	Suggestions        []string
+	// Was is the stored value that the person has seen, or nil. The form sends a change only if the value differs from
+	// it, so that it does not undo the change of a colleague.
+	Was *string
 }
 
 // entered returns the value that the person has entered, also an empty one, or else the default.
@@ -73,6 +77,9 @@ type caseForm struct {
 	Confirm bool   // whether Failed is a warning, which the next submission confirms
 	Blocked string // why there is no form
 	Sight   *sight // what the chosen site will see, or nil
+
+	OpenAlerts  int  // number of alerts that can be closed with the case
+	CloseAlerts bool // whether the person has chosen that
 }
 
 // ownerForms are the forms that only the owner of a case can use.
@@ -92,7 +99,7 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 			Rows: 3, Max: federation.MaxHandOver}
 	}
 	reason := formField{Name: "reason", Label: "Reason", Value: values.Get("reason"), Max: federation.MaxReason,
-		Optional: true, Hint: "Optional. All participating sites see it."}
+		Optional: true, Hint: "Optional. The timeline shows it.", Place: "whole"}
 	switch f.Name {
 	case "offer":
 		f.Heading, f.Button = "Offer this case to another site", "Offer case"
@@ -112,13 +119,12 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 		f.Text = "The other site sees the whole case and can work on it."
 		f.Fields = []formField{siteField("site_id", values.Get("site_id"), sites, c.Sites)}
 	case "edit":
-		f.Heading, f.Button = "Change title or severity", "Save"
-		f.Fields = []formField{
-			titleField(entered(values, "title", c.Title)),
-			severityField(federation.Severity(entered(values, "severity", string(c.Severity)))), reason,
-		}
+		f.Heading, f.Button = "Edit the case", "Save"
+		f.Fields = append(k.editFields(r, c.Case, values), reason)
 	case "close":
-		f.Heading, f.Button, f.Fields = "Close the case", "Close case", []formField{reason}
+		f.Heading, f.Button, f.Fields = "Close the case", "Close case", append(resultFields(c.Case, values), reason)
+		f.OpenAlerts = countOpen(k.caseAlerts(r.Context(), c.Case, sites, false))
+		f.CloseAlerts = r.Method == http.MethodGet || values.Has("close_alerts")
 		f.Text = "The case stays readable, and this site can open it again."
 		if n := c.OpenTasks(); n > 0 {
 			f.Notice = plural(n, "task") + " of this case are not done."
@@ -134,7 +140,9 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 		f.Blocked = "The case is closed."
 	case ownerForms[f.Name] && c.Owner != k.Site.ID:
 		f.Blocked = "Only " + sites.name(c.Owner) + ", which owns the case, can do this."
-	case f.Fields[0].Options == nil: // no choice of a site
+	case f.Name == "edit" || f.Name == "close": // no choice of a site
+	case c.IsLocal():
+		f.Blocked = "The label " + c.TLP.Mark() + " keeps this case at this site."
 	case f.Fields[0].Value == "":
 		f.Blocked = "There is no site to choose. The other sites take part already, or their version is too old."
 	default:

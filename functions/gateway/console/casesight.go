@@ -29,8 +29,8 @@ type sight struct {
 // sightRow is an alert that the site will see. State is empty if this site does not know whether the other site has it.
 type sightRow struct {
 	federation.Alert
-	State string
-	IsNew bool
+	State            string
+	IsNew, IsRemoved bool
 }
 
 // newSight returns the content that the given site will see, or nil without a site.
@@ -52,7 +52,9 @@ func (k *Console) newSight(r *http.Request, c ask.CaseDocument, site federation.
 			s.Files++
 		}
 	}
-	alerts := k.caseAlerts(r.Context(), c.Case, sites, false)
+	// The timeline still has the copies of removed alerts.
+	alerts := slices.Concat(k.caseAlerts(r.Context(), c.Case, sites, false),
+		k.removedAlerts(r.Context(), c.Case, sites, false))
 	s.Left = max(len(alerts)-maxCaseRows, 0)
 	s.Alerts = make([]sightRow, len(alerts)-s.Left)
 	var parts sync.WaitGroup // each sets its own row
@@ -66,7 +68,7 @@ func (k *Console) newSight(r *http.Request, c ask.CaseDocument, site federation.
 			continue
 		}
 		row := &s.Alerts[i]
-		row.Alert = a.Shown()
+		row.Alert, row.IsRemoved = a.Shown(), a.IsRemoved
 		switch {
 		case a.Origin == site:
 			row.State = "has it"

@@ -31,7 +31,7 @@ func (k *Console) caseEntries(entries []ask.TimelineEntry, alerts []caseAlertRow
 		switch {
 		case r.kind == federation.EntryOpened && len(r.Alerts) > 0:
 			h.rows[i].What = entrytext.OpenedWith(len(r.Alerts))
-		case len(r.Alerts) > 0:
+		case r.kind == federation.EntryCaseAlert && len(r.Alerts) > 0:
 			h.rows[i].What = entrytext.AddedAlerts(len(r.Alerts))
 		}
 	}
@@ -42,17 +42,20 @@ func (k *Console) caseEntries(entries []ask.TimelineEntry, alerts []caseAlertRow
 func (h *caseHistory) add(e ask.TimelineEntry) {
 	row := h.k.newEntryRow(e, h.texts.Next(e.Entry), h.names)
 	switch e.Kind {
-	case federation.EntryCaseAlert:
+	case federation.EntryCaseAlert, federation.EntryAlertRemoved:
 		b := bodyOf[federation.CaseAlertBody](e)
 		i := slices.IndexFunc(h.alerts, func(a caseAlertRow) bool { return a.Origin == b.Origin && a.ID == b.ID })
 		if i < 0 { // by a site that did not participate
 			return
 		}
-		if with := h.sameRequest(row); with != nil {
+		if with := h.sameRequest(row); with != nil && e.Kind == federation.EntryCaseAlert {
 			with.Alerts = append(with.Alerts, h.alerts[i])
 			return
 		}
 		row.Alerts = []caseAlertRow{h.alerts[i]}
+		if a := h.alerts[i]; e.Kind == federation.EntryAlertRemoved && a.IsRemoved && a.MayChange && a.Local != nil {
+			row.Restores = &a
+		}
 	case federation.EntryOffered:
 		if e.ID != h.shown {
 			row.Offer = new(bodyOf[federation.OfferBody](e))

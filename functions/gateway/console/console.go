@@ -73,7 +73,7 @@ func New(c Config) *Console {
 		"map", "matrix", "queue", "campaigns", "outcome", "problem", "alert", "link", "site", "deliveries", "search",
 		"drill", "policy", "mute", "sign-in", "person", "wall", "erasure", "matching", "alertedit",
 		"continue", "styleguide", "report", "indicators", "cases", "case", "caseform", "newcase", "functions", "call",
-		"sources", "rejected",
+		"sources", "rejected", "mywork", "casereport",
 	} {
 		k.pages[name] = sync.OnceValue(func() *template.Template {
 			return template.Must(template.New(name).Funcs(templateFuncs).Funcs(workFuncs).ParseFS(web, "web/layout.html",
@@ -148,8 +148,10 @@ func (k *Console) Routes() map[string]http.HandlerFunc {
 		"GET /functions/{name}/calls/{id}": k.showCall,
 		"GET /assets/functions.js":         asset("functions.js", "text/javascript; charset=utf-8"),
 
-		"GET /assets/record.js": asset("record.js", "text/javascript; charset=utf-8"),
-		"GET /assets/zone.js":   asset("zone.js", "text/javascript; charset=utf-8"),
+		"GET /work":              k.showMyWork,
+		"GET /cases/{id}/report": k.showCaseReport,
+		"GET /assets/record.js":  asset("record.js", "text/javascript; charset=utf-8"),
+		"GET /assets/zone.js":    asset("zone.js", "text/javascript; charset=utf-8"),
 
 		"GET /sources":          k.showSources,
 		"GET /sources/rejected": k.showRejected,
@@ -217,6 +219,7 @@ var mainClasses = map[string]string{
 	"problem": "sheet", "styleguide": "sheet full", "sources": "sheet full", "rejected": "sheet",
 	"queue": "split", "alert": "sheet", "campaigns": "sheet", "outcome": "sheet", "search": "sheet", "report": "sheet",
 	"policy": "sheet", "mute": "sheet", "erasure": "sheet", "matching": "sheet", "alertedit": "sheet",
+	"mywork": "sheet", "casereport": "sheet",
 	"indicators": "sheet full", "cases": "sheet", "case": "sheet", "caseform": "sheet", "newcase": "sheet",
 }
 
@@ -266,7 +269,8 @@ func (k *Console) view(r *http.Request, page, title string, data any) view {
 		{access.AlertsRead, "Alerts", "/alerts", "alerts", []string{
 			"queue", "alert", "campaigns", "outcome", "report", "matching", "call", "alertedit",
 		}},
-		{access.AlertsRead, "Cases", "/cases", "cases", []string{"cases", "case", "caseform", "newcase"}},
+		{access.AlertsRead, "My work", "/work", "user", []string{"mywork"}},
+		{access.AlertsRead, "Cases", "/cases", "cases", []string{"cases", "case", "caseform", "newcase", "casereport"}},
 		{access.AlertsRead, "Search", "/search", "search", []string{"search"}},
 		{access.AlertsRead, "Indicators", "/indicators", "indicators", []string{"indicators"}},
 		{access.SitesRead, "Mesh", "/mesh", "mesh", []string{"map", "matrix", "link", "site"}},

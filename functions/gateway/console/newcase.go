@@ -20,12 +20,16 @@ type newCasePage struct {
 	Fields []formField
 	Peers  []option // sites that can be invited
 	Alerts []alertRow
-	Kept   []alertRow // selected alerts that must not leave this site
-	Cases  []caseRow  // open cases to which the alerts can be added
+	Cases  []caseRow // open cases to which the alerts can be added
 	Failed string
+	// Strictest is the strictest label of the alerts. A case needs at least this label.
+	Strictest federation.TLP
 	// Follows is the case that the new one continues, or nil.
 	Follows *federation.Case
 }
+
+// IsLocal reports whether one of the alerts must not leave this site, so that the case cannot either.
+func (p newCasePage) IsLocal() bool { return !p.Strictest.OrDefault().Shareable() }
 
 // maxOpenCases is the number of open cases to which the page offers to add alerts.
 const maxOpenCases = 20
@@ -68,11 +72,7 @@ func (k *Console) readNewCase(r *http.Request, values url.Values) (newCasePage, 
 			return p, err
 		}
 		for _, a := range found.Items {
-			if row := newAlertRow(a, true); a.TLP.OrDefault().Shareable() {
-				p.Alerts = append(p.Alerts, row)
-			} else {
-				p.Kept = append(p.Kept, row)
-			}
+			p.Alerts = append(p.Alerts, newAlertRow(a, true))
 		}
 	}
 	if id := values.Get("follows"); id != "" {
@@ -94,16 +94,23 @@ func (k *Console) readNewCase(r *http.Request, values url.Values) (newCasePage, 
 		if err != nil {
 			return p, err
 		}
-		p.Cases = k.caseRows(open.Items, sites)
+		p.Cases, p.Strictest = k.caseRows(open.Items, sites), label
 	}
 	labels := formField{Name: "tlp", Label: "Label", Hint: "It cannot be changed later."}
 	label = federation.TLP(entered(values, "tlp", string(label)))
-	for _, l := range federation.ShareableTLPs() {
-		labels.Options = append(labels.Options, option{choice{string(l), "TLP:" + upper(l), l == label}, false})
+	for _, l := range federation.TLPs() {
+		name := l.Mark()
+		if !l.Shareable() {
+			name += ", this site only"
+		}
+		labels.Options = append(labels.Options, option{choice{string(l), name, l == label}, p.Strictest.Stricter(l)})
 	}
 	p.Fields = []formField{
 		titleField(entered(values, "title", title)),
 		severityField(federation.Severity(entered(values, "severity", string(severity)))), labels,
+	}
+	if p.IsLocal() {
+		return p, nil
 	}
 	for _, id := range sites.peers() {
 		o := option{choice{string(id), sites.name(id), slices.Contains(values["site"], string(id))}, !sites.knowsCases(id)}

@@ -16,6 +16,7 @@ import * as zone from '/assets/zone.js';
 document.addEventListener('click', (e) => { // confirm actions that cannot be undone
   const question = e.target.closest?.('[data-confirm]')?.dataset.confirm;
   if (question && !window.confirm(question)) e.preventDefault();
+  if (e.target.closest?.('[data-print]')) print();
   for (const menu of document.querySelectorAll('.menu[open]')) if (!menu.contains(e.target)) menu.open = false;
 });
 

@@ -23,7 +23,7 @@ import (
 type Row struct {
 	bun.BaseModel `bun:"table:cases,alias:c"`
 	ID            string                              `bun:"id,pk"`
-	State         sqldb.Document[federation.Case]     `bun:"state"` // without the summary and the copies of alerts
+	State         sqldb.Document[federation.Case]     `bun:"state"` // without summary, copies and removed alerts
 	Title         string                              `bun:"title"` // in lower case
 	Severity      int                                 `bun:"severity"`
 	Closed        bool                                `bun:"closed"`
@@ -41,8 +41,32 @@ type CaseAlertRow struct {
 	CaseID        string `bun:"case_id,pk"`
 }
 
+// AboutRemoved returns the value of [CaseAlertRow.About] for an alert that was removed from the case. The row stays,
+// because an erasure of the alert must find its copy in the timeline of the case.
+func AboutRemoved(about string) string { return "removed/" + about }
+
+// saveAlerts stores which alerts belong to a case, and which were removed from it.
+func saveAlerts(ctx context.Context, tx bun.Tx, c federation.Case) error {
+	var rows []CaseAlertRow
+	for _, a := range c.Alerts {
+		rows = append(rows, CaseAlertRow{About: federation.AboutAlert(a.Origin, a.ID), CaseID: c.ID})
+	}
+	var removed []string
+	for _, a := range c.RemovedAlerts {
+		about := federation.AboutAlert(a.Origin, a.ID)
+		rows, removed = append(rows, CaseAlertRow{About: AboutRemoved(about), CaseID: c.ID}), append(removed, about)
+	}
+	if len(removed) > 0 {
+		if _, err := tx.NewDelete().Model((*CaseAlertRow)(nil)).Where("case_id = ?", c.ID).
+			Where("?", sqldb.In("about", removed)).Exec(ctx); err != nil {
+			return err
+		}
+	}
+	return sqldb.InsertAll(ctx, tx, rows, true, "", nil)
+}
+
 func caseRowOf(c federation.Case, at time.Time) Row {
-	c.Summary, c.Alerts = "", slices.Clone(c.Alerts)
+	c.Summary, c.RemovedAlerts, c.Alerts = "", nil, slices.Clone(c.Alerts)
 	for i := range c.Alerts {
 		c.Alerts[i].Copy = nil
 	}
@@ -188,11 +212,7 @@ func saveCase(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.S
 	} else if err := sqldb.Update(ctx, tx, &row); err != nil {
 		return c, err
 	}
-	alerts := make([]CaseAlertRow, len(c.Alerts))
-	for i, a := range c.Alerts {
-		alerts[i] = CaseAlertRow{About: federation.AboutAlert(a.Origin, a.ID), CaseID: c.ID}
-	}
-	if err := sqldb.InsertAll(ctx, tx, alerts, true, "", nil); err != nil {
+	if err := saveAlerts(ctx, tx, c); err != nil {
 		return c, err
 	}
 	isNewSite := func(site federation.SiteID) bool { return !slices.Contains(known[0].Sites.V, site) }

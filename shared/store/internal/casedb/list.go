@@ -31,7 +31,8 @@ type CaseFilter struct {
 }
 
 // Cases returns a page of cases, and the number of all selected cases. Open cases come first, then those with the
-// highest severity, then those with the latest entry. The cases have no summaries, and their alerts no copies.
+// highest severity, then those with the latest entry. The cases have no summaries and no removed alerts, and
+// their alerts no copies.
 func (s Tables) Cases(ctx context.Context, f CaseFilter) (federation.List[federation.Case], error) {
 	f.Page = f.WithDefaults()
 	page := federation.List[federation.Case]{Skip: f.Skip, Limit: f.Limit, Items: []federation.Case{}}

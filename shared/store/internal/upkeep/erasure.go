@@ -150,8 +150,8 @@ func erasable(e federation.Entry, entries []federation.Entry) (*federation.Erase
 // orderCopies erases the copies of an alert in all cases.
 func (x *eraser) orderCopies(ctx context.Context, about string, n NewErasure) error {
 	var cases []string
-	if err := x.tx.NewSelect().Model((*casedb.CaseAlertRow)(nil)).Column("case_id").Where("about = ?", about).
-		Scan(ctx, &cases); err != nil {
+	if err := x.tx.NewSelect().Model((*casedb.CaseAlertRow)(nil)).Distinct().Column("case_id").
+		Where("about IN (?, ?)", about, casedb.AboutRemoved(about)).Scan(ctx, &cases); err != nil {
 		return err
 	}
 	inCase := *x

@@ -20,24 +20,25 @@ import (
 
 // Command contains the subcommands of "auroramesh cases".
 type Command struct {
-	List     listCmd     `cmd:"" default:"withargs" help:"List cases, the most severe ones first (the default)."`
-	Open     openCmd     `cmd:"" help:"Open a case, with alerts and other sites."`
-	Show     showCmd     `cmd:"" help:"Show a case with its timeline."`
-	Note     noteCmd     `cmd:"" help:"Write a note."`
-	Attach   attachCmd   `cmd:"" help:"Attach a file."`
-	AddAlert addAlertCmd `cmd:"" help:"Add alerts of this site to a case."`
-	Task     taskCmd     `cmd:"" help:"Add, assign and finish tasks."`
-	Edit     editCmd     `cmd:"" help:"Change the title or the severity."`
-	Close    closeCmd    `cmd:"" help:"Close a case."`
-	Reopen   reopenCmd   `cmd:"" help:"Open a closed case again."`
-	Invite   inviteCmd   `cmd:"" help:"Let another site see the case and work on it."`
-	Offer    offerCmd    `cmd:"" help:"Offer a case to another site, which then owns it."`
-	Accept   acceptCmd   `cmd:"" help:"Accept a case that another site offers."`
-	Reject   rejectCmd   `cmd:"" help:"Reject a case that another site offers."`
-	Withdraw withdrawCmd `cmd:"" help:"Withdraw an offer."`
-	TakeOver takeOverCmd `cmd:"" help:"Become the owner of a case whose owner was removed from the mesh."`
-	Export   exportCmd   `cmd:"" help:"Save a case with its evidence, so that others can check it."`
-	Verify   verifyCmd   `cmd:"" help:"Check the signatures and files of an export, without a site."`
+	List        listCmd        `cmd:"" default:"withargs" help:"List cases, the most severe ones first (the default)."`
+	Open        openCmd        `cmd:"" help:"Open a case, with alerts and other sites."`
+	Show        showCmd        `cmd:"" help:"Show a case with its timeline."`
+	Note        noteCmd        `cmd:"" help:"Write a note."`
+	Attach      attachCmd      `cmd:"" help:"Attach a file."`
+	AddAlert    addAlertCmd    `cmd:"" help:"Add alerts of this site to a case."`
+	RemoveAlert removeAlertCmd `cmd:"" help:"Remove alerts from a case."`
+	Task        taskCmd        `cmd:"" help:"Add, assign and finish tasks."`
+	Edit        editCmd        `cmd:"" help:"Change the title, the severity, the summary, the verdict or the assignee."`
+	Close       closeCmd       `cmd:"" help:"Close a case, and if you want its alerts."`
+	Reopen      reopenCmd      `cmd:"" help:"Open a closed case again."`
+	Invite      inviteCmd      `cmd:"" help:"Let another site see the case and work on it."`
+	Offer       offerCmd       `cmd:"" help:"Offer a case to another site, which then owns it."`
+	Accept      acceptCmd      `cmd:"" help:"Accept a case that another site offers."`
+	Reject      rejectCmd      `cmd:"" help:"Reject a case that another site offers."`
+	Withdraw    withdrawCmd    `cmd:"" help:"Withdraw an offer."`
+	TakeOver    takeOverCmd    `cmd:"" help:"Become the owner of a case whose owner was removed from the mesh."`
+	Export      exportCmd      `cmd:"" help:"Save a case with its evidence, so that others can check it."`
+	Verify      verifyCmd      `cmd:"" help:"Check the signatures and files of an export, without a site."`
 }
 
 // Help returns the details for --help.
@@ -62,6 +63,7 @@ type listCmd struct {
 	Owner    string `placeholder:"SITE" predict:"site" help:"List only cases that this site owns."`
 	Site     string `placeholder:"SITE" predict:"site" help:"List only cases in which this site participates."`
 	Alert    string `placeholder:"ID" help:"List only cases with this alert."`
+	Person   string `placeholder:"NAME" help:"List only cases that are assigned to this person or have an open task of this person."`
 	Limit    int    `default:"50" help:"Maximum number of cases, 1 to 200 (default ${default})."`
 	Skip     int    `default:"0" help:"Number of cases to skip (default ${default})."`
 	siteclient.AllFlag
@@ -77,7 +79,7 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 	q := ask.CaseQuery{
 		Page: ask.Page{Skip: c.Skip, Limit: c.Limit}, Text: c.Search, Status: ask.CaseStatus(c.Status),
 		Site: federation.SiteID(c.Site), Owner: federation.SiteID(c.Owner), Severity: federation.ParseSeverity(c.Severity),
-		Alert: c.Alert,
+		Alert: c.Alert, Person: c.Person,
 	}
 	if err := q.Validate(); err != nil {
 		return err
@@ -210,11 +212,14 @@ func caseSheet(w io.Writer, d ask.CaseDocument) error {
 	b.Field("Title", d.Title)
 	b.Field("Severity", string(d.Severity))
 	b.Field("Status", caseStatus(d.Case))
+	b.Field("Verdict", d.Verdict.Words())
 	b.Field("Owner", string(d.Owner))
+	b.Field("Assignee", d.Assignee)
 	b.Field("Sites", joinSites(d.Sites))
 	b.Field("TLP", string(d.TLP))
 	b.Field("Follows", d.Follows)
 	b.Field("ID", d.ID)
+	b.Field("Summary", d.Summary)
 	if o := d.Offer; o != nil {
 		b.Field("Hand-over", describeOffer(*o))
 		b.Field("Assessment", o.Assessment)
@@ -270,7 +275,7 @@ type openCmd struct {
 	Title    string   `arg:"" help:"Short summary."`
 	Alerts   []string `name:"alert" placeholder:"ID" help:"Add this alert. Repeat the flag for several."`
 	Severity string   `placeholder:"WORD" predict:"severity" help:"critical, high, medium, low or info (default: the highest severity of the alerts, or medium)."`
-	TLP      string   `name:"tlp" placeholder:"WORD" predict:"tlp" help:"Label, which cannot be changed later: clear, green or amber (default: the strictest label of the alerts, or amber)."`
+	TLP      string   `name:"tlp" placeholder:"WORD" predict:"tlp" help:"Label, which cannot be changed later: clear, green, amber, or for a case of this site only amber+strict or red (default: the strictest label of the alerts, or amber)."`
 	Invite   []string `placeholder:"SITE" predict:"site" help:"Let this site see the case and work on it. Repeat the flag for several."`
 	Follows  string   `placeholder:"ID" help:"Case that this one continues, for example because its owner is lost."`
 }

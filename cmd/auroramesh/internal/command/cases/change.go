@@ -3,7 +3,6 @@ package cases
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
@@ -77,7 +76,8 @@ type addAlertCmd struct {
 
 func (*addAlertCmd) Help() string {
 	return `All sites that participate in the case see the alert without its raw log, even if the sharing gates do not admit it.
-This cannot be undone, so the command asks first on a terminal. An alert with the label amber+strict or red cannot be added.
+They keep this copy, so the command asks first on a terminal. An alert with the label amber+strict or red needs a case
+with that label, which stays at this site.
 
 Example:
   auroramesh cases add-alert 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f 01a21164-02be-7d82-8d9a-fd3e25ede450`
@@ -104,6 +104,26 @@ func (c *addAlertCmd) Run(ctx context.Context, env *program.Env) error {
 		func(changed federation.Case) string {
 			return fmt.Sprintf("The case %q has %s. Sites that see it: %s.", changed.Title,
 				count(len(changed.Alerts), "alert", "alerts"), joinSites(changed.Sites))
+		})
+}
+
+type removeAlertCmd struct {
+	caseFlags
+	Alerts []string `arg:"" name:"alert" help:"IDs of the alerts, at this site or at the site that raised them."`
+}
+
+func (*removeAlertCmd) Help() string {
+	return `The copy of the alert stays in the timeline of the case; auroramesh erase removes it.
+
+Example:
+  auroramesh cases remove-alert 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f 01a21164-02be-7d82-8d9a-fd3e25ede450`
+}
+
+// Run removes alerts from a case.
+func (c *removeAlertCmd) Run(ctx context.Context, env *program.Env) error {
+	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryAlertRemoved, Alerts: c.Alerts},
+		func(changed federation.Case) string {
+			return fmt.Sprintf("The case %q has %s.", changed.Title, count(len(changed.Alerts), "alert", "alerts"))
 		})
 }
 
@@ -225,75 +245,4 @@ func (c caseFlags) write(ctx context.Context, env *program.Env, t federation.Tas
 // openTasks says how many tasks of a case are not done.
 func openTasks(c federation.Case) string {
 	return count(c.OpenTasks(), "task is", "tasks are") + " still open."
-}
-
-type editCmd struct {
-	caseFlags
-	Title    *string `placeholder:"TEXT" help:"New title."`
-	Severity string  `placeholder:"WORD" predict:"severity" help:"critical, high, medium, low or info."`
-	Reason   string  `placeholder:"TEXT" help:"Reason, for the timeline."`
-}
-
-func (*editCmd) Help() string {
-	return `Only the owner of a case can change it.
-
-Example:
-  auroramesh cases edit 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f --severity critical`
-}
-
-// Run changes the title or the severity of a case.
-func (c *editCmd) Run(ctx context.Context, env *program.Env) error {
-	if c.Title == nil && c.Severity == "" {
-		return fault.New(fault.Invalid, "nothing to change: use --title or --severity")
-	}
-	change := federation.ChangedBody{Title: c.Title, Reason: c.Reason}
-	if c.Severity != "" {
-		change.Severity = new(federation.ParseSeverity(c.Severity))
-	}
-	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryChanged, Change: &change},
-		func(changed federation.Case) string {
-			return fmt.Sprintf("The case has the title %q and the severity %s.", changed.Title, changed.Severity)
-		})
-}
-
-type closeCmd struct {
-	caseFlags
-	Reason string `placeholder:"TEXT" help:"Result, for the timeline."`
-}
-
-func (*closeCmd) Help() string {
-	return `Only the owner can close a case. A closed case still accepts notes.
-
-Example:
-  auroramesh cases close 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f --reason "the host is clean again"`
-}
-
-// Run closes a case.
-func (c *closeCmd) Run(ctx context.Context, env *program.Env) error {
-	return c.setClosed(ctx, env, true, c.Reason)
-}
-
-type reopenCmd struct {
-	caseFlags
-	Reason string `placeholder:"TEXT" help:"Reason, for the timeline."`
-}
-
-// Run opens a closed case again.
-func (c *reopenCmd) Run(ctx context.Context, env *program.Env) error {
-	return c.setClosed(ctx, env, false, c.Reason)
-}
-
-func (c caseFlags) setClosed(ctx context.Context, env *program.Env, closed bool, reason string) error {
-	change := &federation.ChangedBody{Closed: &closed, Reason: reason}
-	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryChanged, Change: change},
-		func(changed federation.Case) string {
-			text := fmt.Sprintf("The case %q is open.", changed.Title)
-			if closed {
-				text = fmt.Sprintf("Closed the case %q.", changed.Title)
-			}
-			if closed && slices.ContainsFunc(changed.Tasks, func(t federation.Task) bool { return !t.Done }) {
-				text += " " + openTasks(changed)
-			}
-			return text
-		})
 }

@@ -1,0 +1,66 @@
+package e2e_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+)
+
+func TestCaseIsCorrectedAndClosedWithItsAlerts(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	m := start(t, demo.Options{})
+	m.awaitPeers(t)
+	right, wrong := m.raise(t, 0, alert("Right", federation.High)), m.raise(t, 0, alert("Wrong secret", federation.Low))
+	restricted := alert("Insider", federation.High)
+	restricted.TLP = federation.TLPRed
+	red := m.raise(t, 0, restricted)
+	status := func(i int, title string) federation.AlertStatus { return m.arrives(t, i, title)[0].Status }
+
+	local := m.openCase(t, 0, ask.NewCase{Title: "Insider case", Alerts: []string{red.ID}})
+	_, err := m.api[0].AppendToCase(t.Context(), local, ask.CaseInput{Kind: federation.EntryInvited, Site: "site-b"})
+	if !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "stays at this site") {
+		t.Errorf("an invitation to a red case: got %v", err)
+	}
+
+	id := m.openCase(t, 0, ask.NewCase{
+		Title: "Beacons", Alerts: []string{right.ID, wrong.ID}, Sites: []federation.SiteID{"site-b"},
+	})
+	m.addToCase(t, 0, id, ask.CaseInput{Kind: federation.EntryAlertRemoved, Alerts: []string{wrong.ID}})
+	if found, err := m.api[0].Cases(t.Context(), ask.CaseQuery{Alert: wrong.ID}); err != nil || found.Total != 0 {
+		t.Errorf("the removed alert is in %d cases: %v", found.Total, err)
+	}
+	closing := ask.CaseInput{Kind: federation.EntryChanged, CloseAlerts: true,
+		Change: &federation.ChangedBody{Closed: new(true), Verdict: new(federation.CaseFalsePositive)}}
+	m.addToCase(t, 0, id, closing)
+	if a, b := status(0, "Right"), status(0, "Wrong secret"); a != federation.FalsePositive || b != federation.New {
+		t.Errorf("the alert of the case is %s, and the removed one %s", a, b)
+	}
+	natstest.Eventually(t, "site-b has the closed case", func() bool {
+		c, err := m.api[1].Case(t.Context(), id)
+		return err == nil && c.Closed && len(c.Alerts) == 1 && len(c.RemovedAlerts) == 1
+	})
+	m.arrives(t, 1, "Right")
+	m.addToCase(t, 1, id, closing)
+	if got := status(1, "Right"); got != federation.FalsePositive {
+		t.Errorf("the alert at site-b is %s", got)
+	}
+	if found := m.tablesWith(t, 1, "Insider"); len(found) > 0 {
+		t.Errorf("site-b has the red case in %v", found)
+	}
+
+	if _, err := m.api[0].Erase(t.Context(), ask.NewErasure{
+		Target: federation.EraseAlert, ID: wrong.ID, Reason: "a secret",
+	}); err != nil {
+		t.Fatal(err)
+	}
+	natstest.Eventually(t, "the copy of the removed alert is erased at site-b", func() bool {
+		c, err := m.api[1].Case(t.Context(), id)
+		return err == nil && len(c.RemovedAlerts) == 1 && c.RemovedAlerts[0].Copy == nil
+	})
+}

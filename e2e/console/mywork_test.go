@@ -1,0 +1,104 @@
+package console_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/browsertest"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+)
+
+// textOf returns an expression for the visible text of an element.
+func textOf(selector string) string {
+	return `(document.querySelector('` + selector + `')?.innerText ?? '')`
+}
+
+func TestMyWorkAndReportOfCaseInBrowser(t *testing.T) {
+	natstest.Long(t)
+	s := start(t)
+	add := func(t *testing.T, at *apiclient.Client, c federation.Case, inputs ...ask.CaseInput) {
+		t.Helper()
+		for _, input := range inputs {
+			if _, err := at.AppendToCase(t.Context(), c.ID, input); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	task := func(text, person string) ask.CaseInput {
+		return ask.CaseInput{Kind: federation.EntryTask, Task: &federation.TaskBody{Text: text, Person: person}}
+	}
+	change := func(b federation.ChangedBody) ask.CaseInput {
+		return ask.CaseInput{Kind: federation.EntryChanged, Change: &b}
+	}
+	hash := strings.Repeat("ab", 32)
+	mine := raise(t, s.a, "Beacon of Ana", federation.Critical, federation.IOC{Type: federation.SHA256, Value: hash})
+	other := raise(t, s.a, "Scan of Ben", federation.High)
+	c, err := s.a.OpenCase(t.Context(), ask.NewCase{Title: "Intrusion at ws-017", Alerts: []string{mine.ID, other.ID}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	narrow := browsertest.Size{Width: 960, Height: 800}
+
+	t.Run("my work has only what is open and mine", func(t *testing.T) {
+		p := s.browser.Open(t, s.Sites[0].API+"/person?next=/work", narrow)
+		browsertest.Eval[bool](p, fill("main form", `{name: 'Ana'}`))
+		p.Await("the page is empty", isLive+` && `+textOf("#my-tasks")+`.includes('None')`)
+		for id, owner := range map[string]string{mine.ID: "Ana", other.ID: "Ben"} {
+			input := ask.TimelineInput{Kind: federation.EntryOwner, Owner: &owner}
+			if _, err := s.a.AppendTimeline(t.Context(), id, input); err != nil {
+				t.Fatal(err)
+			}
+		}
+		add(t, s.a, c, task("Block the address", "Ana"), task("Ask the user", "Ben"))
+		p.Await("alert and task appear", textOf("#my-alerts")+`.includes('Beacon of Ana') && `+
+			textOf("#my-tasks")+`.includes('Block the address') && `+textOf("#my-cases")+`.includes('None')`)
+		add(t, s.a, c, change(federation.ChangedBody{Assignee: new("Ana")}))
+		p.Await("the case appears", textOf("#my-cases")+`.includes('Intrusion')`)
+		if text := p.Text(); strings.Contains(text, "Scan of Ben") || strings.Contains(text, "Ask the user") {
+			t.Errorf("the page has the work of a colleague:\n%s", text)
+		}
+		fits(t, p)
+		picture(t, p, "my-work")
+		fits(t, s.browser.Open(t, s.Sites[0].API+"/work", browsertest.Phone))
+		if _, err := s.a.Update(t.Context(), mine.ID, federation.AlertPatch{Status: federation.Resolved}); err != nil {
+			t.Fatal(err)
+		}
+		p.Await("the closed alert disappears", textOf("#my-alerts")+`.includes('None')`)
+	})
+
+	t.Run("report is complete and has the strictest label", func(t *testing.T) {
+		add(t, s.a, c,
+			change(federation.ChangedBody{Summary: new("One host was infected."), Verdict: new(federation.CaseTruePositive)}),
+			ask.CaseInput{Kind: federation.EntryOffered, Offer: &federation.OfferBody{
+				To: "site-b", Assessment: "It has not spread", LastAction: "Isolated", NextStep: "Reinstall", Blockers: "None",
+			}})
+		if _, err := s.a.Update(t.Context(), other.ID, federation.AlertPatch{TLP: federation.TLPRed}); err != nil {
+			t.Fatal(err)
+		}
+		path := "/cases/" + c.ID + "/report"
+		p := s.browser.Open(t, s.Sites[0].API+path, browsertest.Phone)
+		fits(t, p)
+		p = s.browser.Open(t, s.Sites[0].API+"/cases/"+c.ID, narrow)
+		p.Click(`.actions a[href="` + path + `"]`)
+		p.Await("the report is open", `document.querySelector('#label') && document.readyState === 'complete'`)
+		fits(t, p)
+		picture(t, p, "case-report")
+		p.Print()
+		text := p.Text()
+		for _, want := range []string{
+			"One host was infected.", "True positive", "assigned to Ana", hash, "[TLP:RED] Scan of Ben", "Resolved",
+			"Ask the user", "It has not spread", "Reinstall", c.OpenedAt.UTC().Format(time.DateTime),
+		} {
+			if !strings.Contains(text, want) {
+				t.Errorf("the report lacks %q:\n%s", want, text)
+			}
+		}
+		if label := browsertest.Eval[string](p, textOf("#label")); label != "TLP:RED" || strings.Contains(text, "Print or save") {
+			t.Errorf("the printed report has the label %s and this text:\n%s", label, text)
+		}
+	})
+}

@@ -1,0 +1,83 @@
+package console
+
+import (
+	"net/http"
+
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+const (
+	// myAlerts is the query for the open alerts of the reader.
+	myAlerts = "owner:me status:open"
+	// maxMyAlerts is the number of alerts on the page "My work". The queue shows the others.
+	maxMyAlerts = 50
+)
+
+// myWorkPage contains everything that is assigned to the reader. If a part is not available, the others remain.
+type myWorkPage struct {
+	Me string // empty: the reader has not entered a name
+
+	Alerts       []alertRow
+	AlertsTotal  int
+	AlertsHref   string
+	AlertsFailed string
+
+	Offers      []handover // to this site: anybody may answer them
+	Cases       []caseRow
+	Tasks       []myTask
+	CasesLeft   int // number of further cases that are assigned to the reader or have tasks of the reader
+	CasesFailed string
+}
+
+// myTask is an open task with its case.
+type myTask struct {
+	federation.Task
+	Case federation.Case
+}
+
+// showMyWork shows the open alerts, cases and tasks of the reader.
+func (k *Console) showMyWork(w http.ResponseWriter, r *http.Request) {
+	p := myWorkPage{Me: readerName(r), AlertsHref: queueRequest{}.href(myAlerts)}
+	if p.Me != "" {
+		if err := k.addMyAlerts(r, &p); err != nil {
+			p.AlertsFailed = k.errorText(r, err)
+		}
+		if err := k.addMyCases(r, &p); err != nil {
+			p.CasesFailed = k.errorText(r, err)
+		}
+	}
+	k.show(w, r, http.StatusOK, "mywork", k.view(r, "mywork", "My work", p))
+}
+
+func (k *Console) addMyAlerts(r *http.Request, p *myWorkPage) error {
+	found, err := call(r.Context(), k, ask.QueryAlerts, ask.QueryRequest{
+		Query: myAlerts, Me: p.Me, Sort: federation.HighestSeverityFirst, Limit: maxMyAlerts, Brief: true,
+	})
+	for _, a := range found.Items {
+		p.Alerts = append(p.Alerts, newAlertRow(a, false))
+	}
+	p.AlertsTotal = found.Total
+	return err
+}
+
+func (k *Console) addMyCases(r *http.Request, p *myWorkPage) error {
+	found, err := call(r.Context(), k, ask.Cases, ask.CaseQuery{Page: ask.Page{Limit: ask.MaxLimit}, Person: p.Me})
+	if err != nil {
+		return err
+	}
+	p.CasesLeft = found.Total - len(found.Items)
+	sites := k.siteBook(r)
+	for _, row := range k.caseRows(found.Items, sites) {
+		if row.Assignee == p.Me {
+			p.Cases = append(p.Cases, row)
+		}
+		for _, t := range row.OpenTasksOf(p.Me) {
+			p.Tasks = append(p.Tasks, myTask{t, row.Case})
+		}
+	}
+	var offered casesPage
+	err = k.addOffers(r, &offered, sites)
+	p.Offers = offered.Offers
+	return err
+}
