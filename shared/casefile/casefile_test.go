@@ -165,6 +165,7 @@ func TestChangesAreFound(t *testing.T) {
 		"word of a note":    {text: [2]string{"isolated", "infected"}, want: []string{"entry " + noteID}},
 		"person of a note":  {text: [2]string{`"ana"`, `"tom"`}, want: []string{"entry " + caseID, "entry " + caseID[:35] + "2", "entry " + noteID, "entry " + caseID[:35] + "4"}},
 		"title of the case": {change: func(d *ask.CaseDocument) { d.Title = "Nothing" }, want: []string{"field title"}},
+		"added verdict":     {change: func(d *ask.CaseDocument) { d.Verdict = federation.CaseBenign }, want: []string{"field verdict"}},
 		"note with a new signature": {
 			change: func(d *ask.CaseDocument) {
 				resign(d, 2, func(e *federation.Entry) { e.Body = []byte(`{"text":"x"}`) })

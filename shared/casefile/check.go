@@ -155,7 +155,9 @@ func (r *Report) checkCase(d ask.CaseDocument) {
 		return
 	}
 	got, want := fields(d.Case), fields(merged.Case)
-	for _, name := range slices.Sorted(maps.Keys(want)) {
+	all := maps.Clone(want)
+	maps.Copy(all, got) // the merge omits some fields if they are empty
+	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if !bytes.Equal(got[name], want[name]) {
 			r.Faults = append(r.Faults, Fault{Place: "field " + name, Problem: "does not match the entries"})
 		}
