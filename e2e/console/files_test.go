@@ -20,14 +20,20 @@ func (s *sites) fileIsAttachedAndDownloaded(t *testing.T) {
 	p := s.browser.Open(t, s.Sites[0].API+"/alerts/"+a.ID, browsertest.Desk)
 	p.Await("the page is live", `document.body.classList.contains('live')`)
 	p.Click(".attaching summary")
-	p.Accessible()
+	accessibleAtTop(p)
 	p.Do(chromedp.SetUploadFiles(chromedp.CSS(".attaching [type=file]"), []string{path}))
 	p.Do(chromedp.SetValue(chromedp.CSS(".attaching [name=text]"), "the page of the attacker"))
 	p.Click(".attaching form button")
 	p.Await("the timeline lists the file with its size", `(e => e?.querySelector('.file a')?.textContent === 'beacon <1>.html' &&
 		e.textContent.includes('41 bytes') && e.textContent.includes('the page of the attacker'))(document.querySelector('.entries li'))`)
-	p.Accessible()
+	accessibleAtTop(p)
 	browsertest.Eval[bool](p, `fetch(document.querySelector('.file a').href).then(async r => window.download =
 		[r.headers.get('Content-Disposition'), r.headers.get('Content-Type'), (await r.text()).length].join()) && true`)
 	p.Await("the link is a download", `window.download === 'attachment; filename="beacon <1>.html",application/octet-stream,41'`)
+}
+
+// accessibleAtTop checks a page from its top, because a button that is half under the top bar counts as too small.
+func accessibleAtTop(p *browsertest.Page) {
+	browsertest.Eval[bool](p, `(scrollTo(0, 0), true)`)
+	p.Accessible()
 }

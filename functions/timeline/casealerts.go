@@ -94,7 +94,8 @@ func (t timeline) openAlerts(ctx context.Context, c federation.Case) (open []str
 }
 
 // storedAlerts returns those alerts of a site that are stored here. The IDs are those at that site.
-func (t timeline) storedAlerts(ctx context.Context, origin federation.SiteID, ids []string) ([]federation.Alert, error) {
+func (t timeline) storedAlerts(ctx context.Context, origin federation.SiteID,
+	ids []string) ([]federation.Alert, error) {
 	if origin != t.bus.Site().ID {
 		return t.store.AlertsByOrigin(ctx, origin, ids)
 	}

@@ -88,8 +88,8 @@ func (k *Console) caseInput(r *http.Request) (input ask.CaseInput, done string, 
 	return input, done, err
 }
 
-// closingAlerts returns the request that closes the alerts of a closed case. It fails if a colleague has opened the case
-// again, because the request would then close it.
+// closingAlerts returns the request that closes the alerts of a closed case. It fails if a colleague has opened the
+// case again, because the request would then close it.
 func (k *Console) closingAlerts(r *http.Request) (ask.CaseInput, error) {
 	c, err := call(r.Context(), k, ask.GetCase, ask.CaseID{ID: r.PathValue("id")})
 	if err == nil && !c.Closed {

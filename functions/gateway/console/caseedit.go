@@ -38,8 +38,8 @@ func (k *Console) editFields(r *http.Request, c federation.Case, values url.Valu
 
 // resultFields returns the fields for the verdict and the summary of a case.
 func resultFields(c federation.Case, values url.Values) []formField {
-	verdict := formField{Name: "verdict", Label: "Verdict", Place: "alone", Options: []option{{choice{Name: "None"}, false}},
-		Hint: "Benign: the alerts were right, but the activity was harmless."}
+	verdict := formField{Name: "verdict", Label: "Verdict", Place: "alone",
+		Options: []option{{choice{Name: "None"}, false}}, Hint: "Benign: the alerts were right, but the activity was harmless."}
 	for _, v := range federation.CaseVerdicts() {
 		verdict.Options = append(verdict.Options, option{choice{Value: string(v), Name: capitalise(string(v))}, false})
 	}
@@ -74,7 +74,8 @@ func changesNothing(input ask.CaseInput) bool {
 	return input.Change != nil && *input.Change == federation.ChangedBody{Reason: input.Change.Reason}
 }
 
-// showNewerSummary shows the summary of a colleague if that is why a change has failed. The next submission replaces it.
+// showNewerSummary shows the summary of a colleague if that is why a change has failed. The next submission
+// replaces it.
 func (f *caseForm) showNewerSummary(err error) {
 	isCause := func(wrong fault.Field) bool { return wrong.Name == "previous_summary" }
 	i := slices.IndexFunc(f.Fields, func(field formField) bool { return field.Name == "summary" })

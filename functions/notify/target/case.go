@@ -106,7 +106,7 @@ func offerEvents(shown Case, own federation.SiteID, entries []federation.Entry) 
 	return all
 }
 
-// assigneeEvent returns the assignment of a case to its present assignee. A change that repeats the name does not count.
+// assigneeEvent returns the assignment of a case to its present assignee. Repeating the name does not count.
 func assigneeEvent(shown Case, visible bool, c federation.Case, entries []federation.Entry) caseEvent {
 	e := caseEvent{kind: federation.NotifyAssignment, text: "A case was assigned: " + shown.Title, shown: shown}
 	if visible {
