@@ -68,7 +68,7 @@ func (s *sites) cutLinkHasNoLatency(t *testing.T) {
 
 	s.setLine(t, linkproxy.LineCut)
 	p.Await("the map shows since when the link is down, and no latency",
-		`/^Down since (\d+ \w{3} )?\d\d:\d\d$/.test(document.querySelector('.way.cut b')?.textContent) &&
+		`/^Down since (\d+ \w{3} )?\d\d:\d\d UTC$/.test(document.querySelector('.way.cut b')?.textContent) &&
 			!document.querySelector('#map .way').textContent.includes(' ms') &&
 			!document.querySelector('.links tbody').textContent.includes(' ms')`)
 	p.Await("the map shows when the site was last heard, and the title names the fault",
