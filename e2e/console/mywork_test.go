@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/browsertest"
@@ -63,7 +65,9 @@ func TestMyWorkAndReportOfCaseInBrowser(t *testing.T) {
 		}
 		fits(t, p)
 		picture(t, p, "my-work")
-		fits(t, s.browser.Open(t, s.Sites[0].API+"/work", browsertest.Phone))
+		p.Do(chromedp.EmulateViewport(browsertest.Phone.Width, browsertest.Phone.Height))
+		fits(t, p)
+		picture(t, p, "my-work-phone")
 		if _, err := s.a.Update(t.Context(), mine.ID, federation.AlertPatch{Status: federation.Resolved}); err != nil {
 			t.Fatal(err)
 		}
