@@ -76,8 +76,7 @@ func (k *Console) caseInput(r *http.Request) (input ask.CaseInput, done string, 
 	case federation.EntryChanged:
 		input.Change, input.Reason, done = &federation.ChangedBody{Closed: new(false)}, "", "reopened"
 	case "assigned":
-		principal, _ := access.PrincipalOf(r.Context())
-		input.Kind, input.Change = federation.EntryChanged, &federation.ChangedBody{Assignee: new(principal.Person().Name)}
+		input.Kind, input.Change = federation.EntryChanged, &federation.ChangedBody{Assignee: new(readerName(r))}
 		done = "edit"
 	case "alerts_closed":
 		input, err = k.closingAlerts(r)

@@ -181,8 +181,8 @@ func (k *Console) setStatus(r *http.Request, p *outcomePage, a federation.Alert,
 	return nil
 }
 
-// explainConflict returns an error that says who has changed the status of an alert since the given time. If nobody
-// has, it returns conflict.
+// explainConflict returns an error that names the last person who changed the status of an alert after the given time.
+// If the status has not changed, it returns conflict.
 func (k *Console) explainConflict(r *http.Request, id string, since time.Time, conflict error) error {
 	timeline, err := call(r.Context(), k, ask.Timeline, ask.AlertID{ID: id})
 	if err != nil {
@@ -282,15 +282,15 @@ func readTimelineInput(form url.Values) (ask.TimelineInput, error) {
 	return input, input.Validate()
 }
 
-// setOwner sets the owner of one alert. The field seen_owner of the form names the owners whom the person has seen, and
-// whom the change replaces without a confirmation. An undo replaces nobody else.
+// setOwner sets the owner of one alert. The form field seen_owner names the owners that the page showed. The change
+// replaces them without a confirmation. An undo fails if the alert has other owners.
 func (k *Console) setOwner(r *http.Request, p *outcomePage, a federation.Alert, input ask.TimelineInput) error {
 	present := ownerNames(a)
 	switch {
 	case present == *input.Owner:
 		return nil
 	case r.PostForm.Has("seen_owner") && r.PostForm.Get("seen_owner") == present:
-		// Nobody needs a confirmation to replace themselves. Without one, a colleague who is faster stays the owner.
+		// TakeOver stays unset if it is not needed, so that the change fails if a colleague takes the alert first.
 		input.TakeOver = present != "" && present != readerName(r)
 	case r.PostForm.Has("undo"):
 		return fault.New(fault.Conflict, "the owner has changed to %s in the meantime", cmp.Or(present, "nobody"))
