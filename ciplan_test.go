@@ -45,7 +45,7 @@ func TestCIPlansHeavyStepsWhoseInputsChanged(t *testing.T) {
 		{change: "echo >>cmd/auroramesh/internal/command/ingest/ingest.go",
 			want: []string{"debian_package", "./cmd/auroramesh", "./cmd/auroramesh/internal/command/ingest"},
 			not:  []string{"containers", "./cmd/auroramesh/internal/command/mutes"}},
-		{change: "echo >>docs/tutorial.md", want: []string{"debian_package"}, not: []string{"containers"}},
+		{change: "echo >>docs/connect/tutorial.md", want: []string{"debian_package"}, not: []string{"containers"}},
 		{change: "rm infra/prometheus/rules.yaml", want: []string{"alert_rules"}, not: []string{"containers"}},
 		{change: "touch shared/store/internal/sqldb/migrations/sqlite/9999_new.sql",
 			want: []string{"benchmarks", "containers", "debian_package", "./shared/store", "./functions/staleness"}},

@@ -1,6 +1,6 @@
 # Two sites with one container each: `auroramesh serve` contains the NATS server and all functions, and uses SQLite. The
 # profile site-b adds the second site. `just small-up-site-b` makes site-a the primary, and lets site-b join with an
-# invitation. The file .env contains settings for both sites. See docs/containers.md.
+# invitation. The file .env contains settings for both sites. See docs/setup/containers.md.
 name: auroramesh-small
 
 x-site: &site

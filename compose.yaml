@@ -3,7 +3,7 @@
 # Two sites. Each has a NATS server, a PostgreSQL server and one service per function. The profile site-b adds the
 # second site. The directories sites/site-a and sites/site-b contain the NATS configuration, certificates, keys and
 # site.env. The file .env contains the variables, and settings for both sites. `just stack-up` creates these files. See
-# docs/containers.md. compose.small.yaml has one container per site.
+# docs/setup/containers.md. compose.small.yaml has one container per site.
 name: auroramesh
 
 x-function: &function

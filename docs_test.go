@@ -26,10 +26,10 @@ func read(t *testing.T, name string) string {
 }
 
 func TestArchitectureListsAllFunctions(t *testing.T) {
-	doc := read(t, "docs/architecture.md")
+	doc := read(t, "docs/design/architecture.md")
 	for _, name := range functions.Names() {
 		if !strings.Contains(doc, "\n| `"+name+"` |") {
-			t.Errorf("docs/architecture.md has no row for the function %s", name)
+			t.Errorf("docs/design/architecture.md has no row for the function %s", name)
 		}
 	}
 }
@@ -39,25 +39,25 @@ func TestDependenciesAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	doc := read(t, "docs/dependencies.md")
+	doc := read(t, "docs/design/dependencies.md")
 	for _, r := range mod.Require {
 		if !r.Indirect && !strings.Contains(doc, "| `"+r.Mod.Path+"` |") {
-			t.Errorf("docs/dependencies.md has no row for %s", r.Mod.Path)
+			t.Errorf("docs/design/dependencies.md has no row for %s", r.Mod.Path)
 		}
 	}
 	for line := range strings.Lines(doc) {
 		name, isRow := strings.CutPrefix(line, "| `")
 		name, _, _ = strings.Cut(name, "`")
 		if isRow && !strings.Contains(read(t, "go.mod"), name+" v") {
-			t.Errorf("docs/dependencies.md has a row for %s, which go.mod does not have", name)
+			t.Errorf("docs/design/dependencies.md has a row for %s, which go.mod does not have", name)
 		}
 	}
 }
 
-// The table in docs/metrics.md comes from a running demo, which may lack a metric that depends on a setting. A name in
-// the code can also be the common prefix of several metrics.
+// The table in docs/reference/metrics.md comes from a running demo, which may lack a metric that depends on a setting.
+// A name in the code can also be the common prefix of several metrics.
 func TestMetricsInCodeAreDocumented(t *testing.T) {
-	doc := read(t, "docs/metrics.md")
+	doc := read(t, "docs/reference/metrics.md")
 	metric := regexp.MustCompile(`^"aurora_[a-z_]+"$`)
 	found := 0
 	for _, f := range files(t) {
@@ -68,7 +68,7 @@ func TestMetricsInCodeAreDocumented(t *testing.T) {
 			if l, ok := n.(*ast.BasicLit); ok && metric.MatchString(l.Value) {
 				found++
 				if name := strings.Trim(l.Value, `"`); !strings.Contains(doc, "\n| `"+name) {
-					t.Errorf("docs/metrics.md has no row for %s in %s", name, f.path)
+					t.Errorf("docs/reference/metrics.md has no row for %s in %s", name, f.path)
 				}
 			}
 			return true
@@ -79,7 +79,8 @@ func TestMetricsInCodeAreDocumented(t *testing.T) {
 	}
 }
 
-// docs/security.md names the tests that check its statements. TestThreatModelRefersToExistingTests finds renamed ones.
+// docs/design/security.md names the tests that check its statements. TestThreatModelRefersToExistingTests finds renamed
+// ones.
 func TestThreatModelRefersToExistingTests(t *testing.T) {
 	var tests strings.Builder
 	err := filepath.WalkDir(".", func(path string, _ fs.DirEntry, err error) error {
@@ -91,23 +92,23 @@ func TestThreatModelRefersToExistingTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	named := regexp.MustCompile("`(Test[^` ]*)`").FindAllStringSubmatch(read(t, "docs/security.md"), -1)
+	named := regexp.MustCompile("`(Test[^` ]*)`").FindAllStringSubmatch(read(t, "docs/design/security.md"), -1)
 	if len(named) < 30 {
-		t.Errorf("docs/security.md names only %d tests", len(named))
+		t.Errorf("docs/design/security.md names only %d tests", len(named))
 	}
 	for _, m := range named {
 		parts := strings.Split(m[1], "/")
 		if !strings.Contains(tests.String(), "func "+parts[len(parts)-1]+"(") {
-			t.Errorf("docs/security.md names the unknown test %s", m[1])
+			t.Errorf("docs/design/security.md names the unknown test %s", m[1])
 		}
 	}
 }
 
 func TestArchitectureDiagramShowsAllFunctions(t *testing.T) {
-	diagram := strings.Fields(strings.Split(read(t, "docs/architecture.md"), "```")[1])
+	diagram := strings.Fields(strings.Split(read(t, "docs/design/architecture.md"), "```")[1])
 	for _, name := range functions.Names() {
 		if !slices.Contains(diagram, name) {
-			t.Errorf("the diagram in docs/architecture.md lacks the function %s", name)
+			t.Errorf("the diagram in docs/design/architecture.md lacks the function %s", name)
 		}
 	}
 }
@@ -117,7 +118,7 @@ func TestTableOfCapabilitiesNamesExistingCode(t *testing.T) {
 		"", "shared/federation", storeParts, "functions", "functions/gateway", "functions/gateway/console",
 		"cmd/auroramesh/internal/command",
 	}
-	_, table, _ := strings.Cut(read(t, "docs/architecture.md"), "\n| Capability |")
+	_, table, _ := strings.Cut(read(t, "docs/design/architecture.md"), "\n| Capability |")
 	table, _, _ = strings.Cut(table, "\n\n")
 	named := map[string]bool{}
 	for _, row := range strings.Split(table, "\n")[2:] {
@@ -129,14 +130,14 @@ func TestTableOfCapabilitiesNamesExistingCode(t *testing.T) {
 				}
 				named[name] = true
 				if _, err := os.Stat(name); err != nil {
-					t.Errorf("the table of capabilities in docs/architecture.md: %v", err)
+					t.Errorf("the table of capabilities in docs/design/architecture.md: %v", err)
 				}
 			}
 		}
 	}
 	for _, part := range storeOrder {
 		if part != "sqldb" && !named[storeParts+"/"+part] {
-			t.Errorf("the table of capabilities in docs/architecture.md lacks the package %s", part)
+			t.Errorf("the table of capabilities in docs/design/architecture.md lacks the package %s", part)
 		}
 	}
 }

@@ -14,7 +14,7 @@ build:
 export AURORA_UID := `id -u`
 export AURORA_GID := `id -g`
 
-# Run site A in containers, one per function, and print its address and API key (docs/containers.md).
+# Run site A in containers, one per function, and print its address and API key (docs/setup/containers.md).
 stack-up:
     @infra/compose/stack.sh prepare site-a
     docker compose up --detach --build --wait $(infra/compose/stack.sh scale)
@@ -78,7 +78,7 @@ test:
 test-all:
     AURORAMESH_LONG=1 AURORAMESH_TEST_REQUIRE=postgres,nats,chromium,prometheus go test -race -timeout 30m ./...
 
-# Run the fault suite: three sites, and random faults from a seed (docs/faults.md).
+# Run the fault suite: three sites, and random faults from a seed (docs/design/faults.md).
 faults for="5m" seed="":
     AURORAMESH_FAULTS=1 AURORAMESH_FAULTS_FOR={{for}} AURORAMESH_FAULTS_SEED={{seed}} go test -v -count=1 -timeout 20m ./e2e/faults
 
@@ -94,7 +94,7 @@ screenshots dir="screenshots":
 console-load:
     AURORAMESH_CONSOLE_LOAD=1 go test -v -count=1 -timeout 20m -run Hundred ./e2e/console
 
-# Run the benchmarks (docs/performance.md). `just bench query-64 --rounds 9` measures one workload.
+# Run the benchmarks (docs/design/performance.md). `just bench query-64 --rounds 9` measures one workload.
 bench *args:
     go run ./cmd/auroramesh bench {{args}}
 
@@ -114,6 +114,6 @@ generate:
 ci:
     bash .ci/run
 
-# Make the files of a release in dist/: binaries, packages, checksums and a software bill of materials (docs/install.md).
+# Build a release in dist/: binaries, packages, checksums and a software bill of materials (docs/setup/install.md).
 release version:
     infra/release/release.sh {{version}}

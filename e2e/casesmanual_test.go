@@ -15,12 +15,12 @@ import (
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
-// TestCommandsOfCasesPageWork runs the commands of docs/cases.md in their order. Those with the comment "at site-b" run at
-// site-b, until what they need has arrived there.
+// TestCommandsOfCasesPageWork runs the commands of docs/use/cases.md in their order. Those with the comment "at site-b"
+// run at site-b, until what they need has arrived there.
 func TestCommandsOfCasesPageWork(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	page, err := os.ReadFile("../docs/cases.md")
+	page, err := os.ReadFile("../docs/use/cases.md")
 	if err != nil {
 		t.Fatal(err)
 	}

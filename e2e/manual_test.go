@@ -14,15 +14,15 @@ import (
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
-// pingRecord is the record that Suricata writes for the rule in docs/tutorial.md.
+// pingRecord is the record that Suricata writes for the rule in docs/connect/tutorial.md.
 const pingRecord = `{"timestamp":"%s","event_type":"alert","src_ip":"127.0.0.1","dest_ip":"127.0.0.1","proto":"ICMP",` +
 	`"alert":{"signature_id":1000001,"signature":"Tutorial: ping","category":"A Network Trojan was detected","severity":1}}` + "\n"
 
-// TestCommandsOfTutorialWork runs the commands of docs/tutorial.md in their order, without Suricata. A test in
+// TestCommandsOfTutorialWork runs the commands of docs/connect/tutorial.md in their order, without Suricata. A test in
 // e2e/packages runs them with Suricata, but only if the page or the package has changed.
 func TestCommandsOfTutorialWork(t *testing.T) {
 	natstest.Long(t)
-	page, err := os.ReadFile("../docs/tutorial.md")
+	page, err := os.ReadFile("../docs/connect/tutorial.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ func TestTwoReplicasOfEachFunctionFitDefaultPostgreSQL(t *testing.T) {
 		total += 2 * limitsFor(s, []functions.Entry{e}).MaxOpen
 	}
 	if total != 94 { // a default server accepts 97
-		t.Errorf("the replicas may open %d connections, but docs/high-availability.md says 94", total)
+		t.Errorf("the replicas may open %d connections, but docs/setup/high-availability.md says 94", total)
 	}
 	for name := range connections {
 		if !slices.Contains(functions.Names(), name) {

@@ -24,8 +24,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
-// regions is a mesh of two regions with a gateway between them. Its directories are created by `auroramesh site`. There
-// are two relays in the north, one in the south, and two sites in each region.
+// regions is a mesh of two regions with a gateway between them. Its directories are created by `auroramesh authority`.
+// There are two relays in the north, one in the south, and two sites in each region.
 type regions struct {
 	relays   map[string]*server.Server
 	gateways []*linkproxy.Proxy // proxies in front of the gateway of each relay

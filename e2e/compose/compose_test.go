@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package compose_test runs the commands of docs/containers.md: two sites in containers, as compose.yaml and
+// Package compose_test runs the commands of docs/setup/containers.md: two sites in containers, as compose.yaml and
 // compose.small.yaml define them.
 //
 // It needs Docker with Compose, root and debootstrap, but no image registry: images/build.sh builds the images that
@@ -46,7 +46,7 @@ type stack struct {
 	doc string
 }
 
-// TestDocumentedCommandsRunSitesInContainers follows docs/containers.md from its first to its last command.
+// TestDocumentedCommandsRunSitesInContainers follows docs/setup/containers.md from its first to its last command.
 func TestDocumentedCommandsRunSitesInContainers(t *testing.T) {
 	if os.Getenv(wanted) == "" {
 		t.Skip("SKIPPED, NOT RUN IN CONTAINERS, BECAUSE 50 CONTAINERS ARE SLOW: set " + wanted + "=1")
@@ -192,7 +192,7 @@ docker compose run --rm migrate api-key create --name ops --scope admin`)
 	}
 }
 
-// checkSettings checks that the sites use the settings from the section "Settings" of docs/containers.md.
+// checkSettings checks that the sites use the settings from the section "Settings" of docs/setup/containers.md.
 func checkSettings(t *testing.T, a, b site) {
 	t.Helper()
 	b.raiseAs(t, "shared because of .env", federation.Medium).arrives(t, a)
@@ -220,7 +220,7 @@ func prepare(t *testing.T) *stack {
 	}
 	s.run(t, "git -C '"+here+"' ls-files -z --cached --others --exclude-standard | "+
 		"tar -C '"+here+"' --ignore-failed-read --null -T - -c | tar -x")
-	s.doc = s.read(t, "docs/containers.md")
+	s.doc = s.read(t, "docs/setup/containers.md")
 	named := regexp.MustCompile(`(?m)^(?:  image: |FROM )((?:nats|postgres|golang):\S+)`)
 	for _, m := range named.FindAllStringSubmatch(s.read(t, "compose.yaml")+s.read(t, "Dockerfile"), -1) {
 		s.run(t, "'"+here+"/e2e/compose/images/build.sh' "+m[1])
@@ -277,13 +277,13 @@ func (s *stack) run(t *testing.T, script string) string {
 	return string(out)
 }
 
-// documented runs the commands below a heading of docs/containers.md and returns their output.
+// documented runs the commands below a heading of docs/setup/containers.md and returns their output.
 func (s *stack) documented(t *testing.T, heading string) string {
 	t.Helper()
 	return s.run(t, strings.Join(s.blocks(t, heading), ""))
 }
 
-// blocks returns the blocks of commands below a heading of docs/containers.md.
+// blocks returns the blocks of commands below a heading of docs/setup/containers.md.
 func (s *stack) blocks(t *testing.T, heading string) []string {
 	t.Helper()
 	_, section, _ := strings.Cut(s.doc, "\n## "+heading+"\n")
@@ -293,7 +293,7 @@ func (s *stack) blocks(t *testing.T, heading string) []string {
 		blocks = append(blocks, m[1])
 	}
 	if len(blocks) == 0 {
-		t.Fatalf("docs/containers.md has no commands below %q", heading)
+		t.Fatalf("docs/setup/containers.md has no commands below %q", heading)
 	}
 	return blocks
 }

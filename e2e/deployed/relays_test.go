@@ -40,7 +40,7 @@ func (d *deployed) start(t *testing.T, p programs, dir, conf string) {
 	d.workers[0] = []*sitetest.Process{server, sitetest.Start(t, dir, "functions", d.env, p.auroramesh, "run")}
 }
 
-// amongRelays creates an authority with site-a as the primary. site runs `auroramesh site` on it.
+// amongRelays creates an authority with site-a as the primary. site runs `auroramesh authority` on it.
 func amongRelays(t *testing.T) (p programs, dir string, site func(args ...string) string) {
 	t.Helper()
 	if os.Getenv(wanted) == "" {

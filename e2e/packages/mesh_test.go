@@ -18,7 +18,7 @@ func TestPackageMakesMeshWithThreeCommandsPerSite(t *testing.T) {
 
 	for _, m := range []machine{a, b} {
 		m.hasForm(t, oneProcess)
-		m.asAnalyst(t, commands(t, "docs/install.md", "Check a site")[0])
+		m.asAnalyst(t, commands(t, "docs/setup/install.md", "Check a site")[0])
 		for _, command := range []string{"doctor", "invite site-d", "api-key create --name x --scope admin"} {
 			if out := m.asAnalyst(t, "! auroramesh "+command); !strings.Contains(out, "sudo") {
 				t.Errorf("%s without sudo does not report the missing permission at %s: %s", command, m.site, out)
@@ -32,7 +32,7 @@ func TestPackageMakesMeshWithThreeCommandsPerSite(t *testing.T) {
 		t.Errorf("the authority does not list site-c: %s", out)
 	}
 
-	out := a.asAnalyst(t, commands(t, "docs/install.md", "Open the console to other machines")[0])
+	out := a.asAnalyst(t, commands(t, "docs/setup/install.md", "Open the console to other machines")[0])
 	key := find(t, `Key: +(\S+)`, out)
 	const get = "sudo curl -sS -o /dev/null -w '%{http_code}' --cacert /etc/auroramesh/ca.crt " +
 		"https://hub.example.org:8000/api/v1/alerts"
@@ -46,7 +46,7 @@ func TestPackageMakesMeshWithThreeCommandsPerSite(t *testing.T) {
 
 func TestSiteJoinsWithOneProcessPerFunction(t *testing.T) {
 	network := newNetwork(t)
-	change := commands(t, "docs/install.md", "One process per function")[0]
+	change := commands(t, "docs/setup/install.md", "One process per function")[0]
 	a := primaryFromPackage(t, network)
 	a.asAnalyst(t, change+"sudo systemctl enable --now auroramesh@authority")
 	b := a.addFromPackage(t, network, "site-b")
@@ -60,7 +60,7 @@ func TestSiteJoinsWithOneProcessPerFunction(t *testing.T) {
 func TestBinaryFromGoInstallMakesMeshWithoutRoot(t *testing.T) {
 	network := newNetwork(t)
 	binary := goInstall(t)
-	blocks := commands(t, "docs/install.md", "Binaries")
+	blocks := commands(t, "docs/setup/install.md", "Binaries")
 	background := strings.NewReplacer("auroramesh serve", "auroramesh serve >serve.log 2>&1 &")
 	var all []machine
 	for _, site := range []string{"site-a", "site-b", "site-c"} {
@@ -78,12 +78,12 @@ func TestBinaryFromGoInstallMakesMeshWithoutRoot(t *testing.T) {
 	all[1].asAnalyst(t, "auroramesh doctor")
 }
 
-// goInstall commits the work tree to a new git repository, installs the command from there as docs/install.md
+// goInstall commits the work tree to a new git repository, installs the command from there as docs/setup/install.md
 // describes, and returns its path.
 func goInstall(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	script := strings.Replace(commands(t, "docs/install.md", "From source")[1], "/srv/git", dir, 1)
+	script := strings.Replace(commands(t, "docs/setup/install.md", "From source")[1], "/srv/git", dir, 1)
 	// The module goes to a cache of its own, and its dependencies come from the usual one. With the flags of a release,
 	// the dependencies are not compiled again.
 	run(t, "bash", "-euo", "pipefail", "-c", `
@@ -100,21 +100,21 @@ export GOPROXY GOSUMDB=off GOMODCACHE=$1/modules GOBIN=$1/bin CGO_ENABLED=0 GOFL
 	return filepath.Join(dir, "bin", "auroramesh")
 }
 
-// primaryFromPackage starts a machine and sets up site-a on it as docs/install.md describes.
+// primaryFromPackage starts a machine and sets up site-a on it as docs/setup/install.md describes.
 func primaryFromPackage(t *testing.T, network string) machine {
 	t.Helper()
 	m := boot(t, network, "site-a")
 	m.copy(t, currentPackage(t))
-	m.asAnalyst(t, commands(t, "docs/install.md", "Packages")[0])
+	m.asAnalyst(t, commands(t, "docs/setup/install.md", "Packages")[0])
 	return m
 }
 
-// addFromPackage starts a machine and adds it to the mesh of the primary m as docs/install.md describes.
+// addFromPackage starts a machine and adds it to the mesh of the primary m as docs/setup/install.md describes.
 func (m machine) addFromPackage(t *testing.T, network, site string) machine {
 	t.Helper()
 	secondary := boot(t, network, site)
 	secondary.copy(t, currentPackage(t))
-	blocks := commands(t, "docs/install.md", "Add a site")
+	blocks := commands(t, "docs/setup/install.md", "Add a site")
 	secondary.asAnalyst(t, m.invite(t, blocks[0], site, blocks[1]))
 	return secondary
 }

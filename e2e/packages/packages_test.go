@@ -1,9 +1,9 @@
 //go:build linux
 
-// Package packages_test runs the commands of docs/install.md, docs/upgrade.md and docs/tutorial.md as a user with sudo,
-// in containers with systemd. It sets up meshes with the Debian package and with the binary from "go install", upgrades
-// sites of the released versions, and removes the package. The tests run only if AURORAMESH_PACKAGES is set. They need
-// Docker, debootstrap and root.
+// Package packages_test runs the commands of docs/setup/install.md, docs/operate/upgrade.md and
+// docs/connect/tutorial.md as a user with sudo, in containers with systemd. It sets up meshes with the Debian package
+// and with the binary from "go install", upgrades sites of the released versions, and removes the package. The tests
+// run only if AURORAMESH_PACKAGES is set. They need Docker, debootstrap and root.
 package packages_test
 
 import (
@@ -40,7 +40,7 @@ func (m machine) upgrade(t *testing.T) (statuses map[string]int) {
 	t.Helper()
 	stored := m.sh(t, storedAlerts)
 	m.copy(t, currentPackage(t))
-	statuses = m.request(t, commands(t, "docs/upgrade.md", "One process per function")[0])
+	statuses = m.request(t, commands(t, "docs/operate/upgrade.md", "One process per function")[0])
 	natstest.Within(t, time.Minute, "the site has the new version", func() bool {
 		return strings.Contains(m.sh(t, "curl -fsS localhost:8000/api/v1/sites"), `"version":"`+currentVersion+`"`)
 	})
@@ -77,10 +77,10 @@ func TestUpgradedPackageKeepsItsFormUntilItIsChanged(t *testing.T) {
 	m.hasForm(t, perFunction)
 	m.asAnalyst(t, "sudo auroramesh doctor")
 
-	m.asAnalyst(t, commands(t, "docs/install.md", "One process per function")[1])
+	m.asAnalyst(t, commands(t, "docs/setup/install.md", "One process per function")[1])
 	m.hasForm(t, oneProcess)
 	m.rejects(t, "auroramesh-nats auroramesh.target")
-	m.asAnalyst(t, strings.Replace(commands(t, "docs/upgrade.md", "One process")[0], " install ", " reinstall ", 1))
+	m.asAnalyst(t, strings.Replace(commands(t, "docs/operate/upgrade.md", "One process")[0], " install ", " reinstall ", 1))
 	m.hasForm(t, oneProcess)
 	if got := m.sh(t, storedAlerts); got != stored {
 		t.Errorf("the site has the alerts %s in one process, want %s", got, stored)
@@ -117,7 +117,7 @@ func (m machine) rejects(t *testing.T, units string) {
 // uninstall removes the package, and checks that only the data stays. before lists the files without the package.
 func (m machine) uninstall(t *testing.T, before []string) {
 	t.Helper()
-	m.asAnalyst(t, commands(t, "docs/install.md", "Uninstall")[0])
+	m.asAnalyst(t, commands(t, "docs/setup/install.md", "Uninstall")[0])
 	if got := m.sh(t, "ls -l /proc/[0-9]*/exe | grep /usr/.*auroramesh || true; systemctl list-units --all --plain --no-legend 'auroramesh*'"); got != "" {
 		t.Errorf("after the removal: %s", got)
 	}

@@ -12,13 +12,14 @@ import (
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
-// TestTutorialWorksWithSuricata runs docs/tutorial.md as it is written, as a user with sudo and with Debian's Suricata.
+// TestTutorialWorksWithSuricata runs docs/connect/tutorial.md as it is written, as a user with sudo and with Debian's
+// Suricata.
 func TestTutorialWorksWithSuricata(t *testing.T) {
 	network := newNetwork(t)
 	m := primaryFromPackage(t, network)
 	peer := m.addFromPackage(t, network, "site-b")
 	m.sh(t, "systemctl stop auroramesh") // the demo uses the same ports
-	page, err := os.ReadFile(filepath.Join(root, "docs/tutorial.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs/connect/tutorial.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +51,7 @@ func TestTutorialWorksWithSuricata(t *testing.T) {
 	// The service starts before its site, as it may at boot.
 	m.sh(t, `echo HTTP_AUTH=required >>/etc/auroramesh/site.env
 suricata -i lo -S /home/analyst/tutorial.rules -D icmp`)
-	m.asAnalyst(t, commands(t, "docs/tutorial.md", "As a service")[0])
+	m.asAnalyst(t, commands(t, "docs/connect/tutorial.md", "As a service")[0])
 	shows("Engine started", "cat /var/log/suricata/suricata.log")
 	m.asAnalyst(t, "ping -c 1 127.0.0.1")
 	shows("aiting", "sudo journalctl -u auroramesh-ingest")

@@ -160,8 +160,8 @@ var bookmarks = map[string][]string{
 	},
 }
 
-// documentedMetric matches a row of the table in docs/metrics.md, which another test compares with the metrics of a
-// site.
+// documentedMetric matches a row of the table in docs/reference/metrics.md, which another test compares with the
+// metrics of a site.
 var documentedMetric = regexp.MustCompile("(?m)^\\| `(aurora_[a-z_]+)` \\| ([a-z]+) \\| ([^|]+) \\|")
 
 // collect returns the contract of the version with the given binary and source, which has the features of r. It waits
@@ -189,7 +189,10 @@ func (c contract) addOffline(t *testing.T, binary, source string, r *release, ex
 		c.addExitCodes(t, offline, closed)
 		c.addOutputsOffline(t, offline, closed, r)
 	}
-	doc, err := os.ReadFile(filepath.Join(source, "docs", "metrics.md"))
+	doc, err := os.ReadFile(filepath.Join(source, "docs", "reference", "metrics.md"))
+	if os.IsNotExist(err) {
+		doc, err = os.ReadFile(filepath.Join(source, "docs", "metrics.md")) // up to version 0.2.0
+	}
 	if err != nil {
 		t.Error(err)
 	}

@@ -1,4 +1,4 @@
-// Package invoke calls the own functions of a site and stores their results; see docs/functions.md.
+// Package invoke calls the own functions of a site and stores their results; see docs/connect/functions.md.
 //
 // It reads the events of the site, and stores one call per event and own function before it acknowledges them
 // (events.go). Each replica has a worker per own function (worker.go), but only the worker that has claimed the

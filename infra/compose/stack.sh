@@ -1,6 +1,6 @@
 #!/bin/sh
 # Does the steps before and after "docker compose up" for the recipes of the justfile. Each step can be repeated, and
-# keeps the files and data that exist. It needs only Docker with Compose. See docs/containers.md.
+# keeps the files and data that exist. It needs only Docker with Compose. See docs/setup/containers.md.
 #
 #   stack.sh prepare SITE…       creates the directories of the sites and .env for compose.yaml
 #   stack.sh show SITE…          prints the address and the API key of the sites of compose.yaml

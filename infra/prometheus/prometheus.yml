@@ -1,5 +1,5 @@
 # Scrapes the functions of a site. functions.json has those of one machine that run as the systemd units in
-# infra/systemd. For containers use compose.json. docs/monitoring.md describes how to add a further site.
+# infra/systemd. For containers use compose.json. docs/operate/monitoring.md describes how to add a further site.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

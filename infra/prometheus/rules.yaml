@@ -1,7 +1,7 @@
 # Alert rules for auroramesh. Each alert describes the problem and the first step. The severity
 # page means now, ticket means today. Every rule has a test in rules_test.yaml, and e2e/monitoring
 # causes the fault behind it.
-# docs/metrics.md describes the metrics.
+# docs/reference/metrics.md describes the metrics.
 groups:
   # A stopped site, NATS server or database fires one alert. The other rules use these series to leave out its symptoms.
   - name: causes

@@ -27,7 +27,7 @@ import (
 // Files in the directory of a site. Each key is used by one program only.
 const (
 	functionsKey = "functions.nk" // the functions use it to connect to the site's server
-	systemKey    = "system.nk"    // the command `auroramesh site` uses it to reload the site's server
+	systemKey    = "system.nk"    // the command `auroramesh authority` uses it to reload the site's server
 )
 
 // EnvFile is the name of the file with the settings of a site.

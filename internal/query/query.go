@@ -2,7 +2,7 @@
 //
 //	severity:>=high source:wazuh asset:10.9.0.0/16 -status:resolved owner:me seen:>7d "pass the hash"
 //
-// All terms must hold. A comma separates alternatives, and a minus sign negates a term. See docs/queries.md.
+// All terms must hold. A comma separates alternatives, and a minus sign negates a term. See docs/use/search.md.
 package query
 
 import (

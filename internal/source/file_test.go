@@ -83,7 +83,7 @@ func TestReadSetsDefaultsAndResolvesPaths(t *testing.T) {
 }
 
 func TestExamplesInManualAreValid(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/sources.md")
+	manual, err := os.ReadFile("../../docs/connect/sources.md")
 	if err != nil {
 		t.Fatal(err)
 	}

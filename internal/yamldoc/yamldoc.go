@@ -1,5 +1,5 @@
 // Package yamldoc parses YAML files within fixed limits. With aliases, a small file can stand for a huge one, so the
-// limits apply to the content with all aliases written out. docs/policy.md lists them.
+// limits apply to the content with all aliases written out. docs/reference/limits.md lists them.
 package yamldoc
 
 import (

@@ -16,7 +16,7 @@ import (
 // Invoke is the name of the function that calls the own functions of a site.
 const Invoke = "invoke"
 
-// Endpoints for own functions. docs/functions.md describes them.
+// Endpoints for own functions. docs/connect/functions.md describes them.
 var (
 	OwnFunctions = function.Endpoint[FunctionsRequest, FunctionList]{
 		Function: Invoke, Name: "list", Doc: "list the own functions with their state",

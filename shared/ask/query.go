@@ -11,7 +11,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/function"
 )
 
-// Endpoints for queries. docs/queries.md describes their text.
+// Endpoints for queries. docs/use/search.md describes their text.
 var (
 	QueryAlerts = function.Endpoint[QueryRequest, federation.QueryPage]{
 		Function: "alertquery", Name: "query", Doc: "list and count the alerts that match a query",

@@ -10,7 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
-// The kinds of entries about erasures. docs/erasure.md describes the rules.
+// The kinds of entries about erasures. docs/use/erasure.md describes the rules.
 const (
 	EntryErasure       EntryKind = "erasure"        // its body is an [ErasureBody]
 	EntryErasureResult EntryKind = "erasure_result" // its body is an [ErasureResultBody]

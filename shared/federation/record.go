@@ -12,7 +12,7 @@ import (
 )
 
 // Record is a report of a sensor or a client. It contains the alert to create if the record belongs to no stored alert,
-// and the hashes by which a site recognises further records. docs/alerts.md describes the rules.
+// and the hashes by which a site recognises further records. docs/use/alerts.md describes the rules.
 type Record struct {
 	Alert
 	// ID identifies the event or finding. It is the hash of source and external ID. If the record has no external ID,

@@ -45,11 +45,11 @@ var (
 	named      = regexp.MustCompile(`\baurora_[a-z_]+`)
 )
 
-// Figures returns the names of all series in docs/metrics.md below root. Another test compares that file with the
-// metrics of a running demo. A histogram has three series.
+// Figures returns the names of all series in docs/reference/metrics.md below root. Another test compares that file with
+// the metrics of a running demo. A histogram has three series.
 func Figures(t testing.TB, root string) map[string]bool {
 	t.Helper()
-	doc, err := os.ReadFile(filepath.Join(root, "docs", "metrics.md"))
+	doc, err := os.ReadFile(filepath.Join(root, "docs", "reference", "metrics.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func Figures(t testing.TB, root string) map[string]bool {
 		}
 	}
 	if len(names) < 20 {
-		t.Fatalf("docs/metrics.md contains only %d series", len(names))
+		t.Fatalf("docs/reference/metrics.md contains only %d series", len(names))
 	}
 	return names
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var update = flag.Bool("update", false, "write docs/ingest.md")
+var update = flag.Bool("update", false, "write docs/connect/ingest.md")
 
-const docPath = "../../docs/ingest.md"
+const docPath = "../../docs/connect/ingest.md"
 
-// TestDocumentedMappingsMatchCode compares docs/ingest.md with the tables of this package.
+// TestDocumentedMappingsMatchCode compares docs/connect/ingest.md with the tables of this package.
 // After a change: go test ./shared/sensor -run Documented -update
 func TestDocumentedMappingsMatchCode(t *testing.T) {
 	text, err := os.ReadFile("testdata/ingest.md.tmpl")
@@ -48,7 +48,7 @@ func TestDocumentedMappingsMatchCode(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, string(got)); diff != "" {
-		t.Errorf("docs/ingest.md differs from the code (-code +doc):\n%s", diff)
+		t.Errorf("docs/connect/ingest.md differs from the code (-code +doc):\n%s", diff)
 	}
 }
 

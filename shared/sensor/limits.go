@@ -2,7 +2,7 @@ package sensor
 
 import "github.com/auroramesh/auroramesh/shared/fault"
 
-// Limits of a record. They bound the memory and the time for converting it. docs/limits.md lists them.
+// Limits of a record. They bound the memory and the time for converting it. docs/reference/limits.md lists them.
 const (
 	// MaxRecord is the maximum size of a record in bytes. A MISP event can have many thousand attributes.
 	MaxRecord = 16 << 20

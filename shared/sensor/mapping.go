@@ -17,8 +17,9 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// Mapping is a table from the fields of a format to the fields of an alert. It is written in YAML; docs/ingest.md
-// explains it with examples. Each key names a field of the alert, and its value names fields of the record:
+// Mapping is a table from the fields of a format to the fields of an alert. It is written in YAML;
+// docs/connect/ingest.md explains it with examples. Each key names a field of the alert, and its value names fields of
+// the record:
 //
 //	a.b           the field b in the object a, or in each object of the list a
 //	a|b           the field a, or b if the record has no a

@@ -65,7 +65,7 @@ func TestMappingReadsCSVAndJSON(t *testing.T) {
 	}
 }
 
-// TestExampleMappingInManualReadsExampleFile runs the example in docs/ingest.md.
+// TestExampleMappingInManualReadsExampleFile runs the example in docs/connect/ingest.md.
 func TestExampleMappingInManualReadsExampleFile(t *testing.T) {
 	manual, err := os.ReadFile(docPath)
 	if err != nil {

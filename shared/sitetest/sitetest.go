@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package sitetest runs sites in tests as they are deployed: each from the directory that `auroramesh site` writes,
-// with a NATS server over TLS and its functions in processes of their own.
+// Package sitetest runs sites in tests as they are deployed: each from the directory that `auroramesh authority`
+// writes, with a NATS server over TLS and its functions in processes of their own.
 package sitetest
 
 import (

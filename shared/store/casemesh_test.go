@@ -152,9 +152,9 @@ func (m *caseMesh) act(site federation.SiteID, action string, to federation.Site
 	return ok
 }
 
-// crossingAnswersLeaveOneOwner follows the table of hand-overs in docs/site-log.md. Site a owns the case and offers it
-// to b. A step is "SITE ACTION [SITE]", "SITE reads SITE", or begins with "rejected:" if the action must not be
-// possible.
+// crossingAnswersLeaveOneOwner follows the table of hand-overs in docs/design/site-log.md. Site a owns the case and
+// offers it to b. A step is "SITE ACTION [SITE]", "SITE reads SITE", or begins with "rejected:" if the action must not
+// be possible.
 func crossingAnswersLeaveOneOwner(t *testing.T, f dbtest.Fixture) {
 	m := newCaseMesh(t, f, 3)
 	for name, c := range map[string]struct {

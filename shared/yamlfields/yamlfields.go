@@ -19,7 +19,7 @@ import (
 // Read reads one YAML document into the value to which v points: a struct with yaml tags, a map, a list or a text. A
 // type that implements [encoding.TextUnmarshaler] reads its own values; the text of its error says what is allowed. The
 // error of Read is an Invalid fault without fields if the document is empty, is no YAML or exceeds the limits in
-// docs/policy.md. Invalid fields are added to wrong; Read stops when there are more than 20.
+// docs/reference/limits.md. Invalid fields are added to wrong; Read stops when there are more than 20.
 func Read(r io.Reader, name string, wrong *fault.Fields, v any) error {
 	top, err := yamldoc.Parse(r, name)
 	if err != nil {

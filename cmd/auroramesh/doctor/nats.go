@@ -59,7 +59,7 @@ func connect(ctx context.Context, p *probe) []Finding {
 }
 
 // startServer returns the solution text for a NATS server that does not answer. A site that uses TLS or an nkey has a
-// directory from `auroramesh site`; otherwise it uses the development files.
+// directory from `auroramesh authority`; otherwise it uses the development files.
 func startServer(s settings.Settings) string {
 	conf, dir := "dev-leaf.conf", "infra/nats"
 	deployed := s.NATSCA != "" || s.NATSNkey != "" || strings.HasPrefix(s.NATSURL, "tls://")

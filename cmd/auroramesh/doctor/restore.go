@@ -22,7 +22,7 @@ func lostAlerts(ctx context.Context, p *probe) []Finding {
 			findings = append(findings, Finding{
 				fmt.Sprintf("%s has %d alerts of this site that are missing here, or older", with.Peer, r.Extra),
 				"After a restore, the peer returns them within ten minutes. If it does not, see \"If the peers keep extra alerts\" in " +
-					"docs/restore.md.",
+					"docs/operate/restore.md.",
 			})
 		}
 	}

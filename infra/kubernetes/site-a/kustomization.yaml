@@ -1,4 +1,4 @@
-# Site A. docs/kubernetes.md says what it needs first.
+# Site A. docs/setup/kubernetes.md says what it needs first.
 # Then: kubectl apply -k infra/kubernetes/site-a
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -1,4 +1,4 @@
-# Site B. docs/kubernetes.md says what it needs first.
+# Site B. docs/setup/kubernetes.md says what it needs first.
 # Then: kubectl apply -k infra/kubernetes/site-b
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -1,5 +1,6 @@
 // Package restrictiondb stores what a site needs so that a restore does not undo its restrictions: the list of their
-// changes, the reasons for which it holds its alerts, and the tokens of its peers. docs/restore.md describes the rules.
+// changes, the reasons for which it holds its alerts, and the tokens of its peers. docs/operate/restore.md describes
+// the rules.
 //
 // The owner of a gate, key or alert calls [Record] in the transaction that changes it. Package upkeep applies the
 // changes that a restored database lacks.

@@ -41,7 +41,7 @@ type Command struct {
 // Help returns the details for --help.
 func (Command) Help() string {
 	return `The authority is a directory at the primary site. All its contents are secret.
-"auroramesh init" creates it, and "auroramesh invite" adds sites. See docs/deployment.md.
+"auroramesh init" creates it, and "auroramesh invite" adds sites. See docs/setup/deployment.md.
 
 The subcommands init and enrol are for sites that cannot write their own directory,
 such as those on Kubernetes. They write one directory per site, which you copy there.

@@ -59,7 +59,7 @@ func (RestoreCommand) Help() string {
 	return `Stop the site first. The command replaces the database, and keeps the replaced one. It
 restores only those keys and settings that are missing, because existing ones may be
 newer. After its start, the site gets newer alerts back from its peers. With
-PostgreSQL, the command needs pg_dump, pg_restore and psql. See docs/restore.md.`
+PostgreSQL, the command needs pg_dump, pg_restore and psql. See docs/operate/restore.md.`
 }
 
 // Run checks a backup and restores it.

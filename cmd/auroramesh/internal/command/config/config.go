@@ -18,7 +18,7 @@ type Command struct {
 	LocalDiscovery discoveryCmd `cmd:"" help:"Keep the discovery of NATS micro within this site."`
 	Check          checkCmd     `cmd:"" hidden:"" help:"Older name of auroramesh config show."`
 	List           listCmd      `cmd:"" hidden:"" help:"Older name of auroramesh config reference."`
-	Markdown       markdownCmd  `cmd:"" hidden:"" help:"Print the table of docs/configuration.md."`
+	Markdown       markdownCmd  `cmd:"" hidden:"" help:"Print the table of docs/reference/configuration.md."`
 }
 
 type checkCmd struct{ output.JSONFlag }

@@ -30,7 +30,7 @@ type Command struct {
 // Help returns the details for --help.
 func (*Command) Help() string {
 	return `A site consists of functions on NATS micro. An own function is a program in any language. It gets an event as JSON, and
-answers with fields, verdicts or other results. docs/functions.md describes both.
+answers with fields, verdicts or other results. docs/connect/functions.md describes both.
 
 Examples:
   auroramesh functions add owner --on alert

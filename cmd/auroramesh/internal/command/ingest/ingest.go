@@ -46,7 +46,7 @@ type Command struct {
 // Help returns the details for --help.
 func (*Command) Help() string {
 	return `Turns what sensors write into alerts. Reads JSON, CSV, CEF, LEEF and Zeek logs of any
-size, also compressed with gzip, bzip2 or zstd. docs/ingest.md lists all formats and
+size, also compressed with gzip, bzip2 or zstd. docs/connect/ingest.md lists all formats and
 shows how to describe your own. It is safe to read a file again: the site recognises
 its records. The exit code is 2 if some records were rejected, and if a file cannot be
 opened; then no file is read. If the site requires a key, the scope alerts:raise is enough.

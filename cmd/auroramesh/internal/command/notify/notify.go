@@ -30,7 +30,7 @@ type Command struct {
 
 // Help returns the details for --help.
 func (*Command) Help() string {
-	return `A site reads the targets from the file that NOTIFY_FILE names. docs/notifications.md describes it.
+	return `A site reads the targets from the file that NOTIFY_FILE names. docs/connect/notifications.md describes it.
 
 ` + notifyExamples
 }

@@ -35,7 +35,8 @@ type Command struct {
 
 // Help returns the details for --help.
 func (*Command) Help() string {
-	return `A policy is a directory with the file policy.yaml. One site publishes it for all sites: see docs/policy.md.
+	return `A policy is a directory with the file policy.yaml. One site publishes it for all sites:
+see docs/setup/sharing.md.
 
 ` + policyExamples
 }

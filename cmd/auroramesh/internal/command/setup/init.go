@@ -135,7 +135,7 @@ type PromoteCommand struct {
 func (PromoteCommand) Help() string {
 	return `Use it if the primary is lost together with its backups. This site leaves its mesh, and
 becomes the primary of a new one. Each other site then joins with a new invitation.
-All sites keep their data and their signing keys. See docs/restore.md.
+All sites keep their data and their signing keys. See docs/operate/restore.md.
 
   auroramesh promote --host hub2.example.org`
 }

@@ -27,7 +27,7 @@ type Command struct {
 
 // Help returns the details for --help.
 func (*Command) Help() string {
-	return `A site reads its sources from the file that SOURCES_FILE names. docs/sources.md describes it.
+	return `A site reads its sources from the file that SOURCES_FILE names. docs/connect/sources.md describes it.
 
 ` + examples
 }
@@ -79,7 +79,7 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 // writeSources prints the table, and the problems to standard error.
 func writeSources(env *program.Env, all []federation.SourceStatus) error {
 	if len(all) == 0 {
-		_, err := fmt.Fprintln(env.Err, "No sources. Set SOURCES_FILE, or send records to /api/v1/ingest: see docs/sources.md.")
+		_, err := fmt.Fprintln(env.Err, "No sources. Set SOURCES_FILE, or send records to /api/v1/ingest: see docs/connect/sources.md.")
 		return err
 	}
 	t := output.NewTable(env.Out, "SOURCE", "KIND", "STATE", "LAST RECORD", "NEW", "OCCURRENCES", "KNOWN", "SKIPPED",
