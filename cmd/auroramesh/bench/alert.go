@@ -15,6 +15,9 @@ import (
 // filler is the text that makes a message with an alert about 1 KB long.
 var filler = strings.Repeat("The host has asked for a name that nobody else here asks for. ", 5)
 
+// commonIOC is an IOC of every alert.
+const commonIOC = "203.0.113.7"
+
 // newAlert returns an alert in the form in which a client sends it to the API. Each alert has a different title, so
 // that no alert is a duplicate.
 func newAlert(s federation.Severity) federation.NewAlert {
@@ -23,7 +26,7 @@ func newAlert(s federation.Severity) federation.NewAlert {
 		Title: "Beacon to a unique domain " + id, Description: filler[:200], Severity: s, Source: "bench", AssetType: "host",
 		AffectedAssets: []string{"ws-0231.corp.example"},
 		IOCs: federation.IOCInput{Items: []federation.IOC{
-			{Type: "domain", Value: id[:8] + ".example"}, {Type: "ip", Value: "203.0.113.7"},
+			{Type: "domain", Value: id[:8] + ".example"}, {Type: "ip", Value: commonIOC},
 		}},
 		MitreTechniques: []string{"T1071.004"}, RawLog: federation.RawLog(filler[:250]),
 	}

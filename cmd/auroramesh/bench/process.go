@@ -211,14 +211,20 @@ type traffic struct {
 
 // traffic reads the counters of a [serverWorker].
 func (a addresses) traffic(ctx context.Context) (t traffic, err error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.Monitor+"/varz", http.NoBody)
+	err = readCounters(ctx, a.Monitor+"/varz", &t)
+	return t, err
+}
+
+// readCounters decodes the JSON at a monitoring URL of a NATS server into counters.
+func readCounters(ctx context.Context, url string, counters any) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
-		return t, err
+		return err
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return t, fmt.Errorf("reading the counters of the NATS server: %w", err)
+		return fmt.Errorf("reading the counters of the NATS server: %w", err)
 	}
 	defer resp.Body.Close()
-	return t, json.NewDecoder(resp.Body).Decode(&t)
+	return json.NewDecoder(resp.Body).Decode(counters)
 }

@@ -1,0 +1,255 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	infra "github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/linkproxy"
+)
+
+// The sites listen at ports below those that Linux uses for outgoing connections, so that the ports of the primary are
+// still free when it restarts.
+const firstMeshPort, lastMeshPort = 10_000, 19_999
+
+// servedMesh is a mesh in relay mode that was set up with the commands init, invite and join. Each site is one process
+// of "auroramesh serve" with SQLite.
+type servedMesh struct {
+	dir      string
+	settings []string         // environment variables of all sites
+	sites    []*servedSite    // the first is the primary
+	proxy    *linkproxy.Proxy // connects the last sites to the primary
+	monitor  string           // address of the counters of the primary's NATS server
+	nextPort int
+}
+
+type servedSite struct {
+	id      federation.SiteID
+	env     []string
+	api     *apiclient.Client
+	process *process // nil if the site does not run
+}
+
+// start sets up n sites one after the other. The last ones, as many as proxied, connect through the proxy. Even after
+// an error, the caller must close the mesh.
+func (m *servedMesh) start(ctx context.Context, n, proxied int, progress func(string, ...any)) (err error) {
+	if m.dir, err = os.MkdirTemp("", "auroramesh-bench-"); err != nil {
+		return fmt.Errorf("creating a directory: %w", err)
+	}
+	m.nextPort = firstMeshPort + os.Getpid()%40*200 // two benchmarks on one machine rarely try the same ports
+	if err := m.startPrimary(ctx); err != nil {
+		return err
+	}
+	for i := 1; i < n; i++ {
+		invite := []string{"invite", string(servedID(i)), "--token-only"}
+		if i >= n-proxied {
+			invite = append(invite, "--hub", m.proxy.Addr())
+		}
+		token, err := m.sites[0].run(ctx, invite...)
+		if err != nil {
+			return err
+		}
+		s, err := m.create(ctx, "join", token)
+		if err != nil {
+			return err
+		}
+		if err := s.serve(ctx); err != nil {
+			return err
+		}
+		if len(m.sites)%10 == 0 {
+			progress("%d sites are running", len(m.sites))
+		}
+	}
+	return nil
+}
+
+func servedID(i int) federation.SiteID { return federation.SiteID(fmt.Sprintf("site-%02d", i+1)) }
+
+func (m *servedMesh) startPrimary(ctx context.Context) error {
+	free, err := m.freeAddresses(2)
+	if err != nil {
+		return err
+	}
+	leafnodes := free[0]
+	m.monitor = free[1]
+	if m.proxy, err = linkproxy.Listen("127.0.0.1:0", leafnodes); err != nil {
+		return err
+	}
+	s, err := m.create(ctx, "init", string(servedID(0)), "--host", "127.0.0.1", "--leafnode-listen", leafnodes)
+	if err != nil {
+		return err
+	}
+	config := filepath.Join(m.dir, string(s.id), infra.SiteFile)
+	if err := os.WriteFile(config, fmt.Appendf(nil, "%s\nhttp: %q\n", readFile(config), m.monitor), 0o600); err != nil {
+		return fmt.Errorf("writing the NATS configuration: %w", err)
+	}
+	return s.serve(ctx)
+}
+
+// create adds the next site with the command init or join.
+func (m *servedMesh) create(ctx context.Context, command ...string) (*servedSite, error) {
+	free, err := m.freeAddresses(2)
+	if err != nil {
+		return nil, err
+	}
+	s := &servedSite{id: servedID(len(m.sites))}
+	s.env = append([]string{
+		"AURORAMESH_DIR=" + filepath.Join(m.dir, string(s.id)), "FEDERATION_EXCHANGE=hub", "LOG_LEVEL=warn",
+	}, m.settings...)
+	s.api, err = apiclient.New("http://"+free[1], apiclient.Attempts(20), apiclient.Timeout(time.Minute),
+		apiclient.Backoff(100*time.Millisecond, time.Second))
+	if err != nil {
+		return nil, err
+	}
+	m.sites = append(m.sites, s)
+	_, err = s.run(ctx, append(command, "--listen", free[0], "--http-listen", free[1])...)
+	return s, err
+}
+
+// freeAddresses returns n loopback addresses that are not in use.
+func (m *servedMesh) freeAddresses(n int) (free []string, err error) {
+	for ; len(free) < n; m.nextPort++ {
+		if m.nextPort > lastMeshPort {
+			return nil, fmt.Errorf("too few ports up to %d are free", lastMeshPort)
+		}
+		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(m.nextPort))
+		if l, err := net.Listen("tcp", address); err == nil && l.Close() == nil {
+			free = append(free, address)
+		}
+	}
+	return free, nil
+}
+
+// run runs a command for the site and returns its output.
+func (s *servedSite) run(ctx context.Context, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, meshTimeout)
+	defer cancel()
+	p, err := startSelf(ctx, s.env, args...)
+	if err != nil {
+		return "", err
+	}
+	out, err := io.ReadAll(p.out)
+	if err := errors.Join(err, p.cmd.Wait()); err != nil {
+		return "", errors.Join(fmt.Errorf("running %s at %s: %w", args[0], s.id, err), p.stderrError())
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+// serve starts the site and waits until it runs. The process is killed when ctx ends.
+func (s *servedSite) serve(ctx context.Context) error {
+	p, err := startSelf(ctx, s.env, "serve")
+	if err != nil {
+		return err
+	}
+	s.process = p
+	timeout := time.AfterFunc(meshTimeout, func() { _ = p.cmd.Process.Kill() }) // ends the loop
+	defer timeout.Stop()
+	for line := ""; !strings.Contains(line, "is running"); {
+		if line, err = p.out.ReadString('\n'); err != nil {
+			s.kill()
+			return errors.Join(fmt.Errorf("%s did not start", s.id), p.stderrError())
+		}
+	}
+	return nil
+}
+
+// kill ends the site without a shutdown, if it runs.
+func (s *servedSite) kill() {
+	if s.process != nil {
+		_ = s.process.kill() // fails if the process has already ended
+		s.process = nil
+	}
+}
+
+// forEachSite calls do for all sites, for a few at a time, and returns the first error with the log of its site.
+func (m *servedMesh) forEachSite(ctx context.Context, do func(context.Context, *servedSite) error) error {
+	ctx, cancel := context.WithTimeout(ctx, meshTimeout)
+	defer cancel()
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(4)
+	for _, s := range m.sites {
+		group.Go(func() error {
+			if err := do(ctx, s); err != nil {
+				return errors.Join(fmt.Errorf("%s: %w", s.id, err), s.process.stderrError())
+			}
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+// waitForRelayMode waits until each secondary exchanges alerts with all other secondaries through the primary.
+func (m *servedMesh) waitForRelayMode(ctx context.Context) error {
+	return m.forEachSite(ctx, func(ctx context.Context, s *servedSite) error {
+		if s == m.sites[0] {
+			return nil
+		}
+		return waitFor(ctx, 500*time.Millisecond, func() error {
+			all, err := s.api.Deliveries(ctx)
+			relayed := slices.DeleteFunc(all.Deliveries, func(d federation.Delivery) bool { return d.PassedBy == "" })
+			if want := 2 * (len(m.sites) - 2); err == nil && len(relayed) != want {
+				err = fmt.Errorf("%d deliveries use relay mode, want %d", len(relayed), want)
+			}
+			return err
+		})
+	})
+}
+
+// meshUsage contains the counters of a mesh at one time.
+type meshUsage struct {
+	at                   time.Time
+	primary, secondaries time.Duration // processor time
+	messages, bytes      int64         // to and from the primary on all links; bytes counts only payloads
+}
+
+func (m *servedMesh) usage(ctx context.Context) (u meshUsage, err error) {
+	var counters struct {
+		Leafs []struct {
+			In       int64 `json:"in_msgs"`
+			Out      int64 `json:"out_msgs"`
+			InBytes  int64 `json:"in_bytes"`
+			OutBytes int64 `json:"out_bytes"`
+		} `json:"leafs"`
+	}
+	if err := readCounters(ctx, "http://"+m.monitor+"/leafz", &counters); err != nil {
+		return u, err
+	}
+	for _, l := range counters.Leafs {
+		u.messages += l.In + l.Out
+		u.bytes += l.InBytes + l.OutBytes
+	}
+	u.at = time.Now()
+	for _, s := range m.sites[1:] {
+		t, err := s.process.cpuTime()
+		if err != nil {
+			return u, err
+		}
+		u.secondaries += t
+	}
+	u.primary, err = m.sites[0].process.cpuTime()
+	return u, err
+}
+
+// close kills the sites and deletes their data.
+func (m *servedMesh) close() (err error) {
+	for _, s := range slices.Backward(m.sites) {
+		s.kill()
+	}
+	if m.proxy != nil {
+		err = m.proxy.Close()
+	}
+	return errors.Join(err, os.RemoveAll(m.dir))
+}
