@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/match"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -24,8 +25,29 @@ var ingestProcessor = Workload{
 	Does: "as ingest, with all functions of the secondary in one process; CPU and memory are those of that process",
 	Baseline: "a general stream processor (the engine of Redpanda Connect, tuned) from the same stream into a table of " +
 		"16 columns and 3 indexes; CPU and memory are those of that process",
-	prepare: prepareProcessor,
+	prepare: processorTarget{processorConfig, createProcessed, checkProcessed}.prepare,
 }
+
+// ingestIndexed is like [ingestProcessor], but PostgreSQL has the same work for both.
+var ingestIndexed = Workload{
+	Name: "ingest-indexed", Unit: alerts, Goals: ingestProcessor.Goals,
+	Does: "as ingest-processor",
+	Baseline: "the same stream processor into the tables of a site, alerts and search marks, with all their indexes; " +
+		"it verifies no signatures and writes no events",
+	prepare: processorTarget{indexedProcessorConfig, truncateAlerts, checkIndexed}.prepare,
+}
+
+// processorTarget describes the tables that the stream processor fills.
+type processorTarget struct {
+	config string                                              // of the processor
+	reset  string                                              // SQL that leaves the tables empty
+	check  func(ctx context.Context, db database, n int) error // fails unless the tables contain n alerts
+}
+
+// indexedProcessorConfig is the configuration with which the stream processor fills the tables of a site.
+//
+//go:embed processor-indexed.yaml
+var indexedProcessorConfig string
 
 // processorConfig is the configuration of the stream processor.
 //
@@ -44,7 +66,7 @@ TRUNCATE processed`
 // processor is the name of the program and of its consumer.
 const processor = "processor"
 
-func prepareProcessor(ctx context.Context, b *testbed) (s sides, err error) {
+func (t processorTarget) prepare(ctx context.Context, b *testbed) (s sides, err error) {
 	if err := b.startPostgres(ctx); err != nil {
 		return s, err
 	}
@@ -64,7 +86,7 @@ func prepareProcessor(ctx context.Context, b *testbed) (s sides, err error) {
 	}
 	n := b.scaled(waitingAlerts)
 	s.own = func(ctx context.Context) (Sample, error) { return d.ingest(ctx, dsn, n) }
-	s.baseline = func(ctx context.Context) (Sample, error) { return d.ingestWithProcessor(ctx, program, n) }
+	s.baseline = func(ctx context.Context) (Sample, error) { return d.ingestWithProcessor(ctx, program, t, n) }
 	return s, nil
 }
 
@@ -87,10 +109,12 @@ func (d *deployment) ingest(ctx context.Context, dsn string, n int) (s Sample, e
 }
 
 // ingestWithProcessor measures how fast the stream processor stores n alerts.
-func (d *deployment) ingestWithProcessor(ctx context.Context, program string, n int) (s Sample, err error) {
+func (d *deployment) ingestWithProcessor(
+	ctx context.Context, program string, t processorTarget, n int,
+) (s Sample, err error) {
 	db := d.testbed.baselineDB
-	if _, err := db.Exec(ctx, createProcessed); err != nil {
-		return s, fmt.Errorf("creating the table of the processor: %w", err)
+	if _, err := db.Exec(ctx, t.reset); err != nil {
+		return s, fmt.Errorf("preparing the tables of the processor: %w", err)
 	}
 	f, err := newFeed(ctx, primary, d.sites[0].bus.Conn(), d.sites[0].identityDir(), processor)
 	if err != nil {
@@ -107,7 +131,7 @@ func (d *deployment) ingestWithProcessor(ctx context.Context, program string, n 
 		return s, err
 	}
 	config := filepath.Join(d.dir, "processor.yaml")
-	if err := os.WriteFile(config, []byte(processorConfig), 0o600); err != nil {
+	if err := os.WriteFile(config, []byte(t.config), 0o600); err != nil {
 		return s, fmt.Errorf("writing the configuration of the processor: %w", err)
 	}
 	p, err := startProcess(ctx, []string{
@@ -124,11 +148,31 @@ func (d *deployment) ingestWithProcessor(ctx context.Context, program string, n 
 	if s, err = d.measureProcess(ctx, f, p, n); err != nil {
 		return s, errors.Join(err, p.stderrError())
 	}
+	return s, t.check(ctx, db, n)
+}
+
+func checkProcessed(ctx context.Context, db database, n int) error {
 	var found int
 	if err := db.QueryRow(ctx, "SELECT count(*) FROM processed").Scan(&found); err != nil || found != n {
-		return s, errors.Join(err, fmt.Errorf("%d rows are stored, want %d", found, n))
+		return errors.Join(err, fmt.Errorf("%d rows are stored, want %d", found, n))
 	}
-	return s, nil
+	return nil
+}
+
+// checkIndexed returns an error unless the database has n alerts with the search marks that a site would store.
+func checkIndexed(ctx context.Context, db database, n int) error {
+	var values, keys []string
+	err := db.QueryRow(ctx, "SELECT array_agg(value), array_agg(key) FROM alert_marks").Scan(&values, &keys)
+	a := newAlert(federation.High)
+	if want := n * (len(a.IOCs.Items) + len(a.AffectedAssets) + len(a.MitreTechniques)); err != nil || len(keys) != want {
+		return errors.Join(err, fmt.Errorf("%d search marks are stored, want %d", len(keys), want))
+	}
+	for i, v := range values {
+		if keys[i] != match.Key(v) {
+			return fmt.Errorf("the search mark %q has the key %q, want %q", v, keys[i], match.Key(v))
+		}
+	}
+	return checkStored(ctx, db, primary, n)
 }
 
 // measureProcess measures how fast a process stores the n alerts of a feed, and the processor time and the peak memory

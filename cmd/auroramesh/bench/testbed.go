@@ -217,9 +217,11 @@ type database interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
+const truncateAlerts = "TRUNCATE alerts, alert_marks"
+
 // deleteAlerts deletes all alerts in a database.
 func deleteAlerts(ctx context.Context, db database) error {
-	if _, err := db.Exec(ctx, "TRUNCATE alerts, alert_marks"); err != nil {
+	if _, err := db.Exec(ctx, truncateAlerts); err != nil {
 		return fmt.Errorf("deleting old alerts: %w", err)
 	}
 	return nil

@@ -13,7 +13,7 @@ type Workload struct {
 	Unit     string // unit of the value; if it is a rate, higher is better, otherwise lower is better
 	Goals    []Goal
 	NoGoal   string // why Goals is empty, in parentheses; optional
-	fixed    bool   // the size does not depend on the scale
+	fixed    bool   // a scale above 1 does not increase the size
 	explicit bool   // runs only if its full name is given, because many machines are too small for it
 	// prepare sets up the workload. At the end, the testbed stops everything that was started through it.
 	prepare func(context.Context, *testbed) (sides, error)
@@ -49,8 +49,8 @@ type Sample struct {
 // Workloads returns all workloads in the order in which they run.
 func Workloads() []Workload {
 	return slices.Concat(
-		[]Workload{ingest, ingestProcessor, ingestRelayed}, intakes, []Workload{publish}, endToEnds, queries, backlogs,
-		queues, searches, []Workload{note, indicators, watched, evidence}, ownFunctions, pulls,
+		[]Workload{ingest, ingestProcessor, ingestRelayed, ingestIndexed}, intakes, []Workload{publish}, endToEnds,
+		queries, backlogs, queues, searches, []Workload{note, indicators, watched, evidence}, ownFunctions, pulls,
 		[]Workload{wholeMesh, syslogIntake, gossip, start, idle, idleOutside}, detections,
 	)
 }

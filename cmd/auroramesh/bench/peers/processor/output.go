@@ -15,22 +15,25 @@ var outputSpec = service.NewConfigSpec().
 	Summary("Inserts a batch into a PostgreSQL table with one statement. A mapping computes the values of each row.").
 	Fields(service.NewStringField("dsn"), service.NewStringField("table"), service.NewStringListField("columns"),
 		service.NewBloblangField("args_mapping"), service.NewStringField("suffix"), service.NewOutputMaxInFlightField(),
-		service.NewBatchPolicyField("batching"))
+		service.NewBatchPolicyField("batching"), service.NewStringField("prefix").Default(""))
 
 // output inserts rows into a table.
 type output struct {
-	dsn, table, suffix string
-	columns            []string
-	args               *bloblang.Executor
-	inFlight           int
-	db                 *pgxpool.Pool
+	dsn, table     string
+	prefix, suffix string // SQL before and after the INSERT
+	columns        []string
+	args           *bloblang.Executor
+	inFlight       int
+	db             *pgxpool.Pool
 }
 
 func newOutput(c *service.ParsedConfig, _ *service.Resources) (
 	out service.BatchOutput, batching service.BatchPolicy, inFlight int, err error,
 ) {
 	o := &output{}
-	for name, value := range map[string]*string{"dsn": &o.dsn, "table": &o.table, "suffix": &o.suffix} {
+	for name, value := range map[string]*string{
+		"dsn": &o.dsn, "table": &o.table, "prefix": &o.prefix, "suffix": &o.suffix,
+	} {
 		if *value, err = c.FieldString(name); err != nil {
 			return nil, batching, 0, err
 		}
@@ -94,7 +97,7 @@ func (o *output) WriteBatch(ctx context.Context, batch service.MessageBatch) err
 		}
 		rows.WriteByte(')')
 	}
-	insert := "INSERT INTO " + o.table + " (" + strings.Join(o.columns, ", ") + ") VALUES "
+	insert := o.prefix + " INSERT INTO " + o.table + " (" + strings.Join(o.columns, ", ") + ") VALUES "
 	_, err := o.db.Exec(ctx, insert+rows.String()+" "+o.suffix, values...)
 	return err
 }
