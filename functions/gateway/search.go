@@ -35,7 +35,7 @@ func (g *gateway) registerSearch(api huma.API) {
 			Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(63)},
 		},
 		{
-			Name: "since", In: "query", Description: "Ignore alerts that were stored before this time",
+			Name: "since", In: "query", Description: "Ignore alerts without a record since this time",
 			Schema: &huma.Schema{Type: huma.TypeString, Format: "date-time"},
 		},
 		{

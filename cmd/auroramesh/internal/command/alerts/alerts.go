@@ -26,7 +26,7 @@ import (
 type Command struct {
 	List         listCmd      `cmd:"" default:"withargs" help:"List alerts, newest first (the default)."`
 	Show         showCmd      `cmd:"" help:"Show one alert in full."`
-	Export       exportCmd    `cmd:"" help:"Export alerts as CSV or JSON."`
+	Export       exportCmd    `cmd:"" help:"Export alerts as CSV, JSON, OCSF or CEF."`
 	SetStatus    statusCmd    `cmd:"" help:"Change the status of an alert."`
 	SetStatusAll statusAllCmd `cmd:"" help:"Change the status of all alerts that match a query."`
 	Related      relatedCmd   `cmd:"" help:"Show other alerts and cases with the hosts and IOCs of an alert."`
