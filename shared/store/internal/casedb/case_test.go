@@ -13,6 +13,7 @@ import (
 func TestCaseOnEveryDatabase(t *testing.T) {
 	dbtest.Run(t,
 		casesAreListedInOrder,
+		casesAreSelectedByPerson,
 		entriesOfCaseComeInPages,
 		oldClosedCasesAreDeleted,
 	)
@@ -62,6 +63,26 @@ func casesAreListedInOrder(t *testing.T, f dbtest.Fixture) {
 	if complete.Alerts[0].Copy == nil || complete.Alerts[0].Copy.Title != "Beacon" {
 		t.Errorf("the case lacks the copy of its alert: %+v", complete.Alerts)
 	}
+}
+
+func casesAreSelectedByPerson(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	const ana = `Ana <"O'Neil?">`
+	task := func(person string, done bool) store.NewEntry {
+		return store.NewEntry{Kind: federation.EntryTask,
+			Body: federation.TaskBody{Task: dbtest.NewID(t), Text: ana + `\u0000`, Person: person, Done: done}}
+	}
+	assigned := dbtest.OpenCase(t, s, dbtest.OpenedAs("assigned", federation.High), store.NewEntry{
+		Kind: federation.EntryChanged, Body: federation.ChangedBody{Severity: new(federation.High), Assignee: new(ana)},
+	})
+	open := dbtest.OpenCase(t, s, dbtest.OpenedAs("open task", federation.Low), task("Jon", true), task(ana, false))
+	dbtest.OpenCase(t, s, dbtest.OpenedAs("finished task", federation.Low), task(ana, true), task(ana+"a", false))
+	dbtest.OpenCase(t, s, dbtest.OpenedAs(ana, federation.Low))
+	var got []string
+	for _, c := range dbtest.Must(s.Cases(t.Context(), store.CaseFilter{Person: ana}))(t).Items {
+		got = append(got, c.ID)
+	}
+	dbtest.Equal(t, "cases", got, []string{assigned, open})
 }
 
 func entriesOfCaseComeInPages(t *testing.T, f dbtest.Fixture) {

@@ -3,13 +3,12 @@ package casedb
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"strings"
 	"time"
 
 	"github.com/uptrace/bun"
+	"github.com/uptrace/bun/dialect"
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -76,15 +75,20 @@ func selectCases(q *bun.SelectQuery, f CaseFilter) *bun.SelectQuery {
 		q = q.Where("id IN (SELECT case_id FROM case_alerts WHERE about = ?)", f.Alert)
 	}
 	if f.Person != "" {
-		// JSON escapes the quotes within texts, so only these fields can match. Both databases have replace.
-		name, err := json.Marshal(f.Person)
-		if err != nil {
-			return q.Err(err)
-		}
-		q = q.Where("(replace(state, ?, '') <> state OR replace(state, ?, '') <> state)",
-			fmt.Sprintf(`"assignee":%s`, name), fmt.Sprintf(`"person":%s,"done":false`, name))
+		q = wherePerson(q, f.Person)
 	}
 	return q
+}
+
+// wherePerson selects the cases that are assigned to a person or have an open task for them.
+func wherePerson(q *bun.SelectQuery, name string) *bun.SelectQuery {
+	if q.Dialect().Name() == dialect.PG {
+		// jsonb rejects the character NUL, which a text of a peer could contain.
+		return q.Where(`replace(state, '\u0000', '\ufffd')::jsonb @> ANY (ARRAY[jsonb_build_object('assignee', ?0::text),
+			jsonb_build_object('tasks', jsonb_build_array(jsonb_build_object('person', ?0::text, 'done', false)))])`, name)
+	}
+	return q.Where(`state ->> 'assignee' = ?0 OR EXISTS (SELECT 1 FROM json_each(state, '$.tasks') AS task
+		WHERE task.value ->> 'person' = ?0 AND NOT task.value ->> 'done')`, name)
 }
 
 // Case returns a case with the copies of its alerts.
