@@ -30,6 +30,17 @@ func (s *sites) fileIsAttachedAndDownloaded(t *testing.T) {
 	browsertest.Eval[bool](p, `fetch(document.querySelector('.file a').href).then(async r => window.download =
 		[r.headers.get('Content-Disposition'), r.headers.get('Content-Type'), (await r.text()).length].join()) && true`)
 	p.Await("the link is a download", `window.download === 'attachment; filename="beacon <1>.html",application/octet-stream,41'`)
+
+	p.Await("the upload has ended", `!document.querySelector('.attaching').open`)
+	p.Click(".attaching summary")
+	p.Do(chromedp.SetUploadFiles(chromedp.CSS(".attaching [type=file]"), []string{path}))
+	p.Click(".attaching [name=this_site_only]")
+	p.Click(".attaching form button")
+	p.Await("the timeline lists both files", `document.querySelectorAll('.entries .file').length === 2`)
+	timeline, err := s.a.Timeline(t.Context(), a.ID)
+	if err != nil || len(timeline.Items) != 2 || !timeline.Items[0].TLP.Shareable() || timeline.Items[1].TLP.Shareable() {
+		t.Errorf("want only the second file to stay at the site: %+v, %v", timeline.Items, err)
+	}
 }
 
 // accessibleAtTop checks a page from its top, because a button that is half under the top bar counts as too small.

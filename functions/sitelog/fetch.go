@@ -129,8 +129,9 @@ func (l siteLog) fetch(ctx context.Context, q ask.FileChunkQuery, asker federati
 	if len(cut) > 0 {
 		cause = ", because the link to " + strings.Join(cut, " and to ") + " is down"
 	}
-	return ask.FileData{}, fault.New(code, "%s %s%s. Asked: %s", ask.FileNotFetched, q.SHA256, cause,
-		strings.Join(asked, ", "))
+	f := fault.New(code, "no reachable site has the file %s%s. Asked: %s", q.SHA256, cause, strings.Join(asked, ", "))
+	f.Cause = ask.FileNotFetched
+	return ask.FileData{}, f
 }
 
 // isCutOff reports whether a request to a peer failed with err because not even the NATS server of the peer answers.

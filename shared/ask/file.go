@@ -29,9 +29,9 @@ var (
 	}
 )
 
-// FileNotFetched begins the message of the error of [FetchFileChunk] if this site works, but no other site has returned
-// the file.
-const FileNotFetched = "no reachable site has the file"
+// FileNotFetched is the cause of the fault of [FetchFileChunk] if this site works, but no other site has returned the
+// file.
+const FileNotFetched = "file_not_fetched"
 
 // PeerFile returns the endpoint with which a site reads a file of a peer. The parameter asker is the site that reads.
 func PeerFile(asker federation.SiteID) function.Endpoint[PeerFileQuery, FileData] {

@@ -135,6 +135,8 @@ type Error struct {
 	Code    Code    `json:"code"`
 	Message string  `json:"message"`
 	Fields  []Field `json:"fields,omitempty"`
+	// Cause distinguishes faults with the same code for programs. It is empty unless the endpoint documents its values.
+	Cause string `json:"cause,omitempty"`
 }
 
 // New returns a fault with a formatted message.

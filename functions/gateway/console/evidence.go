@@ -43,7 +43,7 @@ func newFileLink(f federation.EvidenceBody) *fileLink {
 // DownloadFailed shows why a file cannot be downloaded. If the cause is another site or the link to it, the page does
 // not suggest that this site has failed.
 func (k *Console) DownloadFailed(w http.ResponseWriter, r *http.Request, f *fault.Error) {
-	if f.Code != fault.Unavailable || !strings.HasPrefix(f.Message, ask.FileNotFetched) {
+	if f.Code != fault.Unavailable || f.Cause != ask.FileNotFetched {
 		k.Rejected(w, r, f)
 		return
 	}
@@ -63,7 +63,9 @@ func (k *Console) attachFile(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	} else if err == nil {
-		input := ask.TimelineInput{Kind: federation.EntryEvidence, File: &file}
+		input := ask.TimelineInput{
+			Kind: federation.EntryEvidence, File: &file, ThisSiteOnly: fields.Get("this_site_only") != "",
+		}
 		_, err = call(r.Context(), k, ask.AppendTimeline, ask.NewTimelineEntry{AlertID: fields.Get("id"), Input: input})
 	}
 	if err != nil {
