@@ -90,6 +90,9 @@ func (s analyst) suggestsNarrowestRule(t *testing.T) {
 	}
 	contains(t, s.page(t, "/mutes/new?alert="+id), http.StatusOK, `id="use-ioc" checked`, `id="use-asset" checked`,
 		`name="ioc" value="198.51.100.3"`, "Hides 1 open alert now")
+	id = s.raise(t, "Behind the proxy", "high", `"iocs":["198.18.7.1","100.64.0.1",{"type":"domain","value":"www.own.example"},
+		{"type":"domain","value":"proxy.corp"},"http://10.0.0.2/a","https://evil.example/a"]`)
+	contains(t, s.page(t, "/mutes/new?alert="+id), http.StatusOK, `name="ioc" value="https://evil.example/a"`)
 	for _, asset := range []string{"ws-1", "ws-2"} {
 		id = s.raise(t, "Joined", "high", `"affected_assets":["`+asset+`"],"iocs":["198.51.100.77"]`)
 	}

@@ -170,7 +170,7 @@ func newGateway(c Config) *gateway {
 	g.registerTAXII(g.routes)
 	g.console = console.New(console.Config{
 		Site: c.Site, Base: g.base, Bus: c.Bus, Log: c.Log, Now: c.Now, OnInternalError: setCause, StyleGuide: c.StyleGuide,
-		Functions: c.Functions,
+		Functions: c.Functions, Home: c.Home,
 	})
 	for pattern, page := range g.console.Routes() {
 		if routeRules[pattern].page && pattern != "GET /wall" {

@@ -38,6 +38,7 @@ func startRealSite(t *testing.T) realSite {
 		"NATS_URL": natstest.Start(t, "site-a").ClientURL(), "FEDERATION_SITE_ID": "site-a", "DATABASE_URL": dsn,
 		"HTTP_LISTEN": "127.0.0.1:0", "HTTP_AUTH": "required", "FEDERATION_IDENTITY_DIR": t.TempDir(),
 		"FEDERATION_POLICY_PUBLISHER": "site-a", "HTTP_RATE_LIMIT_PER_SECOND": "0",
+		"INGEST_HOME": "198.18.7.0/24,own.example",
 	})
 	if err != nil {
 		t.Fatal(err)

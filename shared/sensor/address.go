@@ -130,6 +130,18 @@ func (o *Options) AddHome(text string) bool {
 	return ok
 }
 
+// IsHome reports whether an IOC belongs to the site: it is a private address or an internal name, is in one of the
+// site's networks or domains, or is a URL with such a host.
+func (o *Options) IsHome(i federation.IOC) bool {
+	d := &draft{home: o.Home, domains: o.Domains}
+	host := i.Value
+	if u, err := url.Parse(i.Value); err == nil && i.Type == federation.URL {
+		host = u.Hostname()
+	}
+	isInternal := slices.ContainsFunc(internalSuffixes, func(suffix string) bool { return strings.HasSuffix(host, suffix) })
+	return isInternal || d.isOwnText(host) || d.isOwnIOC(i)
+}
+
 // isOwnDomain reports whether a name in lower case is one of the site's domains or below one.
 func (d *draft) isOwnDomain(name string) bool {
 	return slices.ContainsFunc(d.domains, func(domain string) bool {

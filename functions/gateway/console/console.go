@@ -56,6 +56,8 @@ type Config struct {
 	StyleGuide bool
 	// Functions are the names of the built-in functions that should run at the site.
 	Functions []string
+	// Home lists the public networks and the domains of the site, separated by commas.
+	Home string
 }
 
 // Console renders the pages of one site.

@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/period"
+	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
 // defaultMuteDays is the number of days for which a mute rule applies unless the person chooses another end.
@@ -66,11 +67,11 @@ func readMuteForm(values url.Values) muteForm {
 	return f
 }
 
-// fill sets the form to the narrowest rule that hides an alert.
-func (f *muteForm) fill(a federation.Alert) {
+// fill sets the form to the narrowest rule that hides an alert, with the given one of its IOCs.
+func (f *muteForm) fill(a federation.Alert, ioc federation.IOC) {
 	values := map[string][]string{"source": {a.Source}, "title": {a.Title}, "asset": a.AffectedAssets}
-	if i := outsideIOC(a); i.Value != "" {
-		values["ioc"] = []string{i.Value}
+	if ioc.Value != "" {
+		values["ioc"] = []string{ioc.Value}
 	}
 	for _, i := range a.IOCs {
 		if !slices.Contains(values["ioc"], i.Value) {
@@ -97,12 +98,16 @@ func (k *Console) dropJoinedAsset(ctx context.Context, f *muteForm, a federation
 	return err
 }
 
-// outsideIOC returns the main IOC of an alert. It prefers those that are neither an asset nor a private address,
+// outsideIOC returns the main IOC of an alert. It prefers those that are no asset and do not belong to the site,
 // because a rule with the address of the victim or its proxy would hide every attacker.
-func outsideIOC(a federation.Alert) federation.IOC {
+func (k *Console) outsideIOC(a federation.Alert) federation.IOC {
+	var site sensor.Options
+	for text := range strings.SplitSeq(k.Home, ",") {
+		site.AddHome(text)
+	}
 	outside := slices.DeleteFunc(slices.Clone(a.IOCs), func(i federation.IOC) bool {
 		address, err := netip.ParseAddr(i.Value)
-		return err == nil && (address.IsPrivate() || !address.IsGlobalUnicast()) ||
+		return site.IsHome(i) || err == nil && !address.IsGlobalUnicast() ||
 			slices.ContainsFunc(a.AffectedAssets, func(asset string) bool { return strings.EqualFold(asset, i.Value) })
 	})
 	if len(outside) == 0 {
@@ -160,7 +165,7 @@ func (k *Console) showMuteForm(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		if f.Title = a.Title; !values.Has("source") {
-			f.fill(a)
+			f.fill(a, k.outsideIOC(a))
 			if err := k.dropJoinedAsset(r.Context(), &f, a); err != nil {
 				f.Failed = k.errorText(r, err)
 			}
