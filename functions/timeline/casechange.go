@@ -32,6 +32,10 @@ func (w caseChange) entries() ([]store.NewEntry, error) {
 		return nil, err
 	}
 	if w.in.CloseAlerts && w.c.Closed {
+		if _, differs := w.difference(); differs {
+			return nil, fault.New(fault.Conflict, "the case is closed already: close its alerts without a new verdict or "+
+				"summary, or open the case again at %s", w.c.Owner)
+		}
 		return nil, nil
 	}
 	switch w.in.Kind {
@@ -156,12 +160,8 @@ func (w caseChange) change() (any, error) {
 	if err := w.mustOwn(); err != nil {
 		return nil, err
 	}
-	c := *w.in.Change
-	c.Term, c.Reason = w.c.Term, strings.TrimSpace(c.Reason)
-	c.Title, c.Severity = ifOther(trimmed(c.Title), w.c.Title), ifOther(c.Severity, w.c.Severity)
-	c.Closed, c.Summary = ifOther(c.Closed, w.c.Closed), ifOther(trimmed(c.Summary), w.c.Summary)
-	c.Verdict, c.Assignee = ifOther(c.Verdict, w.c.Verdict), ifOther(trimmed(c.Assignee), w.c.Assignee)
-	if c == (federation.ChangedBody{Term: c.Term, Reason: c.Reason}) {
+	c, differs := w.difference()
+	if !differs {
 		return nil, nil
 	}
 	if c.Summary != nil && ifOther(trimmed(w.in.PreviousSummary), w.c.Summary) != nil {
@@ -183,6 +183,16 @@ func (w caseChange) change() (any, error) {
 		return nil, fault.New(fault.Conflict, "the case is offered to %s: withdraw the offer before you close the case",
 			open.To)
 	}
+}
+
+// difference returns the requested change without the values that the case has already, and whether any are left.
+func (w caseChange) difference() (c federation.ChangedBody, differs bool) {
+	c = *w.in.Change
+	c.Term, c.Reason = w.c.Term, strings.TrimSpace(c.Reason)
+	c.Title, c.Severity = ifOther(trimmed(c.Title), w.c.Title), ifOther(c.Severity, w.c.Severity)
+	c.Closed, c.Summary = ifOther(c.Closed, w.c.Closed), ifOther(trimmed(c.Summary), w.c.Summary)
+	c.Verdict, c.Assignee = ifOther(c.Verdict, w.c.Verdict), ifOther(trimmed(c.Assignee), w.c.Assignee)
+	return c, c != federation.ChangedBody{Term: c.Term, Reason: c.Reason}
 }
 
 // ifOther returns value, or nil if it is nil or equals the present one.

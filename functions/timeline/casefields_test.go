@@ -95,3 +95,23 @@ func TestCasesOfPersonAreAssignedOrHaveOpenTask(t *testing.T) {
 		t.Errorf("got %q with %d tasks, %v", titles, tasks, err)
 	}
 }
+
+func TestClosingAlertsOfClosedCaseRejectsAnotherResult(t *testing.T) {
+	s := start(t)
+	id := s.open(ask.NewCase{Title: "Beacon"}).ID
+	closing := func(verdict federation.CaseVerdict, summary string) ask.CaseInput {
+		in := changing(federation.ChangedBody{Closed: new(true), Verdict: &verdict, Summary: &summary, Reason: "done"})
+		in.CloseAlerts = true
+		return in
+	}
+	for range 2 {
+		s.mustAdd(id, closing(federation.CaseBenign, "A test."))
+	}
+	for _, in := range []ask.CaseInput{
+		closing(federation.CaseFalsePositive, "A test."), closing(federation.CaseBenign, "A drill."),
+	} {
+		if _, err := s.add(id, in); !fault.Is(err, fault.Conflict) {
+			t.Errorf("%s, %q: got %v, want a conflict", *in.Change.Verdict, *in.Change.Summary, err)
+		}
+	}
+}

@@ -186,6 +186,10 @@ func (k *Console) submitCaseForm(w http.ResponseWriter, r *http.Request) {
 	if f.Blocked != "" && input.CloseAlerts { // the case is closed, but not all of its alerts
 		f.Blocked = f.Failed
 	}
+	if f.Blocked != "" && input.Change != nil && input.Change.Summary != nil &&
+		formText(*input.Change.Summary) != f.Case.Summary {
+		f.Unsaved = *input.Change.Summary
+	}
 	if f.Confirm = fault.Is(err, fault.Conflict) && strings.HasSuffix(fault.Of(err).Message, ask.HowToConfirm); f.Confirm {
 		f.Button += " anyway"
 	}

@@ -76,6 +76,7 @@ type caseForm struct {
 	Failed  string
 	Confirm bool   // whether Failed is a warning, which the next submission confirms
 	Blocked string // why there is no form
+	Unsaved string // the summary that the person has entered, if there is no form to keep it
 	Sight   *sight // what the chosen site will see, or nil
 
 	OpenAlerts  int  // number of alerts that can be closed with the case

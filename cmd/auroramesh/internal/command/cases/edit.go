@@ -72,7 +72,7 @@ func (c *editCmd) Run(ctx context.Context, env *program.Env) error {
 type closeCmd struct {
 	caseFlags
 	resultFlags
-	Reason     string `placeholder:"TEXT" help:"Result, for the timeline."`
+	Reason     string `placeholder:"TEXT" help:"Result, for the timeline of a case that is still open."`
 	WithAlerts bool   `help:"Also close the alerts of the case at this site."`
 }
 
