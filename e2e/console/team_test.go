@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/browsertest"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
@@ -58,6 +59,10 @@ func TestTeamSharesQueue(t *testing.T) {
 	t.Run("selection is assigned to a colleague", s.selectionIsAssigned)
 	t.Run("alert that begins to match is counted", s.raisedAlertIsCounted)
 	t.Run("false positive asks for a reason, and a note stays here", s.panelAsksForReason)
+	t.Run("two edits of a case keep each other", s.editsKeepEachOther)
+	t.Run("alert is removed from a case and added again", s.alertIsRemovedAndAddedAgain)
+	t.Run("alerts are closed after their case", s.alertsAreClosedAfterTheirCase)
+	t.Run("undo restores both owners from an outage", s.undoRestoresTwoOwners)
 }
 
 func (s team) panelFollowsColleague(t *testing.T) {
@@ -113,6 +118,27 @@ func (s team) undoKeepsChangeOfColleague(t *testing.T) {
 	ana.Await("the panel shows that Ben has closed the alert", `document.querySelector('#panel [name=status][value=new]')`)
 	ana.Keys(" reason")
 	ana.Await("the reason has kept its text and the focus", typed+` === 'half a reason'`)
+}
+
+func (s team) undoRestoresTwoOwners(t *testing.T) {
+	a := raise(t, s.b, "Taken twice", federation.Critical)
+	s.awaitFromPeer(t, a.Title)
+	ana := queueOf(t, s.browser, "Ana", s.slow, "Taken", withoutPanel)
+	s.setLine(t, linkproxy.LineCut)
+	ana.Keys("ACarla\r")
+	ana.Await("Carla owns the alert", markedRow+`.dataset.owner === 'Carla'`)
+	input := ask.TimelineInput{Kind: federation.EntryOwner, Owner: new("Ben")}
+	if _, err := s.b.AppendTimeline(t.Context(), a.ID, input); err != nil {
+		t.Fatal(err)
+	}
+	s.setLine(t, linkproxy.LinePass)
+	ana.Await("both own the alert", markedRow+`.dataset.owner === 'Carla, Ben'`)
+	ana.Keys("\x1ba")
+	ana.Await("Ana has to confirm", outcome+`.includes('has been working')`)
+	browsertest.Eval[bool](ana, `document.querySelector('#outcome button').click() ?? true`)
+	ana.Await("Ana owns the alert", markedRow+`.dataset.owner === 'Ana'`)
+	ana.Keys("u")
+	ana.Await("both own the alert again", markedRow+`.dataset.owner === 'Carla, Ben'`)
 }
 
 func (s team) quickChangesAreNoConflicts(t *testing.T) {
@@ -175,9 +201,9 @@ func (s team) panelAsksForReason(t *testing.T) {
 		panelText+`.includes('our scanner')`)
 
 	ana.Keys("nbetween us")
-	ana.Click("#panel [name=this_site_only]")
+	ana.Click("#panel [data-note] [name=this_site_only]")
 	ana.Do(chromedp.Navigate(s.slow + "/alerts/" + a.ID))
-	ana.Await("the draft is still for this site", isLive+` && document.querySelector('[name=this_site_only]').checked`)
+	ana.Await("the draft is still for this site", isLive+` && document.querySelector('[data-note] [name=this_site_only]').checked`)
 	ana.Click("[data-note] button")
 	ana.Await("the note is marked", `document.querySelector('.entries .tag')?.textContent === 'this site only'`)
 	timeline, err := s.a.Timeline(t.Context(), a.ID)

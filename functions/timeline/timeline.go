@@ -3,6 +3,7 @@
 package timeline
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -130,7 +131,7 @@ func (t timeline) append(ctx context.Context, request ask.NewTimelineEntry) (ask
 			return ask.TimelineEntry{}, wrong.Err("the entry is not valid")
 		}
 		create = func(existing []federation.Entry) (store.NewEntry, error) {
-			return newOwner(owner, self, n, existing)
+			return newOwner(owner, self, request, existing)
 		}
 	}
 	e, err := t.store.AppendEntry(ctx, t.bus.Site().ID, request.AlertID, t.now(), create)
@@ -163,20 +164,27 @@ func (t timeline) announce(ctx context.Context) {
 	}
 }
 
-// newOwner returns the entry that makes a person the only owner. It returns a Conflict error if the owner is neither
-// this person nor self, who sends the request, and the request does not permit replacing them.
-func newOwner(owner, self string, n ask.TimelineInput, existing []federation.Entry) (store.NewEntry, error) {
+// newOwner returns the entry that makes a person the owner. It returns a Conflict error if the owner is neither this
+// person nor self, who sends the request, and the request does not permit replacing them, or if it expects other owners.
+func newOwner(owner, self string, request ask.NewTimelineEntry, existing []federation.Entry) (store.NewEntry, error) {
+	n := request.Input
+	var present []string
 	for _, o := range federation.Owners(existing) {
 		if o.Person != owner && o.Person != self && !n.TakeOver {
 			return store.NewEntry{}, fault.New(fault.Conflict,
 				"%s (%s) has been working on this alert since %s: to replace them, confirm it",
 				o.Person, o.Site, o.Since.UTC().Format("2006-01-02 15:04Z"))
 		}
+		present = append(present, o.Person)
 	}
-	return store.NewEntry{
-		ID: n.ID, Kind: federation.EntryOwner, Body: federation.OwnerBody{
-			Owner: owner, Replaces: federation.ReplacedOwners(existing),
-		},
-		ThisSiteOnly: n.ThisSiteOnly,
-	}, nil
+	slices.Sort(present)
+	if request.IfOwners != nil && !slices.Equal(present, slices.Sorted(slices.Values(*request.IfOwners))) {
+		return store.NewEntry{}, fault.New(fault.Conflict, "the owner has changed to %s in the meantime",
+			cmp.Or(strings.Join(present, ", "), "nobody"))
+	}
+	body := federation.OwnerBody{Owner: owner}
+	if !request.KeepOwners {
+		body.Replaces = federation.ReplacedOwners(existing)
+	}
+	return store.NewEntry{ID: n.ID, Kind: federation.EntryOwner, Body: body, ThisSiteOnly: n.ThisSiteOnly}, nil
 }

@@ -81,6 +81,11 @@ type TimelineEntry struct {
 type NewTimelineEntry struct {
 	AlertID string        `json:"alert_id"`
 	Input   TimelineInput `json:"input"`
+	// IfOwners makes the choice of an owner fail with Conflict unless exactly these people own the alert. Nil: no
+	// condition.
+	IfOwners *[]string `json:"if_owners,omitempty"`
+	// KeepOwners adds the new owner to the present ones. An undo needs it to restore several owners.
+	KeepOwners bool `json:"keep_owners,omitempty"`
 }
 
 // TimelineInput is the content of a new entry.

@@ -52,12 +52,15 @@ func (r alertRow) IOCText() string {
 // OwnerNames returns the names of all owners as one text.
 func (r alertRow) OwnerNames() string { return ownerNames(r.Alert) }
 
-func ownerNames(a federation.Alert) string {
+func ownerNames(a federation.Alert) string { return strings.Join(ownerList(a), ", ") }
+
+// ownerList returns the names of the owners of an alert. It is never nil.
+func ownerList(a federation.Alert) []string {
 	names := make([]string, len(a.Owners))
 	for i, o := range a.Owners {
 		names[i] = o.Person
 	}
-	return strings.Join(names, ", ")
+	return names
 }
 
 // IsEditable reports whether this site can edit and retract the alert.

@@ -33,8 +33,8 @@ type alertChange struct {
 	// the new owner.
 	From string `json:"from,omitempty"`
 	To   string `json:"to"`
-	// Was is the former status or owner. It is nil if there is nothing to undo.
-	Was *string `json:"was,omitempty"`
+	// Was is the former status, or the list of the former owners. It is nil if there is nothing to undo.
+	Was any `json:"was,omitempty"`
 }
 
 // ChangesJSON returns the changes as JSON.
@@ -176,7 +176,7 @@ func (k *Console) setStatus(r *http.Request, p *outcomePage, a federation.Alert,
 	case a.Status == after.Status:
 		p.Changes = append(p.Changes, alertChange{ID: a.ID, From: seen(a), To: seen(after)})
 	default:
-		p.Changes = append(p.Changes, alertChange{ID: a.ID, From: seen(a), To: seen(after), Was: new(string(a.Status))})
+		p.Changes = append(p.Changes, alertChange{ID: a.ID, From: seen(a), To: seen(after), Was: a.Status})
 	}
 	return nil
 }
@@ -235,6 +235,9 @@ func (k *Console) changeTimeline(w http.ResponseWriter, r *http.Request) {
 	}
 	if err == nil {
 		err = k.changeEach(r, &p, ids, func(a federation.Alert) error {
+			if input.Kind == federation.EntryOwner && r.PostForm.Has("undo") {
+				return k.restoreOwners(r, a.ID)
+			}
 			if input.Kind == federation.EntryOwner {
 				return k.setOwner(r, &p, a, input)
 			}
@@ -283,29 +286,48 @@ func readTimelineInput(form url.Values) (ask.TimelineInput, error) {
 }
 
 // setOwner sets the owner of one alert. The form field seen_owner names the owners that the page showed. The change
-// replaces them without a confirmation. An undo fails if the alert has other owners.
+// replaces them without a confirmation.
 func (k *Console) setOwner(r *http.Request, p *outcomePage, a federation.Alert, input ask.TimelineInput) error {
-	present := ownerNames(a)
-	switch {
-	case present == *input.Owner:
+	if ownerNames(a) == *input.Owner {
 		return nil
-	case r.PostForm.Has("seen_owner") && r.PostForm.Get("seen_owner") == present:
-		// TakeOver stays unset if it is not needed, so that the change fails if a colleague takes the alert first.
-		input.TakeOver = present != "" && present != readerName(r)
-	case r.PostForm.Has("undo"):
-		return fault.New(fault.Conflict, "the owner has changed to %s in the meantime", cmp.Or(present, "nobody"))
 	}
-	_, err := call(r.Context(), k, ask.AppendTimeline, ask.NewTimelineEntry{AlertID: a.ID, Input: input})
+	if len(a.Owners) > 0 && r.PostForm.Get("seen_owner") == ownerNames(a) {
+		input.TakeOver = true
+	}
+	present := ownerList(a)
+	_, err := call(r.Context(), k, ask.AppendTimeline, ask.NewTimelineEntry{AlertID: a.ID, Input: input, IfOwners: &present})
 	if err == nil {
-		change := alertChange{ID: a.ID, To: *input.Owner, Was: new("")}
-		if len(a.Owners) > 0 {
-			change.Was = &a.Owners[0].Person
-		}
-		p.Changes = append(p.Changes, change)
+		p.Changes = append(p.Changes, alertChange{ID: a.ID, To: *input.Owner, Was: present})
 	} else if fault.Is(err, fault.Conflict) && a.Erased != federation.EraseAlert {
 		p.Owned = append(p.Owned, a.ID)
 	}
 	return err
+}
+
+// maxRestoredOwners is the maximum number of owners to whom an undo returns an alert.
+const maxRestoredOwners = 20
+
+// restoreOwners undoes an assignment: it returns an alert from the person in the form field seen_owner to those in the
+// fields owner. It fails if the alert has other owners.
+func (k *Console) restoreOwners(r *http.Request, id string) error {
+	former, expected := r.PostForm["owner"], []string{}
+	if len(former) == 0 || len(former) > maxRestoredOwners {
+		return fault.New(fault.Invalid, "cannot restore %d owners: the limits are 1 and %d", len(former), maxRestoredOwners)
+	}
+	if name := r.PostForm.Get("seen_owner"); name != "" {
+		expected = []string{name}
+	}
+	for i, name := range former {
+		_, err := call(r.Context(), k, ask.AppendTimeline, ask.NewTimelineEntry{
+			AlertID: id, IfOwners: &expected, KeepOwners: i > 0,
+			Input: ask.TimelineInput{Kind: federation.EntryOwner, Owner: &name, TakeOver: true},
+		})
+		if err != nil {
+			return err
+		}
+		expected = former[:i+1]
+	}
+	return nil
 }
 
 // backPath returns the given path if it is a page of this site, and the path of the queue otherwise.

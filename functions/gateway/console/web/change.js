@@ -107,7 +107,7 @@ export class Changes {
    */
   async #send(path, ids, fields, again) {
     const form = new URLSearchParams(ids.map((id) => ['id', this.#latest(id)]));
-    for (const [name, value] of Object.entries(fields)) form.set(name, value);
+    for (const [name, value] of Object.entries(fields)) for (const one of [value].flat()) form.append(name, one);
     form.set('part', 'live');
     this.say('Saving …');
     try {
@@ -136,7 +136,7 @@ export class Changes {
 
   /** Offers to undo changes. The function request returns the request that restores a former value of some of them. */
   #offerUndo(changes, request) {
-    const requests = [...Map.groupBy(changes.filter((c) => 'was' in c), (c) => c.was)].map(([was, some]) => request(was, some));
+    const requests = [...Map.groupBy(changes.filter((c) => 'was' in c), (c) => JSON.stringify(c.was)).values()].map((some) => request(some[0].was, some));
     if (!requests.length) return;
     this.#past = [...this.#past.slice(1 - maxPast), requests];
     $('outcome').append(this.#button('Undo', () => this.undo()));
@@ -166,7 +166,7 @@ export class Changes {
       if (result.owned.length) {
         $('outcome').append(this.#button('owner' in fields ? 'Replace the owner' : 'Take over', () => this.#assign(result.owned, { ...fields, take_over: '1' })));
       }
-      this.#offerUndo(result.changes, (was, some) => ['/alerts/timeline', some.map((c) => c.id), { kind: 'owner', owner: was, seen_owner: some[0].to }]);
+      this.#offerUndo(result.changes, (was, some) => ['/alerts/timeline', some.map((c) => c.id), { kind: 'owner', owner: was.length ? was : '', seen_owner: some[0].to }]);
       this.#done(result.saved);
       return true;
     });
