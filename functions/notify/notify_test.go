@@ -49,13 +49,13 @@ type receiver struct {
 	got []delivery
 }
 
-func newReceiver(t *testing.T) *receiver {
+func newReceiver(t testing.TB) *receiver {
 	t.Helper()
 	return newFilteringReceiver(t, func(string) int { return http.StatusOK })
 }
 
 // newFilteringReceiver returns a receiver that records only the webhooks for which filter returns the status 200.
-func newFilteringReceiver(t *testing.T, filter func(body string) (status int)) *receiver {
+func newFilteringReceiver(t testing.TB, filter func(body string) (status int)) *receiver {
 	t.Helper()
 	r := &receiver{}
 	r.status.Store(http.StatusOK)
@@ -130,7 +130,7 @@ type site struct {
 
 func (s *site) now() time.Time { return time.Now().Add(time.Duration(s.passed.Load())) }
 
-func newSite(t *testing.T, targets string, receivers ...*receiver) *site {
+func newSite(t testing.TB, targets string, receivers ...*receiver) *site {
 	t.Helper()
 	s := &site{server: natstest.Start(t, "site-a"), store: storetest.Open(t), file: filepath.Join(t.TempDir(), "notify.yaml")}
 	for _, r := range receivers {
@@ -146,7 +146,7 @@ func newSite(t *testing.T, targets string, receivers ...*receiver) *site {
 	return s
 }
 
-func (s *site) write(t *testing.T, targets string) {
+func (s *site) write(t testing.TB, targets string) {
 	t.Helper()
 	if err := os.WriteFile(s.file, []byte("targets: "+targets), 0o600); err != nil {
 		t.Fatal(err)
@@ -154,7 +154,7 @@ func (s *site) write(t *testing.T, targets string) {
 }
 
 // start starts a replica of notify and returns its connection.
-func (s *site) start(t *testing.T) *function.Bus {
+func (s *site) start(t testing.TB) *function.Bus {
 	t.Helper()
 	bus := natstest.Bus(t, s.server, "site-a", "notify")
 	natstest.Run(t, bus, notify.New(s.file, s.store, bus, prometheus.NewRegistry(), slog.New(slog.DiscardHandler), s.now))
@@ -162,7 +162,7 @@ func (s *site) start(t *testing.T) *function.Bus {
 }
 
 // raise stores alerts in one transaction, with their event.
-func (s *site) raise(t *testing.T, severity federation.Severity, titles ...string) {
+func (s *site) raise(t testing.TB, severity federation.Severity, titles ...string) {
 	t.Helper()
 	records := make([]store.NewRecord, len(titles))
 	for i, title := range titles {
@@ -413,7 +413,7 @@ func TestQuerySelectsAlertsOfTarget(t *testing.T) {
 	}
 }
 
-func (s *site) awaitConsumer(t *testing.T) {
+func (s *site) awaitConsumer(t testing.TB) {
 	t.Helper()
 	natstest.Eventually(t, "notify reads the events", func() bool {
 		_, err := s.bus.JetStream().Consumer(t.Context(), subject.EventStream("site-a"), subject.NotifyConsumer)

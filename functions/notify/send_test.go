@@ -26,7 +26,7 @@ func (s *site) state(t *testing.T, name string) federation.NotificationTarget {
 }
 
 // await waits until the receiver has got the alerts with the given titles.
-func (r *receiver) await(t *testing.T, titles ...string) {
+func (r *receiver) await(t testing.TB, titles ...string) {
 	t.Helper()
 	natstest.Eventually(t, fmt.Sprintf("the alerts %.80s have arrived", strings.Join(titles, ", ")), func() bool {
 		texts := r.texts()
@@ -49,7 +49,7 @@ type silentServer struct {
 	opened, closed atomic.Int64
 }
 
-func newSilentServer(t *testing.T) *silentServer {
+func newSilentServer(t testing.TB) *silentServer {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -93,6 +93,39 @@ func TestHealthyTargetGetsEveryAlertWhileOthersHangAndReject(t *testing.T) {
 	if opened, closed := hanging.opened.Load(), hanging.closed.Load(); opened != 1 || closed != 0 {
 		t.Errorf("the target that hangs had %d attempts, and %d have ended; want one that still runs", opened, closed)
 	}
+}
+
+// BenchmarkHealthyTarget measures the time from storing an alert until a healthy target has it. This includes the second
+// for which the target groups alerts. With -benchtime 20x, the webhook that hangs times out and is tried again.
+func BenchmarkHealthyTarget(b *testing.B) {
+	measure := func(b *testing.B, others string) {
+		healthy := newReceiver(b)
+		s := newSite(b, "{"+others+"healthy: "+tickets+"}", healthy)
+		s.start(b)
+		s.awaitConsumer(b)
+		deliver := func(title string) time.Duration {
+			start := time.Now()
+			s.raise(b, federation.High, title)
+			healthy.await(b, title)
+			return time.Since(start)
+		}
+		deliver("first")
+		var slowest time.Duration
+		for i := 0; b.Loop(); i++ {
+			slowest = max(slowest, deliver(fmt.Sprint("alert-", i)))
+		}
+		b.ReportMetric(slowest.Seconds(), "max-s")
+	}
+	b.Run("alone", func(b *testing.B) { measure(b, "") })
+	b.Run("others hang and reject", func(b *testing.B) {
+		hanging, rejecting := newSilentServer(b), newReceiver(b)
+		rejecting.status.Store(http.StatusForbidden)
+		at := func(url string) string { return strings.Replace(tickets, "URL", url, 1) }
+		measure(b, fmt.Sprintf("hanging: %s, rejecting: %s, ", at("http://"+hanging.Addr().String()), at(rejecting.URL)))
+		if hanging.opened.Load() == 0 || rejecting.failed.Load() == 0 {
+			b.Error("the other targets got no requests")
+		}
+	})
 }
 
 func TestAlertThatFilterRejectsHoldsBackOnlyItself(t *testing.T) {
