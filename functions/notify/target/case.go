@@ -17,7 +17,7 @@ type Case struct {
 	Title    string              `json:"title"`
 	Severity federation.Severity `json:"severity"`
 	TLP      federation.TLP      `json:"tlp"`
-	// Step is offered, accepted, rejected or withdrawn. From and To are the sites of the offer.
+	// Step is offered, accepted, rejected, withdrawn or invited. From and To are the sites of the offer or invitation.
 	Step federation.EntryKind `json:"step,omitempty"`
 	From federation.SiteID    `json:"from,omitempty"`
 	To   federation.SiteID    `json:"to,omitempty"`
@@ -76,12 +76,14 @@ type caseEvent struct {
 	shown       Case
 }
 
-// offerEvents returns the offers from and to the site own, with their answers and withdrawals.
+// offerEvents returns the offers from and to the site own, with their answers and withdrawals, and the invitations of
+// this site.
 func offerEvents(shown Case, own federation.SiteID, entries []federation.Entry) (all []caseEvent) {
 	void, offers := federation.VoidEntries(entries), map[string]Case{}
 	for _, e := range entries {
 		var body struct {
 			To    federation.SiteID `json:"to"`
+			Site  federation.SiteID `json:"site_id"`
 			Offer string            `json:"offer"`
 		}
 		if void[e.ID] || json.Unmarshal(e.Body, &body) != nil {
@@ -97,6 +99,10 @@ func offerEvents(shown Case, own federation.SiteID, entries []federation.Entry) 
 			text = fmt.Sprintf("%s %s the offer of %s", o.To, e.Kind, o.From)
 		case e.Kind == federation.EntryWithdrawn && e.Site == o.From:
 			text = fmt.Sprintf("%s withdrew its offer to %s", o.From, o.To)
+		case e.Kind == federation.EntryInvited && body.Site == own && e.Site != own:
+			o = shown
+			o.From, o.To = e.Site, own
+			text = fmt.Sprintf("%s invited %s to a case", o.From, o.To)
 		default:
 			continue
 		}

@@ -36,6 +36,7 @@ func caseEntries(t *testing.T, label federation.TLP) (all []federation.Entry) {
 	add("site-b", federation.EntryTask, federation.TaskBody{Task: "1", Text: "reinstall", Person: "zoe"})
 	add("site-b", federation.EntryTask, federation.TaskBody{Task: "2", Text: "finished", Person: "bo", Done: true})
 	add("site-b", federation.EntryTask, federation.TaskBody{Task: "3", Text: "for nobody"})
+	add("site-b", federation.EntryInvited, federation.InvitedBody{Site: "site-d"})
 	return all
 }
 
@@ -52,6 +53,7 @@ func TestCaseNotifiesOfOwnOffersAndOpenAssignments(t *testing.T) {
 			"site-c rejected the offer of site-a: Beacons",
 		}, toB...)},
 		"receiving site": {target.Target{Offers: true}, "site-b", 24 * time.Hour, toB},
+		"invited site":   {target.Target{Offers: true}, "site-d", 0, []string{"site-b invited site-d to a case: Beacons"}},
 		"tasks": {target.Target{Assignments: true}, "site-b", 0,
 			[]string{"Task for zoe: reinstall (case: Beacons)"}},
 		"old entries": {target.Target{Offers: true, Assignments: true}, "site-b", 8 * 24 * time.Hour, nil},

@@ -82,6 +82,7 @@ type Target struct {
 	// Sightings notifies when alerts match an indicator.
 	Sightings Flag `yaml:"sightings"`
 	// Offers notifies when this site makes or gets the offer of a case, and when the offer is answered or withdrawn.
+	// It also notifies when this site is invited to a case.
 	Offers Flag `yaml:"offers"`
 	// Assignments notifies when a task of a case is assigned to a person.
 	Assignments Flag `yaml:"assignments"`
