@@ -3,6 +3,8 @@ package e2e_test
 import (
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -74,8 +76,8 @@ func TestNewOwnerHasEvidenceWhileLinkIsCut(t *testing.T) {
 		}
 	}
 	const cause = "the link to site-a is down"
-	for _, path := range []string{"/files/", "/api/v1/files/"} {
-		status, got := open(path + elsewhere)
+	for _, path := range []string{"/files/" + elsewhere, "/api/v1/files/" + elsewhere, "/cases/" + shared + "/export"} {
+		status, got := open(path)
 		if status != http.StatusServiceUnavailable || !strings.Contains(got, cause) ||
 			strings.Contains(got, "auroramesh run") || strings.Contains(got, "data-refresh") {
 			t.Errorf("%s: got %d, want only the link as the cause: %s", path, status, got)
@@ -86,6 +88,14 @@ func TestNewOwnerHasEvidenceWhileLinkIsCut(t *testing.T) {
 	if code != fault.Unavailable.ExitCode() || !strings.Contains(out, cause) {
 		t.Errorf("the command ended with %d: %s", code, out)
 	}
+	_, archive := open("/cases/" + offered + "/export")
+	export, keys := filepath.Join(t.TempDir(), "case.zip"), filepath.Join(t.TempDir(), "keys.json")
+	for path, content := range map[string]string{export: archive, keys: command(t, "peer-key", "--json", api)} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	command(t, "cases", "verify", export, "--keys", keys)
 	out = command(t, "report", api)
 	for _, want := range []string{"2 opened, 1 handed over, 0 closed, 2 still open", "site-a to site-b", "Ransomware"} {
 		if !strings.Contains(out, want) {

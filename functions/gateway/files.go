@@ -161,14 +161,22 @@ func (g *gateway) openFile(r *http.Request, sum, name string) (*filetransfer.Rea
 		return nil, err
 	}
 	file, err := filetransfer.Open(r.Context(), g.bus, sum)
-	if err != nil || r.Method == http.MethodHead {
-		return file, err
+	if err != nil {
+		return nil, err
+	}
+	return file, g.recordDownload(r)
+}
+
+// recordDownload adds a request to the audit log, unless it asks only for the headers.
+func (g *gateway) recordDownload(r *http.Request) error {
+	if r.Method == http.MethodHead {
+		return nil
 	}
 	p, _ := access.PrincipalOf(r.Context())
 	if err := g.recordAudit(r, access.NewChangeRecord(g.newAuditEntry(r, p)), http.StatusOK, ""); err != nil {
-		return nil, auditFailure(http.StatusServiceUnavailable, err)
+		return auditFailure(http.StatusServiceUnavailable, err)
 	}
-	return file, nil
+	return nil
 }
 
 // serveFile sends a file as a download, which browsers never show.
@@ -182,11 +190,16 @@ func (g *gateway) serveFile(w http.ResponseWriter, r *http.Request, file *filetr
 		return
 	}
 	if _, err := io.Copy(slowClientGuard{w, http.NewResponseController(w)}, file); err != nil {
-		if r.Context().Err() == nil {
-			setCause(r.Context(), err)
-		}
-		panic(http.ErrAbortHandler) // the client must notice that the file is not complete
+		abortDownload(r, err)
 	}
+}
+
+// abortDownload closes the connection, so that the client notices that its download is not complete.
+func abortDownload(r *http.Request, cause error) {
+	if r.Context().Err() == nil {
+		setCause(r.Context(), cause)
+	}
+	panic(http.ErrAbortHandler)
 }
 
 // downloadPage is the download for people in the console, who get errors as a page.

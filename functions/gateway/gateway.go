@@ -167,6 +167,7 @@ func newGateway(c Config) *gateway {
 	g.registerSignIn(g.routes)
 	g.registerPerson(g.routes)
 	g.routes.HandleFunc("GET "+console.FilesPath+"{sha256}", g.downloadPage)
+	g.routes.HandleFunc("GET /cases/{id}/export", g.exportCase)
 	g.registerTAXII(g.routes)
 	g.console = console.New(console.Config{
 		Site: c.Site, Base: g.base, Bus: c.Bus, Log: c.Log, Now: c.Now, OnInternalError: setCause, StyleGuide: c.StyleGuide,

@@ -250,6 +250,7 @@ var routeRules = map[string]routeRule{
 	"GET /cases/{id}":         page(access.AlertsRead),
 	"POST /cases/{id}":        form,
 	"GET /cases/{id}/report":  page(access.AlertsRead),
+	"GET /cases/{id}/export":  {scope: access.AlertsRead, page: true, streaming: true},
 	"GET /cases/{id}/{form}":  page(access.AlertsWrite),
 	"POST /cases/{id}/{form}": form,
 }
