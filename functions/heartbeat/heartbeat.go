@@ -10,6 +10,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -35,7 +36,7 @@ func New(interval time.Duration, federated bool, functions []string, gate federa
 	h := heartbeat{interval, federated, functions, gate, t, tablesOf(st), bus, now}
 	triggers := []function.Trigger{
 		function.Every(interval, h.beat, function.Named("beat")),
-		function.OnWake(h.beat),
+		function.OnWake(pace.Rounds(now, h.extraBeat), function.CancelOnStop()),
 		function.Reply(ask.SetAgents, h.setAgents, function.Parallel(1)),
 	}
 	if federated {
@@ -60,6 +61,15 @@ type heartbeat struct {
 	store      tables
 	bus        *function.Bus
 	now        func() time.Time
+}
+
+// extraBeat sends a heartbeat before it is due, and returns the number of peers.
+func (h heartbeat) extraBeat(ctx context.Context) (int, error) {
+	if err := h.beat(ctx); err != nil {
+		return 0, err
+	}
+	peers, err := h.store.Peers(ctx, h.bus.Site().ID)
+	return len(peers), err
 }
 
 // beat records a heartbeat in the site's own database row and publishes the gossip of the site.

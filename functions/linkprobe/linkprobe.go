@@ -24,6 +24,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -69,7 +70,7 @@ func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store
 			function.OnBatch(subject.Connected, p.onConnected, reports("joined", 0)...),
 			function.On(subject.Refused, p.publishRejected, function.Named("refused")),
 			function.OnBatch(subject.AllRefused, p.recordRejected, reports("told", recheckPause)...),
-			function.OnWake(p.recheck, function.CancelOnStop()),
+			function.OnWake(pace.Rounds(now, p.recheck), function.CancelOnStop()),
 			function.Reply(ask.Echo, p.echo, function.Parallel(2), function.OncePerServer()),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},

@@ -88,13 +88,17 @@ func (p prober) followReports(ctx context.Context, reports []function.Received[r
 	return dropped
 }
 
-// recheck probes all peers after gossip contradicted the measured link state.
-func (p prober) recheck(ctx context.Context) error {
-	answered := func(l federation.Link) bool { return !notAnswered(l) }
-	if _, err := p.probeSelected(ctx, nil, answered); err != nil && ctx.Err() == nil {
-		return err
+// recheck probes all peers after gossip contradicted the measured link state, and returns their number.
+func (p prober) recheck(ctx context.Context) (peers int, err error) {
+	links, err := p.store.Links(ctx)
+	if err == nil {
+		peers = len(links)
+		err = p.probeLinks(ctx, slices.DeleteFunc(links, notAnswered), "")
 	}
-	return p.probeUntilNone(ctx, nil, notAnswered)
+	if err != nil && ctx.Err() == nil {
+		return peers, err
+	}
+	return peers, p.probeUntilNone(ctx, nil, notAnswered)
 }
 
 // publishRejected informs all sites that the local server rejected a leafnode. It publishes the name, but neither the

@@ -1,0 +1,48 @@
+// Package pace limits how often a site sends unscheduled messages to all its peers.
+//
+// All sites notice a changed link at about the same time. If each informs or probes all others at once, and again for
+// each further link, the messages grow with the cube of the number of sites. They then delay the echoes, which changes
+// more links.
+package pace
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+const (
+	// perPair is the pause per pair of sender and receiver. It limits a mesh to about 500 such messages per second.
+	perPair = 2 * time.Millisecond
+	// maxPause is the longest pause, which applies from 50 peers.
+	maxPause = 5 * time.Second
+)
+
+// Pause returns the minimum time between two rounds of messages to the given number of peers.
+func Pause(peers int) time.Duration {
+	return min(time.Duration(peers)*time.Duration(peers)*perPair, maxPause)
+}
+
+// Rounds returns a handler for wake-ups that calls round at most once per [Pause]. It delays a call that comes too
+// early, so that one round handles all wake-ups of this time. The first call after a quiet period is not delayed. If
+// ctx ends during the delay, the round is skipped. The handler must not be called concurrently.
+func Rounds(now func() time.Time, round func(context.Context) (peers int, err error)) func(context.Context) error {
+	var last time.Time
+	var pause time.Duration
+	return func(ctx context.Context) error {
+		if elapsed := now().Sub(last); elapsed >= 0 && elapsed < pause { // negative if the clock was set back
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-time.After(pause - elapsed):
+			}
+		}
+		last = now()
+		peers, err := round(ctx)
+		pause = Pause(peers)
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return nil // the function stops
+		}
+		return err
+	}
+}
