@@ -15,6 +15,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -48,7 +49,7 @@ const (
 // without a gate of their own. If the primary announces its shutdown, relay mode continues for primaryTimeout.
 func New(gate federation.Gate, primaryTimeout time.Duration, limits stream.Limits, st *store.Store, bus *function.Bus,
 	now func() time.Time) function.Function {
-	a := admitter{gate, primaryTimeout, tablesOf(st), bus, now}
+	a := admitter{gate, primaryTimeout, tablesOf(st), bus, now, new(sync.Mutex)}
 	site := bus.Site().ID
 	return function.Function{
 		Name:        "peeradmit",
@@ -71,6 +72,9 @@ type admitter struct {
 	store          tables
 	bus            *function.Bus
 	now            func() time.Time
+	// background lets only one trigger without a waiting caller run at a time. A new peer starts several of them, and
+	// the server fails to create a consumer that another one deletes.
+	background *sync.Mutex
 }
 
 func (a admitter) onSitesSeen(ctx context.Context, events []function.Received[federation.Event]) error {
@@ -78,6 +82,8 @@ func (a admitter) onSitesSeen(ctx context.Context, events []function.Received[fe
 	for _, e := range events {
 		seen[e.Value.SiteID] = true
 	}
+	a.background.Lock()
+	defer a.background.Unlock()
 	return unlessUnchecked(a.admit(ctx, func(peer federation.SiteID) bool { return seen[peer] }))
 }
 
@@ -86,7 +92,11 @@ func (a admitter) admitNow(ctx context.Context, _ ask.None) (ask.None, error) {
 	return ask.None{}, a.admit(ctx, anyPeer)
 }
 
-func (a admitter) admitAll(ctx context.Context) error { return unlessUnchecked(a.admit(ctx, anyPeer)) }
+func (a admitter) admitAll(ctx context.Context) error {
+	a.background.Lock()
+	defer a.background.Unlock()
+	return unlessUnchecked(a.admit(ctx, anyPeer))
+}
 
 func anyPeer(federation.SiteID) bool { return true }
 
