@@ -86,6 +86,8 @@ type snapshot struct {
 	peers  []federation.SiteID // sorted
 	alerts alertStream
 	routes store.Routes
+	// relayedSeverities are the severities that the peers in routes.To get.
+	relayedSeverities []federation.Severity
 	// down contains the peers whose link is down. A request to them would only wait for its timeout.
 	down map[federation.SiteID]bool
 	// reconciliations are the last results by peer and direction.
@@ -104,6 +106,13 @@ func (l ledger) readSnapshot(ctx context.Context) (s snapshot, err error) {
 	}
 	if s.routes, err = l.store.Routes(ctx, l.bus.Site()); err != nil {
 		return s, err
+	}
+	if len(s.routes.To) > 0 {
+		gates, err := l.store.Gates(ctx, l.bus.Site().ID, federation.Outbound, l.gate)
+		if err != nil {
+			return s, err
+		}
+		s.relayedSeverities = gates.Default.Severities()
 	}
 	links, err := l.store.Links(ctx)
 	s.down = map[federation.SiteID]bool{}

@@ -25,12 +25,8 @@ func (l ledger) relayedOutbound(ctx context.Context, s snapshot, peer federation
 		d.Detail = fmt.Sprintf("no reconciliation with %s yet", peer)
 		return d, nil
 	}
-	gates, err := l.store.Gates(ctx, l.bus.Site().ID, federation.Outbound, l.gate)
-	if err != nil {
-		return d, err
-	}
 	// Alerts with a later time were raised while the clock was ahead. The reconciliation has compared them too.
-	newer, oldest, err := l.store.CountSharedBetween(ctx, r.Until, l.now(), gates.Default.Severities())
+	newer, oldest, err := l.store.CountSharedBetween(ctx, r.Until, l.now(), s.relayedSeverities)
 	if err != nil {
 		return d, err
 	}
