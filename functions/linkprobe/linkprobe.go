@@ -47,6 +47,7 @@ const (
 func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store, bus *function.Bus,
 	reg prometheus.Registerer, log *slog.Logger, now func() time.Time) function.Function {
 	p := prober{relayedInterval: relayedInterval, thresholds: t, store: st.MeshTables, bus: bus, log: log, now: now,
+		routes: pace.Routes(st.Routes),
 		echoes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_link_echoes_total",
 			Help: "Echoes sent to a peer by outcome: answered, lost (no answer within 0.8 s), unjudged (lost while this site " +
 				"was overloaded, which says nothing about the link), disconnected (the peer is unreachable) or forbidden " +
@@ -81,6 +82,7 @@ type prober struct {
 	relayedInterval time.Duration
 	thresholds      federation.Thresholds
 	store           store.MeshTables
+	routes          pace.ReadRoutes
 	bus             *function.Bus
 	echoes          *prometheus.CounterVec
 	trips           *prometheus.HistogramVec
@@ -132,7 +134,7 @@ func (p prober) runRound(ctx context.Context, due map[federation.SiteID]time.Dur
 // due returns the peers to which an echo is due, with the intervals of their links.
 func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, error) {
 	own := p.bus.Site().ID
-	routes, err := p.store.Routes(ctx, p.bus.Site())
+	routes, err := p.routes(ctx, p.bus.Site())
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-// Package pace limits how often a site sends unscheduled messages to all its peers.
+// Package pace limits how often a site of a large mesh repeats work for all its peers.
 //
 // All sites notice a changed link at about the same time. If each informs or probes all others at once, and again for
 // each further link, the messages grow with the cube of the number of sites. They then delay the echoes, which changes

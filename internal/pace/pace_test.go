@@ -2,11 +2,14 @@ package pace_test
 
 import (
 	"context"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/pace"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 func TestOnlyEarlyRoundsWaitAndLongerWithMorePeers(t *testing.T) {
@@ -45,4 +48,29 @@ func TestStoppedHandlerSkipsDelayedRound(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestRoutesAreReusedOnlyWithManyRelayedPeers(t *testing.T) {
+	t.Parallel()
+	for peers, want := range map[int]int{0: 10, 22: 10, 48: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			routes, reads := store.Routes{To: map[federation.SiteID]store.RelayedPeer{}}, 0
+			for i := range peers {
+				routes.To[federation.SiteID(strconv.Itoa(i))] = store.RelayedPeer{}
+			}
+			read := pace.Routes(func(context.Context, federation.Identity) (store.Routes, error) {
+				reads++
+				return routes, nil
+			})
+			for range 10 {
+				if got, err := read(t.Context(), federation.Identity{}); err != nil || len(got.To) != peers {
+					t.Errorf("got %d peers, %v, want %d", len(got.To), err, peers)
+				}
+				<-time.After(time.Second)
+			}
+			if reads != want {
+				t.Errorf("%d peers: got %d reads, want %d", peers, reads, want)
+			}
+		})
+	}
 }

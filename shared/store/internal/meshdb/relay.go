@@ -69,7 +69,7 @@ func (s Tables) Routes(ctx context.Context, own federation.Identity) (Routes, er
 			routes.Primary = primary.ID
 		}
 		var links []LinkRow
-		if err := tx.NewSelect().Model(&links).Scan(ctx); err != nil {
+		if err := tx.NewSelect().Model(&links).Column("site_a", "site_b", "peer_view").Scan(ctx); err != nil {
 			return err
 		}
 		for _, r := range links {
