@@ -25,6 +25,12 @@ const (
 	analystEvery = 5
 )
 
+// largeMeshSettings are the settings that the manual recommends from 50 sites.
+var largeMeshSettings = []string{
+	"FEDERATION_HEARTBEAT_INTERVAL_SECONDS=60", "FEDERATION_DEGRADED_AFTER_SECONDS=180",
+	"FEDERATION_DOWN_AFTER_SECONDS=480", "FEDERATION_RECONCILE_INTERVAL_SECONDS=300",
+}
+
 // wholeMesh measures a mesh of whole sites. Each round sets up a new mesh, so that the baseline runs alone.
 var wholeMesh = Workload{
 	Name: "mesh", Unit: milliseconds, fixed: true, Goals: []Goal{atMost(1000)},
@@ -75,6 +81,7 @@ func (b *testbed) runMesh(
 			b.Progress(fmt.Sprintf("mesh: %3.0f s: ", time.Since(started).Seconds()) + fmt.Sprintf(format, args...))
 		},
 	}
+	r.settings = largeMeshSettings
 	if b.Scale < smallScale {
 		r.interval, r.idle = 100*time.Millisecond, 200*time.Millisecond
 		r.settings = []string{"FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2", "FEDERATION_RECONCILE_INTERVAL_SECONDS=5"}
@@ -121,13 +128,8 @@ func (r *meshRun) record(name string, value float64) {
 	r.progress("%s", FormatMore(name, value))
 }
 
-// warmUp waits for relay mode, and measures the idle mesh. Then each site raises an alert, so that notes and searches
-// find some.
+// warmUp measures the idle mesh. Then each site raises an alert, so that notes and searches find some.
 func (r *meshRun) warmUp(ctx context.Context) error {
-	r.progress("waiting for relay mode ...")
-	if err := r.waitForRelayMode(ctx); err != nil {
-		return err
-	}
 	r.progress("measuring the idle mesh ...")
 	if err := r.measureUsage(ctx, "idle", func() error { return sleep(ctx, r.idle) }); err != nil {
 		return err
@@ -331,7 +333,7 @@ func (r *meshRun) waitForArrivals(ctx context.Context, from time.Time) (alerts, 
 func (r *meshRun) verify(ctx context.Context) error {
 	r.progress("checking that each site has %s and %s ...",
 		Counted(len(r.journal.alerts), "alert"), Counted(len(r.journal.notes), "note"))
-	if err := r.forEachSite(ctx, func(ctx context.Context, s *servedSite) error {
+	if err := forEachSite(ctx, r.sites, func(ctx context.Context, s *servedSite) error {
 		letters, err := s.api.DeadLetters(ctx, ask.Page{})
 		if err == nil && letters.Total > 0 {
 			err = fmt.Errorf("found %s, want none", Counted(letters.Total, "dead letter"))

@@ -25,6 +25,13 @@ import (
 // still free when it restarts.
 const firstMeshPort, lastMeshPort = 10_000, 19_999
 
+const (
+	startedTogether = 7
+	// crowdedSites is the number of sites above which the secondaries run with a lower priority and one processor each.
+	// A real primary does not wait for the processor behind all other sites.
+	crowdedSites = 7
+)
+
 // servedMesh is a mesh in relay mode that was set up with the commands init, invite and join. Each site is one process
 // of "auroramesh serve" with SQLite.
 type servedMesh struct {
@@ -40,11 +47,12 @@ type servedSite struct {
 	id      federation.SiteID
 	env     []string
 	api     *apiclient.Client
+	yields  bool     // see crowdedSites
 	process *process // nil if the site does not run
 }
 
-// start sets up n sites one after the other. The last ones, as many as proxied, connect through the proxy. Even after
-// an error, the caller must close the mesh.
+// start sets up n sites and waits until they run in relay mode. The last ones, as many as proxied, connect through the
+// proxy. Even after an error, the caller must close the mesh.
 func (m *servedMesh) start(ctx context.Context, n, proxied int, progress func(string, ...any)) (err error) {
 	if m.dir, err = os.MkdirTemp("", "auroramesh-bench-"); err != nil {
 		return fmt.Errorf("creating a directory: %w", err)
@@ -62,18 +70,31 @@ func (m *servedMesh) start(ctx context.Context, n, proxied int, progress func(st
 		if err != nil {
 			return err
 		}
-		s, err := m.create(ctx, "join", token)
-		if err != nil {
-			return err
-		}
-		if err := s.serve(ctx); err != nil {
+		if _, err := m.create(ctx, "join", token); err != nil {
 			return err
 		}
 		if len(m.sites)%10 == 0 {
-			progress("%d sites are running", len(m.sites))
+			progress("%d sites have joined", len(m.sites))
 		}
 	}
-	return nil
+	// New sites begin in direct mode, which a small machine can bear only for a few of them at a time.
+	running := 1
+	for some := range slices.Chunk(m.sites[1:], startedTogether) {
+		var group errgroup.Group
+		for _, s := range some {
+			s.yields = n > crowdedSites
+			group.Go(func() error { return s.serve(ctx) })
+		}
+		if err := group.Wait(); err != nil {
+			return err
+		}
+		running += len(some)
+		if err := waitForRelayMode(ctx, some, running); err != nil {
+			return err
+		}
+		progress("%d sites are running", running)
+	}
+	return waitForRelayMode(ctx, m.sites[1:], n)
 }
 
 func servedID(i int) federation.SiteID { return federation.SiteID(fmt.Sprintf("site-%02d", i+1)) }
@@ -93,7 +114,8 @@ func (m *servedMesh) startPrimary(ctx context.Context) error {
 		return err
 	}
 	config := filepath.Join(m.dir, string(s.id), infra.SiteFile)
-	if err := os.WriteFile(config, fmt.Appendf(nil, "%s\nhttp: %q\n", readFile(config), m.monitor), 0o600); err != nil {
+	text := fmt.Appendf(nil, "%s\nAURORA_COMPRESSION: \"off\"\nhttp: %q\n", readFile(config), m.monitor)
+	if err := os.WriteFile(config, text, 0o600); err != nil {
 		return fmt.Errorf("writing the NATS configuration: %w", err)
 	}
 	return s.serve(ctx)
@@ -150,7 +172,15 @@ func (s *servedSite) run(ctx context.Context, args ...string) (string, error) {
 
 // serve starts the site and waits until it runs. The process is killed when ctx ends.
 func (s *servedSite) serve(ctx context.Context) error {
-	p, err := startSelf(ctx, s.env, "serve")
+	self, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("finding this program: %w", err)
+	}
+	env, command := s.env, []string{self, "serve"}
+	if s.yields {
+		env, command = append([]string{"GOMAXPROCS=1"}, env...), append([]string{"nice"}, command...)
+	}
+	p, err := startProcess(ctx, env, command[0], command[1:]...)
 	if err != nil {
 		return err
 	}
@@ -175,12 +205,12 @@ func (s *servedSite) kill() {
 }
 
 // forEachSite calls do for all sites, for a few at a time, and returns the first error with the log of its site.
-func (m *servedMesh) forEachSite(ctx context.Context, do func(context.Context, *servedSite) error) error {
+func forEachSite(ctx context.Context, sites []*servedSite, do func(context.Context, *servedSite) error) error {
 	ctx, cancel := context.WithTimeout(ctx, meshTimeout)
 	defer cancel()
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(4)
-	for _, s := range m.sites {
+	for _, s := range sites {
 		group.Go(func() error {
 			if err := do(ctx, s); err != nil {
 				return errors.Join(fmt.Errorf("%s: %w", s.id, err), s.process.stderrError())
@@ -191,16 +221,14 @@ func (m *servedMesh) forEachSite(ctx context.Context, do func(context.Context, *
 	return group.Wait()
 }
 
-// waitForRelayMode waits until each secondary exchanges alerts with all other secondaries through the primary.
-func (m *servedMesh) waitForRelayMode(ctx context.Context) error {
-	return m.forEachSite(ctx, func(ctx context.Context, s *servedSite) error {
-		if s == m.sites[0] {
-			return nil
-		}
-		return waitFor(ctx, 500*time.Millisecond, func() error {
+// waitForRelayMode waits until the given secondaries of a mesh of n sites exchange alerts with all other secondaries
+// through the primary.
+func waitForRelayMode(ctx context.Context, secondaries []*servedSite, n int) error {
+	return forEachSite(ctx, secondaries, func(ctx context.Context, s *servedSite) error {
+		return waitFor(ctx, time.Second, func() error {
 			all, err := s.api.Deliveries(ctx)
 			relayed := slices.DeleteFunc(all.Deliveries, func(d federation.Delivery) bool { return d.PassedBy == "" })
-			if want := 2 * (len(m.sites) - 2); err == nil && len(relayed) != want {
+			if want := 2 * (n - 2); err == nil && len(relayed) != want {
 				err = fmt.Errorf("%d deliveries use relay mode, want %d", len(relayed), want)
 			}
 			return err
