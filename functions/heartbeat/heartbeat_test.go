@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/auroramesh/auroramesh/functions/heartbeat"
+	"github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -273,5 +274,18 @@ func BenchmarkGossipAtRest(b *testing.B) {
 			b.ReportMetric(float64(links)/float64(gossips), "links/gossip")
 			b.ReportMetric(average*float64(sites*(sites-1))/meshInterval.Seconds(), "mesh-B/s")
 		})
+	}
+}
+
+func TestSecondExtraHeartbeatWaitsInLargeMesh(t *testing.T) {
+	t.Parallel()
+	const peers = 20
+	s := start(t)
+	s.addPeers(peers)
+	started := time.Now()
+	s.nextGossip(0)
+	s.nextGossip(0)
+	if elapsed := time.Since(started); elapsed < pace.Pause(peers) {
+		t.Errorf("two extra heartbeats took %s, want at least %s", elapsed, pace.Pause(peers))
 	}
 }
