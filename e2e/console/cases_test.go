@@ -62,6 +62,10 @@ func TestCaseMovesToOtherSite(t *testing.T) {
 	// A live update can show the task first. The response to the form would then clear the next message.
 	a.Await("the site has confirmed the task", `!`+outcome+`.startsWith('Saving')`)
 
+	browsertest.Eval[bool](a, `document.querySelector('.tasks summary').click() ?? true`)
+	a.Await("the menu of a task focuses its field", `document.activeElement.name === 'person'`)
+	a.Keys("\x1b")
+
 	attach := func(content, name string) {
 		browsertest.Eval[bool](a, `(f => { const d = new DataTransfer(); d.items.add(new File([`+content+`], '`+name+`')); f.elements.file.files = d.files; f.requestSubmit(); return true })(document.querySelector('.attaching form'))`)
 	}

@@ -32,10 +32,10 @@ func (s *sites) fileIsAttachedAndDownloaded(t *testing.T) {
 	p.Await("the link is a download", `window.download === 'attachment; filename="beacon <1>.html",application/octet-stream,41'`)
 
 	p.Await("the upload has ended", `!document.querySelector('.attaching').open`)
-	p.Click(".attaching summary")
 	p.Do(chromedp.SetUploadFiles(chromedp.CSS(".attaching [type=file]"), []string{path}))
-	p.Click(".attaching [name=this_site_only]")
-	p.Click(".attaching form button")
+	// The message about the first file can cover the form, so the pointer might miss it.
+	browsertest.Eval[bool](p, `['summary', '[name=this_site_only]', 'form button'].forEach(
+		s => document.querySelector('.attaching ' + s).click()) ?? true`)
 	p.Await("the timeline lists both files", `document.querySelectorAll('.entries .file').length === 2`)
 	timeline, err := s.a.Timeline(t.Context(), a.ID)
 	if err != nil || len(timeline.Items) != 2 || !timeline.Items[0].TLP.Shareable() || timeline.Items[1].TLP.Shareable() {

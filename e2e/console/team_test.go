@@ -59,6 +59,7 @@ func TestTeamSharesQueue(t *testing.T) {
 	t.Run("selection is assigned to a colleague", s.selectionIsAssigned)
 	t.Run("alert that begins to match is counted", s.raisedAlertIsCounted)
 	t.Run("false positive asks for a reason, and a note stays here", s.panelAsksForReason)
+	t.Run("long panel does not make the page scroll", s.longPanelScrollsAlone)
 	t.Run("two edits of a case keep each other", s.editsKeepEachOther)
 	t.Run("alert is removed from a case and added again", s.alertIsRemovedAndAddedAgain)
 	t.Run("alerts are closed after their case", s.alertsAreClosedAfterTheirCase)
@@ -185,6 +186,18 @@ func (s team) raisedAlertIsCounted(t *testing.T) {
 	ana.Await("the alert is counted", `document.querySelector('#fresh').textContent === '1 new alert'`)
 	ana.Keys(".")
 	ana.Await("the alert is shown", titles+` === 'Grown already,Grown worse'`)
+}
+
+func (s team) longPanelScrollsAlone(t *testing.T) {
+	var iocs []federation.IOC
+	for i := range 30 {
+		iocs = append(iocs, federation.IOC{Type: federation.IP, Value: fmt.Sprint("198.51.100.", i+1)})
+	}
+	raise(t, s.a, "Lengthy", federation.High, iocs...)
+	raise(t, s.a, "Related", federation.High, iocs...)
+	ana := queueOf(t, s.browser, "Ana", s.slow, "Lengthy", laptop)
+	ana.Await("the panel has texts for screen readers", `document.querySelector('#panel .related .hidden')`)
+	ana.Await("the page fits its window", `document.documentElement.scrollHeight <= innerHeight`)
 }
 
 func (s team) panelAsksForReason(t *testing.T) {

@@ -120,6 +120,9 @@ func (s analyst) searchesPeriod(t *testing.T) {
 	contains(t, s.page(t, search), http.StatusOK, `data-alerts="2"`, `Hidden</bdi></a><span class="tag">muted`)
 	contains(t, s.page(t, search+"&within=7d"), http.StatusOK, `data-alerts="1"`, "7 days ago", "within=7d")
 	contains(t, s.page(t, search+"&within=90d"), http.StatusOK, `data-alerts="2"`, "90 days ago")
+	_, link, _ := strings.Cut(string(s.page(t, search).body), `id="to-queue" href="`)
+	link, _, _ = strings.Cut(link, `"`)
+	contains(t, s.page(t, link), http.StatusOK, `aria-label="Select Old"`)
 	contains(t, s.page(t, search+"&within=soon"), http.StatusOK, "24h, 7d, 30d, 90d or 365d", `value="192.0.2.0/24"`)
 }
 

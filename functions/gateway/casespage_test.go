@@ -144,6 +144,7 @@ func TestCasePageSaysWhatHappensWithOffer(t *testing.T) {
 	c.write(t, identity.ID, "Ana", federation.EntryWithdrawn, federation.AnswerBody{Offer: entryOf(4)})
 	page(http.StatusOK, "has not answered", "auroramesh sites forget site-c")
 	contains(t, s.do(t, http.MethodGet, "/cases/"+caseID+"/offer", ""), http.StatusOK, "has not answered the last offer")
+	contains(t, s.do(t, http.MethodGet, "/cases/"+caseID+"/close", ""), http.StatusOK, "has not answered the last offer")
 	c.write(t, "site-c", "Jon", federation.EntryAccepted, federation.AnswerBody{Offer: entryOf(4)})
 	page(http.StatusOK, "Withdrawn too late", "Site C owns the case, this site takes part")
 	contains(t, s.do(t, http.MethodGet, "/cases/"+caseID+"/close", ""), http.StatusOK, "Only Site C, which owns the case, can do this")

@@ -39,7 +39,7 @@ func (k *Console) editFields(r *http.Request, c federation.Case, values url.Valu
 // resultFields returns the fields for the verdict and the summary of a case.
 func resultFields(c federation.Case, values url.Values) []formField {
 	verdict := formField{Name: "verdict", Label: "Verdict", Place: "alone",
-		Options: []option{{choice{Name: "None"}, false}}, Hint: "Benign: the alerts were right, but the activity was harmless."}
+		Options: []option{{choice{Name: "None"}, false}}, Hint: "Choose Benign for correct alerts about harmless activity."}
 	for _, v := range federation.CaseVerdicts() {
 		verdict.Options = append(verdict.Options, option{choice{Value: string(v), Name: capitalise(string(v))}, false})
 	}

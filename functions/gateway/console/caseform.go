@@ -133,6 +133,10 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 				f.Notice = "1 task of this case is not done."
 			}
 		}
+		if o := c.Offer; o != nil && o.State == federation.OfferOpen && r.Method == http.MethodGet {
+			f.Blocked = sites.name(o.To) + " has not answered the last offer. To close the case here, withdraw the offer " +
+				"and wait until that site has confirmed it."
+		}
 	default:
 		return f, fault.New(fault.NotFound, "there is no page %q", r.URL.Path)
 	}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"time"
@@ -40,6 +41,7 @@ func (k *Console) showCaseReport(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	p.Others, p.IOCs = enumerate(others), iocsOf(p.Alerts)
+	slices.SortStableFunc(p.IOCs, func(a, b federation.IOC) int { return cmp.Compare(a.Type, b.Type) })
 	named := slices.Concat(p.Alerts, k.removedAlerts(r.Context(), c.Case, sites, false))
 	for _, a := range named {
 		if label := a.Shown().TLP; label.Stricter(p.Label) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -65,6 +66,15 @@ type searchPage struct {
 	Watched     bool // whether the value is an active indicator
 	Answers     []answerRow
 	Failed      string
+}
+
+// QueueHref returns the path of the queue with the stored alerts that match the value, where they can be assigned or
+// added to a case.
+func (p searchPage) QueueHref() string {
+	if p.Exact {
+		return queueRequest{}.href(query.Equals(query.Value, p.Value))
+	}
+	return valueHref("", p.Value)
 }
 
 // answerRow is the result of one site. Src is set if the script must fetch it.

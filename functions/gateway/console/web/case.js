@@ -2,7 +2,7 @@
 
 import { refresh, setAddress } from '/assets/live.js';
 import { morph } from '/assets/morph.js';
-import { closeMenu } from '/assets/change.js';
+import { closeMenu, openMenu } from '/assets/change.js';
 import { keysAreOn } from '/assets/keys.js';
 
 const $ = (id) => document.getElementById(id);
@@ -45,6 +45,10 @@ export function start() {
     if (!e.target.matches('[data-stay]')) return;
     e.preventDefault();
     send(e.target, e.submitter);
+  });
+  document.addEventListener('click', (e) => { // otherwise a typed name would run as shortcuts
+    const menu = e.target.closest('summary')?.closest('.menu:not([open]):has(input)');
+    if (menu) { e.preventDefault(); openMenu(menu); }
   });
   document.addEventListener('change', (e) => { // the preview follows the chosen site
     if (!e.target.matches('#change select') || !$('live')) return;
