@@ -165,7 +165,8 @@ func (t timeline) announce(ctx context.Context) {
 }
 
 // newOwner returns the entry that makes a person the owner. It returns a Conflict error if the owner is neither this
-// person nor self, who sends the request, and the request does not permit replacing them, or if it expects other owners.
+// person nor self, who sends the request, and the request does not permit replacing them, or if it expects other
+// owners.
 func newOwner(owner, self string, request ask.NewTimelineEntry, existing []federation.Entry) (store.NewEntry, error) {
 	n := request.Input
 	var present []string

@@ -138,7 +138,7 @@ func (o *Options) IsHome(i federation.IOC) bool {
 	if u, err := url.Parse(i.Value); err == nil && i.Type == federation.URL {
 		host = u.Hostname()
 	}
-	isInternal := slices.ContainsFunc(internalSuffixes, func(suffix string) bool { return strings.HasSuffix(host, suffix) })
+	isInternal := slices.ContainsFunc(internalSuffixes, func(end string) bool { return strings.HasSuffix(host, end) })
 	return isInternal || d.isOwnText(host) || d.isOwnIOC(i)
 }
 

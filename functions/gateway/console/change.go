@@ -295,7 +295,8 @@ func (k *Console) setOwner(r *http.Request, p *outcomePage, a federation.Alert, 
 		input.TakeOver = true
 	}
 	present := ownerList(a)
-	_, err := call(r.Context(), k, ask.AppendTimeline, ask.NewTimelineEntry{AlertID: a.ID, Input: input, IfOwners: &present})
+	_, err := call(r.Context(), k, ask.AppendTimeline,
+		ask.NewTimelineEntry{AlertID: a.ID, Input: input, IfOwners: &present})
 	if err == nil {
 		p.Changes = append(p.Changes, alertChange{ID: a.ID, To: *input.Owner, Was: present})
 	} else if fault.Is(err, fault.Conflict) && a.Erased != federation.EraseAlert {
