@@ -59,9 +59,19 @@ func numbers(t *testing.T, b *function.Bus) (publish func(data string)) {
 	}
 	return func(data string) {
 		t.Helper()
-		if _, err := b.JetStream().Publish(ctx(t), "n", []byte(data)); err != nil {
+		stored, err := b.JetStream().Publish(ctx(t), "n", []byte(data))
+		if err != nil {
 			t.Fatal(err)
 		}
+		// The server confirms a message before its consumers count it. A batch ends when that count is zero, so its size
+		// would depend on the timing.
+		natstest.Eventually(t, "the consumer counts the message", func() bool {
+			c, err := b.JetStream().Consumer(ctx(t), "NUMBERS", "reader")
+			if err != nil {
+				return errors.Is(err, jetstream.ErrConsumerNotFound)
+			}
+			return c.CachedInfo().Delivered.Stream+c.CachedInfo().NumPending >= stored.Sequence
+		})
 	}
 }
 
