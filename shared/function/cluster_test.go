@@ -76,3 +76,25 @@ func TestReplicasInClusterCreateScheduleOnce(t *testing.T) {
 		all.Wait()
 	}
 }
+
+func TestTickStreamOfSingleServerGetsReplicas(t *testing.T) {
+	t.Parallel()
+	const site = federation.SiteID("site-a")
+	bus, err := Connect(t.Context(), federation.Identity{ID: site}, "clock", cluster(t, site)[0],
+		slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(bus.Conn().Close)
+	r := &Running{bus: bus}
+	for _, bus.replicas = range []int{1, 3} {
+		for began := time.Now(); ; <-time.After(50 * time.Millisecond) { // until the cluster has a leader
+			if err = r.ensureTicks(t.Context(), bus.replicas == 1); err == nil {
+				break
+			}
+			if time.Since(began) > time.Minute {
+				t.Fatalf("no stream with %d replicas: %v", bus.replicas, err)
+			}
+		}
+	}
+}

@@ -94,14 +94,19 @@ func (t *everyTrigger) tick(r *Running, m *meter, msg *delivery) {
 const tickWait = 5 * time.Second
 
 // provision creates the stream, the schedule and the consumer that the replicas share.
+//
+// A lost tick costs nothing, because the next one follows. A single server therefore does not sync ticks, and keeps the
+// consumers of short intervals in memory: they would cause most disk writes of an idle site. The server cannot change
+// either for an existing stream or consumer.
 func (t *everyTrigger) provision(ctx context.Context, r *Running) (jetstream.Consumer, error) {
 	site := r.bus.site.ID
-	if err := r.ensureStream(ctx, stream.Ticks(site)); err != nil {
+	isSingle := r.bus.replicas <= 1 && len(r.bus.nc.Servers()) == 1 // a single server can have a cluster name too
+	if err := r.ensureTicks(ctx, isSingle); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	c, err := r.bus.js.CreateOrUpdateConsumer(ctx, subject.TickStream(site), jetstream.ConsumerConfig{
+	config := jetstream.ConsumerConfig{
 		Durable:       subject.TickConsumer(r.fn.Name, t.name),
 		Description:   "ticks of " + r.fn.Name + ", shared by its replicas",
 		FilterSubject: subject.Tick(site, r.fn.Name, t.name),
@@ -110,11 +115,44 @@ func (t *everyTrigger) provision(ctx context.Context, r *Running) (jetstream.Con
 		MaxAckPending: 1, // calls do not overlap, even if one takes longer than the interval
 		MaxDeliver:    3, // another replica gets the tick of one that dies
 		DeliverPolicy: jetstream.DeliverNewPolicy,
-	})
+	}
+	switch c, err := r.bus.js.Consumer(ctx, subject.TickStream(site), config.Durable); {
+	case err == nil:
+		config.MemoryStorage = c.CachedInfo().Config.MemoryStorage
+	case errors.Is(err, jetstream.ErrConsumerNotFound):
+		config.MemoryStorage = isSingle && t.interval < time.Minute
+	default:
+		return nil, fmt.Errorf("finding the consumer for ticks: %w", err)
+	}
+	if config.MemoryStorage { // a restarted server sends an overdue tick before the consumer exists again
+		config.DeliverPolicy = jetstream.DeliverAllPolicy
+	}
+	c, err := r.bus.js.CreateOrUpdateConsumer(ctx, subject.TickStream(site), config)
 	if err != nil {
 		return nil, fmt.Errorf("creating the consumer for ticks: %w", err)
 	}
 	return c, t.schedule(ctx, r)
+}
+
+// ensureTicks creates or updates the stream of ticks. A stream that is not synced cannot get replicas, so it is
+// replaced if the site needs them.
+func (r *Running) ensureTicks(ctx context.Context, isSingle bool) error {
+	want := stream.Ticks(r.bus.site.ID)
+	if isSingle {
+		want.PersistMode = jetstream.AsyncPersistMode
+	}
+	err := r.ensureStream(ctx, want)
+	if err == nil || r.bus.replicas <= 1 {
+		return err
+	}
+	s, readErr := r.bus.js.Stream(ctx, want.Name)
+	if readErr != nil || s.CachedInfo().Config.PersistMode != jetstream.AsyncPersistMode {
+		return err
+	}
+	if err := r.bus.js.DeleteStream(ctx, want.Name); err != nil {
+		return fmt.Errorf("replacing the stream %s: %w", want.Name, err)
+	}
+	return r.ensureStream(ctx, want)
 }
 
 // schedule publishes the schedule if it is missing or has another interval. Publishing restarts the interval, so a

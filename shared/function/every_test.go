@@ -3,16 +3,19 @@ package function_test
 import (
 	"context"
 	"log/slog"
+	"net"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/stream"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -143,4 +146,64 @@ func TestTickIsRedeliveredOnlyIfItsReplicaDies(t *testing.T) {
 	case <-time.After(7 * time.Second):
 	}
 	close(release)
+}
+
+// countTicks starts a function with a schedule and returns the number of its calls.
+func countTicks(t *testing.T, s *server.Server, interval time.Duration) *atomic.Int64 {
+	t.Helper()
+	var ticks atomic.Int64
+	start(t, s, function.Function{Name: "clock", Triggers: []function.Trigger{
+		function.Every(interval, func(context.Context) error { ticks.Add(1); return nil }),
+	}})
+	natstest.Eventually(t, "the first tick arrives", func() bool { return ticks.Load() > 0 })
+	return &ticks
+}
+
+func TestShortScheduleAvoidsDiskAndResumesAfterServerRestart(t *testing.T) {
+	t.Parallel()
+	options := server.Options{ServerName: string(site), JetStreamDomain: subject.Domain(site), StoreDir: t.TempDir()}
+	options.Cluster.Name = "site-a-unique" // as at a site that has joined a mesh
+	s := natstest.StartOptions(t, options.Clone())
+	ticks := countTicks(t, s, 59*time.Second)
+	st, err := natstest.Bus(t, s, site, "operator").JetStream().Stream(ctx(t), subject.TickStream(site))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := st.Consumer(ctx(t), subject.TickConsumer("clock", "every"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if st.CachedInfo().Config.PersistMode != jetstream.AsyncPersistMode || !c.CachedInfo().Config.MemoryStorage {
+		t.Errorf("each tick is written to the disk: %+v, %+v", st.CachedInfo().Config, c.CachedInfo().Config)
+	}
+
+	addr, ok := s.Addr().(*net.TCPAddr)
+	if !ok {
+		t.Fatalf("the server listens at %v", s.Addr())
+	}
+	options.Port = addr.Port
+	s.Shutdown()
+	s.WaitForShutdown()
+	natstest.StartOptions(t, &options)
+	natstest.Within(t, 50*time.Second, "the stored tick arrives", func() bool { return ticks.Load() > 1 })
+}
+
+func TestScheduleUsesStreamAndConsumerOfReleasedVersion(t *testing.T) {
+	t.Parallel()
+	s := natstest.Start(t, site)
+	st, err := natstest.Bus(t, s, site, "released").JetStream().CreateStream(ctx(t), stream.Ticks(site))
+	if err != nil {
+		t.Fatal(err)
+	}
+	released := jetstream.ConsumerConfig{
+		Durable: subject.TickConsumer("clock", "every"), FilterSubject: subject.Tick(site, "clock", "every"),
+		AckPolicy: jetstream.AckExplicitPolicy, DeliverPolicy: jetstream.DeliverNewPolicy,
+	}
+	if _, err := st.CreateConsumer(ctx(t), released); err != nil {
+		t.Fatal(err)
+	}
+	countTicks(t, s, time.Second)
+	if _, err := st.CreateOrUpdateConsumer(ctx(t), released); err != nil {
+		t.Errorf("a replica of the released version cannot start: %v", err)
+	}
 }
