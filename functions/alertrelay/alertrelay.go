@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -70,10 +71,18 @@ type relay struct {
 	filters *filterCheck
 	bus     *function.Bus
 	now     func() time.Time
+	// busy has a value while a batch is published. Otherwise the sweep and a wake-up would publish the same messages.
+	// The stream rejects a batch with a duplicate, and its messages would then be sent one by one.
+	busy chan struct{}
+	// maxWait limits the wait for another batch, whose confirmation may be lost.
+	maxWait time.Duration
 }
 
 func newRelay(gate federation.Gate, st *store.Store, bus *function.Bus, now func() time.Time) relay {
-	return relay{tablesOf(st), &filterCheck{gate: gate, store: tablesOf(st), bus: bus}, bus, now}
+	return relay{
+		store: tablesOf(st), filters: &filterCheck{gate: gate, store: tablesOf(st), bus: bus}, bus: bus, now: now,
+		busy: make(chan struct{}, 1), maxWait: time.Second,
+	}
 }
 
 // outboxMetrics returns a collector that reads the size and age of the outbox at each scrape.
@@ -100,22 +109,32 @@ func (r relay) outboxMetrics() prometheus.Collector {
 // emptyOutbox reads, publishes and deletes messages until the outbox is empty.
 func (r relay) emptyOutbox(ctx context.Context) error {
 	for ctx.Err() == nil {
-		queued, err := r.store.Outbox(ctx, maxBatch)
-		if err != nil {
+		if more, err := r.publishNext(ctx); !more {
 			return err
-		}
-		if len(queued) == 0 {
-			return nil
-		}
-		done, failed := r.publish(ctx, queued)
-		if err := r.deletePublished(ctx, done); err != nil {
-			return err
-		}
-		if len(queued) < maxBatch || len(done) == 0 { // a message that was added since has its own wake-up
-			return failed
 		}
 	}
 	return ctx.Err()
+}
+
+// publishNext reads, publishes and deletes one batch. It reports whether another batch should follow at once.
+func (r relay) publishNext(ctx context.Context) (more bool, err error) {
+	select {
+	case r.busy <- struct{}{}:
+		defer func() { <-r.busy }()
+	case <-time.After(r.maxWait):
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+	queued, err := r.store.Outbox(ctx, maxBatch)
+	if err != nil || len(queued) == 0 {
+		return false, err
+	}
+	done, failed := r.publish(ctx, queued)
+	if err := r.deletePublished(ctx, done); err != nil {
+		return false, err
+	}
+	// A message that was added since has its own wake-up.
+	return len(queued) == maxBatch && len(done) > 0, failed
 }
 
 // publish publishes messages and returns those that can be deleted from the outbox. If older versions of an alert
@@ -136,9 +155,10 @@ func (r relay) publish(ctx context.Context, queued []store.Queued) (done []store
 			failed = errors.Join(failed, err)
 		}
 	}
+	queued = r.withMACs(queued)
 	if slices.ContainsFunc(queued, isForAllPeers) {
 		if err := r.filters.confirm(ctx); err != nil {
-			queued, failed = slices.DeleteFunc(slices.Clone(queued), isForAllPeers), errors.Join(failed, err)
+			queued, failed = slices.DeleteFunc(queued, isForAllPeers), errors.Join(failed, err)
 		}
 	}
 	msgs, sent := make([]function.Message, 0, len(queued)), make([]store.Queued, 0, len(queued))
@@ -150,11 +170,7 @@ func (r relay) publish(ctx context.Context, queued []store.Queued) (done []store
 			done = append(done, store.Confirmed{Queued: q})
 			continue
 		}
-		payload := q.Payload
-		if q.AlertID != "" && q.Proof == nil {
-			payload = r.bus.AddMAC(payload)
-		}
-		msgs = append(msgs, function.Message{Subject: q.Subject, ID: q.MsgID, Payload: payload, Trace: q.Trace,
+		msgs = append(msgs, function.Message{Subject: q.Subject, ID: q.MsgID, Payload: q.Payload, Trace: q.Trace,
 			Proof: q.Proof})
 		sent = append(sent, q)
 	}
@@ -165,6 +181,24 @@ func (r relay) publish(ctx context.Context, queued []store.Queued) (done []store
 		}
 	}
 	return done, errors.Join(failed, err)
+}
+
+// withMACs returns a copy of the messages in which each alert of this site has its MAC. It uses all processors, because
+// this is most of the work for a batch.
+func (r relay) withMACs(queued []store.Queued) []store.Queued {
+	queued = slices.Clone(queued)
+	var parts sync.WaitGroup
+	for part := range slices.Chunk(queued, 50) {
+		parts.Go(func() {
+			for i, q := range part {
+				if q.AlertID != "" && q.Proof == nil {
+					part[i].Payload = r.bus.AddMAC(q.Payload)
+				}
+			}
+		})
+	}
+	parts.Wait()
+	return queued
 }
 
 // deletePublished deletes published messages from the outbox.

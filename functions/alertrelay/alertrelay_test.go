@@ -1,6 +1,7 @@
 package alertrelay
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -252,6 +253,7 @@ func TestAlertIsWithdrawnByTwoTriggersAtOnce(t *testing.T) {
 	}
 	s.eventuallyPublishes(ids...)
 	r := newRelay(defaultGate, s.store, s.bus, time.Now)
+	r.maxWait = natstest.Limit
 	var triggers sync.WaitGroup
 	for range 2 {
 		triggers.Go(func() {
@@ -266,4 +268,62 @@ func TestAlertIsWithdrawnByTwoTriggersAtOnce(t *testing.T) {
 	if left := s.published(); len(left) > 0 {
 		t.Errorf("%s are still in the stream", left)
 	}
+}
+
+func TestSweepAndWakeUpSendEachMessageOnce(t *testing.T) {
+	srv := natstest.Start(t, own)
+	s := site{t, storetest.Open(t), natstest.Bus(t, srv, own, "test")}
+	if _, err := s.bus.JetStream().CreateStream(t.Context(), stream.Alerts(own, stream.Limits{})); err != nil {
+		t.Fatal(err)
+	}
+	sent, err := s.bus.Conn().SubscribeSync(subject.AllAlerts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const n = 120
+	for i := range n {
+		s.commit(fmt.Sprint("alert-", i), federation.High)
+	}
+	r := newRelay(defaultGate, s.store, s.bus, time.Now)
+	var triggers sync.WaitGroup
+	for range 2 {
+		triggers.Go(func() {
+			if err := r.emptyOutbox(t.Context()); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	triggers.Wait()
+	if err := s.bus.Conn().Flush(); err != nil {
+		t.Fatal(err)
+	}
+	if got, _, err := sent.Pending(); err != nil || got != n {
+		t.Fatalf("%d messages were sent for %d alerts, %v", got, n, err)
+	}
+	for range n {
+		msg, err := sent.NextMsgWithContext(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		var shared federation.SharedAlert
+		if err := json.Unmarshal(msg.Data, &shared); err != nil || !s.bus.IsOwnAlert(shared) {
+			t.Fatalf("an alert has no valid MAC: %s, %v", msg.Data, err)
+		}
+	}
+}
+
+func TestHangingBatchDoesNotBlockOutbox(t *testing.T) {
+	s := site{t, storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "test")}
+	if _, err := s.bus.JetStream().CreateStream(t.Context(), stream.Alerts(own, stream.Limits{})); err != nil {
+		t.Fatal(err)
+	}
+	s.commit("next", federation.High)
+	r := newRelay(defaultGate, s.store, s.bus, time.Now)
+	r.busy <- struct{}{}
+	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
+	defer cancel()
+	if err := r.emptyOutbox(ctx); err != nil {
+		t.Fatal(err)
+	}
+	s.eventuallyPublishes("next")
 }
