@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	fastjson "github.com/go-json-experiment/json/v1"
 	bundialect "github.com/uptrace/bun/dialect"
 	"github.com/uptrace/bun/schema"
 )
@@ -87,9 +88,9 @@ func (d *Document[T]) Scan(src any) error {
 	*d = Document[T]{}
 	switch src := src.(type) {
 	case []byte:
-		return json.Unmarshal(src, &d.V)
+		return fastjson.Unmarshal(src, &d.V)
 	case string:
-		return json.Unmarshal([]byte(src), &d.V)
+		return fastjson.Unmarshal([]byte(src), &d.V)
 	}
 	return fmt.Errorf("cannot scan %T into a document", src)
 }
