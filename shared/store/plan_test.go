@@ -351,12 +351,16 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 			return err
 		}),
 		"RaiseAlerts": one(func(ctx context.Context, s *store.Store) error {
-			_, err := s.RaiseAlerts(ctx, dbtest.Own.ID, federation.Gate{},
-				[]store.NewRecord{{Record: federation.Record{Alert: alert}}, {Record: federation.Record{
-					Alert: federation.NewAlert{Title: "new", AffectedAssets: []string{"ws-1"}}.Alert(uuid.NewString(), late),
-					ID:    "finding", Hash: strings.Repeat("a", 64),
-				}}})
-			return err
+			records := []store.NewRecord{{Record: federation.Record{Alert: alert}}, {Record: federation.Record{
+				Alert: federation.NewAlert{Title: "new", AffectedAssets: []string{"ws-1"}}.Alert(uuid.NewString(), late),
+				ID:    "finding", Hash: strings.Repeat("a", 64),
+			}}}
+			for range 2 { // the second call finds the alert of the finding
+				if _, err := s.RaiseAlerts(ctx, dbtest.Own.ID, federation.Gate{}, records); err != nil {
+					return err
+				}
+			}
+			return nil
 		}),
 		"AlertsOf": one(func(ctx context.Context, s *store.Store) error {
 			_, err := s.AlertsOf(ctx, []string{alert.ID, other.ID})

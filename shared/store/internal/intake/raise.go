@@ -102,7 +102,7 @@ func (s Tables) raise(ctx context.Context, p *sqldb.Pipe, own federation.SiteID,
 		Gates:   policydb.GatesIn(*gates, federation.Outbound, gate, (*policy).Gate()),
 	}
 	all = muteRecords(rateRecords(all, *policy), *mutes)
-	batch, err := readBatch(ctx, tx, all)
+	batch, err := readBatch(ctx, p, all)
 	if err != nil {
 		return stored, err
 	}

@@ -42,7 +42,7 @@ type batchAlert struct {
 }
 
 // readBatch reads the stored findings and alerts to which a batch of records may belong, and locks the alerts.
-func readBatch(ctx context.Context, tx bun.IDB, all []NewRecord) (*recordBatch, error) {
+func readBatch(ctx context.Context, p *sqldb.Pipe, all []NewRecord) (*recordBatch, error) {
 	b := &recordBatch{
 		findings: map[string]federation.Finding{}, seen: map[string]bool{}, alerts: map[string]*batchAlert{},
 		byKey: map[string][]*batchAlert{}, byHash: map[string]*batchAlert{}, assets: map[assetKey]bool{},
@@ -59,6 +59,11 @@ func readBatch(ctx context.Context, tx bun.IDB, all []NewRecord) (*recordBatch, 
 		hashes = append(hashes, federation.DedupHash(r.Record.Title, r.Record.Source, r.Record.IOCs))
 		assets = append(assets, r.Record.AffectedAssets...)
 	}
+	candidates := addCandidatesQuery(p, sqldb.Distinct(keys), sqldb.Distinct(hashes))
+	tx, err := p.Flush(ctx)
+	if err != nil {
+		return nil, err
+	}
 	if len(ids) > 0 {
 		var rows []alertdb.FindingRow
 		if err := tx.NewSelect().Model(&rows).Where("id IN ?", bun.Tuple(sqldb.Distinct(ids))).Scan(ctx); err != nil {
@@ -71,33 +76,43 @@ func readBatch(ctx context.Context, tx bun.IDB, all []NewRecord) (*recordBatch, 
 			}
 		}
 	}
-	if err := readCandidates(ctx, tx, b, sqldb.Distinct(keys), sqldb.Distinct(hashes)); err != nil {
+	if err := readCandidates(ctx, tx, b, *candidates); err != nil {
 		return nil, err
 	}
 	return b, b.readHiddenAssets(ctx, tx, sqldb.Distinct(assets))
 }
 
-// readCandidates reads the alerts to which the records may belong: the alerts of their findings, the newest open and
-// the newest closed alert for each match key, and the alerts that version 0.1.0 stored.
-func readCandidates(ctx context.Context, tx bun.IDB, b *recordBatch, keys, hashes []string) error {
-	var found []string // alerts of the findings
+// addCandidatesQuery queues the query for the IDs of alerts to which records may belong: the newest open and the newest
+// closed alert for each match key, and the alerts that version 0.1.0 stored. The result is valid after the next flush.
+func addCandidatesQuery(p *sqldb.Pipe, keys, hashes []string) *[]string {
+	query := func(inKeys, inHashes string) string {
+		return "SELECT max(id) FROM alerts AS a WHERE match_key " + inKeys + " AND match_key <> '' " +
+			"GROUP BY match_key, (" + alertdb.WhereClosed + ") " +
+			"UNION ALL SELECT id FROM alerts AS a WHERE dedup_hash " + inHashes
+	}
+	ids := new([]string)
+	read := sqldb.AppendTo(ids)
+	p.AddLookup(sqldb.Statement{
+		Query: query("= ANY($1)", "= ANY($2)"), Args: []any{keys, hashes}, Row: read,
+		Alone: func(ctx context.Context, tx bun.Tx) error {
+			return sqldb.ReadRows(tx.QueryContext(ctx, query("IN ?", "IN ?"), bun.Tuple(keys), bun.Tuple(hashes)))(read)
+		},
+	})
+	return ids
+}
+
+// readCandidates reads and locks the alerts with the given IDs, and the alerts of the findings of the batch.
+func readCandidates(ctx context.Context, tx bun.IDB, b *recordBatch, ids []string) error {
 	for _, f := range b.findings {
 		if f.AlertID != "" {
-			found = append(found, f.AlertID)
+			ids = append(ids, f.AlertID)
 		}
 	}
-	from := func() *bun.SelectQuery { return tx.NewSelect().Model((*alertdb.Row)(nil)) }
-	newest := func(condition string) *bun.SelectQuery { // of each key
-		return from().ColumnExpr("max(id)").Where("match_key IN ?", bun.Tuple(keys)).Where("match_key <> ''").
-			Where(condition).Group("match_key")
+	if len(ids) == 0 {
+		return nil
 	}
-	ids := newest("NOT (" + alertdb.WhereClosed + ")").UnionAll(newest(alertdb.WhereClosed)).
-		UnionAll(from().Column("id").Where("dedup_hash IN ?", bun.Tuple(hashes)))
 	var rows []alertdb.Row
-	q := tx.NewSelect().Model(&rows).Where("id IN (?)", ids)
-	if len(found) > 0 {
-		q = q.WhereOr("id IN ?", bun.Tuple(sqldb.Distinct(found)))
-	}
+	q := tx.NewSelect().Model(&rows).Where("id IN ?", bun.Tuple(sqldb.Distinct(ids)))
 	// All transactions lock alerts in the order of their IDs, which prevents deadlocks.
 	if err := sqldb.ForUpdate(q.Order("id")).Scan(ctx); err != nil {
 		return err

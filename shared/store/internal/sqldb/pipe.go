@@ -122,6 +122,22 @@ func (db *DB) onConn(ctx context.Context, f func(context.Context, *Pipe) error) 
 // Add queues statements.
 func (p *Pipe) Add(s ...Statement) { p.waiting = append(p.waiting, s...) }
 
+// AddLookup queues a frequent query that an index answers. PostgreSQL plans it once per connection, because planning
+// takes longer than running it. The plan must use the index even if the table is still small at that time.
+func (p *Pipe) AddLookup(s Statement) {
+	if !p.pipes {
+		p.Add(s)
+		return
+	}
+	p.Add(
+		Statement{Query: "SET LOCAL enable_seqscan = off"},
+		Statement{Query: "SET LOCAL plan_cache_mode = force_generic_plan"},
+		s,
+		Statement{Query: "SET LOCAL enable_seqscan TO DEFAULT"},
+		Statement{Query: "SET LOCAL plan_cache_mode TO DEFAULT"},
+	)
+}
+
 // LockNewRecords queues the lock with which replicas store records one after the other. This is necessary because each
 // replica must see the alerts that the previous one has stored. SQLite needs no such lock. Its number is arbitrary.
 func (p *Pipe) LockNewRecords() {

@@ -14,6 +14,7 @@ import (
 func TestPipeOnEveryDatabase(t *testing.T) {
 	dbtest.Run(t,
 		pipeCommitsAllOrNothing,
+		lookupAloneAvoidsTableScans,
 	)
 }
 
@@ -86,4 +87,24 @@ func pipeCommitsAllOrNothing(t *testing.T, f dbtest.Fixture) {
 	if v := dbtest.Must(s.VerifyAudit(t.Context(), nil))(t); v.Broken != nil {
 		t.Errorf("the chain is broken: %+v", v.Broken)
 	}
+}
+
+func lookupAloneAvoidsTableScans(t *testing.T, f dbtest.Fixture) {
+	db := dbtest.DB(f.Migrated(t))
+	if !db.Dialect.SupportsPipelining {
+		t.Skip("SQLite plans each query when it runs")
+	}
+	var got []string
+	settings := sqldb.Statement{
+		Query: "SELECT current_setting('enable_seqscan') || ' ' || current_setting('plan_cache_mode')",
+		Row:   sqldb.AppendTo(&got),
+	}
+	err := db.ReadPiped(t.Context(), "reading settings", func(p *sqldb.Pipe) {
+		p.AddLookup(settings)
+		p.Add(settings)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	dbtest.Equal(t, "settings during and after the lookup", got, []string{"off force_generic_plan", "on auto"})
 }
