@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	meshSites    = 50
+	meshSites    = 30
 	minMeshSites = 4
 	// meshTimeout limits each wait. An alert or note that needs longer counts as lost.
 	meshTimeout = 4 * time.Minute
@@ -31,30 +31,33 @@ var largeMeshSettings = []string{
 	"FEDERATION_DOWN_AFTER_SECONDS=480", "FEDERATION_RECONCILE_INTERVAL_SECONDS=300",
 }
 
-// wholeMesh measures a mesh of whole sites. Each round sets up a new mesh, so that the baseline runs alone.
-var wholeMesh = Workload{
-	Name: "mesh", Unit: milliseconds, fixed: true, Goals: []Goal{atMost(1000)},
-	Does: "from the request with an alert until another of 50 whole sites reports it, over TLS in relay mode, with " +
-		"notes and searches; then ten sites are cut off and the primary is killed; fails if an alert or note is lost " +
-		"or duplicated; memory is that of the primary",
-	Baseline: "the same with 4 sites and without failures",
-	prepare: func(_ context.Context, b *testbed) (sides, error) {
-		n := b.meshSize()
-		return sides{
-			own: func(ctx context.Context) (Sample, error) {
-				return b.runMesh(ctx, n, (*meshRun).measureDelivery, (*meshRun).cutLinks, (*meshRun).restartPrimary)
-			},
-			baseline: func(ctx context.Context) (Sample, error) {
-				return b.runMesh(ctx, minMeshSites, (*meshRun).measureDelivery)
-			},
-		}, nil
-	},
+// meshes measure meshes of whole sites. Two cores are not enough for the larger one.
+var meshes = []Workload{meshWorkload("mesh", meshSites), meshWorkload("mesh-50", 50)}
+
+// meshWorkload returns the workload for a number of sites. The scale can only reduce it, because each site needs over
+// 100 MB of memory. Each round sets up a new mesh, so that the baseline runs alone.
+func meshWorkload(name string, sites int) Workload {
+	return Workload{
+		Name: name, Unit: milliseconds, fixed: true, explicit: sites > meshSites, Goals: []Goal{atMost(1000)},
+		Does: fmt.Sprintf("from the request with an alert until another of %d whole sites reports it, over TLS in relay "+
+			"mode, with notes and searches; then %d sites are cut off and the primary is killed; fails if an alert or "+
+			"note is lost or duplicated; memory is that of the primary", sites, cutSites(sites)),
+		Baseline: "the same with 4 sites and without failures",
+		prepare: func(_ context.Context, b *testbed) (sides, error) {
+			n := min(max(b.scaled(sites), minMeshSites), sites)
+			return sides{
+				own: func(ctx context.Context) (Sample, error) {
+					return b.runMesh(ctx, n, n, (*meshRun).measureDelivery, (*meshRun).cutLinks, (*meshRun).restartPrimary)
+				},
+				baseline: func(ctx context.Context) (Sample, error) {
+					return b.runMesh(ctx, minMeshSites, n, (*meshRun).measureDelivery)
+				},
+			}, nil
+		},
+	}
 }
 
-// meshSize returns the number of sites. The scale can only reduce it, because each site needs over 100 MB of memory.
-func (b *testbed) meshSize() int { return min(max(b.scaled(meshSites), minMeshSites), meshSites) }
-
-// meshRun is one round of [wholeMesh].
+// meshRun is one round of a [meshWorkload].
 type meshRun struct {
 	servedMesh
 	journal  *journal
@@ -71,11 +74,11 @@ type meshRun struct {
 
 // runMesh starts n sites, runs the phases, and checks what the sites have stored.
 func (b *testbed) runMesh(
-	ctx context.Context, n int, phases ...func(*meshRun, context.Context) error,
+	ctx context.Context, n, turns int, phases ...func(*meshRun, context.Context) error,
 ) (_ Sample, err error) {
 	started := time.Now()
 	r := &meshRun{
-		journal: newJournal(n), turns: b.meshSize(), interval: time.Second, idle: 30 * time.Second,
+		journal: newJournal(n), turns: turns, interval: time.Second, idle: 30 * time.Second,
 		sample: Sample{More: map[string]float64{"sites": float64(n)}},
 		progress: func(format string, args ...any) {
 			b.Progress(fmt.Sprintf("mesh: %3.0f s: ", time.Since(started).Seconds()) + fmt.Sprintf(format, args...))

@@ -51,7 +51,7 @@ func Workloads() []Workload {
 	return slices.Concat(
 		[]Workload{ingest, ingestProcessor, ingestRelayed, ingestIndexed}, intakes, []Workload{publish}, endToEnds,
 		queries, backlogs, queues, searches, []Workload{note, indicators, watched, evidence}, ownFunctions, pulls,
-		[]Workload{wholeMesh, syslogIntake, gossip, start, idle, idleOutside}, detections,
+		meshes, []Workload{syslogIntake, gossip, start, idle, idleOutside}, detections,
 	)
 }
 
