@@ -97,6 +97,11 @@ func (s analyst) suggestsNarrowestRule(t *testing.T) {
 		id = s.raise(t, "Joined", "high", `"affected_assets":["`+asset+`"],"iocs":["198.51.100.77"]`)
 	}
 	contains(t, s.page(t, "/mutes/new?alert="+id), http.StatusOK, "Hides 1 open alert now")
+	for _, rest := range []string{`["ws-1"],"iocs":["198.51.100.78"]`, `["ws-2"]`} {
+		id = s.raise(t, "Joined without IOC", "high", `"external_id":"one finding","affected_assets":`+rest)
+	}
+	contains(t, s.page(t, "/mutes/new?alert="+id), http.StatusOK, `id="use-asset" checked`, "other assets have joined")
+	contains(t, s.page(t, "/mutes/new?use=title&title=Joined"), http.StatusOK, "of every host")
 }
 
 func (s analyst) previewsMostSevere(t *testing.T) {

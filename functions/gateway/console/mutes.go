@@ -86,9 +86,9 @@ func (f *muteForm) fill(a federation.Alert, ioc federation.IOC) {
 }
 
 // dropJoinedAsset deselects the asset of a suggested rule that would hide nothing. A rule with one asset does not hide
-// an alert that other assets have joined.
+// an alert that other assets have joined. Without an IOC the asset stays, or the rule would cover every host.
 func (k *Console) dropJoinedAsset(ctx context.Context, f *muteForm, a federation.Alert) error {
-	if a.Occurrences < 2 || len(a.AffectedAssets) < 2 || !federation.WorkOpen.Matches(a) {
+	if len(a.IOCs) == 0 || a.Occurrences < 2 || len(a.AffectedAssets) < 2 || !federation.WorkOpen.Matches(a) {
 		return nil
 	}
 	preview, err := call(ctx, k, ask.PreviewMuteRule, ask.MutePattern{Rule: f.rule()})
@@ -114,6 +114,12 @@ func (k *Console) outsideIOC(a federation.Alert) federation.IOC {
 		return mainIOC(a.IOCs)
 	}
 	return mainIOC(outside)
+}
+
+// IsWide reports whether the rule names neither an asset nor an IOC.
+func (f muteForm) IsWide() bool {
+	rule := f.rule()
+	return strings.Trim(rule.Asset+rule.IOC, "* ") == ""
 }
 
 // Severities returns the numbers of open alerts that the rule would hide, by severity, highest first.
