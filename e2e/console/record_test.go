@@ -55,6 +55,7 @@ func TestAlertCanBeReadInBrowser(t *testing.T) {
 		if text := p.Text(); !strings.Contains(text, "/<b>gate</b>.php") || !strings.Contains(text, "9007199254740993") {
 			t.Errorf("a value was changed:\n%s", text)
 		}
+		p.Await("only the asset can be searched", `document.querySelectorAll('.record tbody a').length === 1`)
 		fits(t, p)
 		p.Click(".record input")
 		p.Keys("WS-1")
@@ -87,5 +88,21 @@ func TestAlertCanBeReadInBrowser(t *testing.T) {
 		p.Await("queue and panel have local times", panelTitle+` === 'Beacon' && `+local)
 		p.Click("#zone")
 		p.Await("times are in UTC again", allIn("UTC", 0))
+	})
+
+	t.Run("newest record has its own table", func(t *testing.T) {
+		p := s.browser.Open(t, address, browsertest.Phone)
+		p.Await("the page is live", isLive)
+		if _, _, _, err := s.a.Raise(t.Context(), federation.NewAlert{
+			Title: "Beacon", Severity: federation.High, Source: "suricata", AffectedAssets: []string{"ws-17"},
+			RawLog: `{"later":true}`,
+		}); err != nil {
+			t.Fatal(err)
+		}
+		update(t, p, "after the second record")
+		p.Await("both records are shown", shownFields+` === 'host,http.url,http.status,flow_id,later'`)
+		browsertest.Eval[bool](p, `document.querySelector('[data-key=newest-record]').open = true`)
+		fits(t, p)
+		picture(t, p, "records")
 	})
 }

@@ -120,7 +120,7 @@ func (s *sites) searchFindsEveryField(t *testing.T) {
 	p.Do(chromedp.Navigate(s.Sites[0].API + "/alerts/" + a.ID))
 	p.Await("the raw log has a button that copies it", `document.querySelector('[data-copy-of=raw]')`)
 	p.Click(".record summary")
-	if !browsertest.Eval[bool](p, `(r => r.scrollWidth <= r.clientWidth && r.clientHeight > 40)(document.querySelector('#raw'))`) {
+	if !browsertest.Eval[bool](p, `(r => r.scrollWidth <= r.clientWidth && r.clientHeight > 40)(document.querySelector('.record .raw'))`) {
 		t.Error("the raw log is not wrapped")
 	}
 }

@@ -28,7 +28,8 @@ type alertPage struct {
 	Hosts    []hostRow
 	// Records is the number of records from which Hosts was made. The site keeps only the newest records.
 	Records      int
-	HiddenAssets int // number of further assets, which the API returns
+	NewestRawLog string // empty if it is that of the alert
+	HiddenAssets int    // number of further assets, which the API returns
 	OriginID     string
 
 	Cases       []federation.Case // that contain the alert
@@ -223,7 +224,9 @@ func (k *Console) addHosts(ctx context.Context, p *alertPage) {
 	if err != nil {
 		records.Items = nil // the assets remain
 	}
-	p.Records = len(records.Items)
+	if p.Records = len(records.Items); p.Records > 0 && records.Items[0].RawLog != p.RawLog {
+		p.NewestRawLog = records.Items[0].RawLog
+	}
 	p.Hosts = hostsOf(p.AffectedAssets, records.Items)
 }
 

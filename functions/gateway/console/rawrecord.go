@@ -5,10 +5,12 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/query"
+	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
@@ -26,18 +28,33 @@ type rawRecord struct {
 	Text    string
 	Fields  []recordField
 	Omitted int // number of further fields
+
+	searched string // the texts of the alert that a search covers, in lower case
 }
 
 // recordField is a value of a record. Name is its path, such as "dns.answers[0].rdata".
 type recordField struct{ Name, Value string }
 
-// Href returns the path of the queue with the alerts that contain the value, or "" if a search for it is of no use.
-func (f recordField) Href() string {
+// Href returns the path of the queue with the alerts that contain the value of a field, or "" if a search for it is of
+// no use. A search does not read raw logs, so it would not even find this alert by a value that is only there.
+func (r rawRecord) Href(f recordField) string {
 	if len(f.Value) < minSearchedValue || len(f.Value) > maxSearchedValue || strings.ContainsFunc(f.Value, invisible) ||
-		strings.Contains(f.Value, "\n") || strings.TrimSpace(f.Value) == "" {
+		strings.Contains(f.Value, "\n") || strings.TrimSpace(f.Value) == "" ||
+		!strings.Contains(r.searched, strings.ToLower(f.Value)) {
 		return ""
 	}
 	return queueRequest{}.href(query.Is(query.Word, f.Value))
+}
+
+// recordOf returns the table of a raw log of an alert.
+func recordOf(a federation.Alert, text string) rawRecord {
+	texts := slices.Concat([]string{a.Title, a.Description}, a.AffectedAssets, a.MitreTechniques)
+	for _, i := range a.IOCs {
+		texts = append(texts, i.Value)
+	}
+	r := newRawRecord(text)
+	r.searched = strings.ToLower(strings.Join(texts, "\n"))
+	return r
 }
 
 // newRawRecord returns the fields of a raw log in their order. It omits nulls and empty values.

@@ -15,7 +15,7 @@ import (
 var workFuncs = template.FuncMap{
 	"foreign":  foreign,
 	"short":    shorten,
-	"record":   newRawRecord,
+	"record":   recordOf,
 	"when":     formatMoment,
 	"day":      func(t time.Time) string { return t.UTC().Format("2 Jan") },
 	"iocIcon":  iocIcon,
