@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -87,4 +88,22 @@ func (s team) alertsAreClosedAfterTheirCase(t *testing.T) {
 		p.Await("the alert is closed", `!document.querySelector('#open-alerts') && `+
 			textOf(".alert-of")+`.includes('false positive')`)
 	}
+}
+
+func (s team) closingNamesAlertOfColleague(t *testing.T) {
+	seen, added := raise(t, s.a, "Harmless", federation.High), raise(t, s.a, "Added meanwhile", federation.Critical)
+	path := s.openCase(t, "Grown", seen.ID)
+	ana := s.browser.Open(t, s.slow+path+"/close", withoutPanel)
+	ana.Expect("409")
+	ana.Await("the form is open", `document.querySelector('#change')`)
+	input := ask.CaseInput{Kind: federation.EntryCaseAlert, Alerts: []string{added.ID}}
+	if _, err := s.a.AppendToCase(t.Context(), strings.TrimPrefix(path, "/cases/"), input); err != nil {
+		t.Fatal(err)
+	}
+	submitChange(ana, `{verdict: 'false_positive'}`)
+	ana.Await("the form names the alert", textOf("#change .notice")+`.includes('Added alert: Added meanwhile')`)
+	picture(t, ana, "close-conflict")
+	submitChange(ana, `{verdict: 'true_positive'}`)
+	ana.Await("both alerts are resolved",
+		`[...document.querySelectorAll('.alert-of')].filter(a => a.textContent.includes('resolved')).length === 2`)
 }

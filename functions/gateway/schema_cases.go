@@ -127,8 +127,10 @@ func caseDocs() map[string]schemaDocs {
 			"change": doc("The fields that change"),
 			"close_alerts": doc("With a change that closes the case: also close its alerts at this site. If the case is " +
 				"closed already, each participating site can do this"),
-			"previous_summary": doc("The summary that you have edited. If the case has another one, a change of the "+
-				"summary fails with the status 409", length(0, federation.MaxCaseSummary)),
+			"previous": doc("The title, severity, summary, verdict and assignee that you have seen. A change that would " +
+				"replace another value, or close alerts with another verdict, fails with the status 409"),
+			"previous_alert_ids": doc("The alerts that you have seen in the case. If it has a further one, closing it with " +
+				"close_alerts fails with the status 409"),
 			"reason": reason("of a withdrawal, an acceptance, a rejection or a takeover"),
 		},
 	}

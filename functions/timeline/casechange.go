@@ -164,10 +164,8 @@ func (w caseChange) change() (any, error) {
 	if !differs {
 		return nil, nil
 	}
-	if c.Summary != nil && ifOther(trimmed(w.in.PreviousSummary), w.c.Summary) != nil {
-		conflict := fault.New(fault.Conflict, "somebody has changed the summary while you edited it")
-		conflict.Fields = []fault.Field{{Name: "previous_summary", Allowed: "the present summary of the case"}}
-		return nil, conflict
+	if err := w.checkPrevious(c); err != nil {
+		return nil, err
 	}
 	if c.Title == nil && c.Severity == nil && c.Closed == nil { // version 0.2.0 rejects a change without one of them
 		c.Severity = &w.c.Severity
@@ -183,6 +181,38 @@ func (w caseChange) change() (any, error) {
 		return nil, fault.New(fault.Conflict, "the case is offered to %s: withdraw the offer before you close the case",
 			open.To)
 	}
+}
+
+// checkPrevious returns a Conflict error if the change c depends on something that the person has not seen.
+func (w caseChange) checkPrevious(c federation.ChangedBody) error {
+	var names []string
+	var fields []fault.Field
+	check := func(name string, isOutdated bool) {
+		if isOutdated {
+			names = append(names, name)
+			fields = append(fields, fault.Field{Name: "previous." + name, Allowed: "the present " + name + " of the case"})
+		}
+	}
+	if seen := w.in.Previous; seen != nil {
+		usesVerdict := w.in.CloseAlerts && w.in.Change.Verdict == nil
+		check("title", c.Title != nil && ifOther(trimmed(seen.Title), w.c.Title) != nil)
+		check("severity", c.Severity != nil && ifOther(seen.Severity, w.c.Severity) != nil)
+		check("summary", c.Summary != nil && ifOther(trimmed(seen.Summary), w.c.Summary) != nil)
+		check("assignee", c.Assignee != nil && ifOther(trimmed(seen.Assignee), w.c.Assignee) != nil)
+		check("verdict", (c.Verdict != nil || usesVerdict) && ifOther(seen.Verdict, w.c.Verdict) != nil)
+	}
+	isUnseen := func(a federation.CaseAlert) bool { return !slices.Contains(w.in.PreviousAlerts, a.ID) }
+	if w.in.CloseAlerts && len(w.in.PreviousAlerts) > 0 && slices.ContainsFunc(w.c.Alerts, isUnseen) {
+		names = append(names, "alerts")
+		fields = append(fields, fault.Field{Name: "previous_alert_ids", Allowed: "the present alerts of the case"})
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	conflict := fault.New(fault.Conflict, "somebody has changed the %s of the case in the meantime",
+		strings.Join(names, " and the "))
+	conflict.Fields = fields
+	return conflict
 }
 
 // difference returns the requested change without the values that the case has already, and whether any are left.

@@ -52,7 +52,7 @@ func TestChangeOfOutdatedSummaryIsRejected(t *testing.T) {
 	id := s.open(ask.NewCase{Title: "Beacon"}).ID
 	edit := func(from, to string) error {
 		in := changing(federation.ChangedBody{Summary: &to})
-		in.PreviousSummary = &from
+		in.Previous = &federation.ChangedBody{Summary: &from}
 		_, err := s.add(id, in)
 		return err
 	}
@@ -114,4 +114,35 @@ func TestClosingAlertsOfClosedCaseRejectsAnotherResult(t *testing.T) {
 			t.Errorf("%s, %q: got %v, want a conflict", *in.Change.Verdict, *in.Change.Summary, err)
 		}
 	}
+}
+
+func TestChangeOfOutdatedFieldIsRejected(t *testing.T) {
+	s := start(t)
+	id := s.open(ask.NewCase{Title: "Beacon", Severity: federation.Low}).ID
+	seen := federation.ChangedBody{
+		Title: new("Beacon"), Severity: new(federation.Low), Assignee: new(""), Verdict: new(federation.CaseVerdict("")),
+	}
+	s.mustAdd(id, changing(federation.ChangedBody{
+		Title: new("Worm"), Severity: new(federation.High), Assignee: new("Jon"), Verdict: new(federation.CaseBenign),
+	}))
+	for _, c := range []struct {
+		field  string
+		change federation.ChangedBody
+	}{
+		{"title", federation.ChangedBody{Title: new("Scan")}},
+		{"severity", federation.ChangedBody{Severity: new(federation.Medium)}},
+		{"assignee", federation.ChangedBody{Assignee: new("Ana")}},
+		{"verdict", federation.ChangedBody{Verdict: new(federation.CaseFalsePositive)}},
+		{"verdict", federation.ChangedBody{Closed: new(true)}},
+	} {
+		in := changing(c.change)
+		in.Previous, in.CloseAlerts = &seen, c.change.Closed != nil
+		_, err := s.add(id, in)
+		if !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "changed the "+c.field+" of") {
+			t.Errorf("got %v, want a conflict of the %s", err, c.field)
+		}
+	}
+	other := changing(federation.ChangedBody{Summary: new("One host.")})
+	other.Previous = &seen
+	s.mustAdd(id, other)
 }

@@ -105,7 +105,11 @@ func (t *Timeline) changed(b federation.ChangedBody) Description {
 	if b.Summary != nil {
 		both("changed the summary")
 	}
-	return withReason(strings.Join(summary, ", "), strings.Join(line, ", "), b.Reason)
+	d := withReason(strings.Join(summary, ", "), strings.Join(line, ", "), b.Reason)
+	if b.Summary != nil { // a later change replaces the text in the case
+		d.Detail = strings.TrimSpace(d.Detail + "\n" + *b.Summary)
+	}
+	return d
 }
 
 func (t *Timeline) caseAlert(b federation.CaseAlertBody) Description {

@@ -29,6 +29,8 @@ func TestTimelineDescribesEachEntryWithItsHistory(t *testing.T) {
 			"status: new → false positive", "lab_1", "status: new -> false_positive. Reason: lab_1"},
 		{federation.EntryOpened, federation.OpenedBody{Title: "A", Severity: "low", Follows: "c1"},
 			"opened the case", "", `opened the case "A" with the severity low, which continues c1`},
+		{federation.EntryChanged, federation.ChangedBody{Summary: new("One host.")},
+			"changed the summary", "One host.", "changed the summary"},
 		{federation.EntryChanged, federation.ChangedBody{Title: new("B"), Severity: new(federation.High)},
 			"title: A → B, severity: low → high", "", `title: "B", severity: high`},
 		{federation.EntryChanged, federation.ChangedBody{Title: new("B"), Closed: new(true), Reason: "done"},

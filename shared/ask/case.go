@@ -112,9 +112,12 @@ type CaseInput struct {
 	Reason string                   `json:"reason,omitempty"`    // of a withdrawal, an answer or a takeover
 	// Confirm permits an invitation or offer that was rejected with a message that ends with [HowToConfirm].
 	Confirm bool `json:"confirm,omitempty"`
-	// PreviousSummary is the summary that the person has edited. If the case has another one, a change of the summary
-	// fails with a Conflict error. Nil: the change replaces any summary.
-	PreviousSummary *string `json:"previous_summary,omitempty"`
+	// Previous has the values that the person has seen. A change fails with a Conflict error if it would replace another
+	// value, or close alerts with another verdict. Fields that are nil are not checked.
+	Previous *federation.ChangedBody `json:"previous,omitempty"`
+	// PreviousAlerts are the IDs of the [federation.Case.Alerts] that the person has seen. If the case has a further one,
+	// closing it with CloseAlerts fails with a Conflict error. Empty: the alerts are not checked.
+	PreviousAlerts []string `json:"previous_alert_ids,omitempty"`
 	// CloseAlerts also closes the alerts of the case at this site. It needs a change that closes the case. If the case
 	// is closed already, each participating site can use it, and the case stays as it is.
 	CloseAlerts bool `json:"close_alerts,omitempty"`

@@ -77,7 +77,7 @@ func (k *Console) caseInput(r *http.Request) (input ask.CaseInput, done string, 
 		input.Change, input.Reason, done = &federation.ChangedBody{Closed: new(false)}, "", "reopened"
 	case "assigned":
 		input.Kind, input.Change = federation.EntryChanged, &federation.ChangedBody{Assignee: new(readerName(r))}
-		done = "edit"
+		input.Previous, done = &federation.ChangedBody{Assignee: new("")}, "edit"
 	case "alerts_closed":
 		input, err = k.closingAlerts(r)
 		done = "alerts_closed"
@@ -182,7 +182,7 @@ func (k *Console) submitCaseForm(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	f.Failed = k.explain(r, f.Fields, err)
-	f.showNewerSummary(err)
+	f.showNewer(err)
 	if f.Blocked != "" && input.CloseAlerts { // the case is closed, but not all of its alerts
 		f.Blocked = f.Failed
 	}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"slices"
@@ -56,6 +57,14 @@ func changedValue[T ~string](values url.Values, name string) *T {
 	return new(T(strings.TrimSpace(values.Get(name))))
 }
 
+// seenValue returns the value with which the form has shown a field, or nil.
+func seenValue[T ~string](values url.Values, name string) *T {
+	if !values.Has(wasPrefix + name) {
+		return nil
+	}
+	return new(T(values.Get(wasPrefix + name)))
+}
+
 // changeInput returns the change that the forms to edit and to close a case describe.
 func changeInput(values url.Values) ask.CaseInput {
 	input := ask.CaseInput{Kind: federation.EntryChanged, ID: values.Get("entry"), Change: &federation.ChangedBody{
@@ -63,9 +72,15 @@ func changeInput(values url.Values) ask.CaseInput {
 		Summary: changedValue[string](values, "summary"), Assignee: changedValue[string](values, "assignee"),
 		Verdict: changedValue[federation.CaseVerdict](values, "verdict"), Reason: strings.TrimSpace(values.Get("reason")),
 	}}
-	if input.Change.Summary != nil && values.Has(wasPrefix+"summary") {
-		input.PreviousSummary = new(values.Get(wasPrefix + "summary"))
+	seen := federation.ChangedBody{
+		Title: seenValue[string](values, "title"), Severity: seenValue[federation.Severity](values, "severity"),
+		Summary: seenValue[string](values, "summary"), Assignee: seenValue[string](values, "assignee"),
+		Verdict: seenValue[federation.CaseVerdict](values, "verdict"),
 	}
+	if seen != (federation.ChangedBody{}) {
+		input.Previous = &seen
+	}
+	input.PreviousAlerts = strings.Fields(values.Get(wasPrefix + "alerts"))
 	return input
 }
 
@@ -74,17 +89,57 @@ func changesNothing(input ask.CaseInput) bool {
 	return input.Change != nil && *input.Change == federation.ChangedBody{Reason: input.Change.Reason}
 }
 
-// showNewerSummary shows the summary of a colleague if that is why a change has failed. The next submission
-// replaces it.
-func (f *caseForm) showNewerSummary(err error) {
-	isCause := func(wrong fault.Field) bool { return wrong.Name == "previous_summary" }
-	i := slices.IndexFunc(f.Fields, func(field formField) bool { return field.Name == "summary" })
-	if i < 0 || !fault.Is(err, fault.Conflict) || !slices.ContainsFunc(fault.Of(err).Fields, isCause) {
+// showNewer shows the values and alerts of a colleague if they are why a change has failed. The next submission
+// replaces these values, and includes these alerts.
+func (f *caseForm) showNewer(err error) {
+	if !fault.Is(err, fault.Conflict) {
 		return
 	}
-	f.Fields[i].Was = &f.Case.Summary
-	f.Failed = "Not saved: somebody has changed the summary. Add their text to yours, or save again to replace it."
-	f.Notice = "Their summary: " + f.Case.Summary
+	isCause := func(name string) bool {
+		return slices.ContainsFunc(fault.Of(err).Fields, func(wrong fault.Field) bool { return wrong.Name == name })
+	}
+	c := f.Case
+	stored := map[string]string{
+		"title": c.Title, "severity": string(c.Severity), "assignee": c.Assignee, "verdict": string(c.Verdict),
+		"summary": c.Summary,
+	}
+	var newer []string
+	for i, field := range f.Fields {
+		if !isCause("previous." + field.Name) {
+			continue
+		}
+		value := stored[field.Name]
+		if field.Value == *field.Was { // the person has not changed it
+			f.Fields[i] = editing(field, value, nil)
+		}
+		f.Fields[i].Was = new(value)
+		if len(field.Options) > 0 {
+			value = strings.ReplaceAll(value, "_", " ")
+		}
+		newer = append(newer, "Their "+field.Name+": "+cmp.Or(value, "none"))
+	}
+	if isCause("previous_alert_ids") {
+		seen := strings.Fields(f.SeenAlerts)
+		for _, a := range f.alerts {
+			if !slices.Contains(seen, a.ID) {
+				newer = append(newer, "Added alert: "+cmp.Or(a.Shown().Title, a.ID))
+			}
+		}
+		f.SeenAlerts = alertIDs(c)
+	}
+	if len(newer) > 0 {
+		f.Failed = "Not saved: " + fault.Of(err).Message + ". Check their change below, and send the form again."
+		f.Notice = strings.Join(newer, "\n")
+	}
+}
+
+// alertIDs returns the IDs of the alerts of a case, separated by spaces.
+func alertIDs(c federation.Case) string {
+	ids := make([]string, len(c.Alerts))
+	for i, a := range c.Alerts {
+		ids[i] = a.ID
+	}
+	return strings.Join(ids, " ")
 }
 
 // countOpen returns the number of alerts that are open at this site.

@@ -79,8 +79,10 @@ type caseForm struct {
 	Unsaved string // the summary that the person has entered, if there is no form to keep it
 	Sight   *sight // what the chosen site will see, or nil
 
-	OpenAlerts  int  // number of alerts that can be closed with the case
-	CloseAlerts bool // whether the person has chosen that
+	OpenAlerts  int    // number of alerts that can be closed with the case
+	CloseAlerts bool   // whether the person has chosen that
+	SeenAlerts  string // IDs of the alerts that the case had when the person opened the form
+	alerts      []caseAlertRow
 }
 
 // ownerForms are the forms that only the owner of a case can use.
@@ -124,7 +126,8 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 		f.Fields = append(k.editFields(r, c.Case, values), reason)
 	case "close":
 		f.Heading, f.Button, f.Fields = "Close the case", "Close case", append(resultFields(c.Case, values), reason)
-		f.OpenAlerts = countOpen(k.caseAlerts(r.Context(), c.Case, sites, false))
+		f.alerts = k.caseAlerts(r.Context(), c.Case, sites, false)
+		f.OpenAlerts, f.SeenAlerts = countOpen(f.alerts), entered(values, wasPrefix+"alerts", alertIDs(c.Case))
 		f.CloseAlerts = r.Method == http.MethodGet || values.Has("close_alerts")
 		f.Text = "The case stays readable, and this site can open it again."
 		if n := c.OpenTasks(); n > 0 {
