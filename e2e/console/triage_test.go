@@ -118,7 +118,8 @@ func (s *sites) searchFindsEveryField(t *testing.T) {
 		p.Await("the search finds "+text, `new URLSearchParams(location.search).get('query') === '`+text+`' && `+titles+` === '`+title+`'`)
 	}
 	p.Do(chromedp.Navigate(s.Sites[0].API + "/alerts/" + a.ID))
-	p.Await("the raw log has a button that copies it", `document.querySelector('[data-copy-of=raw]')`)
+	p.Await("the raw log has a button that copies it",
+		`document.querySelector('[data-key=raw] [data-copy-of]').dataset.copyOf === document.querySelector('.record .raw').id`)
 	p.Click(".record summary")
 	if !browsertest.Eval[bool](p, `(r => r.scrollWidth <= r.clientWidth && r.clientHeight > 40)(document.querySelector('.record .raw'))`) {
 		t.Error("the raw log is not wrapped")
