@@ -78,7 +78,7 @@ test:
 test-all:
     AURORAMESH_LONG=1 AURORAMESH_TEST_REQUIRE=postgres,nats,chromium,prometheus go test -race -timeout 30m ./...
 
-# Run the fault suite: three sites, and random faults from a seed (docs/design/faults.md).
+# Run the fault suite: three sites, and random faults from a seed (e2e/faults/doc_test.go).
 faults for="5m" seed="":
     AURORAMESH_FAULTS=1 AURORAMESH_FAULTS_FOR={{for}} AURORAMESH_FAULTS_SEED={{seed}} go test -v -count=1 -timeout 20m ./e2e/faults
 

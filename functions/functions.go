@@ -1,5 +1,21 @@
 // Package functions lists all functions of a site, and how to create each of them. A site runs only functions of this
 // list.
+//
+// # The path of an alert
+//
+//  1. gateway/alerts.go checks the request (federation.NewAlert).
+//  2. alertintake/alertintake.go combines concurrent requests (ask.RaiseRequest) into one transaction.
+//  3. shared/store/internal/intake/raise.go stores the alert (store.NewRecord), and adds to the outbox an event and the
+//     messages that the gates admit. Then the client gets its response.
+//  4. alertrelay/alertrelay.go publishes the messages (store.Outgoing), and deletes the confirmed ones.
+//  5. At the peer, alertsink/receive.go gets the alert (federation.SharedAlert) after its signature is verified, and
+//     applies the inbound gate.
+//  6. shared/store/internal/intake/receive.go stores it (federation.Alert) with an event. Only then is it acknowledged.
+//     A unique index prevents a second copy.
+//
+// Each change at the origin sends the whole alert as a new version. Versions can arrive in any order, and a peer keeps
+// the highest. The gates use the highest severity that an alert has had, so all peers with the alert learn of a lower
+// one.
 package functions
 
 import (

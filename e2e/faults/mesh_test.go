@@ -1,9 +1,5 @@
 //go:build linux
 
-// Package faults_test injects faults into a mesh. Three sites run as real processes, with real NATS servers, SQLite and
-// PostgreSQL, and links that can fail. Alerts are created all the time. At the end, a separate program reads the
-// databases and checks that each alert is stored once at every site that should have it. The tests run only if
-// AURORAMESH_FAULTS is set, see docs/design/faults.md.
 package faults_test
 
 import (

@@ -7,6 +7,17 @@
 // the site is new.
 //
 // If the origin has restored an older database, the site returns the alerts that the origin has lost.
+//
+// A reconciliation covers recentPeriod. Every fullInterval, and for a new peer or a recovered link, it covers the whole
+// backfill period. The receiver sends these requests to the origin:
+//
+//  1. token: check and renew the token of the receiver's newest restriction, which the origin keeps. The receiver also
+//     does this after each change of a restriction.
+//  2. digest: a count and a hash per hour show which hours differ.
+//  3. compare: the IDs and versions of these hours show which alerts are missing and not in transit.
+//  4. resend: the origin sends them again.
+//  5. return: the receiver returns alerts that the origin has lost.
+//  6. conclude: both sites store the result.
 package reconcile
 
 import (

@@ -1,8 +1,3 @@
-// Package sitelog exchanges the entries of the site log with the peers: notes, owners and status changes of alerts, and
-// indicators with their sightings. It also stores the files that entries name, and fetches missing ones from the peers.
-//
-// Heartbeats announce the highest position in the log of each site. A site that is behind reads the next pages, and the
-// other site decides which entries it may have. docs/design/site-log.md describes the protocol and its guarantee.
 package sitelog
 
 import (

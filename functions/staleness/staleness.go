@@ -1,5 +1,7 @@
 // Package staleness lowers the stored status of links and sites whose heartbeats are missing: links to degraded and
 // then down, sites to degraded and then offline.
+//
+// The age of a heartbeat is measured with the clock of this site, because that of the sender can be wrong.
 package staleness
 
 import (

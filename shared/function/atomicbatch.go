@@ -17,6 +17,9 @@ import (
 // The headers of the messages in an atomic batch. A batch consists of consecutive messages on one connection. The
 // stream stores either all of them or none. The last message completes the batch, and its confirmation is valid for all
 // messages.
+//
+// This package sends batches itself, because nats.go cannot, and github.com/synadia-io/orbit.go/jetstreamext does not
+// notice a lost connection.
 const (
 	headerBatch         = "Nats-Batch-Id"
 	headerBatchSequence = "Nats-Batch-Sequence" // from 1

@@ -38,6 +38,10 @@
 //     times.
 //   - All others: the error is logged and counted, and the message or tick is not delivered again.
 //
+// A message of a stream is also retried without a limit while the key of its sender is unknown. While a dependency such
+// as the database fails, [Consume] pauses. A stopping replica has ten seconds to complete its work, and another one
+// gets the remaining messages.
+//
 // # The path of a message
 //
 // The files follow a message from its subject to the handler and back:

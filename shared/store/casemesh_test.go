@@ -152,7 +152,7 @@ func (m *caseMesh) act(site federation.SiteID, action string, to federation.Site
 	return ok
 }
 
-// crossingAnswersLeaveOneOwner follows the table of hand-overs in docs/design/site-log.md. Site a owns the case and
+// crossingAnswersLeaveOneOwner follows the hand-overs in docs/use/cases.md. Site a owns the case and
 // offers it to b. A step is "SITE ACTION [SITE]", "SITE reads SITE", or begins with "rejected:" if the action must not
 // be possible.
 func crossingAnswersLeaveOneOwner(t *testing.T, f dbtest.Fixture) {

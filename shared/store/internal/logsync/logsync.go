@@ -1,6 +1,6 @@
 // Package logsync decides which entries and files a peer may read, stores the entries of peers, and deletes entries
 // that have no use. It owns no table. Its transactions join the site log, indicators, cases and the policy.
-// docs/design/site-log.md describes the protocol.
+// Package functions/sitelog describes the protocol.
 package logsync
 
 import "github.com/auroramesh/auroramesh/shared/store/internal/sqldb"

@@ -49,7 +49,7 @@ type EntriesPage struct {
 // this site that has none yet.
 //
 // It also notices if this site or the peer has restored an older database, and if the gate has changed. Entries that
-// the peer may lack then get new positions. docs/design/site-log.md describes the protocol.
+// the peer may lack then get new positions. Package functions/sitelog describes the protocol.
 func (s Tables) EntriesFor(ctx context.Context, own, peer federation.SiteID, q EntriesRequest, gate federation.Gate,
 	at time.Time, limit int, sign func(*federation.Entry)) (page EntriesPage, err error) {
 	err = s.db.Write(ctx, "reading the site log for "+string(peer), func(ctx context.Context, tx bun.Tx) error {

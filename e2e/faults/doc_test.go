@@ -1,0 +1,78 @@
+//go:build linux
+
+// Package faults_test is the fault suite. It disturbs a mesh, in direct and in relay mode, and checks that each alert
+// is stored once at exactly the sites that should have it.
+//
+// A primary with PostgreSQL and two secondary sites with SQLite run as real processes, connected through proxies. Each
+// raises 20 alerts per second with all severities and labels, every tenth twice. They also write notes, attach files,
+// offer cases and make decisions.
+//
+//	AURORAMESH_FAULTS=1 go test -v -count=1 -timeout 20m ./e2e/faults
+//
+// The suite needs Linux, PostgreSQL and two idle processors. The faults disk-full and disk-freed need root to mount a
+// disk. These variables change a run:
+//
+//   - AURORAMESH_FAULTS_SEED repeats the run that printed this seed.
+//   - AURORAMESH_FAULTS_FOR is the duration of each test. The default, 5m, fits 30 faults.
+//   - AURORAMESH_FAULTS_ONLY and AURORAMESH_FAULTS_WITHOUT name the faults to use or omit, separated by commas.
+//   - AURORAMESH_FAULTS_DIR keeps the logs and databases in this directory.
+//
+// # Faults
+//
+// Faults can overlap, but not in the same part of a site. These affect a link:
+//
+//   - cut, black-hole: the proxy closes and rejects connections, or silently drops all data.
+//   - slow-line: a round trip takes 200 ms, with stalls of a second.
+//   - name-taken: another NATS server uses the name of the site, which disconnects it four times per second.
+//
+// These affect a site:
+//
+//   - slow-peer: alertsink is suspended with SIGSTOP.
+//   - hub-killed, leaf-killed, nats-killed: the NATS server is killed, in the first two with all functions.
+//   - function-killed: a process of functions is killed during a burst of alerts.
+//   - jetstream-off, jetstream-deleted: the NATS server restarts without JetStream, or without its store.
+//   - power-lost: the NATS server is killed, and loses up to the last 20 s.
+//   - disk-full, disk-freed: the disk of JetStream is full for a while. Then the server restarts, with disk-freed only
+//     if its health check fails.
+//   - duplicates: up to 100 alerts are sent again, undetected by NATS.
+//   - clock-off: the clock of the functions, but not of NATS and database, is ten minutes off.
+//   - exchange-switched: a site changes between direct and relay mode, and back.
+//   - database-stopped: PostgreSQL is killed and restarted after 30 s.
+//   - restored, restored-server: SQLite or PostgreSQL returns to an older copy. At the end, the sensors repeat their
+//     records.
+//   - database-locked: another process locks SQLite.
+//
+// # Decisions
+//
+// Each site makes each kind of decision up to 20 times. Each decision has its own source, alert or value, so that its
+// result does not depend on timing. The suite requires these results:
+//
+//   - If a gate for one peer excludes a source, this peer gets no alert with the source and no note about one. The
+//     other peers get them.
+//   - If a mute rule or a policy excludes a source, no peer gets such an alert or note. All sites apply the last
+//     policy.
+//   - If a gate admits a source again, or a mute rule is deleted, the peers get the stored alert.
+//   - An alert that is retracted, erased or labelled red stays so at its site, and is retracted at each peer that has
+//     it.
+//   - No table of any site contains the text of an erased note, raw log or alert. The suite does not search the
+//     streams.
+//   - All sites agree on the state of an added or withdrawn indicator. No table of another site contains a red one.
+//   - Site-d joins after two thirds of the faults. It gets the earlier alerts and entries, the indicators and the
+//     policy, and nothing that is excluded.
+//   - Site-d leaves after the faults, and the others forget it. They still exchange their alerts.
+//
+// Each site raises an alert with an excluded source every second, and with each such source after the faults. In relay
+// mode, only the primary changes gates and policies contain mute rules, because a secondary site whose gate excludes
+// sources sends directly.
+//
+// The suite repeats a request until it is accepted, and a decision after a restore unless JetStream has a copy. It runs
+// "auroramesh sharing resume" only if a restored site has lost decisions; other holds must end by themselves. An alert
+// withdrawn between backup and restore is checked only at its own site, because the retraction can take 15 minutes.
+//
+// # The check
+//
+// At the end, the program in the folder check reads the databases. It fails if alerts or notes are lost, duplicated,
+// changed or wrongly shared, or if sites disagree on a case. The test also opens every attached file at every site that
+// lists it; only a restore of the sole copy may lose one. TestCheckFindsLostAndDuplicatedAlertsOfBrokenBuilds proves
+// that the check detects deliberately broken builds.
+package faults_test
