@@ -14,13 +14,14 @@ type attachCmd struct {
 	changeFlags
 	output.JSONFlag
 	ID           string `arg:"" name:"id" help:"ID of the alert."`
-	File         string `arg:"" help:"File to attach, at most 64 MB."`
+	File         string `arg:"" help:"File to attach, at most 64 MiB."`
 	Text         string `placeholder:"TEXT" help:"What the file contains, or why it matters."`
 	ThisSiteOnly bool   `help:"Keep the file at this site."`
 }
 
 func (*attachCmd) Help() string {
-	return `Every site that has the alert shows the file and can download it: see "auroramesh files get". It cannot be removed.
+	return `Every site that has the alert shows the file and can download it: see "auroramesh files get".
+Only "auroramesh erase" removes it.
 
 Example:
   auroramesh alerts attach 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f beacon.pcap --text "the traffic of ws-1"`

@@ -12,12 +12,13 @@ import (
 
 type attachCmd struct {
 	caseFlags
-	File string `arg:"" help:"File to attach, at most 64 MB."`
+	File string `arg:"" help:"File to attach, at most 64 MiB."`
 	Text string `placeholder:"TEXT" help:"What the file contains, or why it matters."`
 }
 
 func (*attachCmd) Help() string {
-	return `All sites that participate in the case can download the file: see "auroramesh files get". It cannot be removed.
+	return `All sites that participate in the case can download the file: see "auroramesh files get".
+Only "auroramesh erase" removes it.
 
 Example:
   auroramesh cases attach 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f beacon.pcap --text "the traffic of ws-1"`

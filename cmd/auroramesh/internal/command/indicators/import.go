@@ -27,22 +27,25 @@ type importCmd struct {
 	Source        string   `arg:"" help:"File, folder or URL: text, CSV, a MISP feed or event, a STIX bundle, or a TAXII 2.1 collection. - is standard input."`
 	Name          string   `name:"list" required:"" placeholder:"NAME" help:"Name of the list. The next import with this name withdraws the values that are missing."`
 	Format        string   `placeholder:"WORD" help:"Format, if it is not recognised: text, csv, misp, stix or taxii."`
-	Column        string   `placeholder:"NAME" help:"Column of a CSV file with the values: its name or its number."`
-	Until         string   `placeholder:"TIME" help:"End for values without one, for example 30d (default: by type, as for indicators add)."`
+	Column        string   `placeholder:"NAME" help:"Column of a CSV file with the values: its name or its number. Default: a column such as value or indicator, or else all columns such as domain and ip, or else the column with the most values. Columns of hashes or defanged values count too."`
+	Until         string   `placeholder:"TIME" help:"End for values without one, also for active ones, for example 30d (default: by type, as for indicators add)."`
 	TLP           string   `name:"tlp" placeholder:"WORD" help:"Label for values without one (default: the stored label, or amber)."`
 	Marking       []string `sep:"none" placeholder:"MARKING=LABEL" help:"Label for a marking that is unknown, or none if it restricts nothing."`
 	User          string   `placeholder:"NAME" help:"User name for the URL."`
 	Password      string   `env:"AURORAMESH_IMPORT_PASSWORD" placeholder:"TEXT" help:"Password for the URL (${env})."`
 	Token         string   `env:"AURORAMESH_IMPORT_TOKEN" placeholder:"TEXT" help:"Bearer token for the URL (${env})."`
 	Header        []string `env:"AURORAMESH_IMPORT_HEADER" sep:"none" placeholder:"NAME:VALUE" help:"Header for the URL, or @FILE with one header per line (${env})."`
-	MaxAge        string   `placeholder:"AGE" help:"Skip the values that the source last changed longer ago, for example 180d."`
+	MaxAge        string   `placeholder:"AGE" help:"Skip the values that the source last changed or saw longer ago, for example 180d. Without it, the import warns of addresses older than a year."`
 	AllAttributes bool     `help:"Also import the attributes of MISP that lack to_ids."`
 	Yes           bool     `short:"y" help:"Permit an import that withdraws more than half of the list."`
 }
 
 func (*importCmd) Help() string {
 	return `An import adds new values, withdraws those that the list had before and has no more, and extends the others. If the
-source is empty, incomplete or has more than 100,000 values, nothing changes.
+source is empty, incomplete or has more than 100,000 values, nothing changes. The command prints what it has left out.
+
+Messages show no passwords, tokens, headers or queries of URLs. After the status 429, the import retries up to five
+times.
 
 Examples:
   auroramesh indicators import blocked.txt --list blocked
