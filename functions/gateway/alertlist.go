@@ -123,7 +123,8 @@ func alertFilterParams() []*huma.Param {
 		},
 		{
 			Name: "status", In: "query", Description: "Return only alerts with one of these statuses, separated by " +
-				"commas. The value open selects the alerts that this site has not closed or muted",
+				"commas. The value open selects the alerts that this site has not closed or muted. A single " +
+				"status such as new also selects muted alerts. With open or several values, continue with after, not with skip",
 			Explode: ptr(false),
 			Schema: listOf(&huma.Schema{
 				Type: huma.TypeString, Enum: append(enumOf(federation.AlertStatuses()), string(federation.WorkOpen)),
@@ -140,7 +141,9 @@ func alertFilterParams() []*huma.Param {
 			Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(federation.MaxSource)},
 		},
 		{
-			Name: "after", In: "query", Description: "Continue a list: the next of the previous response",
+			Name: "after", In: "query",
+			Description: "Continue a list: the next of the previous response. With skip, new alerts can cause repeated " +
+				"or omitted ones",
 			Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1)},
 		},
 	}
@@ -152,7 +155,8 @@ func alertFormParams() []*huma.Param {
 		{
 			Name: "sort", In: "query",
 			Description: "Order of the list: newest or oldest alert, highest severity or latest change " +
-				"first. With a value other than newest, continue with after, not with skip",
+				"first. With a value other than newest, continue with after, not with skip. Within a severity, the " +
+				"newest alert is first. With updated, you can miss an alert that changes while you read",
 			Schema: &huma.Schema{
 				Type: huma.TypeString, Enum: enumOf(federation.AlertOrders()), Default: string(federation.NewestFirst),
 			},
@@ -160,7 +164,7 @@ func alertFormParams() []*huma.Param {
 		{
 			Name: "fields", In: "query",
 			Description: "Return only these fields of each alert, separated by commas, also if the " +
-				"schema requires others",
+				"schema requires others. A page has a maximum size in bytes, so more alerts fit without raw_log",
 			Explode: ptr(false), Schema: listOf(&huma.Schema{Type: huma.TypeString, Enum: enumOf(federation.AlertFields())}),
 		},
 	}

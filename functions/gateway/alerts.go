@@ -152,7 +152,7 @@ func (g *gateway) registerAlerts(api huma.API) {
 	op.Parameters = append(alertIDParam(), &huma.Param{
 		Name: "If-Match", In: "header",
 		Description: "Apply the change only if the alert still has this ETag. Otherwise the " +
-			"response has the status 409",
+			"response has the status 409. A new record changes the ETag only if it adds information, such as an asset",
 		Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1)},
 	})
 	huma.Register(api, op, func(ctx context.Context, in *body[federation.AlertPatch]) (*answer[federation.Alert], error) {

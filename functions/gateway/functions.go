@@ -131,7 +131,9 @@ func (g *gateway) registerFunctionCalls(api huma.API) {
 	})
 
 	op = operation(http.MethodGet, alertPath+"/results", "list-alert-results", tagFunctions,
-		"List the results for an alert", "Returns the newest result of each own function for an alert and for its IOCs.",
+		"List the results for an alert", "Returns the newest result of each own function for an alert and for its IOCs. "+
+			"The alert itself contains up to 16 KB each of fields and verdicts. A new result causes the event "+
+			"alert-updated, but does not change updated_at.",
 		http.StatusNotFound)
 	op.Parameters = alertIDParam()
 	huma.Register(api, op, func(ctx context.Context, in *params) (*answer[ask.AlertResultList], error) {

@@ -205,7 +205,7 @@ func documentHEC(api huma.API) {
 		http.StatusForbidden:             "Code 4: the key is not valid, or has the wrong scopes",
 		http.StatusRequestEntityTooLarge: "Code 6: the body exceeds a limit, and nothing is stored",
 		http.StatusUnsupportedMediaType:  "Code 6: the compression is not gzip",
-		http.StatusInternalServerError:   "Code 8: internal error",
+		http.StatusInternalServerError:   "Code 8: internal error. If it concerns one record, that is rejected instead",
 		http.StatusServiceUnavailable:    "Code 9: the site is busy, or the key exceeds its rate. Send the request again",
 	}
 	const ignored = " Further parameters, such as index and channel, are ignored."

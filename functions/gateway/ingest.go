@@ -64,7 +64,8 @@ func (in *rawInput) Resolve(ctx huma.Context) []error {
 func (g *gateway) registerIngest(api huma.API) {
 	op := operation(http.MethodPost, ingestPath, "ingest", tagAlerts, "Send records of sensors",
 		"Accepts what auroramesh ingest accepts: one record, a list, or one record per line, in each format of the manual, "+
-			"also compressed with gzip. The response has one result per record. A webhook can send its records here directly.",
+			"also compressed with gzip. The response has one result per record. A webhook can send its records here directly. "+
+			"The status is 200 also for an empty list, and 422 if all records are rejected.",
 		http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType)
 	op.Parameters = ingestParams()
 	huma.Register(api, op, func(ctx context.Context, in *rawInput) (*answer[ask.IngestReport], error) {
@@ -86,7 +87,7 @@ func (g *gateway) registerIngest(api huma.API) {
 
 	op = operation(http.MethodPost, alertBatchPath, "raise-alerts", tagAlerts, "Raise several alerts",
 		"Does the same as raising each alert with a request of its own, but faster. Accepts a list of alerts, or one alert "+
-			"per line, also compressed with gzip. The response has one result per alert.",
+			"per line, also compressed with gzip. The response has one result per alert, even if all are rejected.",
 		http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType)
 	huma.Register(api, op, func(ctx context.Context, in *rawInput) (*answer[ask.IngestReport], error) {
 		return reply(g.ingest(ctx, in, sensor.Options{Format: sensor.Native}))

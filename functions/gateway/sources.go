@@ -16,7 +16,8 @@ const sourcesPath = "/api/v1/sources"
 func (g *gateway) registerSources(api huma.API) {
 	op := operation(http.MethodGet, sourcesPath, "list-sources", tagState, "List the sources of records",
 		"Returns the state and the counts of each source in the file SOURCES_FILE, and of each key that has sent records "+
-			"in the last 30 days. The texts of errors require the scope alerts:read.")
+			"in the last 30 days. The texts of errors require the scope alerts:read. The counts of the last second are "+
+			"lost in a crash.")
 	huma.Register(api, op, func(ctx context.Context, _ *struct{}) (*answer[ask.SourceList], error) {
 		p, _ := access.PrincipalOf(ctx)
 		return reply(call(ctx, g, ask.ListSources, ask.SourcesQuery{HideErrors: !p.May(access.AlertsRead)}))

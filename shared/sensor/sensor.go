@@ -7,6 +7,12 @@
 // Each format has a table of mappings, from which docs/connect/ingest.md is generated. Most formats are a [Mapping] in
 // the folder formats. Formats that need more are written in Go: Suricata EVE, Wazuh alerts, OCSF Detection Findings and
 // the JSON of the site's own API.
+//
+// To add a built-in format, put a mapping in formats and a sample in testdata/formats, and run
+//
+//	go test ./shared/sensor -run Documented -update
+//
+// Before you change a released mapping, read former.go.
 package sensor
 
 import (

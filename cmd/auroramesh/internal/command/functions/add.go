@@ -34,9 +34,9 @@ type addCmd struct {
 	Confirm     bool                         `help:"Ask a person before each call on demand."`
 	Allow       []federation.FunctionRight   `placeholder:"RIGHT" help:"Let it set severity, status and owner (triage), raise alerts (raise), or write notes for all sites (share)."`
 	MaxTLP      string                       `name:"max-tlp" default:"amber" predict:"tlp" placeholder:"LABEL" help:"Strictest label that it sees (default ${default})."`
-	Parallel    int                          `default:"8" placeholder:"N" help:"Calls at the same time, to all replicas together (default ${default})."`
+	Parallel    int                          `default:"8" placeholder:"N" help:"Calls at the same time, to all replicas together, at most 64 (default ${default})."`
 	Rate        string                       `placeholder:"N/m" help:"Calls per minute or second, such as 4/m or 10/s. Default: no limit."`
-	Attempts    int                          `default:"5" placeholder:"N" help:"Failed calls after which an event becomes a dead letter (default ${default})."`
+	Attempts    int                          `default:"5" placeholder:"N" help:"Failed calls after which an event becomes a dead letter, at most 20 (default ${default})."`
 	Description string                       `placeholder:"TEXT" help:"What the function does, for the console."`
 }
 

@@ -28,6 +28,14 @@ type callCmd struct {
 	AlertID string `arg:"" name:"alert-id" optional:"" help:"Alert for which it is called, and which gets the result."`
 }
 
+func (*callCmd) Help() string {
+	return `The call goes ahead of events, is not repeated after an error, and fails at once without a replica. It expires
+if the limits of the function keep it waiting for two minutes.
+
+Example:
+  auroramesh functions call block ALERT-ID --ioc 203.0.113.9`
+}
+
 // Run calls a function and waits for its result.
 func (c *callCmd) Run(ctx context.Context, env *program.Env) error {
 	target := ask.FunctionTarget{Name: c.Name, AlertID: c.AlertID, IOC: c.IOC}

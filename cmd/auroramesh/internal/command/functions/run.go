@@ -96,6 +96,17 @@ func (*runCmd) Help() string {
 log. After an exit code other than 0, the site tries the event again, except after 65. Start the command several times
 for several replicas. With --creds it needs no API key, and runs on any machine that reaches the NATS server.
 
+The log gets up to 16 KiB of standard error per call, and its end is part of the error. At the time limit, the program
+is killed. Except on Windows, so are its children, also after a normal end. It inherits the environment without the
+settings of the site, PGPASSWORD and AURORAMESH_*.
+
+Use --keep if starting the program takes too long. The program must then print and flush exactly one line per event.
+There is one process per parallel call, and a process that fails is replaced.
+
+With --cortex, the taxonomies of the analyzer become verdicts, and its full answer the report. If it reports an error
+for only some IOCs, their verdicts contain it. check_tlp and max_tlp apply, and the TLP also counts as PAP. Each replica
+has its own cache. The rate of the function counts events, not IOCs.
+
 Examples:
   auroramesh functions run owner -- ./owner.py
   auroramesh functions run owner --keep --creds owner.json --url tls://hub.example.org:4222 -- ./owner.py

@@ -48,8 +48,15 @@ func (*Command) Help() string {
 	return `Turns what sensors write into alerts. Reads JSON, CSV, CEF, LEEF and Zeek logs of any
 size, also compressed with gzip, bzip2 or zstd. docs/connect/ingest.md lists all formats and
 shows how to describe your own. It is safe to read a file again: the site recognises
-its records. The exit code is 2 if some records were rejected, and if a file cannot be
-opened; then no file is read. If the site requires a key, the scope alerts:raise is enough.
+its records. If the site requires a key, the scope alerts:raise is enough. If the site
+becomes unreachable, the command waits; at the start, it waits only with --follow.
+
+The summary has the number of records per outcome, the gaps in a log, and the first 20
+rejected records with line and reason. With --follow, up to 20 are printed per minute.
+
+The exit code is 2 if some records were rejected, and if a flag is invalid or a file cannot
+be opened; then no file is read. It is 1 if a file could not be read to its end, and 5 if
+the site is unreachable. Skipped records and gaps do not change it.
 
 Examples:
   auroramesh ingest eve.json

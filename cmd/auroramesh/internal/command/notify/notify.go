@@ -46,7 +46,8 @@ type statusCmd struct {
 }
 
 func (*statusCmd) Help() string {
-	return `The exit code is 5 if a target fails, or rejects a notification or a recipient.
+	return `The exit code is 5 if a target fails, or rejects a notification or a recipient. A target counts as failing
+until it has accepted a further message and no rejected one is pending.
 
 ` + notifyExamples
 }

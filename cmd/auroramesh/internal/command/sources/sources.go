@@ -44,7 +44,19 @@ type listCmd struct {
 }
 
 func (*listCmd) Help() string {
-	return `The exit code is 5 if a source has another state than ok.
+	return `The exit code is 5 if a source has another state than ok:
+
+  failing     It cannot read or store records, and retries.
+  stopped     No process runs it.
+  incomplete  In the last day, syslog messages were dropped or a log had a gap.
+  silent      No record, not even a skipped or rejected one, for silent_after.
+  rejecting   In the last hour, a record or a request was rejected.
+
+A key that has sent records in the last 30 days appears as key:NAME. Other requests appear as http:token or
+http:session, or as http:local at a site without sign-in. An invalid file appears as SOURCES_FILE.
+
+For a list of indicators, the counts are those of values, and the last record is the last change. Invalid lines do not
+change its state.
 
 ` + examples
 }
