@@ -59,7 +59,9 @@ func (RestoreCommand) Help() string {
 	return `Stop the site first. The command replaces the database, and keeps the replaced one. It
 restores only those keys and settings that are missing, because existing ones may be
 newer. After its start, the site gets newer alerts back from its peers. With
-PostgreSQL, the command needs pg_dump, pg_restore and psql. See docs/operate/restore.md.`
+PostgreSQL, the command needs pg_dump, pg_restore and psql. See docs/operate/restore.md.
+
+On a new machine, it replaces a database with data only if DATABASE_URL names it.`
 }
 
 // Run checks a backup and restores it.

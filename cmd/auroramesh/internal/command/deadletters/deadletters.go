@@ -33,6 +33,12 @@ func (*Command) Help() string {
 	return `A dead letter is a message that a function could not handle. Without a subcommand it
 lists dead letters: see "auroramesh deadletters list --help" for the flags.
 
+The codes invalid and unsupported are errors of the sender, forbidden means an unknown key, and
+internal is an error of this site.
+
+Dead letters of own functions have the function invoke, the code internal, and a reason that
+begins with their name. A retry queues the event again; another failure creates a new dead letter.
+
 ` + lettersExamples
 }
 

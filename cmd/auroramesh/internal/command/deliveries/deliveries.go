@@ -30,6 +30,10 @@ contain direct, 0 or no value. --json always has all fields.
 EXTRA is the number of alerts that the receiver has, but the origin has lost, because it has
 restored an older database. The receiver returns them within ten minutes.
 
+In relay mode, PENDING can count an alert for up to 55 s after its arrival, because peers do not
+confirm each alert at once; with its ID, the command shows where it is. SHARED and STORED then
+count the alerts of the last reconciliation, which covers two hours or a week.
+
 Examples:
   auroramesh deliveries
   auroramesh deliveries --json | jq '.deliveries[] | select(.pending != 0)'

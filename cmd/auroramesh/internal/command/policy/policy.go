@@ -102,6 +102,9 @@ func (*tryCmd) Help() string {
 
 NOT ALLOWED counts the alerts that the policy would share, but not the settings of the site.
 
+A peer counts only the alerts that a search by the publisher would count, and tries mute and severity rules only on
+alerts that it shares with the publisher. It records the trial in its audit log.
+
 Example:
   auroramesh policy try baseline`
 }
