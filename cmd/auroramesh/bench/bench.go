@@ -22,7 +22,8 @@ func Run(ctx context.Context, o Options) (report Report, err error) {
 		return Report{}, err
 	}
 	report = Report{
-		Conditions: conditions(o.Version), Rounds: o.Rounds, Scale: o.Scale, SyncAlways: o.SyncAlways, Results: []Result{},
+		Conditions: conditions(o.Version), Rounds: o.Rounds, Scale: o.Scale, SyncAlways: o.SyncAlways, SQLite: o.SQLite,
+		Results: []Result{},
 	}
 	b := &testbed{Options: o}
 	defer func() { err = errors.Join(err, b.close(context.WithoutCancel(ctx))) }()

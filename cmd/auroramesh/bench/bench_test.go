@@ -95,3 +95,25 @@ func TestInterruptedRunReturnsResultsOfFinishedRounds(t *testing.T) {
 		t.Errorf("growth: got %+v", g.Grown)
 	}
 }
+
+func TestWorkloadsRunWithSQLite(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	b := newTestbed(t, Options{
+		Names: []string{"ingest", "publish", "endtoend"}, Rounds: 2, Scale: 0.01, SQLite: true, SyncAlways: true,
+		Version: "0.0.1", Log: slog.New(slog.DiscardHandler), Progress: func(line string) { t.Log(line) },
+	})
+	p, err := b.startPair(t.Context(), pairOptions{})
+	skipWithoutPostgres(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := p.Sites[0].Settings.DatabaseURL; !strings.HasPrefix(got, "sqlite:") {
+		t.Fatalf("the site has the database %s, want SQLite", got)
+	}
+	for _, w := range b.selected() {
+		if r, err := b.measure(t.Context(), w); err != nil || r.Own.Min <= 0 {
+			t.Errorf("%s: got %+v with the error %v", w.Name, r.Own, err)
+		}
+	}
+}

@@ -81,6 +81,9 @@ func (d *deployment) add(ctx context.Context, id federation.SiteID, dsn string, 
 		"data/site-a/jetstream", dir, "data/site-b/jetstream", dir,
 		"server_name: site-b", "server_name: "+string(id), "domain: site-b", "domain: "+string(id),
 	).Replace(text)
+	if d.testbed.SyncAlways {
+		text = strings.Replace(text, "jetstream {", "jetstream {\n  sync_interval: always", 1)
+	}
 	s.config = filepath.Join(dir, "nats.conf")
 	if err := os.WriteFile(s.config, []byte(text), 0o600); err != nil {
 		return fmt.Errorf("writing the NATS configuration: %w", err)

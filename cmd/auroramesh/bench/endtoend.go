@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -211,19 +210,22 @@ func (w *ackWatcher) sequences(ctx context.Context, n int) (map[string]uint64, e
 	if err := waitForOutbox(ctx, db, 5*time.Millisecond); err != nil {
 		return nil, err
 	}
-	rows, err := db.Query(ctx,
+	rows, err := db.QueryContext(ctx,
 		"SELECT alert_id, sequence FROM published_alerts ORDER BY published_at DESC, sequence DESC LIMIT $1", n)
 	if err != nil {
 		return nil, err
 	}
+	defer func() { _ = rows.Close() }() // rows.Err reports a failure
 	sequences := make(map[string]uint64, n)
-	var id string
-	var sequence int64
-	_, err = pgx.ForEachRow(rows, []any{&id, &sequence}, func() error {
-		sequences[id] = uint64(sequence)
-		return nil
-	})
-	return sequences, err
+	for rows.Next() {
+		var id string
+		var sequence uint64
+		if err := rows.Scan(&id, &sequence); err != nil {
+			return nil, err
+		}
+		sequences[id] = sequence
+	}
+	return sequences, rows.Err()
 }
 
 // prepareSteps prepares a baseline that does the same steps without a site: an insert, a message to JetStream, one

@@ -23,13 +23,15 @@ type Options struct {
 	Without []string // names or groups of workloads to skip
 	Rounds  int      // rounds per workload; each round measures the workload and its baseline once
 	Scale   float64  // factor for the size of the workloads; 1 is the size in the documentation
-	// SyncAlways makes the NATS servers of the two sites sync each write before they confirm it, like those of the
+	// SyncAlways makes the NATS servers of the sites sync each write before they confirm it, like those of the
 	// shipped configuration.
 	SyncAlways bool
-	Profiles   string // directory for a CPU and an allocation profile per workload; empty means no profiles
-	Version    string
-	Log        *slog.Logger
-	Progress   func(string) // called with a line of text for each round
+	// SQLite makes the sites store their data in SQLite. Baselines without a site still use PostgreSQL.
+	SQLite   bool
+	Profiles string // directory for a CPU and an allocation profile per workload; empty means no profiles
+	Version  string
+	Log      *slog.Logger
+	Progress func(string) // called with a line of text for each round
 }
 
 // selected returns the workloads that match Names and do not match Without.

@@ -77,9 +77,9 @@ func withOwnFunction(
 		}()
 		at := func(i int) func(context.Context) (Sample, error) {
 			return func(ctx context.Context) (Sample, error) {
-				const reset = "TRUNCATE alerts, alert_marks, function_calls, function_results, alert_fields"
-				if _, err := p.db[p.Sites[i].ID().ID].Exec(ctx, reset); err != nil {
-					return Sample{}, fmt.Errorf("deleting old alerts: %w", err)
+				tables := append([]string{"function_calls", "function_results", "alert_fields"}, alertTables...)
+				if err := emptyTables(ctx, p.db[p.Sites[i].ID().ID], tables...); err != nil {
+					return Sample{}, err
 				}
 				return measure(ctx, b, sites[i])
 			}

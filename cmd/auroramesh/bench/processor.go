@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -34,7 +35,7 @@ var ingestIndexed = Workload{
 	Does: "as ingest-processor",
 	Baseline: "the same stream processor into the tables of a site, alerts and search marks, with all their indexes; " +
 		"it verifies no signatures and writes no events",
-	prepare: processorTarget{indexedProcessorConfig, truncateAlerts, checkIndexed}.prepare,
+	prepare: processorTarget{indexedProcessorConfig, "TRUNCATE " + strings.Join(alertTables, ", "), checkIndexed}.prepare,
 }
 
 // processorTarget describes the tables that the stream processor fills.

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -9,7 +10,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -69,21 +69,10 @@ func (b *testbed) publishOutbox(ctx context.Context, p *sitePair, js jetstream.J
 	if err := purge(ctx, js, subject.AlertStream(primary)); err != nil {
 		return Sample{}, err
 	}
-	if _, err := db.Exec(ctx, "TRUNCATE published_alerts"); err != nil {
-		return Sample{}, fmt.Errorf("deleting old sequences: %w", err)
-	}
-	payloads, err := encodedAlerts(primary, n)
-	if err != nil {
+	if err := emptyTables(ctx, db, "published_alerts"); err != nil {
 		return Sample{}, err
 	}
-	now := time.Now()
-	rows := make([][]any, n)
-	for i, payload := range payloads {
-		id, severity := uuid.NewString(), federation.Medium
-		rows[i] = []any{subject.Alert(severity), federation.SharedMsgID(primary, id, 1), severity.Rank(), id, payload, now}
-	}
-	columns := []string{"subject", "msg_id", "priority", "alert_id", "payload", "queued_at"}
-	if _, err := db.CopyFrom(ctx, pgx.Identifier{"outbox"}, columns, pgx.CopyFromRows(rows)); err != nil {
+	if err := fillOutbox(ctx, db, n); err != nil {
 		return Sample{}, fmt.Errorf("filling the outbox: %w", err)
 	}
 	before, started := b.cpuTime(), time.Now()
@@ -95,6 +84,32 @@ func (b *testbed) publishOutbox(ctx context.Context, p *sitePair, js jetstream.J
 	}
 	s := Sample{Value: float64(n) / time.Since(started).Seconds(), CPU: microsecondsPerItem(b.cpuTime()-before, n)}
 	return s, checkMessages(ctx, js, subject.AlertStream(primary), n)
+}
+
+// fillOutbox adds n alerts to the outbox of the primary in one transaction.
+func fillOutbox(ctx context.Context, db siteDB, n int) error {
+	payloads, err := encodedAlerts(primary, n)
+	if err != nil {
+		return err
+	}
+	now := "now()"
+	if db.isSQLite {
+		now = strconv.FormatInt(time.Now().UnixMicro(), 10)
+	}
+	insert := "INSERT INTO outbox (subject, msg_id, priority, alert_id, payload, queued_at) " +
+		"VALUES ($1, $2, $3, $4, $5, " + now + ")"
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	for _, payload := range payloads {
+		id, severity := uuid.NewString(), federation.Medium
+		if _, err := tx.ExecContext(ctx, insert,
+			subject.Alert(severity), federation.SharedMsgID(primary, id, 1), severity.Rank(), id, payload); err != nil {
+			return errors.Join(err, tx.Rollback())
+		}
+	}
+	return tx.Commit()
 }
 
 // publishBatches measures how fast n alerts get into a stream. Creating and signing them is not measured.

@@ -3,6 +3,7 @@ package bench
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -11,7 +12,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -88,11 +88,12 @@ func queueRequest(
 				},
 				baseline: func(ctx context.Context) (Sample, error) {
 					return measureLatency(n, func(int) error {
-						rows, err := s.db.Query(ctx, "SELECT * FROM alerts WHERE id = $1", id)
+						rows, err := s.db.QueryContext(ctx, "SELECT * FROM alerts WHERE id = $1", id)
 						if err != nil {
 							return err
 						}
-						rows.Close()
+						defer func() { _ = rows.Close() }() // rows.Err reports a failure
+						rows.Next()
 						return rows.Err()
 					})
 				},
@@ -101,11 +102,11 @@ func queueRequest(
 	}
 }
 
-// queueSite is a site with many alerts in PostgreSQL.
+// queueSite is a site with many alerts.
 type queueSite struct {
 	*deployment
 	url     string // base URL of the API
-	db      *pgxpool.Pool
+	db      siteDB
 	dsn     string
 	client  *http.Client
 	origins []federation.Identity // sites from which the alerts come
@@ -123,7 +124,7 @@ func (b *testbed) startQueueSite(ctx context.Context, n int) (*queueSite, error)
 		if err := b.startPostgres(ctx); err != nil {
 			return nil, err
 		}
-		dsn, err := b.createDatabase(ctx, "full")
+		dsn, err := b.createSiteDatabase(ctx, "full")
 		if err != nil {
 			return nil, err
 		}
@@ -132,7 +133,7 @@ func (b *testbed) startQueueSite(ctx context.Context, n int) (*queueSite, error)
 			id := numberedSite(i)
 			s.origins = append(s.origins, federation.Identity{ID: id, Name: string(id), Tier: federation.Secondary})
 		}
-		if s.db, err = pgxpool.New(ctx, dsn); err != nil {
+		if s.db, err = openSiteDB(dsn); err != nil {
 			return nil, err
 		}
 		b.queueSite = s // from here on, close stops the site
@@ -167,6 +168,9 @@ func (s *queueSite) resize(ctx context.Context, n int, progress func(string)) er
 	progress(fmt.Sprintf("storing %d alerts ...", n-stored))
 	if err := s.storeAlerts(ctx, n-stored); err != nil {
 		return fmt.Errorf("storing alerts: %w", err)
+	}
+	if s.db.isSQLite { // has no autovacuum to imitate
+		return nil
 	}
 	if _, err := s.db.Exec(ctx, "VACUUM ANALYZE"); err != nil {
 		return fmt.Errorf("updating the statistics of the query planner: %w", err)
@@ -224,11 +228,10 @@ func (s *queueSite) close() error {
 		return nil
 	}
 	s.client.CloseIdleConnections()
-	s.db.Close()
 	if s.deployment == nil {
-		return nil
+		return s.db.Close()
 	}
-	return s.deployment.close()
+	return errors.Join(s.db.Close(), s.deployment.close())
 }
 
 // freeAddress returns a loopback address with a free port.

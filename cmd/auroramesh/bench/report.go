@@ -14,6 +14,8 @@ type Report struct {
 	Scale  float64 `json:"scale"`
 	// SyncAlways is [Options.SyncAlways].
 	SyncAlways bool `json:"sync_always"`
+	// SQLite is [Options.SQLite].
+	SQLite bool `json:"sqlite"`
 	// Interrupted says where the benchmark was interrupted. It is empty if the benchmark is complete.
 	Interrupted string   `json:"interrupted,omitempty"`
 	Results     []Result `json:"results"`

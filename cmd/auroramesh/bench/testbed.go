@@ -44,6 +44,7 @@ type testbed struct {
 	queueSite   *queueSite        // nil until a workload needs it
 	programs    map[string]string // paths of the baseline programs by name
 	programsDir string            // empty until a baseline program is built
+	sqliteDirs  []string
 }
 
 // pairOptions select a pair of sites. The testbed has at most one pair for each combination of options.
@@ -59,7 +60,7 @@ type pairOptions struct {
 // sitePair is two running sites of the demo in this process, a primary and a secondary.
 type sitePair struct {
 	*demo.Demo
-	db     map[federation.SiteID]*pgxpool.Pool
+	db     map[federation.SiteID]siteDB
 	conn   map[federation.SiteID]*nats.Conn
 	client *http.Client // has enough connections for all workloads
 }
@@ -81,14 +82,14 @@ func (b *testbed) startPair(ctx context.Context, o pairOptions) (*sitePair, erro
 		if o.sources != "" { // each run of its workload has another file
 			name = fmt.Sprintf("%s_sources_%d", id, len(b.pairs))
 		}
-		dsn, err := b.createDatabase(ctx, name)
+		dsn, err := b.createSiteDatabase(ctx, name)
 		if err != nil {
 			return nil, err
 		}
 		dsns[id] = dsn
 	}
 	p := &sitePair{
-		db: map[federation.SiteID]*pgxpool.Pool{}, conn: map[federation.SiteID]*nats.Conn{}, client: newClient(128),
+		db: map[federation.SiteID]siteDB{}, conn: map[federation.SiteID]*nats.Conn{}, client: newClient(128),
 	}
 	var err error
 	if p.Demo, err = demo.Start(ctx, demo.Options{
@@ -115,7 +116,7 @@ func (b *testbed) startPair(ctx context.Context, o pairOptions) (*sitePair, erro
 	}
 	b.pairs[o] = p // from here on, close stops the sites
 	for _, s := range p.Sites {
-		if p.db[s.ID().ID], err = pgxpool.New(ctx, dsns[s.ID().ID]); err != nil {
+		if p.db[s.ID().ID], err = openSiteDB(dsns[s.ID().ID]); err != nil {
 			return nil, err
 		}
 		bus, err := function.Connect(ctx, s.ID(), "bench", s.NATS, b.Log)
@@ -217,14 +218,12 @@ type database interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
-const truncateAlerts = "TRUNCATE alerts, alert_marks"
+// alertTables contain the alerts of a site.
+var alertTables = []string{"alerts", "alert_marks"}
 
 // deleteAlerts deletes all alerts in a database.
 func deleteAlerts(ctx context.Context, db database) error {
-	if _, err := db.Exec(ctx, truncateAlerts); err != nil {
-		return fmt.Errorf("deleting old alerts: %w", err)
-	}
-	return nil
+	return emptyTables(ctx, db, alertTables...)
 }
 
 // checkStored returns an error unless the database has exactly n alerts of the origin.
@@ -278,8 +277,8 @@ func (b *testbed) close(ctx context.Context) error {
 		}
 		failed = append(failed, p.Stop(ctx))
 		for _, db := range p.db {
-			if db != nil {
-				db.Close()
+			if db.DB != nil {
+				failed = append(failed, db.Close())
 			}
 		}
 	}
@@ -289,6 +288,9 @@ func (b *testbed) close(ctx context.Context) error {
 	}
 	if b.postgres != nil {
 		failed = append(failed, b.postgres.Stop())
+	}
+	for _, dir := range b.sqliteDirs {
+		failed = append(failed, os.RemoveAll(dir))
 	}
 	if b.programsDir != "" {
 		failed = append(failed, os.RemoveAll(b.programsDir))

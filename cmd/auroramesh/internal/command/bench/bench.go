@@ -24,7 +24,8 @@ type Command struct {
 	Without    []string `placeholder:"NAME,…" help:"Workloads to leave out, selected in the same way."`
 	Rounds     int      `default:"5" placeholder:"N" help:"Number of measurements of each side, in turns, 1 to 100 (default ${default})."`
 	Scale      float64  `default:"1" placeholder:"N" help:"The size of each workload, 0.001 to 100 (with --growth 0.01 to 10), where 1 is that of the documentation (default ${default})."`
-	SyncAlways bool     `name:"sync-always" help:"Make the NATS servers of the two sites sync each write before they confirm it, as in the configuration of deployed sites. Applies to ingest, intake, endtoend, query and backlog; publish always does so."`
+	SyncAlways bool     `name:"sync-always" help:"Make the NATS servers of the sites sync each write before they confirm it, as in the configuration of deployed sites. publish and mesh always do so; gossip, pull, relay, start and idle never."`
+	SQLite     bool     `name:"sqlite" help:"Store the data of the sites in SQLite instead of PostgreSQL. Applies to ingest, intake, publish, endtoend, query, backlog, queue, watched, evidence, function and syslog. Baselines without a site still use PostgreSQL."`
 	Growth     bool     `help:"Measure each workload at 0.1, 1 and 10 times the scale, and print the exponents of its costs."`
 	JSON       bool     `name:"json" help:"Print the report as JSON instead of a table."`
 	Profiles   string   `type:"path" placeholder:"DIR" help:"Write a CPU and an allocation profile of each workload to a directory, for go tool pprof."`
@@ -116,7 +117,7 @@ func (c *Command) Run(ctx context.Context, env *program.Env) error {
 	}
 	o := bench.Options{
 		Names: c.Names, Without: c.Without, Rounds: c.Rounds, Scale: c.Scale, SyncAlways: c.SyncAlways, Profiles: c.Profiles,
-		Version: env.Version, Log: log,
+		SQLite: c.SQLite, Version: env.Version, Log: log,
 		Progress: func(line string) { fmt.Fprintln(env.Err, line) },
 	}
 	if c.Growth {
@@ -244,9 +245,12 @@ func writeBench(w io.Writer, r bench.Report) error {
 			}
 		}
 	}
-	synced := ""
+	options := ""
 	if r.SyncAlways {
-		synced = ", with synced writes"
+		options = ", with synced writes"
+	}
+	if r.SQLite {
+		options += ", with SQLite"
 	}
 	spread := ""
 	if r.Rounds > 1 {
@@ -260,7 +264,7 @@ func writeBench(w io.Writer, r bench.Report) error {
 		meant += ", and so small a run is too short to show the speed"
 	}
 	_, err := fmt.Fprintf(w, "\n%sMedians of %s at scale %g%s%s%s. %s.\n", formatInterruption(r.Interrupted,
-		len(r.Results)), bench.Counted(r.Rounds, "round"), r.Scale, synced, spread, meant, r.Conditions.Text())
+		len(r.Results)), bench.Counted(r.Rounds, "round"), r.Scale, options, spread, meant, r.Conditions.Text())
 	return err
 }
 
