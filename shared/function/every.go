@@ -48,6 +48,8 @@ func (t *everyTrigger) start(r *Running, m *meter) error {
 		r.loops.Go(func() { t.keepSchedule(ctx, r, &hasTicked) })
 		return r.pull(ctx, m, pulling{
 			origin: r.bus.site.ID, consumer: c, links: &linkEvents{}, batch: 1, answered: func() {},
+			// The schedules with the shortest interval show within seconds that the server hangs.
+			isLocal: r.bus.hasSingleServer() && t.interval > time.Second,
 			open: func(msgs []*delivery) func() {
 				hasTicked.Store(true)
 				return func() { t.tick(r, m, msgs[0]) }
@@ -100,7 +102,7 @@ const tickWait = 5 * time.Second
 // either for an existing stream or consumer.
 func (t *everyTrigger) provision(ctx context.Context, r *Running) (jetstream.Consumer, error) {
 	site := r.bus.site.ID
-	isSingle := r.bus.replicas <= 1 && len(r.bus.nc.Servers()) == 1 // a single server can have a cluster name too
+	isSingle := r.bus.hasSingleServer()
 	if err := r.ensureTicks(ctx, isSingle); err != nil {
 		return nil, err
 	}
@@ -133,6 +135,10 @@ func (t *everyTrigger) provision(ctx context.Context, r *Running) (jetstream.Con
 	}
 	return c, t.schedule(ctx, r)
 }
+
+// hasSingleServer reports whether the site has one NATS server. The cluster name does not show this, because a single
+// server can have one too.
+func (b *Bus) hasSingleServer() bool { return b.replicas <= 1 && len(b.nc.Servers()) == 1 }
 
 // ensureTicks creates or updates the stream of ticks. A stream that is not synced cannot get replicas, so it is
 // replaced if the site needs them.

@@ -20,6 +20,8 @@ var (
 	// each of two pulls. The request must not count as lost in this time.
 	briskPace = pace{5 * time.Second, time.Second, 5 * time.Second}
 	calmPace  = pace{30 * time.Second, 5 * time.Second, 10 * time.Second}
+	// localPace is for pulls that no link can lose. A site has more than twenty, one per schedule.
+	localPace = pace{time.Minute, 15 * time.Second, 20 * time.Second}
 )
 
 // Calm reduces the traffic of an idle [ConsumeEach]: the server sends a heartbeat for an open pull request every five
@@ -34,6 +36,9 @@ func Calm(after time.Duration, isNews func(subject string, data []byte) bool, su
 
 // nextPace returns the pace of the next request.
 func (q *puller) nextPace() pace {
+	if q.isLocal && q.confirmed {
+		return localPace
+	}
 	if q.calm > 0 && time.Since(q.active) > q.calm && time.Since(q.links.last()) > q.calm {
 		return calmPace
 	}

@@ -33,6 +33,7 @@ type pulling struct {
 	origin   federation.SiteID // the site of the consumer
 	consumer jetstream.Consumer
 	calm     time.Duration                          // idle time after which it pulls less often; see [Calm]; 0: never
+	isLocal  bool                                   // the consumer is at the connected server; see localPace
 	links    *linkEvents                            // see [Calm]
 	batch    int                                    // maximum number of messages that are handled together
 	linger   time.Duration                          // how long the first message of a batch waits for more
@@ -112,6 +113,7 @@ type puller struct {
 	limit     int       // bytes that the next request asks for
 	oversized bool      // the next message exceeds the limit
 	more      bool      // the consumer had more messages when it sent the last one
+	confirmed bool      // the server has answered a request of the current inbox
 	active    time.Time // when the pull began or last received a message
 	heard     time.Time // when the server last answered, or was last asked
 
@@ -151,7 +153,7 @@ func (q *puller) subscribe() error {
 		return fmt.Errorf("subscribing to pulled messages: %w", err)
 	}
 	q.sub, q.open, q.limit, q.heard = sub, 0, minRequestBytes, time.Now()
-	q.linkChanged = q.links.next()
+	q.linkChanged, q.confirmed = q.links.next(), false
 	return nil
 }
 
@@ -284,7 +286,7 @@ func (q *puller) request(b *deliveries) error {
 func (q *puller) receive(msg *nats.Msg) (*delivery, error) {
 	current := msg.Sub == q.sub
 	if current {
-		q.heard = time.Now()
+		q.heard, q.confirmed = time.Now(), true
 		q.answered()
 	}
 	if isMessage(msg) {

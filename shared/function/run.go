@@ -187,25 +187,54 @@ func (r *Running) ensureStream(ctx context.Context, want jetstream.StreamConfig)
 	return nil
 }
 
-// streamCheckInterval is the time between two checks that the streams of a function exist.
-const streamCheckInterval = 2 * time.Second
+// streamCheckInterval is the time between two checks that the streams of a function exist, if the server reports
+// nothing. After a check without a result, the next one follows after streamRetryInterval.
+const streamCheckInterval, streamRetryInterval = 30 * time.Second, 2 * time.Second
 
 // watchStreams returns an error when a stream of the function is missing, which happens if the server loses its
 // storage. It ignores changes of the configuration: two replicas of different versions would otherwise keep
 // overwriting each other's.
 func (r *Running) watchStreams(ctx context.Context) error {
-	for {
+	deleted := make(chan struct{}, 1)
+	sub, err := r.bus.nc.Subscribe("$JS.EVENT.ADVISORY.STREAM.DELETED.*", func(*nats.Msg) {
+		select {
+		case deleted <- struct{}{}:
+		default: // a check is pending
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("subscribing to reports of deleted streams: %w", err)
+	}
+	defer func() { _ = sub.Unsubscribe() }() // fails if the connection is closed
+	reconnected := r.bus.nc.StatusChanged(nats.CONNECTED)
+	defer r.bus.nc.RemoveStatusListener(reconnected)
+	for wait := streamRetryInterval; ; {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(streamCheckInterval):
-		}
-		for _, s := range r.fn.Streams {
-			if _, err := r.bus.js.Stream(ctx, s.Name); errors.Is(err, jetstream.ErrStreamNotFound) {
-				return fmt.Errorf("the stream %s was deleted: %w", s.Name, err)
+		case <-deleted:
+		case <-reconnected:
+		case <-time.After(wait):
+			if wait, err = r.checkStreams(ctx); err != nil {
+				return err
 			}
+			continue
+		}
+		wait = streamRetryInterval / 2 // the server may still be deleting or loading a stream
+	}
+}
+
+// checkStreams returns an error if a stream of the function is missing, and otherwise the time until the next check.
+func (r *Running) checkStreams(ctx context.Context) (time.Duration, error) {
+	for _, s := range r.fn.Streams {
+		switch _, err := r.bus.js.Stream(ctx, s.Name); {
+		case errors.Is(err, jetstream.ErrStreamNotFound):
+			return 0, fmt.Errorf("the stream %s was deleted: %w", s.Name, err)
+		case err != nil:
+			return streamRetryInterval, nil
 		}
 	}
+	return streamCheckInterval, nil
 }
 
 // untilDraining returns a context that ends when the function starts to drain.
