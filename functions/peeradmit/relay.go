@@ -30,12 +30,14 @@ func (a admitter) applyRoute(ctx context.Context, peer federation.SiteID, p peer
 	isChanged := p.forwards != p.wasForwarded // so that the gossip must announce it
 	switch {
 	case p.isRelayed && !p.hasRelay:
-		err = a.startRelay(ctx, peer, p.route, existing)
+		var finished bool
+		finished, err = a.startRelay(ctx, peer, p.route, existing)
+		isChanged = isChanged || finished
 	case p.isRelayed && p.relay.Direct:
 		var finished bool
 		finished, err = a.finishRelay(ctx, p.relay, p.route, existing)
 		isChanged = isChanged || finished
-	case p.isRelayed && p.hasConsumers: // another replica has just created them
+	case p.isRelayed && p.hasConsumers: // of direct mode, or another replica has just created them
 		err = a.deleteConsumers(ctx, peer)
 	case p.isRelayed:
 	case p.hasRelay:
@@ -56,17 +58,22 @@ func (a admitter) applyRoute(ctx context.Context, peer federation.SiteID, p peer
 }
 
 // startRelay starts relay mode for a peer and records the end of the stream. The peer still pulls the alerts up to this
-// position from this site.
-func (a admitter) startRelay(ctx context.Context, peer federation.SiteID, r route, existing consumers) error {
-	if err := a.ensureConsumers(ctx, peer, r, existing, position{}); err != nil {
-		return err
-	}
+// position from this site. If the stream never had an alert, the change is finished at once. A new site therefore does
+// not create and delete two consumers for each peer.
+func (a admitter) startRelay(ctx context.Context, peer federation.SiteID, r route,
+	existing consumers) (finished bool, err error) {
 	alerts, err := a.bus.JetStream().Stream(ctx, subject.AlertStream(a.bus.Site().ID))
 	if err != nil {
-		return err
+		return false, err
 	}
 	last := alerts.CachedInfo().State.LastSeq
-	return a.store.StartRelaying(ctx, store.RelayedPeer{Peer: peer, Since: a.now(), Sequence: last, Direct: true})
+	relay := store.RelayedPeer{Peer: peer, Since: a.now(), Sequence: last, Direct: last > 0}
+	if relay.Direct {
+		if err := a.ensureConsumers(ctx, peer, r, existing, position{}); err != nil {
+			return false, err
+		}
+	}
+	return !relay.Direct, a.store.StartRelaying(ctx, relay)
 }
 
 // finishRelay deletes the consumers of a peer once it has pulled all alerts up to the recorded end of the stream.
