@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
+	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 const (
@@ -122,6 +123,22 @@ func (p prober) record(ctx context.Context, results map[federation.SiteID]federa
 	for _, c := range done.Changes {
 		p.log.WarnContext(ctx, "link status changed", "id", c.ID, "from", c.From, "to", c.To, "cause", c.Cause)
 	}
-	// An immediate heartbeat informs the peers: the server of a peer behind this site may not have noticed the change.
-	return done.Doubted, errors.Join(p.bus.Wake(ask.AlertRelay), p.bus.Wake(ask.Heartbeat))
+	return done.Doubted, errors.Join(p.bus.Wake(ask.AlertRelay), p.informPeers(ctx, done.Changes))
+}
+
+// informPeers sends a heartbeat before it is due, because the server of a peer behind this site may not have noticed
+// the changes. Lost echoes between secondaries in relay mode can wait for the next regular heartbeat. An overloaded
+// primary delays the echoes of all pairs of sites, and a heartbeat of each site to each other would add to its load.
+func (p prober) informPeers(ctx context.Context, changes []store.Change) error {
+	routes, err := p.routes(ctx, p.bus.Site())
+	relayed := map[string]bool{} // by link ID
+	for peer := range routes.To {
+		relayed[federation.LinkID(p.bus.Site().ID, peer)] = routes.From[peer]
+	}
+	const down = string(federation.Down)
+	isUrgent := func(c store.Change) bool { return !relayed[c.ID] || c.From == down || c.To == down }
+	if slices.ContainsFunc(changes, isUrgent) {
+		return errors.Join(err, p.bus.Wake(ask.Heartbeat))
+	}
+	return err
 }
