@@ -133,7 +133,7 @@ func (p prober) informPeers(ctx context.Context, changes []store.Change) error {
 	routes, err := p.routes(ctx, p.bus.Site())
 	relayed := map[string]bool{} // by link ID
 	for peer := range routes.To {
-		relayed[federation.LinkID(p.bus.Site().ID, peer)] = routes.From[peer]
+		relayed[federation.LinkID(p.bus.Site().ID, peer)] = isRelayed(routes, peer)
 	}
 	const down = string(federation.Down)
 	isUrgent := func(c store.Change) bool { return !relayed[c.ID] || c.From == down || c.To == down }

@@ -16,10 +16,10 @@ package linkprobe
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -47,7 +47,7 @@ const (
 func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store, bus *function.Bus,
 	reg prometheus.Registerer, log *slog.Logger, now func() time.Time) function.Function {
 	p := prober{relayedInterval: relayedInterval, thresholds: t, store: st.MeshTables, bus: bus, log: log, now: now,
-		routes: pace.Routes(st.Routes),
+		routes: pace.Routes(st.Routes), lastFullRound: new(atomic.Int64),
 		echoes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_link_echoes_total",
 			Help: "Echoes sent to a peer by outcome: answered, lost (no answer within 0.8 s), unjudged (lost while this site " +
 				"was overloaded, which says nothing about the link), disconnected (the peer is unreachable) or forbidden " +
@@ -83,6 +83,7 @@ type prober struct {
 	thresholds      federation.Thresholds
 	store           store.MeshTables
 	routes          pace.ReadRoutes
+	lastFullRound   *atomic.Int64 // Unix time in milliseconds; see candidates
 	bus             *function.Bus
 	echoes          *prometheus.CounterVec
 	trips           *prometheus.HistogramVec
@@ -129,40 +130,4 @@ func (p prober) runRound(ctx context.Context, due map[federation.SiteID]time.Dur
 		}
 	}
 	return retry, err
-}
-
-// due returns the peers to which an echo is due, with the intervals of their links.
-func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, error) {
-	own := p.bus.Site().ID
-	routes, err := p.routes(ctx, p.bus.Site())
-	if err != nil {
-		return nil, err
-	}
-	due := map[federation.SiteID]time.Duration{}
-	if peers := routes.Peers(); len(routes.To) == 0 && intervalFor(len(peers)) == interval { // no need to read the links
-		for _, peer := range peers {
-			due[peer] = interval
-		}
-		return due, nil
-	}
-	links, err := p.store.Links(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("reading the links: %w", err)
-	}
-	now, shortest := p.now(), intervalFor(len(links))
-	for _, l := range links {
-		peer, every := l.Peer(own), shortest
-		if route, relayed := routes.To[peer]; relayed && !route.Direct && l.RelayedHere() {
-			every = max(p.relayedInterval, shortest) // the link carries no alerts in either direction
-		}
-		if l.Probe.Due(now, every, federation.Shift(own, peer, every)) {
-			due[peer] = every
-		}
-	}
-	return due, nil
-}
-
-// intervalFor returns the time between two echoes to each of n peers.
-func intervalFor(n int) time.Duration {
-	return interval * time.Duration(max((n+maxRate-1)/maxRate, 1))
 }

@@ -50,6 +50,13 @@ func startWith(t *testing.T, s *server.Server, own federation.SiteID, st *store.
 	relayedInterval time.Duration) site {
 	t.Helper()
 	bus, reg, log := natstest.Bus(t, s, own, "linkprobe"), prometheus.NewRegistry(), slog.New(slog.DiscardHandler)
+	id := bus.Site()
+	id.Exchange = federation.ExchangeHub // matters only if the store has relayed peers
+	bus, err := function.NewBus(bus.Conn(), id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	bus.SetKeys(natstest.Key(t, own), natstest.Keys{})
 	f := linkprobe.New(relayedInterval, ages, st, bus, reg, log, time.Now)
 	running, err := function.Start(f, bus, function.NewMetrics(reg), log)
 	if err != nil {

@@ -20,6 +20,8 @@ const (
 	// maxRechecks limits the echoes to a peer after one report, and recheckPause is the time between them. The server
 	// updates its subscriptions shortly after the report, and an unhealthy link recovers with the third answered echo.
 	maxRechecks, recheckPause = 10, 50 * time.Millisecond
+	// maxLate is the number of unanswered echoes in a round above which the mesh is too busy for further rechecks.
+	maxLate = 4
 	// reportBatch is the maximum number of reports that are handled together. When a primary restarts, the server sends a
 	// report about each leafnode and each function that connects.
 	reportBatch = 1000
@@ -93,7 +95,7 @@ func (p prober) recheck(ctx context.Context) (peers int, err error) {
 	links, err := p.store.Links(ctx)
 	if err == nil {
 		peers = len(links)
-		err = p.probeLinks(ctx, slices.DeleteFunc(links, notAnswered), "")
+		_, err = p.probeLinks(ctx, slices.DeleteFunc(links, notAnswered), "")
 	}
 	if err != nil && ctx.Err() == nil {
 		return peers, err
@@ -127,7 +129,7 @@ func (p prober) recordRejected(ctx context.Context, reports []function.Received[
 	own := p.bus.Site().ID
 	links, err := p.store.LinksTo(ctx, own, names)
 	if err == nil {
-		err = p.probeLinks(ctx, links, federation.Refused)
+		_, err = p.probeLinks(ctx, links, federation.Refused)
 	}
 	if err != nil && ctx.Err() == nil {
 		return err
@@ -159,7 +161,8 @@ func (p prober) affectedLinks(ctx context.Context, names []federation.SiteID) ([
 }
 
 // probeUntilNone repeatedly probes the affected links for which selected returns true. It stops when there is no such
-// link, or after maxRechecks times. If ctx ends, it returns no error, because the regular echoes continue.
+// link, when many echoes are late, or after maxRechecks times. If ctx ends, it returns no error, because the regular
+// echoes continue.
 func (p prober) probeUntilNone(ctx context.Context, names []federation.SiteID,
 	selected func(federation.Link) bool) error {
 	for range maxRechecks {
@@ -178,26 +181,29 @@ func (p prober) probeUntilNone(ctx context.Context, names []federation.SiteID,
 	return nil
 }
 
-// probeSelected probes the affected links for which selected returns true, and reports whether there was any such link.
+// probeSelected probes the affected links for which selected returns true, and reports whether another round is useful.
 func (p prober) probeSelected(ctx context.Context, names []federation.SiteID, selected func(federation.Link) bool) (
-	found bool, err error) {
+	again bool, err error) {
 	links, err := p.affectedLinks(ctx, names)
 	if err != nil {
 		return false, fmt.Errorf("reading the links: %w", err)
 	}
 	links = slices.DeleteFunc(links, func(l federation.Link) bool { return !selected(l) })
-	return len(links) > 0, p.probeLinks(ctx, links, "")
+	late, err := p.probeLinks(ctx, links, "")
+	return len(links) > 0 && late <= maxLate, err
 }
 
 // probeLinks sends one echo over each link and records the results. The parameter unreachable is the outcome to record
 // for a disconnected peer. If it is empty, probeLinks records [federation.Disconnected], unless the peer is already
-// known to be unreachable.
-func (p prober) probeLinks(ctx context.Context, links []federation.Link, unreachable federation.EchoOutcome) error {
+// known to be unreachable. It returns the number of echoes without a result.
+func (p prober) probeLinks(ctx context.Context, links []federation.Link, unreachable federation.EchoOutcome) (
+	late int, err error) {
 	known := make(map[federation.SiteID]federation.EchoOutcome, len(links))
 	for _, l := range links {
 		known[l.Peer(p.bus.Site().ID)] = l.Probe.State
 	}
 	results := p.sendAll(ctx, slices.Sorted(maps.Keys(known)), recheckTimeout)
+	late = len(known) - len(results)
 	for peer, e := range results {
 		switch {
 		case e.Outcome != federation.Disconnected:
@@ -209,8 +215,8 @@ func (p prober) probeLinks(ctx context.Context, links []federation.Link, unreach
 		}
 	}
 	if len(results) == 0 {
-		return nil
+		return late, nil
 	}
-	_, err := p.record(ctx, results)
-	return err
+	_, err = p.record(ctx, results)
+	return late, err
 }
