@@ -18,7 +18,7 @@ const (
 	meshSites    = 30
 	minMeshSites = 4
 	// meshTimeout limits each wait. An alert or note that needs longer counts as lost.
-	meshTimeout = 4 * time.Minute
+	meshTimeout = 6 * time.Minute
 	// outageBatch is the number of alerts that each site raises during an outage.
 	outageBatch = 10
 	// analystEvery is the number of sites per site that writes a note, and per site that searches.
@@ -31,7 +31,7 @@ var largeMeshSettings = []string{
 	"FEDERATION_DOWN_AFTER_SECONDS=480", "FEDERATION_RECONCILE_INTERVAL_SECONDS=300",
 }
 
-// meshes measure meshes of whole sites. Two cores are not enough for the larger one.
+// meshes measure meshes of whole sites. The larger one needs all of two cores, and 10 GB of memory.
 var meshes = []Workload{meshWorkload("mesh", meshSites), meshWorkload("mesh-50", 50)}
 
 // meshWorkload returns the workload for a number of sites. The scale can only reduce it, because each site needs over

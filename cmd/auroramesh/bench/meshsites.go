@@ -32,6 +32,13 @@ const (
 	crowdedSites = 7
 )
 
+// The Go runtimes of 49 processes would spend a third of two cores on their monitor threads, signals and garbage
+// collection. So Linux may delay the timers of crowded secondaries by 5 ms, and they use more memory.
+var (
+	crowdedSettings = []string{"GOMAXPROCS=1", "GOGC=300", "GODEBUG=asyncpreemptoff=1"}
+	crowdedLauncher = []string{"sh", "-c", `echo 5000000 >/proc/self/timerslack_ns; exec nice "$@"`, "sh"}
+)
+
 // servedMesh is a mesh in relay mode that was set up with the commands init, invite and join. Each site is one process
 // of "auroramesh serve" with SQLite.
 type servedMesh struct {
@@ -41,6 +48,7 @@ type servedMesh struct {
 	proxy    *linkproxy.Proxy // connects the last sites to the primary
 	monitor  string           // address of the counters of the primary's NATS server
 	nextPort int
+	crowded  bool // see crowdedSites
 }
 
 type servedSite struct {
@@ -57,6 +65,7 @@ func (m *servedMesh) start(ctx context.Context, n, proxied int, progress func(st
 	if m.dir, err = os.MkdirTemp("", "auroramesh-bench-"); err != nil {
 		return fmt.Errorf("creating a directory: %w", err)
 	}
+	m.crowded = n > crowdedSites
 	m.nextPort = firstMeshPort + os.Getpid()%40*200 // two benchmarks on one machine rarely try the same ports
 	if err := m.startPrimary(ctx); err != nil {
 		return err
@@ -82,7 +91,7 @@ func (m *servedMesh) start(ctx context.Context, n, proxied int, progress func(st
 	for some := range slices.Chunk(m.sites[1:], startedTogether) {
 		var group errgroup.Group
 		for _, s := range some {
-			s.yields = n > crowdedSites
+			s.yields = m.crowded
 			group.Go(func() error { return s.serve(ctx) })
 		}
 		if err := group.Wait(); err != nil {
@@ -113,10 +122,8 @@ func (m *servedMesh) startPrimary(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	config := filepath.Join(m.dir, string(s.id), infra.SiteFile)
-	text := fmt.Appendf(nil, "%s\nAURORA_COMPRESSION: \"off\"\nhttp: %q\n", readFile(config), m.monitor)
-	if err := os.WriteFile(config, text, 0o600); err != nil {
-		return fmt.Errorf("writing the NATS configuration: %w", err)
+	if err := m.configure(s, infra.SiteFile, fmt.Sprintf("AURORA_COMPRESSION: \"off\"\nhttp: %q", m.monitor)); err != nil {
+		return err
 	}
 	return s.serve(ctx)
 }
@@ -138,7 +145,24 @@ func (m *servedMesh) create(ctx context.Context, command ...string) (*servedSite
 	}
 	m.sites = append(m.sites, s)
 	_, err = s.run(ctx, append(command, "--listen", free[0], "--http-listen", free[1])...)
-	return s, err
+	if err != nil || !m.crowded {
+		return s, err
+	}
+	// A site that waits seconds for the processor would lose its connections, and reconnecting adds to the load.
+	file := infra.LeafFile
+	if len(m.sites) == 1 {
+		file = infra.HubFile
+	}
+	return s, m.configure(s, file, `ping_interval: "20s"`)
+}
+
+// configure appends settings to a file of the NATS configuration of a site.
+func (m *servedMesh) configure(s *servedSite, file, settings string) error {
+	path := filepath.Join(m.dir, string(s.id), file)
+	if err := os.WriteFile(path, fmt.Appendf(nil, "%s\n%s\n", readFile(path), settings), 0o600); err != nil {
+		return fmt.Errorf("writing the NATS configuration: %w", err)
+	}
+	return nil
 }
 
 // freeAddresses returns n loopback addresses that are not in use.
@@ -178,7 +202,7 @@ func (s *servedSite) serve(ctx context.Context) error {
 	}
 	env, command := s.env, []string{self, "serve"}
 	if s.yields {
-		env, command = append([]string{"GOMAXPROCS=1"}, env...), append([]string{"nice"}, command...)
+		env, command = slices.Concat(crowdedSettings, env), slices.Concat(crowdedLauncher, command)
 	}
 	p, err := startProcess(ctx, env, command[0], command[1:]...)
 	if err != nil {
@@ -225,7 +249,7 @@ func forEachSite(ctx context.Context, sites []*servedSite, do func(context.Conte
 // through the primary.
 func waitForRelayMode(ctx context.Context, secondaries []*servedSite, n int) error {
 	return forEachSite(ctx, secondaries, func(ctx context.Context, s *servedSite) error {
-		return waitFor(ctx, time.Second, func() error {
+		return waitFor(ctx, time.Second+time.Duration(n)*50*time.Millisecond, func() error {
 			all, err := s.api.Deliveries(ctx)
 			relayed := slices.DeleteFunc(all.Deliveries, func(d federation.Delivery) bool { return d.PassedBy == "" })
 			if want := 2 * (n - 2); err == nil && len(relayed) != want {
