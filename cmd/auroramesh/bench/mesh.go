@@ -31,7 +31,7 @@ var largeMeshSettings = []string{
 	"FEDERATION_DOWN_AFTER_SECONDS=480", "FEDERATION_RECONCILE_INTERVAL_SECONDS=300",
 }
 
-// meshes measure meshes of whole sites. The larger one needs all of two cores, and 10 GB of memory.
+// meshes measure meshes of whole sites. The larger one needs all of two cores, and 12 GB of memory.
 var meshes = []Workload{meshWorkload("mesh", meshSites), meshWorkload("mesh-50", 50)}
 
 // meshWorkload returns the workload for a number of sites. The scale can only reduce it, because each site needs over
