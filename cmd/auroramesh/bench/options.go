@@ -22,7 +22,7 @@ type Options struct {
 	Names   []string // names or groups of workloads; empty means all
 	Without []string // names or groups of workloads to skip
 	Rounds  int      // rounds per workload; each round measures the workload and its baseline once
-	Scale   float64  // factor for the size of the workloads; 1 is the size in the documentation
+	Scale   float64  // factor for the size of the workloads; 1 is the size in their descriptions
 	// SyncAlways makes the NATS servers of the sites sync each write before they confirm it, like those of the
 	// shipped configuration.
 	SyncAlways bool
