@@ -32,7 +32,7 @@ const (
 	crowdedSites = 7
 )
 
-// The Go runtimes of 49 processes would spend a third of two cores on their monitor threads, signals and garbage
+// The Go runtimes of 49 processes would spend much processor time on their monitor threads, signals and garbage
 // collection. So Linux may delay the timers of crowded secondaries by 5 ms, and they use more memory.
 var (
 	crowdedSettings = []string{"GOMAXPROCS=1", "GOGC=300", "GODEBUG=asyncpreemptoff=1"}

@@ -21,11 +21,11 @@ import (
 // Command contains the flags of "auroramesh bench".
 type Command struct {
 	Names      []string `arg:"" optional:"" name:"name" help:"Workloads to measure, by their exact name or by its first words, such as detect or intake. Default: all except those marked * in the list. \"list\" lists them."`
-	Without    []string `placeholder:"NAME,…" help:"Workloads to leave out, selected in the same way."`
+	Without    []string `placeholder:"NAME" help:"Workloads to leave out, selected in the same way."`
 	Rounds     int      `default:"5" placeholder:"N" help:"Number of measurements of each side, in turns, 1 to 100 (default ${default})."`
 	Scale      float64  `default:"1" placeholder:"N" help:"The size of each workload, 0.001 to 100 (with --growth 0.01 to 10), where 1 is the size in the list (default ${default})."`
 	SyncAlways bool     `name:"sync-always" help:"Make the NATS servers of the sites sync each write before they confirm it, as in the configuration of deployed sites. publish and mesh always do so; gossip, pull, relay, start and idle never."`
-	SQLite     bool     `name:"sqlite" help:"Store the data of the sites in SQLite instead of PostgreSQL. Applies to ingest, intake, publish, endtoend, query, backlog, queue, watched, evidence, function and syslog. Baselines without a site still use PostgreSQL."`
+	SQLite     bool     `name:"sqlite" help:"Store the data of the sites in SQLite instead of PostgreSQL. Applies to ingest, intake, publish, endtoend, query, backlog, queue, watched, evidence, function and syslog. ingest-processor, ingest-indexed, ingest-relayed and baselines without a site still use PostgreSQL."`
 	Growth     bool     `help:"Measure each workload at 0.1, 1 and 10 times the scale, and print the exponents of its costs."`
 	JSON       bool     `name:"json" help:"Print the report as JSON instead of a table."`
 	Profiles   string   `type:"path" placeholder:"DIR" help:"Write a CPU and an allocation profile of each workload to a directory, for go tool pprof."`
@@ -251,6 +251,9 @@ func writeBench(w io.Writer, r bench.Report) error {
 	}
 	if r.SQLite {
 		options += ", with SQLite"
+	}
+	if options != "" {
+		options += " (--help lists the exceptions)"
 	}
 	spread := ""
 	if r.Rounds > 1 {
