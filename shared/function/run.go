@@ -18,6 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/jsonschema"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/stream"
+	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // Running is one running replica of a function. [Start] returns it.
@@ -196,7 +197,7 @@ const streamCheckInterval, streamRetryInterval = 30 * time.Second, 2 * time.Seco
 // overwriting each other's.
 func (r *Running) watchStreams(ctx context.Context) error {
 	deleted := make(chan struct{}, 1)
-	sub, err := r.bus.nc.Subscribe("$JS.EVENT.ADVISORY.STREAM.DELETED.*", func(*nats.Msg) {
+	sub, err := r.bus.nc.Subscribe(subject.DeletedStreams, func(*nats.Msg) {
 		select {
 		case deleted <- struct{}{}:
 		default: // a check is pending

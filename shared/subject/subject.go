@@ -309,6 +309,9 @@ func Ack(site, origin federation.SiteID, reply string) string {
 	return peerAck + rest
 }
 
+// DeletedStreams is the filter for the server's advisories about deleted streams.
+const DeletedStreams = "$JS.EVENT.ADVISORY.STREAM.DELETED.*"
+
 // Refusals returns the filter for the server's advisories about shared alerts that a peer has terminated, which means
 // that the peer did not store them.
 func Refusals(origin federation.SiteID) string {
