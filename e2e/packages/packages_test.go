@@ -114,10 +114,12 @@ func (m machine) rejects(t *testing.T, units string) {
 	}
 }
 
-// uninstall removes the package, and checks that only the data stays. before lists the files without the package.
+// uninstall removes the package, checks that only the data stays, and deletes the data. before lists the files without
+// the package.
 func (m machine) uninstall(t *testing.T, before []string) {
 	t.Helper()
-	m.asAnalyst(t, commands(t, "docs/setup/install.md", "Uninstall")[0])
+	blocks := commands(t, "docs/setup/install.md", "Uninstall")
+	m.asAnalyst(t, blocks[0])
 	if got := m.sh(t, "ls -l /proc/[0-9]*/exe | grep /usr/.*auroramesh || true; systemctl list-units --all --plain --no-legend 'auroramesh*'"); got != "" {
 		t.Errorf("after the removal: %s", got)
 	}
@@ -133,6 +135,10 @@ func (m machine) uninstall(t *testing.T, before []string) {
 	}
 	if kept == 0 {
 		t.Error("the removal deleted the data")
+	}
+	m.asAnalyst(t, blocks[1])
+	if got := m.sh(t, "find /etc /var/lib -maxdepth 1 -name auroramesh; getent passwd auroramesh || true"); got != "" {
+		t.Errorf("after deleting the user and the data: %s", got)
 	}
 }
 
