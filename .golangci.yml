@@ -10,7 +10,7 @@ linters:
   enable:
     - bodyclose      # an open HTTP body leaks its connection
     - copyloopvar    # unnecessary copies of loop variables since Go 1.22
-    - depguard       # packages with a better successor; house_test.go checks the imports within the module
+    - depguard       # packages with a better successor; internal/repocheck checks the imports within the module
     - errorlint      # errors are wrapped, so compare them with errors.Is and errors.As
     - forbidigo      # no clock in the domain model, no sleep in a test
     - gocritic       # small mistakes that the compiler accepts

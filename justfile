@@ -76,7 +76,7 @@ test:
 
 # Run all tests with the race detector. The tests fail if a program that they need is missing.
 test-all:
-    AURORAMESH_LONG=1 AURORAMESH_TEST_REQUIRE=postgres,nats,chromium,prometheus go test -race -timeout 30m ./...
+    AURORAMESH_LONG=1 AURORAMESH_TEST_REQUIRE=all go test -race -timeout 30m ./...
 
 # Run the fault suite: three sites, and random faults from a seed (e2e/faults/doc_test.go).
 faults for="5m" seed="":
@@ -102,7 +102,7 @@ lint:
     golangci-lint run ./...
 
 fmt:
-    gofmt -w cmd functions shared infra e2e *.go
+    gofmt -w .
 
 # Write the generated parts of the documentation.
 generate:
@@ -111,8 +111,9 @@ generate:
     go test ./infra/deploy -update
     go test ./app/demo -run Documentation -update
 
-ci:
-    bash .ci/run
+# Run the standard checks, or the steps with these names (CONTRIBUTING.md).
+ci *steps:
+    bash .ci/run {{steps}}
 
 # Build a release in dist/: binaries, packages, checksums and a software bill of materials (docs/setup/install.md).
 release version:

@@ -54,7 +54,8 @@ func TestCommandsShowAndChangeStateOfMesh(t *testing.T) {
 	}
 	natstest.Eventually(t, "the table of the topology shows the healthy link", func() bool {
 		out := command(t, "topology", a)
-		return strings.Contains(out, "link-site-a-site-b") && strings.Contains(out, "healthy")
+		return strings.Contains(out, "link-site-a-site-b") && strings.Contains(out, "healthy") &&
+			strings.Contains(out, "Both sites are connected\n\nSite A (primary, this site)\n└─ Site B")
 	})
 
 	preview := parsed[ask.SharingPreview](t, "sharing", "preview", a, "--severity=high", "--tlp=green")

@@ -265,7 +265,7 @@ func TestPeerRejectsAlertsForgedOrForwardedWithoutPermission(t *testing.T) {
 	}
 	// These rejections are not recorded for the origin, so that the valid alert is still accepted.
 	letters := 0
-	natstest.Eventually(t, "site-c has stored the dead letters", func() bool { // it counts a rejection first
+	natstest.Eventually(t, "site-c has stored the dead letters", func() bool {
 		letters = must(m.api[c].DeadLetters(t.Context(), ask.Page{}))(t).Total
 		return letters >= 8
 	})

@@ -12,10 +12,12 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"strings"
 	"sync"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/migrated"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -48,6 +50,13 @@ func start(t *testing.T, o demo.Options) mesh {
 	}
 	if o.Configure == nil {
 		o.Configure = quick
+	}
+	configure := o.Configure
+	o.Configure = func(i int, s *settings.Settings) {
+		configure(i, s)
+		if path, isFile := strings.CutPrefix(s.DatabaseURL, "sqlite:"); isFile {
+			migrated.SQLite(t, path)
+		}
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
 	defer cancel()

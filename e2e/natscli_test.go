@@ -14,8 +14,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/functions"
+	"github.com/auroramesh/auroramesh/internal/testprogram"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
 const natsCLI = "github.com/nats-io/natscli/nats@v0.5.0"
@@ -39,10 +39,7 @@ func natsCommand(t *testing.T) string {
 	install := exec.CommandContext(ctx, "go", "install", natsCLI)
 	install.Env = append(os.Environ(), "GOBIN="+dir, "GOFLAGS=")
 	if out, err := install.CombinedOutput(); err != nil {
-		if strings.Contains(os.Getenv(postgrestest.EnvRequire), "nats") {
-			t.Fatalf("the nats command is required but cannot be built: %v: %s", err, out)
-		}
-		t.Skipf("SKIPPED, NOT TESTED WITH THE NATS COMMAND: it cannot be built (go install %s): %v", natsCLI, err)
+		testprogram.Missing(t, "nats", fmt.Errorf("go install %s: %w: %s", natsCLI, err, out))
 	}
 	return filepath.Join(dir, "nats")
 }

@@ -275,7 +275,9 @@ func TestOwnFunctionKeepsDecisionsOfPeopleAndStartsNoFunction(t *testing.T) {
 		if raised := m.titled(t, 0, "from red"); len(raised) != 1 || raised[0].TLP != federation.TLPRed {
 			t.Errorf("the result for a red alert has raised %+v", raised)
 		}
-		m.arrives(t, 1, "from fresh")
+		if raised := m.titled(t, 0, "from fresh"); len(raised) != 1 || raised[0].TLP != federation.TLPAmberStrict {
+			t.Errorf("without the right to share, the result has raised %+v", raised)
+		}
 		m.note(t, 0, fresh.ID, "marker")
 		natstest.Eventually(t, "the peer has the new severity and the note of the person", func() bool {
 			entries := string(must(json.Marshal(must(m.api[1].Timeline(t.Context(), atPeer.ID))(t)))(t))
@@ -302,6 +304,64 @@ func TestOwnFunctionKeepsDecisionsOfPeopleAndStartsNoFunction(t *testing.T) {
 			t.Error("no audit record names the function")
 		}
 	})
+}
+
+func TestAlertOfOwnFunctionDoesNotPassGateOfItsCause(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	m := start(t, demo.Options{Sites: 3})
+	m.awaitPeers(t)
+	escalate := func(i int) *own {
+		definition := on("escalate", federation.OnDemand)
+		definition.Allow = []federation.FunctionRight{federation.MayRaise, federation.MayShare}
+		return m.addFunction(t, i, definition).serve(t, func(e federation.FunctionEvent) *natsgo.Msg {
+			return &natsgo.Msg{Data: fmt.Appendf(nil, `{"alerts":[{"title":"%s at %s","severity":"critical"}]}`, e.Alert.Title, e.Site)}
+		})
+	}
+	atOrigin, atPeer := escalate(0), escalate(1)
+	watcher := m.addFunction(t, 1, on("watch", federation.OnAlert)).serve(t, always(""))
+	raise := func(title string, excluded ...string) {
+		m.setGate(t, 0, "site-c", federation.Outbound, federation.GateSetting{ExceptSources: excluded})
+		n := alert(title, federation.High)
+		n.Source = "payroll"
+		atOrigin.call(t, m.raise(t, 0, n).ID, "")
+	}
+	raise("salaries", "payroll")
+	atPeer.call(t, m.arrives(t, 1, "salaries")[0].ID, "")
+	for i, title := range []string{"salaries at site-a", "salaries at site-b"} {
+		if raised := m.titled(t, i, title); len(raised) != 1 || raised[0].TLP != federation.TLPAmberStrict {
+			t.Errorf("%s: got %+v, want the label amber+strict", title, raised)
+		}
+	}
+	raise("bonuses", "payroll", "function:escalate")
+	m.arrives(t, 1, "bonuses at site-a")
+	m.raise(t, 0, alert("marker", federation.Critical))
+	m.arrives(t, 2, "marker")
+	if got := m.titles(t, 2, "federation:site-a"); !slices.Equal(got, []string{"marker"}) {
+		t.Errorf("site-c has %q", got)
+	}
+	natstest.Eventually(t, "the marker starts a function", func() bool { return strings.Contains(watcher.titles(), "marker") })
+	if got := watcher.titles(); strings.Contains(got, " at ") {
+		t.Errorf("the alerts of a function have started another one: %s", got)
+	}
+}
+
+func TestOwnFunctionGetsNoWaitingSightingThatHasBecomeRestricted(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	m := start(t, demo.Options{Sites: 1})
+	f := m.addFunction(t, 0, on("block", federation.OnSighting))
+	n := alert("beacon", federation.High)
+	n.AffectedAssets = []string{"198.51.100.7"}
+	a := m.raise(t, 0, n)
+	must(m.api[0].AddIndicators(t.Context(),
+		ask.NewIndicators{Reason: "advisory", Items: []ask.IndicatorInput{{Value: "198.51.100.7"}}}))(t)
+	f.until(t, "has a waiting call", func(s federation.FunctionStatus) bool { return s.Waiting == 1 })
+	m.change(t, 0, a.ID, federation.AlertPatch{TLP: federation.TLPRed})
+	f.serve(t, always("")).until(t, "has no waiting call", func(s federation.FunctionStatus) bool { return s.Waiting == 0 })
+	if got := f.got(); len(got) != 0 {
+		t.Errorf("the function has got %+v", got[0].Sighting)
+	}
 }
 
 func TestSchedulesSightingsCasesAndLinksStartOwnFunctions(t *testing.T) {

@@ -2,6 +2,7 @@ package e2e_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -10,10 +11,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // The tests of this file fail if the product takes too long. They need an idle machine, so they run one after another in
@@ -163,4 +168,74 @@ func delayedConnection(t *testing.T, delay time.Duration) (roundTrip func() floa
 		}
 		return float64(time.Since(start)) / 1e6
 	}
+}
+
+// The sites have the default settings. The alerts that are raised before the fault show that all pulls have begun.
+func TestTimeToFailOverIsLimited(t *testing.T) {
+	timed(t)
+	for _, mode := range []federation.Exchange{federation.ExchangeDirect, federation.ExchangeHub} {
+		for _, f := range []struct {
+			name  string
+			limit time.Duration
+			begin func(*testing.T, mesh)
+		}{
+			{"killed", 10 * time.Second, func(_ *testing.T, m mesh) { m.Sites[0].StopServer() }},
+			{"stopped", 10 * time.Second, func(t *testing.T, m mesh) { leave(t, m.Sites[0].Site); m.Sites[0].StopServer() }},
+			{"silent", 20 * time.Second, func(t *testing.T, m mesh) { m.setLines(t, linkproxy.LineBlackHole, 0, 1, 2, 3) }},
+			{"one line silent", 20 * time.Second, func(t *testing.T, m mesh) { m.setLines(t, linkproxy.LineBlackHole, 0, 2) }},
+		} {
+			t.Run(string(mode)+"/"+f.name, func(t *testing.T) {
+				m := start(t, demo.Options{Standby: true, Lines: true,
+					Configure: func(_ int, s *settings.Settings) { s.Exchange = string(mode) }})
+				m.relayed(t, mode == federation.ExchangeHub)
+				m.workTogether(t, "before")
+				f.begin(t, m)
+				begun := time.Now()
+				m.workTogether(t, "after")
+				if took := time.Since(begun); took > f.limit {
+					t.Errorf("the failover took %v, want at most %v", took, f.limit)
+				}
+				if primary := m.Sites[0]; !primary.Server().Running() { // the functions need their server to stop quickly
+					if err := primary.StartServer(); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+	}
+}
+
+// workTogether sends alerts between three secondary sites, and a note, a hand-over and a search from site-c to site-d.
+// It waits until all have arrived.
+func (m mesh) workTogether(t *testing.T, title string) {
+	t.Helper()
+	const c, d = 2, 3
+	ctx, begun, id := t.Context(), time.Now(), uuid.NewString()
+	await := func(what string, arrived func() bool) {
+		t.Helper()
+		natstest.Eventually(t, what, arrived)
+		t.Logf("%s: %s within %.1f s", title, what, time.Since(begun).Seconds())
+	}
+	_, opened := m.api[c].OpenCase(ctx, ask.NewCase{ID: id, Title: title})
+	_, offered := m.api[c].AppendToCase(ctx, id, ask.CaseInput{Kind: federation.EntryOffered, Offer: &federation.OfferBody{
+		To: "site-d", Assessment: "one host", LastAction: "isolated", NextStep: "memory image", Blockers: "none"}})
+	_, noted := m.api[c].AppendToCase(ctx, id, ask.CaseInput{Kind: federation.EntryNote, Text: title})
+	if err := errors.Join(opened, offered, noted); err != nil {
+		t.Fatal(err)
+	}
+	for i := 1; i <= d; i++ {
+		m.raise(t, i, alert(title, federation.Critical))
+	}
+	await("note and hand-over", func() bool {
+		got, err := m.api[d].Case(ctx, id)
+		return err == nil && got.Offer != nil &&
+			slices.ContainsFunc(got.Entries, func(e ask.TimelineEntry) bool { return e.Kind == federation.EntryNote })
+	})
+	await("search", func() bool {
+		got, err := m.api[c].Search(ctx, ask.SearchQuery{Value: "192.0.2.7", Site: "site-d"})
+		return err == nil && len(got.Items) == 1 && got.Items[0].Match != ""
+	})
+	await("alerts", func() bool {
+		return !slices.ContainsFunc([]int{1, c, d}, func(i int) bool { return len(m.titled(t, i, title)) != 3 })
+	})
 }

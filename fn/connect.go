@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"regexp"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -27,6 +28,8 @@ type credentials struct {
 	URL  string `json:"url"`
 	Seed string `json:"nkey_seed"`
 	CA   string `json:"ca"`
+
+	path string // of the file
 }
 
 var (
@@ -36,7 +39,7 @@ var (
 
 // credentials returns the content of the file, completed by the other fields and the defaults.
 func (c Config) credentials() (credentials, error) {
-	var file credentials
+	file := credentials{path: c.CredentialsFile}
 	if c.CredentialsFile != "" {
 		text, err := os.ReadFile(c.CredentialsFile)
 		if err != nil {
@@ -66,8 +69,8 @@ func (c Config) credentials() (credentials, error) {
 	return file, nil
 }
 
-// options returns the options for the key and the certificate authority.
-func (c credentials) options() ([]nats.Option, error) {
+// options returns the options for the key and the certificate authority. Each handshake gets the authority from ca.
+func (c credentials) options(ca *atomic.Pointer[string]) ([]nats.Option, error) {
 	var all []nats.Option
 	if c.Seed != "" {
 		key, err := nkeys.FromSeed([]byte(c.Seed))
@@ -81,29 +84,61 @@ func (c credentials) options() ([]nats.Option, error) {
 		all = append(all, nats.Nkey(public, key.Sign))
 	}
 	if c.CA != "" {
-		roots := x509.NewCertPool()
-		if !roots.AppendCertsFromPEM([]byte(c.CA)) {
-			return nil, errors.New("invalid ca in the credentials: use a certificate in PEM format")
+		if _, err := parseCA(c.CA); err != nil {
+			return nil, err
 		}
-		all = append(all, nats.Secure(&tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}))
+		all = append(all, nats.ClientTLSConfig(nil, func() (*x509.CertPool, error) { return parseCA(*ca.Load()) }))
 	}
 	return all, nil
 }
 
+func parseCA(text string) (*x509.CertPool, error) {
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM([]byte(text)) {
+		return nil, errors.New("invalid ca in the credentials: use a certificate in PEM format")
+	}
+	return roots, nil
+}
+
+// followAuthority handles the error of an attempt to reconnect. If the server has another authority, it reads ca from
+// the credentials file again. It returns an error if further attempts are useless.
+func (r *replica) followAuthority(failed error, ca *atomic.Pointer[string]) error {
+	if _, ok := errors.AsType[x509.HostnameError](failed); ok {
+		return r.explain(failed)
+	}
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](failed); !ok {
+		return nil
+	}
+	file, err := Config{Name: r.creds.Name, CredentialsFile: r.creds.path}.credentials()
+	if err != nil || file.CA == *ca.Load() {
+		return errors.Join(r.explain(failed), err)
+	}
+	ca.Store(&file.CA)
+	_, err = parseCA(file.CA)
+	return err
+}
+
 // connect waits for the NATS server until ctx ends. It calls fail if the connection later becomes useless.
 func (r *replica) connect(ctx context.Context, fail func(error)) (*nats.Conn, error) {
-	options, err := r.creds.options()
+	var ca atomic.Pointer[string]
+	var conn atomic.Pointer[nats.Conn]
+	ca.Store(&r.creds.CA)
+	options, err := r.creds.options(&ca)
 	if err != nil {
 		return nil, err
 	}
 	options = append(options, nats.Name("function "+r.creds.Name), nats.MaxReconnects(-1),
-		nats.ReconnectWait(reconnectWait), nats.PingInterval(10*time.Second), nats.NoCallbacksAfterClientClose(),
+		nats.PingInterval(10*time.Second), nats.NoCallbacksAfterClientClose(),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) { r.log.Warn("disconnected from NATS", "error", err) }),
 		nats.ReconnectHandler(func(*nats.Conn) { r.log.Info("reconnected to NATS") }),
-		nats.ReconnectErrHandler(func(_ *nats.Conn, err error) {
-			if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-				fail(r.explain(err))
+		nats.CustomReconnectDelay(func(attempt int) time.Duration { // no other callback follows a failed handshake
+			failed := conn.Load().LastError()
+			if err := r.followAuthority(failed, &ca); err != nil {
+				fail(err)
+			} else if failed != nil && attempt%120 == 0 {
+				r.log.Warn("cannot reconnect to NATS, waiting", "error", failed)
 			}
+			return reconnectWait
 		}),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { r.log.Warn("NATS error", "error", err) }),
 		nats.ClosedHandler(func(nc *nats.Conn) { fail(r.explain(cmp.Or(nc.LastError(), nats.ErrConnectionClosed))) }))
@@ -111,6 +146,7 @@ func (r *replica) connect(ctx context.Context, fail func(error)) (*nats.Conn, er
 		nc, err := nats.Connect(r.creds.URL, options...)
 		switch {
 		case err == nil:
+			conn.Store(nc)
 			return nc, nil
 		case !isUnreachable(err):
 			// A server that reloads its configuration also rejects the connections that have not authenticated yet.
@@ -144,11 +180,16 @@ func (r *replica) address() string { return userInfo.ReplaceAllString(r.creds.UR
 // explain adds the next step to an error of the connection.
 func (r *replica) explain(err error) error {
 	_, isCertificate := errors.AsType[*tls.CertificateVerificationError](err)
+	_, isOtherAuthority := errors.AsType[x509.UnknownAuthorityError](err)
 	isRejected := errors.Is(err, nats.ErrAuthorization) || errors.Is(err, nats.ErrAuthRevoked)
 	switch {
 	case r.creds.Seed == "" && (isCertificate || isRejected):
 		return fmt.Errorf("the NATS server at %s requires credentials (%w): set AURORAMESH_FUNCTION_CREDS to the file "+
 			"from `auroramesh functions add %s`", r.address(), err, r.creds.Name)
+	case isOtherAuthority:
+		return fmt.Errorf("the NATS server at %s has another authority than %s (%w). After join or promote, restart the "+
+			"site and use its file functions/%s.json. If that is outdated too, repeat `auroramesh functions add %[4]s`",
+			r.address(), r.creds.path, err, r.creds.Name)
 	case isRejected:
 		return fmt.Errorf("the NATS server at %s rejects the credentials (%w): they were revoked, or belong to another "+
 			"site. `auroramesh functions add %s` creates new ones", r.address(), err, r.creds.Name)

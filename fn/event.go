@@ -66,7 +66,7 @@ type Result struct {
 	Severity string `json:"severity,omitempty"`
 	Status   string `json:"status,omitempty"`
 	Owner    string `json:"owner,omitempty"`
-	// Alerts need --allow raise.
+	// Alerts need --allow raise. If their event has a label, they stay at the site unless the function has --allow share.
 	Alerts []NewAlert `json:"alerts,omitempty"`
 	// Cursor is stored together with the result of a schedule, and is part of its next event.
 	Cursor string `json:"cursor,omitempty"`

@@ -39,6 +39,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/functions/healthsink"
 	"github.com/auroramesh/auroramesh/functions/heartbeat"
+	"github.com/auroramesh/auroramesh/functions/hubs"
 	"github.com/auroramesh/auroramesh/functions/indicators"
 	"github.com/auroramesh/auroramesh/functions/invoke"
 	"github.com/auroramesh/auroramesh/functions/ledger"
@@ -150,7 +151,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return sharing.New(e.Settings.Gate(), e.Store, b, e.Now)
 		}},
 		{Name: "trust", Mesh: true, New: func(e Env, b *function.Bus) function.Function {
-			return trust.New(e.Store, b, e.Log, e.Now)
+			return trust.NewWithRoster(enrol.CAFile(e.Settings), e.Store, b, e.Log, e.Now)
 		}},
 		{Name: "alertsink", Mesh: true, New: func(e Env, b *function.Bus) function.Function {
 			return alertsink.New(e.Store, b, e.Registerer, e.Log, e.Now)
@@ -185,7 +186,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return notify.New(e.Settings.NotifyFile, e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "invoke", Optional: true, New: func(e Env, b *function.Bus) function.Function {
-			return invoke.New(append(Names(), "authority", "renewal"), e.Store, b, e.Registerer, e.Log, e.Now)
+			return invoke.New(append(Names(), "authority", "renewal", "hubs"), e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "sources", Optional: true, New: func(e Env, b *function.Bus) function.Function {
 			c := sources.Config{File: e.Settings.SourcesFile, Mappings: e.Settings.Mappings, Home: e.Settings.IngestHome}
@@ -221,13 +222,16 @@ func init() { // the gateway entry refers to list, which would be an initializat
 }
 
 // forCertificates contains the functions that write to the directory of the site. A site also works without them, but a
-// person must then renew its certificate.
+// person must then renew its certificate and change the addresses of its hubs.
 var forCertificates = []Entry{
 	{Name: "authority", Signs: true, New: func(e Env, b *function.Bus) function.Function {
 		return authority.New(enrol.Dir(e.Settings.Dir).Authority(), e.Store, b, e.Log, e.Now)
 	}},
 	{Name: "renewal", Signs: true, New: func(e Env, b *function.Bus) function.Function {
 		return renewal.New(e.Settings.Dir, federation.SiteID(e.Settings.Primary), b, e.Log, e.Now)
+	}},
+	{Name: "hubs", New: func(e Env, b *function.Bus) function.Function {
+		return hubs.New(e.Settings.Dir, e.Settings.Heartbeat(), e.Store, b, e.Log, e.Now)
 	}},
 }
 
@@ -293,8 +297,8 @@ func Names() []string {
 }
 
 // Choose returns the functions with the given names in the order in which they start. Without names, it returns all
-// functions that the settings need, and "authority" and "renewal" if they can run. It returns an error for an unknown
-// or repeated name, and for a function that cannot run with the settings.
+// functions that the settings need, and "authority", "renewal" and "hubs" if they can run. It returns an error for an
+// unknown or repeated name, and for a function that cannot run with the settings.
 func Choose(s settings.Settings, names ...string) ([]Entry, error) {
 	if len(names) == 0 {
 		names = possible(s)
@@ -310,7 +314,7 @@ func Choose(s settings.Settings, names ...string) ([]Entry, error) {
 		i := slices.IndexFunc(all, func(e Entry) bool { return e.Name == n })
 		switch {
 		case i < 0:
-			wrong.Add("function", n, strings.Join(Names(), ", ")+", authority, renewal")
+			wrong.Add("function", n, strings.Join(Names(), ", ")+", authority, renewal, hubs")
 		case slices.Contains(names[:at], n):
 			wrong.Add("function", n, "each function once per process; start a second process for a second replica")
 		case i < len(forCertificates) && unmetNeed(s, n) != "":

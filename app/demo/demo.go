@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -32,18 +33,23 @@ const MaxSites = 16
 
 // Options configure a demo. If a port is 0, a free port is used.
 type Options struct {
-	Sites    int    // number of sites; 0 means two
+	Sites    int    // number of sites; 0 means two, or four with a standby
 	DataDir  string // empty means a temporary directory, which Stop deletes
 	APIPort  int    // port of the first site's API; each further site uses a port that is 2 higher
 	NATSPort int    // port of the first NATS server; each further server uses the next port
 	LeafPort int    // port at which the primary accepts leafnodes
 	Version  string
 	Log      *slog.Logger
+	// Names replaces the names Site A, Site B, … and determines the number of sites. See [Options.SiteID] for their IDs.
+	Names []string
+	// Standby makes the second site a standby, which accepts leafnodes at the port after LeafPort. The further sites
+	// connect to it while they cannot reach the primary.
+	Standby bool
 	// Configure may change the settings of site number i before it starts. It may be nil.
 	Configure func(i int, s *settings.Settings)
 	// Server may change the options of the NATS server of site number i before it starts. It may be nil.
 	Server func(i int, o *server.Options)
-	// LeafURL returns the address to which site number i connects instead of the primary's leafnode listener, for
+	// LeafURL returns the address to which site number i connects instead of the leafnode listener of a hub, for
 	// example the address of a proxy. By default the site connects to the listener or, if Lines is set, to a proxy.
 	LeafURL func(i int, listener string) string
 	// Lines puts a proxy in front of the listener for each leafnode connection. [Demo.Lines] can interrupt the
@@ -58,9 +64,11 @@ type Options struct {
 // Demo is a set of running sites.
 type Demo struct {
 	Sites []*Site
-	// Lines controls the proxy of each link to the primary. It is nil without [Options.Lines].
+	// Lines controls the proxy of each link to a hub. It is nil without [Options.Lines].
 	Lines *linkproxy.Control
 	temp  string // the temporary directory, if any
+
+	stopWatching func() // nil without a standby
 }
 
 // Site is one site of a demo.
@@ -70,21 +78,29 @@ type Site struct {
 	Environ  map[string]string // the variables from which the settings were read
 	API      string            // base URL of the API
 	NATS     string            // URL of the NATS server
-	Leaf     string            // HOST:PORT of the leafnode listener, empty except for the primary
+	Leaf     string            // HOST:PORT of the leafnode listener, empty except for the primary and the standby
 
-	server *server.Server
-	// restartEmpty starts the stopped NATS server again, without its JetStream data.
-	restartEmpty func() (*server.Server, error)
+	server    atomic.Pointer[server.Server]
+	hubs      []string // addresses to which the server connects, that of the primary first
+	storeDir  string   // of JetStream
+	newServer func() (*server.Server, error)
 }
 
 // Start starts the sites and waits until they are ready. After an error it stops the sites that it has started.
 func Start(ctx context.Context, o Options) (d *Demo, err error) {
-	if o.Sites == 0 {
-		o.Sites = 2
+	if len(o.Names) > 0 {
+		o.Sites = len(o.Names)
 	}
-	if o.Sites < 1 || o.Sites > MaxSites {
+	if o.Sites == 0 {
+		o.Sites = 2 * o.hubs()
+	}
+	minSites := 1
+	if o.Standby {
+		minSites = 3
+	}
+	if o.Sites < minSites || o.Sites > MaxSites {
 		var wrong fault.Fields
-		wrong.Add("--sites", strconv.Itoa(o.Sites), "a whole number from 1 to "+strconv.Itoa(MaxSites))
+		wrong.Add("--sites", strconv.Itoa(o.Sites), fmt.Sprintf("a whole number from %d to %d", minSites, MaxSites))
 		return nil, wrong.Err("the demo cannot start")
 	}
 	if err := o.checkPorts(); err != nil {
@@ -113,7 +129,7 @@ func Start(ctx context.Context, o Options) (d *Demo, err error) {
 			d.Sites = append(d.Sites, s)
 		}
 		if err != nil {
-			return d, fmt.Errorf("starting %s: %w", SiteID(i), err)
+			return d, fmt.Errorf("starting %s: %w", o.SiteID(i), err)
 		}
 	}
 	for _, s := range d.Sites {
@@ -128,6 +144,9 @@ func Start(ctx context.Context, o Options) (d *Demo, err error) {
 	}
 	if d.Lines != nil {
 		d.Lines.SetSites(d.ends())
+	}
+	if o.Standby {
+		d.watchHubs(ctx, o.Log)
 	}
 	return d, nil
 }
@@ -166,29 +185,48 @@ func (d *Demo) ends() []linkproxy.End {
 	return ends
 }
 
-// SiteID returns the ID of site number i: site-a, site-b, …
+// SiteID returns the default ID of site number i: site-a, site-b, …
 func SiteID(i int) federation.SiteID { return federation.SiteID("site-" + string(rune('a'+i))) }
 
+// SiteID returns the ID of site number i, which is its name in lower case and with hyphens for spaces.
+func (o Options) SiteID(i int) federation.SiteID {
+	return federation.SiteID(strings.ReplaceAll(strings.ToLower(o.name(i)), " ", "-"))
+}
+
+func (o Options) name(i int) string {
+	if i < len(o.Names) {
+		return o.Names[i]
+	}
+	return "Site " + string(rune('A'+i))
+}
+
 func (o Options) start(ctx context.Context, i int, started []*Site) (s *Site, err error) {
-	s = &Site{}
-	dir := filepath.Join(o.DataDir, string(SiteID(i)))
-	if s.server, err = o.startNATS(i, dir, started); err != nil {
+	dir := filepath.Join(o.DataDir, string(o.SiteID(i)))
+	s = &Site{storeDir: filepath.Join(dir, "jetstream")}
+	for _, hub := range started[:min(i, o.hubs())] {
+		address, err := o.leafURL(i, len(s.hubs), hub.Leaf)
+		if err != nil {
+			return s, err
+		}
+		s.hubs = append(s.hubs, address)
+	}
+	s.newServer = func() (*server.Server, error) { return o.startNATS(i, s) }
+	if err := s.StartServer(); err != nil {
 		return s, err
 	}
-	s.NATS = s.server.ClientURL()
-	if i == 0 {
-		v, err := s.server.Varz(nil)
+	s.NATS = s.Server().ClientURL()
+	if i < o.hubs() {
+		v, err := s.Server().Varz(nil)
 		if err != nil {
 			return s, fmt.Errorf("reading the leafnode port of the NATS server: %w", err)
 		}
 		s.Leaf = net.JoinHostPort("127.0.0.1", strconv.Itoa(v.LeafNode.Port))
 	}
-	s.restartEmpty = func() (*server.Server, error) { return o.restartEmpty(i, dir, started, s) }
 	s.Environ = o.environ(i, dir, s.NATS)
 	if s.Settings, err = o.settings(i, s.Environ); err != nil {
 		return s, err
 	}
-	if err := migrate(ctx, s.Settings.DatabaseURL); err != nil {
+	if err := o.prepareDatabase(ctx, i, s.Settings.DatabaseURL); err != nil {
 		return s, err
 	}
 	c := site.Config{Settings: s.Settings, Version: o.Version, Log: o.Log}
@@ -215,8 +253,8 @@ func (o Options) environ(i int, dir, natsURL string) map[string]string {
 		tier = federation.Primary
 	}
 	environ := map[string]string{
-		"FEDERATION_SITE_ID":      string(SiteID(i)),
-		"FEDERATION_SITE_NAME":    "Site " + string(rune('A'+i)),
+		"FEDERATION_SITE_ID":      string(o.SiteID(i)),
+		"FEDERATION_SITE_NAME":    o.name(i),
 		"FEDERATION_SITE_TIER":    string(tier),
 		"NATS_URL":                natsURL,
 		"DATABASE_URL":            "sqlite:" + filepath.Join(dir, "auroramesh.db"),
@@ -247,12 +285,14 @@ func (o Options) settings(i int, environ map[string]string) (settings.Settings, 
 	return s, err
 }
 
-func migrate(ctx context.Context, dsn string) error {
+func (o Options) prepareDatabase(ctx context.Context, i int, dsn string) error {
 	st, err := store.Open(ctx, dsn)
 	if err != nil {
 		return err
 	}
-	_, err = st.Migrate(ctx)
+	if _, err = st.Migrate(ctx); err == nil {
+		err = o.resetHubs(ctx, i, st)
+	}
 	return errors.Join(err, st.Close())
 }
 
@@ -271,8 +311,8 @@ func (o Options) checkPorts() error {
 			ports = append(ports, port{"--nats-port", o.NATSPort + i})
 		}
 	}
-	if o.LeafPort != 0 {
-		ports = append(ports, port{"--leaf-port", o.LeafPort})
+	for i := 0; o.LeafPort != 0 && i < o.hubs(); i++ {
+		ports = append(ports, port{"--leaf-port", o.LeafPort + i})
 	}
 	var wrong fault.Fields
 	for _, p := range ports {
@@ -302,6 +342,9 @@ func reason(err error) string {
 
 // Stop stops all sites, the primary last, and deletes temporary data. It may be called more than once.
 func (d *Demo) Stop(ctx context.Context) error {
+	if d.stopWatching != nil {
+		d.stopWatching()
+	}
 	var failed []error
 	for i := len(d.Sites) - 1; i >= 0; i-- {
 		failed = append(failed, d.Sites[i].stop(ctx))
@@ -320,9 +363,6 @@ func (s *Site) stop(ctx context.Context) error {
 	if s.Site != nil {
 		err = s.Site.Stop(ctx)
 	}
-	if s.server != nil {
-		s.server.Shutdown()
-		s.server.WaitForShutdown()
-	}
+	s.StopServer()
 	return err
 }

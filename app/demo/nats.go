@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/url"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -22,8 +21,8 @@ import (
 )
 
 // startNATS starts the embedded NATS server of site number i. It uses the development configuration for a primary or
-// secondary, with the name, the ports and the directory of the site.
-func (o Options) startNATS(i int, dir string, started []*Site) (*server.Server, error) {
+// secondary, with the name, the ports and the directory of the site. After a restart, the ports are the same.
+func (o Options) startNATS(i int, s *Site) (*server.Server, error) {
 	file := nats.DevHub
 	if i > 0 {
 		file = nats.DevLeaf
@@ -32,25 +31,29 @@ func (o Options) startNATS(i int, dir string, started []*Site) (*server.Server, 
 	if err := opts.ProcessConfigString(file); err != nil {
 		return nil, fmt.Errorf("reading the NATS configuration: %w", err)
 	}
-	id := SiteID(i)
+	id := o.SiteID(i)
 	opts.ServerName = string(id)
 	opts.JetStreamDomain = subject.Domain(id)
-	opts.StoreDir = filepath.Join(dir, "jetstream")
-	opts.Port = server.RANDOM_PORT
-	if o.NATSPort != 0 {
-		opts.Port = o.NATSPort + i
+	opts.StoreDir = s.storeDir
+	var err error
+	if opts.Port, err = listenPort(strings.TrimPrefix(s.NATS, "nats://"), o.NATSPort, i); err != nil {
+		return nil, err
 	}
-	if i == 0 {
-		opts.LeafNode.Port = server.RANDOM_PORT
-		if o.LeafPort != 0 {
-			opts.LeafNode.Port = o.LeafPort
-		}
-	} else {
-		leafURL, err := o.leafURL(i, started[0].Leaf)
-		if err != nil {
+	if i < o.hubs() {
+		if opts.LeafNode.Port, err = listenPort(s.Leaf, o.LeafPort, i); err != nil {
 			return nil, err
 		}
-		opts.LeafNode.Remotes[0].URLs = []*url.URL{{Scheme: "nats-leaf", Host: leafURL}}
+		if o.Standby {
+			opts.LeafNode.Host, opts.LeafNode.NoAdvertise = "127.0.0.1", true
+			opts.LeafNode.Compression.Mode = server.CompressionOff
+			permitFailover(opts)
+		}
+	}
+	for _, remote := range opts.LeafNode.Remotes {
+		remote.URLs, remote.NoRandomize = nil, true
+		for _, hub := range s.hubs {
+			remote.URLs = append(remote.URLs, &url.URL{Scheme: "nats-leaf", Host: hub})
+		}
 	}
 	opts.NoSigs = true
 	if o.Server != nil {
@@ -69,9 +72,9 @@ func (o Options) startNATS(i int, dir string, started []*Site) (*server.Server, 
 	return srv, nil
 }
 
-// leafURL returns the address to which site number i connects instead of the primary's listener. If [Options.Lines] is
+// leafURL returns the address to which site number i connects instead of the listener of a hub. If [Options.Lines] is
 // set, it starts the proxy at this address.
-func (o Options) leafURL(i int, listener string) (string, error) {
+func (o Options) leafURL(i, hub int, listener string) (string, error) {
 	switch {
 	case o.LeafURL != nil:
 		return o.LeafURL(i, listener), nil
@@ -82,44 +85,52 @@ func (o Options) leafURL(i int, listener string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	o.lines.Add(federation.LinkID(SiteID(0), SiteID(i)), line)
+	o.lines.Add(federation.LinkID(o.SiteID(hub), o.SiteID(i)), line)
 	return line.Addr(), nil
 }
 
-// restartEmpty deletes the JetStream data of a stopped NATS server and starts it again at the same addresses.
-func (o Options) restartEmpty(i int, dir string, started []*Site, s *Site) (*server.Server, error) {
-	if err := os.RemoveAll(filepath.Join(dir, "jetstream")); err != nil {
-		return nil, fmt.Errorf("deleting the JetStream data: %w", err)
-	}
-	port := func(hostport string) (n int, err error) {
-		_, p, err := net.SplitHostPort(hostport)
-		if err == nil {
-			n, err = strconv.Atoi(p)
+// listenPort returns the port for a listener of site number i. address is its address before a restart, and
+// first is the port of the first site, or 0 for a free one.
+func listenPort(address string, first, i int) (int, error) {
+	switch {
+	case address != "":
+		_, port, err := net.SplitHostPort(address)
+		if err != nil {
+			return 0, err
 		}
-		return n, err
+		return strconv.Atoi(port)
+	case first != 0:
+		return first + i, nil
 	}
-	at, err := port(strings.TrimPrefix(s.NATS, "nats://"))
-	if err == nil && i == 0 {
-		o.LeafPort, err = port(s.Leaf)
+	return server.RANDOM_PORT, nil
+}
+
+// StopServer stops the NATS server of the site. The functions keep running, so the peers lose the site without notice.
+func (s *Site) StopServer() {
+	if srv := s.Server(); srv != nil {
+		srv.Shutdown()
+		srv.WaitForShutdown()
 	}
-	if err != nil {
-		return nil, fmt.Errorf("reading the addresses of %s: %w", SiteID(i), err)
+}
+
+// StartServer starts the NATS server after [Site.StopServer], with the same addresses and data.
+func (s *Site) StartServer() error {
+	srv, err := s.newServer()
+	if err == nil {
+		s.server.Store(srv)
 	}
-	o.NATSPort = at - i
-	return o.startNATS(i, dir, started)
+	return err
 }
 
 // WipeJetStream restarts the NATS server of the site at the same address without its JetStream data, as if its disk had
 // been replaced. The functions keep running.
 func (s *Site) WipeJetStream() error {
-	s.server.Shutdown()
-	s.server.WaitForShutdown()
-	srv, err := s.restartEmpty()
-	if err == nil {
-		s.server = srv
+	s.StopServer()
+	if err := os.RemoveAll(s.storeDir); err != nil {
+		return fmt.Errorf("deleting the JetStream data: %w", err)
 	}
-	return err
+	return s.StartServer()
 }
 
 // Server returns the embedded NATS server of the site.
-func (s *Site) Server() *server.Server { return s.server }
+func (s *Site) Server() *server.Server { return s.server.Load() }

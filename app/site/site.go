@@ -20,8 +20,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/functions/gateway"
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/internal/linkmetrics"
 	"github.com/auroramesh/auroramesh/internal/restriction"
+	"github.com/auroramesh/auroramesh/internal/roster"
 	"github.com/auroramesh/auroramesh/shared/certificate"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -166,6 +168,13 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 	}
 	if first != nil {
 		restriction.Wake(ctx, first, log)
+		for _, name := range namesOf(chosen) { // the files or the database may have changed while the site was stopped
+			if name == roster.Signer || name == roster.Keeper || name == roster.Follower {
+				if err := first.Wake(name); err != nil {
+					log.WarnContext(ctx, "failed to wake a function", "function", name, "error", err)
+				}
+			}
+		}
 		stop, err := links.Serve(first)
 		if err != nil {
 			return s, err
@@ -219,10 +228,8 @@ func (s *Site) Ready(ctx context.Context) error {
 			if why == nil {
 				break
 			}
-			select {
-			case <-ctx.Done():
+			if backoff.Sleep(ctx, 5*time.Millisecond) != nil {
 				return fault.New(fault.Unavailable, "the function %s of %s is not ready: %v", r.Name(), s.id.ID, why)
-			case <-time.After(5 * time.Millisecond):
 			}
 		}
 	}

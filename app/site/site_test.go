@@ -15,11 +15,13 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/internal/migrated"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 func TestDefaultSettingsContainDefaultStoreLimits(t *testing.T) {
@@ -132,5 +134,35 @@ func TestErrorForMissingCertificateShowsSetting(t *testing.T) {
 		Log: slog.New(slog.DiscardHandler)})
 	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), `invalid HTTP_TLS_CERT_FILE "`+missing+`": use `) {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+// A cluster drops requests while it elects its leader. Here a mapping leads one to a subscriber that never answers.
+func TestSiteStartsIfJetStreamDropsRequest(t *testing.T) {
+	natstest.Long(t)
+	srv := natstest.Start(t, "site-a")
+	nc := natstest.Bus(t, srv, "site-a", "test").Conn()
+	dropped, err := nc.SubscribeSync("dropped")
+	request := "$JS.API.STREAM.INFO." + subject.RestrictionStream("site-a")
+	if err := errors.Join(err, nc.Flush(), srv.GlobalAccount().AddMapping(request, "dropped")); err != nil {
+		t.Fatal(err)
+	}
+	s, err := settings.Load(map[string]string{
+		"NATS_URL": srv.ClientURL(), "FEDERATION_SITE_ID": "site-a",
+		"DATABASE_URL": migrated.SQLite(t, filepath.Join(t.TempDir(), "site.db")),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
+	defer cancel()
+	running, err := site.Start(ctx, site.Config{Settings: s, Version: "0.0.1", Functions: []string{"alertquery"},
+		Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	stop(t, running)
+	if _, err := dropped.NextMsg(natstest.Limit); err != nil {
+		t.Errorf("no request was dropped: %v", err)
 	}
 }

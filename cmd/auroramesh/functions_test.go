@@ -4,13 +4,13 @@ package main
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/demofile"
+	"github.com/auroramesh/auroramesh/internal/testprogram"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -98,9 +98,7 @@ func (s openSite) awaitResult(alertID string) (r federation.StoredResult) {
 
 func TestPythonExamplePutsTeamOnNewAndStoredAlerts(t *testing.T) {
 	natstest.Long(t)
-	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("the example needs python3, which is not installed")
-	}
+	testprogram.Find(t, "python3")
 	const script = examples + "owner/owner.py"
 	s := startOpenSite(t)
 	s.functions(0, "No own functions", "list")

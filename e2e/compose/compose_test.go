@@ -21,10 +21,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/plaintest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
@@ -52,7 +52,7 @@ func TestDocumentedCommandsRunSitesInContainers(t *testing.T) {
 		t.Skip("SKIPPED, NOT RUN IN CONTAINERS, BECAUSE 50 CONTAINERS ARE SLOW: set " + wanted + "=1")
 	}
 	if out, err := exec.Command("docker", "info", "--format", "{{.ServerVersion}}").CombinedOutput(); err != nil {
-		t.Skipf("SKIPPED, NOT RUN IN CONTAINERS: no Docker engine answers: %v: %s", err, out)
+		t.Fatalf("no Docker engine answers: %v: %s", err, out)
 	}
 	s := prepare(t)
 
@@ -148,7 +148,7 @@ func (s *stack) ownFunction(t *testing.T, a site) {
 	defer s.run(t, compose+" down --timeout 1; docker image rm "+own)
 	s.run(t, compose+" up --detach")
 	a.raise(t, "for an own function")
-	natstest.Eventually(t, "two replicas run, and one has answered", func() bool {
+	plaintest.Eventually(t, "two replicas run, and one has answered", func() bool {
 		all, err := a.client.Functions(t.Context())
 		return err == nil && all.Items[0].Name == "owner" && all.Items[0].Replicas == 2 && all.Items[0].LastSuccessAt != nil
 	})
@@ -196,7 +196,7 @@ docker compose run --rm migrate api-key create --name ops --scope admin`)
 func checkSettings(t *testing.T, a, b site) {
 	t.Helper()
 	b.raiseAs(t, "shared because of .env", federation.Medium).arrives(t, a)
-	natstest.Within(t, sitetest.Timeout, "only site-a has the name from .env", func() bool {
+	plaintest.Within(t, sitetest.Timeout, "only site-a has the name from .env", func() bool {
 		top, err := b.client.Topology(t.Context())
 		names := map[federation.SiteID]string{}
 		for _, site := range top.Sites {
@@ -372,7 +372,7 @@ func (s site) raiseAs(t *testing.T, title string, severity federation.Severity) 
 // arrives waits until a peer has the alert.
 func (r raised) arrives(t *testing.T, peer site) {
 	t.Helper()
-	natstest.Within(t, sitetest.Timeout, "the alert "+r.Title+" is at "+peer.id, func() bool {
+	plaintest.Within(t, sitetest.Timeout, "the alert "+r.Title+" is at "+peer.id, func() bool {
 		page, err := peer.client.Alerts(t.Context(), ask.AlertFilter{Source: "federation:" + r.at.id})
 		return err == nil && slices.ContainsFunc(page.Items,
 			func(a federation.Alert) bool { return a.Origin.AlertID == r.ID })
@@ -382,7 +382,7 @@ func (r raised) arrives(t *testing.T, peer site) {
 // sees waits until the only link of a site meets a condition.
 func (s site) sees(t *testing.T, what string, ok func(federation.Link) bool) {
 	t.Helper()
-	natstest.Within(t, sitetest.Timeout, s.id+": "+what, func() bool {
+	plaintest.Within(t, sitetest.Timeout, s.id+": "+what, func() bool {
 		top, err := s.client.Topology(t.Context())
 		return err == nil && len(top.Links) == 1 && ok(top.Links[0])
 	})

@@ -73,6 +73,7 @@ func guarded(t *testing.T, change func(*settings.Settings)) (site *demo.Site, st
 
 func TestOIDCSignInOpensRequestedPage(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	browser := browsertest.Start(t)
 	issuer := oidctest.Start(t, time.Now)
 	listener, err := net.Listen("tcp", "127.0.0.1:0") // the issuer needs the redirect URL before the site starts
@@ -107,13 +108,17 @@ func TestOIDCSignInOpensRequestedPage(t *testing.T) {
 
 func TestReadOnlyKeyOpensConsoleWithoutActions(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	browser := browsertest.Start(t)
-	site, stop := guarded(t, nil)
+	site, stop := guarded(t, func(s *settings.Settings) { // its peers exist only in the database
+		s.Enabled, s.DegradedSeconds, s.DownSeconds = false, 3600, 7200
+	})
 	writer, err := apiclient.New(site.API, apiclient.APIKey(key(t, site, access.AlertsWrite)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	id := raise(t, writer, "For reading only", federation.High).ID
+	crowd(t, site, 2)
 
 	p := browser.Open(t, site.API+"/", browsertest.Desk)
 	p.Await("the sign-in page opens", `location.pathname === '/sign-in' &&
@@ -122,6 +127,9 @@ func TestReadOnlyKeyOpensConsoleWithoutActions(t *testing.T) {
 	p.Do(chromedp.SendKeys(chromedp.CSS("input[type=password]"), key(t, site, access.AlertsRead)+"\r"))
 	p.Await("the queue opens",
 		`location.pathname === '/alerts' && `+rows+`[0]?.textContent.includes('For reading only')`)
+	p.Await("the page names the outage, without a link or the next step",
+		`document.querySelector('#away a:not([href])')?.textContent.includes('B is stopped') &&
+			!document.querySelector('#away').innerHTML.includes('auroramesh')`)
 	if browsertest.Eval[bool](p, `!!document.querySelector('#live input[type=checkbox], #bulk, nav a[href="/mesh"], nav a[href="/deliveries"]')`) {
 		t.Errorf("the page shows actions that the key does not permit:\n%s", p.Text())
 	}

@@ -20,6 +20,7 @@ func fill(form, fields string) string {
 // Two people open a case from two alerts, and hand it over to the other site, which closes it.
 func TestCaseMovesToOtherSite(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	beacon := federation.IOC{Type: federation.IP, Value: "203.0.113.7"}
 	first := raise(t, s.a, "Beacon to a rare address", federation.Critical, beacon)
@@ -110,6 +111,7 @@ func TestCaseMovesToOtherSite(t *testing.T) {
 
 func TestParticipantTakesOverCaseOfRemovedSite(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	c, err := s.b.OpenCase(t.Context(), ask.NewCase{Title: "Beacons", Sites: []federation.SiteID{"site-a"}})
 	if err != nil {

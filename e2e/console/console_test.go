@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/browsertest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // sites contains two sites and a browser. The tests share them, because each start takes seconds.
@@ -24,12 +25,18 @@ type sites struct {
 
 func start(t *testing.T) *sites {
 	t.Helper()
+	return startWith(t, nil)
+}
+
+// startWith is like start, but configure changes the settings of each site.
+func startWith(t *testing.T, configure func(i int, s *settings.Settings)) *sites {
+	t.Helper()
 	s := &sites{browser: browsertest.Start(t)}
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
 	defer cancel()
 	var err error
 	s.Demo, err = demo.Start(ctx, demo.Options{Sites: 2, DataDir: t.TempDir(), Version: "0.0.1", Lines: true,
-		Log: slog.New(slog.DiscardHandler)})
+		Log: slog.New(slog.DiscardHandler), Configure: configure})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,6 +87,7 @@ func raise(t *testing.T, at *apiclient.Client, title string, severity federation
 
 func TestConsolePagesWorkInBrowser(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	for _, c := range []struct {
 		name string
@@ -109,11 +117,46 @@ func TestConsolePagesWorkInBrowser(t *testing.T) {
 	}
 }
 
+// layoutFaults lists the faults of the maps in the style guide: missing sites, parts that overlap, and lines that miss
+// their card or their hub. It also lists names that are cut off, on a map or in a badge.
+const layoutFaults = `(() => {
+	const faults = [], box = (e) => e.getBoundingClientRect();
+	const shown = (root, selector) => [...root.querySelectorAll(selector)].filter(e => box(e).width);
+	const level = (point, e) => Math.abs(point.y - box(e).top - box(e).height / 2) < 1;
+	const maps = shown(document, '.topology');
+	if (maps.length < 6) faults.push('maps are missing');
+	for (const map of maps) {
+		const caption = map.closest('.variant').firstChild.textContent, sites = shown(map, '.node[href]').length;
+		if (sites !== (parseInt(caption) || sites)) faults.push(caption + ': shows ' + sites);
+		const parts = shown(map, '.node, .wire > span').filter(e => e.textContent).map(e => [e.innerText, box(e)]);
+		parts.forEach(([name, a], i) => parts.slice(0, i).forEach(([other, b]) => {
+			if (a.left + 1 < b.right && b.left + 1 < a.right && a.top + 1 < b.bottom && b.top + 1 < a.bottom) {
+				faults.push(name + ' overlaps ' + other);
+			}
+		}));
+		for (const way of shown(map, '.way')) {
+			const path = map.querySelector('path[data-peer="' + way.dataset.peer + '"]');
+			const [from, to] = [0, 1e4].map(at => path.getPointAtLength(at).matrixTransform(path.getScreenCTM()));
+			const hub = shown(map, '.hubs .node').find(h => level(from, h))?.querySelector('.name').textContent;
+			if (!level(to, way.previousElementSibling) || way.nextElementSibling.textContent !== 'Hub: ' + hub) {
+				faults.push(caption + ': wrong line to ' + way.dataset.peer);
+			}
+		}
+	}
+	for (const e of shown(document, '.topology .name, .site, .from:has(.site)')) {
+		if (e.scrollWidth > e.clientWidth + 1) faults.push(e.textContent + ' is cut off');
+	}
+	return faults.join('\n');
+})()`
+
 // The style guide shows a matrix of many sites, so it is wider than a phone.
 func (s *sites) styleGuideIsAccessible(t *testing.T) {
 	for _, size := range []browsertest.Size{browsertest.Desk, browsertest.Phone} {
 		p := s.browser.Open(t, s.Sites[0].API+"/styleguide", size)
 		p.Await("the style guide is open", `document.querySelectorAll('.guide .part').length > 30`)
+		if faults := browsertest.Eval[string](p, layoutFaults); faults != "" {
+			t.Errorf("at %d pixels:\n%s", size.Width, faults)
+		}
 		for _, scheme := range browsertest.Schemes {
 			p.Scheme(scheme)
 			p.Accessible()

@@ -14,7 +14,7 @@ import (
 )
 
 // The peers exist only in the database. The API must return all of them, and the console must not slow down the
-// browser.
+// browser. The test runs alone, because its requests would exceed their timeout if other sites shared the process.
 func TestConsoleShowsOnlySomeOfTenThousandSites(t *testing.T) {
 	natstest.Long(t)
 	const peers = 9999
@@ -36,11 +36,12 @@ func TestConsoleShowsOnlySomeOfTenThousandSites(t *testing.T) {
 	}
 
 	p := browser.Open(t, site.API+"/mesh", browsertest.Desk)
-	p.Await("the map shows only the link that is down, and the table begins with it",
-		`document.querySelectorAll('#map .leg').length === 1 && document.querySelector('#site-site-09998') !== null &&
+	p.Await("only the site that is down has a card, and the table begins with it",
+		`document.querySelectorAll('#map .legs > li').length === 1 &&
+			document.querySelectorAll('.crowd li').length === 500 && document.querySelector('#site-site-09998') !== null &&
 			document.querySelectorAll('.links tbody tr').length === 500 && document.body.classList.contains('live') &&
 			document.querySelector('.links tbody tr').textContent.includes('Down') &&
-			document.querySelector('h1').textContent === '1 of 9,999 links is down'`)
+			document.querySelector('h1').textContent === 'B is stopped'`)
 	p.Accessible()
 	const asked = `performance.getEntriesByType('resource').filter(e => e.name.includes('part=live')).length`
 	before := browsertest.Eval[int](p, asked)

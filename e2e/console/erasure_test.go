@@ -13,6 +13,7 @@ import (
 
 func TestNoteIsErasedFromPageOfItsAlert(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	a := raise(t, s.a, "Credentials read from memory", federation.High)
 	if _, err := s.a.AppendTimeline(t.Context(), a.ID, ask.TimelineInput{Kind: federation.EntryNote, Text: "hunter2"}); err != nil {
@@ -39,6 +40,7 @@ func TestNoteIsErasedFromPageOfItsAlert(t *testing.T) {
 
 func TestErasedAlertHasNoFormForNotes(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	a := raise(t, s.a, "Credentials read from memory", federation.High)
 	p := s.browser.Open(t, s.Sites[0].API+"/alerts/"+a.ID, browsertest.Desk)

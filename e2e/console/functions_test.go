@@ -76,6 +76,7 @@ func hasText(selector, text string) string {
 
 func TestOwnFunctionsWorkInBrowser(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	base := s.Sites[0].API
 	p := s.browser.Open(t, base+"/functions", browsertest.Desk)

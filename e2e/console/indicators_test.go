@@ -13,6 +13,7 @@ import (
 // A person searches for an address, keeps searching for it, sees where it occurs, and withdraws it.
 func TestSearchedValueBecomesAnIndicator(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	beacon := federation.IOC{Type: federation.IP, Value: "203.0.113.7"}
 	here := raise(t, s.a, "Beacon at regular intervals", federation.High, beacon)

@@ -23,6 +23,7 @@ const linkAB = "link-site-a-site-b"
 
 func TestMeshPagesWorkInBrowser(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	for _, c := range []struct {
 		name string
@@ -51,11 +52,13 @@ func (s *sites) setLine(t *testing.T, mode linkproxy.LineMode) {
 func (s *sites) cutLinkHasNoLatency(t *testing.T) {
 	raise(t, s.b, "Open at the peer", federation.Critical)
 	p := s.browser.Open(t, s.Sites[0].API+"/mesh", browsertest.Desk)
-	p.Await("the map shows the peer with its open critical alert and its heartbeat",
-		`/^1 open critical/.test(document.querySelector('#site-site-b .figure')?.textContent) &&
-			/^heartbeat \d+ s ago$/.test(document.querySelector('#site-site-b small').textContent)`)
-	p.Await("the link is healthy and has a latency", `document.querySelector('h1').textContent === 'The link is healthy' &&
-		/^\d+(\.\d)? ms from Site A$/.test(document.querySelector('.way span').textContent)`)
+	p.Await("the map shows the peer with its open critical alert, and counts it as received",
+		`document.querySelector('#site-site-b .figure')?.textContent === '1 open critical' &&
+			document.querySelector('#site-site-b .detail')?.textContent === '1 received, 0 sent' &&
+			document.querySelector('.links [data-name=Received]').textContent === '1'`)
+	const connected = `document.querySelector('h1').textContent === 'Both sites are connected'`
+	p.Await("the link is healthy and has a latency",
+		connected+` && /^\d+(\.\d)? ms$/.test(document.querySelector('.way span').textContent)`)
 	p.Await("the page is live", `document.body.classList.contains('live')`)
 	p.Accessible()
 	wall := s.browser.Open(t, s.Sites[0].API+"/wall", browsertest.Wall)
@@ -63,37 +66,46 @@ func (s *sites) cutLinkHasNoLatency(t *testing.T) {
 	link := s.browser.Open(t, s.Sites[0].API+"/links/"+linkAB, browsertest.Desk)
 	link.Await("the page of the link is live", `document.body.classList.contains('live')`)
 	queue := s.queue(t, "", browsertest.Desk)
-	places := `JSON.stringify([...document.querySelectorAll('#map .card')].map(r => r.getBoundingClientRect()))`
+	browsertest.Eval[bool](queue, recordNotifications)
+	queue.Click("#notifications")
+	queue.Await("the notifications know that there is no outage",
+		`performance.getEntriesByType('resource').filter(e => e.name.includes('part=away')).length > 1`)
+	places := `JSON.stringify([...document.querySelectorAll('#map .node')].map(r => r.getBoundingClientRect()))`
 	before := browsertest.Eval[string](p, places)
 
 	s.setLine(t, linkproxy.LineCut)
 	p.Await("the map shows since when the link is down, and no latency",
-		`/^Down since (\d+ \w{3} )?\d\d:\d\d UTC$/.test(document.querySelector('.way.cut b')?.textContent) &&
+		`/^cut off since (\d+ \w{3} )?\d\d:\d\d UTC$/.test(document.querySelector('.legs .down .detail')?.textContent) &&
 			!document.querySelector('#map .way').textContent.includes(' ms') &&
 			!document.querySelector('.links tbody').textContent.includes(' ms')`)
-	p.Await("the map shows when the site was last heard, and the title names the fault",
-		`/^last heartbeat \d+ s ago$/.test(document.querySelector('.card.away small')?.textContent) &&
-			document.title.startsWith('The link is down')`)
+	p.Await("the title names the fault, and the page the next step", `document.title.startsWith('Site B is cut off') &&
+		document.querySelector('.cause').textContent.includes('Next step: Check that it runs')`)
 	if after := browsertest.Eval[string](p, places); after != before {
 		t.Errorf("the sites moved from %s to %s", before, after)
 	}
 	p.Accessible()
-	wall.Await("the wall names the link", `document.querySelector('.trouble .bad')?.textContent.startsWith('Link to Site B down since') &&
-		document.querySelector('#wall-site-b .state').textContent.startsWith('Link down')`)
+	wall.Await("the wall names the fault", `document.querySelector('.trouble .bad')?.textContent === 'Site B is cut off' &&
+		document.querySelector('#site-site-b .way.down')`)
 	wall.Accessible()
 	link.Await("the page of the link shows the cause and no latency",
 		`document.querySelector('.facts .state').textContent.includes('Down since') &&
+			document.querySelector('.facts').textContent.includes('Site B is cut off') &&
 			document.querySelector('#states')?.textContent.includes('no connection') &&
 			!document.querySelector('.latency tbody').textContent.includes(' ms')`)
-	queue.Await("the queue says whose alerts are missing", `document.querySelector('#away a')?.textContent === 'Site B unreachable'`)
+	queue.Await("the queue says whose alerts are missing",
+		`document.querySelector('#away a')?.textContent === 'Site B is cut off'`)
+	queue.Await("the browser notifies once", `shown.join() === 'Outage: Site B is cut off'`)
+	queue.Click("#notifications")
 	queue.Accessible()
+	picture(t, queue, "queue-outage")
+	picture(t, p, "map-outage")
 	raise(t, s.a, "While the link is cut", federation.High)
-	p.Await("the map shows the backlog", `document.querySelector('.way.cut')?.textContent.includes('backlog: 1') &&
+	p.Await("the map shows the backlog", `document.querySelector('.legs .node.down')?.textContent.includes('backlog: 1') &&
 		document.querySelector('.head .facts').textContent.includes('1 message for Site B in the backlog')`)
 
 	s.setLine(t, linkproxy.LinePass)
 	p.Await("the link is healthy again and the map lists both changes",
-		`document.querySelector('h1').textContent === 'The link is healthy' && document.querySelectorAll('#changes li').length >= 2 &&
+		connected+` && document.querySelectorAll('#changes li').length >= 2 &&
 			/Link to Site B is healthy after \d+ (s|min)/.test(document.querySelector('#changes').textContent)`)
 	queue.Await("the queue misses nothing", `!document.querySelector('#away a')`)
 }
@@ -130,7 +142,7 @@ func (s *sites) meshPagesFitEveryScreen(t *testing.T) {
 			if wide := browsertest.Eval[int](p, `document.documentElement.scrollWidth - innerWidth`); wide > 0 {
 				t.Errorf("%s is %d pixels wider than a screen of %d", path, wide, size.Width)
 			}
-			if cut := browsertest.Eval[string](p, `[...document.querySelectorAll('main :is(td, th, .card, .way, h1)')].filter(e => e.getClientRects().length &&
+			if cut := browsertest.Eval[string](p, `[...document.querySelectorAll('main :is(td, th, .node, .way, h1)')].filter(e => e.getClientRects().length &&
 				!e.closest('.scroll, .hidden, thead') && e.getBoundingClientRect().right > innerWidth + 1).map(e => e.textContent).join('; ')`); cut != "" {
 				t.Errorf("%s cuts off at %d: %s", path, size.Width, cut)
 			}
@@ -165,6 +177,7 @@ func (s *sites) sitePageStartsWithOpenAlerts(t *testing.T) {
 	p := s.browser.Open(t, s.Sites[0].API+"/sites/site-b", browsertest.Desk)
 	p.Await("the first part of the page lists the open alerts", `document.querySelector('main section h2')?.textContent === 'Open alerts' &&
 		document.querySelector('main section')?.textContent.includes('Open at the peer')`)
+	p.Await("the page shows the last heartbeat", `/heartbeat \d+ s ago$/.test(document.querySelector('.facts').innerText)`)
 	p.Await("each function runs in one process", `document.querySelectorAll('.functions tbody tr').length > 10 &&
 		[...document.querySelectorAll('.functions [data-name=Processes]')].every(c => c.textContent === '1')`)
 	p.Accessible()

@@ -15,6 +15,7 @@ import (
 // A person mutes an alert of a scanner from its page, and returns it to the queue.
 func TestAlertIsMutedFromItsPage(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	noise := raise(t, s.a, "Port scan from inside", federation.High)
 	raise(t, s.a, "Credentials read from memory", federation.High)

@@ -21,6 +21,7 @@ func textOf(selector string) string {
 
 func TestMyWorkAndReportOfCaseInBrowser(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	add := func(t *testing.T, at *apiclient.Client, c federation.Case, inputs ...ask.CaseInput) {
 		t.Helper()

@@ -11,6 +11,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/browsertest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // folder creates a folder with the given files by path.
@@ -32,8 +33,8 @@ func folder(t *testing.T, files map[string]string) string {
 // A person tests a policy, sees its effect at each site, and publishes it.
 func TestPolicyIsTestedAndPublished(t *testing.T) {
 	natstest.Long(t)
-	t.Setenv("FEDERATION_POLICY_PUBLISHER", "site-a")
-	s := start(t)
+	t.Parallel()
+	s := startWith(t, func(_ int, s *settings.Settings) { s.PolicyPublisher = "site-a" })
 	raise(t, s.a, "Port scan from inside", federation.High)
 	raise(t, s.b, "Agent restarted", federation.High)
 	p := s.browser.Open(t, s.Sites[0].API+"/policy", browsertest.Desk)

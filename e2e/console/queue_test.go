@@ -276,6 +276,7 @@ func (s *sites) queueFitsEveryScreen(t *testing.T) {
 
 func TestSearchShowsOneRowPerSite(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	ioc := federation.IOC{Type: federation.IP, Value: "203.0.113.99"}
 	raise(t, s.a, "Here", federation.Low, ioc)

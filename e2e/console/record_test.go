@@ -30,6 +30,7 @@ func fits(t *testing.T, p *browsertest.Page) {
 
 func TestAlertCanBeReadInBrowser(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	a, _, _, err := s.a.Raise(t.Context(), federation.NewAlert{
 		Title: "Beacon", Severity: federation.High, Source: "suricata", AffectedAssets: []string{"ws-17"},

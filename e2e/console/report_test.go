@@ -12,6 +12,7 @@ import (
 
 func TestReportAndNotificationsWorkInBrowser(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	raise(t, s.a, "Open beacon", federation.Critical)
 	closed := raise(t, s.a, "Closed scan", federation.High)
@@ -55,13 +56,18 @@ func (s *sites) exportHasFilters(t *testing.T) {
 	}
 }
 
+// recordNotifications collects the notifications in the list shown, because a headless browser shows none.
+const recordNotifications = `window.shown = [];
+	window.Notification = class {
+		static permission = 'granted';
+		constructor(title, o) { shown.push(title + ': ' + o.body); }
+	};
+	true`
+
 func (s *sites) browserNotifies(t *testing.T) {
 	p := s.browser.Open(t, s.Sites[0].API+"/alerts", browsertest.Desk)
 	p.Await("the switch is off", `document.getElementById('notifications').ariaPressed === 'false'`)
-	browsertest.Eval[bool](p, `(() => { // a headless browser shows no notifications
-		window.shown = [];
-		window.Notification = class { static permission = 'granted'; constructor(title, o) { shown.push(title + ': ' + o.body); } };
-		return true; })()`)
+	browsertest.Eval[bool](p, recordNotifications)
 	p.Click("#notifications")
 	p.Await("the switch is on", `document.getElementById('notifications').ariaPressed === 'true'`)
 	listening := func() int { return browsertest.Eval[int](p, `navigator.locks.query().then(l => l.held.length)`) }

@@ -11,6 +11,7 @@ import (
 
 func TestSourcesPageShowsSenderAndItsRejectedRecords(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	base := s.Sites[0].API
 	p := s.browser.Open(t, base+"/sources", browsertest.Desk)

@@ -27,6 +27,7 @@ const (
 
 func TestTypedTextNeverRunsAsShortcuts(t *testing.T) {
 	natstest.Long(t)
+	t.Parallel()
 	s := start(t)
 	// open shows a queue with two new alerts, and the cursor at the first one. At the end, both must still be new.
 	open := func(t *testing.T, word string, size browsertest.Size) (p *browsertest.Page, second federation.Alert) {

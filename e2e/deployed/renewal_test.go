@@ -123,6 +123,7 @@ func TestSitesWithExpiredCertificatesWorkAndRecover(t *testing.T) {
 		!strings.Contains(string(out), "join again") {
 		t.Errorf("doctor printed %s with the error %v, want that the site must join again", out, err)
 	}
+	b.fails("the certificate of this site expired", "doctor")
 	natstest.Within(t, sitetest.Timeout, "the primary has renewed its own certificate", func() bool {
 		return strings.Contains(a.log(), "certificate renewed")
 	})

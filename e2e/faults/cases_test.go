@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -16,7 +17,7 @@ import (
 // cases lets a site work on cases until ctx ends: four times per second, it opens a case, or does something that the state of
 // an existing case permits.
 func (l *load) cases(ctx context.Context, n *node, sites []*node) {
-	for i := 0; pause(ctx, 250*time.Millisecond) == nil; i++ {
+	for i := 0; backoff.Sleep(ctx, 250*time.Millisecond) == nil; i++ {
 		peer := federation.SiteID(sites[l.draw(len(sites))].id)
 		page, err := n.api.Cases(ctx, ask.CaseQuery{Status: ask.CasesAll})
 		if err != nil {
@@ -54,7 +55,11 @@ func (l *load) step(own, peer federation.SiteID, c federation.Case) ask.CaseInpu
 	case chance == 0:
 		return note
 	case c.Closed && c.Owner == own:
-		return ask.CaseInput{Kind: federation.EntryChanged, Change: &federation.ChangedBody{Closed: new(false)}}
+		// A request that has timed out may still open the case first. The site writes no entry for a request that changes
+		// nothing, so this one also sets a new summary.
+		return ask.CaseInput{Kind: federation.EntryChanged, Change: &federation.ChangedBody{
+			Closed: new(false), Summary: new(uuid.NewString()),
+		}}
 	case c.Closed:
 		return note
 	case isOpen && c.Offer.To == own && chance == 1:

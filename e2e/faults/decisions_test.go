@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	failure "github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -51,7 +52,7 @@ func (m *mesh) deciding(length time.Duration) (enough func()) {
 	for _, n := range m.sites {
 		isRelayed := n.exchange.Load() == federation.ExchangeHub
 		wg.Go(func() {
-			for i := 0; pause(running, time.Second) == nil; i++ {
+			for i := 0; backoff.Sleep(running, time.Second) == nil; i++ {
 				if sources := m.excludedSources(n); len(sources) > 0 {
 					m.probe(ctx, n, sources[len(sources)-1-i%min(len(sources), 6)]) // a restore endangers the newest
 				}

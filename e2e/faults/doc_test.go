@@ -7,7 +7,7 @@
 // raises 20 alerts per second with all severities and labels, every tenth twice. They also write notes, attach files,
 // offer cases and make decisions.
 //
-//	AURORAMESH_FAULTS=1 go test -v -count=1 -timeout 20m ./e2e/faults
+//	AURORAMESH_FAULTS=1 go test -v -count=1 -timeout 40m ./e2e/faults
 //
 // The suite needs Linux, PostgreSQL and two idle processors. The faults disk-full and disk-freed need root to mount a
 // disk. These variables change a run:
@@ -41,6 +41,19 @@
 //   - restored, restored-server: SQLite or PostgreSQL returns to an older copy. At the end, the sensors repeat their
 //     records.
 //   - database-locked: another process locks SQLite.
+//
+// # With a standby
+//
+// TestMeshWithStandbyLosesNoAlert runs both modes with site-b as the standby. Its sites are set up with init, invite and
+// join, so they use TLS, the permissions of a deployment and the roster. The faults of a link affect the connection to
+// the primary. These faults replace hub-killed and name-taken:
+//
+//   - primary-lost, standby-lost: the NATS server of the hub is killed with all functions.
+//   - primary-frozen: these processes are suspended with SIGSTOP.
+//   - hubs-cut: the link between the primary and the standby is cut.
+//
+// Before the random schedule, each of them occurs alone under load, and lasts until site-c has moved to the other hub and
+// exchanged alerts with it. After the schedule, site-c must return to the primary. The log shows each move.
 //
 // # Decisions
 //

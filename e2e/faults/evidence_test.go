@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -29,7 +30,7 @@ type attached struct {
 // evidence attaches a file to an alert or a case every two seconds until ctx ends, and opens one that another site has
 // attached.
 func (l *load) evidence(ctx context.Context, n *node) {
-	for i := 0; pause(ctx, 2*time.Second) == nil; i++ {
+	for i := 0; backoff.Sleep(ctx, 2*time.Second) == nil; i++ {
 		if sha256, err := l.attach(context.WithoutCancel(ctx), n, i%2 == 0); err == nil {
 			l.mu.Lock()
 			l.attached[n.id] = append(l.attached[n.id], attached{sha256: sha256})
@@ -105,7 +106,7 @@ func (m *mesh) openFiles() {
 		for _, n := range m.sites {
 			err := open(m.t.Context(), n, f.sha256)
 			for err != nil && !hasNoEntry(err) && !f.mayBeLost && time.Now().Before(end) { // a busy site may not return it in time
-				m.fatal(pause(m.t.Context(), 500*time.Millisecond))
+				m.fatal(backoff.Sleep(m.t.Context(), 500*time.Millisecond))
 				err = open(m.t.Context(), n, f.sha256)
 			}
 			switch {

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/auroramesh/auroramesh/internal/backoff"
 )
 
 // anySite stands for all sites, also those that join later.
@@ -86,7 +88,7 @@ func (e *expected) lists() map[string][]byte {
 func (m *mesh) verifyDecisions() {
 	m.t.Helper()
 	ctx := m.t.Context()
-	for end := time.Now().Add(settling); ; m.fatal(pause(ctx, 2*time.Second)) {
+	for end := time.Now().Add(settling); ; m.fatal(backoff.Sleep(ctx, 2*time.Second)) {
 		err := errors.Join(m.compareIndicators(ctx), m.comparePolicies(ctx))
 		for _, n := range m.sites {
 			err = errors.Join(err, m.findCanaries(ctx, n))

@@ -23,8 +23,12 @@ import (
 	natsgo "github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
+	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/sitetest"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -74,6 +78,10 @@ var catalogue = []fault{
 	{"restored-server", database, 5 * time.Second, 15 * time.Second, ownServer, restoredServer},
 	{"database-stopped", database, 30 * time.Second, 30 * time.Second, ownServer, databaseStopped},
 	{"database-locked", database, 6 * time.Second, 15 * time.Second, sqliteFile, databaseLocked},
+	{"primary-lost", machine, 5 * time.Second, 15 * time.Second, hub, killed},
+	{"primary-frozen", machine, 7 * time.Second, 12 * time.Second, hub, frozen},
+	{"standby-lost", machine, 3 * time.Second, 10 * time.Second, standby, killed},
+	{"hubs-cut", line, 3 * time.Second, 15 * time.Second, standby, setLine(linkproxy.Cut)},
 }
 
 // kindsOf returns the faults for a schedule, each with the sites at which it is possible.
@@ -127,11 +135,11 @@ func nameTaken(ctx context.Context, m *mesh, n *node, _ *rand.Rand) (func() erro
 		for ctx.Err() == nil {
 			conn, err := net.Dial("tcp", address(m.sites[0].ports.leaf))
 			if err != nil { // another fault has stopped the hub
-				_ = pause(ctx, 250*time.Millisecond)
+				_ = backoff.Sleep(ctx, 250*time.Millisecond)
 				continue
 			}
 			_, _ = conn.Write([]byte(hello))
-			_ = pause(ctx, 250*time.Millisecond)
+			_ = backoff.Sleep(ctx, 250*time.Millisecond)
 			_ = conn.Close()
 		}
 	})
@@ -140,10 +148,7 @@ func nameTaken(ctx context.Context, m *mesh, n *node, _ *rand.Rand) (func() erro
 
 // slowPeer suspends the processes of alertsink. They keep their connections and the received alerts.
 func slowPeer(_ context.Context, _ *mesh, n *node, _ *rand.Rand) (func() error, error) {
-	tell := func(s syscall.Signal) error {
-		return each(n.sinks, func(p *program) error { return p.signal(s) })
-	}
-	return func() error { return tell(syscall.SIGCONT) }, tell(syscall.SIGSTOP)
+	return suspend(n.sinks)
 }
 
 // away kills programs. The returned function starts them again.
@@ -273,7 +278,7 @@ func diskFreed(ctx context.Context, _ *mesh, n *node, _ *rand.Rand) (func() erro
 			if !n.isServerHealthy(ctx) {
 				return errors.Join(err, restarted(n, func() error { return nil }))
 			}
-			if err := pause(ctx, time.Second); err != nil {
+			if err := backoff.Sleep(ctx, time.Second); err != nil {
 				return err
 			}
 		}
@@ -322,14 +327,21 @@ func duplicates(ctx context.Context, _ *mesh, n *node, _ *rand.Rand) (func() err
 		if err == nil {
 			return func() error { return nil }, nil
 		}
-		if pause(ctx, 100*time.Millisecond) != nil { // the server may have just started
+		if backoff.Sleep(ctx, 100*time.Millisecond) != nil { // the server may have just started
 			return nil, err
 		}
 	}
 }
 
 func republish(ctx context.Context, n *node) error {
-	nc, err := natsgo.Connect("nats://" + address(n.ports.nats))
+	secure, err := site.NATSOptions(settings.Settings{
+		NATSCA: sitetest.Setting(n.env, "NATS_CA"), NATSNkey: sitetest.Setting(n.env, "NATS_NKEY"),
+	})
+	if err != nil {
+		return err
+	}
+	nc, err := natsgo.Connect(address(n.ports.nats),
+		append(secure, natsgo.CustomInboxPrefix(subject.Inbox(federation.SiteID(n.id))))...)
 	if err != nil {
 		return err
 	}

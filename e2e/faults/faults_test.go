@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
@@ -70,7 +71,8 @@ func (m *mesh) kinds(w wish) []kind {
 	m.t.Helper()
 	var wishedFor []fault
 	for _, f := range catalogue {
-		if !slices.Contains(w.without, f.name) && (len(w.only) == 0 || slices.Contains(w.only, f.name)) {
+		if !slices.Contains(w.without, f.name) && !slices.Contains(m.foreignFaults(), f.name) &&
+			(len(w.only) == 0 || slices.Contains(w.only, f.name)) {
 			wishedFor = append(wishedFor, f)
 		}
 	}
@@ -93,7 +95,7 @@ func (m *mesh) suffer(all []planned) {
 			n, tell := m.site(p.site), func(what string) {
 				m.t.Logf("%6.1f s  %s %s at %s", time.Since(begun).Seconds(), what, p.kind, p.site)
 			}
-			if pause(m.t.Context(), time.Until(begun.Add(p.at))) != nil {
+			if backoff.Sleep(m.t.Context(), time.Until(begun.Add(p.at))) != nil {
 				return
 			}
 			tell("begin")
@@ -107,7 +109,7 @@ func (m *mesh) suffer(all []planned) {
 			if end == nil {
 				return
 			}
-			if pause(m.t.Context(), time.Until(begun.Add(p.at+p.lasts))) != nil {
+			if backoff.Sleep(m.t.Context(), time.Until(begun.Add(p.at+p.lasts))) != nil {
 				m.t.Errorf("%s at %s was cancelled", p.kind, p.site)
 			}
 			if err := end(); err != nil {
@@ -134,8 +136,12 @@ func (m *mesh) raising(rate int) (enough func()) {
 
 func TestAdmittedAlertsReachPeersOnceInDirectMode(t *testing.T) {
 	t.Parallel() // the tests mostly wait
+	runDirect(t, false)
+}
+
+func runDirect(t *testing.T, hasStandby bool) {
 	p, w := wanted(t), wishes(t)
-	m := up(t, options{programs: p, postgres: true, seed: w.seed, decisions: true})
+	m := up(t, options{programs: p, postgres: true, seed: w.seed, decisions: true, standby: hasStandby})
 	all := m.draw(w)
 	m.disturb(w, all, m.raising(rate))
 	m.verify(w, len(all))
@@ -151,8 +157,12 @@ func TestAdmittedAlertsReachPeersOnceInDirectMode(t *testing.T) {
 // relay mode and back one after another while alerts are created.
 func TestAdmittedAlertsReachPeersOnceInRelayMode(t *testing.T) {
 	t.Parallel()
+	runRelayed(t, false)
+}
+
+func runRelayed(t *testing.T, hasStandby bool) {
 	p, w := wanted(t), wishes(t)
-	m := up(t, options{programs: p, postgres: true, seed: w.seed, compare: 5, decisions: true})
+	m := up(t, options{programs: p, postgres: true, seed: w.seed, compare: 5, decisions: true, standby: hasStandby})
 	all := m.draw(w)
 	enough := m.raising(rate)
 	m.switchTo(federation.ExchangeHub)
@@ -170,6 +180,11 @@ func TestAdmittedAlertsReachPeersOnceInRelayMode(t *testing.T) {
 // disturb injects the faults while the sites make decisions and the guest joins. Then it calls enough to end the load.
 func (m *mesh) disturb(w wish, all []planned, enough func()) {
 	m.t.Helper()
+	if m.hasStandby {
+		m.proveFailover()
+		defer m.logHubs(m.sites[2])()
+		defer m.awaitHub(m.sites[2], m.sites[0])
+	}
 	decided, joined := m.deciding(w.length), m.joining(w.length*2/3)
 	m.suffer(all)
 	enough()
@@ -231,7 +246,7 @@ func (m *mesh) switchTo(way federation.Exchange) {
 	m.t.Helper()
 	for _, n := range m.sites {
 		m.fatal(n.switchTo(way))
-		m.fatal(pause(m.t.Context(), time.Second)) // so that the sites differ for some time
+		m.fatal(backoff.Sleep(m.t.Context(), time.Second)) // so that the sites differ for some time
 	}
 	m.passes(way == federation.ExchangeHub)
 }
@@ -272,7 +287,7 @@ func TestAlertsArriveWithinMinuteAfterInterruption(t *testing.T) {
 		t.Fatalf("%d of %d alerts were accepted while the line was interrupted, %d rejected", answered, count, failed)
 	}
 	raised := time.Since(begun)
-	m.fatal(pause(t.Context(), time.Until(begun.Add(cut))))
+	m.fatal(backoff.Sleep(t.Context(), time.Until(begun.Add(cut))))
 	from.line.Set(linkproxy.Pass)
 	healed := time.Now()
 	missing := []string{"site-a", "site-c"}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	failure "github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -23,7 +24,7 @@ func (m *mesh) joining(delay time.Duration) (joined func()) {
 	var wg sync.WaitGroup
 	m.guest.exchange.Store(m.sites[0].exchange.Load())
 	wg.Go(func() {
-		if pause(ctx, delay) == nil {
+		if backoff.Sleep(ctx, delay) == nil {
 			for _, p := range m.guest.everything() {
 				p.start()
 			}

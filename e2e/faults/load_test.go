@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -167,7 +168,7 @@ func (l *load) repeat(ctx context.Context, n *node) {
 // notes writes a note about one of the newest alerts of a site each 200 ms until ctx ends. Half of these alerts come from
 // peers.
 func (l *load) notes(ctx context.Context, n *node) {
-	for i := 0; pause(ctx, 200*time.Millisecond) == nil; i++ {
+	for i := 0; backoff.Sleep(ctx, 200*time.Millisecond) == nil; i++ {
 		alerts, err := l.newest(ctx, n)
 		if err != nil || len(alerts) == 0 {
 			continue

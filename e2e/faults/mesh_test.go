@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
@@ -80,15 +81,16 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// mesh contains three sites. site-a is the hub.
+// mesh contains three sites. site-a is the primary.
 type mesh struct {
-	t        *testing.T
-	dir      string
-	check    string
-	sites    []*node
-	guest    *node // joins late and leaves; nil without the option decisions
-	load     *load
-	expected *expected
+	t          *testing.T
+	dir        string
+	check      string
+	sites      []*node
+	guest      *node // joins late and leaves; nil without the option decisions
+	load       *load
+	expected   *expected
+	hasStandby bool
 }
 
 // options contains the options of a mesh.
@@ -99,6 +101,7 @@ type options struct {
 	without   []string // functions that no site runs
 	compare   int      // reconciliation interval in seconds; 0: the default
 	decisions bool     // the sites follow a policy, and have an operator and a guest
+	standby   bool     // the sites are set up with init, invite and join, and site-b is the standby
 }
 
 // up starts a mesh and waits until all links are healthy.
@@ -110,7 +113,7 @@ func up(t *testing.T, o options) *mesh {
 	} else if dir = filepath.Join(dir, strings.ReplaceAll(t.Name(), "/", "-")); os.MkdirAll(dir, 0o700) != nil {
 		t.Fatalf("cannot create %s", dir)
 	}
-	m := &mesh{t: t, dir: dir, check: o.check, load: newLoad(o.seed), expected: newExpected()}
+	m := &mesh{t: t, dir: dir, check: o.check, load: newLoad(o.seed), expected: newExpected(), hasStandby: o.standby}
 	for _, id := range []string{"site-a", "site-b", "site-c"} {
 		m.sites = append(m.sites, m.add(o, id))
 	}
@@ -162,7 +165,6 @@ func (m *mesh) add(o options, id string) *node {
 		m.t.Cleanup(func() { m.fatal(n.line.Close()) })
 		hub, tier = n.line.Addr(), federation.Secondary
 	}
-	m.fatal(n.configure(dir, hub))
 	if o.postgres && n.line == nil {
 		cluster := postgrestest.NewCluster(m.t)
 		n.dsn, n.cluster = cluster.DSN(), cluster
@@ -189,9 +191,14 @@ func (m *mesh) add(o options, id string) *node {
 		}
 		return err == nil
 	})
+	if o.standby {
+		n.dir = dir
+		m.enrol(o.auroramesh, n)
+	}
+	m.fatal(n.configure(dir, hub))
 	n.nats = m.program(dir, "nats-server", n.serve(o.nats, dir))
 	n.front = m.program(dir, "front", n.run(o.auroramesh, facing...))
-	n.rest = m.program(dir, "rest", n.run(o.auroramesh, others(o.without)...))
+	n.rest = m.program(dir, "rest", n.run(o.auroramesh, n.others(o.without)...))
 	for _, name := range []string{"sink-1", "sink-2"} {
 		n.sinks = append(n.sinks, m.program(dir, name, n.run(o.auroramesh, "alertsink")))
 	}
@@ -314,6 +321,6 @@ func (m *mesh) settle(minWait, maxWait time.Duration) verdict {
 			v.Right = v.Right && idle
 			return v
 		}
-		m.fatal(pause(m.t.Context(), 500*time.Millisecond))
+		m.fatal(backoff.Sleep(m.t.Context(), 500*time.Millisecond))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -35,7 +36,7 @@ func (n *node) decide(ctx context.Context, where storage, request func() error) 
 		if isRestored = isRestored || !isSafe; err == nil && (isSafe || n.survivesRestore(ctx, phase, where)) {
 			return isRestored, nil
 		}
-		if ended := pause(ctx, retryInterval); ended != nil {
+		if ended := backoff.Sleep(ctx, retryInterval); ended != nil {
 			return isRestored, errors.Join(err, ended)
 		}
 	}
@@ -51,7 +52,7 @@ func (n *node) survivesRestore(ctx context.Context, phase int64, where storage) 
 				return n.backups.phase.Load() == phase
 			}
 		}
-		if pause(ctx, retryInterval) != nil {
+		if backoff.Sleep(ctx, retryInterval) != nil {
 			break
 		}
 	}
@@ -72,7 +73,7 @@ func (m *mesh) operate(binary string) {
 	m.t.Cleanup(wg.Wait)
 	for _, n := range m.sites {
 		wg.Go(func() {
-			for pause(ctx, 2*time.Second) == nil {
+			for backoff.Sleep(ctx, 2*time.Second) == nil {
 				holds, err := n.column(ctx, "SELECT reason FROM holds")
 				if err != nil || !slices.Contains(holds, string(federation.HoldLost)) { // the database may be stopped
 					continue

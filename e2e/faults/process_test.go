@@ -12,6 +12,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/auroramesh/auroramesh/internal/backoff"
 )
 
 // program is a process that is restarted if it ends by itself, as by a service manager.
@@ -51,7 +53,7 @@ func (p *program) keep(ctx context.Context, ended chan<- struct{}) {
 		p.mu.Lock()
 		p.again++
 		p.mu.Unlock()
-		if pause(ctx, 250*time.Millisecond) != nil {
+		if backoff.Sleep(ctx, 250*time.Millisecond) != nil {
 			return
 		}
 	}
@@ -123,16 +125,4 @@ func (p *program) restarts() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.again
-}
-
-// pause waits for a duration. It returns an error if the context ends before.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-timer.C:
-		return nil
-	}
 }

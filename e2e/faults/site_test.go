@@ -32,10 +32,12 @@ import (
 // node is a site with its NATS server, its database and four processes of functions, two of which run alertsink.
 type node struct {
 	id       string
+	dir      string // from init or join; empty with the development configuration
+	natsFile string // name of the NATS configuration
 	env      []string
 	ports    ports
 	api      *apiclient.Client
-	line     *linkproxy.Proxy // to the hub; nil at the hub
+	line     *linkproxy.Proxy // to the primary; nil at the primary
 	database *program         // nil: SQLite
 	cluster  postgrestest.Cluster
 	dsn      string
@@ -72,11 +74,16 @@ func start(p *program) error { p.start(); return nil }
 // facing lists the functions of the front process. The last process runs all functions except for these and alertsink.
 var facing = []string{"gateway", "alertintake", "alertquery", "topologyquery"}
 
-func others(without []string) []string {
+func (n *node) others(without []string) []string {
 	var names []string
-	for _, n := range functions.Names() {
-		if n != "alertsink" && !slices.Contains(facing, n) && !slices.Contains(without, n) {
-			names = append(names, n)
+	if n.dir != "" && hub(n) {
+		names = append(names, "authority")
+	} else if n.dir != "" {
+		names = append(names, "hubs")
+	}
+	for _, name := range functions.Names() {
+		if name != "alertsink" && !slices.Contains(facing, name) && !slices.Contains(without, name) {
+			names = append(names, name)
 		}
 	}
 	return names
@@ -104,9 +111,12 @@ func freePort(next func(int) int) (int, error) {
 
 func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// config returns the development configuration of the NATS server with the names, ports and directory of this site. It
-// returns an error if the file does not contain a text that it replaces.
-func (n *node) config(hub string, jetstream bool) (string, error) {
+// config returns the name and the text of the configuration of the NATS server. Without a directory of the site, this is
+// the development configuration with the names, ports and store of this site.
+func (n *node) config(hub string) (name, text string, err error) {
+	if n.dir != "" {
+		return n.deployedConfig()
+	}
 	file, changes := natsconf.DevHub, map[string]string{
 		"127.0.0.1:4222": address(n.ports.nats), "127.0.0.1:7422": address(n.ports.leaf), "data/site-a/jetstream": n.storeDir,
 	}
@@ -116,15 +126,15 @@ func (n *node) config(hub string, jetstream bool) (string, error) {
 			"server_name: site-b": "server_name: " + n.id, "domain: site-b": "domain: " + n.id,
 		}
 	}
-	// JetStream rejects a stream whose limit exceeds the size of the disk, which is small.
-	changes["jetstream {\n"] = "jetstream {\n  max_file_store: 8GB\n"
-	if !jetstream {
-		changes["jetstream {\n"] = "jetstream {\n  enabled: false\n"
-		changes["    jetstream: enabled\n"] = ""
-	}
+	text, err = replaced(file, changes)
+	return "nats.conf", text, err
+}
+
+// replaced returns a configuration with some texts replaced. It returns an error if one of them is missing.
+func replaced(file string, changes map[string]string) (string, error) {
 	for was, is := range changes {
 		if !strings.Contains(file, was) {
-			return "", fmt.Errorf("the development file does not contain %q", was)
+			return "", fmt.Errorf("the NATS configuration does not contain %q", was)
 		}
 		file = strings.ReplaceAll(file, was, is)
 	}
@@ -133,8 +143,17 @@ func (n *node) config(hub string, jetstream bool) (string, error) {
 
 // configure writes the configurations of the NATS server with and without JetStream.
 func (n *node) configure(dir, hub string) error {
-	for name, jetstream := range map[string]bool{"nats.conf": true, "bare.conf": false} {
-		text, err := n.config(hub, jetstream)
+	name, file, err := n.config(hub)
+	if err != nil {
+		return err
+	}
+	n.natsFile = name
+	for name, changes := range map[string]map[string]string{
+		// JetStream rejects a stream whose limit exceeds the size of the disk, which is small.
+		n.natsFile:  {"jetstream {\n": "jetstream {\n  max_file_store: 8GB\n"},
+		"bare.conf": {"jetstream {\n": "jetstream {\n  enabled: false\n", "    jetstream: enabled\n": ""},
+	} {
+		text, err := replaced(file, changes)
 		if err != nil {
 			return err
 		}
@@ -149,7 +168,7 @@ func (n *node) configure(dir, hub string) error {
 // serve returns the command of the NATS server.
 func (n *node) serve(binary, dir string) func() *exec.Cmd {
 	return func() *exec.Cmd {
-		name := "nats.conf"
+		name := n.natsFile
 		if n.bare.Load() {
 			name = "bare.conf"
 		}

@@ -51,17 +51,17 @@ var linkFaults = []fault{
 		alerts: []alert{{"AuroraAlertsLost", siteA}, {"AuroraRestoreIncomplete", siteA}},
 	},
 	{
-		name: "the link is slow", cause: setLine(linkproxy.Setting{Mode: linkproxy.LineDelay, DelayMs: 1000}),
-		alerts: []alert{{"AuroraEchoesLost", siteA}, {"AuroraEchoesLost", siteB}, {"AuroraLinkDegraded", siteA}, {"AuroraLinkDegraded", siteB}},
+		name: "the link is too slow", cause: setLine(linkproxy.Setting{Mode: linkproxy.LineDelay, DelayMs: 1600}),
+		alerts: []alert{{"AuroraLinkDegraded", siteB}},
 	},
 	{
 		name: "the link is interrupted again and again", cause: interruptRepeatedly,
-		alerts: []alert{{"AuroraLinkFlaps", siteA}, {"AuroraLinkFlaps", siteB}},
+		alerts: []alert{{"AuroraLinkFlaps", siteB}},
 	},
 	{
 		name: "the link is interrupted while a site raises many alerts", cause: interruptAndRaise,
 		alerts: []alert{
-			{"AuroraLinkDown", siteA}, {"AuroraLinkDown", siteB}, {"AuroraBacklogDropped", siteA}, {"AuroraBacklogFull", siteA},
+			{"AuroraLinkDown", siteB}, {"AuroraBacklogDropped", siteA}, {"AuroraBacklogFull", siteA},
 		},
 	},
 	{

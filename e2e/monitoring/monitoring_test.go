@@ -129,6 +129,9 @@ func (p *pair) run(t *testing.T, all []fault) {
 
 func TestEachRuleHasFault(t *testing.T) {
 	caused := map[string]bool{}
+	for _, f := range meshFaults {
+		caused[f.alert] = true
+	}
 	for _, all := range faults {
 		for _, f := range all {
 			for _, a := range f.alerts {

@@ -78,7 +78,7 @@ func fasterRules(t *testing.T) ruleFile {
 	return f
 }
 
-// target is a process that Prometheus scrapes, in the form of functions.json.
+// target is a process that Prometheus scrapes, in the form of sites.json.
 type target struct {
 	Targets []string          `json:"targets"`
 	Labels  map[string]string `json:"labels"`
@@ -104,7 +104,7 @@ func watch(t *testing.T, targets []target) watcher {
 	rules, err := json.Marshal(fasterRules(t)) // JSON is valid YAML
 	write("rules.yaml", rules, err)
 	functions, err := json.Marshal(targets)
-	write("functions.json", functions, err)
+	write("sites.json", functions, err)
 	write("prometheus.yml", []byte(strings.NewReplacer("scrape_interval: 15s", "scrape_interval: 2s",
 		"evaluation_interval: 15s", "evaluation_interval: 1s").Replace(prometheus.Config)), nil)
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/internal/plaintest"
 )
 
 const (
@@ -160,7 +160,7 @@ exec /sbin/init`)...), site}
 		}
 		run(t, "docker", "rm", "--force", "--volumes", m.id)
 	})
-	natstest.Within(t, time.Minute, "systemd has started", func() bool {
+	plaintest.Within(t, time.Minute, "systemd has started", func() bool {
 		out, err := exec.Command("docker", "exec", m.id, "systemctl", "is-system-running").CombinedOutput()
 		return err == nil || strings.HasPrefix(string(out), "degraded")
 	})
@@ -183,7 +183,7 @@ func (m machine) asAnalyst(t *testing.T, script string) string {
 // shows repeats a command of the analyst until it succeeds and its output contains a text.
 func (m machine) shows(t *testing.T, text, command string) {
 	t.Helper()
-	natstest.Within(t, 2*time.Minute, m.site+": "+command+" shows "+text, func() bool {
+	plaintest.Within(t, 2*time.Minute, m.site+": "+command+" shows "+text, func() bool {
 		return strings.Contains(m.asAnalyst(t, `if out=$(`+command+` 2>&1); then echo "$out"; fi`), text)
 	})
 }

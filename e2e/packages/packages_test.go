@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/internal/plaintest"
 )
 
 // installReleased installs the package of a released version, sets up a primary as the manual of 0.2.0 does, and stores
@@ -41,7 +41,7 @@ func (m machine) upgrade(t *testing.T) (statuses map[string]int) {
 	stored := m.sh(t, storedAlerts)
 	m.copy(t, currentPackage(t))
 	statuses = m.request(t, commands(t, "docs/operate/upgrade.md", "One process per function")[0])
-	natstest.Within(t, time.Minute, "the site has the new version", func() bool {
+	plaintest.Within(t, time.Minute, "the site has the new version", func() bool {
 		return strings.Contains(m.sh(t, "curl -fsS localhost:8000/api/v1/sites"), `"version":"`+currentVersion+`"`)
 	})
 	if got := m.sh(t, storedAlerts); got != stored {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/internal/plaintest"
 )
 
 // TestTutorialWorksWithSuricata runs docs/connect/tutorial.md as it is written, as a user with sudo and with Debian's
@@ -31,7 +31,7 @@ func TestTutorialWorksWithSuricata(t *testing.T) {
 	step := func(n int) string { return strings.TrimSpace(blocks[n-1][1]) }
 	shows := func(text, command string) {
 		t.Helper()
-		natstest.Eventually(t, command+" shows "+text, func() bool {
+		plaintest.Eventually(t, command+" shows "+text, func() bool {
 			return strings.Contains(m.asAnalyst(t, command+" 2>&1 || true"), text)
 		})
 	}

@@ -23,52 +23,51 @@ import (
 var writeContract = flag.Bool("write-contract", false,
 	"write the contracts in testdata from the released versions; needs "+envReleased+"=1")
 
-// deliberateChanges lists the intended breaks of the contracts by released version, each with its reason. The key is
-// the section and the name as the test prints them, such as "settings HTTP_LISTEN". A corrected result or a changed
-// default of a setting belongs here. A renamed item does not: its old name stays as an alias.
-var deliberateChanges = map[string]map[string]string{
-	"0.1.0": removedTriggers("alertrelay reads new messages from the outbox only",
-		"alertrelay", "confirmed", "handed", "told"),
+// deliberateChanges lists the changes of the contracts by released version. The key is the section and the name as the
+// test prints them, such as "settings HTTP_LISTEN". A renamed item does not belong here: its old name stays as an alias.
+var deliberateChanges = map[string]changes{}
+
+// releasedBreaks lists, by released version, the breaks that a later release contains and that cannot be repaired,
+// because that release is promised too. Do not add to it.
+var releasedBreaks = map[string][]string{
+	// From version 0.2.0 on, alertrelay reads new messages from the outbox only.
+	"0.1.0": seriesOfTriggers("alertrelay", "confirmed", "handed", "told"),
 }
 
-// removedTriggers returns the changes for triggers that a function no longer has. Other triggers of the function do
-// their work, so metrics that are summed over the function stay the same.
-func removedTriggers(reason, function string, triggers ...string) map[string]string {
-	changes := map[string]string{}
+// seriesOfTriggers returns the names of the series of some triggers of a function.
+func seriesOfTriggers(function string, triggers ...string) (names []string) {
 	for _, trigger := range triggers {
 		for metric, outcome := range map[string]string{
 			"duration_seconds": "", "in_flight": "", "invocations_total": `outcome="ok",`,
 		} {
 			const series = `series aurora_function_%s{function=%q,%ssite="SITE",trigger=%q}`
-			changes[fmt.Sprintf(series, metric, function, outcome, trigger)] = reason
+			names = append(names, fmt.Sprintf(series, metric, function, outcome, trigger))
 		}
 	}
-	return changes
+	return names
 }
 
 func TestCurrentVersionKeepsReleasedContracts(t *testing.T) {
 	t.Parallel()
 	var expected []contract
 	for _, r := range releases {
-		c := r.contract(t)
+		c, accepted := r.contract(t), r.accepted(t, deliberateChanges, releasedBreaks)
 		for section, names := range c {
-			maps.DeleteFunc(names, func(name, _ string) bool {
-				return deliberateChanges[r.version][section+" "+name] != ""
-			})
+			maps.DeleteFunc(names, func(name, _ string) bool { return accepted[section+" "+name] })
 		}
 		expected = append(expected, c)
 	}
 	found := collect(t, currentBinary(t), root, newest, expected)
 	for _, r := range releases {
 		t.Run(r.version, func(t *testing.T) {
-			released, deliberate := r.contract(t), maps.Clone(deliberateChanges[r.version])
+			released, accepted := r.contract(t), r.accepted(t, deliberateChanges, releasedBreaks)
 			if !thorough() {
 				for _, section := range observedSections {
 					delete(released, section)
-					maps.DeleteFunc(deliberate, func(name, _ string) bool { return strings.HasPrefix(name, section+" ") })
+					maps.DeleteFunc(accepted, func(name string, _ bool) bool { return strings.HasPrefix(name, section+" ") })
 				}
 			}
-			reportBreaks(t, released.breaks(found), deliberate)
+			reportBreaks(t, released.breaks(found), accepted)
 		})
 	}
 }
@@ -79,11 +78,17 @@ func TestContractFixturesMatchReleasedVersions(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, r *release) {
 		binary, source := r.binary(t), r.source(t)
 		if *writeContract {
-			found := contract{}
-			found.addRunning(t, binary, r, nil)
-			for range 2 { // drops what a site shows only now and then
-				other := contract{}
-				other.addRunning(t, binary, r, nil)
+			runs := []contract{{}, {}, {}}
+			t.Run("runs", func(t *testing.T) {
+				for i, c := range runs {
+					t.Run(strconv.Itoa(i), func(t *testing.T) {
+						t.Parallel()
+						c.addRunning(t, binary, r, nil)
+					})
+				}
+			})
+			found := runs[0]
+			for _, other := range runs[1:] { // drops what a site shows only now and then
 				found.keepCommon(other)
 			}
 			found.addOffline(t, binary, source, r, nil)
@@ -158,6 +163,10 @@ var bookmarks = map[string][]string{
 		"/health/ready", "/taxii2/", "/taxii2/mesh/", "/taxii2/mesh/collections/", taxiiCollection,
 		taxiiCollection + "objects/", taxiiCollection + "manifest/",
 	},
+	"0.3.0": {
+		"/mesh", "/work", "/functions", "/sources", "/sources/rejected", "/alerts?query=severity:high",
+		"/services/collector/health/1.0",
+	},
 }
 
 // documentedMetric matches a row of the table in docs/reference/metrics.md, which another test compares with the
@@ -188,6 +197,9 @@ func (c contract) addOffline(t *testing.T, binary, source string, r *release, ex
 		c.addLimitsOfSettings(t, defaults, r)
 		c.addExitCodes(t, offline, closed)
 		c.addOutputsOffline(t, offline, closed, r)
+		if r.atLeast("0.3.0") {
+			c.addSetupCommands(t, binary)
+		}
 	}
 	doc, err := os.ReadFile(filepath.Join(source, "docs", "reference", "metrics.md"))
 	if os.IsNotExist(err) {
@@ -209,7 +221,11 @@ func (c contract) addOffline(t *testing.T, binary, source string, r *release, ex
 func (c contract) addRunning(t *testing.T, binary string, r *release, expected []contract) {
 	t.Helper()
 	patience := settleTime
-	o := observer{t, startDemo(t, binary, r.settings()...), c, expected, &patience}
+	settings := r.settings()
+	if r.atLeast("0.3.0") && thorough() {
+		settings = append(settings, "SOURCES_FILE="+writeSources(t, t.TempDir()))
+	}
+	o := observer{t, startDemo(t, binary, settings...), c, expected, &patience}
 	defer o.process.Kill(t)
 	addSubjects := o.watchSubjects()
 	_, document := request(t, o.api[0]+"/openapi.json")
@@ -234,11 +250,18 @@ func (c contract) addRunning(t *testing.T, binary string, r *release, expected [
 	}
 	if thorough() {
 		o.addOutputs(r)
+		caseOfPeer := ""
+		if r.atLeast("0.3.0") {
+			caseOfPeer = o.openCaseAtPeer()
+		}
 		o.addSeries(asked)
 		addSubjects()
 		if r.atLeast("0.2.0") { // last, because it deletes the series of the site
 			o.see("links list", "links", "list") // waits until the link has recovered
 			o.do(nil, "sites forget", "sites", "forget", "site-b")
+		}
+		if r.atLeast("0.3.0") {
+			o.addTakeover(caseOfPeer)
 		}
 	}
 }

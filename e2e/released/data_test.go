@@ -44,14 +44,7 @@ func upgradeSites(t *testing.T, r *release) {
 	}
 
 	old := []*site{startA(released), startB(released)}
-	old[0].waitForHealthyLinks(t, 1)
-	old[1].stop(t) // each site records an outage of the other
-	old[0].waitForHealthyLinks(t, 0)
-	old[1] = startB(released)
-	old[1].waitForHealthyLinks(t, 1)
-	old[0].stop(t)
-	old[1].waitForHealthyLinks(t, 0)
-	old[0] = startA(released)
+	recordOutages(t, old, func(i int) *site { return []func(string) *site{startA, startB}[i](released) })
 	var keys []string
 	for _, s := range old {
 		key := access.NewKey{Name: "sensor", Scopes: []access.Scope{access.AlertsWrite}}
@@ -76,6 +69,20 @@ func upgradeSites(t *testing.T, r *release) {
 	waitForAlerts(t, upgraded[1], upgraded[0], unsent)
 	for i, s := range upgraded {
 		s.acceptsKey(t, keys[i])
+	}
+}
+
+// recordOutages stops each of two sites once and replaces it by the result of start, so that the other site records an
+// outage.
+func recordOutages(t *testing.T, sites []*site, start func(i int) *site) {
+	t.Helper()
+	for _, i := range []int{1, 0} {
+		for _, s := range sites {
+			s.waitForHealthyLinks(t, 1)
+		}
+		sites[i].stop(t)
+		sites[1-i].waitForHealthyLinks(t, 0)
+		sites[i] = start(i)
 	}
 }
 
@@ -166,6 +173,10 @@ func fillAndRemember(t *testing.T, r *release, old []*site) (checkUpgraded func(
 	if r.atLeast("0.2.0") {
 		continueWork = fillTeamwork(t, r, old)
 	}
+	continueAutomation := func([]*site) {}
+	if r.atLeast("0.3.0") {
+		continueAutomation = fillAutomation(t, r, old)
+	}
 	before := []map[string]any{snapshot(t, r, old[0]), snapshot(t, r, old[1])}
 	return func(upgraded []*site) {
 		t.Helper()
@@ -173,6 +184,7 @@ func fillAndRemember(t *testing.T, r *release, old []*site) (checkUpgraded func(
 			compare(t, r, s, before[i])
 		}
 		continueWork(upgraded)
+		continueAutomation(upgraded)
 	}
 }
 
@@ -262,6 +274,16 @@ func drill() drillreport.Report {
 // there.
 func (s *site) sendUnsignedAlert(t *testing.T) {
 	t.Helper()
+	nc := s.connect(t)
+	defer nc.Close()
+	if _, err := nc.Request(subject.Alert(federation.Critical), []byte("not an alert"), sitetest.Timeout); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// connect connects to the NATS server of the site, as its functions do.
+func (s *site) connect(t *testing.T) *natsgo.Conn {
+	t.Helper()
 	env := map[string]string{}
 	for _, pair := range s.env {
 		name, value, _ := strings.Cut(pair, "=")
@@ -279,10 +301,7 @@ func (s *site) sendUnsignedAlert(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer nc.Close()
-	if _, err := nc.Request(subject.Alert(federation.Critical), []byte("not an alert"), sitetest.Timeout); err != nil {
-		t.Fatal(err)
-	}
+	return nc
 }
 
 // waitForAlerts waits until a site has the alerts of its peer, each once.
@@ -337,6 +356,13 @@ var collections = map[string][]collection{"0.1.0": {
 	{path: "/api/v1/indicators?state=ended", list: "items", key: field("value")},
 	{path: "/api/v1/mutes", list: "items", key: field("id")},
 	{path: "/api/v1/policy", list: "sites", key: field("site_id")},
+}, "0.3.0": {
+	{
+		path: "/api/v1/alerts?query=field.team:network", list: "items", key: field("id"), details: "/api/v1/alerts/",
+		parts: []string{"/results"},
+	},
+	{path: "/api/v1/alerts?query=ioc:192.0.2.0/24", list: "items", key: field("id")},
+	{path: "/api/v1/functions", list: "items", key: field("name"), fields: []string{"definition"}},
 }}
 
 func field(name string) func(map[string]any) string {

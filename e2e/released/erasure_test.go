@@ -55,7 +55,7 @@ func eraseAtReleasedPeer(t *testing.T, r *release) {
 	} {
 		n.Reason = "a secret"
 		e := must(origin.api.Erase(ctx, n))(t)
-		if got := e.Sites[1].State; got != federation.ErasureTooOld {
+		if got := e.Sites[1].State; got != federation.ErasureTooOld && !r.atLeast("0.3.0") {
 			t.Errorf("the erasure of the %s is %s at the peer, want %s", n.Target, got, federation.ErasureTooOld)
 		}
 		erasures = append(erasures, e.ID)

@@ -30,8 +30,12 @@ func TestLogOfReleasedVersionGivesNoDuplicatesAfterUpgrade(t *testing.T) {
 		old := startSite(t, released, dir, settings...)
 		ingest(released, old)
 		old.stop(t)
-		if got := ingest(current, serveSite(t, current, old)); got.Read == 0 || got.Known != got.Read {
-			t.Errorf("%d of %d records are known", got.Known, got.Read)
+		relabelled := 0
+		if !r.atLeast("0.3.0") {
+			relabelled = 1 // that version has missed the red label in line 16, so this record must create a new alert
+		}
+		if got := ingest(current, serveSite(t, current, old)); got.Read == 0 || got.Known != got.Read-relabelled {
+			t.Errorf("%d of %d records are known, want all but %d", got.Known, got.Read, relabelled)
 		}
 	})
 }

@@ -221,7 +221,9 @@ func startSite(t *testing.T, binary, dir string, settings ...string) *site {
 func (s *site) stop(t *testing.T) {
 	t.Helper()
 	sitetest.Stop(t, s.functions)
-	sitetest.Stop(t, s.nats)
+	if s.nats != nil { // "auroramesh serve" contains the server
+		sitetest.Stop(t, s.nats)
+	}
 }
 
 // waitForHealthyLinks waits until the site has the given number of links and both ends of each report it as healthy.

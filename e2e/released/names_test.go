@@ -25,15 +25,16 @@ var promisedByFirstRelease = []string{
 	"shared/browsertest", "shared/linkproxy", "shared/natstest", "shared/store/postgrestest", "shared/store/storetest",
 }
 
-// deliberateNameChanges lists the intended incompatible changes of exported names by released version, each with its
-// reason. The key is the name as the test prints it, such as "shared/ask.Page.Skip". A renamed or moved name does not
-// belong here: the old one stays as an alias.
-var deliberateNameChanges = map[string]map[string]string{
-	"0.1.0": {
-		"shared/sensor.MaxRecord":      "larger records are accepted, because MISP events can have thousands of attributes",
-		"shared/ask.AlertFilter":       "0.2.0 has added lists, so == does not compile",
-		"shared/federation.TrustedKey": "0.2.0 has added a list, so == does not compile",
-	},
+// deliberateNameChanges lists the changes of exported names by released version. The key is the name as the test prints
+// it, such as "shared/ask.Page.Skip". A renamed or moved name does not belong here: the old one stays as an alias.
+var deliberateNameChanges = map[string]changes{
+	"0.1.0": {"shared/sensor.MaxRecord": {correctsResult, "valid MISP events with thousands of attributes were rejected"}},
+}
+
+// releasedNameBreaks is [releasedBreaks] for exported names.
+var releasedNameBreaks = map[string][]string{
+	// Version 0.2.0 has added lists to these structs, so == does not compile.
+	"0.1.0": {"shared/ask.AlertFilter", "shared/federation.TrustedKey"},
 }
 
 func TestExportedNamesStayCompatible(t *testing.T) {
@@ -51,25 +52,8 @@ func TestExportedNamesStayCompatible(t *testing.T) {
 		if len(released) < len(promisedByFirstRelease) {
 			t.Fatalf("found only %d packages", len(released))
 		}
-		reportBreaks(t, nameBreaks(released, loadModule(t, root)), deliberateNameChanges[r.version])
+		reportBreaks(t, nameBreaks(released, loadModule(t, root)), r.accepted(t, deliberateNameChanges, releasedNameBreaks))
 	})
-}
-
-// reportBreaks lets the test fail for each break that is not deliberate, and for each deliberate change that is no
-// break. A break begins with its name and a colon.
-func reportBreaks(t *testing.T, breaks []string, deliberate map[string]string) {
-	t.Helper()
-	unchanged := maps.Clone(deliberate)
-	for _, b := range breaks {
-		name, _, _ := strings.Cut(b, ": ")
-		delete(unchanged, name)
-		if deliberate[name] == "" {
-			t.Error(b)
-		}
-	}
-	for name := range unchanged {
-		t.Errorf("%s is listed as a deliberate change, but has not changed", name)
-	}
 }
 
 // nameBreaks returns a line for each change that breaks a program that uses the released packages. It changes current.

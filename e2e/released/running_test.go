@@ -232,6 +232,9 @@ func (o observer) addOutputs(r *release) {
 	if r.atLeast("0.2.0") { // with its policy, site-a would not read the unsigned message
 		o.addTeamworkOutputs()
 	}
+	if r.atLeast("0.3.0") {
+		o.addAutomationOutputs()
+	}
 
 	var trust struct{ Keys []item }
 	o.do(&trust, "trust", "trust")
@@ -436,7 +439,7 @@ var (
 	variesByRun = regexp.MustCompile(`^(le|version|go_version|file)=`)
 	// byChance matches series that count disturbances. A site has them only if its link was cut at the right moment,
 	// or if the machine was busy.
-	byChance = regexp.MustCompile(`_redelivered_total|_restarts_total|outcome="lost"|` +
+	byChance = regexp.MustCompile(`_redelivered_total|_restarts_total|outcome="lost"|reason="older than known"|` +
 		`cause="(echo_lost|heartbeat_late)"|function="reconcile",(outcome="[^o]|reason=)`)
 )
 

@@ -38,6 +38,7 @@ func thorough() bool { return os.Getenv(envReleased) != "" }
 var releases = []*release{
 	newRelease("0.1.0", "334873b255024b01845cd0c34ed4146d40910c90"),
 	newRelease("0.2.0", "9f9acc6049121dc5f2a87a4419156e0d0b006a9a"),
+	newRelease("0.3.0", "e5399694a1dde2895c0ce4b96b0f50abc9920b35"),
 }
 
 // newest is the last release. The current version has all its features.
@@ -56,7 +57,7 @@ func newRelease(version, commit string) *release {
 		if err != nil {
 			return "", err
 		}
-		path := filepath.Join(workDir, "auroramesh-"+version)
+		path := filepath.Join(filepath.Dir(dir), "auroramesh-"+version) // "go build" does not link it again in later runs
 		return path, sitetest.Build(path, dir, "./cmd/auroramesh")
 	})
 	return r
@@ -78,7 +79,7 @@ func forEachRelease(t *testing.T, test func(t *testing.T, r *release)) {
 	}
 }
 
-// workDir holds the binaries. TestMain creates and deletes it.
+// workDir holds the binaries of the current source. TestMain creates and deletes it.
 var workDir string
 
 func TestMain(m *testing.M) {
@@ -97,11 +98,11 @@ func TestMain(m *testing.M) {
 }
 
 // source returns a directory with the source of the release. All tests share it, so they must not change it. If the git
-// history lacks the release, source skips the test, or lets it fail if AURORAMESH_RELEASED is set.
+// history lacks the release, source skips the test, or lets it fail if AURORAMESH_RELEASED or CI is set.
 func (r *release) source(t *testing.T) string {
 	t.Helper()
 	dir, err := r.checkOut()
-	if errors.Is(err, errNoHistory) && !thorough() {
+	if errors.Is(err, errNoHistory) && !thorough() && os.Getenv("CI") == "" {
 		t.Skipf("SKIPPED, NOT COMPARED WITH VERSION %s: %v", r.version, err)
 	}
 	if err != nil {
@@ -139,6 +140,20 @@ var buildCurrent = sync.OnceValues(func() (string, error) {
 })
 
 var errNoHistory = errors.New("the git history lacks a released commit; in a shallow clone, run git fetch --unshallow")
+
+func TestMissingHistoryFailsInCI(t *testing.T) {
+	t.Parallel()
+	for ci, want := range map[string]string{"": "--- SKIP", "true": "--- FAIL"} {
+		empty := t.TempDir()
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v",
+			"-test.run=TestExportedNamesStayCompatible/"+newest.version)
+		cmd.Env = append(os.Environ(), "CI="+ci, envReleased+"=", "GIT_DIR="+empty, "HOME="+empty, "XDG_CACHE_HOME="+empty)
+		out, _ := cmd.CombinedOutput() // the output shows the result
+		if !strings.Contains(string(out), want) || !strings.Contains(string(out), errNoHistory.Error()) {
+			t.Errorf("with CI=%s, the test printed no %q with the reason:\n%s", ci, want, out)
+		}
+	}
+}
 
 // checkOut returns a directory with the source of a commit. The directory is the same in each run, because the build
 // cache of Go finds a compiled package only under the same path.

@@ -2,8 +2,12 @@ package alertintake
 
 import (
 	"context"
+	"maps"
+	"slices"
 
+	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/outbox"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
@@ -11,7 +15,11 @@ import (
 // applyResult stores a result of an own function that changes or raises alerts.
 func (i intake) applyResult(ctx context.Context, a store.Attempt) (ask.None, error) {
 	result := store.ChangingResult{Attempt: a, Share: i.share("")}
-	for _, alert := range a.Result.Alerts {
+	alerts, err := i.withLabelOfCause(ctx, a)
+	if err != nil {
+		return ask.None{}, err
+	}
+	for _, alert := range alerts {
 		record, err := i.prepare(ask.RaiseRequest{Alert: alert})
 		if err != nil {
 			return ask.None{}, err
@@ -27,4 +35,40 @@ func (i intake) applyResult(ctx context.Context, a store.Attempt) (ask.None, err
 	}
 	outbox.Wake(ctx, i.bus, i.log)
 	return ask.None{}, nil
+}
+
+// withLabelOfCause returns the alerts of a result. They stay at the site if the alert that has caused them must stay
+// now, or if a gate that excludes its source would admit them.
+func (i intake) withLabelOfCause(ctx context.Context, a store.Attempt) ([]federation.NewAlert, error) {
+	if a.Call.AlertID == "" || len(a.Result.Alerts) == 0 {
+		return a.Result.Alerts, nil
+	}
+	found, err := i.store.AlertsOf(ctx, []string{a.Call.AlertID})
+	if err != nil {
+		return nil, err
+	}
+	gates, err := i.store.Gates(ctx, i.bus.Site().ID, federation.Outbound, i.gate)
+	if err != nil {
+		return nil, err
+	}
+	cause, exists := found[a.Call.AlertID]
+	alerts := slices.Clone(a.Result.Alerts)
+	for n, alert := range alerts {
+		alerts[n].TLP = label.Strictest(alert.TLP, cause.TLP)
+		if !exists || cause.Withheld() || evadesGate(gates, cause.Source, alert.Source) {
+			alerts[n].TLP = label.Strictest(alerts[n].TLP, federation.TLPAmberStrict)
+		}
+	}
+	return alerts, nil
+}
+
+// evadesGate reports whether one of the gates excludes the source of a cause, but not that of its effect.
+func evadesGate(gates federation.Gates, cause, effect string) bool {
+	all := append(slices.Collect(maps.Values(gates.Peers)), gates.Default)
+	return slices.ContainsFunc(all, func(g federation.Gate) bool {
+		excludes := func(source string) bool {
+			return g.Decide(federation.Critical, federation.TLPClear, source).Rule == federation.RuleSource
+		}
+		return excludes(cause) && !excludes(effect)
+	})
 }

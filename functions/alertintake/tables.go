@@ -4,10 +4,11 @@ import "github.com/auroramesh/auroramesh/shared/store"
 
 // tables are the parts of the store that this function uses.
 type tables struct {
+	store.AlertTables
 	store.PolicyTables
 	store.IntakeTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.PolicyTables, st.IntakeTables}
+	return tables{st.AlertTables, st.PolicyTables, st.IntakeTables}
 }

@@ -204,23 +204,25 @@ func (r relay) withMACs(queued []store.Queued) []store.Queued {
 // deletePublished deletes published messages from the outbox.
 //
 // While an alert is being published, a change may end its sharing. If the withdrawal for that change runs before the
-// alert reaches the stream, it finds nothing to delete. Therefore deletePublished withdraws such alerts again.
+// alert reaches the stream, it finds nothing to delete. Therefore deletePublished withdraws such alerts again. For the
+// same reason, it deletes alerts and events whose content was erased in the meantime.
 func (r relay) deletePublished(ctx context.Context, done []store.Confirmed) error {
 	gone, err := r.store.Published(ctx, r.now(), done)
 	if err != nil {
 		return err
 	}
 	for _, m := range gone {
-		if m.AlertID == "" {
-			continue
-		}
 		alert, err := r.currentAlert(ctx, m)
 		switch {
 		case fault.Is(err, fault.NotFound):
 			continue
 		case err != nil:
 			return err
-		case alert.Withheld():
+		}
+		if err := r.deleteIfErased(ctx, m, alert); err != nil {
+			return err
+		}
+		if m.AlertID != "" && alert.Withheld() {
 			if err := r.withdraw(ctx, m.AlertID, alert.Version); err != nil {
 				return err
 			}
@@ -229,8 +231,16 @@ func (r relay) deletePublished(ctx context.Context, done []store.Confirmed) erro
 	return nil
 }
 
-// currentAlert returns the current version of the alert that a message shares or forwards.
+// currentAlert returns the current version of the alert that a message shares or forwards, or that an event contains.
+// The error is NotFound for other events.
 func (r relay) currentAlert(ctx context.Context, m store.Confirmed) (federation.Alert, error) {
+	if m.AlertID == "" {
+		var event federation.Event
+		if json.Unmarshal(m.Payload, &event) != nil || event.Alert == nil {
+			return federation.Alert{}, fault.New(fault.NotFound, "the event %s contains no alert", m.MsgID)
+		}
+		return r.store.Alert(ctx, event.Alert.ID)
+	}
 	if m.Proof == nil {
 		return r.store.Alert(ctx, m.AlertID)
 	}

@@ -327,3 +327,51 @@ func TestHangingBatchDoesNotBlockOutbox(t *testing.T) {
 	}
 	s.eventuallyPublishes("next")
 }
+
+func TestMessagesAreDeletedIfContentIsErasedDuringPublication(t *testing.T) {
+	t.Parallel()
+	for _, target := range []federation.ErasureTarget{federation.EraseRawLog, federation.EraseAlert} {
+		t.Run(string(target), func(t *testing.T) {
+			// The function does not run, so that the test can erase the content between two steps.
+			ctx, st, bus := t.Context(), storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "test")
+			alerts, err := bus.JetStream().CreateStream(ctx, stream.Alerts(own, stream.Limits{}))
+			events, eventsErr := bus.JetStream().CreateStream(ctx, stream.Events(own))
+			if err := errors.Join(err, eventsErr); err != nil {
+				t.Fatal(err)
+			}
+			for _, id := range []string{"erased", "other"} {
+				a, shared := site{t, st, bus}.newAlert(id, federation.High)
+				a.RawLog = "password"
+				if shared.Payload, err = json.Marshal(federation.Share(a, federation.Identity{ID: own})); err != nil {
+					t.Fatal(err)
+				}
+				event := store.EventMessage(own, federation.Event{Kind: federation.AlertUpdated, At: time.Now(), Alert: &a}, id)
+				if _, _, err := st.RaiseAlert(ctx, a, []store.Outgoing{shared, event}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			queued, err := st.Outbox(ctx, maxBatch)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := st.Erase(ctx, own, store.NewErasure{Target: target, ID: "erased", Reason: "r"}, time.Now()); err != nil {
+				t.Fatal(err)
+			}
+			r := newRelay(defaultGate, st, bus, time.Now)
+			for range 2 { // the second time as another replica, for which all messages have left the outbox
+				done, err := r.publish(ctx, queued)
+				if err := errors.Join(err, r.deletePublished(ctx, done)); err != nil {
+					t.Fatal(err)
+				}
+				for name, s := range map[string]jetstream.Stream{"alerts": alerts, "events": events} {
+					if _, err := s.GetMsg(ctx, 1); !errors.Is(err, jetstream.ErrMsgNotFound) {
+						t.Errorf("reading the erased alert in the %s: got %v, want no message", name, err)
+					}
+					if _, err := s.GetMsg(ctx, 2); err != nil {
+						t.Errorf("reading the other alert in the %s: %v", name, err)
+					}
+				}
+			}
+		})
+	}
+}

@@ -4,11 +4,13 @@ package authority
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/enrol"
 	"github.com/auroramesh/auroramesh/internal/restriction"
+	"github.com/auroramesh/auroramesh/internal/roster"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -22,11 +24,12 @@ func New(dir string, st *store.Store, bus *function.Bus, log *slog.Logger, now f
 	f := issuer{dir, st.MeshTables, bus, log, now}
 	return function.Function{
 		Name:        "authority",
-		Description: "Issues certificates to invited sites, renews them, and disconnects expired ones.",
+		Description: "Issues certificates to invited sites, renews them, disconnects expired ones, and signs the roster.",
 		Triggers: []function.Trigger{
 			function.Reply(enrol.JoinEndpoint("*"), f.join, function.Parallel(1)),
 			function.Reply(enrol.RenewEndpoint("*"), f.renew, function.Parallel(1)),
 			function.Every(time.Minute, f.apply, function.Timeout(time.Minute), function.CancelOnStop()),
+			function.OnWake(f.apply, function.Timeout(time.Minute), function.CancelOnStop()),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}
@@ -54,12 +57,17 @@ func (f issuer) join(ctx context.Context, r authority.JoinRequest) (answer enrol
 			pinned = err == nil
 			return err
 		})
-		answer.PEM = string(cert)
+		if err != nil {
+			return err
+		}
+		signed, err := enrol.SignRoster(a)
+		answer = enrol.Certificate{PEM: string(cert), Roster: signed.Signed}
 		return err
 	})
 	if err == nil && pinned {
 		restriction.Wake(ctx, f.bus, f.log)
 		f.log.InfoContext(ctx, "site joined", "peer", r.Site, "key", r.SigningKey)
+		err = f.bus.Wake(roster.Signer)
 	}
 	return answer, err
 }
@@ -78,11 +86,22 @@ func (f issuer) renew(ctx context.Context, current enrol.Certificate) (answer en
 	})
 	if err == nil && answer.PEM != "" {
 		f.log.InfoContext(ctx, "certificate issued", "peer", site)
+		err = f.bus.Wake(roster.Signer)
 	}
 	return answer, err
 }
 
-// apply removes expired invitations and certificates from the hubs.
+// apply removes expired invitations and certificates from the hubs, and publishes the roster.
 func (f issuer) apply(ctx context.Context) error {
-	return enrol.WithAuthority(f.dir, func(a *authority.Authority) error { return enrol.ApplyChanges(ctx, a, f.now()) })
+	errHubs := enrol.WithAuthority(f.dir, func(a *authority.Authority) error {
+		return enrol.ApplyChanges(ctx, a, f.now())
+	})
+	_, err := enrol.Publisher{Dir: f.dir, Bus: f.bus, Now: f.now}.Await(ctx, func(p enrol.Published) bool {
+		return len(p.Waiting()) == 0 || p.IsConfirmed()
+	})
+	if fault.Is(err, fault.Unavailable) { // the site is starting, or federation is off
+		f.log.DebugContext(ctx, "roster not published", "error", err)
+		return errHubs
+	}
+	return errors.Join(errHubs, err)
 }

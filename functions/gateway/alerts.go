@@ -16,11 +16,11 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/auroramesh/auroramesh/internal/raisebatch"
+	"github.com/auroramesh/auroramesh/internal/traceparent"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/tracing"
 )
 
 const (
@@ -245,7 +245,7 @@ func (g *gateway) raise(ctx context.Context, n federation.NewAlert) (*raiseOutpu
 
 // newRaiseRequest returns the request that raises an alert for the principal of ctx.
 func newRaiseRequest(ctx context.Context, n federation.NewAlert) ask.RaiseRequest {
-	request := ask.RaiseRequest{Alert: n, Trace: tracing.Parent(ctx)}
+	request := ask.RaiseRequest{Alert: n, Trace: traceparent.Parent(ctx)}
 	if p, _ := access.PrincipalOf(ctx); !p.May(access.AlertsWrite) {
 		request.Sender = p.ID
 	}

@@ -174,7 +174,7 @@ func newGateway(c Config) *gateway {
 		Functions: c.Functions, Home: c.Home,
 	})
 	for pattern, page := range g.console.Routes() {
-		if routeRules[pattern].page && pattern != "GET /wall" {
+		if routeRules[pattern].page && pattern != "GET /wall" && pattern != "GET /mesh" { // these only show
 			page = g.askForPerson(page)
 		}
 		g.routes.HandleFunc(pattern, page)

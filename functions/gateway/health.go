@@ -15,6 +15,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 	"github.com/nats-io/nats.go"
 
+	"github.com/auroramesh/auroramesh/internal/findings"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -264,8 +265,8 @@ func (g *gateway) certificateHealth() part {
 	return part{Part: "certificates", Status: ok}
 }
 
-// maxUnhealthyLinks is the maximum number of links that /health lists.
-const maxUnhealthyLinks = 20
+// maxFindings is the maximum number of findings that /health lists.
+const maxFindings = 20
 
 // meshHealth returns the health of the site's own heartbeat and of the links to its peers.
 func (g *gateway) meshHealth(ctx context.Context) []part {
@@ -273,7 +274,7 @@ func (g *gateway) meshHealth(ctx context.Context) []part {
 	if err != nil {
 		return []part{{"peers", degraded, "unknown: " + fault.Of(err).Message}}
 	}
-	all := []part{peerHealth(g.site.ID, topology.Links)}
+	all := []part{peerHealth(findings.Explain(topology))}
 	for _, s := range topology.Sites {
 		if s.Local {
 			all = append(all, newPart("heartbeats", vitals.Heartbeat(s, g.HeartbeatInterval, g.now())))
@@ -282,23 +283,20 @@ func (g *gateway) meshHealth(ctx context.Context) []part {
 	return all
 }
 
-func peerHealth(own federation.SiteID, links []federation.Link) part {
+func peerHealth(t federation.Topology) part {
 	var wrong []string
-	more := 0
-	for _, l := range links {
-		if l.Status != federation.Healthy {
-			if len(wrong) == maxUnhealthyLinks {
-				more++
-				continue
-			}
-			cause := ""
+	for _, f := range t.Findings[:min(len(t.Findings), maxFindings)] {
+		text := f.Title + ". " + f.Detail + " " + strings.TrimSuffix(f.NextStep, ".")
+		if l, _ := federation.FindLink(t.Links, f.LinkID); l.Status != federation.Healthy {
+			state := string(l.Status)
 			if l.Cause != "" {
-				cause = " (" + string(l.Cause) + ")"
+				state += " (" + string(l.Cause) + ")"
 			}
-			wrong = append(wrong, "the link to "+string(l.Peer(own))+" is "+string(l.Status)+cause)
+			text = "the link to " + string(l.Peer(t.SiteID)) + " is " + state + ": " + text
 		}
+		wrong = append(wrong, text)
 	}
-	if more > 0 {
+	if more := len(t.Findings) - len(wrong); more > 0 {
 		wrong = append(wrong, fmt.Sprintf("and %d more", more))
 	}
 	if len(wrong) > 0 {

@@ -57,7 +57,8 @@ func healthy(t *testing.T, s *site, name string, checks []function.CheckResult, 
 // downLinks returns the details that /health shows for n links that are down.
 func downLinks(n int) (details []string) {
 	for i := range n {
-		details = append(details, "the link to site-"+strconv.Itoa(i)+" is down")
+		details = append(details, strings.ReplaceAll("the link to ID is down (heartbeat_late): ID sends no heartbeats. "+
+			"Its last heartbeat is too old. Run auroramesh doctor at ID", "ID", "site-"+strconv.Itoa(i)))
 	}
 	return details
 }
@@ -122,16 +123,16 @@ func TestHealthReportsProblemsByComponent(t *testing.T) {
 				healthy(t, s, "alertquery", nil)
 				healthy(t, s, "topologyquery", nil)
 				answers(t, s, ask.Topology, func(ask.None) (federation.Topology, error) { return topology(federation.Down), nil })
-			}, 200, map[string]string{"site": "degraded", "peers": "degraded the link to site-b is down"},
+			}, 200, map[string]string{"site": "degraded", "peers": "degraded the link to site-b is down: site-b does not answer. …"},
 		},
 		{
 			"thousands of peers are not reachable", func(t *testing.T, s *site) {
 				healthy(t, s, "alertquery", nil)
 				healthy(t, s, "topologyquery", nil)
-				all := federation.Topology{SiteID: "site-a"}
+				all := topology(federation.Healthy)
 				for i := range 3000 {
 					l := federation.NewLink("site-a", federation.SiteID("site-"+strconv.Itoa(i)), noon)
-					l.Status = federation.Down
+					l.Status, l.Cause = federation.Down, federation.HeartbeatLate
 					all.Links = append(all.Links, l)
 				}
 				answers(t, s, ask.Topology, func(ask.None) (federation.Topology, error) { return all, nil })

@@ -21,6 +21,9 @@ func TestNameIsAskedOnceWithoutSignIn(t *testing.T) {
 	if r := s.do(t, "GET", "/", ""); r.status != 200 {
 		t.Errorf("a client that is no browser: %d", r.status)
 	}
+	if r := s.do(t, "GET", "/mesh", "", opened...); r.status != 200 {
+		t.Errorf("the map: %d, want the page", r.status)
+	}
 	enter := func(name, next string) response {
 		t.Helper()
 		return s.do(t, "POST", "/person", url.Values{"name": {name}, "next": {next}}.Encode(), "Content-Type", form)

@@ -43,6 +43,7 @@ func caseDocs() map[string]schemaDocs {
 	}
 	document := maps.Clone(c)
 	document["entries"] = doc("The timeline, which is the same at every site. The other fields are computed from it")
+	document["rules"] = doc("Number of the rules by which the other fields are computed from the timeline", atLeast(1))
 
 	task := schemaDocs{
 		"task":   doc("UUID of the task. Without it, a new task is added", length(0, 36)),

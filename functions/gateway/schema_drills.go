@@ -18,7 +18,7 @@ func drillDocs() map[string]schemaDocs {
 			"running":          doc("Whether the drill used running sites, which keep its alerts"),
 			"raised":           doc("Number of alerts that all sites accepted"),
 			"raised_meanwhile": doc("How many of these were raised during the fault"),
-			"fault":            doc("Kind of fault: cut or blackhole", length(1, 200)),
+			"fault":            doc("Kind of fault: cut, blackhole, kill-primary or kill-standby", length(1, 200)),
 			"rate":             doc("Alerts per second at each site"),
 			"fault_at":         doc("When the fault began"), "healed_at": doc("When the fault ended"),
 			"timeout_seconds": doc("Time after the fault in which all alerts had to arrive, in seconds"),
@@ -26,6 +26,9 @@ func drillDocs() map[string]schemaDocs {
 			"waiting":         doc("Whether alerts were still in flight at the end"),
 			"converged_seconds": doc("Time from the end of the fault until the last missing alert arrived, in seconds; null " +
 				"if no alert was missing or some still are"),
+			"killed": doc("ID of the hub that the drill stopped, if any", pattern(siteIDForm)),
+			"failover_seconds": doc("Time from the start of the fault until the other sites exchanged alerts again, in " +
+				"seconds; absent if no hub was killed or the fault ended first"),
 			"directions": doc("Result for each pair of sites and direction",
 				maxItems(drillreport.MaxSites*(drillreport.MaxSites-1))),
 			"detections": doc("When each site detected the fault", maxItems(drillreport.MaxSites)),

@@ -36,13 +36,29 @@ func meshDocs() map[string]schemaDocs {
 			"last_heartbeat_at": doc("When the last heartbeat arrived, by the clock of the site that responds; null if none " +
 				"has"),
 			"first_seen_at": doc("When the first heartbeat arrived"),
+			"role":          doc("primary, standby or secondary"),
+			"hub":           doc("Site or relay to which the site was last connected; absent for a primary without relays, and if unknown"),
+			"revoked":       doc("Present if the authority has revoked the site"),
+		},
+		"MeshFinding": {
+			"kind": doc("no_hub, cut_off, stopped, certificate_expired, revoked, rejected, duplicate, silent, lossy, " +
+				"heartbeat_late, delivery_stalled or clock_skew. Newer versions may send other values"),
+			"subject": doc("Site or relay that has failed. For no_hub, the hub that this site cannot reach"),
+			"link_id": doc("Link that shows the failure"), "affected": doc("Other sites whose links follow that link"),
+			"status": doc("How bad it is", linkStatuses), "since": doc("When it began; absent if unknown"),
+			"alone": doc("Present if it leaves this site without any peer, so that their state is unknown"),
+			"title": doc("What has failed"), "detail": doc("Why, and the effect"), "next_step": doc("What to do"),
 		},
 		"Topology": {
-			"site_id": thisSiteDoc(), "generated_at": doc("When the response was generated"),
+			"findings": doc("Causes for which links do not work well, worst first"),
+			"summary":  doc("State of the mesh in one line"),
+			"site_id":  thisSiteDoc(), "generated_at": doc("When the response was generated"),
 			"sites": doc("All known sites, including this one"), "links": doc("All links of this site"),
 		},
 		"Link": {
-			"id": doc("link-<site_a>-<site_b>"), "site_a": doc("First site in alphabetical order", pattern(siteIDForm)),
+			"since":   doc("When the link stopped being healthy; absent if it is"),
+			"follows": doc("ID of another link whose failure explains the state of this one"),
+			"id":      doc("link-<site_a>-<site_b>"), "site_a": doc("First site in alphabetical order", pattern(siteIDForm)),
 			"site_b":                doc("Second site", pattern(siteIDForm)),
 			"status":                doc("Status, derived from the last heartbeat and the echoes", linkStatuses),
 			"last_heartbeat_at":     doc("When the last heartbeat arrived over the link; null if none has"),
@@ -51,6 +67,16 @@ func meshDocs() map[string]schemaDocs {
 			"latency":               doc("Latency measured by this site with echoes to the peer; absent before the first echo"),
 			"peer_view": doc("The link as the peer last reported it. If a link fails in one direction only, the two views " +
 				"differ"),
+			"connection_error": doc("Why this site cannot connect to a hub, or that two machines have connected as the " +
+				"peer; absent otherwise. It is more specific than cause"),
+		},
+		"ConnectionError": {
+			"reason": doc("name_not_resolved, refused, timeout, proxy, certificate_expired, certificate_not_yet_valid, " +
+				"wrong_name, other_mesh, revoked, duplicate_site, duplicate_peer or other. Newer versions may add values"),
+			"address":  doc("Host and port of the hub; absent if the error does not depend on the address"),
+			"problem":  doc("The error in words"),
+			"solution": doc("The next step"),
+			"at":       doc("When the error last occurred"),
 		},
 		"LinkView": {
 			"peer":    doc("Site at the other end of the link, as seen from the site that reports it", pattern(siteIDForm)),

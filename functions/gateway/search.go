@@ -15,7 +15,7 @@ func (g *gateway) registerSearch(api huma.API) {
 	op := operation(http.MethodGet, "/api/v1/search", "search-sites", tagAlerts, "Search the sites for a value",
 		"Returns the alerts that have a matching IOC, technique or asset, with one item per site. Each site "+
 			"searches the alerts that it raised and returns those that it shares with this site. An item whose state is not "+
-			"complete, partial or exact_only counts only the alerts that the site had shared before. A search of other "+
+			"complete or partial counts only the alerts that the site had shared before. A search of other "+
 			"sites tells them the value, and they record who searched for it.",
 		http.StatusNotFound, http.StatusConflict)
 	op.Parameters = []*huma.Param{
@@ -76,10 +76,12 @@ func searchDocs() map[string]schemaDocs {
 			"match":    doc("How the site has compared values. Version 0.2.0 does not say it", oneOf(matchModes)),
 			"indexing": doc(indexingDoc),
 			"state": doc("complete; partial: only the newest 1,000 alerts were counted, or the site is indexing; "+
-				"exact_only: the site runs version 0.2.0, which finds only equal values; not_searched: the site does not share "+
+				"exact_only: deprecated, see the field exact_only; not_searched: the site does not share "+
 				"IOCs of this type, or holds its alerts; timeout: no answer within 3 seconds; unreachable: no connection; "+
 				"unsupported: the site runs an older version, or its function search is stopped",
 				oneOf(federation.SearchStates())),
+			"exact_only": doc("Present if the site runs version 0.2.0, which finds only equal values, and a wide search " +
+				"could find more"),
 			"on_hold": doc("Present if the site has not searched because it holds its alerts"),
 			"alerts":  doc("Number of matching alerts", upTo(federation.MaxFound)),
 			"not_shared": doc(

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -112,10 +113,8 @@ func (s *senderReports) run(ctx context.Context) error {
 			return nil
 		case <-s.changed:
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, wait) != nil {
 			return nil
-		case <-time.After(wait):
 		}
 		if wait = reportInterval; !s.send(ctx) {
 			wait = reportRetry

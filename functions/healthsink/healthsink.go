@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/roster"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -53,6 +54,10 @@ type sink struct {
 // record stores a batch of gossip and wakes the functions that react to changes in it.
 func (s sink) record(ctx context.Context, batch []function.Received[federation.Gossip]) error {
 	own := s.bus.Site().ID
+	revoked, err := s.store.RevokedSites(ctx)
+	if err != nil {
+		return err
+	}
 	rejected := function.MessageErrors{}
 	var gossips []federation.Gossip
 	var indexes []int // of the gossips in the batch
@@ -61,6 +66,8 @@ func (s sink) record(ctx context.Context, batch []function.Received[federation.G
 		switch g := m.Value; {
 		case g.SiteID == own:
 			rejected[i] = function.Drop("own gossip")
+		case slices.Contains(revoked, g.SiteID):
+			rejected[i] = function.Drop("revoked site")
 		case m.Subject != subject.Health(g.SiteID):
 			rejected[i] = fault.New(fault.Invalid, "gossip of site %s on the subject of another site: %s", g.SiteID, m.Subject)
 		default:
@@ -100,7 +107,8 @@ func (s sink) record(ctx context.Context, batch []function.Received[federation.G
 		// alertrelay publishes the events about the change.
 		failed = errors.Join(failed, s.bus.Wake(ask.Heartbeat), s.bus.Wake(ask.AlertRelay))
 	}
-	failed = errors.Join(failed, s.recordLogPositions(ctx, recorded), s.probeContradicted(ctx, recorded))
+	failed = errors.Join(failed, s.recordLogPositions(ctx, recorded), s.probeContradicted(ctx, recorded),
+		s.compareRosters(ctx, recorded))
 	if failed != nil {
 		return errors.Join(rejected, failed)
 	}
@@ -120,6 +128,17 @@ func (s sink) recordLogPositions(ctx context.Context, gossips []federation.Gossi
 		return err
 	}
 	return s.bus.Wake(ask.SiteLog)
+}
+
+// compareRosters wakes trust if a peer has another roster than this site, or if this site has yet to enforce its own.
+func (s sink) compareRosters(ctx context.Context, gossips []federation.Gossip) error {
+	own, err := s.store.RosterState(ctx)
+	if err != nil || !slices.ContainsFunc(gossips, func(g federation.Gossip) bool {
+		return g.Roster != nil && g.Roster.ID != "" && (g.Roster.ID != own.ID || !own.Enforced)
+	}) {
+		return err
+	}
+	return s.bus.Wake(roster.Keeper)
 }
 
 // probeContradicted wakes linkprobe if any of the gossip contradicts the measured state of a link.

@@ -8,9 +8,11 @@ package heartbeat
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/pace"
+	"github.com/auroramesh/auroramesh/internal/uplink"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -91,7 +93,11 @@ func (h heartbeat) beat(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	g.LogPosition = &position
+	roster, err := h.store.RosterState(ctx)
+	if err != nil {
+		return err
+	}
+	g.LogPosition, g.Roster = &position, &roster
 	routes, err := h.store.Routes(ctx, own)
 	if err != nil {
 		return err
@@ -115,7 +121,20 @@ func (h heartbeat) beat(ctx context.Context) error {
 			return err
 		}
 	}
-	return h.bus.Publish(ctx, subject.Health(own.ID), g)
+	if roster.ID != "" { // only the hubs of an authority have their names in certificates
+		err = h.updateHub(ctx, &g)
+	}
+	return errors.Join(err, h.bus.Publish(ctx, subject.Health(own.ID), g))
+}
+
+// updateHub stores the hub of the site, and names it in the gossip. Without a connection, the last hub stays.
+func (h heartbeat) updateHub(ctx context.Context, g *federation.Gossip) error {
+	link, err := uplink.Read(ctx, h.bus.Conn())
+	if link.Hub == "" || link.Hub == g.Hub {
+		return err
+	}
+	g.Hub = link.Hub
+	return h.store.SetHub(ctx, g.SiteID, g.Hub)
 }
 
 // policy returns the state of the policy at this site, for the peers.
@@ -130,6 +149,7 @@ func (h heartbeat) newGossip(site federation.Site, at time.Time) federation.Goss
 		Version: federation.GossipVersion, SiteID: own.ID, SiteName: own.Name, Tier: own.Tier,
 		SoftwareVersion: own.Version, SentAt: at, IntervalSeconds: int(h.interval / time.Second),
 		Number: site.Heartbeats, AgentsTotal: site.AgentsTotal, AgentsOnline: site.AgentsOnline, Exchange: own.Exchange,
+		Hub: site.Hub,
 	}
 }
 

@@ -191,34 +191,6 @@ func (w watcher) checkMayLeave(ctx context.Context, all []federation.Indicator) 
 			"To add them anyway, confirm it", strings.Join(values, ", "))
 }
 
-func (w watcher) withdraw(ctx context.Context, q ask.WithdrawnIndicators) (ask.IndicatorsWithdrawn, error) {
-	result := ask.IndicatorsWithdrawn{Missing: []string{}}
-	var all []federation.Indicator
-	for _, item := range q.Items {
-		kind, value, err := item.Read()
-		if err != nil {
-			return result, err
-		}
-		if i := (federation.Indicator{Type: kind, Value: value}); !slices.ContainsFunc(all, isSame(i)) {
-			all = append(all, i)
-		}
-	}
-	withdrawn, err := w.store.WithdrawIndicators(ctx, w.bus.Site().ID, all, w.now())
-	if err != nil {
-		return result, err
-	}
-	result.Withdrawn = len(withdrawn)
-	for _, i := range all {
-		if !slices.ContainsFunc(withdrawn, isSame(i)) {
-			result.Missing = append(result.Missing, i.Value)
-		}
-	}
-	if len(withdrawn) > 0 {
-		w.wake(ctx, ask.SiteLog)
-	}
-	return result, nil
-}
-
 func isSame(i federation.Indicator) func(federation.Indicator) bool {
 	return func(o federation.Indicator) bool { return o.Type == i.Type && o.Value == i.Value }
 }

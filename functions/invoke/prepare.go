@@ -47,7 +47,11 @@ func (v invoker) prepare(ctx context.Context, f store.Function, calls []store.Ca
 			}
 			e.TLP = e.Case.TLP.OrDefault()
 		case e.Sighting != nil:
-			e.TLP = e.Sighting.TLP.OrDefault()
+			s := *e.Sighting
+			if s.TLP, err = v.store.sightings.Label(ctx, v.site, s); err != nil {
+				return nil, err
+			}
+			e.Sighting, e.TLP = &s, s.TLP
 		case e.Type == federation.EventSchedule:
 			e.Cursor = f.Cursor
 		}

@@ -1,6 +1,9 @@
 package invoke
 
-import "github.com/auroramesh/auroramesh/shared/store"
+import (
+	"github.com/auroramesh/auroramesh/internal/sighting"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
 
 // tables are the parts of the store that this function uses.
 type tables struct {
@@ -10,8 +13,13 @@ type tables struct {
 	store.IntakeTables
 	store.LogTables
 	store.QueryTables
+
+	sightings sighting.Labeler
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.AlertTables, st.CaseTables, st.FunctionTables, st.IntakeTables, st.LogTables, st.QueryTables}
+	return tables{
+		st.AlertTables, st.CaseTables, st.FunctionTables, st.IntakeTables, st.LogTables, st.QueryTables,
+		sighting.NewLabeler(st),
+	}
 }

@@ -177,7 +177,16 @@ func (l ledger) outboundDeliveries(ctx context.Context, _ ask.None) (federation.
 			return federation.Deliveries{}, err
 		}
 	}
-	return l.complete(ctx, s, rows)
+	d, err := l.complete(ctx, s, rows)
+	if err != nil {
+		return d, err
+	}
+	counts, err := l.lastDay(ctx, s)
+	d.Received = make(map[federation.SiteID]int, len(counts.inbound))
+	for peer, in := range counts.inbound {
+		d.Received[peer] = in.Stored
+	}
+	return d, err
 }
 
 // complete adds the last reconciliations, the numbers of alerts, and the backlog to the deliveries.

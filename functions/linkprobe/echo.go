@@ -19,7 +19,7 @@ import (
 const (
 	// echoTimeout is the time after which an unanswered echo counts as lost. A link counts as degraded after two lost
 	// echoes. The second one is sent as soon as the first is lost, so a silent link is detected within interval + 2 ×
-	// echoTimeout.
+	// echoTimeout. A slow link has [slowTimeout].
 	echoTimeout = 800 * time.Millisecond
 	// overloadedAfter is the limit for an echo that this site sends to itself. If the answer takes longer, this site
 	// counts as overloaded.
@@ -46,10 +46,9 @@ func (p prober) overloaded(ctx context.Context) bool {
 }
 
 // sendAll sends one echo to each peer and returns the results. It starts with a random peer, because [sendPeriod] can
-// end before all peers get an echo. If timeout is shorter than [echoTimeout], the results do not contain unanswered
-// echoes, because it is too early to count them as lost.
+// end before all peers get an echo. The results lack the echoes for which send returns false.
 func (p prober) sendAll(ctx context.Context, peers []federation.SiteID,
-	timeout time.Duration) map[federation.SiteID]federation.Echo {
+	send func(context.Context, federation.SiteID) (federation.Echo, bool)) map[federation.SiteID]federation.Echo {
 	var (
 		results = make(map[federation.SiteID]federation.Echo, len(peers))
 		mu      sync.Mutex
@@ -64,8 +63,8 @@ func (p prober) sendAll(ctx context.Context, peers []federation.SiteID,
 		}
 		echoes.Go(func() {
 			defer func() { <-slots }()
-			e := p.send(ctx, peer, timeout)
-			if e.Outcome == federation.Lost && timeout < echoTimeout {
+			e, ok := send(ctx, peer)
+			if !ok {
 				return
 			}
 			mu.Lock()

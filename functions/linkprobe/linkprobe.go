@@ -48,14 +48,15 @@ func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store
 	reg prometheus.Registerer, log *slog.Logger, now func() time.Time) function.Function {
 	p := prober{relayedInterval: relayedInterval, thresholds: t, store: st.MeshTables, bus: bus, log: log, now: now,
 		routes: pace.Routes(st.Routes), lastFullRound: new(atomic.Int64),
+		links: &slowLinks{late: map[federation.SiteID]federation.Echo{}},
 		echoes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_link_echoes_total",
-			Help: "Echoes sent to a peer by outcome: answered, lost (no answer within 0.8 s), unjudged (lost while this site " +
-				"was overloaded, which says nothing about the link), disconnected (the peer is unreachable) or forbidden " +
-				"(the local server does not permit the echo)."},
+			Help: "Echoes sent to a peer by outcome: answered, lost (no answer within 0.8 s, or 3 s on a slow link), " +
+				"unjudged (lost while this site was overloaded, which says nothing about the link), disconnected (the peer " +
+				"is unreachable) or forbidden (the local server does not permit the echo)."},
 			[]string{"peer", "outcome"}),
 		trips: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "aurora_link_echo_seconds", Help: "Round-trip times of the echoes to a peer.",
-			Buckets: []float64{.0005, .001, .0025, .005, .01, .02, .04, .08, .16, .32, .64, 1},
+			Buckets: []float64{.0005, .001, .0025, .005, .01, .02, .04, .08, .16, .32, .64, 1, 2, 3},
 		}, []string{"peer"}),
 	}
 	reg.MustRegister(p.echoes, p.trips)
@@ -84,6 +85,7 @@ type prober struct {
 	store           store.MeshTables
 	routes          pace.ReadRoutes
 	lastFullRound   *atomic.Int64 // Unix time in milliseconds; see candidates
+	links           *slowLinks
 	bus             *function.Bus
 	echoes          *prometheus.CounterVec
 	trips           *prometheus.HistogramVec
@@ -111,7 +113,8 @@ func (p prober) runRound(ctx context.Context, due map[federation.SiteID]time.Dur
 	retry map[federation.SiteID]time.Duration, err error) {
 	overloaded := make(chan bool, 1)
 	go func() { overloaded <- p.overloaded(ctx) }()
-	results := p.sendAll(ctx, slices.Sorted(maps.Keys(due)), echoTimeout)
+	results := p.sendAll(ctx, slices.Sorted(maps.Keys(due)), p.sendRegular)
+	p.addLate(results)
 	ignoreLosses := <-overloaded
 	for peer, e := range results {
 		if ignoreLosses && e.Outcome == federation.Lost {

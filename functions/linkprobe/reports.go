@@ -3,6 +3,7 @@ package linkprobe
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -41,6 +42,10 @@ type report struct {
 		Name string `json:"name"`
 		// User is the user name from the certificate of a leafnode, so it proves the site. See [authority.User].
 		User string `json:"user,omitempty"`
+		Host string `json:"host,omitempty"`
+		// Start and Stop are the times at which the connection was opened and closed.
+		Start time.Time `json:"start,omitzero"`
+		Stop  time.Time `json:"stop,omitzero"`
 	} `json:"client"`
 	// Reason is why the server closed the connection.
 	Reason string `json:"reason,omitempty"`
@@ -81,7 +86,7 @@ func (p prober) followReports(ctx context.Context, reports []function.Received[r
 	if len(names) == 0 {
 		return dropped
 	}
-	if err := p.recordViolations(ctx, reports, names); err != nil {
+	if err := errors.Join(p.recordViolations(ctx, reports, names), p.recordDuplicates(ctx, reports)); err != nil {
 		return err
 	}
 	if err := p.probeUntilNone(ctx, names, selected); err != nil {
@@ -193,6 +198,12 @@ func (p prober) probeSelected(ctx context.Context, names []federation.SiteID, se
 	return len(links) > 0 && late <= maxLate, err
 }
 
+// sendRecheck sends one echo. Without an answer, ok is false, because it is too early to count the echo as lost.
+func (p prober) sendRecheck(ctx context.Context, peer federation.SiteID) (e federation.Echo, ok bool) {
+	e = p.send(ctx, peer, recheckTimeout)
+	return e, e.Outcome != federation.Lost
+}
+
 // probeLinks sends one echo over each link and records the results. The parameter unreachable is the outcome to record
 // for a disconnected peer. If it is empty, probeLinks records [federation.Disconnected], unless the peer is already
 // known to be unreachable. It returns the number of echoes without a result.
@@ -202,7 +213,7 @@ func (p prober) probeLinks(ctx context.Context, links []federation.Link, unreach
 	for _, l := range links {
 		known[l.Peer(p.bus.Site().ID)] = l.Probe.State
 	}
-	results := p.sendAll(ctx, slices.Sorted(maps.Keys(known)), recheckTimeout)
+	results := p.sendAll(ctx, slices.Sorted(maps.Keys(known)), p.sendRecheck)
 	late = len(known) - len(results)
 	for peer, e := range results {
 		switch {

@@ -61,11 +61,13 @@ func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registe
 		return err
 	}})
 	n.senders = &senders{busy: map[string]bool{}, log: log}
+	n.links = new(linkWatch)
 	f.Triggers = append(f.Triggers,
 		function.Background(n.senders.run, function.Named("senders")),
 		function.ConsumeEach(n.source, time.Minute, n.collect, function.Named("events"),
 			function.Batch(200, 100*time.Millisecond)),
 		function.Every(sendInterval, n.send, function.Named("send"), function.Timeout(time.Minute)),
+		function.Every(linksInterval, n.watchLinks, function.Named("links")),
 		function.Every(watchInterval, n.watch, function.Named("watch"), function.Timeout(time.Minute)),
 	)
 	return f
@@ -78,7 +80,8 @@ type notify struct {
 	log   *slog.Logger
 	now   func() time.Time
 
-	senders *senders // nil without a file
+	links   *linkWatch // nil without a file
+	senders *senders   // nil without a file
 }
 
 // source returns the consumer of the events and creates it if it is missing. The first one starts with new events. One
@@ -92,7 +95,7 @@ func (n notify) source(ctx context.Context) ([]function.Source, error) {
 		err == nil && !slices.Contains(c.CachedInfo().Config.FilterSubjects, newest) {
 		var subjects []string
 		for _, kind := range []federation.EventKind{
-			federation.AlertStored, federation.AlertsStored, federation.AlertUpdated, federation.LinkTransition,
+			federation.AlertStored, federation.AlertsStored, federation.AlertUpdated,
 			federation.IndicatorSighted, federation.ResultsStored, federation.CaseUpdated,
 		} {
 			subjects = append(subjects, subject.Event(site, kind))
@@ -131,7 +134,6 @@ func (n notify) collect(ctx context.Context, events []event) error {
 	}
 	var stored, enriched, cases []string
 	var alerts []federation.Alert
-	var changes []federation.Transition
 	for _, e := range events {
 		switch {
 		case e.Kind == federation.AlertsStored:
@@ -142,8 +144,6 @@ func (n notify) collect(ctx context.Context, events []event) error {
 			cases = append(cases, e.CaseID)
 		case e.Alert != nil && (e.Kind == federation.AlertStored || isRaised(e.Event)):
 			alerts = append(alerts, *e.Alert)
-		case e.Transition != nil && e.Transition.From != e.Transition.To:
-			changes = append(changes, *e.Transition)
 		}
 	}
 	together, err := n.store.BriefAlerts(ctx, stored, wantedSeverities(file))
@@ -184,16 +184,6 @@ func (n notify) collect(ctx context.Context, events []event) error {
 		}
 		for _, a := range wanted {
 			one, err := file.AlertNotification(t, n.bus.Site().ID, federation.NotifyAlert, a, n.now())
-			if err != nil {
-				return err
-			}
-			all = append(all, one)
-		}
-		for _, c := range changes {
-			if !t.WantsLink(c) {
-				continue
-			}
-			one, err := file.LinkNotification(t, c)
 			if err != nil {
 				return err
 			}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
@@ -41,7 +42,8 @@ func conclude(t *target.Target, s *federation.NotificationTarget, m federation.N
 	}
 	s.Attempts++
 	s.Error, s.NextAt = result.Error(), now
-	hold := store.NotificationOutcome{HoldUntil: now.Add(backoff(m.Rejections, maxHold)), AcceptedBy: m.AcceptedBy}
+	until := now.Add(backoff.Delay(m.Rejections, minRetry, maxHold))
+	hold := store.NotificationOutcome{HoldUntil: until, AcceptedBy: m.AcceptedBy}
 
 	var outcome store.NotificationOutcome
 	var partial *target.RecipientError
@@ -64,7 +66,7 @@ func conclude(t *target.Target, s *federation.NotificationTarget, m federation.N
 		}
 		outcome = hold
 	default:
-		s.NextAt = now.Add(max(backoff(s.Attempts-1, maxRetry), failure.RetryAfter))
+		s.NextAt = now.Add(max(backoff.Delay(s.Attempts-1, minRetry, maxRetry), failure.RetryAfter))
 	}
 	if isInvalid := failure.Permanent && m.Rejections+1 >= rejections; !isInvalid && now.Sub(m.At) < giveUpAfter {
 		return outcome
@@ -73,9 +75,6 @@ func conclude(t *target.Target, s *federation.NotificationTarget, m federation.N
 	s.LastDroppedAt, s.Attempts = &now, 0
 	return store.NotificationOutcome{Done: true}
 }
-
-// backoff returns the pause after a failure that follows n others.
-func backoff(n int, limit time.Duration) time.Duration { return min(minRetry<<min(n, 20), limit) }
 
 // startPause updates the state of a target that has accepted a message.
 func startPause(t *target.Target, s *federation.NotificationTarget, now time.Time) {

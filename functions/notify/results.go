@@ -21,21 +21,17 @@ func (n notify) withNewResults(ctx context.Context, file *target.File, ids []str
 	}), err
 }
 
-// addResults adds the present fields and verdicts of its alerts to a message.
-func (n notify) addResults(ctx context.Context, t *target.Target, m *target.Message) error {
+// alertsOf returns the present state of the alerts in items, with their fields and verdicts.
+func (n notify) alertsOf(ctx context.Context, items []target.Item) ([]federation.Alert, error) {
 	var ids []string
-	for _, item := range m.Items {
+	for _, item := range items {
 		if item.Alert != nil {
 			ids = append(ids, item.Alert.ID)
 		}
 	}
 	alerts, err := n.store.BriefAlerts(ctx, ids, federation.Severities())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := n.store.AddResults(ctx, alerts); err != nil {
-		return err
-	}
-	m.AddResults(t, alerts)
-	return nil
+	return alerts, n.store.AddResults(ctx, alerts)
 }

@@ -52,7 +52,7 @@ func (n notify) sendTo(ctx context.Context, file *target.File, t *target.Target)
 	}
 	message, err := file.NewMessage(n.bus.Site(), next)
 	if err == nil {
-		err = n.addResults(ctx, t, &message)
+		err = n.update(ctx, file, t, &message)
 	}
 	if err != nil {
 		return errors.Join(err, n.endLease(ctx, t, next))

@@ -1,6 +1,9 @@
 package notify
 
-import "github.com/auroramesh/auroramesh/shared/store"
+import (
+	"github.com/auroramesh/auroramesh/internal/sighting"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
 
 // tables are the parts of the store that this function uses.
 type tables struct {
@@ -10,8 +13,13 @@ type tables struct {
 	store.MeshTables
 	store.NotifyTables
 	store.QueryTables
+
+	sightings sighting.Labeler
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.FunctionTables, st.ListTables, st.LogTables, st.MeshTables, st.NotifyTables, st.QueryTables}
+	return tables{
+		st.FunctionTables, st.ListTables, st.LogTables, st.MeshTables, st.NotifyTables, st.QueryTables,
+		sighting.NewLabeler(st),
+	}
 }

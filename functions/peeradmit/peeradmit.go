@@ -5,7 +5,8 @@
 // changes, the filters change before the request is answered. An alert that a peer has acknowledged is stored there or
 // is a dead letter.
 //
-// In relay mode a peer gets the alerts of this site from the primary and has no consumer here. See relay.go.
+// In relay mode a peer gets the alerts of this site from the primary and has no consumer here. See relay.go, and
+// failover.go for the loss of the primary.
 package peeradmit
 
 import (
@@ -57,6 +58,8 @@ func New(gate federation.Gate, primaryTimeout time.Duration, limits stream.Limit
 		Triggers: []function.Trigger{
 			function.OnBatch(subject.Event(site, federation.SiteSeen), a.onSitesSeen,
 				function.Named("seen"), function.Batch(maxNewPeers, newPeerDelay)),
+			function.OnBatch(subject.Event(site, federation.LinkTransition), a.onLinksChanged, function.Named("links"),
+				function.Batch(maxLinkEvents, newPeerDelay), function.Timeout(3*sweepInterval), function.CancelOnStop()),
 			function.Reply(ask.AdmitPeers, a.admitNow),
 			function.OnWake(a.admitAll),
 			function.Every(sweepInterval, a.admitAll, function.Named("sweep")),
@@ -165,6 +168,7 @@ type peerState struct {
 	hasRelay     bool
 	wasForwarded bool // the database records that this site forwards alerts to the peer
 	hasConsumers bool
+	isRevoked    bool
 }
 
 // consumers are the consumers of this site's stream by name.
@@ -175,6 +179,10 @@ func (a admitter) readPeers(ctx context.Context,
 	selected func(federation.SiteID) bool) (map[federation.SiteID]peerState, consumers, error) {
 	own := a.bus.Site()
 	routes, err := a.store.Routes(ctx, own)
+	if err != nil {
+		return nil, nil, err
+	}
+	measured, err := a.measurePrimary(ctx, routes)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -210,7 +218,9 @@ func (a admitter) readPeers(ctx context.Context,
 				gate: mesh.Gates.For(s.ID), isRelayed: mesh.Relayed(s.ID), forwards: mesh.Forwards(s.ID),
 				toPrimary: mesh.Own.Exchange == federation.ExchangeHub && s.ID == primary.ID,
 			}}
+		state.isRevoked = s.Revoked
 		state.relay, state.hasRelay = routes.To[s.ID]
+		state.isRelayed = state.isRelayed && measured.permitsRelay(state.hasRelay)
 		peers[s.ID] = state
 	}
 	return peers, existing, nil

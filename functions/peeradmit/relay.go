@@ -29,6 +29,10 @@ const overlap = 10 * time.Minute
 func (a admitter) applyRoute(ctx context.Context, peer federation.SiteID, p peerState, existing consumers) (err error) {
 	isChanged := p.forwards != p.wasForwarded // so that the gossip must announce it
 	switch {
+	case p.isRevoked && p.hasConsumers:
+		return a.deleteConsumers(ctx, peer)
+	case p.isRevoked:
+		return nil
 	case p.isRelayed && !p.hasRelay:
 		var finished bool
 		finished, err = a.startRelay(ctx, peer, p.route, existing)

@@ -62,6 +62,9 @@ func (r *renewal) tick(ctx context.Context) error {
 	case err != nil && !authority.RenewalDue(cert, now):
 		r.log.DebugContext(ctx, "certificate not checked", "error", err)
 		return nil
+	case err != nil && now.After(cert.NotAfter) && r.bus.Site().ID != r.primary:
+		return fmt.Errorf("the certificate expired at %s, so no hub accepts this site: run `auroramesh invite %s --again` "+
+			"at the primary, and `auroramesh join` here (%w)", cert.NotAfter.Format(time.RFC3339), r.bus.Site().ID, err)
 	}
 	if err != nil {
 		return fmt.Errorf("renewing the certificate that expires at %s: %w", cert.NotAfter.Format(time.RFC3339), err)

@@ -67,11 +67,7 @@ type search struct {
 
 // find searches this site, one peer or all sites.
 func (s search) find(ctx context.Context, q ask.SearchQuery) (ask.SearchResult, error) {
-	term, err := federation.ParseSearchTerm(q.Value)
-	if err != nil {
-		return ask.SearchResult{}, err
-	}
-	question, err := match.Read(q.Value, q.Match == federation.MatchExact)
+	question, term, err := s.readQuestion(ctx, q)
 	if err != nil {
 		return ask.SearchResult{}, err
 	}
@@ -185,9 +181,7 @@ func (s search) ask(ctx context.Context, peer federation.Site, gate federation.G
 	cancel()
 	if err == nil && found.State.Searched() {
 		found.Site = peer.ID
-		if found.State == federation.SearchComplete && found.Match == "" && question.NeedsKeys() {
-			found.State = federation.SearchExactOnly
-		}
+		found.ExactOnly = found.Match == "" && question.NeedsKeys()
 		return found, s.addLocalIDs(ctx, &found)
 	}
 	state, isOnHold := found.State, found.OnHold
@@ -240,8 +234,8 @@ func (s search) addLocalIDs(ctx context.Context, found *federation.Found) error 
 func (s search) answerPeer(ctx context.Context, q ask.PeerSearchQuery) (federation.Found, error) {
 	peer, own := subject.ReconcilePeer(function.SubjectOf(ctx)), s.bus.Site().ID
 	question, err := match.Read(q.Value, q.Match == federation.MatchExact)
-	if err != nil {
-		return federation.Found{}, err
+	if err != nil { // a rejection must not reveal whether this site has such an asset
+		question = assetNamed(q.Value)
 	}
 	gates, err := s.store.Gates(ctx, own, federation.Outbound, s.gate)
 	if err != nil {

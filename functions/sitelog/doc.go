@@ -29,7 +29,8 @@
 //
 //   - A site detects that its database was restored when a peer asks for a position beyond the end of its log. The
 //     peers return the lost entries, and the site checks its own signature on them.
-//   - An entry of an unknown kind is stored, and shown as coming from a newer version.
+//   - An entry of an unknown kind is stored, and shown as coming from a newer version. After the upgrade, the
+//     site derives its data from the entry again: see package logrules.
 //   - An entry that shortens or withdraws an indicator is kept as long as the entries that it replaces, so a site that
 //     joins later gets the last state.
 //   - The entries of a forgotten site stay. If the site returns, its log is read from the start.

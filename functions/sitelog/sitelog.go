@@ -75,6 +75,8 @@ func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Regist
 			function.OnWork(caseFilesTrigger, l.fetchCaseFiles, function.Timeout(time.Hour), function.CancelOnStop()),
 			function.Every(time.Second, l.exchange, function.Named("exchange"), function.CancelOnStop()),
 			function.Every(time.Minute, l.sweep, function.Named("gates"), function.CancelOnStop()),
+			function.Every(deriveInterval, l.derive, function.Named("derive"), function.Timeout(time.Minute),
+				function.CancelOnStop()),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/internal/indicatorimport"
 	"github.com/auroramesh/auroramesh/internal/source"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -64,7 +65,7 @@ func (w *worker) sendList(ctx context.Context, n ask.IndicatorImport) (ask.Indic
 	}
 	for attempt := 0; ; attempt++ {
 		result, err := transport.Send(ctx, n)
-		if fault.Is(err, fault.Unavailable) && attempt < attempts && pause(ctx, backoff(attempt)) {
+		if fault.Is(err, fault.Unavailable) && attempt < attempts && backoff.Sleep(ctx, retryDelay(attempt)) == nil {
 			continue
 		}
 		if fault.Is(err, fault.Conflict) {

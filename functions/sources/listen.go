@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/internal/raisebatch"
 	"github.com/auroramesh/auroramesh/internal/syslog"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -45,7 +46,7 @@ func (w *worker) receive(ctx context.Context, l *syslog.Listener, o sensor.Optio
 	storing, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() {
-		pause(storing, drainTime)
+		_ = backoff.Sleep(storing, drainTime) // ends early if the reader has returned
 		cancel()
 	})()
 	records := func(yield func(record) bool) {

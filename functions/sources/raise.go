@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/internal/raisebatch"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -68,7 +69,7 @@ func (w *worker) raise(ctx context.Context, records []record) (unstored int, err
 		if ctx.Err() == nil {
 			w.setProblem(fmt.Errorf("the records wait, because the site cannot store them: %w", err))
 		}
-		if !pause(ctx, backoff(failures)) {
+		if backoff.Sleep(ctx, retryDelay(failures)) != nil {
 			return len(waiting), ctx.Err()
 		}
 		failures++

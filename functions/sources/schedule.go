@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -20,7 +21,7 @@ func (w *worker) repeat(ctx context.Context, c cursor, retry time.Duration,
 	if c.NotBefore.After(now) && w.currentProblem() == "" {
 		w.setProblem(pauseError(c.NotBefore))
 	}
-	for pause(ctx, wait) {
+	for backoff.Sleep(ctx, wait) == nil {
 		next, serverPause, err := once(c)
 		if ctx.Err() != nil {
 			break

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/internal/source"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/sensor"
@@ -52,7 +53,7 @@ func (s *sources) supervise(ctx context.Context) error {
 				running = append(running, s.start(ctx, src, replica, mappings))
 			}
 		}
-		if !pause(ctx, reloadInterval) {
+		if backoff.Sleep(ctx, reloadInterval) != nil {
 			return nil
 		}
 	}
@@ -82,17 +83,7 @@ func stopAll(all []started) {
 	}
 }
 
-// pause waits for d. It returns false as soon as ctx ends.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return ctx.Err() == nil
-	}
-}
-
-// backoff returns the pause after an attempt that has failed, counted from 0.
-func backoff(attempt int) time.Duration {
-	return min(250*time.Millisecond<<min(attempt, 5), 5*time.Second)
+// retryDelay returns the pause after an attempt that has failed, counted from 0.
+func retryDelay(attempt int) time.Duration {
+	return backoff.Delay(attempt, 250*time.Millisecond, 5*time.Second)
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/internal/source"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -60,7 +61,7 @@ func (w *worker) run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			w.log.Debug("failed to use the state of a source", "error", err) // the check of the database reports it
 		}
-		if !pause(ctx, backoff(attempt)) {
+		if backoff.Sleep(ctx, retryDelay(attempt)) != nil {
 			return
 		}
 	}

@@ -7,9 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/outbox"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/stream"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -20,6 +22,10 @@ const (
 	eraseTimeout = 15 * time.Minute
 	// clockMargin covers the difference between the clocks of this function and of the NATS server.
 	clockMargin = 5 * time.Minute
+	// publishTimeout limits awaitPublished, so that a stopped function does not block the following erasures.
+	publishTimeout = 5 * time.Second
+	// publishInterval is the time between two checks of awaitPublished.
+	publishInterval = 20 * time.Millisecond
 )
 
 func (t timeline) erase(ctx context.Context, n ask.NewErasure) (federation.Erasure, error) {
@@ -59,11 +65,41 @@ func (t timeline) applyErasures(ctx context.Context) error {
 				return fmt.Errorf("applying the erasure %s: %w", due.ID, err)
 			}
 		}
+		if isNew && due.Obeyed {
+			if err := t.awaitPublished(ctx, due.ID, at); err != nil {
+				return err
+			}
+		}
 		if err := t.store.FinishErasure(ctx, own, due, at); err != nil {
 			return err
 		}
 		t.announce(ctx)
 	}
+}
+
+// awaitPublished waits up to publishTimeout until erased content cannot return to the streams:
+//
+//   - alertrelay has published the outbox up to the given time, which includes the event about the erasure. It has then
+//     finished the batch that it had read before, and deleted the erased content of this batch.
+//   - sharing has copied the erasure to JetStream. Otherwise a restored site would start with the content, and publish
+//     it in new events.
+func (t timeline) awaitPublished(ctx context.Context, id string, erasedAt time.Time) error {
+	outbox.Wake(ctx, t.bus, t.log)
+	for begun := time.Now(); time.Since(begun) < publishTimeout; {
+		_, oldest, err := t.store.OutboxDepth(ctx)
+		if err != nil {
+			return err
+		}
+		uncopied, err := t.store.Uncopied(ctx, 1)
+		if err != nil || len(uncopied) == 0 && (oldest == nil || oldest.After(erasedAt)) {
+			return err
+		}
+		if err := backoff.Sleep(ctx, publishInterval); err != nil {
+			return err
+		}
+	}
+	t.log.WarnContext(ctx, "alertrelay or sharing is behind, confirming the erasure anyway", "id", id)
+	return nil
 }
 
 // eraseInStreams deletes the messages with erased content that were stored since the last search.

@@ -9,8 +9,12 @@ type tables struct {
 	store.LogTables
 	store.CaseTables
 	store.UpkeepTables
+	store.OutboxTables
+	store.RestrictionTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.MeshTables, st.AlertTables, st.LogTables, st.CaseTables, st.UpkeepTables}
+	return tables{
+		st.MeshTables, st.AlertTables, st.LogTables, st.CaseTables, st.UpkeepTables, st.OutboxTables, st.RestrictionTables,
+	}
 }

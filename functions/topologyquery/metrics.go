@@ -1,6 +1,7 @@
 package topologyquery
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/metric"
+	"github.com/auroramesh/auroramesh/shared/subject"
 	"github.com/auroramesh/auroramesh/shared/vitals"
 )
 
@@ -19,7 +21,11 @@ func (q query) metrics() prometheus.Collector {
 		if err != nil {
 			return err
 		}
+		roles := map[federation.SiteID]string{}
 		for _, s := range top.Sites {
+			if roles[s.ID] = string(s.Role); s.Role == federation.RolePrimary && !s.Local {
+				put("aurora_link_to_primary", 1, federation.LinkID(top.SiteID, s.ID))
+			}
 			for _, status := range federation.SiteStatuses() {
 				put("aurora_site_status", oneIf(s.Status == status), string(s.ID), string(status))
 			}
@@ -30,11 +36,19 @@ func (q query) metrics() prometheus.Collector {
 			for _, status := range federation.LinkStatuses() {
 				put("aurora_link_status", oneIf(l.Status == status), peer, string(status))
 			}
+			put("aurora_link_follows", oneIf(l.Follows != ""), peer)
 			if l.LastHeartbeatAt != nil {
 				put("aurora_link_last_heartbeat_timestamp_seconds", float64(l.LastHeartbeatAt.UnixMicro())/1e6, peer)
 			}
 			if latency := l.Probe.Latency(); latency != nil {
 				put("aurora_link_echo_loss_ratio", latency.Loss, peer)
+			}
+		}
+		isPut := map[[2]string]bool{} // two lines of the standby can lose packets
+		for _, f := range top.Findings {
+			if key := [2]string{string(f.Subject), string(f.Kind)}; !isPut[key] {
+				isPut[key] = true
+				put("aurora_link_finding", 1, key[0], cmp.Or(roles[f.Subject], "relay"), key[1], string(f.Status))
 			}
 		}
 		violations, err := q.store.Violations(ctx, time.Time{})
@@ -47,6 +61,13 @@ func (q query) metrics() prometheus.Collector {
 			Help: "1 for the current status of a site as this site sees it, 0 for the others."},
 		metric.Figure{Name: "aurora_link_status", Labels: []string{"peer", "status"},
 			Help: "1 for the current status of the link to a peer, 0 for the others."},
+		metric.Figure{Name: "aurora_link_finding", Labels: []string{"subject", "role", "kind", "status"},
+			Help: "1 for each cause for which links of this site are down or degraded. The subject is the site or relay that " +
+				"has failed. With the kind no_hub, it is the hub of this site, but the own line may have failed instead."},
+		metric.Figure{Name: "aurora_link_to_primary", Labels: []string{"link"},
+			Help: "1 for the link of this site to the primary."},
+		metric.Figure{Name: "aurora_link_follows", Labels: []string{"peer"},
+			Help: "1 if the failure of another link explains the state of the link to a peer, otherwise 0."},
 		metric.Figure{Name: "aurora_link_last_heartbeat_timestamp_seconds", Labels: []string{"peer"},
 			Help: "When the last heartbeat of a peer arrived, in seconds since 1970."},
 		metric.Figure{Name: "aurora_link_echo_loss_ratio", Labels: []string{"peer"},
@@ -68,8 +89,13 @@ func (q query) storageMetrics() prometheus.Collector {
 		}
 		put("aurora_jetstream_storage_bytes", float64(used))
 		put("aurora_jetstream_storage_reserved_bytes", float64(reserved))
-		return nil
+		letters, err := q.bus.JetStream().Stream(ctx, subject.DeadLetterStream(q.bus.Site().ID))
+		if err == nil {
+			put("aurora_dead_letters", float64(letters.CachedInfo().State.Msgs))
+		}
+		return err
 	},
+		metric.Figure{Name: "aurora_dead_letters", Help: "Dead letters that have been neither retried nor deleted."},
 		metric.Figure{Name: "aurora_jetstream_storage_bytes",
 			Help: "Size of the streams of the site on the disk of the NATS server."},
 		metric.Figure{Name: "aurora_jetstream_storage_reserved_bytes",

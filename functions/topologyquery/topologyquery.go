@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/findings"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -63,22 +64,8 @@ type query struct {
 }
 
 func (q query) topology(ctx context.Context, _ ask.None) (federation.Topology, error) {
-	own, now := q.bus.Site().ID, q.now().UTC()
-	sites, err := q.store.Sites(ctx, own)
-	if err != nil {
-		return federation.Topology{}, fmt.Errorf("reading the sites: %w", err)
-	}
-	links, err := q.store.Links(ctx)
-	if err != nil {
-		return federation.Topology{}, fmt.Errorf("reading the links: %w", err)
-	}
-	for i := range sites {
-		sites[i] = sites[i].At(now, q.thresholds)
-	}
-	for i := range links {
-		links[i] = links[i].At(now, q.thresholds)
-	}
-	return federation.Topology{SiteID: own, GeneratedAt: now, Sites: sites, Links: links}, nil
+	t, err := q.store.Topology(ctx, q.bus.Site().ID, q.now().UTC(), q.thresholds)
+	return findings.Explain(t), err
 }
 
 func (q query) sites(ctx context.Context, p ask.Page) (ask.List[federation.Site], error) {
@@ -87,6 +74,7 @@ func (q query) sites(ctx context.Context, p ask.Page) (ask.List[federation.Site]
 	if err != nil {
 		return ask.List[federation.Site]{}, fmt.Errorf("reading the sites: %w", err)
 	}
+	sites = findings.Explain(federation.Topology{SiteID: own, Sites: sites}).Sites // for the roles and hubs
 	page := federation.PageOf(sites, p, func(s federation.Site) string { return string(s.ID) },
 		func(s federation.Site, position string) bool { // this site comes first, and the others follow by ID
 			return s.ID != own && (position == string(own) || string(s.ID) > position)

@@ -1,5 +1,7 @@
 // Package trust manages the pinned public keys of the sites: it lists them with the last rejected message of each site,
 // and pins and unpins them. The function runtime verifies the signatures of messages.
+//
+// It also exchanges the roster with the peers, and enforces the revocations in it.
 package trust
 
 import (
@@ -15,12 +17,18 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
-// New returns the trust function for the site to which bus is connected.
+// New returns the trust function for the site to which bus is connected. It keeps no roster.
 func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
-	t := trust{st.MeshTables, bus, log, now}
-	return function.Function{
+	return NewWithRoster("", st, bus, log, now)
+}
+
+// NewWithRoster is [New] for a site that verifies rosters with the certificate in caFile, unless the path is empty.
+func NewWithRoster(caFile string, st *store.Store, bus *function.Bus, log *slog.Logger,
+	now func() time.Time) function.Function {
+	t := trust{caFile, st.MeshTables, bus, log, now}
+	f := function.Function{
 		Name:        "trust",
-		Description: "Lists, pins and unpins the public keys of the sites.",
+		Description: "Lists, pins and unpins the public keys of the sites, and exchanges the roster.",
 		Triggers: []function.Trigger{
 			function.Reply(ask.TrustedKeys, t.list),
 			function.Reply(ask.PinKey, t.pin),
@@ -28,13 +36,18 @@ func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.T
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}
+	if caFile != "" {
+		f.Triggers = append(f.Triggers, t.rosterTriggers()...)
+	}
+	return f
 }
 
 type trust struct {
-	store store.MeshTables
-	bus   *function.Bus
-	log   *slog.Logger
-	now   func() time.Time
+	caFile string
+	store  store.MeshTables
+	bus    *function.Bus
+	log    *slog.Logger
+	now    func() time.Time
 }
 
 func (t trust) list(ctx context.Context, _ ask.None) (ask.TrustOverview, error) {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/infra/deploy"
+	"github.com/auroramesh/auroramesh/internal/testprogram"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
@@ -385,10 +386,7 @@ func TestManifestsAreValidAndUsedByKustomization(t *testing.T) {
 }
 
 func TestKustomizeBuildsManifests(t *testing.T) {
-	kustomize, err := exec.LookPath("kustomize")
-	if err != nil {
-		t.Skip("SKIPPED, MANIFESTS NOT BUILT: kustomize is not installed")
-	}
+	kustomize := testprogram.Find(t, "kustomize")
 	for _, site := range []string{"site-a", "site-b"} {
 		var errs strings.Builder
 		cmd := exec.Command(kustomize, "build", filepath.Join(root, "infra/kubernetes", site))
@@ -459,10 +457,7 @@ func TestSystemdUnitsRestartWithoutLimit(t *testing.T) {
 }
 
 func TestSystemdAcceptsUnits(t *testing.T) {
-	analyze, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Skip("SKIPPED, UNITS NOT CHECKED BY SYSTEMD: systemd-analyze is not installed")
-	}
+	analyze := testprogram.Find(t, "systemd-analyze")
 	dir := t.TempDir()
 	for _, path := range filesIn(t, "infra/systemd") {
 		text := strings.NewReplacer("/usr/local/bin/auroramesh", "/bin/true", "/usr/local/bin/nats-server",

@@ -5,13 +5,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/auroramesh/auroramesh/internal/testprogram"
 )
 
 func TestSystemdUnitsAreHardened(t *testing.T) {
-	analyze, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Skip("SKIPPED, HARDENING OF THE UNITS NOT CHECKED: systemd-analyze is not installed")
-	}
+	analyze := testprogram.Find(t, "systemd-analyze")
 	checked := 0
 	for _, path := range filesIn(t, "infra/systemd") {
 		if !strings.HasSuffix(path, ".service") {

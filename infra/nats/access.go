@@ -124,6 +124,8 @@ type Access struct {
 	Peers []Peer
 	// Invitations are the users that may only ask for the first certificate of a site.
 	Invitations []Invitation
+	// Standby is the site that also accepts the other peers, or empty.
+	Standby federation.SiteID
 }
 
 // Invitation is the user of an invitation. It may send requests to one subject and receive the answers.
@@ -167,21 +169,40 @@ func (a Access) users() string {
 	for _, key := range a.Nkeys {
 		fmt.Fprintf(&b, "  # The functions of this site.\n  { nkey: %s, allowed_connection_types: %s }\n", key, ownTypes)
 	}
-	leafnode := func(user string, publish, subscribe []string) {
-		fmt.Fprintf(&b, "  {\n    user: %q, allowed_connection_types: [LEAFNODE]\n    permissions: {\n      publish: { allow: [\n%s      ] }\n      subscribe: { allow: [\n%s      ] }\n    }\n  }\n",
-			user, quoted(publish), quoted(subscribe))
+	leafnode := func(user, denied string, publish, subscribe []string) {
+		fmt.Fprintf(&b, "  {\n    user: %q, allowed_connection_types: [LEAFNODE]\n    permissions: {\n      publish: { %sallow: [\n%s      ] }\n      subscribe: { allow: [\n%s      ] }\n    }\n  }\n",
+			user, denied, quoted(publish), quoted(subscribe))
 	}
 	for _, p := range a.Peers {
-		publish, subscribe := Permissions(p.Site)
+		publish, subscribe := a.permissions(p.Site)
+		denied := ""
+		if subjects := a.denied(p.Site); len(subjects) > 0 {
+			denied = `deny: ["` + strings.Join(subjects, `", "`) + `"], `
+		}
 		for _, user := range p.Users {
-			leafnode(user, publish, subscribe)
+			leafnode(user, denied, publish, subscribe)
 		}
 	}
 	for _, i := range a.Invitations {
-		leafnode(i.User, []string{i.Subject}, []string{i.Inbox + ".>"})
+		leafnode(i.User, "", []string{i.Subject}, []string{i.Inbox + ".>"})
 	}
 	b.WriteString("]\n")
 	return b.String()
+}
+
+// denied returns the exceptions from the subjects to which a peer may publish.
+func (a Access) denied(peer federation.SiteID) (subjects []string) {
+	if a.Standby != "" { // for the sites whose own configuration lacks Confine
+		subjects = append(subjects, ownAnswers(peer))
+	}
+	// A site may use each consumer with its name, and two consumers of the events have names that a site can have.
+	for _, name := range []string{subject.NotifyConsumer, subject.InvokeConsumer} {
+		if a.Own != "" && (subject.AlertConsumer(peer) == name || peer == a.Standby) {
+			events := subject.EventStream(a.Own)
+			subjects = append(subjects, subject.ConsumerInfo(a.Own, events, name), subject.ConsumerNext(a.Own, events, name))
+		}
+	}
+	return subjects
 }
 
 // ownTypes are the connection types of the functions: over TCP, or in the process of an embedded server.
@@ -205,14 +226,15 @@ func quoted(subjects []string) string {
 const anySite = federation.SiteID("*")
 
 // Permissions returns the subjects to which the leafnode of a site may publish and subscribe. They do not depend on the
-// other sites, so that they stay the same when another site joins.
+// other sites, so that they stay the same when another site joins. They must not include $LDS.>: a site that changes
+// its hub would meet its own old subscription there, which NATS takes for a loop.
 func Permissions(site federation.SiteID) (publish, subscribe []string) {
 	own := subject.AlertStream(site)
 	publish = []string{
 		subject.Health(site), subject.Echo(anySite), openEnded(subject.Reconcile(anySite, site, "*")),
 		discovery, subject.Inbox(anySite) + ".>", pullable,
 	}
-	for _, lane := range subject.AlertConsumers(site) { // only the alert stream of an origin has consumers with this name
+	for _, lane := range subject.AlertConsumers(site) { // [Access.denied] excludes equal names in other streams
 		publish = append(publish,
 			subject.ConsumerInfo(anySite, "*", lane.Consumer), subject.ConsumerNext(anySite, "*", lane.Consumer),
 			subject.PeerAcksOf("*", lane.Consumer))

@@ -82,12 +82,24 @@ var denyList = regexp.MustCompile(`(?m)^([ \t]*deny_(?:exports|imports)[ \t:=]*\
 // DenyDiscovery returns the configuration of a leaf in which discovery stays within the site. ok is false if the
 // configuration lacks the lists of denied subjects. The server needs a restart for the change.
 func DenyDiscovery(leaf string) (conf string, ok bool) {
+	return deny(leaf, []string{discovery}, []string{discovery})
+}
+
+// deny adds subjects to the two lists of denied subjects in the configuration of a leaf, and reports whether both
+// exist.
+func deny(leaf string, exports, imports []string) (conf string, ok bool) {
 	conf = denyList.ReplaceAllStringFunc(leaf, func(list string) string {
-		if strings.Contains(list, strconv.Quote(discovery)) {
+		m, missing := denyList.FindStringSubmatch(list), imports
+		if strings.Contains(m[1], "exports") {
+			missing = exports
+		}
+		missing = slices.DeleteFunc(slices.Clone(missing), func(s string) bool {
+			return strings.Contains(list, strconv.Quote(s))
+		})
+		if len(missing) == 0 {
 			return list
 		}
-		m := denyList.FindStringSubmatch(list)
-		return m[1] + "\n" + quoted([]string{discovery}) + strings.TrimPrefix(m[2], "\n")
+		return m[1] + "\n" + quoted(missing) + strings.TrimPrefix(m[2], "\n")
 	})
 	return conf, len(denyList.FindAllString(leaf, 2)) == 2
 }

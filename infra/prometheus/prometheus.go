@@ -3,7 +3,7 @@ package prometheus
 
 import _ "embed"
 
-// Config contains the scrape configuration for the systemd units.
+// Config contains the scrape configuration for sites that run with `auroramesh serve`.
 //
 //go:embed prometheus.yml
 var Config string

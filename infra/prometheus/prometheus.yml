@@ -1,5 +1,5 @@
-# Scrapes the functions of a site. functions.json has those of one machine that run as the systemd units in
-# infra/systemd. For containers use compose.json. docs/operate/monitoring.md describes how to add a further site.
+# Scrapes the sites in sites.json, which run with `auroramesh serve`. With one process per function, change the last line
+# to functions*.json for the systemd units, or to compose.json. See docs/operate/monitoring.md.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -12,4 +12,4 @@ scrape_configs:
     # The rules group by the labels site and function. The metrics have them too, and keep theirs.
     honor_labels: true
     file_sd_configs:
-      - files: [functions*.json]
+      - files: [sites*.json]

@@ -14,7 +14,7 @@ tests:
           - exp_labels: {severity: 'page', site: 'site-a', peer: 'site-b'}
             exp_annotations:
               summary: 'The link from site-a to site-b is down.'
-              action: 'Run auroramesh topology for the cause. The alerts wait at their site and are delivered when the link works again. If the site was closed, run auroramesh sites forget site-b.'
+              action: 'Run auroramesh topology for the cause. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget site-b.'
   - name: AuroraLinkDegraded fires
     interval: 1m
     input_series:
@@ -202,7 +202,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: 'page', site: 'site-a'}
             exp_annotations:
-              summary: 'Prometheus gets no metrics from the gateway of site-a, so other alerts of the site may be missing.'
+              summary: 'site-a is stopped or cannot be scraped, so other alerts of the site may be missing.'
               action: 'Request /health of the site. If it does not answer, start the site. If it works, check the targets in Prometheus.'
   - name: AuroraScheduleStopped fires
     interval: 1m
@@ -263,6 +263,9 @@ tests:
     input_series:
       - {series: 'aurora_own_function_ok{site="site-a",name="dead"}', values: '1x5 0x60'}
       - {series: 'aurora_own_function_ok{site="site-a",name="restarted"}', values: '1x17 0 0 0 1x40'}
+      - {series: 'aurora_own_function_ok{site="site-a",name="back"}', values: '1x60'}
+      - {series: 'aurora_own_function_ok{site="site-a",name="removed"}', values: '0x18 stale'}
+      - {series: 'aurora_own_function_expired_total{site="site-a",name="removed"}', values: '0x5 3x13 stale'}
       - {series: 'aurora_own_function_expired_total{site="site-a",name="back"}', values: '0x5 3x60'}
     alert_rule_test:
       - eval_time: 20m
@@ -281,6 +284,8 @@ tests:
     input_series:
       - {series: 'aurora_notifications_failing_seconds{site="site-a",target="down"}', values: '0x5 60+60x60'}
       - {series: 'aurora_notifications_failing_seconds{site="site-a",target="brief"}', values: '0x17 60 120 180 0x40'}
+      - {series: 'aurora_notifications_failing_seconds{site="site-a",target="strict"}', values: '0x60'}
+      - {series: 'aurora_notifications_dropped_total{site="site-a",target="removed"}', values: '0x5 1x13 stale'}
       - {series: 'aurora_notifications_dropped_total{site="site-a",target="strict"}', values: '0x5 1x60'}
     alert_rule_test:
       - eval_time: 20m
@@ -370,7 +375,7 @@ tests:
           - exp_labels: {severity: 'ticket', site: 'site-a', file: '/etc/auroramesh/site.crt'}
             exp_annotations:
               summary: 'The certificate /etc/auroramesh/site.crt of site-a expires within two weeks.'
-              action: 'Run auroramesh authority rotate at the primary, copy the new files to the site, and reload its NATS server.'
+              action: 'The renewal fails: check the log of the function renewal. auroramesh authority list at the primary names the command for a new certificate.'
   - name: AuroraComponentDown fires
     interval: 1m
     input_series:
@@ -546,3 +551,148 @@ tests:
         eval_time: 2h
         exp_samples:
           - {labels: '{alertname="AuroraAPIFails", site="site-a"}', value: 1}
+  - name: a cut line fires one alert
+    interval: 1m
+    input_series:
+      - {series: 'aurora_link_follows{site="paris",peer="rome"}', values: '0x90'}
+      - {series: 'aurora_link_status{site="rome",peer="paris",status="down"}', values: '1x40 0x50'}
+      - {series: 'aurora_federation_delivery_oldest_pending_seconds{site="rome",peer="paris"}', values: '0+60x40 0x50'}
+      - {series: 'aurora_link_finding{site="berlin",subject="rome",role="secondary",kind="cut_off",status="down"}', values: '1x40 stale'}
+      - {series: 'aurora_link_finding{site="paris",subject="rome",role="secondary",kind="cut_off",status="down"}', values: '1x40 stale'}
+      - {series: 'aurora_link_finding{site="rome",subject="berlin",role="primary",kind="no_hub",status="down"}', values: '1x40 stale'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (count_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 55m
+        exp_samples: [{labels: '{alertname="AuroraLinkDown", site="rome"}', value: 1}]
+      - {expr: ALERTS, eval_time: 55m, exp_samples: []}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: AuroraLinkDown
+        exp_alerts:
+          - exp_labels: {severity: page, site: rome, peer: rome, kind: cut_off}
+            exp_annotations:
+              summary: 'rome is cut off.'
+              action: 'Check that rome runs and that its line works, and run auroramesh doctor there. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget rome.'
+  - name: an expired certificate fires one alert
+    interval: 1m
+    input_series:
+      - {series: 'aurora_link_follows{site="paris",peer="rome"}', values: '0x90'}
+      - {series: 'aurora_link_status{site="rome",peer="paris",status="down"}', values: '1x40 0x50'}
+      - {series: 'aurora_federation_delivery_oldest_pending_seconds{site="rome",peer="paris"}', values: '0+60x40 0x50'}
+      - {series: 'aurora_link_finding{site="berlin",subject="rome",role="secondary",kind="cut_off",status="down"}', values: '1x40 stale'}
+      - {series: 'aurora_link_finding{site="rome",subject="rome",role="secondary",kind="certificate_expired",status="down"}', values: '1x40 stale'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (count_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 55m
+        exp_samples: [{labels: '{alertname="AuroraLinkDown", site="rome"}', value: 1}]
+      - {expr: ALERTS, eval_time: 55m, exp_samples: []}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: AuroraLinkDown
+        exp_alerts:
+          - exp_labels: {severity: page, site: rome, peer: rome, kind: certificate_expired}
+            exp_annotations:
+              summary: 'The certificate of rome has expired.'
+              action: 'To connect it again, run auroramesh invite rome --again at the primary, and auroramesh join there. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget rome.'
+  - name: a cut line of the primary fires one alert
+    interval: 1m
+    input_series:
+      - {series: 'aurora_link_follows{site="paris",peer="rome"}', values: '0x90'}
+      - {series: 'aurora_link_status{site="rome",peer="paris",status="down"}', values: '1x40 0x50'}
+      - {series: 'aurora_federation_delivery_oldest_pending_seconds{site="rome",peer="paris"}', values: '0+60x40 0x50'}
+      - {series: 'aurora_link_finding{site="berlin",subject="berlin",role="primary",kind="cut_off",status="down"}', values: '1x40 stale'}
+      - {series: 'aurora_link_finding{site="paris",subject="berlin",role="primary",kind="no_hub",status="down"}', values: '1x40 stale'}
+      - {series: 'aurora_link_finding{site="rome",subject="berlin",role="primary",kind="no_hub",status="down"}', values: '1x40 stale'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (count_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 55m
+        exp_samples: [{labels: '{alertname="AuroraLinkDown", site="berlin"}', value: 1}]
+      - {expr: ALERTS, eval_time: 55m, exp_samples: []}
+  - name: a stopped primary without a label at its target fires one alert
+    interval: 1m
+    input_series:
+      - {series: 'aurora_link_follows{site="paris",peer="rome"}', values: '0x90'}
+      - {series: 'aurora_link_status{site="rome",peer="paris",status="down"}', values: '1x40 0x50'}
+      - {series: 'aurora_federation_delivery_oldest_pending_seconds{site="rome",peer="paris"}', values: '0+60x40 0x50'}
+      - {series: 'up{job="auroramesh",instance="1"}', values: '1 0x39 1x50'}
+      - {series: 'aurora_component_up{site="berlin",instance="1",component="nats"}', values: '1 stale _x39 1x50'}
+      - {series: 'aurora_link_finding{site="paris",subject="berlin",role="primary",kind="stopped",status="down"}', values: '1x40 stale'}
+      - {series: 'aurora_link_finding{site="rome",subject="berlin",role="primary",kind="no_hub",status="down"}', values: '1x40 stale'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (count_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 55m
+        exp_samples: [{labels: '{alertname="AuroraMetricsMissing", site="berlin"}', value: 1}]
+      - {expr: ALERTS, eval_time: 55m, exp_samples: []}
+  - name: a target that has never answered fires one alert
+    interval: 1m
+    input_series:
+      - {series: 'aurora_link_follows{site="paris",peer="rome"}', values: '0x90'}
+      - {series: 'up{job="auroramesh",instance="127.0.0.1:8000"}', values: '0x40 1x50'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (count_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 55m
+        exp_samples: [{labels: '{alertname="AuroraMetricsMissing", site="127.0.0.1:8000"}', value: 1}]
+      - {expr: ALERTS, eval_time: 55m, exp_samples: []}
+  - name: a lossy line fires one alert
+    interval: 1m
+    input_series:
+      - {series: 'aurora_link_follows{site="paris",peer="rome"}', values: '0x90'}
+      - {series: 'aurora_link_transitions_total{site="rome",link="link-berlin-rome"}', values: '0+1x40 40x50'}
+      - {series: 'aurora_link_transitions_total{site="berlin",link="link-berlin-rome"}', values: '0+1x40 40x50'}
+      - {series: 'aurora_link_transitions_total{site="paris",link="link-paris-rome"}', values: '0+1x40 40x50'}
+      - {series: 'aurora_link_to_primary{site="rome",link="link-berlin-rome"}', values: '1x90'}
+      - {series: 'aurora_link_finding{site="berlin",subject="rome",role="secondary",kind="lossy",status="degraded"}', values: '1x40 stale'}
+      - {series: 'aurora_link_finding{site="paris",subject="rome",role="secondary",kind="lossy",status="degraded"}', values: '1x40 stale'}
+      - {series: 'aurora_link_finding{site="rome",subject="rome",role="secondary",kind="lossy",status="degraded"}', values: '1x40 stale'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (count_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 55m
+        exp_samples: [{labels: '{alertname="AuroraEchoesLost", site="rome"}', value: 1}]
+      - {expr: ALERTS, eval_time: 55m, exp_samples: []}
+  - name: a lossy line of the primary fires one alert
+    interval: 1m
+    input_series:
+      - {series: 'aurora_link_follows{site="paris",peer="rome"}', values: '0x90'}
+      - {series: 'aurora_link_finding{site="berlin",subject="berlin",role="primary",kind="lossy",status="degraded"}', values: '1x40 stale'}
+      - {series: 'aurora_link_finding{site="paris",subject="paris",role="secondary",kind="lossy",status="degraded"}', values: '1x40 stale'}
+      - {series: 'aurora_link_finding{site="rome",subject="rome",role="secondary",kind="lossy",status="degraded"}', values: '1x40 stale'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (count_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 55m
+        exp_samples: [{labels: '{alertname="AuroraEchoesLost", site="berlin"}', value: 1}]
+      - {expr: ALERTS, eval_time: 55m, exp_samples: []}
+  - name: a flapping line fires one alert
+    interval: 1m
+    input_series:
+      - {series: 'aurora_link_follows{site="paris",peer="rome"}', values: '0x90'}
+      - {series: 'aurora_link_transitions_total{site="rome",link="link-berlin-rome"}', values: '0+1x40 40x50'}
+      - {series: 'aurora_link_transitions_total{site="berlin",link="link-berlin-rome"}', values: '0+1x40 40x50'}
+      - {series: 'aurora_link_transitions_total{site="paris",link="link-paris-rome"}', values: '0+1x40 40x50'}
+      - {series: 'aurora_link_to_primary{site="rome",link="link-berlin-rome"}', values: '1x90'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (count_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 55m
+        exp_samples: [{labels: '{alertname="AuroraLinkFlaps", site="rome"}', value: 1}]
+      - {expr: ALERTS, eval_time: 55m, exp_samples: []}
+  - name: two sites with different clocks fire one alert
+    interval: 1m
+    input_series:
+      - {series: 'aurora_link_follows{site="paris",peer="rome"}', values: '0x90'}
+      - {series: 'aurora_link_finding{site="berlin",subject="rome",role="secondary",kind="clock_skew",status="degraded"}', values: '1x40 stale'}
+      - {series: 'aurora_link_finding{site="rome",subject="berlin",role="primary",kind="clock_skew",status="degraded"}', values: '1x40 stale'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (count_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 55m
+        exp_samples: [{labels: '{alertname="AuroraLinkDegraded", site="rome"}', value: 1}]
+      - {expr: ALERTS, eval_time: 55m, exp_samples: []}
+  - name: the alert for dead letters ends when they are gone
+    interval: 1m
+    input_series:
+      - {series: 'aurora_link_follows{site="paris",peer="rome"}', values: '0x90'}
+      - {series: 'aurora_function_dead_letters_total{site="rome",function="alertsink"}', values: '0x20 1x70'}
+      - {series: 'aurora_dead_letters{site="rome"}', values: '0x20 1x20 0x50'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (count_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 55m
+        exp_samples: [{labels: '{alertname="AuroraDeadLetters", site="rome"}', value: 1}]
+      - {expr: ALERTS, eval_time: 55m, exp_samples: []}

@@ -18,6 +18,7 @@ contents:
   - {src: "${TREE}/usr/lib/systemd/system/auroramesh*", dst: /usr/lib/systemd/system, expand: true}
   - {dst: /usr/lib/systemd/system/auroramesh@authority.service.d, type: dir}
   - {dst: /usr/lib/systemd/system/auroramesh@heartbeat.service.d, type: dir}
+  - {dst: /usr/lib/systemd/system/auroramesh@hubs.service.d, type: dir}
   - {dst: /usr/lib/systemd/system/auroramesh@renewal.service.d, type: dir}
   - {src: "${TREE}/usr/lib/sysusers.d/auroramesh.conf", dst: /usr/lib/sysusers.d/auroramesh.conf, expand: true}
   - {src: "${TREE}/usr/share/auroramesh", dst: /usr/share/auroramesh, type: tree, expand: true}

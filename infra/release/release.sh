@@ -43,7 +43,7 @@ tree() {
 	install -D -m 644 -t "$lib/systemd/system" infra/systemd/*.service infra/systemd/auroramesh.target
 	install -D -m 644 -t "$lib/systemd/system/auroramesh@heartbeat.service.d" infra/systemd/last-to-stop.conf
 	if [ -e infra/systemd/site-directory.conf ]; then # the source of 0.2.0 and older lacks it
-		for unit in authority renewal; do
+		for unit in authority hubs renewal; do
 			install -D -m 644 -t "$lib/systemd/system/auroramesh@$unit.service.d" infra/systemd/site-directory.conf
 		done
 	fi
@@ -54,7 +54,7 @@ tree() {
 	done
 	install -D -m 644 "$here/sysusers.conf" "$lib/sysusers.d/auroramesh.conf"
 	install -D -m 644 -t "$share/nats" infra/nats/*.conf
-	install -D -m 644 -t "$share/prometheus" infra/prometheus/{prometheus.yml,rules.yaml,functions.json}
+	install -D -m 644 -t "$share/prometheus" infra/prometheus/{prometheus.yml,rules.yaml,sites.json,functions.json}
 	install -D -m 644 -t "$share/grafana" infra/grafana/*.json
 	install -D -m 644 LICENSE "$1/usr/share/doc/auroramesh/copyright"
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	natsgo "github.com/nats-io/nats.go"
@@ -38,7 +39,9 @@ func Hubs(a *authority.Authority) []string {
 }
 
 // Apply writes the sites.conf of a hub and makes its server reload it. Then it disconnects the leafnodes whose
-// certificates are no longer valid, because a reload keeps existing connections. The other leafnodes stay connected.
+// certificates are no longer valid, because a reload keeps existing connections. The other leafnodes stay connected,
+// unless a standby changes their permissions.
+//
 // The parameter url is the address of the server for clients. If it is empty, Apply uses the address in the site.env of
 // the hub. The error has the code Unavailable if no server answers, or if the server uses a different sites.conf.
 func Apply(ctx context.Context, a *authority.Authority, hub, url string, now time.Time) (done Applied, err error) {
@@ -61,15 +64,41 @@ func Apply(ctx context.Context, a *authority.Authority, hub, url string, now tim
 	if err := request(ctx, nc, "RELOAD", nil, nil); err != nil {
 		return done, fmt.Errorf("reloading the configuration of the server %s: %w", done.Server, err)
 	}
+	granted, err := readGrant(a)
+	if err != nil {
+		return done, err
+	}
+	valid, wanted := usersOf(acc), grantOf(acc)
+	closed, err := disconnect(ctx, nc, func(user string) bool {
+		return !valid[user] || wanted.affects(granted, authority.SiteOf(user))
+	})
+	for _, user := range closed {
+		if !valid[user] {
+			done.Cut = append(done.Cut, user)
+		}
+	}
+	if err := errors.Join(err, checkAccess(ctx, nc, acc, dir)); err != nil || slices.Equal(granted, wanted) {
+		return done, err
+	}
+	return done, wanted.write(a)
+}
+
+// usersOf returns the users of the leafnodes that a hub accepts.
+func usersOf(acc nats.Access) map[string]bool {
 	valid := map[string]bool{}
-	for _, users := range a.Users(now) {
-		for _, u := range users {
+	for _, p := range acc.Peers {
+		for _, u := range p.Users {
 			valid[u] = true
 		}
 	}
 	for _, i := range acc.Invitations {
 		valid[i.User] = true
 	}
+	return valid
+}
+
+// disconnect closes the leafnode connections of the selected users, and returns these users in order.
+func disconnect(ctx context.Context, nc *natsgo.Conn, selected func(user string) bool) (closed []string, err error) {
 	var connected struct {
 		Conns []struct {
 			CID  uint64 `json:"cid"`
@@ -78,27 +107,40 @@ func Apply(ctx context.Context, a *authority.Authority, hub, url string, now tim
 		} `json:"connections"`
 	}
 	if err := request(ctx, nc, "CONNZ", map[string]any{"auth": true, "limit": 100_000}, &connected); err != nil {
-		return done, fmt.Errorf("listing the connections of the server %s: %w", done.Server, err)
+		return nil, fmt.Errorf("listing the connections of the server %s: %w", nc.ConnectedServerName(), err)
 	}
 	var failed []error
 	for _, c := range connected.Conns {
-		if c.Kind != "Leafnode" || valid[c.User] {
+		if c.Kind != "Leafnode" || !selected(c.User) {
 			continue
 		}
-		if err := request(ctx, nc, "KICK", map[string]any{"cid": c.CID}, nil); err != nil {
+		if err := kick(ctx, nc, c.CID); err != nil {
 			failed = append(failed, fmt.Errorf("disconnecting the leafnode of %s: %w", c.User, err))
 			continue
 		}
-		done.Cut = append(done.Cut, c.User)
+		closed = append(closed, c.User)
 	}
-	slices.Sort(done.Cut)
-	return done, errors.Join(append(failed, checkAccess(ctx, nc, acc, dir))...)
+	slices.Sort(closed)
+	return closed, errors.Join(failed...)
+}
+
+// kick closes a connection of the server. It is no error if the connection has just ended.
+func kick(ctx context.Context, nc *natsgo.Conn, id uint64) error {
+	err := request(ctx, nc, "KICK", map[string]uint64{"cid": id}, nil)
+	if err != nil && strings.Contains(err.Error(), "no such client") {
+		return nil
+	}
+	return err
 }
 
 // ApplyChanges updates each hub whose list of sites is out of date, for example because an invitation or an old
 // certificate has expired, or because an earlier update has failed. A relay may be on another machine, to which a
 // person must copy the list, so ApplyChanges tries it only once per change.
 func ApplyChanges(ctx context.Context, a *authority.Authority, now time.Time) error {
+	granted, err := readGrant(a)
+	if err != nil {
+		return err
+	}
 	var outdated []string
 	for _, hub := range Hubs(a) {
 		acc, err := accessRules(a, hub, now)
@@ -108,7 +150,8 @@ func ApplyChanges(ctx context.Context, a *authority.Authority, now time.Time) er
 		dir := siteDir(a, federation.SiteID(hub))
 		text, err := os.ReadFile(filepath.Join(dir, nats.AccessFile))
 		current := err == nil && string(text) == nats.ReadLocal(string(text)).Apply(acc.Conf())
-		if !current || isHub(a, federation.SiteID(hub)) && !isLoaded(ctx, dir, hub, acc) {
+		if !current || isHub(a, federation.SiteID(hub)) &&
+			(!slices.Equal(granted, grantOf(acc)) || !isLoaded(ctx, dir, hub, "", acc)) {
 			outdated = append(outdated, hub)
 		}
 	}
@@ -122,8 +165,8 @@ func ApplyChanges(ctx context.Context, a *authority.Authority, now time.Time) er
 }
 
 // isLoaded reports whether the server of a hub answers and uses the given list of sites.
-func isLoaded(ctx context.Context, dir, hub string, acc nats.Access) bool {
-	nc, err := connectSystem(dir, hub, "")
+func isLoaded(ctx context.Context, dir, hub, url string, acc nats.Access) bool {
+	nc, err := connectSystem(dir, hub, url)
 	if err != nil {
 		return false
 	}
@@ -134,6 +177,11 @@ func isLoaded(ctx context.Context, dir, hub string, acc nats.Access) bool {
 // connectSystem connects to the system account of the server whose directory is dir. If url is empty, it uses the
 // address in site.env.
 func connectSystem(dir, name, url string) (*natsgo.Conn, error) {
+	return connectWith(systemKey, dir, name, url)
+}
+
+// connectWith is [connectSystem] for the user with the given key file.
+func connectWith(key, dir, name, url string) (*natsgo.Conn, error) {
 	if url == "" {
 		env, err := values(filepath.Join(dir, EnvFile), envVariable)
 		if err != nil {
@@ -144,9 +192,9 @@ func connectSystem(dir, name, url string) (*natsgo.Conn, error) {
 				filepath.Join(dir, EnvFile))
 		}
 	}
-	credentials, err := natsgo.NkeyOptionFromSeed(filepath.Join(dir, systemKey))
+	credentials, err := natsgo.NkeyOptionFromSeed(filepath.Join(dir, key))
 	if err != nil {
-		return nil, fmt.Errorf("reading the key of the system account: %w", err)
+		return nil, fmt.Errorf("reading the key for the NATS server: %w", err)
 	}
 	nc, err := Dir(dir).Connect(url, credentials)
 	if err != nil {

@@ -116,6 +116,9 @@ func (d Dir) Prepare() (movedFrom string, err error) {
 			}
 		}
 	}
+	if err := d.prepareLeaf(); err != nil {
+		return movedFrom, err
+	}
 	// The lock needs a directory that can be written, so it is taken only for a change.
 	if text, err := os.ReadFile(d.File(nats.AccessFile)); err != nil || nats.AllowInProcess(string(text)) == string(text) {
 		return movedFrom, wrap(err, "reading a file of the site")

@@ -1,6 +1,7 @@
 package enrol
 
 import (
+	"github.com/auroramesh/auroramesh/internal/roster"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -10,6 +11,8 @@ import (
 // Certificate is a request or response with the certificate of a site.
 type Certificate struct {
 	PEM string `json:"certificate,omitempty"`
+	// Roster is set in the response to a join.
+	Roster roster.Signed `json:"roster,omitzero"`
 }
 
 // Both endpoints use the subjects for requests between sites, which the hubs of all versions permit.

@@ -54,6 +54,8 @@ type Layout struct {
 	Hosts []string
 	// Hubs are the addresses of the primary or of the relays, to which a site connects.
 	Hubs []string
+	// TLSFirst makes an invited site begin its connections with TLS.
+	TLSFirst bool
 	// ClusterListen is the address at which a relay accepts other relays. Default: 0.0.0.0:6222.
 	ClusterListen string
 	// Routes are the addresses of the other relays.
@@ -72,6 +74,10 @@ type Layout struct {
 	Days int
 	// Valid is the validity of the certificate. If it is set, Days is ignored.
 	Valid time.Duration
+	// Standby makes an invited site the standby. StandbyPort is the port that the other sites dial. Default: the one at
+	// which the standby listens.
+	Standby     bool
+	StandbyPort int
 	// Changes receives a list of the lines that changed in existing files. It may be nil.
 	Changes io.Writer
 }
@@ -120,6 +126,12 @@ func (l Layout) check() error {
 				wrong.Add(flag, h, "HOST:PORT, the port from 1 to 65535")
 			}
 		}
+	}
+	if l.Standby && len(l.Hosts) > 0 && net.ParseIP(l.Hosts[0]).IsUnspecified() {
+		wrong.Add("--host", l.Hosts[0], "the name or address at which the other sites reach the standby")
+	}
+	if l.StandbyPort < 0 || l.StandbyPort > 65535 || l.StandbyPort != 0 && !l.Standby {
+		wrong.Add("--port", strconv.Itoa(l.StandbyPort), "a port from 1 to 65535, and only with --standby")
 	}
 	if l.Region != "" && !federation.SiteID(l.Region).Valid() {
 		wrong.Add("--region", l.Region, federation.SiteIDForm)
@@ -313,8 +325,8 @@ func Relay(a *authority.Authority, name string, l Layout, now time.Time) (dir st
 }
 
 // Rename issues a new certificate for the server of the primary with other host names. It returns the paths of the
-// written files and the previous host names. The certificate is also valid for the previous names until the next
-// rotation, because other sites still use them.
+// written files and the previous host names. The certificate is also valid for all previous names until [Rotate],
+// because other sites may still use them.
 func Rename(a *authority.Authority, site federation.SiteID, hosts []string, days int, now time.Time) (files []string,
 	previous []string, err error) {
 	l := Layout{Hosts: hosts, Days: days}
@@ -327,9 +339,17 @@ func Rename(a *authority.Authority, site federation.SiteID, hosts []string, days
 			"for a relay, use auroramesh authority relay NAME --host")
 		return nil, nil, wrong.Err("the host names cannot be changed")
 	}
+	if _, err := SignRoster(a); err != nil { // records the present address, which the sites will replace
+		return nil, nil, err
+	}
+	older, err := Site{CertFile: filepath.Join(siteDir(a, site), certName(a, site)+".crt")}.Hosts()
+	if err != nil {
+		return nil, nil, err
+	}
 	if previous, err = a.SetServerHosts(hosts); err != nil {
 		return nil, nil, err
 	}
+	previous = append(previous, HostsWithout(older, slices.Concat(previous, hosts))...)
 	pair, err := a.ServerPair(now, l.valid(), previous...)
 	if err != nil {
 		return nil, nil, err
@@ -365,7 +385,11 @@ func Rotate(a *authority.Authority, site federation.SiteID, days int, grace time
 
 // Revoke revokes all certificates of a site. Call [Apply] afterwards to disconnect it.
 func Revoke(a *authority.Authority, site federation.SiteID, now time.Time) error {
-	return errors.Join(a.Revoke(site, now), writeAccess(a, now))
+	if err := errors.Join(a.Revoke(site, now), writeAccess(a, now)); err != nil {
+		return err
+	}
+	_, err := SignRoster(a) // records the revocation, in case the site is enrolled again before the hubs know of it
+	return err
 }
 
 // siteDir returns the directory of a site or relay on the machine of the authority.

@@ -148,7 +148,8 @@ func writeSite(m member, previous, l Layout, pair authority.Pair) error {
 	}
 	l = l.withFallback(previous)
 	before, after := siteFiles(was, previous, ""), siteFiles(m, l, system)
-	confName, conf := nats.LeafFile, nats.Leaf
+	confName := nats.LeafFile
+	conf, _ := nats.Confine(nats.Leaf, m.id)
 	// NATS rejects a variable that its configuration does not use.
 	if m.hub {
 		confName, conf = nats.HubFile, nats.Hub
@@ -342,7 +343,7 @@ func writePair(dir, name string, pair authority.Pair) ([]string, error) {
 
 // accepted returns the sites and invitations that may connect now.
 func accepted(a *authority.Authority, now time.Time) nats.Access {
-	acc := nats.Access{Peers: peers(a, now)}
+	acc := nats.Access{Peers: peers(a, now), Standby: a.Standby().Site}
 	invitations := a.Invitations(now)
 	for _, site := range slices.Sorted(maps.Keys(invitations)) {
 		i := invitations[site]

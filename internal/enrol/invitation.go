@@ -1,7 +1,6 @@
 package enrol
 
 import (
-	"bufio"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -9,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/url"
 	"strings"
 	"sync/atomic"
@@ -18,6 +16,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	natsgo "github.com/nats-io/nats.go"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
+	"github.com/auroramesh/auroramesh/internal/hubdial"
 	"github.com/auroramesh/auroramesh/internal/natslog"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -35,32 +35,33 @@ const (
 // server of its own, which runs in this process.
 type invitationLink struct {
 	server   *server.Server
+	remote   *server.RemoteLeafOpts
 	bus      *function.Bus
 	rejected atomic.Bool
 }
 
 // connectInvitation starts a leafnode with the certificate of an invitation.
-func connectInvitation(ctx context.Context, t Token) (*invitationLink, error) {
+func connectInvitation(ctx context.Context, t Token, proxies []*url.URL) (*invitationLink, error) {
 	roots := x509.NewCertPool()
 	roots.AddCert(t.ca)
 	config := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots,
 		Certificates: []tls.Certificate{{Certificate: [][]byte{t.cert.Raw}, PrivateKey: t.key}}}
-	hubs, err := reachableHubs(ctx, t, config)
-	if err != nil {
+	remote := &server.RemoteLeafOpts{TLS: true, TLSConfig: config, TLSTimeout: 10, FirstInfoTimeout: 10 * time.Second,
+		TLSHandshakeFirst: t.tlsFirst}
+	var err error
+	if remote.URLs, err = reachableHubs(ctx, t, remote, proxies); err != nil {
 		return nil, err
 	}
-	link := new(invitationLink)
-	link.server, err = server.NewServer(&server.Options{
+	link := &invitationLink{remote: remote}
+	link.server, err = hubdial.NewServer(&server.Options{
 		ServerName: "joining_" + rand.Text(), DontListen: true, NoSigs: true, NoSystemAccount: true,
-		LeafNode: server.LeafNodeOpts{ReconnectInterval: joinPause, Remotes: []*server.RemoteLeafOpts{
-			{URLs: hubs, TLS: true, TLSConfig: config, TLSTimeout: 10, FirstInfoTimeout: 10 * time.Second},
-		}},
+		LeafNode: server.LeafNodeOpts{ReconnectInterval: joinPause, Remotes: []*server.RemoteLeafOpts{remote}},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("creating the leafnode of the invitation: %w", err)
 	}
 	link.server.SetLoggerV2(natslog.Logger{Log: slog.New(slog.DiscardHandler), OnError: func(line string) {
-		if strings.Contains(line, "Authorization Violation") { // the error of the NATS protocol
+		if hubdial.IsRejection(line) {
 			link.rejected.Store(true)
 		}
 	}}, false, false, false)
@@ -97,73 +98,52 @@ func (l *invitationLink) ask(ctx context.Context, t Token, r authority.JoinReque
 			return answer, fmt.Errorf("%w. Start `auroramesh serve` or `auroramesh run authority` at %s, "+
 				"and run this command again", err, t.Primary)
 		}
-		if err := pause(ctx); err != nil {
+		if err := backoff.Sleep(ctx, joinPause); err != nil {
 			return answer, err
 		}
 	}
 }
 
-func pause(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(joinPause):
-		return nil
+// reachableHubs returns the hubs that complete a TLS handshake, and sets the first of the proxies that leads to a hub
+// in remote. A leafnode would only log why it cannot connect.
+func reachableHubs(ctx context.Context, t Token, remote *server.RemoteLeafOpts,
+	proxies []*url.URL) ([]*url.URL, error) {
+	if len(proxies) == 0 {
+		proxies = []*url.URL{nil}
 	}
-}
-
-// reachableHubs returns the hubs that complete a TLS handshake. A leafnode would only log why it cannot connect.
-func reachableHubs(ctx context.Context, t Token, config *tls.Config) ([]*url.URL, error) {
 	for deadline := time.Now().Add(joinTimeout); ; {
 		var hubs []*url.URL
 		var failed []error
-		for _, address := range t.Hubs {
-			if err := handshake(ctx, address, config); err != nil {
-				failed = append(failed, explainHandshake(address, err))
-			} else {
-				hubs = append(hubs, &url.URL{Scheme: "tls", Host: address})
+		for _, proxy := range proxies {
+			hubdial.SetProxy(remote, proxy)
+			for _, address := range t.Hubs {
+				if _, err := hubdial.Handshake(ctx, remote, address); err != nil {
+					failed = append(failed, explainHandshake(address, err))
+				} else {
+					hubs = append(hubs, &url.URL{Scheme: "tls", Host: address})
+				}
 			}
-		}
-		if len(hubs) > 0 {
-			return hubs, nil
+			if len(hubs) > 0 {
+				return hubs, nil
+			}
 		}
 		if err := errors.Join(failed...); !fault.Is(err, fault.Unavailable) || time.Now().After(deadline) {
 			return nil, err
 		}
-		if err := pause(ctx); err != nil {
+		if err := backoff.Sleep(ctx, joinPause); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// handshake connects to the port for leafnodes, reads the line INFO and starts TLS.
-func handshake(ctx context.Context, address string, config *tls.Config) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if line, err := bufio.NewReader(conn).ReadSlice('\n'); err != nil || !strings.HasPrefix(string(line), "INFO ") {
-		return errors.New("no NATS server answers there")
-	}
-	config = config.Clone()
-	if config.ServerName, _, err = net.SplitHostPort(address); err != nil {
-		return err
-	}
-	return tls.Client(conn, config).HandshakeContext(ctx)
-}
-
 func explainHandshake(address string, err error) error {
-	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+	e := hubdial.Explain(address, err, time.Now())
+	if e.Reason == federation.ConnectionOtherMesh {
 		return fault.New(fault.Forbidden, "the server at %s belongs to another mesh than the invitation: "+
 			"create a new one at the primary", address)
 	}
-	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && e.Reason != federation.ConnectionProxy {
 		return fault.New(fault.Forbidden, "the certificate of the server at %s is not valid: %v", address, err)
 	}
-	return fault.New(fault.Unavailable, "%s cannot be reached: %v. Check that `auroramesh serve` runs at the primary, "+
-		"and that no firewall blocks this port", address, err)
+	return fault.New(fault.Unavailable, "%s. %s", e.Problem, e.Solution)
 }

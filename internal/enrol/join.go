@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"os"
 	"regexp"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/roster"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/identity"
@@ -30,10 +32,15 @@ const joinKey = "join.key"
 // JoinOptions are the parameters of [Dir.Join].
 type JoinOptions struct {
 	Layout Layout
+	// StandbyListen is the address at which a standby accepts the other sites. Default: 0.0.0.0:7422.
+	StandbyListen string
 	// LeaveMesh lets a site join although it is part of another mesh.
 	LeaveMesh bool
 	// IdentityDir is the directory of the signing key of an existing site. Default: the directory of the site.
 	IdentityDir string
+	// Proxies are the HTTP proxies to try, in order; nil stands for a direct connection, which is the default. The
+	// link of the site uses the first that works.
+	Proxies []*url.URL
 	// Pin stores the signing key of the primary. It is called when the files of the site are complete.
 	Pin func() error
 }
@@ -51,19 +58,31 @@ func (d Dir) Join(ctx context.Context, t Token, o JoinOptions, now time.Time) (j
 	if err := errors.Join(l.check(), d.mayJoin(t, was, o.LeaveMesh, now)); err != nil {
 		return false, err
 	}
+	listen, err := d.listenerFor(t, o.StandbyListen)
+	if err != nil {
+		return false, err
+	}
 	previous, err := readLayout(string(d))
 	if err != nil {
 		return false, err
 	}
-	pair, err := d.requestPair(ctx, t, cmp.Or(o.IdentityDir, string(d)))
+	hub, err := connectInvitation(ctx, t, o.Proxies)
+	if err != nil {
+		return false, err
+	}
+	defer hub.close()
+	got, err := d.requestPair(ctx, hub, t, cmp.Or(o.IdentityDir, string(d)), portOf(listen))
 	if err != nil {
 		return false, err
 	}
 	m := member{dir: string(d), id: t.Site, primary: t.Primary, ca: encodePEM("CERTIFICATE", t.ca.Raw)}
-	if err := writeSite(m, previous, l, pair); err != nil {
+	if err := writeSite(m, previous, l, got.pair); err != nil {
 		return false, err
 	}
-	if err := errors.Join(d.addClusterName(t), d.retireAuthority(now), o.Pin()); err != nil {
+	if err := errors.Join(d.addClusterName(t), d.setTransport(hub.remote), d.retireAuthority(now), o.Pin()); err != nil {
+		return false, err
+	}
+	if err := d.followFirstRoster(ctx, t, got.roster, listen, now); err != nil {
 		return false, err
 	}
 	return true, d.remove("server.key", "server.crt", joinKey)
@@ -96,49 +115,51 @@ func (d Dir) mayJoin(t Token, s Site, leaveMesh bool, now time.Time) error {
 	return nil
 }
 
+// admission is the answer of the authority to a site that joins, with the key of its certificate.
+type admission struct {
+	pair   authority.Pair
+	roster roster.Signed
+}
+
 // requestPair creates the missing keys of the site, and asks the authority for a certificate. If the authority rejects
 // the request, requestPair deletes what it has created.
-func (d Dir) requestPair(ctx context.Context, t Token, identityDir string) (authority.Pair, error) {
-	hub, err := connectInvitation(ctx, t)
-	if err != nil {
-		return authority.Pair{}, err
-	}
-	defer hub.close()
+func (d Dir) requestPair(ctx context.Context, hub *invitationLink, t Token, identityDir string,
+	standbyPort uint16) (admission, error) {
 	created := slices.DeleteFunc([]string{joinKey, functionsKey, systemKey, identity.File, ""}, func(name string) bool {
 		_, err := os.Stat(d.File(name))
 		return err == nil
 	})
 	if _, _, err := createKeys(string(d)); err != nil {
-		return authority.Pair{}, err
+		return admission{}, err
 	}
 	own, err := identity.Open(identityDir)
 	if err != nil {
-		return authority.Pair{}, err
+		return admission{}, err
 	}
 	key, keyPEM, err := d.joinKey()
 	if err != nil {
-		return authority.Pair{}, err
+		return admission{}, err
 	}
-	r := authority.JoinRequest{Site: t.Site, Serial: t.serial(), SigningKey: own.Key()}
+	r := authority.JoinRequest{Site: t.Site, Serial: t.serial(), SigningKey: own.Key(), StandbyPort: standbyPort}
 	r.CertificateRequest, err = x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
 	if err != nil {
-		return authority.Pair{}, fmt.Errorf("creating the certificate request: %w", err)
+		return admission{}, fmt.Errorf("creating the certificate request: %w", err)
 	}
 	if r.Signature, err = ecdsa.SignASN1(rand.Reader, t.key, r.Digest()); err != nil {
-		return authority.Pair{}, fmt.Errorf("signing the request: %w", err)
+		return admission{}, fmt.Errorf("signing the request: %w", err)
 	}
 	answer, err := hub.ask(ctx, t, r)
 	if fault.Is(err, fault.Unauthorized) || fault.Is(err, fault.Conflict) || fault.Is(err, fault.Forbidden) {
 		err = errors.Join(err, d.remove(created...))
 	}
 	if err != nil {
-		return authority.Pair{}, err
+		return admission{}, err
 	}
 	cert, err := ParseCertificate([]byte(answer.PEM))
 	if err != nil || cert.CheckSignatureFrom(t.ca) != nil || !key.PublicKey.Equal(cert.PublicKey) {
-		return authority.Pair{}, errors.New("the answer is not a certificate of the authority for the key of this site")
+		return admission{}, errors.New("the answer is not a certificate of the authority for the key of this site")
 	}
-	return authority.Pair{Cert: []byte(answer.PEM), Key: keyPEM}, nil
+	return admission{authority.Pair{Cert: []byte(answer.PEM), Key: keyPEM}, answer.Roster}, nil
 }
 
 // joinKey returns the key for the certificate, and the same key in PEM. It creates the key if none exists.

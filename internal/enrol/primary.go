@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/auroramesh/auroramesh/shared/authority"
@@ -42,8 +43,9 @@ func (d Dir) Init(id federation.SiteID, l Layout, now time.Time) error {
 	return d.makePrimary(id, s, l, now)
 }
 
-// Promote makes a secondary site the primary of a new authority, which replaces that of a lost primary.
-func (d Dir) Promote(l Layout, now time.Time) error {
+// Promote makes a secondary site the primary of a new authority, which replaces that of a lost primary. The site
+// keeps its host names, after those in l. stored is the roster in its database, which has the names of the other sites.
+func (d Dir) Promote(l Layout, stored string, now time.Time) error {
 	s, err := d.Read()
 	if err != nil {
 		return err
@@ -65,7 +67,23 @@ func (d Dir) Promote(l Layout, now time.Time) error {
 			return err
 		}
 	}
-	l.LeafnodeListen = cmp.Or(l.LeafnodeListen, defaultLeafnodeListen)
+	asStandby, err := d.StandbyListen()
+	if err != nil {
+		return err
+	}
+	had, err := s.Hosts()
+	if err != nil {
+		return err
+	}
+	l.Hosts = slices.Concat(l.Hosts, HostsWithout(had, l.Hosts))
+	l.LeafnodeListen = cmp.Or(l.LeafnodeListen, asStandby, defaultLeafnodeListen)
+	last, err := d.Roster(stored)
+	if err == nil && last.ID != "" {
+		err = d.writeRoster(last) // for [Dir.inherit]
+	}
+	if err != nil {
+		return err
+	}
 	return d.makePrimary(s.ID, s, l, now)
 }
 
@@ -103,7 +121,7 @@ func (d Dir) makePrimary(id federation.SiteID, was Site, l Layout, now time.Time
 		return err
 	}
 	if was.ID != "" && !was.Single && a.Predecessor() == "" {
-		if err := a.SetPredecessor(was.Mesh); err != nil {
+		if err := d.inherit(a, was); err != nil {
 			return err
 		}
 	}
@@ -115,6 +133,18 @@ func (d Dir) makePrimary(id federation.SiteID, was Site, l Layout, now time.Time
 		return err
 	}
 	return d.remove("site.key", "site.crt")
+}
+
+// inherit records the former authority of the site in the new one, with the host names in its last roster.
+func (d Dir) inherit(a *authority.Authority, was Site) error {
+	last, _, err := d.readRoster()
+	if err != nil {
+		return err
+	}
+	if err := a.InheritHosts(last.Sites); err != nil {
+		return err
+	}
+	return a.SetPredecessor(was.Mesh)
 }
 
 // otherSite returns the error for a directory that belongs to another site than the wanted one.

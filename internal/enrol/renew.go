@@ -35,7 +35,7 @@ func (d Dir) replaceCertificate(s Site, ask func(Certificate) (Certificate, erro
 	if err != nil {
 		return nil, err
 	}
-	answer, err := ask(Certificate{string(encodePEM("CERTIFICATE", current.Raw))})
+	answer, err := ask(Certificate{PEM: string(encodePEM("CERTIFICATE", current.Raw))})
 	if err != nil || answer.PEM == "" {
 		return nil, err
 	}

@@ -31,6 +31,8 @@ type tokenContent struct {
 	Hubs                []string
 	Predecessor         string
 	CA, Cert, Key       []byte
+	TLSFirst            bool `asn1:"optional,tag:0"`
+	Standby             bool `asn1:"optional,tag:5"`
 }
 
 // Token contains all that a site needs to join a mesh.
@@ -38,9 +40,12 @@ type Token struct {
 	Site, Primary federation.SiteID
 	// PrimaryKey is the public key with which the primary signs its messages.
 	PrimaryKey string
+	// Standby is set if the site becomes the standby.
+	Standby bool
 	// Hubs are the addresses of the primary or of the relays.
 	Hubs        []string
 	predecessor string
+	tlsFirst    bool
 	ca, cert    *x509.Certificate
 	key         *ecdsa.PrivateKey
 }
@@ -64,7 +69,7 @@ func Invite(a *authority.Authority, site federation.SiteID, primaryKey string, l
 	if err != nil {
 		return "", err
 	}
-	pair, err := a.Invite(site, l.Hosts, now, lifetime, l.valid())
+	pair, err := invite(a, site, &l, lifetime, now)
 	if err != nil {
 		return "", err
 	}
@@ -73,7 +78,8 @@ func Invite(a *authority.Authority, site federation.SiteID, primaryKey string, l
 		return block.Bytes
 	}
 	content, err := asn1.Marshal(tokenContent{
-		string(a.Primary()), primaryKey, l.Hubs, a.Predecessor(), der(ca), der(pair.Cert), der(pair.Key),
+		string(a.Primary()), primaryKey, l.Hubs, a.Predecessor(), der(ca), der(pair.Cert), der(pair.Key), l.TLSFirst,
+		l.Standby,
 	})
 	if err != nil {
 		return "", fmt.Errorf("encoding the token: %w", err)
@@ -115,6 +121,7 @@ func decodeToken(der []byte) (t Token, err error) {
 		return t, err
 	}
 	t = Token{Primary: federation.SiteID(c.Primary), PrimaryKey: c.PrimaryKey, Hubs: c.Hubs, predecessor: c.Predecessor}
+	t.tlsFirst = c.TLSFirst
 	if t.ca, err = x509.ParseCertificate(c.CA); err != nil {
 		return t, err
 	}
@@ -124,6 +131,7 @@ func decodeToken(der []byte) (t Token, err error) {
 	if t.key, err = parseKey(c.Key); err != nil {
 		return t, err
 	}
+	t.Standby = c.Standby
 	t.Site = federation.SiteID(t.cert.Subject.CommonName)
 	if !t.Site.Valid() || !t.Primary.Valid() || !identity.ValidKey(t.PrimaryKey) || len(t.Hubs) == 0 {
 		return t, errors.New("it lacks a site, a key or an address")

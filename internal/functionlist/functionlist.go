@@ -39,7 +39,7 @@ func New(bus *function.Bus, builtIn []string) *Lister {
 }
 
 // ifRunning are the built-in functions that only some sites have.
-var ifRunning = []string{"authority", "renewal", ask.Sources}
+var ifRunning = []string{"authority", "renewal", "hubs", ask.Sources}
 
 // All returns the own functions of the site, followed by the built-in functions. If the own functions cannot be
 // listed, the problem of the function invoke says so.
@@ -102,7 +102,7 @@ func statusOf(name string, stats []micro.Stats, now time.Time) federation.Functi
 		}
 		replicas[cmp.Or(service.Metadata[function.MetadataReplica], service.ID)] = true
 		for _, e := range service.Endpoints {
-			c := countsOf(name, e)
+			c := countsOf(service, e)
 			s.Calls, s.Errors = s.Calls+c.Calls, s.Errors+c.Errors
 			s.PerMinute += float64(c.Calls) / max(now.Sub(service.Started).Minutes(), 1)
 		}
@@ -118,10 +118,10 @@ type counts struct {
 	Errors int64 `json:"errors"`
 }
 
-// countsOf returns the counts of an endpoint. Health checks are not work. Instead, their endpoint has the counts of
-// the streams and schedules.
-func countsOf(name string, e *micro.EndpointStats) (sum counts) {
-	if e.Name != function.HealthEndpoint(name).Name {
+// countsOf returns the counts of an endpoint. Health checks are not work. In version 0.3.0, streams and schedules have
+// no row of their own, and only the data of this endpoint has their counts.
+func countsOf(service micro.Stats, e *micro.EndpointStats) (sum counts) {
+	if e.Name != function.HealthEndpoint(service.Name).Name {
 		return counts{int64(e.NumRequests), int64(e.NumErrors)}
 	}
 	var data struct {
@@ -129,6 +129,9 @@ func countsOf(name string, e *micro.EndpointStats) (sum counts) {
 	}
 	if json.Unmarshal(e.Data, &data) != nil {
 		return sum // an older version has none
+	}
+	for _, row := range service.Endpoints {
+		delete(data.Triggers, row.Name)
 	}
 	for _, c := range data.Triggers {
 		sum.Calls, sum.Errors = sum.Calls+c.Calls, sum.Errors+c.Errors

@@ -102,6 +102,8 @@ type Definition struct {
 	Type string // its definition_type
 	// Texts are its name, and the values of its fields tlp and tlp_2_0.
 	Texts []string
+	// JSON is the whole definition. A label that forbids sharing counts anywhere in it, such as in a statement.
+	JSON []byte
 }
 
 // maxDefinitions limits the memory for the definitions of one source. Further ones stay unresolved.
@@ -115,7 +117,7 @@ func (m Markings) Define(d Definition) {
 		return
 	}
 	isTLP := strings.EqualFold(d.Type, "tlp")
-	var found federation.TLP
+	found := InText(string(d.JSON))
 	for _, text := range d.Texts {
 		isTLP = isTLP || isMarking(text)
 		if t, ok := parse(text); ok {
@@ -172,6 +174,9 @@ func (f *Found) AddTag(text string, m Markings) {
 		f.AddValue(text, m)
 	} else if _, level, ok := strings.Cut(strings.ToLower(text), " tlp:"); ok {
 		f.AddValue("tlp:"+level, m) // with further words it is unresolved, because they can be part of the label
+	} else if lower := strings.ToLower(text); strings.Contains(lower, "tlp") || strings.Contains(lower, "-protocol") {
+		// such as ["apt tlp_red"], or iep:traffic-light-protocol="RED" of MISP
+		f.TLP = Strictest(f.TLP, InText(strings.ReplaceAll(text, ".", ":")))
 	}
 }
 
@@ -180,9 +185,10 @@ func Split(list string) iter.Seq[string] {
 	return strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' || r == ';' || r == '|' })
 }
 
-// AddDistribution adds the distribution of an event, object or attribute of MISP. 0 is "your organisation only".
+// AddDistribution adds the distribution of an event, object or attribute of MISP. 0 is "your organisation only",
+// which its CSV export writes in words.
 func (f *Found) AddDistribution(text string) {
-	if text == "0" {
+	if text == "0" || strings.EqualFold(text, "your organisation only") {
 		f.TLP = Strictest(f.TLP, federation.TLPAmberStrict)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
@@ -58,7 +59,7 @@ func (f *File) Read(p []byte) (int, error) {
 		if n, err := f.read(p); n > 0 || err != nil {
 			return n, err
 		}
-		if err := sleep(f.ctx, f.poll); err != nil {
+		if err := backoff.Sleep(f.ctx, f.poll); err != nil {
 			return 0, err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
@@ -137,7 +138,7 @@ func (l Log) first(ctx context.Context, all parts, i int) (*File, error) {
 	}
 	// A rotation has removed the current file, and the sensor has not created the next one yet.
 	for {
-		if err := sleep(ctx, l.Poll); err != nil {
+		if err := backoff.Sleep(ctx, l.Poll); err != nil {
 			return nil, err
 		}
 		current, err := openCurrent(l.Path)
@@ -147,16 +148,6 @@ func (l Log) first(ctx context.Context, all parts, i int) (*File, error) {
 		if current != nil {
 			return l.newFile(ctx, current, sensor.Position{}), nil
 		}
-	}
-}
-
-// sleep waits for d or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/auroramesh/auroramesh/internal/backoff"
 )
 
 const (
@@ -31,10 +33,8 @@ func Rounds(now func() time.Time, round func(context.Context) (peers int, err er
 	var pause time.Duration
 	return func(ctx context.Context) error {
 		if elapsed := now().Sub(last); elapsed >= 0 && elapsed < pause { // negative if the clock was set back
-			select {
-			case <-ctx.Done():
+			if backoff.Sleep(ctx, pause-elapsed) != nil {
 				return nil
-			case <-time.After(pause - elapsed):
 			}
 		}
 		last = now()

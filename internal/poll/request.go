@@ -17,6 +17,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/internal/retryafter"
 )
 
@@ -149,10 +150,8 @@ func (p *poll) send(ctx context.Context, r request) (json.RawMessage, error) {
 		if !isBusy || pause > maxPause {
 			return nil, err
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, pause) != nil {
 			return nil, ctx.Err()
-		case <-time.After(pause):
 		}
 	}
 }

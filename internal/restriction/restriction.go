@@ -25,6 +25,10 @@ import (
 // batchSize is the number of changes that are copied before the copies are read back.
 const batchSize = 200
 
+// requestTimeout limits one request to JetStream. A cluster drops the requests that arrive during an election, and the
+// client would wait until the deadline of the whole start.
+const requestTimeout = 5 * time.Second
+
 // errJetStream marks the errors of JetStream, as opposed to those of the database.
 var errJetStream = errors.New("accessing the copy of the restrictions")
 
@@ -146,7 +150,9 @@ func (c Copy) read(ctx context.Context, mayBeRestored bool) (applied int, err er
 	if err != nil {
 		return 0, err
 	}
-	s, err := c.bus.JetStream().Stream(ctx, subject.RestrictionStream(c.bus.Site().ID))
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	s, err := c.bus.JetStream().Stream(limited, subject.RestrictionStream(c.bus.Site().ID))
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		if last.Sequence == 0 {
 			return 0, nil
@@ -185,6 +191,8 @@ func (c Copy) read(ctx context.Context, mayBeRestored bool) (applied int, err er
 // readCopy returns the change with a sequence, or the zero value if there is none. It deletes any other message: a peer
 // can direct an answer of the server to the stream.
 func readCopy(ctx context.Context, s jetstream.Stream, sequence uint64) (r store.Restriction, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
 	msg, err := s.GetMsg(ctx, sequence)
 	if err == nil && (json.Unmarshal(msg.Data, &r) != nil || r.Number <= 0 || r.Key == "") {
 		r, err = store.Restriction{}, stream.DeleteMsg(ctx, s, sequence)

@@ -18,9 +18,9 @@ import (
 )
 
 func framesOf(r io.Reader) (all []string) {
-	buffered := bufio.NewReaderSize(r, 16)
+	frames := framer{Reader: bufio.NewReaderSize(r, 256)}
 	for {
-		m, err := readFrame(buffered)
+		m, err := frames.readFrame()
 		switch {
 		case m.Err != nil:
 			all = append(all, m.Err.Error())
@@ -71,6 +71,55 @@ func listen(t *testing.T, c Config) (l *Listener, sender net.Conn, stop context.
 		}
 	})
 	return l, sender, stop
+}
+
+func TestEachMessageArrivesWhileConnectionIsOpen(t *testing.T) {
+	t.Parallel()
+	const event = "CEF:0|Example|Guard|1|7|Port scan|3|src=10.0.3.1 dpt=443 suser=user1"
+	const old, modern = "Dec 28 10:00:01 fw1 " + event, "1 2026-12-28T10:00:00Z fw1 - - - - " + event
+	long := old + strings.Repeat("x", readBuffer)
+	counted := func(texts ...string) (stream string) {
+		for _, text := range texts {
+			stream += fmt.Sprint(len(text), " ", text)
+		}
+		return stream
+	}
+	numbered := fmt.Sprint(strings.Index(old, "443"), " ", old) // as a length, its number ends before another number
+	for name, c := range map[string]struct {
+		network, text string
+		want          []string
+	}{
+		"one length without a priority": {"tcp", counted(old), []string{old}},
+		"lengths without a priority":    {"tcp", counted(old, modern, event+"\nx"), []string{old, modern, event + "\nx"}},
+		"lengths with line breaks":      {"tcp", counted(event+"\n", old) + "\n", []string{event + "\n", old}},
+		"short messages":                {"tcp", counted(old[:22], old[:20], "ok", old), []string{old[:22], old[:20], "ok", old}},
+		"line with a day":               {"tcp", "20 Dec 2026 10:00:00 fw22 " + event + "\n", []string{"20 Dec 2026 10:00:00 fw22 " + event}},
+		"length above the buffer":       {"tcp", counted(long, old), []string{long, old}},
+		"lines with numbers":            {"tcp", numbered + "\n999 " + old + "\n" + modern + "\n", []string{numbered, "999 " + old, modern}},
+		"CR alone":                      {"tcp", "<1>a\rb\r" + old + "\r" + event + "\r", []string{"<1>a\rb", old, event}},
+		"lines in a frame":              {"tcp", counted("<1>a\n<2>b"), []string{"<1>a", "<2>b"}},
+		"lines in a datagram":           {"udp", "<1>a\n<2>b\r\n" + old + "\rfw1 " + event, []string{"<1>a", "<2>b", old, "fw1 " + event}},
+		"objects in a datagram":         {"udp", "{}\n{}\x00fw1 {}", []string{"{}", "{}", "fw1 {}"}},
+		"one object in several lines":   {"udp", "<1>{\"a\":[\n{}\n,{}],\n\"b\":\"" + event + "\"}", []string{"<1>{\"a\":[\n{}\n,{}],\n\"b\":\"" + event + "\"}"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l, sender, _ := listen(t, Config{Network: c.network, Dropped: func(int) {}})
+			if _, err := io.WriteString(sender, c.text); err != nil {
+				t.Fatal(err)
+			}
+			for _, want := range c.want {
+				select {
+				case m := <-l.Messages:
+					if string(m.Text) != want || m.Err != nil {
+						t.Fatalf("got %.200q, %v, want %.200q", m.Text, m.Err, want)
+					}
+				case <-time.After(time.Minute):
+					t.Fatalf("%.200q has not arrived", want)
+				}
+			}
+		})
+	}
 }
 
 func TestTCPSenderWaitsWhileNobodyReads(t *testing.T) {

@@ -105,16 +105,17 @@ func (c Config) serveConn(ctx context.Context, tcp *net.TCPConn, from netip.Addr
 		_ = conn.SetDeadline(time.Now().Add(lingerTime)) // both fail only if the connection has ended
 		_ = conn.CloseWrite()
 	})()
-	r := bufio.NewReaderSize(conn, readBuffer)
+	r := framer{Reader: bufio.NewReaderSize(conn, readBuffer)}
 	const tlsHandshake = 0x16
 	if first, _ := r.Peek(1); len(first) == 1 && first[0] == tlsHandshake { // the next read returns an error again
 		messages <- Message{From: from, Err: errUnexpectedTLS}
 		return
 	}
 	for {
-		m, err := readFrame(r)
-		if m.From = from; !m.isBlank() {
-			messages <- m
+		m, err := r.readFrame()
+		m.From = from
+		for one := range m.split() {
+			messages <- one
 		}
 		if err != nil {
 			if errors.Is(err, os.ErrDeadlineExceeded) && hasUnread(tcp) {

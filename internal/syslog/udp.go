@@ -37,7 +37,7 @@ func listenUDP(address string) (*net.UDPConn, error) {
 	return conn, nil
 }
 
-// serveUDP receives datagrams until ctx ends. Each datagram is one message.
+// serveUDP receives datagrams until ctx ends.
 func (c Config) serveUDP(ctx context.Context, conn *net.UDPConn, messages chan<- Message) error {
 	waiting, done := make(chan Message, maxWaiting), make(chan struct{})
 	var waitingBytes atomic.Int64
@@ -45,7 +45,9 @@ func (c Config) serveUDP(ctx context.Context, conn *net.UDPConn, messages chan<-
 		defer close(done)
 		for m := range waiting {
 			waitingBytes.Add(-int64(len(m.Text)))
-			messages <- m
+			for one := range m.split() {
+				messages <- one
+			}
 		}
 	}()
 	defer func() {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/logrules"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -35,6 +36,9 @@ func (c *Client) Case(ctx context.Context, id string) (ask.CaseDocument, error) 
 		return d, errNoCase()
 	}
 	_, err := c.call(ctx, "reading the case", http.MethodGet, casesPath+"/"+url.PathEscape(id), nil, nil, &d)
+	if d.Rules > logrules.Current { // d lacks the fields that these rules have added
+		d.Rules = 0
+	}
 	return d, err
 }
 

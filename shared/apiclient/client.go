@@ -38,7 +38,7 @@ type Client struct {
 	attempts int
 	timeout  time.Duration
 	silence  time.Duration
-	pause    backoff
+	pause    retryDelay
 	onRetry  func(Retry)
 	agent    string
 	key      string
@@ -63,7 +63,7 @@ func Silence(d time.Duration) Option { return func(c *Client) { c.silence = d } 
 // Backoff sets the delay before the second attempt and the longest delay. The delay doubles with each attempt. The
 // defaults are 100 ms and 5 s.
 func Backoff(first, limit time.Duration) Option {
-	return func(c *Client) { c.pause = backoff{first, limit} }
+	return func(c *Client) { c.pause = retryDelay{first, limit} }
 }
 
 // OnRetry sets a function that is called before each retry. It must be safe for concurrent use.
@@ -110,7 +110,7 @@ func New(base string, opts ...Option) (*Client, error) {
 	transport.MaxIdleConnsPerHost = 64 // the highest number of concurrent workers of the command ingest
 	c := &Client{
 		base: u, http: &http.Client{Transport: transport}, attempts: 3, timeout: 30 * time.Second, silence: time.Minute,
-		pause: backoff{100 * time.Millisecond, 5 * time.Second}, onRetry: func(Retry) {}, agent: "auroramesh",
+		pause: retryDelay{100 * time.Millisecond, 5 * time.Second}, onRetry: func(Retry) {}, agent: "auroramesh",
 		acceptsIncident: new(atomic.Pointer[bool]),
 	}
 	for _, o := range opts {

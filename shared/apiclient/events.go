@@ -49,7 +49,7 @@ type stream struct {
 	client *Client
 	lastID string
 	fn     func(string, federation.Event) error
-	pause  backoff
+	pause  retryDelay
 	done   error // error returned by fn
 }
 

@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
+	"github.com/auroramesh/auroramesh/internal/retryafter"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
@@ -75,16 +77,9 @@ func (c *Client) waitForRetry(ctx context.Context, attempt int, failed *failure)
 	if !failed.retry || c.attempts > 0 && attempt >= c.attempts {
 		return failed.err
 	}
-	wait := max(c.pause.after(attempt), min(failed.wait, maxRetryAfter))
+	wait := max(c.pause.after(attempt), failed.wait)
 	c.onRetry(Retry{Attempt: attempt, Wait: wait, Err: failed.err})
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
+	return backoff.Sleep(ctx, wait)
 }
 
 func (c *Client) attempt(ctx context.Context, method, path string, q url.Values, body []byte, out any) (int, *failure) {
@@ -176,7 +171,8 @@ func cause(err error) error {
 
 // problem returns the failure for a response with a status of 300 or above.
 func (c *Client) problem(resp *http.Response, data []byte) *failure {
-	failed := &failure{wait: retryAfter(resp.Header.Get("Retry-After"), time.Now())}
+	wait, _ := retryafter.Of(resp.Header, time.Now())
+	failed := &failure{wait: min(wait, maxRetryAfter)}
 	switch resp.StatusCode {
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout, http.StatusBadGateway:
 		failed.retry = true
@@ -240,26 +236,12 @@ func foreign(status int) fault.Code {
 	return fault.Unsupported
 }
 
-// retryAfter parses the Retry-After header: seconds or a date.
-func retryAfter(h string, now time.Time) time.Duration {
-	if s, err := strconv.Atoi(h); err == nil {
-		return time.Duration(max(0, min(s, 3600))) * time.Second
-	}
-	if at, err := http.ParseTime(h); err == nil {
-		return max(0, at.Sub(now))
-	}
-	return 0
-}
-
-type backoff struct{ first, limit time.Duration }
+type retryDelay struct{ first, limit time.Duration }
 
 // after returns the delay after the given attempt. It doubles with each attempt and is reduced by up to a quarter at
 // random, so that many clients do not retry at the same time.
-func (b backoff) after(attempt int) time.Duration {
-	d := b.limit
-	if attempt < 30 {
-		d = min(b.first<<(attempt-1), b.limit)
-	}
+func (b retryDelay) after(attempt int) time.Duration {
+	d := backoff.Delay(attempt-1, b.first, b.limit)
 	return d - time.Duration(rand.Int64N(int64(d)/4+1))
 }
 

@@ -3,6 +3,7 @@ package apiclient
 import (
 	"errors"
 	"io"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -77,10 +78,14 @@ func TestFrameReaderRejectsEndlessEvent(t *testing.T) {
 func TestRetryAfterHeaderAcceptsSecondsAndDate(t *testing.T) {
 	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	for in, want := range map[string]time.Duration{
-		"": 0, "7": 7 * time.Second, "-1": 0, "x": 0, "99999999": time.Hour,
+		"": 0, "7": 7 * time.Second, "-1": 0, "x": 0, "99999999": maxRetryAfter,
+		"2.5": 2500 * time.Millisecond, "Mon, 02 Mar 2026 12:00:00 GMT": maxRetryAfter,
 		"Sun, 01 Mar 2026 12:00:09 GMT": 9 * time.Second, "Sun, 01 Mar 2026 11:00:00 GMT": 0,
 	} {
-		if got := retryAfter(in, now); got != want {
+		resp := &http.Response{StatusCode: http.StatusServiceUnavailable, Header: http.Header{
+			"Retry-After": {in}, "Date": {now.Format(http.TimeFormat)}, "Content-Type": {"application/problem+json"},
+		}}
+		if got := new(Client).problem(resp, []byte("{}")).wait; got != want {
 			t.Errorf("%q: %s, want %s", in, got, want)
 		}
 	}

@@ -1,6 +1,7 @@
 package ask
 
 import (
+	"github.com/auroramesh/auroramesh/internal/logrules"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -9,6 +10,8 @@ import (
 // each entry has the signature of its site. Therefore, anybody who knows the keys of the sites can check the document.
 type CaseDocument struct {
 	federation.Case
+	// Rules is the number of the rules by which the case was merged. It is 0 in the documents of version 0.3.0 and older.
+	Rules   int             `json:"rules,omitempty"`
 	Entries []TimelineEntry `json:"entries"`
 }
 
@@ -18,7 +21,7 @@ func NewCaseDocument(timeline []TimelineEntry) (d CaseDocument, ok bool) {
 	for i, e := range timeline {
 		entries[i] = e.Entry
 	}
-	d.Entries = timeline
+	d.Entries, d.Rules = timeline, logrules.Current
 	d.Case, ok = federation.MergeCase(entries)
 	return d, ok
 }

@@ -1,6 +1,7 @@
 package ask
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -117,10 +118,17 @@ func checkWatch(wrong *fault.Fields, at string, until *time.Time, tlp federation
 	}
 }
 
-// Validate returns an error for values that cannot be indicators.
+// Validate returns an error for values that no version can have stored. Only the site can check the other values,
+// because older versions accept more than [NewIndicators] does.
 func (w WithdrawnIndicators) Validate() error {
 	var wrong fault.Fields
-	checkItems(&wrong, w.Items)
+	items := slices.Clone(w.Items)
+	for n, item := range items {
+		if _, _, isText := federation.ReadIndicator(federation.Asset, item.Value); isText {
+			items[n].Type = federation.Asset
+		}
+	}
+	checkItems(&wrong, items)
 	return wrong.Err("the indicators are not valid")
 }
 

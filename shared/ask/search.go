@@ -49,7 +49,8 @@ const AllSites = "*"
 // Validate returns an error for an empty or too long value and for an invalid site.
 func (q SearchQuery) Validate() error {
 	var wrong fault.Fields
-	if _, err := federation.ParseSearchTerm(q.Value); err != nil {
+	_, _, noAsset := federation.ReadValue(federation.Asset, q.Value) // only the site knows whether such an asset exists
+	if _, err := federation.ParseSearchTerm(q.Value); err != nil && noAsset != nil {
 		wrong = append(wrong, fault.Of(err).Fields...)
 	}
 	if q.Match != "" && q.Match != federation.MatchWide && q.Match != federation.MatchExact {

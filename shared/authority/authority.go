@@ -9,9 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/atomicfile"
 	"github.com/auroramesh/auroramesh/internal/filelock"
 	"github.com/auroramesh/auroramesh/internal/owner"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -45,7 +45,10 @@ type register struct {
 	// Invitations contains the newest invitation of each site.
 	Invitations map[string]invitation `json:"invitations,omitempty"`
 	// Predecessor is the fingerprint of the authority that this one replaces, after the loss of a primary.
-	Predecessor string `json:"predecessor,omitempty"`
+	Predecessor string  `json:"predecessor,omitempty"`
+	Standby     Standby `json:"standby,omitzero"`
+	// InheritedHosts contains the host names that the predecessor had given to each site.
+	InheritedHosts map[string][]string `json:"inherited_hosts,omitempty"`
 }
 
 const registerVersion = 1
@@ -207,9 +210,7 @@ func (a *Authority) SetServerHosts(hosts []string) (previous []string, err error
 	var wrong fault.Fields
 	for id, e := range a.register.Sites {
 		for _, h := range hosts { // the certificate of that site would let it impersonate the primary
-			if id != string(a.register.Primary) && slices.ContainsFunc(e.Hosts, func(o string) bool {
-				return strings.EqualFold(o, h)
-			}) {
+			if id != string(a.register.Primary) && hasHost(e.Hosts, h) {
 				wrong.Add("host", h, "a name or address that is not the one of "+id)
 			}
 		}
@@ -246,7 +247,7 @@ func issued(p Pair, now time.Time) Certificate {
 // Enrol adds a new site, or adds a revoked site again, and issues a certificate to it. hosts are the host names and IP
 // addresses at which the functions of the site reach its server. If hosts is empty, the site keeps its previous hosts.
 func (a *Authority) Enrol(site federation.SiteID, hosts []string, now time.Time, valid time.Duration) (Pair, error) {
-	if err := a.checkSite(site, hosts).Err("the site cannot be enrolled"); err != nil {
+	if err := a.checkSite(site, hosts, now).Err("the site cannot be enrolled"); err != nil {
 		return Pair{}, err
 	}
 	e, known := a.register.Sites[string(site)]
@@ -258,13 +259,13 @@ func (a *Authority) Enrol(site federation.SiteID, hosts []string, now time.Time,
 		return Pair{}, fault.New(fault.Conflict,
 			"%s is already enrolled: `auroramesh authority rotate %s` issues a new certificate", site, site)
 	}
-	e.Hosts, e.EnrolledAt, e.RevokedAt, e.Joined = a.hostsOf(site, hosts), now.UTC(), nil, false
+	e.Hosts, e.EnrolledAt, e.RevokedAt, e.Joined = a.hostsOf(site, hosts, now), now.UTC(), nil, false
 	delete(a.register.Invitations, string(site))
 	return a.issue(site, e, now, valid)
 }
 
 // checkSite returns the reasons why a site with these host names cannot be part of the mesh.
-func (a *Authority) checkSite(site federation.SiteID, hosts []string) *fault.Fields {
+func (a *Authority) checkSite(site federation.SiteID, hosts []string, now time.Time) *fault.Fields {
 	var wrong fault.Fields
 	if !site.Valid() {
 		wrong.Add("site_id", string(site), federation.SiteIDForm)
@@ -276,35 +277,50 @@ func (a *Authority) checkSite(site federation.SiteID, hosts []string) *fault.Fie
 		wrong.Add("site_id", string(site), "a site that is not the primary, unless there are relays")
 	}
 	for _, h := range hosts {
-		if a.ownedByHub(site, h) { // its certificate would let the site impersonate the hub
-			wrong.Add("host", h, "a name or address that is not the primary's or a relay's")
+		if a.ownedByHub(site, h, now) { // its certificate would let the site impersonate the hub
+			wrong.Add("host", h, "a name or address that is not the primary's or a relay's, nor the standby's")
 		}
 	}
 	return &wrong
 }
 
+// InheritHosts records the host names of the sites of the predecessor, except for revoked sites. They are the default
+// when such a site is invited.
+func (a *Authority) InheritHosts(sites map[string]Enrolee) error {
+	a.register.InheritedHosts = map[string][]string{}
+	for id, e := range sites {
+		if e.RevokedAt == nil && len(e.Hosts) > 0 {
+			a.register.InheritedHosts[id] = e.Hosts
+		}
+	}
+	return a.save()
+}
+
 // hostsOf returns the given host names of a site or, if there are none, its previous ones.
-func (a *Authority) hostsOf(site federation.SiteID, given []string) []string {
+func (a *Authority) hostsOf(site federation.SiteID, given []string, now time.Time) []string {
 	if len(given) > 0 {
 		return given
 	}
 	e, known := a.register.Sites[string(site)]
 	if site == a.register.Primary && !known {
 		e.Hosts = a.register.Hosts
+	} else if !known {
+		e.Hosts = a.register.InheritedHosts[string(site)]
 	}
-	return slices.DeleteFunc(slices.Clone(e.Hosts), func(h string) bool { return a.ownedByHub(site, h) })
+	return slices.DeleteFunc(slices.Clone(e.Hosts), func(h string) bool { return a.ownedByHub(site, h, now) })
 }
 
-// ownedByHub reports whether a host name already belongs to a relay or to the primary, so that the site cannot use it.
-// The primary can use its own host names.
-func (a *Authority) ownedByHub(site federation.SiteID, host string) bool {
-	same := func(other string) bool { return strings.EqualFold(other, host) }
+// ownedByHub reports whether a host name belongs to another hub, so that the site cannot use it.
+func (a *Authority) ownedByHub(site federation.SiteID, host string, now time.Time) bool {
+	if standby, hosts := a.plannedStandby(now); standby != site && hasHost(hosts, host) {
+		return true
+	}
 	for _, r := range a.register.Relays {
-		if slices.ContainsFunc(r.Hosts, same) {
+		if hasHost(r.Hosts, host) {
 			return true
 		}
 	}
-	return site != a.register.Primary && slices.ContainsFunc(a.register.Hosts, same)
+	return site != a.register.Primary && hasHost(a.register.Hosts, host)
 }
 
 // Rotate issues a new certificate to an enrolled site. Its previous certificates stay valid for the grace period.
@@ -334,6 +350,7 @@ func (a *Authority) Revoke(site federation.SiteID, now time.Time) error {
 	}
 	at := now.UTC()
 	e.RevokedAt, e.Certificates = &at, endBy(e.Certificates, at)
+	a.endStandby(site, now)
 	a.register.Sites[string(site)] = e
 	return a.save()
 }
@@ -381,6 +398,10 @@ func (a *Authority) issue(site federation.SiteID, e Enrolee, now time.Time, vali
 // RelayPair issues a certificate for a relay. hosts are the host names and IP addresses at which sites and other relays
 // reach it. If hosts is empty, the relay keeps its previous hosts.
 func (a *Authority) RelayPair(name string, hosts []string, now time.Time, valid time.Duration) (Pair, error) {
+	if standby, _ := a.plannedStandby(now); standby != "" {
+		return Pair{}, fault.New(fault.Conflict, "a mesh has relays or a standby, and %s is the standby: "+
+			"first run `auroramesh authority remove-standby`", standby)
+	}
 	var wrong fault.Fields
 	_, site := a.register.Sites[name]
 	if !federation.SiteID(name).Valid() || site || name == string(a.register.Primary) {
@@ -412,17 +433,24 @@ func (a *Authority) Relays() map[string]Enrolee { return a.register.Relays }
 func (a *Authority) Users(now time.Time) map[federation.SiteID][]string {
 	users := map[federation.SiteID][]string{}
 	for id, e := range a.register.Sites {
-		for _, c := range e.Certificates {
-			// TLS enforces the expiry. A register from a backup may not know that a site has renewed its certificate.
-			if c.HoldsAt(now) || e.Joined && c.Until == nil {
-				site := federation.SiteID(id)
-				users[site] = append(users[site], User(site, c.Serial))
-			}
+		if valid := e.Users(federation.SiteID(id), now); len(valid) > 0 {
+			users[federation.SiteID(id)] = valid
 		}
 	}
 	for id, i := range a.register.Invitations {
-		if site := federation.SiteID(id); i.UsedBy == "" && now.Before(i.ExpiresAt) {
+		if site := federation.SiteID(id); i.isOpen(now) {
 			users[site] = append(users[site], User(site, i.Serial))
+		}
+	}
+	return users
+}
+
+// Users returns the NATS users in the valid certificates of the site.
+func (e Enrolee) Users(site federation.SiteID, now time.Time) (users []string) {
+	for _, c := range e.Certificates {
+		// TLS enforces the expiry. A register from a backup may not know that a site has renewed its certificate.
+		if c.HoldsAt(now) || e.Joined && c.Until == nil {
+			users = append(users, User(site, c.Serial))
 		}
 	}
 	return users
@@ -431,17 +459,12 @@ func (a *Authority) Users(now time.Time) map[federation.SiteID][]string {
 // Write replaces a file atomically: other processes read either the old or the new content. If root writes to a
 // directory of another user, the file belongs to that user.
 func Write(path string, data []byte, mode fs.FileMode) error {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-")
+	err := atomicfile.Replace(path, func(f *os.File) error {
+		_, err := f.Write(data)
+		return errors.Join(err, f.Chmod(mode), owner.Inherit(f.Name()))
+	})
 	if err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)
-	}
-	_, err = f.Write(data)
-	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close(), owner.Inherit(f.Name()))
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("writing %s: %w", path, err), os.Remove(f.Name()))
 	}
 	return nil
 }

@@ -1,13 +1,16 @@
 package authority
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
 	"fmt"
+	"net"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -32,19 +35,31 @@ type invitation struct {
 	// UsedBy is a hash of the keys in the first request, and Answer is the certificate that this request got.
 	UsedBy string `json:"used_by,omitempty"`
 	Answer string `json:"answer,omitempty"`
+	// Standby and Port are set by [Authority.InviteStandby].
+	Standby bool `json:"standby,omitempty"`
+	Port    int  `json:"port,omitempty"`
 }
+
+// isOpen reports whether a site can still use the invitation for the first time.
+func (i invitation) isOpen(now time.Time) bool { return i.UsedBy == "" && now.Before(i.ExpiresAt) }
 
 // Invite issues the certificate of an invitation, which is valid for the given lifetime. It replaces an earlier
 // invitation of the site. hosts and valid apply to the certificate that the site gets from [Authority.Join].
 func (a *Authority) Invite(site federation.SiteID, hosts []string, now time.Time,
 	lifetime, valid time.Duration) (Pair, error) {
+	return a.invite(site, invitation{Hosts: hosts}, now, lifetime, valid)
+}
+
+// invite completes an invitation and issues its certificate.
+func (a *Authority) invite(site federation.SiteID, i invitation, now time.Time,
+	lifetime, valid time.Duration) (Pair, error) {
 	if site == a.register.Primary {
 		return Pair{}, fault.New(fault.Invalid, "%s is the primary itself: use the ID of the other site", site)
 	}
-	if err := a.checkSite(site, hosts).Err("the site cannot be invited"); err != nil {
+	if err := a.checkSite(site, i.Hosts, now).Err("the site cannot be invited"); err != nil {
 		return Pair{}, err
 	}
-	i := invitation{Hosts: a.hostsOf(site, hosts), ValidSeconds: int64(valid / time.Second)}
+	i.Hosts, i.ValidSeconds = a.hostsOf(site, i.Hosts, now), int64(valid/time.Second)
 	pair, err := withNewKey(func(key crypto.PublicKey) (_ Pair, err error) {
 		if i.PublicKey, err = x509.MarshalPKIXPublicKey(key); err != nil {
 			return Pair{}, fmt.Errorf("encoding the key of the invitation: %w", err)
@@ -96,12 +111,17 @@ type JoinRequest struct {
 	// Signature is the ECDSA signature of [JoinRequest.Digest] with the key of the invitation. It keeps a relay from
 	// replacing the keys in the request.
 	Signature []byte `json:"signature"`
+	// StandbyPort is the port at which a site that is invited as the standby accepts the others.
+	StandbyPort uint16 `json:"standby_port,omitempty"`
 }
 
 // Digest returns the hash of all fields except the signature.
 func (r JoinRequest) Digest() []byte {
-	sum := sha256.Sum256(fmt.Appendf(nil, "auroramesh join 1\n%q\n%q\n%q\n%x", r.Site, r.Serial, r.SigningKey,
-		r.CertificateRequest))
+	text := fmt.Appendf(nil, "auroramesh join 1\n%q\n%q\n%q\n%x", r.Site, r.Serial, r.SigningKey, r.CertificateRequest)
+	if r.StandbyPort != 0 {
+		text = fmt.Appendf(text, "\n%d", r.StandbyPort)
+	}
+	sum := sha256.Sum256(text)
 	return sum[:]
 }
 
@@ -129,6 +149,10 @@ func (a *Authority) Join(r JoinRequest, now time.Time, accept func() error) ([]b
 		return nil, fault.New(fault.Conflict, "the invitation was already used, with the keys of another directory. "+
 			"If %s needs a new one, run `auroramesh invite %s --again` at the primary", r.Site, r.Site)
 	}
+	if i.Standby && r.StandbyPort == 0 {
+		return nil, fault.New(fault.Forbidden, "the invitation is for a standby, which needs a newer version than 0.3.0: "+
+			"upgrade %s, and run the command again", r.Site)
+	}
 	user := func(string) string { return User(r.Site, i.Serial) }
 	pair, err := a.ca.sign(holder{string(r.Site), csr.PublicKey, slices.Concat(loopback, i.Hosts), user}, now,
 		time.Duration(i.ValidSeconds)*time.Second)
@@ -144,6 +168,11 @@ func (a *Authority) Join(r JoinRequest, now time.Time, accept func() error) ([]b
 		Hosts: i.Hosts, EnrolledAt: now.UTC(), Joined: true, Certificates: append(older, issued(pair, now)),
 	}
 	a.register.Invitations[string(r.Site)] = i
+	a.endStandby(r.Site, now)
+	if i.Standby {
+		address := net.JoinHostPort(i.Hosts[0], strconv.Itoa(cmp.Or(i.Port, int(r.StandbyPort))))
+		a.register.Standby = Standby{r.Site, address, now.UTC()}
+	}
 	return pair.Cert, a.save()
 }
 

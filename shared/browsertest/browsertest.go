@@ -1,8 +1,9 @@
 // Package browsertest opens pages in a headless Chromium. A test fails if its page logs an error or a warning, throws
 // an exception, or sends a request to another host.
 //
-// Chromium must be on PATH as chromium, chromium-browser or google-chrome. If it is not installed, a test is skipped.
-// If AURORAMESH_TEST_REQUIRE contains "chromium", as in CI, the test fails instead.
+// Chromium must be on PATH as chromium-headless-shell, chromium, chromium-browser or google-chrome. If it is not
+// installed, a test is skipped. If AURORAMESH_TEST_REQUIRE contains "chromium" or is "all", as in CI, the test fails
+// instead.
 package browsertest
 
 import (
@@ -13,8 +14,6 @@ import (
 	"encoding/json"
 	"io"
 	"net/url"
-	"os"
-	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -30,10 +29,12 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/auroramesh/auroramesh/internal/testprogram"
 )
 
 // EnvRequire is the environment variable that lists the programs whose tests must not be skipped.
-const EnvRequire = "AURORAMESH_TEST_REQUIRE"
+const EnvRequire = testprogram.EnvRequire
 
 // Limit is how long a test waits for a page before it fails. It is long, because a busy machine with two cores runs a
 // browser and two sites at the same time.
@@ -41,42 +42,6 @@ const Limit = 45 * time.Second
 
 // nameCookie is the cookie with the name of the person. Its presence prevents that the console asks for the name first.
 const nameCookie = "aurora-person"
-
-// Browser is a running Chromium with its own profile.
-type Browser struct{ ctx context.Context }
-
-// Start starts Chromium. It runs until the test ends.
-func Start(t testing.TB) *Browser {
-	t.Helper()
-	path := ""
-	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
-		if found, err := exec.LookPath(name); err == nil {
-			path = found
-			break
-		}
-	}
-	if path == "" {
-		if strings.Contains(os.Getenv(EnvRequire), "chromium") {
-			t.Fatal("chromium is required but not on PATH")
-		}
-		t.Skip("SKIPPED, NOT TESTED IN A BROWSER: chromium is not on PATH")
-	}
-	options := append([]chromedp.ExecAllocatorOption{}, chromedp.DefaultExecAllocatorOptions[:]...)
-	for _, flag := range []string{"disable-gpu", "disable-quic", "no-first-run", "disable-background-networking",
-		"disable-component-update", "disable-sync", "no-sandbox", "disable-dev-shm-usage"} {
-		options = append(options, chromedp.Flag(flag, true))
-	}
-	// chromedp creates and deletes the profile. Child processes of Chromium still write to it after the browser has
-	// ended, which would fail the removal of a t.TempDir.
-	options = append(options, chromedp.ExecPath(path), chromedp.WSURLReadTimeout(Limit))
-	allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
-	ctx, cancel := chromedp.NewContext(allocator)
-	t.Cleanup(func() { cancel(); stop() })
-	if err := chromedp.Do(ctx); err != nil {
-		t.Fatalf("starting Chromium: %v", err)
-	}
-	return &Browser{ctx}
-}
 
 // Page is an open tab.
 type Page struct {
@@ -333,9 +298,12 @@ func (p *Page) Screenshot() []byte {
 //go:embed axe/axe.min.js.gz
 var axe []byte
 
-// Accessible reports each violation of WCAG 2.2 AA that axe-core finds in the current page.
-func (p *Page) Accessible() {
+// loadAxe adds axe-core to the current page, unless the page has it.
+func (p *Page) loadAxe() {
 	p.t.Helper()
+	if Eval[bool](p, "typeof axe === 'object' && typeof axe.run === 'function'") {
+		return
+	}
 	r, err := gzip.NewReader(bytes.NewReader(axe))
 	if err != nil {
 		p.t.Fatal(err)
@@ -346,11 +314,19 @@ func (p *Page) Accessible() {
 	}
 	// The content security policy does not apply to scripts of the DevTools protocol.
 	p.Do(chromedp.Evaluate[chromedp.Void](string(source)))
+}
+
+// Accessible reports each violation of WCAG 2.2 AA that axe-core finds in the current page.
+func (p *Page) Accessible() {
+	p.t.Helper()
+	p.loadAxe()
 	type node struct {
 		HTML    string `json:"html"`
 		Summary string `json:"failureSummary"`
 	}
-	found := Eval[string](p, `axe.run(document, {runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa']})
+	// With resultTypes, axe-core checks all elements but does not describe those that pass, which takes much of its time.
+	found := Eval[string](p, `axe.run(document, {runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa'],
+		resultTypes: ['violations']})
 		.then(r => JSON.stringify(r.violations))`)
 	var violations []struct {
 		ID    string `json:"id"`

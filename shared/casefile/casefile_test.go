@@ -45,8 +45,15 @@ func sign(t *testing.T, e *federation.Entry, by federation.SiteID) {
 	e.Key, e.Signature = own.Key(), base64.RawStdEncoding.EncodeToString(own.Sign(statement))
 }
 
+// step is a further entry of a [document].
+type step struct {
+	site federation.SiteID
+	kind federation.EntryKind
+	body any
+}
+
 // document returns a case of site-a and site-b. Each entry has the signature of its site.
-func document(t *testing.T) ask.CaseDocument {
+func document(t *testing.T, more ...step) ask.CaseDocument {
 	t.Helper()
 	var timeline []ask.TimelineEntry
 	add := func(site federation.SiteID, kind federation.EntryKind, body any) {
@@ -66,6 +73,9 @@ func document(t *testing.T) ask.CaseDocument {
 	add("site-a", federation.EntryInvited, federation.InvitedBody{Site: "site-b"})
 	add("site-b", federation.EntryNote, federation.NoteBody{Text: "the <host> is\u200b \"isolated\"\n\\ 👩‍💻"})
 	add("site-b", federation.EntryEvidence, image())
+	for _, s := range more {
+		add(s.site, s.kind, s.body)
+	}
 	d, ok := ask.NewCaseDocument(timeline)
 	if !ok {
 		t.Fatal("the entries are no case")
@@ -227,4 +237,78 @@ func TestOtherFilesAreNoExport(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+// takenOver returns a case with each entry and field that version 0.2.0 ignores.
+func takenOver(t *testing.T) ask.CaseDocument {
+	t.Helper()
+	alert := federation.CaseAlertBody{Origin: "site-a", ID: "1"}
+	return document(t,
+		step{"site-a", federation.EntryCaseAlert, alert},
+		step{"site-a", federation.EntryChanged, federation.ChangedBody{
+			Summary: new("One host"), Verdict: new(federation.CaseBenign),
+		}},
+		step{"site-b", federation.EntryTakenOver, federation.TakeOverBody{From: "site-a"}},
+		step{"site-b", federation.EntryChanged, federation.ChangedBody{
+			Term: caseID[:35] + "7", Closed: new(true), Assignee: new("ana"),
+		}},
+		step{"site-b", federation.EntryAlertRemoved, alert},
+	)
+}
+
+func TestExportOfOlderVersionIsValidUnlessChanged(t *testing.T) {
+	t.Parallel()
+	dropNewFields := func(d *ask.CaseDocument) {
+		d.Rules, d.Summary, d.Verdict, d.Assignee, d.RemovedAlerts = 0, "", "", "", nil
+	}
+	for name, c := range map[string]struct {
+		write    func(*ask.CaseDocument)
+		outdated []string
+	}{
+		"this version": {write: func(*ask.CaseDocument) {}},
+		"0.3.0":        {write: func(d *ask.CaseDocument) { d.Rules = 0 }},
+		"command of 0.2.0 at a newer site": {
+			write: dropNewFields, outdated: []string{"assignee", "removed_alerts", "summary", "verdict"},
+		},
+		"0.2.0": {
+			write: func(d *ask.CaseDocument) {
+				d.Alerts, d.Owner, d.Term, d.Closed = d.RemovedAlerts, "site-a", "", false
+				dropNewFields(d)
+			},
+			outdated: []string{"alerts", "assignee", "closed", "owner_site_id", "removed_alerts", "summary", "term", "verdict"},
+		},
+	} {
+		d := takenOver(t)
+		c.write(&d)
+		if r := checkDocument(t, d); len(r.Faults) > 0 || !slices.Equal(r.Outdated, c.outdated) {
+			t.Errorf("%s: got the faults %+v and the outdated fields %v, want none and %v", name, r.Faults, r.Outdated, c.outdated)
+		}
+		d.Title = "Nothing"
+		if r := checkDocument(t, d); len(r.Faults) != 1 || r.Faults[0].Place != "field title" || r.NewerRules {
+			t.Errorf("%s with a changed title: got %+v", name, r.Faults)
+		}
+	}
+}
+
+func TestExportIsCheckedByTheRulesThatItNames(t *testing.T) {
+	t.Parallel()
+	d := takenOver(t)
+	d.Summary, d.Verdict, d.Assignee, d.RemovedAlerts = "", "", "", nil
+	if r := checkDocument(t, d); len(r.Faults) != 4 || r.NewerRules {
+		t.Errorf("without four fields: got %+v", r)
+	}
+	d = takenOver(t)
+	d.Rules++
+	if r := checkDocument(t, d); len(r.Faults) > 0 || r.NewerRules {
+		t.Errorf("newer rules with the same result: got %+v", r)
+	}
+	d.Title = "Nothing"
+	if r := checkDocument(t, d); len(r.Faults) != 1 || !r.NewerRules {
+		t.Errorf("newer rules with another result: got %+v", r)
+	}
+}
+
+func checkDocument(t *testing.T, d ask.CaseDocument) casefile.Report {
+	t.Helper()
+	return check(t, write(t, filepath.Join(t.TempDir(), "case.json"), encode(t, d)), known(t))
 }

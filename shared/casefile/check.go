@@ -12,6 +12,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/auroramesh/auroramesh/internal/logrules"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -35,6 +36,12 @@ type Report struct {
 	MissingFiles   []string `json:"missing_files"`
 	// Erased lists the entries whose content was erased. The signature of the erasure covers their other fields.
 	Erased []Erased `json:"erased,omitempty"`
+	// Outdated lists the fields of the case that are right by the rules of the older version that wrote the export, and
+	// have another value by the rules of this version.
+	Outdated []string `json:"outdated_fields,omitempty"`
+	// NewerRules is set if the export names rules that this version does not know, and fields of the case do not match
+	// the entries. These fields are in Faults, but only a newer version can tell whether somebody has changed them.
+	NewerRules bool `json:"newer_rules,omitempty"`
 }
 
 // Erased names an erased entry and its erasure.
@@ -154,14 +161,53 @@ func (r *Report) checkCase(d ask.CaseDocument) {
 		r.Faults = append(r.Faults, Fault{Place: "entry " + d.ID, Problem: "is missing, although it opened the case"})
 		return
 	}
-	got, want := fields(d.Case), fields(merged.Case)
-	all := maps.Clone(want)
-	maps.Copy(all, got) // the merge omits some fields if they are empty
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if !bytes.Equal(got[name], want[name]) {
-			r.Faults = append(r.Faults, Fault{Place: "field " + name, Problem: "does not match the entries"})
+	changed := differences(d.Case, merged.Case)
+	if len(changed) == 0 {
+		return
+	}
+	outdated := changed
+	for _, c := range olderMerges(d) {
+		if names := differences(d.Case, c); len(names) < len(changed) {
+			changed = names
 		}
 	}
+	if len(changed) == 0 {
+		r.Outdated = outdated
+	}
+	r.NewerRules = d.Rules > logrules.Current
+	for _, name := range changed {
+		r.Faults = append(r.Faults, Fault{Place: "field " + name, Problem: "does not match the entries"})
+	}
+}
+
+// olderMerges returns the cases that an older version may have written for the entries of a document.
+func olderMerges(d ask.CaseDocument) (all []federation.Case) {
+	entries := make([]federation.Entry, len(d.Entries))
+	for i, e := range d.Entries {
+		entries[i] = e.Entry
+	}
+	if d.Rules != 0 {
+		c, _ := logrules.MergeCase(d.Rules, entries)
+		return []federation.Case{c}
+	}
+	// Any site may have merged the case, and an older command has then dropped the fields that it does not know.
+	for site := logrules.Current; site > 0; site-- {
+		c, _ := logrules.MergeCase(site, entries)
+		for command := site; command > 0; command-- {
+			all = append(all, logrules.KnownFields(command, c))
+		}
+	}
+	return all
+}
+
+// differences returns the sorted names of the fields in which two cases differ.
+func differences(a, b federation.Case) []string {
+	first, second := fields(a), fields(b)
+	all := maps.Clone(first)
+	maps.Copy(all, second) // some fields are omitted if they are empty
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool {
+		return bytes.Equal(first[name], second[name])
+	})
 }
 
 // fields returns the fields of a case as JSON.

@@ -42,7 +42,15 @@ type Report struct {
 	ConvergedSeconds *float64    `json:"converged_seconds"`
 	Directions       []Direction `json:"directions"`
 	Detections       []Detection `json:"detections"`
+	// Killed is the hub that the drill stopped, if any. Link is then the link between the two hubs.
+	Killed federation.SiteID `json:"killed,omitempty"`
+	// FailoverSeconds is the time from the start of the fault until each site but Killed had a new alert of each other. It
+	// is nil if no hub was killed, or if the fault ended first.
+	FailoverSeconds *float64 `json:"failover_seconds,omitempty"`
 }
+
+// minFailoverFault is the shortest loss of a hub during which the other sites must exchange alerts again.
+const minFailoverFault = 10 * time.Second
 
 // Direction is the result for the alerts that one site shared with another.
 type Direction struct {
@@ -85,10 +93,13 @@ func (r Report) Totals() (lost, duplicated int) {
 }
 
 // Verdict returns nil if all alerts arrived exactly once. Otherwise, it returns an error with the numbers of lost and
-// duplicated alerts.
+// duplicated alerts. It also returns an error if the other sites did not fail over from a killed hub.
 func (r Report) Verdict() error {
 	lost, duplicated := r.Totals()
 	if r.Converged && lost == 0 && duplicated == 0 {
+		if r.Killed != "" && r.FailoverSeconds == nil && r.HealedAt.Sub(r.FaultAt) >= minFailoverFault {
+			return fault.New(fault.Internal, "the drill failed: some sites exchanged no alerts while %s was down", r.Killed)
+		}
 		return nil
 	}
 	late := ""
@@ -157,6 +168,9 @@ func (r Report) Validate() error {
 	}
 	checkText("link", r.Link)
 	checkText("fault", r.Fault)
+	if r.Killed != "" && !r.Killed.Valid() {
+		wrong.Add("killed", string(r.Killed), federation.SiteIDForm)
+	}
 	if r.FaultAt.Year() < 1970 || r.HealedAt.Before(r.FaultAt) || r.HealedAt.Year() > 9999 {
 		wrong.Add("healed_at", r.HealedAt.String(), "a time after fault_at, both from 1970 to 9999")
 	}

@@ -9,10 +9,19 @@ import (
 
 // Summary returns the main results as sentences without a full stop.
 func (r Report) Summary() []string {
-	all := []string{fmt.Sprintf("Fault: %s of %s for %.1f s; %d of %d alerts were raised during the fault",
-		r.Fault, r.Link, r.FaultSeconds(), r.Meanwhile, r.Raised)}
+	what := r.Fault + " of " + r.Link
+	if r.Killed != "" {
+		what = string(r.Killed) + " killed"
+	}
+	all := []string{fmt.Sprintf("Fault: %s for %.1f s; %d of %d alerts were raised during the fault",
+		what, r.FaultSeconds(), r.Meanwhile, r.Raised)}
 	for _, d := range r.Detections {
 		all = append(all, d.String())
+	}
+	if s := r.FailoverSeconds; s != nil {
+		all = append(all, fmt.Sprintf("The other sites exchanged alerts again after %.2f s", *s))
+	} else if r.Killed != "" {
+		all = append(all, "Some of the other sites exchanged no alerts during the fault")
 	}
 	if s := r.ConvergedSeconds; s != nil {
 		all = append(all, fmt.Sprintf("All alerts had arrived %.2f s after the repair", *s))

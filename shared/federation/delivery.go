@@ -90,6 +90,9 @@ type Deliveries struct {
 	GeneratedAt time.Time  `json:"generated_at"`
 	Deliveries  []Delivery `json:"deliveries"`
 	Backlog     Backlog    `json:"backlog"`
+	// Received counts the stored alerts of the last day by their origin. Only a ledger without inbound deliveries has it,
+	// so the HTTP API does not.
+	Received map[SiteID]int `json:"received,omitzero" hidden:"true"`
 }
 
 // DeliveryState is the delivery state of one alert to one peer.

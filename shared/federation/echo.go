@@ -103,6 +103,9 @@ type Probe struct {
 	// Anew is the number of echoes in Trips that were sent since the peer became reachable again. Older echoes are
 	// ignored. 0: no echo is ignored.
 	Anew int `json:"anew,omitempty"`
+	// Timeouts contains the indexes in Trips at which a timeout follows an answer. A restart or a closed connection
+	// causes none.
+	Timeouts []int `json:"timeouts,omitempty"`
 	// EverySeconds is the interval between echoes. 0: one second.
 	EverySeconds int `json:"every_s,omitempty"`
 	// OffsetMicros says how far the peer's clock was ahead of the local clock at the last answered echo. The error is
@@ -114,6 +117,8 @@ type Probe struct {
 	StalledAt *time.Time `json:"stalled_at,omitempty"`
 	// KeyRefusedAt is the time of the last message that was sent in the peer's name but not signed with the peer's key.
 	KeyRefusedAt time.Time `json:"key_refused_at,omitzero"`
+	// ConnectionError is the last error of a connection that the link needs, or nil.
+	ConnectionError *ConnectionError `json:"connection_error,omitempty"`
 }
 
 // Works reports whether recent echoes were answered. If so, alerts can be delivered too.
@@ -173,6 +178,10 @@ func (p Probe) Next(e Echo) Probe {
 		trip = e.Trip.Microseconds()
 		p.OffsetMicros = e.PeerAt.Sub(e.At.Add(e.Trip / 2)).Microseconds()
 	}
+	timeouts := slices.Clip(p.Timeouts)
+	if n := len(p.Trips); e.Outcome == Lost && n > 0 && p.Trips[n-1] >= 0 {
+		timeouts = append(timeouts, n)
+	}
 	p.Trips = append(slices.Clone(p.Trips), trip)
 	switch {
 	case e.Every > EchoEvery:
@@ -180,7 +189,13 @@ func (p Probe) Next(e Echo) Probe {
 	case e.Every > 0:
 		p.EverySeconds = 0
 	}
-	p.Trips = p.Trips[max(len(p.Trips)-p.window(), 0):]
+	dropped := max(len(p.Trips)-p.window(), 0)
+	p.Trips, p.Timeouts = p.Trips[dropped:], nil
+	for _, i := range timeouts {
+		if i >= dropped {
+			p.Timeouts = append(p.Timeouts, i-dropped)
+		}
+	}
 	if p.Anew > 0 {
 		p.Anew++
 	}

@@ -99,7 +99,7 @@ type FunctionResult struct {
 	Severity Severity    `json:"severity,omitempty"`
 	Status   AlertStatus `json:"status,omitempty"`
 	Owner    string      `json:"owner,omitempty"`
-	// Alerts need [MayRaise].
+	// Alerts need [MayRaise]. If their event has a label, they stay at the site unless the function has [MayShare].
 	Alerts []NewAlert `json:"alerts,omitempty"`
 	// Cursor is stored together with the result of a schedule, and is part of its next event.
 	Cursor string `json:"cursor,omitempty"`
@@ -137,12 +137,13 @@ const (
 )
 
 // ParseResult reads and checks the answer of the function to an event. An empty answer is an empty result. New alerts
-// get their source, and at least the label of the event.
+// get their source, and at least the label of the event. If they must stay at the site, they get at least amber+strict.
 func (f OwnFunction) ParseResult(e FunctionEvent, answer []byte) (FunctionResult, error) {
 	r, err := decodeResult(answer)
 	if err != nil {
 		return FunctionResult{}, err
 	}
+	least := f.labelOfAlerts(e)
 	for i := range r.Alerts {
 		a := &r.Alerts[i]
 		if e.Type != EventSchedule {
@@ -150,8 +151,8 @@ func (f OwnFunction) ParseResult(e FunctionEvent, answer []byte) (FunctionResult
 		} else if a.Source == "" {
 			a.Source = f.Name
 		}
-		if e.TLP != "" && (a.TLP == "" || a.TLP.Valid() && e.TLP.Stricter(a.TLP)) {
-			a.TLP = e.TLP
+		if least != "" && (a.TLP == "" || a.TLP.Valid() && least.Stricter(a.TLP)) {
+			a.TLP = least
 		}
 	}
 	r.Note, r.Owner = strings.TrimSpace(r.Note), strings.TrimSpace(r.Owner)
@@ -160,6 +161,17 @@ func (f OwnFunction) ParseResult(e FunctionEvent, answer []byte) (FunctionResult
 	r.checkChanges(&wrong)
 	r.checkRights(&wrong, f, e)
 	return r, wrong.Err(invalidResult)
+}
+
+// labelOfAlerts returns the widest label for the alerts that the function raises for an event, or an empty label if the
+// event has none. Such an alert can quote its cause, but gates see only the source of the function. So it leaves the
+// site only with [MayShare], and never for a case or the alert of a peer, whose receivers other sites decide too.
+func (f OwnFunction) labelOfAlerts(e FunctionEvent) TLP {
+	mayLeave := f.May(MayShare) && e.Case == nil && (e.Alert == nil || e.Alert.Origin == nil)
+	if mayLeave || !e.TLP.Shareable() {
+		return e.TLP
+	}
+	return TLPAmberStrict
 }
 
 func decodeResult(answer []byte) (r FunctionResult, err error) {

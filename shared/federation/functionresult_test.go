@@ -64,3 +64,28 @@ func TestSeverityOfFunctionOutlastsFurtherRecords(t *testing.T) {
 		t.Errorf("the severity is %s, and the next result skips %v", a.Severity, skipped)
 	}
 }
+
+func TestRaisedAlertStaysAtSiteUnlessFunctionMayShareItsCause(t *testing.T) {
+	t.Parallel()
+	own, ofPeer := &federation.Alert{}, &federation.Alert{Origin: &federation.Origin{SiteID: "site-b"}}
+	for name, c := range map[string]struct {
+		event         federation.FunctionEvent
+		without, with federation.TLP // the right to share
+	}{
+		"own alert":       {federation.FunctionEvent{TLP: "amber", Alert: own}, "amber+strict", "amber"},
+		"red alert":       {federation.FunctionEvent{TLP: "red", Alert: own}, "red", "red"},
+		"alert of a peer": {federation.FunctionEvent{TLP: "green", Alert: ofPeer}, "amber+strict", "amber+strict"},
+		"case":            {federation.FunctionEvent{TLP: "amber", Case: &federation.Case{}}, "amber+strict", "amber+strict"},
+		"sighting":        {federation.FunctionEvent{TLP: "green", Sighting: &federation.SightedIndicator{}}, "amber+strict", "green"},
+		"schedule":        {federation.FunctionEvent{Type: federation.EventSchedule}, "clear", "clear"},
+	} {
+		f := federation.OwnFunction{Name: "f", Allow: []federation.FunctionRight{federation.MayRaise}}
+		for _, want := range []federation.TLP{c.without, c.with} {
+			r, err := f.ParseResult(c.event, []byte(`{"alerts":[{"title":"a","severity":"high","tlp":"clear"}]}`))
+			if err != nil || r.Alerts[0].TLP != want {
+				t.Errorf("%s with the rights %v: got %+v, %v, want the label %s", name, f.Allow, r.Alerts, err, want)
+			}
+			f.Allow = append(f.Allow, federation.MayShare)
+		}
+	}
+}

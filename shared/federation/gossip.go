@@ -52,6 +52,10 @@ type Gossip struct {
 	Sharing *SharingState `json:"sharing,omitempty"`
 	// Lacks lists the peers whose view of their link to the sender is unknown to the sender. They must send it again.
 	Lacks []SiteID `json:"lacks,omitempty"`
+	// Roster describes the roster of the sender. It is nil for version 0.3.0 and older.
+	Roster *RosterState `json:"roster,omitempty"`
+	// Hub is the site or relay to which the sender is connected, or empty.
+	Hub SiteID `json:"hub,omitempty"`
 }
 
 // MaxGossipLinks is the highest number of links in one gossip message.
@@ -117,6 +121,12 @@ func (g Gossip) Validate() error {
 	}
 	if g.LogPosition != nil && *g.LogPosition < 0 {
 		wrong.Add("log_position", strconv.FormatInt(*g.LogPosition, 10), "a whole number from 0")
+	}
+	if g.Hub != "" && !g.Hub.Valid() {
+		wrong.Add("hub", string(g.Hub), SiteIDForm)
+	}
+	if g.Roster != nil {
+		g.Roster.check(&wrong)
 	}
 	if g.Policy != nil {
 		g.Policy.check(&wrong)

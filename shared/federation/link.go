@@ -53,6 +53,13 @@ type Link struct {
 	Status LinkStatus `json:"status"`
 	// Cause is the reason why the link is not healthy, or empty.
 	Cause Cause `json:"cause,omitempty"`
+	// ConnectionError says why the local site cannot connect to a hub, or that two machines run the peer. [Link.At]
+	// sets it.
+	ConnectionError *ConnectionError `json:"connection_error,omitempty"`
+	// Since is the time at which the link stopped being healthy. Follows is the ID of another link whose failure explains
+	// the state of this one. Only a [Topology] has them.
+	Since   time.Time `json:"since,omitzero"`
+	Follows string    `json:"follows,omitempty"`
 	// LastHeartbeatAt is when the newest heartbeat arrived over this link, by the local clock.
 	LastHeartbeatAt *time.Time `json:"last_heartbeat_at"`
 	// HeartbeatAgeSeconds is the time since LastHeartbeatAt. It is not a latency.
@@ -158,12 +165,16 @@ type Topology struct {
 	GeneratedAt time.Time `json:"generated_at"`
 	Sites       []Site    `json:"sites"`
 	Links       []Link    `json:"links"`
+	// Findings are the causes for which links do not work well, worst first. Summary is the state of the mesh in one
+	// line. Version 0.3.0 and older send neither.
+	Findings []MeshFinding `json:"findings,omitzero"`
+	Summary  string        `json:"summary,omitempty"`
 }
 
 // At returns the link as it is at the given time, with the current age of its heartbeat and its latency. Its status is
 // the worse of the stored status and the measured status.
 func (l Link) At(now time.Time, t Thresholds) Link {
-	l.Latency = l.Probe.Latency()
+	l.Latency, l.ConnectionError = l.Probe.Latency(), l.Probe.currentError(now)
 	if l.LastHeartbeatAt == nil {
 		l.Status, l.Cause = Down, HeartbeatLate
 		return l

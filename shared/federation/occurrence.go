@@ -24,6 +24,9 @@ const (
 	assetDelay = 10 * time.Second
 	// countInterval is the shortest interval between two versions that differ only in the number of occurrences.
 	countInterval = time.Minute
+	// MaxShareDelay is how far in the future a version can be scheduled. A later time shows that the clock was set back,
+	// so such a version is due at once.
+	MaxShareDelay = 2 * countInterval
 )
 
 // Candidates are the stored alerts to which a record may belong. Each of them is nil if no such alert exists.
@@ -271,7 +274,7 @@ func (a *Alert) scheduleShare(at time.Time) {
 
 // NextVersion returns the alert with a new version number if a new version is due.
 func (a Alert) NextVersion(at time.Time) (next Alert, due bool) {
-	if a.ShareAt == nil || a.ShareAt.After(at) {
+	if a.ShareAt == nil || a.ShareAt.After(at) && a.ShareAt.Sub(at) <= MaxShareDelay {
 		return a, false
 	}
 	a.Version = a.nextVersion(at)

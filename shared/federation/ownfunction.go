@@ -36,7 +36,7 @@ type FunctionRight string
 const (
 	MayTriage FunctionRight = "triage" // set the severity, status and owner of an alert
 	MayRaise  FunctionRight = "raise"  // raise alerts
-	MayShare  FunctionRight = "share"  // write notes for all sites that have the alert
+	MayShare  FunctionRight = "share"  // write notes for all sites that have the alert, and share raised alerts
 )
 
 // FunctionPrefix begins the name under which a function appears in timelines and in the audit log. It also begins the

@@ -43,7 +43,7 @@ type SearchState string
 const (
 	SearchComplete    SearchState = "complete"
 	SearchPartial     SearchState = "partial"      // more than [MaxFound] alerts match, or see [Found.Indexing]
-	SearchExactOnly   SearchState = "exact_only"   // the site runs version 0.2.0, which finds only equal values
+	SearchExactOnly   SearchState = "exact_only"   // version 0.3.0 reports it instead of [Found.ExactOnly]
 	SearchNotSearched SearchState = "not_searched" // the site does not share this type of IOC, or holds its alerts
 	SearchTimeout     SearchState = "timeout"      // the site did not answer in time
 	SearchUnreachable SearchState = "unreachable"  // there is no connection to the site
@@ -84,6 +84,8 @@ type Found struct {
 	State SearchState `json:"state"`
 	// Match is how the site has compared values. It is empty if the site has not searched, or runs version 0.2.0.
 	Match MatchMode `json:"match,omitempty"`
+	// ExactOnly is set if the site runs version 0.2.0, which finds only equal values, and a wide search could find more.
+	ExactOnly bool `json:"exact_only,omitempty"`
 	// Indexing is set while the site indexes the alerts from before its upgrade. In these, it finds only equal values.
 	Indexing bool `json:"indexing,omitempty"`
 	// OnHold is set if the site has not searched because it holds its alerts.

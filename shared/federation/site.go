@@ -125,6 +125,16 @@ type Site struct {
 	Sharing *SharingState `json:"sharing,omitempty"`
 	// Heartbeats is the highest heartbeat number that was received from the site.
 	Heartbeats int64 `json:"-"`
+	// Standby is set for the site that accepts the others while the primary is away.
+	Standby bool `json:"-"`
+	// Role follows from Tier and Standby. Hub is the ID of the site, or the name of the relay, to which the site was last
+	// connected. It is empty for a primary without relays, and for a site behind a relay that it does not name.
+	Role Role   `json:"role,omitempty"`
+	Hub  SiteID `json:"hub,omitempty"`
+	// Revoked is set if the authority has revoked the site.
+	Revoked bool `json:"revoked,omitempty"`
+	// Roster describes the roster of a peer. It is nil for this site, and for peers of version 0.3.0 or older.
+	Roster *RosterState `json:"-"`
 }
 
 // Hold returns why a peer holds its alerts, or an empty reason.

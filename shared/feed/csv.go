@@ -336,15 +336,15 @@ func (s Source) readCSV(data []byte, delimiter rune) (List, error) {
 				" imports it)")
 		}
 	}
-	tlp := labelIn(strings.ReplaceAll(strings.Join(t.names, " "), "_", " "))
+	tlp := label.InText(strings.ReplaceAll(strings.Join(t.names, " "), "_", " "))
 	for _, r := range rows {
 		if r.isComment() {
-			tlp = label.Strictest(tlp, labelIn(strings.Join(r.cells, " ")))
+			tlp = label.Strictest(tlp, label.InText(strings.Join(r.cells, " ")))
 		}
 	}
 	for _, r := range t.rows {
 		if !r.ownsLabel(&t) {
-			tlp = label.Strictest(tlp, labelIn(strings.Join(r.cells, " ")))
+			tlp = label.Strictest(tlp, label.InText(strings.Join(r.cells, " ")))
 		}
 		list.addRow(s, &t, r)
 	}
@@ -357,7 +357,7 @@ func (s Source) readCSV(data []byte, delimiter rune) (List, error) {
 // ownsLabel reports whether a label in the row belongs to this row. The label in a title or a description
 // belongs to the whole table.
 func (r row) ownsLabel(t *table) bool {
-	isTitle := strings.TrimSpace(strings.Join(r.cells[1:], "")) == "" && labelIn(r.cell(0)) != "" && !r.hasValue()
+	isTitle := strings.TrimSpace(strings.Join(r.cells[1:], "")) == "" && label.InText(r.cell(0)) != "" && !r.hasValue()
 	return !isTitle && t.kindOf(r.cell(t.kind)) != contextKind
 }
 
@@ -387,7 +387,7 @@ func (l *List) addRow(s Source, t *table, r row) {
 	}
 	e.Reason = shorten(r.cell(t.reason))
 	e.TLP = label.Strictest(l.labelOf(labelsInRow(t.names, r.cells, s.knownMarkings())),
-		labelIn(strings.Join(r.cells, ",")))
+		label.InText(strings.Join(r.cells, ",")))
 	for i, name := range t.names {
 		if at := timeOf(r.cell(i)); at.After(e.changed) && dateColumn.MatchString(name) {
 			e.changed = at
@@ -428,14 +428,20 @@ func parseEnd(text string) (time.Time, bool) {
 // labelsInRow returns the labels in all columns of a row that contain labels or tags.
 func labelsInRow(names, row []string, markings label.Markings) (found label.Found) {
 	for i, name := range names[:min(len(names), len(row))] {
-		add := found.AddTag
-		if slices.Contains(labelColumns, name) {
-			add = found.AddValue
-		} else if !slices.Contains(tagColumns, name) {
+		kind := label.FieldOf(name)
+		switch {
+		case slices.Contains(labelColumns, name):
+			kind = label.Level
+		case strings.HasSuffix(name, "classification") && kind == label.Tags: // it only restricts, like any other cell
+			continue
+		case strings.HasSuffix(name, "distribution") && slices.Contains(names, "to_ids"): // an export of MISP
+			found.AddDistribution(strings.TrimSpace(row[i]))
+		}
+		if kind == label.Other {
 			continue
 		}
 		for text := range label.Split(row[i]) {
-			add(text, markings)
+			found.Add(kind, text, markings)
 		}
 	}
 	return found

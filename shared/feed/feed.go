@@ -266,6 +266,7 @@ func (s Source) readJSON(ctx context.Context, data []byte) (List, error) {
 		if err := decode(first.Objects, s.Name(), &objects); err != nil {
 			return List{}, err
 		}
+		return s.readSTIX(objects, data)
 	case first.Type != nil && objects == nil && stixID.Match(data):
 		objects = []json.RawMessage{data}
 	case first.Type != nil && objects != nil:
@@ -274,7 +275,7 @@ func (s Source) readJSON(ctx context.Context, data []byte) (List, error) {
 	default:
 		return s.readMISP(ctx, data)
 	}
-	return s.readSTIX(objects)
+	return s.readSTIX(objects, nil)
 }
 
 // entry is a place in a source, with the fields that all values at this place get.

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/internal/retryafter"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
@@ -157,12 +158,8 @@ func (s Source) get(ctx context.Context, location, accept string) ([]byte, http.
 		if response.StatusCode == http.StatusOK {
 			return data, response.Header, err
 		}
-		if wait, ok := retryWait(response, retries); ok {
-			select {
-			case <-time.After(wait):
-				continue
-			case <-ctx.Done():
-			}
+		if wait, ok := retryWait(response, retries); ok && backoff.Sleep(ctx, wait) == nil {
+			continue
 		}
 		return nil, nil, fault.New(fault.Unavailable, "%s returned the status %d %s", s.Name(), response.StatusCode,
 			http.StatusText(response.StatusCode))

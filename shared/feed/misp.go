@@ -45,15 +45,23 @@ type mispTag struct {
 type mispMarks struct {
 	Tags         []mispTag       `json:"Tag"`
 	Distribution json.RawMessage `json:"distribution"` // a number, usually in quotes
+	// The index of events and some searches have the tags in these lists.
+	EventTags     []struct{ Tag mispTag } `json:"EventTag"`
+	AttributeTags []struct{ Tag mispTag } `json:"AttributeTag"`
+
+	data json.RawMessage // the whole event, object or attribute
 }
 
-// addTo returns found with the labels of m.
+// addTo returns found with the labels of m. Its attributes and objects, and related events, have labels of their own.
 func (m mispMarks) addTo(found label.Found, markings label.Markings) label.Found {
 	for _, t := range m.Tags {
 		found.AddTag(t.Name, markings)
 	}
+	for _, t := range slices.Concat(m.EventTags, m.AttributeTags) {
+		found.AddTag(t.Tag.Name, markings)
+	}
 	found.AddDistribution(strings.Trim(string(m.Distribution), `"`))
-	return found
+	return restrict(found, m.data, markings, "Attribute", "Object", "RelatedAttribute", "RelatedEvent")
 }
 
 type mispAttribute struct {
@@ -82,6 +90,37 @@ type mispEvent struct {
 	} `json:"Object"`
 }
 
+// mispParts contains the JSON of the parts of an event or an object.
+type mispParts struct {
+	Attributes []json.RawMessage `json:"Attribute"`
+	Objects    []json.RawMessage `json:"Object"`
+	Event      *mispParts        `json:"Event"`
+}
+
+// keepData gives each attribute its JSON from data, from which it was decoded. It returns the JSON of the objects.
+func keepData(attributes []mispAttribute, data []byte) []json.RawMessage {
+	var parts mispParts
+	_ = json.Unmarshal(data, &parts) // the fields that were decoded before have the right types
+	if parts.Event != nil && parts.Attributes == nil {
+		parts = *parts.Event
+	}
+	for i := range min(len(attributes), len(parts.Attributes)) {
+		attributes[i].data = parts.Attributes[i]
+	}
+	return parts.Objects
+}
+
+// withData returns the event with the JSON from which it and its parts were decoded.
+func (e mispEvent) withData(data []byte) mispEvent {
+	e.data = data
+	objects := keepData(e.Attributes, data)
+	for i := range min(len(e.Objects), len(objects)) {
+		e.Objects[i].data = objects[i]
+		keepData(e.Objects[i].Attributes, objects[i])
+	}
+	return e
+}
+
 // maxWrappers limits the nesting of lists and responses around an event.
 const maxWrappers = 4
 
@@ -103,9 +142,9 @@ func mispEvents(data []byte, name string, depth int) (events []mispEvent, err er
 		case err != nil:
 			return nil, err
 		case file.Event != nil:
-			return []mispEvent{*file.Event}, nil
+			return []mispEvent{file.Event.withData(data)}, nil
 		case file.Attributes != nil || file.Objects != nil:
-			return []mispEvent{file.mispEvent}, nil
+			return []mispEvent{file.withData(data)}, nil
 		case file.Response != nil:
 			inner = append(inner, file.Response)
 		}
@@ -175,11 +214,12 @@ func (l *List) addEvent(s Source, e mispEvent) {
 		l.addAttribute(s, e, a, event)
 	}
 	for _, o := range e.Objects {
+		outer := o.addTo(event, s.knownMarkings())
 		for _, a := range o.Attributes {
 			if o.Deleted.isSet() {
 				a.Deleted = o.Deleted
 			}
-			l.addAttribute(s, e, a, o.addTo(event, s.knownMarkings()))
+			l.addAttribute(s, e, a, outer)
 		}
 	}
 }

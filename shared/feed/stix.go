@@ -28,6 +28,9 @@ type object struct {
 	// Definition and Extensions have another form in other types of objects.
 	Definition json.RawMessage `json:"definition"`
 	Extensions json.RawMessage `json:"extensions"`
+
+	data   json.RawMessage // the whole object
+	bundle label.Found     // the labels of the bundle around it
 }
 
 // definition returns the marking that the object defines.
@@ -40,7 +43,7 @@ func (o object) definition() label.Definition {
 	}
 	// A field that is missing or has another form contains no level.
 	_, _ = json.Unmarshal(o.Definition, &level), json.Unmarshal(o.Extensions, &extensions)
-	d := label.Definition{ID: o.ID, Type: o.DefinitionType, Texts: []string{o.Name, level.TLP}}
+	d := label.Definition{ID: o.ID, Type: o.DefinitionType, Texts: []string{o.Name, level.TLP}, JSON: o.data}
 	for _, e := range extensions {
 		d.Texts = append(d.Texts, e.TLP)
 	}
@@ -48,7 +51,8 @@ func (o object) definition() label.Definition {
 }
 
 // labels returns the labels of an indicator.
-func (o object) labels(m label.Markings) (found label.Found) {
+func (o object) labels(m label.Markings) label.Found {
+	found := o.bundle
 	for _, ref := range o.Markings {
 		found.AddValue(ref, m)
 	}
@@ -58,11 +62,12 @@ func (o object) labels(m label.Markings) (found label.Found) {
 	for _, tag := range o.Labels {
 		found.AddTag(tag, m)
 	}
-	return found
+	return restrict(found, o.data, m)
 }
 
-// readSTIX reads the indicators among STIX objects. The last version of an object counts.
-func (s Source) readSTIX(all []json.RawMessage) (List, error) {
+// readSTIX reads the indicators among STIX objects. The last version of an object counts. bundle is the document
+// that contains them in its field objects, or nil.
+func (s Source) readSTIX(all []json.RawMessage, bundle []byte) (List, error) {
 	var list List
 	markings := s.knownMarkings().Clone()
 	last := map[string]object{}
@@ -75,7 +80,7 @@ func (s Source) readSTIX(all []json.RawMessage) (List, error) {
 		if strings.HasPrefix(head.ID, "indicator--") { // a misspelt type must not withdraw its values unnoticed
 			head.Type = "indicator"
 		}
-		var o object
+		o := object{data: data}
 		switch strings.ToLower(strings.TrimSpace(head.Type)) {
 		case "marking-definition":
 			if json.Unmarshal(data, &o) == nil { // otherwise the marking stays unresolved
@@ -98,8 +103,11 @@ func (s Source) readSTIX(all []json.RawMessage) (List, error) {
 			list.omit(head.ID, "observed objects, which are no indicators")
 		}
 	}
+	outer := restrict(label.Found{}, bundle, markings, "objects")
 	for _, id := range order {
-		list.addIndicator(s, last[id], markings)
+		o := last[id]
+		o.bundle = outer
+		list.addIndicator(s, o, markings)
 	}
 	return list, nil
 }

@@ -54,7 +54,7 @@ func (s Source) readTAXII(ctx context.Context) (List, error) {
 			return List{}, err
 		}
 		if all, size = append(all, page.Objects...), size+len(data); !page.More {
-			return s.readSTIX(all)
+			return s.readSTIX(all, nil)
 		}
 		// A server may use one value of next for all pages, so only a repeated page shows that it makes no progress.
 		last := header.Get("X-TAXII-Date-Added-Last")

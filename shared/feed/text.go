@@ -66,7 +66,7 @@ func (s Source) readText(text string) List {
 		case referenceHeading.MatchString(line):
 			r.inReferences = true
 		case commentStart.MatchString(line):
-			r.inReferences, r.tlp = false, label.Strictest(r.tlp, labelIn(line))
+			r.inReferences, r.tlp = false, label.Strictest(r.tlp, label.InText(line))
 		case cosmeticRule.MatchString(line):
 			r.list.omit(where, "rules of an ad blocker that only change a page")
 		case i+1 < len(lines) && isWrapped(line, lines[i+1]):
@@ -106,7 +106,7 @@ func isWrapped(line, next string) bool {
 }
 
 func (r *textReader) readLine(where, line string) {
-	e := entry{where: where, Item: Item{TLP: labelIn(line)}}
+	e := entry{where: where, Item: Item{TLP: label.InText(line)}}
 	line = strings.TrimSpace(commentEnd.ReplaceAllString(line, ""))
 	if rule := blockRule.FindStringSubmatch(line); rule != nil {
 		for name := range strings.FieldsSeq(strings.ReplaceAll(strings.Join(rule[1:], " "), "/", " ")) {
@@ -142,7 +142,7 @@ func (r *textReader) readLine(where, line string) {
 		r.list.add(r.source, e, s.values)
 		return
 	}
-	if r.tlp = label.Strictest(r.tlp, e.TLP); e.TLP != "" && strictLabel.FindString(text) == text {
+	if r.tlp = label.Strictest(r.tlp, e.TLP); e.TLP != "" && label.IsStrict(text) {
 		return
 	}
 	first := strings.Fields(text)[0]

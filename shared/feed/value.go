@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -50,22 +49,11 @@ var (
 	fieldSeparator = regexp.MustCompile(`\t|\s{2,}|\s(?:[-–—=|;]+|<-+|[-=]+>|//)\s|[,;:|]\s|\s[(|]`)
 	fileExtension  = regexp.MustCompile(`\.[A-Za-z][A-Za-z0-9]{1,4}$`)
 	option         = regexp.MustCompile(`^(--?|/)[A-Za-z]+$`) // of a command
-	strictLabel    = regexp.MustCompile(`(?i)\btlp[ :_=-]*(red|amber[ +_-]*strict)\b`)
 	// overlayDomains are the top-level domains of networks that do not use the public DNS.
 	overlayDomains = []string{".i2p", ".zero", ".loki", ".eth"}
 	// fileDomains are the top-level domains that are common as extensions of files.
 	fileDomains = []string{".zip", ".sh", ".py", ".so", ".mov", ".md"}
 )
-
-// labelIn returns the strictest label that a note mentions, if it keeps a value at the site. A note cannot widen the
-// circle of receivers.
-func labelIn(text string) federation.TLP {
-	var found label.Found
-	for _, marking := range strictLabel.FindAllString(text, -1) {
-		found.AddValue(marking, nil)
-	}
-	return found.TLP
-}
 
 // readValue reads a text that is exactly one value.
 func readValue(kind, text string) (v value, ok bool) {

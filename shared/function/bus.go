@@ -15,12 +15,13 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
+	"github.com/auroramesh/auroramesh/internal/traceparent"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/subject"
-	"github.com/auroramesh/auroramesh/shared/tracing"
 )
 
 // Bus is the NATS connection of one function. Handlers use it to publish, send requests and store messages in streams.
@@ -90,10 +91,8 @@ func Connect(ctx context.Context, site federation.Identity, function, url string
 			}
 			failed = fault.New(fault.Unavailable, "NATS cannot be reached at %s: %v", address, err)
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, wait) != nil {
 			return nil, failed
-		case <-time.After(wait):
 		}
 	}
 }
@@ -144,7 +143,7 @@ func NewBus(nc *nats.Conn, site federation.Identity) (*Bus, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening JetStream of %s: %w", site.ID, err)
 	}
-	return &Bus{site: site, nc: nc, js: js, tracer: tracing.Off(), log: slog.New(slog.DiscardHandler)}, nil
+	return &Bus{site: site, nc: nc, js: js, tracer: traceparent.Off(), log: slog.New(slog.DiscardHandler)}, nil
 }
 
 // Site returns the site of the function.
@@ -179,11 +178,11 @@ func (b *Bus) Publish(ctx context.Context, subj string, v any) error {
 	if err := b.signForPeers([]*nats.Msg{msg}); err != nil {
 		return err
 	}
-	if tracing.Traced(ctx) {
+	if traceparent.Traced(ctx) {
 		if msg.Header == nil {
 			msg.Header = nats.Header{}
 		}
-		tracing.Inject(ctx, msg.Header)
+		traceparent.Inject(ctx, msg.Header)
 	}
 	if err := b.nc.PublishMsg(msg); err != nil {
 		return fmt.Errorf("publishing to %s: %w", subj, err)

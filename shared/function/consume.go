@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -201,12 +202,7 @@ func (t *consumeTrigger[M]) pauseAfter(ctx context.Context, r *Running, m *meter
 		m.metrics.restarts.WithLabelValues(m.function, m.trigger).Inc()
 		m.sources.note(r, t.name, s, err)
 	}
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(wait):
-		return true
-	}
+	return backoff.Sleep(ctx, wait) == nil
 }
 
 func (t *consumeTrigger[M]) findConsumer(ctx context.Context, r *Running, s Source) (jetstream.Consumer, error) {
@@ -264,7 +260,6 @@ func (t *consumeTrigger[M]) prepare(r *Running, m *meter, s Source, msgs []*deli
 		case err == nil:
 			batch, valid = append(batch, v), append(valid, msg)
 		case !isTemporary(err):
-			m.reject(err)
 			r.deadLetter(m, t.options, s, msg, err)
 		case t.outage.begins(r, t.name, err):
 			retry(r, valid)
@@ -315,7 +310,6 @@ func (t *consumeTrigger[M]) deliver(r *Running, m *meter, s Source, msgs []*deli
 			return
 		case fault.Of(err).Code.Permanent() || t.failures.add(s, msgs[i]) >= t.attempts:
 			t.failures.forget(s, msgs[i])
-			m.reject(err)
 			r.deadLetter(m, t.options, s, msgs[i], err)
 		default:
 			retry(r, msgs[i:i+1])

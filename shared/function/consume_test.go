@@ -473,3 +473,22 @@ func TestConsumeReadsTheNextBatchWhileOneIsHandled(t *testing.T) {
 		t.Errorf("%d at a time at most, batches %v", most, batches)
 	}
 }
+
+func TestRedeliveredMessageCountsAsOneRejection(t *testing.T) {
+	t.Parallel()
+	s := natstest.Start(t, site)
+	b := natstest.Bus(t, s, site, "sender")
+	numbers(t, b)(`{"n":`)
+	var deliveries atomic.Int32
+	_, reg := start(t, s, reader(func(context.Context, []number) error { return nil },
+		function.OnDeadLetter(func(context.Context, []byte, error) error {
+			if deliveries.Add(1) == 1 {
+				return errors.New("deliver it again")
+			}
+			return nil
+		})))
+	settled(t, b)
+	if n := counter(t, reg, "aurora_function_messages_refused_total", "function", "reader"); n != 1 || deliveries.Load() != 2 {
+		t.Errorf("got %v rejections for %d deliveries, want 1 for 2", n, deliveries.Load())
+	}
+}

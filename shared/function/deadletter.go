@@ -36,12 +36,16 @@ func (r *Running) ensureDeadLetters(ctx context.Context) error {
 }
 
 // deadLetter stores a message as a dead letter and ends its delivery. If the message cannot be stored, it is delivered
-// again.
+// again. It counts the rejection, unless an earlier delivery has stored the dead letter.
 func (r *Running) deadLetter(m *meter, o options, s Source, msg *delivery, reason error) {
 	ctx, cancel := context.WithTimeout(r.base, 5*time.Second)
 	defer cancel()
 	letter, id := r.newDeadLetter(m, s, msg, reason)
-	if _, err := r.bus.js.PublishMsg(ctx, letter, jetstream.WithMsgID(id)); err != nil {
+	stored, err := r.bus.js.PublishMsg(ctx, letter, jetstream.WithMsgID(id))
+	if err != nil || !stored.Duplicate {
+		m.reject(reason)
+	}
+	if err != nil {
 		if errors.Is(err, jetstream.ErrNoStreamResponse) { // the stream may have been deleted
 			err = errors.Join(err, r.ensureDeadLetters(ctx))
 		}

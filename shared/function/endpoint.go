@@ -10,11 +10,11 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
+	"github.com/auroramesh/auroramesh/internal/traceparent"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/subject"
-	"github.com/auroramesh/auroramesh/shared/tracing"
 )
 
 // Endpoint describes one kind of request that a function answers, with the types of request and response. It is
@@ -85,7 +85,7 @@ func AskRaw[Req, Res any](ctx context.Context, b *Bus, site federation.SiteID, e
 	if id := RequestID(ctx); id != "" {
 		msg.Header.Set(HeaderRequestID, id)
 	}
-	tracing.Inject(ctx, msg.Header)
+	traceparent.Inject(ctx, msg.Header)
 	received := func(nats.Header) {}
 	if site == b.site.ID && e.Asker == nil {
 		if received, err = sendChangeRecord(ctx, msg.Header); err != nil {
@@ -94,6 +94,9 @@ func AskRaw[Req, Res any](ctx context.Context, b *Bus, site federation.SiteID, e
 	}
 	var signature string
 	if e.Asker != nil {
+		if err := b.rejectRevoked(ctx, site, fault.Unavailable); err != nil { // as for a disconnected peer
+			return nil, err
+		}
 		if signature, err = b.signRequest(msg); err != nil {
 			return nil, err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/stream"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -63,10 +64,8 @@ func (t *everyTrigger) start(r *Running, m *meter) error {
 // schedule, and a peer can direct an answer of the server there.
 func (t *everyTrigger) keepSchedule(ctx context.Context, r *Running, hasTicked *atomic.Bool) {
 	for {
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, t.interval+tickWait) != nil {
 			return
-		case <-time.After(t.interval + tickWait):
 		}
 		if hasTicked.Swap(false) {
 			continue

@@ -119,8 +119,6 @@ func Timeout(d time.Duration) Option {
 }
 
 // Parallel sets how many requests a [Reply] handles at the same time. The default is 4.
-// NATS micro calls the handler of an endpoint for one request at a time, so the runtime adds the endpoint n times,
-// in one queue group.
 func Parallel(n int) Option {
 	return option("Parallel", func(o *options) { o.parallel = n })
 }

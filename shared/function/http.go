@@ -46,8 +46,12 @@ func (t *httpTrigger) start(r *Running, m *meter) error {
 	}
 	r.addr = l.Addr().String()
 	m.detail = r.addr
+	handler := r.traceHTTP(t.handler)
 	srv := &http.Server{
-		Handler:           r.traceHTTP(t.handler),
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+			m.requests.Add(1)
+			handler.ServeHTTP(w, req)
+		}),
 		TLSConfig:         secure,
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       30 * time.Second,

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/nats-io/nats.go/micro"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -77,6 +79,10 @@ type meter struct {
 	seconds           prometheus.Observer
 	ok                prometheus.Counter
 
+	endpoint *micro.EndpointInfo // nil if the trigger is not an endpoint
+	requests atomic.Int64        // to an endpoint or over HTTP, including rejected ones
+	busy     atomic.Int64        // nanoseconds in the handler
+
 	mu       sync.Mutex
 	calls    uint64
 	errors   uint64
@@ -108,7 +114,9 @@ func (m *meter) call(ctx context.Context, limit time.Duration, handler func(cont
 	start := time.Now()
 	defer func() {
 		m.running.Dec()
-		m.seconds.Observe(time.Since(start).Seconds())
+		took := time.Since(start)
+		m.seconds.Observe(took.Seconds())
+		m.busy.Add(int64(took))
 		if err == nil {
 			m.ok.Inc()
 		} else {

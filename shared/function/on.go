@@ -3,7 +3,6 @@ package function
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
@@ -72,13 +71,9 @@ func (t *onTrigger[M]) start(r *Running, m *meter) error {
 			t.handle(r, m, messageOf(all[0]))
 		})
 	}
-	err := r.service.AddEndpoint(t.name, micro.HandlerFunc(func(req micro.Request) {
+	return r.addEndpoint(m, r.queue(), 1, map[string]string{"trigger": "on"}, func(req micro.Request) {
 		t.handle(r, m, message{req.Subject(), nats.Header(req.Headers()), req.Data()})
-	}), micro.WithEndpointSubject(t.subject), micro.WithEndpointMetadata(map[string]string{"trigger": "on"}))
-	if err != nil {
-		return fmt.Errorf("subscribing to %s: %w", t.subject, err)
-	}
-	return nil
+	})
 }
 
 type subjectKey struct{}

@@ -3,6 +3,8 @@ package function
 import (
 	"context"
 	"time"
+
+	"github.com/auroramesh/auroramesh/internal/backoff"
 )
 
 // relistAfter is the time for which a trigger collects announcements of new sources before it lists all sources.
@@ -16,10 +18,8 @@ func Relisted(subjects ...string) Option {
 
 // collect waits for further announcements, so that many new peers cause one listing. It returns false if ctx ends.
 func (t *consumeTrigger[M]) collect(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
+	if backoff.Sleep(ctx, relistAfter) != nil {
 		return false
-	case <-time.After(relistAfter):
 	}
 	select {
 	case <-t.relist:

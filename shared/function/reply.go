@@ -53,18 +53,7 @@ func (t *replyTrigger[Req, Res]) start(r *Running, m *meter) error {
 		queue += "_" + ServerName(r.bus.nc)
 	}
 	meta := r.describeEndpoint(t.endpoint.Doc, reflect.TypeFor[Req](), reflect.TypeFor[Res]())
-	for i := range t.parallel {
-		if i > 0 {
-			meta = map[string]string{"worker": fmt.Sprintf("%d of %d", i+1, t.parallel)}
-		}
-		err := r.service.AddEndpoint(t.name, micro.HandlerFunc(func(req micro.Request) { t.serve(r, m, req) }),
-			micro.WithEndpointSubject(m.detail), micro.WithEndpointPendingLimits(maxWaiting, maxWaitingBytes),
-			micro.WithEndpointQueueGroup(queue), micro.WithEndpointMetadata(meta))
-		if err != nil {
-			return fmt.Errorf("adding the endpoint %s: %w", t.name, err)
-		}
-	}
-	return nil
+	return r.addEndpoint(m, queue, t.parallel, meta, func(req micro.Request) { t.serve(r, m, req) })
 }
 
 // mayAnswer reports whether a request has an acceptable reply subject. NATS does not check reply subjects, so a peer
@@ -94,6 +83,10 @@ func (t *replyTrigger[Req, Res]) serve(r *Running, m *meter, req micro.Request) 
 		r.respondError(req, id, t.name, err, sign)
 	}
 	if t.endpoint.Asker != nil {
+		if err := r.bus.rejectRevoked(r.base, t.endpoint.Asker(in.subject), fault.Forbidden); err != nil {
+			reject(err)
+			return
+		}
 		if err := r.bus.verify(r.base, in.header, in.question(t.endpoint.Asker(in.subject)), false); err != nil {
 			level := slog.LevelWarn
 			if fault.Is(err, fault.Unavailable) { // the key of a new peer is not known yet, so the peer asks again
@@ -161,10 +154,6 @@ func (t *replyTrigger[Req, Res]) renew(r *Running, m *meter, request []byte) {
 	}
 }
 
-// lastError replaces the error texts in the statistics of a service. Other sites may be able to read them,
-// and an error text may contain what a user typed.
-const lastError = "see the log of the function"
-
 // respondError sends err as a NATS micro error. The sender of the request does not see the text of an internal error;
 // the log has it.
 func (r *Running) respondError(req micro.Request, id, endpoint string, err error, sign responseSigner) {
@@ -174,8 +163,7 @@ func (r *Running) respondError(req micro.Request, id, endpoint string, err error
 	} else {
 		r.log.Debug("request rejected", "endpoint", endpoint, "request_id", id, "code", f.Code, "error", err)
 	}
-	opts := append(sign(f.JSON()), micro.WithHeaders(micro.Headers{micro.ErrorHeader: {f.Message}}))
-	if err := req.Error(string(f.Code), lastError, f.JSON(), opts...); err != nil {
+	if err := req.Error(string(f.Code), f.Message, f.JSON(), sign(f.JSON())...); err != nil {
 		r.log.Warn("failed to send an error response", "endpoint", endpoint, "request_id", id, "error", err)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
-	"github.com/nats-io/nats.go/micro"
 
 	"github.com/auroramesh/auroramesh/internal/jsonschema"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -23,15 +22,15 @@ import (
 
 // Running is one running replica of a function. [Start] returns it.
 type Running struct {
-	id      string // distinguishes the replicas
-	fn      Function
-	bus     *Bus
-	log     *slog.Logger
-	metrics *Metrics
-	meters  []*meter
-	service micro.Service
-	schemas *jsonschema.Generator // only during the start
-	addr    string                // of the HTTP trigger, empty without one
+	id            string // distinguishes the replicas
+	fn            Function
+	bus           *Bus
+	log           *slog.Logger
+	metrics       *Metrics
+	meters        []*meter
+	subscriptions []*nats.Subscription  // of the endpoints and the discovery
+	schemas       *jsonschema.Generator // only during the start
+	addr          string                // of the HTTP trigger, empty without one
 
 	base     context.Context // of every handler; ends when the time for draining is over
 	cancel   context.CancelFunc
@@ -70,9 +69,6 @@ func (r *Running) start() error {
 		}
 		r.meters = append(r.meters, m)
 	}
-	if err := r.register(); err != nil {
-		return err
-	}
 	if len(r.fn.Streams) > 0 {
 		r.supervise(r.meters[0], r.maintainStreams)
 	}
@@ -82,6 +78,9 @@ func (r *Running) start() error {
 		}
 	}
 	r.schemas = nil
+	if err := r.register(); err != nil {
+		return err
+	}
 	// The server must know the subscriptions before Start returns. If the connection is lost, the client sends them
 	// again when it reconnects.
 	err := r.bus.nc.FlushTimeout(5 * time.Second)
@@ -322,8 +321,8 @@ func (r *Running) stop(ctx context.Context) error {
 	close(r.draining)
 
 	var failed []error
-	if r.service != nil {
-		if err := r.service.Stop(); err != nil && !errors.Is(err, nats.ErrConnectionClosed) {
+	for _, sub := range r.subscriptions {
+		if err := sub.Drain(); err != nil && !errors.Is(err, nats.ErrConnectionClosed) {
 			failed = append(failed, fmt.Errorf("deregistering: %w", err))
 		}
 	}

@@ -154,12 +154,13 @@ func TestEachReplicaIsOneServiceWithAllEndpoints(t *testing.T) {
 			t.Fatal(err)
 		}
 		id := info.Metadata[function.MetadataReplica]
-		if id == "" || replicas[id] || len(info.Endpoints) != 4 {
-			t.Fatalf("want one service with health and three workers per replica: %s", data)
+		if id == "" || replicas[id] || len(info.Endpoints) != 2 {
+			t.Fatalf("want one service with health and one other endpoint per replica: %s", data)
 		}
 		replicas[id] = true
 		const schema = `{"title":"Number","type":"object","properties":{"n":{"type":"integer"}}}`
-		if m := info.Endpoints[1].Metadata; m["request_schema"] != schema || m["response_schema"] != schema {
+		if m := info.Endpoints[1].Metadata; m["request_schema"] != schema || m["response_schema"] != schema ||
+			m["request_fields"] != "n" {
 			t.Errorf("the metadata of the endpoint is %v", m)
 		}
 	}
@@ -181,6 +182,12 @@ func TestStatisticsCountSchedulesWithoutErrorTexts(t *testing.T) {
 		if err != nil || strings.Contains(string(msg.Data), "db-7") || strings.Contains(string(msg.Data), `"data":null`) {
 			t.Fatalf("the statistics are %+v, %v", msg, err)
 		}
-		return strings.Contains(string(msg.Data), `"triggers":{"hourly":{"kind":"every","calls":1,"errors":1`)
+		var stats micro.Stats
+		if err := json.Unmarshal(msg.Data, &stats); err != nil || len(stats.Endpoints) != 3 {
+			t.Fatalf("want one row per trigger: %s, %v", msg.Data, err)
+		}
+		row := stats.Endpoints[1]
+		return row.Name == "hourly" && row.NumRequests == 1 && row.NumErrors == 1 && row.ProcessingTime > 0 &&
+			strings.Contains(string(msg.Data), `"triggers":{"hourly":{"kind":"every","calls":1,"errors":1`)
 	})
 }

@@ -9,8 +9,8 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/auroramesh/auroramesh/internal/traceparent"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/tracing"
 )
 
 // SetTracer sets the tracer for the calls and messages of this bus. Call it before [Start].
@@ -18,14 +18,14 @@ func (b *Bus) SetTracer(t trace.Tracer) { b.tracer = t }
 
 // continueTrace returns ctx with the trace in the headers of a message.
 func continueTrace(ctx context.Context, h nats.Header) context.Context {
-	return tracing.WithParent(ctx, h.Get(tracing.Header))
+	return traceparent.WithParent(ctx, h.Get(traceparent.Header))
 }
 
 // span starts a span for one handler call if ctx belongs to a trace. The returned function ends the span. It records
 // the error code and not the error text, which may contain parts of an alert.
 func (r *Running) span(ctx context.Context, m *meter, kind trace.SpanKind,
 	more ...attribute.KeyValue) (inner context.Context, end func(error)) {
-	if !tracing.Traced(ctx) {
+	if !traceparent.Traced(ctx) {
 		return ctx, func(error) {}
 	}
 	more = append(more,
@@ -46,14 +46,14 @@ func (b *Bus) publishSpan(ctx context.Context, m Message, msg *nats.Msg) (end fu
 	if m.Trace == "" {
 		return func() {}
 	}
-	ctx, s := b.tracer.Start(tracing.WithParent(ctx, m.Trace), "publish", trace.WithSpanKind(trace.SpanKindProducer),
+	ctx, s := b.tracer.Start(traceparent.WithParent(ctx, m.Trace), "publish", trace.WithSpanKind(trace.SpanKindProducer),
 		trace.WithAttributes(
 			attribute.String("messaging.system", "nats"), attribute.String("messaging.destination.name", m.Subject),
 			attribute.String("messaging.message.id", m.ID)))
 	if msg.Header == nil {
 		msg.Header = nats.Header{}
 	}
-	tracing.Inject(ctx, msg.Header)
+	traceparent.Inject(ctx, msg.Header)
 	return func() { s.End() }
 }
 
@@ -63,7 +63,7 @@ func (r *Running) spans(base context.Context, m *meter, msgs []*delivery) (inner
 	var ends []func(error)
 	for _, msg := range msgs {
 		ctx := continueTrace(base, msg.msg.Header)
-		if tracing.Traced(ctx) {
+		if traceparent.Traced(ctx) {
 			var end func(error)
 			ctx, end = r.span(ctx, m, trace.SpanKindConsumer,
 				attribute.String("messaging.system", "nats"), attribute.String("messaging.destination.name", msg.msg.Subject))
@@ -83,7 +83,7 @@ func (r *Running) spans(base context.Context, m *meter, msgs []*delivery) (inner
 // traceHTTP wraps a handler with a span per request. It continues the trace of the client if the request has one.
 func (r *Running) traceHTTP(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		ctx, s := r.bus.tracer.Start(tracing.WithParent(req.Context(), req.Header.Get(tracing.Header)),
+		ctx, s := r.bus.tracer.Start(traceparent.WithParent(req.Context(), req.Header.Get(traceparent.Header)),
 			r.fn.Name+" "+req.Method, trace.WithSpanKind(trace.SpanKindServer), trace.WithAttributes(
 				attribute.String("http.request.method", req.Method), attribute.String("url.path", req.URL.Path),
 				attribute.String("aurora.function", r.fn.Name)))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/nats-io/nkeys"
 
+	"github.com/auroramesh/auroramesh/internal/atomicfile"
 	"github.com/auroramesh/auroramesh/internal/owner"
 )
 
@@ -55,19 +56,10 @@ func writeKeys(path string, like os.FileInfo, all []*Identity) error {
 		text = append(append(text, seed...), '\n')
 	}
 	defer clear(text)
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	err = errors.Join(err, owner.Set(f.Name(), like), f.Chmod(like.Mode().Perm()), f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
+	return atomicfile.Replace(path, func(f *os.File) error {
+		_, err := f.Write(text)
+		return errors.Join(err, owner.Set(f.Name(), like), f.Chmod(like.Mode().Perm()))
+	})
 }
 
 // readFormer returns the identities in the [FormerFile] of a directory, if it exists.

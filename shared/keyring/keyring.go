@@ -71,6 +71,14 @@ func (k *Keyring) Own(ctx context.Context, key string) error {
 	return err
 }
 
+// IsRevoked reports whether the authority has revoked a site.
+func (k *Keyring) IsRevoked(ctx context.Context, site federation.SiteID) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
+	defer cancel()
+	revoked, err := k.store.RevokedSites(ctx)
+	return slices.Contains(revoked, site), err
+}
+
 // Verify returns nil if a statement is signed with the pinned key of its site. If the site has no pinned key and
 // introduces is true, Verify pins the key of the signature. If introduces is false, it returns an Unavailable error
 // instead. A message that is not authentic returns an [identity.Rejection].

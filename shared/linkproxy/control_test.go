@@ -8,9 +8,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/auroramesh/auroramesh/internal/plaintest"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 const link = "link-a-b"
@@ -159,7 +159,7 @@ func TestNewClientRejectsInvalidAddress(t *testing.T) {
 }
 
 func TestClientReportsUnreachableControl(t *testing.T) {
-	c, err := linkproxy.NewClient("http://" + natstest.ClosedAddress(t))
+	c, err := linkproxy.NewClient("http://" + plaintest.ClosedAddress(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/auroramesh/auroramesh/internal/backoff"
 )
 
 // Mode selects how a proxy handles connections and data.
@@ -264,14 +266,8 @@ func (p *Proxy) write(to net.Conn, data []byte) {
 
 // sleep waits for d or until the proxy is closed.
 func (p *Proxy) sleep(d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-p.ctx.Done():
+	if d > 0 {
+		_ = backoff.Sleep(p.ctx, d) // the next read or write fails if the proxy is closed
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/auroramesh/auroramesh/internal/plaintest"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -382,7 +382,7 @@ func TestCloseEndsConnectionsInEveryMode(t *testing.T) {
 }
 
 func TestUnreachableTargetEndsConnection(t *testing.T) {
-	l := &line{t: t, proxy: listen(t, natstest.ClosedAddress(t))}
+	l := &line{t: t, proxy: listen(t, plaintest.ClosedAddress(t))}
 	expectEnd(t, l.dial())
 }
 

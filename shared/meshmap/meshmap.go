@@ -1,5 +1,5 @@
-// Package meshmap prepares a topology for people: the links with the measurements of both sites, their order on the
-// map, the latency between all sites as a matrix, and the latency of one link over time as a chart.
+// Package meshmap prepares a topology for people: the links with the measurements of both sites, the latency between
+// all sites as a matrix, and the latency of one link over time as a chart.
 //
 // It has no side effects. Each site measures its own direction of a link. If a link is down, the last report of the
 // peer is outdated, and the direction of the peer is unknown.
@@ -87,6 +87,8 @@ const (
 // Wings returns the links to draw on the left and on the right of the local site. Up to 8 sites, these are all links in
 // the order of the site IDs, so that no site moves when a status changes. In a larger mesh, they are the worst of the
 // links that are not healthy, and all is false.
+//
+// Deprecated: the map draws each site at its hub. Use [federation.Site.Hub].
 func Wings(links []Link) (west, east []Link, all bool) {
 	shown := slices.Clone(links)
 	if all = len(links) < maxOnMap; all {

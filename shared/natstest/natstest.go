@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/prometheus/client_golang/prometheus"
@@ -74,23 +73,6 @@ func RestartEmpty(t testing.TB, s *server.Server, site federation.SiteID) *serve
 	return StartOptions(t, &server.Options{
 		ServerName: string(site), JetStreamDomain: subject.Domain(site), StoreDir: t.TempDir(), Port: addr.Port,
 	})
-}
-
-// ClosedAddress returns an address HOST:PORT at which nothing listens until the test ends. It is the client end of an
-// open connection, so that no other program can listen there.
-func ClosedAddress(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	c, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	return c.LocalAddr().String()
 }
 
 // Bus connects a function of a site to a server. The connection is closed when the test ends.
@@ -171,27 +153,4 @@ func (Keys) Verify(_ context.Context, public string, proof identity.Proof, s ide
 		return &identity.Rejection{Reason: identity.WrongKey, Site: s.Site, Key: public}
 	}
 	return nil
-}
-
-// Limit is the time after which a waiting test fails. It is long because a busy machine must not fail a test; a test
-// that passes does not reach it.
-const Limit = 2 * time.Minute
-
-// Eventually waits until ok returns true and fails the test after [Limit].
-func Eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	Within(t, Limit, what, ok)
-}
-
-// Within is [Eventually] with another limit. The longer it waits, the less often it calls ok, because each call takes
-// processor time from the work that it waits for.
-func Within(t testing.TB, limit time.Duration, what string, ok func() bool) {
-	t.Helper()
-	for start := time.Now(); !ok(); {
-		waited := time.Since(start)
-		if waited > limit {
-			t.Fatalf("timeout after %v while waiting until %s", limit, what)
-		}
-		time.Sleep(min(max(waited/20, 5*time.Millisecond), 100*time.Millisecond))
-	}
 }

@@ -30,7 +30,8 @@ type Client struct {
 	// ID identifies the site at the issuer. Secret is empty for a public client.
 	ID, Secret string
 	// Scopes are the scopes that the site requests in addition to openid. The names of the site's own scopes get the
-	// prefix [Config.ScopePrefix]. If Scopes is empty, the site requests the scopes that the console needs.
+	// prefix [Config.ScopePrefix]. If Scopes is empty, the site requests the scopes that the console needs,
+	// except admin.
 	Scopes []string
 	// Redirect is the URL of the site to which the issuer redirects people after the sign-in.
 	Redirect string
@@ -73,9 +74,10 @@ func (c *Client) Begin(ctx context.Context) (address string, p Pending, err erro
 func (c *Client) requestedScopes() []string {
 	names := c.Scopes
 	if len(names) == 0 {
-		// Issuers reject scopes that they do not know, so new versions must not request more.
+		// Issuers reject scopes that they do not know, so new versions must not request more. Some grant
+		// each scope to everybody unless they are told otherwise, so admin is requested only if it is listed.
 		names = strings.Fields(access.Join([]access.Scope{
-			access.AlertsRead, access.AlertsWrite, access.SitesRead, access.SharingWrite, access.Admin,
+			access.AlertsRead, access.AlertsWrite, access.SitesRead, access.SharingWrite,
 		}))
 	}
 	requested := []string{"openid"}

@@ -75,7 +75,7 @@ func TestSignInRequestsConfiguredOrDefaultScopes(t *testing.T) {
 	i := oidctest.Start(t, atNoon)
 	c := newClient(i, oidctest.Provider{Audience: oidctest.Audience, Prefix: oidctest.Prefix})
 	for _, test := range []struct{ scopes, want []string }{
-		{nil, []string{"openid", "soc/alerts:read", "soc/alerts:write", "soc/sites:read", "soc/sharing:write", "soc/admin"}},
+		{nil, []string{"openid", "soc/alerts:read", "soc/alerts:write", "soc/sites:read", "soc/sharing:write"}},
 		{[]string{"profile", "alerts:read"}, []string{"openid", "profile", "soc/alerts:read"}},
 		{[]string{"openid", "soc/.default"}, []string{"openid", "soc/.default"}},
 	} {

@@ -1,7 +1,7 @@
 // Package promtest runs Prometheus and promtool in tests, and finds unknown metrics in expressions.
 //
-// If Prometheus is not installed, a test is skipped. If AURORAMESH_TEST_REQUIRE contains "prometheus", as in CI, the
-// test fails instead.
+// If Prometheus is not installed, a test is skipped. If AURORAMESH_TEST_REQUIRE contains "prometheus" or is "all", as
+// in CI, the test fails instead.
 package promtest
 
 import (
@@ -11,23 +11,21 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/auroramesh/auroramesh/internal/testprogram"
 )
 
 // EnvRequire is the environment variable that lists the programs whose tests must not be skipped.
-const EnvRequire = "AURORAMESH_TEST_REQUIRE"
+const EnvRequire = testprogram.EnvRequire
 
 // Binary returns the path of prometheus or promtool.
 func Binary(t testing.TB, name string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
-	switch {
-	case err == nil:
-		return path
-	case strings.Contains(os.Getenv(EnvRequire), "prometheus"):
-		t.Fatalf("%s is required but not installed: %v", name, err)
+	if err != nil {
+		testprogram.Missing(t, "prometheus", err)
 	}
-	t.Skipf("SKIPPED, NOT TESTED WITH PROMETHEUS: %s is not on PATH", name)
-	return ""
+	return path
 }
 
 // Run runs promtool in dir and reports an error if it fails.

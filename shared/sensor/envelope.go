@@ -17,13 +17,20 @@ func withoutHeader(line []byte) []byte {
 	}
 	const attempts = 8 // a header can contain braces, and each attempt reads the rest of the line
 	start := 0
-	for range attempts {
+	for failed := 0; failed < attempts; {
 		n := bytes.IndexByte(line[start:min(len(line), maxHeader)], '{')
 		if n < 0 {
 			break
 		}
-		if start += n; json.Valid(line[start:]) {
-			return line[start:]
+		start += n
+		if bytes.Contains(line[:start], []byte("}\r")) || bytes.Contains(line[:start], []byte("}\n")) {
+			break // the text before is no header, but another record
+		}
+		if json.Valid(line[start:]) {
+			return withLabelOfHeader(line[:start], line[start:])
+		}
+		if bytes.HasPrefix(bytes.TrimLeft(line[start+1:], padding), []byte(`"`)) { // otherwise it has failed at once
+			failed++
 		}
 		start++
 	}
@@ -43,8 +50,8 @@ var envelopes = []string{
 // maxEnvelopes is the maximum number of envelopes around a record.
 const maxEnvelopes = 4
 
-// enveloped returns the records in the envelopes of r. For isFormer, see [parseLine].
-func (r *record) enveloped(isFormer bool) iter.Seq2[*record, error] {
+// enveloped returns the records in the envelopes of r. For v, see [parseLine].
+func (r *record) enveloped(v version) iter.Seq2[*record, error] {
 	return func(yield func(*record, error) bool) {
 		if r.has("suricata") {
 			if inner, err := fromFilebeat(r); inner != nil || err != nil {
@@ -55,7 +62,11 @@ func (r *record) enveloped(isFormer bool) iter.Seq2[*record, error] {
 		for _, name := range envelopes {
 			value, line := []byte(r.fields[name]), []byte(nil)
 			if len(value) > 0 && value[0] == '"' {
-				value, line = parseText([]byte(unquote(value)), isFormer)
+				value, line = parseText([]byte(unquote(value)), v)
+			}
+			if err := checkOneEvent(line); err != nil {
+				yield(nil, err)
+				return
 			}
 			if len(value) == 0 || value[0] != '{' || !json.Valid(value) {
 				continue
@@ -68,7 +79,7 @@ func (r *record) enveloped(isFormer bool) iter.Seq2[*record, error] {
 				return
 			}
 		}
-		if object := r.stashedNotable(); object != nil && !isFormer {
+		if object := r.stashedNotable(); object != nil && v != version020 {
 			yield(newRecord(object))
 		}
 	}

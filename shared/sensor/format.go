@@ -226,7 +226,7 @@ func (o Options) search(r *record, all []format, depth int) (*record, format, er
 	if depth == 0 {
 		return r, format{}, nil
 	}
-	for inner, err := range r.enveloped(o.isFormer) {
+	for inner, err := range r.enveloped(o.version) {
 		if err != nil {
 			return nil, format{}, err
 		}

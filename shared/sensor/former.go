@@ -3,6 +3,7 @@ package sensor
 import (
 	"bytes"
 	"embed"
+	"reflect"
 	"slices"
 	"sync"
 
@@ -15,6 +16,15 @@ import (
 //
 // To correct a mapping, first copy its released file to the folder former, and never edit it there. In Go, guard a
 // correction with [draft.corrects].
+
+// version names the rules by which a line of CEF, LEEF or fast.log is read.
+type version int
+
+const (
+	current version = iota
+	version030
+	version020
+)
 
 //go:embed former
 var formerFiles embed.FS
@@ -40,16 +50,19 @@ func (d *draft) corrects() bool {
 func (d *draft) mayDiffer() bool { return d.isCorrected || d.TLP != "" || len(d.IOCs.Repaired) > 0 }
 
 // former returns the alert that version 0.2.0 creates from a record. It returns nil if that version creates none, or if
-// no correction applies. data and raw are the parameters of [Options.convert], and current is its draft. The raw
+// no correction applies. data and raw are the parameters of [Options.convert], and now is its draft. The raw
 // log of the result is empty if it is unchanged.
-func (o Options) former(data, raw []byte, r *record, f format, current *draft) *federation.NewAlert {
-	if f.name == Native || current.isExport {
+func (o Options) former(data, raw []byte, r *record, f format, now *draft) *federation.NewAlert {
+	if f.name == Native || now.isExport {
 		return nil
 	}
-	o.isFormer = true
+	if n := o.withMisreadHost(data, raw, r, now); n != nil {
+		return n
+	}
+	o.version = version020
 	isParsedAgain := r.isLine
 	if raw != nil && !hasSameFields(raw) {
-		if object, ok := parseLine(string(raw), true); ok {
+		if object, ok := parseLine(string(raw), version020); ok {
 			data, isParsedAgain = object, true
 		}
 	}
@@ -61,7 +74,7 @@ func (o Options) former(data, raw []byte, r *record, f format, current *draft) *
 	}
 	if m := formerMappings()[f.name]; m != nil && !slices.Contains(o.Mappings, f.mapping) {
 		f = m.format()
-	} else if !isParsedAgain && !current.mayDiffer() {
+	} else if !isParsedAgain && !now.mayDiffer() {
 		return nil
 	}
 	d := &draft{home: o.Home, isFormer: true}
@@ -69,10 +82,33 @@ func (o Options) former(data, raw []byte, r *record, f format, current *draft) *
 		return nil
 	}
 	n := d.finish()
+	if now.TLP.OrDefault().Stricter(n.TLP.OrDefault()) {
+		// The record must create a new alert, unless the former one was erased. The severity is part of the hash, but
+		// not of the key of an erasure, and no stored record has this one.
+		n.Severity = "relabelled"
+	}
 	if r.isLine { // its raw log has the parsed fields
 		n.RawLog = r.rawLog(raw)
 	}
 	return &n
+}
+
+// withMisreadHost returns the alert that version 0.3.0 creates from a line whose syslog header has an ISO time and no
+// host, or nil if that alert is the same as now. An alert has only one fingerprint, so this version takes precedence
+// over 0.2.0.
+func (o Options) withMisreadHost(data, raw []byte, r *record, now *draft) *federation.NewAlert {
+	if raw == nil && !r.isLine || r.has("syslog_host") || !isoTime.Match(r.fields["syslog_time"]) {
+		return nil
+	}
+	if object, ok := parseLine(string(raw), version030); ok {
+		data = object
+	}
+	o.version, o.skipsFormer = version030, true
+	n, present := o.convert(data, raw).Alert, now.finish()
+	if present.RawLog = r.rawLog(raw); reflect.DeepEqual(n, &present) {
+		return nil
+	}
+	return n
 }
 
 // hasSameFields reports whether version 0.2.0 finds the same fields in a line of CEF or LEEF.

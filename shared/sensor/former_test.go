@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,6 +32,8 @@ func TestRecordsAreRecognisedByHashesOfReleasedVersion(t *testing.T) {
 		}
 		return &r
 	}
+	const relabelled = 16 // that version has missed the red label of an attribute, so the record must be new
+	released := slices.Collect(strings.Lines(string(want)))
 	var got strings.Builder
 	for r, err := range Read(strings.NewReader(string(log)), Options{}) {
 		if err != nil || r.Alert == nil {
@@ -41,7 +44,14 @@ func TestRecordsAreRecognisedByHashesOfReleasedVersion(t *testing.T) {
 			known = record(r.Former)
 		}
 		known = cmp.Or(known.Former, known)
-		fmt.Fprintf(&got, "records.log:%d %.12s %.12s\n", r.Line, known.ID, known.Hash)
+		line := fmt.Sprintf("records.log:%d %.12s %.12s\n", r.Line, known.ID, known.Hash)
+		if r.Line == relabelled {
+			if line == released[r.Line-1] {
+				t.Errorf("line %d has a stricter label, but is recognised", r.Line)
+			}
+			line = released[r.Line-1]
+		}
+		got.WriteString(line)
 	}
 	if diff := gocmp.Diff(string(want), got.String()); diff != "" {
 		t.Error(diff)
@@ -53,6 +63,30 @@ func TestFindingOfWazuh5KeepsIDOfReleasedVersion(t *testing.T) {
 	for r, err := range Read(strings.NewReader(finding), Options{}) {
 		if err != nil || r.Former == nil || r.Former.ExternalID != "e1" || r.Alert.ExternalID != "e1/r7" {
 			t.Errorf("got %+v, formerly %+v, %v", r.Alert, r.Former, err)
+		}
+	}
+}
+
+func TestRecordWithStricterLabelIsNewButStaysErased(t *testing.T) {
+	read := func(observable string) federation.Record {
+		text := plainRecords["thehive"] + `,"source":"mail","tlp":2,"observables":[{"tlp":` + observable + `}]}`
+		for r, err := range Read(strings.NewReader(text), Options{}) {
+			if err != nil || r.Alert == nil {
+				t.Fatalf("%s: %v, %v", text, err, r.Refused)
+			}
+			if record, err := r.Alert.Record("", time.Time{}); err == nil && record.Former != nil {
+				return record
+			}
+		}
+		t.Fatalf("%s has no former record", text)
+		return federation.Record{}
+	}
+	stored := read("2")
+	finding := federation.Finding{}.With(stored, "1", time.Time{})
+	for observable, want := range map[string]bool{"1": true, "2": true, "3": false, "4": false} {
+		r := read(observable)
+		if finding.Has(r) != want || finding.Has(*r.Former) != want || r.Former.ErasureKey() != stored.ErasureKey() {
+			t.Errorf("observable with tlp %s: got %+v, formerly %+v, want known = %t", observable, r, r.Former, want)
 		}
 	}
 }

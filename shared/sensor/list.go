@@ -167,7 +167,7 @@ func findTable(r *bufio.Reader) *table {
 			continue
 		}
 		line := strings.TrimRight(string(head[:n]), "\r\n")
-		if _, isEvent := parseLine(line, false); isEvent {
+		if _, isEvent := parseLine(line, current); isEvent {
 			return nil
 		}
 		if strings.HasPrefix(line, "#") && !strings.HasPrefix(line, "#separator") && !strings.HasPrefix(line, "#fields") {
@@ -203,7 +203,7 @@ func titleSize(r *bufio.Reader) int {
 	size := 0
 	for i := 0; i+2 < len(lines); i++ {
 		line := strings.TrimRight(string(lines[i]), "\r\n")
-		if _, isEvent := parseLine(line, false); isEvent || strings.ContainsAny(line, "{<=") {
+		if _, isEvent := parseLine(line, current); isEvent || strings.ContainsAny(line, "{<=") {
 			break
 		}
 		if t := newTable(line); t != nil && !t.zeek && len(t.columns) >= minColumns {

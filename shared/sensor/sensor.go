@@ -53,8 +53,9 @@ type Options struct {
 	Markings map[string]federation.TLP
 
 	explanation *Explanation // of the next record, or nil
+	around      label.Found  // the labels of the table or list that contains the next record
 	skipsFormer bool         // Record.Former is not needed
-	isFormer    bool         // records are read as in version 0.2.0; see former.go
+	version     version      // whose rules read the lines; see former.go
 }
 
 // Record is one record of a stream. Exactly one of Alert, Skipped and Refused is set.
@@ -117,6 +118,7 @@ func (o Options) records(s *splitter) iter.Seq2[Record, error] {
 			case v.err != nil:
 				rec.Refused, rec.Text = v.err, excerpt(nil, v.raw)
 			default:
+				o.around = s.around
 				rec = o.convert(v.data, v.raw)
 				if rec.Line, rec.Next = v.line, v.next; rec.Refused != nil {
 					rec.Text = excerpt(v.data, v.raw)
@@ -161,7 +163,10 @@ func Map(data []byte, o Options) (alert *federation.NewAlert, skipped string, er
 
 // Convert is like [Map], but also returns the warnings. The result has no position.
 func Convert(data []byte, o Options) Record {
-	object, raw := parseText(data, false)
+	object, raw := parseText(data, current)
+	if err := checkOneEvent(raw); err != nil {
+		return Record{Refused: err, Text: excerpt(data, nil)}
+	}
 	o.skipsFormer = true
 	if o.Markings != nil {
 		o.Markings = maps.Clone(o.Markings) // the record may be a definition
@@ -202,9 +207,9 @@ func (o Options) convert(data, raw []byte) Record {
 	if skipped := d.mapRecord(rec, f); d.err != nil || skipped != "" {
 		return Record{Skipped: skipped, Refused: d.err}
 	}
+	d.addLabels(rec, f, o.around)
 	n := d.NewAlert
-	if f.name != Native { // a native record states its label, and its raw log is not read
-		d.addLabels(rec)
+	if f.name != Native {
 		n = d.finish()
 		n.RawLog = rec.rawLog(raw)
 	}

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -30,7 +32,8 @@ type Position struct {
 	Shape  Shape `json:"shape"`  // empty if not detected yet
 	// Depth is the number of objects around a [List].
 	Depth int `json:"depth,omitempty"`
-	// Header has the names of the columns of a [Table].
+	// Header has the names of the columns of a [Table]. If a label restricts a whole table or [List], Header begins
+	// with a line such as "TLP:RED".
 	Header string `json:"header,omitempty"`
 }
 
@@ -63,13 +66,19 @@ type splitter struct {
 	ended  bool // its closing bracket has been read
 	depth  int  // the number of objects around it
 	table  *table
+	// around contains the labels of the present table or list, which apply to all its records.
+	around   label.Found
+	markings label.Markings // those of the user
 }
 
 func (o Options) newSplitter(r io.Reader) *splitter {
 	from := o.From
 	s := &splitter{r: bufio.NewReaderSize(r, bufferSize), shape: from.Shape, offset: from.Offset, line: from.Line + 1}
 	s.inside = from.Shape == Array || from.Shape == List // a position in a list is always after an element
-	s.depth = from.Depth
+	s.depth, s.markings = from.Depth, o.Markings
+	if first, rest, ok := strings.Cut(from.Header, "\n"); ok && label.IsStrict(first) {
+		s.around.TLP, from.Header = label.InText(first), rest
+	}
 	for _, m := range o.Mappings {
 		s.lists = append(s.lists, m.Records)
 		s.keepsGroups = s.keepsGroups || m.readsGroup
@@ -89,6 +98,9 @@ func (s *splitter) position() Position {
 		p.Depth = s.depth
 	case Table:
 		p.Header = s.table.headerLines()
+	}
+	if !s.around.TLP.OrDefault().Shareable() {
+		p.Header = s.around.TLP.Mark() + "\n" + p.Header
 	}
 	return p
 }
@@ -158,6 +170,7 @@ func (s *splitter) detectShape() error {
 		}
 		if s.table = findTable(s.r); s.table == nil {
 			if size := titleSize(s.r); size > 0 {
+				s.around.TLP = label.InText(string(buffered(s.r, 0)[:size]))
 				s.discard(size)
 				s.table = findTable(s.r)
 			}
@@ -178,6 +191,7 @@ func (s *splitter) beginList() objectStart {
 	object := findList(s.r, s.lists, !s.keepsGroups)
 	if object.list > 0 {
 		s.shape, s.depth, s.inside, s.first, s.ended, s.hasList = List, object.depth, true, true, false, true
+		s.around = labelsBeforeList(buffered(s.r, 0)[:object.list], object.depth, s.markings)
 		s.discard(object.list)
 	}
 	return object
@@ -210,8 +224,8 @@ func (s *splitter) textLine() (value, error) {
 		case s.countOnly:
 			return v, nil
 		}
-		if v.data, v.raw = parseText(s.buf, false); len(v.data) > 0 {
-			if !complete && !json.Valid(v.data) {
+		if v.data, v.raw = parseText(s.buf, current); len(v.data) > 0 {
+			if v.err = checkOneEvent(v.raw); !complete && !json.Valid(v.data) {
 				v.next = start
 			}
 			return v, nil
@@ -348,7 +362,7 @@ func (s *splitter) element() (value, error) {
 
 // endObject skips the rest of the objects around a list. It returns errListEnd, because more objects can follow.
 func (s *splitter) endObject() error {
-	s.shape = ""
+	s.shape, s.around = "", label.Found{}
 	b := brackets{depth: s.depth}
 	for b.depth > 0 {
 		c, err := s.r.ReadByte()

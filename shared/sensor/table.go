@@ -139,16 +139,16 @@ func (t *table) row(line string) ([]byte, error) {
 	if len(cells) != len(t.columns) {
 		return nil, fault.New(fault.Invalid, "the row has %d cells; the header has %d", len(cells), len(t.columns))
 	}
-	object := map[string]any{}
+	object := map[string]string{}
 	if t.zeek {
 		object["_path"] = t.path
 	}
 	for i, name := range t.columns {
 		switch {
 		case !t.zeek:
-			object[name] = cells[i]
+			setField(object, name, cells[i])
 		case cells[i] != "-" && cells[i] != "(empty)":
-			object[name] = zeekText(cells[i])
+			setField(object, name, zeekText(cells[i]))
 		}
 	}
 	return json.Marshal(object)

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"github.com/auroramesh/auroramesh/internal/backoff"
 )
 
 // Tail reads a growing file. At the end of the file, Read waits for more data. After the file was rotated or truncated,
@@ -52,12 +54,8 @@ func (t *Tail) Read(p []byte) (int, error) {
 		if truncated {
 			return 0, io.EOF
 		}
-		timer := time.NewTimer(t.poll)
-		select {
-		case <-t.ctx.Done():
-			timer.Stop()
-			return 0, t.ctx.Err()
-		case <-timer.C:
+		if err := backoff.Sleep(t.ctx, t.poll); err != nil {
+			return 0, err
 		}
 	}
 }

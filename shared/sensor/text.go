@@ -2,6 +2,7 @@ package sensor
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"iter"
 	"regexp"
@@ -9,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/auroramesh/auroramesh/internal/label"
 )
 
 // padding contains the characters that are ignored around a record. An interrupted write can leave NUL bytes.
@@ -17,21 +20,21 @@ const padding = " \t\r\n\x00"
 // RecordJSON returns the fields of a raw log as a JSON object, with the names that mappings use. It reads JSON, CEF,
 // LEEF and fast.log, with or without a syslog header. For any other text, it returns nil.
 func RecordJSON(rawLog string) []byte {
-	if object, _ := parseText([]byte(rawLog), false); bytes.HasPrefix(object, []byte("{")) && json.Valid(object) {
+	if object, _ := parseText([]byte(rawLog), current); bytes.HasPrefix(object, []byte("{")) && json.Valid(object) {
 		return object
 	}
 	return nil
 }
 
 // parseText returns the record in a text as JSON. raw is the text itself if its format is not JSON, and nil otherwise.
-// For isFormer, see [parseLine].
-func parseText(text []byte, isFormer bool) (object, raw []byte) {
+// For v, see [parseLine].
+func parseText(text []byte, v version) (object, raw []byte) {
 	text = bytes.Trim(text, padding)
 	if len(text) > 0 && text[0] == '{' { // most records
 		return text, nil
 	}
 	if len(text) <= maxText {
-		if object, ok := parseLine(string(text), isFormer); ok {
+		if object, ok := parseLine(string(text), v); ok {
 			return object, text
 		}
 	}
@@ -39,23 +42,32 @@ func parseText(text []byte, isFormer bool) (object, raw []byte) {
 }
 
 // parseLine converts a line of CEF, LEEF or fast.log to a JSON object. ok is false if the line has none of these
-// formats. A line can have a syslog header. If isFormer is set, the fields are those of version 0.2.0.
-func parseLine(line string, isFormer bool) (object []byte, ok bool) {
+// formats. A line can have a syslog header. The fields are those of the version v.
+func parseLine(line string, v version) (object []byte, ok bool) {
 	const usualFields = 100
 	fields := make(map[string]string, min(len(cefHeader)+strings.Count(line, "="), usualFields))
+	original := line
+	line = withEventPrefix(line)
 	start := eventStart(line)
 	switch {
 	case start < 0:
-		start, ok = parseFastLog(fields, line, isFormer)
+		start, ok = parseFastLog(fields, line, v)
 	case line[start] == 'C':
 		ok = parseCEF(fields, line[start:])
 	default:
-		ok = parseLEEF(fields, line[start:], isFormer)
+		ok = parseLEEF(fields, line[start:], v)
 	}
 	if !ok {
 		return nil, false
 	}
-	addSyslogHeader(fields, line[:start], isFormer)
+	addSyslogHeader(fields, line[:start], v)
+	header := line[:start]
+	if line != original { // line has lost the structured data
+		header = relayedEvent.FindString(original)
+	}
+	if tlp := labelInHeader(header); tlp != "" {
+		fields["tlp"] = label.StricterValue("tlp", tlp, fields["tlp"])
+	}
 	object, err := json.Marshal(fields)
 	return object, err == nil
 }
@@ -65,43 +77,80 @@ var eventFormat = regexp.MustCompile(`\b(CEF: ?[0-9]+|LEEF: ?[0-9.]+)\|`)
 
 // eventStart returns the position of an event in CEF or LEEF, or -1.
 func eventStart(line string) int {
-	beforeJSON, _, _ := strings.Cut(line, "{")
-	first := strings.Index(beforeJSON, "EF:")
+	first := strings.Index(line, "EF:")
 	if first < 0 {
 		return -1
 	}
 	from := max(0, first-len(" LE")) // the pattern is slow
-	if match := eventFormat.FindStringIndex(beforeJSON[from:]); match != nil {
+	if match := eventFormat.FindStringIndex(line[from:]); len(match) > 0 && !isInJSON(line, from+match[0]) {
 		return from + match[0]
 	}
 	return -1
 }
 
+// firstField matches the start of a JSON object. Other braces, such as those around a GUID, can be part of a header.
+var firstField = regexp.MustCompile(`\{\s*"(?:[^"\\]|\\.)*"\s*:`)
+
+// isInJSON reports whether a JSON object begins before a position in a line.
+func isInJSON(line string, at int) bool {
+	brace := strings.IndexByte(line[:at], '{')
+	if brace < 0 {
+		return false
+	}
+	match := firstField.FindStringIndex(line[brace:])
+	return len(match) > 0 && brace+match[0] < at
+}
+
+// relayedEvent matches a header of RFC 5424 in which a relay has taken "CEF" or "LEEF" as the name of the program, and
+// the version after it.
+var relayedEvent = regexp.MustCompile(`^((?:<[0-9]+>)?1 \S+ \S+ )(CEF|LEEF) \S+ \S+ ` +
+	`(?:-|(?:\[(?:[^\]\\]|\\.)*\])+) +\x{FEFF}?([0-9.]+\|)`)
+
+// withEventPrefix restores the start of an event that a relay has moved into the syslog header.
+func withEventPrefix(line string) string {
+	if !strings.Contains(line, "EF ") { // the pattern is slow
+		return line
+	}
+	return relayedEvent.ReplaceAllString(line, "$1$2:$3")
+}
+
 var (
-	// syslogTime matches the time and the host in a header of RFC 5424.
-	syslogTime = regexp.MustCompile(`([0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+(?:Z|[+-][0-9]{2}:?[0-9]{2})) +(\S+)`)
+	// isoTime matches the time in a header of RFC 5424, and syslogTime also the word after it.
+	isoTime    = regexp.MustCompile(`[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+(?:Z|[+-][0-9]{2}:?[0-9]{2})`)
+	syslogTime = regexp.MustCompile(`(` + isoTime.String() + `) +(\S+)`)
 	// traditionalTime matches the time in a header of RFC 3164. It has no zone, and usually no year.
 	traditionalTime = regexp.MustCompile(`[A-Z][a-z]{2} +[0-9]{1,2} (?:[0-9]{4} )?[0-9]{2}:[0-9]{2}:[0-9.]{2,}`)
 )
 
 // addSyslogHeader adds the time and the host in the text before an event.
-func addSyslogHeader(fields map[string]string, header string, isFormer bool) {
+func addSyslogHeader(fields map[string]string, header string, v version) {
 	if m := syslogTime.FindStringSubmatch(header); m != nil {
-		fields["syslog_time"], fields["syslog_host"] = m[1], m[2]
+		if fields["syslog_time"] = m[1]; v != current || !isTag(m[2]) {
+			fields["syslog_host"] = m[2]
+		}
 		return
 	}
 	words := strings.Fields(header)
-	if !isFormer {
+	if v != version020 {
 		if at := traditionalTime.FindStringIndex(header); at != nil {
 			fields["syslog_time"], words = header[at[0]:at[1]], first(strings.Fields(header[at[1]:]), 1)
 		}
-		words = slices.DeleteFunc(words, func(word string) bool { // such as "sshd[77]:" or "<134>"
-			return strings.HasSuffix(word, ":") || strings.HasSuffix(word, "]") || strings.HasSuffix(word, ">")
-		})
+		words = slices.DeleteFunc(words, isTag)
 	}
-	if len(words) > 0 {
-		fields["syslog_host"] = words[len(words)-1]
+	if len(words) == 0 {
+		return
 	}
+	last := words[len(words)-1]
+	if at := isoTime.FindString(last); at != "" && v == current {
+		fields["syslog_time"] = at
+	} else {
+		fields["syslog_host"] = last
+	}
+}
+
+// isTag reports whether a word of a syslog header is no host, such as "sshd[77]:" or "<134>".
+func isTag(word string) bool {
+	return strings.HasSuffix(word, ":") || strings.HasSuffix(word, "]") || strings.HasSuffix(word, ">")
 }
 
 // headerFields returns the first n fields of a header, which are separated by vertical bars, and the rest of the text.
@@ -176,11 +225,11 @@ func parseCEF(fields map[string]string, text string) bool {
 		if strings.Contains(value, `\`) {
 			value = cefEscapes.Replace(value)
 		}
-		fields[key] = strings.TrimSpace(value)
+		setField(fields, key, strings.TrimSpace(value))
 	}
-	for key, label := range fields {
-		if name, ok := strings.CutSuffix(key, "Label"); ok && label != "" && fields[label] == "" {
-			fields[label] = fields[name]
+	for key, alias := range fields {
+		if name, ok := strings.CutSuffix(key, "Label"); ok && alias != "" {
+			fields[alias] = label.StricterValue(alias, fields[name], cmp.Or(fields[alias], fields[name]))
 		}
 	}
 	return true
@@ -188,7 +237,7 @@ func parseCEF(fields map[string]string, text string) bool {
 
 // parseLEEF parses an event in the Log Event Extended Format of QRadar. Version 2 can name the separator of the
 // attributes in its header. Tabs can arrive as #011 or as spaces.
-func parseLEEF(fields map[string]string, text string, isFormer bool) bool {
+func parseLEEF(fields map[string]string, text string, v version) bool {
 	values, attributes := headerFields(text, 5)
 	if len(values) < 5 {
 		return false
@@ -205,18 +254,18 @@ func parseLEEF(fields map[string]string, text string, isFormer bool) bool {
 	}
 	const escapedTab = "#011" // as rsyslog writes it
 	switch {
-	case isFormer || strings.Contains(attributes, separator):
+	case v == version020 || strings.Contains(attributes, separator):
 	case strings.Contains(attributes, escapedTab):
 		separator = escapedTab
 	default:
 		for key, value := range pairs(attributes) {
-			fields[key] = strings.TrimSpace(value)
+			setField(fields, key, strings.TrimSpace(value))
 		}
 		return true
 	}
 	for _, attribute := range strings.Split(attributes, separator) {
 		if key, value, ok := strings.Cut(attribute, "="); ok {
-			fields[strings.TrimSpace(key)] = strings.TrimSpace(value)
+			setField(fields, strings.TrimSpace(key), strings.TrimSpace(value))
 		}
 	}
 	return true
@@ -235,24 +284,24 @@ func leefSeparator(delimiter string) string {
 }
 
 // fastLog matches a line of fast.log, which Suricata and Snort write, and the same alert after a syslog header.
-var fastLog = regexp.MustCompile(`^(?:(\S+)\s+(?:\[(\w+)\] )?\[\*\*\] |(?:([^{]*?) )??(?:\[(\w+)\] )?(?:\[\*\*\] )?)` +
+var fastLog = regexp.MustCompile(`^(?:(\S+)\s+(?:\[(\w+)\] )?\[\*\*\] |(?:((?s:.*?)) )??(?:\[(\w+)\] )?(?:\[\*\*\] )?)` +
 	`\[(\d+:\d+):\d+\] (.*?) (?:\[\*\*\] )?(?:\[Classification: ([^\]]*)\] )?\[Priority: (\d+)\]:? ` +
 	`(?:\[AppID: [^\]]*\] )?(?:<\S+> )?\{(\S+)\} (\S+) -> (\S+)\s*$`)
 
 // parseFastLog parses a line of fast.log, and returns the length of its syslog header.
-func parseFastLog(fields map[string]string, text string, isFormer bool) (header int, ok bool) {
+func parseFastLog(fields map[string]string, text string, v version) (header int, ok bool) {
 	if !strings.Contains(text, "[Priority: ") {
 		return 0, false
 	}
 	m := fastLog.FindStringSubmatch(text)
-	if m == nil {
+	if len(m) == 0 || isInJSON(text, len(m[3])) {
 		return 0, false
 	}
 	fields["time"], fields["action"] = m[1], m[2]+m[4]
 	for i, name := range []string{"signature_id", "signature", "classification", "priority", "protocol"} {
 		fields[name] = m[i+5]
 	}
-	if name := m[6]; !isFormer && len(name) > 2 && name[0] == '"' && name[len(name)-1] == '"' { // Snort 3
+	if name := m[6]; v != version020 && len(name) > 2 && name[0] == '"' && name[len(name)-1] == '"' { // Snort 3
 		fields["signature"] = name[1 : len(name)-1]
 	}
 	fields["source"], fields["destination"] = withoutPort(m[10]), withoutPort(m[11])

@@ -20,9 +20,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/internal/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testpostgres"
 	"github.com/auroramesh/auroramesh/shared/store/localpostgres"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
 // Timeout is the time after which a test stops waiting for a condition. It suits a machine that is busy with other
@@ -183,13 +183,7 @@ func Database(t *testing.T) string {
 	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	server, err := localpostgres.Run(ctx, "fsync=off", "max_connections=200")
-	switch {
-	case errors.Is(err, localpostgres.ErrNotInstalled) &&
-		!strings.Contains(os.Getenv(postgrestest.EnvRequire), "postgres"):
-		t.Skipf("SKIPPED, NOT TESTED WITH POSTGRESQL: %v", err)
-	case err != nil:
-		t.Fatal(err)
-	}
+	testpostgres.Check(t, err)
 	t.Cleanup(func() {
 		if err := server.Stop(); err != nil {
 			t.Error(err)
@@ -237,7 +231,7 @@ func StartNATS(t *testing.T, program, dir, conf string) *Process {
 	t.Helper()
 	p := Start(t, dir, "nats-server", nil, program, "-c", filepath.Join(dir, conf))
 	address := strings.TrimPrefix(Setting(Settings(t, dir), "NATS_URL"), "tls://")
-	natstest.Within(t, Timeout, "the NATS server of "+dir+" accepts connections", func() bool {
+	plaintest.Within(t, Timeout, "the NATS server of "+dir+" accepts connections", func() bool {
 		c, err := net.Dial("tcp", address)
 		if err != nil {
 			return false

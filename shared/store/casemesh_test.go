@@ -12,13 +12,13 @@ import (
 	"github.com/uptrace/bun"
 	"pgregory.net/rapid"
 
+	"github.com/auroramesh/auroramesh/internal/migrated"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
 func TestCasemeshOnEveryDatabase(t *testing.T) {
@@ -46,9 +46,9 @@ func newCaseMesh(t *testing.T, f dbtest.Fixture, n int) *caseMesh {
 	}
 	for i, id := range m.ids {
 		if i > 0 && strings.HasPrefix(f.DSN, "sqlite:") {
-			f = dbtest.Fixture{DSN: "sqlite:" + filepath.Join(t.TempDir(), string(id)+".db")}
+			f = dbtest.Fixture{DSN: migrated.SQLite(t, filepath.Join(t.TempDir(), string(id)+".db"))}
 		} else if i > 0 {
-			f = dbtest.Fixture{DSN: postgrestest.Start(t)}
+			f = dbtest.Fixture{DSN: migrated.Postgres(t)}
 		}
 		m.sites[id] = &dbtest.LogSite{ID: id, Store: f.Migrated(t), Gates: map[federation.SiteID]federation.Gate{}}
 	}

@@ -507,6 +507,9 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 			_, err := s.DowngradeSilent(ctx, dbtest.Own.ID, late.Add(time.Hour), dbtest.Ages)
 			return err
 		}),
+		"SetConnectionError": one(func(ctx context.Context, s *store.Store) error {
+			return s.SetConnectionError(ctx, dbtest.Own.ID, []federation.SiteID{"site-b"}, nil)
+		}),
 		"RecordEchoes": one(func(ctx context.Context, s *store.Store) error {
 			_, err := s.RecordEchoes(ctx, dbtest.Own.ID, map[string]federation.Echo{dbtest.LinkAB: {At: late}}, late,
 				dbtest.Ages)

@@ -51,7 +51,9 @@ func init() {
 		_, err := s.DeleteClosedCases(ctx, dbtest.After(time.Hour), 20)
 		return err
 	})
-	small = append(small, "Cases", "PeersWithLog")
+	small = append(small, "Cases", "PeersWithLog",
+		"ChangeRosterState", "ReplaceRoster", "RevokedSites", "RosterState", "SignedRoster",
+		"ReportedLinks", "SetHub", "SetReportedLink", "Topology")
 }
 
 func init() {
@@ -249,6 +251,10 @@ func init() {
 func init() {
 	small = append(small, "CheckPolicyHold", "CheckToken", "ForgetCopies", "HasLostOffer", "Holds", "ImportRestriction",
 		"KeepToken", "LastCopy", "NewestRestriction", "ResumeSharing", "SetHold", "StartRestrictions", "Uncopied")
+	moreCalls["DeriveAgain"] = []func(context.Context, *store.Store) error{func(ctx context.Context, s *store.Store) error {
+		_, err := s.DeriveAgain(ctx, dbtest.Own.ID, dbtest.T0)
+		return err
+	}}
 	moreCalls["RestoreStatuses"] = []func(context.Context, *store.Store) error{func(ctx context.Context, s *store.Store) error {
 		return s.RestoreStatuses(ctx, dbtest.Own.ID, dbtest.T0)
 	}}

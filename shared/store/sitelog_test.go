@@ -11,8 +11,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/auroramesh/auroramesh/internal/plaintest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
@@ -29,7 +29,7 @@ func TestSitelogOnEveryDatabase(t *testing.T) {
 // databases at three sites. When all sites have read the logs of the others, each entry must be at every site that may
 // have it, and nowhere else.
 func TestEntriesReachExactlyTheSitesThatMayHaveThem(t *testing.T) {
-	natstest.Long(t)
+	plaintest.Long(t)
 	migrated := dbtest.Must(store.Open(t.Context(), "sqlite:"+filepath.Join(t.TempDir(), "migrated.db")))(t)
 	dbtest.Must(migrated.Migrate(t.Context()))(t)
 	empty := backup(t, migrated, filepath.Join(t.TempDir(), "empty.db"))

@@ -33,11 +33,12 @@
 // [OutboxTables] is [outboxdb.Tables], for messages to publish, and where alerts were published: DeleteForwardRecords,
 // OldestQueuedAlert, Outbox, OutboxDepth, OwnSharing, Places, Published, Sharing, Sharings.
 //
-// [MeshTables] is [meshdb.Tables], for sites, links, pinned keys and routes: DeleteHistory, DowngradeSilent, FindLink,
-// FinishDirect, KeysOf, LastSentViews, LinkHistory, LinkMinutes, Links, LinksTo, OwnSite, Peers, PinFirstSeen, PinKey,
-// RecordEchoes, RecordGossips, RecordKeyRejection, RecordOwnHeartbeat, RecordViolations, Routes, SaveSentViews,
-// SetAgents, SetForwarding, Sites, StartRelaying, StopRelaying, TrustedKey, TrustedKeys, TrustedKeysOf, UnpinKey,
-// Violations.
+// [MeshTables] is [meshdb.Tables], for sites, links, pinned keys, routes and the roster: ChangeRosterState,
+// DeleteHistory, DowngradeSilent, FindLink, FinishDirect, KeysOf, LastSentViews, LinkHistory, LinkMinutes, Links,
+// LinksTo, OwnSite, Peers, PinFirstSeen, PinKey, RecordEchoes, RecordGossips, RecordKeyRejection, RecordOwnHeartbeat,
+// RecordViolations, ReplaceRoster, RevokedSites, RosterState, Routes, SaveSentViews, SetAgents, SetConnectionError,
+// SetForwarding, SetHub, SignedRoster, Sites, StartRelaying, StopRelaying, Topology, TrustedKey, TrustedKeys,
+// TrustedKeysOf, UnpinKey, Violations.
 //
 // [AlertTables] is [alertdb.Tables], for single alerts with their records and assets: AddMarkKeys, Alert, AlertAssets,
 // AlertByOrigin, AlertsByOrigin, AlertsOf, CountAlertsOf, DeleteFindings, FindStored, IDsWithSource, LocalVersions,
@@ -63,7 +64,7 @@
 // RejectingPeers, Resend, SaveDeliveryWatches, SaveDrill, SaveRejectedAlerts.
 //
 // [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, DeleteNotifications,
-// FinishAttempt, FinishMessage, LastRecordOf, NextNotifications, NotificationTargets.
+// FinishAttempt, FinishMessage, LastRecordOf, NextNotifications, NotificationTargets, ReportedLinks, SetReportedLink.
 //
 // [SourceTables] is [sourcedb.Tables], for sources of records and their rejected records: ClaimSource,
 // DeleteRejectedRecords, RejectedRecords, ReportSource, Sources.
@@ -90,8 +91,8 @@
 // [IntakeTables] is [intake.Tables], for raising, changing, receiving and recovering alerts: ApplyResult, RaiseAlert,
 // RaiseAlerts, ReceiveAlerts, RecoverAlerts, SaveAttempts, ShareDueAlerts, UpdateAlert.
 //
-// [LogSyncTables] is [logsync.Tables], for the exchange of the site log with peers: DeleteStrayEntries, EntriesFor,
-// FileHolders, MayShareFile, OfferEntries, RestoreStatuses, StoreEntries.
+// [LogSyncTables] is [logsync.Tables], for the exchange of the site log with peers: DeleteStrayEntries, DeriveAgain,
+// EntriesFor, FileHolders, MayShareFile, OfferEntries, RestoreStatuses, StoreEntries.
 //
 // [UpkeepTables] is [upkeep.Tables], for deleting sites and old alerts, lost restrictions and the shift report:
 // CountRows, DeleteAlertsClosedAtOrigin, DeleteClosedAlerts, DeleteMutedAlerts, Erase, EraseDue, Erasure,

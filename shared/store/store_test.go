@@ -8,7 +8,7 @@ import (
 )
 
 func TestStoreOnEveryDatabase(t *testing.T) {
-	dbtest.Run(t,
+	dbtest.RunUnmigrated(t,
 		dataSurvivesRestart,
 	)
 }

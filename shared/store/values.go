@@ -69,6 +69,9 @@ type GossipResult = meshdb.GossipResult
 // Routes describes how alerts travel between this site and its peers.
 type Routes = meshdb.Routes
 
+// Roster is the signed roster of a site.
+type Roster = meshdb.Roster
+
 // RelayedPeer is a peer that gets this site's alerts from the primary.
 type RelayedPeer = meshdb.RelayedPeer
 

@@ -50,6 +50,8 @@ const (
 	Connected = "aurora.server.connected"
 	// Disconnected is the subject of the server's reports of closed connections.
 	Disconnected = "aurora.server.disconnected"
+	// Connections is the subject at which the server lists the connections of the account.
+	Connections = "$SYS.REQ.ACCOUNT.PING.CONNZ"
 	// Refused matches the server's reports of rejected connections.
 	Refused = "aurora.server.refused.*"
 	// AllRefused matches the reports of rejected leafnodes that the primary and relays send to all sites.

@@ -18,23 +18,19 @@ import (
 	"github.com/nats-io/nats.go"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
-	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
-	"go.opentelemetry.io/otel/trace/noop"
 
+	"github.com/auroramesh/auroramesh/internal/traceparent"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // Header is the message header that contains the trace in the W3C format.
-const Header = "traceparent"
+const Header = traceparent.Header
 
 // Off returns a tracer that records no spans but still forwards the trace of a request.
-func Off() trace.Tracer { return noop.NewTracerProvider().Tracer(scope) }
-
-// scope is the name under which the spans are recorded.
-const scope = "github.com/auroramesh/auroramesh"
+func Off() trace.Tracer { return traceparent.Off() }
 
 // endpointVariable is the standard variable with the whole URL for traces. It overrides the endpoint for all signals.
 const endpointVariable = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"
@@ -69,7 +65,7 @@ func Open(
 	}
 	p := sdktrace.NewTracerProvider(sdktrace.WithResource(attributes),
 		sdktrace.WithBatcher(&loggingExporter{SpanExporter: exporter, log: log}))
-	return p.Tracer(scope, trace.WithInstrumentationVersion(site.Version)), p.Shutdown, nil
+	return p.Tracer(traceparent.Scope, trace.WithInstrumentationVersion(site.Version)), p.Shutdown, nil
 }
 
 // loggingExporter logs when the collector becomes unavailable and available. Without it, the SDK prints every error.
@@ -100,29 +96,16 @@ func (e *loggingExporter) Shutdown(ctx context.Context) error {
 	return e.SpanExporter.Shutdown(ctx)
 }
 
-var w3c propagation.TraceContext
-
 // Parent returns the value of [Header] for the trace of ctx, or an empty string if ctx has none.
-func Parent(ctx context.Context) string {
-	c := propagation.MapCarrier{}
-	w3c.Inject(ctx, c)
-	return c[Header]
-}
+func Parent(ctx context.Context) string { return traceparent.Parent(ctx) }
 
 // WithParent returns ctx with the trace of a [Header] value. If parent is empty, it returns ctx.
 func WithParent(ctx context.Context, parent string) context.Context {
-	if parent == "" {
-		return ctx
-	}
-	return w3c.Extract(ctx, propagation.MapCarrier{Header: parent})
+	return traceparent.WithParent(ctx, parent)
 }
 
 // Inject sets [Header] to the trace of ctx, if ctx has one.
-func Inject(ctx context.Context, h nats.Header) {
-	if parent := Parent(ctx); parent != "" {
-		h.Set(Header, parent)
-	}
-}
+func Inject(ctx context.Context, h nats.Header) { traceparent.Inject(ctx, h) }
 
 // Traced reports whether ctx belongs to a trace.
-func Traced(ctx context.Context) bool { return trace.SpanContextFromContext(ctx).IsValid() }
+func Traced(ctx context.Context) bool { return traceparent.Traced(ctx) }

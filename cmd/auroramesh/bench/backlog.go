@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -69,7 +70,7 @@ func (p *sitePair) sendBulk(ctx context.Context, payloads [][]byte) (Sample, err
 	}
 	waitForArrivals := func(n int64) error {
 		for arrived.Load() < n {
-			if err := sleep(ctx, time.Millisecond); err != nil {
+			if err := backoff.Sleep(ctx, time.Millisecond); err != nil {
 				return fmt.Errorf("%d of %d messages have arrived: %w", arrived.Load(), len(payloads), err)
 			}
 		}
@@ -80,7 +81,7 @@ func (p *sitePair) sendBulk(ctx context.Context, payloads [][]byte) (Sample, err
 		if err := p.conn[primary].Publish(bulkSubject, nil); err != nil {
 			return Sample{}, fmt.Errorf("publishing: %w", err)
 		}
-		if err := sleep(ctx, 4*roundTrip); err != nil {
+		if err := backoff.Sleep(ctx, 4*roundTrip); err != nil {
 			return Sample{}, err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -71,7 +72,7 @@ func idleTraffic(profile string) Workload {
 			if err != nil || b.Scale < smallScale {
 				return s, err
 			}
-			return s, sleep(ctx, calmTime)
+			return s, backoff.Sleep(ctx, calmTime)
 		},
 	}
 }
@@ -134,7 +135,7 @@ func (d *deployment) detect(ctx context.Context, f failure) (sample Sample, err 
 // measureTraffic returns the traffic of each idle site, and the memory of the last site.
 func (d *deployment) measureTraffic(ctx context.Context, window time.Duration) (s Sample, err error) {
 	before, started := d.transferred(), time.Now()
-	if err := sleep(ctx, window); err != nil {
+	if err := backoff.Sleep(ctx, window); err != nil {
 		return s, err
 	}
 	n := float64(len(d.sites))
@@ -192,7 +193,7 @@ func (d *deployment) countAlarms(ctx context.Context, window time.Duration) (Sam
 	raised := make([]int, len(d.sites))
 	for i, s := range d.sites {
 		wg.Go(func() {
-			for sleep(raising, time.Second/alarmRate) == nil {
+			for backoff.Sleep(raising, time.Second/alarmRate) == nil {
 				if _, err := function.Ask(ctx, s.bus, s.ID, ask.RaiseAlert, newAlert(federation.High)); err == nil {
 					raised[i]++
 				}

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -133,7 +134,7 @@ func (w *ackWatcher) raiseAtRate(ctx context.Context, rate float64, n int) (Samp
 	started := time.Now()
 	for i := range all {
 		at := started.Add(time.Duration(float64(i) / rate * float64(time.Second)))
-		if sleep(ctx, time.Until(at)) != nil {
+		if backoff.Sleep(ctx, time.Until(at)) != nil {
 			break
 		}
 		wg.Go(func() {

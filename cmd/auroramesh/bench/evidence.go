@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -64,7 +65,7 @@ var evidence = Workload{
 func measureEchoes(ctx context.Context, from *function.Bus, n int) (Sample, error) {
 	durations, next := make([]time.Duration, n), time.Now()
 	for i := range durations {
-		if err := sleep(ctx, time.Until(next)); err != nil {
+		if err := backoff.Sleep(ctx, time.Until(next)); err != nil {
 			return Sample{}, err
 		}
 		next = next.Add(echoInterval)

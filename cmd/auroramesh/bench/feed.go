@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/identity"
@@ -57,7 +58,7 @@ func (f feed) pause(ctx context.Context, consumer string) error {
 	defer cancel()
 	for {
 		_, err := f.stream.PauseConsumer(ctx, consumer, time.Now().Add(time.Hour))
-		if errors.Is(err, jetstream.ErrConsumerNotFound) && sleep(ctx, 20*time.Millisecond) == nil {
+		if errors.Is(err, jetstream.ErrConsumerNotFound) && backoff.Sleep(ctx, 20*time.Millisecond) == nil {
 			continue
 		}
 		if err != nil {
@@ -114,7 +115,7 @@ func (f feed) waitUntilPending(ctx context.Context, n int) error {
 		if err != nil || time.Now().After(deadline) {
 			return errors.Join(err, fmt.Errorf("%d alerts wait in the stream, want %d", waiting, n))
 		}
-		if err := sleep(ctx, 5*time.Millisecond); err != nil {
+		if err := backoff.Sleep(ctx, 5*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -141,7 +142,7 @@ func (f feed) waitUntilDone(ctx context.Context, n int) error {
 		if time.Since(changed) > stallTimeout {
 			return fmt.Errorf("%d of %d alerts remain, and none was acknowledged for %s", waiting, n, stallTimeout)
 		}
-		if err := sleep(ctx, 5*time.Millisecond); err != nil {
+		if err := backoff.Sleep(ctx, 5*time.Millisecond); err != nil {
 			return err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	infra "github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -103,7 +104,7 @@ func (b *testbed) startGossip(ctx context.Context, n int) (g *gossipTest, err er
 	if err := g.waitUntilHealthy(ctx); err != nil || b.Scale < smallScale {
 		return g, err
 	}
-	return g, sleep(ctx, calmTime)
+	return g, backoff.Sleep(ctx, calmTime)
 }
 
 // gossipConfig returns the configuration of a NATS server to which n sites connect as clients with the permissions of a

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
@@ -134,7 +135,7 @@ func (r *meshRun) record(name string, value float64) {
 // warmUp measures the idle mesh. Then each site raises an alert, so that notes and searches find some.
 func (r *meshRun) warmUp(ctx context.Context) error {
 	r.progress("measuring the idle mesh ...")
-	if err := r.measureUsage(ctx, "idle", func() error { return sleep(ctx, r.idle) }); err != nil {
+	if err := r.measureUsage(ctx, "idle", func() error { return backoff.Sleep(ctx, r.idle) }); err != nil {
 		return err
 	}
 	for i := range r.turns {
@@ -253,7 +254,7 @@ func (r *meshRun) work(ctx context.Context, sites []*servedSite, turns, batch in
 		case 3:
 			group.Go(func() error { return r.measureSearch(groupCtx, s) })
 		}
-		if sleep(groupCtx, r.interval) != nil {
+		if backoff.Sleep(groupCtx, r.interval) != nil {
 			break
 		}
 	}

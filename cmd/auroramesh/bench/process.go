@@ -16,6 +16,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/auroramesh/auroramesh/internal/backoff"
 )
 
 // process is a child process: this program with other arguments, or a baseline program.
@@ -176,7 +178,7 @@ func (p *process) cpuShare(ctx context.Context, d time.Duration) (float64, error
 		return 0, err
 	}
 	started := time.Now()
-	if err := sleep(ctx, d); err != nil {
+	if err := backoff.Sleep(ctx, d); err != nil {
 		return 0, err
 	}
 	elapsed := time.Since(started)

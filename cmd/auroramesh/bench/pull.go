@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -114,7 +115,7 @@ func (s *star) startPulls(ctx context.Context) (stop func(context.Context) error
 		}
 		running = append(running, r)
 	}
-	return stop, errors.Join(s.waitForPulls(ctx), sleep(ctx, starCalmBy))
+	return stop, errors.Join(s.waitForPulls(ctx), backoff.Sleep(ctx, starCalmBy))
 }
 
 // sources returns the consumers from which a site pulls.
@@ -171,7 +172,7 @@ func (s *star) waitForPullsFrom(ctx context.Context, i int) error {
 		if pending >= want {
 			return nil
 		}
-		if err := sleep(ctx, 100*time.Millisecond); err != nil {
+		if err := backoff.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return fmt.Errorf("waiting for pull requests at %s: %d of %d consumers have one: %w", id, pending, want, err)
 		}
 	}

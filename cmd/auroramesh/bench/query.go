@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -156,7 +157,7 @@ func (p *sitePair) updateSites() (stop func()) {
 	var wg sync.WaitGroup
 	for id, nc := range p.conn {
 		wg.Go(func() {
-			for sleep(ctx, updateInterval) == nil {
+			for backoff.Sleep(ctx, updateInterval) == nil {
 				if nc.Publish(subject.Nudge(id, ask.Heartbeat), nil) != nil {
 					return // the connection is closed, so the measurement fails too
 				}

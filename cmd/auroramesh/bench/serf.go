@@ -9,6 +9,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/auroramesh/auroramesh/internal/backoff"
 )
 
 // serfCluster is a cluster of three Serf agents on the loopback interface. Each agent is a process.
@@ -199,7 +201,7 @@ func (c *serfCluster) measureTraffic(ctx context.Context, window time.Duration) 
 		return Sample{}, err
 	}
 	started := time.Now()
-	if err := sleep(ctx, window); err != nil {
+	if err := backoff.Sleep(ctx, window); err != nil {
 		return Sample{}, err
 	}
 	elapsed := time.Since(started).Seconds()

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/identity"
@@ -50,7 +51,7 @@ func simulateSite(url string, id federation.SiteID) (*simulatedSite, error) {
 
 // gossip sends gossip at the usual interval until ctx ends. The first message follows after the given delay.
 func (s *simulatedSite) gossip(ctx context.Context, delay time.Duration) {
-	for ; sleep(ctx, delay) == nil; delay = gossipInterval {
+	for ; backoff.Sleep(ctx, delay) == nil; delay = gossipInterval {
 		now := time.Now().UTC()
 		data, err := json.Marshal(federation.Gossip{
 			Version: federation.GossipVersion, SiteID: s.id, SiteName: string(s.id), Tier: federation.Secondary,

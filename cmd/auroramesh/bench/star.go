@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	infra "github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -81,7 +82,7 @@ func startStar(ctx context.Context, n int, l starLayout, log *slog.Logger) (s *s
 		if err != nil || u.Leaves == n {
 			return s, err
 		}
-		if err := sleep(ctx, 20*time.Millisecond); err != nil {
+		if err := backoff.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return s, err
 		}
 	}
@@ -205,7 +206,7 @@ func (s *star) measureHubs(ctx context.Context, window time.Duration) (Sample, e
 		return Sample{}, err
 	}
 	started := time.Now()
-	if err := sleep(ctx, window); err != nil {
+	if err := backoff.Sleep(ctx, window); err != nil {
 		return Sample{}, err
 	}
 	elapsed := time.Since(started)

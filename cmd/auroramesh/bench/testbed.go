@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
@@ -144,7 +145,7 @@ func (p *sitePair) waitForSubject(ctx context.Context, subj string) error {
 		if err == nil || !errors.Is(err, nats.ErrNoResponders) {
 			return err
 		}
-		if err := sleep(ctx, 5*time.Millisecond); err != nil {
+		if err := backoff.Sleep(ctx, 5*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -261,7 +262,7 @@ func waitForOutbox(ctx context.Context, db database, interval time.Duration) err
 		if waiting == 0 {
 			return nil
 		}
-		if err := sleep(ctx, interval); err != nil {
+		if err := backoff.Sleep(ctx, interval); err != nil {
 			return fmt.Errorf("%d messages are in the outbox: %w", waiting, err)
 		}
 	}
@@ -298,16 +299,6 @@ func (b *testbed) close(ctx context.Context) error {
 	return errors.Join(failed...)
 }
 
-// sleep waits for d and returns an error if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
-}
-
 // waitFor calls check at the interval until check returns nil. If ctx ends first, the returned error also contains the
 // last error of check.
 func waitFor(ctx context.Context, interval time.Duration, check func() error) error {
@@ -316,7 +307,7 @@ func waitFor(ctx context.Context, interval time.Duration, check func() error) er
 		if err == nil {
 			return nil
 		}
-		if ended := sleep(ctx, interval); ended != nil {
+		if ended := backoff.Sleep(ctx, interval); ended != nil {
 			return fmt.Errorf("%w: %w", ended, err)
 		}
 	}

@@ -4,21 +4,18 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
-	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/testprogram"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store/localpostgres"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
 // skipWithoutPostgres skips the test if err says that PostgreSQL is not installed, unless the environment requires it.
 func skipWithoutPostgres(t testing.TB, err error) {
 	t.Helper()
-	required := strings.Contains(os.Getenv(postgrestest.EnvRequire), "postgres")
-	if errors.Is(err, localpostgres.ErrNotInstalled) && !required {
-		t.Skipf("SKIPPED, NOT TESTED ON POSTGRESQL: %v", err)
+	if errors.Is(err, localpostgres.ErrNotInstalled) {
+		testprogram.Missing(t, "postgres", err)
 	}
 }
 

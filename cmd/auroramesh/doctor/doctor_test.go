@@ -318,7 +318,7 @@ func TestLeafnodeCheckDistinguishesRejectedPeerFromLostLink(t *testing.T) {
 	for _, test := range []struct {
 		outcome federation.EchoOutcome
 		want    string
-	}{{federation.Disconnected, "the leafnode is down"}, {federation.Refused, "the primary rejects its certificate"}} {
+	}{{federation.Disconnected, "is cut off"}, {federation.Refused, "A hub rejects its certificate"}} {
 		echo := map[string]federation.Echo{"link-site-a-site-b": {At: time.Now(), Outcome: test.outcome}}
 		if _, err := st.RecordEchoes(t.Context(), "site-a", echo, time.Now(), c.Settings.Thresholds()); err != nil {
 			t.Fatal(err)

@@ -29,7 +29,7 @@ func functionHealth(ctx context.Context, p *probe) []Finding {
 		if err != nil {
 			silent++
 			if !slices.Contains(functions.Names(), e.Name) {
-				continue // a site also works without authority and renewal, and another check reports its certificates
+				continue // a site also works without authority, renewal and hubs, and other checks report the results
 			}
 			if e.Optional {
 				continue // the checks of own functions and of sources report it if the site needs it

@@ -47,6 +47,9 @@ func connect(ctx context.Context, p *probe) []Finding {
 	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired):
 		return found("the NATS server at "+url+" rejects the credentials: "+settings.Redact(err.Error()),
 			"Set valid credentials in NATS_CREDS or NATS_NKEY, or a user and password in NATS_URL.")
+	case err != nil && strings.Contains(err.Error(), "x509: certificate has expired or is not yet valid"):
+		return found("the certificate of the NATS server at "+url+" is not valid: "+settings.Redact(err.Error()),
+			"Check the clock of this machine. If it is right, replace the certificate: see the checks certificates and hubs.")
 	case err != nil && strings.Contains(err.Error(), "x509: "): // the error of nats.go has no type for this
 		return found("the certificate of the NATS server at "+url+" is not valid: "+settings.Redact(err.Error()),
 			"Load the settings of the site first: set -a; . site.env; set +a. NATS_CA must name its certificate authority.")

@@ -5,13 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/stream"
 	"github.com/auroramesh/auroramesh/shared/subject"
 	"github.com/auroramesh/auroramesh/shared/vitals"
@@ -104,7 +100,11 @@ func consumers(ctx context.Context, p *probe) []Finding {
 		return unreadable("the peers", err)
 	}
 	var findings []Finding
-	for _, peer := range routes.Peers() {
+	for _, s := range routes.Sites {
+		if s.Local || s.Revoked {
+			continue
+		}
+		peer := s.ID
 		if to, relayed := routes.To[peer]; relayed && !to.Direct {
 			continue // the primary forwards alerts to it
 		}
@@ -118,60 +118,4 @@ func consumers(ctx context.Context, p *probe) []Finding {
 		}
 	}
 	return findings
-}
-
-// leafnode checks that the NATS servers of the peers can be reached.
-func leafnode(ctx context.Context, p *probe) []Finding {
-	if !p.Settings.Enabled {
-		return nil
-	}
-	const solution = "Run auroramesh topology for the cause, and check the log of the NATS server: " +
-		"whether the primary listens (by default at port 7422), whether it has revoked this site (auroramesh authority " +
-		"list there), and whether a firewall blocks the connection."
-	peers, err := p.store.Peers(ctx, p.bus.Site().ID)
-	if err != nil {
-		return unreadable("the peers", err)
-	}
-	links, err := p.store.Links(ctx)
-	if err != nil {
-		return unreadable("the links", err)
-	}
-	rejected := map[federation.SiteID]bool{}
-	for _, l := range links {
-		rejected[l.Peer(p.bus.Site().ID)] = l.Cause == federation.AuthRefused
-	}
-	if len(peers) == 0 && p.Settings.SiteTier == "secondary" {
-		return found("no peer has ever sent a heartbeat", solution)
-	}
-	var findings []Finding
-	add := func(solution, problem string, args ...any) {
-		findings = append(findings, Finding{fmt.Sprintf(problem, args...), solution})
-	}
-	for _, peer := range peers {
-		reachCtx, cancel := context.WithTimeout(ctx, 2*time.Second)
-		reached, err := p.bus.Reaches(reachCtx, peer)
-		cancel()
-		switch domain := subject.Domain(peer); {
-		case err != nil:
-			add(solution, "the NATS server of %s does not answer: %v", peer, err)
-		case !reached && answersEcho(ctx, p, peer):
-			add(fmt.Sprintf("At %s, set domain: %s in the jetstream block of the NATS server.", peer, domain),
-				"%s answers echoes, but no server has the JetStream domain %q: its alerts cannot be pulled", peer, domain)
-		case !reached && rejected[peer]:
-			add(fmt.Sprintf("If the site was revoked on purpose, run auroramesh sites forget %s. Otherwise, run "+
-				"auroramesh authority list at the primary, and accept the site again: auroramesh invite %[1]s --again.", peer),
-				"the NATS server of %s cannot be reached: the primary rejects its certificate", peer)
-		case !reached:
-			add(solution, "the NATS server of %s cannot be reached: the leafnode is down", peer)
-		}
-	}
-	return findings
-}
-
-// answersEcho reports whether a peer answers an echo within 2 s.
-func answersEcho(ctx context.Context, p *probe, peer federation.SiteID) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	_, err := function.Ask(ctx, p.bus, peer, ask.Echo, ask.None{})
-	return err == nil
 }

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -52,12 +53,13 @@ type Lines interface {
 
 // Options configure a drill.
 type Options struct {
-	Fault   string        // cut or blackhole
+	Fault   string        // cut or blackhole; with Standby also kill-primary or kill-standby
 	For     time.Duration // duration of the fault
 	Rate    float64       // alerts per second and site
 	Timeout time.Duration // maximum time from the end of the fault until all alerts have arrived
 	Link    string        // ID of the link to break; empty means the first link
 	Sites   int           // number of sites to start, 0 means two; must be 0 for running sites
+	Standby bool          // the second site that the drill starts is a standby; Sites is then four by default
 
 	// APIs are the addresses of running sites, and Control controls the proxies between them. If Control is nil, the
 	// drill starts its own sites.
@@ -72,8 +74,17 @@ type Options struct {
 // Validate returns an error that lists all invalid options.
 func (o Options) Validate() error {
 	var wrong fault.Fields
-	if w := linkproxy.LineMode(o.Fault); w != linkproxy.LineCut && w != linkproxy.LineBlackHole {
+	_, kills := killedBy[o.Fault]
+	switch w := linkproxy.LineMode(o.Fault); {
+	case w == linkproxy.LineCut, w == linkproxy.LineBlackHole:
+	case !kills && o.Standby:
+		wrong.Add("fault", o.Fault, "cut, blackhole, kill-primary or kill-standby")
+	case !kills:
 		wrong.Add("fault", o.Fault, "cut or blackhole")
+	case !o.Standby:
+		wrong.Add("fault", o.Fault, "this fault only with --standby")
+	case o.Link != "":
+		wrong.Add("link", o.Link, "no value with the fault "+o.Fault)
 	}
 	if o.For < time.Second || o.For > time.Hour {
 		wrong.Add("for", o.For.String(), "a duration from 1s to 1h")
@@ -90,6 +101,10 @@ func (o Options) Validate() error {
 		wrong.Add("timeout", o.Timeout.String(), "a duration from 1s to 1h")
 	}
 	switch {
+	case o.Standby && o.Control != nil:
+		wrong.Add("standby", "true", "this option only if the drill starts its own sites")
+	case o.Standby && o.Sites != 0 && (o.Sites < 3 || o.Sites > demo.MaxSites):
+		wrong.Add("sites", strconv.Itoa(o.Sites), "a whole number from 3 to "+strconv.Itoa(demo.MaxSites)+" with --standby")
 	case o.Control == nil && o.Sites != 0 && (o.Sites < 2 || o.Sites > demo.MaxSites):
 		wrong.Add("sites", strconv.Itoa(o.Sites), "a whole number from 2 to "+strconv.Itoa(demo.MaxSites))
 	case o.Control != nil && o.Sites != 0:
@@ -110,6 +125,8 @@ type run struct {
 	link       string // ID of the link that goes through the proxy
 	severities []federation.Severity
 	sites      []*site
+	started    *demo.Demo // nil with running sites
+	killedAt   time.Time  // when the server of a killed hub had stopped
 }
 
 // Run runs a drill. If it returns an error, the drill did not take place. Otherwise [drillreport.Report.Verdict] says
@@ -119,19 +136,18 @@ func Run(ctx context.Context, o Options) (report drillreport.Report, err error) 
 		return drillreport.Report{}, err
 	}
 	r := &run{Options: o, name: strconv.FormatUint(rand.Uint64(), 36), lines: o.Control}
-	var started *demo.Demo
 	defer func() {
 		if ctx.Err() != nil { // the cause of all other errors
 			err = ctx.Err()
 		}
-		if started != nil {
+		if r.started != nil {
 			stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 			defer cancel()
-			err = errors.Join(err, started.Stop(stopping))
+			err = errors.Join(err, r.started.Stop(stopping))
 		}
 	}()
 	if r.lines == nil {
-		if started, err = r.startSites(ctx); err != nil {
+		if r.started, err = r.startSites(ctx); err != nil {
 			return drillreport.Report{}, err
 		}
 	}
@@ -176,10 +192,9 @@ func (r *run) drill(ctx context.Context) (drillreport.Report, error) {
 		Run: r.name, Link: r.link, Running: r.Control != nil, Fault: r.Fault, Rate: r.Rate,
 		TimeoutSeconds: r.Timeout.Seconds(),
 	}
-	if err := r.breakLink(ctx, &report); err != nil {
+	if err := r.injectFault(ctx, &report); err != nil {
 		return drillreport.Report{}, err
 	}
-	r.Progress("Link repaired ...")
 	if err := sleep(ctx, margin); err != nil {
 		return drillreport.Report{}, err
 	}
@@ -198,6 +213,18 @@ func (r *run) drill(ctx context.Context) (drillreport.Report, error) {
 	r.Progress(fmt.Sprintf("The sites accepted %d alerts; waiting up to %v for them to arrive ...",
 		report.Raised, r.Timeout))
 	return report, r.waitForArrival(ctx, &report)
+}
+
+// injectFault begins the fault and ends it after its duration.
+func (r *run) injectFault(ctx context.Context, report *drillreport.Report) error {
+	if hub, kills := killedBy[r.Fault]; kills {
+		return r.killHub(ctx, hub, report)
+	}
+	if err := r.breakLink(ctx, report); err != nil {
+		return err
+	}
+	r.Progress("Link repaired ...")
+	return nil
 }
 
 // breakLink breaks the link and repairs it after the duration of the fault, or earlier if ctx ends. If the drill
@@ -268,6 +295,9 @@ func (r *run) compare(ctx context.Context, report *drillreport.Report) error {
 		}
 	}
 	report.ConvergedSeconds = report.LastCaughtUp()
+	if report.Killed != "" {
+		report.FailoverSeconds = r.failoverSeconds(report, queues)
+	}
 	return nil
 }
 
@@ -297,6 +327,10 @@ func (r *run) raise(ctx context.Context, s *site, stop <-chan struct{}) error {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
+			if !s.running.TryRLock() {
+				return
+			}
+			defer s.running.RUnlock()
 			a, _, _, err := s.api.Raise(ctx, r.newAlert(s.id, i))
 			if err != nil {
 				cancel(fmt.Errorf("raising an alert at %s: %w", s.id, err))
@@ -321,12 +355,8 @@ func (r *run) newAlert(site federation.SiteID, i int) federation.NewAlert {
 
 // sleep waits for d. If ctx ends first, sleep returns the cause.
 func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
+	if backoff.Sleep(ctx, d) != nil {
 		return context.Cause(ctx)
-	case <-timer.C:
-		return nil
 	}
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/demo"
@@ -24,6 +25,7 @@ type site struct {
 	joined      time.Time              // start of the drill by the clock of the site
 	clockOffset time.Duration          // how far the clock of the site is ahead of the local clock
 	accepted    []drillreport.Accepted // alerts that the site accepted from the drill
+	running     sync.RWMutex           // locked while the site is killed
 }
 
 // startSites starts new sites for the drill. A drill with running sites does not need this function.
@@ -31,9 +33,12 @@ func (r *run) startSites(ctx context.Context) (*demo.Demo, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	n := max(r.Sites, 2)
+	if r.Standby && r.Sites == 0 {
+		n = 4
+	}
 	r.Progress(fmt.Sprintf("Starting %d sites ...", n))
 	d, err := demo.Start(ctx, demo.Options{
-		Sites: n, Version: r.Version, Log: r.Log, Lines: true,
+		Sites: n, Version: r.Version, Log: r.Log, Lines: true, Standby: r.Standby,
 		Configure: func(_ int, s *settings.Settings) {
 			s.HeartbeatSeconds, s.DegradedSeconds, s.DownSeconds = 1, 3, 6
 			s.Enabled, s.MinSeverity = true, string(federation.High)
@@ -221,7 +226,7 @@ func (r *run) delivered(ctx context.Context) (bool, error) {
 func (r *run) readDetections(ctx context.Context, report *drillreport.Report) error {
 	report.Detections = []drillreport.Detection{}
 	for _, s := range r.sites {
-		if !slices.ContainsFunc(r.sites, func(other *site) bool {
+		if s.id == report.Killed || !slices.ContainsFunc(r.sites, func(other *site) bool {
 			return other != s && federation.LinkID(other.id, s.id) == r.link
 		}) {
 			continue

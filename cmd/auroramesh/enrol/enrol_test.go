@@ -400,8 +400,10 @@ func TestCertificateKeepsPreviousHostNamesUntilNextRotation(t *testing.T) {
 		if _, _, err := enrol.Rename(a, "site-a", []string{"b.example.org"}, 90, time.Now()); !fault.Is(err, fault.Invalid) {
 			t.Errorf("the name of another site: %v", err)
 		}
-		if _, _, err := enrol.Rename(a, "site-a", []string{"new.example.org"}, 90, time.Now()); err != nil {
-			return err
+		for _, name := range []string{"mistyped.example.org", "new.example.org"} {
+			if _, _, err := enrol.Rename(a, "site-a", []string{name}, 90, time.Now()); err != nil {
+				return err
+			}
 		}
 		if !valid("new.example.org") || !valid("old.example.org") {
 			t.Error("the certificate is not valid for both names")

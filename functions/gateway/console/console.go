@@ -80,7 +80,7 @@ func New(c Config) *Console {
 		k.pages[name] = sync.OnceValue(func() *template.Template {
 			return template.Must(template.New(name).Funcs(templateFuncs).Funcs(workFuncs).ParseFS(web, "web/layout.html",
 				"web/work.html", "web/who.html", "web/links.html", "web/caseparts.html", "web/results.html",
-				"web/record.html", "web/"+name+".html"))
+				"web/record.html", "web/drawing.html", "web/"+name+".html"))
 		})
 	}
 	return k

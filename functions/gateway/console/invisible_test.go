@@ -17,6 +17,7 @@ func TestMeshPagesShowInvisibleCharactersOfSiteNames(t *testing.T) {
 	for i := range m.Sites {
 		m.Sites[i].Name = fmt.Sprintf("Site \u202e%d", i)
 	}
+	m.Summary = "" // so that the findings get these names
 	m.setTopology(m.Topology)
 	l := m.Links[0]
 	link := newLinkPage(m, l, m.Histories[l.ID], 24)
@@ -24,7 +25,7 @@ func TestMeshPagesShowInvisibleCharactersOfSiteNames(t *testing.T) {
 	k := New(Config{})
 	for page, data := range map[string]any{
 		"map": newMapPage(m, linkFilter{}), "wall": newWallPage(m), "site": newSitePage(m, m.Sites[1]), "link": link,
-		"matrix":     matrixPage{Matrix: meshmap.NewMatrix(m.Topology), Names: siteNames(m.Topology)},
+		"matrix":     matrixPage{Summary: m.Summary, Matrix: meshmap.NewMatrix(m.Topology), Names: siteNames(m.Topology)},
 		"deliveries": newDeliveriesPage(federation.Deliveries{Deliveries: guideDeliveriesOf("site-01")}, m),
 	} {
 		text := tags.ReplaceAllString(string(k.part(page, "live", data, true)), "")

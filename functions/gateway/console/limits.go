@@ -9,9 +9,11 @@ import (
 // Limits for the pages of a very large mesh, so that browsers stay responsive. Pages show sites, links and deliveries
 // with problems first. The API and the command line return all of them.
 const (
-	mapSites    = 300
-	matrixSites = 60
-	tableRows   = 500
+	mapCards     = 24 // in a larger mesh, at most half as many sites have a card
+	maxFindings  = 12
+	maxHistories = 12 // links whose status changes are listed
+	matrixSites  = 60
+	tableRows    = 500
 )
 
 // limitRows returns at most tableRows elements and the number of omitted elements. If it must omit some, it first keeps

@@ -1,12 +1,14 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"html/template"
 	"net/http"
 	"strconv"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/findings"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -74,14 +76,15 @@ func (k *Console) showLink(w http.ResponseWriter, r *http.Request) {
 		k.showError(w, r, "link", title, err)
 		return
 	}
-	t, err := call(r.Context(), k, ask.Topology, ask.None{})
+	t, err := k.topology(r.Context())
 	if err != nil {
 		k.showError(w, r, "link", title, err)
 		return
 	}
 	found, known := federation.FindLink(t.Links, of.LinkID)
 	m := mesh{now: k.Now().UTC()}
-	m.setTopology(federation.Topology{SiteID: t.SiteID, Sites: t.Sites, Links: []federation.Link{found}})
+	t.Links = []federation.Link{found}
+	m.setTopology(t)
 	if !known || len(m.Links) == 0 {
 		k.showError(w, r, "link", title, fault.New(fault.NotFound,
 			"unknown link %q: a site knows only its own links, not those between its peers", of.LinkID))
@@ -109,12 +112,15 @@ func (k *Console) showLink(w http.ResponseWriter, r *http.Request) {
 }
 
 func newLinkPage(m mesh, l meshmap.Link, h federation.History, hours int) linkPage {
-	m.Histories = map[string]federation.History{l.ID: h}
 	p := linkPage{
-		Own: m.Own, Peer: l.Peer, Class: stateClasses[l.Status()], State: capitalise(string(l.Status())) + m.since(l),
-		Explanation:  explanations[l.Cause()],
+		Own: m.Own, Peer: l.Peer, Class: stateClasses[l.Status()],
+		State:        capitalise(string(l.Status())) + m.sinceText(l.Since),
+		Explanation:  m.explain(l),
 		Availability: fmt.Sprintf("%s available since %s", meshmap.Percent(h.Availability), shortTime(h.From, m.now)),
 		Directions:   []direction{{m.Own.Name, l.Out}, {l.Peer.Name, l.Back}}, States: stateEntries(h, m.now),
+	}
+	if e := l.ConnectionError; e != nil && !findings.Mention(m.Findings, e) {
+		p.Explanation += " Connection error: " + e.Problem + "."
 	}
 	if h.To.Sub(h.From) > time.Duration(hours)*time.Hour-time.Minute {
 		p.Availability = meshmap.Percent(h.Availability) + " available in " + meshmap.Duration(time.Duration(hours)*time.Hour)
@@ -128,15 +134,17 @@ func newLinkPage(m mesh, l meshmap.Link, h federation.History, hours int) linkPa
 // stateClasses are the styles of texts about a link.
 var stateClasses = map[federation.LinkStatus]string{federation.LinkDegraded: "warn", federation.Down: "bad"}
 
-// explanations say what a cause means for the delivery of alerts.
-var explanations = map[federation.Cause]string{
-	federation.PeerLeaving:           "The site announced its shutdown. New alerts wait in the backlog.",
-	federation.AuthRefused:           "The site rejects the messages of this site, or they have a wrong signature.",
-	federation.TransportDisconnected: "The NATS servers are not connected. New alerts wait in the backlog.",
-	federation.EchoLost:              "Echoes are lost. Alerts can arrive late.",
-	federation.HeartbeatLate:         "No heartbeat has arrived for some time.",
-	federation.DeliveryStalled:       "The site is connected, but acknowledges no alerts.",
-	federation.ClockSkew:             "The clocks of the two sites differ. Alerts are still delivered.",
+// explain returns the finding that a link shows or follows, or else the problem that only the peer sees.
+func (m mesh) explain(l meshmap.Link) string {
+	for _, f := range m.Findings {
+		if f.LinkID == cmp.Or(l.Follows, l.ID) {
+			return f.Title + ". " + f.Detail + " Next step: " + f.NextStep
+		}
+	}
+	if l.Back.Cause != "" {
+		return l.Peer.Name + " reports: " + meshmap.CauseText(l.Back.Cause) + "."
+	}
+	return ""
 }
 
 // stateEntries returns the status changes of a link, newest first.

@@ -12,17 +12,19 @@ import (
 )
 
 type mapPage struct {
-	Facts      []string
-	Hub        siteCard
-	HubFacts   []fact
-	West, East []siteCard
-	Many       bool // the map shows only links that are not healthy
-	Alone      bool
-	Rows       []linkRow
-	Left       int // number of links that are not in the table
-	Filter     linkFilter
-	Total      int
-	Changes    []change
+	Drawing     drawing
+	Worst       *trouble  // the finding in the heading
+	Trouble     []trouble // further findings
+	MoreTrouble int       // number of findings that are not shown
+	Advice      string    // for a mesh without findings
+	Backlog     string
+	Many        bool // the table has a filter, and no status changes next to it
+	Alone       bool
+	Rows        []linkRow
+	Left        int // number of links that are not in the table
+	Filter      linkFilter
+	Total       int
+	Changes     []change
 }
 
 type fact struct{ Name, Value string }
@@ -32,7 +34,7 @@ type linkRow struct {
 	ID, Name, State, Class                   string
 	Peer                                     federation.SiteID
 	To, From, Loss, Shared, Stored, Critical string
-	Backlog                                  string
+	Received, Backlog                        string
 	Waiting                                  bool
 	Reconciled                               string
 }
@@ -72,22 +74,24 @@ func (k *Console) showMap(w http.ResponseWriter, r *http.Request) {
 		k.showError(w, r, "map", "Mesh", err)
 		return
 	}
+	if len(m.Links) <= maxHistories {
+		m.Histories = k.histories(r.Context(), m.Links)
+	}
 	q := r.URL.Query()
 	page := newMapPage(m, linkFilter{q.Get("site"), q.Get("link"), q.Get("backlog")})
-	k.show(w, r, http.StatusOK, "map", k.view(r, "map", meshTitle(m.Links), page))
+	k.show(w, r, http.StatusOK, "map", k.view(r, "map", m.Summary, page))
 }
 
 func newMapPage(m mesh, filter linkFilter) mapPage {
-	west, east, all := meshmap.Wings(m.Links)
-	p := mapPage{Many: !all, Alone: len(m.Links) == 0, Filter: filter, Total: len(m.Links), Hub: m.hub()}
-	for _, l := range west {
-		p.West = append(p.West, m.card(l))
+	p := mapPage{
+		Drawing: newDrawing(m), Backlog: m.backlogText(), Changes: m.changes(),
+		Many: len(m.Links) > maxHistories, Alone: len(m.Links) == 0, Filter: filter, Total: len(m.Links),
 	}
-	for _, l := range east {
-		p.East = append(p.East, m.card(l))
+	if all, left := m.troubles(maxFindings); len(all) > 0 {
+		p.Worst, p.Trouble, p.MoreTrouble = &all[0], all[1:], left
+	} else if hubs := p.Drawing.Hubs; len(hubs) == 1 && hubs[0].Role == federation.RolePrimary && len(m.Links) > 1 {
+		p.Advice = "If " + hubs[0].Name + " stops, the others cannot reach each other. A standby prevents this."
 	}
-	p.Facts = m.facts(len(west)+len(east), all)
-	p.HubFacts = m.hubFacts(all)
 	for _, l := range m.Links {
 		if waiting, _ := m.backlog(l.Peer.ID); filter.matches(l, waiting) {
 			p.Rows = append(p.Rows, m.row(l))
@@ -95,125 +99,35 @@ func newMapPage(m mesh, filter linkFilter) mapPage {
 	}
 	p.Left = max(len(p.Rows)-tableRows, 0)
 	p.Rows = p.Rows[:len(p.Rows)-p.Left]
-	if all {
-		p.Changes = m.changes()
-	}
 	return p
 }
 
-// meshTitle says how many links are not healthy.
-func meshTitle(links []meshmap.Link) string {
-	byStatus := map[federation.LinkStatus]int{}
-	for _, l := range links {
-		byStatus[l.Status()]++
-	}
-	n, down, degraded := len(links), byStatus[federation.Down], byStatus[federation.LinkDegraded]
-	are := func(n int) string {
-		if n == 1 {
-			return "is"
-		}
-		return "are"
-	}
-	switch {
-	case n == 0:
-		return "No other site yet"
-	case n == 1:
-		return "The link is " + string(links[0].Status())
-	case down == 0 && degraded == 0:
-		return fmt.Sprintf("All %s links are healthy", count(n))
-	case down == 0:
-		return fmt.Sprintf("%s of %s links %s degraded", count(degraded), count(n), are(degraded))
-	case degraded == 0:
-		return fmt.Sprintf("%s of %s links %s down", count(down), count(n), are(down))
-	}
-	return fmt.Sprintf("%s of %s links %s down, %s %s degraded", count(down), count(n), are(down),
-		count(degraded), are(degraded))
-}
-
-// facts returns the sentences below the title.
-func (m mesh) facts(shown int, all bool) []string {
-	var facts []string
-	if !all {
-		unhealthy := 0
-		for _, l := range m.Links {
-			if l.Status() != federation.Healthy {
-				unhealthy++
-			}
-		}
-		switch {
-		case unhealthy > shown:
-			facts = append(facts, fmt.Sprintf("The map shows the worst %d.", shown))
-		case unhealthy > 0:
-			facts = append(facts, "The map shows only these.")
-		}
-	}
+// backlogText returns a sentence about the messages that wait for disturbed links, or nothing.
+func (m mesh) backlogText() string {
 	waiting, peers := 0, []string{}
 	for _, l := range m.Links {
 		if n, _ := m.backlog(l.Peer.ID); n > 0 && l.Status() != federation.Healthy {
 			waiting, peers = waiting+n, append(peers, l.Peer.Name)
 		}
 	}
-	if waiting > 0 {
-		to := "for " + strings.Join(peers, " and ")
-		if len(peers) > 2 {
-			to = fmt.Sprintf("for %d sites", len(peers))
-		}
-		facts = append(facts, fmt.Sprintf("%s %s in the backlog. Delivery continues when the link works.",
-			plural(waiting, "message"), to))
+	if waiting == 0 {
+		return ""
 	}
-	return facts
-}
-
-// hub returns the card of this site.
-func (m mesh) hub() siteCard {
-	c := siteCard{Name: m.Own.Name, Peer: m.Own.ID, Heard: "this site"}
-	if m.Open != nil {
-		open := m.Open.Of(m.SiteID)
-		c.Open, c.More, c.Details = &open, m.Open.More, openDetails(open, m.now)
+	to := strings.Join(peers, " and ")
+	if len(peers) > 2 {
+		to = plural(len(peers), "site")
 	}
-	healthy := 0
-	for _, l := range m.Links {
-		if l.Status() != federation.Down {
-			healthy++
-		}
-	}
-	c.State = fmt.Sprintf("%s of %s up", count(healthy), plural(len(m.Links), "link"))
-	return c
-}
-
-func (m mesh) hubFacts(all bool) []fact {
-	var facts []fact
-	if !all {
-		var medians []float64
-		healthy := 0
-		for _, l := range m.Links {
-			if l.Status() != federation.Healthy {
-				continue
-			}
-			healthy++
-			if l.Out.Latency != nil && l.Out.Latency.MedianMs != nil {
-				medians = append(medians, *l.Out.Latency.MedianMs)
-			}
-		}
-		facts = append(facts, fact{"Healthy links", count(healthy)})
-		if slices.Sort(medians); len(medians) > 0 {
-			facts = append(facts, fact{"Median latency", meshmap.Milliseconds(&medians[len(medians)/2])})
-		}
-	}
-	if m.Open != nil && len(m.Links) > 0 {
-		sum := sumOpen(*m.Open)
-		facts = append(facts, fact{"All sites, critical", count(sum.Critical)}, fact{"All sites, high", count(sum.High)})
-	}
-	return facts
+	return fmt.Sprintf("%s for %s in the backlog.", plural(waiting, "message"), to)
 }
 
 func (m mesh) row(l meshmap.Link) linkRow {
 	r := linkRow{
-		ID: l.ID, Name: l.Peer.Name, Peer: l.Peer.ID, Class: linkClasses[l.Status()], State: capitalise(string(l.Status())),
+		ID: l.ID, Name: l.Peer.Name, Peer: l.Peer.ID, Class: stateClasses[l.Status()],
+		State: capitalise(string(l.Status())), Received: "–",
 		To: "–", From: "–", Loss: "–", Shared: "–", Stored: "–", Critical: "–", Backlog: "–", Reconciled: "–",
 	}
 	if l.Status() != federation.Healthy {
-		r.State += m.since(l) + ", " + meshmap.CauseText(l.Cause())
+		r.State += m.sinceText(l.Since) + ", " + meshmap.CauseText(l.Cause())
 	}
 	if l.Out.Latency != nil {
 		r.To, r.Loss = meshmap.Milliseconds(l.Out.Latency.MedianMs), meshmap.Percent(l.Out.Latency.Loss)
@@ -224,6 +138,9 @@ func (m mesh) row(l meshmap.Link) linkRow {
 	d := m.Deliveries[l.Peer.ID]
 	if d.LastDay != nil && d.LastDay.Shared != nil {
 		r.Shared, r.Stored = count(*d.LastDay.Shared), count(d.LastDay.Stored)
+	}
+	if m.Received != nil {
+		r.Received = count(m.Received[l.Peer.ID])
 	}
 	if n, known := m.backlog(l.Peer.ID); known {
 		r.Backlog, r.Waiting = count(n), n > 0

@@ -27,12 +27,12 @@ const (
 )
 
 func (k *Console) showMatrix(w http.ResponseWriter, r *http.Request) {
-	t, err := call(r.Context(), k, ask.Topology, ask.None{})
+	t, err := k.topology(r.Context())
 	if err != nil {
 		k.showError(w, r, "matrix", "Latency matrix", err)
 		return
 	}
-	p := matrixPage{Summary: meshTitle(meshmap.Links(t)), Left: max(len(t.Sites)-matrixSites, 0)}
+	p := matrixPage{Summary: t.Summary, Left: max(len(t.Sites)-matrixSites, 0)}
 	t = meshmap.Limit(t, matrixSites)
 	p.Matrix, p.Names = meshmap.NewMatrix(t, k.peerTopologies(r.Context(), t)...), siteNames(t)
 	k.show(w, r, http.StatusOK, "matrix", k.view(r, "matrix", "Latency matrix", p))

@@ -2,13 +2,11 @@ package console
 
 import (
 	"context"
-	"fmt"
 	"net/http"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/findings"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -21,9 +19,10 @@ type mesh struct {
 	Own        federation.Site
 	Links      []meshmap.Link // worst first
 	Deliveries map[federation.SiteID]federation.Delivery
+	Received   map[federation.SiteID]int // alerts of the last day by origin; nil if unknown
 	// Open is nil if the client may not read alerts, or if the figures are not available.
 	Open *federation.OpenAlertsList
-	// Histories are the status changes of the links on the map in the last 24 hours, by link ID.
+	// Histories are the status changes in the last 24 hours, by link ID. Only the map of a small mesh has them.
 	Histories map[string]federation.History
 	now       time.Time
 }
@@ -39,18 +38,17 @@ func (k *Console) readMesh(r *http.Request) (mesh, error) {
 	)
 	all.Go(func() {
 		var t federation.Topology
-		if t, err = call(r.Context(), k, ask.Topology, ask.None{}); err != nil {
+		if t, err = k.topology(r.Context()); err != nil {
 			return
 		}
 		m.setTopology(t)
-		west, east, _ := meshmap.Wings(m.Links)
-		m.Histories = k.histories(r.Context(), slices.Concat(west, east))
 	})
 	all.Go(func() {
 		d, err := call(r.Context(), k, ask.OutboundDeliveries, ask.None{})
 		if err != nil {
 			_ = k.errorText(r, err) // the table shows dashes
 		}
+		m.Received = d.Received
 		for _, delivery := range d.Deliveries {
 			m.Deliveries[delivery.Peer] = delivery
 		}
@@ -60,7 +58,14 @@ func (k *Console) readMesh(r *http.Request) (mesh, error) {
 	return m, err
 }
 
+// topology returns the topology with its findings, which a function of an older version does not send.
+func (k *Console) topology(ctx context.Context) (federation.Topology, error) {
+	t, err := call(ctx, k, ask.Topology, ask.None{})
+	return findings.Explain(t), err
+}
+
 func (m *mesh) setTopology(t federation.Topology) {
+	t = findings.Explain(t)
 	m.Topology, m.Links = t, meshmap.Links(t)
 	for _, s := range t.Sites {
 		if s.Local {
@@ -104,22 +109,8 @@ func (k *Console) histories(ctx context.Context, links []meshmap.Link) map[strin
 	return found
 }
 
-// statusSince returns when a link got its current status, or the zero time if the history does not contain this.
-func statusSince(h federation.History, current federation.LinkStatus) time.Time {
-	for _, t := range h.Transitions { // newest first
-		if t.To != string(current) {
-			break
-		}
-		if t.From != t.To { // otherwise only the cause changed
-			return t.At
-		}
-	}
-	return time.Time{}
-}
-
-// since returns the text " since 15:04", or nothing if the time is unknown.
-func (m mesh) since(l meshmap.Link) string {
-	at := statusSince(m.Histories[l.ID], l.Status())
+// sinceText returns the text " since 15:04 UTC", or nothing if the time is zero.
+func (m mesh) sinceText(at time.Time) string {
 	if at.IsZero() {
 		return ""
 	}
@@ -145,96 +136,37 @@ func (m mesh) backlog(peer federation.SiteID) (n int, known bool) {
 	return *d.Pending, true
 }
 
-// siteCard is a site on the map or on the wall.
-type siteCard struct {
-	Link, Name string
-	Peer       federation.SiteID
-	Heard      string // when the last heartbeat arrived
-	Away       bool   // whether the link is down
-	Open       *federation.OpenAlerts
-	More       bool // whether Open contains only the newest alerts
-	Details    string
-	// Class is the style of the link. Upper and Lower are the texts above and below it.
-	Class        string
-	Upper, Lower lineText
-	// State is the link in one line, for the wall.
-	State string
+// heard returns when the last heartbeat of a peer arrived.
+func (m mesh) heard(l meshmap.Link) string {
+	at := l.LastHeartbeatAt
+	if at == nil {
+		return "no heartbeat yet"
+	}
+	switch age := max(m.now.Sub(*at), 0); {
+	case l.Status() != federation.Down:
+		return "heartbeat " + meshmap.Duration(age) + " ago"
+	case age < time.Hour:
+		return "last heartbeat " + meshmap.Duration(age) + " ago"
+	}
+	return "last heartbeat " + shortTime(*at, m.now)
 }
 
-// lineText is a text that begins with a highlighted part.
-type lineText struct{ Strong, Text string }
+// trouble is a finding on a page.
+type trouble struct{ Class, Title, Text, NextStep string }
 
-func (m mesh) card(l meshmap.Link) siteCard {
-	status := l.Status()
-	c := siteCard{
-		Link: l.ID, Name: l.Peer.Name, Peer: l.Peer.ID, Away: status == federation.Down, Heard: "no heartbeat yet",
-		Class: linkClasses[status],
+// troubles returns the worst findings, and the number of the others.
+func (m mesh) troubles(limit int) (worst []trouble, left int) {
+	for _, f := range m.Findings[:min(len(m.Findings), limit)] {
+		t := trouble{stateClasses[f.Status], f.Title, f.Detail, f.NextStep}
+		if !f.Since.IsZero() {
+			t.Text = "Since " + shortTime(f.Since, m.now) + ". " + t.Text
+		}
+		worst = append(worst, t)
 	}
-	if at := l.LastHeartbeatAt; at != nil {
-		switch age := max(m.now.Sub(*at), 0); {
-		case !c.Away:
-			c.Heard = "heartbeat " + meshmap.Duration(age) + " ago"
-		case age < time.Hour:
-			c.Heard = "last heartbeat " + meshmap.Duration(age) + " ago"
-		default:
-			c.Heard = "last heartbeat " + shortTime(*at, m.now)
-		}
-	}
-	if m.Open != nil {
-		open := m.Open.Of(l.Peer.ID)
-		c.Open, c.More, c.Details = &open, m.Open.More, openDetails(open, m.now)
-		if c.Away && l.LastHeartbeatAt != nil {
-			c.Details = fmt.Sprintf("%d high, as of %s", open.High, shortTime(*l.LastHeartbeatAt, m.now))
-		}
-	}
-	waiting, _ := m.backlog(l.Peer.ID)
-	c.Upper, c.Lower = lineText{latencyText(l.Out), "from " + m.Own.Name},
-		lineText{latencyText(l.Back), "from " + l.Peer.Name}
-	c.State = "Link healthy, " + latencyText(l.Out)
-	cause := meshmap.CauseText(l.Cause())
-	switch {
-	case c.Away:
-		c.Upper, c.Lower = lineText{Strong: "Down" + m.since(l)}, lineText{Text: cause}
-		c.State = "Link down"
-		if waiting > 0 {
-			c.Lower.Text, c.State = "backlog: "+count(waiting), c.State+", backlog "+count(waiting)
-		}
-	case status == federation.LinkDegraded:
-		worse := l.Out
-		if l.Out.Status != federation.LinkDegraded {
-			worse = l.Back
-		}
-		c.Lower = lineText{Strong: cause}
-		if worse.Latency != nil && worse.Latency.Loss > 0 {
-			c.Lower = lineText{Strong: meshmap.Percent(worse.Latency.Loss) + " lost"}
-		} else if waiting > 0 {
-			c.Lower.Text = "backlog: " + count(waiting)
-		}
-		c.State = "Link degraded, " + cause
-	}
-	return c
+	return worst, len(m.Findings) - len(worst)
 }
 
-var linkClasses = map[federation.LinkStatus]string{federation.LinkDegraded: "slow", federation.Down: "cut"}
-
-// latencyText returns the median latency of a direction.
-func latencyText(h meshmap.Half) string {
-	if h.Latency == nil || h.Latency.MedianMs == nil {
-		return "latency unknown"
-	}
-	return meshmap.Milliseconds(h.Latency.MedianMs)
-}
-
-// openDetails returns the age of the oldest open critical alert and the number of open high alerts.
-func openDetails(o federation.OpenAlerts, now time.Time) string {
-	var parts []string
-	if o.OldestCritical != nil {
-		parts = append(parts, "oldest "+meshmap.Duration(max(now.Sub(*o.OldestCritical), 0)))
-	}
-	return strings.Join(append(parts, count(o.High)+" high"), ", ")
-}
-
-// sum returns the open alerts of all sites.
+// sumOpen returns the open alerts of all sites.
 func sumOpen(l federation.OpenAlertsList) federation.OpenAlerts {
 	var sum federation.OpenAlerts
 	for _, o := range l.Items {

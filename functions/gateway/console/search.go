@@ -186,7 +186,11 @@ func (k *Console) find(r *http.Request, p searchPage, site string, confirmed boo
 
 func (k *Console) newAnswer(f federation.Found, names map[federation.SiteID]string, period searchPeriod) answerRow {
 	row := answerRow{Found: f, Name: nameOf(names, f.Site), Local: f.Site == k.Site.ID}
-	switch f.State {
+	state := f.State
+	if state == federation.SearchComplete && f.ExactOnly {
+		state = federation.SearchExactOnly
+	}
+	switch state {
 	case federation.SearchComplete:
 		row.Icon, row.Text = "check", "Complete"
 	case federation.SearchPartial:

@@ -84,7 +84,7 @@ func newSitePage(m mesh, s federation.Site) sitePage {
 	for _, l := range m.Links {
 		if l.Peer.ID == s.ID {
 			row := m.row(l)
-			p.Link, p.Heard, p.Status, p.Class = &row, m.card(l).Heard, "Link "+strings.ToLower(row.State[:1])+row.State[1:],
+			p.Link, p.Heard, p.Status, p.Class = &row, m.heard(l), "Link "+strings.ToLower(row.State[:1])+row.State[1:],
 				stateClasses[l.Status()]
 		}
 	}

@@ -73,11 +73,12 @@ func (k *Console) guide() guidePage {
 			part("all statuses and causes", "map", "live", newMapPage(guideMesh(8), linkFilter{})),
 			part("two sites", "map", "live", newMapPage(guideMesh(2), linkFilter{})),
 			part("one site", "map", "live", newMapPage(guideMesh(1), linkFilter{})),
-			part("twenty sites", "map", "live", newMapPage(guideMesh(20), linkFilter{})),
-			part("unreachable site, at the top of every page", "map", "away", view{Data: newAwayNotice(guideMesh(8).Links)}),
-			part("no matching links", "map", "live", newMapPage(guideMesh(20), linkFilter{Site: "none"})),
+			part("with a filter", "map", "live", newMapPage(guideMesh(14), linkFilter{})),
+			part("outage, at the top of every page", "map", "away", view{Data: newAwayNotice(guideMesh(8).Topology)}),
+			part("no matching links", "map", "live", newMapPage(guideMesh(2), linkFilter{Site: "none"})),
 		}},
-		{"Matrix", false, []guidePart{part("eight sites", "matrix", "live", matrixPage{Summary: meshTitle(guideMesh(8).Links),
+		k.guideMaps(),
+		{"Matrix", false, []guidePart{part("eight sites", "matrix", "live", matrixPage{Summary: guideMesh(8).Summary,
 			Matrix: meshmap.NewMatrix(guideMesh(8).Topology), Names: siteNames(guideMesh(8).Topology)})}},
 		{"Link", false, []guidePart{
 			part("degraded, with a history", "link", "live", guideLink()),
@@ -181,6 +182,7 @@ func guideAlerts() []federation.Alert {
 		all = append(all, a)
 	}
 	all[0].Occurrences, all[0].Attention = 12, &federation.Attention{At: guideTime, Reason: federation.AttentionAsset}
+	all[3].Origin.SiteName = "johannesburg-plant"
 	all[1].Retraction = &federation.Retraction{Reason: "A test of the sensor", At: guideTime}
 	return all
 }
@@ -196,6 +198,7 @@ func guideMesh(n int) mesh {
 	causes := append([]federation.Cause{""}, federation.Causes()...)
 	m := mesh{now: guideTime, Deliveries: map[federation.SiteID]federation.Delivery{},
 		Histories: map[string]federation.History{},
+		Received:  map[federation.SiteID]int{"site-01": 88},
 		Open:      &federation.OpenAlertsList{}}
 	for i := range n {
 		id := federation.SiteID(fmt.Sprintf("site-%02d", i))
@@ -214,7 +217,7 @@ func guideMesh(n int) mesh {
 		l.PeerView = &federation.LinkView{Peer: "site-00", Status: federation.Healthy, Latency: measured, At: guideTime}
 		waiting := 0
 		if cause := causes[(i-1)%len(causes)]; cause != "" && (n <= 10 || i%9 == 0) {
-			l.Status, l.Cause, l.Latency = federation.LinkDegraded, cause, lossy
+			l.Status, l.Cause, l.Latency, l.Since = federation.LinkDegraded, cause, lossy, guideTime.Add(-3*time.Minute)
 			switch cause {
 			case federation.PeerLeaving, federation.TransportDisconnected, federation.HeartbeatLate:
 				waiting = 7

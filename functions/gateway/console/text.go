@@ -22,6 +22,14 @@ var workFuncs = template.FuncMap{
 	"iocName":  iocName,
 	"upper":    upper,
 	"commands": withCommands,
+	"nameSize": nameSize,
+}
+
+// nameSize returns a number from 0 to 4 for the length of a site name. The style sheet makes the column of origins as
+// wide as its longest name needs.
+func nameSize(name string) int {
+	size, _ := slices.BinarySearch([]int{6, 10, 14, 19}, len([]rune(name)))
+	return size
 }
 
 func upper(s any) string { return strings.ToUpper(fmt.Sprint(s)) }

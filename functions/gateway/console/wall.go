@@ -1,10 +1,8 @@
 package console
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -15,7 +13,6 @@ import (
 
 // Limits of the wall view, so that it fits on one screen.
 const (
-	wallSites     = 10
 	maxWallAlerts = 10
 	wallTrouble   = 6
 	wallOffers    = 4
@@ -24,14 +21,15 @@ const (
 )
 
 type wallPage struct {
-	Now     time.Time
-	Open    *federation.OpenAlerts // of all sites
-	Oldest  fact                   // number and unit of the age of the oldest critical alert
-	Sites   []siteCard             // this site first
-	Left    int                    // number of sites that are not shown; their links are healthy, or no worse
-	Alerts  []wallAlert
-	Failed  string
-	Trouble []trouble
+	Now              time.Time
+	Open             *federation.OpenAlerts // of all sites
+	Oldest           fact                   // number and unit of the age of the oldest critical alert
+	Summary, Backlog string
+	Drawing          drawing
+	Alerts           []wallAlert
+	Failed           string
+	Trouble          []trouble
+	Left             int // number of findings that are not shown
 
 	Offers       []wallOffer // those to this site first
 	MoreOffers   int         // number of offers that are not shown
@@ -45,9 +43,6 @@ type wallAlert struct {
 	federation.Alert
 	Assets, Status, Age string
 }
-
-// trouble is something that needs a person.
-type trouble struct{ Class, Title, Text string }
 
 func (k *Console) showWall(w http.ResponseWriter, r *http.Request) {
 	m, err := k.readMesh(r)
@@ -74,38 +69,14 @@ func (k *Console) showWall(w http.ResponseWriter, r *http.Request) {
 }
 
 func newWallPage(m mesh) wallPage {
-	p := wallPage{Now: m.now, Sites: []siteCard{m.hub()}}
-	if slices.ContainsFunc(m.Links, func(l meshmap.Link) bool { return l.Status() == federation.Down }) {
-		p.Sites[0].Class = "slow"
-	}
+	p := wallPage{Now: m.now, Summary: m.Summary, Backlog: m.backlogText(), Drawing: newDrawing(m)}
+	p.Trouble, p.Left = m.troubles(wallTrouble)
 	if m.Open != nil {
 		sum := sumOpen(*m.Open)
 		p.Open = &sum
 		if sum.OldestCritical != nil {
 			p.Oldest = ageFigure(m.now.Sub(*sum.OldestCritical))
 		}
-	}
-	shown := m.Links[:min(len(m.Links), wallSites-1)] // the worst
-	p.Left = len(m.Links) - len(shown)
-	shown = slices.SortedFunc(slices.Values(shown), func(a, b meshmap.Link) int {
-		return cmp.Compare(a.Peer.ID, b.Peer.ID)
-	})
-	for _, l := range shown {
-		p.Sites = append(p.Sites, m.card(l))
-	}
-	for _, l := range m.Links[:min(len(m.Links), wallTrouble)] {
-		if l.Status() == federation.Healthy {
-			break
-		}
-		t := trouble{Class: linkClasses[l.Status()], Title: "Link to " + l.Peer.Name + " " + string(l.Status()) + m.since(l),
-			Text: capitalise(meshmap.CauseText(l.Cause())) + "."}
-		if l.Out.Latency != nil && l.Out.Latency.Loss > 0 {
-			t.Text += fmt.Sprintf(" %s, %s of echoes lost.", latencyText(l.Out), meshmap.Percent(l.Out.Latency.Loss))
-		}
-		if n, _ := m.backlog(l.Peer.ID); n > 0 {
-			t.Text += " " + plural(n, "message") + " in the backlog."
-		}
-		p.Trouble = append(p.Trouble, t)
 	}
 	return p
 }

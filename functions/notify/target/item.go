@@ -25,6 +25,7 @@ type Item struct {
 	Sighting *federation.SightedIndicator `json:"sighting,omitempty"`
 	Alert    *Alert                       `json:"alert,omitempty"`
 	Link     *federation.Transition       `json:"link,omitempty"`
+	Finding  *federation.MeshFinding      `json:"finding,omitempty"`
 	Source   string                       `json:"source,omitempty"`
 	// Case is set for offers, and for assignments of cases and tasks.
 	Case *Case `json:"case,omitempty"`
@@ -117,9 +118,15 @@ func (f *File) LinkNotification(t *Target, change federation.Transition) (federa
 	if change.Cause != "" {
 		text += ": " + strings.ReplaceAll(string(change.Cause), "_", " ")
 	}
+	return f.FindingNotification(t, change, text, nil)
+}
+
+// FindingNotification is [File.LinkNotification] with a given text, and with the finding that has begun, if any.
+func (f *File) FindingNotification(t *Target, change federation.Transition, text string,
+	finding *federation.MeshFinding) (federation.Notification, error) {
 	item := Item{
 		Kind: federation.NotifyLink, At: change.At, Text: text, URL: f.page("/links/" + url.PathEscape(change.ID)),
-		Link: &change,
+		Link: &change, Finding: finding,
 	}
 	rank := map[string]int{string(federation.Down): 11, string(federation.LinkDegraded): 7}[change.To]
 	return newNotification(t, item, fmt.Sprintf("link/%s/%d", change.ID, change.At.UnixMicro()), change.To, rank)

@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/internal/plaintest"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 // trustedCertificate returns a certificate for 127.0.0.1 that the test trusts, and a file with it and its key. Go reads
@@ -268,7 +268,7 @@ func TestOnlyRejectionOfContentIsBlamedOnMail(t *testing.T) {
 }
 
 func TestMailWaitsForSlowConfirmation(t *testing.T) {
-	natstest.Long(t)
+	plaintest.Long(t)
 	m := mailbox{confirmAfter: 12 * time.Second}
 	if err := m.send(t, "", beaconMessage(t)); err != nil {
 		t.Error(err)

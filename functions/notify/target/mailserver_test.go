@@ -2,6 +2,7 @@ package target_test
 
 import (
 	"bytes"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/internal/testprogram"
 )
 
 // python is the interpreter for which Debian installs the package python3-aiosmtpd.
@@ -47,10 +49,7 @@ func startAiosmtpd(t *testing.T, l net.Listener, mode string) (received string) 
 
 func TestMailArrivesAtRealServer(t *testing.T) {
 	if out, err := exec.Command(python, "-c", "import aiosmtpd").CombinedOutput(); err != nil {
-		if strings.Contains(os.Getenv("AURORAMESH_TEST_REQUIRE"), "aiosmtpd") {
-			t.Fatalf("aiosmtpd is required but not installed: %v: %s", err, out)
-		}
-		t.Skip("SKIPPED, NOT TESTED WITH A REAL MAIL SERVER: install python3-aiosmtpd")
+		testprogram.Missing(t, "aiosmtpd", fmt.Errorf("install python3-aiosmtpd: %w: %s", err, out))
 	}
 	for _, c := range []struct {
 		name, mode, fields string

@@ -3,6 +3,7 @@ package target
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -54,7 +55,20 @@ func (f *File) NewMessage(site federation.Identity, n federation.NotificationMes
 		}
 		m.Items = append(m.Items, item)
 	}
+	sortLinks(m.Items)
 	return m, nil
+}
+
+// sortLinks sorts the items about links by time, so that the last one about a link is its present state. The other
+// items keep their places.
+func sortLinks(items []Item) {
+	links := slices.DeleteFunc(slices.Clone(items), func(i Item) bool { return i.Link == nil })
+	slices.SortStableFunc(links, func(a, b Item) int { return a.At.Compare(b.At) })
+	for i := range items {
+		if items[i].Link != nil {
+			items[i], links = links[0], links[1:]
+		}
+	}
 }
 
 // TestMessage returns a message that says that it is a test.

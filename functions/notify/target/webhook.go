@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/retryafter"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -83,7 +84,8 @@ func (t *Target) post(ctx context.Context, m Message, now time.Time) error {
 	if resp.StatusCode/100 == 3 {
 		failed.Reason += "; redirects are not followed, so enter the new address"
 	}
-	failed.RetryAfter = retryAfter(resp.Header.Get("Retry-After"), now)
+	wait, _ := retryafter.Of(resp.Header, now)
+	failed.RetryAfter = min(wait, maxRetryAfter)
 	return failed
 }
 
@@ -99,17 +101,6 @@ func readAnswer(body io.Reader, authorization string) string {
 
 // maxRetryAfter limits the delay that a receiver can request.
 const maxRetryAfter = time.Hour
-
-// retryAfter returns the delay in the header Retry-After, which contains seconds or a date, or 0 if it is not valid.
-func retryAfter(header string, now time.Time) time.Duration {
-	if seconds, err := strconv.ParseUint(header, 10, 64); err == nil {
-		return time.Duration(min(seconds, uint64(maxRetryAfter/time.Second))) * time.Second
-	}
-	if date, err := http.ParseTime(header); err == nil {
-		return min(max(date.Sub(now), 0), maxRetryAfter)
-	}
-	return 0
-}
 
 // minKey is the minimum length of a signing key in bytes, as Standard Webhooks requires it.
 const minKey = 24

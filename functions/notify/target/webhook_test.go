@@ -13,15 +13,16 @@ import (
 )
 
 func TestRetryAfterIsSecondsOrDate(t *testing.T) {
-	now := time.Unix(1674087231, 0).UTC() // the time at which send sends
+	now := time.Unix(1674087231, 0).UTC().Add(time.Hour) // the clock of the receiver is ahead of the time in send
 	for header, want := range map[string]time.Duration{
-		"90": 90 * time.Second, "99999999999": time.Hour, "-1": 0, "soon": 0,
+		"90": 90 * time.Second, "99999999999": time.Hour, "-1": 0, "soon": 0, "2.5": 2500 * time.Millisecond,
 		now.Add(90 * time.Second).Format(http.TimeFormat): 90 * time.Second,
 		now.Add(48 * time.Hour).Format(http.TimeFormat):   time.Hour,
 		now.Add(-time.Minute).Format(http.TimeFormat):     0,
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Retry-After", header)
+			w.Header().Set("Date", now.Format(http.TimeFormat))
 			w.WriteHeader(http.StatusTooManyRequests)
 		}))
 		t.Cleanup(server.Close)

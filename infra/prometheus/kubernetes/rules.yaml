@@ -22,44 +22,115 @@ spec:
         # The same, but only after the cause has fired its alert, so that short failures cannot hide other alerts.
         - record: auroramesh:site_down
           expr: auroramesh:site_failing and on (site) ALERTS{alertname=~"AuroraComponentDown|AuroraMetricsMissing", alertstate="firing"}
+        # The findings of all sites that work.
+        - record: auroramesh:reported
+          expr: max by (site, subject, role, kind, status) (aurora_link_finding) unless on (site) auroramesh:site_failing
+        - record: auroramesh:blamed
+          expr: |
+            label_replace(max by (subject, role, status) (auroramesh:reported{kind!="no_hub"}), "site", "$1", "subject", "(.+)")
+        # A site that has failed itself does not blame its hub. If the line of the primary is lossy, all others seem so too.
+        - record: auroramesh:finding
+          expr: |
+            max by (subject, kind, status) (auroramesh:reported
+              unless (auroramesh:reported{kind="no_hub"} and on (site, status) auroramesh:blamed)
+              unless (auroramesh:reported{role="primary"} and on (site, status) auroramesh:blamed{role!="primary"})
+              unless (auroramesh:reported{kind="lossy", role!="primary"} and on (kind) auroramesh:reported{role="primary"}))
+        # One series per failed site or relay, with the most specific kind that any site reports.
+        - record: auroramesh:cause
+          expr: |
+            max by (site, peer, kind, status) (label_replace(label_replace(auroramesh:finding{kind="revoked"}
+              or on (subject) auroramesh:finding{kind="certificate_expired"}
+              or on (subject) auroramesh:finding{kind="duplicate"}
+              or on (subject) auroramesh:finding{kind="stopped"}
+              or on (subject) auroramesh:finding{kind="rejected"}
+              or on (subject) auroramesh:finding{kind="cut_off"}
+              or on (subject) auroramesh:finding{kind="no_hub"}
+              or on (subject) auroramesh:finding{kind="lossy"}
+              or on (subject) auroramesh:finding{kind="silent"}
+              or on (subject) auroramesh:finding{kind="heartbeat_late"}
+              or on (subject) auroramesh:finding{kind="delivery_stalled"}
+              or on (subject) auroramesh:finding,
+              "site", "$1", "subject", "(.+)"), "peer", "$1", "subject", "(.+)"))
+        # Sites of version 0.3.0 and older have no findings. Their links count if Prometheus scrapes no newer site.
+        - record: auroramesh:cause
+          expr: |
+            max by (site, peer, status) (aurora_link_status{status!="healthy"}) == 1
+              unless on () last_over_time(aurora_link_follows[10m])
+        # The link is down, and the alert for its cause has fired.
+        - record: auroramesh:link_down
+          expr: |
+            max by (site, peer) (aurora_link_status{status="down"}) == 1
+              and on () (auroramesh:site_down or ALERTS{alertname="AuroraLinkDown", alertstate="firing"})
+        # A site cannot renew its certificate while it is cut off.
+        - record: auroramesh:needs_link
+          expr: max by (site) (last_over_time(auroramesh:link_down[10m]))
+          labels: {function: renewal}
 
     - name: links
       rules:
         - alert: AuroraLinkDown
           expr: |
-            max by (site, peer) (aurora_link_status{status="down"}) == 1
+            max without (status) (auroramesh:cause{status="down"})
               unless on (site) auroramesh:site_failing unless on (peer) auroramesh:site_failing
           for: 1m
           labels: {severity: page}
           annotations:
-            summary: The link from {{ $labels.site }} to {{ $labels.peer }} is down.
-            action: "Run auroramesh topology for the cause. The alerts wait at their site and are delivered when the link works again. If the site was closed, run auroramesh sites forget {{ $labels.peer }}."
+            summary: >-
+              {{ if eq $labels.kind "" }}The link from {{ $labels.site }} to {{ $labels.peer }} is down
+              {{- else if eq $labels.kind "certificate_expired" }}The certificate of {{ $labels.site }} has expired
+              {{- else if eq $labels.kind "no_hub" }}Sites have no connection to their hub {{ $labels.site }}
+              {{- else if eq $labels.kind "duplicate" }}{{ $labels.site }} runs on two machines
+              {{- else if eq $labels.kind "heartbeat_late" }}Heartbeats are missing because of {{ $labels.site }}
+              {{- else }}{{ $labels.site }} is {{ reReplaceAll "_" " " $labels.kind }}{{ end }}.
+            action: >-
+              {{ if eq $labels.kind "" }}Run auroramesh topology for the cause.
+              {{- else if match "expired|revoked" $labels.kind }}To connect it again, run auroramesh invite {{ $labels.site }} --again at the primary, and auroramesh join there.
+              {{- else if eq $labels.kind "duplicate" }}Stop one of them.
+              {{- else }}Check that {{ $labels.site }} runs and that its line works, and run auroramesh doctor there.{{ end }}
+              The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget {{ $labels.peer }}.
         - alert: AuroraLinkDegraded
           expr: |
-            max by (site, peer) (aurora_link_status{status="degraded"}) == 1
+            max without (status) (auroramesh:cause{status="degraded", kind!="lossy"})
+              unless on (site, peer) auroramesh:cause{status="down"}
               unless on (site) last_over_time(auroramesh:site_down[2m])
               unless on (peer) last_over_time(auroramesh:site_down[2m])
           for: 10m
           labels: {severity: ticket}
           annotations:
-            summary: The link from {{ $labels.site }} to {{ $labels.peer }} has been degraded for ten minutes.
-            action: "Run auroramesh topology for the cause, and auroramesh links history for the time at which it started."
+            summary: >-
+              {{ if eq $labels.kind "" }}The link from {{ $labels.site }} to {{ $labels.peer }} has been degraded for ten minutes
+              {{- else }}The links of {{ $labels.site }} have been degraded for ten minutes: {{ reReplaceAll "_" " " $labels.kind }}{{ end }}.
+            action: >-
+              {{ if eq $labels.kind "" }}Run auroramesh topology for the cause, and auroramesh links history for the time at which it started.
+              {{- else if eq $labels.kind "clock_skew" }}Set the clocks by NTP.
+              {{- else }}Run auroramesh doctor at {{ $labels.site }}, and auroramesh topology at another site.{{ end }}
+        - record: auroramesh:link_flaps
+          expr: |
+            sum by (site, link) (increase(aurora_link_transitions_total[30m])) > 8
+              and sum by (site, link) (increase(aurora_link_transitions_total[10m])) > 0
+        # If the link of a site to the primary flaps, the other links to this site only follow.
         - alert: AuroraLinkFlaps
-          expr: sum by (site, link) (increase(aurora_link_transitions_total[30m])) > 8
+          expr: |
+            (auroramesh:link_flaps and on (site, link) aurora_link_to_primary or on () auroramesh:link_flaps)
+              unless on () (last_over_time(auroramesh:cause{kind="lossy"}[30m]) and on (site) auroramesh:link_flaps)
+          for: 2m
           labels: {severity: ticket}
           annotations:
             summary: "At {{ $labels.site }}, the status of {{ $labels.link }} changed more than eight times within half an hour."
             action: "Check the network between the sites for packet loss, a firewall that drops idle connections, or a tunnel that reconnects."
         - alert: AuroraEchoesLost
           expr: |
-            max by (site, peer) (aurora_link_echo_loss_ratio) > 0.1
+            (max without (status) (last_over_time(auroramesh:cause{kind="lossy"}[2m]))
+              or max by (site, peer) (aurora_link_echo_loss_ratio) > 0.1 unless on () last_over_time(aurora_link_follows[10m]))
               unless on (site) last_over_time(auroramesh:site_down[2m])
               unless on (peer) last_over_time(auroramesh:site_down[2m])
-              unless on (site, peer) ALERTS{alertname="AuroraLinkDown", alertstate="firing"}
+              unless on (site, peer) auroramesh:link_down
           for: 10m
           labels: {severity: ticket}
           annotations:
-            summary: "More than 10 % of the echoes from {{ $labels.site }} to {{ $labels.peer }} are lost."
+            summary: >-
+              {{ if $labels.kind }}{{ $labels.site }} loses packets: more than 10 % of the echoes over its line
+              {{- else }}More than 10 % of the echoes from {{ $labels.site }} to {{ $labels.peer }}{{ end }} are lost.
             action: "Check the network between the sites: packet loss also delays the alerts."
         - alert: AuroraSiteViolation
           expr: time() - max by (site, id, kind) (aurora_site_violation_timestamp_seconds) < 3600
@@ -75,7 +146,7 @@ spec:
             max by (site, peer) (aurora_federation_delivery_oldest_pending_seconds) > 600
               unless on (site) last_over_time(auroramesh:site_down[2m])
               unless on (peer) last_over_time(auroramesh:site_down[2m])
-              unless on (site, peer) ALERTS{alertname="AuroraLinkDown", alertstate="firing"}
+              unless on (site, peer) auroramesh:link_down
           for: 5m
           labels: {severity: page}
           annotations:
@@ -123,7 +194,7 @@ spec:
             min by (site, peer, direction) (aurora_federation_reconciliation_age_seconds) > 1800
               unless on (site) last_over_time(auroramesh:site_down[2m])
               unless on (peer) last_over_time(auroramesh:site_down[2m])
-              unless on (site, peer) ALERTS{alertname="AuroraLinkDown", alertstate="firing"}
+              unless on (site, peer) auroramesh:link_down
           for: 5m
           labels: {severity: ticket}
           annotations:
@@ -190,15 +261,18 @@ spec:
             auroramesh:site_stopped
             or count by (site) (last_over_time(aurora_component_up[1h])) unless count by (site) (aurora_component_up)
               unless sum by (site) (up{job="auroramesh", function="gateway"}) == 0
+            or max by (site) (label_replace(up{job="auroramesh", site=""} == 0
+              unless on (instance) last_over_time(aurora_component_up[1h]), "site", "$1", "instance", "(.+)"))
           for: 2m
           labels: {severity: page}
           annotations:
-            summary: "Prometheus gets no metrics from the gateway of {{ $labels.site }}, so other alerts of the site may be missing."
+            summary: "{{ $labels.site }} is stopped or cannot be scraped, so other alerts of the site may be missing."
             action: "Request /health of the site. If it does not answer, start the site. If it works, check the targets in Prometheus."
         - alert: AuroraScheduleStopped
           expr: |
             time() - max by (site, function, trigger) (aurora_schedule_last_success_timestamp_seconds)
               - 3 * max by (site, function, trigger) (aurora_schedule_interval_seconds) > 60
+              unless on (site, function) auroramesh:needs_link
               unless on (site) last_over_time(auroramesh:site_down[2m])
           for: 2m
           labels: {severity: ticket}
@@ -209,6 +283,7 @@ spec:
           expr: |
             sum by (site, function, trigger) (rate(aurora_function_invocations_total{outcome!~"ok|invalid|not_found|conflict"}[10m]))
               / sum by (site, function, trigger) (rate(aurora_function_invocations_total[10m])) > 0.05
+              unless on (site, function) auroramesh:needs_link
               unless on (site) last_over_time(auroramesh:site_down[2m])
           for: 10m
           labels: {severity: ticket}
@@ -222,7 +297,7 @@ spec:
             summary: A handler of {{ $labels.function }} at {{ $labels.site }} panicked.
             action: "The log contains the stack trace. Please report it. A message from a stream becomes a dead letter if each attempt fails."
         - alert: AuroraDeadLetters
-          expr: sum by (site, function) (increase(aurora_function_dead_letters_total[1h])) > 0
+          expr: sum by (site, function) (increase(aurora_function_dead_letters_total[1h])) > 0 unless on (site) aurora_dead_letters == 0
           labels: {severity: ticket}
           annotations:
             summary: "{{ $labels.function }} at {{ $labels.site }} could not process messages, which became dead letters."
@@ -230,8 +305,9 @@ spec:
         - alert: AuroraOwnFunctionFails
           expr: |
             (max by (site, name) (aurora_own_function_ok) == 0
-              or max by (site, name) (increase(aurora_own_function_dead_letters_total[1h])) > 0
+              or max by (site, name) (increase(aurora_own_function_dead_letters_total[1h])) > 0 unless on (site) aurora_dead_letters == 0
               or max by (site, name) (increase(aurora_own_function_expired_total[1h])) > 0)
+              and on (site, name) aurora_own_function_ok
               unless on (site) last_over_time(auroramesh:site_down[2m])
           for: 5m
           labels: {severity: ticket}
@@ -242,6 +318,7 @@ spec:
           expr: |
             (max by (site, target) (aurora_notifications_failing_seconds) > 0
               or max by (site, target) (increase(aurora_notifications_dropped_total[1h])) > 0)
+              and on (site, target) aurora_notifications_failing_seconds
               unless on (site) last_over_time(auroramesh:site_down[2m])
           for: 10m
           labels: {severity: ticket}
@@ -276,9 +353,11 @@ spec:
             summary: A process of {{ $labels.site }} ({{ $labels.instance }}) uses nearly all of its connections to the database.
             action: "Look for slow statements, or increase DATABASE_MAX_OPEN_CONNS up to the limit of the database server."
         - alert: AuroraCertificateExpires
-          expr: min by (site, file) (aurora_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+          expr: |
+            min by (site, file) (aurora_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+              unless on (site) auroramesh:cause{kind="certificate_expired"}
           for: 1h
           labels: {severity: ticket}
           annotations:
             summary: "The certificate {{ $labels.file }} of {{ $labels.site }} expires within two weeks."
-            action: "Run auroramesh authority rotate at the primary, copy the new files to the site, and reload its NATS server."
+            action: "The renewal fails: check the log of the function renewal. auroramesh authority list at the primary names the command for a new certificate."

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/auroramesh/auroramesh/internal/backoff"
 )
 
 // ErrNotInstalled is returned if this machine has no PostgreSQL.
@@ -102,10 +104,8 @@ func (c Cluster) Await(ctx context.Context) error {
 		if err == nil {
 			return conn.Close(ctx)
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("PostgreSQL does not answer: %w", err)
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

@@ -4,19 +4,19 @@ import (
 	"context"
 	"errors"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/internal/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testprogram"
 )
 
 // newCluster returns a new cluster, or skips the test if PostgreSQL is not installed.
 func newCluster(t *testing.T) Cluster {
 	t.Helper()
 	c, err := NewCluster()
-	if errors.Is(err, ErrNotInstalled) && !strings.Contains(os.Getenv("AURORAMESH_TEST_REQUIRE"), "postgres") {
-		t.Skip("SKIPPED: ", err)
+	if errors.Is(err, ErrNotInstalled) {
+		testprogram.Missing(t, "postgres", err)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -26,7 +26,7 @@ func newCluster(t *testing.T) Cluster {
 
 // A server that is still starting ignores some signals.
 func TestStopEndsServerDuringStart(t *testing.T) {
-	natstest.Long(t)
+	plaintest.Long(t)
 	for _, delay := range []time.Duration{0, time.Millisecond, 5 * time.Millisecond, 20 * time.Millisecond,
 		100 * time.Millisecond} {
 		r, err := newCluster(t).run([]string{"fsync=off"})

@@ -1,12 +1,10 @@
 package postgrestest
 
 import (
-	"errors"
-	"os"
 	"os/exec"
-	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/testpostgres"
 	"github.com/auroramesh/auroramesh/shared/store/localpostgres"
 )
 
@@ -18,12 +16,7 @@ type Cluster struct{ localpostgres.Cluster }
 func NewCluster(t testing.TB) Cluster {
 	t.Helper()
 	c, err := localpostgres.NewCluster()
-	switch {
-	case errors.Is(err, localpostgres.ErrNotInstalled) && !strings.Contains(os.Getenv(EnvRequire), "postgres"):
-		skip(t, err)
-	case err != nil:
-		t.Fatalf("creating a PostgreSQL cluster: %v", err)
-	}
+	testpostgres.Check(t, err)
 	t.Cleanup(func() {
 		if err := c.Remove(); err != nil {
 			t.Errorf("removing the cluster: %v", err)

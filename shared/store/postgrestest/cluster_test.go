@@ -1,11 +1,14 @@
 package postgrestest
 
 import (
+	"context"
 	"errors"
 	"os/exec"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/auroramesh/auroramesh/internal/plaintest"
 )
 
 func TestCommittedDataSurvivesKilledServer(t *testing.T) {
@@ -22,13 +25,13 @@ func TestCommittedDataSurvivesKilledServer(t *testing.T) {
 	}
 	start := func() {
 		begin()
-		natstest.Eventually(t, "the server answers", func() bool {
+		plaintest.Eventually(t, "the server answers", func() bool {
 			select {
 			case <-ended: // what is left of one that was killed still holds the data
 				begin()
 			default:
 			}
-			return execute(c.DSN(), "SELECT 1") == nil
+			return execute(t.Context(), c.DSN(), "SELECT 1") == nil
 		})
 	}
 	kill := func() {
@@ -41,16 +44,25 @@ func TestCommittedDataSurvivesKilledServer(t *testing.T) {
 		}
 	}
 	start()
-	if err := execute(c.DSN(), "CREATE TABLE kept (a int)"); err != nil {
+	if err := execute(t.Context(), c.DSN(), "CREATE TABLE kept (a int)"); err != nil {
 		t.Fatal(err)
 	}
 	kill()
-	if err := execute(c.DSN(), "SELECT 1"); err == nil {
+	if err := execute(t.Context(), c.DSN(), "SELECT 1"); err == nil {
 		t.Error("a server that was killed answers")
 	}
 	start()
-	if err := execute(c.DSN(), "SELECT a FROM kept"); err != nil {
+	if err := execute(t.Context(), c.DSN(), "SELECT a FROM kept"); err != nil {
 		t.Error(err)
 	}
 	kill()
+}
+
+func execute(ctx context.Context, dsn, sql string) error {
+	conn, err := pgx.Connect(ctx, dsn)
+	if err != nil {
+		return err
+	}
+	_, err = conn.Exec(ctx, sql)
+	return errors.Join(err, conn.Close(ctx))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/migrated"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
@@ -26,7 +27,7 @@ func Open(t testing.TB) *store.Store {
 // OpenAt is like [Open], but uses the given file.
 func OpenAt(t testing.TB, path string) *store.Store {
 	t.Helper()
-	st, err := store.Open(t.Context(), "sqlite:"+path)
+	st, err := store.Open(t.Context(), migrated.SQLite(t, path))
 	if err != nil {
 		t.Fatal(err)
 	}

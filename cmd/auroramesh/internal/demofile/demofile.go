@@ -10,6 +10,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // File describes the running demo. The demo writes this description to the user's cache directory, so that other
@@ -28,6 +29,16 @@ func New(d *demo.Demo, control string) File {
 		file.Sites[string(s.ID().ID)] = s.Environ
 	}
 	return file
+}
+
+// Primary returns the ID of the primary site.
+func (d File) Primary() string {
+	for id, variables := range d.Sites {
+		if variables["FEDERATION_SITE_TIER"] == string(federation.Primary) {
+			return id
+		}
+	}
+	return string(demo.SiteID(0))
 }
 
 // filePath returns the path of the file that describes the running demo.

@@ -62,7 +62,8 @@ type credentials struct {
 }
 
 // Create adds a NATS user for a function and writes its files. If the server runs, it accepts the user when Create
-// returns. A function that already has a user keeps it, so Create can be repeated after an error.
+// returns. A function that already has a user keeps it, so Create can be repeated after an error. Its file then gets
+// the present certificate authority.
 func Create(ctx context.Context, dir enrol.Dir, name string) (Created, error) {
 	site, url, err := open(dir, name)
 	if err != nil {
@@ -72,7 +73,8 @@ func Create(ctx context.Context, dir enrol.Dir, name string) (Created, error) {
 	var public string
 	err = dir.ChangeLocal(func(l *nats.Local) (err error) {
 		if public = l.Functions[name].Nkey; public != "" {
-			return nil
+			c.Notices, err = c.update(false)
+			return err
 		}
 		// Files without a user may contain a revoked key, for example after a restore, so the key is always new.
 		public, err = writeFiles(c.Files, credentials{Name: name, Site: site.ID, URL: url})
@@ -184,23 +186,26 @@ func writeFiles(f Files, c credentials) (public string, err error) {
 		return "", fmt.Errorf("creating an nkey: %w", err)
 	}
 	c.Seed, c.CA = string(seed), string(ca)
-	text, err := json.MarshalIndent(c, "", "  ")
-	if err != nil {
-		return "", err
-	}
 	if err := owner.MkdirAll(filepath.Dir(f.Credentials)); err != nil {
 		return "", fmt.Errorf("creating the directory for the credentials: %w", err)
 	}
 	// The seed has no line end, because some NATS clients take the whole file as the seed.
-	if err := errors.Join(authority.Write(f.Credentials, append(text, '\n'), 0o600),
-		authority.Write(f.Seed, seed, 0o600)); err != nil {
+	if err := errors.Join(c.write(f.Credentials), authority.Write(f.Seed, seed, 0o600)); err != nil {
 		return "", err
 	}
 	return key.PublicKey()
 }
 
-// readKey returns the key in a credentials file. It returns nil if the file is missing or belongs to another user.
-func readKey(path, public string) (nkeys.KeyPair, error) {
+func (c credentials) write(path string) error {
+	text, err := json.MarshalIndent(c, "", "  ")
+	if err != nil {
+		return err
+	}
+	return authority.Write(path, append(text, '\n'), 0o600)
+}
+
+// read returns the content of a credentials file, or nil if the file is missing.
+func read(path string) (*credentials, error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -211,6 +216,15 @@ func readKey(path, public string) (nkeys.KeyPair, error) {
 	var c credentials
 	if err := json.Unmarshal(text, &c); err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
+	}
+	return &c, nil
+}
+
+// readKey returns the key in a credentials file. It returns nil if the file is missing or belongs to another user.
+func readKey(path, public string) (nkeys.KeyPair, error) {
+	c, err := read(path)
+	if c == nil {
+		return nil, err
 	}
 	key, err := nkeys.FromSeed([]byte(c.Seed))
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/atomicfile"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -60,10 +61,7 @@ func WriteContexts(all map[string]SavedSite) error {
 		err = os.MkdirAll(filepath.Dir(path), 0o700)
 	}
 	if err == nil {
-		err = os.WriteFile(path+".new", append(data, '\n'), 0o600)
-	}
-	if err == nil {
-		err = os.Rename(path+".new", path)
+		err = atomicfile.Write(path, append(data, '\n'))
 	}
 	if err != nil {
 		return fmt.Errorf("saving the sites: %w", err)

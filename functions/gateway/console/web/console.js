@@ -23,7 +23,7 @@ document.addEventListener('click', (e) => { // confirm actions that cannot be un
 const { page } = document.body.dataset;
 zone.start();
 record.start();
-if (page === 'map') map.start();
+if (page === 'map' || page === 'wall') map.start();
 if (page === 'queue' && document.getElementById('queue')) queue.start();
 if (page === 'search') search.start();
 document.querySelector('#matching[data-continue]')?.submit(); // each request changes some alerts, and its page sends the next
@@ -49,7 +49,7 @@ async function update(id, path) {
     if (html !== received[id]) part.innerHTML = received[id] = html;
   } catch { /* the banner reports that this site does not respond */ }
 }
-const showAway = () => update('away', '/mesh?part=away'); // names the sites that are not reachable
+const showAway = () => update('away', '/?part=away'); // names the cause of an outage
 const showOffers = () => update('offered', '/cases?part=offered');
 showAway();
 setInterval(showAway, 30_000);

@@ -1,6 +1,6 @@
-// Shows browser notifications of new critical and high alerts, of cases that are offered to this site, and of links that
-// are down, while the console is open. They are off until the person switches them on. All tabs share one event stream
-// for them, which stays open in hidden tabs.
+// Shows browser notifications of new critical and high alerts, of cases that are offered to this site, and of outages,
+// while the console is open. They are off until the person switches them on. All tabs share one event stream for them,
+// which stays open in hidden tabs.
 
 const chosen = 'notifications'; // in the local storage
 const shownOffers = 'notified-offers'; // in the local storage: the IDs of the last offers, so that each is shown once
@@ -42,16 +42,34 @@ async function checkOffer(id) {
   add(`Case offered by ${offer.from}`, title, path, true);
 }
 
+let failed = []; // the subjects of the current outages
+let outageTimer = 0;
+
+/** Reads the outages from the notice of the top bar. With notify, it adds a notification for each new one. */
+async function checkOutages(notify) {
+  outageTimer = 0;
+  const notice = document.createElement('div');
+  try {
+    const response = await fetch('/?part=away', { redirect: 'manual' });
+    if (!response.ok) return;
+    notice.innerHTML = await response.text();
+  } catch { return; /* the banner reports that this site does not respond */ }
+  const outages = [...notice.querySelectorAll('data')];
+  for (const { value, textContent } of outages) {
+    if (notify && !failed.includes(value)) add('Outage', textContent, notice.querySelector('[href]') ? '/mesh' : '/');
+  }
+  failed = outages.map((o) => o.value);
+}
+
 function onEvent(e) {
-  const { kind, alert, transition, case_id: caseID } = JSON.parse(e.data);
+  const { kind, alert, case_id: caseID } = JSON.parse(e.data);
   if (kind === 'case-updated') checkOffer(caseID);
   if (kind === 'alert-stored' && !alert.muted_by && ['critical', 'high'].includes(alert.severity)) {
     const from = alert.origin ? ` from ${alert.origin.site_name}` : '';
     add(`New ${alert.severity} alert${from}`, alert.title, `/alerts/${encodeURIComponent(alert.id)}`, alert.severity === 'critical');
   }
-  if (kind === 'link-transition' && transition.to === 'down' && transition.from !== 'down') {
-    add('Link down', transition.id, `/links/${encodeURIComponent(transition.id)}`, false);
-  }
+  // The links through one connection do not fail at the same moment.
+  if (kind === 'link-transition') outageTimer ||= setTimeout(checkOutages, wait, true);
 }
 
 /** Listens to events in one of the open tabs. Returns a function that ends this. */
@@ -67,6 +85,7 @@ function listen(events) {
       });
     };
     connect();
+    checkOutages(false);
     end.signal.addEventListener('abort', () => { source.close(); release(); });
   });
   navigator.locks.request('auroramesh-notifications', { signal: end.signal }, open)

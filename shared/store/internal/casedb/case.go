@@ -2,6 +2,8 @@ package casedb
 
 import (
 	"context"
+	"database/sql"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -179,11 +181,8 @@ func CaseEntries(ctx context.Context, db bun.IDB, id string) ([]federation.Entry
 	return entries, err
 }
 
-// saveCase merges all entries about a case, to which some were added, and stores the result. If the entry that opened
-// the case has not arrived yet, it does nothing.
-//
-// The entries get new positions if further sites may have them, and if a closed case is opened again, because a peer
-// may have deleted them.
+// saveCase merges all entries about a case, to which some were added, stores the result, and adds an event. If the
+// entry that opened the case has not arrived yet, it does nothing.
 func saveCase(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, entries []federation.Entry,
 	at time.Time) (federation.Case, error) {
 	c, ok := federation.MergeCase(entries)
@@ -199,31 +198,40 @@ func saveCase(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.S
 		entries = append(entries, e)
 		c, _ = federation.MergeCase(entries)
 	}
-	var known []Row
-	if err := tx.NewSelect().Model(&known).Where("id = ?", c.ID).Scan(ctx); err != nil {
+	if err := storeCase(ctx, tx, head, own, c, at); err != nil {
 		return c, err
-	}
-	row := caseRowOf(c, at)
-	if len(known) == 0 {
-		known = []Row{{Sites: sqldb.Document[[]federation.SiteID]{V: []federation.SiteID{own}}}}
-		if _, err := sqldb.Insert(ctx, tx, &row); err != nil {
-			return c, err
-		}
-	} else if err := sqldb.Update(ctx, tx, &row); err != nil {
-		return c, err
-	}
-	if err := saveAlerts(ctx, tx, c); err != nil {
-		return c, err
-	}
-	isNewSite := func(site federation.SiteID) bool { return !slices.Contains(known[0].Sites.V, site) }
-	if known[0].Closed && !c.Closed || slices.ContainsFunc(c.Sites, isNewSite) {
-		all := func(q *bun.SelectQuery) *bun.SelectQuery { return logdb.AboutCase(q, c.ID) }
-		if err := logdb.Move(ctx, tx, head, all); err != nil {
-			return c, err
-		}
 	}
 	event := federation.Event{Kind: federation.CaseUpdated, At: sqldb.Stamp(at).Time, CaseID: c.ID}
 	return c, outboxdb.Enqueue(ctx, tx, at, outboxdb.EventMessage(own, event, c.ID, strconv.Itoa(len(entries))))
+}
+
+// storeCase stores a merged case. The parameter changedAt is when this site stored its last entry.
+//
+// The entries get new positions if further sites may have them, and if a closed case is opened again, because a peer
+// may have deleted them.
+func storeCase(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, c federation.Case,
+	changedAt time.Time) error {
+	var known []Row
+	if err := tx.NewSelect().Model(&known).Where("id = ?", c.ID).Scan(ctx); err != nil {
+		return err
+	}
+	row := caseRowOf(c, changedAt)
+	if len(known) == 0 {
+		known = []Row{{Sites: sqldb.Document[[]federation.SiteID]{V: []federation.SiteID{own}}}}
+		if _, err := sqldb.Insert(ctx, tx, &row); err != nil {
+			return err
+		}
+	} else if err := sqldb.Update(ctx, tx, &row); err != nil {
+		return err
+	}
+	if err := saveAlerts(ctx, tx, c); err != nil {
+		return err
+	}
+	isNewSite := func(site federation.SiteID) bool { return !slices.Contains(known[0].Sites.V, site) }
+	if known[0].Closed && !c.Closed || slices.ContainsFunc(c.Sites, isNewSite) {
+		return logdb.Move(ctx, tx, head, func(q *bun.SelectQuery) *bun.SelectQuery { return logdb.AboutCase(q, c.ID) })
+	}
+	return nil
 }
 
 // appendAnswer adds an entry about the present offer of a case.
@@ -242,18 +250,53 @@ func appendAnswer(ctx context.Context, tx bun.Tx, head *logdb.Head, own federati
 // Apply updates the state of the cases to which new entries from peers belong.
 func Apply(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, stored []federation.Entry,
 	at time.Time) error {
-	var ids []string
-	for _, e := range stored {
-		if id, isCase := e.Case(); isCase {
-			ids = append(ids, id)
-		}
-	}
-	for _, id := range sqldb.Distinct(ids) {
+	for _, id := range casesOf(stored) {
 		entries, err := CaseEntries(ctx, tx, id)
 		if err != nil {
 			return err
 		}
 		if _, err := saveCase(ctx, tx, head, own, entries, at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// casesOf returns the IDs of the cases to which entries belong.
+func casesOf(entries []federation.Entry) (ids []string) {
+	for _, e := range entries {
+		if id, isCase := e.Case(); isCase {
+			ids = append(ids, id)
+		}
+	}
+	return sqldb.Distinct(ids)
+}
+
+// DeriveAgain merges the cases again to which stored entries belong. Unlike [Apply], it adds no entries and no events,
+// and does not delay the deletion of a closed case.
+func DeriveAgain(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, stored []federation.Entry,
+	at time.Time) error {
+	for _, id := range casesOf(stored) {
+		entries, err := CaseEntries(ctx, tx, id)
+		if err != nil {
+			return err
+		}
+		c, ok := federation.MergeCase(entries)
+		if !ok {
+			continue
+		}
+		known := Row{ID: id, ChangedAt: sqldb.Stamp(at)}
+		err = tx.NewSelect().Model(&known).Column("changed_at").WherePK().Scan(ctx)
+		if err == nil || errors.Is(err, sql.ErrNoRows) {
+			err = storeCase(ctx, tx, head, own, c, known.ChangedAt.Time)
+		}
+		// Version 0.2.0 does not forward the entries of other sites. A peer may have deleted a closed case.
+		if err == nil && !c.Closed {
+			err = logdb.Move(ctx, tx, head, func(q *bun.SelectQuery) *bun.SelectQuery {
+				return logdb.AboutCase(q, id).Where("position = 0")
+			})
+		}
+		if err != nil {
 			return err
 		}
 	}

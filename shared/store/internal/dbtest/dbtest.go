@@ -9,15 +9,26 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/internal/migrated"
+	"github.com/auroramesh/auroramesh/internal/plaintest"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
-// Run runs each test with an empty database of each kind. The subtests have the names of the functions. Those on
+// Run runs each test with a new, migrated database of each kind. The subtests have the names of the functions. Those on
 // PostgreSQL are long tests.
 func Run(t *testing.T, tests ...func(*testing.T, Fixture)) {
+	run(t, migrated.SQLite, migrated.Postgres, tests)
+}
+
+// RunUnmigrated is like [Run], but the databases have no tables.
+func RunUnmigrated(t *testing.T, tests ...func(*testing.T, Fixture)) {
+	run(t, func(_ testing.TB, path string) string { return "sqlite:" + path }, postgrestest.Start, tests)
+}
+
+func run(t *testing.T, sqlite func(t testing.TB, path string) (dsn string), postgres func(testing.TB) (dsn string),
+	tests []func(*testing.T, Fixture)) {
 	t.Parallel()
 	runAll := func(t *testing.T, create func(testing.TB) (dsn string)) {
 		t.Parallel()
@@ -29,11 +40,11 @@ func Run(t *testing.T, tests ...func(*testing.T, Fixture)) {
 		}
 	}
 	t.Run("sqlite", func(t *testing.T) {
-		runAll(t, func(t testing.TB) string { return "sqlite:" + filepath.Join(t.TempDir(), "a dir", "50%?#ü.db") })
+		runAll(t, func(t testing.TB) string { return sqlite(t, filepath.Join(t.TempDir(), "a dir", "50%?#ü.db")) })
 	})
 	t.Run("postgres", func(t *testing.T) {
-		natstest.Long(t) // each test creates a database
-		runAll(t, postgrestest.Start)
+		plaintest.Long(t) // each test creates a database
+		runAll(t, postgres)
 	})
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
-// maxDrills is the number of drill reports that the site stores.
-const maxDrills = 20
+// MaxDrills is the number of drill reports that the site stores.
+const MaxDrills = 20
 
 type drillRow struct {
 	bun.BaseModel `bun:"table:drills,alias:d"`
@@ -34,7 +34,7 @@ func (s Tables) SaveDrill(ctx context.Context, r drillreport.Report, at time.Tim
 		if _, err := sqldb.Insert(ctx, tx, &row); err != nil {
 			return err
 		}
-		newest := tx.NewSelect().Model((*drillRow)(nil)).Column("run").OrderExpr("kept_at DESC, run DESC").Limit(maxDrills)
+		newest := tx.NewSelect().Model((*drillRow)(nil)).Column("run").OrderExpr("kept_at DESC, run DESC").Limit(MaxDrills)
 		_, err := tx.NewDelete().Model((*drillRow)(nil)).Where("run NOT IN (?)", newest).Exec(ctx)
 		return err
 	})

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/uptrace/bun"
+
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
@@ -179,9 +181,8 @@ func (s Tables) ShareDueAlerts(ctx context.Context, own federation.SiteID, gate 
 		if gates.Default.Hold != "" {
 			return nil
 		}
-		var rows []alertdb.Row
-		q := tx.NewSelect().Model(&rows).Where("share_at <= ?", sqldb.Stamp(at)).Order("share_at").Limit(int64(limit))
-		if err := sqldb.ForUpdateSkipping(q).Scan(ctx); err != nil {
+		rows, err := lockDueAlerts(ctx, tx, at, limit)
+		if err != nil {
 			return err
 		}
 		n = len(rows)
@@ -205,6 +206,21 @@ func (s Tables) ShareDueAlerts(ctx context.Context, own federation.SiteID, gate 
 		return alertdb.SaveVersions(p, rows)
 	})
 	return n, err
+}
+
+// lockDueAlerts returns up to limit alerts whose next version is due. It uses one query for each end of the index.
+func lockDueAlerts(ctx context.Context, db bun.IDB, at time.Time, limit int) ([]alertdb.Row, error) {
+	lock := func(where string, t time.Time, n int) (rows []alertdb.Row, err error) {
+		q := db.NewSelect().Model(&rows).Where(where, sqldb.Stamp(t)).Order("share_at").Limit(int64(n))
+		err = sqldb.ForUpdateSkipping(q).Scan(ctx)
+		return rows, err
+	}
+	due, err := lock("share_at <= ?", at, limit)
+	if err != nil || len(due) == limit {
+		return due, err
+	}
+	ahead, err := lock("share_at > ?", at.Add(federation.MaxShareDelay), limit-len(due))
+	return append(due, ahead...), err
 }
 
 func countAlerts(n int) string {

@@ -84,7 +84,7 @@ func (s Tables) ReceiveAlerts(ctx context.Context, alerts []federation.Alert,
 // alerts. If another transaction stores one of the alerts at the same time, copyOrInsert calls receive again with a
 // function that uses INSERT.
 func (s Tables) copyOrInsert(n int, receive func(storeNewFunc) error) error {
-	if s.db.Dialect.SupportsCopy && n >= minCopyRows {
+	if s.db.Dialect.SupportsCopy && n >= MinCopyRows {
 		if err := receive(alertdb.CopyNew); err == nil || !sqldb.IsConflict(err) {
 			return err
 		}
@@ -167,8 +167,8 @@ func sortByOrigin(rows []alertdb.Row) {
 // may overwrite rows.
 type storeNewFunc func(ctx context.Context, p *sqldb.Pipe, rows []alertdb.Row) (stored []alertdb.Row, err error)
 
-// minCopyRows is the smallest number of alerts for which COPY is faster than INSERT.
-const minCopyRows = 50
+// MinCopyRows is the smallest number of alerts for which COPY is faster than INSERT.
+const MinCopyRows = 50
 
 // supersede replaces a stored alert by a version from its origin if that version is newer, and reports whether it did.
 // If so, it also overwrites next with the alert as it is stored.

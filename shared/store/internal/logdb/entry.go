@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/logrules"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -40,6 +41,8 @@ type Row struct {
 	// StrayAt is when the entry was stored if its alert was not stored yet, when the last indicator in the entry ends, or
 	// when a newer policy has replaced the one in the entry. See also [indicatordb.ReplacedUntil].
 	StrayAt sqldb.Timestamp `bun:"stray_at"`
+	// DerivedBy is the number of the rules by which other tables were derived from the entry; see [logrules.Current].
+	DerivedBy int `bun:"derived_by"`
 }
 
 // RowOf returns the row that stores an entry at the site own. It has no position yet.
@@ -47,7 +50,7 @@ func RowOf(own federation.SiteID, e federation.Entry) Row {
 	r := Row{
 		ID: e.ID, Site: e.Site, Kind: e.Kind, About: e.About, AboutID: e.About, Order: e.Order,
 		At: sqldb.Stamp(e.At), Person: e.Person, Verified: e.Verified, TLP: e.TLP, Body: string(e.Body), Key: e.Key,
-		Signature: e.Signature,
+		Signature: e.Signature, DerivedBy: logrules.Current,
 	}
 	if origin, id, ok := e.Alert(); ok {
 		if r.AboutID = id; origin != own {

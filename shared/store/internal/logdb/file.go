@@ -220,7 +220,7 @@ func nameFiles(ctx context.Context, tx bun.IDB, entries ...federation.Entry) err
 	if len(rows) == 0 {
 		return nil
 	}
-	_, err := tx.NewInsert().Model(&rows).Exec(ctx)
+	_, err := tx.NewInsert().Model(&rows).On("CONFLICT DO NOTHING").Exec(ctx)
 	return err
 }
 

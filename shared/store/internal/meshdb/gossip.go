@@ -226,15 +226,16 @@ func (k *knownPeer) apply(g federation.Gossip, own federation.SiteID, at time.Ti
 		ID: g.SiteID, Name: g.SiteName, Tier: g.Tier, Status: federation.Online, AgentsTotal: g.AgentsTotal,
 		AgentsOnline: g.AgentsOnline, Version: g.SoftwareVersion, LastHeartbeatAt: sqldb.Stamp(at),
 		HeartbeatSentAt: sqldb.Stamp(g.SentAt), FirstSeenAt: k.site.FirstSeenAt, Exchange: g.Exchange.OrDefault(),
-		PassesFor: g.PassesFor, SharedAt: sqldb.Stamp(g.SharedAt), Heartbeats: g.Number,
+		PassesFor: g.PassesFor, SharedAt: sqldb.Stamp(g.SharedAt), Heartbeats: g.Number, Hub: g.Hub,
 		Policy:  sqldb.Document[*federation.PolicyState]{V: g.Policy},
 		Sharing: sqldb.Document[*federation.SharingState]{V: g.Sharing},
+		Roster:  sqldb.Document[*federation.RosterState]{V: g.Roster},
 	}
 	var cause federation.Cause
 	if g.Leaving {
 		row.Status, row.Reason, cause = federation.Offline, federation.Leaving, federation.PeerLeaving
 		// The last gossip before a shutdown does not contain these fields.
-		row.PassesFor, row.Policy, row.Sharing = k.site.PassesFor, k.site.Policy, k.site.Sharing
+		row.PassesFor, row.Policy, row.Sharing, row.Roster = k.site.PassesFor, k.site.Policy, k.site.Sharing, k.site.Roster
 	}
 	if result.FirstSeen = k.newSite; !result.FirstSeen {
 		last := federation.LastHeartbeat{Number: k.site.Heartbeats, SentAt: k.site.HeartbeatSentAt.Time,

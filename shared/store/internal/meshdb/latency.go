@@ -10,8 +10,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
-// minutesAge is how long the latency statistics of each minute are stored.
-const minutesAge = 31 * 24 * time.Hour
+// MinutesAge is how long the latency statistics of each minute are stored.
+const MinutesAge = 31 * 24 * time.Hour
 
 // MinuteRow has the latency statistics of a link for one minute.
 type MinuteRow struct {
@@ -51,7 +51,7 @@ func saveMinutes(ctx context.Context, tx bun.Tx, over []MinuteRow, at time.Time)
 		links[i] = m.LinkID
 	}
 	_, err := tx.NewDelete().Model((*MinuteRow)(nil)).Where("link_id IN ?", bun.Tuple(links)).
-		Where("minute < ?", minuteOf(at.Add(-minutesAge))).Exec(ctx)
+		Where("minute < ?", minuteOf(at.Add(-MinutesAge))).Exec(ctx)
 	return err
 }
 

@@ -2,7 +2,6 @@ package meshdb
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/uptrace/bun"
@@ -40,7 +39,13 @@ func (r Routes) Peers() []federation.SiteID {
 
 // PullsFrom returns the peers from which this site pulls alerts directly, in order.
 func (r Routes) PullsFrom() []federation.SiteID {
-	return slices.DeleteFunc(r.Peers(), func(p federation.SiteID) bool { return r.From[p] })
+	var peers []federation.SiteID
+	for _, s := range r.Sites {
+		if !s.Local && !s.Revoked && !r.From[s.ID] {
+			peers = append(peers, s.ID)
+		}
+	}
+	return peers
 }
 
 // Routes returns the current routes. They depend on the settings of this site and the last heartbeats of its peers.

@@ -39,6 +39,12 @@ type SiteRow struct {
 
 	Policy  sqldb.Document[*federation.PolicyState]  `bun:"policy"`
 	Sharing sqldb.Document[*federation.SharingState] `bun:"sharing"`
+	Roster  sqldb.Document[*federation.RosterState]  `bun:"roster"`
+	Hub     federation.SiteID                        `bun:"hub"`
+
+	// Only sitesInOrder reads these, from the roster.
+	IsStandby bool `bun:"is_standby,scanonly"`
+	IsRevoked bool `bun:"is_revoked,scanonly"`
 }
 
 // newestSentAt returns the latest send time of all heartbeats of the site.
@@ -55,7 +61,7 @@ func (r SiteRow) site(own federation.SiteID) federation.Site {
 		AgentsTotal: r.AgentsTotal, AgentsOnline: r.AgentsOnline, Version: r.Version, Exchange: r.Exchange,
 		LastHeartbeatAt: r.LastHeartbeatAt.Pointer(), FirstSeenAt: r.FirstSeenAt.Time,
 		HeartbeatSentAt: r.HeartbeatSentAt.Time, SharedAt: r.SharedAt.Time, Heartbeats: r.Heartbeats, Policy: r.Policy.V,
-		Sharing: r.Sharing.V,
+		Sharing: r.Sharing.V, Roster: r.Roster.V, Standby: r.IsStandby, Revoked: r.IsRevoked, Hub: r.Hub,
 	}
 	if len(r.PassesFor) > 0 {
 		s.PassesFor = r.PassesFor
@@ -103,6 +109,9 @@ func (s Tables) RecordOwnHeartbeat(ctx context.Context, id federation.Identity, 
 		}
 		row.AgentsTotal, row.AgentsOnline, row.FirstSeenAt = prev.AgentsTotal, prev.AgentsOnline, prev.FirstSeenAt
 		row.Heartbeats = prev.Heartbeats + 1
+		if prev.Tier == row.Tier { // a promoted site has left its hub
+			row.Hub = prev.Hub
+		}
 		if err := sqldb.Update(ctx, tx, &row); err != nil {
 			return err
 		}
@@ -179,7 +188,9 @@ func (s Tables) OwnSite(ctx context.Context, own federation.SiteID) (federation.
 
 // sitesInOrder selects all sites: this one first, then the others by ID.
 func sitesInOrder(tx bun.Tx, own federation.SiteID) *bun.SelectQuery {
-	return tx.NewSelect().Model((*SiteRow)(nil)).OrderExpr("CASE WHEN id = ? THEN 0 ELSE 1 END, id", own)
+	return tx.NewSelect().Model((*SiteRow)(nil)).ColumnExpr("?TableColumns").
+		ColumnExpr("id IN (SELECT standby FROM roster) AS is_standby, id IN (SELECT site FROM revoked_sites) AS is_revoked").
+		OrderExpr("CASE WHEN id = ? THEN 0 ELSE 1 END, id", own)
 }
 
 // Peers returns the IDs of all other sites in order.

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// muteBatch is the number of alerts that one call of ApplyMuteRules compares with a new rule.
-	muteBatch = 1000
+	// MuteBatch is the number of alerts that one call of ApplyMuteRules compares with a new rule.
+	MuteBatch = 1000
 	// unmuteBatch is the number of alerts that one call of ApplyMuteRules returns to the queue.
 	unmuteBatch = 200
 )
@@ -49,7 +49,7 @@ func (s Tables) hideOpen(ctx context.Context, r muteRow, at time.Time) error {
 	}
 	var matching []string
 	rule := federation.NewMuteRules([]federation.MuteRule{r.rule()})
-	end, err := listdb.EachLocal(ctx, s.db, from, muteBatch, "NOT ("+alertdb.WhereClosed+") AND muted_by = ''",
+	end, err := listdb.EachLocal(ctx, s.db, from, MuteBatch, "NOT ("+alertdb.WhereClosed+") AND muted_by = ''",
 		func(a federation.Alert) {
 			if a.CreatedAt.Before(r.Until.Time) && rule.Match(a) != "" {
 				matching = append(matching, a.ID)

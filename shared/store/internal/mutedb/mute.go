@@ -199,7 +199,7 @@ func (s Tables) PreviewMuteRule(ctx context.Context, n federation.NewMuteRule,
 	if preview.Open = len(open); !end.IsZero() {
 		preview.ExaminedTo = &end.At
 	}
-	for ids := range slices.Chunk(open, muteBatch) {
+	for ids := range slices.Chunk(open, MuteBatch) {
 		shared, err := outboxdb.SharedAmong(ctx, s.db.Reader, ids)
 		if err != nil {
 			return preview, sqldb.Failed("reading which alerts were shared", err)

@@ -12,10 +12,10 @@ import (
 	"github.com/uptrace/bun"
 	"github.com/uptrace/bun/schema"
 
+	"github.com/auroramesh/auroramesh/internal/traceparent"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 	"github.com/auroramesh/auroramesh/shared/subject"
-	"github.com/auroramesh/auroramesh/shared/tracing"
 )
 
 // Outgoing is a message to publish.
@@ -172,7 +172,7 @@ func Rows(ctx context.Context, at time.Time, out []Outgoing) []Row {
 			Subject: o.Subject, MsgID: o.MsgID, Priority: o.Priority, AlertID: o.AlertID, Version: o.Version, Peer: o.Peer,
 			Withdraws: o.Withdraws,
 			Payload:   append([]byte{}, o.Payload...), // never NULL
-			QueuedAt:  sqldb.Stamp(at), Traceparent: cmp.Or(o.Trace, tracing.Parent(ctx)), Proof: proof{o.Proof},
+			QueuedAt:  sqldb.Stamp(at), Traceparent: cmp.Or(o.Trace, traceparent.Parent(ctx)), Proof: proof{o.Proof},
 		}
 	}
 	return rows

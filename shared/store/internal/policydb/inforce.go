@@ -29,10 +29,13 @@ func (s Tables) Publisher() federation.SiteID { return s.inForce.publisher }
 
 // Rules are the rules of the policy in force, in a form that is fast to compare with many alerts.
 type Rules struct {
-	entryID  string
+	key      string // see rulesKey
 	gate     federation.PolicyGate
 	severity federation.SeverityRules
 }
+
+// rulesKey is the SQL expression whose value changes whenever the rules of the policy in force change.
+const rulesKey = "entry_id || derived_from || derived_by"
 
 // AddQuery adds the query of the policy in force to a pipe. After [sqldb.Pipe.Flush], the result points to its rules,
 // or to nil if the site applies no policy. The database returns the rules only if they have changed since the last
@@ -45,12 +48,13 @@ func (f *InForce) AddQuery(p *sqldb.Pipe) **Rules {
 	known := cmp.Or(f.last.Load(), &Rules{})
 	read := func(scan func(...any) error) error {
 		var row PolicyRow
-		if err := scan(&row.EntryID, &row.Number, &row.Rules); err != nil {
+		var key string
+		if err := scan(&key, &row.Number, &row.Rules); err != nil {
 			return err
 		}
-		if *rules = known; row.EntryID != known.entryID {
+		if *rules = known; key != known.key {
 			*rules = &Rules{
-				row.EntryID, federation.PolicyGate{Number: row.Number, GateSetting: row.Rules.V.Gate, MayWiden: f.mayWiden},
+				key, federation.PolicyGate{Number: row.Number, GateSetting: row.Rules.V.Gate, MayWiden: f.mayWiden},
 				federation.NewSeverityRules(row.Rules.V.Severity),
 			}
 			f.last.Store(*rules)
@@ -58,11 +62,12 @@ func (f *InForce) AddQuery(p *sqldb.Pipe) **Rules {
 		return nil
 	}
 	p.Add(sqldb.Statement{
-		Query: "SELECT entry_id, number, CASE WHEN entry_id = $1 THEN '{}' ELSE rules END FROM policy WHERE number > 0",
-		Args:  []any{known.entryID}, Row: read,
+		Query: "SELECT " + rulesKey + ", number, CASE WHEN " + rulesKey + " = $1 THEN '{}' ELSE rules END FROM policy " +
+			"WHERE number > 0",
+		Args: []any{known.key}, Row: read,
 		Alone: func(ctx context.Context, tx bun.Tx) error {
-			q := tx.NewSelect().Model((*PolicyRow)(nil)).Column("entry_id", "number").
-				ColumnExpr("CASE WHEN entry_id = ? THEN '{}' ELSE rules END", known.entryID).Where("number > 0")
+			q := tx.NewSelect().Model((*PolicyRow)(nil)).ColumnExpr(rulesKey).Column("number").
+				ColumnExpr("CASE WHEN "+rulesKey+" = ? THEN '{}' ELSE rules END", known.key).Where("number > 0")
 			return sqldb.ReadRows(q.Rows(ctx))(read)
 		},
 	})

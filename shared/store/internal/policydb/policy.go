@@ -9,6 +9,7 @@ import (
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/logrules"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/listdb"
@@ -35,6 +36,9 @@ type PolicyRow struct {
 	AppliedAt     sqldb.Timestamp                   `bun:"applied_at"`
 	GateAt        sqldb.Timestamp                   `bun:"gate_at"`
 	Problem       string                            `bun:"problem"`
+	// DerivedBy is the [logrules.Current] of the version that has read Rules, if DerivedFrom equals EntryID.
+	DerivedBy   int    `bun:"derived_by"`
+	DerivedFrom string `bun:"derived_from"`
 }
 
 // Policy is the policy that this site applies.
@@ -211,6 +215,7 @@ func (s Tables) ApplyPolicy(ctx context.Context, e federation.Entry, rules feder
 			One: 1, Publisher: e.Site, EntryID: e.ID, Number: body.Number, SHA256: federation.PolicyDigest(body.Files),
 			Files: body.Files, Person: e.Person, Verified: e.Verified, PublishedAt: sqldb.Stamp(e.At),
 			AppliedAt: sqldb.Stamp(at), GateAt: row.GateAt, Rules: sqldb.Document[federation.Policy]{V: rules},
+			DerivedBy: logrules.Current, DerivedFrom: e.ID,
 		}
 		if row.Number == 0 || !rules.Gate.Equal(row.Rules.V.Gate) {
 			next.GateAt = sqldb.Stamp(at)

@@ -16,6 +16,7 @@ const (
 	KeyStart    = "start"  // the restrictions of an earlier version were recorded
 	KeyResume   = "resume" // a person has accepted that earlier changes may be lost
 	KeyPolicy   = "policy"
+	KeyRoster   = "roster"
 	KeyGate     = "gate/"     // PEER/DIRECTION
 	KeyPin      = "pin/"      // SITE
 	KeyAPIKey   = "key/"      // ID of a revoked API key

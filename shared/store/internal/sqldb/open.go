@@ -19,6 +19,7 @@ import (
 	"github.com/uptrace/bun"
 	_ "modernc.org/sqlite" // registers the driver "sqlite"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -157,10 +158,8 @@ func pingSQLite(ctx context.Context, pool *sql.DB) error {
 		if !isBusy(err) || time.Now().After(deadline) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, 10*time.Millisecond) != nil {
 			return err
-		case <-time.After(10 * time.Millisecond):
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/plaintest"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
 )
@@ -101,7 +101,7 @@ func TestOpenErrorShowsUnusableSQLitePath(t *testing.T) {
 }
 
 func TestUnreachablePostgresReturnsUnavailableError(t *testing.T) {
-	s := dbtest.Fixture{DSN: "postgres://u:hunter2@" + natstest.ClosedAddress(t) + "/d?sslmode=disable"}.Open(t)
+	s := dbtest.Fixture{DSN: "postgres://u:hunter2@" + plaintest.ClosedAddress(t) + "/d?sslmode=disable"}.Open(t)
 	err := s.Ready(t.Context())
 	dbtest.IsFault(t, err, fault.Unavailable, "the database does not answer")
 	if strings.Contains(err.Error(), "hunter2") {

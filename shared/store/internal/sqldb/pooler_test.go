@@ -6,14 +6,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/auroramesh/auroramesh/internal/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testprogram"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
 	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
@@ -23,17 +23,7 @@ import (
 // transaction.
 func startPgBouncer(t *testing.T, dsn, mode string) string {
 	t.Helper()
-	program, err := exec.LookPath("pgbouncer")
-	if err != nil {
-		program = "/usr/sbin/pgbouncer" // not in the PATH of all users
-		_, err = os.Stat(program)
-	}
-	if err != nil {
-		if strings.Contains(os.Getenv(postgrestest.EnvRequire), "pgbouncer") {
-			t.Fatal("pgbouncer is not installed")
-		}
-		t.Skip("SKIPPED: pgbouncer is not installed")
-	}
+	program := testprogram.Find(t, "pgbouncer")
 	server := dbtest.Must(pgx.ParseConfig(dsn))(t)
 	l := dbtest.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	_, port, err := net.SplitHostPort(l.Addr().String())
@@ -77,7 +67,7 @@ default_pool_size = 10
 		_ = running.Wait() // it was killed
 	})
 	pooled := "postgres://site@127.0.0.1:" + port + "/site?sslmode=disable"
-	natstest.Eventually(t, "PgBouncer answers", func() bool {
+	plaintest.Eventually(t, "PgBouncer answers", func() bool {
 		conn, err := pgx.Connect(t.Context(), pooled)
 		return err == nil && conn.Close(t.Context()) == nil
 	})

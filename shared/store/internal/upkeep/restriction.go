@@ -53,6 +53,8 @@ func applyRestriction(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, r restrict
 		return withState(r, func(g federation.GateSetting) error { return policydb.RestoreGate(ctx, tx, of, g, r.At()) })
 	case restrictiondb.KeyPin:
 		return withState(r, func(key string) error { return meshdb.SetPin(ctx, tx, federation.SiteID(of), key, r.At()) })
+	case restrictiondb.KeyRoster + "/":
+		return withState(r, func(roster meshdb.Roster) error { return meshdb.SetRoster(ctx, tx, roster) })
 	case restrictiondb.KeyAPIKey:
 		_, err := accessdb.Revoke(ctx, tx, of, r.At())
 		return err

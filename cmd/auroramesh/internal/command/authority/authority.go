@@ -36,6 +36,8 @@ type Command struct {
 	Revoke revokeCmd `cmd:"" help:"Revoke the certificates of a site and disconnect it."`
 	Relay  relayCmd  `cmd:"" help:"Write the directory of a relay. Sites connect to two or more relays, so that one may fail."`
 	Apply  applyCmd  `cmd:"" help:"Update the NATS server of the primary: accept enrolled sites and disconnect all others."`
+
+	RemoveStandby removeStandbyCmd `cmd:"" help:"Make the standby an ordinary secondary site."`
 }
 
 // Help returns the details for --help.
@@ -61,9 +63,12 @@ const defaultDir = "sites"
 func (f authorityFlag) find() (string, error) {
 	dir := cmp.Or(f.Dir, defaultDir)
 	if _, err := os.Stat(dir); f.Dir == "" && errors.Is(err, fs.ErrNotExist) {
-		site, _, err := sitedir.Open()
+		site, s, err := sitedir.Open()
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return "", err
+		}
+		if err == nil && site.Authority() == "" && s.IsLeafnode() {
+			return "", fault.New(fault.NotFound, "%s contains no authority: run this command at the primary", site)
 		}
 		if err == nil {
 			return cmp.Or(site.Authority(), site.File(enrol.AuthorityDir)), nil
@@ -154,13 +159,18 @@ change, and lists the old and the new line.`
 
 // Run enrols a site.
 func (c *enrolCmd) Run(ctx context.Context, env *program.Env) error {
-	return c.open(func(a *authority.Authority) error {
+	_, err := c.change(ctx, env, c.NATS, func(a *authority.Authority) error {
 		p := c.layout(env)
 		p.Hubs, p.Region = c.Hub, c.Region
 		before, known := a.Enrolled()[c.SiteID]
 		dir, err := enrol.Enrol(a, federation.SiteID(c.SiteID), p, time.Now())
 		if err != nil {
 			return err
+		}
+		if filepath.Dir(a.Dir()) == dir { // the directory of a primary from `auroramesh init`
+			fmt.Fprintf(env.Out, "%s is enrolled, and connects to the relays after its next start. A separate NATS server "+
+				"needs nats-leaf.conf, with your changes of nats-server.conf.\n", c.SiteID)
+			return errors.Join(printPinCommand(env, c.SiteID, dir), applyIfRunning(ctx, a, c.NATS, env))
 		}
 		fmt.Fprintf(env.Out, "%s is enrolled. Copy %s to the site, and start its NATS server there with:\n"+
 			"  nats-server -c %s\n", c.SiteID, dir, filepath.Join(cmp.Or(c.At, dir), "nats-leaf.conf"))
@@ -180,6 +190,7 @@ func (c *enrolCmd) Run(ctx context.Context, env *program.Env) error {
 		}
 		return applyIfRunning(ctx, a, c.NATS, env)
 	})
+	return err
 }
 
 // printCopyHint explains how to update a site that runs from a copy of its directory.
@@ -193,20 +204,41 @@ type listCmd struct {
 	output.JSONFlag
 }
 
+func (listCmd) Help() string {
+	return `The roster is the signed list of hubs and revocations. The column ROSTER shows what each
+site has reported in its last heartbeat:
+
+  current      the site uses the newest roster
+  outdated     it lacks the newest one, for example because it is offline
+  not applied  it enforces the revocations, but the function hubs has not changed its files
+  old address  it does not reach the primary at its new address
+  unsupported  it runs version 0.3.0 or older
+  waiting      it has joined again, but a hub may still accept its revoked certificate
+  unknown      the primary does not run, or has never heard from the site`
+}
+
 // Run lists the sites and their certificates.
-func (c *listCmd) Run(env *program.Env) error {
+func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
+	done, _, err := c.publish(ctx, env, "", atOnce)
 	return c.open(func(a *authority.Authority) error {
-		all := enrol.Statuses(a, time.Now())
-		if c.JSON {
-			return output.WriteJSON(env.Out, all)
+		if err != nil { // the list of certificates is still useful
+			fmt.Fprintf(env.Err, "warning: the roster cannot be read: %v\n", err)
 		}
-		t := output.NewTable(env.Out, "SITE", "STATUS", "EXPIRES", "DAYS", "SERIAL")
+		all, rows := enrol.Statuses(a, time.Now()), []listed{}
 		for _, s := range all {
+			rows = append(rows, withRoster(s, done))
+		}
+		if c.JSON {
+			return output.WriteJSON(env.Out, rows)
+		}
+		t := output.NewTable(env.Out, "SITE", "STATUS", "EXPIRES", "DAYS", "SERIAL", "ROSTER")
+		for i, s := range all {
 			status := s.Status
 			if s.Until != nil {
 				status += ", the old certificate until " + s.Until.Format(time.DateTime) + "Z"
 			}
-			t.Row(string(s.Site), status, s.Expires.Format(time.DateTime)+"Z", strconv.Itoa(max(s.Days, 0)), s.Serial)
+			t.Row(string(s.Site), status, s.Expires.Format(time.DateTime)+"Z", strconv.Itoa(max(s.Days, 0)), s.Serial,
+				rows[i].text())
 		}
 		if err := t.Print(env.Out); err != nil {
 			return err
@@ -235,9 +267,9 @@ type rotateCmd struct {
 }
 
 func (rotateCmd) Help() string {
-	return `With --host, new sites connect to the first new name. The certificate stays valid for the
-old names until it is rotated again. Until then, write the new name to AURORA_HUBS in
-site.conf of each other site, and reload its NATS server.
+	return `With --host, the sites learn the first new name over their links, and change to it when it
+works. The certificate stays valid for the old names until it is rotated without --host.
+Before that, check in "auroramesh authority list" that each site has the current roster.
 
   auroramesh authority rotate site-a --host hub.example.org`
 }
@@ -251,7 +283,7 @@ func (c *rotateCmd) Run(ctx context.Context, env *program.Env) error {
 	if err := wrong.Err("the certificate cannot be rotated"); err != nil {
 		return err
 	}
-	return c.open(func(a *authority.Authority) error {
+	done, err := c.change(ctx, env, c.NATS, func(a *authority.Authority) error {
 		var files, previous []string
 		var err error
 		if len(c.Host) > 0 {
@@ -264,8 +296,9 @@ func (c *rotateCmd) Run(ctx context.Context, env *program.Env) error {
 		}
 		if len(previous) > 0 {
 			fmt.Fprintf(env.Out,
-				"The certificate is also valid for %s until it is rotated again. Until then, write the new name "+
-					"to AURORA_HUBS in site.conf of each other site.\n", strings.Join(previous, ", "))
+				"The certificate is also valid for %s until it is rotated again without --host. The sites learn the new "+
+					"name over their links. If `auroramesh authority list` shows one as unsupported or not applied, write "+
+					"the name to AURORA_HUBS in its site.conf.\n", strings.Join(previous, ", "))
 		}
 		fmt.Fprintf(env.Out, "The new certificate of %s is in %s.\n", c.SiteID, strings.Join(files, " and "))
 		if c.SiteID != string(a.Primary()) {
@@ -274,6 +307,10 @@ func (c *rotateCmd) Run(ctx context.Context, env *program.Env) error {
 		}
 		return applyIfRunning(ctx, a, c.NATS, env)
 	})
+	if err == nil && len(c.Host) == 0 && c.SiteID == string(done.Primary) {
+		warnOfOldAddress(env, done)
+	}
+	return err
 }
 
 // copyFlag contains the path of a copy of the primary's directory. Set it if the primary's NATS server runs from this
@@ -295,22 +332,38 @@ func (c *revokeCmd) Run(ctx context.Context, env *program.Env) error {
 	if err := c.Confirm(ctx, env, "Disconnect "+c.SiteID+" and reject its certificates?"); err != nil {
 		return err
 	}
-	return c.open(func(a *authority.Authority) error {
+	var errHubs error
+	err := c.open(func(a *authority.Authority) error {
 		if err := enrol.Revoke(a, federation.SiteID(c.SiteID), time.Now()); err != nil {
 			return err
 		}
-		fmt.Fprintf(env.Out, "%s is revoked and cannot connect any more.\n", c.SiteID)
-		if err := apply(ctx, a, c.NATS, c.At, env); err != nil {
-			return fmt.Errorf("%s may still be connected, until `auroramesh authority apply` succeeds: %w", c.SiteID, err)
+		if errHubs = apply(ctx, a, c.NATS, c.At, env); errHubs != nil {
+			errHubs = fmt.Errorf("%s may still be connected, until `auroramesh authority apply` succeeds: %w", c.SiteID, errHubs)
 		}
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	done, err := c.confirm(ctx, env, c.NATS)
+	if standby := done.Standby.Site; standby != "" && !done.Peer(standby).Confirms(done.Roster) {
+		errHubs = errors.Join(errHubs, fault.New(fault.Unavailable, "the standby %s has not confirmed the revocation, so it "+
+			"may accept %s until it gets the roster. Only the sites that have confirmed send it nothing: keep one of them "+
+			"running until the others have connected", standby, c.SiteID))
+	}
+	if err := errors.Join(errHubs, err); err != nil {
+		fmt.Fprintf(env.Out, "%s is revoked.\n", c.SiteID)
+		return err
+	}
+	fmt.Fprintf(env.Out, "%s is revoked and cannot connect any more.\n", c.SiteID)
+	return nil
 }
 
 type applyCmd struct {
 	authorityFlag
 	natsFlag
 	copyFlag
+	Admit []federation.SiteID `placeholder:"SITE_ID" help:"Accept a revoked site that has joined again, although a hub may still accept its old certificate."`
 }
 
 func (applyCmd) Help() string {
@@ -321,7 +374,13 @@ server did not answer one of those commands.`
 
 // Run updates the list of sites at all hubs.
 func (c *applyCmd) Run(ctx context.Context, env *program.Env) error {
-	return c.open(func(a *authority.Authority) error { return apply(ctx, a, c.NATS, c.At, env) })
+	_, err := c.change(ctx, env, c.NATS, func(a *authority.Authority) error {
+		if err := admit(a, c.Admit); err != nil {
+			return err
+		}
+		return apply(ctx, a, c.NATS, c.At, env)
+	})
+	return err
 }
 
 // apply updates the list of sites at all hubs (the NATS servers of the primary and of relays). If one update fails,

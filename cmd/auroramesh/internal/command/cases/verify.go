@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -36,7 +37,8 @@ A signature proves who wrote an entry only if you know the key of the site, beca
 from the sites themselves: "auroramesh peer-key --json" writes them. With --api-base or --context, the command uses the keys
 that your own site knows.
 
-The exit code is 4 if something was changed, and 5 if a key, an entry or a file is missing.
+The exit code is 4 if something was changed, and 5 if a key, an entry or a file is missing, or if the check needs a newer
+version.
 
 Examples:
   auroramesh cases verify case.zip --keys keys.json
@@ -130,6 +132,10 @@ func writeCheck(w io.Writer, r casefile.Report, hasFiles bool) error {
 		fmt.Fprintf(&b, "\nThe entry %s was erased by %s. Reason: %s\n", output.Plain(e.Entry), output.Plain(string(e.Site)),
 			output.Plain(e.Reason))
 	}
+	if len(r.Outdated) > 0 {
+		fmt.Fprintf(&b, "\nAn older version has written this export, and did not know some of its entries.\n"+
+			"These fields of the case do not reflect all entries: %s.\n", strings.Join(r.Outdated, ", "))
+	}
 	if sites := unknownSites(r); len(sites) == 0 {
 		fmt.Fprintf(&b, "\nThe case %q is as its sites have signed it. Entries: %d.", output.Plain(r.Title), r.Entries)
 	} else {
@@ -166,6 +172,11 @@ func verdict(r casefile.Report, hasFiles bool) error {
 		}
 		if more := len(r.Faults) - len(places); more > 0 {
 			places = append(places, "and "+count(more, "other fault", "other faults"))
+		}
+		isSigned := func(f casefile.Fault) bool { return !strings.HasPrefix(f.Place, "field ") }
+		if r.NewerRules && !slices.ContainsFunc(r.Faults, isSigned) {
+			return fault.New(fault.Conflict, "the case was changed, or a newer version has merged it; check it with that version: %s",
+				strings.Join(places, "; "))
 		}
 		return fault.New(fault.Conflict, "the case was changed: %s", strings.Join(places, "; "))
 	}

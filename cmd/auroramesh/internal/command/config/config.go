@@ -2,7 +2,9 @@
 package config
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
@@ -25,6 +27,10 @@ type checkCmd struct{ output.JSONFlag }
 
 func (c checkCmd) Run(env *program.Env) error {
 	variables, err := sitedir.Environ()
+	if _, isUnreadable := errors.AsType[*fs.PathError](err); isUnreadable && os.Getenv(sitedir.Variable) == "" {
+		fmt.Fprintf(env.Err, "warning: the settings of the site do not apply: %v\n", err)
+		variables, err = program.Environ(), nil
+	}
 	if err != nil {
 		return err
 	}

@@ -11,17 +11,22 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/demofile"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/internal/tour"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // Command contains the flags of "auroramesh demo".
 type Command struct {
+	Tour     bool   `help:"Start five sites, and show an attack and a failed line in about a minute."`
 	Sites    int    `default:"2" help:"Number of sites, 1 to 16."`
+	Standby  bool   `help:"Make site-b a standby, which accepts leafnodes at the port after --leaf-port. Starts at least 3 sites."`
 	DataDir  string `type:"path" placeholder:"DIR" help:"Directory for the data of the sites. Default: a temporary one, deleted at the end."`
 	APIPort  int    `name:"api-port" default:"8000" help:"Port for the API of the first site; that of each further site is 2 higher."`
 	NATSPort int    `name:"nats-port" default:"4222" help:"Port for the NATS server of the first site; that of each further site is 1 higher."`
@@ -38,8 +43,17 @@ databases are SQLite files, so there is nothing to install. Ctrl-C stops the dem
 The connection between each site and the primary can be interrupted: see "auroramesh
 line --help" and "auroramesh drill --demo".
 
-Site-a publishes the policy. The FEDERATION_* variables change the behaviour of the mesh,
-for example:
+With --standby, the further sites connect to site-b while they cannot reach site-a. They
+return when site-a has answered for a minute.
+
+With --tour, the sites are frankfurt (the primary), london (the standby), new-york,
+singapore and osaka. The demo raises the alerts of an attack, cuts and heals the lines
+of singapore, and prints which page shows each step. Then the sites keep running. The
+tour expects the default sharing gates, and cannot use --sites or --data-dir. Without -v,
+the sites log only errors.
+
+The primary publishes the policy. The FEDERATION_* variables change the behaviour of the
+mesh, for example:
   FEDERATION_FEDERATE_MIN_SEVERITY=critical auroramesh demo`
 }
 
@@ -47,8 +61,11 @@ for example:
 const stopTimeout = 15 * time.Second
 
 // Run runs the demo until ctx ends.
-func (c Command) Run(ctx context.Context, env *program.Env) error {
+func (c Command) Run(ctx context.Context, env *program.Env, parsed *kong.Context) error {
 	level := slog.LevelWarn
+	if c.Tour { // the warnings about its cut lines would hide its steps
+		level = slog.LevelError
+	}
 	if c.Verbose {
 		level = slog.LevelDebug
 	}
@@ -62,19 +79,29 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 			return err
 		}
 	}
+	o := demo.Options{
+		Sites: c.Sites, DataDir: c.DataDir, APIPort: c.APIPort, NATSPort: c.NATSPort, LeafPort: c.LeafPort,
+		Version: env.Version, Log: log, Lines: true, Standby: c.Standby,
+	}
+	if c.Standby && c.Sites >= 0 {
+		o.Sites = max(c.Sites, 3)
+	}
+	if c.Tour {
+		if err := c.checkTourFlags(parsed); err != nil {
+			return err
+		}
+		o.Names, o.Standby = tour.Names(), true
+	}
 	const publisher = "FEDERATION_POLICY_PUBLISHER" // the demo reads it from the environment
 	if _, set := os.LookupEnv(publisher); !set {
-		if err := os.Setenv(publisher, string(demo.SiteID(0))); err != nil {
+		if err := os.Setenv(publisher, string(o.SiteID(0))); err != nil {
 			return err
 		}
 	}
 	started := time.Now()
 	start, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	d, err := demo.Start(start, demo.Options{
-		Sites: c.Sites, DataDir: c.DataDir, APIPort: c.APIPort, NATSPort: c.NATSPort, LeafPort: c.LeafPort,
-		Version: env.Version, Log: log, Lines: true,
-	})
+	d, err := demo.Start(start, o)
 	if err != nil {
 		return err
 	}
@@ -90,6 +117,9 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	if err := c.printWelcome(env, d, control.URL, time.Since(started)); err != nil {
 		return errors.Join(err, file.Remove(), control.Close(), d.Stop(context.Background()))
 	}
+	if c.Tour {
+		playTour(ctx, env, d)
+	}
 	<-ctx.Done()
 	fmt.Fprintln(env.Out, "\nStopping ...")
 	if err := errors.Join(file.Remove(), control.Close()); err != nil {
@@ -104,7 +134,7 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	return nil
 }
 
-// printWelcome prints the addresses of the sites, and some commands to try.
+// printWelcome prints the addresses of the sites and, without a tour, some commands to try.
 func (c Command) printWelcome(env *program.Env, d *demo.Demo, control string, took time.Duration) error {
 	fmt.Fprintf(env.Out, "%d sites are up after %.1f s.\n\n", len(d.Sites), took.Seconds())
 	t := output.NewTable(env.Out, "SITE", "TIER", "API", "NATS", "LEAFNODES")
@@ -112,10 +142,12 @@ func (c Command) printWelcome(env *program.Env, d *demo.Demo, control string, to
 		leaf := s.Leaf
 		if leaf == "" {
 			leaf = "joined to " + string(d.Sites[0].ID().ID)
+		} else if s != d.Sites[0] {
+			leaf += " (standby)"
 		}
 		t.Row(string(s.ID().ID), string(s.ID().Tier), s.API, s.NATS, leaf)
 	}
-	if err := t.Print(env.Out); err != nil {
+	if err := t.Print(env.Out); err != nil || c.Tour {
 		return err
 	}
 	last := d.Sites[len(d.Sites)-1]
@@ -134,6 +166,9 @@ To interrupt a link (the line control is at %s):
   auroramesh line cut %s --for 30s
   auroramesh drill --demo
 `, control, federation.LinkID(first.ID().ID, last.ID().ID))
+	}
+	if err == nil && c.Standby {
+		_, err = fmt.Fprintf(env.Out, "While this line is cut, %s stays in the mesh through the standby.\n", last.ID().ID)
 	}
 	if err == nil {
 		_, err = fmt.Fprintf(env.Out, "\nTo check the health of a site:\n  auroramesh doctor --demo --site %s\n",

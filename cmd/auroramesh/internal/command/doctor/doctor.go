@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/doctor"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/demofile"
@@ -26,7 +25,7 @@ import (
 type Command struct {
 	JSON bool   `help:"Print JSON."`
 	Demo bool   `help:"Examine a site of the demo that runs on this machine."`
-	Site string `placeholder:"SITE" help:"Site of the demo. Default: site-a."`
+	Site string `placeholder:"SITE" help:"Site of the demo. Default: the primary."`
 }
 
 // Help returns the details for --help.
@@ -88,7 +87,7 @@ func (c Command) environ() (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	site := cmp.Or(c.Site, string(demo.SiteID(0)))
+	site := cmp.Or(c.Site, d.Primary())
 	env, ok := d.Sites[site]
 	if !ok {
 		wrong.Add("site", site, "one of the demo: "+strings.Join(slices.Sorted(maps.Keys(d.Sites)), ", "))

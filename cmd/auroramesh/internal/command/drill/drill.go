@@ -24,13 +24,14 @@ import (
 
 // Command contains the flags of "auroramesh drill".
 type Command struct {
-	Fault   string        `default:"cut" placeholder:"WORD" help:"Fault of the line: cut closes its connections, blackhole drops all data without closing them (default ${default})."`
+	Fault   string        `default:"cut" placeholder:"WORD" help:"Fault of the line: cut closes its connections, blackhole drops all data without closing them (default ${default}). With --standby also kill-primary or kill-standby."`
 	For     time.Duration `default:"15s" placeholder:"TIME" help:"Duration of the fault, 1s to 1h (default ${default})."`
 	Rate    float64       `default:"50" placeholder:"N" help:"Alerts per second at each site, up to 1000 (default ${default})."`
 	Timeout time.Duration `default:"60s" placeholder:"TIME" help:"Time limit after the fault for all alerts to arrive (default ${default})."`
 	JSON    bool          `name:"json" help:"Print the report as JSON instead of a table."`
 	Link    string        `placeholder:"ID" help:"Link to interrupt, with its sites in either order. Default: the first one."`
-	Sites   int           `placeholder:"N" help:"Number of sites to start, 2 to 16. Default: 2."`
+	Sites   int           `placeholder:"N" help:"Number of sites to start, 2 to 16. Default: 2, or 4 with --standby."`
+	Standby bool          `help:"Start the sites with site-b as a standby."`
 	Demo    bool          `help:"Use the running demo instead of starting sites."`
 	Proxy   string        `placeholder:"URL" help:"Use running sites that connect over auroramesh proxy: the address of its control."`
 	API     []string      `name:"api" sep:"none" placeholder:"URL" help:"Address of a site, with --proxy. Repeat the flag for each site, at least two."`
@@ -50,9 +51,14 @@ is "drill", and their titles begin with the name of the drill. The console of th
 sites shows the report with the deliveries. If the drill is interrupted, the link heals
 without it.
 
+With --standby, the first link is that between the primary and the standby. The faults
+kill-primary and kill-standby stop the NATS server of a hub while the other sites are
+connected to it. The report shows when they exchanged alerts again.
+
 Examples:
   auroramesh drill
   auroramesh drill --sites 3 --link link-site-a-site-c
+  auroramesh drill --standby --fault kill-primary
   auroramesh drill --demo --link link-site-a-site-b --for 10s --rate 5
   auroramesh drill --proxy http://127.0.0.1:7423 --api http://hub:8000 --api http://leaf:8002
   auroramesh drill --fault blackhole --for 30s --rate 200
@@ -68,7 +74,7 @@ func (c *Command) Run(ctx context.Context, env *program.Env) (err error) {
 	}
 	o := drill.Options{
 		Fault: c.Fault, For: c.For, Rate: c.Rate, Timeout: c.Timeout, Link: c.Link, Sites: c.Sites, Version: env.Version,
-		Log: log, Progress: func(phase string) { fmt.Fprintln(env.Err, phase) },
+		Standby: c.Standby, Log: log, Progress: func(phase string) { fmt.Fprintln(env.Err, phase) },
 	}
 	if err := c.useRunningSites(ctx, &o); err != nil {
 		return err

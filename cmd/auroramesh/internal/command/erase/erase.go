@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/internal/entrytext"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -104,10 +105,8 @@ func (f orderFlags) order(ctx context.Context, env *program.Env, target federati
 		return err
 	}
 	for end := time.Now().Add(f.Wait); e.IsWaiting() && time.Now().Before(end); {
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, pollInterval) != nil {
 			return ctx.Err()
-		case <-time.After(pollInterval):
 		}
 		next, err := client.Erasure(ctx, e.ID)
 		if err != nil {

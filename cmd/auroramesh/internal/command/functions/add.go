@@ -32,7 +32,7 @@ type addCmd struct {
 	Every       string                       `placeholder:"TIME" help:"Start it on a schedule, such as 30s, 5m or 1d."`
 	Query       string                       `placeholder:"QUERY" help:"Start it only for the alerts that match this query."`
 	Confirm     bool                         `help:"Ask a person before each call on demand."`
-	Allow       []federation.FunctionRight   `placeholder:"RIGHT" help:"Let it set severity, status and owner (triage), raise alerts (raise), or write notes for all sites (share)."`
+	Allow       []federation.FunctionRight   `placeholder:"RIGHT" help:"Let it set severity, status and owner (triage), raise alerts (raise), or send its notes and alerts to other sites (share)."`
 	MaxTLP      string                       `name:"max-tlp" default:"amber" predict:"tlp" placeholder:"LABEL" help:"Strictest label that it sees (default ${default})."`
 	Parallel    int                          `default:"8" placeholder:"N" help:"Calls at the same time, to all replicas together, at most 64 (default ${default})."`
 	Rate        string                       `placeholder:"N/m" help:"Calls per minute or second, such as 4/m or 10/s. Default: no limit."`

@@ -14,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -65,11 +66,9 @@ func (c *callCmd) Run(ctx context.Context, env *program.Env) error {
 	}
 	call, err := client.CallFunction(ctx, target)
 	for pause := 20 * time.Millisecond; err == nil && call.State == federation.CallWaiting; {
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, pause) != nil {
 			fmt.Fprintln(env.Err, "The call continues at the site.")
 			return ctx.Err()
-		case <-time.After(pause):
 		}
 		pause = min(2*pause, time.Second)
 		call, err = client.FunctionCall(ctx, c.Name, call.ID)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/atomicfile"
 	"github.com/auroramesh/auroramesh/internal/logfile"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
@@ -78,22 +79,8 @@ func (m *positions) write() error {
 	if err != nil {
 		return fmt.Errorf("saving the state: %w", err)
 	}
-	tmp, err := os.CreateTemp(filepath.Dir(m.path), filepath.Base(m.path)+".*")
-	if err != nil {
+	if err := atomicfile.Write(m.path, append(data, '\n')); err != nil {
 		return fmt.Errorf("saving the state: %w", err)
-	}
-	_, err = tmp.Write(append(data, '\n'))
-	if serr := tmp.Sync(); err == nil {
-		err = serr
-	}
-	if cerr := tmp.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = os.Rename(tmp.Name(), m.path)
-	}
-	if err != nil {
-		return fmt.Errorf("saving the state: %w", errors.Join(err, os.Remove(tmp.Name())))
 	}
 	m.dirty, m.saved = false, time.Now()
 	return nil

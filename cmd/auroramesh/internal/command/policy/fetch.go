@@ -4,15 +4,13 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path"
 	"slices"
 
-	"github.com/google/uuid"
-
+	"github.com/auroramesh/auroramesh/internal/atomicfile"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -61,20 +59,8 @@ func fetchFile(ctx context.Context, client *apiclient.Client, dir *os.Root, f fe
 	if err := dir.MkdirAll(path.Dir(f.Path), 0o755); err != nil {
 		return err
 	}
-	temporary := path.Join(path.Dir(f.Path), "."+path.Base(f.Path)+"."+uuid.NewString())
-	file, err := dir.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if err != nil {
+	return atomicfile.ReplaceIn(dir, f.Path, 0o644, func(file *os.File) error {
+		_, err := io.Copy(file, content)
 		return err
-	}
-	_, err = io.Copy(file, content)
-	if err == nil {
-		err = file.Sync() // the new name must not appear before the content after a power failure
-	}
-	if err = errors.Join(err, file.Close()); err == nil {
-		err = dir.Rename(temporary, f.Path)
-	}
-	if err != nil {
-		return errors.Join(err, dir.Remove(temporary))
-	}
-	return nil
+	})
 }

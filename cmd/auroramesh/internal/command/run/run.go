@@ -34,7 +34,7 @@ settings are environment variables: see ` + "`auroramesh config reference`" + `.
 server must run already; ` + "`auroramesh serve`" + ` runs it with all functions.
 
 Functions: ` + strings.Join(functions.Names(), ", ") + `. With the directory of the site
-also renewal and, at the primary, authority.`
+also renewal, hubs and, at the primary, authority.`
 }
 
 // Run runs the functions until ctx ends.

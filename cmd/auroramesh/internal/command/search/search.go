@@ -86,7 +86,7 @@ func (c *Command) Run(ctx context.Context, env *program.Env) error {
 func incomplete(r ask.SearchResult) error {
 	var missing []string
 	for _, f := range r.Items {
-		if f.State != federation.SearchComplete {
+		if f.State != federation.SearchComplete && f.State != federation.SearchExactOnly {
 			missing = append(missing, string(f.Site))
 		}
 	}
@@ -164,6 +164,9 @@ func newestFound(w io.Writer, r ask.SearchResult) error {
 
 // searchAnswer describes how complete the result of a site is.
 func searchAnswer(f federation.Found, kind federation.IOCType) string {
+	if f.State == federation.SearchComplete && f.ExactOnly {
+		f.State = federation.SearchExactOnly
+	}
 	switch f.State {
 	case federation.SearchExactOnly:
 		return "equal values only: older version"

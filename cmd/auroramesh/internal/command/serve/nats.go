@@ -19,6 +19,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/internal/hubdial"
 	"github.com/auroramesh/auroramesh/internal/natslog"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
@@ -26,8 +27,9 @@ import (
 var errNATS = errors.New("the NATS server failed")
 
 // startNATS starts the NATS server of a site with the files in its directory. The signal SIGHUP reloads them. If the
-// server fails later, it calls fail with an error that wraps errNATS.
-func startNATS(s enrol.Site, log *slog.Logger, fail func(error)) (srv *server.Server, stop func(), err error) {
+// server fails later, it calls fail with an error that wraps errNATS. onError receives the errors in its log.
+func startNATS(s enrol.Site, log *slog.Logger, fail func(error),
+	onError func(line string)) (srv *server.Server, stop func(), err error) {
 	sitesFile := filepath.Join(filepath.Dir(s.NATSFile), nats.AccessFile)
 	sites, err := os.ReadFile(sitesFile)
 	if err != nil {
@@ -42,7 +44,7 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error)) (srv *server.Se
 		return nil, nil, err
 	}
 	opts.NoSigs = true
-	if srv, err = server.NewServer(opts); err != nil {
+	if srv, err = hubdial.NewServer(opts); err != nil {
 		return nil, nil, fmt.Errorf("creating the NATS server: %w", err)
 	}
 	var fatal atomic.Pointer[error]
@@ -51,7 +53,8 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error)) (srv *server.Se
 		fatal.CompareAndSwap(nil, &err)
 		fail(err)
 	}
-	logger := natslog.Logger{Log: log, Warnings: slog.LevelInfo, Skip: repeatedRejection(), OnFatal: onFatal}
+	logger := natslog.Logger{Log: log, Warnings: slog.LevelInfo, Skip: repeatedRejection(), OnFatal: onFatal,
+		OnError: onError}
 	srv.SetLoggerV2(logger, false, false, false)
 	srv.Start()
 	for fatal.Load() == nil && !srv.ReadyForConnections(100*time.Millisecond) {
@@ -90,7 +93,7 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error)) (srv *server.Se
 func repeatedRejection() func(line string) bool {
 	var logged atomic.Int64
 	return func(line string) bool {
-		if !strings.Contains(line, "authentication error") && !strings.Contains(line, "Authorization Violation") {
+		if !strings.Contains(line, "authentication error") && !hubdial.IsRejection(line) {
 			return false
 		}
 		now, last := time.Now().Unix(), logged.Load()

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/site"
@@ -68,9 +69,22 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	if config.Settings.Primary == "" { // version 0.1.0 did not write it
 		config.Log.Warn("certificate is not renewed; set FEDERATION_PRIMARY in site.env")
 	}
+	for {
+		if err := run(ctx, env, dir, s, config, secured); !errors.Is(err, errStuck) {
+			return err
+		}
+		if ctx.Err() != nil {
+			return nil
+		}
+	}
+}
+
+// run runs the NATS server and the functions until ctx ends. It returns errStuck if they need a restart.
+func run(ctx context.Context, env *program.Env, dir enrol.Dir, s enrol.Site, config site.Config, secured bool) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	server, stop, err := startNATS(s, config.Log, fail)
+	link := &uplink{dir: dir, settings: config.Settings, log: config.Log, replaced: make(chan struct{}, 1)}
+	server, stop, err := startNATS(s, config.Log, fail, link.onError)
 	if err != nil {
 		return err
 	}
@@ -83,13 +97,25 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	if len(applied) > 0 {
 		config.Log.Info("database migrated", "migrations", len(applied))
 	}
+	if s.IsLeafnode() {
+		var watching sync.WaitGroup
+		watching.Go(func() { fail(link.watch(ctx, server)) })
+		defer func() {
+			fail(nil)
+			watching.Wait()
+		}()
+	}
 	if secured {
 		if err := printFirstKey(ctx, env); err != nil {
 			return err
 		}
 	}
 	err = siteprocess.Run(ctx, config, func(running *site.Site) { printStart(env, config.Settings, s, running.Addr()) })
-	if cause := context.Cause(ctx); errors.Is(cause, errNATS) {
+	switch cause := context.Cause(ctx); {
+	case errors.Is(cause, errNATS):
+		return cause
+	case errors.Is(cause, errStuck):
+		config.Log.Warn("restarting the site", "error", errors.Join(cause, err))
 		return cause
 	}
 	return err

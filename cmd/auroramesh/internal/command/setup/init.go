@@ -81,7 +81,7 @@ func (c InitCommand) Run(env *program.Env) error {
 	}
 	fmt.Fprintf(env.Out, "%s is the primary of a new mesh. Its directory is %s.\n", c.SiteID, dir)
 	if len(c.Host) == 0 {
-		fmt.Fprintf(env.Out, "Only sites on this machine can join. For others, first run:\n"+
+		fmt.Fprintf(env.Out, "Only sites on this machine can join. For others, add relays or first run:\n"+
 			"  auroramesh authority rotate %s --host NAME\n", c.SiteID)
 	}
 	warnOfUsedPorts(env, was, l)
@@ -167,14 +167,18 @@ func (c PromoteCommand) Run(ctx context.Context, env *program.Env) error {
 	if err := c.Confirm(ctx, env, question); err != nil {
 		return err
 	}
-	if err := dir.Promote(l, time.Now()); err != nil {
+	stored, err := storedRoster(ctx, dir)
+	if err != nil {
+		fmt.Fprintf(env.Err, "warning: the host names of the other sites cannot be read (%v). Invite them with --host\n", err)
+	}
+	if err := dir.Promote(l, stored, time.Now()); err != nil {
 		return err
 	}
 	fmt.Fprintf(env.Out, "%s is the primary of a new mesh.\n", was.ID)
 	printStart(env, dir, was)
 	fmt.Fprintf(env.Out, "Then invite each other site:\n  %s\nIf %s will not return, run this at each site:\n"+
 		"  auroramesh sites forget %s\n", sitedir.Command("invite SITE_ID"), lost, lost)
-	return nil
+	return updateFunctions(env, dir, was)
 }
 
 // exists reports whether a file exists.

@@ -21,10 +21,13 @@ type InviteCommand struct {
 	SiteID    string   `arg:"" name:"site_id" help:"ID of the other site, such as paris. It cannot be changed later."`
 	Host      []string `placeholder:"NAME" help:"Name or address of the other site for its certificate, if analysts open its console there. Repeat the flag for several."`
 	Hub       []string `placeholder:"HOST:PORT" help:"Address at which the other site reaches the primary or a relay. Repeat the flag for several. Default: the first --host of the primary, or of each relay."`
+	TLSFirst  bool     `name:"tls-first" help:"Make the site begin its connections with TLS, for a firewall that admits only TLS or a load balancer that routes by name."`
 	Region    string   `placeholder:"REGION" help:"Region whose relays the site uses. Default: the only one."`
 	Expires   string   `default:"24h" placeholder:"PERIOD" help:"Time until the invitation expires (default ${default})."`
 	Valid     string   `default:"365d" placeholder:"PERIOD" help:"Validity of the certificate of the site, which is renewed automatically (default ${default})."`
 	Again     bool     `help:"Invite a site that is already part of the mesh, for example after the loss of its disk."`
+	Standby   bool     `help:"Make the site the standby, which connects the others while the primary is away. They reach it at its first --host."`
+	Port      int      `help:"Port at which the other sites reach the standby, if a load balancer or NAT forwards it. Default: the one at which it listens."`
 	TokenOnly bool     `help:"Print only the token, for scripts."`
 }
 
@@ -32,7 +35,10 @@ type InviteCommand struct {
 func (InviteCommand) Help() string {
 	return `Run it at the primary. It prints the command for the other site. With the token, anybody
 can join once as this site, so send it over a secure channel. A new invitation
-replaces the last one for the same site, and "auroramesh authority revoke" withdraws it.`
+replaces the last one for the same site, and "auroramesh authority revoke" withdraws it.
+
+  auroramesh invite paris
+  auroramesh invite london --standby --host london.example.org`
 }
 
 // Run creates an invitation and prints its token.
@@ -53,7 +59,13 @@ func (c InviteCommand) Run(ctx context.Context, env *program.Env) error {
 			return fault.New(fault.Conflict, "%s is already part of the mesh. To replace its certificate and to accept "+
 				"a new signing key for it, add --again", site)
 		}
-		l := enrol.Layout{Hosts: c.Host, Hubs: c.Hub, Region: c.Region, Valid: valid}
+		if c.TLSFirst {
+			if err := acceptTLSFirst(env, a); err != nil {
+				return err
+			}
+		}
+		l := enrol.Layout{Hosts: c.Host, Hubs: c.Hub, Region: c.Region, Valid: valid, TLSFirst: c.TLSFirst}
+		l.Standby, l.StandbyPort = c.Standby, c.Port
 		token, err := enrol.Invite(a, site, signingKey, l, lifetime, now)
 		if err != nil {
 			return err
@@ -109,8 +121,12 @@ func updateHubs(ctx context.Context, env *program.Env, a *authority.Authority, n
 			return err
 		}
 		if _, err := enrol.Apply(ctx, a, hub, "", now); err != nil {
-			fmt.Fprintf(env.Err, "warning: the token is valid, but %s does not accept it yet. If it has not been started "+
-				"since init or promote, start or restart it. The cause: %v\n", hub, err)
+			advice := "If it has not been started since init or promote, start or restart it."
+			if len(a.Relays()) > 0 {
+				advice = "Copy its sites.conf to it, and run `auroramesh authority apply`."
+			}
+			fmt.Fprintf(env.Err, "warning: the token is valid, but %s does not accept it yet. %s The cause: %v\n", hub, advice,
+				err)
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -27,7 +28,10 @@ const maxTokenFile = 1 << 20
 type JoinCommand struct {
 	Token string `arg:"" help:"Token that auroramesh invite has printed, a file that contains it, or - for standard input."`
 	sitedir.AddressFlags
-	LeaveMesh bool `help:"Join although the site is part of another mesh."`
+	LeaveMesh bool   `help:"Join although the site is part of another mesh."`
+	Proxy     string `placeholder:"URL" help:"HTTP proxy for the link, such as http://USER:PASSWORD@proxy:3128. Default: HTTPS_PROXY, unless NO_PROXY names the hubs."`
+
+	LeafnodeListen string `placeholder:"HOST:PORT" help:"Address at which a standby accepts the other sites. Default: 0.0.0.0:7422."`
 }
 
 // Help returns the details for --help.
@@ -54,8 +58,11 @@ func (c JoinCommand) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	o := enrol.JoinOptions{
-		Layout: c.Layout(dir, was), LeaveMesh: c.LeaveMesh,
+		Layout: c.Layout(dir, was), LeaveMesh: c.LeaveMesh, StandbyListen: c.LeafnodeListen,
 		Pin: func() error { return pinPrimary(ctx, dir, token) },
+	}
+	if o.Proxies, err = c.proxies(env, token.Hubs); err != nil {
+		return err
 	}
 	if was.ID != "" {
 		s, err := settingsOf(dir)
@@ -63,6 +70,10 @@ func (c JoinCommand) Run(ctx context.Context, env *program.Env) error {
 			return err
 		}
 		o.IdentityDir = s.IdentityDir
+	}
+	hosts, err := was.Hosts()
+	if err != nil {
+		return err
 	}
 	slow := time.AfterFunc(2*time.Second, func() {
 		fmt.Fprintf(env.Err, "Waiting for %s at %s.\n", token.Primary, output.Plain(strings.Join(token.Hubs, ", ")))
@@ -78,9 +89,27 @@ func (c JoinCommand) Run(ctx context.Context, env *program.Env) error {
 		return nil
 	}
 	fmt.Fprintf(env.Out, "%s has joined the mesh of %s. Its directory is %s.\n", token.Site, token.Primary, dir)
+	printProxy(env, dir)
 	warnOfUsedPorts(env, was, o.Layout)
+	if err := printStandby(env, dir); err != nil {
+		return err
+	}
 	printStart(env, dir, was)
-	return nil
+	return errors.Join(warnOfLostHosts(env, dir, hosts), updateFunctions(env, dir, was))
+}
+
+// printStandby prints the addresses of a site that has become the standby.
+func printStandby(env *program.Env, dir enrol.Dir) error {
+	listen, err := dir.StandbyListen()
+	if err != nil || listen == "" {
+		return err
+	}
+	r, err := dir.Roster("")
+	if err == nil {
+		fmt.Fprintf(env.Out, "It is the standby, and listens for sites at %s. Let them reach it at %s.\n", listen,
+			r.Standby.Address)
+	}
+	return err
 }
 
 // readToken returns the token in the argument, in the file that it names, or on standard input.

@@ -16,6 +16,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/scenario"
@@ -141,12 +142,8 @@ func pace(ctx context.Context, count int, rate float64) iter.Seq[int] {
 		for i := range count {
 			if rate > 0 {
 				due := started.Add(time.Duration(float64(i) / rate * float64(time.Second)))
-				timer := time.NewTimer(time.Until(due))
-				select {
-				case <-ctx.Done():
-					timer.Stop()
+				if backoff.Sleep(ctx, time.Until(due)) != nil {
 					return
-				case <-timer.C:
 				}
 			}
 			if !yield(i) {

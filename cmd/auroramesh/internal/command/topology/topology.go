@@ -9,6 +9,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/findings"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -20,7 +21,10 @@ type Command struct {
 
 // Help returns the details for --help.
 func (*Command) Help() string {
-	return `LAST is the round trip of the newest echo. MEDIAN and LOSS are those of the last two
+	return `The output begins with what has failed and the next step. The tree shows each site below
+the hub to which it connects, with the round trip from this site.
+
+LAST is the round trip of the newest echo. MEDIAN and LOSS are those of the last two
 minutes, so they lag behind a change of the link. Both start again after an outage; the
 chart of the link in the console shows its losses.
 
@@ -47,6 +51,7 @@ func (c *Command) Run(ctx context.Context, env *program.Env) error {
 	}
 	fmt.Fprintf(env.Out, "The mesh as %s sees it at %s\n\n", output.Plain(string(topology.SiteID)),
 		output.Stamp(&topology.GeneratedAt))
+	writeOverview(env.Out, topology)
 	if err := output.WriteSites(env.Out, topology.Sites); err != nil {
 		return err
 	}
@@ -61,7 +66,18 @@ func (c *Command) Run(ctx context.Context, env *program.Env) error {
 		t.Row(output.Plain(l.ID), output.Plain(string(l.Status)), output.OrDash(string(l.Cause)), last, median, loss,
 			age, formatPeerView(l))
 	}
-	return t.Print(env.Out)
+	if err := t.Print(env.Out); err != nil {
+		return err
+	}
+	printed := map[string]bool{} // all links of a site without a connection have the same error
+	for _, l := range topology.Links {
+		if e := l.ConnectionError; e != nil && !printed[e.Problem] && !findings.Mention(topology.Findings, e) {
+			printed[e.Problem] = true
+			fmt.Fprintf(env.Out, "\nConnection error (%s): %s\n  %s\n", output.Plain(string(e.Reason)),
+				output.Plain(e.Problem), output.Plain(e.Solution))
+		}
+	}
+	return nil
 }
 
 // formatLatency returns the last round trip, the median round trip and the loss of a link. It returns "-" for values

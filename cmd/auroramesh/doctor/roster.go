@@ -1,0 +1,108 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// checkRoster checks that the hubs and revocations in the roster are in effect.
+func checkRoster(ctx context.Context, p *probe) []Finding {
+	if !p.Settings.Enabled || enrol.CAFile(p.Settings) == "" {
+		return nil
+	}
+	sites, err := p.store.Sites(ctx, p.bus.Site().ID)
+	if err != nil {
+		return unreadable("the sites", err)
+	}
+	return slices.Concat(connectedRevoked(ctx, p), withoutFailover(p, sites), unappliedRoster(ctx, p))
+}
+
+// connectedRevoked reports the revoked sites that a hub still accepts.
+func connectedRevoked(ctx context.Context, p *probe) (findings []Finding) {
+	revoked, err := p.store.RevokedSites(ctx)
+	if err != nil {
+		return unreadable("the revoked sites", err)
+	}
+	for _, site := range revoked {
+		if answersEcho(ctx, p, site) {
+			findings = append(findings, Finding{
+				fmt.Sprintf("%s is revoked, but a hub still accepts it. This site sends it no alerts and no answers", site),
+				"Run auroramesh authority apply at the primary, which names each relay with an old list. " +
+					"auroramesh authority list shows whether the standby has the current roster.",
+			})
+		}
+	}
+	return findings
+}
+
+// withoutFailover reports, at the primary, the sites that would be cut off without it although there is a standby.
+func withoutFailover(p *probe, sites []federation.Site) (findings []Finding) {
+	i := slices.IndexFunc(sites, func(s federation.Site) bool { return s.Standby })
+	if i < 0 || p.bus.Site().Tier != federation.Primary {
+		return nil
+	}
+	standby := sites[i]
+	if standby.Roster != nil && !standby.Roster.Applied {
+		findings = found(fmt.Sprintf("the standby %s has not applied the roster, so it may not accept the sites", standby.ID),
+			fmt.Sprintf("Restart %s if it has just joined. Otherwise, run auroramesh doctor there.", standby.ID))
+	}
+	var released, unreached []string
+	for _, s := range sites {
+		if !s.Local && !s.Revoked && s.Roster == nil {
+			released = append(released, string(s.ID))
+		} else if s.Status == federation.Online && !s.Revoked && s.Roster != nil && s.Roster.StandbyUnreached {
+			unreached = append(unreached, string(s.ID))
+		}
+	}
+	if unreached != nil && findings == nil && standby.Status == federation.Online {
+		findings = found(fmt.Sprintf("these sites have not reached the standby %s: %s", standby.ID, list(unreached)),
+			"Run auroramesh doctor there for the cause. Until then, they work alone while the primary is away.")
+	}
+	if released != nil {
+		findings = append(findings, Finding{
+			fmt.Sprintf("these sites do not use the standby %s, because their version knows no roster: %s", standby.ID,
+				list(released)),
+			"Upgrade them. Until then, they work alone while the primary is away.",
+		})
+	}
+	return findings
+}
+
+// unappliedRoster reports the changes that the files of this site lack.
+func unappliedRoster(ctx context.Context, p *probe) []Finding {
+	const automatic = "The function hubs does this within seconds if it runs and can write the directory of the site."
+	stored, state, err := p.store.SignedRoster(ctx)
+	if err != nil {
+		return unreadable("the roster", err)
+	}
+	dir := enrol.Dir(filepath.Dir(enrol.CAFile(p.Settings)))
+	site, err := dir.Read()
+	if err != nil || site.ID == "" || site.Hub || stored == "" { // only a process with the files can check them
+		return nil
+	}
+	r, err := dir.Roster(stored)
+	var plan enrol.Plan
+	if err == nil {
+		plan, err = dir.Plan(ctx, site.ID, r, p.Now())
+	}
+	switch {
+	case err != nil:
+		return found("the roster cannot be applied: "+err.Error(), "Correct this file.")
+	case plan.Reconnects():
+		return found(fmt.Sprintf("this site dials %s, but roster %d requires %s", list(plan.Has),
+			r.Number(), list(plan.Wants)),
+			"Change the addresses. "+automatic+" By hand: "+plan.Steps()+". Then reload the NATS server.")
+	case r.Standby.Site == site.ID && !state.Applied:
+		return found("this site is the standby, but its NATS server does not use the list of sites in the roster",
+			"Restart the site if it has just joined. A standby needs the function hubs, whose log names any other cause.")
+	case state.OldAddress:
+		return found("this site depends on a former address of the primary, because it does not reach it at "+r.Address,
+			"Correct the DNS or the firewall. The site then drops the former address by itself.")
+	}
+	return nil
+}

@@ -1,0 +1,172 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/internal/hubdial"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+const (
+	// watchEvery is the interval at which a site checks that it is connected to a hub.
+	watchEvery = time.Second
+	// explainEvery is the number of such intervals without a connection after which the site dials its hubs itself.
+	explainEvery = 3
+	// establishedAfter is the number of such intervals with a connection after which no other machine can be running
+	// this site: it would have taken the connection back.
+	establishedAfter = 10
+	// stuckAfter is the number of times in a row that a hub accepts the site after a failed write, while the leafnode
+	// stays disconnected.
+	stuckAfter = 4
+)
+
+// errStuck says that only a restart connects the site. Before version 2.15.4, nats-server never dials again if a write
+// fails while it negotiates the compression, and rejects a reload that enables the remote again.
+var errStuck = errors.New("the NATS server has stopped dialling its hubs")
+
+// uplink watches the connection of a site to its hub, and stores why it fails.
+//
+// If two machines connect as one site, the hub closes the older connection, so they would take it from each other for
+// ever. Therefore a machine gives up if it loses the connection in this way before it is established.
+type uplink struct {
+	dir      enrol.Dir
+	settings settings.Settings
+	log      *slog.Logger
+	replaced chan struct{} // the hub has given the connection to another machine
+
+	up, down            int // consecutive intervals with and without a connection
+	established, gaveUp bool
+	stored              *federation.ConnectionError
+
+	writeFailed atomic.Bool // since the last connection
+	accepted    int         // see stuckAfter
+}
+
+// onError receives the errors that the NATS server logs. They are its only report of an error from the hub.
+func (u *uplink) onError(line string) {
+	if strings.Contains(line, "Error flushing") {
+		u.writeFailed.Store(true)
+	}
+	if strings.Contains(line, "Leafnode Error '"+server.DuplicateRemoteLeafnodeConnection.String()) {
+		select {
+		case u.replaced <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// watch runs until ctx ends, or returns errStuck.
+func (u *uplink) watch(ctx context.Context, srv *server.Server) error {
+	for u.accepted < stuckAfter {
+		var err error
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-u.replaced:
+			err = u.onReplaced(srv)
+		case <-time.After(watchEvery):
+			err = u.check(ctx, srv)
+		}
+		if err != nil && ctx.Err() == nil {
+			u.log.WarnContext(ctx, "failed to check the connection to the hub", "error", err)
+		}
+	}
+	return errStuck
+}
+
+// onReplaced disables the leafnode until the next reload or start, unless this machine is established.
+func (u *uplink) onReplaced(srv *server.Server) error {
+	u.log.Warn("another machine has connected as this site", "keeping_link", u.established)
+	if u.established {
+		return nil
+	}
+	opts, err := server.ProcessConfigFile(u.dir.File(nats.LeafFile))
+	if err != nil {
+		return fmt.Errorf("reading the configuration of the NATS server: %w", err)
+	}
+	for _, remote := range opts.LeafNode.Remotes {
+		remote.Disabled = true
+	}
+	if err := srv.ReloadOptions(opts); err != nil {
+		return fmt.Errorf("disabling the leafnode: %w", err)
+	}
+	u.up, u.gaveUp = 0, true
+	return nil
+}
+
+// check stores why the site has no connection, or deletes this error if it has one.
+func (u *uplink) check(ctx context.Context, srv *server.Server) error {
+	leafnodes, err := srv.Leafz(nil)
+	if err != nil {
+		return fmt.Errorf("listing the leafnodes: %w", err)
+	}
+	if slices.ContainsFunc(leafnodes.Leafs, func(l *server.LeafInfo) bool { return l.IsSpoke }) {
+		u.up, u.down, u.accepted, u.gaveUp = u.up+1, 0, 0, false
+		u.writeFailed.Store(false)
+		u.established = u.established || u.up >= establishedAfter
+		return u.record(ctx, nil)
+	}
+	if u.up, u.down = 0, u.down+1; u.down%explainEvery != 0 {
+		return nil
+	}
+	if u.gaveUp {
+		return u.record(ctx, &federation.ConnectionError{
+			Reason: federation.ConnectionDuplicateSite, At: time.Now().UTC(),
+			Problem:  "another machine runs this site, so this one works alone",
+			Solution: "Stop one of them. To use this machine, restart it after the other one has stopped.",
+		})
+	}
+	remote, err := u.dir.Remote()
+	if err != nil {
+		return err
+	}
+	results := hubdial.Check(ctx, remote, time.Now())
+	if len(results) == 0 || slices.Contains(results, nil) { // the leafnode is about to connect
+		if u.writeFailed.Load() {
+			u.accepted++
+		}
+		return u.record(ctx, nil)
+	}
+	u.accepted = 0
+	first := results[0]
+	for _, other := range results[1:] {
+		first.Problem += "; " + other.Address + " fails too"
+	}
+	if len(results) > 1 && first.Reason == federation.ConnectionTimeout {
+		first.Solution = "No hub works, so first check the line of this site. " + first.Solution
+	}
+	return u.record(ctx, first)
+}
+
+// record stores an error or nil at all links, and logs a new reason.
+func (u *uplink) record(ctx context.Context, e *federation.ConnectionError) error {
+	if e == nil && u.stored == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if e != nil && (u.stored == nil || u.stored.Reason != e.Reason) {
+		u.log.WarnContext(ctx, "no connection to a hub", "reason", e.Reason, "error", e.Problem, "solution", e.Solution)
+	}
+	u.stored = e
+	return sitestore.WithSettings(ctx, u.settings, func(st *store.Store) error {
+		own := federation.SiteID(u.settings.SiteID)
+		peers, err := st.Peers(ctx, own)
+		if err != nil {
+			return err
+		}
+		return st.SetConnectionError(ctx, own, peers, e)
+	})
+}

@@ -1,0 +1,56 @@
+package topology
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/internal/findings"
+	"github.com/auroramesh/auroramesh/internal/meshtree"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// writeOverview prints the summary, the findings, and each site below its hub.
+func writeOverview(w io.Writer, t federation.Topology) {
+	t = findings.Explain(t)
+	fmt.Fprintln(w, output.Plain(t.Summary))
+	for _, f := range t.Findings {
+		if f.Title != t.Summary {
+			fmt.Fprintf(w, "\n%s\n", output.Plain(f.Title))
+		}
+		fmt.Fprintf(w, "  %s\n", output.Plain(f.Detail))
+		if !f.Since.IsZero() {
+			fmt.Fprintf(w, "  Since: %s\n", output.Stamp(&f.Since))
+		}
+		fmt.Fprintf(w, "  Next step: %s\n", output.Plain(f.NextStep))
+	}
+	fmt.Fprintln(w)
+	for _, hub := range meshtree.New(t).Hubs {
+		if hub.Parent == nil {
+			writeNode(w, hub, "")
+		}
+	}
+	fmt.Fprintln(w)
+}
+
+// writeNode completes the current line with a node, and prints its children after indent.
+func writeNode(w io.Writer, n *meshtree.Node, indent string) {
+	parts := []string{n.Name, n.Problem}
+	if labels := n.Labels(); len(labels) > 0 {
+		parts[0] += " (" + strings.Join(labels, ", ") + ")"
+	}
+	if ms := n.RoundTrip(); ms != nil && n.Parent != nil {
+		parts = append(parts, formatRoundTrip(ms))
+	}
+	fmt.Fprintln(w, output.Plain(strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), "  ")))
+	for i, child := range n.Children {
+		branch, below := "├─ ", "│  "
+		if i == len(n.Children)-1 {
+			branch, below = "└─ ", "   "
+		}
+		fmt.Fprint(w, indent, branch)
+		writeNode(w, child, indent+below)
+	}
+}

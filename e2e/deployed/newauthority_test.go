@@ -1,0 +1,104 @@
+//go:build linux
+
+package deployed_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/sitetest"
+)
+
+// says runs a command that must succeed, and must print each wanted text as its output or as a warning.
+func (m *machine) says(args []string, wants ...string) {
+	m.t.Helper()
+	out := sitetest.Command(m.t, m.env, "sh", append([]string{"-c", `"$0" "$@" 2>&1`, m.programs.auroramesh}, args...)...)
+	for _, want := range wants {
+		if !strings.Contains(string(out), want) {
+			m.t.Errorf("%s at %s printed %q, want %q", args[0], m.id, out, want)
+		}
+	}
+}
+
+// logs waits until the output of a process contains a text n times.
+func (m *machine) logs(p *sitetest.Process, want string, n int) {
+	m.t.Helper()
+	natstest.Within(m.t, sitetest.Timeout, p.Name()+" logs "+want, func() bool {
+		text, err := os.ReadFile(filepath.Join(m.home, p.Name()+".log"))
+		return err == nil && strings.Count(string(text), want) >= n
+	})
+}
+
+func TestOwnFunctionsFollowJoinAndPromote(t *testing.T) {
+	t.Parallel()
+	berlin, paris := newMachine(t, "berlin"), newMachine(t, "paris")
+	berlin.init()
+	berlin.serve()
+	paris.serve(append(paris.addresses(), "--site", paris.id)...)
+	add := []string{"functions", "add", "owner", "--on", "alert"}
+	paris.run(add...)
+	paris.run("functions", "add", "remote", "--on", "alert")
+	file, copied := filepath.Join(paris.dir, "functions", "owner.json"), filepath.Join(paris.home, "copy.json")
+	sitetest.Command(t, nil, "cp", file, copied)
+	sitetest.Command(t, nil, "mv", filepath.Join(paris.dir, "functions", "remote.json"), paris.home)
+	start := func(name, file string) *sitetest.Process {
+		p := sitetest.Start(t, paris.home, name, paris.env, paris.programs.auroramesh,
+			"functions", "run", "owner", "--creds", file, "--", "/bin/true")
+		paris.logs(p, "waiting for events", 1)
+		return p
+	}
+	local, withCopy := start("local", file), start("with-copy", copied)
+
+	for i, args := range [][]string{
+		{"join", berlin.invite("paris")},
+		{"promote", "--yes", "--host", "127.0.0.1", "--leafnode-listen", paris.leafnodes},
+	} {
+		paris.says(args, file+". Replace each copy", "remote.json was moved")
+		paris.stop()
+		paris.serve()
+		paris.logs(local, "reconnected to NATS", i+1)
+	}
+	paris.logs(withCopy, "has another authority than "+copied, 1)
+	natstest.Eventually(t, "the replica with the copy fails", func() bool {
+		_, err := withCopy.Ended()
+		return err != nil
+	})
+
+	sitetest.Stop(t, local)
+	sitetest.Command(t, nil, "cp", copied, file)
+	paris.prints("contains a former authority.* functions add owner", "doctor")
+	paris.says(add, file+". Replace each copy")
+	start("repaired", file)
+}
+
+func TestHostNamesSurvivePromote(t *testing.T) {
+	t.Parallel()
+	berlin := newMachine(t, "berlin")
+	berlin.init()
+	berlin.serve()
+	london := berlin.add("london", "--host", "london.example")
+	paris := berlin.add("paris", "--host", "paris.example", "--host", "192.0.2.7", "--host", "hub.example")
+	berlin.listsAs("current", london, paris)
+	berlin.destroy()
+	london.stop()
+	london.run("promote", "--yes", "--host", "127.0.0.1", "--host", "hub.example", "--leafnode-listen", london.leafnodes)
+	london.serve()
+	paris.says([]string{"join", london.invite("paris")}, "not valid for hub.example.",
+		"invite paris --again --host paris.example --host 192.0.2.7 --host hub.example")
+	for m, want := range map[*machine][]string{
+		london: {"hub.example", "london.example"}, paris: {"paris.example", "192.0.2.7"},
+	} {
+		site, err := enrol.Dir(m.dir).Read()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := site.Hosts(); err != nil || !slices.Equal(got, want) {
+			t.Errorf("the certificate of %s is for %v (%v), want %v", m.id, got, err, want)
+		}
+	}
+}

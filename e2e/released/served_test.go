@@ -1,0 +1,178 @@
+//go:build linux
+
+package released_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/sitetest"
+)
+
+// forEachServingRelease runs a test with both binaries for each release that has the commands init, invite, join and
+// serve.
+func forEachServingRelease(t *testing.T, test func(t *testing.T, r *release, released, current string)) {
+	t.Helper()
+	forEachRelease(t, func(t *testing.T, r *release) {
+		if r.atLeast("0.3.0") {
+			test(t, r, r.binary(t), currentBinary(t))
+		}
+	})
+}
+
+func TestReleasedAndCurrentSitesJoinEachOther(t *testing.T) {
+	t.Parallel()
+	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
+		for name, binary := range map[string][2]string{
+			"released primary": {released, current}, "current primary": {current, released},
+		} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				a := serveSite(t, binary[0], initSite(t, r, binary[0]))
+				b := serveSite(t, binary[1], joinSite(t, r, binary[1], a.run(t, binary[0], "invite", "site-b", "--token-only")))
+				a.waitForHealthyLinks(t, 1)
+				b.waitForHealthyLinks(t, 1)
+				a.erasesAt(t, b)
+				b.erasesAt(t, a)
+				a.watchesNetworkAt(t, b, "192.0.2.0/24", "192.0.2.7")
+				b.watchesNetworkAt(t, a, "198.51.100.0/24", "198.51.100.7")
+			})
+		}
+	})
+}
+
+// TestUpgradeKeepsServedSites upgrades a primary on PostgreSQL and a secondary site on SQLite.
+func TestUpgradeKeepsServedSites(t *testing.T) {
+	t.Parallel()
+	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
+		upgradeServedSites(t, r, released, current, false)
+	})
+}
+
+// TestUpgradeRestoresReleasedBackups is [TestUpgradeKeepsServedSites] with sites that have lost their databases,
+// keys and settings.
+func TestUpgradeRestoresReleasedBackups(t *testing.T) {
+	t.Parallel()
+	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
+		upgradeServedSites(t, r, released, current, true)
+	})
+}
+
+func upgradeServedSites(t *testing.T, r *release, released, current string, fromBackup bool) {
+	a := initSite(t, r, released, "--database-url", sitetest.Database(t))
+	a.run(t, released, "identity", "replace", "--yes")
+	a = serveSite(t, released, a)
+	b := joinSite(t, r, released, a.run(t, released, "invite", "site-b", "--token-only"))
+	sites := []*site{a, serveSite(t, released, b)}
+	recordOutages(t, sites, func(i int) *site { return serveSite(t, released, sites[i]) })
+	for _, s := range sites {
+		s.waitForSource(t, 1)
+		s.run(t, released, "functions", "add", "script", "--on", "alert", "--query", "source:script")
+	}
+	checkUpgraded := fillAndRemember(t, r, sites)
+	backups := t.TempDir()
+	for _, s := range sites {
+		s.run(t, released, "backup", filepath.Join(backups, s.id))
+	}
+	for _, s := range sites {
+		s.stop(t)
+	}
+
+	for i, s := range sites {
+		if fromBackup {
+			s.loseAllButJetStream(t)
+			if i == 0 {
+				s.env = append(s.env, "DATABASE_URL="+sitetest.Database(t))
+			}
+			s.run(t, current, "restore", filepath.Join(backups, s.id), "--yes")
+		}
+		sites[i] = serveSite(t, current, s)
+	}
+	checkUpgraded(sites)
+	for _, s := range sites {
+		s.continuesSource(t)
+		// The replica is of the released version, and connects with the credentials that this version has stored.
+		sitetest.Start(t, s.dir, "script", s.env, released, "functions", "run", "script", "--dir", s.dir,
+			"--", "/bin/sh", "-c", "read -r event; echo '"+functionResult+"'")
+		alert := federation.NewAlert{Title: "For the script", Severity: federation.Low, Source: "script"}
+		s.waitForResult(t, must(s.api.RaiseRecord(t.Context(), alert))(t).Alert.ID)
+	}
+	// The authority of the released version admits a further site.
+	c := joinSite(t, r, current, sites[0].run(t, current, "invite", "site-c", "--token-only"))
+	serveSite(t, current, c).waitForHealthyLinks(t, 2)
+}
+
+// loseAllButJetStream empties the directory of the site, except for the data of NATS, which no backup contains.
+func (s *site) loseAllButJetStream(t *testing.T) {
+	t.Helper()
+	for _, file := range must(os.ReadDir(s.dir))(t) {
+		if file.Name() == "jetstream" {
+			continue
+		}
+		if err := os.RemoveAll(filepath.Join(s.dir, file.Name())); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// initSite creates the directory of the primary site-a, with further flags of "auroramesh init".
+func initSite(t *testing.T, r *release, binary string, flags ...string) *site {
+	t.Helper()
+	args := []string{"init", "site-a", "--host", "127.0.0.1", "--leafnode-listen", sitetest.FreeAddress(t)}
+	return createSite(t, r, binary, append(args, flags...))
+}
+
+// joinSite creates the directory of the site for which the token is.
+func joinSite(t *testing.T, r *release, binary, token string) *site {
+	t.Helper()
+	return createSite(t, r, binary, []string{"join", token})
+}
+
+// createSite runs a command that creates the directory of a site. The site has the source of [writeSources].
+func createSite(t *testing.T, r *release, binary string, args []string) *site {
+	t.Helper()
+	s, api := &site{dir: filepath.Join(t.TempDir(), "site")}, sitetest.FreeAddress(t)
+	s.run(t, binary, append(args, "--listen", sitetest.FreeAddress(t), "--http-listen", api)...)
+	s.env = slices.Concat(sitetest.Settings(t, s.dir), r.settings(), []string{
+		"SOURCES_FILE=" + writeSources(t, t.TempDir()), "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2", "LOG_LEVEL=warn",
+	})
+	s.id, s.api = sitetest.Setting(s.env, "FEDERATION_SITE_ID"), must(apiclient.New("http://"+api))(t)
+	return s
+}
+
+// run runs a command for the directory of the site, and returns its output.
+func (s *site) run(t *testing.T, binary string, args ...string) string {
+	t.Helper()
+	env := append([]string{"PATH=" + os.Getenv("PATH")}, s.env...) // for the tools of PostgreSQL
+	return strings.TrimSpace(string(sitetest.Command(t, env, binary, append(args, "--dir", s.dir)...)))
+}
+
+// continuesSource adds a record to the log of the source, and waits until the site has read only this record.
+func (s *site) continuesSource(t *testing.T) {
+	t.Helper()
+	path := filepath.Join(filepath.Dir(sitetest.Setting(s.env, "SOURCES_FILE")), sourceLog)
+	log := must(os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0))(t)
+	defer log.Close()
+	must(log.WriteString(`{"title": "After the upgrade", "severity": "low", "source": "file"}` + "\n"))(t)
+	s.waitForSource(t, 2)
+}
+
+// waitForSource waits until the source of [writeSources] has created a number of alerts, and has read no record twice.
+func (s *site) waitForSource(t *testing.T, alerts int64) {
+	t.Helper()
+	natstest.Within(t, sitetest.Timeout, s.id+" has read each record of its source once", func() bool {
+		list, err := s.api.Sources(t.Context())
+		return err == nil && slices.ContainsFunc(list.Items, func(source federation.SourceStatus) bool {
+			return source.Name == "ids" && source.New == alerts && source.Rejected == 1 && source.Known+source.Occurrences == 0
+		})
+	})
+	if rejected := must(s.api.RejectedRecords(t.Context(), "ids"))(t); len(rejected.Items) != 1 {
+		t.Errorf("%s has the rejected records %+v, want one", s.id, rejected.Items)
+	}
+}

@@ -1,0 +1,114 @@
+//go:build linux
+
+package released_test
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/sitetest"
+)
+
+// TestUpgradedHubsServeReleasedSite runs a released site at the primary, and a current one behind the standby.
+func TestUpgradedHubsServeReleasedSite(t *testing.T) {
+	t.Parallel()
+	forEachRelease(t, func(t *testing.T, r *release) {
+		if !r.atLeast("0.2.0") {
+			return
+		}
+		released, current := r.binary(t), currentBinary(t)
+		a := serveSite(t, current, initSite(t, r, current))
+		standby := serveSite(t, current, createSite(t, r, current, a.inviteStandby(t, "site-b")))
+		behind := serveSite(t, current, joinSite(t, r, current, a.run(t, current, "invite", "site-c", "--token-only")))
+		var old *site
+		if r.atLeast("0.3.0") {
+			old = serveSite(t, released, joinSite(t, r, released, a.run(t, current, "invite", "site-d", "--token-only")))
+		} else {
+			a.run(t, current, "authority", "enrol", "site-d", "--listen", sitetest.FreeAddress(t),
+				"--http-listen", sitetest.FreeAddress(t))
+			old = startSite(t, released, filepath.Join(a.dir, "authority", "site-d"), r.settings()...)
+		}
+		a.waitForRoster(t, standby, behind)
+
+		a.stop(t)
+		behind.stop(t) // without the function hubs, it does not return from the standby
+		sitetest.Start(t, behind.dir, "behind", behind.env, current, "serve", "--dir", behind.dir, "--without", "hubs")
+		behind.waitForHealthyLinks(t, 1)
+		behind.worksOnCaseWith(t, standby, true)
+		a = serveSite(t, current, a)
+
+		sites := []*site{a, standby, behind, old}
+		for _, s := range sites {
+			s.waitForHealthyLinks(t, 3)
+			s.exchangesAlertsWith(t, sites)
+		}
+		for s, peer := range map[*site]*site{old: behind, behind: old} {
+			s.worksOnCaseWith(t, peer, true)
+			s.investigatesWith(t, peer)
+		}
+		const want = "do not use the standby site-b, because their version knows no roster: site-d"
+		out, err := sitetest.Try(t, a.env, current, "doctor", "--dir", a.dir)
+		if !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
+			t.Errorf("doctor printed %s with the error %v, want %q", out, err, want)
+		}
+	})
+}
+
+func TestUpgradedMeshGetsStandbyAndFailsOver(t *testing.T) {
+	t.Parallel()
+	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
+		sites := []*site{serveSite(t, released, initSite(t, r, released))}
+		for _, id := range []string{"site-b", "site-c", "site-d"} {
+			token := sites[0].run(t, released, "invite", id, "--token-only")
+			sites = append(sites, serveSite(t, released, joinSite(t, r, released, token)))
+		}
+		for i, s := range sites {
+			s.waitForHealthyLinks(t, 3)
+			s.stop(t)
+			sites[i] = serveSite(t, current, s)
+		}
+		sites[1].run(t, current, sites[0].inviteStandby(t, "site-b", "--again")...)
+		sites[1].stop(t)
+		sites[1] = serveSite(t, current, sites[1])
+		sites[0].waitForRoster(t, sites[1:]...)
+
+		sites[0].functions.Kill(t)
+		for _, s := range sites[1:] {
+			s.exchangesAlertsWith(t, sites[1:])
+		}
+		sites[2].investigatesWith(t, sites[3])
+		sites[0] = serveSite(t, current, sites[0])
+		sites[0].exchangesAlertsWith(t, sites)
+		sites[0].waitForRoster(t, sites[1:]...)
+	})
+}
+
+// inviteStandby returns the arguments with which a site joins the primary s as the standby.
+func (s *site) inviteStandby(t *testing.T, id string, flags ...string) []string {
+	t.Helper()
+	args := append([]string{"invite", id, "--standby", "--host", "127.0.0.1", "--token-only"}, flags...)
+	return []string{"join", s.run(t, currentBinary(t), args...), "--leafnode-listen", sitetest.FreeAddress(t)}
+}
+
+// waitForRoster waits until the sites have applied the roster of the primary s, and are connected to it.
+func (s *site) waitForRoster(t *testing.T, sites ...*site) {
+	t.Helper()
+	type row struct {
+		ID        string `json:"site_id"`
+		Roster    string `json:"roster"`
+		AtStandby bool   `json:"at_standby"`
+	}
+	for _, peer := range sites {
+		natstest.Within(t, sitetest.Timeout, peer.id+" has applied the roster", func() bool {
+			var rows []row
+			if err := json.Unmarshal([]byte(s.run(t, currentBinary(t), "authority", "list", "--json")), &rows); err != nil {
+				t.Fatal(err)
+			}
+			return slices.Contains(rows, row{ID: peer.id, Roster: "current"})
+		})
+	}
+}

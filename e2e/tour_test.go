@@ -1,0 +1,46 @@
+package e2e_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/tour"
+	"github.com/auroramesh/auroramesh/shared/linkproxy"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/settings"
+)
+
+func TestTourObservesAllStepsAndHealsItsLines(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	m := start(t, demo.Options{Names: tour.Names(), Standby: true, Lines: true,
+		Configure: func(_ int, s *settings.Settings) { s.PolicyPublisher = "frankfurt" }})
+	var fromSingapore []int
+	err := tour.Run(t.Context(), m.Lines, func(s tour.Step) error {
+		fromSingapore = append(fromSingapore, m.total(t, 0, "federation:singapore"))
+		page, err := http.Get(s.URL)
+		if err != nil {
+			return err
+		}
+		if page.StatusCode != http.StatusOK {
+			t.Errorf("%s: %s", s.URL, page.Status)
+		}
+		return page.Body.Close()
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if last := fromSingapore[len(fromSingapore)-2:]; last[0] != 1 || last[1] != 2 {
+		t.Errorf("Frankfurt had %v alerts of Singapore, want the second one in the last step", fromSingapore)
+	}
+	all, err := m.Lines.Lines(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, l := range all.Lines {
+		if l.Mode != linkproxy.LinePass {
+			t.Errorf("%s is in the mode %s after the tour", l.Link, l.Mode)
+		}
+	}
+}

@@ -1,0 +1,127 @@
+// Package hubs applies the roster to the NATS server of a secondary site. It keeps the addresses of the hubs up to
+// date, and at the standby also the accepted sites. It returns the site from the standby to the primary.
+package hubs
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/backoff"
+	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/internal/failback"
+	"github.com/auroramesh/auroramesh/internal/roster"
+	"github.com/auroramesh/auroramesh/internal/uplink"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+const (
+	// maxInterval limits the time between two rounds at a site with rare heartbeats.
+	maxInterval = 15 * time.Second
+	// timeout suffices for several handshakes that get no answer.
+	timeout = time.Minute
+)
+
+// New returns the hubs function for the site to which bus is connected. dir is the directory of the site.
+func New(dir string, heartbeat time.Duration, st *store.Store, bus *function.Bus, log *slog.Logger,
+	now func() time.Time) function.Function {
+	f := &follower{
+		dir: enrol.Dir(dir), interval: min(heartbeat, maxInterval), store: st.MeshTables, bus: bus, log: log, now: now,
+	}
+	return function.Function{
+		Name:        roster.Follower,
+		Description: "Applies the roster to the NATS server, and returns the site from the standby to the primary.",
+		Triggers: []function.Trigger{
+			function.Every(f.interval, f.round, function.Timeout(timeout), function.CancelOnStop()),
+			function.OnWake(f.round, function.Timeout(timeout), function.CancelOnStop()),
+		},
+		Checks: []function.Check{{Part: "database", Run: st.Ready}},
+	}
+}
+
+type follower struct {
+	dir      enrol.Dir
+	interval time.Duration
+	store    store.MeshTables
+	bus      *function.Bus
+	log      *slog.Logger
+	now      func() time.Time
+
+	mu        sync.Mutex // held during a round
+	hasFailed bool       // the NATS server may not use the files
+	timer     failback.Timer
+}
+
+// round applies the newest roster, and reports the result to the peers.
+func (f *follower) round(ctx context.Context) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	site, err := f.dir.Read()
+	if err != nil || site.Hub {
+		return err
+	}
+	stored, state, errStore := f.store.SignedRoster(ctx) // without the database, the roster in the directory applies
+	r, err := f.dir.Roster(stored)
+	if err != nil || r.ID == "" {
+		return errors.Join(errStore, err)
+	}
+	plan, err := f.apply(ctx, site.ID, r)
+	isApplied, oldAddress, unreached := err == nil, state.OldAddress, state.StandbyUnreached
+	if isApplied {
+		err = f.returnToPrimary(ctx, plan, r.Standby.Site)
+		// A new address that has worked once is not tested again, so that a stopped hub does not count.
+		oldAddress = (!state.Applied || state.OldAddress) && plan.Unreached(ctx) != ""
+		unreached = (!state.Applied || unreached) && plan.MissesStandby(ctx)
+	}
+	if errStore != nil || r.ID != state.ID {
+		return errors.Join(errStore, err) // trust gets the roster from a peer, and then wakes this function
+	}
+	if state.Applied == isApplied && state.OldAddress == oldAddress && state.StandbyUnreached == unreached {
+		return err
+	}
+	return errors.Join(err, f.store.ChangeRosterState(ctx, r.ID, func(s *federation.RosterState) {
+		s.Applied, s.OldAddress, s.StandbyUnreached = isApplied, oldAddress, unreached
+	}), f.bus.Wake(ask.Heartbeat))
+}
+
+func (f *follower) apply(ctx context.Context, site federation.SiteID, r roster.Roster) (enrol.Plan, error) {
+	plan, err := f.dir.Plan(ctx, site, r, f.now())
+	if err == nil && plan.Reconnects() && !plan.DropsStandby() {
+		if err = f.pause(ctx); err == nil {
+			plan, err = f.dir.Plan(ctx, site, r, f.now()) // a command may have changed the files
+		}
+	}
+	if err != nil {
+		return plan, err
+	}
+	err = plan.Apply(ctx, f.hasFailed)
+	if f.hasFailed = err != nil; err == nil && plan.Reconnects() {
+		f.log.InfoContext(ctx, "addresses of the hubs changed", "from", plan.Has, "to", plan.Wants)
+	}
+	return plan, err
+}
+
+// returnToPrimary closes the link to the standby if the primary has answered for long enough.
+func (f *follower) returnToPrimary(ctx context.Context, plan enrol.Plan, standby federation.SiteID) error {
+	if standby == "" {
+		return nil
+	}
+	link, err := uplink.Read(ctx, f.bus.Conn())
+	if !f.timer.Due(link.Hub == standby && plan.PrimaryAnswers(ctx), f.now(), f.interval) {
+		return err
+	}
+	if err := f.pause(ctx); err != nil {
+		return err
+	}
+	f.log.InfoContext(ctx, "returning from the standby to the primary")
+	return plan.Disconnect(ctx, link.ID)
+}
+
+// pause waits for a random time, so that the sites do not all reconnect at once.
+func (f *follower) pause(ctx context.Context) error { return backoff.Sleep(ctx, rand.N(f.interval/3)) }

@@ -1,0 +1,40 @@
+package linkprobe
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/authority"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
+)
+
+const (
+	// replacedConnection is the reason in the report about a leafnode whose server has connected a second time.
+	replacedConnection = "Duplicate Remote LeafNode Connection"
+	// minStaleAge is the time that a server needs to give up a silent connection, which it then replaces itself. A
+	// younger connection was replaced by another machine.
+	minStaleAge = 4 * time.Second
+)
+
+// recordDuplicates records the peers of which two machines take the connection from each other.
+func (p prober) recordDuplicates(ctx context.Context, reports []function.Received[report]) error {
+	for _, r := range reports {
+		c := r.Value.Client
+		site := authority.SiteOf(c.User)
+		if r.Value.Reason != replacedConnection || string(site) != c.Name || c.Stop.Sub(c.Start) >= minStaleAge {
+			continue
+		}
+		p.log.WarnContext(ctx, "two machines have connected as one site", "peer", site, "host", c.Host)
+		err := p.store.SetConnectionError(ctx, p.bus.Site().ID, []federation.SiteID{site}, &federation.ConnectionError{
+			Reason: federation.ConnectionDuplicatePeer, At: p.now().UTC(),
+			Problem:  fmt.Sprintf("two machines have connected as %s, one of them from %s", site, c.Host),
+			Solution: fmt.Sprintf("Stop the copy. If nobody knows it, run auroramesh authority revoke %s.", site),
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,24 @@
+// Package backoff pauses between attempts.
+package backoff
+
+import (
+	"context"
+	"time"
+)
+
+// Delay returns the pause after a failure that follows n others. It starts with first and doubles up to limit.
+func Delay(n int, first, limit time.Duration) time.Duration {
+	if n = max(n, 0); first > limit>>n {
+		return limit
+	}
+	return first << n
+}
+
+// Sleep waits for d or until ctx ends, and returns the error of ctx.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,91 @@
+package repocheck_test
+
+import (
+	"maps"
+	"path"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+// storeParts is the folder with the packages of the store.
+const storeParts = "shared/store/internal"
+
+// storeOrder lists the packages of the store. A package imports only those before it.
+var storeOrder = []string{
+	"sqldb", "restrictiondb", "accessdb", "outboxdb", "meshdb", "alertdb", "functiondb", "listdb", "logdb",
+	"deliverydb", "notifydb", "sourcedb", "casedb", "querydb", "indicatordb", "mutedb", "policydb", "intake", "logsync",
+	"upkeep",
+}
+
+const maxStorePackageLines = 2000
+
+// storeFiles returns the files of the packages of the store by package, without tests and their fixture.
+func storeFiles(t *testing.T) map[string][]file {
+	t.Helper()
+	all := map[string][]file{}
+	for _, f := range files(t) {
+		if name := path.Base(f.dir()); !f.test && strings.HasPrefix(f.path, storeParts+"/") && name != "dbtest" {
+			all[name] = append(all[name], f)
+		}
+	}
+	if found := slices.Sorted(maps.Keys(all)); !slices.Equal(found, slices.Sorted(slices.Values(storeOrder))) {
+		t.Fatalf("%s has the packages %v, but storeOrder lists %v", storeParts, found, storeOrder)
+	}
+	return all
+}
+
+func TestStorePackagesImportOnlyEarlierOnes(t *testing.T) {
+	for name, all := range storeFiles(t) {
+		earlier := storeOrder[:slices.Index(storeOrder, name)]
+		for _, f := range all {
+			for _, imported := range f.imports {
+				other, ok := strings.CutPrefix(imported, module+storeParts+"/")
+				if ok && !slices.Contains(earlier, other) {
+					t.Errorf("%s imports %s, but may only import %v: open the transaction in the later package",
+						f.path, other, earlier)
+				}
+			}
+		}
+	}
+}
+
+func TestStorePackagesAreNotTooLarge(t *testing.T) {
+	lines := map[string]int{}
+	for _, f := range files(t) {
+		if !f.test && strings.HasPrefix(f.path, "shared/store/") {
+			lines[f.dir()] += f.lines
+		}
+	}
+	for dir, n := range lines {
+		if n > maxStorePackageLines {
+			t.Errorf("%s has %d lines, more than %d: move a capability to its own package", dir, n, maxStorePackageLines)
+		}
+	}
+}
+
+// TestStoreCommentLeadsToEveryMethod is needed because go doc does not list the methods of embedded types.
+func TestStoreCommentLeadsToEveryMethod(t *testing.T) {
+	var comment string
+	for _, f := range files(t) {
+		if f.dir() == "shared/store" {
+			comment += f.syntax.Doc.Text()
+		}
+	}
+	for part := range reflect.TypeFor[store.Store]().Fields() {
+		var methods []string
+		for m := range part.Type.Methods() {
+			methods = append(methods, m.Name)
+		}
+		start, end := "["+part.Name+"] is ["+part.Type.String()+"]", ": "+strings.Join(methods, ", ")+"."
+		if !slices.ContainsFunc(strings.Split(comment, "\n\n"), func(paragraph string) bool {
+			paragraph = strings.Join(strings.Fields(paragraph), " ")
+			return strings.HasPrefix(paragraph, start) && strings.HasSuffix(paragraph, end)
+		}) {
+			t.Errorf("the package comment in shared/store/store.go needs this paragraph:\n%s, for …%s", start, end)
+		}
+	}
+}

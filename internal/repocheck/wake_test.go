@@ -1,0 +1,80 @@
+package repocheck_test
+
+import (
+	"go/ast"
+	"go/token"
+	"path"
+	"strconv"
+	"testing"
+)
+
+// TestWakeUpsUseExistingFunctions checks that each function named in shared/ask/wake.go handles wake-ups, and that
+// all callers of Wake use one of these names. A wake-up for a wrong name would be lost without an error.
+func TestWakeUpsUseExistingFunctions(t *testing.T) {
+	targets := map[string]string{} // function names by constant
+	wakeable := map[string]bool{}  // functions with an OnWake trigger
+	all := files(t)
+	for _, f := range all {
+		if f.path == "shared/ask/wake.go" {
+			targets = stringConstants(t, f.syntax)
+		}
+		if !f.test {
+			calls(f.syntax, "OnWake", func(*ast.CallExpr) { wakeable[path.Base(f.dir())] = true })
+		}
+	}
+	if len(targets) == 0 {
+		t.Fatal("shared/ask/wake.go has no constants")
+	}
+	for constant, name := range targets {
+		if !wakeable[name] {
+			t.Errorf("ask.%s: functions/%s has no OnWake trigger", constant, name)
+		}
+	}
+	for _, f := range all {
+		if f.test {
+			continue
+		}
+		calls(f.syntax, "Wake", func(c *ast.CallExpr) {
+			if lit, ok := c.Args[0].(*ast.BasicLit); ok {
+				t.Errorf("%s wakes %s: use a constant of shared/ask/wake.go", f.path, lit.Value)
+			}
+		})
+	}
+}
+
+// stringConstants returns the values of the string constants of a file by name.
+func stringConstants(t *testing.T, file *ast.File) map[string]string {
+	t.Helper()
+	values := map[string]string{}
+	ast.Inspect(file, func(n ast.Node) bool {
+		spec, ok := n.(*ast.ValueSpec)
+		if !ok {
+			return true
+		}
+		for i, name := range spec.Names {
+			lit, ok := spec.Values[i].(*ast.BasicLit)
+			if !ok || lit.Kind != token.STRING {
+				t.Fatalf("%s is not a string", name.Name)
+			}
+			value, err := strconv.Unquote(lit.Value)
+			if err != nil {
+				t.Fatal(err)
+			}
+			values[name.Name] = value
+		}
+		return false
+	})
+	return values
+}
+
+// calls calls f for each call of a function or method with this name through a selector, such as bus.Wake(…).
+func calls(file *ast.File, name string, f func(*ast.CallExpr)) {
+	ast.Inspect(file, func(n ast.Node) bool {
+		if c, ok := n.(*ast.CallExpr); ok {
+			if s, ok := c.Fun.(*ast.SelectorExpr); ok && s.Sel.Name == name {
+				f(c)
+			}
+		}
+		return true
+	})
+}

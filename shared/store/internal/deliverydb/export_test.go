@@ -1,5 +1,0 @@
-package deliverydb
-
-// The tests are in another package, because they use the whole store. They need these names.
-
-const MaxDrills = maxDrills

@@ -1,5 +1,0 @@
-package intake
-
-// The tests are in another package, because they use the whole store. They need these names.
-
-const MinCopyRows = minCopyRows
