@@ -8,7 +8,6 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -58,6 +57,7 @@ func ConsumeEach[M any](sources func(context.Context) ([]Source, error), rescan 
 		"Calm", "Relisted")
 	return &consumeTrigger[M]{
 		options: o, sources: sources, rescan: rescan, handler: handler, relist: make(chan struct{}, 1),
+		firstRetry: minSourceRetry,
 	}
 }
 
@@ -81,9 +81,12 @@ type consumeTrigger[M any] struct {
 	rescan   time.Duration
 	handler  func(context.Context, []M) error
 	links    linkEvents
+	arrivals arrivals
 	failures failureCounter
 	outage   outage
 	relist   chan struct{} // has a value if the sources must be listed immediately
+
+	firstRetry time.Duration // pause after the first failure of a source
 }
 
 func (t *consumeTrigger[M]) describe(*Running) (name, kind, detail string) {
@@ -138,7 +141,7 @@ func (t *consumeTrigger[M]) pullAll(ctx context.Context, r *Running, m *meter) e
 				if pulls[s] == nil {
 					source, stop := context.WithCancel(ctx)
 					pulls[s] = stop
-					r.loops.Go(func() { t.consume(source, r, m, s, minSourceRetry) })
+					r.loops.Go(func() { t.consume(source, r, m, s, t.firstRetry) })
 				}
 			}
 			for s, stop := range pulls {
@@ -170,12 +173,13 @@ func (t *consumeTrigger[M]) consume(ctx context.Context, r *Running, m *meter, s
 	if !t.outage.wait(ctx) {
 		return
 	}
+	arrived := t.arrivals.of(s.Site).next()
 	c, err := t.findConsumer(ctx, r, s)
 	for ; err != nil; c, err = t.findConsumer(ctx, r, s) {
-		if !t.pauseAfter(ctx, r, m, s, wait, err) {
+		if !t.pauseAfter(ctx, r, m, s, wait, arrived, err) {
 			return
 		}
-		wait = min(2*wait, maxSourceRetry)
+		wait, arrived = min(2*wait, maxSourceRetry), t.arrivals.of(s.Site).next()
 	}
 	// The pull gets a new goroutine, because the stack of this one has grown to twice the size that a pull needs.
 	// A primary has thousands of idle pulls.
@@ -183,17 +187,18 @@ func (t *consumeTrigger[M]) consume(ctx context.Context, r *Running, m *meter, s
 		started := time.Now()
 		err := t.attach(ctx, r, m, s, c)
 		if time.Since(started) > 10*time.Second {
-			wait = minSourceRetry
+			wait = t.firstRetry
 		}
-		if t.pauseAfter(ctx, r, m, s, wait, err) {
+		if t.pauseAfter(ctx, r, m, s, wait, arrived, err) {
 			r.loops.Go(func() { t.consume(ctx, r, m, s, min(2*wait, maxSourceRetry)) })
 		}
 	})
 }
 
-// pauseAfter records the error of a source, if there is one, and waits. It returns false if ctx ends.
+// pauseAfter records the error of a source, if there is one, and waits until wait has passed or arrived is closed. It
+// returns false if ctx ends.
 func (t *consumeTrigger[M]) pauseAfter(ctx context.Context, r *Running, m *meter, s Source, wait time.Duration,
-	err error) bool {
+	arrived <-chan struct{}, err error) bool {
 	if ctx.Err() != nil {
 		m.sources.over(r, t.name, s)
 		return false
@@ -202,7 +207,12 @@ func (t *consumeTrigger[M]) pauseAfter(ctx context.Context, r *Running, m *meter
 		m.metrics.restarts.WithLabelValues(m.function, m.trigger).Inc()
 		m.sources.note(r, t.name, s, err)
 	}
-	return backoff.Sleep(ctx, wait) == nil
+	select {
+	case <-ctx.Done():
+	case <-arrived:
+	case <-time.After(wait):
+	}
+	return ctx.Err() == nil
 }
 
 func (t *consumeTrigger[M]) findConsumer(ctx context.Context, r *Running, s Source) (jetstream.Consumer, error) {
@@ -226,6 +236,7 @@ func (t *consumeTrigger[M]) attach(ctx context.Context, r *Running, m *meter, s 
 	p := pulling{
 		origin: s.Site, consumer: c, links: &t.links, batch: t.batch, linger: t.linger,
 		answered: func() { m.sources.over(r, t.name, s) },
+		arrived:  func() { t.arrivals.record(s.Site) },
 		open:     func(msgs []*delivery) func() { return t.handOver(r, m, s, msgs) },
 	}
 	if s.Site != r.bus.site.ID {

@@ -393,6 +393,29 @@ func TestPullsStartAndStopWhenSourcesChange(t *testing.T) {
 	natstest.Eventually(t, "it is read again", func() bool { return slices.Equal(got.sorted(), []int{1, 2}) })
 }
 
+func TestFailedSourceResumesWhenAnotherSourceOfItsSiteDelivers(t *testing.T) {
+	t.Parallel()
+	s := natstest.Start(t, site)
+	b := natstest.Bus(t, s, site, "sender")
+	publish := numbers(t, b)
+	late := function.Source{Site: site, Stream: source.Stream, Consumer: "late"}
+	var got seen
+	trigger := function.ConsumeEach(
+		func(context.Context) ([]function.Source, error) { return []function.Source{source, late}, nil },
+		time.Hour, func(_ context.Context, ns []number) error { got.add(ns...); return nil })
+	function.SetFirstRetry[number](trigger, time.Hour)
+	_, reg := start(t, s, function.Function{Name: "reader", Triggers: []function.Trigger{trigger}})
+	natstest.Eventually(t, "the missing source has failed", func() bool {
+		return counter(t, reg, "aurora_function_trigger_restarts_total", "function", "reader") > 0
+	})
+	if _, err := b.JetStream().CreateConsumer(ctx(t), late.Stream,
+		jetstream.ConsumerConfig{Durable: late.Consumer, AckPolicy: jetstream.AckExplicitPolicy}); err != nil {
+		t.Fatal(err)
+	}
+	publish(`{"n":1}`)
+	natstest.Eventually(t, "both sources are read", func() bool { return slices.Equal(got.sorted(), []int{1, 1}) })
+}
+
 func TestAnnouncedSourceIsReadBeforeTheNextRescan(t *testing.T) {
 	s := natstest.Start(t, site)
 	b := natstest.Bus(t, s, site, "sender")

@@ -38,6 +38,7 @@ type pulling struct {
 	batch    int                                    // maximum number of messages that are handled together
 	linger   time.Duration                          // how long the first message of a batch waits for more
 	answered func()                                 // called once, when the server answers
+	arrived  func()                                 // called for the first message of each batch; may be nil
 	open     func(msgs []*delivery) (handle func()) // called for the next batch while the previous one is handled
 }
 
@@ -215,6 +216,9 @@ func (q *puller) read(ctx context.Context, previous <-chan struct{}) (*deliverie
 			b.add(d)
 			if len(b.msgs) == 1 {
 				linger = time.After(q.linger)
+				if q.arrived != nil {
+					q.arrived()
+				}
 			}
 			if d.meta.NumPending == 0 {
 				linger = nil
