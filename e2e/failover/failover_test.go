@@ -169,7 +169,9 @@ func (p pair) awaitNote(at *site) error {
 func (p pair) search() error {
 	return await(func() error {
 		found, err := p.to.api.Search(p.b.Context(), ask.SearchQuery{Value: p.known.Title, Site: p.from.id})
-		return expect(err, len(found.Items) == 1 && found.Items[0].Alerts == 1, "the search gives %+v", found.Items)
+		// If the peer does not answer, the search counts the local copy of the alert.
+		answered := len(found.Items) == 1 && found.Items[0].State == federation.SearchComplete
+		return expect(err, answered && found.Items[0].Alerts == 1, "the search gives %+v", found.Items)
 	})
 }
 
