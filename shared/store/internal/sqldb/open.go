@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -84,6 +85,9 @@ func openPostgres(dsn string, limits Limits) (*DB, error) {
 			config.RuntimeParams[name] = value
 		}
 	}
+	// The driver and the query builder depend on these defaults, which an administrator can change.
+	maps.Copy(config.RuntimeParams,
+		map[string]string{"DateStyle": "ISO", "standard_conforming_strings": "on", "bytea_output": "hex"})
 	return OverPostgres(config, limits), nil
 }
 

@@ -9,18 +9,18 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// timeouts are the settings that PgBouncer does not accept in the first message of a connection.
-var timeouts = []string{"statement_timeout", "lock_timeout", "idle_in_transaction_session_timeout"}
+// lateSettings are the settings that PgBouncer does not accept in the first message of a connection.
+var lateSettings = []string{"statement_timeout", "lock_timeout", "idle_in_transaction_session_timeout", "bytea_output"}
 
 // pooledKey is the key that is set in the custom data of a connection if it goes through a pooler such as PgBouncer.
 const pooledKey = "pooled"
 
-// setAfterConnect removes the timeouts from the configuration and returns a function that sets them after a connection
+// setAfterConnect removes lateSettings from the configuration and returns a function that sets them after a connection
 // was opened. This function also detects a pooler between this process and the server. With a pooler, consecutive
 // transactions may use different connections of the server, so prepared statements cannot be used.
 func setAfterConnect(config *pgx.ConnConfig) func(context.Context, *pgx.Conn) error {
 	var sql strings.Builder
-	for _, name := range timeouts {
+	for _, name := range lateSettings {
 		if value, set := config.RuntimeParams[name]; set {
 			fmt.Fprintf(&sql, "SET %s = '%s'; ", name, strings.ReplaceAll(value, "'", "''"))
 			delete(config.RuntimeParams, name)
