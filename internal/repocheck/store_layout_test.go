@@ -18,7 +18,7 @@ const storeParts = "shared/store/internal"
 var storeOrder = []string{
 	"sqldb", "restrictiondb", "accessdb", "outboxdb", "meshdb", "alertdb", "functiondb", "listdb", "logdb",
 	"deliverydb", "notifydb", "sourcedb", "casedb", "querydb", "indicatordb", "mutedb", "policydb", "intake", "logsync",
-	"upkeep",
+	"upkeep", "copydb",
 }
 
 const maxStorePackageLines = 2000

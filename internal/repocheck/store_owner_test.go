@@ -38,7 +38,7 @@ func typed(t *testing.T, patterns ...string) []*packages.Package {
 // package of the store writes it.
 func TestOnlyOwnerWritesTable(t *testing.T) {
 	parts := slices.DeleteFunc(typed(t, "./"+storeParts+"/..."), func(p *packages.Package) bool {
-		return p.Name == "dbtest"
+		return p.Name == "dbtest" || p.Name == "copydb" // a restore replaces all tables
 	})
 	owners := ownersOfTables(t, parts)
 	for _, table := range migratedTables(t) {

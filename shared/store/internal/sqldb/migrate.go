@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +19,13 @@ import (
 //
 //go:embed migrations
 var migrations embed.FS
+
+const (
+	// MigrationsTable lists the applied migrations.
+	MigrationsTable = "auroramesh_migrations"
+	// TableComment marks new tables in PostgreSQL, so that the restore of an older version recognises them.
+	TableComment = "auroramesh"
+)
 
 // MigrationState reports whether one migration of this program has been applied to the database.
 type MigrationState struct {
@@ -35,46 +44,85 @@ type migrationRow struct {
 // Migrate applies the missing migrations in one transaction and returns their names. If two programs migrate at the
 // same time, the second program waits and then finds no missing migrations.
 func (d Database) Migrate(ctx context.Context) (applied []string, err error) {
-	all, err := d.db.Dialect.migrations()
-	if err != nil {
-		return nil, fmt.Errorf("reading the migrations: %w", err)
-	}
 	err = d.db.Write(ctx, "migrating the database", func(ctx context.Context, tx bun.Tx) error {
-		if d.db.Dialect.lockMigrations != "" {
-			if _, err := tx.Tx.ExecContext(ctx, d.db.Dialect.lockMigrations); err != nil {
-				return fmt.Errorf("waiting for other migrations: %w", err)
-			}
-		}
-		done, err := d.applied(ctx, tx)
-		if err != nil {
-			return err
-		}
-		if done == nil {
-			if _, err := tx.NewRaw("CREATE TABLE auroramesh_migrations (name text PRIMARY KEY, applied_at ? NOT NULL)",
-				bun.Safe(d.db.Dialect.TimeType)).Exec(ctx); err != nil {
-				return fmt.Errorf("creating the migrations table: %w", err)
-			}
-		}
-		applied = nil
-		for _, m := range all {
-			if _, ok := done[m.name]; ok {
-				continue
-			}
-			if _, err := tx.Tx.ExecContext(ctx, m.sql); err != nil {
-				return fmt.Errorf("applying %s: %w", m.name, err)
-			}
-			if _, err := tx.NewRaw("INSERT INTO auroramesh_migrations (name, applied_at) VALUES (?, ?)", m.name,
-				bun.Safe(d.db.Dialect.Now)).Exec(ctx); err != nil {
-				return fmt.Errorf("recording %s: %w", m.name, err)
-			}
-			applied = append(applied, m.name)
-		}
-		return nil
+		applied, err = d.db.Apply(ctx, tx, func(string) bool { return true })
+		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 	return applied, nil
+}
+
+// Apply applies the missing migrations that are wanted, and returns their names.
+func (db *DB) Apply(ctx context.Context, tx bun.Tx, wanted func(name string) bool) (applied []string, err error) {
+	all, err := db.Dialect.migrations()
+	if err != nil {
+		return nil, fmt.Errorf("reading the migrations: %w", err)
+	}
+	if db.Dialect.lockMigrations != "" {
+		if _, err := tx.Tx.ExecContext(ctx, db.Dialect.lockMigrations); err != nil {
+			return nil, fmt.Errorf("waiting for other migrations: %w", err)
+		}
+	}
+	done, err := db.applied(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+	if done == nil {
+		if _, err := tx.NewRaw("CREATE TABLE auroramesh_migrations (name text PRIMARY KEY, applied_at ? NOT NULL)",
+			bun.Safe(db.Dialect.TimeType)).Exec(ctx); err != nil {
+			return nil, fmt.Errorf("creating the migrations table: %w", err)
+		}
+	}
+	for _, m := range all {
+		if _, ok := done[m.name]; ok || !wanted(m.name) {
+			continue
+		}
+		statements := []string{m.sql}
+		if db.Dialect.Name == postgres.Name {
+			for _, table := range m.changeTables(nil) {
+				statements = append(statements, fmt.Sprintf("COMMENT ON TABLE %s IS '%s'", table, TableComment))
+			}
+		}
+		if _, err := tx.Tx.ExecContext(ctx, strings.Join(statements, "\n;")); err != nil {
+			return nil, fmt.Errorf("applying %s: %w", m.name, err)
+		}
+		if _, err := tx.NewRaw("INSERT INTO auroramesh_migrations (name, applied_at) VALUES (?, ?)", m.name,
+			bun.Safe(db.Dialect.Now)).Exec(ctx); err != nil {
+			return nil, fmt.Errorf("recording %s: %w", m.name, err)
+		}
+		applied = append(applied, m.name)
+	}
+	return applied, nil
+}
+
+// Tables returns [MigrationsTable] and the tables that the applied migrations have created, in that order.
+func (db *DB) Tables(ctx context.Context, tx bun.Tx) ([]string, error) {
+	all, err := db.Dialect.migrations()
+	if err != nil {
+		return nil, fmt.Errorf("reading the migrations: %w", err)
+	}
+	done, err := db.applied(ctx, tx)
+	tables := []string{MigrationsTable}
+	for _, m := range all {
+		if _, ok := done[m.name]; ok {
+			tables = m.changeTables(tables)
+		}
+	}
+	return tables, err
+}
+
+var tableStatement = regexp.MustCompile(`(?m)^(CREATE|DROP) TABLE (\w+)`)
+
+// changeTables returns the tables that exist after the migration, given those before it.
+func (m migration) changeTables(tables []string) []string {
+	for _, s := range tableStatement.FindAllStringSubmatch(m.sql, -1) {
+		if tables = slices.DeleteFunc(tables, func(name string) bool { return name == s[2] }); s[1] == "CREATE" {
+			tables = append(tables, s[2])
+		}
+	}
+	return tables
 }
 
 // Migrations returns the state of all migrations of this program in their order.
@@ -83,7 +131,7 @@ func (d Database) Migrations(ctx context.Context) ([]MigrationState, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the migrations: %w", err)
 	}
-	done, err := d.applied(ctx, d.db.Reader)
+	done, err := d.db.applied(ctx, d.db.Reader)
 	if err != nil {
 		return nil, Failed("reading the applied migrations", err)
 	}
@@ -96,9 +144,9 @@ func (d Database) Migrations(ctx context.Context) ([]MigrationState, error) {
 
 // applied returns when each migration was applied, by name. The result is nil if the table of migrations does not
 // exist.
-func (d Database) applied(ctx context.Context, tx bun.IDB) (map[string]*time.Time, error) {
+func (db *DB) applied(ctx context.Context, tx bun.IDB) (map[string]*time.Time, error) {
 	var tables int
-	if err := tx.NewRaw(d.db.Dialect.tableExists, "auroramesh_migrations").Scan(ctx, &tables); err != nil {
+	if err := tx.NewRaw(db.Dialect.tableExists, MigrationsTable).Scan(ctx, &tables); err != nil {
 		return nil, err
 	}
 	if tables == 0 {
