@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"net"
@@ -88,9 +87,9 @@ func (b *Backup) Plan(ctx context.Context, dir enrol.Dir, keepDatabase bool) (*P
 		return p, nil
 	}
 	p.Database = settings.Redact(p.settings.DatabaseURL)
-	if databaseAt(p.settings.DatabaseURL).entry() != b.Database {
-		return nil, fault.New(fault.Conflict, "the backup contains %s, which does not fit the database %s: "+
-			"set DATABASE_URL to a database of that kind", b.Database, p.Database)
+	if b.Database == dumpEntry && sqlitePath(p.settings.DatabaseURL) != "" {
+		return nil, fault.New(fault.Conflict, "the backup contains a file of pg_dump, which does not fit the database %s: "+
+			"set DATABASE_URL to a PostgreSQL database. A new backup of that database also fits SQLite", p.Database)
 	}
 	if (!exists || p.displace) && os.Getenv("DATABASE_URL") == "" {
 		return p, p.checkUnused(ctx)
@@ -130,8 +129,7 @@ func (p *Plan) Restore(ctx context.Context, now time.Time, bar *output.Progress)
 		}
 	}
 	if p.Database != "" {
-		read := func(w io.Writer) error { return b.read(ctx, w, bar) }
-		kept, err := databaseAt(p.settings.DatabaseURL).replace(ctx, dir, stamp, read)
+		kept, err := p.replaceDatabase(ctx, stamp, bar)
 		if kept != "" {
 			done.Replaced = append(done.Replaced, kept)
 		}

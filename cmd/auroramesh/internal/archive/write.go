@@ -31,6 +31,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 const (
@@ -72,9 +73,8 @@ func Write(ctx context.Context, file string, dir enrol.Dir, version string, bar 
 	if !mayReplace(file) {
 		return nil, fault.New(fault.Conflict, "%s exists and is not a backup: use a name such as %s.tar.gz", file, s.SiteID)
 	}
-	db := databaseAt(s.DatabaseURL)
 	m := Manifest{Format: format, Site: federation.SiteID(s.SiteID), Version: version, Dir: string(dir),
-		CreatedAt: time.Now().UTC().Truncate(time.Second), Database: db.entry()}
+		CreatedAt: time.Now().UTC().Truncate(time.Second)}
 	if m.Migration, err = lastMigration(ctx, s); err != nil {
 		return nil, err
 	}
@@ -82,20 +82,28 @@ func Write(ctx context.Context, file string, dir enrol.Dir, version string, bar 
 	if err != nil {
 		return nil, err
 	}
-	omitted = append(omitted, filesOutside(dir, variables)...)
+	return append(omitted, filesOutside(dir, variables)...), write(ctx, file, m, files, s.DatabaseURL, bar)
+}
+
+// write writes a backup with files and the database at dsn. The file appears when it is complete.
+func write(ctx context.Context, file string, m Manifest, files map[string][]byte, dsn string,
+	bar *output.Progress) (err error) {
+	if m.Database = rowsEntry; sqlitePath(dsn) != "" {
+		m.Database = sqliteEntry
+	}
 	work, err := os.MkdirTemp(filepath.Dir(file), ".auroramesh-backup-")
 	if err != nil {
-		return nil, fmt.Errorf("writing the backup: %w", err)
+		return fmt.Errorf("writing the backup: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
 	copied, packed := filepath.Join(work, m.Database), filepath.Join(work, "archive")
-	if err := db.copyTo(ctx, copied); err != nil {
-		return nil, fmt.Errorf("copying the database: %w", err)
+	if err := store.CopyToFile(ctx, dsn, copied, bar.BeginRows()); err != nil {
+		return err
 	}
 	if err := pack(ctx, packed, m, files, copied, bar); err != nil {
-		return nil, fmt.Errorf("writing the backup: %w", err)
+		return fmt.Errorf("writing the backup: %w", err)
 	}
-	return omitted, os.Rename(packed, file)
+	return os.Rename(packed, file)
 }
 
 // mayReplace reports whether a file is missing, empty or a backup.
@@ -187,14 +195,15 @@ func siteFiles(dir enrol.Dir, s settings.Settings, backup string) (files map[str
 	if err != nil {
 		return nil, nil, err
 	}
-	database, files := sqlitePath(s.DatabaseURL), map[string][]byte{}
+	// A site that has moved to PostgreSQL may still have its old database, whose log would damage a restored one.
+	database, files := cmp.Or(sqlitePath(s.DatabaseURL), dir.File("auroramesh.db")), map[string][]byte{}
 	collect := func(root, prefix string, wanted func(name string, isDir bool) bool) error {
 		return fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
 			full := filepath.Join(root, name)
 			if err != nil || name == "." {
 				return err
 			}
-			if full == filepath.Clean(site.StoreDir) || full == backup || database != "" && strings.HasPrefix(full, database) ||
+			if full == filepath.Clean(site.StoreDir) || full == backup || strings.HasPrefix(full, database) ||
 				strings.HasPrefix(entry.Name(), ".") || strings.Contains(entry.Name(), replacedMark) ||
 				!wanted(name, entry.IsDir()) {
 				if entry.IsDir() {

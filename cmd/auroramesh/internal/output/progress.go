@@ -22,15 +22,27 @@ func NewProgress(w io.Writer, doing string) *Progress {
 }
 
 // Begin starts the bar for a file. The size is in bytes, or -1 if it is unknown.
-func (p *Progress) Begin(size int64) {
+func (p *Progress) Begin(size int64) { p.begin(size, progressbar.OptionShowBytes(true)) }
+
+// BeginRows starts the bar for an unknown number of rows, and returns the function that counts further ones.
+func (p *Progress) BeginRows() (add func(rows int64)) {
+	p.begin(-1, progressbar.OptionShowCount(), progressbar.OptionShowIts(), progressbar.OptionSetItsString("rows"))
+	var done int64
+	return func(rows int64) {
+		done += rows
+		p.Set(done)
+	}
+}
+
+func (p *Progress) begin(size int64, unit ...progressbar.Option) {
 	if !p.on {
 		return
 	}
 	p.End()
-	p.bar = progressbar.NewOptions64(size, progressbar.OptionSetWriter(p.w), progressbar.OptionShowBytes(true),
+	p.bar = progressbar.NewOptions64(size, append(unit, progressbar.OptionSetWriter(p.w),
 		progressbar.OptionSetDescription(p.doing), progressbar.OptionSetWidth(30),
 		progressbar.OptionThrottle(100*time.Millisecond),
-		progressbar.OptionClearOnFinish())
+		progressbar.OptionClearOnFinish())...)
 }
 
 // Set moves the bar to an offset in bytes.

@@ -21,8 +21,7 @@ type Command struct {
 // Help returns the details for --help.
 func (Command) Help() string {
 	return `The file contains the database, the settings and all private keys of the site, and at
-the primary the authority. Keep it secret. The site can keep running. With PostgreSQL,
-the command needs pg_dump.
+the primary the authority. Keep it secret. The site can keep running.
 
   auroramesh backup site-a.tar.gz`
 }
@@ -58,8 +57,8 @@ type RestoreCommand struct {
 func (RestoreCommand) Help() string {
 	return `Stop the site first. The command replaces the database, and keeps the replaced one. It
 restores only those keys and settings that are missing, because existing ones may be
-newer. After its start, the site gets newer alerts back from its peers. With
-PostgreSQL, the command needs pg_dump, pg_restore and psql. See docs/operate/restore.md.
+newer. After its start, the site gets newer alerts back from its peers. A backup of
+SQLite also fits PostgreSQL, and the other way round. See docs/operate/restore.md.
 
 On a new machine, it replaces a database with data only if DATABASE_URL names it.`
 }

@@ -69,6 +69,9 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	if config.Settings.Primary == "" { // version 0.1.0 did not write it
 		config.Log.Warn("certificate is not renewed; set FEDERATION_PRIMARY in site.env")
 	}
+	if err := checkDataMoved(ctx, dir, config.Settings.DatabaseURL); err != nil {
+		return err
+	}
 	for {
 		if err := run(ctx, env, dir, s, config, secured); !errors.Is(err, errStuck) {
 			return err

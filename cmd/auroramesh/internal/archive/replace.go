@@ -1,0 +1,87 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/internal/owner"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+// replaceDatabase replaces the database with that of the backup. It returns the path at which it keeps the replaced
+// data, whose name contains the stamp.
+func (p *Plan) replaceDatabase(ctx context.Context, stamp string, bar *output.Progress) (kept string, err error) {
+	dir, path := string(p.dir), sqlitePath(p.settings.DatabaseURL)
+	if path != "" {
+		dir = filepath.Dir(path)
+	}
+	if err := owner.MkdirAll(dir); err != nil {
+		return "", err
+	}
+	work, err := os.MkdirTemp(dir, ".auroramesh-restore-")
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
+	f, err := os.CreateTemp(work, "copy")
+	if err != nil {
+		return "", err
+	}
+	if err := errors.Join(p.backup.read(ctx, f, bar), f.Sync(), f.Close()); err != nil {
+		return "", err
+	}
+	switch {
+	case path == "":
+		return p.replacePostgres(ctx, f.Name(), stamp, bar)
+	case p.backup.Database == sqliteEntry:
+		return replaceFile(path, f.Name(), stamp)
+	}
+	loaded := filepath.Join(work, "loaded")
+	if err := store.CopyFromFile(ctx, "sqlite:"+loaded, f.Name(), bar.BeginRows()); err != nil {
+		return "", err
+	}
+	return replaceFile(path, loaded, stamp)
+}
+
+// replaceFile replaces the SQLite database at path with another one.
+func replaceFile(path, with, stamp string) (kept string, err error) {
+	for _, suffix := range []string{"", "-wal", "-shm"} {
+		switch err := os.Rename(path+suffix, path+"."+stamp+suffix); {
+		case err == nil:
+			kept = path + "." + stamp
+		case !errors.Is(err, fs.ErrNotExist):
+			return kept, err
+		}
+	}
+	if err := os.Rename(with, path); err != nil {
+		return kept, err
+	}
+	return kept, owner.Inherit(path)
+}
+
+// replacePostgres keeps the present rows as a backup, so that another restore can undo this one.
+func (p *Plan) replacePostgres(ctx context.Context, with, stamp string, bar *output.Progress) (kept string, err error) {
+	m := p.backup.Manifest
+	if m.Migration, err = lastMigration(ctx, p.settings); err != nil {
+		return "", err
+	}
+	if m.Migration != "" {
+		kept, m.CreatedAt = p.dir.File(stamp+".tar.gz"), time.Now().UTC().Truncate(time.Second)
+		if _, err := os.Stat(kept); err == nil {
+			return "", fmt.Errorf("another restore has just written %s: try again", kept)
+		}
+		if err := write(ctx, kept, m, p.backup.files, p.settings.DatabaseURL, bar); err != nil {
+			return "", fmt.Errorf("keeping the present data: %w", err)
+		}
+		if err := owner.Inherit(kept); err != nil {
+			return kept, err
+		}
+	}
+	return kept, store.CopyFromFile(ctx, p.settings.DatabaseURL, with, bar.BeginRows())
+}
