@@ -54,7 +54,10 @@ tree() {
 	done
 	install -D -m 644 "$here/sysusers.conf" "$lib/sysusers.d/auroramesh.conf"
 	install -D -m 644 -t "$share/nats" infra/nats/*.conf
-	install -D -m 644 -t "$share/prometheus" infra/prometheus/{prometheus.yml,rules.yaml,sites.json,functions.json}
+	install -D -m 644 -t "$share/prometheus" infra/prometheus/{prometheus.yml,rules.yaml,functions.json}
+	if [ -e infra/prometheus/sites.json ]; then # the source of 0.3.0 and older lacks it
+		install -m 644 -t "$share/prometheus" infra/prometheus/sites.json
+	fi
 	install -D -m 644 -t "$share/grafana" infra/grafana/*.json
 	install -D -m 644 LICENSE "$1/usr/share/doc/auroramesh/copyright"
 }
