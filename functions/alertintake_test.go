@@ -34,12 +34,17 @@ type intakeSite struct {
 
 func startIntake(t *testing.T) intakeSite {
 	t.Helper()
+	return startIntakeWithClock(t, time.Now)
+}
+
+func startIntakeWithClock(t *testing.T, now func() time.Time) intakeSite {
+	t.Helper()
 	t.Parallel()
 	st, srv, metrics := storetest.Open(t), natstest.Start(t, own), prometheus.NewRegistry()
 	storetest.AddPeer(t, st, own, "site-b", time.Now())
 	bus := natstest.Bus(t, srv, own, "alertintake")
 	gate := federation.Gate{MinSeverity: federation.High}
-	natstest.Run(t, bus, alertintake.New(gate, st, bus, metrics, slog.New(slog.DiscardHandler), time.Now))
+	natstest.Run(t, bus, alertintake.New(gate, st, bus, metrics, slog.New(slog.DiscardHandler), now))
 	s := intakeSite{t, st, natstest.Bus(t, srv, own, "test"), metrics}
 	storetest.ClearOutbox(s, s.store)
 	return s
@@ -172,7 +177,8 @@ func TestRaisingDuplicateReturnsExistingAlert(t *testing.T) {
 }
 
 func TestUpdateIsSharedOnlyIfItChangesTheAlert(t *testing.T) {
-	s := startIntake(t)
+	now := time.Now() // the number of a version depends on the age of the alert
+	s := startIntakeWithClock(t, func() time.Time { return now })
 	raised := s.raise(newAlert("one", federation.High))
 	storetest.ClearOutbox(s, s.store)
 	update := func(patch federation.AlertPatch) {
