@@ -30,7 +30,7 @@ func (p prober) recordDuplicates(ctx context.Context, reports []function.Receive
 		err := p.store.SetConnectionError(ctx, p.bus.Site().ID, []federation.SiteID{site}, &federation.ConnectionError{
 			Reason: federation.ConnectionDuplicatePeer, At: p.now().UTC(),
 			Problem:  fmt.Sprintf("two machines have connected as %s, one of them from %s", site, c.Host),
-			Solution: fmt.Sprintf("Stop the copy. If nobody knows it, run auroramesh authority revoke %s.", site),
+			Solution: fmt.Sprintf("Stop the copy. If you cannot find it, run auroramesh authority revoke %s.", site),
 		})
 		if err != nil {
 			return err

@@ -9,7 +9,7 @@ const (
 	// deriveInterval is the time between two checks for data that an older version has derived from the site log. The
 	// check never ends, because functions of that version may keep writing, and a restore can bring such data back.
 	deriveInterval = 10 * time.Second
-	// deriveTime is how long one run corrects such data. The rest of the interval is left to other work.
+	// deriveTime limits the duration of one correction run. The rest of the interval is left to other work.
 	deriveTime = 8 * time.Second
 )
 

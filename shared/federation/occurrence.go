@@ -24,7 +24,7 @@ const (
 	assetDelay = 10 * time.Second
 	// countInterval is the shortest interval between two versions that differ only in the number of occurrences.
 	countInterval = time.Minute
-	// MaxShareDelay is how far in the future a version can be scheduled. A later time shows that the clock was set back,
+	// MaxShareDelay is the longest delay before a version is shared. A later time shows that the clock was set back,
 	// so such a version is due at once.
 	MaxShareDelay = 2 * countInterval
 )

@@ -205,7 +205,7 @@ func saveCase(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.S
 	return c, outboxdb.Enqueue(ctx, tx, at, outboxdb.EventMessage(own, event, c.ID, strconv.Itoa(len(entries))))
 }
 
-// storeCase stores a merged case. The parameter changedAt is when this site stored its last entry.
+// storeCase stores a merged case. The parameter changedAt is the time at which this site stored its last entry.
 //
 // The entries get new positions if further sites may have them, and if a closed case is opened again, because a peer
 // may have deleted them.

@@ -10,7 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
-// MinutesAge is how long the latency statistics of each minute are stored.
+// MinutesAge is the retention period of the latency statistics per minute.
 const MinutesAge = 31 * 24 * time.Hour
 
 // MinuteRow has the latency statistics of a link for one minute.

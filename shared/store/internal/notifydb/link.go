@@ -15,7 +15,7 @@ type reportedLinkRow struct {
 	Change        sqldb.Document[federation.Transition] `bun:"last_change"`
 }
 
-// ReportedLinks returns the last change of each link of which the targets were notified, by the ID of the link.
+// ReportedLinks returns the last change that was reported to the targets, by link ID.
 func (s Tables) ReportedLinks(ctx context.Context) (map[string]federation.Transition, error) {
 	var rows []reportedLinkRow
 	err := s.db.Reader.NewSelect().Model(&rows).Scan(ctx)
