@@ -60,6 +60,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/trust"
 	"github.com/auroramesh/auroramesh/internal/enrol"
 	"github.com/auroramesh/auroramesh/internal/linkmetrics"
+	"github.com/auroramesh/auroramesh/internal/recovery"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/certificate"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -147,8 +148,10 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return sitelog.NewWith(c, e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "sharing", New: func(e Env, b *function.Bus) function.Function {
-			e.Registerer.MustRegister(sharing.Metrics(e.Store.RestrictionTables))
-			return sharing.New(e.Settings.Gate(), e.Store, b, e.Now)
+			r, f := recovery.New(e.Store, b, e.Log, e.Now), sharing.New(e.Settings.Gate(), e.Store, b, e.Now)
+			e.Registerer.MustRegister(sharing.Metrics(e.Store.RestrictionTables), r.Metrics())
+			f.Triggers = append(f.Triggers, r.Trigger())
+			return f
 		}},
 		{Name: "trust", Mesh: true, New: func(e Env, b *function.Bus) function.Function {
 			return trust.NewWithRoster(enrol.CAFile(e.Settings), e.Store, b, e.Log, e.Now)

@@ -135,6 +135,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 	}
 	labelled.MustRegister(certificate.Split(certs))
 	var first *function.Bus
+	var confirm func(context.Context, func(context.Context) error) error
 	links := linkmetrics.New(registry, namesOf(chosen), log)
 	for _, e := range chosen {
 		bus, err := function.Connect(ctx, id, e.Name, url, log, opts...)
@@ -143,11 +144,12 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 		}
 		if first == nil && st != nil { // no function may use a restored database before this
 			first = bus
-			if err := restriction.New(st, bus, c.Settings.Enabled, c.Now).Recover(ctx, log); err != nil {
+			if confirm, err = c.guard(ctx, st, bus, log); err != nil {
 				bus.Conn().Close()
 				return s, err
 			}
 		}
+		bus.WrapReplies(confirm)
 		bus.SetTracer(tracer)
 		bus.SetReplicas(c.Settings.Replicas)
 		if st != nil {

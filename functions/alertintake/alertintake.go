@@ -16,7 +16,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/internal/owncall"
-	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -285,9 +284,6 @@ func (i intake) update(ctx context.Context, u ask.AlertUpdate) (federation.Alert
 	}
 	if isChanged && alert.Origin == nil {
 		i.countDecisions(gates, alert)
-		if u.Patch.Edits() {
-			restriction.Wake(ctx, i.bus, i.log)
-		}
 	}
 	outbox.Wake(ctx, i.bus, i.log)
 	return alert, nil

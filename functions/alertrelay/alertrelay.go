@@ -61,7 +61,7 @@ func NewWithGate(gate federation.Gate, limits stream.Limits, st *store.Store, bu
 			function.OnWake(r.emptyOutbox, function.Lingering(wakeInterval)),
 			function.Every(sweepInterval, r.emptyOutbox, function.Named("sweep")),
 		},
-		Streams: []jetstream.StreamConfig{stream.Alerts(site, limits), stream.Events(site)},
+		Streams: []jetstream.StreamConfig{stream.Alerts(site, limits), stream.Events(site), stream.Receipts(site)},
 		Checks:  []function.Check{{Part: "database", Run: st.Ready}},
 	}
 }

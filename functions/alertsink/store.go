@@ -2,6 +2,7 @@ package alertsink
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"time"
@@ -72,11 +73,7 @@ func (s sink) storeBatch(ctx context.Context, batch []signedAlert) error {
 			alert.OriginName = "" // the ID is shown instead
 		}
 		alert.IOCs.Items = gates.For(origin).Strip(alert.IOCs.Items)
-		id, err := uuid.NewV7()
-		if err != nil {
-			return fmt.Errorf("creating an alert ID: %w", err)
-		}
-		accepted = append(accepted, alert.Received(id.String(), now))
+		accepted = append(accepted, alert.Received(localID(origin, alert.OriginID), now))
 	}
 
 	forwarder, err := s.newForwarder(ctx, relayPeers, batch, reasons)
@@ -100,6 +97,21 @@ func (s sink) storeBatch(ctx context.Context, batch []signedAlert) error {
 	return nil
 }
 
+// localID returns the ID of a peer's alert at this site. It is the same when the alert returns after a restore.
+//
+// The first half is the time in the ID at the origin, which keeps the order of the alerts and makes the index fast. The
+// second half is a hash that includes the origin, and the version is 8. So a peer cannot choose the ID of an alert of
+// another peer or of this site.
+func localID(origin federation.SiteID, originID string) string {
+	sum := sha256.Sum256([]byte(string(origin) + "/" + originID))
+	id := uuid.UUID(sum[:16])
+	if there, err := uuid.Parse(originID); err == nil {
+		copy(id[:8], there[:8])
+	}
+	id[6], id[8] = id[6]&0x0f|0x80, id[8]&0x3f|0x80
+	return id.String()
+}
+
 // newEvents returns the events for the console of this site: one for each updated alert, and events that list several
 // new alerts.
 func newEvents(own federation.SiteID, now time.Time, arrived []store.ReceivedAlert) (events []store.Outgoing) {
@@ -110,6 +122,7 @@ func newEvents(own federation.SiteID, now time.Time, arrived []store.ReceivedAle
 			continue
 		}
 		updated := federation.Event{Kind: federation.AlertUpdated, At: now, Alert: &a.Alert}
+		updated.Change = fmt.Sprint("v", a.Alert.Version)
 		events = append(events, store.EventMessage(own, updated, a.Alert.ID))
 	}
 	return append(events, store.StoredMessages(own, now, created)...)

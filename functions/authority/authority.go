@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/enrol"
-	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/internal/roster"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -65,7 +64,6 @@ func (f issuer) join(ctx context.Context, r authority.JoinRequest) (answer enrol
 		return err
 	})
 	if err == nil && pinned {
-		restriction.Wake(ctx, f.bus, f.log)
 		f.log.InfoContext(ctx, "site joined", "peer", r.Site, "key", r.SigningKey)
 		err = f.bus.Wake(roster.Signer)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -71,7 +70,6 @@ func (g *gateway) registerAccess(api huma.API) {
 		key, err := call(ctx, g, ask.RevokeKey, id)
 		if err == nil {
 			g.credentials.forgetPrincipal(key.ID)
-			restriction.Wake(ctx, g.bus, g.Log)
 		}
 		return reply(key, err)
 	})

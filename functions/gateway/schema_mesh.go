@@ -120,7 +120,9 @@ func meshDocs() map[string]schemaDocs {
 		},
 		"Event": {
 			"kind": doc("Kind of the event", oneOf(federation.EventKinds())), "at": doc("When the event happened"),
-			"alert":      doc("The alert; only in events about alerts"),
+			"alert": doc("The alert; only in events about alerts"),
+			"change": doc("Identifies a change of a case, or a version from the origin of an alert. It is the same if the " +
+				"change returns after a restore"),
 			"case_id":    doc("ID of the case; only in case-updated"),
 			"transition": doc("The status change; only in events about links and sites"),
 			"site_id":    doc("ID of the site; only in site-seen"),

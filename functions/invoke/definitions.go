@@ -11,7 +11,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/discovery"
 
 	"github.com/auroramesh/auroramesh/internal/query"
-	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -54,7 +53,6 @@ func (v invoker) remove(ctx context.Context, n ask.FunctionName) (ask.None, erro
 }
 
 func (v invoker) announceChange(ctx context.Context, name string) {
-	restriction.Wake(ctx, v.bus, v.log)
 	v.announce(ctx, subject.InvokeDefinitions(v.site), name)
 }
 

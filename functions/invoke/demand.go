@@ -143,7 +143,7 @@ func (v invoker) lastCall(ctx context.Context, f store.Function) (store.Call, er
 		if err != nil {
 			return store.Call{}, fmt.Errorf("reading the last event of the kind %s: %w", kind, err)
 		}
-		if calls := e.calls(); len(calls) > 0 && f.Has(triggers[calls[0].Event.Type]) {
+		if calls := callsOf(e); len(calls) > 0 && f.Has(triggers[calls[0].Event.Type]) {
 			return v.callFor(f, calls[0]), nil
 		}
 	}

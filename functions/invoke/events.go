@@ -1,6 +1,7 @@
 package invoke
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/auroramesh/auroramesh/internal/query"
+	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -85,15 +87,11 @@ func (v invoker) source(ctx context.Context) ([]function.Source, error) {
 	return []function.Source{s}, nil
 }
 
-// event is a [federation.Event] or a [federation.StoredTogether].
-type event struct {
-	federation.Event
-	IDs []string `json:"ids"`
-}
+type event = recovery.Event
 
-// calls returns the calls that the event causes for a function with all triggers. Their ID is a text that identifies
+// callsOf returns the calls that an event causes for a function with all triggers. Their ID is a text that identifies
 // what has happened; see [callFor].
-func (e event) calls() (all []store.Call) {
+func callsOf(e event) (all []store.Call) {
 	add := func(t federation.FunctionEventType, key string, c store.Call) {
 		c.ID, c.Event.Type, c.Event.Time = string(t)+"/"+key, t, e.At
 		all = append(all, c)
@@ -106,6 +104,8 @@ func (e event) calls() (all []store.Call) {
 		}
 	case a != nil && e.Kind == federation.AlertStored:
 		add(federation.EventAlertCreated, a.ID, store.Call{AlertID: a.ID})
+	case a != nil && e.Change != "":
+		add(federation.EventAlertChanged, a.ID+"/"+e.Change, store.Call{AlertID: a.ID})
 	case a != nil && !e.At.Truncate(time.Microsecond).After(a.UpdatedAt): // a note leaves the time of its alert as it is
 		add(federation.EventAlertChanged, fmt.Sprint(a.ID, "/", a.UpdatedAt.UnixMicro()), store.Call{AlertID: a.ID})
 	case e.Sighting != nil:
@@ -114,7 +114,7 @@ func (e event) calls() (all []store.Call) {
 		add(federation.EventSighting, fmt.Sprintf("%s/%s/%d/%s/%s", s.Site, s.AddedBy, s.Alerts, s.Type, s.Value),
 			store.Call{Event: federation.FunctionEvent{Sighting: s}})
 	case e.CaseID != "":
-		add(federation.EventCase, fmt.Sprint(e.CaseID, "/", e.At.UnixNano()), store.Call{CaseID: e.CaseID})
+		add(federation.EventCase, e.CaseID+"/"+cmp.Or(e.Change, fmt.Sprint(e.At.UnixNano())), store.Call{CaseID: e.CaseID})
 	case e.Transition != nil && e.Transition.From != e.Transition.To:
 		add(federation.EventLink, fmt.Sprint(e.Transition.ID, "/", e.Transition.To, "/", e.At.UnixNano()),
 			store.Call{Event: federation.FunctionEvent{Link: e.Transition}})
@@ -122,7 +122,7 @@ func (e event) calls() (all []store.Call) {
 	return all
 }
 
-// callFor returns one of the calls of [event.calls] for a function. A repeated event gives the same ID.
+// callFor returns one of the calls of [callsOf] for a function. A repeated event gives the same ID.
 func (v invoker) callFor(f store.Function, c store.Call) store.Call {
 	if s := c.Event.Sighting; s != nil && f.May(federation.MayRaise) {
 		// Its own alerts can be the next sighting, and would start it without end.
@@ -137,7 +137,7 @@ func (v invoker) callFor(f store.Function, c store.Call) store.Call {
 func (v invoker) collect(ctx context.Context, events []event) error {
 	var happened []store.Call
 	for _, e := range events {
-		happened = append(happened, e.calls()...)
+		happened = append(happened, callsOf(e)...)
 	}
 	if len(happened) == 0 {
 		return nil
@@ -186,7 +186,12 @@ func (v invoker) selected(ctx context.Context, f store.Function, happened []stor
 	if err != nil {
 		return nil, err
 	}
-	if strings.TrimSpace(f.Query) != "" {
+	// An alert that went back with the database gets no call, which would end as withheld before the alert returns.
+	if strings.TrimSpace(f.Query) == "" {
+		if ids, err = v.store.IDsWithSource(ctx, ids, ""); err != nil {
+			return nil, err
+		}
+	} else {
 		terms, err := query.Parse(f.Query, v.now(), "")
 		if err != nil {
 			return nil, fault.New(fault.Conflict, "the query of the function %s is not valid: %v", f.Name, err)
@@ -200,4 +205,9 @@ func (v invoker) selected(ctx context.Context, f store.Function, happened []stor
 		_, matches := slices.BinarySearch(ids, c.AlertID)
 		return c.AlertID != "" && (!matches || slices.Contains(raised, c.AlertID))
 	}), nil
+}
+
+// recoverCalls stores the calls again that went back with the database.
+func (v invoker) recoverCalls(ctx context.Context) error {
+	return v.recovery.Replay(ctx, subject.InvokeConsumer, v.collect)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -30,6 +31,7 @@ const callsTrigger = "calls"
 func New(builtIn []string, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	v := invoker{builtIn: builtIn, store: tablesOf(st), bus: bus, site: bus.Site().ID, log: log, now: now}
+	v.recovery = recovery.New(st, bus, log, now)
 	reg.MustRegister(v.metrics())
 	return function.Function{
 		Name:        ask.Invoke,
@@ -46,6 +48,7 @@ func New(builtIn []string, st *store.Store, bus *function.Bus, reg prometheus.Re
 			function.Reply(function.RetryEndpoint(ask.Invoke, callsTrigger), v.retry, function.Parallel(1)),
 			function.ConsumeEach(v.source, 10*time.Second, v.collect, function.Named("events"), function.Batch(100, 0),
 				function.Relisted(subject.InvokeDefinitions(v.site))),
+			function.Every(listInterval, v.recoverCalls, function.Named("recovery"), function.CancelOnStop()),
 			function.Background(v.supervise, function.Named(callsTrigger)),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
@@ -59,6 +62,8 @@ type invoker struct {
 	site    federation.SiteID
 	log     *slog.Logger
 	now     func() time.Time
+
+	recovery recovery.Site
 }
 
 // announce sends a message to all replicas. It may be lost, because they also read the database at intervals.

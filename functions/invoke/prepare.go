@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -25,11 +26,20 @@ func (v invoker) prepare(ctx context.Context, f store.Function, calls []store.Ca
 	if err != nil {
 		return nil, err
 	}
+	last, err := v.recovery.Last(ctx)
+	if err != nil {
+		return nil, err
+	}
 	audience := f.Audience()
 	jobs := make([]job, len(calls))
 	for i, c := range calls {
 		e := c.Event
 		e.ID, e.Site, e.Attempt = c.ID, v.site, c.Failures+1
+		happened := e.Time
+		if e.Type == federation.EventAlertCreated && !e.Replay {
+			happened = recovery.FirstKnown(alerts[c.AlertID])
+		}
+		e.Recovered = recovery.MayRepeat(last, happened, v.now())
 		var withheld string
 		switch a, isStored := alerts[c.AlertID]; {
 		case c.AlertID != "" && (!isStored || a.Erased == federation.EraseAlert):

@@ -82,8 +82,6 @@ func (v invoker) saveOnce(ctx context.Context, attempts []store.Attempt) error {
 	if err := v.store.SaveAttempts(ctx, v.site, attempts, v.now()); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(attempts, store.Attempt.HasResult) {
-		outbox.Wake(ctx, v.bus, v.log)
-	}
+	outbox.Wake(ctx, v.bus, v.log)
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/internal/label"
+	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -14,6 +15,10 @@ import (
 // the content that the target may not see now: labels and the setting restricted can change while a message waits.
 func (n notify) update(ctx context.Context, file *target.File, t *target.Target, m *target.Message) error {
 	alerts, err := n.alertsOf(ctx, m.Items)
+	if err != nil {
+		return err
+	}
+	last, err := n.recovery.Last(ctx)
 	if err != nil {
 		return err
 	}
@@ -33,6 +38,13 @@ func (n notify) update(ctx context.Context, file *target.File, t *target.Target,
 		}
 		if err != nil {
 			return err
+		}
+		happened := item.At
+		if item.Kind == federation.NotifyAlert && item.Alert != nil {
+			happened = recovery.FirstKnown(present[item.Alert.ID])
+		}
+		if item.Recovered = recovery.MayRepeat(last, happened, n.now()); item.Recovered {
+			item.Text += " (recovered)"
 		}
 		m.Items[i] = item
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/internal/query"
+	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -45,6 +46,7 @@ const (
 func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	n := notify{file: newWatchedFile(path, log), store: tablesOf(st), bus: bus, log: log, now: now}
+	n.recovery = recovery.New(st, bus, log, now)
 	f := function.Function{
 		Name:        "notify",
 		Description: "Sends notifications about alerts, sources and links to chats, webhooks and mailboxes.",
@@ -80,8 +82,9 @@ type notify struct {
 	log   *slog.Logger
 	now   func() time.Time
 
-	links   *linkWatch // nil without a file
-	senders *senders   // nil without a file
+	recovery recovery.Site
+	links    *linkWatch // nil without a file
+	senders  *senders   // nil without a file
 }
 
 // source returns the consumer of the events and creates it if it is missing. The first one starts with new events. One
@@ -120,11 +123,7 @@ func (n notify) source(ctx context.Context) ([]function.Source, error) {
 	return []function.Source{s}, nil
 }
 
-// event is a [federation.Event] or a [federation.StoredTogether].
-type event struct {
-	federation.Event
-	IDs []string `json:"ids"`
-}
+type event = recovery.Event
 
 // collect stores the notifications about events.
 func (n notify) collect(ctx context.Context, events []event) error {

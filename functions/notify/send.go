@@ -10,6 +10,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/outbox"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
@@ -71,11 +72,12 @@ func (n notify) sendTo(ctx context.Context, file *target.File, t *target.Target)
 		func(s *federation.NotificationTarget) store.NotificationOutcome {
 			state = *s
 			outcome := conclude(t, s, next, sent, n.now())
-			after = *s
+			after, outcome.Site = *s, n.bus.Site().ID
 			return outcome
 		}); err != nil {
 		return err
 	}
+	outbox.Wake(ctx, n.bus, n.log) // for the receipt
 	switch {
 	case after.Dropped > state.Dropped:
 		n.log.Error("notifications dropped", "target", t.Name, "notifications", next.Count, "error", sent)

@@ -204,12 +204,15 @@ func (r reconciler) recoverAlerts(ctx context.Context, q ask.ReturnedAlerts) (as
 		}
 		returned = append(returned, record)
 	}
+	if err := r.recovery.BeforeReturn(ctx, returned); err != nil {
+		return ask.None{}, err
+	}
 	n, err := r.store.RecoverAlerts(ctx, r.bus.Site().ID, returned, r.now())
 	if err != nil || n == 0 {
 		return ask.None{}, err
 	}
 	r.log.InfoContext(ctx, "alerts recovered", "peer", from.peer, "alerts", n)
-	return ask.None{}, r.bus.Wake(ask.AlertRelay)
+	return ask.None{}, errors.Join(r.recovery.Count(ctx, from.peer, n), r.bus.Wake(ask.AlertRelay))
 }
 
 // withoutPending removes the alerts that are still on their way to the receiver. These alerts are in the outbox, or

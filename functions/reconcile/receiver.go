@@ -198,7 +198,7 @@ func (r reconciler) requestMissing(ctx context.Context, o origin, missing []fede
 		return err
 	}
 	result.Lost, result.Resent = result.Lost+len(ids), result.Resent+answer.Resent
-	return nil
+	return r.recovery.Count(ctx, o.id, answer.Resent)
 }
 
 // returnLost returns alerts to their origin, which has lost them. It skips alerts without a MAC, because the origin

@@ -28,6 +28,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/recovery"
+	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -60,6 +62,7 @@ type Config struct {
 func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	r := reconciler{Config: c, store: tablesOf(st), bus: bus, log: log, now: now,
+		restrictions: restriction.New(st, bus, true, now), recovery: recovery.New(st, bus, log, now),
 		resent: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_resent_total",
 			Help: "Alerts that this site sent again, because they were missing at a peer."}, []string{"peer"}),
 	}
@@ -97,6 +100,9 @@ type reconciler struct {
 	resent *prometheus.CounterVec
 	log    *slog.Logger
 	now    func() time.Time
+
+	restrictions restriction.Copy
+	recovery     recovery.Site
 }
 
 // backfillStart returns the start of the period that a full reconciliation covers.
@@ -136,9 +142,13 @@ func (r reconciler) reconcileAll(ctx context.Context) error {
 // reconcileRecent reconciles the last hours. If the last reconciliation with a peer found missing alerts, the next one
 // covers at least the same period, until nothing is missing. In relay mode it skips peers that have shared nothing
 // since the last reconciliation, and reconciles the whole backfill period once per fullInterval, at a different time
-// for each peer.
+// for each peer. After the database went back, it reconciles that period each time.
 func (r reconciler) reconcileRecent(ctx context.Context) error {
 	results, err := r.store.Reconciliations(ctx)
+	if err != nil {
+		return err
+	}
+	recovered, err := r.recovery.Last(ctx)
 	if err != nil {
 		return err
 	}
@@ -147,7 +157,7 @@ func (r reconciler) reconcileRecent(ctx context.Context) error {
 		last, found := results[store.PeerDirection{Peer: o.id, Direction: federation.Inbound}]
 		missing := found && last.Lost+last.Pending > 0
 		switch {
-		case o.relayed() && (!found || r.fullTurn(o.id, now) != r.fullTurn(o.id, last.At)):
+		case recovered.IsOpen(), o.relayed() && (!found || r.fullTurn(o.id, now) != r.fullTurn(o.id, last.At)):
 			return start, true
 		case o.relayed() && !missing && last.Until.After(o.sharedAt):
 			return time.Time{}, false

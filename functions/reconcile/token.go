@@ -2,11 +2,8 @@ package reconcile
 
 import (
 	"context"
-	"crypto/hmac"
 	"errors"
 	"slices"
-	"strconv"
-	"strings"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -24,19 +21,6 @@ import (
 // parallelTokens is the number of peers with which tokens are exchanged at the same time.
 const parallelTokens = 16
 
-// token returns the token for a change. Its code keeps a peer from inventing one, which would stop the sharing.
-func (r reconciler) token(number int64) string {
-	text := strconv.FormatInt(number, 10)
-	return text + "." + r.bus.MAC([]byte("restriction "+text))
-}
-
-// numberOf returns the change that a token names. ok is false if this site has not made the token.
-func (r reconciler) numberOf(token string) (number int64, ok bool) {
-	text, _, _ := strings.Cut(token, ".")
-	number, err := strconv.ParseInt(text, 10, 64)
-	return number, err == nil && hmac.Equal([]byte(token), []byte(r.token(number)))
-}
-
 // keepToken keeps the token of a peer.
 func (r reconciler) keepToken(ctx context.Context, q ask.TokenOffer) (ask.KeptToken, error) {
 	kept, err := r.store.KeepToken(ctx, subject.ReconcilePeer(function.SubjectOf(ctx)), q.Token, q.Replaces)
@@ -49,11 +33,11 @@ func (r reconciler) exchangeToken(ctx context.Context, o origin) (answered bool,
 	if !o.keepsTokens {
 		return false, nil
 	}
-	newest, err := r.store.NewestRestriction(ctx)
+	newest, err := r.restrictions.Token(ctx, r.log)
 	if err != nil {
 		return false, err
 	}
-	offer := ask.TokenOffer{Token: r.token(newest)}
+	offer := ask.TokenOffer{Token: newest}
 	kept, err := call(ctx, r, o.id, ask.ReconcileToken(r.bus.Site().ID), offer)
 	if err != nil {
 		r.log.DebugContext(ctx, "peer did not return its token", "peer", o.id, "error", err)
@@ -62,20 +46,18 @@ func (r reconciler) exchangeToken(ctx context.Context, o origin) (answered bool,
 	if kept.Token == offer.Token {
 		return true, nil
 	}
-	if number, isOwn := r.numberOf(kept.Token); isOwn && number > 0 {
-		isKnown, err := r.store.CheckToken(ctx, number, r.now())
-		if err != nil {
-			return false, err
-		}
-		if !isKnown {
-			r.log.WarnContext(ctx, "restrictions were lost, holding the alerts; run auroramesh sharing resume", "peer", o.id)
-			return true, r.bus.Wake(ask.Heartbeat)
-		}
-		if newest, err = r.store.NewestRestriction(ctx); err != nil { // another replica may have given a newer token
-			return false, err
-		}
+	isLost, err := r.restrictions.CheckToken(ctx, kept.Token)
+	if err != nil {
+		return false, err
 	}
-	offer = ask.TokenOffer{Token: r.token(newest), Replaces: kept.Token}
+	if isLost { // sharing ends the hold if JetStream has the change
+		r.log.WarnContext(ctx, "restrictions were lost, holding the alerts; run auroramesh doctor", "peer", o.id)
+		return true, r.bus.Wake(ask.Heartbeat)
+	}
+	if newest, err = r.restrictions.Token(ctx, r.log); err != nil { // another replica may have given a newer token
+		return false, err
+	}
+	offer = ask.TokenOffer{Token: newest, Replaces: kept.Token}
 	if _, err := call(ctx, r, o.id, ask.ReconcileToken(r.bus.Site().ID), offer); err != nil {
 		r.log.DebugContext(ctx, "peer did not keep the new token", "peer", o.id, "error", err)
 	}

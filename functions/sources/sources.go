@@ -38,7 +38,8 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 	now func() time.Time) function.Function {
 	s := &sources{
 		Config: c, store: st.SourceTables, bus: bus, log: log, now: now, mappings: mappingdir.New(c.Mappings, log),
-		file: reload.New(func() (*source.File, error) { return source.Read(c.File) }, c.File),
+		recovery: st.RecoveryTables,
+		file:     reload.New(func() (*source.File, error) { return source.Read(c.File) }, c.File),
 	}
 	reg.MustRegister(s.metrics())
 	f := function.Function{
@@ -60,6 +61,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 type sources struct {
 	Config
 	store    store.SourceTables
+	recovery store.RecoveryTables
 	bus      *function.Bus
 	log      *slog.Logger
 	now      func() time.Time

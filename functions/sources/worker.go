@@ -73,7 +73,15 @@ func (w *worker) alone(ctx context.Context, work func(context.Context, cursor) e
 	if ok, err := w.claim(ctx, claimTime); !ok {
 		return err
 	}
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, restart := context.WithCancel(ctx)
+	defer restart()
 	return w.whileClaiming(ctx, true, func(ctx context.Context) error {
+		if err := w.rewind(ctx); err != nil {
+			return err
+		}
+		watching.Go(func() { w.awaitRewind(ctx); restart() })
 		c, err := w.storedCursor(ctx)
 		if err != nil {
 			return err

@@ -9,7 +9,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -228,9 +227,6 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 		})
 	if err != nil {
 		return c, err
-	}
-	if in.Kind == federation.EntryOffered {
-		restriction.Wake(ctx, t.bus, t.log)
 	}
 	t.announce(ctx)
 	if in.CloseAlerts && c.Closed {

@@ -34,7 +34,6 @@ func (t timeline) erase(ctx context.Context, n ask.NewErasure) (federation.Erasu
 	if err != nil {
 		return erasure, err
 	}
-	restriction.Wake(ctx, t.bus, t.log)
 	t.announce(ctx)
 	if err := t.bus.Wake(ask.Erasures); err != nil { // its schedule does the work within a minute
 		t.log.WarnContext(ctx, "failed to wake a function", "function", ask.Erasures, "error", err)

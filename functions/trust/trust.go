@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -70,7 +69,6 @@ func (t trust) list(ctx context.Context, _ ask.None) (ask.TrustOverview, error) 
 func (t trust) pin(ctx context.Context, k ask.KeyOf) (federation.TrustedKey, error) {
 	pinned, err := t.store.PinKey(ctx, t.bus.Site().ID, k.Site, k.Key, t.now())
 	if err == nil {
-		restriction.Wake(ctx, t.bus, t.log)
 		t.log.WarnContext(ctx, "administrator pinned the key of a site", "peer", k.Site, "key", k.Key)
 	}
 	return pinned, err
@@ -79,7 +77,6 @@ func (t trust) pin(ctx context.Context, k ask.KeyOf) (federation.TrustedKey, err
 func (t trust) unpin(ctx context.Context, of ask.TrustOf) (federation.TrustedKey, error) {
 	unpinned, err := t.store.UnpinKey(ctx, t.bus.Site().ID, of.Site)
 	if err == nil {
-		restriction.Wake(ctx, t.bus, t.log)
 		t.log.WarnContext(ctx, "administrator unpinned the key of a site", "peer", of.Site, "key", unpinned.Key)
 	}
 	return unpinned, err

@@ -34,7 +34,7 @@ func ownAnswers(site federation.SiteID) string { return subject.Inbox(site) + ".
 func Confine(leaf string, site federation.SiteID) (conf string, ok bool) {
 	imports := []string{"$SYS.>", "$JS.*.API.CONSUMER.LEADER.>", "$JS.*.API.CONSUMER.PEER.>", "$JS.*.API.CONSUMER.UNPIN.>"}
 	for _, stream := range []string{subject.EventStream(site), subject.TickStream(site), subject.DeadLetterStream(site),
-		subject.RefusalStream(site), subject.RestrictionStream(site)} {
+		subject.RefusalStream(site), subject.RestrictionStream(site), subject.ReceiptStream(site)} {
 		imports = append(imports, subject.ConsumerInfo(site, stream, "*"), subject.ConsumerNext(site, stream, "*"))
 	}
 	return deny(leaf, []string{"$SYS.>", ownAnswers(site)}, imports)

@@ -16,7 +16,8 @@ const storeParts = "shared/store/internal"
 
 // storeOrder lists the packages of the store. A package imports only those before it.
 var storeOrder = []string{
-	"sqldb", "restrictiondb", "accessdb", "outboxdb", "meshdb", "alertdb", "functiondb", "listdb", "logdb",
+	"pgserver", "sqldb", "recoverydb",
+	"restrictiondb", "accessdb", "outboxdb", "meshdb", "alertdb", "functiondb", "listdb", "logdb",
 	"deliverydb", "notifydb", "sourcedb", "casedb", "querydb", "indicatordb", "mutedb", "policydb", "intake", "logsync",
 	"upkeep", "copydb",
 }

@@ -51,20 +51,22 @@ type Copy struct {
 	bus       *function.Bus
 	federated bool
 	now       func() time.Time
+	syncing   chan struct{} // has a value during Sync, so that concurrent requests do not copy the same changes
 }
 
 // New returns the copy of the site to which bus is connected. A site that is not federated never holds its alerts.
 func New(st *store.Store, bus *function.Bus, federated bool, now func() time.Time) Copy {
-	c := Copy{bus: bus, federated: federated, now: now}
+	c := Copy{bus: bus, federated: federated, now: now, syncing: make(chan struct{}, 1)}
 	c.store.RestrictionTables, c.store.MeshTables = st.RestrictionTables, st.MeshTables
 	c.store.PolicyTables, c.store.UpkeepTables = st.PolicyTables, st.UpkeepTables
 	return c
 }
 
 // Recover applies the changes that the database lacks, and lets the site hold its alerts if it cannot tell whether it
-// lacks any. Each process calls it before it starts a function, because the database may have been restored.
-func (c Copy) Recover(ctx context.Context, log *slog.Logger) error {
-	applied, err := c.read(ctx, true)
+// lacks any. It returns the number of these changes. No function may use a database before this, because it may have
+// gone back.
+func (c Copy) Recover(ctx context.Context, log *slog.Logger) (applied int, err error) {
+	applied, err = c.read(ctx, true)
 	if applied > 0 {
 		log.WarnContext(ctx, "restrictions applied that the database had lost", "changes", applied)
 	}
@@ -75,7 +77,7 @@ func (c Copy) Recover(ctx context.Context, log *slog.Logger) error {
 	if err == nil && c.federated {
 		_, err = c.store.CheckPolicyHold(ctx, c.bus.Site().ID, c.now())
 	}
-	return err
+	return applied, err
 }
 
 // holdIfCopied begins a hold, unless the site is new or has just been upgraded, so that it has no copy to check.
@@ -90,6 +92,12 @@ func (c Copy) holdIfCopied(ctx context.Context, reason federation.HoldReason) er
 // Sync applies the changes that the database lacks, and copies those that JetStream lacks. It reports whether it has
 // changed anything.
 func (c Copy) Sync(ctx context.Context) (isChanged bool, err error) {
+	select {
+	case c.syncing <- struct{}{}:
+		defer func() { <-c.syncing }()
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
 	holds, err := c.store.Holds(ctx)
 	if err != nil {
 		return false, err
@@ -107,6 +115,12 @@ func (c Copy) Sync(ctx context.Context) (isChanged bool, err error) {
 	if isUnchecked {
 		if _, err := c.store.SetHold(ctx, federation.HoldUnchecked, false, c.now()); err != nil {
 			return true, err
+		}
+	}
+	if federation.HoldLost.In(holds) {
+		isEnded, err := c.store.EndLostHold(ctx)
+		if isChanged = isChanged || isEnded; err != nil {
+			return isChanged, err
 		}
 	}
 	if err := c.store.StartRestrictions(ctx, c.now()); err != nil {

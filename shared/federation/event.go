@@ -45,6 +45,9 @@ type Event struct {
 	Sighting *SightedIndicator `json:"sighting,omitempty"`
 	// Function is the own function that has made the change, or empty.
 	Function string `json:"function,omitempty"`
+	// Change identifies a change of a case, or a version from the origin of an alert. It is the same if the change
+	// returns after a restore.
+	Change string `json:"change,omitempty"`
 }
 
 // SightedIndicator is an indicator with a new sighting: by this site, or by a peer if this site added the indicator.

@@ -28,6 +28,8 @@ type FunctionEvent struct {
 	TLP TLP `json:"tlp,omitempty"`
 	// Replay is set if a person has run the function over stored alerts.
 	Replay bool `json:"replay,omitempty"`
+	// Recovered is set if the function may have got this event before the database of the site went back.
+	Recovered bool `json:"recovered,omitempty"`
 	// Alert and Case have their state at the time of the call.
 	Alert *Alert `json:"alert,omitempty"`
 	Case  *Case  `json:"case,omitempty"`

@@ -43,6 +43,8 @@ type Bus struct {
 	// unsupportedBatches has the streams that do not support atomic batches, with the time of their last rejection.
 	unsupportedBatches sync.Map
 	log                *slog.Logger
+	// around calls the handlers of requests, or is nil.
+	around func(context.Context, func(context.Context) error) error
 }
 
 const (
@@ -166,6 +168,12 @@ func (b *Bus) JetStreamOf(site federation.SiteID) (jetstream.JetStream, error) {
 // SetReplicas sets how many servers of the site's cluster store each stream of the function. 0, the default, keeps the
 // number that the operator has set. Call it before [Start].
 func (b *Bus) SetReplicas(n int) { b.replicas = n }
+
+// WrapReplies sets a function that calls the handler of each request, before the answer is sent. If it returns an
+// error, the request fails. Call WrapReplies before [Start].
+func (b *Bus) WrapReplies(around func(ctx context.Context, handler func(context.Context) error) error) {
+	b.around = around
+}
 
 // Publish sends v as JSON to the current subscribers of a subject. The message is signed if the peers receive the
 // subject. It is no error if there are no subscribers.

@@ -120,9 +120,15 @@ func (t *replyTrigger[Req, Res]) serve(r *Running, m *meter, req micro.Request) 
 	}
 	base, end := r.span(continueTrace(base, in.header), m, trace.SpanKindServer)
 	defer func() { end(err) }()
-	err = m.call(base, t.timeout, func(ctx context.Context) error {
+	handle := func(ctx context.Context) (err error) {
 		response, err = t.cache.getOrCompute(req.Data(), t.cacheFor, func() ([]byte, error) { return t.compute(ctx, q) })
 		return err
+	}
+	err = m.call(base, t.timeout, func(ctx context.Context) error {
+		if r.bus.around == nil {
+			return handle(ctx)
+		}
+		return r.bus.around(ctx, handle)
 	})
 	if err != nil {
 		r.respondError(req, id, t.name, err, sign)

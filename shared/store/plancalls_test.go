@@ -345,4 +345,6 @@ func init() {
 
 func init() {
 	small = append(small, "ClaimSource", "DeleteRejectedRecords", "RejectedRecords", "ReportSource", "Sources")
+	small = append(small, "ChangeRecoveryState", "EndLostHold", "HasRestriction", "ImportReceipts", "OnNewServer",
+		"RecoveryState", "TokenRestrictions")
 }

@@ -23,8 +23,12 @@
 // [Database] is [sqldb.Database], for migrations, readiness and closing: Close, Migrate, Migrations, Ready,
 // ServerConnections, Stats, SupportsConcurrentWrites.
 //
+// [RecoveryTables] is [recoverydb.Tables], for the state of recoveries and of the clock: ChangeRecoveryState,
+// OnNewServer, RecoveryState.
+//
 // [RestrictionTables] is [restrictiondb.Tables], for the copies of restrictions, holds and the tokens of peers:
-// CheckToken, ForgetCopies, Holds, KeepToken, LastCopy, NewestRestriction, SetHold, Uncopied.
+// CheckToken, EndLostHold, ForgetCopies, HasRestriction, Holds, KeepToken, LastCopy, NewestRestriction, SetHold,
+// TokenRestrictions, Uncopied.
 //
 // [AccessTables] is [accessdb.Tables], for API keys, sessions and the audit log: AppendAudit, Audit, AuditHead,
 // AuditStart, CloseSession, CreateKey, DeleteAudit, DeleteSessions, IssuerSession, Key, Keys, OpenIssuerSession,
@@ -96,7 +100,7 @@
 //
 // [UpkeepTables] is [upkeep.Tables], for deleting sites and old alerts, lost restrictions and the shift report:
 // CountRows, DeleteAlertsClosedAtOrigin, DeleteClosedAlerts, DeleteMutedAlerts, Erase, EraseDue, Erasure,
-// FinishErasure, ForgetSite, ImportRestriction, ShiftReport, StartRestrictions.
+// FinishErasure, ForgetSite, ImportReceipts, ImportRestriction, ShiftReport, StartRestrictions.
 package store
 
 import (
@@ -119,6 +123,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/querydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sourcedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
@@ -129,6 +134,7 @@ import (
 // where its methods are documented.
 type Store struct {
 	Database
+	RecoveryTables
 	RestrictionTables
 	AccessTables
 	OutboxTables
@@ -152,6 +158,10 @@ type Store struct {
 
 // Database is the part of a [Store] for the database as a whole. For its methods, run go doc sqldb.Database.
 type Database = sqldb.Database
+
+// RecoveryTables is the part of a [Store] for the state of recoveries and of the clock. For its methods, run go doc
+// recoverydb.Tables.
+type RecoveryTables = recoverydb.Tables
 
 // RestrictionTables is the part of a [Store] for the copies of restrictions, holds and the tokens of peers. For its
 // methods, run go doc restrictiondb.Tables.
@@ -248,6 +258,7 @@ func OpenWithin(ctx context.Context, dsn string, limits Limits) (*Store, error) 
 	inForce := new(policydb.InForce)
 	return &Store{
 		Database:          sqldb.NewDatabase(db),
+		RecoveryTables:    recoverydb.New(db),
 		RestrictionTables: restrictiondb.New(db),
 		AccessTables:      accessdb.New(db),
 		OutboxTables:      outboxdb.New(db),

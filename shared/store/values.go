@@ -17,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/querydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sourcedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
@@ -207,3 +208,15 @@ type Attempt = functiondb.Attempt
 
 // ChangingResult is a successful [Attempt] whose result has a note, a triage or alerts.
 type ChangingResult = intake.ChangingResult
+
+// RecoveryState is [recoverydb.State].
+type RecoveryState = recoverydb.State
+
+// Recovery is [recoverydb.Recovery].
+type Recovery = recoverydb.Recovery
+
+// StreamPosition is [recoverydb.Position].
+type StreamPosition = recoverydb.Position
+
+// ClockState is [recoverydb.Clock].
+type ClockState = recoverydb.Clock

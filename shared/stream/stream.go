@@ -83,6 +83,17 @@ func Restrictions(site federation.SiteID) jetstream.StreamConfig {
 	return c
 }
 
+// Receipts returns the configuration of the stream that names the completed notifications and calls of a site, so that
+// a restored database does not repeat them. It has no limit in bytes, because the server would reserve that much, and
+// an upgraded site may have no room left.
+func Receipts(site federation.SiteID) jetstream.StreamConfig {
+	c := base(subject.ReceiptStream(site), "completed notifications and calls of "+string(site),
+		Limits{MaxAge: 30 * 24 * time.Hour, MaxMsgs: 1_000_000})
+	c.Subjects = []string{subject.Receipt(site)}
+	c.AllowAtomicPublish = true
+	return c
+}
+
 // Ticks returns the configuration of the stream with a site's schedules. The server sends one tick per interval,
 // regardless of the number of replicas, and only one tick after a downtime.
 func Ticks(site federation.SiteID) jetstream.StreamConfig {
@@ -116,6 +127,7 @@ func CheckWrites(ctx context.Context, js jetstream.JetStream, site federation.Si
 	for _, name := range []string{
 		subject.AlertStream(site), subject.EventStream(site), subject.TickStream(site),
 		subject.DeadLetterStream(site), subject.RefusalStream(site), subject.RestrictionStream(site),
+		subject.ReceiptStream(site),
 	} {
 		s, err := js.Stream(ctx, name)
 		if errors.Is(err, jetstream.ErrStreamNotFound) {

@@ -338,6 +338,8 @@ func CapturedBy(site federation.SiteID, subj string) string {
 		return AlertStream(site)
 	case Matches(Events(site), subj):
 		return EventStream(site)
+	case subj == Receipt(site):
+		return ReceiptStream(site)
 	}
 	return ""
 }
@@ -356,6 +358,12 @@ func LinkMetrics(site federation.SiteID) string { return local(site) + "topology
 
 // RestrictionStream returns the name of the stream with the copies of a site's restrictions.
 func RestrictionStream(site federation.SiteID) string { return "RESTRICTIONS_" + string(site) }
+
+// Receipt returns the subject of the messages that name the completed notifications and calls of a site.
+func Receipt(site federation.SiteID) string { return local(site) + "sharing.receipt" }
+
+// ReceiptStream returns the name of the stream with the messages of [Receipt].
+func ReceiptStream(site federation.SiteID) string { return "RECEIPTS_" + string(site) }
 
 // TickConsumer returns the name of the durable consumer that the replicas of a function share for one trigger.
 func TickConsumer(function, trigger string) string { return function + "_" + trigger }

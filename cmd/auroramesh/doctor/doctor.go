@@ -48,6 +48,7 @@ type Result struct {
 	Status   string    `json:"status"`            // OK, Failed or Skipped
 	Because  string    `json:"because,omitempty"` // the required check that did not succeed, if Status is Skipped
 	Findings []Finding `json:"findings,omitempty"`
+	Notes    []string  `json:"notes,omitempty"` // facts that are no problem
 }
 
 // Report is the result of all checks.
@@ -75,6 +76,7 @@ type probe struct {
 	passed map[string]bool
 	// natsErrors receives the asynchronous errors of the connection, such as missing permissions.
 	natsErrors chan error
+	notes      []string // of the running check
 }
 
 // checks lists all checks in the order in which they run. Each check comes after the checks that it needs.
@@ -107,6 +109,7 @@ var checks = []check{
 	{"violations", []string{"database", "migrations"}, violations},
 	{"audit", []string{"database", "migrations"}, audit},
 	{"peer-clocks", []string{"database", "migrations"}, peerClocks},
+	{"backup", []string{"database", "migrations"}, lastBackup},
 	{"restore", []string{"database", "migrations"}, lostAlerts},
 	{"hold", []string{"database", "migrations"}, holds},
 	{"policy", []string{"database", "migrations"}, policy},
@@ -138,6 +141,7 @@ func Examine(ctx context.Context, c Config) Report {
 		if r.Status == OK {
 			ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 			r.Findings = check.run(ctx, p)
+			r.Notes, p.notes = p.notes, nil
 			cancel()
 		}
 		if len(r.Findings) > 0 {

@@ -7,11 +7,42 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/archive"
+	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
 
+// reportedFor is the time for which the report of a recovery is shown.
+const reportedFor = 7 * 24 * time.Hour
+
+// lastBackup notes the age of the last backup, and the data that a restore has kept. A missing backup is no problem,
+// because the operator may use the tools of the database.
+func lastBackup(ctx context.Context, p *probe) []Finding {
+	state, err := p.store.RecoveryState(ctx)
+	if err != nil {
+		return unreadable("the time of the last backup", err)
+	}
+	p.notes = []string{"No backup was made with auroramesh backup."}
+	if at := state.BackupAt; !at.IsZero() {
+		p.notes[0] = fmt.Sprintf("The last backup is %s old.", meshmap.Duration(p.Now().Sub(at).Abs()))
+	}
+	for _, path := range archive.Replaced(p.Settings) {
+		p.notes = append(p.notes, "A restore has kept "+path+". Erasures do not reach it: delete it.")
+	}
+	return nil
+}
+
 // lostAlerts looks for peers that have alerts which this site has lost, because it has restored an older database.
+// It also notes the report of a recent recovery.
 func lostAlerts(ctx context.Context, p *probe) []Finding {
+	state, err := p.store.RecoveryState(ctx)
+	if err != nil {
+		return unreadable("the last recovery", err)
+	}
+	if p.Now().Sub(state.Last.NoticedAt) < reportedFor {
+		p.notes = recovery.Report(state.Last)
+	}
 	results, err := p.store.Reconciliations(ctx)
 	if err != nil {
 		return unreadable("the reconciliations", err)

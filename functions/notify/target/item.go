@@ -29,6 +29,8 @@ type Item struct {
 	Source   string                       `json:"source,omitempty"`
 	// Case is set for offers, and for assignments of cases and tasks.
 	Case *Case `json:"case,omitempty"`
+	// Recovered is set if the target may have got this notification before the database of the site went back.
+	Recovered bool `json:"recovered,omitempty"`
 }
 
 // Alert is the part of an alert that notifications contain. GET /api/v1/alerts/{id} returns all of it.

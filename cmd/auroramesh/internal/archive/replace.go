@@ -7,10 +7,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/internal/owner"
+	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
@@ -84,4 +87,21 @@ func (p *Plan) replacePostgres(ctx context.Context, with, stamp string, bar *out
 		}
 	}
 	return kept, store.CopyFromFile(ctx, p.settings.DatabaseURL, with, bar.BeginRows())
+}
+
+// Replaced returns the data that restores have kept in the directory of a site and next to its SQLite database.
+func Replaced(s settings.Settings) (paths []string) {
+	dirs := []string{s.Dir}
+	if file, ok := strings.CutPrefix(s.DatabaseURL, "sqlite:"); ok {
+		dirs = append(dirs, filepath.Dir(file))
+	}
+	for _, dir := range dirs {
+		entries, _ := os.ReadDir(dir) // the caller may run on another machine, or without the right to read it
+		for _, e := range entries {
+			if path := filepath.Join(dir, e.Name()); strings.Contains(e.Name(), replacedMark) && !slices.Contains(paths, path) {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths
 }

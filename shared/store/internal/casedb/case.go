@@ -2,6 +2,7 @@ package casedb
 
 import (
 	"context"
+	"crypto/sha256"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -202,7 +203,18 @@ func saveCase(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.S
 		return c, err
 	}
 	event := federation.Event{Kind: federation.CaseUpdated, At: sqldb.Stamp(at).Time, CaseID: c.ID}
+	event.Change = changeOf(entries)
 	return c, outboxdb.Enqueue(ctx, tx, at, outboxdb.EventMessage(own, event, c.ID, strconv.Itoa(len(entries))))
+}
+
+// changeOf returns a text that identifies a set of entries.
+func changeOf(entries []federation.Entry) string {
+	ids := make([]string, len(entries))
+	for i, e := range entries {
+		ids[i] = e.ID
+	}
+	slices.Sort(ids)
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, ids)))
 }
 
 // storeCase stores a merged case. The parameter changedAt is the time at which this site stored its last entry.

@@ -52,6 +52,9 @@ func saveAttempts(ctx context.Context, p *sqldb.Pipe, own federation.SiteID, f *
 	if err := f.Save(ctx, p, attempts, at); err != nil {
 		return err
 	}
+	if err := outboxdb.Add(p, outboxdb.Rows(ctx, at, f.Receipt(attempts).Messages(own))); err != nil {
+		return err
+	}
 	var audit []access.Entry
 	var alertIDs []string
 	for _, a := range attempts {

@@ -16,6 +16,8 @@ import (
 type NotificationOutcome struct {
 	// Done means that the message needs no further attempt.
 	Done bool
+	// Site is this site. If it is set together with Done, the outbox gets a receipt.
+	Site federation.SiteID
 	// Regroup, together with Done, puts the notifications that are held back into new messages, unless a recipient
 	// already has them.
 	Regroup bool
@@ -40,7 +42,7 @@ func (s Tables) FinishAttempt(ctx context.Context, target, id string, at time.Ti
 		row.State.V.Message = ""
 		switch {
 		case outcome.Done:
-			_, err = updatePending(tx, target).Where("message = ?", id).Set("done_at = ?", sqldb.Stamp(at)).Exec(ctx)
+			err = finish(ctx, tx, outcome.Site, target, id, at)
 			if err == nil && outcome.Regroup {
 				_, err = updatePending(tx, target).Where("retry_at IS NOT NULL").Where("accepted_by = ''").
 					Set("message = '', retry_at = NULL, rejections = 0").Exec(ctx)

@@ -52,16 +52,52 @@ func Resume(ctx context.Context, tx bun.IDB, at time.Time) error {
 	if err := Record(ctx, tx, KeyResume, struct{}{}, at); err != nil {
 		return err
 	}
-	_, err := tx.NewDelete().Model((*HoldRow)(nil)).Where("reason <> ''").Exec(ctx)
+	_, err := sqldb.DeleteInOrder(ctx, tx.NewDelete().Model((*HoldRow)(nil)).Where("reason <> ''"),
+		tx.NewDelete().Model((*lostRow)(nil)).Where("number > 0"))
 	return err
+}
+
+// lostRow is a change that a token has named, and that the database lacked.
+type lostRow struct {
+	bun.BaseModel `bun:"table:lost_restrictions,alias:lr"`
+	Number        int64 `bun:"number,pk"`
+}
+
+// EndLostHold ends the hold [federation.HoldLost] if the site knows all changes that caused it, and reports whether it
+// did.
+func (s Tables) EndLostHold(ctx context.Context) (isEnded bool, err error) {
+	err = s.db.Write(ctx, "looking for lost restrictions", func(ctx context.Context, tx bun.Tx) error {
+		if err := sqldb.ForUpdate(tx.NewSelect().Model(&headRow{One: 1}).WherePK()).Scan(ctx); err != nil {
+			return err
+		}
+		var lost []lostRow
+		if err := tx.NewSelect().Model(&lost).Scan(ctx); err != nil || len(lost) == 0 { // version 0.3.0 stored none
+			return err
+		}
+		for _, l := range lost {
+			if isKnown, err := knows(ctx, tx, l.Number); err != nil || !isKnown {
+				return err
+			}
+		}
+		isEnded = true
+		_, err := sqldb.DeleteInOrder(ctx, tx.NewDelete().Model(&HoldRow{Reason: federation.HoldLost}).WherePK(),
+			tx.NewDelete().Model((*lostRow)(nil)).Where("number > 0"))
+		return err
+	})
+	return isEnded && err == nil, err
+}
+
+// knows reports whether the database contains a change, or a person has accepted its loss.
+func knows(ctx context.Context, tx bun.IDB, number int64) (bool, error) {
+	return tx.NewSelect().Model((*row)(nil)).Where("number = ?", number).
+		WhereOr("key = ? AND number > ?", KeyResume, number).Exists(ctx)
 }
 
 // CheckToken reports whether this site knows the change that a token of a peer names. If it does not, it has lost this
 // change, and begins to hold its alerts.
 func (s Tables) CheckToken(ctx context.Context, number int64, at time.Time) (isKnown bool, err error) {
 	check := func(tx bun.IDB) error {
-		isKnown, err = tx.NewSelect().Model((*row)(nil)).Where("number = ?", number).
-			WhereOr("key = ? AND number > ?", KeyResume, number).Exists(ctx)
+		isKnown, err = knows(ctx, tx, number)
 		return err
 	}
 	if err := check(s.db.Reader); err != nil || isKnown {
@@ -73,6 +109,9 @@ func (s Tables) CheckToken(ctx context.Context, number int64, at time.Time) (isK
 			return err
 		}
 		if err := check(tx); err != nil || isKnown {
+			return err
+		}
+		if _, err := sqldb.Insert(ctx, tx, &lostRow{Number: number}); err != nil {
 			return err
 		}
 		_, err := sqldb.Insert(ctx, tx, &HoldRow{Reason: federation.HoldLost, Since: sqldb.Stamp(at)})

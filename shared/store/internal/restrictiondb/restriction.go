@@ -8,6 +8,7 @@ import (
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/recorded"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -24,6 +25,8 @@ const (
 	KeyOffer    = "offer/"    // ID of a case
 	KeyErasure  = "erasure/"  // ID of its entry
 	KeyFunction = "function/" // name of an own function
+
+	KeyPeerErasure = KeyErasure + "peer/" // ID of an entry that a peer has written
 )
 
 // Restriction is one change of something that limits what leaves a site, or who may use it.
@@ -77,6 +80,7 @@ func Record[State any](ctx context.Context, tx bun.IDB, key string, state State,
 	if err != nil {
 		return err
 	}
+	recorded.Add(ctx, number)
 	_, err = tx.NewInsert().Model(&row{Number: number, Key: key, Body: string(body)}).Exec(ctx)
 	return err
 }
@@ -166,4 +170,27 @@ func (s Tables) ForgetCopies(ctx context.Context) error {
 func (s Tables) NewestRestriction(ctx context.Context) (number int64, err error) {
 	err = s.db.Reader.NewSelect().Model((*row)(nil)).ColumnExpr("COALESCE(MAX(number), 0)").Scan(ctx, &number)
 	return number, sqldb.Failed("reading the restrictions", err)
+}
+
+// HasRestriction reports whether the database contains a change.
+func (s Tables) HasRestriction(ctx context.Context, number int64) (bool, error) {
+	has, err := s.db.Reader.NewSelect().Model(&row{Number: number}).WherePK().Exists(ctx)
+	return has, sqldb.Failed("reading the restrictions", err)
+}
+
+// TokenRestrictions returns the newest change that no peer can return, and the newest change of the policy. Each is the
+// zero value if there is none.
+func (s Tables) TokenRestrictions(ctx context.Context) (own, policy Restriction, err error) {
+	newest := func(where string, args ...any) (Restriction, error) {
+		var rows []row
+		err := s.db.Reader.NewSelect().Model(&rows).Where(where, args...).Order("number DESC").Limit(1).Scan(ctx)
+		if err != nil || len(rows) == 0 {
+			return Restriction{}, sqldb.Failed("reading the restrictions", err)
+		}
+		return rows[0].restriction(), nil
+	}
+	if own, err = newest("key NOT IN (?, ?) AND key NOT LIKE ?", KeyPolicy, KeyRoster, KeyPeerErasure+"%"); err == nil {
+		policy, err = newest("key = ?", KeyPolicy)
+	}
+	return own, policy, err
 }

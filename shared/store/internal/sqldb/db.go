@@ -2,12 +2,14 @@ package sqldb
 
 import (
 	"context"
+	"database/sql"
 	"sync"
 
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/pgserver"
 )
 
 // DB is an open database with the means to run transactions in it. It is safe for concurrent use.
@@ -16,8 +18,9 @@ type DB struct {
 	Reader        *bun.DB
 	Writer        *bun.DB // PostgreSQL: the same as Reader; SQLite: a single connection
 	SearchLimits  SearchLimits
-	texts         sync.Map // SQL of the queries of [Pipe.AddFixed], by name
-	readyWhenBusy bool     // see [Limits]
+	Server        pgserver.Watch // unused with SQLite
+	texts         sync.Map       // SQL of the queries of [Pipe.AddFixed], by name
+	readyWhenBusy bool           // see [Limits]
 }
 
 // Write runs f in a read-write transaction. The transaction also stores the audit record that ctx contains; see
@@ -25,9 +28,9 @@ type DB struct {
 func (db *DB) Write(ctx context.Context, doing string, f func(context.Context, bun.Tx) error) error {
 	record := access.ChangeRecordOf(ctx)
 	if !record.Pending() {
-		return Failed(doing, db.Writer.RunInTx(ctx, nil, f))
+		return Failed(doing, db.inTx(ctx, db.Writer, nil, f))
 	}
-	err := db.Writer.RunInTx(ctx, nil, func(ctx context.Context, tx bun.Tx) error {
+	err := db.inTx(ctx, db.Writer, nil, func(ctx context.Context, tx bun.Tx) error {
 		// The log is locked first, as by [intake.Tables.RaiseAlerts], so that two transactions never wait for each other.
 		if _, err := AppendAudit(ctx, tx, []access.Entry{record.Entry()}); err != nil {
 			return err
@@ -42,7 +45,18 @@ func (db *DB) Write(ctx context.Context, doing string, f func(context.Context, b
 
 // Read runs f in a read-only transaction with a consistent snapshot of the database.
 func (db *DB) Read(ctx context.Context, doing string, f func(context.Context, bun.Tx) error) error {
-	return Failed(doing, db.Reader.RunInTx(ctx, &db.Dialect.snapshot, f))
+	return Failed(doing, db.inTx(ctx, db.Reader, &db.Dialect.snapshot, f))
+}
+
+func (db *DB) inTx(ctx context.Context, pool *bun.DB, o *sql.TxOptions, f func(context.Context, bun.Tx) error) error {
+	return pool.RunInTx(ctx, o, func(ctx context.Context, tx bun.Tx) error {
+		if verify := db.Server.Verifier(); verify != nil {
+			if err := verify(tx.QueryRowContext(ctx, pgserver.Query).Scan); err != nil {
+				return err
+			}
+		}
+		return f(ctx, tx)
+	})
 }
 
 // SearchLimits limits how many rows one query examines.

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/uptrace/bun"
 	_ "modernc.org/sqlite" // registers the driver "sqlite"
 
@@ -93,15 +92,15 @@ func openPostgres(dsn string, limits Limits) (*DB, error) {
 
 // OverPostgres returns a database that connects to PostgreSQL with the given configuration.
 func OverPostgres(config *pgx.ConnConfig, limits Limits) *DB {
-	afterConnect := setAfterConnect(config)
-	pool := stdlib.OpenDB(*config, stdlib.OptionAfterConnect(afterConnect))
+	db := &DB{SearchLimits: DefaultSearchLimits, Dialect: postgres, readyWhenBusy: limits.ReadyWhenBusy}
+	pool := db.Server.Open(config)
 	pool.SetMaxOpenConns(limits.MaxOpen)
 	pool.SetMaxIdleConns(limits.MaxIdle)
 	pool.SetConnMaxIdleTime(limits.MaxIdleTime)
 	pool.SetConnMaxLifetime(limits.MaxLifetime)
-	db := bun.NewDB(pool, postgres.bun())
-	return &DB{SearchLimits: DefaultSearchLimits, Dialect: postgres, Reader: db, Writer: db,
-		readyWhenBusy: limits.ReadyWhenBusy}
+	db.Reader = bun.NewDB(pool, postgres.bun())
+	db.Writer = db.Reader
+	return db
 }
 
 // sqliteSettings apply to every SQLite connection. synchronous(FULL) protects acknowledged alerts from a power failure.

@@ -13,6 +13,7 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/store/internal/pgserver"
 )
 
 // Pipe is a transaction with few round trips to the database. [Pipe.Add] only queues statements. [Pipe.Flush] and the
@@ -106,6 +107,9 @@ func (db *DB) onConn(ctx context.Context, f func(context.Context, *Pipe) error) 
 	// Close returns the connection to the pool, which drops it if it is broken or has an open transaction.
 	defer func() { _ = conn.Close() }()
 	p := &Pipe{db: db, Conn: conn, pipes: true}
+	if verify := db.Server.Verifier(); verify != nil {
+		p.Add(Statement{Query: pgserver.Query, Row: verify})
+	}
 	if err = f(ctx, p); err == nil && (p.begun || len(p.waiting) > 0) {
 		p.Add(Statement{Query: commit})
 		_, err = p.Flush(ctx)
@@ -182,7 +186,7 @@ func (p *Pipe) send(ctx context.Context, driver any, next []Statement) error {
 		p.begun = true
 	}
 	for _, s := range next {
-		if !s.Unprepared && !isPooled(pg) {
+		if !s.Unprepared && !pgserver.IsPooled(pg) {
 			if _, err := pg.Prepare(ctx, s.Query, s.Query); err != nil { // does nothing if it is prepared
 				return err
 			}

@@ -112,7 +112,11 @@ type recordedErasure struct {
 
 // record stores an erasure as a restriction.
 func (x *eraser) record(ctx context.Context, e federation.Entry) error {
-	return restrictiondb.Record(ctx, x.tx, restrictiondb.KeyErasure+e.ID, recordedErasure{e, x.key}, x.at)
+	key := restrictiondb.KeyErasure
+	if e.Site != x.own {
+		key = restrictiondb.KeyPeerErasure
+	}
+	return restrictiondb.Record(ctx, x.tx, key+e.ID, recordedErasure{e, x.key}, x.at)
 }
 
 // eraseEntry stores the remains of an entry, also if the entry has not arrived, so that it is never stored.

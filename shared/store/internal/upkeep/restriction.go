@@ -59,7 +59,7 @@ func applyRestriction(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, r restrict
 		_, err := accessdb.Revoke(ctx, tx, of, r.At())
 		return err
 	case restrictiondb.KeyFunction:
-		return withState(r, func(f *federation.OwnFunction) error { return functiondb.Restore(ctx, tx, of, f, at) })
+		return withState(r, func(f *federation.OwnFunction) error { return functiondb.Restore(ctx, tx, of, f, r.At()) })
 	case restrictiondb.KeyAlert:
 		return withState(r, func(a federation.AlertRestriction) error { return intake.RestoreAlert(ctx, p, of, a, at) })
 	}

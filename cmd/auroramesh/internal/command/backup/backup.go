@@ -11,6 +11,11 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // Command contains the flags of "auroramesh backup".
@@ -38,11 +43,27 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
+	note(ctx, env, dir, func(s *store.RecoveryState) { s.BackupAt = time.Now().UTC() })
 	for _, text := range omitted {
 		fmt.Fprintf(env.Err, "warning: not in the backup: %s\n", text)
 	}
 	fmt.Fprintf(env.Out, "Wrote the backup of %s to %s. It contains private keys: keep it secret.\n", s.ID, c.File)
 	return nil
+}
+
+// note changes the state of the site for doctor. It is no error if that fails, because the work of the command is done.
+func note(ctx context.Context, env *program.Env, dir enrol.Dir, change func(*store.RecoveryState)) {
+	var s settings.Settings
+	variables, _, err := sitedir.Read(dir)
+	if err == nil {
+		s, err = settings.Load(variables)
+	}
+	if err == nil {
+		err = sitestore.WithSettings(ctx, s, func(st *store.Store) error { return st.ChangeRecoveryState(ctx, change) })
+	}
+	if err != nil && !fault.Is(err, fault.Unavailable) && !fault.Is(err, fault.NotFound) { // not migrated yet
+		fmt.Fprintf(env.Err, "warning: auroramesh doctor will not show this: %v\n", err)
+	}
 }
 
 // RestoreCommand contains the flags of "auroramesh restore".
@@ -95,10 +116,13 @@ func (c RestoreCommand) Run(ctx context.Context, env *program.Env) error {
 	done, err := plan.Restore(ctx, time.Now(), bar)
 	bar.End()
 	for _, path := range done.Replaced {
-		fmt.Fprintf(env.Out, "Kept the replaced data in %s.\n", path)
+		fmt.Fprintf(env.Out, "Kept the replaced data in %s. Erasures do not reach it: delete it when the site works.\n", path)
 	}
 	if err != nil {
 		return err
+	}
+	if !c.KeepDatabase {
+		note(ctx, env, dir, func(s *store.RecoveryState) { s.BackupAt, s.IsRestored = b.CreatedAt, true })
 	}
 	fmt.Fprintf(env.Out, "Restored the %s.\n", about)
 	for _, text := range done.Warnings {
@@ -113,7 +137,7 @@ func (c RestoreCommand) Run(ctx context.Context, env *program.Env) error {
 	if sitedir.HasService(dir) {
 		start = "sudo systemctl enable --now auroramesh"
 	}
-	fmt.Fprintf(env.Out, "Start the site. Then check whether it holds its alerts until you confirm its sharing rules:\n"+
+	fmt.Fprintf(env.Out, "Start the site. It recovers by itself, and doctor shows what has returned:\n"+
 		"  %s\n  %s\n", start, sitedir.Command("doctor"))
 	return nil
 }

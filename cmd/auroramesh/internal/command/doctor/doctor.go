@@ -98,19 +98,19 @@ func (c Command) environ() (map[string]string, error) {
 func printReport(env *program.Env, report doctor.Report) error {
 	t := output.NewTable(env.Out, "CHECK", "STATUS", "PROBLEM AND SOLUTION")
 	for _, r := range report.Checks {
-		switch {
-		case r.Status == doctor.Skipped:
-			t.Row(r.Check, r.Status, "not possible until "+r.Because+" is ok")
-		case len(r.Findings) == 0:
-			t.Row(r.Check, r.Status, "")
+		var lines []string
+		if r.Status == doctor.Skipped {
+			lines = append(lines, "not possible until "+r.Because+" is ok")
 		}
-		for i, f := range r.Findings {
-			name, status := r.Check, r.Status
-			if i > 0 {
-				name, status = "", ""
-			}
-			t.Row(name, status, f.Problem)
-			t.Row("", "", "  "+f.Solution)
+		for _, f := range r.Findings {
+			lines = append(lines, f.Problem, "  "+f.Solution)
+		}
+		if lines = append(lines, r.Notes...); len(lines) == 0 {
+			lines = []string{""}
+		}
+		t.Row(r.Check, r.Status, lines[0])
+		for _, line := range lines[1:] {
+			t.Row("", "", line)
 		}
 	}
 	return t.Print(env.Out)

@@ -1,0 +1,105 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/metric"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+// finish ends the open recovery and reports it, when all peers have returned their alerts or the time for that is over.
+func (s Site) finish(ctx context.Context) error {
+	last, err := s.Last(ctx)
+	if err != nil || !last.IsOpen() {
+		return err
+	}
+	silent, err := s.awaitedPeers(ctx, last.NoticedAt)
+	if err != nil || len(silent) > 0 && s.now().Sub(last.NoticedAt).Abs() < federation.ReturnTime {
+		return err
+	}
+	err = s.store.ChangeRecoveryState(ctx, func(state *store.RecoveryState) {
+		if state.Last.IsOpen() && state.Last.NoticedAt.Equal(last.NoticedAt) {
+			state.Last.FinishedAt, state.Last.Silent = s.now().UTC(), silent
+			last = state.Last
+		}
+	})
+	if err == nil && !last.IsOpen() {
+		s.log.WarnContext(ctx, "recovery finished", "report", strings.Join(Report(last), " "))
+	}
+	return err
+}
+
+// awaitedPeers returns the peers without a reconciliation in both directions that finds no loss up to the given time.
+func (s Site) awaitedPeers(ctx context.Context, upTo time.Time) ([]federation.SiteID, error) {
+	peers, err := s.store.Peers(ctx, s.bus.Site().ID)
+	if err != nil {
+		return nil, err
+	}
+	results, err := s.store.Reconciliations(ctx)
+	return slices.DeleteFunc(peers, func(peer federation.SiteID) bool {
+		in := results[store.PeerDirection{Peer: peer, Direction: federation.Inbound}]
+		out := results[store.PeerDirection{Peer: peer, Direction: federation.Outbound}]
+		return in.Until.After(upTo) && in.Lost == 0 && out.Until.After(upTo) && out.Extra == 0
+	}), err
+}
+
+// Report describes a recovery in sentences.
+func Report(r store.Recovery) []string {
+	const layout = time.DateTime + "Z"
+	period := "up to " + r.NoticedAt.UTC().Format(layout)
+	if !r.From.IsZero() {
+		period = "from " + r.From.UTC().Format(layout) + " to " + r.NoticedAt.UTC().Format(layout)
+	}
+	var counts []string
+	for _, peer := range slices.Sorted(maps.Keys(r.Returned)) {
+		counts = append(counts, fmt.Sprintf("%d from %s", r.Returned[peer], peer))
+	}
+	lines := []string{
+		"The database went back, and lost changes " + period + ".",
+		"Alerts that have returned: " + list(counts) + ".",
+		"Sources that are read again: " + list(r.Sources) + ".",
+		"Alerts of other sources from this period are lost unless they were shared.",
+	}
+	if r.IsOpen() {
+		lines = append(lines, "The site is still comparing its alerts with the peers.")
+	} else if len(r.Silent) > 0 {
+		lines = append(lines, "Peers that had not finished, and can return more: "+list(r.Silent)+".")
+	}
+	return lines
+}
+
+func list[Name ~string](names []Name) string {
+	if len(names) == 0 {
+		return "none"
+	}
+	texts := make([]string, len(names))
+	for i, name := range names {
+		texts[i] = string(name)
+	}
+	return strings.Join(texts, ", ")
+}
+
+// Metrics returns a collector that reads the age of the last backup and of the last recovery at each scrape.
+func (s Site) Metrics() prometheus.Collector {
+	const backup, recovery = "aurora_backup_age_seconds", "aurora_recovery_age_seconds"
+	return metric.Read(func(ctx context.Context, put metric.Put) error {
+		state, err := s.store.RecoveryState(ctx)
+		for name, at := range map[string]time.Time{backup: state.BackupAt, recovery: state.Last.NoticedAt} {
+			if !at.IsZero() {
+				put(name, s.now().Sub(at).Abs().Seconds())
+			}
+		}
+		return err
+	},
+		metric.Figure{Name: backup, Help: "Time since auroramesh backup last succeeded. Missing if it never has."},
+		metric.Figure{Name: recovery, Help: "Time since the database last went back. Missing if it never has."},
+	)
+}

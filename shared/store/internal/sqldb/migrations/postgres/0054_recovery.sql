@@ -1,0 +1,11 @@
+-- How far the database has followed the streams, the last recovery, the last backup, and the last reading of the clock.
+CREATE TABLE recovery (
+    one   bigint PRIMARY KEY,
+    state text NOT NULL -- JSON
+);
+INSERT INTO recovery (one, state) VALUES (1, '{}');
+
+-- The restrictions that the tokens of peers have named, and that the database lacked.
+CREATE TABLE lost_restrictions (
+    number bigint PRIMARY KEY
+);
