@@ -314,3 +314,14 @@ func TestNothingIsDeletedWithinTheLimit(t *testing.T) {
 	})
 	equal(t, "held", s.held(t), map[string]int{"info": 100})
 }
+
+func TestBacklogDeletesOnlyAlertsAboveItsAge(t *testing.T) {
+	t.Parallel()
+	s := newBacklogSite(t)
+	s.share(t, subject.Alert(federation.Critical), 3, 10)
+	later := time.Now().Add(time.Hour)
+	s.share(t, subject.Alert(federation.High), 2, 10)
+	bound := federation.BacklogBound{Messages: 100, Bytes: 1 << 20, Age: time.Hour}
+	natstest.Run(t, s.bus, backlog.New(bound, s.store, s.bus, s.reg, noLog, func() time.Time { return later }))
+	s.eventuallyHolds(t, map[string]int{"high": 2})
+}

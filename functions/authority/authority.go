@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/clock"
 	"github.com/auroramesh/auroramesh/internal/enrol"
 	"github.com/auroramesh/auroramesh/internal/roster"
 	"github.com/auroramesh/auroramesh/shared/authority"
@@ -20,7 +21,7 @@ import (
 
 // New returns the authority function for the site to which bus is connected. dir is the directory of the authority.
 func New(dir string, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
-	f := issuer{dir, st.MeshTables, bus, log, now}
+	f := issuer{dir, st.MeshTables, bus, log, now, clock.New(st, now)}
 	return function.Function{
 		Name:        "authority",
 		Description: "Issues certificates to invited sites, renews them, disconnects expired ones, and signs the roster.",
@@ -40,6 +41,7 @@ type issuer struct {
 	bus   *function.Bus
 	log   *slog.Logger
 	now   func() time.Time
+	clock clock.Clock
 }
 
 // join pins the signing key of an invited site and returns its certificate.
@@ -77,8 +79,18 @@ func (f issuer) renew(ctx context.Context, current enrol.Certificate) (answer en
 	if err != nil {
 		return answer, fault.New(fault.Invalid, "the certificate cannot be read: %v", err)
 	}
+	at, err := f.clock.Read(ctx)
+	if err != nil {
+		return answer, err
+	}
+	// No peer can connect to confirm the time while the certificate of the primary is not valid yet.
+	isLockedOut := site == f.bus.Site().ID && at.Now().Before(cert.NotBefore)
+	if !at.IsTrusted() && !isLockedOut && authority.RenewalDue(cert, at.Now()) {
+		return answer, fault.New(fault.Unavailable, "the clock of %s has jumped, or the site was stopped: it renews "+
+			"certificates when its peers confirm the time, or after a day without peers", f.bus.Site().ID)
+	}
 	err = enrol.WithAuthority(f.dir, func(a *authority.Authority) error {
-		renewed, err := a.Renew(site, cert, f.now())
+		renewed, err := a.Renew(site, cert, at.Now())
 		answer.PEM = string(renewed)
 		return err
 	})

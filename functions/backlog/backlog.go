@@ -1,4 +1,4 @@
-// Package backlog limits the number and size of the alerts in the stream from which the peers pull (the backlog).
+// Package backlog limits the number, size and age of the alerts in the stream from which the peers pull (the backlog).
 //
 // If the stream exceeds the limit, the function first deletes alerts that every peer has acknowledged, and then the
 // oldest alerts of the lowest severity. So a flood of minor alerts cannot displace critical ones. The function counts
@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/clock"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -45,7 +46,7 @@ func New(limit federation.BacklogBound, st *store.Store, bus *function.Bus, reg 
 		return g
 	}
 	b := backlog{
-		limit: limit, store: st.DeliveryTables, bus: bus, log: log, now: now,
+		limit: limit, store: st.DeliveryTables, bus: bus, log: log, now: now, clock: clock.New(st, now),
 		messages: gauge("aurora_backlog_messages", "Alerts in the stream for the other sites."),
 		bytes:    gauge("aurora_backlog_bytes", "Size of the stream for the other sites."),
 		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_backlog_dropped_total",
@@ -63,8 +64,10 @@ func New(limit federation.BacklogBound, st *store.Store, bus *function.Bus, reg 
 	return function.Function{
 		Name:        "backlog",
 		Description: "Limits the backlog for the peers: deletes the oldest alerts of the lowest severity first.",
-		Triggers: []function.Trigger{function.Every(interval, b.enforceLimit, function.Named("keep"),
-			function.Timeout(timeout))},
+		Triggers: []function.Trigger{
+			function.Every(interval, b.enforceLimit, function.Named("keep"), function.Timeout(timeout)),
+			function.Every(time.Minute, b.enforceAge, function.Named("age"), function.Timeout(timeout), function.CancelOnStop()),
+		},
 		Streams: []jetstream.StreamConfig{stream.Alerts(bus.Site().ID, stream.Above(limit))},
 		Checks:  []function.Check{{Part: "database", Run: st.Ready}},
 	}
@@ -76,6 +79,7 @@ type backlog struct {
 	bus             *function.Bus
 	log             *slog.Logger
 	now             func() time.Time
+	clock           clock.Clock
 	messages, bytes prometheus.Gauge
 	dropped         *prometheus.CounterVec
 }

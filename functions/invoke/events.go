@@ -172,7 +172,8 @@ func (v invoker) selected(ctx context.Context, f store.Function, happened []stor
 	var calls []store.Call
 	var ids []string
 	for _, c := range happened {
-		if f.Has(triggers[c.Event.Type]) && !c.Event.Time.Before(f.Since[triggers[c.Event.Type]]) {
+		since := f.Since[triggers[c.Event.Type]] // it is in the future if the clock was set back
+		if f.Has(triggers[c.Event.Type]) && (!c.Event.Time.Before(since) || since.After(v.now())) {
 			if calls = append(calls, v.callFor(f, c)); c.AlertID != "" {
 				ids = append(ids, c.AlertID)
 			}

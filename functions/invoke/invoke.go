@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/clock"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -31,7 +32,7 @@ const callsTrigger = "calls"
 func New(builtIn []string, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	v := invoker{builtIn: builtIn, store: tablesOf(st), bus: bus, site: bus.Site().ID, log: log, now: now}
-	v.recovery = recovery.New(st, bus, log, now)
+	v.recovery, v.clock = recovery.New(st, bus, log, now), clock.New(st, now)
 	reg.MustRegister(v.metrics())
 	return function.Function{
 		Name:        ask.Invoke,
@@ -64,6 +65,7 @@ type invoker struct {
 	now     func() time.Time
 
 	recovery recovery.Site
+	clock    clock.Clock
 }
 
 // announce sends a message to all replicas. It may be lost, because they also read the database at intervals.

@@ -105,8 +105,8 @@ func (s *supervisor) schedule(ctx context.Context, all []store.Function) (time.D
 		if f.NextAt.IsZero() {
 			continue
 		}
-		if left := f.NextAt.Sub(s.now()); left > 0 {
-			wait = min(wait, left)
+		if now := s.now(); !f.IsDue(now) {
+			wait = min(wait, f.NextAt.Sub(now))
 			continue
 		}
 		wait = 0 // to read its next time
@@ -123,11 +123,15 @@ func (s *supervisor) schedule(ctx context.Context, all []store.Function) (time.D
 
 func (s *supervisor) expire(ctx context.Context, all []store.Function) error {
 	now := s.now()
-	if now.Sub(s.expiredAt) < expireInterval {
+	if now.Sub(s.expiredAt) < expireInterval || len(all) == 0 {
 		return nil
 	}
+	at, err := s.clock.Read(ctx)
+	if err != nil {
+		return err
+	}
 	for _, f := range all {
-		n, err := s.store.ExpireCalls(ctx, f.Name, now.Add(-federation.FunctionCallExpiry), now)
+		n, err := s.store.ExpireCalls(ctx, f.Name, at.Cutoff(federation.FunctionCallExpiry), now)
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return err
 		}

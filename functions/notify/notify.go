@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/internal/clock"
 	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -46,7 +47,7 @@ const (
 func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	n := notify{file: newWatchedFile(path, log), store: tablesOf(st), bus: bus, log: log, now: now}
-	n.recovery = recovery.New(st, bus, log, now)
+	n.recovery, n.clock = recovery.New(st, bus, log, now), clock.New(st, now)
 	f := function.Function{
 		Name:        "notify",
 		Description: "Sends notifications about alerts, sources and links to chats, webhooks and mailboxes.",
@@ -83,6 +84,7 @@ type notify struct {
 	now   func() time.Time
 
 	recovery recovery.Site
+	clock    clock.Clock
 	links    *linkWatch // nil without a file
 	senders  *senders   // nil without a file
 }

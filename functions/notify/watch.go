@@ -30,7 +30,10 @@ func (n notify) watch(ctx context.Context) error {
 	for _, t := range file.Sorted() {
 		failed = append(failed, n.watchOwners(ctx, file, t), n.watchSources(ctx, file, t))
 	}
-	_, err = n.store.DeleteNotifications(ctx, n.now().Add(-storedFor), deletedAtOnce)
+	at, err := n.clock.Read(ctx)
+	if err == nil {
+		_, err = n.store.DeleteNotifications(ctx, at.Cutoff(storedFor), deletedAtOnce)
+	}
 	return errors.Join(append(failed, err)...)
 }
 
@@ -91,7 +94,7 @@ func (n notify) addUnowned(ctx context.Context, file *target.File, t *target.Tar
 func (n notify) watchSources(ctx context.Context, file *target.File, t *target.Target) error {
 	var all []federation.Notification
 	for source, after := range t.SilentSources {
-		last, err := n.store.LastRecordOf(ctx, source)
+		last, err := n.store.LastRecordUpTo(ctx, source, n.now())
 		if err != nil {
 			return err
 		}

@@ -120,7 +120,7 @@ func (r reconciler) digestReceived(ctx context.Context, origin federation.SiteID
 // it raised them. There are usually none, so this span needs no digests.
 func (r reconciler) future() federation.Span {
 	from := r.now().UTC().Add(settleTime)
-	return federation.Span{After: federation.Mark{At: from}, Until: from.Add(r.Backfill)}
+	return federation.Span{After: federation.Mark{At: from}, Until: from.AddDate(100, 0, 0)}
 }
 
 // compareSpan compares the alerts of a span page by page, and requests the missing ones.

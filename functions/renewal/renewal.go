@@ -45,14 +45,15 @@ type renewal struct {
 // because an authority that was restored from a backup may not know the last one.
 func (r *renewal) tick(ctx context.Context) error {
 	now := r.now()
-	if r.pause > time.Minute && now.Sub(time.Unix(0, r.asked.Load())) < r.pause {
-		return nil
-	}
-	r.asked.Store(now.UnixNano())
 	cert, err := r.dir.Certificate()
 	if err != nil {
 		return err
 	}
+	isValid := now.After(cert.NotBefore) && now.Before(cert.NotAfter)
+	if isValid && r.pause > time.Minute && now.Sub(time.Unix(0, r.asked.Load())).Abs() < r.pause {
+		return nil
+	}
+	r.asked.Store(now.UnixNano())
 	renewed, err := r.dir.Renew(ctx, func(current enrol.Certificate) (enrol.Certificate, error) {
 		return function.Ask(ctx, r.bus, r.primary, enrol.RenewEndpoint(r.bus.Site().ID), current)
 	})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/clock"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -47,7 +48,7 @@ type Config struct {
 // New returns the retention function.
 func New(c Config, st *store.Store, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
-	r := retention{Config: c, store: tablesOf(st), log: log, now: now,
+	r := retention{Config: c, store: tablesOf(st), log: log, clock: clock.New(st, now),
 		deleted: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_retention_deleted_total",
 			Help: "Rows deleted after their retention time, by kind: closed_alerts, muted_alerts, peer_alerts, closed_cases, audit, history, refused_alerts " +
 				"(records of rejected alerts), passed_alerts (records of forwarded alerts), " +
@@ -55,7 +56,7 @@ func New(c Config, st *store.Store, reg prometheus.Registerer, log *slog.Logger,
 				"function_calls (ended calls of own functions), rejected_records (of sources), indicators (after their end date) or files (that no entry names)."}, []string{"kind"}),
 	}
 	reg.MustRegister(r.deleted, sizeMetrics(r.store, now))
-	for _, k := range r.kinds() { // so that the metric exists, with the value 0, before anything is deleted
+	for _, k := range r.kinds(clock.Reading{}) { // so that the metric exists, with the value 0, before anything is deleted
 		r.deleted.WithLabelValues(k.name)
 	}
 	return function.Function{
@@ -71,7 +72,7 @@ type retention struct {
 	Config
 	store   tables
 	log     *slog.Logger
-	now     func() time.Time
+	clock   clock.Clock
 	deleted *prometheus.CounterVec
 }
 
@@ -102,8 +103,8 @@ type kind struct {
 	delete    func(ctx context.Context, before time.Time, limit int) (int, error)
 }
 
-func (r retention) kinds() []kind {
-	comparedFrom := func() time.Time { return r.now().Add(-r.Compared - reconciledMargin) }
+func (r retention) kinds(at clock.Reading) []kind {
+	comparedFrom := func() time.Time { return at.Cutoff(r.Compared + reconciledMargin) }
 	return []kind{
 		{"closed_alerts", r.ClosedAlerts, func(ctx context.Context, before time.Time, limit int) (int, error) {
 			return r.store.DeleteClosedAlerts(ctx, before, comparedFrom(), limit)
@@ -117,7 +118,7 @@ func (r retention) kinds() []kind {
 		}},
 		{"audit", r.Audit, func(ctx context.Context, before time.Time, limit int) (int, error) {
 			// Each deletion adds a record, so the records of one day expire together.
-			return r.store.DeleteAudit(ctx, before.Truncate(24*time.Hour), r.now(), limit)
+			return r.store.DeleteAudit(ctx, before.Truncate(24*time.Hour), at.Now(), limit)
 		}},
 		{"history", r.History, r.store.DeleteHistory},
 		{"refused_alerts", r.RefusedAlerts, func(ctx context.Context, before time.Time, limit int) (int, error) {
@@ -130,18 +131,22 @@ func (r retention) kinds() []kind {
 		{"entries", strayRetention, r.store.DeleteStrayEntries},
 		{"indicators", indicatorRetention, r.store.DeleteEndedIndicators},
 		{"files", fileRetention, func(ctx context.Context, before time.Time, limit int) (int, error) {
-			return r.store.DeleteUnusedFiles(ctx, before, r.now(), limit)
+			return r.store.DeleteUnusedFiles(ctx, before, at.Now(), limit)
 		}},
 	}
 }
 
 // deleteExpired deletes expired rows of each kind, up to the limit of one run.
 func (r retention) deleteExpired(ctx context.Context) (failed error) {
-	for _, k := range r.kinds() {
+	at, err := r.clock.Read(ctx)
+	if err != nil || !at.IsTrusted() {
+		return err
+	}
+	for _, k := range r.kinds(at) {
 		if k.retention == 0 {
 			continue
 		}
-		before, total := r.now().Add(-k.retention), 0
+		before, total := at.Cutoff(k.retention), 0
 		for range maxBatches {
 			n, err := k.delete(ctx, before, batchSize)
 			if err != nil { // a broken audit log must not stop the other kinds

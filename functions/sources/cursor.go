@@ -24,6 +24,8 @@ type cursor struct {
 	Succeeded time.Time `json:"succeeded,omitzero"`
 	// NotBefore is the end of the pause that the server has asked for.
 	NotBefore time.Time `json:"not_before,omitzero"`
+	// PausedAt is the start of that pause.
+	PausedAt time.Time `json:"paused_at,omitzero"`
 }
 
 // identity returns the value of cursor.Of for the source.

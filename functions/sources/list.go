@@ -32,7 +32,7 @@ func (w *worker) importList(ctx context.Context, c cursor) error {
 	}
 	return w.repeat(ctx, c, listRetry, func(c cursor) (cursor, time.Duration, error) {
 		now := w.site.now()
-		if now.Sub(c.Covered) >= refresh {
+		if now.Sub(c.Covered).Abs() >= refresh {
 			c.ETag = ""
 		}
 		d, err := w.Download(ctx, c.ETag, now)

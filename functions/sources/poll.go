@@ -27,6 +27,15 @@ func (w *worker) poll(ctx context.Context, c cursor) error {
 	}
 	var memory poll.Memory
 	return w.repeat(ctx, c, pollRetry, func(c cursor) (cursor, time.Duration, error) {
+		if c.Covered.Add(-overlap).After(w.site.now()) { // the clock was ahead, or is behind
+			at, err := w.site.clock.Read(ctx)
+			if err != nil {
+				return c, 0, err
+			}
+			if at.IsTrusted() {
+				c.Covered = at.Now().Add(-w.History.Duration())
+			}
+		}
 		began, err := w.PollOnce(ctx, o, c.Covered.Add(-overlap), &memory, w.site.now, func(page []sensor.Record) error {
 			records := make([]record, len(page))
 			for i, r := range page {

@@ -14,6 +14,9 @@ import (
 func (w *worker) repeat(ctx context.Context, c cursor, retry time.Duration,
 	once func(cursor) (next cursor, serverPause time.Duration, err error)) error {
 	every, now := w.Every.Duration(), w.site.now()
+	if c.PausedAt.After(now.Add(time.Minute)) { // the clock was set back
+		c.NotBefore = time.Time{}
+	}
 	wait := max(min(c.Succeeded.Add(every).Sub(now), every), c.NotBefore.Sub(now))
 	if w.currentProblem() != "" { // only a call can end it
 		wait = c.NotBefore.Sub(now)
@@ -36,7 +39,7 @@ func (w *worker) repeat(ctx context.Context, c cursor, retry time.Duration,
 		} else {
 			c.Succeeded, c.NotBefore = time.Time{}, time.Time{}
 			if wait = max(min(every, retry), serverPause); serverPause > 0 {
-				c.NotBefore = now.Add(serverPause)
+				c.NotBefore, c.PausedAt = now.Add(serverPause), now
 			}
 		}
 		if err := w.moveCursor(c); err != nil {

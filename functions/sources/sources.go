@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/clock"
 	"github.com/auroramesh/auroramesh/internal/mappingdir"
 	"github.com/auroramesh/auroramesh/internal/reload"
 	"github.com/auroramesh/auroramesh/internal/source"
@@ -38,8 +39,8 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 	now func() time.Time) function.Function {
 	s := &sources{
 		Config: c, store: st.SourceTables, bus: bus, log: log, now: now, mappings: mappingdir.New(c.Mappings, log),
-		recovery: st.RecoveryTables,
-		file:     reload.New(func() (*source.File, error) { return source.Read(c.File) }, c.File),
+		recovery: st.RecoveryTables, clock: clock.New(st, now),
+		file: reload.New(func() (*source.File, error) { return source.Read(c.File) }, c.File),
 	}
 	reg.MustRegister(s.metrics())
 	f := function.Function{
@@ -62,6 +63,7 @@ type sources struct {
 	Config
 	store    store.SourceTables
 	recovery store.RecoveryTables
+	clock    clock.Clock
 	bus      *function.Bus
 	log      *slog.Logger
 	now      func() time.Time

@@ -49,8 +49,8 @@ func (s *sources) list(ctx context.Context, q ask.SourcesQuery) (ask.SourceList,
 		all = append(all, statusOf(src, state, now))
 	}
 	for _, state := range stored { // the other rows belong to senders, and to sources that were removed
-		isRecent := now.Sub(state.Activity.LastRecordAt) < senderListedFor ||
-			now.Sub(state.Activity.LastRejectedAt) < senderListedFor
+		isRecent := now.Sub(state.Activity.LastRecordAt).Abs() < senderListedFor ||
+			now.Sub(state.Activity.LastRejectedAt).Abs() < senderListedFor
 		if isRecent && (strings.HasPrefix(state.Name, federation.SourceKeyPrefix) ||
 			strings.HasPrefix(state.Name, federation.SourceHTTPPrefix)) {
 			all = append(all, statusOf(source.Source{Name: state.Name, Key: state.Name}, state, now))
@@ -75,7 +75,7 @@ func statusOf(src source.Source, stored store.Source, now time.Time) federation.
 		silentSince = stored.CreatedAt
 	}
 	switch {
-	case stored.Problem != "" && now.Sub(stored.ClaimedUntil) < claimTime: // there is no claim between two attempts
+	case stored.Problem != "" && now.Sub(stored.ClaimedUntil).Abs() < claimTime: // there is no claim between two attempts
 		s.State, s.Problem = federation.SourceFailing, stored.Problem
 		s.Solution = "Correct the cause; the source continues by itself. To try it, run `auroramesh sources test " + src.Name + "`."
 	case kind != federation.SourceHTTP && !stored.ClaimedUntil.After(now):
@@ -84,16 +84,16 @@ func statusOf(src source.Source, stored store.Source, now time.Time) federation.
 		if src.Host != "" {
 			s.Solution = "Start `auroramesh run sources` on the machine " + src.Host + "."
 		}
-	case now.Sub(a.LastLossAt) < incompleteFor && kind == federation.SourceFile:
+	case now.Sub(a.LastLossAt).Abs() < incompleteFor && kind == federation.SourceFile:
 		s.State, s.Problem = federation.SourceIncomplete, "a part of the log could not be read in the last day"
 		s.Solution = "See the last error. If you still have the missing file, read it with `auroramesh ingest`."
-	case now.Sub(a.LastLossAt) < incompleteFor:
+	case now.Sub(a.LastLossAt).Abs() < incompleteFor:
 		s.State, s.Problem = federation.SourceIncomplete, "messages were dropped in the last day"
 		s.Solution = "Send fewer messages, or send them over TCP, with which a sender waits while the site is slow."
 	case src.SilentAfter != 0 && now.Sub(silentSince) > src.SilentAfter.Duration():
 		s.State, s.Problem = federation.SourceSilent, "it has had no record for "+meshmap.Duration(now.Sub(silentSince))
 		s.Solution = "Check that the product runs and still sends its records here."
-	case now.Sub(a.LastRejectedAt) < rejectingFor && src.Name != peopleInBrowsers:
+	case now.Sub(a.LastRejectedAt).Abs() < rejectingFor && src.Name != peopleInBrowsers:
 		s.State, s.Problem = federation.SourceRejecting, "records or senders were rejected in the last hour"
 		s.Solution = "Read the reasons with `auroramesh sources rejected`, and correct the sender or add a mapping."
 		if kind == federation.SourceSyslog {

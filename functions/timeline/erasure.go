@@ -104,7 +104,9 @@ func (t timeline) awaitPublished(ctx context.Context, id string, erasedAt time.T
 // eraseInStreams deletes the messages with erased content that were stored since the last search.
 func (t timeline) eraseInStreams(ctx context.Context, due store.DueErasure) (err error) {
 	own, since := t.bus.Site().ID, due.CheckedAt
-	if !since.IsZero() {
+	if since.After(t.now()) { // the clock was set back
+		since = time.Time{}
+	} else if !since.IsZero() {
 		since = since.Add(-clockMargin)
 	}
 	for _, name := range []string{subject.AlertStream(own), subject.EventStream(own), subject.DeadLetterStream(own)} {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/clock"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -29,24 +30,27 @@ type Site struct {
 		store.SourceTables
 		store.UpkeepTables
 	}
-	bus *function.Bus
-	log *slog.Logger
-	now func() time.Time
+	clock clock.Clock
+	bus   *function.Bus
+	log   *slog.Logger
+	now   func() time.Time
 }
 
 // New returns the recovery of the site to which bus is connected.
 func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) Site {
-	s := Site{bus: bus, log: log, now: now}
+	s := Site{clock: clock.New(st, now), bus: bus, log: log, now: now}
 	s.store.RecoveryTables, s.store.AlertTables, s.store.MeshTables = st.RecoveryTables, st.AlertTables, st.MeshTables
 	s.store.DeliveryTables, s.store.SourceTables = st.DeliveryTables, st.SourceTables
 	s.store.UpkeepTables = st.UpkeepTables
 	return s
 }
 
-// Trigger returns the schedule that follows the streams and finishes a recovery. One function of the site must have it.
+// Trigger returns the schedule that reads the clock, follows the streams and finishes a recovery. One function of the
+// site must have it.
 func (s Site) Trigger() function.Trigger {
 	return function.Every(interval, func(ctx context.Context) error {
-		return errors.Join(s.follow(ctx), s.finish(ctx))
+		_, err := s.clock.Read(ctx)
+		return errors.Join(err, s.follow(ctx), s.finish(ctx))
 	}, function.Named("recovery"), function.CancelOnStop())
 }
 

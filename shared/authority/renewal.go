@@ -12,8 +12,11 @@ import (
 // Lifetime returns the time from the issue of a certificate of an authority to its expiry.
 func Lifetime(c *x509.Certificate) time.Duration { return c.NotAfter.Sub(c.NotBefore) - backdate }
 
-// RenewalDue reports whether two thirds of the lifetime of a certificate have passed.
-func RenewalDue(c *x509.Certificate, now time.Time) bool { return c.NotAfter.Sub(now) <= Lifetime(c)/3 }
+// RenewalDue reports whether two thirds of the lifetime of a certificate have passed, or whether it is not valid yet,
+// because the clock was ahead when it was issued.
+func RenewalDue(c *x509.Certificate, now time.Time) bool {
+	return c.NotAfter.Sub(now) <= Lifetime(c)/3 || now.Before(c.NotBefore)
+}
 
 // Renew returns a new certificate in PEM for the current certificate of a site, or nil if the renewal is not due. The
 // caller must have verified that the request comes from this site. The new certificate has the same key, NATS user,
@@ -25,7 +28,9 @@ func (a *Authority) Renew(site federation.SiteID, current *x509.Certificate, now
 	if err != nil {
 		return nil, err
 	}
-	if !RenewalDue(current, now) || !current.NotAfter.Before(a.NotAfter()) {
+	isUseless := now.Before(a.ca.cert.NotBefore) ||
+		!now.Before(current.NotBefore) && !current.NotAfter.Before(a.NotAfter())
+	if !RenewalDue(current, now) || isUseless {
 		if !current.NotAfter.After(entry.NotAfter) {
 			return nil, nil
 		}

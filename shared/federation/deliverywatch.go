@@ -54,7 +54,7 @@ func (w DeliveryWatch) Next(p Progress, at time.Time, limit time.Duration, conne
 	if !moved {
 		w.Moves = 0
 	}
-	if moved || idle || !connected {
+	if moved || idle || !connected || w.MovedAt.After(at) { // the last one if the clock was set back
 		w.MovedAt = at
 	}
 	switch {
@@ -87,7 +87,7 @@ func (w DeliveryWatch) Due(at time.Time) bool {
 	for range w.Repairs - 1 {
 		wait = min(2*wait, maxRepairInterval)
 	}
-	return at.Sub(*w.RepairedAt) >= wait
+	return at.Sub(*w.RepairedAt).Abs() >= wait
 }
 
 // Repaired returns the watch after a repair at the given time. p is the progress of the repaired consumer.

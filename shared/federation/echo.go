@@ -325,7 +325,7 @@ func (t Thresholds) Judge(age time.Duration, p Probe, now time.Time) (LinkStatus
 	if status == Healthy {
 		cause = ""
 	}
-	if cause == HeartbeatLate && !p.KeyRefusedAt.IsZero() && now.Sub(p.KeyRefusedAt) < age {
+	if cause == HeartbeatLate && !p.KeyRefusedAt.IsZero() && now.Sub(p.KeyRefusedAt).Abs() < age {
 		cause = AuthRefused // messages since the newest heartbeat had a wrong signature
 	}
 	if p.State == "" || !p.fresh(now) {

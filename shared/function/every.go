@@ -60,19 +60,23 @@ func (t *everyTrigger) start(r *Running, m *meter) error {
 	return nil
 }
 
-// keepSchedule publishes the schedule again if it is lost, until ctx ends. Any other message on its subject replaces a
-// schedule, and a peer can direct an answer of the server there.
+// keepSchedule publishes the schedule again if it is lost or the clock was set back, until ctx ends. Any other message
+// on its subject replaces a schedule, and a peer can direct an answer of the server there.
 func (t *everyTrigger) keepSchedule(ctx context.Context, r *Running, hasTicked *atomic.Bool) {
-	for {
-		if backoff.Sleep(ctx, t.interval+tickWait) != nil {
-			return
-		}
-		if hasTicked.Swap(false) {
+	for checked := time.Now(); backoff.Sleep(ctx, tickWait) == nil; {
+		now := time.Now()
+		elapsed := now.Sub(checked) // by the monotonic clock, which Round removes
+		isSetBack := now.Round(0).Sub(checked.Round(0)) < elapsed-tickWait
+		if !isSetBack && elapsed < t.interval+tickWait/2 {
 			continue
 		}
-		if err := t.schedule(ctx, r); err != nil && ctx.Err() == nil {
-			r.log.Debug("failed to check a schedule", "trigger", t.name, "error", err) // the pull reports an outage
+		if isSetBack || !hasTicked.Swap(false) {
+			if err := t.schedule(ctx, r); err != nil {
+				r.log.Debug("failed to check a schedule", "trigger", t.name, "error", err) // the pull reports an outage
+				continue
+			}
 		}
+		checked = now
 	}
 }
 
@@ -160,9 +164,9 @@ func (r *Running) ensureTicks(ctx context.Context, isSingle bool) error {
 	return r.ensureStream(ctx, want)
 }
 
-// schedule publishes the schedule if it is missing or has another interval. Publishing restarts the interval, so a
-// replica must not publish at every start. If several replicas publish at the same time, the server accepts only the
-// first, because the message has an expected sequence.
+// schedule publishes the schedule if it is missing, has another interval, or is due later than its interval allows.
+// Publishing restarts the interval, so a replica must not publish at every start. If several replicas publish at the
+// same time, the server accepts only the first, because the message has an expected sequence.
 func (t *everyTrigger) schedule(ctx context.Context, r *Running) error {
 	site := r.bus.site.ID
 	s, err := r.bus.js.Stream(ctx, subject.TickStream(site))
@@ -173,7 +177,15 @@ func (t *everyTrigger) schedule(ctx context.Context, r *Running) error {
 	var last uint64
 	switch msg, err := s.GetLastMsgForSubject(ctx, subj); {
 	case err == nil && msg.Header.Get("Nats-Schedule") == "@every "+t.interval.String():
-		return nil
+		tick, err := s.GetLastMsgForSubject(ctx, subject.Tick(site, r.fn.Name, t.name))
+		if err != nil && !errors.Is(err, jetstream.ErrMsgNotFound) {
+			return fmt.Errorf("reading the last tick: %w", err)
+		}
+		future := s.CachedInfo().TimeStamp.Add(tickWait)
+		if !msg.Time.After(future) && (err != nil || !tick.Time.After(future)) {
+			return nil
+		}
+		last = msg.Sequence
 	case err == nil:
 		last = msg.Sequence
 	case !errors.Is(err, jetstream.ErrMsgNotFound):

@@ -175,6 +175,7 @@ func init() {
 		_, err := s.LastRecordOf(ctx, "wazuh")
 		return err
 	}}
+	moreCalls["LastRecordUpTo"] = moreCalls["LastRecordOf"]
 }
 
 func init() {

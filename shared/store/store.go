@@ -68,7 +68,8 @@
 // RejectingPeers, Resend, SaveDeliveryWatches, SaveDrill, SaveRejectedAlerts.
 //
 // [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, DeleteNotifications,
-// FinishAttempt, FinishMessage, LastRecordOf, NextNotifications, NotificationTargets, ReportedLinks, SetReportedLink.
+// FinishAttempt, FinishMessage, LastRecordOf, LastRecordUpTo, NextNotifications, NotificationTargets, ReportedLinks,
+// SetReportedLink.
 //
 // [SourceTables] is [sourcedb.Tables], for sources of records and their rejected records: ClaimSource,
 // DeleteRejectedRecords, RejectedRecords, ReportSource, Sources.

@@ -24,9 +24,10 @@ type Limits struct {
 
 // Above returns the limits of the alert stream for a given backlog limit. The stream has higher limits than the
 // backlog, because it deletes messages regardless of severity. Normally the function "backlog" deletes the least severe
-// alerts first. Until it has done so, the difference leaves room for new alerts.
+// alerts first. Until it has done so, the difference leaves room for new alerts. Only this function limits the
+// age, because the server would delete the whole backlog if its clock jumped.
 func Above(b federation.BacklogBound) Limits {
-	l := Limits{MaxAge: b.Age}
+	var l Limits
 	if b.Bytes > 0 {
 		l.MaxBytes = b.Bytes + b.Bytes/4 + 64<<20
 	}

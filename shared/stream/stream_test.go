@@ -84,7 +84,7 @@ func TestStreamDropsDuplicateAlert(t *testing.T) {
 
 func TestStreamLimitsAreAboveBacklogLimit(t *testing.T) {
 	got := stream.Above(federation.BacklogBound{Messages: 1000, Bytes: 400 << 20, Age: time.Hour})
-	if want := (stream.Limits{MaxMsgs: 51_250, MaxBytes: 564 << 20, MaxAge: time.Hour}); got != want {
+	if want := (stream.Limits{MaxMsgs: 51_250, MaxBytes: 564 << 20}); got != want {
 		t.Errorf("the limits are %+v, want %+v", got, want)
 	}
 	if got := stream.Above(federation.BacklogBound{}); got != (stream.Limits{}) {

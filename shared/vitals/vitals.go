@@ -69,6 +69,9 @@ func schedules(ctx context.Context, js jetstream.JetStream, site federation.Site
 	}
 	if age := info.TimeStamp.Sub(info.State.LastTime); age > maxAge {
 		return &Problem{"no schedule has run for " + age.Round(time.Second).String(), "restart the NATS server"}
+	} else if age < -maxAge {
+		return &Problem{"the clock of the NATS server was set back by " + (-age).Round(time.Second).String(),
+			"start the functions, which correct their schedules within seconds"}
 	}
 	return nil
 }

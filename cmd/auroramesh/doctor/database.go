@@ -144,6 +144,14 @@ func audit(ctx context.Context, p *probe) []Finding {
 
 // peerClocks checks the difference between the clocks of the peers and that of this site, as measured by echoes.
 func peerClocks(ctx context.Context, p *probe) []Finding {
+	state, err := p.store.RecoveryState(ctx)
+	if err != nil {
+		return unreadable("the state of the clock", err)
+	}
+	if until := state.Clock.DoubtUntil; !until.IsZero() {
+		p.notes = []string{"The clock has jumped, or the site was stopped. Retention and the renewal of certificates wait " +
+			"until the peers confirm the time or, without peers, until " + until.Format(time.DateTime+"Z.")}
+	}
 	links, err := p.store.Links(ctx)
 	if err != nil {
 		return unreadable("the links", err)

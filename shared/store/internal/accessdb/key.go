@@ -86,11 +86,12 @@ func (s Tables) Keys(ctx context.Context, p federation.Page) (federation.List[ac
 
 // UseKey records that a key was used, at most once per minute.
 func (s Tables) UseKey(ctx context.Context, k access.Key, at time.Time) error {
-	if k.LastUsedAt != nil && at.Sub(*k.LastUsedAt) < usedEvery {
+	if k.LastUsedAt != nil && at.Sub(*k.LastUsedAt).Abs() < usedEvery {
 		return nil
 	}
 	_, err := s.db.Writer.NewUpdate().Model((*keyRow)(nil)).Set("last_used_at = ?", sqldb.Stamp(at)).
-		Where("id = ?", k.ID).Where("last_used_at IS NULL OR last_used_at < ?", sqldb.Stamp(at)).Exec(ctx)
+		Where("id = ?", k.ID).Where("last_used_at IS NULL OR last_used_at < ? OR last_used_at > ?", sqldb.Stamp(at),
+		sqldb.Horizon(at, usedEvery)).Exec(ctx)
 	return sqldb.Failed("recording the use of the key "+k.ID, err)
 }
 
@@ -221,12 +222,14 @@ func (s Tables) CloseSession(ctx context.Context, hash string) error {
 	})
 }
 
-// DeleteSessions deletes the sessions that ended before the given time and returns their number.
+// DeleteSessions deletes the sessions that ended before the given time and returns their number. It also deletes those
+// that began after it, by a clock that was ahead, because they would last too long.
 func (s Tables) DeleteSessions(ctx context.Context, before time.Time) (n int64, err error) {
+	ended := bun.SafeQuery("expires_at < ? OR created_at > ?", sqldb.Stamp(before), sqldb.Horizon(before, time.Minute))
 	err = s.db.Write(ctx, "deleting expired sessions", func(ctx context.Context, tx bun.Tx) error {
 		deleted, err := sqldb.DeleteInOrder(ctx,
-			tx.NewDelete().Model((*sessionRow)(nil)).Where("expires_at < ?", sqldb.Stamp(before)),
-			tx.NewDelete().Model((*issuerSessionRow)(nil)).Where("expires_at < ?", sqldb.Stamp(before)),
+			tx.NewDelete().Model((*sessionRow)(nil)).Where("?", ended),
+			tx.NewDelete().Model((*issuerSessionRow)(nil)).Where("?", ended),
 		)
 		n = int64(deleted)
 		return err

@@ -130,6 +130,11 @@ func (a Attempt) row(at time.Time) callRow {
 }
 
 func (c *counts) add(a Attempt, at *time.Time) {
+	for _, t := range []**time.Time{&c.LastSuccessAt, &c.LastErrorAt, &c.LastExpiredAt} {
+		if *t != nil && (*t).After(sqldb.Horizon(*at, 0).Time) { // it would count as newer than this attempt
+			*t = new(at.Add(-time.Second))
+		}
+	}
 	switch {
 	case a.Unreachable:
 		if c.UnreachableSince == nil {

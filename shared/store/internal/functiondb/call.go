@@ -141,10 +141,13 @@ func (s Tables) RepeatCall(ctx context.Context, c Call, at time.Time) error {
 func (s Tables) AddScheduledCall(ctx context.Context, c Call, at time.Time) (isAdded bool, err error) {
 	err = s.db.Write(ctx, "running the schedule of "+c.Function, func(ctx context.Context, tx bun.Tx) error {
 		f, err := lock(ctx, tx, c.Function)
-		if err != nil || f.NextAt.IsZero() || f.NextAt.After(at) {
+		if err != nil || !f.function().IsDue(at) {
 			return err
 		}
 		every := f.Definition.V.Every()
+		if f.NextAt.After(at) {
+			f.NextAt = sqldb.Stamp(at)
+		}
 		f.NextAt = sqldb.Stamp(f.NextAt.Add((at.Sub(f.NextAt.Time)/every + 1) * every))
 		if err := sqldb.Update(ctx, tx, &f); err != nil {
 			return err
@@ -164,11 +167,15 @@ func hasScheduledCall(ctx context.Context, tx bun.IDB, name string) (bool, error
 		Where("event LIKE ?", `%"type":"`+string(federation.EventSchedule)+`"%`).Exists(ctx)
 }
 
+// maxRetryDelay limits the effect of [Attempt.RetryAt].
+const maxRetryDelay = 5 * time.Minute
+
 // DueCalls returns the next calls of a function, except those with the given IDs.
 func (s Tables) DueCalls(ctx context.Context, name string, at time.Time, except []string, limit int) ([]Call, error) {
 	var rows []callRow
 	q := s.db.Reader.NewSelect().Model(&rows).ExcludeColumn("outcome").Where("function = ?", name).
-		Where("done_at IS NULL").Where("due_at <= ?", sqldb.Stamp(at)).Order("rank", "due_at").Limit(int64(limit))
+		Where("done_at IS NULL").Where("(due_at <= ? OR due_at > ?)", sqldb.Stamp(at), sqldb.Horizon(at, maxRetryDelay)).
+		Order("rank", "due_at").Limit(int64(limit))
 	if len(except) > 0 {
 		q = q.Where("id NOT IN ?", bun.Tuple(except))
 	}

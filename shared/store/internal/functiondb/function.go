@@ -49,6 +49,11 @@ type Function struct {
 	Since map[federation.FunctionTrigger]time.Time
 }
 
+// IsDue reports whether the function has a schedule that is due.
+func (f Function) IsDue(at time.Time) bool {
+	return !f.NextAt.IsZero() && (!f.NextAt.After(at) || f.NextAt.After(sqldb.Horizon(at, f.Every()).Time))
+}
+
 func (r functionRow) function() Function {
 	return Function{r.Definition.V, r.Cursor, r.NextAt.Time, r.Counts.V.Since}
 }
@@ -175,7 +180,8 @@ func Restore(ctx context.Context, tx bun.IDB, name string, f *federation.OwnFunc
 func (s Tables) ClaimFunction(ctx context.Context, name, worker string, at, until time.Time) (bool, error) {
 	ok, err := sqldb.Changed(s.db.Writer.NewUpdate().Model((*functionRow)(nil)).Set("worker = ?", worker).
 		Set("worker_until = ?", sqldb.Stamp(until)).Where("name = ?", name).
-		Where("(worker = ? OR worker_until IS NULL OR worker_until <= ?)", worker, sqldb.Stamp(at)).Exec(ctx))
+		Where("(worker = ? OR worker_until IS NULL OR worker_until <= ? OR worker_until > ?)", worker, sqldb.Stamp(at),
+			sqldb.Horizon(until, time.Minute)).Exec(ctx))
 	return ok, sqldb.Failed("claiming the function "+name, err)
 }
 

@@ -39,8 +39,9 @@ type sightingRow struct {
 // DueIndicators returns up to limit indicators for which the stored alerts are to be searched.
 func (s Tables) DueIndicators(ctx context.Context, at time.Time, limit int) ([]federation.Indicator, error) {
 	var rows []indicatorRow
-	if err := s.db.Reader.NewSelect().Model(&rows).Where("search_at <= ?", sqldb.Stamp(at)).Order("search_at").
-		Limit(int64(limit)).Scan(ctx); err != nil {
+	if err := s.db.Reader.NewSelect().Model(&rows).Where("search_at IS NOT NULL").
+		Where("(search_at <= ? OR search_at > ?)", sqldb.Stamp(at), sqldb.Horizon(at, 2*sightingInterval)).
+		Order("search_at").Limit(int64(limit)).Scan(ctx); err != nil {
 		return nil, sqldb.Failed("looking for indicators to search", err)
 	}
 	due := make([]federation.Indicator, len(rows))

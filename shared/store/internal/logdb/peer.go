@@ -144,7 +144,8 @@ func (s Tables) ClaimLog(ctx context.Context, at time.Time, perSecond int) (read
 	err = s.db.Reader.NewSelect().Model(&row).Where("announced IS NOT NULL").
 		WhereGroup(" AND ", func(q *bun.SelectQuery) *bun.SelectQuery {
 			return q.Where("announced <> read_upto AND (NOT waiting OR asked_at < ?)", sqldb.Stamp(at.Add(-askAgainAfter))).
-				WhereOr("asked_at IS NULL").WhereOr("asked_at < ?", sqldb.Stamp(at.Add(-time.Hour)))
+				WhereOr("asked_at IS NULL").WhereOr("asked_at < ?", sqldb.Stamp(at.Add(-time.Hour))).
+				WhereOr("asked_at > ?", sqldb.Horizon(at, 0))
 		}).OrderExpr("asked_at IS NOT NULL, asked_at, peer").Limit(1).Scan(ctx)
 	if errors.Is(err, sql.ErrNoRows) {
 		return LogRead{}, false, nil

@@ -39,7 +39,7 @@ func (s Tables) FinishAttempt(ctx context.Context, target, id string, at time.Ti
 			return err
 		}
 		outcome := change(&row.State.V.NotificationTarget)
-		row.State.V.Message = ""
+		row.State.V.Message, row.State.V.SetAt = "", at
 		switch {
 		case outcome.Done:
 			err = finish(ctx, tx, outcome.Site, target, id, at)

@@ -50,6 +50,21 @@ type notificationState struct {
 	Message string `json:"message,omitempty"`
 	// WasHeld is set if the last message had been held back.
 	WasHeld bool `json:"was_held,omitempty"`
+	// SetAt is the time at which NextAt was set.
+	SetAt time.Time `json:"set_at,omitzero"`
+}
+
+// maxHold limits the effect of [NotificationOutcome.HoldUntil].
+const maxHold = time.Hour
+
+// isPaused reports whether the target gets no message at the given time. A clock that is set back ends a pause.
+func (s notificationState) isPaused(at time.Time) bool {
+	setAt := s.SetAt
+	if setAt.IsZero() && s.LastSentAt != nil { // stored by version 0.3.0
+		setAt = *s.LastSentAt
+	}
+	soon := sqldb.Horizon(at, 0).Time
+	return s.NextAt.After(at) && (setAt.Before(soon) || s.NextAt.Before(soon))
 }
 
 // AddNotifications stores notifications until they are delivered. It skips those about something of which the target
@@ -89,7 +104,7 @@ func (s Tables) NextNotifications(ctx context.Context, target, id string, at tim
 	limits NotificationLimits) (m federation.NotificationMessage, state federation.NotificationTarget, err error) {
 	err = s.db.Write(ctx, "reading the notifications for "+target, func(ctx context.Context, tx bun.Tx) error {
 		row, err := lockTarget(ctx, tx, target)
-		if state = row.State.V.NotificationTarget; err != nil || state.NextAt.After(at) {
+		if state = row.State.V.NotificationTarget; err != nil || row.State.V.isPaused(at) {
 			return err
 		}
 		pending := func(q *bun.SelectQuery) *bun.SelectQuery {
@@ -143,7 +158,7 @@ func (s Tables) NextNotifications(ctx context.Context, target, id string, at tim
 			return err
 		}
 		if limits.Lease > 0 {
-			row.State.V.NextAt = at.Add(limits.Lease)
+			row.State.V.NextAt, row.State.V.SetAt = at.Add(limits.Lease), at
 		}
 		return sqldb.Update(ctx, tx, row)
 	})
@@ -156,12 +171,13 @@ func chooseMessage(ctx context.Context, tx bun.Tx, state *notificationState,
 	pending func(*bun.SelectQuery) *bun.SelectQuery, id string, at time.Time, limits NotificationLimits) error {
 	var held []string
 	if err := pending(tx.NewSelect().Model((*notificationRow)(nil)).Column("message")).
-		Where("retry_at <= ?", sqldb.Stamp(at)).Order("rejections", "id").Limit(1).Scan(ctx, &held); err != nil {
+		Where("(retry_at <= ? OR retry_at > ?)", sqldb.Stamp(at), sqldb.Horizon(at, maxHold)).
+		Order("rejections", "id").Limit(1).Scan(ctx, &held); err != nil {
 		return err
 	}
 	if len(held) == 0 || state.WasHeld {
 		notHeld := func(q *bun.SelectQuery) *bun.SelectQuery { return pending(q).Where("retry_at IS NULL") }
-		isDue, err := assignMessage(ctx, tx, notHeld, id, limits)
+		isDue, err := assignMessage(ctx, tx, notHeld, id, at, limits)
 		if err != nil {
 			return err
 		}
@@ -179,7 +195,7 @@ func chooseMessage(ctx context.Context, tx bun.Tx, state *notificationState,
 // assignMessage assigns the pending notifications of a target to a new message. It returns false if there are none, or
 // if the message is to wait for more.
 func assignMessage(ctx context.Context, tx bun.Tx, pending func(*bun.SelectQuery) *bun.SelectQuery, id string,
-	limits NotificationLimits) (bool, error) {
+	at time.Time, limits NotificationLimits) (bool, error) {
 	var oldest, last []notificationRow
 	if err := pending(tx.NewSelect().Model(&oldest).Column("id", "at")).Order("id").Limit(1).Scan(ctx); err != nil ||
 		len(oldest) == 0 {
@@ -191,7 +207,7 @@ func assignMessage(ctx context.Context, tx bun.Tx, pending func(*bun.SelectQuery
 			return false, err
 		}
 	}
-	if len(last) == 0 && oldest[0].At.After(limits.Before) {
+	if len(last) == 0 && oldest[0].At.After(limits.Before) && !oldest[0].At.After(sqldb.Horizon(at, 0).Time) {
 		return false, nil
 	}
 	chosen := pending(tx.NewSelect().Model((*notificationRow)(nil)).Column("id"))
@@ -262,14 +278,21 @@ const sourceAlerts = 1000
 
 // LastRecordOf returns the time of the last record that a source at this site has sent, or zero if it has sent none.
 func (s Tables) LastRecordOf(ctx context.Context, source string) (time.Time, error) {
+	return s.LastRecordUpTo(ctx, source, time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC))
+}
+
+// LastRecordUpTo is [Tables.LastRecordOf] without the times after now, which come from a clock that was ahead.
+func (s Tables) LastRecordUpTo(ctx context.Context, source string, now time.Time) (time.Time, error) {
+	end := sqldb.Horizon(now, 0)
 	var last struct {
 		Created sqldb.Timestamp `bun:"created"`
 		Seen    sqldb.Timestamp `bun:"seen"`
 	}
 	newest := listdb.NewestFirst(s.db.Reader.NewSelect().Model((*alertdb.Row)(nil)).Column("created_at", "last_seen_at").
-		Where("source = ?", source)).Limit(sourceAlerts)
+		Where("source = ?", source).Where("created_at <= ?", end)).Limit(sourceAlerts)
 	err := s.db.Reader.NewSelect().TableExpr("(?) AS c", newest).
-		ColumnExpr("max(created_at) AS created, max(last_seen_at) AS seen").Scan(ctx, &last)
+		ColumnExpr("max(created_at) AS created, max(CASE WHEN last_seen_at <= ? THEN last_seen_at END) AS seen", end).
+		Scan(ctx, &last)
 	if last.Seen.After(last.Created.Time) {
 		last.Created = last.Seen
 	}

@@ -72,7 +72,8 @@ func (s Tables) ClaimSource(ctx context.Context, c Claim, at time.Time) (ok bool
 		}
 		ok, err = sqldb.Changed(tx.NewUpdate().Model((*sourceRow)(nil)).Set("worker = ?", c.Worker).
 			Set("worker_until = ?", sqldb.Stamp(c.Until)).Set("problem = ?", c.Problem).Where("name = ?", c.Source).
-			Where("(worker = ? OR worker_until IS NULL OR worker_until <= ?)", c.Worker, sqldb.Stamp(at)).Exec(ctx))
+			Where("(worker = ? OR worker_until IS NULL OR worker_until <= ? OR worker_until > ?)", c.Worker, sqldb.Stamp(at),
+				sqldb.Horizon(c.Until, time.Minute)).Exec(ctx))
 		return err
 	})
 	return ok && err == nil, err
@@ -88,7 +89,13 @@ func (s Tables) ReportSource(ctx context.Context, r federation.SourceReport, cur
 		if err := sqldb.ForUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx); err != nil {
 			return err
 		}
-		if row.Activity.V.Add(r.Activity); cursor != "" {
+		a := &row.Activity.V
+		for _, t := range []*time.Time{&a.LastRecordAt, &a.LastPollAt, &a.LastRejectedAt, &a.LastLossAt, &a.LastErrorAt} {
+			if t.After(sqldb.Horizon(at, 0).Time) { // it would hide all later ones
+				*t = at.UTC().Add(-time.Minute)
+			}
+		}
+		if a.Add(r.Activity); cursor != "" {
 			row.Cursor = cursor
 		}
 		if err := sqldb.Update(ctx, tx, &row); err != nil {

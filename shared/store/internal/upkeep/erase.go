@@ -214,7 +214,8 @@ type DueErasure struct {
 func (s Tables) EraseDue(ctx context.Context, own federation.SiteID,
 	at time.Time) (due DueErasure, ok bool, err error) {
 	var rows []logdb.ErasureRow
-	if err := s.db.Reader.NewSelect().Model(&rows).Where("due_at <= ?", sqldb.Stamp(at)).Order("due_at").Limit(1).
+	if err := s.db.Reader.NewSelect().Model(&rows).Where("due_at IS NOT NULL").
+		Where("(due_at <= ? OR checked_at > ?)", sqldb.Stamp(at), sqldb.Horizon(at, 0)).Order("due_at").Limit(1).
 		Scan(ctx); err != nil || len(rows) == 0 {
 		return due, false, sqldb.Failed("looking for erasures", err)
 	}
@@ -256,7 +257,7 @@ func (s Tables) FinishErasure(ctx context.Context, own federation.SiteID, due Du
 			if err := tx.NewSelect().Model(&row).WherePK().Scan(ctx); err != nil {
 				return err
 			}
-			if row.CheckedAt, row.DueAt = sqldb.Stamp(at), (sqldb.Timestamp{}); row.FirstAt.IsZero() {
+			if row.CheckedAt, row.DueAt = sqldb.Stamp(at), (sqldb.Timestamp{}); row.FirstAt.IsZero() || row.FirstAt.After(at) {
 				row.FirstAt = row.CheckedAt
 			}
 			if age := at.Sub(row.FirstAt.Time); age < lastRepetition && due.Kind != "" {
