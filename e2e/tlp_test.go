@@ -10,6 +10,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -129,4 +130,21 @@ func TestPeerCannotReadEventStreamOrDeleteAlertStream(t *testing.T) {
 	if err := read(1, "$JS.site-a.API.STREAM.INFO.EVENTS_site-a"); !errors.Is(err, nats.ErrNoResponders) {
 		t.Errorf("a leaf can read the streams of the hub: %v", err)
 	}
+}
+
+func TestAlertThatBecameRedDuringCutIsNotShownAsStored(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	m, proxy := proxied(t, demo.Options{})
+	m.raise(t, 1, alert("first", federation.Critical))
+	m.arrives(t, 0, "first")
+	proxy.Set(linkproxy.Cut)
+	id := m.raise(t, 1, alert("secret", federation.Critical)).ID
+	m.change(t, 1, id, federation.AlertPatch{TLP: federation.TLPRed})
+	m.published(t, 1, m.raise(t, 1, alert("marker", federation.Critical)))
+	proxy.Set(linkproxy.Pass)
+	m.arrives(t, 0, "marker")
+	natstest.Eventually(t, "the alert counts as not shared", func() bool {
+		return must(m.api[1].AlertDeliveries(t.Context(), id))(t).Deliveries[0].State == federation.DeliveryNotShared
+	})
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/tracing"
+	"github.com/auroramesh/auroramesh/shared/vitals"
 )
 
 // Config describes the process to start.
@@ -141,6 +142,10 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 		bus, err := function.Connect(ctx, id, e.Name, url, log, opts...)
 		if err != nil {
 			return s, err
+		}
+		if old := vitals.ServerVersion(bus.Conn().ConnectedServerVersion()); old != nil {
+			bus.Conn().Close()
+			return s, fault.New(fault.Unsupported, "%s", old)
 		}
 		if first == nil && st != nil { // no function may use a restored database before this
 			first = bus

@@ -51,7 +51,9 @@ func (l ledger) alertDeliveries(ctx context.Context, id ask.AlertID) (federation
 		_, relayed := s.routes.To[p]
 		return relayed && gates.For(p).Admits(a).Admitted
 	}
-	asked := slices.DeleteFunc(slices.Clone(s.peers), func(p federation.SiteID) bool { return !forwarded(p) })
+	asked := slices.DeleteFunc(slices.Clone(s.peers), func(p federation.SiteID) bool {
+		return !forwarded(p) && (!a.Withheld() || s.down[p] || !gates.For(p).Admits(a).Admitted)
+	})
 	receptions := l.askPeers(ctx, asked, a.ID)
 	for _, p := range s.peers {
 		d := federation.AlertDelivery{Peer: p}
@@ -63,9 +65,24 @@ func (l ledger) alertDeliveries(ctx context.Context, id ask.AlertID) (federation
 		if err != nil {
 			return federation.AlertDeliveries{}, err
 		}
+		if d.State == federation.DeliveryStored && a.Withheld() {
+			d.State, d.Detail = judgeRetraction(p, receptions[p], d.Detail)
+		}
 		all.Deliveries = append(all.Deliveries, d)
 	}
 	return all, nil
+}
+
+// judgeRetraction returns the state of an alert whose retraction a peer has acknowledged. It does so even if it has
+// never had the alert.
+func judgeRetraction(peer federation.SiteID, r reception, reason string) (federation.DeliveryState, string) {
+	switch {
+	case !r.answered:
+		return federation.DeliveryUnknown, fmt.Sprintf("%s has the retraction, and does not say if it had the alert", peer)
+	case r.Version == 0:
+		return federation.DeliveryNotShared, fmt.Sprintf("retracted, and %s does not have it", peer)
+	}
+	return federation.DeliveryStored, reason
 }
 
 // directState returns the state of an alert for a peer that pulls from this site, and the reason for this state.

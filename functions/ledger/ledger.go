@@ -10,6 +10,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,7 +86,10 @@ func (l ledger) drills(ctx context.Context, _ ask.None) (ask.DrillList, error) {
 type snapshot struct {
 	peers  []federation.SiteID // sorted
 	alerts alertStream
-	routes store.Routes
+	// queued counts the alerts in the outbox by subject. queuedAt is the time of the oldest, or nil.
+	queued   map[string]int
+	queuedAt *time.Time
+	routes   store.Routes
 	// relayedSeverities are the severities that the peers in routes.To get.
 	relayedSeverities []federation.Severity
 	// down contains the peers whose link is down. A request to them would only wait for its timeout.
@@ -99,6 +103,12 @@ func (l ledger) readSnapshot(ctx context.Context) (s snapshot, err error) {
 		return s, err
 	}
 	if s.alerts, err = l.readStream(ctx); err != nil {
+		return s, err
+	}
+	if s.queued, err = l.store.QueuedAlerts(ctx); err != nil {
+		return s, err
+	}
+	if s.queuedAt, err = l.store.OldestQueuedAlert(ctx); err != nil {
 		return s, err
 	}
 	if s.reconciliations, err = l.store.Reconciliations(ctx); err != nil {
@@ -243,7 +253,18 @@ func (l ledger) outbound(ctx context.Context, s snapshot, peer federation.SiteID
 	if _, relayed := s.routes.To[peer]; relayed {
 		return l.relayedOutbound(ctx, s, peer)
 	}
-	return l.directOutbound(ctx, s.alerts, peer)
+	d, err := l.directOutbound(ctx, s.alerts, peer)
+	if err != nil {
+		return d, err
+	}
+	filters := filtersOf(s.alerts.lanes(peer))
+	for subj, n := range s.queued {
+		if slices.ContainsFunc(filters, func(f string) bool { return subject.Matches(f, subj) }) {
+			*d.Shared, *d.Pending = *d.Shared+n, *d.Pending+n
+			l.setOldestPending(&d, cmp.Or(d.OldestPendingAt, s.queuedAt))
+		}
+	}
+	return d, nil
 }
 
 // directOutbound returns the delivery to a peer that pulls from this site. The stream was read before its consumers, so

@@ -35,7 +35,7 @@
 // OpenSession, RevokeKey, Session, UseKey, VerifyAudit.
 //
 // [OutboxTables] is [outboxdb.Tables], for messages to publish, and where alerts were published: DeleteForwardRecords,
-// OldestQueuedAlert, Outbox, OutboxDepth, OwnSharing, Places, Published, Sharing, Sharings.
+// OldestQueuedAlert, Outbox, OutboxDepth, OwnSharing, Places, Published, QueuedAlerts, Sharing, Sharings.
 //
 // [MeshTables] is [meshdb.Tables], for sites, links, pinned keys, routes and the roster: ChangeRosterState,
 // DeleteHistory, DowngradeSilent, FindLink, FinishDirect, KeysOf, LastSentViews, LinkHistory, LinkMinutes, Links,

@@ -31,9 +31,19 @@ func JetStream(ctx context.Context, js jetstream.JetStream, site federation.Site
 	if err := stream.CheckWrites(ctx, js, site); err != nil {
 		return &Problem{err.Error(),
 			"free disk space, then restart the NATS server: after a failed write it accepts no more " +
-				"until it restarts"}
+				"until it restarts, which auroramesh serve does by itself"}
 	}
 	return nil
+}
+
+// ServerVersion returns nil if a NATS server of the given version can run a site.
+func ServerVersion(version string) *Problem {
+	var major, minor int
+	if n, _ := fmt.Sscanf(version, "%d.%d", &major, &minor); n < 2 || major > 2 || major == 2 && minor >= 14 {
+		return nil
+	}
+	return &Problem{"the NATS server has version " + version + ", which cannot repeat schedules",
+		"install nats-server 2.14 or newer"}
 }
 
 // Storage returns the size of the site's streams on the disk of the NATS server, and the size up to which they may

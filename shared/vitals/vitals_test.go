@@ -45,3 +45,11 @@ func TestHeartbeatCountsAsMissingAfterFourIntervals(t *testing.T) {
 		t.Errorf("before the first heartbeat: %v", p)
 	}
 }
+
+func TestServerWithoutRepeatingSchedulesIsTooOld(t *testing.T) {
+	for version, want := range map[string]bool{"2.9.10": true, "2.12.4": true, "2.14.0-RC.1": false, "3.0.0": false, "": false} {
+		if got := ServerVersion(version); (got != nil) != want {
+			t.Errorf("version %q has the problem %v, want one: %t", version, got, want)
+		}
+	}
+}

@@ -58,6 +58,9 @@ func connect(ctx context.Context, p *probe) []Finding {
 			startServer(p.Settings))
 	}
 	p.bus = bus
+	if old := vitals.ServerVersion(bus.Conn().ConnectedServerVersion()); old != nil {
+		return found(old.Cause, "To run a site, "+old.Solution+".")
+	}
 	return nil
 }
 

@@ -263,3 +263,17 @@ func DeleteMatching(ctx context.Context, tx bun.IDB, id string, matches func(pay
 	_, err := tx.NewDelete().Model(&rows).WherePK().Exec(ctx)
 	return err
 }
+
+// QueuedAlerts returns the number of alerts in the outbox by their subject.
+func (s Tables) QueuedAlerts(ctx context.Context) (map[string]int, error) {
+	counts := map[string]int{}
+	q := s.db.Reader.NewSelect().Model((*Row)(nil)).ColumnExpr("subject, count(*)").Where("alert_id > ''").Group("subject")
+	err := sqldb.ReadRows(q.Rows(ctx))(func(scan func(...any) error) error {
+		var subj string
+		var n int
+		err := scan(&subj, &n)
+		counts[subj] = n
+		return err
+	})
+	return counts, sqldb.Failed("counting the alerts in the outbox", err)
+}

@@ -38,7 +38,7 @@ const (
 	noAnswer     = "the database does not answer"
 	noConnection = "the database has no free connection"
 	tooSlow      = "the database did not finish in time"
-	broken       = "the database needs a repair by its operator"
+	broken       = "the database needs disk space, or a repair by its operator"
 )
 
 // isBusy reports whether another connection has locked the SQLite database.

@@ -44,6 +44,11 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error),
 		return nil, nil, err
 	}
 	opts.NoSigs = true
+	// The server would not open existing streams whose limits exceed the free space, which is usual after a full disk.
+	isUnlimited := opts.JetStreamMaxStore <= 0 && hasStreams(opts.StoreDir)
+	if isUnlimited {
+		opts.JetStreamMaxStore = 1 << 50
+	}
 	if srv, err = hubdial.NewServer(opts); err != nil {
 		return nil, nil, fmt.Errorf("creating the NATS server: %w", err)
 	}
@@ -57,6 +62,9 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error),
 		OnError: onError}
 	srv.SetLoggerV2(logger, false, false, false)
 	srv.Start()
+	if isUnlimited {
+		opts.JetStreamMaxStore = -1 // as in the file, or each reload would fail; JetStream keeps its own copy
+	}
 	for fatal.Load() == nil && !srv.ReadyForConnections(100*time.Millisecond) {
 		if !srv.Running() {
 			fatal.CompareAndSwap(nil, &errNATS)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -72,8 +73,8 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	if err := checkDataMoved(ctx, dir, config.Settings.DatabaseURL); err != nil {
 		return err
 	}
-	for {
-		if err := run(ctx, env, dir, s, config, secured); !errors.Is(err, errStuck) {
+	for disk := (&diskWatch{log: config.Log}); ; {
+		if err := run(ctx, env, dir, s, config, secured, disk); !needsRestart(err) {
 			return err
 		}
 		if ctx.Err() != nil {
@@ -82,8 +83,11 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	}
 }
 
-// run runs the NATS server and the functions until ctx ends. It returns errStuck if they need a restart.
-func run(ctx context.Context, env *program.Env, dir enrol.Dir, s enrol.Site, config site.Config, secured bool) error {
+func needsRestart(err error) bool { return errors.Is(err, errStuck) || errors.Is(err, errWrites) }
+
+// run runs the NATS server and the functions until ctx ends, or until they need a restart.
+func run(ctx context.Context, env *program.Env, dir enrol.Dir, s enrol.Site, config site.Config, secured bool,
+	disk *diskWatch) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	link := &uplink{dir: dir, settings: config.Settings, log: config.Log, replaced: make(chan struct{}, 1)}
@@ -92,7 +96,11 @@ func run(ctx context.Context, env *program.Env, dir enrol.Dir, s enrol.Site, con
 		return err
 	}
 	defer stop()
+	if err := checkRoom(server, config.Settings); err != nil {
+		return err
+	}
 	config.Server = server
+	storeDir := filepath.Dir(server.StoreDir())
 	applied, err := sitestore.Migrate(ctx, config.Settings)
 	if err != nil {
 		return err
@@ -100,13 +108,14 @@ func run(ctx context.Context, env *program.Env, dir enrol.Dir, s enrol.Site, con
 	if len(applied) > 0 {
 		config.Log.Info("database migrated", "migrations", len(applied))
 	}
+	var watching sync.WaitGroup
+	defer func() {
+		fail(nil)
+		watching.Wait()
+	}()
+	watching.Go(func() { fail(disk.watch(ctx, server, storeDir)) })
 	if s.IsLeafnode() {
-		var watching sync.WaitGroup
 		watching.Go(func() { fail(link.watch(ctx, server)) })
-		defer func() {
-			fail(nil)
-			watching.Wait()
-		}()
 	}
 	if secured {
 		if err := printFirstKey(ctx, env); err != nil {
@@ -117,7 +126,7 @@ func run(ctx context.Context, env *program.Env, dir enrol.Dir, s enrol.Site, con
 	switch cause := context.Cause(ctx); {
 	case errors.Is(cause, errNATS):
 		return cause
-	case errors.Is(cause, errStuck):
+	case needsRestart(cause):
 		config.Log.Warn("restarting the site", "error", errors.Join(cause, err))
 		return cause
 	}

@@ -1,0 +1,104 @@
+package serve
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/auroramesh/auroramesh/internal/backoff"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/stream"
+)
+
+const (
+	// diskInterval is the time between two checks of JetStream.
+	diskInterval = 3 * time.Second
+	// probeSize is the free space without which a restart would not last.
+	probeSize = 16 << 20
+	// maxRestartPause limits the pause between restarts that do not help.
+	maxRestartPause = 10 * time.Minute
+)
+
+// errWrites says that only a restart lets the streams accept messages: after one failed write, nats-server rejects all.
+var errWrites = errors.New("JetStream has failed, and its disk accepts writes again")
+
+// diskWatch decides when the NATS server needs a restart. It outlives the server.
+type diskWatch struct {
+	log      *slog.Logger
+	restarts int // since JetStream last worked
+}
+
+// watch runs until ctx ends, or returns errWrites. dir is the directory of JetStream.
+func (d *diskWatch) watch(ctx context.Context, srv *server.Server, dir string) error {
+	// One failed check can be a consumer that is being deleted.
+	for failed := 0; backoff.Sleep(ctx, backoff.Delay(d.restarts, diskInterval, maxRestartPause)) == nil; {
+		health := srv.Healthz(&server.HealthzOptions{})
+		if health.Error == "" && srv.JetStreamEnabled() {
+			failed, d.restarts = 0, 0
+			continue
+		}
+		if failed++; failed < 2 {
+			continue
+		}
+		err := probe(dir)
+		if err == nil {
+			d.restarts++
+			return errWrites
+		}
+		if failed == 2 {
+			d.log.Error("JetStream cannot write; free disk space, and the site restarts by itself", "error", err)
+		}
+	}
+	return nil
+}
+
+// probe writes a file and deletes it. The content is random, because a file system may compress it.
+func probe(dir string) error {
+	f, err := os.Create(filepath.Join(dir, ".probe"))
+	if err != nil {
+		return err
+	}
+	_, err = io.CopyN(f, rand.Reader, probeSize)
+	return errors.Join(err, f.Sync(), f.Close(), os.Remove(f.Name()))
+}
+
+// hasStreams reports whether a server has created streams in its directory.
+func hasStreams(dir string) bool {
+	found, err := fs.Glob(os.DirFS(dir), server.JetStreamStoreDir+"/*/streams/*")
+	return err == nil && len(found) > 0
+}
+
+// checkRoom returns an error if the streams of a new site do not fit on the disk.
+func checkRoom(srv *server.Server, s settings.Settings) error {
+	site, config := federation.SiteID(s.SiteID), srv.JetStreamConfig()
+	if config == nil {
+		return fmt.Errorf("%w: JetStream is not enabled", errNATS)
+	}
+	size := func() int64 {
+		return stream.Alerts(site, stream.Above(s.Backlog())).MaxBytes + stream.Events(site).MaxBytes +
+			stream.DeadLetters(site).MaxBytes + stream.Refusals(site).MaxBytes
+	}
+	needed, dir := size(), filepath.Dir(config.StoreDir)
+	if needed <= config.MaxStore || hasStreams(dir) {
+		return nil
+	}
+	const smallestBacklog = 16
+	for size() > config.MaxStore && s.BacklogMegabytes > smallestBacklog {
+		s.BacklogMegabytes = max(s.BacklogMegabytes/2, smallestBacklog)
+	}
+	const gb = 1e9 * 3 / 4 // the server uses three quarters of the free space
+	return fault.New(fault.Unavailable, "the streams of this site need %.1f GB of free space in %s, but have %.1f GB; "+
+		"with FEDERATION_BACKLOG_MAX_MEGABYTES=%d in site.env, they need %.1f GB", float64(needed)/gb+0.05, dir,
+		float64(config.MaxStore)/gb, s.BacklogMegabytes, float64(size())/gb+0.05)
+}
