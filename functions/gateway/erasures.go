@@ -59,6 +59,7 @@ func erasureDocs() map[string]schemaDocs {
 		},
 		"SiteErasure": {
 			"site_id": siteIDDoc(), "at": doc("When the site answered"),
+			"remains": doc("Files of the site that can still contain the content: postgresql or large_sqlite"),
 			"state": doc("An unreachable site erases the content when it returns, and one that is too_old after its upgrade",
 				oneOf(federation.ErasureStates())),
 		},

@@ -14,7 +14,8 @@ import (
 //
 //	1  version 0.2.0
 //	2  version 0.3.0: summary, verdict and assignee of a case, removal of its alerts, takeover, erasures
-const Current = 2
+//	3  what an erasure leaves in the files of a site
+const Current = 3
 
 // MergeCase is [federation.MergeCase] by the rules with the given number.
 func MergeCase(rules int, entries []federation.Entry) (federation.Case, bool) {

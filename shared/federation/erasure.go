@@ -55,8 +55,18 @@ type ErasedEntry struct {
 
 // ErasureResultBody is the body of an [EntryErasureResult], with which a site answers an erasure.
 type ErasureResultBody struct {
-	Erased bool `json:"erased"` // false if the author had no right to erase the content
+	Erased  bool           `json:"erased"` // false if the author had no right to erase the content
+	Remains ErasureRemains `json:"remains,omitempty"`
 }
+
+// ErasureRemains says in which files of a site erased content can remain. It is empty if there are none.
+type ErasureRemains string
+
+// The files that an erasure cannot clean completely.
+const (
+	RemainsInPostgres    ErasureRemains = "postgresql"
+	RemainsInLargeSQLite ErasureRemains = "large_sqlite"
+)
 
 // AboutErasure returns the value of [Entry.About] for the results of an erasure.
 func AboutErasure(author SiteID, id string) string { return "erasure/" + string(author) + "/" + id }
@@ -241,9 +251,10 @@ type Erasure struct {
 
 // SiteErasure is the state of an erasure at one site.
 type SiteErasure struct {
-	Site  SiteID       `json:"site_id"`
-	State ErasureState `json:"state"`
-	At    *time.Time   `json:"at,omitempty"` // of the answer
+	Site    SiteID         `json:"site_id"`
+	State   ErasureState   `json:"state"`
+	At      *time.Time     `json:"at,omitempty"` // of the answer
+	Remains ErasureRemains `json:"remains,omitempty"`
 }
 
 // IsWaiting reports whether a reachable site has not answered yet.
@@ -258,9 +269,9 @@ func ErasureStateAt(peer Site, results []Entry) SiteErasure {
 		switch {
 		case e.Site != peer.ID || e.Kind != EntryErasureResult || !e.read(&result):
 		case result.Erased:
-			return SiteErasure{peer.ID, ErasureConfirmed, &e.At}
+			return SiteErasure{peer.ID, ErasureConfirmed, &e.At, result.Remains}
 		default:
-			return SiteErasure{peer.ID, ErasureRejected, &e.At}
+			return SiteErasure{peer.ID, ErasureRejected, &e.At, ""}
 		}
 	}
 	switch {

@@ -33,6 +33,7 @@ func TestDeriveAgainOnEveryDatabase(t *testing.T) {
 // rulesDigests has the digest of the derived data for each number of the rules. Never change a released line.
 var rulesDigests = map[int]string{
 	2: "d94d941d5c1180a0",
+	3: "d6cafc24d47f34ec",
 }
 
 func TestChangedRulesHaveNewNumber(t *testing.T) {

@@ -1,6 +1,10 @@
 package store_test
 
 import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -8,11 +12,14 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
+	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func TestErasureOnEveryDatabase(t *testing.T) {
 	dbtest.Run(t,
 		erasureWithoutRightIsRejected,
+		erasedRawLogLeavesNoNoteOfFunction,
+		erasureOfPeerIsNotInToken,
 		contentThatArrivesAfterItsErasureIsErased,
 		erasedAlertDoesNotReturnFromLogOrPeer,
 		erasedAlertDoesNotReturnFromLogWhenMuteRulesChange,
@@ -165,4 +172,55 @@ func waitingNotificationsOfErasedAlertAreDropped(t *testing.T, f dbtest.Fixture)
 	dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID,
 		store.NewErasure{Target: federation.EraseAlert, ID: a.ID, Reason: "r"}, dbtest.T0))(t)
 	dbtest.Equal(t, "message after", next(), "")
+}
+
+func erasedRawLogLeavesNoNoteOfFunction(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	a := put(t, s, "mine", dbtest.T0, federation.New)
+	ofPerson := writeNote(t, s, a.ID, dbtest.T0)
+	quote := func(site federation.SiteID) {
+		receive(t, s, federation.Entry{
+			ID: dbtest.NewID(t), Site: site, Kind: federation.EntryNote, About: ofPerson.About, Order: 50, At: dbtest.T0,
+			Person: federation.FunctionPrefix + "quote", Verified: true, TLP: federation.TLPAmber, Body: []byte(`{"text":"secret"}`),
+		})
+	}
+	quote("site-b")
+	dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID, store.NewErasure{Target: federation.EraseRawLog, ID: a.ID}, dbtest.T0))(t)
+	quote("site-c") // it was on its way
+	applyDue(t, s, dbtest.T0)
+	isErased := map[federation.SiteID]bool{}
+	for _, e := range dbtest.Must(s.EntriesAbout(t.Context(), ofPerson.About))(t) {
+		if e.Kind == federation.EntryNote {
+			isErased[e.Site] = e.IsErased()
+		}
+	}
+	dbtest.Equal(t, "erased", isErased, map[federation.SiteID]bool{dbtest.Own.ID: false, "site-b": true, "site-c": true})
+}
+
+func erasureOfPeerIsNotInToken(t *testing.T, f dbtest.Fixture) {
+	s, about := f.Migrated(t), federation.AboutOf(dbtest.Own.ID, dbtest.Received(t, "1"))
+	receive(t, s, erasureBy(t, "site-b", about, federation.ErasureBody{Target: federation.EraseRawLog}))
+	dbtest.Equal(t, "obeyed", applyDue(t, s, dbtest.T0), true)
+	if own, _, err := s.TokenRestrictions(t.Context()); err != nil || own.Number != 0 {
+		t.Errorf("the token names %+v (%v)", own, err)
+	}
+}
+
+func TestConfirmedErasureLeavesNothingInFilesOfSQLite(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "site.db")
+	s, a := storetest.OpenAt(t, path), dbtest.AlertOf(t, "login", dbtest.T0)
+	a.Description, a.AffectedAssets = "the password is hunter2", []string{"hunter2"}
+	a.RawLog = strings.Repeat("hunter2 ", 2000)
+	dbtest.Must(dbtest.DB(s).Writer.ExecContext(t.Context(), "PRAGMA secure_delete = 0"))(t) // as version 0.3.0
+	dbtest.Raise(t, s, dbtest.Raising(a))
+	isInFiles := func() bool {
+		return slices.ContainsFunc([]string{path, path + "-wal"}, func(file string) bool {
+			return strings.Contains(string(dbtest.Must(os.ReadFile(file))(t)), "hunter2")
+		})
+	}
+	dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID, store.NewErasure{Target: federation.EraseAlert, ID: a.ID}, dbtest.T0))(t)
+	dbtest.Equal(t, "in the files before the confirmation", isInFiles(), true)
+	applyDue(t, s, dbtest.T0)
+	dbtest.Equal(t, "in the files", isInFiles(), false)
 }

@@ -3,6 +3,7 @@ package sqldb
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"sync"
 
 	"github.com/uptrace/bun"
@@ -73,4 +74,11 @@ type SearchLimits struct {
 // DefaultSearchLimits are the limits of each opened database. Only tests use others.
 var DefaultSearchLimits = SearchLimits{
 	Titles: 30_000, Rows: 2_000, Marks: 1_000, Common: 60_000, Counted: federation.MaxCountedAlerts, Tried: 10_000,
+}
+
+// Rebuild writes a SQLite database again. Its temporary copy is in memory, because a container may have no /tmp.
+func (db *DB) Rebuild(ctx context.Context) error {
+	_, err := db.Writer.ExecContext(ctx, "PRAGMA temp_store = MEMORY; VACUUM")
+	_, reset := db.Writer.ExecContext(ctx, "PRAGMA temp_store = DEFAULT")
+	return errors.Join(err, reset)
 }

@@ -158,6 +158,8 @@ func (x *eraser) eraseAlert(ctx context.Context, e federation.Entry, target fede
 		if err != nil {
 			return err
 		}
+	} else if err := x.eraseFunctionNotes(ctx, e); err != nil {
+		return err
 	}
 	if x.alert == nil {
 		return nil
@@ -177,6 +179,30 @@ func (x *eraser) eraseAlert(ctx context.Context, e federation.Entry, target fede
 		return err
 	}
 	return x.announce(ctx, e)
+}
+
+// eraseFunctionNotes erases the notes of own functions about an alert, because they can quote its raw log. It keeps
+// those that this site has written after it erased the raw log. For a note of a peer, that is unknown.
+func (x *eraser) eraseFunctionNotes(ctx context.Context, erasure federation.Entry) error {
+	entries, err := logdb.EntriesAbout(ctx, x.tx, erasure.About)
+	if err != nil {
+		return err
+	}
+	isRepeated := x.alert != nil && x.alert.Erased != ""
+	for _, e := range entries {
+		isLater := isRepeated && e.Site == x.own && e.Order > erasure.Order
+		if e.Kind != federation.EntryNote || !e.IsByFunction() || e.IsErased() || isLater {
+			continue
+		}
+		note, err := e.Erasable()
+		if err == nil {
+			_, err = logdb.Replace(ctx, x.tx, logdb.RowOf(x.own, note.Remains(erasure)))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // announce lets open pages show the alert again.
@@ -248,9 +274,16 @@ const (
 	lastRepetition  = 30 * 24 * time.Hour
 )
 
-// FinishErasure stores that the streams were searched at the given time, and sends the result to the author of the
-// erasure if it is new.
+// FinishErasure cleans the files of the database, stores that the streams were searched at the given time, and sends
+// the result to the author of the erasure if it is new.
 func (s Tables) FinishErasure(ctx context.Context, own federation.SiteID, due DueErasure, at time.Time) error {
+	result := federation.ErasureResultBody{Erased: due.Obeyed}
+	if due.Obeyed {
+		var err error
+		if result.Remains, err = s.cleanFiles(ctx, due.CheckedAt.IsZero()); err != nil {
+			return sqldb.Failed("cleaning the files after the erasure "+due.ID, err)
+		}
+	}
 	return s.db.Write(ctx, "finishing the erasure "+due.ID, func(ctx context.Context, tx bun.Tx) error {
 		return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
 			row := logdb.ErasureRow{ID: due.ID}
@@ -267,13 +300,13 @@ func (s Tables) FinishErasure(ctx context.Context, own federation.SiteID, due Du
 				due.Kind == "" || due.Site == own {
 				return err
 			}
-			return answerErasure(ctx, tx, head, own, due, at)
+			return answerErasure(ctx, tx, head, own, due, result, at)
 		})
 	})
 }
 
 func answerErasure(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, due DueErasure,
-	at time.Time) error {
+	result federation.ErasureResultBody, at time.Time) error {
 	about := federation.AboutErasure(due.Site, due.ID)
 	results, err := logdb.EntriesAbout(ctx, tx, about)
 	if err != nil {
@@ -288,7 +321,7 @@ func answerErasure(ctx context.Context, tx bun.Tx, head *logdb.Head, own federat
 		}
 	default:
 	}
-	body, err := federation.Marshal(federation.ErasureResultBody{Erased: due.Obeyed})
+	body, err := federation.Marshal(result)
 	if err == nil {
 		_, err = logdb.Append(ctx, tx, head, own, federation.Entry{
 			Kind: federation.EntryErasureResult, About: about, TLP: federation.DefaultTLP, Body: body,

@@ -197,6 +197,9 @@ func (s Tables) Erasure(ctx context.Context, own federation.SiteID, id string) (
 		here := federation.SiteErasure{Site: own, State: federation.ErasureWaiting, At: row.FirstAt.Pointer()}
 		if here.At != nil {
 			here.State = federation.ErasureConfirmed
+			if here.Remains, err = s.remainsIn(ctx, tx); err != nil {
+				return err
+			}
 		}
 		erasure = federation.Erasure{
 			ID: id, Target: b.Target, About: e.About, Reason: b.Reason, Person: e.Person, At: e.At,

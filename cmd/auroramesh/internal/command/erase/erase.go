@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
@@ -136,6 +137,19 @@ func (c *statusCmd) Run(ctx context.Context, env *program.Env) error {
 	return write(env.Out, e, c.JSON)
 }
 
+// remains describes what an erasure leaves in the files of a database, and how to remove it.
+var remains = []struct {
+	kind federation.ErasureRemains
+	text string
+}{
+	{federation.RemainsInPostgres, `the content stays in the files of PostgreSQL and of its replicas.
+To remove it from the tables, stop the site, and run this with the DATABASE_URL in site.env:
+  psql URL -c 'SET client_min_messages = error' -c 'VACUUM FULL'
+The write-ahead log keeps it until PostgreSQL reuses its files. Archives of that log keep it too.`},
+	{federation.RemainsInLargeSQLite, `fragments can stay in the large SQLite file. To remove them, stop the site and run:
+  sqlite3 auroramesh.db VACUUM`},
+}
+
 func write(w io.Writer, e federation.Erasure, asJSON bool) error {
 	if asJSON {
 		return output.WriteJSON(w, e)
@@ -156,6 +170,18 @@ func write(w io.Writer, e federation.Erasure, asJSON bool) error {
 	if slices.ContainsFunc(e.Sites, isOpen) {
 		fmt.Fprintf(w, "Not all sites have confirmed. Check again with: auroramesh erase status %s\n", e.ID)
 	}
+	for _, r := range remains {
+		var sites []string
+		for _, s := range e.Sites {
+			if s.Remains == r.kind {
+				sites = append(sites, output.Plain(string(s.Site)))
+			}
+		}
+		if len(sites) > 0 {
+			fmt.Fprintf(w, "At %s, %s\n", strings.Join(sites, ", "), r.text)
+		}
+	}
+	fmt.Fprintln(w, "If a site was restored or moved, auroramesh doctor there lists the old data to delete.")
 	_, err := fmt.Fprintln(w, federation.ErasureLimits)
 	return err
 }
