@@ -27,7 +27,6 @@ import (
 
 const (
 	startTimeout  = 2 * time.Minute // maximum time until all links are healthy
-	stopTimeout   = 10 * time.Second
 	repairTimeout = 5 * time.Second // for the repair request; if it fails, the proxy repairs the link after this time
 	margin        = time.Second     // alerts are also raised for this long before and after the fault
 
@@ -141,9 +140,7 @@ func Run(ctx context.Context, o Options) (report drillreport.Report, err error) 
 			err = ctx.Err()
 		}
 		if r.started != nil {
-			stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
-			defer cancel()
-			err = errors.Join(err, r.started.Stop(stopping))
+			err = errors.Join(err, r.started.Stop(context.WithoutCancel(ctx))) // each site has its own time limit
 		}
 	}()
 	if r.lines == nil {
