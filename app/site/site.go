@@ -273,8 +273,8 @@ func (s *Site) Stop(ctx context.Context) error {
 		n--
 		failed = append(failed, s.running[n].Stop(ctx))
 	}
-	// The function sources needs the others for its last records, and heartbeat announces the end.
-	turns := map[string]int{"sources": -1, "heartbeat": 1}
+	// The functions sources and invoke need the others for their last results, and heartbeat announces the end.
+	turns := map[string]int{"sources": -1, "invoke": -1, "heartbeat": 1}
 	results := make([]error, n)
 	for turn := -1; turn <= 1; turn++ {
 		deadline, _ := ctx.Deadline()
