@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -80,8 +81,14 @@ func (s sink) storeBatch(ctx context.Context, batch []signedAlert) error {
 	if err != nil {
 		return err
 	}
+	var state store.RecoveryState
+	if slices.ContainsFunc(accepted, func(a federation.Alert) bool { return a.Version > 1 }) {
+		if state, err = s.store.RecoveryState(ctx); err != nil {
+			return err
+		}
+	}
 	arrivals, err := s.store.ReceiveAlerts(ctx, accepted, func(arrived []store.ReceivedAlert) []store.Outgoing {
-		return append(newEvents(own, now, arrived), forwarder.messages(from, batch, arrived)...)
+		return append(newEvents(own, now, arrived, state.Last), forwarder.messages(from, batch, arrived)...)
 	}, rejected...)
 	if err != nil {
 		return fmt.Errorf("storing %d alerts from %s: %w", len(accepted), from, err)
@@ -113,19 +120,22 @@ func localID(origin federation.SiteID, originID string) string {
 }
 
 // newEvents returns the events for the console of this site: one for each updated alert, and events that list several
-// new alerts.
-func newEvents(own federation.SiteID, now time.Time, arrived []store.ReceivedAlert) (events []store.Outgoing) {
+// new alerts. A changed alert that returns after a recovery has both, because the site may have had an older version.
+func newEvents(own federation.SiteID, now time.Time, arrived []store.ReceivedAlert,
+	last store.Recovery) (events []store.Outgoing) {
 	var created []federation.Alert
 	for _, a := range arrived {
 		if a.Arrival == store.Stored {
 			created = append(created, a.Alert)
-			continue
+			if a.Alert.Version == 1 || !recovery.MayRepeat(last, a.Alert.Origin.RaisedAt, now) {
+				continue
+			}
 		}
 		updated := federation.Event{Kind: federation.AlertUpdated, At: now, Alert: &a.Alert}
 		updated.Change = fmt.Sprint("v", a.Alert.Version)
 		events = append(events, store.EventMessage(own, updated, a.Alert.ID))
 	}
-	return append(events, store.StoredMessages(own, now, created)...)
+	return append(store.StoredMessages(own, now, created), events...)
 }
 
 // decide returns the decision of the inbound gate for each alert. If another version of an alert is already stored, or

@@ -1,9 +1,12 @@
 package alertsink
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
@@ -36,5 +39,29 @@ func TestGateAdmitsAllVersionsIfItAdmitsOne(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestLocalIDKeepsOrderAndDependsOnOrigin(t *testing.T) {
+	const first, second = "0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f", "0192f3a0-7c1e-7d5b-8000-000000000000"
+	id := localID("site-b", first)
+	if want := "0192f3a0-7c1e-8d5a-946e-6478169afe3f"; id != want { // links break if it changes
+		t.Errorf("the ID is %s, want %s", id, want)
+	}
+	if id >= localID("site-b", second) || id == localID("site-c", first) || id == localID("site-c", id) {
+		t.Errorf("%s is out of order, or another peer can choose it", id)
+	}
+}
+
+func TestAlertThatReturnsInNewVersionCountsAsChanged(t *testing.T) {
+	now := time.Now()
+	a := federation.Alert{ID: "a", Version: 7, Origin: &federation.Origin{RaisedAt: now.Add(-time.Hour)}}
+	arrived := []store.ReceivedAlert{{Alert: a, Arrival: store.Stored}}
+	if events := newEvents("site-a", now, arrived, store.Recovery{}); len(events) != 1 {
+		t.Errorf("without a recovery, there are %d events, want 1", len(events))
+	}
+	events := newEvents("site-a", now, arrived, store.Recovery{NoticedAt: now})
+	if len(events) != 2 || !strings.Contains(string(events[1].Payload), `"change":"v7"`) {
+		t.Errorf("after a recovery, the events are %+v", events)
 	}
 }

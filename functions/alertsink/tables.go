@@ -10,8 +10,11 @@ type tables struct {
 	store.DeliveryTables
 	store.PolicyTables
 	store.IntakeTables
+	store.RecoveryTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.Database, st.MeshTables, st.AlertTables, st.DeliveryTables, st.PolicyTables, st.IntakeTables}
+	return tables{
+		st.Database, st.MeshTables, st.AlertTables, st.DeliveryTables, st.PolicyTables, st.IntakeTables, st.RecoveryTables,
+	}
 }

@@ -81,6 +81,9 @@ func (s Site) begin(ctx context.Context, from time.Time) error {
 	if last := own.LastHeartbeatAt; last != nil && (from.IsZero() || last.Before(from)) {
 		from = *last
 	}
+	if err := s.store.SkipHeartbeats(ctx, own.ID, s.now()); err != nil {
+		return err
+	}
 	sources, err := s.store.Sources(ctx)
 	if err != nil {
 		return err

@@ -63,10 +63,10 @@ func Report(r store.Recovery) []string {
 		counts = append(counts, fmt.Sprintf("%d from %s", r.Returned[peer], peer))
 	}
 	lines := []string{
-		"The database went back, and lost changes " + period + ".",
+		"The database went back, and has lost any changes " + period + ".",
 		"Alerts that have returned: " + list(counts) + ".",
 		"Sources that are read again: " + list(r.Sources) + ".",
-		"Alerts of other sources from this period are lost unless they were shared.",
+		"Other alerts, notes and cases from this period return only if they were shared.",
 	}
 	if r.IsOpen() {
 		lines = append(lines, "The site is still comparing its alerts with the peers.")

@@ -347,5 +347,5 @@ func init() {
 func init() {
 	small = append(small, "ClaimSource", "DeleteRejectedRecords", "RejectedRecords", "ReportSource", "Sources")
 	small = append(small, "ChangeRecoveryState", "EndLostHold", "HasRestriction", "ImportReceipts", "OnNewServer",
-		"QueuedAlerts", "RecoveryState", "TokenRestrictions")
+		"QueuedAlerts", "RecoveryState", "SkipHeartbeats", "TokenRestrictions")
 }

@@ -41,8 +41,8 @@
 // DeleteHistory, DowngradeSilent, FindLink, FinishDirect, KeysOf, LastSentViews, LinkHistory, LinkMinutes, Links,
 // LinksTo, OwnSite, Peers, PinFirstSeen, PinKey, RecordEchoes, RecordGossips, RecordKeyRejection, RecordOwnHeartbeat,
 // RecordViolations, ReplaceRoster, RevokedSites, RosterState, Routes, SaveSentViews, SetAgents, SetConnectionError,
-// SetForwarding, SetHub, SignedRoster, Sites, StartRelaying, StopRelaying, Topology, TrustedKey, TrustedKeys,
-// TrustedKeysOf, UnpinKey, Violations.
+// SetForwarding, SetHub, SignedRoster, Sites, SkipHeartbeats, StartRelaying, StopRelaying, Topology, TrustedKey,
+// TrustedKeys, TrustedKeysOf, UnpinKey, Violations.
 //
 // [AlertTables] is [alertdb.Tables], for single alerts with their records and assets: AddMarkKeys, Alert, AlertAssets,
 // AlertByOrigin, AlertsByOrigin, AlertsOf, CountAlertsOf, DeleteFindings, FindStored, IDsWithSource, LocalVersions,

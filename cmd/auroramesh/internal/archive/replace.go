@@ -94,6 +94,11 @@ func Replaced(s settings.Settings) (paths []string) {
 	dirs := []string{s.Dir}
 	if file, ok := strings.CutPrefix(s.DatabaseURL, "sqlite:"); ok {
 		dirs = append(dirs, filepath.Dir(file))
+	} else if s.Dir != "" {
+		old := filepath.Join(s.Dir, "auroramesh.db")
+		if _, err := os.Stat(old); err == nil { // the site has moved to PostgreSQL
+			paths = append(paths, old)
+		}
 	}
 	for _, dir := range dirs {
 		entries, _ := os.ReadDir(dir) // the caller may run on another machine, or without the right to read it

@@ -85,6 +85,10 @@ func (s Tables) AddCalls(ctx context.Context, calls []Call, at time.Time) (int, 
 	}
 	var added []string
 	err := s.db.Write(ctx, "queueing events for own functions", func(ctx context.Context, tx bun.Tx) error {
+		calls, err := withoutRepeated(ctx, tx, calls, at)
+		if err != nil {
+			return err
+		}
 		var replayed []string
 		for _, c := range calls {
 			if c.Event.Replay {

@@ -9,22 +9,63 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
 // Receipt names the calls that the attempts have completed.
-func (f *Locked) Receipt(attempts []Attempt) outboxdb.Receipt {
-	r := outboxdb.Receipt{Function: f.row.Name}
+func (f *Locked) Receipt(ctx context.Context, tx bun.IDB, attempts []Attempt) (outboxdb.Receipt, error) {
+	r, calls := outboxdb.Receipt{Function: f.row.Name}, make([]Call, len(attempts))
+	for i, a := range attempts {
+		calls[i] = a.Call
+	}
+	aliases, err := aliasesOf(ctx, tx, calls)
 	for _, a := range attempts {
 		// The result of a call on demand is lost with the database, so the call must not seem successful.
 		if a.State == federation.CallSucceeded || a.State == federation.CallFailed {
 			r.Items = append(r.Items, outboxdb.Completed{
 				ID: a.Call.ID, Revision: a.Call.Revision, Failed: a.State == federation.CallFailed || a.IsDemand(),
+				Alias: aliases[a.Call.ID],
 			})
 		}
 	}
-	return r
+	return r, err
+}
+
+// aliasesOf returns the aliases of calls by their ID.
+func aliasesOf(ctx context.Context, tx bun.IDB, calls []Call) (map[string]string, error) {
+	calls = slices.DeleteFunc(slices.Clone(calls), func(c Call) bool {
+		return c.Event.Type != federation.EventAlertCreated || c.Event.Replay
+	})
+	ids := make([]string, len(calls))
+	for i, c := range calls {
+		ids[i] = c.AlertID
+	}
+	records, err := alertdb.FirstRecords(ctx, tx, ids)
+	aliases := map[string]string{}
+	for _, c := range calls {
+		if record, ok := records[c.AlertID]; ok {
+			aliases[c.ID] = outboxdb.Alias(c.Function, record)
+		}
+	}
+	return aliases, err
+}
+
+// withoutRepeated returns the calls except those that were made for a lost alert with the same first record.
+func withoutRepeated(ctx context.Context, tx bun.IDB, calls []Call, at time.Time) ([]Call, error) {
+	if may, err := recoverydb.MayReread(ctx, tx, at); err != nil || !may {
+		return calls, err
+	}
+	aliases, err := aliasesOf(ctx, tx, calls)
+	if err != nil || len(aliases) == 0 {
+		return calls, err
+	}
+	var made []string
+	err = tx.NewSelect().Model((*callRow)(nil)).Column("id").
+		Where("?", sqldb.In("id", slices.Collect(maps.Values(aliases)))).Scan(ctx, &made)
+	return slices.DeleteFunc(slices.Clone(calls), func(c Call) bool { return slices.Contains(made, aliases[c.ID]) }), err
 }
 
 // Complete ends the calls in a receipt, and stores the missing ones, so that they are never queued. A call that a
@@ -42,6 +83,11 @@ func Complete(ctx context.Context, tx bun.IDB, r outboxdb.Receipt, at time.Time)
 	for _, c := range stored {
 		if !c.DoneAt.IsZero() || c.Revision > items[c.ID].Revision {
 			delete(items, c.ID)
+		}
+	}
+	for _, item := range r.Items {
+		if _, isLost := items[item.ID]; isLost && item.Alias != "" {
+			items[item.Alias] = item
 		}
 	}
 	var rows []callRow

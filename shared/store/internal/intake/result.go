@@ -49,10 +49,18 @@ func (s Tables) SaveAttempts(ctx context.Context, own federation.SiteID, attempt
 
 func saveAttempts(ctx context.Context, p *sqldb.Pipe, own federation.SiteID, f *functiondb.Locked,
 	attempts []functiondb.Attempt, head access.Head, at time.Time) error {
+	tx, err := p.Flush(ctx)
+	if err != nil {
+		return err
+	}
+	receipt, err := f.Receipt(ctx, tx, attempts)
+	if err != nil {
+		return err
+	}
 	if err := f.Save(ctx, p, attempts, at); err != nil {
 		return err
 	}
-	if err := outboxdb.Add(p, outboxdb.Rows(ctx, at, f.Receipt(attempts).Messages(own))); err != nil {
+	if err := outboxdb.Add(p, outboxdb.Rows(ctx, at, receipt.Messages(own))); err != nil {
 		return err
 	}
 	var audit []access.Entry

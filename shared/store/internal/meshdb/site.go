@@ -279,3 +279,11 @@ func DeleteSite(ctx context.Context, tx bun.Tx, own, peer federation.SiteID) (fe
 	)
 	return row.site(own), err
 }
+
+// SkipHeartbeats gives the next heartbeats of this site higher numbers than any that its database has lost. The peers
+// need that if its clock has once been ahead: see [federation.Gossip.Follows].
+func (s Tables) SkipHeartbeats(ctx context.Context, own federation.SiteID, at time.Time) error {
+	_, err := s.db.Writer.NewUpdate().Model((*SiteRow)(nil)).Set("heartbeats = ?", at.UnixMilli()).Where("id = ?", own).
+		Where("heartbeats < ?", at.UnixMilli()).Exec(ctx)
+	return sqldb.Failed("advancing the number of the heartbeats", err)
+}

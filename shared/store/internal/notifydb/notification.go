@@ -81,6 +81,9 @@ func (s Tables) AddNotifications(ctx context.Context, all []federation.Notificat
 		}
 	}
 	return s.db.Write(ctx, "storing notifications", func(ctx context.Context, tx bun.Tx) error {
+		if err := endRepeated(ctx, tx, rows); err != nil {
+			return err
+		}
 		return sqldb.InsertAll(ctx, tx, rows, true, "", nil)
 	})
 }

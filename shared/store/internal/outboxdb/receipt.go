@@ -25,6 +25,13 @@ type Completed struct {
 	ID       string `json:"id"`                 // of the call, or what the notification is about
 	Revision int    `json:"revision,omitempty"` // of the call, before its last attempt
 	Failed   bool   `json:"failed,omitempty"`
+	// Alias is a second ID for work about a new local alert. It names the first record instead of the alert.
+	Alias string `json:"alias,omitempty"`
+}
+
+// Alias returns [Completed.Alias] for a kind of work and a result of alertdb.FirstRecords.
+func Alias(kind, record string) string {
+	return uuid.NewSHA1(uuid.NameSpaceURL, []byte(kind+"/"+record)).String()
 }
 
 // Messages returns the messages that copy the receipt to JetStream.

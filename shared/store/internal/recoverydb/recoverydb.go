@@ -98,3 +98,13 @@ func (s Tables) ChangeRecoveryState(ctx context.Context, change func(*State)) er
 // OnNewServer sets a check that runs when a connection leads to another PostgreSQL server, or to one that has started
 // again. The operations of this store wait for the check and fail if it does, so it must use another store.
 func (s Tables) OnNewServer(check func() error) { s.db.Server.OnChange(check) }
+
+// rereadTime is the time after a recovery in which lost records are expected again.
+const rereadTime = 48 * time.Hour
+
+// MayReread reports whether new alerts can come from records whose alerts went back with the database.
+func MayReread(ctx context.Context, tx bun.IDB, at time.Time) (bool, error) {
+	row := stateRow{One: 1}
+	err := tx.NewSelect().Model(&row).WherePK().Scan(ctx)
+	return at.Sub(row.State.V.Last.NoticedAt).Abs() < rereadTime, err
+}

@@ -1,0 +1,74 @@
+package functions_test
+
+import (
+	"context"
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/recorded"
+	"github.com/auroramesh/auroramesh/internal/recovery"
+	"github.com/auroramesh/auroramesh/internal/restriction"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/storetest"
+	"github.com/auroramesh/auroramesh/shared/stream"
+	"github.com/auroramesh/auroramesh/shared/subject"
+)
+
+func TestLostAlertBeginsOneRecoveryThatReplaysLaterEvents(t *testing.T) {
+	t.Parallel()
+	st, bus, ctx := storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "test"), t.Context()
+	events, err := bus.JetStream().CreateStream(ctx, stream.Events(own))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range []string{"handled", "stored", "lost"} {
+		a := closedAlert(id, 0)
+		if id != "lost" {
+			_, _, err := st.RaiseAlert(ctx, a, nil)
+			equal(t, "storing", err, nil)
+		}
+		data, err := json.Marshal(federation.Event{Kind: federation.AlertStored, Alert: &a})
+		equal(t, "encoding", err, nil)
+		_, err = bus.JetStream().Publish(ctx, subject.Event(own, federation.AlertStored), data)
+		equal(t, "publishing", err, nil)
+	}
+	equal(t, "the backup", st.ChangeRecoveryState(ctx, func(s *store.RecoveryState) {
+		s.Events = store.StreamPosition{Created: events.CachedInfo().Created, Sequence: 1}
+		s.Handled = map[string]uint64{subject.NotifyConsumer: 1}
+	}), nil)
+	var replayed []string
+	for range 2 {
+		r := recovery.New(st, bus, noLog, time.Now)
+		equal(t, "check", r.Check(ctx, false), nil)
+		equal(t, "replay", r.Replay(ctx, subject.NotifyConsumer, func(_ context.Context, all []recovery.Event) error {
+			for _, e := range all {
+				replayed = append(replayed, e.Alert.ID)
+			}
+			return nil
+		}), nil)
+	}
+	equal(t, "replayed", replayed, []string{"stored"})
+}
+
+func TestRestrictionIsConfirmedOnlyWithItsCopy(t *testing.T) {
+	t.Parallel()
+	st, bus := storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "test")
+	_, err := bus.JetStream().CreateStream(t.Context(), stream.Restrictions(own))
+	equal(t, "stream", err, nil)
+	restrictions := restriction.New(st, bus, true, time.Now)
+	equal(t, "request", restrictions.Confirm(t.Context(), noLog, func(ctx context.Context) error {
+		_, err := st.SaveFunction(ctx, federation.OwnFunction{Name: "ticket"}, time.Now())
+		return err
+	}), nil)
+	if left, err := st.Uncopied(t.Context(), 1); err != nil || len(left) > 0 {
+		t.Errorf("without a copy: %v (%v)", left, err)
+	}
+	err = restrictions.Confirm(t.Context(), noLog, func(ctx context.Context) error { recorded.Add(ctx, 7); return nil })
+	if !fault.Is(err, fault.Unavailable) {
+		t.Errorf("a change that the database has lost ends with %v", err)
+	}
+}
