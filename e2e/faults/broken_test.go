@@ -20,7 +20,7 @@ var breakages = map[string]breakage{
 	// Every received alert gets a unique identity, so that the index does not reject duplicates.
 	"dedup": {
 		"shared/federation/share.go", "a.DedupHash = ReplayHash(s.OriginSite, s.OriginID)",
-		"a.DedupHash = ReplayHash(s.OriginSite, id)",
+		"a.ID += time.Now().Format(time.StampNano); a.DedupHash = ReplayHash(s.OriginSite, a.ID)",
 	},
 	// Messages are deleted from the outbox before the server has confirmed them.
 	"outbox": {"functions/alertrelay/alertrelay.go", "sequences, err := r.bus.Store(ctx, msgs)", `early := make([]store.Confirmed, len(queued))

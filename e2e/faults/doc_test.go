@@ -35,11 +35,12 @@
 //   - disk-full, disk-freed: the disk of JetStream is full for a while. Then the server restarts, with disk-freed only
 //     if its health check fails.
 //   - duplicates: up to 100 alerts are sent again, undetected by NATS.
-//   - clock-off: the clock of the functions, but not of NATS and database, is ten minutes off.
+//   - clock-ahead, clock-behind: the clock of NATS and the functions steps by an hour, and back. This needs amd64.
 //   - exchange-switched: a site changes between direct and relay mode, and back.
 //   - database-stopped: PostgreSQL is killed and restarted after 30 s.
 //   - restored, restored-server: SQLite or PostgreSQL returns to an older copy. At the end, the sensors repeat their
 //     records.
+//   - failover: PostgreSQL is killed, and a streaming replica that lags replaces it. The functions keep running.
 //   - database-locked: another process locks SQLite.
 //
 // # With a standby
@@ -81,6 +82,16 @@
 // The suite repeats a request until it is accepted, and a decision after a restore unless JetStream has a copy. It runs
 // "auroramesh sharing resume" only if a restored site has lost decisions; other holds must end by themselves. An alert
 // withdrawn between backup and restore is checked only at its own site, because the retraction can take 15 minutes.
+//
+// # Notifications and calls
+//
+// Each site has a webhook and an own function for critical alerts, and the log counts their requests. None may be
+// missed unless the site has lost its streams, and a repeated one must be recognisable.
+//
+// # Single faults
+//
+// TestTenFailoversLeakNothingAndNeedNoPerson also limits the repetitions. The tests whose names begin with TestServe run
+// two sites with "auroramesh serve": with clocks that are two hours or 400 days wrong, a full disk, and restores.
 //
 // # The check
 //

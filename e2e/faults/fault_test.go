@@ -72,10 +72,12 @@ var catalogue = []fault{
 	{"disk-full", machine, 6 * time.Second, 12 * time.Second, smallDisk, diskFull},
 	{"disk-freed", machine, 6 * time.Second, 12 * time.Second, smallDisk, diskFreed},
 	{"duplicates", machine, time.Second, 2 * time.Second, always, duplicates},
-	{"clock-off", machine, 15 * time.Second, 25 * time.Second, always, clockOff},
+	{"clock-ahead", machine, 6 * time.Second, 14 * time.Second, settableClock, clockStep(time.Hour)},
+	{"clock-behind", machine, 6 * time.Second, 14 * time.Second, settableClock, clockStep(-time.Hour)},
 	{"exchange-switched", machine, 8 * time.Second, 15 * time.Second, always, exchangeSwitched},
 	{"restored", machine, 5 * time.Second, 15 * time.Second, sqliteFile, restored},
 	{"restored-server", database, 5 * time.Second, 15 * time.Second, ownServer, restoredServer},
+	{"failover", database, 5 * time.Second, 10 * time.Second, ownServer, failover},
 	{"database-stopped", database, 30 * time.Second, 30 * time.Second, ownServer, databaseStopped},
 	{"database-locked", database, 6 * time.Second, 15 * time.Second, sqliteFile, databaseLocked},
 	{"primary-lost", machine, 5 * time.Second, 15 * time.Second, hub, killed},
@@ -333,15 +335,20 @@ func duplicates(ctx context.Context, _ *mesh, n *node, _ *rand.Rand) (func() err
 	}
 }
 
-func republish(ctx context.Context, n *node) error {
+// connect connects to the NATS server of the site with the credentials of its functions.
+func (n *node) connect(opts ...natsgo.Option) (*natsgo.Conn, error) {
 	secure, err := site.NATSOptions(settings.Settings{
 		NATSCA: sitetest.Setting(n.env, "NATS_CA"), NATSNkey: sitetest.Setting(n.env, "NATS_NKEY"),
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	nc, err := natsgo.Connect(address(n.ports.nats),
-		append(secure, natsgo.CustomInboxPrefix(subject.Inbox(federation.SiteID(n.id))))...)
+	opts = append(opts, natsgo.CustomInboxPrefix(subject.Inbox(federation.SiteID(n.id))))
+	return natsgo.Connect(address(n.ports.nats), append(secure, opts...)...)
+}
+
+func republish(ctx context.Context, n *node) error {
+	nc, err := n.connect()
 	if err != nil {
 		return err
 	}
@@ -379,23 +386,6 @@ func republish(ctx context.Context, n *node) error {
 		return errors.New("the stream contains no alert")
 	}
 	return nil
-}
-
-// clockOff restarts the functions of the site with a clock that is ten minutes ahead or behind.
-func clockOff(_ context.Context, _ *mesh, n *node, r *rand.Rand) (func() error, error) {
-	set := func(ahead time.Duration) error {
-		return each(n.functions(), func(p *program) error {
-			err := p.kill()
-			n.clock.Store(int64(ahead))
-			p.start()
-			return err
-		})
-	}
-	ahead := 10 * time.Minute
-	if r.IntN(2) == 0 {
-		ahead = -ahead
-	}
-	return func() error { return set(0) }, set(ahead)
 }
 
 // exchangeSwitched restarts the functions of the site with the other exchange mode.
@@ -452,12 +442,17 @@ func restoredServer(_ context.Context, m *mesh, n *node, _ *rand.Rand) (func() e
 	}
 	return func() error {
 		start, err := away(append(n.functions(), n.database)...)
-		return errors.Join(err, n.backups.replace(func() error {
-			// Children of the killed server can still write to its directory, so that deleting it could fail.
-			old := data + time.Now().Format(".150405.000")
-			return errors.Join(os.Rename(data, old), os.Rename(backup, data))
-		}), start())
+		return errors.Join(err, n.replaceData(backup), start())
 	}, nil
+}
+
+// replaceData replaces the data directory of the killed PostgreSQL server.
+func (n *node) replaceData(with string) error {
+	return n.backups.replace(func() error {
+		// Children of the killed server can still write to its directory, so that deleting it could fail.
+		data := n.cluster.Data()
+		return errors.Join(os.Rename(data, data+time.Now().Format(".150405.000")), os.Rename(with, data))
+	})
 }
 
 func databaseStopped(_ context.Context, _ *mesh, n *node, _ *rand.Rand) (func() error, error) {

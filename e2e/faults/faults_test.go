@@ -98,7 +98,13 @@ func (m *mesh) suffer(all []planned) {
 			if backoff.Sleep(m.t.Context(), time.Until(begun.Add(p.at))) != nil {
 				return
 			}
+			part, _ := n.parts.LoadOrStore(p.part, new(sync.Mutex))
+			part.(*sync.Mutex).Lock()
+			defer part.(*sync.Mutex).Unlock()
 			tell("begin")
+			if p.losesStreams() {
+				n.backups.hasLostStreams.Store(true)
+			}
 			if p.isRestore() {
 				n.backups.keepsCopy.Store(p.keepsJetStream(all))
 			}
@@ -214,6 +220,11 @@ func (m *mesh) verify(w wish, faults int) {
 		failed)
 	m.openFiles()
 	m.verifyDecisions()
+	for _, n := range m.sites {
+		if n != m.guest {
+			m.verifyEffects(n)
+		}
+	}
 	if !v.Right {
 		m.t.Errorf("alerts were lost, duplicated or changed; AURORAMESH_FAULTS_SEED=%d repeats the schedule", w.seed)
 	}

@@ -18,6 +18,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -62,13 +63,6 @@ func wanted(t *testing.T) programs {
 }
 
 func TestMain(m *testing.M) {
-	if ahead := os.Getenv(clockEnv); ahead != "" {
-		if err := runAhead(ahead, os.Args[1:]); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		os.Exit(0)
-	}
 	code := m.Run()
 	if os.Getenv("AURORAMESH_FAULTS") != "" {
 		if p, err := built(); err == nil {
@@ -91,6 +85,8 @@ type mesh struct {
 	load       *load
 	expected   *expected
 	hasStandby bool
+
+	needsNoPerson atomic.Bool // set if no fault of the test can lose a restriction
 }
 
 // options contains the options of a mesh.
@@ -132,6 +128,9 @@ func up(t *testing.T, o options) *mesh {
 			return err == nil && len(top.Links) == len(m.sites)-1 &&
 				!slices.ContainsFunc(top.Links, func(l federation.Link) bool { return l.Status != federation.Healthy })
 		})
+		if o.decisions {
+			m.addFunction(n)
+		}
 	}
 	return m
 }
@@ -151,7 +150,7 @@ func (m *mesh) add(o options, id string) *node {
 	n := &node{id: id, storeDir: filepath.Join(dir, "jetstream"), dsn: "sqlite:" + filepath.Join(dir, "site.db")}
 	n.exchange.Store(federation.ExchangeDirect)
 	m.fatal(os.MkdirAll(n.storeDir, 0o700))
-	m.disk(n)
+	m.disk(n, "256m")
 	for _, port := range []*int{&n.ports.api, &n.ports.nats, &n.ports.leaf, &n.ports.monitor} {
 		var err error
 		*port, err = freePort(rand.IntN)
@@ -181,6 +180,7 @@ func (m *mesh) add(o options, id string) *node {
 	}
 	if o.decisions {
 		n.env = append(n.env, "FEDERATION_POLICY_PUBLISHER="+publisher)
+		m.addTarget(n)
 	}
 	natstest.Within(m.t, time.Minute, "the database of "+id+" is migrated", func() bool {
 		migrate := exec.Command(o.auroramesh, "migrate")
@@ -208,13 +208,10 @@ func (m *mesh) add(o options, id string) *node {
 	return n
 }
 
-// diskSize is the size of the small disk for JetStream.
-const diskSize = "256m"
-
 // disk puts the store of JetStream on its own small disk, if this process may mount one.
-func (m *mesh) disk(n *node) {
+func (m *mesh) disk(n *node, size string) {
 	m.t.Helper()
-	if err := syscall.Mount("tmpfs", n.storeDir, "tmpfs", 0, "size="+diskSize); err != nil {
+	if err := syscall.Mount("tmpfs", n.storeDir, "tmpfs", 0, "size="+size); err != nil {
 		m.t.Logf("SKIPPED, NO DISK OF %s WILL BE FULL: a small one cannot be mounted: %v", n.id, err)
 		return
 	}

@@ -78,8 +78,8 @@ func (m *mesh) operate(binary string) {
 				if err != nil || !slices.Contains(holds, string(federation.HoldLost)) { // the database may be stopped
 					continue
 				}
-				if n.backups.phase.Load() < 2 {
-					m.t.Errorf("%s needs a person to resume, although it has restored no backup", n.id)
+				if n.backups.phase.Load() < 2 || m.needsNoPerson.Load() {
+					m.t.Errorf("%s needs a person to resume, although it has lost no confirmed decision", n.id)
 					return
 				}
 				if len(holds) > 1 { // the other holds must end by themselves

@@ -3,29 +3,22 @@
 package faults_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
-	"time"
 
-	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/functions"
 	natsconf "github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
@@ -44,13 +37,15 @@ type node struct {
 	nats     *program
 	exchange atomic.Value // exchange mode, a federation.Exchange
 	bare     atomic.Bool  // the NATS server runs without JetStream
-	clock    atomic.Int64 // offset of the clock of the functions
 	storeDir string
 	ballast  string // file that fills the disk of JetStream; empty if the site has no small disk
 	front    *program
 	sinks    []*program
 	rest     *program
 	backups  backups
+	effects  *effects
+	// parts has a lock per part of the site, because a fault can take longer than planned.
+	parts sync.Map
 }
 
 type ports struct{ api, nats, leaf, monitor int }
@@ -176,50 +171,11 @@ func (n *node) serve(binary, dir string) func() *exec.Cmd {
 	}
 }
 
-// clockEnv is the environment variable for the offset of the clock. If it is set, the test binary runs the functions
-// itself, because the command has no option for a wrong clock.
-const clockEnv = "AURORAMESH_FAULTS_CLOCK"
-
 // run returns the command of a process with the given functions.
 func (n *node) run(binary string, names ...string) func() *exec.Cmd {
 	return func() *exec.Cmd {
-		ahead := time.Duration(n.clock.Load())
 		cmd := exec.Command(binary, append([]string{"run"}, names...)...)
-		env := append(slices.Clip(n.env), fmt.Sprint("FEDERATION_EXCHANGE=", n.exchange.Load()))
-		if ahead != 0 {
-			cmd = exec.Command("/proc/self/exe", names...)
-			env = append(env, clockEnv+"="+ahead.String())
-		}
-		cmd.Env = env
+		cmd.Env = append(slices.Clip(n.env), fmt.Sprint("FEDERATION_EXCHANGE=", n.exchange.Load()))
 		return cmd
 	}
-}
-
-// runAhead runs the functions of a site in this process, with a wrong clock.
-func runAhead(ahead string, names []string) error {
-	d, err := time.ParseDuration(ahead)
-	if err != nil {
-		return err
-	}
-	environ := map[string]string{}
-	for _, pair := range os.Environ() {
-		name, value, _ := strings.Cut(pair, "=")
-		environ[name] = value
-	}
-	s, err := settings.Load(environ)
-	if err != nil {
-		return err
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	running, err := site.Start(ctx, site.Config{
-		Settings: s, Version: "0.1.0", Functions: names,
-		Log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
-		Now: func() time.Time { return time.Now().Add(d) },
-	})
-	if err != nil {
-		return err
-	}
-	<-ctx.Done()
-	return running.Stop(context.Background())
 }
