@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/clock"
 	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -171,12 +173,22 @@ func (v invoker) collect(ctx context.Context, events []event) error {
 func (v invoker) selected(ctx context.Context, f store.Function, happened []store.Call) ([]store.Call, error) {
 	var calls []store.Call
 	var ids []string
+	readClock := sync.OnceValues(func() (clock.Reading, error) { return v.clock.Read(ctx) })
 	for _, c := range happened {
-		since := f.Since[triggers[c.Event.Type]] // it is in the future if the clock was set back
-		if f.Has(triggers[c.Event.Type]) && (!c.Event.Time.Before(since) || since.After(v.now())) {
-			if calls = append(calls, v.callFor(f, c)); c.AlertID != "" {
-				ids = append(ids, c.AlertID)
+		if !f.Has(triggers[c.Event.Type]) {
+			continue
+		}
+		if since := f.Since[triggers[c.Event.Type]]; c.Event.Time.Before(since) {
+			at, err := readClock()
+			if err != nil {
+				return nil, err
 			}
+			if at.IsBefore(c.Event.Time, since) {
+				continue
+			}
+		}
+		if calls = append(calls, v.callFor(f, c)); c.AlertID != "" {
+			ids = append(ids, c.AlertID)
 		}
 	}
 	if len(ids) == 0 {

@@ -55,6 +55,13 @@ func (r Reading) Cutoff(age time.Duration) time.Time {
 	}
 }
 
+// IsBefore reports whether the first of two stored times certainly was the earlier one. That is unknown if the clock is
+// now behind the second, or if the first can be from a clock that was behind until after the second.
+func (r Reading) IsBefore(first, second time.Time) bool {
+	wasBehind := !first.Before(r.state.BehindFrom) && second.Before(r.state.CorrectedAt)
+	return first.Before(second) && !second.After(r.Now()) && !wasBehind
+}
+
 // Read returns the current reading.
 func (c Clock) Read(ctx context.Context) (Reading, error) {
 	state, err := c.states.RecoveryState(ctx)

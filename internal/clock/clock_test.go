@@ -69,3 +69,12 @@ func TestDataFromClockThatWasBehindGetsItsWholeTime(t *testing.T) {
 		t.Errorf("after eight days, the cutoff is %v, want %v", got, want)
 	}
 }
+
+func TestTimeFromClockThatWasBehindIsNotBeforeEarlierOne(t *testing.T) {
+	behind := running().step(-time.Hour)
+	corrected := behind.runFor(time.Minute).step(time.Hour).runFor(time.Minute)
+	if written := behind.Now(); behind.IsBefore(written, start) || corrected.IsBefore(written, start) ||
+		!corrected.IsBefore(written, corrected.Now()) || !corrected.IsBefore(start.Add(-day), start) {
+		t.Errorf("the order is wrong with %+v", corrected.state)
+	}
+}
