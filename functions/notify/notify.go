@@ -64,10 +64,10 @@ func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registe
 		return err
 	}})
 	n.senders = &senders{busy: map[string]bool{}, log: log}
-	n.links = new(linkWatch)
+	n.links, n.startedAt = new(linkWatch), time.Now()
 	f.Triggers = append(f.Triggers,
 		function.Background(n.senders.run, function.Named("senders")),
-		function.ConsumeEach(n.source, time.Minute, n.collect, function.Named("events"),
+		function.ConsumeEach(n.source, 10*time.Second, n.collect, function.Named("events"),
 			function.Batch(200, 100*time.Millisecond)),
 		function.Every(sendInterval, n.send, function.Named("send"), function.Timeout(time.Minute)),
 		function.Every(linksInterval, n.watchLinks, function.Named("links")),
@@ -83,14 +83,16 @@ type notify struct {
 	log   *slog.Logger
 	now   func() time.Time
 
-	recovery recovery.Site
-	clock    clock.Clock
-	links    *linkWatch // nil without a file
-	senders  *senders   // nil without a file
+	recovery  recovery.Site
+	clock     clock.Clock
+	startedAt time.Time
+	links     *linkWatch // nil without a file
+	senders   *senders   // nil without a file
 }
 
-// source returns the consumer of the events and creates it if it is missing. The first one starts with new events. One
-// that an earlier version has created gets the missing subjects.
+// source returns the consumer of the events and creates it if it is missing. The first one starts with new events, and
+// one for a stream that was lost with its first event. One that an earlier version has created gets the missing
+// subjects.
 func (n notify) source(ctx context.Context) ([]function.Source, error) {
 	site := n.bus.Site().ID
 	s := function.Source{Site: site, Stream: subject.EventStream(site), Consumer: subject.NotifyConsumer}
@@ -98,6 +100,16 @@ func (n notify) source(ctx context.Context) ([]function.Source, error) {
 	newest := subject.Event(site, federation.CaseUpdated)
 	if errors.Is(err, jetstream.ErrConsumerNotFound) ||
 		err == nil && !slices.Contains(c.CachedInfo().Config.FilterSubjects, newest) {
+		from := jetstream.DeliverNewPolicy
+		if err != nil {
+			events, err := n.bus.JetStream().Stream(ctx, s.Stream)
+			if err != nil {
+				return nil, fmt.Errorf("opening the stream of events: %w", err)
+			}
+			if info := events.CachedInfo(); info.TimeStamp.Sub(info.Created).Abs() < time.Since(n.startedAt) {
+				from = jetstream.DeliverAllPolicy
+			}
+		}
 		var subjects []string
 		for _, kind := range []federation.EventKind{
 			federation.AlertStored, federation.AlertsStored, federation.AlertUpdated,
@@ -111,7 +123,7 @@ func (n notify) source(ctx context.Context) ([]function.Source, error) {
 			FilterSubjects:    subjects,
 			AckPolicy:         jetstream.AckExplicitPolicy,
 			AckWait:           15 * time.Second,
-			DeliverPolicy:     jetstream.DeliverNewPolicy,
+			DeliverPolicy:     from,
 			InactiveThreshold: consumerTime,
 			MaxDeliver:        -1, // the function runtime limits the attempts
 		})

@@ -440,3 +440,18 @@ func TestSightingInRedAlertNotifiesWithoutItsValue(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestAlertsAfterLossOfStreamAreNotified(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	r := newReceiver(t)
+	s := newSite(t, "{tickets: "+tickets+"}", r)
+	s.start(t)
+	s.awaitConsumer(t)
+	natstest.DeleteStream(t, s.bus.JetStream(), subject.EventStream("site-a"))
+	if _, err := s.bus.JetStream().CreateOrUpdateStream(t.Context(), stream.Events("site-a")); err != nil {
+		t.Fatal(err)
+	}
+	s.raise(t, federation.High, "after")
+	natstest.Within(t, time.Minute, "the notification", func() bool { return contains(r.texts(), "after") })
+}
