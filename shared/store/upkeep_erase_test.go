@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/plaintest"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -208,19 +209,29 @@ func erasureOfPeerIsNotInToken(t *testing.T, f dbtest.Fixture) {
 
 func TestConfirmedErasureLeavesNothingInFilesOfSQLite(t *testing.T) {
 	t.Parallel()
+	t.Run("written by 0.3.0", func(t *testing.T) { eraseInFiles(t, "PRAGMA secure_delete = 0", "") })
+	t.Run("large", func(t *testing.T) {
+		plaintest.Long(t)
+		eraseInFiles(t, "CREATE TABLE large AS SELECT zeroblob(130 << 20)", federation.RemainsInLargeSQLite)
+	})
+}
+
+func eraseInFiles(t *testing.T, setUp string, want federation.ErasureRemains) {
 	path := filepath.Join(t.TempDir(), "site.db")
 	s, a := storetest.OpenAt(t, path), dbtest.AlertOf(t, "login", dbtest.T0)
 	a.Description, a.AffectedAssets = "the password is hunter2", []string{"hunter2"}
 	a.RawLog = strings.Repeat("hunter2 ", 2000)
-	dbtest.Must(dbtest.DB(s).Writer.ExecContext(t.Context(), "PRAGMA secure_delete = 0"))(t) // as version 0.3.0
+	dbtest.Must(dbtest.DB(s).Writer.ExecContext(t.Context(), setUp))(t)
 	dbtest.Raise(t, s, dbtest.Raising(a))
+	dbtest.ClearOutbox(t, s)
 	isInFiles := func() bool {
 		return slices.ContainsFunc([]string{path, path + "-wal"}, func(file string) bool {
 			return strings.Contains(string(dbtest.Must(os.ReadFile(file))(t)), "hunter2")
 		})
 	}
-	dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID, store.NewErasure{Target: federation.EraseAlert, ID: a.ID}, dbtest.T0))(t)
+	e := dbtest.Must(s.Erase(t.Context(), dbtest.Own.ID, store.NewErasure{Target: federation.EraseAlert, ID: a.ID}, dbtest.T0))(t)
 	dbtest.Equal(t, "in the files before the confirmation", isInFiles(), true)
 	applyDue(t, s, dbtest.T0)
 	dbtest.Equal(t, "in the files", isInFiles(), false)
+	dbtest.Equal(t, "remains", dbtest.Must(s.Erasure(t.Context(), dbtest.Own.ID, e.ID))(t).Sites[0].Remains, want)
 }

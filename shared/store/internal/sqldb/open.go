@@ -106,9 +106,9 @@ func OverPostgres(config *pgx.ConnConfig, limits Limits) *DB {
 // sqliteSettings apply to every SQLite connection. synchronous(FULL) protects acknowledged alerts from a power failure.
 // With _txlock=immediate, a write transaction takes the write lock at its start. Otherwise it would take the lock after
 // its first reads, and SQLite would fail it instead of waiting for the lock. secure_delete must always be on, because
-// content has left the outbox long before it is erased.
+// content has left the outbox long before it is erased. FAST omits free pages, which an erasure overwrites itself.
 const sqliteSettings = "?_txlock=immediate&_pragma=busy_timeout(5000)&_pragma=foreign_keys(1)" +
-	"&_pragma=synchronous(FULL)&_pragma=secure_delete(1)"
+	"&_pragma=synchronous(FULL)&_pragma=secure_delete(FAST)"
 
 func openSQLite(ctx context.Context, path string) (*DB, error) {
 	if path == ":memory:" {

@@ -56,7 +56,7 @@ func withEraser(ctx context.Context, tx bun.Tx, own federation.SiteID, about str
 	}
 	return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
 		x.head = head
-		return f(&x)
+		return zeroingFreedPages(ctx, tx, func() error { return f(&x) })
 	})
 }
 

@@ -9,3 +9,9 @@ INSERT INTO recovery (one, state) VALUES (1, '{}');
 CREATE TABLE lost_restrictions (
     number bigint PRIMARY KEY
 );
+
+-- Has rows only while an erasure overwrites the free pages of SQLite.
+CREATE TABLE filler (
+    id    bigint PRIMARY KEY,
+    zeros bytea NOT NULL
+);

@@ -9,3 +9,9 @@ INSERT INTO recovery (one, state) VALUES (1, '{}');
 CREATE TABLE lost_restrictions (
     number INTEGER PRIMARY KEY
 ) STRICT;
+
+-- Has rows only while an erasure overwrites the free pages of SQLite.
+CREATE TABLE filler (
+    id    INTEGER PRIMARY KEY,
+    zeros BLOB NOT NULL
+) STRICT;
