@@ -345,7 +345,7 @@ func init() {
 }
 
 func init() {
-	small = append(small, "ClaimSource", "DeleteRejectedRecords", "RejectedRecords", "ReportSource", "Sources")
-	small = append(small, "ChangeRecoveryState", "EndLostHold", "HasRestriction", "ImportReceipts", "OnNewServer",
+	small = append(small, "ClaimSource", "DeleteRejectedRecords", "RejectedRecords", "ReportSource", "Sources",
+		"ChangeRecoveryState", "EndLostHold", "HasRestriction", "ImportReceipts", "OnNewServer",
 		"QueuedAlerts", "RecoveryState", "SkipHeartbeats", "TokenRestrictions")
 }
