@@ -130,7 +130,8 @@ func (a admitter) resumePosition(ctx context.Context, relay store.RelayedPeer) (
 	if err != nil {
 		return position{}, err
 	}
-	if alerts.CachedInfo().Created.After(relay.Since) { // a recreated stream starts again at 1
+	// A recreated stream starts again at 1. If it went back, a consumer beyond its end would skip new alerts.
+	if info := alerts.CachedInfo(); info.Created.After(relay.Since) || info.State.LastSeq < relay.Sequence {
 		return position{}, nil
 	}
 	reconciliations, err := a.store.Reconciliations(ctx)

@@ -89,3 +89,18 @@ func TestPeerPullsEarlierAlertsWhenRelayModeStarts(t *testing.T) {
 		t.Errorf("the peer got the sequences %v, want 1", got)
 	}
 }
+
+func TestPeerGetsAlertsIfStreamWentBackDuringRelayMode(t *testing.T) {
+	t.Parallel()
+	bus, st := natstest.Bus(t, natstest.Start(t, own), own, "peeradmit"), storetest.Open(t)
+	publish(t, bus.JetStream(), federation.High)
+	storetest.AddPeer(t, st, own, peer, time.Now())
+	if err := st.StartRelaying(t.Context(), store.RelayedPeer{Peer: peer, Since: time.Now(), Sequence: 50}); err != nil {
+		t.Fatal(err)
+	}
+	natstest.Run(t, bus, peeradmit.New(federation.Gate{MinSeverity: federation.High}, 0, stream.Limits{}, st, bus, time.Now))
+	natstest.Eventually(t, "the alert waits for the peer", func() bool {
+		c, err := bus.JetStream().Consumer(t.Context(), subject.AlertStream(own), subject.AlertConsumer(peer))
+		return err == nil && c.CachedInfo().NumPending == 1
+	})
+}
