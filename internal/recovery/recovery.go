@@ -149,7 +149,8 @@ const markedFor = 24 * time.Hour
 // MayRepeat reports whether a notification or call about something that happened at a time may have been made before
 // the database went back, although it has no receipt.
 func MayRepeat(r store.Recovery, happened, now time.Time) bool {
-	return happened.Before(r.NoticedAt) && now.Sub(r.NoticedAt).Abs() < markedFor
+	isUnknown := happened.After(now.Add(time.Minute)) // from a clock that was ahead
+	return (happened.Before(r.NoticedAt) || isUnknown) && now.Sub(r.NoticedAt).Abs() < markedFor
 }
 
 // FirstKnown returns the earliest time at which this site can have had an alert, or the record that has raised it.
