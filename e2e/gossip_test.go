@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -140,7 +141,8 @@ func (g *gossiping) deafen(t *testing.T, id federation.SiteID) {
 
 func runs(t *testing.T, bus *function.Bus, f function.Function) *function.Running {
 	t.Helper()
-	r, err := function.Start(f, bus, function.NewMetrics(prometheus.NewRegistry()), slog.New(slog.DiscardHandler))
+	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})).With("test", t.Name())
+	r, err := function.Start(f, bus, function.NewMetrics(prometheus.NewRegistry()), log)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package functions_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -285,5 +286,46 @@ func TestSecondExtraHeartbeatWaitsInLargeMesh(t *testing.T) {
 	s.nextGossip(0)
 	if elapsed := time.Since(started); elapsed < pace.Pause(peers) {
 		t.Errorf("two extra heartbeats took %s, want at least %s", elapsed, pace.Pause(peers))
+	}
+}
+
+func TestExtraHeartbeatDoesNotOvertakeScheduledOne(t *testing.T) {
+	t.Parallel()
+	server := natstest.Start(t, own)
+	bus, peer := natstest.Bus(t, server, own, "heartbeat"), natstest.Bus(t, server, own, "test").Conn()
+	published, err := peer.SubscribeSync(subject.Health(own))
+	if err := errors.Join(err, peer.FlushTimeout(natstest.Limit)); err != nil {
+		t.Fatal(err)
+	}
+	var readings atomic.Int64
+	resume := make(chan struct{})
+	now := func() time.Time {
+		n := readings.Add(1)
+		if n == 1 { // the scheduled heartbeat stalls after it has read the clock
+			<-resume
+		}
+		return time.Date(2026, 3, 1, 12, 0, int(n), 0, time.UTC)
+	}
+	natstest.Run(t, bus, heartbeat.New(interval, true, nil, federation.Gate{MinSeverity: federation.High},
+		heartbeatThresholds, storetest.Open(t), bus, now))
+	natstest.Eventually(t, "the scheduled heartbeat has begun", func() bool { return readings.Load() > 0 })
+	time.AfterFunc(300*time.Millisecond, func() { close(resume) }) // the chance to overtake
+	if err := bus.Wake(ask.Heartbeat); err != nil {
+		t.Fatal(err)
+	}
+	var last federation.Gossip
+	for range 2 {
+		msg, err := published.NextMsg(natstest.Limit)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var g federation.Gossip
+		if err := json.Unmarshal(msg.Data, &g); err != nil {
+			t.Fatal(err)
+		}
+		if g.Number <= last.Number || !g.SentAt.After(last.SentAt) {
+			t.Errorf("heartbeat %d of %s follows heartbeat %d of %s", g.Number, g.SentAt, last.Number, last.SentAt)
+		}
+		last = g
 	}
 }

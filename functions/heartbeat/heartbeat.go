@@ -9,6 +9,7 @@ package heartbeat
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/pace"
@@ -35,7 +36,7 @@ const (
 // is its default outbound gate.
 func New(interval time.Duration, federated bool, functions []string, gate federation.Gate, t federation.Thresholds,
 	st *store.Store, bus *function.Bus, now func() time.Time) function.Function {
-	h := heartbeat{interval, federated, functions, gate, t, tablesOf(st), bus, now}
+	h := heartbeat{interval, federated, functions, gate, t, tablesOf(st), bus, now, new(sync.Mutex)}
 	triggers := []function.Trigger{
 		function.Every(interval, h.beat, function.Named("beat")),
 		function.OnWake(pace.Rounds(now, h.extraBeat), function.CancelOnStop()),
@@ -63,6 +64,9 @@ type heartbeat struct {
 	store      tables
 	bus        *function.Bus
 	now        func() time.Time
+	// sending keeps a scheduled and an extra heartbeat from overlapping. The one with the earlier time could get the
+	// higher number, and would replace the newer one at the peers.
+	sending *sync.Mutex
 }
 
 // extraBeat sends a heartbeat before it is due, and returns the number of peers.
@@ -76,6 +80,8 @@ func (h heartbeat) extraBeat(ctx context.Context) (int, error) {
 
 // beat records a heartbeat in the site's own database row and publishes the gossip of the site.
 func (h heartbeat) beat(ctx context.Context) error {
+	h.sending.Lock()
+	defer h.sending.Unlock()
 	own, now := h.bus.Site(), h.now().UTC()
 	before, err := h.store.OwnSite(ctx, own.ID)
 	if err != nil {
