@@ -137,10 +137,11 @@ func queryDocs() map[string]schemaDocs {
 		},
 		"AlertUpdated": {"id": doc("ID of the alert"), "problem": doc("Why it was not changed")},
 		"Related": {
-			"values":  doc("The IOCs and assets that were looked up"),
-			"skipped": doc("Number of further IOCs and assets of the alert"),
-			"alerts":  doc("The five newest related alerts, followed by up to five older ones that are closed"),
-			"cases":   doc("Up to ten cases that contain a related alert, open ones first"),
+			"values":   doc("The IOCs and assets that were looked up"),
+			"skipped":  doc("Number of further IOCs and assets of the alert"),
+			"alerts":   doc("The five most severe related alerts, followed by up to five further ones that are closed"),
+			"unlisted": doc("Number of the remaining related alerts by severity. They are lower limits if a value has more"),
+			"cases":    doc("Up to ten cases that contain a related alert, open ones first"),
 		},
 		"RelatedValue": {
 			"kind": doc("Type of the IOC, or asset"), "value": doc("The value in the alert"),
@@ -152,6 +153,7 @@ func queryDocs() map[string]schemaDocs {
 			"id": doc("ID at this site"), "title": doc("Title"), "severity": severity,
 			"status": doc("Status at this site", oneOf(federation.AlertStatuses())), "created_at": doc("When it was stored"),
 			"matched": doc("Its value that matches"), "person": doc("Who has closed it"), "reason": doc("Why it was closed"),
+			"last_seen_at": doc("Time of its last record"),
 		},
 		"RelatedCase": {"id": doc("ID of the case"), "title": doc("Title"), "closed": doc("Whether the case is closed")},
 		"SightedIndicator": {

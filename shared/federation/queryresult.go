@@ -1,6 +1,9 @@
 package federation
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -61,9 +64,31 @@ type Related struct {
 	Values []RelatedValue `json:"values"`
 	// Skipped is the number of the alert's values that were not looked up, because it has too many.
 	Skipped int `json:"skipped"`
-	// Alerts are the newest of the other alerts, followed by older ones that have a verdict.
+	// Alerts are the most severe of the other alerts, followed by further ones that have a verdict.
 	Alerts []RelatedAlert `json:"alerts"`
 	Cases  []RelatedCase  `json:"cases"`
+	// Unlisted counts the other alerts that are not in Alerts. The numbers are lower limits if a value has More set.
+	Unlisted map[Severity]int `json:"unlisted,omitempty"`
+}
+
+// UnlistedText describes the alerts that are not listed, for example "15 more: 3 critical, 12 low". It returns an empty
+// text if there are none.
+func (r Related) UnlistedText() string {
+	var parts []string
+	total := 0
+	for _, s := range Severities() {
+		if n := r.Unlisted[s]; n > 0 {
+			parts, total = append(parts, fmt.Sprintf("%d %s", n, s)), total+n
+		}
+	}
+	if total == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("%d more: %s", total, strings.Join(parts, ", "))
+	if slices.ContainsFunc(r.Values, func(v RelatedValue) bool { return v.More }) {
+		return "At least " + text
+	}
+	return text
 }
 
 // RelatedValue counts the other alerts that match one value of an alert.
@@ -85,6 +110,8 @@ type RelatedAlert struct {
 	Status    AlertStatus `json:"status"`
 	CreatedAt time.Time   `json:"created_at"`
 	Matched   string      `json:"matched"` // its value that matches
+	// LastSeenAt is the time of its last record.
+	LastSeenAt time.Time `json:"last_seen_at,omitzero"`
 	// Person and Reason say who has closed the alert at this site, and why.
 	Person string `json:"person,omitempty"`
 	Reason string `json:"reason,omitempty"`

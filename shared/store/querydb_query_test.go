@@ -207,7 +207,7 @@ func relatedAlertsHaveVerdictsAndCases(t *testing.T, f dbtest.Fixture) {
 	r := dbtest.Must(q.RelatedAlerts(t.Context(), dbtest.Own.ID, q.ids["a"]))(t)
 	dbtest.Equal(t, "values", r.Values, []federation.RelatedValue{{Kind: "asset", Value: "10.9.0.1", Alerts: 2, FalsePositive: 1}})
 	dbtest.Equal(t, "cases", r.Cases, []federation.RelatedCase{{ID: id, Title: "Lateral movement"}})
-	if !slices.EqualFunc(r.Alerts, []string{"d Scan: our scanner", "c Ärger: "},
+	if !slices.EqualFunc(r.Alerts, []string{"c Ärger: ", "d Scan: our scanner"},
 		func(a federation.RelatedAlert, want string) bool { return a.Title+": "+a.Reason == want }) {
 		t.Errorf("got the alerts %+v", r.Alerts)
 	}

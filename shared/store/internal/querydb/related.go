@@ -1,6 +1,7 @@
 package querydb
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -19,9 +20,10 @@ import (
 
 // Limits of [Tables.RelatedAlerts].
 const (
-	relatedValues   = 10  // IOCs, and as many assets
-	relatedPerValue = 100 // newest alerts that are counted
-	relatedListed   = 5   // newest alerts, and as many older ones with a verdict
+	relatedValues   = 10     // IOCs, and as many assets
+	relatedPerValue = 100    // newest alerts that are counted, and as many of the most severe ones
+	relatedSearched = 10_000 // newest marks of a value among which the most severe alerts are found
+	relatedListed   = 5      // most severe alerts, and as many further ones with a verdict
 	relatedCases    = 10
 )
 
@@ -42,11 +44,13 @@ func (s Tables) RelatedAlerts(ctx context.Context, own federation.SiteID, id str
 		var rows []alertdb.Row
 		if err := listdb.NewestFirst(tx.NewSelect().Model(&rows)).
 			Column("id", "title", "severity", "status", "created_at", "origin_site", "origin_alert_id").
+			Column("observed_at", "last_seen_at").
 			Where("?", sqldb.In("id", slices.Collect(maps.Keys(matched)))).Scan(ctx); err != nil {
 			return err
 		}
 		countVerdicts(r.Values, hits, rows)
-		if r.Alerts, err = listRelated(ctx, tx, own, rows, matched); err != nil {
+		slices.SortStableFunc(rows, worstRelatedFirst)
+		if r.Alerts, r.Unlisted, err = listRelated(ctx, tx, own, rows, matched); err != nil {
 			return err
 		}
 		r.Cases, err = casesOf(ctx, tx, own, rows)
@@ -75,7 +79,8 @@ func valuesOf(a alertdb.Row) federation.Related {
 	return r
 }
 
-// findRelated returns the other alerts of each value, and a matching value of each of these alerts.
+// findRelated returns the newest other alerts of each value. The map has a matching value of each of these alerts, and
+// of the most severe older ones.
 func findRelated(ctx context.Context, tx bun.IDB, id string,
 	values []federation.RelatedValue) (hits [][]alertdb.Hit, matched map[string]string, err error) {
 	f := alertdb.HitFilter{Marks: []sqldb.Condition{bun.SafeQuery("m.alert_id <> ?", id)}}
@@ -90,8 +95,14 @@ func findRelated(ctx context.Context, tx bun.IDB, id string,
 			return nil, nil, err
 		}
 		values[i].More = len(found) > relatedPerValue || f.IsIndexing && q.NeedsKeys()
-		found = found[:min(len(found), relatedPerValue)]
-		for _, h := range found {
+		var severe []alertdb.Hit
+		if len(found) > relatedPerValue {
+			found = found[:relatedPerValue]
+			if severe, err = mostSevereHits(ctx, tx, id, alertdb.Matching(tx, q, f.IsIndexing)); err != nil {
+				return nil, nil, err
+			}
+		}
+		for _, h := range slices.Concat(found, severe) {
 			if _, ok := matched[h.AlertID]; !ok {
 				matched[h.AlertID] = h.Value
 			}
@@ -99,6 +110,35 @@ func findRelated(ctx context.Context, tx bun.IDB, id string,
 		hits = append(hits, found)
 	}
 	return hits, matched, nil
+}
+
+// mostSevereHits returns the most severe other alerts for each condition of [alertdb.Matching].
+func mostSevereHits(ctx context.Context, tx bun.IDB, id string, matching []sqldb.Condition) ([]alertdb.Hit, error) {
+	var all []alertdb.Hit
+	rank := tx.NewSelect().TableExpr("alerts AS a").Where("a.id = m.alert_id").
+		ColumnExpr("CASE a.severity WHEN ? THEN 0 WHEN ? THEN 1 WHEN ? THEN 2 WHEN ? THEN 3 ELSE 4 END",
+			federation.Critical, federation.High, federation.Medium, federation.Low)
+	for i, c := range matching {
+		marks := tx.NewSelect().Model((*alertdb.MarkRow)(nil)).Column("alert_id", "created_at", "value").
+			Where("?", c).Where("m.alert_id <> ?", id)
+		if i > 0 { // otherwise the database could read all marks in the order of time
+			marks = tx.NewSelect().TableExpr("(?) AS m", marks.Limit(sqldb.Unlimited))
+		}
+		var hits []alertdb.Hit
+		if err := tx.NewSelect().TableExpr("(?) AS m", marks.OrderExpr("m.created_at DESC").Limit(relatedSearched)).
+			ColumnExpr("m.alert_id, MIN(m.value) AS value").GroupExpr("m.alert_id").
+			OrderExpr("(?), MAX(m.created_at) DESC", rank).Limit(relatedPerValue).Scan(ctx, &hits); err != nil {
+			return nil, err
+		}
+		all = append(all, hits...)
+	}
+	return all, nil
+}
+
+// worstRelatedFirst orders alerts by severity, and open ones before closed ones.
+func worstRelatedFirst(a, b alertdb.Row) int {
+	closed := federation.ClosedStatuses()
+	return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), slices.Index(closed, a.Status)-slices.Index(closed, b.Status))
 }
 
 func countVerdicts(values []federation.RelatedValue, hits [][]alertdb.Hit, rows []alertdb.Row) {
@@ -124,22 +164,24 @@ func aboutOf(own federation.SiteID, r alertdb.Row) string {
 	return federation.AboutAlert(own, r.ID)
 }
 
-// listRelated returns the newest alerts and older closed ones, with the reasons for closing them.
+// listRelated returns the first alerts and further closed ones, with the reasons for closing them. It counts the rest.
 func listRelated(ctx context.Context, tx bun.IDB, own federation.SiteID, rows []alertdb.Row,
-	matched map[string]string) (all []federation.RelatedAlert, err error) {
+	matched map[string]string) (all []federation.RelatedAlert, unlisted map[federation.Severity]int, err error) {
+	unlisted = map[federation.Severity]int{}
 	for i, r := range rows {
 		isClosed := slices.Contains(federation.ClosedStatuses(), r.Status)
 		if i >= relatedListed && !isClosed || len(all) == 2*relatedListed {
+			unlisted[r.Severity]++
 			continue
 		}
 		a := federation.RelatedAlert{
 			ID: r.ID, Title: r.Title, Severity: r.Severity, Status: r.Status, CreatedAt: r.CreatedAt.Time,
-			Matched: matched[r.ID],
+			Matched: matched[r.ID], LastSeenAt: cmp.Or(r.LastSeenAt, r.ObservedAt, r.CreatedAt).Time,
 		}
 		var entries []federation.Entry
 		if isClosed {
 			if entries, err = logdb.EntriesAbout(ctx, tx, aboutOf(own, r)); err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 		}
 		for _, e := range entries {
@@ -151,7 +193,7 @@ func listRelated(ctx context.Context, tx bun.IDB, own federation.SiteID, rows []
 		}
 		all = append(all, a)
 	}
-	return all, nil
+	return all, unlisted, nil
 }
 
 // casesOf returns the cases that contain one of the alerts, open ones first.
