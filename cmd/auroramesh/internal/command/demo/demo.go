@@ -57,6 +57,9 @@ mesh, for example:
   FEDERATION_FEDERATE_MIN_SEVERITY=critical auroramesh demo`
 }
 
+// startTimeout is the maximum time per site for starting the demo. The sites share the processors of one machine.
+const startTimeout = 15 * time.Second
+
 // stopTimeout is the maximum time for stopping the demo, which usually takes less than a second.
 const stopTimeout = 15 * time.Second
 
@@ -99,7 +102,7 @@ func (c Command) Run(ctx context.Context, env *program.Env, parsed *kong.Context
 		}
 	}
 	started := time.Now()
-	start, cancel := context.WithTimeout(ctx, 30*time.Second)
+	start, cancel := context.WithTimeout(ctx, startTimeout*time.Duration(max(o.Sites, len(o.Names), 2)))
 	defer cancel()
 	d, err := demo.Start(start, o)
 	if err != nil {

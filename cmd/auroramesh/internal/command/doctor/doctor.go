@@ -65,10 +65,14 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	} else if err := printReport(env, report); err != nil {
 		return err
 	}
-	if failed > 0 {
-		return fault.New(fault.Unavailable, "%d of %d checks failed", failed, len(report.Checks))
+	if failed == 0 {
+		return nil
 	}
-	return nil
+	var advice string
+	if _, err := demofile.Read(); err == nil && !c.Demo {
+		advice = "; to examine the demo on this machine instead, run `auroramesh doctor --demo`"
+	}
+	return fault.New(fault.Unavailable, "%d of %d checks failed%s", failed, len(report.Checks), advice)
 }
 
 // environ returns the settings of the site to examine.
