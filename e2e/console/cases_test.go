@@ -27,7 +27,7 @@ func TestCaseMovesToOtherSite(t *testing.T) {
 	raise(t, s.a, "DNS query to an external resolver", federation.Medium, beacon)
 	a := s.browser.Open(t, s.Sites[0].API+"/alerts/"+first.ID, browsertest.Desk)
 	a.Await("the page is live", `document.body.classList.contains('live')`)
-	browsertest.Eval[bool](a, `(f => { f.value = 'escalated'; f.dispatchEvent(new Event('change', {bubbles: true})); return true })(document.querySelector('.set [name=status]'))`)
+	chooseStatus(a, "escalated")
 	a.Await("an escalated alert offers a case", `document.querySelector('.hint a[href^="/cases/new?id="]')`)
 	a.Accessible()
 	picture(t, a, "case-escalated")

@@ -196,7 +196,7 @@ func (s *sites) peerAlertsShowTheirOrigin(t *testing.T) {
 	p.Await("the alert is triaged here", row+`.dataset.status === 'triaged'`)
 	browsertest.Eval[bool](p, row+`.querySelector('a').dispatchEvent(new MouseEvent('click', {bubbles: true, cancelable: true})) || true`)
 	p.Await("the page shows the time of each status", `document.querySelector('h1')?.textContent === 'Closed at its origin' &&
-		document.querySelector('form.set').textContent.includes('Status since') && document.querySelector('.hint').textContent.includes('resolved since')`)
+		document.querySelector('.side .pairs').textContent.includes('Status since') && document.querySelector('.hint').textContent.includes('resolved since')`)
 	if browsertest.Eval[bool](p, `[...document.querySelectorAll('button')].some(b => b.textContent.trim() === 'Escalate')`) {
 		t.Error("a button promises to escalate the alert, but only changes its status")
 	}

@@ -40,10 +40,18 @@ func queueOf(t *testing.T, b *browsertest.Browser, name, site, query string, siz
 	return p
 }
 
-// selectOption chooses an option of a field in the panel.
-func selectOption(p *browsertest.Page, name, value string) {
-	browsertest.Eval[bool](p, `(f => { f.value = '`+value+`'; return f.dispatchEvent(new Event('change', {bubbles: true})) })(
-		document.querySelector('#panel select[name=`+name+`]'))`)
+// Expressions for the values that the controls of an alert show.
+const (
+	shownStatus = `document.querySelector('#alert .closing summary b')?.textContent`
+	shownOwner  = `document.querySelector('#alert .assigning summary b')?.textContent`
+)
+
+// chooseStatus chooses a status in the panel or on the page of an alert.
+func chooseStatus(p *browsertest.Page, status string) {
+	if !browsertest.Eval[bool](p, `document.querySelector('#alert .closing').open`) {
+		p.Click("#alert .closing summary")
+	}
+	p.Click("#alert .closing [value=" + status + "]")
 }
 
 func TestTeamSharesQueue(t *testing.T) {
@@ -77,7 +85,7 @@ func (s team) panelFollowsColleague(t *testing.T) {
 	ben.Keys("anit is ours")
 	browsertest.Eval[bool](ben, `document.activeElement.form.requestSubmit() ?? true`)
 	ana.Await("the panel has the owner and the note", panelText+`.includes('it is ours') &&
-		document.querySelector('#panel [name=owner]').value === 'Ben'`)
+		`+shownOwner+` === 'Ben'`)
 	ana.Keys(" note")
 	ana.Await("the note has kept its text and the focus", typed+` === 'half a note'`)
 
@@ -106,9 +114,12 @@ func (s team) undoKeepsChangeOfColleague(t *testing.T) {
 	ben := queueOf(t, s.second, "Ben", s.Sites[0].API, "Contested", laptop)
 	ana.Keys("at")
 	ben.Await("Ben sees the work of Ana", markedRow+`.dataset.status === 'triaged' &&
-		document.querySelector('#panel [name=owner]')?.value === 'Ana'`)
-	selectOption(ben, "status", "escalated")
-	selectOption(ben, "owner", "Ben")
+		`+shownOwner+` === 'Ana'`)
+	chooseStatus(ben, "escalated")
+	ben.Click("#panel .assigning summary")
+	ben.Click("#panel [data-do=assign]")
+	ben.Await("Ben has to confirm", outcome+`.includes('has been working')`)
+	ben.Click("#outcome button")
 	ana.Await("Ana sees the work of Ben", markedRow+`.dataset.status === 'escalated' && `+markedRow+`.dataset.owner === 'Ben'`)
 	ana.Keys("u")
 	ana.Await("the status stays", outcome+`.startsWith('Not undone: Ben has changed the status to escalated')`)
@@ -117,7 +128,7 @@ func (s team) undoKeepsChangeOfColleague(t *testing.T) {
 
 	ana.Keys("chalf a")
 	ben.Keys("r")
-	ana.Await("the panel shows that Ben has closed the alert", `document.querySelector('#panel [name=status][value=new]')`)
+	ana.Await("the panel shows that Ben has closed the alert", shownStatus+` === 'Resolved'`)
 	ana.Keys(" reason")
 	ana.Await("the reason has kept its text and the focus", typed+` === 'half a reason'`)
 }
@@ -205,12 +216,12 @@ func (s team) panelAsksForReason(t *testing.T) {
 	a := raise(t, s.a, "Harmless", federation.High)
 	ana := queueOf(t, s.browser, "Ana", s.slow, "Harmless", laptop)
 	ana.Await("the panel shows the alert", panelTitle+` === 'Harmless'`)
-	selectOption(ana, "status", "false_positive")
+	chooseStatus(ana, "false_positive")
 	ana.Await("the panel asks for a reason", `document.activeElement.name === 'reason' &&
-		document.querySelector('#panel select[name=status]').value === 'new'`)
+		`+shownStatus+` === 'New'`)
 	ana.Accessible()
 	picture(t, ana, "reason")
-	ana.Keys("our scanner\r")
+	ana.Keys("our scanner\rf")
 	ana.Await("the alert is closed with the reason", markedRow+`.dataset.status === 'false_positive' && `+
 		panelText+`.includes('our scanner')`)
 

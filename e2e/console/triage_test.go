@@ -66,7 +66,7 @@ func (s *sites) closedAlertCanBeReopened(t *testing.T) {
 	p.Await("the first letter chooses one", status("false_positive")+` && document.querySelector('#panel .entries').textContent.includes('lab machine')`)
 	p.Do(chromedp.Navigate(s.Sites[0].API + "/alerts/" + a.ID))
 	p.Await("the alert is closed", `document.querySelector('#alert')?.dataset.status === 'false_positive' && `+isLive)
-	p.Click("#alert .head button[value=new]")
+	chooseStatus(p, "new")
 	p.Await("the alert is open again", `document.querySelector('#alert').dataset.status === 'new'`)
 }
 
@@ -175,12 +175,11 @@ func (s *sites) formsSurviveUpdates(t *testing.T) {
 		t.Errorf("the reason after an update is %q", got)
 	}
 
-	const choice = `document.querySelector('form.set [name=status]')`
-	browsertest.Eval[bool](p, choice+`.value = 'triaged', `+choice+`.dispatchEvent(new Event('change', {bubbles: true}))`)
+	chooseStatus(p, "triaged")
 	p.Await("the choice is saved", `document.querySelector('#alert').dataset.status === 'triaged'`)
 	for _, status := range []federation.AlertStatus{federation.New, federation.Triaged} {
 		colleagueSets(status)
-		if got := browsertest.Eval[string](p, choice+`.value`); got != string(status) {
+		if got := browsertest.Eval[string](p, shownStatus+`.toLowerCase()`); got != string(status) {
 			t.Errorf("the form shows the status %s, want %s", got, status)
 		}
 	}

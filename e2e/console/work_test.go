@@ -72,7 +72,7 @@ func (s *sites) filtersAreInURL(t *testing.T) {
 	p.Await("Enter opens the alert", `location.pathname.startsWith('/alerts/') &&
 		document.querySelector('h1')?.textContent === 'To be looked for' && document.body.classList.contains('live')`)
 	p.Accessible()
-	browsertest.Eval[bool](p, `(f => { f.value = 'escalated'; f.dispatchEvent(new Event('change', {bubbles: true})); return true })(document.querySelector('form.set [name=status]'))`)
+	chooseStatus(p, "escalated")
 	p.Await("the page changes the status", `document.querySelector('#alert').dataset.status === 'escalated' &&
 		document.querySelector('.entries').textContent.includes('status: new → escalated')`)
 	p.Click("#previous")

@@ -37,7 +37,7 @@ func (g *gateway) registerSignIn(mux *routes) {
 
 // showSignIn shows the sign-in page, with an error if message is not empty.
 func (g *gateway) showSignIn(w http.ResponseWriter, r *http.Request, status int, next, message string) {
-	p := console.SignIn{Next: localPath(next), Error: message}
+	p := console.SignIn{Next: localPath(next), Error: message, HasEnded: r.URL.Query().Has("ended")}
 	if g.SignIn != nil {
 		p.Issuer = beginPath + "?next=" + url.QueryEscape(p.Next)
 	}
@@ -140,7 +140,16 @@ func localPath(next string) string {
 	return next
 }
 
-// redirectToSignIn redirects to the sign-in page. After signing in, the person returns to the requested page.
+// redirectToSignIn redirects to the sign-in page. After signing in, the person returns to the requested page. A form
+// names its page in the parameter return.
 func redirectToSignIn(w http.ResponseWriter, r *http.Request) {
-	http.Redirect(w, r, signInPath+"?next="+url.QueryEscape(r.URL.RequestURI()), http.StatusSeeOther)
+	to := url.Values{"next": {r.URL.RequestURI()}}
+	if r.Method == http.MethodPost {
+		to.Set("next", localPath(r.URL.Query().Get("return")))
+	}
+	// A browser deletes an expired cookie, but only a person who had a session can send a form.
+	if c, err := credentialOf(r); err == nil && c.kind == access.KindSession || r.Method == http.MethodPost {
+		to.Set("ended", "1")
+	}
+	http.Redirect(w, r, signInPath+"?"+to.Encode(), http.StatusSeeOther)
 }

@@ -21,11 +21,9 @@ import (
 // alertPage is the data of the page of an alert, and of the panel beside the queue.
 type alertPage struct {
 	alertRow
-	Me       string
-	Statuses []choice
-	People   []choice // who may be the owner
-	IOCs     []iocRow
-	Hosts    []hostRow
+	Me    string
+	IOCs  []iocRow
+	Hosts []hostRow
 	// Records is the number of records from which Hosts was made. The site keeps only the newest records.
 	Records      int
 	NewestRawLog string // empty if it is that of the alert
@@ -124,7 +122,7 @@ func (k *Console) showAlert(w http.ResponseWriter, r *http.Request) {
 	v := k.view(r, "alert", a.Title, nil)
 	principal, _ := access.PrincipalOf(r.Context())
 	p := alertPage{alertRow: newAlertRow(a, v.MayWrite), HiddenAssets: a.AssetsTotal - len(a.AffectedAssets),
-		Me: principal.Person().Name, Statuses: statusChoices(a.Status), People: peopleOf(a, principal.Person().Name)}
+		Me: principal.Person().Name}
 	names := k.siteNames(r)
 	var parts sync.WaitGroup // each sets its own fields
 	parts.Go(func() { p.IOCs = k.iocRows(r.Context(), a.IOCs, names) })
@@ -163,20 +161,8 @@ func (k *Console) showAlert(w http.ResponseWriter, r *http.Request) {
 // IsMine reports whether the reader is the only owner of the alert.
 func (p alertPage) IsMine() bool { return p.Me != "" && p.OwnerNames() == p.Me }
 
-// peopleOf returns the people who may own the alert: the reader and the present owners.
-func peopleOf(a federation.Alert, me string) (all []choice) {
-	if me != "" {
-		all = append(all, choice{me, me + " (me)", false})
-	}
-	for _, o := range a.Owners {
-		if o.Person == me {
-			all[0].Selected = true
-		} else {
-			all = append(all, choice{o.Person, o.Person, true})
-		}
-	}
-	return all
-}
+// ShortID returns the end of the ID, which commands accept instead of the whole ID.
+func (p alertPage) ShortID() string { return p.ID[max(len(p.ID)-8, 0):] }
 
 func statusChoices(selected federation.AlertStatus) (all []choice) {
 	for _, s := range federation.AlertStatuses() {

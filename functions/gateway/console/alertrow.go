@@ -3,6 +3,7 @@ package console
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -12,7 +13,7 @@ import (
 type alertRow struct {
 	federation.Alert
 	MayWrite                bool
-	Spread                  string // number of records and hosts, for example "×14, 3 hosts"
+	Spread                  string // number of records and assets, for example "×14, 3 assets"
 	Asset, Technique, State string
 	IOC                     federation.IOC
 	Indicator               string   // an active indicator that matches the alert, or empty
@@ -21,6 +22,8 @@ type alertRow struct {
 	Case *federation.RelatedCase
 	// Unread is whether nobody at this site has begun to work on the alert.
 	Unread bool
+	// Time is the time of the last record, unless the list is in the order of receipt.
+	Time time.Time
 }
 
 func newAlertRow(a federation.Alert, mayWrite bool) alertRow {
@@ -28,11 +31,14 @@ func newAlertRow(a federation.Alert, mayWrite bool) alertRow {
 		Alert: a, MayWrite: mayWrite, Asset: summarise(a.AffectedAssets, a.AssetsTotal),
 		IOC: mainIOC(a.IOCs), Unread: a.Status == federation.New && len(a.Owners) == 0, State: stateOf(a),
 	}
+	if row.Time = a.CreatedAt; a.LastSeenAt != nil {
+		row.Time = *a.LastSeenAt
+	}
 	if len(a.MitreTechniques) > 0 {
 		row.Technique = a.MitreTechniques[0]
 	}
 	if a.Occurrences > 1 {
-		row.Spread = "×" + count(a.Occurrences) + ", " + plural(max(a.AssetsTotal, len(a.AffectedAssets)), "host")
+		row.Spread = "×" + count(a.Occurrences) + ", " + plural(max(a.AssetsTotal, len(a.AffectedAssets)), "asset")
 	}
 	return row
 }

@@ -28,8 +28,8 @@ type queuePage struct {
 	Groups []queueGroup
 	Shown  []alertRow // rows that the browser still shows although they are not on the page any more
 	At     int64      // microseconds since 1970; later alerts are new to the reader
-	Base   string
-	Me     string // name of the reader
+	Base   string     // URL of a site of the demo, for the command that raises sample alerts; empty at other sites
+	Me     string     // name of the reader
 
 	Case *federation.Case // to which the reader adds alerts, or nil
 
@@ -41,6 +41,7 @@ type queuePage struct {
 	// Columns are the fields of own functions that the list shows, and ColumnChoices all that it can show.
 	Columns       []string
 	ColumnChoices []choice
+	IsByReceipt   bool // whether the rows show the time of receipt instead of that of the last record
 	// Searched is the only word or value in the query, for which other sites can be searched too.
 	Searched string
 
@@ -78,16 +79,22 @@ func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 	const title = "Alerts"
 	at, v := k.Now(), k.view(r, "queue", title, nil)
 	request, invalid := readQueueRequest(r.URL.Query(), readerName(r), at)
+	watched := make(chan string, 1)
+	go func() { watched <- k.countMatches(r, defaultStatus+" "+query.Is(query.State, query.Watched)) }()
 	counts, err := call(r.Context(), k, ask.CountWork, ask.None{})
 	if err != nil {
 		k.showError(w, r, "queue", title, cmp.Or(invalid, err))
 		return
 	}
 	p := queuePage{
-		Work: workFigures(counts, request, at), At: at.Add(-newAlertMargin).UnixMicro(), Base: k.Base,
+		At: at.Add(-newAlertMargin).UnixMicro(),
 		Me: request.me, Query: request.terms.String(), Statuses: stateChoices(request),
 		Owners: ownerChoices(request), Periods: timeChoices(request), Orders: orderChoices(request),
 		ExportCSV: request.exportHref("csv"), ExportJSON: request.exportHref("json"), Columns: request.columns,
+		IsByReceipt: request.sort == sortNewest,
+	}
+	if k.StyleGuide { // the demo sets it; a real site would share the sample alerts
+		p.Base = k.Base
 	}
 	if r.FormValue("part") == "" { // the live part has no filters
 		k.addOriginsAndFields(r, request, &p)
@@ -103,8 +110,19 @@ func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 	if critical := counts.Items[0]; critical.Open > 0 {
 		v.Title = countText(critical) + " critical"
 	}
+	p.Work = workFigures(counts, <-watched, request, at)
 	v.Data = p
 	k.show(w, r, status, "queue", v)
+}
+
+// countMatches returns the number of alerts that match a query, or "?" if it is not available.
+func (k *Console) countMatches(r *http.Request, text string) string {
+	page, err := call(r.Context(), k, ask.QueryAlerts,
+		ask.QueryRequest{Query: text, Me: readerName(r), Limit: 1, Brief: true})
+	if err != nil {
+		return "?"
+	}
+	return atLeast(page.Total, page.More)
 }
 
 // invalidText returns the value and what is allowed for the first invalid field of an error.
@@ -139,7 +157,9 @@ func (k *Console) addMatches(r *http.Request, request queueRequest, p *queuePage
 	}
 	for _, list := range [][]alertRow{rows, p.Shown} {
 		for i := range list {
-			list[i].Columns = request.columns
+			if list[i].Columns = request.columns; p.IsByReceipt {
+				list[i].Time = list[i].CreatedAt
+			}
 		}
 	}
 	if err := cmp.Or(k.markWatched(ctx, rows), k.markWatched(ctx, p.Shown)); err != nil {
@@ -248,8 +268,8 @@ func (k *Console) stillShown(r *http.Request, page []federation.Alert, mayWrite 
 // countText returns a number of open alerts, with a plus sign if there are more than could be counted.
 func countText(c federation.WorkCounts) string { return atLeast(c.Open, c.More) }
 
-// workFigures returns the figures above the queue.
-func workFigures(counts ask.WorkSummary, r queueRequest, now time.Time) []figure {
+// workFigures returns the figures above the queue. The parameter watched counts the alerts with an indicator.
+func workFigures(counts ask.WorkSummary, watched string, r queueRequest, now time.Time) []figure {
 	var all federation.WorkCounts
 	for _, c := range counts.Items {
 		all.Open, all.More = all.Open+c.Open, all.More || c.More
@@ -280,7 +300,7 @@ func workFigures(counts ask.WorkSummary, r queueRequest, now time.Time) []figure
 	}
 	return append(figures, figure{Value: countText(all), Name: "open", Href: columns.href(""),
 		Selected: len(r.terms) == 0},
-		figure{Name: "with an indicator", Href: columns.href(query.Is(query.State, query.Watched)),
+		figure{Value: watched, Name: "with an indicator", Href: columns.href(query.Is(query.State, query.Watched)),
 			Selected: r.selected(query.State) == query.Watched})
 }
 

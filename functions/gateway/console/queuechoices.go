@@ -63,7 +63,7 @@ func timeChoices(r queueRequest) []choice {
 	if slices.Contains([]string{">1h", ">24h", ">7d", ">30d"}, selected) {
 		selected = selected[1:]
 	}
-	return filterChoices(selected, choice{Value: anyValue, Name: "Any time"}, choice{Value: "1h", Name: "Last hour"},
+	return filterChoices(selected, choice{Value: anyValue, Name: "Any"}, choice{Value: "1h", Name: "Last hour"},
 		choice{Value: "24h", Name: "Last 24 hours"}, choice{Value: "7d", Name: "Last 7 days"},
 		choice{Value: "30d", Name: "Last 30 days"})
 }

@@ -20,6 +20,9 @@ const (
 	sortRule     = "rule"
 )
 
+// defaultStatus is the term of a list for which the reader has chosen no status.
+const defaultStatus = "status:" + string(federation.WorkOpen)
+
 // anyValue is the value of a filter that removes its terms.
 const anyValue = "any"
 
@@ -91,7 +94,7 @@ func (r queueRequest) text() string {
 	if len(r.terms.Of(query.Status)) > 0 || r.terms.Searches() {
 		return r.terms.String()
 	}
-	return strings.TrimSpace(query.Is(query.Status, string(federation.WorkOpen)) + " " + r.terms.String())
+	return strings.TrimSpace(defaultStatus + " " + r.terms.String())
 }
 
 func (r queueRequest) page() ask.QueryRequest {

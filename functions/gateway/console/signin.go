@@ -8,6 +8,8 @@ type SignIn struct {
 	Error  string // why the last attempt failed
 	Issuer string // path that starts the sign-in at the OIDC issuer; empty if the site has none
 	Focus  bool   // whether the API key field gets the focus
+	// HasEnded is whether the person had a session.
+	HasEnded bool
 }
 
 // SignIn shows the sign-in page.

@@ -21,6 +21,6 @@ func (k *Console) showStart(w http.ResponseWriter, r *http.Request) {
 	case p.May(access.SitesRead):
 		k.showMap(w, r)
 	default:
-		k.Forbidden(w, r, access.SitesRead)
+		k.Forbidden(w, r, access.AlertsRead)
 	}
 }

@@ -116,6 +116,7 @@ func (k *Console) guide() guidePage {
 		}},
 		{"Sign-in", false, []guidePart{
 			part("with an API key", "sign-in", "live", SignIn{Next: "/"}),
+			part("after the end of a session", "sign-in", "live", SignIn{Next: "/", HasEnded: true}),
 			part("with a rejected API key", "sign-in", "live",
 				SignIn{Next: "/", Error: "The API key was rejected: unknown key."}),
 			part("with an identity provider", "sign-in", "live", SignIn{Next: "/", Issuer: "/sign-in"}),

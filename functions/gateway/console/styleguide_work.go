@@ -30,7 +30,7 @@ func (k *Console) guideWork(alerts []federation.Alert) []guideSection {
 	}
 	rows[1].Indicator = "203.0.113.0/24"
 	rows[2].Case = &federation.RelatedCase{Title: "Beacons from the finance network"}
-	queue := queuePage{Base: k.Base, Work: workFigures(counts, queueRequest{}, guideTime), Total: "180 alerts",
+	queue := queuePage{Base: k.Base, Work: workFigures(counts, "1", queueRequest{}, guideTime), Total: "180 alerts",
 		Groups: groupBySeverity(rows, page, queueRequest{}), NextHref: "/alerts", ChangeHref: "/alerts/matching"}
 	reading, byRule := queue, queue
 	reading.Groups, reading.ChangeHref = groupBySeverity(readOnly, page, queueRequest{}), ""
@@ -66,16 +66,15 @@ func (k *Console) guideWork(alerts []federation.Alert) []guideSection {
 }
 
 func guideAlert(a federation.Alert) alertPage {
-	p := alertPage{
-		alertRow: newAlertRow(a, true), Me: "Ana", Statuses: statusChoices(a.Status), People: peopleOf(a, "Ana"), Records: 3,
-	}
+	p := alertPage{alertRow: newAlertRow(a, true), Me: "Ana", Records: 3}
 	p.Related = federation.Related{
 		Values: []federation.RelatedValue{{Kind: federation.Asset, Value: "ws-017", Alerts: 3, FalsePositive: 1}},
 		Cases:  []federation.RelatedCase{{ID: a.ID, Title: "Beacons from the finance network"}},
 		Alerts: []federation.RelatedAlert{{
 			ID: a.ID, Title: "Port scan", Severity: federation.Low, Status: federation.FalsePositive, CreatedAt: guideTime,
-			Person: "Ana", Reason: "our own scanner",
+			Person: "Ana", Reason: "our own scanner", LastSeenAt: guideTime,
 		}},
+		Unlisted: map[federation.Severity]int{federation.Low: 1, federation.Info: 1},
 	}
 	for i, ioc := range a.IOCs {
 		p.IOCs = append(p.IOCs, iocRow{IOC: ioc, Sites: []string{"Site 1", "Site 2"}[:2*(i%2)], Alerts: 6 * (i % 2)})

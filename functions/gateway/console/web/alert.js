@@ -3,7 +3,6 @@
 
 import { refresh } from '/assets/live.js';
 import { Changes, closeMenu, openMenu, remembered } from '/assets/change.js';
-import { showDrafts } from '/assets/drafts.js';
 import { leave, listen } from '/assets/keys.js';
 
 const $ = (id) => document.getElementById(id);
@@ -39,7 +38,7 @@ export function start() {
       a: may && (() => changes.assign(rows())), t: may && (() => changes.status('triaged', '', rows())), r: may && (() => changes.status('resolved', '', rows())),
       c: may && (() => openMenu(document.querySelector('.closing'))), A: may && (() => openMenu(document.querySelector('.assigning'))),
       '+': may && (() => follow($('to-case'))), u: may && (() => changes.undo()),
-      n: may && (() => { showDrafts(); document.querySelector('[data-note] textarea').focus(); }),
+      n: may && (() => document.querySelector('[data-note] textarea').focus()),
     };
   }, ['n', 'c', 'A', '+'], changes.say);
 }

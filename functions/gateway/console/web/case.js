@@ -1,6 +1,7 @@
 // The pages of cases: sends forms without leaving the page, so that a text is not lost if the site does not answer.
 
-import { refresh, setAddress } from '/assets/live.js';
+import { sending } from '/assets/drafts.js';
+import { needsSignIn, refresh, setAddress } from '/assets/live.js';
 import { morph } from '/assets/morph.js';
 import { closeMenu, openMenu } from '/assets/change.js';
 import { keysAreOn } from '/assets/keys.js';
@@ -16,11 +17,14 @@ async function send(form, button) {
   const body = new URLSearchParams(new FormData(form, button));
   if (form.getAttribute('aria-busy')) return; // a second click
   form.setAttribute('aria-busy', 'true');
+  const saved = sending(form);
   say('Saving …');
   try {
     const response = await fetch(form.action, { method: 'POST', body, signal: AbortSignal.timeout(15_000) });
+    if (needsSignIn(response.url)) return;
     const next = new DOMParser().parseFromString(await response.text(), 'text/html');
     if (next.body.dataset.page !== document.body.dataset.page) { // the change leads to another page, or to an error
+      if (response.redirected) saved();
       if (response.redirected) location.href = response.url; else say(`Not saved: ${next.querySelector('.problem p')?.textContent ?? response.statusText}`, true);
       return;
     }
@@ -30,6 +34,7 @@ async function send(form, button) {
     morph($('main'), next.getElementById('main'));
     if (response.redirected) {
       form.reset();
+      saved();
       setAddress(next.body.dataset.refresh);
     }
     document.querySelector('[aria-invalid]')?.focus();
@@ -50,11 +55,13 @@ export function start() {
     const menu = e.target.closest('summary')?.closest('.menu:not([open]):has(input)');
     if (menu) { e.preventDefault(); openMenu(menu); }
   });
-  document.addEventListener('change', (e) => { // the preview follows the chosen site
-    if (!e.target.matches('#change select') || !$('live')) return;
-    setAddress(`${location.pathname}?${new URLSearchParams({ [e.target.name]: e.target.value })}`);
+  const preview = (field) => { // it follows the chosen site, also that of a draft
+    if (!field?.matches('#change select') || !$('live')) return;
+    setAddress(`${location.pathname}?${new URLSearchParams({ [field.name]: field.value })}`);
     refresh();
-  });
+  };
+  preview(document.querySelector('#change select'));
+  document.addEventListener('change', (e) => preview(e.target));
   document.addEventListener('keydown', (e) => {
     if (e.ctrlKey || e.metaKey) {
       if (e.key === 'Enter' && e.target.matches('.noting textarea')) e.target.form.requestSubmit();

@@ -1,6 +1,7 @@
 // Changes alerts without leaving the page, says what was changed, and undoes it. The queue and the page of an alert use it.
 
-import { removeFromDraft, returnToDraft, saveDraft, showDrafts } from '/assets/drafts.js';
+import { draftKey, removeFromDraft, returnToDraft } from '/assets/drafts.js';
+import { needsSignIn } from '/assets/live.js';
 
 const $ = (id) => document.getElementById(id);
 const listKey = 'aurora-list', reasonsKey = 'aurora-reasons';
@@ -112,6 +113,7 @@ export class Changes {
     this.say('Saving …');
     try {
       const response = await fetch(path, { method: 'POST', body: form, signal: AbortSignal.timeout(15_000) });
+      if (needsSignIn(response.url)) return null;
       if (response.redirected) { // the site needs the name of the person first
         location.href = `/person?next=${encodeURIComponent(location.pathname + location.search)}`;
         return null;
@@ -194,12 +196,12 @@ export class Changes {
   }
 
   /** Adds a note to an alert. If the site does not confirm it, the text is a draft again. */
-  note(id, text, siteOnly) {
-    removeFromDraft(id, text);
+  note(id, text, siteOnly, key) {
+    removeFromDraft(key, 'text', text);
     return this.#inTurn(async () => {
       const fields = { kind: 'note', text, this_site_only: siteOnly ? 'on' : '' };
-      const result = await this.#send('/alerts/timeline', [id], fields, () => this.note(id, text, siteOnly));
-      if (result?.saved.length) this.#done(result.saved); else returnToDraft(id, text);
+      const result = await this.#send('/alerts/timeline', [id], fields, () => this.note(id, text, siteOnly, key));
+      if (result?.saved.length) this.#done(result.saved); else returnToDraft(key, 'text', text);
     });
   }
 
@@ -209,32 +211,35 @@ export class Changes {
     if (button.name === 'assign' && !owner) { field.focus(); this.say('Enter the name of a colleague.', true); return; }
     menu.open = false;
     field.blur();
-    if (await this.assign(rows, { owner }) && !menu.open) field.value = '';
+    const key = draftKey(field.form), typed = field.value;
+    const isAnswered = await this.assign(rows, button.value === 'owner' ? {} : { owner });
+    if (isAnswered && !menu.open) removeFromDraft(key, field.name, typed);
   }
 
   /** Sends a new status with the reason next to its button. If it is not saved, the reason returns to its field. */
   async #submitStatus(button, rows) {
-    const box = button.closest('.menu, .reason'), reason = box?.querySelector('[name=reason]'), text = reason?.value.trim() ?? '';
+    const box = button.closest('.menu'), reason = box?.querySelector('[name=reason]'), text = reason?.value.trim() ?? '';
     if (button.value === 'false_positive' && !text) { reason.focus(); this.say('Give a reason for a false positive.', true); return; }
-    if (box?.matches('.menu')) box.open = false; else if (box) box.hidden = true;
-    if (reason) { reason.value = ''; reason.blur(); }
-    if (!await this.status(button.value, text, rows) && reason) reason.value ||= text;
+    const key = draftKey(button.form);
+    if (box) {
+      box.open = false;
+      reason.blur();
+      removeFromDraft(key, 'reason', reason.value);
+    }
+    if (!await this.status(button.value, text, rows)) returnToDraft(key, 'reason', text, ' ');
   }
 
   /** Sends a note form. Its field keeps the focus, so that further text does not run as shortcuts. */
   #submitNote(form) {
     const { id, text, this_site_only: siteOnly } = form.elements;
     if (!text.value.trim()) return;
-    this.note(id.value, text.value, siteOnly.checked);
+    this.note(id.value, text.value, siteOnly.checked, draftKey(form));
     form.closest('dialog')?.close();
   }
 
   /** Sends the forms of the page without leaving it. The function chosen returns the alerts of the bar below the list. */
   start(chosen) {
     showReasons('');
-    for (const form of document.querySelectorAll('[data-note]')) if (form.elements.text.value) saveDraft(form); // typed before the start
-    showDrafts();
-    document.addEventListener('input', (e) => { if (e.target.form?.matches('[data-note]')) saveDraft(e.target.form); });
     document.addEventListener('submit', (e) => {
       const form = e.target, button = e.submitter;
       if (button?.matches('[data-leave]')) return; // it opens another page
@@ -244,30 +249,11 @@ export class Changes {
       const rows = form.matches('#bulk') ? chosen() : this.#rowsOf([form.elements.id.value.split('@')[0]]);
       const assigning = button?.closest('.assigning');
       if (assigning) this.#submitOwner(assigning, button, rows);
-      else if (button?.value === 'owner') this.assign(rows);
       else if (button?.value) this.#submitStatus(button, rows);
-    });
-    document.addEventListener('change', ({ target }) => {
-      const form = target.closest('form.set');
-      if (!form || !target.matches('select')) return;
-      const rows = this.#rowsOf([form.elements.id.value.split('@')[0]]);
-      if (target.name === 'owner') {
-        this.assign(rows, { owner: target.value, seen_owner: form.dataset.owner });
-      } else if (target.value === 'false_positive') { // the field shows the stored status until there is a reason
-        target.value = target.querySelector('[selected]').value;
-        form.querySelector('.reason').hidden = false;
-        form.elements.reason.focus();
-      } else {
-        this.status(target.value, '', rows);
-      }
     });
     document.addEventListener('focusin', (e) => { if (e.target.name === 'colleague') showPeople(); });
     document.addEventListener('click', (e) => {
       if (e.target.closest('#bulk [data-do=assign]')) this.assign(chosen());
-      if (e.target.closest('.reason [data-cancel]')) {
-        e.target.closest('.reason').hidden = true;
-        e.target.form.querySelector('select').focus();
-      }
       const assigning = e.target.closest('summary')?.closest('.assigning:not([open])');
       if (assigning) { e.preventDefault(); openMenu(assigning); }
       const copy = e.target.closest('[data-copy], [data-copy-of]');

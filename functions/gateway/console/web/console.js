@@ -2,6 +2,7 @@
 
 import * as alert from '/assets/alert.js';
 import * as cases from '/assets/case.js';
+import * as drafts from '/assets/drafts.js';
 import * as functions from '/assets/functions.js';
 import * as live from '/assets/live.js';
 import * as map from '/assets/map.js';
@@ -21,6 +22,7 @@ document.addEventListener('click', (e) => { // confirm actions that cannot be un
 });
 
 const { page } = document.body.dataset;
+drafts.start();
 zone.start();
 record.start();
 if (page === 'map' || page === 'wall') map.start();

@@ -1,7 +1,7 @@
 // Calls own functions from the menus of an alert, without leaving the page. Progress, result and error appear in the fixed
 // place for results.
 
-import { refresh } from '/assets/live.js';
+import { needsSignIn, refresh } from '/assets/live.js';
 
 const running = new Set(); // the forms of the calls that have not ended, as text; a second click starts no second call
 const maxFailures = 5;     // requests in a row without an answer, after which the state counts as unknown
@@ -16,7 +16,7 @@ const say = (element) => document.getElementById('outcome').replaceChildren(elem
 async function request(path, options, rejected) {
   const response = await fetch(path, { ...options, signal: AbortSignal.timeout(15_000) });
   if (response.redirected) { // the site needs the name of the person, or the session has ended
-    location.reload();
+    if (!needsSignIn(response.url)) location.reload();
     return failure(`${rejected}: sign in again.`);
   }
   if (response.status >= 500 && !options) throw new Error(response.statusText); // reading the state can be repeated

@@ -35,6 +35,18 @@ let update = (live, next) => morph(live, next);
 /** Sets the function that updates the live part with a new version. */
 export function onLive(f) { update = f; }
 
+/** Returns the address that opens this page again, also if the page is the response to a form. */
+export const pageAddress = () => new URLSearchParams(location.search).get('return') ?? location.pathname + location.search;
+
+function signInAgain() { location.replace(`/sign-in?${new URLSearchParams({ ended: 1, next: pageAddress() })}`); }
+
+/** Reports whether a request has ended at the sign-in page, given its last URL. If so, it opens that page. */
+export function needsSignIn(url) {
+  if (new URL(url).pathname !== '/sign-in') return false;
+  signInAgain();
+  return true;
+}
+
 /** Sets the path from which the live part is fetched. */
 export function setAddress(href) { address = href; }
 
@@ -55,7 +67,7 @@ async function fetchLive() {
   try {
     const response = await fetch(url, { signal: AbortSignal.timeout(requestTimeout), redirect: 'manual' });
     if (response.status === 401 || response.type === 'opaqueredirect') {
-      location.reload(); // the session has ended; this leads to the sign-in page
+      signInAgain();
       return;
     }
     if (!response.ok) throw new Error(response.status >= 500 ? 'Part of this site is not responding' : 'This site rejected the request');

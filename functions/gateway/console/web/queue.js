@@ -2,7 +2,7 @@
 // moves it. Rows are updated in their places; new alerts wait behind a button.
 
 import { morph } from '/assets/morph.js';
-import { setAddress, onLive, painted, refresh } from '/assets/live.js';
+import { needsSignIn, setAddress, onLive, painted, refresh } from '/assets/live.js';
 import { Changes, closeMenu, openMenu, remember } from '/assets/change.js';
 import { complete } from '/assets/complete.js';
 import { showDrafts } from '/assets/drafts.js';
@@ -54,7 +54,7 @@ function update(live, next) {
   // An old alert after the last known one has only moved up from the next page. Any other has begun to match.
   const matching = sent.filter((r) => !r.closest('#shown'));
   const end = $('bar').dataset.next ? matching.findLastIndex((r) => known.has(r.dataset.id)) : matching.length;
-  const isRecent = (row) => Date.parse(row.querySelector('time').dateTime) * 1000 >= since - 1e6;
+  const isRecent = (row) => Number(row.dataset.received) >= since - 1e6;
   const fresh = matching.filter((row, i) => !known.has(row.dataset.id) && (i < end || isRecent(row))).length;
   for (const row of sent) if (known.has(row.dataset.id)) updateRow(known.get(row.dataset.id), row);
   for (const group of next.querySelectorAll('.group[id]')) if ($(group.id)) morph($(group.id), group);
@@ -135,6 +135,7 @@ async function loadPanel() {
   const { signal } = request, id = here;
   try {
     const response = await fetch(`/alerts/${encodeURIComponent(id)}?part=panel`, { signal });
+    if (needsSignIn(response.url)) return;
     if (!response.ok) throw new Error(response.statusText);
     const next = panel.cloneNode(false);
     next.innerHTML = await response.text();
@@ -145,7 +146,6 @@ async function loadPanel() {
       panel.replaceChildren(...next.childNodes);
       panel.scrollTop = 0;
     }
-    showDrafts();
     panel.querySelector('#place').textContent = `${at + 1} of ${rows().length}${$('bar').dataset.next ? ' shown' : ''}`;
   } catch (e) {
     if (e.name === 'AbortError') return;
@@ -326,7 +326,6 @@ export function start() {
   document.addEventListener('visibilitychange', () => { panelDue = 0; }); // a hidden page gets no events
   addEventListener('resize', () => { if (inPanel() !== here) loadPanelSoon(); });
   document.addEventListener('called', loadPanelSoon);
-  $('note')?.addEventListener('close', showDrafts);
   document.addEventListener('change', (e) => {
     if (e.target.matches('[data-of]')) for (const r of rowsOf(e.target)) r.querySelector('input').checked = e.target.checked;
     if (e.target.matches('#filters select')) e.target.form.requestSubmit();

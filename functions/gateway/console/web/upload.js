@@ -1,6 +1,7 @@
 // Attaches a file without leaving the page, and shows the progress, because an upload can take minutes.
 
-import { refresh } from '/assets/live.js';
+import { sending } from '/assets/drafts.js';
+import { needsSignIn, refresh } from '/assets/live.js';
 
 const maxFile = 64 << 20; // as federation.MaxFile
 
@@ -18,6 +19,7 @@ function send(form) {
     say(`Not attached: ${name} has ${Math.ceil(size / (1 << 20))} MB. A file can have at most 64 MB.`, true);
     return;
   }
+  const saved = sending(form);
   const request = new XMLHttpRequest(); // fetch does not report the progress
   const end = (text, wrong) => {
     form.removeAttribute('aria-busy');
@@ -27,6 +29,8 @@ function send(form) {
   request.upload.addEventListener('progress', (e) => say(`Uploading ${name}: ${Math.floor(100 * e.loaded / e.total)} %`));
   request.addEventListener('error', () => end('Not attached: the site did not answer. Try again.', true));
   request.addEventListener('load', () => {
+    end('');
+    if (needsSignIn(request.responseURL)) return;
     if (request.status >= 400) {
       const page = new DOMParser().parseFromString(request.responseText, 'text/html');
       end(`Not attached: ${page.querySelector('.problem p')?.textContent ?? request.statusText}`, true);
@@ -34,6 +38,7 @@ function send(form) {
     }
     end(`${name} is attached.`);
     form.reset();
+    saved();
     form.parentElement.open = false;
     refresh();
   });
