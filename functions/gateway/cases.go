@@ -3,7 +3,6 @@ package gateway
 import (
 	"context"
 	"net/http"
-	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -22,13 +21,9 @@ const tagCases = "Cases"
 func (g *gateway) registerCases(api huma.API) {
 	op := operation(http.MethodGet, casesPath, "list-cases", tagCases, "List cases",
 		"Returns the cases in which this site participates: open ones first, then by severity, and the latest change first.")
-	op.Parameters = slices.Concat(pageParams(), caseFilterParams())
-	huma.Register(api, op, func(ctx context.Context, in *params) (*answer[ask.List[federation.Case]], error) {
-		q := ask.CaseQuery{
-			Page: in.page(), Text: in.text("q"), Status: ask.CaseStatus(in.text("status")),
-			Site: federation.SiteID(in.text("site")), Owner: federation.SiteID(in.text("owner")),
-			Severity: federation.ParseSeverity(in.text("severity")), Alert: in.text("alert"), Person: in.text("person"),
-		}
+	registerTyped(api, op, caseFilter, func(ctx context.Context,
+		q ask.CaseQuery) (*answer[ask.List[federation.Case]], error) {
+		q.Page, q.Severity = q.WithDefaults(), federation.ParseSeverity(string(q.Severity))
 		if err := q.Validate(); err != nil {
 			return nil, err
 		}
@@ -49,22 +44,39 @@ func (g *gateway) registerCases(api huma.API) {
 	op = operation(http.MethodGet, casePath, "get-case", tagCases, "Show or export a case",
 		"Returns a case with its whole timeline. Each site signs its entries, so that the document can be checked without a "+
 			"site: see auroramesh cases verify.", http.StatusNotFound)
-	op.Parameters = caseIDParam()
-	huma.Register(api, op, func(ctx context.Context, in *params) (*answer[ask.CaseDocument], error) {
-		return reply(g.readCase(ctx, ask.CaseID{ID: in.text("id")}))
+	registerTyped(api, op, caseInPath, func(ctx context.Context, id ask.CaseID) (*answer[ask.CaseDocument], error) {
+		return reply(g.readCase(ctx, id))
 	})
+
+	forward(g, api, operation(http.MethodGet, casePath+"/values", "list-case-values", tagCases,
+		"List the IOCs and assets of a case",
+		"Returns the own values of a case and those of its alerts, and names the other cases with one of the IOCs.",
+		http.StatusNotFound), ask.CaseValues, caseInPath)
+
+	op = operation(http.MethodPost, casePath+"/indicators", "watch-case", tagCases, "Add the IOCs of a case as indicators",
+		"All sites get the indicators, unless the case or its alert with the IOC has the label amber+strict or red. "+
+			"Active indicators of this site stay as they are.", http.StatusNotFound, http.StatusConflict)
+	op.Parameters = caseInPath.params()
+	registerCreate(g, api, op, ask.WatchCase,
+		func(in *body[ask.CaseIndicators]) ask.CaseWatch {
+			return ask.CaseWatch{CaseID: caseInPath.read(in.params), Input: in.Value}
+		},
+		map[string]*huma.Example{"all": {Summary: "Watch for the IOCs", Value: ask.CaseIndicators{Reason: "Beacons"}}})
 
 	op = operation(http.MethodPost, caseTimelinePath, "add-to-case-timeline", tagCases, "Work on a case, or hand it over",
 		"Adds an entry to the timeline of a case and returns the changed case. Every participating site can add notes, evidence, "+
 			"alerts, tasks and invitations. Only the owner changes the case and offers it to another site, which accepts or "+
 			"rejects it.", http.StatusNotFound, http.StatusConflict)
-	op.Parameters = caseIDParam()
+	op.Parameters = caseInPath.params()
 	registerCreate(g, api, op, ask.AppendToCase,
 		func(in *body[ask.CaseInput]) ask.NewCaseEntry {
-			return ask.NewCaseEntry{CaseID: in.text("id"), Input: in.Value}
+			return ask.NewCaseEntry{CaseID: caseInPath.read(in.params).ID, Input: in.Value}
 		},
 		map[string]*huma.Example{
 			"note": {Summary: "Write a note", Value: ask.CaseInput{Kind: federation.EntryNote, Text: "The host is isolated."}},
+			"values": {Summary: "Add an IOC", Value: ask.CaseInput{
+				Kind: federation.EntryNote, AddValues: []federation.CaseValue{{Value: "203.0.113.7"}},
+			}},
 			"task": {Summary: "Add a task", Value: ask.CaseInput{Kind: federation.EntryTask, Task: &federation.TaskBody{
 				Text: "Examine the memory image", Person: "ana",
 			}}},
@@ -87,30 +99,28 @@ func (g *gateway) readCase(ctx context.Context, id ask.CaseID) (ask.CaseDocument
 	})
 }
 
-func caseIDParam() []*huma.Param {
-	return []*huma.Param{{
+var caseInPath bindings[ask.CaseID] = func(c *ask.CaseID) []binding {
+	return []binding{bind(&c.ID, &huma.Param{
 		Name: "id", In: "path", Required: true, Description: "ID of the case, the same at every site",
 		Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(36), MaxLength: ptr(36)},
-	}}
+	})}
 }
 
-// caseFilterParams returns the parameters that filter cases.
-func caseFilterParams() []*huma.Param {
-	filter := func(name, description string, s *huma.Schema) *huma.Param {
-		s.Type = huma.TypeString
-		return &huma.Param{Name: name, In: "query", Description: description, Schema: s}
-	}
-	text := func(most int) *huma.Schema { return &huma.Schema{MinLength: ptr(1), MaxLength: ptr(most)} }
-	return []*huma.Param{
-		filter("q", "Part of the title", text(federation.MaxCaseTitle)),
-		filter("status", "open; offered: offered to this site, without an answer; closed; or all",
-			&huma.Schema{Enum: enumOf(ask.CaseStatuses()), Default: ask.CasesOpen}),
-		filter("site", "A site that participates in the case", text(63)),
-		filter("owner", "The site that owns the case", text(63)),
-		filter("severity", "Return only cases of this severity", &huma.Schema{
-			Enum: enumOf(federation.Severities()), Format: severityFormat,
-		}),
-		filter("alert", "ID at this site of an alert that belongs to the case", text(federation.MaxAlertID)),
-		filter("person", "A person to whom the case or one of its open tasks is assigned", text(ask.MaxOwner)),
+func caseFilter(q *ask.CaseQuery) []binding {
+	return []binding{
+		bindNumber(&q.Skip, pageParams()[0]), bindNumber(&q.Limit, pageParams()[1]),
+		bind(&q.Text, inQuery("q", "Part of the title, a text in the timeline, an IOC, an asset or the title of an alert. "+
+			"It may be defanged, and * stands for any text", textOf(federation.MaxCaseTitle))),
+		bind(&q.IDEnd, inQuery("id_end", "The last 6 or more characters of the ID", textOf(36))),
+		bind(&q.Status, inQuery("status", "open; offered: offered to this site, without an answer; closed; or all",
+			&huma.Schema{Type: huma.TypeString, Enum: enumOf(ask.CaseStatuses()), Default: ask.CasesOpen})),
+		bind(&q.Site, inQuery("site", "A site that participates in the case", textOf(63))),
+		bind(&q.Owner, inQuery("owner", "The site that owns the case", textOf(63))),
+		bind(&q.Severity, inQuery("severity", "Return only cases of this severity",
+			&huma.Schema{Type: huma.TypeString, Enum: enumOf(federation.Severities()), Format: severityFormat})),
+		bind(&q.Alert, inQuery("alert", "ID at this site of an alert that belongs to the case",
+			textOf(federation.MaxAlertID))),
+		bind(&q.Person, inQuery("person", "A person to whom the case or one of its open tasks is assigned",
+			textOf(ask.MaxOwner))),
 	}
 }

@@ -46,6 +46,12 @@ func answerCases(t *testing.T, s *site) {
 		}
 		return ask.CaseTimelinePage{Items: timeline[next : next+1], More: next < len(timeline)-1}, nil
 	})
+	answers(t, s, ask.CaseValues, func(ask.CaseID) (federation.CaseValues, error) {
+		return federation.CaseValues{
+			Items: merged.AllValues(nil), Related: federation.FoundCases{Items: []federation.FoundCase{}},
+		}, nil
+	})
+	answers(t, s, ask.WatchCase, func(ask.CaseWatch) (ask.IndicatorsAdded, error) { return ask.IndicatorsAdded{}, nil })
 	answers(t, s, ask.OpenCase, func(n ask.NewCase) (federation.Case, error) { return merged.Case, n.Validate() })
 	answers(t, s, ask.AppendToCase, func(n ask.NewCaseEntry) (federation.Case, error) { return merged.Case, n.Validate() })
 }

@@ -76,6 +76,8 @@ var routeRules = map[string]routeRule{
 	"GET /api/v1/cases":                               reads(access.AlertsRead),
 	"POST /api/v1/cases":                              creates(access.AlertsWrite),
 	"GET /api/v1/cases/{id}":                          reads(access.AlertsRead),
+	"GET /api/v1/cases/{id}/values":                   reads(access.AlertsRead),
+	"POST /api/v1/cases/{id}/indicators":              creates(access.AlertsWrite),
 	"POST /api/v1/cases/{id}/timeline":                creates(access.AlertsWrite),
 	"POST /api/v1/files":                              creates(access.AlertsWrite),
 	"GET /api/v1/files/{sha256}":                      {scope: access.AlertsRead, streaming: true},

@@ -39,6 +39,7 @@ func caseDocs() map[string]schemaDocs {
 		"verdict":    doc("The conclusion, if the owner has reached one", oneOf(federation.CaseVerdicts())),
 		"assignee":   assignee,
 
+		"values":         doc("The IOCs and assets that people have added. Lists of cases omit them"),
 		"removed_alerts": doc("The alerts that were removed from the case. Lists of cases omit them"),
 	}
 	document := maps.Clone(c)
@@ -88,6 +89,31 @@ func caseDocs() map[string]schemaDocs {
 			"omitted_iocs": doc("Number of IOCs of the alert, if they were too large for the copy", atLeast(0)),
 			"added_at":     doc("When the alert was added"),
 		},
+		"CaseValue": {
+			"type":     doc("asset, or the type of an IOC. If a request omits it, it is inferred"),
+			"value":    doc("The value. In a request it may be defanged", length(1, federation.MaxIOCValue)),
+			"entry_id": doc("ID of the note that added the value. It is missing for a value of an alert", length(0, 36)),
+		},
+		"CaseValues": {
+			"items":   doc("The own values of the case, and then those of its alerts"),
+			"omitted": doc("Number of values that do not fit into the response", atLeast(0)),
+			"related": doc("The other cases of this site that have one of the IOCs"),
+		},
+		"FoundCases": {
+			"items": doc("The first cases: open ones first, then by severity", maxItems(federation.MaxNewestFound)),
+			"total": doc("Number of all matching cases", atLeast(0)),
+		},
+		"FoundCase": {
+			"id": c["id"], "title": title, "severity": severity, "closed": closed,
+			"matched": doc("The first matching value. It is missing if a text matches"),
+		},
+		"CaseIndicators": {
+			"values": doc("IOCs of the case. Default: all, but of its alerts no assets and no internal addresses",
+				maxItems(ask.MaxIndicators)),
+			"reason": doc("Why the sites are to watch for them. Default: the end of the ID of the case",
+				length(0, federation.MaxIndicatorReason)),
+			"confirm": doc("Add the indicators although the site has warned about them with the status 409"),
+		},
 		"TaskBody": task, "Task": shownTask, "OfferBody": offer, "Offer": shownOffer,
 		"ChangedBody": {
 			"title": title, "severity": severity, "closed": closed, "reason": reason("of the change"), "term": term,
@@ -121,13 +147,17 @@ func caseDocs() map[string]schemaDocs {
 				length(0, 36)),
 			"text":      doc("Text of a note", length(1, federation.MaxNote)),
 			"file":      doc("Evidence: a file that was sent to POST /api/v1/files before"),
-			"confirm":   doc("Send an invitation or offer although the site has warned about it with the status 409"),
+			"confirm":   doc("Send an invitation, offer or value although the site has warned about it with the status 409"),
 			"alert_ids": alertIDs, "site_id": doc("The invited site", pattern(siteIDForm)),
 			"task":   doc("A new task, or the new state of an existing one"),
 			"offer":  doc("The offer. All of its texts are required"),
 			"change": doc("The fields that change"),
 			"close_alerts": doc("With a change that closes the case: also close its alerts at this site. If the case is " +
 				"closed already, each participating site can do this"),
+			"close_at_origins": doc("With close_alerts, at the owner: also ask the sites that raised the alerts to close " +
+				"those on which nobody works there"),
+			"add_values":    doc("With the kind note, whose text is then optional: IOCs and assets to add to the case"),
+			"remove_values": doc("With the kind note: own IOCs and assets to remove from the case"),
 			"previous": doc("The title, severity, summary, verdict and assignee that you have seen. A change that would " +
 				"replace another value, or close alerts with another verdict, fails with the status 409"),
 			"previous_alert_ids": doc("The alerts that you have seen in the case. If it has a further one, closing it with " +

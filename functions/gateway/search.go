@@ -18,38 +18,9 @@ func (g *gateway) registerSearch(api huma.API) {
 			"complete or partial counts only the alerts that the site had shared before. A search of other "+
 			"sites tells them the value, and they record who searched for it.",
 		http.StatusNotFound, http.StatusConflict)
-	op.Parameters = []*huma.Param{
-		{
-			Name: "value", In: "query", Required: true,
-			Description: "The value, or a network. It may be defanged, and upper and lower case are equal",
-			Schema:      &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(federation.MaxIOCValue)},
-		},
-		{
-			Name: "match", In: "query",
-			Description: "wide also finds subdomains, URLs on a host, the addresses of a network and so on; exact finds " +
-				"only equal values",
-			Schema: &huma.Schema{Type: huma.TypeString, Enum: enumOf(matchModes), Default: string(federation.MatchWide)},
-		},
-		{
-			Name: "site", In: "query", Description: "The site to search, or * for all sites. Default: this site only",
-			Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(63)},
-		},
-		{
-			Name: "since", In: "query", Description: "Ignore alerts without a record since this time",
-			Schema: &huma.Schema{Type: huma.TypeString, Format: "date-time"},
-		},
-		{
-			Name: "confirm", In: "query",
-			Description: "With true, other sites are searched even if the value occurs here only " +
-				"in alerts that must not leave this site. Otherwise the response has the status 409",
-			Schema: &huma.Schema{Type: huma.TypeString, Enum: []any{"true", "false"}},
-		},
-	}
-	huma.Register(api, op, func(ctx context.Context, in *params) (*answer[ask.SearchResult], error) {
-		q := ask.SearchQuery{
-			Value: in.text("value"), Site: in.text("site"), Since: in.time("since"), Confirmed: in.text("confirm") == "true",
-			Match: federation.MatchMode(in.text("match")),
-		}
+	registerTyped(api, op, searchBindings, func(ctx context.Context, in searchInput) (*answer[ask.SearchResult], error) {
+		q := in.SearchQuery
+		q.Confirmed = in.confirm == "true"
 		if p, ok := access.PrincipalOf(ctx); ok {
 			q.Principal = p
 		}
@@ -58,6 +29,28 @@ func (g *gateway) registerSearch(api huma.API) {
 		}
 		return reply(call(ctx, g, ask.FindValue, q))
 	})
+}
+
+type searchInput struct {
+	ask.SearchQuery
+	confirm string
+}
+
+func searchBindings(in *searchInput) []binding {
+	value := inQuery("value", "The value, or a network. It may be defanged, and upper and lower case are equal",
+		textOf(federation.MaxIOCValue))
+	value.Required = true
+	return []binding{
+		bind(&in.Value, value),
+		bind(&in.Match, inQuery("match", "wide also finds subdomains, URLs on a host, the addresses of a network and so "+
+			"on; exact finds only equal values",
+			&huma.Schema{Type: huma.TypeString, Enum: enumOf(matchModes), Default: string(federation.MatchWide)})),
+		bind(&in.Site, inQuery("site", "The site to search, or * for all sites. Default: this site only", textOf(63))),
+		bindTime(&in.Since, "since", "Ignore alerts without a record since this time"),
+		bind(&in.confirm, inQuery("confirm", "With true, other sites are searched even if the value occurs here only "+
+			"in alerts that must not leave this site, or in such a case. Otherwise the response has the status 409",
+			&huma.Schema{Type: huma.TypeString, Enum: []any{"true", "false"}})),
+	}
 }
 
 var matchModes = []federation.MatchMode{federation.MatchWide, federation.MatchExact}
@@ -70,6 +63,7 @@ func searchDocs() map[string]schemaDocs {
 				oneOf(federation.IOCTypes())),
 			"value": doc("The value in the form in which alerts contain it", length(1, federation.MaxIOCValue)),
 			"items": doc("One result per site, this one first"),
+			"cases": doc("The cases of this site with the value, of any age. It is missing if this site was not searched"),
 		},
 		"Found": {
 			"site_id":  siteIDDoc(),

@@ -47,6 +47,7 @@ func New(gate federation.Gate, reportNotShared bool, st *store.Store, bus *funct
 			function.Reply(ask.IndicatorsInAlerts, w.inAlerts),
 			function.Reply(ask.MatchedIndicators, w.matched),
 			function.Reply(ask.AddIndicators, w.add),
+			function.Reply(ask.WatchCase, w.addFromCase),
 			function.Reply(ask.WithdrawIndicators, w.withdraw),
 			// One import at a time, because a long list needs much memory.
 			function.Reply(ask.ImportIndicators, w.importList,
@@ -155,7 +156,7 @@ func (w watcher) read(n ask.NewIndicators) ([]federation.Indicator, error) {
 }
 
 // checkMayLeave returns a Conflict error if a value occurs at this site, but only in alerts whose label forbids
-// sharing, or if an indicator with such a label matches it.
+// sharing, or if an indicator or a case with such a label has it.
 func (w watcher) checkMayLeave(ctx context.Context, all []federation.Indicator) error {
 	all, err := w.store.WithStoredLabels(ctx, w.bus.Site().ID, all)
 	if err != nil {
@@ -177,6 +178,14 @@ func (w watcher) checkMayLeave(ctx context.Context, all []federation.Indicator) 
 			return fault.New(fault.Conflict, "a value matches the indicator %s, which must not leave this site, and all "+
 				"sites would receive it. To add it anyway, confirm it", i.Value)
 		}
+	}
+	inCases, err := w.store.InRestrictedCases(ctx, terms)
+	if err != nil {
+		return err
+	}
+	if len(inCases) > 0 {
+		return fault.New(fault.Conflict, "these values are in a case that must not leave this site, and all sites would "+
+			"receive them: %s. To add them anyway, confirm it", strings.Join(inCases, ", "))
 	}
 	restricted, err := w.store.OnlyInRestrictedAlerts(ctx, terms)
 	if err != nil || len(restricted) == 0 {

@@ -8,8 +8,11 @@ type tables struct {
 	store.LogTables
 	store.IndicatorTables
 	store.PolicyTables
+	store.CaseTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.ListTables, st.LogTables, st.IndicatorTables, st.PolicyTables}
+	return tables{
+		st.ListTables, st.LogTables, st.IndicatorTables, st.PolicyTables, st.CaseTables,
+	}
 }

@@ -86,7 +86,11 @@ func (s search) find(ctx context.Context, q ask.SearchQuery) (ask.SearchResult, 
 		for i := range found.Newest {
 			found.Newest[i].LocalID = found.Newest[i].ID
 		}
-		result.Items = append(result.Items, found)
+		cases, err := s.store.FindCases(ctx, question.SearchTerm, q.Match == federation.MatchExact)
+		if err != nil {
+			return result, err
+		}
+		result.Items, result.Cases = append(result.Items, found), &cases
 	}
 	if len(peers) == 0 {
 		return result, nil
@@ -142,7 +146,7 @@ func (s search) peers(ctx context.Context, site string) ([]federation.Site, erro
 }
 
 // checkMayLeave returns a Conflict error if the value is an indicator that must not leave this site, or occurs here
-// only in such alerts. A search of other sites would reveal it.
+// only in such alerts, or in such a case. A search of other sites would reveal it.
 func (s search) checkMayLeave(ctx context.Context, term federation.SearchTerm) error {
 	values := []string{term.Value}
 	if host, ok := term.Host(); ok {
@@ -158,6 +162,14 @@ func (s search) checkMayLeave(ctx context.Context, term federation.SearchTerm) e
 				"%s is an indicator that must not leave this site, and a search tells it to the other sites: "+
 					"to search anyway, confirm it", i.Value)
 		}
+	}
+	inCases, err := s.store.InRestrictedCases(ctx, []federation.SearchTerm{term})
+	if err != nil {
+		return err
+	}
+	if len(inCases) > 0 {
+		return fault.New(fault.Conflict, "%s is in a case that must not leave this site, and a search tells it to the "+
+			"other sites: to search anyway, confirm it", term.Value)
 	}
 	restricted, err := s.store.OnlyInRestrictedAlerts(ctx, []federation.SearchTerm{term})
 	if err != nil || len(restricted) == 0 {

@@ -10,8 +10,12 @@ type tables struct {
 	store.ListTables
 	store.IndicatorTables
 	store.PolicyTables
+	store.CaseTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.AccessTables, st.MeshTables, st.AlertTables, st.ListTables, st.IndicatorTables, st.PolicyTables}
+	return tables{
+		st.AccessTables, st.MeshTables, st.AlertTables, st.ListTables, st.IndicatorTables, st.PolicyTables,
+		st.CaseTables,
+	}
 }

@@ -151,6 +151,7 @@ func (l siteLog) readAll(ctx context.Context) error {
 // read reads the next pages of the log of a peer. It is no error if the peer does not answer: it is asked again.
 func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 	hasPolicy := r.After == 0 // a site that waits for a policy also needs to know that there is none
+	hasNotes := false
 	for range maxPages {
 		page, err := l.request(ctx, r)
 		if err != nil {
@@ -184,6 +185,7 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 			if err := l.requestFiles(casesOf(stored)); err != nil {
 				return err
 			}
+			hasNotes = hasNotes || slices.ContainsFunc(stored, isOf(federation.EntryNote))
 			hasPolicy = hasPolicy || slices.ContainsFunc(stored, isOf(federation.EntryPolicy))
 			if slices.ContainsFunc(stored, isOf(federation.EntryErasure)) {
 				if err := l.bus.Wake(ask.Erasures); err != nil {
@@ -198,9 +200,14 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 		}
 		if !page.More {
 			if hasPolicy { // a site applies a policy after it has read the whole log
-				return l.bus.Wake(ask.Policy)
+				err = l.bus.Wake(ask.Policy)
 			}
-			return nil
+			if hasNotes { // only now, because a later page can open a case again
+				if err := l.closeRequested(ctx); err != nil { // sweep tries again
+					l.log.WarnContext(ctx, "failed to close the alerts of a closed case", "peer", r.Peer, "error", err)
+				}
+			}
+			return err
 		}
 		r.After = page.Upto
 	}
@@ -259,7 +266,7 @@ func (l siteLog) accept(ctx context.Context, peer federation.SiteID,
 // sweep does the work that no new entry triggers.
 func (l siteLog) sweep(ctx context.Context) error {
 	return errors.Join(l.offerChanged(ctx), l.store.RestoreStatuses(ctx, l.bus.Site().ID, l.now()),
-		l.requestAllFiles(ctx))
+		l.requestAllFiles(ctx), l.closeRequested(ctx))
 }
 
 // offerChanged offers entries again to each peer whose gate has changed, so that a changed gate applies to old entries

@@ -23,6 +23,7 @@ func (t timeline) cases(ctx context.Context, q ask.CaseQuery) (ask.List[federati
 	own := t.bus.Site().ID
 	f := store.CaseFilter{
 		Page: q.Page, Text: q.Text, Site: q.Site, Owner: q.Owner, Severity: q.Severity, Person: strings.TrimSpace(q.Person),
+		IDEnd: q.IDEnd,
 	}
 	switch q.Status {
 	case ask.CasesAll:
@@ -199,6 +200,11 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 			return federation.Case{}, err
 		}
 	}
+	if len(in.AddValues) > 0 && !in.Confirm {
+		if err := t.checkMayLeave(ctx, canonical(n.CaseID), in.AddValues); err != nil {
+			return federation.Case{}, err
+		}
+	}
 	var peers []federation.SiteID
 	if in.Kind == federation.EntryTakenOver {
 		var err error
@@ -233,6 +239,12 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 		if err := t.closeAlerts(ctx, c); err != nil {
 			return c, alertsStayOpen(err)
 		}
+	}
+	if in.CloseAtOrigins {
+		if err := t.store.RequestClosing(ctx, t.bus.Site().ID, c, t.now()); err != nil {
+			return c, alertsStayOpen(err)
+		}
+		t.announce(ctx)
 	}
 	return c, nil
 }

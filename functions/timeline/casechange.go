@@ -40,7 +40,7 @@ func (w caseChange) entries() ([]store.NewEntry, error) {
 	}
 	switch w.in.Kind {
 	case federation.EntryNote:
-		return one(federation.NoteBody{Text: strings.TrimSpace(w.in.Text)}, nil)
+		return w.notes()
 	case federation.EntryEvidence:
 		return one(*w.in.File, nil)
 	case federation.EntryCaseAlert:
@@ -75,7 +75,10 @@ func (w caseChange) check() error {
 			joined(w.c.Sites, " and "))
 	case w.c.IsLocal() && (w.in.Kind == federation.EntryInvited || w.in.Kind == federation.EntryOffered):
 		return staysHere(w.c.TLP)
-	case w.in.Kind == federation.EntryNote, w.in.Kind == federation.EntryTakenOver, isReopening, w.in.CloseAlerts:
+	case w.in.CloseAtOrigins:
+		return w.mustOwn()
+	case w.in.Kind == federation.EntryNote && len(w.in.AddValues)+len(w.in.RemoveValues) == 0:
+	case w.in.Kind == federation.EntryTakenOver, isReopening, w.in.CloseAlerts:
 	case w.c.Closed:
 		return fault.New(fault.Conflict, "the case is closed and accepts only notes: %s can open it again", w.c.Owner)
 	}

@@ -11,10 +11,13 @@ type tables struct {
 	store.UpkeepTables
 	store.OutboxTables
 	store.RestrictionTables
+	store.ListTables
+	store.IndicatorTables
 }
 
 func tablesOf(st *store.Store) tables {
 	return tables{
-		st.MeshTables, st.AlertTables, st.LogTables, st.CaseTables, st.UpkeepTables, st.OutboxTables, st.RestrictionTables,
+		st.MeshTables, st.AlertTables, st.LogTables, st.CaseTables, st.UpkeepTables, st.OutboxTables,
+		st.RestrictionTables, st.ListTables, st.IndicatorTables,
 	}
 }

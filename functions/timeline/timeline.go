@@ -32,6 +32,7 @@ func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.T
 			function.Reply(ask.Cases, t.cases),
 			function.Reply(ask.GetCase, t.getCase),
 			function.Reply(ask.CaseTimeline, t.caseEntries),
+			function.Reply(ask.CaseValues, t.caseValues),
 			function.Reply(ask.OpenCase, t.openCase),
 			function.Reply(ask.AppendToCase, t.appendToCase),
 			function.Reply(ask.Erase, t.erase),

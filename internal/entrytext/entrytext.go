@@ -30,6 +30,7 @@ type Timeline struct {
 	tasks    map[string]federation.TaskBody
 	offers   map[string]federation.SiteID // the receiver of each offer, by the ID of its entry
 	titles   map[string]string            // of the alerts in a case, by [federation.AboutAlert]
+	values   map[string]string            // of a case, by the ID of their note
 }
 
 // Line describes an entry in one line, without knowing the entries before it.
@@ -39,7 +40,7 @@ func Line(e federation.Entry) string { return new(Timeline).Next(e).Line }
 func (t *Timeline) Next(e federation.Entry) Description {
 	if t.tasks == nil {
 		t.tasks, t.offers = map[string]federation.TaskBody{}, map[string]federation.SiteID{}
-		t.titles = map[string]string{}
+		t.titles, t.values = map[string]string{}, map[string]string{}
 	}
 	if e.IsErased() {
 		return erased(e.Kind)
@@ -48,7 +49,7 @@ func (t *Timeline) Next(e federation.Entry) Description {
 	case federation.EntryErasure:
 		return describe(e, erasure)
 	case federation.EntryNote:
-		return describe(e, note)
+		return describe(e, func(b federation.ValueNoteBody) Description { return t.note(e.ID, b) })
 	case federation.EntryEvidence:
 		return describe(e, file)
 	case federation.EntryOwner:
@@ -97,7 +98,13 @@ func unknown(kind federation.EntryKind) Description {
 	return Description{Summary: text + ": " + spaced(string(kind)), Line: text + " (" + string(kind) + ")"}
 }
 
-func note(b federation.NoteBody) Description {
+func (t *Timeline) note(id string, b federation.ValueNoteBody) Description {
+	if b.Adds != nil {
+		t.values[id] = b.Adds.Value
+	}
+	if value := t.values[b.Removes]; b.Removes != "" && value != "" {
+		b.Text += ": " + value
+	}
 	return Description{Detail: b.Text, Line: "note: " + oneLine(b.Text)}
 }
 

@@ -15,12 +15,14 @@ import (
 //	1  version 0.2.0
 //	2  version 0.3.0: summary, verdict and assignee of a case, removal of its alerts, takeover, erasures
 //	3  what an erasure leaves in the files of a site
-const Current = 3
+//	4  the own values of a case
+const Current = 4
 
 // MergeCase is [federation.MergeCase] by the rules with the given number.
 func MergeCase(rules int, entries []federation.Entry) (federation.Case, bool) {
 	if rules >= 2 {
-		return federation.MergeCase(entries)
+		c, ok := federation.MergeCase(entries)
+		return KnownFields(rules, c), ok
 	}
 	entries = slices.Clone(entries)
 	for i, e := range entries {
@@ -34,6 +36,9 @@ func MergeCase(rules int, entries []federation.Entry) (federation.Case, bool) {
 
 // KnownFields returns the case without the fields that are newer than the rules with the given number.
 func KnownFields(rules int, c federation.Case) federation.Case {
+	if rules < 4 {
+		c.Values = nil
+	}
 	if rules < 2 {
 		c.Summary, c.Verdict, c.Assignee, c.RemovedAlerts = "", "", "", nil
 	}

@@ -19,7 +19,8 @@ const casesPath = "/api/v1/cases"
 func (c *Client) Cases(ctx context.Context, of ask.CaseQuery) (ask.List[federation.Case], error) {
 	q := pageQuery(of.Page)
 	for name, value := range map[string]string{"q": of.Text, "status": string(of.Status), "site": string(of.Site),
-		"owner": string(of.Owner), "severity": string(of.Severity), "alert": of.Alert, "person": of.Person} {
+		"owner": string(of.Owner), "severity": string(of.Severity), "alert": of.Alert, "person": of.Person,
+		"id_end": of.IDEnd} {
 		if value != "" {
 			q.Set(name, value)
 		}
@@ -65,6 +66,27 @@ func (c *Client) AppendToCase(ctx context.Context, id string, n ask.CaseInput) (
 	_, err := c.call(ctx, "changing the case", http.MethodPost, casesPath+"/"+url.PathEscape(id)+"/timeline", nil, n,
 		&changed)
 	return changed, err
+}
+
+// CaseValues returns the IOCs and assets of a case and of its alerts, and the other cases with one of the IOCs.
+func (c *Client) CaseValues(ctx context.Context, id string) (values federation.CaseValues, err error) {
+	if id == "" {
+		return values, errNoCase()
+	}
+	_, err = c.call(ctx, "reading the values of the case", http.MethodGet, casesPath+"/"+url.PathEscape(id)+"/values",
+		nil, nil, &values)
+	return values, err
+}
+
+// WatchCase adds IOCs of a case as indicators.
+func (c *Client) WatchCase(ctx context.Context, id string, n ask.CaseIndicators) (ask.IndicatorsAdded, error) {
+	var added ask.IndicatorsAdded
+	if id == "" {
+		return added, errNoCase()
+	}
+	_, err := c.call(ctx, "adding indicators", http.MethodPost, casesPath+"/"+url.PathEscape(id)+"/indicators", nil, n,
+		&added)
+	return added, err
 }
 
 func errNoCase() error { return fault.New(fault.NotFound, "there is no case with this id") }

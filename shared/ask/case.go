@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/shortid"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -34,7 +35,8 @@ var (
 // CaseQuery selects a page of cases. Open cases come first, then those with the highest severity.
 type CaseQuery struct {
 	Page
-	Text     string              `json:"text,omitempty"`     // part of the title
+	Text     string              `json:"text,omitempty"`     // part of a text or value; * stands for any text
+	IDEnd    string              `json:"id_end,omitempty"`   // the last 6 or more characters of the ID
 	Status   CaseStatus          `json:"status,omitempty"`   // default: [CasesOpen]
 	Site     federation.SiteID   `json:"site_id,omitempty"`  // a participating site; empty: any
 	Owner    federation.SiteID   `json:"owner,omitempty"`    // empty: any
@@ -110,7 +112,7 @@ type CaseInput struct {
 	Offer  *federation.OfferBody    `json:"offer,omitempty"`     // without Term, which this site adds
 	Change *federation.ChangedBody  `json:"change,omitempty"`    // without Term, which this site adds
 	Reason string                   `json:"reason,omitempty"`    // of a withdrawal, an answer or a takeover
-	// Confirm permits an invitation or offer that was rejected with a message that ends with [HowToConfirm].
+	// Confirm permits an invitation, offer or value that was rejected with a message that ends with [HowToConfirm].
 	Confirm bool `json:"confirm,omitempty"`
 	// Previous has the values that the person has seen. A change fails with a Conflict error if it would replace another
 	// value, or close alerts with another verdict. Fields that are nil are not checked.
@@ -121,6 +123,13 @@ type CaseInput struct {
 	// CloseAlerts also closes the alerts of the case at this site. It needs a change that closes the case. If the case
 	// is closed already, each participating site can use it, and the case stays as it is.
 	CloseAlerts bool `json:"close_alerts,omitempty"`
+	// CloseAtOrigins also asks the other sites that raised these alerts to close those on which nobody works there. It
+	// needs CloseAlerts, and only the owner of the case can use it.
+	CloseAtOrigins bool `json:"close_at_origins,omitempty"`
+	// AddValues and RemoveValues change the own IOCs and assets of the case. They need the kind note, whose text is then
+	// optional.
+	AddValues    []federation.CaseValue `json:"add_values,omitempty"`
+	RemoveValues []federation.CaseValue `json:"remove_values,omitempty"`
 }
 
 // HowToConfirm ends the message of a Conflict error that [CaseInput.Confirm] overrides.
@@ -142,6 +151,9 @@ func (q CaseQuery) Validate() error {
 	}
 	if !validText(q.Text, federation.MaxCaseTitle) {
 		wrong.Add("text", q.Text, "at most "+itoa(federation.MaxCaseTitle)+" characters")
+	}
+	if q.IDEnd != "" && !shortid.IsEnd(q.IDEnd) {
+		wrong.Add("id_end", q.IDEnd, "the last 6 or more characters of an ID")
 	}
 	if q.Status != "" && !slices.Contains(CaseStatuses(), q.Status) {
 		wrong.Add("status", string(q.Status), "open, offered, closed or all")
@@ -204,9 +216,10 @@ func (n CaseInput) Validate() error {
 			wrong = append(wrong, fault.Of(err).Fields...)
 		}
 	}
+	hasValues := n.checkValues(&wrong)
 	switch n.Kind {
 	case federation.EntryNote:
-		if strings.TrimSpace(n.Text) == "" || !validText(n.Text, federation.MaxNote) {
+		if strings.TrimSpace(n.Text) == "" && !hasValues || !validText(n.Text, federation.MaxNote) {
 			wrong.Add("text", n.Text, "1 to "+itoa(federation.MaxNote)+" characters")
 		}
 	case federation.EntryEvidence:
@@ -240,6 +253,9 @@ func (n CaseInput) Validate() error {
 	closes := n.Kind == federation.EntryChanged && n.Change != nil && n.Change.Closed != nil && *n.Change.Closed
 	if n.CloseAlerts && !closes {
 		wrong.Add("close_alerts", "true", "false, unless the entry closes the case")
+	}
+	if n.CloseAtOrigins && !n.CloseAlerts {
+		wrong.Add("close_at_origins", "true", "false, unless the alerts are also closed at this site")
 	}
 	return wrong.Err("the entry is not valid")
 }

@@ -69,6 +69,8 @@ func (q SearchQuery) Validate() error {
 type SearchResult struct {
 	federation.SearchTerm
 	Items []federation.Found `json:"items"`
+	// Cases are the matching cases of this site, of any age. It is nil if this site was not searched.
+	Cases *federation.FoundCases `json:"cases,omitempty"`
 }
 
 // PeerSearchQuery is a search that a person at another site started.

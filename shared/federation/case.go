@@ -163,6 +163,8 @@ type Case struct {
 	Assignee string `json:"assignee,omitempty"`
 	// RemovedAlerts belonged to the case. Their copies stay in its timeline.
 	RemovedAlerts []CaseAlert `json:"removed_alerts,omitempty"`
+	// Values are the IOCs and assets that people have added. Two sites can add the same one during an outage.
+	Values []CaseValue `json:"values,omitempty"`
 }
 
 // IsLocal reports whether the label of the case keeps it at the site that opened it.
@@ -363,8 +365,11 @@ func (c *Case) add(e Entry, terms map[string]term) (changes []change) {
 		task    TaskBody
 		invited InvitedBody
 		offered OfferBody
+		note    ValueNoteBody
 	)
 	switch {
+	case e.Kind == EntryNote && e.read(&note):
+		c.applyValue(e.ID, note)
 	case e.Kind == EntryChanged && e.read(&changed) && terms[changed.Term].owner == e.Site:
 		changes = append(changes, change{changed, terms[changed.Term].number})
 	case e.Kind == EntryCaseAlert && e.read(&alert):

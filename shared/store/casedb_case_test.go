@@ -14,6 +14,8 @@ func TestCaseOnEveryDatabase(t *testing.T) {
 	dbtest.Run(t,
 		casesAreListedInOrder,
 		casesAreSelectedByPerson,
+		casesAreFoundByTextsAndValues,
+		originObeysOnlyPermittedRequests,
 		entriesOfCaseComeInPages,
 		oldClosedCasesAreDeleted,
 	)

@@ -34,6 +34,7 @@ func TestDeriveAgainOnEveryDatabase(t *testing.T) {
 var rulesDigests = map[int]string{
 	2: "d94d941d5c1180a0",
 	3: "d6cafc24d47f34ec",
+	4: "9791822372e1cba7",
 }
 
 func TestChangedRulesHaveNewNumber(t *testing.T) {

@@ -51,7 +51,20 @@ func init() {
 		_, err := s.DeleteClosedCases(ctx, dbtest.After(time.Hour), 20)
 		return err
 	})
-	small = append(small, "Cases", "PeersWithLog",
+	withAlert := federation.Case{Closed: true, Owner: dbtest.Own.ID, TLP: federation.TLPAmber, Alerts: []federation.CaseAlert{
+		{CaseAlertBody: federation.CaseAlertBody{Origin: "site-b", ID: "1", Copy: &federation.Alert{}}},
+	}}
+	moreCalls["AlertsOfCase"] = opened(func(ctx context.Context, s *store.Store, _ string) error {
+		_, err := s.AlertsOfCase(ctx, withAlert)
+		return err
+	})
+	moreCalls["RequestClosing"] = opened(func(ctx context.Context, s *store.Store, _ string) error {
+		return s.RequestClosing(ctx, dbtest.Own.ID, withAlert, dbtest.T0)
+	})
+	moreCalls["CloseRequested"] = opened(func(ctx context.Context, s *store.Store, _ string) error {
+		return s.CloseRequested(ctx, dbtest.Own.ID, federation.Gates{}, nil)
+	})
+	small = append(small, "Cases", "FindCases", "InRestrictedCases", "RelatedCases", "PeersWithLog",
 		"ChangeRosterState", "ReplaceRoster", "RevokedSites", "RosterState", "SignedRoster",
 		"ReportedLinks", "SetHub", "SetReportedLink", "Topology")
 }

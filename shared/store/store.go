@@ -74,8 +74,8 @@
 // [SourceTables] is [sourcedb.Tables], for sources of records and their rejected records: ClaimSource,
 // DeleteRejectedRecords, RejectedRecords, ReportSource, Sources.
 //
-// [CaseTables] is [casedb.Tables], for cases: Case, CaseEntries, Cases, DeleteClosedCases, HasLostOffer, VoidEntries,
-// WriteCase.
+// [CaseTables] is [casedb.Tables], for cases: AlertsOfCase, Case, CaseEntries, Cases, CloseRequested,
+// DeleteClosedCases, FindCases, HasLostOffer, InRestrictedCases, RelatedCases, RequestClosing, VoidEntries, WriteCase.
 //
 // [QueryTables] is [querydb.Tables], for queries and related alerts: AlertSources, CaseOfAlerts, GroupAlerts,
 // MatchingIDs, People, QueryAlerts, RelatedAlerts, ResultColumns.

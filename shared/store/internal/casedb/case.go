@@ -169,12 +169,12 @@ func entryExists(ctx context.Context, tx bun.IDB, id, caseID string) (bool, erro
 }
 
 // CaseEntries returns all entries about a case. Notes and evidence have no content, because [federation.MergeCase] does
-// not need it.
+// not need it, except for the notes with a [federation.ValueNoteBody].
 func CaseEntries(ctx context.Context, db bun.IDB, id string) ([]federation.Entry, error) {
 	var rows []logdb.Row
 	err := logdb.AboutCase(db.NewSelect().Model(&rows), id).ExcludeColumn("body").
-		ColumnExpr("CASE WHEN kind IN (?, ?) THEN '{}' ELSE body END AS body", federation.EntryNote,
-			federation.EntryEvidence).Scan(ctx)
+		ColumnExpr(`CASE WHEN kind IN (?, ?) AND body NOT LIKE '%"adds":%' AND body NOT LIKE '%"removes":%'
+			THEN '{}' ELSE body END AS body`, federation.EntryNote, federation.EntryEvidence).Scan(ctx)
 	entries := make([]federation.Entry, len(rows))
 	for i, r := range rows {
 		entries[i] = r.Entry()

@@ -19,7 +19,8 @@ import (
 // CaseFilter selects a page of cases. Empty fields select all cases.
 type CaseFilter struct {
 	federation.Page
-	Text      string            // part of the title
+	Text      string // part of a text or value, or the end of the ID; * stands for any text
+	IDEnd     string
 	Closed    *bool             // nil: open and closed cases
 	OfferedTo federation.SiteID // the site that has not answered the last offer
 	Site      federation.SiteID // a participating site
@@ -30,31 +31,44 @@ type CaseFilter struct {
 }
 
 // Cases returns a page of cases, and the number of all selected cases. Open cases come first, then those with the
-// highest severity, then those with the latest entry. The cases have no summaries and no removed alerts, and
+// highest severity, then those with the latest entry. The cases have no summaries, values and removed alerts, and
 // their alerts no copies.
 func (s Tables) Cases(ctx context.Context, f CaseFilter) (federation.List[federation.Case], error) {
 	f.Page = f.WithDefaults()
 	page := federation.List[federation.Case]{Skip: f.Skip, Limit: f.Limit, Items: []federation.Case{}}
 	err := s.db.Read(ctx, "listing cases", func(ctx context.Context, tx bun.Tx) error {
+		if text := strings.TrimSpace(f.Text); text != "" {
+			return find(ctx, tx, f, textSearch(text), func(c federation.Case, _ string) {
+				if page.Total++; page.Total > f.Skip && len(page.Items) < f.Limit {
+					page.Items = append(page.Items, c)
+				}
+			})
+		}
 		var rows []Row
 		total, err := selectCases(tx.NewSelect().Model(&rows), f).Count(ctx)
 		if err != nil {
 			return err
 		}
 		page.Total = int(total)
-		err = selectCases(tx.NewSelect().Model(&rows), f).OrderExpr("closed, severity DESC, updated_at DESC, id").
+		err = selectCases(tx.NewSelect().Model(&rows), f).OrderExpr(listOrder).
 			Limit(int64(f.Limit)).Offset(int64(f.Skip)).Scan(ctx)
 		for _, r := range rows {
 			page.Items = append(page.Items, r.State.V)
 		}
 		return err
 	})
+	for i := range page.Items {
+		page.Items[i].Values = nil
+	}
 	return page, err
 }
 
+const listOrder = "closed, severity DESC, updated_at DESC, id"
+
+// selectCases adds the conditions of a filter, except for its text.
 func selectCases(q *bun.SelectQuery, f CaseFilter) *bun.SelectQuery {
-	if text := strings.TrimSpace(f.Text); text != "" {
-		q = q.Where("?", sqldb.ContainsText(q, "title", text))
+	if f.IDEnd != "" {
+		q = q.Where("substr(id, ?) = ?", 37-len(f.IDEnd), strings.ToLower(f.IDEnd)) // an ID has 36 characters
 	}
 	if f.Closed != nil {
 		q = q.Where("closed = ?", *f.Closed)

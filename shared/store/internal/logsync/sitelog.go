@@ -237,7 +237,7 @@ func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own federati
 		return nil, err
 	}
 	for i, r := range rows {
-		if !present[r.About] || isReturnedStatus(own, r) {
+		if !present[r.About] || isReturnedStatus(own, r) || r.AboutSite == "" && casedb.IsCloseRequest(stored[i]) {
 			rows[i].StrayAt = logdb.StrayTime(stored[i], at)
 		}
 		// Only the origin forwards entries about its alerts, because only the origin knows its gates.

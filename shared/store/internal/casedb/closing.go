@@ -1,0 +1,169 @@
+package casedb
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// closeRequest is the body of a note about an alert, with which the owner of a closed case asks the origin to close
+// the alert. Older versions show only its text. docs/adr/0033-notes-carry-values-and-requests.md gives the reasons.
+type closeRequest struct {
+	Close federation.AlertStatus `json:"close"`          // the first field marks the request
+	Case  string                 `json:"case,omitempty"` // only if the origin participates
+	federation.NoteBody
+}
+
+const closePrefix = `{"close":`
+
+// IsCloseRequest reports whether an entry asks the origin of an alert to close it. At the origin, the entry counts as
+// stray until [Tables.CloseRequested] has decided about it.
+func IsCloseRequest(e federation.Entry) bool {
+	_, _, isAlert := e.Alert()
+	return isAlert && e.Kind == federation.EntryNote && strings.HasPrefix(string(e.Body), closePrefix)
+}
+
+// RequestClosing asks the other sites that raised the alerts of a closed case to close them. It does nothing unless the
+// site own owns the case. A repetition adds no entries.
+func (s Tables) RequestClosing(ctx context.Context, own federation.SiteID, c federation.Case, at time.Time) error {
+	if !c.Closed || c.Owner != own {
+		return nil
+	}
+	return s.db.Write(ctx, "asking to close the alerts of the case "+c.ID, func(ctx context.Context, tx bun.Tx) error {
+		stored, err := storedAlerts(ctx, tx, c.Alerts)
+		if err != nil {
+			return err
+		}
+		return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
+			for _, a := range c.Alerts {
+				if err := requestClosing(ctx, tx, head, own, c, a, stored(a), at); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	})
+}
+
+// requestClosing writes the request about one alert. The parameter stored is the alert at this site, or nil.
+func requestClosing(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, c federation.Case,
+	a federation.CaseAlert, stored *alertdb.Row, at time.Time) error {
+	e := federation.Entry{Kind: federation.EntryNote, About: federation.AboutAlert(a.Origin, a.ID), TLP: c.TLP}
+	switch {
+	case a.Origin == own, stored == nil && a.Copy == nil:
+		return nil
+	case stored == nil:
+	case stored.OriginStatus == nil || *stored.OriginStatus != federation.New:
+		return nil
+	default:
+		e.TLP = stored.TLP
+	}
+	entries, err := logdb.EntriesAbout(ctx, tx, e.About)
+	if err != nil || slices.ContainsFunc(entries, func(e federation.Entry) bool {
+		return e.Site == own && IsCloseRequest(e) && !e.At.Before(c.UpdatedAt)
+	}) {
+		return err
+	}
+	r := closeRequest{Close: c.Verdict.AlertStatus()}
+	r.Text = fmt.Sprintf("The case with this alert is closed. Asked %s to close the alert as %s, unless somebody works "+
+		"on it there.", a.Origin, strings.ReplaceAll(string(r.Close), "_", " "))
+	if c.Participates(a.Origin) {
+		r.Case = c.ID
+	}
+	if e.Body, err = federation.Marshal(r); err != nil {
+		return fmt.Errorf("encoding an entry: %w", err)
+	}
+	if e, err = logdb.Append(ctx, tx, head, own, e, at); err != nil || stored != nil {
+		return err
+	}
+	return logdb.SetStrayAt(ctx, tx, e.ID, at) // otherwise retention would never delete it
+}
+
+// CloseRequested decides once about each request of a peer to close an alert of this site. It calls closeAlert for
+// those that this site obeys. A request waits if closeAlert fails, and after a restore until its alert has returned and
+// the site shares alerts again. The gates are the outbound ones.
+func (s Tables) CloseRequested(ctx context.Context, own federation.SiteID, gates federation.Gates,
+	closeAlert func(request federation.Entry, a federation.Alert, to federation.AlertStatus) error) error {
+	const doing = "closing the alerts of closed cases"
+	var rows []logdb.Row
+	if err := s.db.Reader.NewSelect().Model(&rows).Where("stray_at > ?", sqldb.Stamp(time.Unix(0, 0))).
+		Where("kind = ?", federation.EntryNote).Where("about = ? || about_id", federation.AboutAlert(own, "")).
+		Where("body LIKE ?", closePrefix+"%").Scan(ctx); err != nil {
+		return sqldb.Failed(doing, err)
+	}
+	var failed error
+	for _, r := range rows {
+		var alerts []alertdb.Row
+		if err := s.db.Reader.NewSelect().Model(&alerts).Where("id = ?", r.AboutID).Scan(ctx); err != nil {
+			return sqldb.Failed(doing, err)
+		}
+		gate := gates.For(r.Site)
+		if len(alerts) == 0 || gate.Hold != "" {
+			continue
+		}
+		a := alerts[0].Alert()
+		to, err := requestedStatus(ctx, s.db.Reader, own, gate, r.Entry(), a)
+		if err = sqldb.Failed(doing, err); err == nil && to != "" {
+			err = closeAlert(r.Entry(), a, to)
+		}
+		if err == nil {
+			err = s.db.Write(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
+				return logdb.SetStrayAt(ctx, tx, r.ID, time.Time{})
+			})
+		}
+		failed = cmp.Or(failed, err)
+	}
+	return failed
+}
+
+// requestedStatus returns the status that a request asks for, or nothing if the alert is to stay as it is.
+func requestedStatus(ctx context.Context, tx bun.IDB, own federation.SiteID, gate federation.Gate, e federation.Entry,
+	a federation.Alert) (federation.AlertStatus, error) {
+	var r closeRequest
+	isValid := json.Unmarshal(e.Body, &r) == nil && (r.Close == federation.Resolved || r.Close == federation.FalsePositive)
+	hasFiredAgain := a.Occurrences > 1 && a.LastSeenAt != nil && a.LastSeenAt.After(e.At)
+	if !isValid || a.Origin != nil || a.Status != federation.New || hasFiredAgain {
+		return "", nil
+	}
+	maySee := federation.PeerAudience(gate).Sees(a)
+	var handedOver time.Time
+	if r.Case != "" {
+		if uuid.Validate(r.Case) != nil {
+			return "", nil
+		}
+		entries, err := CaseEntries(ctx, tx, r.Case)
+		c, _ := federation.MergeCase(entries)
+		i := slices.IndexFunc(c.Alerts, func(in federation.CaseAlert) bool { return in.Origin == own && in.ID == a.ID })
+		if err != nil || i < 0 || !c.Closed || c.Owner != e.Site {
+			return "", err
+		}
+		maySee = maySee || c.Alerts[i].Copy != nil && federation.CaseAudience(c.TLP).Sees(a)
+		for _, offer := range entries {
+			if offer.Kind == federation.EntryOffered && offer.Site == own && offer.At.After(c.Alerts[i].AddedAt) {
+				handedOver = sqldb.Latest(handedOver, offer.At)
+			}
+		}
+	}
+	timeline, err := logdb.EntriesAbout(ctx, tx, e.About)
+	// Work from before a hand-over went with the case. A change of the status always counts, so that an alert stays
+	// open after somebody has reopened it.
+	isTouched := slices.ContainsFunc(timeline, func(e federation.Entry) bool {
+		return e.Site == own && !e.IsByFunction() && (e.Kind == federation.EntryStatus || e.At.After(handedOver))
+	})
+	if err != nil || !maySee || isTouched {
+		return "", err
+	}
+	return r.Close, nil
+}
