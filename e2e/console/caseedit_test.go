@@ -107,3 +107,29 @@ func (s team) closingNamesAlertOfColleague(t *testing.T) {
 	ana.Await("both alerts are resolved",
 		`[...document.querySelectorAll('.alert-of')].filter(a => a.textContent.includes('resolved')).length === 2`)
 }
+
+func (s team) valuesAreAddedFoundAndWatched(t *testing.T) {
+	var ana *browsertest.Page
+	for _, title := range []string{"First with the value", "Second with the value"} {
+		ana = s.browser.Open(t, s.Sites[0].API+s.openCase(t, title)+"/values", laptop)
+		submitChange(ana, `{iocs: 'proxy-log[.]example.com\n192.0.2.44', assets: 'ws-4711'}`)
+		ana.Await("the case has the values", isLive+` && `+textOf("#case-iocs")+`.includes('proxy-log.example.com') && `+
+			textOf("#case-assets")+`.includes('ws-4711')`)
+	}
+	ana.Await("the other case is named", textOf("#related-cases")+`.includes('First with the value')`)
+	picture(t, ana, "case-values")
+	accessibleAtTop(ana)
+	ana.Click(`[aria-label="Remove from the case: 192.0.2.44"]`)
+	ana.Await("the value is removed", `!`+textOf("#case-iocs")+`.includes('192.0.2.44')`)
+	ana.Click(`#case-iocs a[href$="/indicators"]`)
+	ana.Await("the IOC is chosen", `document.querySelectorAll('[name=ioc]:checked').length === 1`)
+	picture(t, ana, "case-indicators")
+	accessibleAtTop(ana)
+	submitChange(ana, `{reason: 'From the proxy log'}`)
+	ana.Await("the IOC is an indicator", textOf("#outcome")+`.includes('are indicators')`)
+	ana.Click(`#case-iocs a.value`)
+	ana.Await("the search names both cases", `document.querySelectorAll('#found-cases li').length === 2 && `+
+		textOf("main")+`.includes('Show indicator')`)
+	picture(t, ana, "search-cases")
+	accessibleAtTop(ana)
+}

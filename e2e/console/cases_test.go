@@ -105,6 +105,8 @@ func TestCaseMovesToOtherSite(t *testing.T) {
 	b.Await("the case is closed", `document.querySelector('.crumb')?.textContent.includes('Closed') && document.querySelector('.entries li').textContent.includes('The host is clean.')`)
 	b.Accessible()
 	a.Await("both sites show it", `document.querySelector('.crumb').textContent.includes('Closed')`)
+	a.Await("the untouched alert is closed at its origin", textOf(".side")+`.includes('resolved') && `+
+		textOf(".side")+`.includes('escalated')`)
 	a.Do(chromedp.Navigate(s.Sites[0].API + "/cases"))
 	a.Await("the list has it among the closed ones", `document.querySelector('.group').textContent.startsWith('Closed') && document.querySelector('tr.off')`)
 }

@@ -70,6 +70,7 @@ func TestTeamSharesQueue(t *testing.T) {
 	t.Run("long panel does not make the page scroll", s.longPanelScrollsAlone)
 	t.Run("two edits of a case keep each other", s.editsKeepEachOther)
 	t.Run("alert is removed from a case and added again", s.alertIsRemovedAndAddedAgain)
+	t.Run("values of a case are added, found and watched", s.valuesAreAddedFoundAndWatched)
 	t.Run("alerts are closed after their case", s.alertsAreClosedAfterTheirCase)
 	t.Run("closing names the alert of a colleague", s.closingNamesAlertOfColleague)
 	t.Run("undo restores both owners from an outage", s.undoRestoresTwoOwners)

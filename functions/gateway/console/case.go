@@ -35,8 +35,9 @@ type casePage struct {
 	Evidence    []entryRow
 
 	Alerts, FoldedAlerts []caseAlertRow
-	IOCs, FoldedIOCs     []iocRow
-	OpenAlerts           int // number of alerts that are open at this site
+	IOCs, Assets         valueList
+	Related              *federation.FoundCases // nil if they are not available
+	OpenAlerts           int                    // number of alerts that are open at this site
 
 	Me        string
 	NoteID    string // ID of the next note, so that a repeated request adds no second one
@@ -46,9 +47,6 @@ type casePage struct {
 	Failed    string // why the last change was not made
 	Result    string // of the last change
 }
-
-// IOCCount returns the number of different IOCs in the alerts of the case.
-func (p casePage) IOCCount() int { return len(p.IOCs) + len(p.FoldedIOCs) }
 
 // taskRow is a task of a case.
 type taskRow struct {
@@ -117,6 +115,7 @@ func (k *Console) newCasePage(r *http.Request) (casePage, error) {
 	principal, _ := access.PrincipalOf(r.Context())
 	mayWrite := principal.May(access.AlertsWrite)
 	sites := k.siteBook(r)
+	k.addReaders(r, &sites, c.ID)
 	p := casePage{Case: c.Case, IsOwner: c.Owner == k.Site.ID, Others: enumerate(sites.others(c.Sites, c.Owner)),
 		Handover: k.newHandover(c.Case, sites, mayWrite), Me: principal.Person().Name,
 		NoteID: uuid.NewString(), TaskID: uuid.NewString()}
@@ -134,7 +133,7 @@ func (k *Console) newCasePage(r *http.Request) (casePage, error) {
 	alerts := k.caseAlerts(r.Context(), c.Case, sites, mayWrite)
 	p.Alerts, p.FoldedAlerts = fold(alerts)
 	p.OpenAlerts = countOpen(alerts)
-	p.IOCs, p.FoldedIOCs = fold(k.iocRows(r.Context(), iocsOf(alerts), sites.names))
+	k.addValues(r.Context(), &p, valuesOfCase(c.Case, alerts), sites, mayWrite)
 	shown := ""
 	if p.Handover != nil && p.Handover.HasTexts {
 		shown = p.Handover.ID
@@ -142,7 +141,6 @@ func (k *Console) newCasePage(r *http.Request) (casePage, error) {
 	p.Entries = k.caseEntries(c.Entries, slices.Concat(alerts, k.removedAlerts(r.Context(), c.Case, sites, mayWrite)),
 		shown, sites.names)
 	k.linkErasures(r, p.Entries, "/cases/"+c.ID)
-	k.addReaders(r, &sites, c.ID)
 	for i, e := range p.Entries {
 		for _, site := range c.Sites {
 			if slices.Contains(sites.unread[site], e.ID) {
@@ -231,18 +229,6 @@ func (k *Console) removedAlerts(ctx context.Context, c federation.Case, sites si
 	return rows
 }
 
-// iocsOf returns the IOCs of the alerts, each once.
-func iocsOf(alerts []caseAlertRow) (all []federation.IOC) {
-	for _, a := range alerts {
-		for _, i := range a.Shown().IOCs {
-			if !slices.ContainsFunc(all, func(known federation.IOC) bool { return known.Value == i.Value }) {
-				all = append(all, i)
-			}
-		}
-	}
-	return all
-}
-
 // caseResults describes the changes of a case by the value of the parameter done.
 var caseResults = map[string]string{
 	"evidence": "The file is attached.", "opened": "The case is open.", "edit": "The case is changed.",
@@ -250,7 +236,9 @@ var caseResults = map[string]string{
 	"reopened": "The case is open again.", "alerts": "The alerts are in the case.", "invite": "The site is invited.",
 	"offer": "The case is offered.", "withdrawn": "The offer is withdrawn.", "rejected": "The offer is rejected.",
 	"alert_removed": "The alert is removed. The timeline can add it again.", "alerts_closed": "The alerts are closed.",
-	"accepted": "This site owns the case.", "taken_over": "This site owns the case.",
+	"values": "The values are in the case.", "value_removed": "The value is removed.",
+	"indicators": "The chosen IOCs are indicators.",
+	"accepted":   "This site owns the case.", "taken_over": "This site owns the case.",
 }
 
 // fold divides a list into the rows that the page shows, and those that the reader must unfold.

@@ -34,7 +34,7 @@ func (k *Console) changeCase(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	text := k.errorText(r, err)
-	if input.Kind == federation.EntryNote {
+	if input.Kind == federation.EntryNote && input.RemoveValues == nil {
 		p.Note, p.NoteError = input.Text, text
 	} else {
 		p.Failed = "Not changed: " + text
@@ -75,6 +75,9 @@ func (k *Console) caseInput(r *http.Request) (input ask.CaseInput, done string, 
 		input.Alerts, done = selectedIDs(r.PostForm), string(input.Kind)
 	case federation.EntryChanged:
 		input.Change, input.Reason, done = &federation.ChangedBody{Closed: new(false)}, "", "reopened"
+	case "value_removed":
+		input.Kind, done = federation.EntryNote, string(input.Kind)
+		input.RemoveValues = []federation.CaseValue{{Type: r.PostForm.Get("type"), Value: r.PostForm.Get("value")}}
 	case "assigned":
 		input.Kind, input.Change = federation.EntryChanged, &federation.ChangedBody{Assignee: new(readerName(r))}
 		input.Previous, done = &federation.ChangedBody{Assignee: new("")}, "edit"
@@ -171,7 +174,7 @@ func (k *Console) submitCaseForm(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, casePath(r.PathValue("id"), ""), http.StatusSeeOther)
 		return
 	}
-	err := k.appendCase(r.Context(), r.PathValue("id"), input)
+	err := k.saveCaseForm(r, input)
 	if err == nil {
 		http.Redirect(w, r, casePath(r.PathValue("id"), name), http.StatusSeeOther)
 		return
@@ -212,6 +215,9 @@ func formInput(name string, values url.Values) ask.CaseInput {
 	case "close":
 		input = changeInput(values)
 		input.Change.Closed, input.CloseAlerts = new(true), values.Has("close_alerts")
+		input.CloseAtOrigins = values.Has("close_at_origins")
+	case "values":
+		input.Kind, input.AddValues = federation.EntryNote, enteredValues(values)
 	}
 	return input
 }

@@ -151,3 +151,17 @@ func countOpen(alerts []caseAlertRow) (n int) {
 	}
 	return n
 }
+
+// countNewAtOrigins returns the number of alerts of other sites that are new there, as far as this site knows.
+func countNewAtOrigins(alerts []caseAlertRow) (n int) {
+	for _, a := range alerts {
+		status := a.Shown().Status
+		if origin := a.Shown().Origin; origin != nil {
+			status = origin.Status
+		}
+		if a.Site != "" && status == federation.New {
+			n++
+		}
+	}
+	return n
+}

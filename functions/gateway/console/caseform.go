@@ -83,6 +83,10 @@ type caseForm struct {
 	CloseAlerts bool   // whether the person has chosen that
 	SeenAlerts  string // IDs of the alerts that the case had when the person opened the form
 	alerts      []caseAlertRow
+
+	NewAtOrigins   int      // number of alerts of other sites that are new there
+	CloseAtOrigins bool     // whether the person has chosen to close them too
+	IOCs           []choice // that can become indicators
 }
 
 // ownerForms are the forms that only the owner of a case can use.
@@ -121,6 +125,11 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 		f.Heading, f.Button = "Invite a site", "Invite site"
 		f.Text = "The other site sees the whole case and can work on it."
 		f.Fields = []formField{siteField("site_id", values.Get("site_id"), sites, c.Sites)}
+	case "values":
+		f.setValueFields(values)
+	case "indicators": // also for a closed case
+		f.setIndicatorFields(valuesOfCase(c.Case, k.caseAlerts(r.Context(), c.Case, sites, false)), values)
+		return f, nil
 	case "edit":
 		f.Heading, f.Button = "Edit the case", "Save"
 		f.Fields = append(k.editFields(r, c.Case, values), reason)
@@ -129,6 +138,9 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 		f.alerts = k.caseAlerts(r.Context(), c.Case, sites, false)
 		f.OpenAlerts, f.SeenAlerts = countOpen(f.alerts), entered(values, wasPrefix+"alerts", alertIDs(c.Case))
 		f.CloseAlerts = r.Method == http.MethodGet || values.Has("close_alerts")
+		f.NewAtOrigins = countNewAtOrigins(f.alerts)
+		// After a hand-over, the former owner expects this site to finish the work.
+		f.CloseAtOrigins = r.Method == http.MethodGet && c.Term != "" || values.Has("close_at_origins")
 		f.Text = "The case stays readable, and this site can open it again."
 		if n := c.OpenTasks(); n > 0 {
 			f.Notice = plural(n, "task") + " of this case are not done."
@@ -148,7 +160,7 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 		f.Blocked = "The case is closed."
 	case ownerForms[f.Name] && c.Owner != k.Site.ID:
 		f.Blocked = "Only " + sites.name(c.Owner) + ", which owns the case, can do this."
-	case f.Name == "edit" || f.Name == "close": // no choice of a site
+	case f.Name == "edit" || f.Name == "close" || f.Name == "values": // no choice of a site
 	case c.IsLocal():
 		f.Blocked = "The label " + c.TLP.Mark() + " keeps this case at this site."
 	case f.Fields[0].Value == "":

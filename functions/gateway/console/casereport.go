@@ -17,7 +17,7 @@ type caseReport struct {
 	OwnerName, Others string
 	CreatedAt         time.Time // of the report
 	Alerts            []caseAlertRow
-	IOCs              []federation.IOC
+	IOCs, Assets      []federation.IOC
 	Evidence          []entryRow
 	Entries           []entryRow // oldest first
 }
@@ -40,7 +40,8 @@ func (k *Console) showCaseReport(w http.ResponseWriter, r *http.Request) {
 			others = append(others, sites.name(site))
 		}
 	}
-	p.Others, p.IOCs = enumerate(others), iocsOf(p.Alerts)
+	p.Others = enumerate(others)
+	p.IOCs, p.Assets = splitValues(valuesOfCase(c.Case, p.Alerts))
 	slices.SortStableFunc(p.IOCs, func(a, b federation.IOC) int { return cmp.Compare(a.Type, b.Type) })
 	named := slices.Concat(p.Alerts, k.removedAlerts(r.Context(), c.Case, sites, false))
 	for _, a := range named {

@@ -65,6 +65,7 @@ type searchPage struct {
 	AllHref     string
 	Watched     bool // whether the value is an active indicator
 	Answers     []answerRow
+	Cases       *federation.FoundCases
 	Failed      string
 }
 
@@ -128,6 +129,9 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 			if strings.Contains(fault.Of(err).Message, " is an indicator ") {
 				row.Text = "Not searched: the value is an indicator that must not leave this site"
 			}
+			if strings.Contains(fault.Of(err).Message, " is in a case ") {
+				row.Text = "Not searched: the value is in a case that must not leave this site"
+			}
 			row.Confirm = href("sites", "all", "confirmed", "1")
 		case err != nil || len(result.Items) == 0:
 			row.Icon, row.Class, row.Text = "cut", "bad", "Failed"
@@ -140,7 +144,7 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		p.Failed = k.errorText(r, err)
 	} else {
-		p.Value, p.Kind = result.Value, "Asset or technique"
+		p.Value, p.Kind, p.Cases = result.Value, "Asset or technique", result.Cases
 		if result.Type != "" {
 			p.Kind = iocName(result.Type)
 		}

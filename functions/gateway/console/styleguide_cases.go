@@ -52,9 +52,14 @@ func (k *Console) guideCases() []guideSection {
 	for _, t := range c.Tasks {
 		p.Tasks = append(p.Tasks, taskRow{t, c.ID, "Ana", true})
 	}
-	for _, i := range iocsOf(alerts) {
-		p.IOCs = append(p.IOCs, iocRow{IOC: i, Sites: []string{"Site 1", "Site 2"}})
+	iocs, _ := splitValues(valuesOfCase(c, alerts))
+	for _, i := range iocs {
+		p.IOCs.Shown = append(p.IOCs.Shown, caseValueRow{iocRow: iocRow{IOC: i, Sites: []string{"Site 1", "Site 2"}}})
 	}
+	p.Assets.Shown = []caseValueRow{{iocRow{IOC: federation.IOC{Type: federation.Asset, Value: "ws-17"}}, c.ID}}
+	p.Related = &federation.FoundCases{Total: 1, Items: []federation.FoundCase{
+		{ID: c.ID, Title: "Phishing wave", Severity: federation.High, Closed: true, Matched: "203.0.113.7"},
+	}}
 	list := casesPage{Offers: []handover{*k.newHandover(withOffer(c, "site-01", own), sites, true)}, Groups: []caseGroup{
 		{Name: "Owned by this site", Count: "1", Rows: k.caseRows([]federation.Case{withOffer(c, own, "site-01")}, sites)},
 	}}

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/auroramesh/auroramesh/internal/shortid"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -15,6 +16,7 @@ import (
 var workFuncs = template.FuncMap{
 	"foreign":  foreign,
 	"short":    shorten,
+	"shortID":  shortid.Of,
 	"record":   recordOf,
 	"when":     formatMoment,
 	"day":      func(t time.Time) string { return t.UTC().Format("2 Jan") },
