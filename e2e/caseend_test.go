@@ -1,6 +1,8 @@
 package e2e_test
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -63,4 +65,64 @@ func TestCaseIsCorrectedAndClosedWithItsAlerts(t *testing.T) {
 		c, err := m.api[1].Case(t.Context(), id)
 		return err == nil && len(c.RemovedAlerts) == 1 && c.RemovedAlerts[0].Copy == nil
 	})
+}
+
+func TestClosedCaseClosesUntouchedAlertsAtTheirOrigins(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	m := start(t, demo.Options{Sites: 3, Lines: true})
+	m.awaitPeers(t)
+	ids := map[string]string{"Not shared": m.raise(t, 0, alert("Not shared", federation.Info)).ID}
+	for _, title := range []string{"Noted before", "Noted later", "Reopened"} {
+		ids[title] = m.raise(t, 0, alert(title, federation.High)).ID
+		m.arrives(t, 1, title)
+	}
+	m.raise(t, 2, alert("Third site", federation.High))
+	m.arrives(t, 1, "Third site")
+	ids["Third site"] = m.arrives(t, 0, "Third site")[0].ID
+	m.note(t, 0, ids["Noted before"], "for site-b")
+	id := m.openCase(t, 0, ask.NewCase{Title: "Beacons", Alerts: slices.Collect(maps.Values(ids))})
+	m.addToCase(t, 0, id, offerTo(1))
+	m.addToCase(t, 1, id, ask.CaseInput{Kind: federation.EntryAccepted})
+
+	m.setLine(t, 1, cutLine)
+	m.note(t, 0, ids["Noted later"], "still looking")
+	closeCase := func() {
+		command(t, "cases", "close", id, "--at-origins", "--verdict=false_positive", "--api-base="+m.Sites[1].API)
+	}
+	closeCase()
+	m.setLine(t, 1, healedLine)
+	awaitClosed := func(i int, titles ...string) {
+		for _, title := range titles {
+			natstest.Eventually(t, title+" is closed at its origin", func() bool {
+				return m.arrives(t, i, title)[0].Status == federation.FalsePositive
+			})
+		}
+	}
+	awaitClosed(0, "Not shared", "Noted before", "Reopened")
+	awaitClosed(2, "Third site")
+	if found := m.tablesWith(t, 2, "Beacons"); len(found) > 0 {
+		t.Errorf("site-c does not participate, but has the title of the case in %v", found)
+	}
+	if _, err := m.api[0].AppendToCase(t.Context(), id, ask.CaseInput{
+		Kind: federation.EntryChanged, Change: &federation.ChangedBody{Closed: new(true)}, CloseAlerts: true,
+		CloseAtOrigins: true,
+	}); !fault.Is(err, fault.Conflict) {
+		t.Errorf("the former owner: got %v, want a conflict", err)
+	}
+
+	reopened := m.change(t, 0, ids["Reopened"], federation.AlertPatch{Status: federation.New})
+	natstest.Eventually(t, "site-b has the reopened alert", func() bool {
+		return m.arrives(t, 1, "Reopened")[0].Version == reopened.Version
+	})
+	m.raise(t, 0, alert("Last", federation.High))
+	m.addToCase(t, 1, id, ask.CaseInput{Kind: federation.EntryChanged, Change: &federation.ChangedBody{Closed: new(false)}})
+	m.addToCase(t, 1, id, ask.CaseInput{Kind: federation.EntryCaseAlert, Alerts: []string{m.arrives(t, 1, "Last")[0].ID}})
+	closeCase()
+	awaitClosed(0, "Last")
+	for _, title := range []string{"Noted later", "Reopened"} {
+		if got := m.arrives(t, 0, title)[0].Status; got != federation.New {
+			t.Errorf("%s is %s", title, got)
+		}
+	}
 }

@@ -63,8 +63,8 @@ func TestCommandsOfCasesPageWork(t *testing.T) {
 			}
 		}
 	}
-	if commands != 12 {
-		t.Errorf("the page has %d commands, want 12", commands)
+	if commands != 17 {
+		t.Errorf("the page has %d commands, want 17", commands)
 	}
 }
 

@@ -61,6 +61,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/topology"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
@@ -207,7 +208,10 @@ func execute(args []string, in io.Reader, out, errs io.Writer) (code int) {
 	if c.NoHeaders {
 		env.Out = output.RowsOnly{Writer: out}
 	}
-	if err := command.Run(env); err != nil {
+	if err = siteclient.CompleteIDs(ctx, env, command.Selected()); err == nil {
+		err = command.Run(env)
+	}
+	if err != nil {
 		if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 			return 130
 		}

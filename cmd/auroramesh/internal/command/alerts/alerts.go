@@ -248,7 +248,7 @@ func matches(f ask.AlertFilter, a *federation.Alert) bool {
 type showCmd struct {
 	siteclient.Flags
 	output.JSONFlag
-	ID string `arg:"" name:"id" help:"ID of the alert."`
+	ID string `arg:"" name:"id" idof:"alert" help:"ID of the alert, or its end."`
 }
 
 func (*showCmd) Help() string {

@@ -13,7 +13,7 @@ import (
 type attachCmd struct {
 	changeFlags
 	output.JSONFlag
-	ID           string `arg:"" name:"id" help:"ID of the alert."`
+	ID           string `arg:"" name:"id" idof:"alert" help:"ID of the alert, or its end."`
 	File         string `arg:"" help:"File to attach, at most 64 MiB."`
 	Text         string `placeholder:"TEXT" help:"What the file contains, or why it matters."`
 	ThisSiteOnly bool   `help:"Keep the file at this site."`

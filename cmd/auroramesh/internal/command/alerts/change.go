@@ -37,7 +37,7 @@ func (s changeFlags) change(ctx context.Context, env *program.Env, id string, p 
 type statusCmd struct {
 	changeFlags
 	output.JSONFlag
-	ID     string `arg:"" name:"id" help:"ID of the alert."`
+	ID     string `arg:"" name:"id" idof:"alert" help:"ID of the alert, or its end."`
 	Status string `predict:"status" arg:"" help:"new, triaged, investigating, escalated, resolved or false_positive."`
 	Reason string `placeholder:"TEXT" help:"Reason, for the timeline of the alert."`
 
@@ -68,7 +68,7 @@ func (c *statusCmd) Run(ctx context.Context, env *program.Env) error {
 type editCmd struct {
 	changeFlags
 	output.JSONFlag
-	ID          string   `arg:"" name:"id" help:"ID of an alert of this site."`
+	ID          string   `arg:"" name:"id" idof:"alert" help:"ID of an alert of this site."`
 	Status      string   `predict:"status" placeholder:"WORD" help:"new, triaged, investigating, escalated, resolved or false_positive."`
 	Title       *string  `placeholder:"TEXT" help:"New title."`
 	Description *string  `placeholder:"TEXT" help:"New description."`
@@ -125,7 +125,7 @@ type retractCmd struct {
 	changeFlags
 	output.JSONFlag
 	prompt.YesFlag
-	ID     string `arg:"" name:"id" help:"ID of an alert of this site."`
+	ID     string `arg:"" name:"id" idof:"alert" help:"ID of an alert of this site."`
 	Reason string `arg:"" help:"Reason, for the analysts of all sites."`
 }
 

@@ -200,7 +200,7 @@ func changeAll(ctx context.Context, client *apiclient.Client, u ask.MatchingUpda
 type relatedCmd struct {
 	siteclient.Flags
 	output.JSONFlag
-	ID string `arg:"" name:"id" help:"ID of the alert."`
+	ID string `arg:"" name:"id" idof:"alert" help:"ID of the alert, or its end."`
 }
 
 func (*relatedCmd) Help() string {

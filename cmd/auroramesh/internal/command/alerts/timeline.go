@@ -17,7 +17,7 @@ import (
 type timelineCmd struct {
 	siteclient.Flags
 	output.JSONFlag
-	ID string `arg:"" name:"id" help:"ID of the alert."`
+	ID string `arg:"" name:"id" idof:"alert" help:"ID of the alert, or its end."`
 }
 
 func (*timelineCmd) Help() string {
@@ -55,7 +55,7 @@ func (c *timelineCmd) Run(ctx context.Context, env *program.Env) error {
 type noteCmd struct {
 	changeFlags
 	output.JSONFlag
-	ID           string `arg:"" name:"id" help:"ID of the alert."`
+	ID           string `arg:"" name:"id" idof:"alert" help:"ID of the alert, or its end."`
 	Text         string `arg:"" help:"Text of the note."`
 	ThisSiteOnly bool   `help:"Keep the note at this site."`
 }
@@ -76,7 +76,7 @@ func (c *noteCmd) Run(ctx context.Context, env *program.Env) error {
 type assignCmd struct {
 	changeFlags
 	output.JSONFlag
-	ID       string  `arg:"" name:"id" help:"ID of the alert."`
+	ID       string  `arg:"" name:"id" idof:"alert" help:"ID of the alert, or its end."`
 	To       *string `placeholder:"NAME" help:"Name of the new owner (default: you)."`
 	TakeOver bool    `help:"Replace another owner."`
 }
@@ -107,7 +107,7 @@ func (s changeFlags) choose(ctx context.Context, env *program.Env, id string, n 
 type unassignCmd struct {
 	changeFlags
 	output.JSONFlag
-	ID       string `arg:"" name:"id" help:"ID of the alert."`
+	ID       string `arg:"" name:"id" idof:"alert" help:"ID of the alert, or its end."`
 	TakeOver bool   `help:"Also remove another person."`
 }
 

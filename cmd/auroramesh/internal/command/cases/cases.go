@@ -27,6 +27,10 @@ type Command struct {
 	Attach      attachCmd      `cmd:"" help:"Attach a file."`
 	AddAlert    addAlertCmd    `cmd:"" help:"Add alerts of this site to a case."`
 	RemoveAlert removeAlertCmd `cmd:"" help:"Remove alerts from a case."`
+	AddValue    addValueCmd    `cmd:"" help:"Add IOCs and assets to a case."`
+	RemoveValue removeValueCmd `cmd:"" help:"Remove IOCs and assets that were added to a case."`
+	Values      valuesCmd      `cmd:"" help:"List the IOCs and assets of a case, and other cases with the same IOC."`
+	Watch       watchCmd       `cmd:"" help:"Add the IOCs of a case as indicators."`
 	Task        taskCmd        `cmd:"" help:"Add, assign and finish tasks."`
 	Edit        editCmd        `cmd:"" help:"Change the title, the severity, the summary, the verdict or the assignee."`
 	Close       closeCmd       `cmd:"" help:"Close a case, and if you want its alerts."`
@@ -57,12 +61,12 @@ const casesExamples = `Examples:
 type listCmd struct {
 	siteclient.Flags
 	output.JSONFlag
-	Search   string `placeholder:"TEXT" help:"List only cases whose title contains this text."`
+	Search   string `placeholder:"TEXT" help:"List only cases with this text in a title, note, summary, IOC or asset. * stands for any text."`
 	Status   string `default:"open" placeholder:"WORD" predict:"case-status" help:"open, offered (to this site, without an answer), closed or all (default ${default})."`
 	Severity string `placeholder:"WORD" predict:"severity" help:"List only this severity: critical, high, medium, low or info."`
 	Owner    string `placeholder:"SITE" predict:"site" help:"List only cases that this site owns."`
 	Site     string `placeholder:"SITE" predict:"site" help:"List only cases in which this site participates."`
-	Alert    string `placeholder:"ID" help:"List only cases with this alert."`
+	Alert    string `placeholder:"ID" idof:"alert" help:"List only cases with this alert."`
 	Person   string `placeholder:"NAME" help:"List only cases that are assigned to this person or have an open task of this person."`
 	Limit    int    `default:"50" help:"Maximum number of cases, 1 to 200 (default ${default})."`
 	Skip     int    `default:"0" help:"Number of cases to skip (default ${default})."`
@@ -159,7 +163,7 @@ func describeOffer(o federation.Offer) string {
 type showCmd struct {
 	siteclient.Flags
 	output.JSONFlag
-	ID string `arg:"" name:"id" help:"ID of the case."`
+	ID string `arg:"" name:"id" idof:"case" help:"ID of the case, or its end."`
 }
 
 func (*showCmd) Help() string {
@@ -243,6 +247,17 @@ func caseSheet(w io.Writer, d ask.CaseDocument) error {
 			return err
 		}
 	}
+	var alerts []federation.Alert
+	for _, a := range d.Alerts {
+		if a.Copy != nil {
+			alerts = append(alerts, *a.Copy)
+		}
+	}
+	if values := d.AllValues(alerts); len(values) > 0 {
+		if err := writeSection(w, valuesTable(w, values)); err != nil {
+			return err
+		}
+	}
 	if len(d.Tasks) > 0 {
 		t := output.NewTable(w, "TASK", "PERSON", "DONE")
 		for _, task := range d.Tasks {
@@ -273,11 +288,11 @@ type openCmd struct {
 	siteclient.Flags
 	output.JSONFlag
 	Title    string   `arg:"" help:"Short summary."`
-	Alerts   []string `name:"alert" placeholder:"ID" help:"Add this alert. Repeat the flag for several."`
+	Alerts   []string `name:"alert" placeholder:"ID" idof:"alert" help:"Add this alert. Repeat the flag for several."`
 	Severity string   `placeholder:"WORD" predict:"severity" help:"critical, high, medium, low or info (default: the highest severity of the alerts, or medium)."`
 	TLP      string   `name:"tlp" placeholder:"WORD" predict:"tlp" help:"Label, which cannot be changed later: clear, green, amber, or for a case of this site only amber+strict or red (default: the strictest label of the alerts, or amber)."`
 	Invite   []string `placeholder:"SITE" predict:"site" help:"Let this site see the case and work on it. Repeat the flag for several."`
-	Follows  string   `placeholder:"ID" help:"Case that this one continues, for example because its owner is lost."`
+	Follows  string   `placeholder:"ID" idof:"case" help:"Case that this one continues, for example because its owner is lost."`
 }
 
 func (*openCmd) Help() string {

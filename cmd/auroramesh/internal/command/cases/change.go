@@ -1,8 +1,10 @@
 package cases
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
@@ -20,7 +22,7 @@ import (
 type caseFlags struct {
 	siteclient.Flags
 	output.JSONFlag
-	ID string `arg:"" name:"id" help:"ID of the case."`
+	ID string `arg:"" name:"id" idof:"case" help:"ID of the case, or its end."`
 }
 
 // change adds an entry to the case. It prints the text that done returns for the changed case or, with --json, the
@@ -71,7 +73,7 @@ func (c *noteCmd) Run(ctx context.Context, env *program.Env) error {
 type addAlertCmd struct {
 	caseFlags
 	prompt.YesFlag
-	Alerts []string `arg:"" name:"alert" help:"IDs of the alerts at this site."`
+	Alerts []string `arg:"" name:"alert" idof:"alert" help:"IDs of the alerts at this site."`
 }
 
 func (*addAlertCmd) Help() string {
@@ -121,10 +123,38 @@ Example:
 
 // Run removes alerts from a case.
 func (c *removeAlertCmd) Run(ctx context.Context, env *program.Env) error {
+	for i, id := range c.Alerts {
+		if siteclient.IsShortID(id) {
+			var err error
+			if c.Alerts[i], err = c.wholeID(ctx, env, id); err != nil {
+				return err
+			}
+		}
+	}
 	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryAlertRemoved, Alerts: c.Alerts},
 		func(changed federation.Case) string {
 			return fmt.Sprintf("The case %q has %s.", changed.Title, count(len(changed.Alerts), "alert", "alerts"))
 		})
+}
+
+// wholeID returns the ID with the given end that an alert has at this site or in the case.
+func (c *removeAlertCmd) wholeID(ctx context.Context, env *program.Env, end string) (string, error) {
+	client, err := c.Client(env)
+	if err != nil {
+		return "", err
+	}
+	d, err := client.Case(ctx, c.ID)
+	if err != nil {
+		return "", err
+	}
+	titles, err := siteclient.Candidates(ctx, client, "alert", end)
+	if err != nil {
+		return "", err
+	}
+	for _, a := range slices.Concat(d.Alerts, d.RemovedAlerts) {
+		titles[a.ID] = cmp.Or(titles[a.ID], "alert of "+string(a.Origin))
+	}
+	return siteclient.OnlyID("alert", end, titles)
 }
 
 type taskCmd struct {

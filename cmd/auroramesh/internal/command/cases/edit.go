@@ -74,6 +74,7 @@ type closeCmd struct {
 	resultFlags
 	Reason     string `placeholder:"TEXT" help:"Result, for the timeline of a case that is still open."`
 	WithAlerts bool   `help:"Also close the alerts of the case at this site."`
+	AtOrigins  bool   `help:"Like --with-alerts, and ask the sites that raised the alerts to close the untouched ones."`
 }
 
 func (*closeCmd) Help() string {
@@ -88,11 +89,17 @@ Example:
 func (c *closeCmd) Run(ctx context.Context, env *program.Env) error {
 	change := c.body(c.Reason)
 	change.Closed = new(true)
-	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryChanged, Change: change, CloseAlerts: c.WithAlerts},
+	n := ask.CaseInput{
+		Kind: federation.EntryChanged, Change: change, CloseAlerts: c.WithAlerts || c.AtOrigins, CloseAtOrigins: c.AtOrigins,
+	}
+	return c.change(ctx, env, n,
 		func(changed federation.Case) string {
 			text := fmt.Sprintf("Closed the case %q.", changed.Title)
-			if c.WithAlerts {
+			if n.CloseAlerts {
 				text += " Its alerts at this site are closed."
+			}
+			if c.AtOrigins {
+				text += " The sites that raised them are asked to close those on which nobody works there."
 			}
 			if changed.OpenTasks() > 0 {
 				text += " " + openTasks(changed)

@@ -22,7 +22,7 @@ import (
 
 type exportCmd struct {
 	siteclient.Flags
-	ID   string `arg:"" name:"id" help:"ID of the case."`
+	ID   string `arg:"" name:"id" idof:"case" help:"ID of the case, or its end."`
 	Path string `arg:"" name:"path" type:"path" help:"Folder, or ZIP archive if the name ends in .zip."`
 }
 

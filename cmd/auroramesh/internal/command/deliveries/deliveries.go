@@ -19,7 +19,7 @@ import (
 type Command struct {
 	siteclient.Flags
 	output.JSONFlag
-	ID string `arg:"" optional:"" name:"id" help:"ID of an alert, to show the deliveries of this one."`
+	ID string `arg:"" optional:"" name:"id" idof:"alert" help:"ID of an alert, to show the deliveries of this one."`
 }
 
 // Help returns the details for --help.

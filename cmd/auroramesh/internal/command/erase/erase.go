@@ -66,7 +66,7 @@ func (c *entryCmd) Run(ctx context.Context, env *program.Env) error {
 
 type rawLogCmd struct {
 	orderFlags
-	ID string `arg:"" name:"id" help:"ID of the alert."`
+	ID string `arg:"" name:"id" idof:"alert" help:"ID of the alert, or its end."`
 }
 
 // Run erases the raw logs of an alert.
@@ -76,7 +76,7 @@ func (c *rawLogCmd) Run(ctx context.Context, env *program.Env) error {
 
 type alertCmd struct {
 	orderFlags
-	ID string `arg:"" name:"id" help:"ID of the alert."`
+	ID string `arg:"" name:"id" idof:"alert" help:"ID of the alert, or its end."`
 }
 
 // Run erases an alert.
@@ -188,7 +188,7 @@ func write(w io.Writer, e federation.Erasure, asJSON bool) error {
 
 type listCmd struct {
 	siteclient.Flags
-	ID string `arg:"" name:"id" help:"ID of the alert or the case."`
+	ID string `arg:"" name:"id" idof:"alert or case" help:"ID of the alert or the case."`
 }
 
 // Run lists the entries that can be erased, and the erasures.

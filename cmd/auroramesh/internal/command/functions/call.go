@@ -26,7 +26,7 @@ type callCmd struct {
 	prompt.YesFlag
 	IOC     string `name:"ioc" placeholder:"VALUE" help:"IOC for which it is called. With an alert, it must be one of its IOCs."`
 	Name    string `arg:"" help:"Name of a function that was added with --on demand."`
-	AlertID string `arg:"" name:"alert-id" optional:"" help:"Alert for which it is called, and which gets the result."`
+	AlertID string `arg:"" name:"alert-id" optional:"" idof:"alert" help:"Alert for which it is called, and which gets the result."`
 }
 
 func (*callCmd) Help() string {

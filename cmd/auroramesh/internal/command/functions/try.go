@@ -25,7 +25,7 @@ type tryCmd struct {
 	programFlags
 	IOC     string   `name:"ioc" placeholder:"VALUE" help:"IOC that a person has selected, for a call on demand."`
 	Name    string   `arg:"" help:"Name of the function."`
-	AlertID string   `arg:"" name:"alert-id" optional:"" help:"Alert for the event. Default: the newest one that matches."`
+	AlertID string   `arg:"" name:"alert-id" optional:"" idof:"alert" help:"Alert for the event. Default: the newest one that matches."`
 	Command []string `arg:"" optional:"" help:"Program and its arguments, after --."`
 }
 

@@ -126,7 +126,10 @@ func searchTable(w io.Writer, r ask.SearchResult) error {
 	if err != nil {
 		return err
 	}
-	return newestFound(w, r)
+	if err := newestFound(w, r); err != nil {
+		return err
+	}
+	return output.WriteCases(w, "Cases at this site", r.Cases)
 }
 
 // newestFound writes the newest alerts of all sites. Their IDs are those at the site that was asked.
