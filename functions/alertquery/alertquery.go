@@ -22,7 +22,7 @@ const openCacheTime = time.Second
 
 // New returns the alertquery function for the site to which bus is connected.
 func New(st *store.Store, bus *function.Bus, now func() time.Time) function.Function {
-	q := query{tablesOf(st), bus, now, &campaignCache{entries: map[ask.CampaignQuery]cachedCampaigns{}}}
+	q := query{tablesOf(st, bus.Site().ID), bus, now, &campaignCache{entries: map[ask.CampaignQuery]cachedCampaigns{}}}
 	return function.Function{
 		Name:        "alertquery",
 		Description: "Answers questions about the alert queue: one alert, a page, campaigns.",
@@ -115,7 +115,8 @@ func (q query) list(ctx context.Context, f ask.AlertFilter) (ask.List[federation
 	}
 	if len(f.Fields) > 0 { // so that fields that nobody reads do not shorten the page
 		for i, a := range page.Items {
-			page.Items[i] = a.Only(append(f.Fields, "id", "severity", "created_at", "updated_at")...) // the position needs these
+			page.Items[i] = a.Only(append(f.Fields, "id", "severity", "created_at", "updated_at",
+				"last_seen_at")...) // the position needs these
 		}
 	}
 	fitting, err := fit(page.Items, maxResponse)
@@ -129,7 +130,7 @@ func (q query) list(ctx context.Context, f ask.AlertFilter) (ask.List[federation
 // page returns one page of the alert queue for the console. If its alerts do not fit into one response, it omits the
 // oldest ones.
 func (q query) page(ctx context.Context, request ask.AlertQuery) (ask.AlertPage, error) {
-	page, err := q.store.PageAlerts(ctx, request)
+	page, err := q.store.ListsOf(store.Selection{Own: q.bus.Site().ID}).PageAlerts(ctx, request)
 	if err != nil {
 		return page, err
 	}

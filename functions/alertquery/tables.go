@@ -1,6 +1,9 @@
 package alertquery
 
-import "github.com/auroramesh/auroramesh/shared/store"
+import (
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
 
 // tables are the parts of the store that this function uses.
 type tables struct {
@@ -12,6 +15,7 @@ type tables struct {
 	store.UpkeepTables
 }
 
-func tablesOf(st *store.Store) tables {
-	return tables{st.AlertTables, st.FunctionTables, st.ListTables, st.LogTables, st.QueryTables, st.UpkeepTables}
+func tablesOf(st *store.Store, own federation.SiteID) tables {
+	lists := st.ListsOf(store.Selection{Own: own, Time: queryTime})
+	return tables{st.AlertTables, st.FunctionTables, lists, st.LogTables, st.QueryTables, st.UpkeepTables}
 }

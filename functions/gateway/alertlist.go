@@ -12,6 +12,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -26,50 +27,74 @@ func (g *gateway) registerAlertList(api huma.API) {
 		"Returns the alerts of this site and of its peers, in the order of sort. The source of an alert from a peer is "+
 			"federation:<site>. To read the next page, send next as after, without skip. If alerts are too large for one "+
 			"response, their raw logs, long descriptions, and last IOCs and assets are missing; a request for one alert "+
-			"returns all of it.\n\nThe parameter query replaces the other filters. With it, total counts all matches from "+
-			"the start of the page on.\n\nA search (q, ioc, origin, since, until) and several filters examine a limited number of "+
-			"alerts per request, so a page may be short or empty and still have a next one.\n\nTo poll for changes, send "+
+			"returns all of it.\n\nEach filter is a spelling of a term of query. With query or owner, total counts all "+
+			"matches from the start of the page on. A search for a text stops after about two seconds, so a page may be "+
+			"short or empty and still have a next one.\n\nTo poll for changes, send "+
 			"updated_since with the time of your last request, and then always the next of the previous response. It lists "+
 			"new and changed alerts, the oldest change first, 10 s after the change.")
-	op.Parameters = slices.Concat(pageParams(), []*huma.Param{queryParam()}, alertFilterParams(),
-		alertSearchParams(), alertFormParams())
-	huma.Register(api, op, func(ctx context.Context, in *params) (*answer[encoded[ask.List[federation.Alert]]], error) {
-		after, err := federation.ParseCursor("after", in.text("after"))
-		if err != nil {
-			return nil, err
-		}
-		changed, err := parseChanged(in.text("updated_since"))
-		if err != nil {
-			return nil, err
-		}
-		f := ask.AlertFilter{
-			Page: in.page(), Source: in.text("source"), After: after,
-			Text: in.text("q"), IOC: in.text("ioc"), Origin: in.text("origin"), Since: in.time("since"), Until: in.time("until"),
-			Changed: changed, Sort: federation.AlertOrder(in.text("sort")),
-		}
-		if fields := in.text("fields"); fields != "" {
-			f.Fields = strings.Split(fields, ",")
-		}
-		if in.text("query") != "" {
-			list, err := g.listMatching(ctx, in, f)
+	registerTyped(api, op, (*listInput).bindings,
+		func(ctx context.Context, in listInput) (*answer[encoded[ask.List[federation.Alert]]], error) {
+			f, err := in.filter(g.now())
 			if err != nil {
 				return nil, err
 			}
+			var list ask.List[federation.Alert]
+			if in.IsList() {
+				list, err = call(ctx, g, ask.ListAlerts, f)
+			} else {
+				list, err = g.listMatching(ctx, in.String(), f)
+			}
+			if err != nil {
+				return nil, err
+			}
+			list.Hints = query.HintsOf(in.String())
 			return reply(encodeAlerts(list, f.Fields))
-		}
-		if !changed.IsZero() {
-			f.Settled = g.now().Add(-settleTime)
-		}
-		f = f.WithValues(in.text("severity"), in.text("status"), in.text("tlp"))
-		if err := f.Validate(); err != nil {
-			return nil, err
-		}
-		list, err := call(ctx, g, ask.ListAlerts, f)
-		if err != nil {
-			return nil, err
-		}
-		return reply(encodeAlerts(list, f.Fields))
-	})
+		})
+}
+
+// listInput contains the parameters of a list of alerts.
+type listInput struct {
+	query.Filter
+	page                        ask.Page
+	sort                        federation.AlertOrder
+	after, updatedSince, fields string
+}
+
+func (in *listInput) bindings() []binding {
+	page := pageParams()
+	return append(filterBindings(&in.Filter), bindNumber(&in.page.Skip, page[0]), bindNumber(&in.page.Limit, page[1]),
+		bind(&in.after, inQuery("after", "Continue a list: the next of the previous response. With skip, new alerts can "+
+			"cause repeated or omitted ones", &huma.Schema{Type: huma.TypeString, MinLength: new(1)})),
+		bind(&in.updatedSince, inQuery("updated_since", "Return alerts that have changed since this time, oldest change "+
+			"first. Later, send the next of the previous response", textOf(federation.MaxAlertID+20))),
+		bind(&in.sort, inQuery("sort", "Order of the list: newest or oldest alert, highest severity, latest change, or "+
+			"latest or earliest last record first. With a value other than newest, continue with after, not with skip. Within "+
+			"a severity, the newest alert is first. With updated and seen, you can miss an alert that changes while you read",
+			&huma.Schema{
+				Type: huma.TypeString, Enum: enumOf(federation.AlertOrders()), Default: string(federation.NewestFirst),
+			})),
+		bind(&in.fields, inQuery("fields", "Return only these fields of each alert, separated by commas, also if the "+
+			"schema requires others. A page has a maximum size in bytes, so more alerts fit without raw_log",
+			listOf(&huma.Schema{Type: huma.TypeString, Enum: enumOf(federation.AlertFields())}))))
+}
+
+// filter returns the valid request for the list.
+func (in *listInput) filter(now time.Time) (f ask.AlertFilter, err error) {
+	f = in.List()
+	f.Page, f.Sort = in.page.WithDefaults(), in.sort
+	if f.After, err = federation.ParseCursor("after", in.after); err != nil {
+		return f, err
+	}
+	if f.Changed, err = parseChanged(in.updatedSince); err != nil {
+		return f, err
+	}
+	if !f.Changed.IsZero() {
+		f.Settled = now.Add(-settleTime)
+	}
+	if in.fields != "" {
+		f.Fields = strings.Split(in.fields, ",")
+	}
+	return f, f.Validate()
 }
 
 // encodeAlerts returns a list of alerts as JSON. If fields are given, each alert has only these.
@@ -92,7 +117,8 @@ func encodeAlerts(list ask.List[federation.Alert], fields []string) (encoded[ask
 		items[i] = some
 	}
 	data, err := federation.Marshal(ask.List[any]{Items: items, Total: list.Total, More: list.More, Skip: list.Skip,
-		Limit: list.Limit, LookedTo: list.LookedTo, Next: list.Next, SearchedTo: list.SearchedTo, Indexing: list.Indexing})
+		Limit: list.Limit, LookedTo: list.LookedTo, Next: list.Next, SearchedTo: list.SearchedTo, Indexing: list.Indexing,
+		Hints: list.Hints})
 	return encoded[ask.List[federation.Alert]]{data}, err
 }
 
@@ -113,83 +139,31 @@ func parseChanged(value string) (federation.Cursor, error) {
 // listOf returns the schema of a parameter with several values.
 func listOf(item *huma.Schema) *huma.Schema { return &huma.Schema{Type: huma.TypeArray, Items: item} }
 
-// alertFilterParams returns the parameters that filter alerts.
-func alertFilterParams() []*huma.Param {
-	return []*huma.Param{
-		{
-			Name: "severity", In: "query", Description: "Return only alerts with one of these severities, separated by commas",
-			Explode: ptr(false),
-			Schema:  listOf(&huma.Schema{Type: huma.TypeString, Enum: enumOf(federation.Severities()), Format: severityFormat}),
-		},
-		{
-			Name: "status", In: "query", Description: "Return only alerts with one of these statuses, separated by " +
-				"commas. The value open selects the alerts that this site has not closed or muted. A single " +
-				"status such as new also selects muted alerts. With open or several values, continue with after, not with skip",
-			Explode: ptr(false),
-			Schema: listOf(&huma.Schema{
-				Type: huma.TypeString, Enum: append(enumOf(federation.AlertStatuses()), string(federation.WorkOpen)),
-			}),
-		},
-		{
-			Name: "tlp", In: "query",
-			Description: "Return only alerts with one of these TLP labels, separated by commas. Case and a leading TLP: are ignored",
-			Explode:     ptr(false),
-			Schema:      listOf(&huma.Schema{Type: huma.TypeString, Enum: enumOf(federation.TLPs()), Format: tlpFormat}),
-		},
-		{
-			Name: "source", In: "query", Description: "Return only alerts of exactly this source, e.g. federation:site-b",
-			Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(federation.MaxSource)},
-		},
-		{
-			Name: "after", In: "query",
-			Description: "Continue a list: the next of the previous response. With skip, new alerts can cause repeated " +
-				"or omitted ones",
-			Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1)},
-		},
+// filterBindings returns the parameters that select the alerts of a list, an export and groups.
+func filterBindings(f *query.Filter) []binding {
+	several := func(values []any, format string) *huma.Schema {
+		return listOf(&huma.Schema{Type: huma.TypeString, Enum: values, Format: format})
 	}
-}
-
-// alertFormParams returns the parameters that select the order and the fields of alerts.
-func alertFormParams() []*huma.Param {
-	return []*huma.Param{
-		{
-			Name: "sort", In: "query",
-			Description: "Order of the list: newest or oldest alert, highest severity or latest change " +
-				"first. With a value other than newest, continue with after, not with skip. Within a severity, the " +
-				"newest alert is first. With updated, you can miss an alert that changes while you read",
-			Schema: &huma.Schema{
-				Type: huma.TypeString, Enum: enumOf(federation.AlertOrders()), Default: string(federation.NewestFirst),
-			},
-		},
-		{
-			Name: "fields", In: "query",
-			Description: "Return only these fields of each alert, separated by commas, also if the " +
-				"schema requires others. A page has a maximum size in bytes, so more alerts fit without raw_log",
-			Explode: ptr(false), Schema: listOf(&huma.Schema{Type: huma.TypeString, Enum: enumOf(federation.AlertFields())}),
-		},
-	}
-}
-
-// alertSearchParams returns the parameters that search alerts or list changed ones.
-func alertSearchParams() []*huma.Param {
-	text := func(name, description string, most int) *huma.Param {
-		return &huma.Param{Name: name, In: "query", Description: description,
-			Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(most)}}
-	}
-	moment := func(name, description string) *huma.Param {
-		return &huma.Param{Name: name, In: "query", Description: description,
-			Schema: &huma.Schema{Type: huma.TypeString, Format: "date-time"}}
-	}
-	return []*huma.Param{
-		text("q",
-			"Return only alerts whose title has all of these words, or with an IOC, technique or asset that begins with "+
-				"the text. It may be defanged", federation.MaxSearch),
-		text("ioc", "Return only alerts with exactly this IOC, technique or asset. It may be defanged", federation.MaxSearch),
-		text("origin", "Return only alerts of this site (local), of all peers (peers), or of one peer (site:ID)", 80),
-		moment("since", "Return only alerts that were stored at this site since this time"),
-		moment("until", "Return only alerts that were stored at this site before this time"),
-		text("updated_since",
-			"Return alerts that have changed since this time, oldest change first. Later, send the next of the "+
-				"previous response", federation.MaxAlertID+20),
+	statuses := slices.Concat(enumOf(federation.AlertStatuses()), enumOf(federation.WorkStates()), []any{query.AnyStatus})
+	return []binding{
+		bind(&f.Query, queryParam()),
+		bind(&f.Severity, inQuery("severity", "Only alerts with one of these severities, separated by commas",
+			several(enumOf(federation.Severities()), severityFormat))),
+		bind(&f.Status, inQuery("status", "Only alerts with one of these statuses, separated by commas. A stored status "+
+			"such as new also selects muted alerts. open: not closed or muted at this site. settled: open, but closed at its "+
+			"origin and untouched here. needs_work: open and not settled", several(statuses, ""))),
+		bind(&f.TLP, inQuery("tlp", "Only alerts with one of these TLP labels, separated by commas. Case and a leading "+
+			"TLP: are ignored", several(enumOf(federation.TLPs()), tlpFormat))),
+		bind(&f.Source, inQuery("source", "Only alerts of this sensor at any site, or of a peer, e.g. federation:site-b",
+			textOf(federation.MaxSource))),
+		bind(&f.Text, inQuery("q", "Only alerts with all of these words in their texts, values or notes. They may be "+
+			"defanged, and * stands for any text", textOf(federation.MaxSearch))),
+		bind(&f.IOC, inQuery("ioc", "Only alerts with a matching IOC, technique or asset. It may be defanged",
+			textOf(federation.MaxSearch))),
+		bind(&f.Origin, inQuery("origin", "Only alerts of this site (local), of all peers (peers), or of one site (ID or "+
+			"site:ID)", textOf(80))),
+		bind(&f.Owner, inQuery("owner", "Only alerts of this owner, or - for those without an owner", textOf(ask.MaxOwner))),
+		bindTime(&f.Since, "since", "Only alerts that were stored at this site since this time"),
+		bindTime(&f.Until, "until", "Only alerts that were stored at this site before this time"),
 	}
 }

@@ -22,11 +22,12 @@ func TestAlertListAcceptsSearchAndChanges(t *testing.T) {
 	})
 	page := ask.Page{Limit: ask.DefaultLimit}
 	for query, want := range map[string]ask.AlertFilter{
+		"q=x&ioc=y&origin=site-b":         {Page: page, Text: "x", IOC: "y", Origin: "site:site-b"},
 		"q=beacon&origin=site:site-b":     {Page: page, Text: "beacon", Origin: "site:site-b"},
 		"ioc=203.0.113[.]7&severity=high": {Page: page, IOC: "203.0.113[.]7", Severity: federation.High},
 		"since=2026-01-31T12:00:00Z":      {Page: page, Since: noon},
 		"severity=critical,HIGH,critical": {Page: page, AnyOf: []ask.AlertFilter{
-			{Page: page, Severity: federation.Critical}, {Page: page, Severity: federation.High},
+			{Severity: federation.Critical}, {Severity: federation.High},
 		}},
 		"updated_since=2026-01-31T12:00:00Z": {
 			Page: page, Changed: federation.Cursor{At: noon, ID: "0"}, Settled: noon.Add(-10 * time.Second),
@@ -49,16 +50,14 @@ func TestAlertListAcceptsSearchAndChanges(t *testing.T) {
 	for query, want := range map[string]string{
 		"updated_since=yesterday":                    "updated_since",
 		"updated_since=2026-01-31T12:00:00Z&q=x":     "updated_since",
-		"q=x&ioc=y":                                  "either q or ioc",
 		"q=x&skip=50":                                "after with the next",
 		"severity=high,loud":                         "loud",
-		"severity=high,low&skip=1":                   "after with the next",
 		"sort=colour":                                "one of newest, oldest, severity, updated",
 		"sort=oldest&skip=50":                        "after with the next",
 		"sort=severity&after=1769860800000000_x":     "the same sort",
 		"fields=id,colour":                           "one of id, version, title",
 		"fields=":                                    "one of id, version, title",
-		"origin=home":                                "local, peers",
+		"origin=at_home!":                            "local, peers",
 		"since=2026-01-31T12:00:00Z&until=yesterday": "until",
 	} {
 		if r := s.do(t, "GET", "/api/v1/alerts?"+query, ""); r.status != 422 || !strings.Contains(string(r.body), want) {

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/shared/alertcsv"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -115,50 +117,10 @@ func (j *jsonWriter) Flush() error {
 
 func (g *gateway) registerExport(api huma.API) {
 	op := operation(http.MethodGet, exportPath, "export-alerts", tagAlerts, "Export alerts",
-		"Streams all alerts that match the filters of the queue, newest first, without their raw logs. CSV is for "+
+		"Streams all alerts that match the filters, newest first, without their raw logs. CSV is for "+
 			"spreadsheets: it starts with a byte order mark, and an apostrophe precedes each character that a spreadsheet could "+
 			"run as a formula. JSON is an array with one alert per line; NDJSON has the same lines without the brackets and "+
 			"commas. OCSF (Detection Findings) and CEF are for SIEM systems, with one alert per line. If the export fails after its start, the connection ends without the end of the response.")
-	statuses := slices.Concat(enumOf(federation.WorkStates()), enumOf(federation.AlertStatuses()))
-	op.Parameters = []*huma.Param{
-		{
-			Name: "format", In: "query", Description: "Format of the file",
-			Schema: &huma.Schema{Type: huma.TypeString, Enum: []any{"csv", "json", "ndjson", "ocsf", "cef"}, Default: "csv"},
-		},
-		queryParam(),
-		{
-			Name: "q", In: "query",
-			Description: "Text in titles, IOCs, techniques and assets, as in the search field of the queue",
-			Schema:      &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(ask.MaxSearch)},
-		},
-		{
-			Name: "severity", In: "query", Description: "Export only alerts with this severity",
-			Schema: &huma.Schema{Type: huma.TypeString, Enum: enumOf(federation.Severities()), Format: severityFormat},
-		},
-		{
-			Name: "status", In: "query",
-			Description: "Export only alerts with this status at this site, or all that are open or closed. " +
-				"closed_at_origin: open at this site, but closed at the site that raised them",
-			Schema: &huma.Schema{Type: huma.TypeString, Enum: statuses},
-		},
-		{
-			Name: "owner", In: "query", Description: "Name of an owner, or - for alerts without an owner",
-			Schema: &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(ask.MaxOwner)},
-		},
-		{
-			Name: "origin", In: "query",
-			Description: "local: alerts of this site; peers: alerts of all others; site:ID: alerts of one site",
-			Schema:      &huma.Schema{Type: huma.TypeString, MinLength: ptr(1), MaxLength: ptr(68)},
-		},
-		{
-			Name: "since", In: "query", Description: "Export only alerts that were stored at or after this time",
-			Schema: &huma.Schema{Type: huma.TypeString, Format: "date-time"},
-		},
-		{
-			Name: "until", In: "query", Description: "Export only alerts that were stored before this time",
-			Schema: &huma.Schema{Type: huma.TypeString, Format: "date-time"},
-		},
-	}
 	alert := api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[federation.Alert](), true, "")
 	text := &huma.Schema{Type: huma.TypeString}
 	op.Responses = map[string]*huma.Response{"200": {
@@ -173,10 +135,16 @@ func (g *gateway) registerExport(api huma.API) {
 			"text/plain":           {Schema: text},
 		},
 	}}
-	huma.Register(api, op, func(ctx context.Context, in *params) (*huma.StreamResponse, error) {
-		request := exportRequest(in)
-		request.Query, request.Me = in.text("query"), readerName(ctx)
-		if err := request.Validate(); err != nil {
+	type input struct {
+		query.Filter
+		format string
+	}
+	registerTyped(api, op, func(in *input) []binding {
+		return append(filterBindings(&in.Filter), bind(&in.format, inQuery("format", "Format of the file",
+			&huma.Schema{Type: huma.TypeString, Enum: []any{"csv", "json", "ndjson", "ocsf", "cef"}, Default: "csv"})))
+	}, func(ctx context.Context, in input) (*huma.StreamResponse, error) {
+		request := ask.ExportRequest{Query: in.String(), Me: readerName(ctx)}
+		if err := cmp.Or(in.List().Validate(), request.Validate()); err != nil {
 			return nil, err
 		}
 		first, err := call(ctx, g, ask.ExportAlerts, request) // so that an error has its own status
@@ -184,28 +152,13 @@ func (g *gateway) registerExport(api huma.API) {
 			return nil, err
 		}
 		format := exportFormats[max(slices.IndexFunc(exportFormats, func(f exportFormat) bool {
-			return f.name == in.text("format")
+			return f.name == in.format
 		}), 0)]
 		return &huma.StreamResponse{Body: func(ctx huma.Context) {
 			r, w := humago.Unwrap(ctx)
 			g.serveExport(w, r, format, request, first)
 		}}, nil
 	})
-}
-
-func exportRequest(in *params) ask.ExportRequest {
-	r := ask.ExportRequest{Until: in.time("until"), WorkRequest: ask.WorkRequest{
-		Text: in.text("q"), Owner: in.text("owner"),
-		WorkQuery: ask.WorkQuery{
-			Severity: federation.ParseSeverity(in.text("severity")), Origin: in.text("origin"), Since: in.time("since"),
-		},
-	}}
-	if state := federation.WorkState(in.text("status")); slices.Contains(federation.WorkStates(), state) {
-		r.State = state
-	} else {
-		r.Status = federation.AlertStatus(state)
-	}
-	return r
 }
 
 // serveExport writes an export, whose first part has been read already. It holds only one part in memory.

@@ -48,7 +48,7 @@ func exportsParts(t *testing.T, s *site, n int, end error) {
 		}
 		var page ask.ExportPage
 		for i := range 2 {
-			alert := federation.NewAlert{Title: string(r.Severity) + r.Text, Severity: federation.High, Source: "edr"}
+			alert := federation.NewAlert{Title: r.Query, Severity: federation.High, Source: "edr"}
 			page.Items = append(page.Items, alert.Alert(fmt.Sprintf("alert-%d-%d", part, i), noon))
 		}
 		page.Next = federation.Cursor{At: noon, ID: fmt.Sprintf("part-%d", part+1)}
@@ -64,7 +64,7 @@ func TestExportContainsAllPartsInEachFormat(t *testing.T) {
 		if e.err != nil || e.status != http.StatusOK {
 			t.Fatalf("%s: %+v", format, e)
 		}
-		if got := strings.Count(e.body, "\n"); got != lines || strings.Count(e.body, "highx") != 6 {
+		if got := strings.Count(e.body, "\n"); got != lines || strings.Count(e.body, "severity:HIGH x") != 6 {
 			t.Errorf("%s has %d lines, want %d with 6 titles: %s", format, got, lines, e.body)
 		}
 		want := "attachment; filename=alerts-site-a-2026-01-31." + format
@@ -101,7 +101,7 @@ func TestFailedExportHasStatusOrNoEnd(t *testing.T) {
 	if e := export(t, broken, "format=json"); e.status != http.StatusServiceUnavailable {
 		t.Errorf("after a failure in the first part, the client got %+v", e)
 	}
-	for _, query := range []string{"format=xml", "status=done", "origin=moon", "limit=5"} {
+	for _, query := range []string{"format=xml", "status=done", "origin=the_moon!", "limit=5"} {
 		name, _, _ := strings.Cut(query, "=")
 		if e := export(t, s, query); e.status != http.StatusUnprocessableEntity || !strings.Contains(e.body, `"field":"`+name+`"`) {
 			t.Errorf("%s: %+v", query, e)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"strconv"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -22,21 +23,17 @@ func queryParam() *huma.Param {
 	}
 }
 
-// listMatching answers a request for a list of alerts that has the parameter query.
-func (g *gateway) listMatching(ctx context.Context, in *params, f ask.AlertFilter) (ask.List[federation.Alert], error) {
+// listMatching answers a request for a list of alerts that has the parameter query or owner.
+func (g *gateway) listMatching(ctx context.Context, text string,
+	f ask.AlertFilter) (ask.List[federation.Alert], error) {
 	var wrong fault.Fields
-	for _, name := range []string{"severity", "status", "tlp", "source", "q", "ioc", "origin", "since", "until",
-		"updated_since"} {
-		if value := in.text(name); value != "" {
-			wrong.Add(name, value, "a term in query instead, because query replaces the other filters")
-		}
+	if !f.Changed.IsZero() {
+		wrong.Add("updated_since", f.Changed.String(), "only the filters severity, status, tlp and source together with it")
 	}
 	if f.Skip > 0 {
-		wrong.Add("skip", in.text("skip"), "after with the next of the previous page, if the request has a query")
+		wrong.Add("skip", strconv.Itoa(f.Skip), "after with the next of the previous page, together with query or owner")
 	}
-	r := ask.QueryRequest{
-		Query: in.text("query"), Me: readerName(ctx), Sort: f.Sort, After: f.After, Limit: f.Limit,
-	}
+	r := ask.QueryRequest{Query: text, Me: readerName(ctx), Sort: f.Sort, After: f.After, Limit: f.Limit}
 	if err := cmp.Or(wrong.Err("invalid parameters"), r.Validate()); err != nil {
 		return ask.List[federation.Alert]{}, err
 	}
@@ -51,24 +48,18 @@ func (g *gateway) registerQueries(api huma.API) {
 	groups := operation(http.MethodGet, alertsPath+"/groups", "group-alerts", tagAlerts, "Count alerts by a field",
 		"Counts all alerts that match the query by the values of one field. The groups with the highest severity come "+
 			"first, and among them the largest. An alert counts for each of its assets, IOCs and techniques.")
-	groups.Parameters = []*huma.Param{
-		{
-			Name: "by", In: "query", Required: true, Description: "The field",
-			Schema: &huma.Schema{Type: huma.TypeString, Enum: enumOf(ask.GroupFields())},
-		},
-		queryParam(),
-		{
-			Name: "limit", In: "query", Description: "Maximum number of groups",
-			Schema: &huma.Schema{
-				Type: huma.TypeInteger, Minimum: ptr(1.0), Maximum: ptr(float64(ask.MaxLimit)), Default: ask.DefaultLimit,
-			},
-		},
+	type groupsInput struct {
+		filter  query.Filter
+		request ask.GroupRequest
 	}
-	huma.Register(api, groups, func(ctx context.Context, in *params) (*answer[federation.AlertGroups], error) {
-		r := ask.GroupRequest{
-			Query: in.text("query"), Me: readerName(ctx), By: in.text("by"), Limit: in.number("limit"),
-		}
-		if err := r.Validate(); err != nil {
+	registerTyped(api, groups, func(in *groupsInput) []binding {
+		by := inQuery("by", "The field", &huma.Schema{Type: huma.TypeString, Enum: enumOf(ask.GroupFields())})
+		by.Required = true
+		return append(filterBindings(&in.filter), bind(&in.request.By, by), bindNumber(&in.request.Limit, pageParams()[1]))
+	}, func(ctx context.Context, in groupsInput) (*answer[federation.AlertGroups], error) {
+		r := in.request
+		r.Query, r.Me = in.filter.String(), readerName(ctx)
+		if err := cmp.Or(in.filter.List().Validate(), r.Validate()); err != nil {
 			return nil, err
 		}
 		return reply(call(ctx, g, ask.GroupAlerts, r))
@@ -91,13 +82,8 @@ func (g *gateway) registerQueries(api huma.API) {
 	related := operation(http.MethodGet, alertsPath+"/{id}/related", "list-related-alerts", tagAlerts,
 		"List related alerts and cases", "Returns the other alerts at this site that match the first ten IOCs and assets "+
 			"of an alert, their verdicts, and the cases that contain them.", http.StatusNotFound)
-	related.Parameters = alertIDParam()
-	huma.Register(api, related, func(ctx context.Context, in *params) (*answer[federation.Related], error) {
-		id := ask.AlertID{ID: in.text("id")}
-		if err := id.Validate(); err != nil {
-			return nil, err
-		}
-		return reply(call(ctx, g, ask.RelatedAlerts, id))
+	forward(g, api, related, ask.RelatedAlerts, func(r *ask.AlertID) []binding {
+		return []binding{bind(&r.ID, alertIDParam()[0])}
 	})
 }
 
@@ -108,6 +94,8 @@ const (
 	indexingDoc = "Present while the site indexes the alerts from before its upgrade. In these, it finds only equal values"
 )
 
+const hintsDoc = "Present if a query was probably meant differently: advice for the person who wrote it"
+
 // queryDocs documents the schemas of queries.
 func queryDocs() map[string]schemaDocs {
 	severity := doc("Severity", oneOf(federation.Severities()))
@@ -115,7 +103,7 @@ func queryDocs() map[string]schemaDocs {
 		"AlertGroups": {
 			"items": doc("The first groups", maxItems(ask.MaxLimit)), "groups": doc("Number of all groups"),
 			"total": doc("Number of matching alerts"), "more": doc("Present if further alerts may match"),
-			"searched_to": doc(searchedToDoc), "indexing": doc(indexingDoc),
+			"searched_to": doc(searchedToDoc), "indexing": doc(indexingDoc), "hints": doc(hintsDoc),
 			"too_many_indicators": doc("Present if is:watched stands for only the newest 1,000 matching indicators"),
 		},
 		"AlertGroup": {

@@ -290,7 +290,7 @@ func TestErrorForInvalidParameterListsAllowedValues(t *testing.T) {
 		"source=":       "text of 1 to 128 characters",
 		"severity=%00":  "one of critical, high, medium, low, info",
 		"limit=1%00":    "a whole number from 1 to 200",
-		"status=new%ff": "one of new, triaged, investigating, escalated, resolved, false_positive, open",
+		"status=new%ff": "one of new, triaged, investigating, escalated, resolved, false_positive, open, closed, closed_at_origin, muted, needs_work, settled, all",
 	} {
 		r := s.do(t, "GET", "/api/v1/alerts?"+query, "")
 		if p := decode[gateway.Problem](t, r); r.status != 422 || len(p.Errors) != 1 || p.Errors[0].Allowed != want {

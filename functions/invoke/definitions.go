@@ -22,7 +22,7 @@ func (v invoker) save(ctx context.Context, d ask.FunctionDefinition) (federation
 	if slices.Contains(v.builtIn, d.Name) {
 		wrong.Add("name", d.Name, "a name that no built-in function has")
 	}
-	terms, err := query.Parse(d.Query, v.now(), "")
+	terms, err := query.ParseStored(d.Query, v.now())
 	if err != nil {
 		return federation.OwnFunction{}, err
 	}

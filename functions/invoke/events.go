@@ -205,7 +205,7 @@ func (v invoker) selected(ctx context.Context, f store.Function, happened []stor
 			return nil, err
 		}
 	} else {
-		terms, err := query.Parse(f.Query, v.now(), "")
+		terms, err := query.ParseStored(f.Query, v.now())
 		if err != nil {
 			return nil, fault.New(fault.Conflict, "the query of the function %s is not valid: %v", f.Name, err)
 		}

@@ -37,7 +37,7 @@ func (v invoker) replay(ctx context.Context, r ask.FunctionReplay) (done ask.Fun
 	if q.After, err = federation.ParseCursor("after", r.After); err != nil {
 		return done, err
 	}
-	q.Query = terms.String() + " " + f.Query
+	q.Query = terms.String() + " " + query.Stored(f.Query)
 	page, err := function.Ask(ctx, v.bus, v.site, ask.QueryAlerts, q)
 	if err := cmp.Or(err, page.CheckExact()); err != nil {
 		return done, err

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/internal/reload"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
@@ -19,7 +20,21 @@ type watchedFile struct {
 }
 
 func newWatchedFile(path string, log *slog.Logger) *watchedFile {
-	load := func() (*target.File, error) { return target.Read(path) }
+	load := func() (*target.File, error) {
+		file, err := target.Read(path)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range file.Sorted() {
+			if t.Alerts == nil {
+				continue
+			}
+			for _, hint := range query.HintsOf(query.Stored(t.Alerts.Query)) {
+				log.Warn("query of a notification target may be wrong", "target", t.Name, "hint", hint)
+			}
+		}
+		return file, nil
+	}
 	return &watchedFile{path: path, log: log, targets: reload.New(load, path)}
 }
 

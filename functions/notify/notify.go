@@ -213,7 +213,7 @@ func (n notify) wanted(ctx context.Context, rule *target.AlertRule,
 	if len(alerts) == 0 || rule.Query == "" {
 		return alerts, nil
 	}
-	terms, err := query.Parse(rule.Query, n.now(), "")
+	terms, err := query.ParseStored(rule.Query, n.now())
 	if err != nil {
 		return nil, err
 	}

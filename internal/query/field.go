@@ -34,7 +34,8 @@ const (
 	State     Field = "is"
 	ID        Field = "id"
 	Verdict   Field = "verdict"
-	Result    Field = "field" // a field that an own function has added; it is written as field.NAME
+	Wildcards Field = "wildcards" // whether * is a wildcard in the following terms
+	Result    Field = "field"     // a field that an own function has added; it is written as field.NAME
 )
 
 // Values with a meaning of their own.
@@ -44,6 +45,9 @@ const (
 	Nobody    = "none"
 	Watched   = "watched"
 	Retracted = "retracted"
+	// EvenMuted precedes a status in [Term.Values] that also selects muted alerts.
+	EvenMuted = "="
+	on, off   = "on", "off"
 )
 
 // Spec describes a field.
@@ -64,7 +68,7 @@ func texts[T ~string](all []T) (list []string) {
 
 var specs = []Spec{
 	{Severity, texts(federation.Severities()), "<>=", true},
-	{Status, slices.Concat(texts(federation.WorkStates()), texts(federation.AlertStatuses()), []string{AnyStatus}), "",
+	{Status, slices.Concat(texts(federation.WorkStates()), texts(federation.AlertStatuses()), []string{AnyStatus}), "=",
 		true},
 	{Source, nil, "", false},
 	{Origin, []string{federation.OriginLocal, federation.OriginPeers}, "", false},
@@ -89,6 +93,9 @@ var ages = []string{">1h", ">24h", ">7d", ">30d"}
 func Fields() []Spec { return slices.Clone(specs) }
 
 func fieldNamed(name string) *Spec {
+	if name == string(Wildcards) { // only stored queries need it, so it is not offered
+		return &Spec{Wildcards, []string{on, off}, "", true}
+	}
 	if i := slices.IndexFunc(specs, func(s Spec) bool { return string(s.Field) == name }); i >= 0 {
 		return &specs[i]
 	}
@@ -96,7 +103,8 @@ func fieldNamed(name string) *Spec {
 }
 
 // term checks the words of a token. If one is invalid, it returns what is allowed.
-func (t token) term(now time.Time, me string) (term Term, allowed string) {
+func (t token) term(now time.Time, me string, isLiteral bool) (term Term, allowed string) {
+	term.IsLiteral = isLiteral
 	spec := &Spec{}
 	name, isResult := strings.CutPrefix(t.field, resultPrefix)
 	if isResult {
@@ -108,11 +116,9 @@ func (t token) term(now time.Time, me string) (term Term, allowed string) {
 	case isResult && !federation.IsFieldName(name):
 		return term, "field.NAME with a name that consists of " + federation.FieldNameForm
 	case spec == nil:
-		var names []string
-		for _, s := range specs {
-			names = append(names, string(s.Field))
-		}
-		return term, "one of the fields " + strings.Join(names, ", ") + ", field.NAME; or put the text in quotes"
+		return term, "one of the fields " + strings.Join(fieldNames(), ", ") + ", field.NAME; or put the text in quotes"
+	case spec.Field == Wildcards && (t.not || len(t.words) > 1):
+		return term, "wildcards:on or wildcards:off"
 	case t.isOpen:
 		return term, "a closing quote"
 	case len(t.words) == 0:
@@ -146,7 +152,14 @@ func (t *Term) add(spec *Spec, w word, now time.Time, me string) (allowed string
 			return "one of " + strings.Join(spec.Examples, ", ")
 		}
 	}
+	if w.hasWildcard() && !t.IsLiteral {
+		return t.addPattern(w)
+	}
 	switch t.Field { //nolint:exhaustive // the other fields take the value as it is
+	case Status:
+		if w.operator != "" && federation.AlertStatus(value).Valid() {
+			value = EvenMuted + value
+		}
 	case Severity:
 		t.Values = append(t.Values, severities(w.operator, federation.Severity(value))...)
 		return ""
@@ -174,7 +187,9 @@ func (t *Term) add(spec *Spec, w word, now time.Time, me string) (allowed string
 	case Value, IOC, Asset, Technique:
 		isExact := w.operator == "="
 		term, err := federation.ParseSearchTerm(value)
-		if err != nil && !isExact {
+		if err != nil && w.hasWildcard() {
+			return "a value without *, or wildcards:on at the start of the query"
+		} else if err != nil && !isExact {
 			return fault.Of(err).Fields[0].Allowed
 		}
 		if isExact && term.Value != value { // alerts contain assets as the sensor wrote them

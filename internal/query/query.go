@@ -19,7 +19,7 @@ import (
 // Limits of a query.
 const (
 	MaxLength = 4000 // characters
-	MaxValues = 100  // in all terms together
+	MaxValues = 150  // in all terms together
 )
 
 // Query is a list of terms that must all hold.
@@ -38,6 +38,10 @@ type Term struct {
 	AnyValue bool
 	// Exact is set if a title must be equal to the word.
 	Exact bool
+	// Patterns are the words with a wildcard. They are not in Values.
+	Patterns []Pattern
+	// IsLiteral is set if the term has the meaning that it had in version 0.3.0: see [ParseStored].
+	IsLiteral bool
 	// Questions are set for the fields that match values. For [Word], they are the readings of the words as values.
 	Questions []match.Question
 	// Spans are set for the fields of times.
@@ -49,7 +53,21 @@ type Span struct{ From, Until time.Time }
 
 // Parse reads a query. Ages count back from now, and me is the name of the person who asks, or empty. The error names
 // each invalid term, its position and what is allowed.
-func Parse(text string, now time.Time, me string) (Query, error) {
+func Parse(text string, now time.Time, me string) (Query, error) { return parse(text, now, me, false) }
+
+// ParseStored reads the query of a notification target or a function. Such a query decides what leaves the site, so an
+// upgrade must not widen it: * is an ordinary character unless it follows the term wildcards:on.
+func ParseStored(text string, now time.Time) (Query, error) { return parse(text, now, "", true) }
+
+// Stored returns the text that means to [Parse] what the given text means to [ParseStored], as far as * is concerned.
+func Stored(text string) string {
+	if !strings.Contains(text, wildcard) {
+		return text
+	}
+	return Is(Wildcards, off) + " " + text
+}
+
+func parse(text string, now time.Time, me string, isLiteral bool) (Query, error) {
 	var wrong fault.Fields
 	const invalid = "the query is not valid"
 	if !utf8.ValidString(text) || strings.ContainsRune(text, 0) || utf8.RuneCountInString(text) > MaxLength {
@@ -59,13 +77,16 @@ func Parse(text string, now time.Time, me string) (Query, error) {
 	var q Query
 	values := 0
 	for _, t := range scan(text) {
-		term, allowed := t.term(now, me)
+		term, allowed := t.term(now, me, isLiteral)
 		if values += len(t.words); allowed == "" && values > MaxValues {
 			allowed = "at most " + strconv.Itoa(MaxValues) + " values in a query"
 		}
 		if allowed != "" {
 			wrong.Add("query", t.text, allowed+" (at character "+strconv.Itoa(t.position)+")")
 			return nil, wrong.Err(invalid)
+		}
+		if term.Field == Wildcards {
+			isLiteral = term.Values[0] == off
 		}
 		q = append(q, term)
 	}
@@ -113,7 +134,7 @@ func Is(field Field, value string) string {
 func Equals(field Field, value string) string { return string(field) + ":=" + quoteIfNeeded(value) }
 
 func quoteIfNeeded(value string) string {
-	if value == "" || value == anyResult || strings.ContainsAny(value[:1], "=<>") ||
+	if value == "" || strings.Contains(value, wildcard) || strings.ContainsAny(value[:1], "=<>") ||
 		strings.ContainsFunc(value, endsWord) || strings.ContainsFunc(value, isQuote) {
 		return quote(value)
 	}

@@ -10,9 +10,6 @@ import (
 // resultPrefix precedes the name in a term of [Result].
 const resultPrefix = string(Result) + "."
 
-// anyResult is the value for all values of a field, unless it is in quotes.
-const anyResult = "*"
-
 // ResultField returns the name before the colon of a term about the field of an own function.
 func ResultField(name string) Field { return Field(resultPrefix + name) }
 
@@ -29,7 +26,7 @@ func isResultField(text string, isValue bool) bool {
 
 // addResult adds a word to a term of [Result].
 func (t *Term) addResult(w word) {
-	if w.text == anyResult && !w.isQuoted {
+	if w.text == wildcard && !w.isQuoted {
 		t.AnyValue = true
 	} else {
 		t.Values = append(t.Values, strings.ToLower(w.text))

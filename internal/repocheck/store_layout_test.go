@@ -17,8 +17,8 @@ const storeParts = "shared/store/internal"
 // storeOrder lists the packages of the store. A package imports only those before it.
 var storeOrder = []string{
 	"pgserver", "sqldb", "recoverydb",
-	"restrictiondb", "accessdb", "outboxdb", "meshdb", "alertdb", "functiondb", "listdb", "logdb",
-	"deliverydb", "notifydb", "sourcedb", "casedb", "querydb", "indicatordb", "mutedb", "policydb", "intake", "logsync",
+	"restrictiondb", "accessdb", "outboxdb", "meshdb", "alertdb", "functiondb", "logdb", "deliverydb",
+	"notifydb", "sourcedb", "casedb", "querydb", "listdb", "indicatordb", "mutedb", "policydb", "intake", "logsync",
 	"upkeep", "copydb",
 }
 

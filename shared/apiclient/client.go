@@ -298,6 +298,7 @@ func (c *Client) Alerts(ctx context.Context, f ask.AlertFilter) (ask.List[federa
 		}
 		list.Items, list.Total = append(list.Items, last.Items...), list.Total+last.Total
 		list.More, list.LookedTo, list.Next = last.More, last.LookedTo, last.Next
+		list.SearchedTo = last.SearchedTo
 	}
 	return list, err
 }

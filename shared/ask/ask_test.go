@@ -26,7 +26,7 @@ func TestRequestValidationListsInvalidFields(t *testing.T) {
 		"an empty filter":             {ask.AlertFilter{}, nil},
 		"a full filter":               {ask.AlertFilter{Page: page(1, 1), Severity: federation.High, Status: federation.New, TLP: federation.TLPRed, Source: "federation:site-b"}, nil},
 		"an unknown severity":         {ask.AlertFilter{Severity: "severe"}, []string{"severity"}},
-		"an unknown status":           {ask.AlertFilter{Status: "open"}, []string{"status"}},
+		"an unknown status":           {ask.AlertFilter{Status: "done"}, []string{"status"}},
 		"an unknown label":            {ask.AlertFilter{TLP: "white"}, []string{"tlp"}},
 		"a source that is too long":   {ask.AlertFilter{Source: strings.Repeat("ü", federation.MaxSource+1)}, []string{"source"}},
 		"a source that is not UTF-8":  {ask.AlertFilter{Source: "\xff"}, []string{"source"}},

@@ -3,7 +3,6 @@ package ask
 import (
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
@@ -19,7 +18,7 @@ type ExportRequest struct {
 	WorkRequest
 	// Until is the time before which the alerts were stored at this site. Zero: no limit.
 	Until time.Time `json:"until,omitzero"`
-	// Query is a further condition, and Me the person for whom owner:me stands in it. It excludes the field Text.
+	// Query is a further condition, and Me the person for whom owner:me stands in it.
 	Query string `json:"query,omitempty"`
 	Me    string `json:"me,omitempty"`
 }
@@ -28,11 +27,6 @@ type ExportRequest struct {
 func (r ExportRequest) Validate() error {
 	if err := (AlertQuery{Until: r.Until}).Validate(); err != nil {
 		return err
-	}
-	if r.Query != "" && r.Searches() {
-		var wrong fault.Fields
-		wrong.Add("q", r.Text, "either q or query, not both")
-		return wrong.Err("the export is not valid")
 	}
 	if err := (QueryRequest{Query: r.Query, Me: r.Me}).Validate(); err != nil {
 		return err

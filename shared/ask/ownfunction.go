@@ -65,7 +65,7 @@ type FunctionDefinition struct{ federation.OwnFunction }
 
 // Validate returns an error for an invalid field or query.
 func (d FunctionDefinition) Validate() error {
-	_, err := query.Parse(d.Query, time.Now(), "")
+	_, err := query.ParseStored(d.Query, time.Now())
 	return cmp.Or(d.OwnFunction.Validate(), err)
 }
 

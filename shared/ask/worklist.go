@@ -13,7 +13,7 @@ var (
 		Function: "alertquery", Name: "work", Doc: "list the alerts on which analysts work, by severity or by time",
 	}
 	CountWork = function.Endpoint[None, WorkSummary]{
-		Function: "alertquery", Name: "workcounts", Doc: "count the open alerts by severity",
+		Function: "alertquery", Name: "workcounts", Doc: "count the alerts that need work by severity",
 	}
 	CaseOfAlerts = function.Endpoint[AlertsByID, CaseByAlert]{
 		Function: "alertquery", Name: "cases", Doc: "return a case for each of several alerts that is in one",

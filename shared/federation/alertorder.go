@@ -12,31 +12,32 @@ import (
 // AlertOrder is the order of a list of alerts.
 type AlertOrder string
 
-// The orders for which the database has an index.
+// The orders.
 const (
 	NewestFirst          AlertOrder = "newest" // the default
 	OldestFirst          AlertOrder = "oldest"
 	HighestSeverityFirst AlertOrder = "severity" // alerts with the same severity: newest first
 	LatestChangeFirst    AlertOrder = "updated"
+	LastSeenFirst        AlertOrder = "seen" // by the time of the last record
+	EarliestSeenFirst    AlertOrder = "seen_oldest"
 )
 
 // AlertOrders returns every order, the default first.
 func AlertOrders() []AlertOrder {
-	return []AlertOrder{NewestFirst, OldestFirst, HighestSeverityFirst, LatestChangeFirst}
+	return []AlertOrder{NewestFirst, OldestFirst, HighestSeverityFirst, LatestChangeFirst, LastSeenFirst,
+		EarliestSeenFirst}
 }
 
-// AlertOrderForm lists the orders for error messages.
+// AlertOrderForm lists the orders of version 0.3.0, for error messages.
 const AlertOrderForm = "newest, oldest, severity or updated"
 
 // checkOrder adds an error for each field that does not fit the order of the list.
 func (f AlertFilter) checkOrder(wrong *fault.Fields) {
 	switch {
 	case f.Sort != "" && !slices.Contains(AlertOrders(), f.Sort):
-		wrong.Add("sort", string(f.Sort), AlertOrderForm)
+		wrong.Add("sort", string(f.Sort), "seen, seen_oldest, "+AlertOrderForm)
 	case f.Sort != "" && !f.Changed.IsZero():
 		wrong.Add("sort", string(f.Sort), "no order together with updated_since, which lists the oldest change first")
-	case f.Sort == LatestChangeFirst && f.IsSearch():
-		wrong.Add("sort", string(f.Sort), "newest, oldest or severity together with q, ioc, origin, since or until")
 	case !f.isNewestFirst() && f.Skip > 0:
 		wrong.Add("skip", itoa(f.Skip), "after with the next of the previous page, if the newest alert is not first")
 	case !f.After.IsZero() && (f.After.Severity != "") != (f.Sort == HighestSeverityFirst):
@@ -57,6 +58,8 @@ func (f AlertFilter) Position(a Alert) Cursor {
 	switch {
 	case !f.Changed.IsZero() || f.Sort == LatestChangeFirst:
 		return Cursor{At: a.UpdatedAt, ID: a.ID}
+	case (f.Sort == LastSeenFirst || f.Sort == EarliestSeenFirst) && a.LastSeenAt != nil:
+		return Cursor{At: *a.LastSeenAt, ID: a.ID}
 	case f.Sort == HighestSeverityFirst:
 		return Cursor{At: a.CreatedAt, ID: a.ID, Severity: a.Severity}
 	}

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/auroramesh/auroramesh/internal/defang"
 )
 
 // IOCType is the type of an IOC.
@@ -337,7 +339,7 @@ func ReadIOC(name, value string) (ioc IOC, ok bool) {
 		return IOC{}, false
 	}
 	given := value
-	value = refang(strings.TrimSpace(value))
+	value = defang.Undo(strings.TrimSpace(value))
 	name = strings.ToLower(strings.TrimSpace(name))
 	switch kind, known := aliases[name]; {
 	case known:
@@ -363,7 +365,7 @@ func storable(v string) bool {
 // isCanonical reports whether parsing the IOC again returns the same IOC. It does not for text that was defanged twice,
 // such as "[[.]]", and for values that exceed the length limit after encoding.
 func isCanonical(ioc IOC) bool {
-	v, ok := canonical(ioc.Type, refang(strings.TrimSpace(ioc.Value)))
+	v, ok := canonical(ioc.Type, defang.Undo(strings.TrimSpace(ioc.Value)))
 	return ok && v == ioc.Value && storable(v)
 }
 
@@ -455,21 +457,6 @@ func registryKey(v string) (key string, ok bool) {
 func looksLikePath(v string) bool {
 	return strings.HasPrefix(v, "/") || strings.HasPrefix(v, `\\`) || drivePattern.MatchString(v) ||
 		strings.HasPrefix(v, `%`) && strings.Contains(v, `%\`)
-}
-
-var refanger = strings.NewReplacer(
-	"[.]", ".", "(.)", ".", "[dot]", ".", "{.}", ".", "[@]", "@", "[at]", "@", "[:]", ":", "[://]", "://",
-)
-
-// refang reverts the notations that make an indicator unclickable, such as hxxp:// and [.].
-func refang(v string) string {
-	v = refanger.Replace(v)
-	for _, p := range [][2]string{{"hxxps://", "https://"}, {"hxxp://", "http://"}, {"fxp://", "ftp://"}} {
-		if len(v) >= len(p[0]) && strings.EqualFold(v[:len(p[0])], p[0]) {
-			return p[1] + v[len(p[0]):]
-		}
-	}
-	return v
 }
 
 // CanonicalIOCs sorts IOCs by type and value and removes duplicates. It may reorder its input.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/defang"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -77,7 +78,7 @@ func (n NewMuteRule) Canonical() NewMuteRule {
 // mutedIOC returns the IOC of a rule in the form in which alerts contain it. It reads fewer forms than [ReadValue],
 // because a rule in a policy must hide the same alerts at sites of every version.
 func mutedIOC(text string) string {
-	value := refang(strings.Trim(text, `,;"'`))
+	value := defang.Undo(strings.Trim(text, `,;"'`))
 	if address, err := netip.ParseAddrPort(value); err == nil {
 		value = address.Addr().String()
 	}

@@ -2,8 +2,8 @@ package federation
 
 import "time"
 
-// OpenAlerts counts the open critical and high alerts that one site has raised. An alert is open until its site closes
-// or retracts it. The figures for a peer contain only alerts that the peer shares, and are as old as its last message.
+// OpenAlerts counts the critical and high alerts that one site has raised, and that need work at this site: see
+// [WorkNeeded].
 type OpenAlerts struct {
 	Site     SiteID `json:"site_id"`
 	Critical int    `json:"critical"`
@@ -15,7 +15,7 @@ type OpenAlerts struct {
 // OpenAlertsList contains one entry for each site that has raised open critical or high alerts.
 type OpenAlertsList struct {
 	Items []OpenAlerts `json:"items"`
-	// More is set if there are too many alerts to count. The figures then contain only the newest ones.
+	// More is set if there are too many alerts to count. The figures then contain only some of them.
 	More bool `json:"more,omitempty"`
 }
 

@@ -77,8 +77,7 @@ func (p Page) WithDefaults() Page {
 	return p
 }
 
-// MaxCountedAlerts is the number at which [List.Total] stops counting alerts. A search with several filters also
-// examines at most this number of alerts.
+// MaxCountedAlerts is the number at which [List.Total] stops counting alerts.
 const MaxCountedAlerts = 10_000
 
 // List is one page of a list. Total is the number of items in the whole list.
@@ -89,8 +88,8 @@ type List[T any] struct {
 	More  bool `json:"more,omitempty"`
 	Skip  int  `json:"skip"`
 	Limit int  `json:"limit"`
-	// LookedTo is set if a search with several filters stopped before the page was full, because it had examined too
-	// many alerts. It is a [Cursor] as text. To continue the search, start after this cursor and reduce Skip by Total.
+	// LookedTo is set if a counted list stopped before the page was full, because it had reached its limit of
+	// time. It is a [Cursor] as text. To continue the search, start after this cursor and reduce Skip by Total.
 	LookedTo string `json:"looked_to,omitempty"`
 	// Next is the position from which the next page starts, as text, or empty if there is none. Unlike Skip, it stays
 	// right when items are added.
@@ -98,6 +97,8 @@ type List[T any] struct {
 	// SearchedTo and Indexing say why the total of a query is a lower limit; see [QueryTotal].
 	SearchedTo *time.Time `json:"searched_to,omitempty"`
 	Indexing   bool       `json:"indexing,omitempty"`
+	// Hints are set if a query was probably meant differently.
+	Hints []string `json:"hints,omitempty"`
 }
 
 // Cursor is the position of an alert in the queue. The position stays the same when other alerts arrive.
@@ -157,7 +158,7 @@ func (c Cursor) valid() bool {
 type AlertFilter struct {
 	Page
 	Severity Severity    `json:"severity,omitempty"`
-	Status   AlertStatus `json:"status,omitempty"`
+	Status   AlertStatus `json:"status,omitempty"` // or a [WorkState], or "all"
 	TLP      TLP         `json:"tlp,omitempty"`
 	Source   string      `json:"source,omitempty"`
 	// Open selects only those alerts with the given Status that are in the state [WorkOpen].
@@ -169,7 +170,7 @@ type AlertFilter struct {
 	// Fields are the names of the fields that the reader needs, as in [AlertFields]. Empty: all.
 	Fields []string `json:"fields,omitempty"`
 
-	// Text and Origin have the meaning of those in [AlertQuery]. IOC selects alerts with exactly this IOC, technique or
+	// Text and Origin have the meaning of those in [AlertQuery]. IOC selects alerts with a matching IOC, technique or
 	// asset. Since and Until limit the time at which the alert was stored at this site. A list with one of these fields
 	// has no total and ignores Skip.
 	Text   string    `json:"text,omitempty"`
@@ -189,7 +190,7 @@ type AlertFilter struct {
 	AnyOf []AlertFilter `json:"any_of,omitempty"`
 }
 
-// MaxCombinations is the highest number of filters in [AlertFilter.AnyOf].
+// MaxCombinations is the highest number of filters in [AlertFilter.AnyOf] that version 0.3.0 accepts.
 const MaxCombinations = 25
 
 // IsSearch reports whether the filter has one of the fields that [AlertQuery] has and a list of version 0.1.0 did not.
@@ -216,8 +217,8 @@ func (f AlertFilter) Validate() error {
 	if f.Severity != "" && !f.Severity.Valid() {
 		wrong.Add("severity", string(f.Severity), SeverityForm)
 	}
-	if f.Status != "" && !f.Status.Valid() {
-		wrong.Add("status", string(f.Status), string(WorkOpen)+", "+AlertStatusForm)
+	if f.Status != "" && f.Status != "all" && !f.Status.Valid() && !slices.Contains(WorkStates(), WorkState(f.Status)) {
+		wrong.Add("status", string(f.Status), workStateForm+", all, "+AlertStatusForm)
 	}
 	if f.TLP != "" && !f.TLP.Valid() {
 		wrong.Add("tlp", string(f.TLP), TLPForm)
@@ -226,9 +227,7 @@ func (f AlertFilter) Validate() error {
 	if !f.After.IsZero() && !f.After.valid() {
 		wrong.Add("after", f.After.String(), "the position of an alert in the queue")
 	}
-	if f.Text != "" && f.IOC != "" {
-		wrong.Add("ioc", f.IOC, "either q or ioc, not both")
-	}
+	checkText(&wrong, "ioc", f.IOC, 0, MaxSearch)
 	if !f.Changed.IsZero() && (f.IsSearch() || !f.After.IsZero()) {
 		wrong.Add("updated_since", f.Changed.String(), "only the filters severity, status, tlp and source together with it")
 	}
@@ -241,13 +240,6 @@ func (f AlertFilter) Validate() error {
 			wrong.Add("fields", name, "one of "+strings.Join(AlertFields(), ", "))
 		}
 	}
-	if len(f.AnyOf) > MaxCombinations {
-		wrong.Add("severity", strconv.Itoa(len(f.AnyOf))+" combinations", "at most "+strconv.Itoa(MaxCombinations)+
-			" combinations of values")
-	}
-	if len(f.AnyOf) > 0 && f.Skip > 0 {
-		wrong.Add("skip", strconv.Itoa(f.Skip), "after with the next of the previous page, if a filter has several values")
-	}
 	if err := wrong.Err("the filter is not valid"); err != nil {
 		return err
 	}
@@ -256,6 +248,7 @@ func (f AlertFilter) Validate() error {
 			return err
 		}
 	}
+	f.Status, f.Open = "", false // already checked
 	return f.Query().Validate()
 }
 
@@ -281,8 +274,7 @@ type AlertQuery struct {
 	Open bool `json:"open,omitempty"`
 	// Origin is OriginLocal, OriginPeers, or OriginSitePrefix followed by a site ID. Empty: all origins.
 	Origin string `json:"origin,omitempty"`
-	// Text matches titles that contain all of its words, the beginning of an IOC, a technique or an asset, and the ID of
-	// an alert. It may be defanged.
+	// Text selects the alerts that contain all of its words, as the words of a query do. It may be defanged.
 	Text string `json:"text,omitempty"`
 	// Since and Until limit the time at which the alert was stored at this site. Until itself is excluded. Zero: no
 	// limit.
@@ -349,8 +341,7 @@ type AlertPage struct {
 	Older bool `json:"older"`
 	Newer bool `json:"newer"`
 	// LookedTo is set if the search stopped before the page was full, because it had examined too many alerts. To
-	// continue the search, start from this position. Among older alerts, the search has found only those with an IOC or
-	// a technique that begins with the text.
+	// continue the search, start from this position.
 	LookedTo Cursor `json:"looked_to,omitzero"`
 }
 
@@ -381,7 +372,7 @@ func (f AlertFilter) WithValues(severities, statuses, tlps string) AlertFilter {
 }
 
 // statusFilters returns a filter for each of the statuses in a list. It replaces "open" with each status that an open
-// alert can have, unless the list names this status too, because only single statuses have an index.
+// alert can have, unless the list names this status too.
 func statusFilters(list string) (all []AlertFilter) {
 	names := strings.Split(list, ",")
 	for _, name := range names {

@@ -55,7 +55,7 @@ func TestFilterRejectsImpossibleOrder(t *testing.T) {
 	}{
 		"unknown":                           {federation.AlertFilter{Sort: "colour"}, "sort"},
 		"changes since a time":              {federation.AlertFilter{Sort: federation.NewestFirst, Changed: place}, "sort"},
-		"search by latest change":           {federation.AlertFilter{Sort: federation.LatestChangeFirst, Text: "x"}, "sort"},
+		"search by latest change":           {federation.AlertFilter{Sort: federation.LatestChangeFirst, Text: "x"}, ""},
 		"search, oldest first":              {federation.AlertFilter{Sort: federation.OldestFirst, Text: "x"}, ""},
 		"skip":                              {federation.AlertFilter{Sort: federation.OldestFirst, Page: federation.Page{Skip: 1}}, "skip"},
 		"skip, newest first":                {federation.AlertFilter{Sort: federation.NewestFirst, Page: federation.Page{Skip: 1}}, ""},

@@ -56,6 +56,8 @@ type AlertGroups struct {
 	Items []AlertGroup `json:"items"`
 	// Groups is the number of all groups, of which Items has the first ones.
 	Groups int `json:"groups"`
+	// Hints are set if the query was probably meant differently.
+	Hints []string `json:"hints,omitempty"`
 	QueryTotal
 }
 

@@ -7,6 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/auroramesh/auroramesh/internal/defang"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -98,7 +99,7 @@ func cleanValue(text string) string {
 		}
 		return sign
 	})
-	return refang(defangedScheme.ReplaceAllString(text, "http$1://"))
+	return defang.Undo(defangedScheme.ReplaceAllString(text, "http$1://"))
 }
 
 // readLoosely reads an IOC or a network from a text that [cleanValue] has returned.

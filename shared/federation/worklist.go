@@ -17,17 +17,24 @@ const (
 	WorkClosed         WorkState = "closed"
 	WorkClosedAtOrigin WorkState = "closed_at_origin" // open at this site, but closed or retracted at its origin
 	WorkMuted          WorkState = "muted"            // not closed, but a mute rule hides the alert
+	// WorkSettled is an open alert that its origin has closed or retracted, and that nobody at this site has touched.
+	WorkSettled WorkState = "settled"
+	// WorkNeeded is an open alert that is not settled. The queue and all counters use this state.
+	WorkNeeded WorkState = "needs_work"
 )
 
 // WorkStates returns every state.
 func WorkStates() []WorkState {
-	return []WorkState{WorkOpen, WorkClosed, WorkClosedAtOrigin, WorkMuted}
+	return []WorkState{WorkOpen, WorkClosed, WorkClosedAtOrigin, WorkMuted, WorkNeeded, WorkSettled}
 }
+
+const workStateForm = "open, needs_work, settled, closed, closed_at_origin, muted"
 
 // ClosedStatuses are the statuses of alerts on which nobody has to act.
 func ClosedStatuses() []AlertStatus { return []AlertStatus{Resolved, FalsePositive} }
 
-// Matches reports whether the alert is in the state. The empty state matches all alerts.
+// Matches reports whether the alert is in the state. The empty state matches all alerts. Matches does not
+// know the timeline, so an alert counts as touched only if its status has changed.
 func (s WorkState) Matches(a Alert) bool {
 	closed := a.Status.closes()
 	switch s {
@@ -35,6 +42,10 @@ func (s WorkState) Matches(a Alert) bool {
 		return !closed && !a.IsMuted()
 	case WorkMuted:
 		return !closed && a.IsMuted()
+	case WorkSettled:
+		return a.Status == New && !a.IsMuted() && (a.Retraction != nil || WorkClosedAtOrigin.Matches(a))
+	case WorkNeeded:
+		return WorkOpen.Matches(a) && !WorkSettled.Matches(a)
 	case WorkClosed:
 		return closed
 	case WorkClosedAtOrigin:
@@ -68,7 +79,7 @@ func (q WorkQuery) Validate() error {
 	}
 	var wrong fault.Fields
 	if q.State != "" && !slices.Contains(WorkStates(), q.State) {
-		wrong.Add("state", string(q.State), "open, closed, closed_at_origin or muted")
+		wrong.Add("state", string(q.State), workStateForm)
 	}
 	if q.AfterSeverity != "" && !q.AfterSeverity.Valid() {
 		wrong.Add("after_severity", string(q.AfterSeverity), SeverityForm)
@@ -105,7 +116,7 @@ type WorkPage struct {
 	SearchedSeverity Severity `json:"searched_severity,omitempty"`
 }
 
-// WorkCounts counts the open alerts of one severity.
+// WorkCounts counts the alerts of one severity that need work.
 type WorkCounts struct {
 	Severity Severity   `json:"severity"`
 	Open     int        `json:"open"`

@@ -14,7 +14,7 @@ func TestListOnEveryDatabase(t *testing.T) {
 	dbtest.Run(t,
 		alertsComeInPages,
 		alertCountStopsAtItsLimit,
-		listWithSeveralFiltersStopsAtItsLimit,
+		listWithSeveralFiltersIsComplete,
 		alertsAreFiltered,
 	)
 }
@@ -94,7 +94,8 @@ func alertCountStopsAtItsLimit(t *testing.T, f dbtest.Fixture) {
 	}{
 		{9, 0, 4, []any{4, 9, false}},
 		{8, 0, 4, []any{4, 8, true}},
-		{5, 0, 9, []any{9, 9, true}}, // at least the number of alerts on the page
+		{5, 0, 9, []any{9, 9, false}},
+		{5, 0, 8, []any{8, 8, true}}, // at least the number of alerts on the page
 		{5, 4, 4, []any{4, 8, true}},
 		{5, 8, 4, []any{1, 9, false}}, // the last page
 		{5, 0, 20, []any{9, 9, false}},
@@ -106,9 +107,8 @@ func alertCountStopsAtItsLimit(t *testing.T, f dbtest.Fixture) {
 	}
 }
 
-// With several filters, a request examines a limited number of alerts, starting with the most selective filter. All
-// pages together must contain the same alerts as a search without a limit.
-func listWithSeveralFiltersStopsAtItsLimit(t *testing.T, f dbtest.Fixture) {
+// The limits of a search change how a list is read, but not its alerts.
+func listWithSeveralFiltersIsComplete(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	as := make([]federation.Alert, 120)
 	for i := range as {
@@ -119,7 +119,7 @@ func listWithSeveralFiltersStopsAtItsLimit(t *testing.T, f dbtest.Fixture) {
 	dbtest.Must(s.ReceiveAlerts(t.Context(), as, nil))(t)
 	everything := dbtest.DB(s).SearchLimits
 	few := everything
-	few.Counted = 7
+	few.Counted, few.Rows = 7, 5
 	for name, filter := range map[string]federation.AlertFilter{
 		"matching filters":      {Severity: federation.Severities()[1], TLP: federation.TLPs()[0]},
 		"contradicting filters": {Severity: federation.Severities()[1], Source: "suricata"},
@@ -129,51 +129,42 @@ func listWithSeveralFiltersStopsAtItsLimit(t *testing.T, f dbtest.Fixture) {
 		},
 	} {
 		for _, skip := range []int{0, 3, 9, 1000} {
-			pages := func(r sqldb.SearchLimits) (ids []string, total, answers int) {
+			pages := func(r sqldb.SearchLimits) (ids []string, total int) {
 				dbtest.DB(s).SearchLimits = r
 				q := filter
-				for q.Skip, q.Limit = skip, 4; ; answers++ {
+				q.Skip, q.Limit = skip, 4
+				for answers := 0; ; answers++ {
 					page := dbtest.Must(s.ListAlerts(t.Context(), q))(t)
 					for _, a := range page.Items {
 						ids = append(ids, a.ID)
 					}
 					total += page.Total
-					if (page.LookedTo != "") != page.More && len(page.Items) < q.Limit {
+					if (page.LookedTo != "") != page.More && len(page.Items) < q.Limit && len(page.Items) > 0 {
 						t.Fatalf("%s: the search reached %q, and More is %t", name, page.LookedTo, page.More)
 					}
 					switch {
 					case page.LookedTo != "":
 						q.After, q.Skip = dbtest.Must(federation.ParseCursor("after", page.LookedTo))(t), max(0, q.Skip-page.Total)
-					case len(page.Items) == q.Limit:
+					case page.Next != "":
 						total -= page.Total // the next page includes it again
 						q.Skip += q.Limit
 					default:
-						return ids, total, answers + 1
+						return ids, total
 					}
 					if answers > 200 {
 						t.Fatalf("%s: the search does not end", name)
 					}
 				}
 			}
-			want, all, _ := pages(everything)
-			got, total, answers := pages(few)
+			want, all := pages(everything)
+			got, total := pages(few)
 			what := fmt.Sprintf("%s, skip %d", name, skip)
 			dbtest.Equal(t, what, got, want)
 			if skip == 0 {
 				dbtest.Equal(t, what+": total", total, all)
 			}
-			if answers == 1 && name != "contradicting filters" {
-				t.Errorf("%s: one request has examined all alerts", what)
-			}
 		}
 	}
-	dbtest.DB(s).SearchLimits = few
-	page := dbtest.Must(s.ListAlerts(t.Context(), federation.AlertFilter{
-		Severity: federation.Severities()[1], TLP: federation.TLPs()[0],
-	}))(t)
-	// the seventh alert of this severity; the label is more common
-	dbtest.Equal(t, "the search follows the more selective filter", page.LookedTo, federation.CursorOf(as[100]).String())
-	dbtest.DB(s).SearchLimits = everything
 }
 
 func alertsAreFiltered(t *testing.T, f dbtest.Fixture) {
@@ -200,8 +191,9 @@ func alertsAreFiltered(t *testing.T, f dbtest.Fixture) {
 		"a label":                  {federation.AlertFilter{TLP: federation.TLPAmberStrict}, 1},
 		"a local source":           {federation.AlertFilter{Source: "suricata"}, 5},
 		"a peer":                   {federation.AlertFilter{Source: "federation:site-b"}, 2},
-		"a source in another case": {federation.AlertFilter{Source: "SURICATA"}, 0},
-		"a source with a wildcard": {federation.AlertFilter{Source: "%"}, 0},
+		"a source in another case": {federation.AlertFilter{Source: "SURICATA"}, 5},
+		"a source with a wildcard": {federation.AlertFilter{Source: "sur*"}, 5},
+		"a wildcard of SQL":        {federation.AlertFilter{Source: "%"}, 0},
 		"all three": {
 			federation.AlertFilter{Severity: federation.Critical, Status: federation.New, Source: "suricata"}, 1,
 		},

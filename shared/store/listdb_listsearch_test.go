@@ -77,12 +77,13 @@ func searchedListIsComplete(t *testing.T, f dbtest.Fixture) {
 		filter federation.AlertFilter
 		want   []string
 	}{
-		"everything":          {federation.AlertFilter{}, []string{theirs.ID, "ccc", "bb", "a"}},
-		"words of a title":    {federation.AlertFilter{Text: "scan"}, []string{"ccc", "bb", "a"}},
-		"exactly one address": {federation.AlertFilter{IOC: "203.0.113[.]7"}, []string{"ccc", "a"}},
-		"address and source":  {federation.AlertFilter{IOC: "203.0.113.7", Source: "other"}, nil},
-		"asset":               {federation.AlertFilter{IOC: "SRV-1"}, []string{"bb", "a"}},
-		"alerts of peers":     {federation.AlertFilter{Origin: federation.OriginPeers}, []string{theirs.ID}},
+		"everything":                  {federation.AlertFilter{}, []string{theirs.ID, "ccc", "bb", "a"}},
+		"words of a title":            {federation.AlertFilter{Text: "scan"}, []string{"ccc", "bb", "a"}},
+		"the beginning of an address": {federation.AlertFilter{Text: "203.0.113[.]7"}, []string{"ccc", "bb", "a"}},
+		"exactly one address":         {federation.AlertFilter{IOC: "203.0.113[.]7"}, []string{"ccc", "a"}},
+		"address and source":          {federation.AlertFilter{IOC: "203.0.113.7", Source: "other"}, nil},
+		"asset":                       {federation.AlertFilter{IOC: "SRV-1"}, []string{"bb", "a"}},
+		"alerts of peers":             {federation.AlertFilter{Origin: federation.OriginPeers}, []string{theirs.ID}},
 		"one of two values": {
 			federation.AlertFilter{AnyOf: []federation.AlertFilter{{Severity: federation.Low}, {Severity: theirs.Severity}}},
 			[]string{theirs.ID, "ccc", "bb", "a"},

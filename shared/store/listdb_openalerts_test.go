@@ -33,9 +33,10 @@ func openAlertsAreCountedBySite(t *testing.T, f dbtest.Fixture) {
 	raise(federation.High, federation.Escalated, dbtest.T0)
 	raise(federation.Medium, federation.New, dbtest.T0)
 	for id, change := range map[string]func(*federation.Alert){
-		"open":      func(a *federation.Alert) { a.Status = federation.Resolved }, // closed only here
-		"closed":    func(a *federation.Alert) { a.Origin.Status = federation.FalsePositive },
-		"retracted": func(a *federation.Alert) { a.Retraction = &federation.Retraction{Reason: "test", At: dbtest.T0} },
+		"open":        func(*federation.Alert) {},
+		"closed here": func(a *federation.Alert) { a.Status = federation.Resolved },
+		"closed":      func(a *federation.Alert) { a.Origin.Status = federation.FalsePositive },
+		"retracted":   func(a *federation.Alert) { a.Retraction = &federation.Retraction{Reason: "test", At: dbtest.T0} },
 	} {
 		a := dbtest.Received(t, id)
 		a.Severity = federation.Critical

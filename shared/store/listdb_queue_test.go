@@ -85,7 +85,7 @@ func queueSearchMatchesTitlesAndIOCs(t *testing.T, f dbtest.Fixture) {
 		"a percent sign":              {federation.AlertQuery{Text: "0% o"}, both[1:]},
 		"an underscore":               {federation.AlertQuery{Text: "f_"}, nil},
 		"the beginning of an IOC":     {federation.AlertQuery{Text: "C2.evil"}, both[:1]},
-		"the middle of an IOC":        {federation.AlertQuery{Text: "evil"}, nil},
+		"the middle of an IOC":        {federation.AlertQuery{Text: "evil"}, both[:1]},
 		"words apart in a title":      {federation.AlertQuery{Text: "nknown_hosts 100%"}, both[1:]},
 		"the ID of an alert":          {federation.AlertQuery{Text: mine.ID}, both[1:]},
 		"a defanged IOC":              {federation.AlertQuery{Text: "c2[.]evil"}, both[:1]},
@@ -169,7 +169,7 @@ func searchStopsAtItsLimit(t *testing.T, f dbtest.Fixture) {
 				return slices.Sorted(maps.Keys(seen)), requests
 			}
 			want, _ := pages(everything)
-			got, requests := pages(sqldb.SearchLimits{Titles: 13, Rows: 7, Marks: 5, Common: 10})
+			got, requests := pages(sqldb.SearchLimits{Titles: 13, Rows: 7, Common: 10})
 			dbtest.Equal(t, fmt.Sprintf("%s, back %t", name, back), got, want)
 			if len(want) == 0 && requests == 1 && name != "conditions that exclude each other" {
 				t.Errorf("%s: one request has examined all alerts", name)
@@ -177,14 +177,6 @@ func searchStopsAtItsLimit(t *testing.T, f dbtest.Fixture) {
 			dbtest.DB(s).SearchLimits = everything
 		}
 	}
-	dbtest.DB(s).SearchLimits = sqldb.SearchLimits{Titles: 13, Rows: 7, Marks: 5}
-	page := dbtest.Must(s.PageAlerts(t.Context(), federation.AlertQuery{Text: "needle-", Limit: 10}))(t)
-	rarer := federation.AlertQuery{Severity: federation.Severities()[1], Status: federation.AlertStatuses()[0], Limit: 10}
-	// the seventh alert of this severity; the status is more common
-	dbtest.Equal(t, "the search follows the more selective condition",
-		dbtest.Must(s.PageAlerts(t.Context(), rarer))(t).LookedTo, federation.CursorOf(as[100]))
-	dbtest.Equal(t, "the search for IOCs reaches further than that for titles",
-		[]bool{len(page.Items) == 4, page.LookedTo == federation.CursorOf(as[120-13])}, []bool{true, true})
 }
 
 func campaignsNeedSeveralSites(t *testing.T, f dbtest.Fixture) {

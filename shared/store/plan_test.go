@@ -245,13 +245,25 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 		return []func(context.Context, *store.Store) error{f}
 	}
 	list := func(f federation.AlertFilter) func(context.Context, *store.Store) error {
-		return func(ctx context.Context, s *store.Store) error { _, err := s.ListAlerts(ctx, f); return err }
+		return func(ctx context.Context, s *store.Store) error {
+			defer smallWindows(s)()
+			_, err := s.ListAlerts(ctx, f)
+			return err
+		}
 	}
 	page := func(q federation.AlertQuery) func(context.Context, *store.Store) error {
-		return func(ctx context.Context, s *store.Store) error { _, err := s.PageAlerts(ctx, q); return err }
+		return func(ctx context.Context, s *store.Store) error {
+			defer smallWindows(s)()
+			_, err := s.PageAlerts(ctx, q)
+			return err
+		}
 	}
 	work := func(q federation.WorkQuery) func(context.Context, *store.Store) error {
-		return func(ctx context.Context, s *store.Store) error { _, err := s.PageWork(ctx, q); return err }
+		return func(ctx context.Context, s *store.Store) error {
+			defer smallWindows(s)()
+			_, err := s.PageWork(ctx, q)
+			return err
+		}
 	}
 	var ordered []func(context.Context, *store.Store) error
 	for _, f := range orderedLists {
@@ -282,13 +294,12 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 			return err
 		}),
 		"OpenAlerts": one(func(ctx context.Context, s *store.Store) error {
+			defer smallWindows(s)()
 			_, err := s.OpenAlerts(ctx, dbtest.Own.ID)
 			return err
 		}),
 		"CountWork": one(func(ctx context.Context, s *store.Store) error {
-			limits := dbtest.DB(s).SearchLimits
-			defer func() { dbtest.DB(s).SearchLimits = limits }()
-			dbtest.DB(s).SearchLimits.Counted = big / 20 // a small part of the table, as in a large one
+			defer smallWindows(s)()
 			_, err := s.CountWork(ctx)
 			return err
 		}),
@@ -631,7 +642,7 @@ var small = []string{
 	"RecordOwnHeartbeat", "DeliveryWatches",
 	"StartRelaying", "StopRelaying", "FinishDirect", "Routes", "SetForwarding", "SaveSentViews", "LastSentViews",
 	"RecordViolations", "Violations", "ForgetSite", "KeysOf", "LogPosition", "AnnounceLog", "RecordLogPositions",
-	"ClaimLog", "GatesSeen",
+	"ClaimLog", "GatesSeen", "ListsOf",
 	"OfferEntries", // reads the whole log after a gate was changed
 }
 
@@ -773,9 +784,7 @@ func plan(t *testing.T, s *store.Store, query string, args ...any) string {
 // listOpen returns a call that lists the open alerts with a text.
 func listOpen(text string) func(context.Context, *store.Store) error {
 	return func(ctx context.Context, s *store.Store) error {
-		limits := dbtest.DB(s).SearchLimits
-		defer func() { dbtest.DB(s).SearchLimits = limits }()
-		dbtest.DB(s).SearchLimits.Counted = big / 20 // a small part of the table, as in a large one
+		defer smallWindows(s)()
 		_, err := s.ListAlerts(ctx, federation.AlertFilter{Text: text}.WithValues("", "open", ""))
 		return err
 	}
@@ -783,3 +792,11 @@ func listOpen(text string) func(context.Context, *store.Store) error {
 
 // orderedLists are filters of lists whose queries must use indexes.
 var orderedLists []federation.AlertFilter
+
+// smallWindows limits searches to a small part of the table, as in a large one, until undo is called.
+func smallWindows(s *store.Store) (undo func()) {
+	l := &dbtest.DB(s).SearchLimits
+	before := *l
+	l.Counted, l.Titles, l.Rows = big/20, big/20, big/50
+	return func() { *l = before }
+}

@@ -297,7 +297,7 @@ func init() {
 		return store.Selection{Query: q, Own: dbtest.Own.ID}, err
 	}
 	for _, text := range []string{"severity:high", "status:new severity:high", "source:wazuh", "ioc:203.0.113.0/24",
-		"field.team:finance,legal", "status:new field.team:*", "verdict:>=suspicious"} {
+		"field.team:finance,legal", "status:new field.team:*", "verdict:>=suspicious", "status:needs_work severity:high"} {
 		add("QueryAlerts", func(ctx context.Context, s *store.Store) error {
 			of, err := selection(text)
 			_, queryErr := s.QueryAlerts(ctx, of, store.PageRequest{})

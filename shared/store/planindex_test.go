@@ -3,6 +3,7 @@ package store_test
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,7 +13,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
 	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
-	"github.com/auroramesh/auroramesh/shared/store/internal/listdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
 )
 
@@ -54,21 +54,21 @@ func listsUseIndexes(t *testing.T, f dbtest.Fixture) {
 	if _, err := dbtest.DB(s).Writer.ExecContext(t.Context(), "ANALYZE"); err != nil {
 		t.Fatal(err)
 	}
-	list := func(f federation.AlertFilter) string {
-		f.Page = f.WithDefaults()
-		chosen, _, err := listdb.SelectFiltered(t.Context(), dbtest.DB(s).Reader, dbtest.DB(s).SearchLimits, f)
-		if err != nil {
-			t.Fatal(err)
+	sent := new(statements)
+	w := watched(t, f, s, sent)
+	sentFor := func(filter federation.AlertFilter, part string) string {
+		filter.Limit = 10
+		dbtest.Must(w.ListAlerts(t.Context(), filter))(t)
+		for _, q := range slices.Backward(sent.take()) {
+			if strings.Contains(q.query, part) {
+				return q.query
+			}
 		}
-		return listdb.PageOf(chosen(), f).String()
+		t.Fatalf("the list %+v has sent no query with %q", filter, part)
+		return ""
 	}
-	count := func(f federation.AlertFilter) string {
-		chosen, _, err := listdb.SelectFiltered(t.Context(), dbtest.DB(s).Reader, dbtest.DB(s).SearchLimits, f)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return listdb.CountUpToLimit(dbtest.DB(s).Reader, dbtest.DB(s).SearchLimits, chosen()).String()
-	}
+	list := func(f federation.AlertFilter) string { return sentFor(f, "ORDER BY") }
+	count := func(f federation.AlertFilter) string { return sentFor(f, "count(*)") }
 	for _, test := range []struct{ name, query string }{
 		{"alerts_titles", list(federation.AlertFilter{})},
 		{"alerts_severity", list(federation.AlertFilter{Severity: federation.High})},

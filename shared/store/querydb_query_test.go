@@ -122,6 +122,12 @@ func termsSelectAlerts(t *testing.T, f dbtest.Fixture) {
 			`field.team:"*"`: "e", "-field.team:*": "cd", "-field.team:finance": "acde", "field.room:*": "",
 			"field.team:* severity:low": "b", "field.team:* source:wazuh": "ae", "verdict:safe": "a",
 			"verdict:>=suspicious": "be", "-verdict:malicious": "acde", "verdict:>malicious": "",
+			"bea*": "b", "*.exe": "b", "ws-*": "c", "pass*hash": "a", "hash*pass": "", "är*er": "c", `"bea*"`: "", "*": "abcde",
+			"10.9.0.*": "abcd", "0.9.0.*": "", "long[.]ex*": "c", "ph*sh": "e", "title:*eaco*": "b", "title:=*": "",
+			"source:suri*": "bc", "source:uri*": "", "-source:*zuh": "bcd", "asset:ws-*": "c", "asset:s-*": "",
+			"-asset:ws-*": "abde", "asset:*.12": "b", "ioc:*.example.org": "b", "ioc:*.exe": "b", "technique:t15*": "a",
+			"field.team:fin*": "b", "wildcards:off bea*": "", "wildcards:off -source:*zuh": "abcde",
+			"id:" + q.ids["c"][28:]: "c", q.ids["c"][28:]: "c", "status:=new": "abce",
 		} {
 			page := dbtest.Must(q.QueryAlerts(t.Context(), q.selection(text), store.PageRequest{Sort: federation.OldestFirst}))(t)
 			if got := letters(page.Items); got != want || page.Total != len(want) || page.More {
@@ -141,7 +147,8 @@ func termsSelectAlerts(t *testing.T, f dbtest.Fixture) {
 func pagesAndTotalsCoverAllMatches(t *testing.T, f dbtest.Fixture) {
 	q := newQueue(t, f)
 	for order, want := range map[federation.AlertOrder]string{
-		"newest": "edcba", "oldest": "abcde", "severity": "eacdb", "updated": "decba",
+		"newest": "edcba", "oldest": "abcde", "severity": "eacdb", "updated": "decba", "seen": "edcba",
+		"seen_oldest": "abcde",
 	} {
 		for _, text := range []string{"status:all", "-nothing", "source:wazuh,suricata,edr"} {
 			for _, limit := range []int{1, 2, 1000} {

@@ -20,13 +20,13 @@ func TestTextmatchOnEveryDatabase(t *testing.T) {
 func titleSearchIgnoresCaseOfEveryLetter(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	const german, russian, greek, turkish = "Änderung der Gruppe", "Вход в систему", "ΟΔΟΣ", "İstanbul"
-	const signs = `a*b?c [d] e^f-g \h 5% i_j (k|l) m.n+ {2}$ 'o'`
+	const signs = `a*b?c [d] e^f-g \h 5% i_j (k|l) m.n+ {2}$ n'o'p`
 	for _, title := range []string{german, russian, greek, turkish, signs, "abc d 50 ixj k mxn"} {
 		dbtest.Raise(t, s, dbtest.SensorRecord(t, federation.NewAlert{Title: title}, dbtest.T0))
 	}
 	searches := map[string]string{
 		"Änderung": german, "änderung GRUPPE": german, "ÄNDERUNG": german, "вход": russian, "СИСТЕМУ": russian,
-		"οδος": greek, "İSTANBUL": turkish, "istanbul": turkish, "Anderung": "", "a*c": "", "a?c": "", "***": "",
+		"οδος": greek, "İSTANBUL": turkish, "istanbul": turkish, "Anderung": "", "a?c": "", "änd*pe": german,
 	}
 	for word := range strings.FieldsSeq(signs) {
 		searches[strings.ToUpper(word)] = signs

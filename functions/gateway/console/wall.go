@@ -16,8 +16,6 @@ const (
 	maxWallAlerts = 10
 	wallTrouble   = 6
 	wallOffers    = 4
-	// wallSearch is the number of open alerts among which the wall looks for those that are open at their origin too.
-	wallSearch = 50
 )
 
 type wallPage struct {
@@ -120,9 +118,9 @@ func ageFigure(age time.Duration) fact {
 	return fact{Value: count(n), Name: unit}
 }
 
-// listOpenAlerts returns open alerts, highest severity first.
+// listOpenAlerts returns the first alerts that need work, highest severity first.
 func (k *Console) listOpenAlerts(r *http.Request, q federation.WorkQuery) ([]federation.Alert, error) {
-	q.State, q.BySeverity, q.Limit = federation.WorkOpen, true, wallSearch
+	q.State, q.BySeverity, q.Limit = federation.WorkNeeded, true, max(maxWallAlerts, maxSiteAlerts)
 	found, err := call(r.Context(), k, ask.PageWork, ask.WorkRequest{WorkQuery: q})
 	return found.Items, err
 }
@@ -130,10 +128,7 @@ func (k *Console) listOpenAlerts(r *http.Request, q federation.WorkQuery) ([]fed
 // openAlertRows returns at most limit open alerts.
 func openAlertRows(found []federation.Alert, now time.Time, limit int) []wallAlert {
 	var all []wallAlert
-	for _, a := range found {
-		if !isOpen(a) || len(all) == limit {
-			continue
-		}
+	for _, a := range found[:min(len(found), limit)] {
 		row := wallAlert{
 			Alert: a, Assets: summarise(a.AffectedAssets, a.AssetsTotal), Age: "now", Status: capitalise(string(a.Status)),
 		}
@@ -143,9 +138,4 @@ func openAlertRows(found []federation.Alert, now time.Time, limit int) []wallAle
 		all = append(all, row)
 	}
 	return all
-}
-
-// isOpen reports whether neither this site nor the origin has closed an alert.
-func isOpen(a federation.Alert) bool {
-	return federation.WorkOpen.Matches(a) && !federation.WorkClosedAtOrigin.Matches(a)
 }

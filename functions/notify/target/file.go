@@ -287,7 +287,7 @@ func (t *Target) checkRules(add func(field, value, allowed string)) {
 	}
 	if a := t.Alerts; a != nil {
 		severity("alerts.min_severity", &a.MinSeverity, federation.Info)
-		if q, err := query.Parse(a.Query, time.Now(), ""); err != nil {
+		if q, err := query.ParseStored(a.Query, time.Now()); err != nil {
 			invalid := fault.Of(err).Fields[0]
 			add("alerts.query", invalid.Value, invalid.Allowed)
 		} else if q.Mentions(query.State, query.Watched) { // a new alert is compared with the indicators later

@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -57,18 +58,11 @@ const maxValues = 10
 
 // Matches reports whether the rule selects an alert. No rule selects a muted one.
 func (r AlertRule) Matches(a federation.Alert) bool {
-	var origin federation.SiteID
-	if a.Origin != nil {
-		origin = a.Origin.SiteID
-	}
-	from := func(o string) bool {
-		return o == federation.OriginLocal && a.Origin == nil || o == federation.OriginPeers && a.Origin != nil ||
-			origin != "" && o == string(origin)
-	}
-	isSensor := func(source string) bool { return strings.EqualFold(source, a.Sensor()) }
-	return !a.IsMuted() && a.Severity.Rank() >= r.MinSeverity.Rank() &&
-		(len(r.Sources) == 0 || slices.ContainsFunc(r.Sources, isSensor)) &&
-		(len(r.Origins) == 0 || slices.ContainsFunc(r.Origins, from))
+	terms := slices.DeleteFunc(query.Query{
+		query.AtLeast(r.MinSeverity), {Field: query.Source, Values: r.Sources}, {Field: query.Origin, Values: r.Origins},
+	}, func(t query.Term) bool { return len(t.Values) == 0 })
+	a.Source = a.Sensor() // sources names only sensors, and origins names this site only as "local"
+	return !a.IsMuted() && terms.MatchesEvent("", a)
 }
 
 // WantsLink reports whether the target is notified of a new status of a link.

@@ -22,7 +22,7 @@ func (t *Target) NeedsResults() bool {
 	if t.Alerts == nil {
 		return false
 	}
-	terms, err := query.Parse(t.Alerts.Query, time.Now(), "")
+	terms, err := query.ParseStored(t.Alerts.Query, time.Now())
 	return err == nil && terms.NeedsResults() // a file with an invalid query is rejected
 }
 

@@ -39,7 +39,7 @@ func (s Tables) Campaigns(ctx context.Context, q federation.CampaignQuery,
 	since time.Time) (federation.CampaignList, error) {
 	var list federation.CampaignList
 	err := s.db.Read(ctx, "looking for campaigns", func(ctx context.Context, tx bun.Tx) error {
-		var last []position // the oldest mark within the limit
+		var last []alertdb.MarkRow // the oldest mark within the limit
 		if err := tx.NewSelect().Model((*alertdb.MarkRow)(nil)).Column("created_at").
 			Where("created_at >= ?", sqldb.Stamp(since)).OrderExpr("created_at DESC").Offset(int64(s.db.SearchLimits.Common)).
 			Limit(1).Scan(ctx, &last); err != nil {

@@ -100,13 +100,10 @@ func (s Tables) hitFilter(origin federation.SiteID, since time.Time) alertdb.Hit
 func (s Tables) alertOfMark(since time.Time) *bun.SelectQuery {
 	q := s.db.Reader.NewSelect().Model((*alertdb.Row)(nil)).ColumnExpr("1").Where("a.id = m.alert_id")
 	if !since.IsZero() {
-		q = q.Where(LastRecord+" >= ?", sqldb.Stamp(since))
+		q = q.Where(alertdb.LastRecord+" >= ?", sqldb.Stamp(since))
 	}
 	return q
 }
-
-// LastRecord is the time of the last record of the alert a.
-const LastRecord = "COALESCE(a.last_seen_at, a.observed_at, a.created_at)"
 
 func (s Tables) find(ctx context.Context, q match.Question, f alertdb.HitFilter, limit int) (m Matches, err error) {
 	const doing = "searching alerts"
@@ -126,12 +123,14 @@ func (s Tables) find(ctx context.Context, q match.Question, f alertdb.HitFilter,
 		ids, m.values[h.AlertID] = append(ids, h.AlertID), h.Value
 	}
 	var rows []alertdb.Row
-	err = NewestFirst(s.db.Reader.NewSelect().Model(&rows).Where("?", sqldb.In("id", ids))).
+	err = alertdb.NewestFirst(s.db.Reader.NewSelect().Model(&rows).Where("?", sqldb.In("id", ids))).
 		Column("id", "title", "severity", "status", "tlp", "source", "created_at", "updated_at",
 			"shared_severity", "retraction", "retracted_at", "origin_site", "origin_name", "origin_alert_id", "origin_status",
 			"raised_at", "received_at", "origin_updated_at", "first_seen_at", "last_seen_at", "observed_at",
 			"muted_by", "tracking").Scan(ctx)
-	m.Alerts = alertsOf(rows)
+	for _, r := range rows {
+		m.Alerts = append(m.Alerts, r.Alert())
+	}
 	return m, sqldb.Failed(doing, err)
 }
 

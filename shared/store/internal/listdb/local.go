@@ -17,10 +17,11 @@ func EachLocal(ctx context.Context, db *sqldb.DB, from federation.Cursor, limit 
 	f func(federation.Alert)) (end federation.Cursor, err error) {
 	err = db.Read(ctx, "comparing alerts with rules", func(ctx context.Context, tx bun.Tx) error {
 		next := func(q *bun.SelectQuery) *bun.SelectQuery {
-			return NewestFirst(InRange(q, federation.AlertQuery{After: from})).Where("origin_site IS NULL")
+			return alertdb.NewestFirst(alertdb.InRange(q, federation.AlertQuery{After: from})).Where("origin_site IS NULL")
 		}
-		var last []position
-		if err := next(selectPositions(tx)).Offset(int64(limit-1)).Limit(1).Scan(ctx, &last); err != nil {
+		var last []alertdb.Row
+		if err := next(tx.NewSelect().Model(&last).Column("id", "created_at")).Offset(int64(limit - 1)).Limit(1).
+			Scan(ctx); err != nil {
 			return err
 		}
 		var rows []alertdb.Row
@@ -29,7 +30,7 @@ func EachLocal(ctx context.Context, db *sqldb.DB, from federation.Cursor, limit 
 				"created_at", "severity", "status", "retracted_at", "retraction", "tlp", "muted_by", "shared_severity")).
 			Where(condition)
 		if len(last) > 0 {
-			end = last[0].cursor()
+			end = federation.Cursor{At: last[0].CreatedAt.Time, ID: last[0].ID}
 			q = q.Where("(created_at, id) >= (?, ?)", sqldb.Stamp(end.At), end.ID)
 		}
 		if err := q.Scan(ctx); err != nil {

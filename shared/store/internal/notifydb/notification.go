@@ -10,7 +10,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
-	"github.com/auroramesh/auroramesh/shared/store/internal/listdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -291,7 +290,7 @@ func (s Tables) LastRecordUpTo(ctx context.Context, source string, now time.Time
 		Created sqldb.Timestamp `bun:"created"`
 		Seen    sqldb.Timestamp `bun:"seen"`
 	}
-	newest := listdb.NewestFirst(s.db.Reader.NewSelect().Model((*alertdb.Row)(nil)).Column("created_at", "last_seen_at").
+	newest := alertdb.NewestFirst(s.db.Reader.NewSelect().Model((*alertdb.Row)(nil)).Column("created_at", "last_seen_at").
 		Where("source = ?", source).Where("created_at <= ?", end)).Limit(sourceAlerts)
 	err := s.db.Reader.NewSelect().TableExpr("(?) AS c", newest).
 		ColumnExpr("max(created_at) AS created, max(CASE WHEN last_seen_at <= ? THEN last_seen_at END) AS seen", end).

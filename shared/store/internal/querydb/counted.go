@@ -8,6 +8,7 @@ import (
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 )
@@ -20,7 +21,30 @@ type cell struct {
 	Alerts   int                    `bun:"alerts"`
 }
 
-// searchCells counts the matches of a plan whose cost is counted, and fills the page.
+// inIndexOrder is the order of the indexes with the cells. Without it, PostgreSQL answers a query with a limit from the
+// start of the table, where the open alerts are not.
+const inIndexOrder = "a.status, a.severity, a.muted_by"
+
+// searchParts counts the matches of a plan whose cost is counted, and fills the page.
+func (p *pager) searchParts(ctx context.Context) error {
+	parts := p.parts()
+	p.plan = parts[0]
+	if err := p.searchCells(ctx); err != nil || len(parts) == 1 {
+		return err
+	}
+	return p.addAll(ctx, parts[1].alerts(window{}).Where("?", unindexed(p.isAfterPosition())))
+}
+
+// inCells starts a query of the matches of a counted plan that reads only the index with the cells.
+func (p *plan) inCells() *bun.SelectQuery {
+	q := fromIndex(p.tx, p.index)
+	for _, f := range p.filters {
+		q = q.Where("?", f.holds(window{}))
+	}
+	return q
+}
+
+// searchCells counts the matches in each cell, and adds the first ones to the page.
 func (p *pager) searchCells(ctx context.Context) error {
 	// A position is not in the index, so a later page would read the row of each match.
 	isLimited := p.Uncounted || !p.After.IsZero()
@@ -41,7 +65,7 @@ func (p *pager) searchCells(ctx context.Context) error {
 		p.hasUncounted = p.hasUncounted || isLarge && isLimited
 		switch {
 		case p.Sort == federation.HighestSeverityFirst && p.isFull() && p.found[p.Limit].Severity != c.Severity:
-		case isLarge:
+		case isLarge && p.timeColumn() != alertdb.LastRecord:
 			err = p.add(ctx, p.walk(c), false)
 		default:
 			err = p.add(ctx, p.inCell(c), true)
@@ -58,9 +82,13 @@ func (p *pager) countCells(ctx context.Context, isLimited bool) (cells []cell, e
 	var counts []any
 	for _, status := range federation.AlertStatuses() {
 		for _, severity := range federation.Severities() {
+			if p.excludes(severity) && len(counts) > 0 {
+				continue
+			}
 			q := p.inCell(cell{Status: status, Severity: severity})
 			if isLimited {
-				q = p.tx.NewSelect().TableExpr("(?) AS a", q.ColumnExpr("1").Limit(int64(p.limits.Rows+1)))
+				q = p.tx.NewSelect().TableExpr("(?) AS a",
+					q.ColumnExpr("1").OrderExpr(inIndexOrder).Limit(int64(p.limits.Rows+1)))
 			}
 			counts = append(counts, q.ColumnExpr("? AS status, ? AS severity, count(*) AS alerts", status, severity))
 		}
@@ -69,13 +97,10 @@ func (p *pager) countCells(ctx context.Context, isLimited bool) (cells []cell, e
 	return slices.DeleteFunc(cells, func(c cell) bool { return c.Alerts == 0 }), err
 }
 
-// inCell starts a query of the matches in a cell, for the index alerts_counts.
+// inCell starts a query of the matches in a cell.
 func (p *pager) inCell(c cell) *bun.SelectQuery {
-	q := p.tx.NewSelect().Model((*alertdb.Row)(nil)).Where("a.status = ? AND a.severity = ?", c.Status, c.Severity)
-	for _, f := range p.filters {
-		q = q.Where("?", f.holds(window{}))
-	}
-	return q.Where("?", unindexed(p.isAfterPosition()))
+	return p.inCells().Where("a.status = ? AND a.severity = ?", c.Status, c.Severity).
+		Where("?", unindexed(p.isAfterPosition()))
 }
 
 // walk starts a query of the matches in a cell, for an index in the order of the page.
@@ -89,13 +114,13 @@ func (p *pager) walk(c cell) *bun.SelectQuery {
 	if !p.isFull() {
 		return q
 	}
-	last := p.found[p.Limit]
-	switch p.Sort {
-	case federation.OldestFirst:
-		return q.Where("a.created_at <= ?", last.CreatedAt)
-	case federation.LatestChangeFirst:
-		return q.Where("a.updated_at >= ?", last.UpdatedAt)
-	case federation.NewestFirst, federation.HighestSeverityFirst:
+	if p.isAscending() {
+		return q.Where("? <= ?", p.timeColumn(), p.found[p.Limit].At)
 	}
-	return q.Where("a.created_at >= ?", last.CreatedAt)
+	return q.Where("? >= ?", p.timeColumn(), p.found[p.Limit].At)
+}
+
+// excludes reports whether a term rules out a severity.
+func (p *plan) excludes(severity federation.Severity) bool {
+	return !p.Query.Of(query.Severity).MatchesEvent("", federation.Alert{Severity: severity})
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
 // maxGroups is the number of groups at which the search stops, so that its memory is limited.
@@ -36,17 +35,10 @@ func (s Tables) GroupAlerts(ctx context.Context, of Selection, by query.Field,
 		if p.cost == counted && (isMark || by == query.Title) {
 			p.cost = scanned
 		}
-		if p.cost == counted { // selects the index alerts_counts
-			for i := range p.filters {
-				p.filters[i].leads = false
-			}
-			p.filters = append(p.filters, filter{fixed(sqldb.In("a.status", federation.AlertStatuses())), true})
-		}
 		groups, total := map[string]federation.AlertGroup{}, 0
 		var full federation.Cursor
 		stop, err := p.eachWindow(ctx, window{}, func(w window) (bool, error) {
-			var rows []groupRow
-			err := p.groups(w, by).ColumnExpr("a.severity, count(*) AS alerts").GroupExpr("1, 2").Scan(ctx, &rows)
+			rows, err := p.countGroups(ctx, w, by)
 			n := 0
 			for _, r := range rows {
 				g := groups[r.Value]
@@ -68,11 +60,23 @@ func (s Tables) GroupAlerts(ctx context.Context, of Selection, by query.Field,
 		})
 		list = federation.AlertGroups{
 			Items:  append([]federation.AlertGroup{}, all[:min(len(all), cmp.Or(limit, federation.DefaultPageLimit))]...),
-			Groups: len(all), QueryTotal: p.total(total, cmp.Or(full, stop)),
+			Groups: len(all), QueryTotal: p.total(total, cmp.Or(full, stop)), Hints: of.Query.Hints(),
 		}
 		return err
 	})
 	return list, err
+}
+
+func (p *plan) countGroups(ctx context.Context, w window, by query.Field) (all []groupRow, err error) {
+	for _, part := range p.parts() {
+		var rows []groupRow
+		if err := part.groups(w, by).ColumnExpr("a.severity, count(*) AS alerts").GroupExpr("1, 2").
+			Scan(ctx, &rows); err != nil {
+			return nil, err
+		}
+		all = append(all, rows...)
+	}
+	return all, nil
 }
 
 // groups starts a query of the matching alerts in a window, whose first column is the value of a field.

@@ -20,6 +20,9 @@ type PageRequest struct {
 	Limit int
 	// Uncounted ends the search when the page is full. The numbers then cover only the page.
 	Uncounted bool
+	// CountTo and Skip need Uncounted and the order [federation.NewestFirst]. With CountTo, the total is counted up to
+	// this number. Skip omits the first matches, but counts them.
+	CountTo, Skip int
 	// WithRawLog reads the largest column too.
 	WithRawLog bool
 }
@@ -42,28 +45,90 @@ func (s Tables) QueryAlerts(ctx context.Context, of Selection, r PageRequest) (p
 		if p.plan, err = s.plan(ctx, tx, of); err != nil {
 			return err
 		}
-		var stop federation.Cursor
-		if p.cost == counted {
-			err = p.searchCells(ctx)
+		if r.CountTo > 0 {
+			page, err = p.countedPage(ctx)
 		} else {
-			stop, err = p.eachWindow(ctx, p.start(), func(w window) (bool, error) {
-				err := p.search(ctx, w)
-				return !p.Uncounted || !p.isFinal(), err
-			})
+			page, err = p.find(ctx)
 		}
-		if err != nil {
-			return err
-		}
-		page, err = p.page(ctx, stop)
 		return err
 	})
 	return page, err
 }
 
+// find fills the page in the cheapest way.
+func (p *pager) find(ctx context.Context) (page federation.QueryPage, err error) {
+	isDone, err := p.tryShortcuts(ctx)
+	if err == nil && p.cost == counted && p.timeColumn() == alertdb.LastRecord { // no index has this order
+		var n int
+		if n, err = p.countMatches(ctx, p.limits.Titles+1); n > p.limits.Titles {
+			p.cost = scanned
+		}
+	}
+	var stop federation.Cursor
+	switch {
+	case err != nil || isDone:
+	case p.cost == counted:
+		err = p.searchParts(ctx)
+	case p.cost == scanned && p.Uncounted && p.Sort == federation.HighestSeverityFirst:
+		stop, err = p.searchSeverities(ctx)
+	default:
+		stop, err = p.eachWindow(ctx, p.start(), func(w window) (bool, error) {
+			err := p.search(ctx, w)
+			return !p.Uncounted || !p.isFinal(), err
+		})
+	}
+	if err != nil {
+		return page, err
+	}
+	return p.page(ctx, stop)
+}
+
+// searchSeverities searches the alerts of one severity after the other, so that a client can continue where it stops.
+func (p *pager) searchSeverities(ctx context.Context) (stop federation.Cursor, err error) {
+	all := federation.Severities()
+	for _, severity := range all[max(slices.Index(all, p.After.Severity), 0):] {
+		if p.excludes(severity) {
+			continue
+		}
+		var first window
+		if severity == p.After.Severity {
+			first.after = p.After
+		}
+		stop, err = p.eachWindow(ctx, first, func(w window) (bool, error) {
+			q := w.limit(p.tx.NewSelect().Model((*alertdb.Row)(nil))).Where("a.severity = ?", severity)
+			err := p.add(ctx, p.filtered(q, w), false)
+			return !p.isFull(), err
+		})
+		if err != nil || p.isFull() {
+			break
+		} else if !stop.IsZero() {
+			stop.Severity = severity
+			break
+		}
+	}
+	return stop, err
+}
+
+// timeColumn returns the time by which the page is sorted.
+func (p *pager) timeColumn() bun.Safe {
+	switch p.Sort {
+	case federation.LatestChangeFirst:
+		return "a.updated_at"
+	case federation.LastSeenFirst, federation.EarliestSeenFirst:
+		return alertdb.LastRecord
+	case federation.NewestFirst, federation.OldestFirst, federation.HighestSeverityFirst:
+	}
+	return "a.created_at"
+}
+
+func (p *pager) isAscending() bool {
+	return p.Sort == federation.OldestFirst || p.Sort == federation.EarliestSeenFirst
+}
+
 // start returns the first window. If the order is not that of the windows, it adds the position as a condition.
 func (p *pager) start() window {
 	if p.isByTime() && p.cost == scanned {
-		return window{after: p.After, isAscending: p.Sort == federation.OldestFirst}
+		return window{after: p.After, isAscending: p.isAscending()}
 	}
 	p.filters = append(p.filters, filter{holds: fixed(p.isAfterPosition())})
 	return window{}
@@ -74,12 +139,10 @@ func (p *pager) isAfterPosition() sqldb.Condition {
 	switch {
 	case p.After.IsZero():
 		return bun.SafeQuery("1 = 1")
-	case p.Sort == federation.NewestFirst:
-		return comparePosition("<", p.After)
-	case p.Sort == federation.OldestFirst:
-		return comparePosition(">", p.After)
-	case p.Sort == federation.LatestChangeFirst:
-		return bun.SafeQuery("(a.updated_at, a.id) < (?, ?)", sqldb.Stamp(p.After.At), p.After.ID)
+	case p.isAscending():
+		return bun.SafeQuery("(?, a.id) > (?, ?)", p.timeColumn(), sqldb.Stamp(p.After.At), p.After.ID)
+	case p.Sort != federation.HighestSeverityFirst:
+		return bun.SafeQuery("(?, a.id) < (?, ?)", p.timeColumn(), sqldb.Stamp(p.After.At), p.After.ID)
 	}
 	lower := federation.Severities()[slices.Index(federation.Severities(), p.After.Severity)+1:]
 	return unindexed(bun.SafeQuery("? OR a.severity = ? AND ?", sqldb.In("a.severity", lower), p.After.Severity,
@@ -104,8 +167,13 @@ func (p *pager) search(ctx context.Context, w window) error {
 	if p.Uncounted && p.isByTime() {
 		return p.add(ctx, p.alerts(w), p.cost == few)
 	}
+	return p.addAll(ctx, p.alerts(w))
+}
+
+// addAll counts all alerts of a query, and adds those that belong on the page.
+func (p *pager) addAll(ctx context.Context, q *bun.SelectQuery) error {
 	var found []position
-	if err := p.alerts(w).Column(positionColumns...).Scan(ctx, &found); err != nil {
+	if err := p.positions(q).Scan(ctx, &found); err != nil {
 		return err
 	}
 	for _, f := range found {
@@ -126,21 +194,19 @@ func (p *pager) count(ctx context.Context, w window) error {
 	return err
 }
 
-var positionColumns = []string{"id", "created_at", "updated_at", "severity"}
+func (p *pager) positions(q *bun.SelectQuery) *bun.SelectQuery {
+	return q.ColumnExpr("a.id, ? AS at, a.severity", p.timeColumn())
+}
 
 // add adds the first alerts of a query to the page. If they are few, it sorts them all, because a walk through the
 // queue could read every alert before it has found them.
 func (p *pager) add(ctx context.Context, q *bun.SelectQuery, areFew bool) error {
-	if q = q.Column(positionColumns...); areFew {
+	if q = p.positions(q); areFew {
 		q = p.tx.NewSelect().TableExpr("(?) AS a", q.Limit(sqldb.Unlimited))
 	}
-	order := "a.created_at DESC, a.id DESC"
-	switch p.Sort {
-	case federation.OldestFirst:
-		order = "a.created_at, a.id"
-	case federation.LatestChangeFirst:
-		order = "a.updated_at DESC, a.id DESC"
-	case federation.NewestFirst, federation.HighestSeverityFirst:
+	order := "at DESC, a.id DESC"
+	if p.isAscending() {
+		order = "at, a.id"
 	}
 	var found []position
 	err := q.OrderExpr(order).Limit(int64(p.Limit+1)).Scan(ctx, &found)
@@ -159,15 +225,12 @@ func (p *pager) keep(found []position) {
 }
 
 func (p *pager) compare(a, b position) int {
-	oldestFirst := cmp.Or(a.CreatedAt.Compare(b.CreatedAt.Time), strings.Compare(a.ID, b.ID))
-	switch p.Sort {
-	case federation.OldestFirst:
+	oldestFirst := cmp.Or(a.At.Compare(b.At.Time), strings.Compare(a.ID, b.ID))
+	switch {
+	case p.isAscending():
 		return oldestFirst
-	case federation.HighestSeverityFirst:
+	case p.Sort == federation.HighestSeverityFirst:
 		return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), -oldestFirst)
-	case federation.LatestChangeFirst:
-		return -cmp.Or(a.UpdatedAt.Compare(b.UpdatedAt.Time), strings.Compare(a.ID, b.ID))
-	case federation.NewestFirst:
 	}
 	return -oldestFirst
 }
@@ -183,8 +246,10 @@ func (p *pager) page(ctx context.Context, stop federation.Cursor) (federation.Qu
 	if !p.WithRawLog {
 		q = q.ExcludeColumn("raw_log")
 	}
-	if err := q.Scan(ctx); err != nil {
-		return federation.QueryPage{}, err
+	if len(ids) > 0 {
+		if err := q.Scan(ctx); err != nil {
+			return federation.QueryPage{}, err
+		}
 	}
 	page := federation.QueryPage{Items: make([]federation.Alert, len(ids)), Severities: p.severities}
 	for _, r := range rows {
@@ -198,7 +263,7 @@ func (p *pager) page(ctx context.Context, stop federation.Cursor) (federation.Qu
 	page.More = page.More || p.hasUncounted
 	if p.isFull() {
 		page.Next = federation.AlertFilter{Sort: p.Sort}.Position(page.Items[p.Limit-1])
-	} else if p.isByTime() {
+	} else if p.isByTime() || stop.Severity != "" {
 		page.Next = stop
 	}
 	return page, nil
@@ -213,11 +278,12 @@ func (s Tables) MatchingIDs(ctx context.Context, of Selection, ids []string) (ma
 		}
 		p.cost = few
 		var given []position
-		if err := tx.NewSelect().Model((*alertdb.Row)(nil)).Column("id", "created_at").Where("?", sqldb.In("id", ids)).
-			Order("created_at", "id").Limit(1).Scan(ctx, &given); err != nil || len(given) == 0 {
+		if err := tx.NewSelect().Model((*alertdb.Row)(nil)).ColumnExpr("id, created_at AS at").
+			Where("?", sqldb.In("id", ids)).Order("created_at", "id").Limit(1).
+			Scan(ctx, &given); err != nil || len(given) == 0 {
 			return err
 		}
-		w := window{last: federation.Cursor{At: given[0].CreatedAt.Time, ID: given[0].ID}}
+		w := window{last: given[0].cursor()}
 		q := tx.NewSelect().Model((*alertdb.Row)(nil)).Column("id").Where("?", sqldb.In("a.id", ids))
 		return p.filtered(q, w).Scan(ctx, &matching)
 	})

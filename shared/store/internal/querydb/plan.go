@@ -2,11 +2,11 @@ package querydb
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 	"github.com/uptrace/bun/dialect"
 
@@ -14,7 +14,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
-	"github.com/auroramesh/auroramesh/shared/store/internal/listdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
@@ -75,13 +74,17 @@ type plan struct {
 	limits     sqldb.SearchLimits
 	filters    []filter
 	cost       cost
+	index      bun.Safe   // has the cells of a counted plan
+	deadline   time.Time  // after which no further window begins
+	hasSources bool       // a term stands for several stored sources, or for one of a peer
 	isIndexing bool       // see [alertdb.IsIndexing]
 	mayMiss    bool       // a term needs keys that some marks do not have yet
 	received   query.Span // contains all matches
 }
 
 func (s Tables) plan(ctx context.Context, tx bun.IDB, of Selection) (p *plan, err error) {
-	p = &plan{Selection: of, tx: tx, limits: s.db.SearchLimits, cost: counted}
+	p = &plan{Selection: of, tx: tx, limits: s.db.SearchLimits, cost: counted, index: "alerts_counts",
+		deadline: time.Now().Add(of.Time)}
 	if tx.Dialect().Name() == dialect.PG { // compiling and starting workers cost more than they save in a window
 		const settings = "SELECT set_config('jit', 'off', true), set_config('max_parallel_workers_per_gather', '0', true)"
 		if _, err := tx.ExecContext(ctx, settings); err != nil {
@@ -126,18 +129,22 @@ func (p *plan) chooseIndexes(costs []cost) {
 		case p.cost == few || t.Not:
 		case costs[i] == scanned:
 			p.filters[i].leads = true
-		case !hasColumn && t.Field != query.Source:
+		case !hasColumn && t.Field != query.Source && t.Field != query.Wildcards:
 			p.filters[i].leads, hasColumn = true, true
 		}
 	}
 }
 
 func negatesMarks(t query.Term) bool {
-	return t.Not && (len(t.Questions) > 0 || t.Field == query.State)
+	return t.Not && (len(t.Questions)+len(t.Patterns) > 0 || t.Field == query.State)
 }
 
 // alerts starts a query of the matching alerts in a window.
 func (p *plan) alerts(w window) *bun.SelectQuery {
+	if p.cost == counted {
+		return p.inCells().Where("? AND ?", sqldb.In("a.status", federation.AlertStatuses()),
+			sqldb.In("a.severity", federation.Severities()))
+	}
 	q := w.limit(p.tx.NewSelect().Model((*alertdb.Row)(nil)))
 	for _, f := range p.filters {
 		if f.leads {
@@ -157,37 +164,38 @@ func (p *plan) filtered(q *bun.SelectQuery, w window) *bun.SelectQuery {
 	return q
 }
 
+// countTo counts the rows of a query without columns, up to a limit.
+func (p *plan) countTo(ctx context.Context, q *bun.SelectQuery, limit int) (n int, err error) {
+	err = p.tx.NewSelect().ColumnExpr("count(*)").TableExpr("(?) AS few", q.ColumnExpr("1").Limit(int64(limit))).
+		Scan(ctx, &n)
+	return n, err
+}
+
 func (p *plan) term(ctx context.Context, t query.Term) (condition, cost, error) {
 	switch t.Field {
 	case query.Severity, query.TLP:
 		return fixed(sqldb.In("a."+string(t.Field), t.Values)), counted, nil
 	case query.Status:
-		if slices.Contains(t.Values, string(federation.WorkClosedAtOrigin)) {
-			return each(t.Values, hasStatus), scanned, nil
-		}
-		return each(t.Values, hasStatus), counted, nil
+		return p.hasStatus(ctx, t)
+	case query.Wildcards:
+		return where("1 = 1"), counted, nil
 	case query.Origin:
 		return each(t.Values, p.hasOrigin), counted, nil
 	case query.Source:
 		return p.hasSource(ctx, t)
 	case query.Title:
-		return each(t.Values, func(text string) condition {
-			if t.Exact {
-				return where("a.title = ?", text)
-			}
-			return fixed(sqldb.ContainsWord(p.tx.NewSelect(), "a.title", text))
-		}), scanned, nil
+		return fixed(p.hasTitle(t)), scanned, nil
 	case query.Received, query.Seen, query.Updated:
 		return p.isWithin(t), scanned, nil
 	case query.ID:
-		c, err := p.hasID(ctx, t.Values)
+		c, err := p.hasID(ctx, t, t.Values)
 		return c, few, err
 	case query.Owner:
 		return p.hasOwner(ctx, t.Values)
 	case query.State:
 		return p.hasState(ctx, t.Values)
 	case query.Value, query.IOC, query.Asset, query.Technique:
-		return p.hasValue(ctx, t.Field, t.Questions)
+		return p.hasValue(ctx, t)
 	case query.Result:
 		return p.hasField(ctx, t)
 	case query.Verdict:
@@ -206,30 +214,6 @@ func each(values []string, holds func(string) condition) condition {
 	return anyOf(all)
 }
 
-// hasStatus selects as [federation.WorkQuery.Matches] does. It lists the open statuses, so that an index can be used.
-func hasStatus(value string) condition {
-	closed := federation.ClosedStatuses()
-	open := sqldb.In("a.status", slices.DeleteFunc(federation.AlertStatuses(),
-		func(s federation.AlertStatus) bool { return slices.Contains(closed, s) }))
-	switch federation.WorkState(value) {
-	case federation.WorkOpen:
-		return where("? AND a.muted_by = ''", open)
-	case federation.WorkMuted:
-		return where("? AND a.muted_by <> ''", open)
-	case federation.WorkClosed:
-		return fixed(sqldb.In("a.status", closed))
-	case federation.WorkClosedAtOrigin:
-		return where("? AND a.origin_site IS NOT NULL AND (? OR a.retracted_at IS NOT NULL)", open,
-			sqldb.In("a.origin_status", closed))
-	case query.AnyStatus:
-		return where("1 = 1")
-	}
-	if slices.Contains(closed, federation.AlertStatus(value)) {
-		return where("a.status = ?", value)
-	}
-	return where("a.status = ? AND a.muted_by = ''", value)
-}
-
 func (p *plan) hasOrigin(value string) condition {
 	site := strings.TrimPrefix(value, federation.OriginSitePrefix)
 	switch {
@@ -245,18 +229,17 @@ func (p *plan) hasOrigin(value string) condition {
 // condition can use an index.
 func (p *plan) hasSource(ctx context.Context, t query.Term) (condition, cost, error) {
 	var all []sqldb.Condition
-	names := t.Values
 	for _, column := range sourceColumns {
 		stored, err := distinct(ctx, p.tx, "alerts", column)
 		if err != nil {
 			return nil, 0, err
 		}
-		found := slices.DeleteFunc(slices.Clone(stored), func(s string) bool {
-			return !slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, s) })
-		})
+		found := slices.DeleteFunc(slices.Clone(stored), func(s string) bool { return !t.HasName(s) })
 		if len(stored) == maxSources {
-			found = append(found, names...)
+			found = append(found, t.Values...)
+			all = append(all, p.like("a."+column, t.Patterns)...)
 		}
+		p.hasSources = p.hasSources || len(found) > 1 || len(found) > 0 && column != sourceColumns[0]
 		if len(found) > 0 {
 			all = append(all, sqldb.In("a."+column, found))
 		}
@@ -265,9 +248,7 @@ func (p *plan) hasSource(ctx context.Context, t query.Term) (condition, cost, er
 	if t.Not {
 		return fixed(c), counted, nil
 	}
-	var n int
-	some := p.tx.NewSelect().Model((*alertdb.Row)(nil)).ColumnExpr("1").Where("?", c).Limit(int64(p.limits.Rows + 1))
-	err := p.tx.NewSelect().ColumnExpr("count(*)").TableExpr("(?) AS few", some).Scan(ctx, &n)
+	n, err := p.countTo(ctx, p.tx.NewSelect().Model((*alertdb.Row)(nil)).Where("?", c), p.limits.Rows+1)
 	if n > p.limits.Rows {
 		return fixed(c), counted, err
 	}
@@ -276,7 +257,7 @@ func (p *plan) hasSource(ctx context.Context, t query.Term) (condition, cost, er
 
 func (p *plan) isWithin(t query.Term) condition {
 	column := map[query.Field]bun.Safe{
-		query.Received: "a.created_at", query.Seen: listdb.LastRecord, query.Updated: "a.updated_at",
+		query.Received: "a.created_at", query.Seen: alertdb.LastRecord, query.Updated: "a.updated_at",
 	}[t.Field]
 	var all []condition
 	for _, s := range t.Spans {
@@ -298,18 +279,39 @@ func (p *plan) isWithin(t query.Term) condition {
 	return anyOf(all)
 }
 
-// hasID selects the alerts that have one of the IDs at this site or at their origin.
-func (p *plan) hasID(ctx context.Context, ids []string) (condition, error) {
+// endOfID matches a text that is long enough to stand for the IDs that end with it.
+var endOfID = regexp.MustCompile(`^[0-9a-f-]{6,35}$`)
+
+// hasID selects the alerts that have one of the IDs at this site or at their origin, or an ID that ends with it.
+func (p *plan) hasID(ctx context.Context, t query.Term, ids []string) (condition, error) {
 	var sites []federation.SiteID
-	err := p.tx.NewSelect().Model((*meshdb.SiteRow)(nil)).Column("id").Scan(ctx, &sites)
+	if err := p.tx.NewSelect().Model((*meshdb.SiteRow)(nil)).Column("id").Scan(ctx, &sites); err != nil {
+		return nil, err
+	}
 	var local, hashes []string
 	for _, id := range ids {
-		local = append(local, strings.ToLower(id))
+		id = strings.ToLower(id)
+		var whole []string
+		if endOfID.MatchString(id) && !t.IsLiteral { // each part reads only an index
+			if err := p.tx.NewRaw(`SELECT id FROM alerts WHERE id LIKE ?0 UNION ALL
+				SELECT origin_alert_id FROM alerts WHERE origin_site IS NOT NULL AND origin_alert_id LIKE ?0 LIMIT ?1`,
+				"%"+id, federation.MaxPageLimit).Scan(ctx, &whole); err != nil {
+				return nil, err
+			}
+		}
+		local = append(append(local, id), whole...)
+	}
+	for _, id := range local {
 		for _, site := range sites {
-			hashes = append(hashes, federation.ReplayHash(site, strings.ToLower(id)))
+			hashes = append(hashes, federation.ReplayHash(site, id))
 		}
 	}
-	return fixed(sqldb.Or(sqldb.In("a.id", local), sqldb.In("a.dedup_hash", hashes))), err
+	return isAmong(local, hashes), nil
+}
+
+// isAmong selects the alerts with one of the IDs or hashes. No list is empty, or SQLite would read the whole table.
+func isAmong(ids, hashes []string) condition {
+	return fixed(sqldb.Or(sqldb.In("a.id", append(ids, "-")), sqldb.In("a.dedup_hash", append(hashes, "-"))))
 }
 
 // hasOwner selects as [federation.Owners] does: an entry counts until another one lists its ID as replaced.
@@ -355,7 +357,7 @@ func (p *plan) hasEntry(ctx context.Context, entry sqldb.Condition) (condition, 
 			hashes = append(hashes, federation.ReplayHash(r.AboutSite, r.AboutID))
 		}
 	}
-	return fixed(sqldb.Or(sqldb.In("a.id", ids), sqldb.In("a.dedup_hash", hashes))), few, nil
+	return isAmong(ids, hashes), few, nil
 }
 
 func (p *plan) entriesOfAlert(entry sqldb.Condition) *bun.SelectQuery {
@@ -372,111 +374,11 @@ func (p *plan) hasState(ctx context.Context, states []string) (condition, cost, 
 	}
 	if slices.Contains(states, query.Watched) {
 		p.mayMiss = p.isIndexing // the site does not know yet which indicators match older alerts
-		c, cost, err := p.hasValue(ctx, query.Value, p.Watched)
+		c, cost, err := p.hasValue(ctx, query.Term{Field: query.Value, Questions: p.Watched})
 		if err != nil {
 			return nil, 0, err
 		}
 		all, highest = append(all, c), max(highest, cost)
 	}
 	return anyOf(all), highest, nil
-}
-
-// hasValue selects the alerts with a search mark of the field that matches one of the questions.
-func (p *plan) hasValue(ctx context.Context, field query.Field, questions []match.Question) (condition, cost, error) {
-	matching := bun.SafeQuery("? AND ?", p.matching(questions), isOfField(field))
-	var n int
-	some := p.tx.NewSelect().Model((*alertdb.MarkRow)(nil)).ColumnExpr("1").Where("?", matching).Limit(sqldb.Unlimited)
-	err := p.tx.NewSelect().ColumnExpr("count(*)").TableExpr("(?) AS few",
-		p.tx.NewSelect().TableExpr("(?) AS m", some).Limit(int64(p.limits.Titles+1))).Scan(ctx, &n)
-	if n > p.limits.Titles {
-		return p.hasCommonMark(matching), scanned, err
-	}
-	return p.hasMark(matching), few, err
-}
-
-func (p *plan) matching(questions []match.Question) sqldb.Condition {
-	var all []sqldb.Condition
-	for _, q := range questions {
-		all = append(all, alertdb.Matching(p.tx, q, p.isIndexing)...)
-		p.mayMiss = p.mayMiss || p.isIndexing && q.NeedsKeys()
-	}
-	return sqldb.Or(all...)
-}
-
-// isOfField returns the condition that the search mark m is an IOC, an asset or a technique.
-func isOfField(field query.Field) sqldb.Condition {
-	switch field { //nolint:exhaustive // every mark is a value
-	case query.IOC:
-		return bun.SafeQuery("m.kind NOT IN (?, ?)", federation.Asset, federation.Technique)
-	case query.Asset, query.Technique:
-		return bun.SafeQuery("m.kind = ?", string(field))
-	}
-	return bun.SafeQuery("1 = 1")
-}
-
-func (p *plan) hasMark(mark sqldb.Condition) condition {
-	return func(w window) sqldb.Condition {
-		marks := p.tx.NewSelect().Model((*alertdb.MarkRow)(nil)).Column("alert_id").Where("?", mark)
-		return bun.SafeQuery("a.id IN (?)", w.limitTime(marks, "m.created_at"))
-	}
-}
-
-// hasCommonMark is [plan.hasMark] for a condition that many marks meet. Among few alerts, it reads the marks of each.
-func (p *plan) hasCommonMark(mark sqldb.Condition) condition {
-	return func(w window) sqldb.Condition {
-		if p.cost != few {
-			return p.hasMark(mark)(w)
-		}
-		first := p.tx.NewSelect().Model((*alertdb.MarkRow)(nil)).ColumnExpr("1").
-			Where("m.created_at = a.created_at AND m.alert_id = a.id").Where("?", unindexed(mark)).Limit(1)
-		return bun.SafeQuery("(?) = 1", first) // with a value instead of EXISTS, PostgreSQL never reads the whole table
-	}
-}
-
-// textColumns are the columns that a word searches. The IDs of rules are in the description or the external ID.
-var textColumns = []string{"a.title", "a.description", "a.external_id", "a.source", "a.origin_source"}
-
-// hasWord selects the alerts that contain one of the words in a text, a value or a note.
-func (p *plan) hasWord(ctx context.Context, t query.Term) (condition, error) {
-	words := slices.Clone(t.Values)
-	isAddress := map[string]bool{} // 10.9.0.1 must not find the value 10.9.0.12
-	for _, q := range t.Questions {
-		words = append(words, q.Value) // without its defanging
-	}
-	for _, word := range words {
-		kind, _, _ := federation.ReadIndicator("", word)
-		isAddress[word] = kind == string(federation.IP)
-	}
-	q := p.tx.NewSelect() // for its dialect
-	marks := []sqldb.Condition{p.matching(t.Questions)}
-	var texts, notes []sqldb.Condition
-	for _, word := range sqldb.Distinct(words) {
-		for _, column := range textColumns {
-			texts = append(texts, sqldb.ContainsWord(q, column, word))
-		}
-		if !isAddress[word] {
-			marks = append(marks, sqldb.ContainsWord(q, "m.value", word))
-		}
-		encoded, err := federation.Marshal(word)
-		if err != nil {
-			return nil, err
-		}
-		// The text follows the name of the field: {"text":"…"}
-		notes = append(notes, sqldb.ContainsWord(q, "note.text", string(encoded[1:len(encoded)-1])))
-	}
-	noted, _, err := p.hasEntry(ctx, bun.SafeQuery(
-		"sl.kind = ? AND EXISTS (SELECT 1 FROM (SELECT substr(sl.body, 10) AS text) AS note WHERE ?)",
-		federation.EntryNote, sqldb.Or(notes...)))
-	if err != nil {
-		return nil, err
-	}
-	all := []condition{fixed(sqldb.Or(texts...)), p.hasMark(sqldb.Or(marks...)), noted}
-	if ids := slices.DeleteFunc(words, func(w string) bool { return uuid.Validate(w) != nil }); len(ids) > 0 {
-		c, err := p.hasID(ctx, ids)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, c)
-	}
-	return anyOf(all), nil
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
-	"github.com/auroramesh/auroramesh/shared/store/internal/listdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -42,7 +41,7 @@ func (s Tables) RelatedAlerts(ctx context.Context, own federation.SiteID, id str
 			return err
 		}
 		var rows []alertdb.Row
-		if err := listdb.NewestFirst(tx.NewSelect().Model(&rows)).
+		if err := alertdb.NewestFirst(tx.NewSelect().Model(&rows)).
 			Column("id", "title", "severity", "status", "created_at", "origin_site", "origin_alert_id").
 			Column("observed_at", "last_seen_at").
 			Where("?", sqldb.In("id", slices.Collect(maps.Keys(matched)))).Scan(ctx); err != nil {

@@ -22,16 +22,15 @@ func (p *plan) hasField(ctx context.Context, t query.Term) (condition, cost, err
 		return p.hasResult(ctx, fieldTable, "r.value", bun.SafeQuery("r.name = ?", t.Name))
 	}
 	return p.hasResult(ctx, fieldTable, "r.value",
-		bun.SafeQuery("r.name = ? AND ?", t.Name, sqldb.In("r.value", t.Values)))
+		bun.SafeQuery("r.name = ? AND ?", t.Name,
+			sqldb.Or(append(p.like("r.value", t.Patterns), sqldb.In("r.value", t.Values))...)))
 }
 
 // hasResult selects the alerts that have a row r with the condition in a table of results. If these rows are many, it
 // reads the rows of each alert instead. It counts them in the order of a column that selects their index.
 func (p *plan) hasResult(ctx context.Context, table, order bun.Safe, row sqldb.Condition) (condition, cost, error) {
 	rows := func() *bun.SelectQuery { return p.tx.NewSelect().TableExpr("? AS r", table) }
-	var n int
-	some := rows().ColumnExpr("1").Where("?", row).OrderExpr("?", order).Limit(int64(p.limits.Rows + 1))
-	err := p.tx.NewSelect().ColumnExpr("count(*)").TableExpr("(?) AS few", some).Scan(ctx, &n)
+	n, err := p.countTo(ctx, rows().Where("?", row).OrderExpr("?", order), p.limits.Rows+1)
 	if n > p.limits.Rows { // with a value instead of EXISTS, PostgreSQL never reads the whole table
 		first := rows().ColumnExpr("1").Where("r.alert_id = a.id").Where("?", unindexed(row)).Limit(1)
 		return where("(?) = 1", first), scanned, err

@@ -8,7 +8,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
-	"github.com/auroramesh/auroramesh/shared/store/internal/listdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -54,48 +53,53 @@ func (w window) limitTime(q *bun.SelectQuery, column bun.Safe) *bun.SelectQuery 
 	return q
 }
 
-// position is the place of an alert in any order.
+// position is the place of an alert in an order.
 type position struct {
-	ID        string              `bun:"id"`
-	CreatedAt sqldb.Timestamp     `bun:"created_at"`
-	UpdatedAt sqldb.Timestamp     `bun:"updated_at"`
-	Severity  federation.Severity `bun:"severity"`
+	ID       string              `bun:"id"`
+	At       sqldb.Timestamp     `bun:"at"` // the time by which the order sorts
+	Severity federation.Severity `bun:"severity"`
 }
+
+func (p position) cursor() federation.Cursor { return federation.Cursor{At: p.At.Time, ID: p.ID} }
 
 // eachWindow calls search for the windows after a position, until it returns false. If the time has run out before, the
 // result is the position up to which it has searched. A plan that an index answers has a single window.
 func (p *plan) eachWindow(ctx context.Context, w window,
 	search func(window) (more bool, err error)) (stop federation.Cursor, err error) {
-	for deadline := time.Now().Add(p.Time); ; w.after = w.last {
+	for ; ; w.after = w.last {
 		w.last = federation.Cursor{}
 		if p.cost == scanned {
-			if w.last, err = p.endOf(ctx, w); err != nil {
+			if w.last, err = p.endOf(ctx, w, p.limits.Titles); err != nil {
 				return stop, err
 			}
 		}
 		if more, err := search(w); err != nil || !more || w.last.IsZero() {
 			return stop, err
 		}
-		if !time.Now().Before(deadline) {
+		if !time.Now().Before(p.deadline) {
 			return w.last, nil
 		}
 	}
 }
 
-// endOf returns the last position of a window, or zero if the window reaches the end of the queue.
-func (p *plan) endOf(ctx context.Context, w window) (federation.Cursor, error) {
-	q := listdb.InRange(w.limit(p.tx.NewSelect().Model((*alertdb.Row)(nil))).Column("id", "created_at"),
-		federation.AlertQuery{Since: p.received.From, Until: p.received.Until})
+// inPeriod limits a query to the time of arrival that all matches have.
+func (p *plan) inPeriod(q *bun.SelectQuery) *bun.SelectQuery {
+	return alertdb.InRange(q, federation.AlertQuery{Since: p.received.From, Until: p.received.Until})
+}
+
+// endOf returns the last position of a window with the given size, or zero if it reaches the end of the queue.
+func (p *plan) endOf(ctx context.Context, w window, size int) (federation.Cursor, error) {
+	q := p.inPeriod(w.limit(p.tx.NewSelect().Model((*alertdb.Row)(nil)))).ColumnExpr("id, created_at AS at")
 	if w.isAscending {
 		q = q.Order("created_at", "id")
 	} else {
-		q = listdb.NewestFirst(q)
+		q = alertdb.NewestFirst(q)
 	}
 	var last []position
-	if err := q.Offset(int64(p.limits.Titles-1)).Limit(1).Scan(ctx, &last); err != nil || len(last) == 0 {
+	if err := q.Offset(int64(size-1)).Limit(1).Scan(ctx, &last); err != nil || len(last) == 0 {
 		return federation.Cursor{}, err
 	}
-	return federation.Cursor{At: last[0].CreatedAt.Time, ID: last[0].ID}, nil
+	return last[0].cursor(), nil
 }
 
 // total returns the number of matches with the reasons why there may be more.

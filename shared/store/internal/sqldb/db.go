@@ -64,16 +64,15 @@ func (db *DB) inTx(ctx context.Context, pool *bun.DB, o *sql.TxOptions, f func(c
 type SearchLimits struct {
 	Titles int // number of alerts, if an index contains all columns that the query needs
 	Rows   int // number of alerts, if the query must read the row of each alert or another table
-	Marks  int // search marks with which a text search may start; if more match the text, it examines alerts instead
 	Common int // search marks that are examined to find campaigns
-	// Counted limits the total number of a list, and the number of alerts that a list with several filters examines.
+	// Counted limits the total number of a list, and the number of alerts that a list of changes examines.
 	Counted int
 	Tried   int // number of alerts on which a site tries a policy
 }
 
 // DefaultSearchLimits are the limits of each opened database. Only tests use others.
 var DefaultSearchLimits = SearchLimits{
-	Titles: 30_000, Rows: 2_000, Marks: 1_000, Common: 60_000, Counted: federation.MaxCountedAlerts, Tried: 10_000,
+	Titles: 30_000, Rows: 2_000, Common: 60_000, Counted: federation.MaxCountedAlerts, Tried: 10_000,
 }
 
 // Rebuild writes a SQLite database again. Its temporary copy is in memory, because a container may have no /tmp.

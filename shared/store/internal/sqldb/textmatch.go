@@ -24,11 +24,21 @@ func ContainsText(q *bun.SelectQuery, column, text string) schema.QueryWithArgs 
 // ContainsWord is [ContainsText] for a scan of many rows. For a text in ASCII it uses LIKE, which is several times as
 // fast, but does not treat İ as i.
 func ContainsWord(q *bun.SelectQuery, column, text string) schema.QueryWithArgs {
-	if strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }) {
-		return ContainsText(q, column, text)
+	return Like(q, column, "", text, "")
+}
+
+// Like returns the condition that a column consists of the parts with any texts between them. See [ContainsWord].
+func Like(q *bun.SelectQuery, column string, parts ...string) schema.QueryWithArgs {
+	isPostgres, text := q.Dialect().Name() == bundialect.PG, strings.Join(parts, "\x00")
+	with := func(pattern, wildcard string) string { return strings.ReplaceAll(pattern, "\x00", wildcard) }
+	switch isASCII := !strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }); {
+	case !isASCII && isPostgres:
+		return bun.SafeQuery("? ~ ?", bun.Ident(column), "^"+with(regexpOf(text), ".*")+"$")
+	case !isASCII:
+		return bun.SafeQuery("? GLOB ?", bun.Ident(column), with(globOf(text), "*"))
 	}
-	pattern := "%" + likeEscaper.Replace(strings.ToLower(text)) + "%"
-	if q.Dialect().Name() == bundialect.PG {
+	pattern := with(likeEscaper.Replace(strings.ToLower(text)), "%")
+	if isPostgres {
 		return bun.SafeQuery(`lower(? COLLATE "C") LIKE ? ESCAPE '!'`, bun.Ident(column), pattern)
 	}
 	return bun.SafeQuery(`? LIKE ? ESCAPE '!'`, bun.Ident(column), pattern)

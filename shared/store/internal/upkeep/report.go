@@ -12,9 +12,9 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
-	"github.com/auroramesh/auroramesh/shared/store/internal/listdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/querydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -44,7 +44,7 @@ func (s Tables) ShiftReport(ctx context.Context, own federation.SiteID,
 
 // ofPeriod selects the newest alerts that the site stored in the period.
 func ofPeriod(tx bun.Tx, p federation.ReportPeriod, limit int) *bun.SelectQuery {
-	return listdb.NewestFirst(listdb.InRange(tx.NewSelect().Model((*alertdb.Row)(nil)),
+	return alertdb.NewestFirst(alertdb.InRange(tx.NewSelect().Model((*alertdb.Row)(nil)),
 		federation.AlertQuery{Since: p.From, Until: p.To})).Limit(int64(limit))
 }
 
@@ -127,7 +127,7 @@ func readClosed(ctx context.Context, tx bun.Tx, r *federation.ShiftReport, _ int
 	err := tx.NewSelect().Model(&rows).
 		Column("id", "title", "severity", "tlp", "status", "source", "created_at", "updated_at", "closed_at", "tracking",
 			"origin_site", "origin_name", "origin_alert_id", "origin_status", "origin_source").
-		Where("("+alertdb.WhereClosed+")").Where("status IN "+listdb.ClosedStatuses).
+		Where("("+alertdb.WhereClosed+")").Where("?", sqldb.In("status", federation.ClosedStatuses())).
 		Where("updated_at >= ?", sqldb.Stamp(r.From)).Where("COALESCE(closed_at, updated_at) >= ?", sqldb.Stamp(r.From)).
 		Where("COALESCE(closed_at, updated_at) < ?", sqldb.Stamp(r.To)).OrderExpr("updated_at DESC, id DESC").
 		Limit(reportedClosed).Scan(ctx)
@@ -177,19 +177,22 @@ func readReason(ctx context.Context, tx bun.Tx, own federation.SiteID,
 	return reason, person, err
 }
 
-// readOpen reads the alerts that were open at the end of the period.
+// readOpen reads the alerts that needed work at the end of the period.
 func readOpen(ctx context.Context, tx bun.Tx, r *federation.ShiftReport, limit int) error {
-	isOpen := func(q *bun.SelectQuery) *bun.SelectQuery { return q.Where(listdb.WhereOpen) }
+	isOpen := func(q *bun.SelectQuery) *bun.SelectQuery {
+		return q.Where("(?) IS TRUE", querydb.NeededWork(r.SiteID, r.To))
+	}
 	// Alerts that were closed later were still open. They have changed since then, see readClosed.
 	closedLater := func(q *bun.SelectQuery) *bun.SelectQuery {
-		return q.Where("("+alertdb.WhereClosed+")").Where("status IN "+listdb.ClosedStatuses).
-			Where("updated_at >= ?", sqldb.Stamp(r.To)).Where("COALESCE(closed_at, updated_at) >= ?", sqldb.Stamp(r.To))
+		return q.Where("("+alertdb.WhereClosed+")").Where("?", sqldb.In("status", federation.ClosedStatuses())).
+			Where("updated_at >= ?", sqldb.Stamp(r.To)).Where("COALESCE(closed_at, updated_at) >= ?", sqldb.Stamp(r.To)).
+			Where("retracted_at IS NULL")
 	}
 	counts := map[string]int{}
 	r.OpenAlerts = []federation.ReportAlert{}
 	for _, condition := range []func(*bun.SelectQuery) *bun.SelectQuery{isOpen, closedLater} {
 		alerts := func(q *bun.SelectQuery) *bun.SelectQuery {
-			return listdb.NewestFirst(condition(q).Where("retracted_at IS NULL").Where("created_at < ?", sqldb.Stamp(r.To)))
+			return alertdb.NewestFirst(condition(q).Where("created_at < ?", sqldb.Stamp(r.To)))
 		}
 		var rows []struct {
 			Severity string `bun:"severity"`

@@ -3,6 +3,7 @@
 package alerts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -63,40 +65,16 @@ const alertsExamples = `Examples:
 type listCmd struct {
 	siteclient.Flags
 	output.JSONFlag
-	Query    string `placeholder:"TEXT" help:"List only alerts that match all terms, for example 'source:wazuh -status:closed beacon'."`
-	GroupBy  string `placeholder:"FIELD" help:"Count the matching alerts by title, source, severity, status, origin, tlp, asset, ioc or technique."`
-	Severity string `predict:"severity" placeholder:"WORD" help:"List only these severities, separated by commas: critical, high, medium, low, info."`
-	Status   string `predict:"status" placeholder:"WORD" help:"List only these statuses, separated by commas: open, or new, triaged, investigating, escalated, resolved, false_positive."`
-	TLP      string `predict:"tlp" name:"tlp" placeholder:"WORD" help:"List only these labels, separated by commas: clear, green, amber, amber+strict, red."`
-	Source   string `placeholder:"TEXT" help:"List only this source, for example suricata or federation:site-b."`
-	Search   string `placeholder:"TEXT" help:"List only alerts whose title has these words, or with an IOC, technique or asset that begins with the text."`
-	IOC      string `name:"ioc" placeholder:"VALUE" help:"List only alerts with exactly this IOC, technique or asset. It may be defanged."`
-	Origin   string `placeholder:"SITE" predict:"site" help:"List only alerts of this site: local, peers (all others), or the ID of a site."`
-	Since    string `placeholder:"AGE" help:"List only alerts that are not older, for example 90m, 12h or 30d."`
-	Sort     string `predict:"order" placeholder:"WORD" help:"Order: newest (default), oldest, severity (highest first) or updated (latest change first)."`
-	Limit    int    `default:"50" help:"Maximum number of alerts, 1 to 200 (default ${default})."`
-	Skip     int    `default:"0" help:"Number of alerts to skip (default ${default})."`
-	Follow   bool   `short:"f" help:"Print new alerts until Ctrl-C."`
+	Filters filterFlags `embed:""`
+	GroupBy string      `placeholder:"FIELD" help:"Count the matching alerts by title, source, severity, status, origin, tlp, asset, ioc or technique."`
+	Sort    string      `predict:"order" placeholder:"WORD" help:"Order: newest (default), oldest, severity (highest first), updated (latest change first), seen (latest record first) or seen_oldest."`
+	Limit   int         `default:"50" help:"Maximum number of alerts, 1 to 200 (default ${default})."`
+	Skip    int         `default:"0" help:"Number of alerts to skip (default ${default})."`
+	Follow  bool        `short:"f" help:"Print new alerts until Ctrl-C."`
 	siteclient.AllFlag
 }
 
 func (*listCmd) Help() string { return alertsExamples }
-
-// filter returns the filter that the flags describe.
-func (c *listCmd) filter() (ask.AlertFilter, error) {
-	f := ask.AlertFilter{
-		Page: ask.Page{Skip: c.Skip, Limit: c.Limit}, Source: c.Source, Text: c.Search, IOC: c.IOC,
-		Origin: c.Origin, Sort: federation.AlertOrder(c.Sort),
-	}
-	if c.Origin != "" && c.Origin != federation.OriginLocal && c.Origin != federation.OriginPeers {
-		f.Origin = federation.OriginSitePrefix + strings.TrimPrefix(c.Origin, federation.OriginSitePrefix)
-	}
-	age, err := flagvalue.ParseAge(c.Since)
-	if age > 0 {
-		f.Since = time.Now().Add(-age)
-	}
-	return f.WithValues(c.Severity, c.Status, c.TLP), err
-}
 
 // firstPage returns the first page of a list, and the filter for further pages. Version 0.2.0 does not know the status
 // "open", so such a site is asked for the statuses that open alerts can have.
@@ -126,22 +104,16 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 	if err := flagvalue.CheckNotZero("limit", c.Limit, ask.MaxLimit); err != nil {
 		return err
 	}
-	if c.Query != "" || c.GroupBy != "" {
-		return c.runQuery(ctx, env)
-	}
-	filter, err := c.filter()
-	if err != nil {
+	selected, err := c.Filters.filter(env.Err)
+	filter := selected.List()
+	filter.Page, filter.Sort = ask.Page{Skip: c.Skip, Limit: c.Limit}, federation.AlertOrder(c.Sort)
+	switch err := cmp.Or(err, filter.Validate()); {
+	case err != nil:
 		return err
-	}
-	if err := filter.Validate(); err != nil {
-		return err
-	}
-	if c.Follow {
-		if filter.Text+filter.IOC+c.Since+c.Sort != "" {
-			return fault.New(fault.Invalid,
-				"--follow prints new alerts as they arrive: omit --search, --ioc, --since and --sort")
-		}
-		return c.follow(ctx, env, filter)
+	case c.Follow:
+		return c.follow(ctx, env, selected.String())
+	case !selected.IsList() || c.GroupBy != "":
+		return c.runQuery(ctx, env, selected.String())
 	}
 	client, err := c.Client(env)
 	if err != nil {
@@ -156,7 +128,7 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 		var next ask.List[federation.Alert]
 		next, err = client.Alerts(ctx, filter)
 		page.Items, page.Next = append(page.Items, next.Items...), next.Next
-		page.Total, page.More = len(page.Items), false
+		page.Total, page.More, page.SearchedTo = len(page.Items), false, next.SearchedTo
 	}
 	if err != nil {
 		return err
@@ -171,9 +143,8 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 		_, err := fmt.Fprintf(env.Out, "\n%d alerts; there may be more: use --all\n", len(page.Items))
 		return err
 	}
-	if len(filter.AnyOf) > 0 && page.Next != "" { // such a list rejects --skip
-		_, err := fmt.Fprintf(env.Out, "\n%d of at least %d alerts: use --all\n", len(page.Items), page.Total)
-		return err
+	if why := whyPartial(federation.QueryTotal{SearchedTo: page.SearchedTo, Indexing: page.Indexing}); why != "" {
+		fmt.Fprint(env.Err, why)
 	}
 	return output.WritePosition(env.Out, page, "matching alerts")
 }
@@ -183,6 +154,9 @@ func writeAlerts(w io.Writer, alerts []federation.Alert, order federation.AlertO
 	at := "CREATED"
 	if order == federation.LatestChangeFirst {
 		at = "UPDATED"
+	}
+	if order == federation.LastSeenFirst || order == federation.EarliestSeenFirst {
+		at = "SEEN"
 	}
 	t := output.NewTable(w, "SEVERITY", "TLP", "STATUS", at, "SOURCE", "TITLE", "ID")
 	for _, a := range alerts {
@@ -204,11 +178,25 @@ func alertCells(a federation.Alert) []string {
 }
 
 // follow prints new alerts until ctx ends, and then returns nil.
-func (c *listCmd) follow(ctx context.Context, env *program.Env, filter ask.AlertFilter) error {
+func (c *listCmd) follow(ctx context.Context, env *program.Env, text string) error {
+	terms, err := query.Parse(text, time.Now(), query.Me)
+	if err != nil {
+		return err
+	}
+	if !terms.FitsEvents() || c.Sort+c.GroupBy != "" {
+		return fault.New(fault.Invalid, "--follow prints new alerts as they arrive: omit --search, --ioc, --since and --sort, "+
+			"and select only by severity, status, source, origin and tlp")
+	}
 	outage := siteclient.NewOutage(func(format string, args ...any) { fmt.Fprintf(env.Err, format+"\n", args...) })
 	client, err := c.Client(env, apiclient.OnRetry(outage.Retry))
 	if err != nil {
 		return err
+	}
+	var own federation.SiteID
+	if len(terms.Of(query.Origin)) > 0 {
+		if mesh, err := client.Topology(ctx); err == nil { // without the scope for it, only "local" names this site
+			own = mesh.SiteID
+		}
 	}
 	widths := []int{8, 12, 14, 20, 28, 64, 36}
 	colour := output.WantsColour(env.Out)
@@ -219,7 +207,7 @@ func (c *listCmd) follow(ctx context.Context, env *program.Env, filter ask.Alert
 			return err
 		}
 		a := e.Alert
-		if e.Kind != federation.AlertStored || a == nil || !matches(filter, a) {
+		if e.Kind != federation.AlertStored || a == nil || !terms.MatchesEvent(own, *a) {
 			return nil
 		}
 		if c.JSON {
@@ -232,17 +220,6 @@ func (c *listCmd) follow(ctx context.Context, env *program.Env, filter ask.Alert
 		return nil
 	}
 	return err
-}
-
-// matches reports whether an alert has the severity, status, label, source and origin in the filter. If one of these
-// fields of the filter is empty, every value matches.
-func matches(f ask.AlertFilter, a *federation.Alert) bool {
-	if len(f.AnyOf) > 0 {
-		return slices.ContainsFunc(f.AnyOf, func(one ask.AlertFilter) bool { return matches(one, a) })
-	}
-	return (f.Severity == "" || f.Severity == a.Severity) && (f.Status == "" || f.Status == a.Status) &&
-		(f.TLP == "" || f.TLP == a.TLP) && (f.Source == "" || f.Source == a.Source) &&
-		federation.WorkQuery{Origin: f.Origin}.Matches(*a)
 }
 
 type showCmd struct {

@@ -3,13 +3,10 @@ package alerts
 import (
 	"context"
 	"io"
-	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/flagvalue"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
@@ -17,15 +14,9 @@ import (
 
 type exportCmd struct {
 	siteclient.Flags
-	File     string `arg:"" optional:"" help:"File to write (default: standard output)."`
-	Format   string `placeholder:"WORD" help:"Format: csv, json (an array), ndjson (one alert per line), ocsf or cef. Default: the extension of the file, or csv."`
-	Query    string `placeholder:"TEXT" help:"Export only alerts that match all terms, for example 'severity:>=high is:watched'."`
-	Search   string `placeholder:"TEXT" help:"Export only alerts with this text in title, IOCs, techniques or assets."`
-	Severity string `placeholder:"WORD" help:"Export only this severity: critical, high, medium, low or info."`
-	Status   string `placeholder:"WORD" help:"Export only this status, or all alerts that are open, closed, muted or closed_at_origin."`
-	Owner    string `placeholder:"NAME" help:"Export only alerts of this owner, or - for alerts without an owner."`
-	Origin   string `placeholder:"SITE" help:"Export only alerts of this origin: local, peers or site:ID."`
-	Since    string `placeholder:"AGE" help:"Export only alerts of this age, for example 12h or 30d."`
+	File    string      `arg:"" optional:"" help:"File to write (default: standard output)."`
+	Format  string      `placeholder:"WORD" help:"Format: csv, json (an array), ndjson (one alert per line), ocsf or cef. Default: the extension of the file, or csv."`
+	Filters filterFlags `embed:""`
 }
 
 func (*exportCmd) Help() string {
@@ -33,13 +24,13 @@ func (*exportCmd) Help() string {
 
 Examples:
   auroramesh alerts export --status open open.csv
-  auroramesh alerts export --since 30d --origin site:site-b --format ndjson | jq .title`
+  auroramesh alerts export --since 30d --origin site-b --format ndjson | jq .title`
 }
 
 // Run writes the export to the file or to standard output. It replaces an existing file only after the export is
 // complete.
 func (c *exportCmd) Run(ctx context.Context, env *program.Env) error {
-	age, err := flagvalue.ParseAge(c.Since)
+	filter, err := c.Filters.filter(env.Err)
 	if err != nil {
 		return err
 	}
@@ -52,15 +43,9 @@ func (c *exportCmd) Run(ctx context.Context, env *program.Env) error {
 		slices.Contains([]string{"csv", "json", "ndjson", "cef"}, extension) {
 		format = extension
 	}
-	query := url.Values{}
-	for name, value := range map[string]string{"format": format, "q": c.Search, "severity": c.Severity, "status": c.Status,
-		"owner": c.Owner, "origin": c.Origin, "query": c.Query} {
-		if value != "" {
-			query.Set(name, value)
-		}
-	}
-	if age > 0 {
-		query.Set("since", time.Now().Add(-age).UTC().Format(time.RFC3339))
+	query := filter.Params()
+	if format != "" {
+		query.Set("format", format)
 	}
 	if c.File == "" {
 		return client.Export(ctx, query, env.Out)

@@ -19,20 +19,19 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// runQuery lists or groups the alerts that match --query.
-func (c *listCmd) runQuery(ctx context.Context, env *program.Env) error {
-	if c.Severity+c.Status+c.TLP+c.Source+c.Search+c.IOC+c.Origin+c.Since != "" || c.Skip > 0 || c.Follow {
-		return fault.New(fault.Invalid, "--query and --group-by replace the other filters, --skip and --follow: "+
-			"write a filter as a term, for example --query 'severity:high received:>7d'")
+// runQuery lists or groups the alerts that match a query.
+func (c *listCmd) runQuery(ctx context.Context, env *program.Env, text string) error {
+	if c.Skip > 0 {
+		return fault.New(fault.Invalid, "--skip does not work with --query, --owner or --group-by: use --all")
 	}
 	client, err := c.Client(env)
 	if err != nil {
 		return err
 	}
 	if c.GroupBy != "" {
-		return c.group(ctx, env, client)
+		return c.group(ctx, env, client, text)
 	}
-	r := ask.QueryRequest{Query: c.Query, Sort: federation.AlertOrder(c.Sort), Limit: c.Limit}
+	r := ask.QueryRequest{Query: text, Sort: federation.AlertOrder(c.Sort), Limit: c.Limit}
 	if c.All {
 		r.Limit = ask.MaxLimit
 	}
@@ -71,8 +70,8 @@ func (c *listCmd) runQuery(ctx context.Context, env *program.Env) error {
 	return err
 }
 
-func (c *listCmd) group(ctx context.Context, env *program.Env, client *apiclient.Client) error {
-	r := ask.GroupRequest{Query: c.Query, By: c.GroupBy, Limit: c.Limit}
+func (c *listCmd) group(ctx context.Context, env *program.Env, client *apiclient.Client, text string) error {
+	r := ask.GroupRequest{Query: text, By: c.GroupBy, Limit: c.Limit}
 	groups, err := client.GroupAlerts(ctx, r)
 	switch {
 	case err != nil:
@@ -146,6 +145,7 @@ func (c *statusAllCmd) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
+	output.WriteHints(env.Err, c.Query)
 	// The last change among the matches gives the time by the clock of the site.
 	page, err := client.QueryAlerts(ctx, ask.QueryRequest{Query: c.Query, Sort: federation.LatestChangeFirst, Limit: 1})
 	if err != nil {

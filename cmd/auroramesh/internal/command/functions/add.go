@@ -18,6 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -99,6 +100,7 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env) error {
 	if f, err = client.SaveFunction(ctx, f); err != nil {
 		return err
 	}
+	output.WriteHints(env.Err, query.Stored(f.Query))
 	var creds fncreds.Created
 	switch at := locate(ctx, c.Flags, client); {
 	case at.dir != "":

@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -118,7 +119,8 @@ func newestAlert(ctx context.Context, client *apiclient.Client, f federation.Own
 	if !onAlerts && !f.Has(federation.OnDemand) {
 		return "", nil
 	}
-	alerts, err := client.QueryAlerts(ctx, ask.QueryRequest{Query: f.Query, Limit: 200, Uncounted: true, Brief: true})
+	alerts, err := client.QueryAlerts(ctx,
+		ask.QueryRequest{Query: query.Stored(f.Query), Limit: 200, Uncounted: true, Brief: true})
 	if err != nil {
 		return "", err
 	}

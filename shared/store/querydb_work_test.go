@@ -1,0 +1,62 @@
+package store_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/query"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
+)
+
+func TestWorkOnEveryDatabase(t *testing.T) { dbtest.Run(t, allCountersAgreeOnAlertsThatNeedWork) }
+
+func allCountersAgreeOnAlertsThatNeedWork(t *testing.T, f dbtest.Fixture) {
+	q, ctx := queue{f.Migrated(t), t, map[string]string{}}, t.Context()
+	for i, title := range []string{"a open", "b closed", "c retracted", "d noted", "e owned", "f triaged", "g reopened",
+		"h noted by a function", "i noted at a third site"} {
+		a := dbtest.Received(t, title[:1])
+		a.Title, a.CreatedAt, q.ids[title[:1]] = title, dbtest.After(time.Duration(i)*time.Second), a.ID
+		if title == "c retracted" {
+			dbtest.Must(q.ReceiveAlerts(ctx, []federation.Alert{a}, nil))(t)
+			a.Version++
+			a.Retraction = &federation.Retraction{Reason: "a test", At: dbtest.T0}
+		} else if title != "a open" {
+			a.Origin.Status = federation.FalsePositive
+		}
+		dbtest.Must(q.ReceiveAlerts(ctx, []federation.Alert{a}, nil))(t)
+	}
+	set := func(letter string, status federation.AlertStatus) {
+		dbtest.Must(q.UpdateAlert(ctx, dbtest.Own.ID, q.ids[letter], federation.AlertPatch{Status: status}, dbtest.T0,
+			func(_, _ federation.Alert) ([]store.Outgoing, error) { return nil, nil }))(t)
+	}
+	set("f", federation.Triaged)
+	set("g", federation.Resolved)
+	set("g", federation.New)
+	q.write("d", federation.EntryNote, federation.NoteBody{Text: "seen here too"})
+	q.write("e", federation.EntryOwner, federation.OwnerBody{Owner: "Ana"})
+	for letter, author := range map[string]string{"h": "person = 'function:geo', verified = TRUE", "i": "site = 'site-c'"} {
+		id := q.write(letter, federation.EntryNote, federation.NoteBody{Text: "x"})
+		dbtest.Must(dbtest.DB(q.Store).Writer.ExecContext(ctx, "UPDATE site_log SET "+author+" WHERE id = ?", id))(t)
+	}
+
+	for _, limit := range []int{1, 1000} {
+		q.limit(limit)
+		for text, want := range map[string]string{
+			"status:needs_work": "adefg", "status:settled": "bchi", "status:open": "abcdefghi", "-status:needs_work": "bchi",
+			"status:needs_work noted": "d", "status:needs_work origin:local": "", "status:needs_work,settled": "abcdefghi",
+		} {
+			for _, uncounted := range []bool{false, true} {
+				r := store.PageRequest{Sort: federation.OldestFirst, Limit: 2, Uncounted: uncounted}
+				dbtest.Equal(t, text, q.pages(text, r, len(want)), want)
+			}
+			groups := dbtest.Must(q.GroupAlerts(ctx, q.selection(text), query.Origin, 0))(t)
+			dbtest.Equal(t, text+" in groups", groups.Total, len(want))
+		}
+	}
+	dbtest.Equal(t, "counter of the queue", dbtest.Must(q.ListsOf(q.selection("")).CountWork(ctx))(t).Items[0].Open, 5)
+	dbtest.Equal(t, "wall", dbtest.Must(q.OpenAlerts(ctx, dbtest.Own.ID))(t).Items[0].Critical, 5)
+	period := federation.ReportPeriod{From: dbtest.T0, To: dbtest.After(time.Hour)}
+	dbtest.Equal(t, "report", len(dbtest.Must(q.ShiftReport(ctx, dbtest.Own.ID, period))(t).OpenAlerts), 5)
+}
