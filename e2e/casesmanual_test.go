@@ -79,3 +79,22 @@ func TestCaseShowsTitleOfAlertOfPeer(t *testing.T) {
 		t.Errorf("the case does not show the title of the alert: %s", out)
 	}
 }
+
+func TestCommandsAcceptEndOfID(t *testing.T) {
+	t.Parallel()
+	m := start(t, demo.Options{})
+	atOrigin := m.raise(t, 0, alert("Beacons", federation.High)).ID
+	id, api := m.arrives(t, 1, "Beacons")[0].ID, "--api-base="+m.Sites[1].API
+	m.change(t, 1, id, federation.AlertPatch{Status: federation.Resolved})
+	if got := parsed[federation.Alert](t, "alerts", "show", strings.ToUpper(id[30:]), api); got.ID != id {
+		t.Errorf("got the alert %s, want %s", got.ID, id)
+	}
+	c := parsed[federation.Case](t, "cases", "open", "Incident", "--alert="+id[28:], api)
+	if got := parsed[ask.List[federation.Case]](t, "cases", "--alert="+id[20:], api); got.Total != 1 {
+		t.Errorf("the alert is in %d cases, want 1", got.Total)
+	}
+	command(t, "erase", "list", c.ID[28:], api)
+	if got := parsed[federation.Case](t, "cases", "remove-alert", c.ID[28:], atOrigin[28:], api); len(got.Alerts) > 0 {
+		t.Errorf("the case still has %+v", got.Alerts)
+	}
+}
