@@ -72,4 +72,14 @@ func TestQueueShowsWholeTitlesAndTimesOfEvents(t *testing.T) {
 		picture(t, p, fmt.Sprint("status-", width))
 		p.Close()
 	}
+	for order, days := range map[string]string{"seen": "20,13,7,6,5,4,3,2,1", "seen_oldest": "1,2,3,4,5,6,7,13,20"} {
+		p := s.queue(t, "?sort="+order, laptop)
+		p.Await("the rows have the order "+order, `document.querySelector('[name=sort]').value === '`+order+`' && `+
+			rows+`.map(r => parseInt(r.querySelector('.time').textContent)).join() === '`+days+`'`)
+		p.Close()
+	}
+	p := s.queue(t, "?query=nanocore+or+warning", laptop)
+	p.Await("a query with or gets a hint", textOf(".query-hint"))
+	p.Accessible()
+	picture(t, p, "hint")
 }

@@ -85,7 +85,7 @@ func (s *sites) queueHasFilters(t *testing.T) {
 
 	raise(t, s.a, "To be filtered", federation.Critical)
 	p = s.queue(t, "", browsertest.Desk)
-	p.Await("the figures count all open alerts", `[...document.querySelectorAll('#work a')].some(a => a.textContent === '60 open' || parseInt(a.textContent) > 60)`)
+	p.Await("the figures count all open alerts", `[...document.querySelectorAll('#work a')].some(a => a.textContent === '60 to work on' || parseInt(a.textContent) > 60)`)
 	p.Click("#work a.critical")
 	p.Await("a figure is a filter", `location.search === '?severity=critical' && `+rows+`.length > 0 && `+rows+`.every(r => r.dataset.severity === 'critical')`)
 	p.Await("the page is live", isLive)
@@ -189,10 +189,20 @@ func (s *sites) peerAlertsShowTheirOrigin(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.Await("the row shows that the origin has closed the alert", row+`.querySelector('.owner').textContent.trim() === 'Closed at Site B'`)
+	const settled = `#work a[href$=settled]`
+	p.Await("the alert is settled", row+`.matches('.done') && parseInt(`+textOf(settled)+`) === 1`)
+	picture(t, p, "settled")
+	p.Keys(".")
+	p.Await("it leaves the queue", `!`+row)
+	p.Click(settled)
+	p.Await("one click shows it", titles+` === 'Closed at its origin'`)
 	p.Do(chromedp.Navigate(s.Sites[0].API + "/alerts?status=closed_at_origin"))
 	p.Await("a filter selects these alerts", titles+` === 'Closed at its origin'`)
 	p.Await("the page is live", isLive)
-	p.Keys("t")
+	p.Keys("nseen here too")
+	browsertest.Eval[bool](p, `document.activeElement.form.requestSubmit() ?? true`)
+	p.Await("with a note, it needs work again", `!`+row+`.matches('.done') && !`+textOf(settled))
+	p.Keys("\x1bt")
 	p.Await("the alert is triaged here", row+`.dataset.status === 'triaged'`)
 	browsertest.Eval[bool](p, row+`.querySelector('a').dispatchEvent(new MouseEvent('click', {bubbles: true, cancelable: true})) || true`)
 	p.Await("the page shows the time of each status", `document.querySelector('h1')?.textContent === 'Closed at its origin' &&

@@ -333,7 +333,7 @@ func TestEmptyConsolePagesShowFirstSteps(t *testing.T) {
 	s := newWholeSite(t)
 	for path, wants := range map[string][]string{
 		"/":       {"Site A</a>", "site-a", `href="/docs"`, `href="/alerts"`, "auroramesh demo"},
-		"/alerts": {"No open alerts", "auroramesh ingest FILE"},
+		"/alerts": {"No alerts need work", "auroramesh ingest FILE"},
 	} {
 		page := string(s.do(t, "GET", path, "").body)
 		for _, want := range wants {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/entrytext"
 	"github.com/auroramesh/auroramesh/internal/query"
+	"github.com/auroramesh/auroramesh/internal/shortid"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -162,7 +163,7 @@ func (k *Console) showAlert(w http.ResponseWriter, r *http.Request) {
 func (p alertPage) IsMine() bool { return p.Me != "" && p.OwnerNames() == p.Me }
 
 // ShortID returns the end of the ID, which commands accept instead of the whole ID.
-func (p alertPage) ShortID() string { return p.ID[max(len(p.ID)-8, 0):] }
+func (p alertPage) ShortID() string { return shortid.Of(p.ID) }
 
 func statusChoices(selected federation.AlertStatus) (all []choice) {
 	for _, s := range federation.AlertStatuses() {

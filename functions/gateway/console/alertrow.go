@@ -22,6 +22,8 @@ type alertRow struct {
 	Case *federation.RelatedCase
 	// Unread is whether nobody at this site has begun to work on the alert.
 	Unread bool
+	// IsSettled is whether the alert is in the state [federation.WorkSettled].
+	IsSettled bool
 	// Time is the time of the last record, unless the list is in the order of receipt.
 	Time time.Time
 }

@@ -9,7 +9,7 @@ import (
 
 const (
 	// myAlerts is the query for the open alerts of the reader.
-	myAlerts = "owner:me status:open"
+	myAlerts = "owner:me " + defaultStatus
 	// maxMyAlerts is the number of alerts on the page "My work". The queue shows the others.
 	maxMyAlerts = 50
 )

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -34,9 +35,10 @@ type queuePage struct {
 	Case *federation.Case // to which the reader adds alerts, or nil
 
 	Query                                      string
-	IsOpenOnly                                 bool   // whether the page has added status:open to the query
-	Invalid                                    string // why the query is not valid
-	Fields                                     string // JSON of the fields and values that the search field completes
+	IsOpenOnly                                 bool     // whether the page has added defaultStatus to the query
+	Invalid                                    string   // why the query is not valid
+	Hints                                      []string // how the query was probably meant
+	Fields                                     string   // JSON of the fields and values that the search field completes
 	Statuses, Owners, Origins, Periods, Orders []choice
 	// Columns are the fields of own functions that the list shows, and ColumnChoices all that it can show.
 	Columns       []string
@@ -79,7 +81,8 @@ func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 	const title = "Alerts"
 	at, v := k.Now(), k.view(r, "queue", title, nil)
 	request, invalid := readQueueRequest(r.URL.Query(), readerName(r), at)
-	watched := make(chan string, 1)
+	watched, settled := make(chan string, 1), make(chan string, 1)
+	go func() { settled <- k.countMatches(r, settledStatus) }()
 	go func() { watched <- k.countMatches(r, defaultStatus+" "+query.Is(query.State, query.Watched)) }()
 	counts, err := call(r.Context(), k, ask.CountWork, ask.None{})
 	if err != nil {
@@ -91,7 +94,7 @@ func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 		Me: request.me, Query: request.terms.String(), Statuses: stateChoices(request),
 		Owners: ownerChoices(request), Periods: timeChoices(request), Orders: orderChoices(request),
 		ExportCSV: request.exportHref("csv"), ExportJSON: request.exportHref("json"), Columns: request.columns,
-		IsByReceipt: request.sort == sortNewest,
+		IsByReceipt: request.sort == sortNewest, Hints: request.terms.Hints(),
 	}
 	if k.StyleGuide { // the demo sets it; a real site would share the sample alerts
 		p.Base = k.Base
@@ -110,7 +113,7 @@ func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 	if critical := counts.Items[0]; critical.Open > 0 {
 		v.Title = countText(critical) + " critical"
 	}
-	p.Work = workFigures(counts, <-watched, request, at)
+	p.Work = workFigures(counts, <-watched, <-settled, request, at)
 	v.Data = p
 	k.show(w, r, status, "queue", v)
 }
@@ -156,6 +159,9 @@ func (k *Console) addMatches(r *http.Request, request queueRequest, p *queuePage
 		return err
 	}
 	for _, list := range [][]alertRow{rows, p.Shown} {
+		if err := k.markSettled(ctx, list); err != nil {
+			return err
+		}
 		for i := range list {
 			if list[i].Columns = request.columns; p.IsByReceipt {
 				list[i].Time = list[i].CreatedAt
@@ -176,12 +182,36 @@ func (k *Console) addMatches(r *http.Request, request queueRequest, p *queuePage
 			return err
 		}
 		p.Groups = groupByRule(rows, all, request)
-	case request.sort == sortNewest:
+	case request.sort != sortSeverity:
 		p.Groups = groupByDay(rows, page.Next.IsZero() && request.after.IsZero())
 	default:
 		p.Groups = groupBySeverity(rows, page, request)
 	}
 	p.describe(page, request, mayWrite)
+	return nil
+}
+
+// markSettled marks the rows of settled alerts. It asks the site, because an alert does not say whether it has notes.
+func (k *Console) markSettled(ctx context.Context, rows []alertRow) error {
+	candidates := map[string]*alertRow{}
+	for i, row := range rows {
+		if federation.WorkSettled.Matches(row.Alert) {
+			candidates[row.ID] = &rows[i]
+		}
+	}
+	for ids := range slices.Chunk(slices.Collect(maps.Keys(candidates)), pageSize) {
+		settled, err := call(ctx, k, ask.QueryAlerts, ask.QueryRequest{
+			Query: settledStatus + " id:" + strings.Join(ids, ","), Limit: pageSize, Brief: true, Uncounted: true,
+		})
+		if err != nil {
+			return err
+		}
+		for _, a := range settled.Items {
+			if row := candidates[a.ID]; row != nil {
+				row.IsSettled = true
+			}
+		}
+	}
 	return nil
 }
 
@@ -268,8 +298,8 @@ func (k *Console) stillShown(r *http.Request, page []federation.Alert, mayWrite 
 // countText returns a number of open alerts, with a plus sign if there are more than could be counted.
 func countText(c federation.WorkCounts) string { return atLeast(c.Open, c.More) }
 
-// workFigures returns the figures above the queue. The parameter watched counts the alerts with an indicator.
-func workFigures(counts ask.WorkSummary, watched string, r queueRequest, now time.Time) []figure {
+// workFigures returns the figures above the queue. The parameters watched and settled are numbers of alerts.
+func workFigures(counts ask.WorkSummary, watched, settled string, r queueRequest, now time.Time) []figure {
 	var all federation.WorkCounts
 	for _, c := range counts.Items {
 		all.Open, all.More = all.Open+c.Open, all.More || c.More
@@ -298,10 +328,15 @@ func workFigures(counts ask.WorkSummary, watched string, r queueRequest, now tim
 	if r.selected(query.Status) == string(federation.WorkMuted) {
 		figures = append(figures, figure{Name: "Mute rules", Href: "/policy"})
 	}
-	return append(figures, figure{Value: countText(all), Name: "open", Href: columns.href(""),
+	figures = append(figures, figure{Value: countText(all), Name: "to work on", Href: columns.href(""),
 		Selected: len(r.terms) == 0},
 		figure{Value: watched, Name: "with an indicator", Href: columns.href(query.Is(query.State, query.Watched)),
 			Selected: r.selected(query.State) == query.Watched})
+	if settled != "0" {
+		figures = append(figures, figure{Value: settled, Name: "settled at origin",
+			Href: columns.href(settledStatus), Selected: r.selected(query.Status) == string(federation.WorkSettled)})
+	}
+	return figures
 }
 
 func (k *Console) showCampaigns(w http.ResponseWriter, r *http.Request) {

@@ -33,14 +33,14 @@ func filterChoices(selected string, all ...choice) []choice {
 }
 
 func stateChoices(r queueRequest) []choice {
-	selected := string(federation.WorkOpen)
+	selected := string(federation.WorkNeeded)
 	if r.terms.Searches() {
 		selected = query.AnyStatus
 	}
 	var all []choice
 	for _, status := range []string{
-		"open", "new", "triaged", "investigating", "escalated", "closed_at_origin", "muted", "closed", "resolved",
-		"false_positive", query.AnyStatus,
+		"needs_work", "open", "new", "triaged", "investigating", "escalated", "settled", "closed_at_origin", "muted",
+		"closed", "resolved", "false_positive", query.AnyStatus,
 	} {
 		all = append(all, choice{Value: status, Name: capitalise(status)})
 	}
@@ -54,7 +54,8 @@ func ownerChoices(r queueRequest) []choice {
 
 func orderChoices(r queueRequest) []choice {
 	return []choice{
-		{"", "Severity", false}, {sortNewest, "Newest", r.sort == sortNewest}, {sortRule, "Rule", r.sort == sortRule},
+		{"", "Severity", false}, {sortNewest, "Newest", r.sort == sortNewest}, {sortSeen, "Last seen", r.sort == sortSeen},
+		{sortSeenOldest, "Last seen, oldest first", r.sort == sortSeenOldest}, {sortRule, "Rule", r.sort == sortRule},
 	}
 }
 

@@ -65,7 +65,7 @@ func groupByRule(rows []alertRow, all federation.AlertGroups, r queueRequest) (g
 // groupByDay returns a group for each day. With isAll, the page shows all matches, so that the groups can be counted.
 func groupByDay(rows []alertRow, isAll bool) (groups []queueGroup) {
 	for _, row := range rows {
-		day := row.CreatedAt.UTC().Format("Monday, 2 January (UTC)")
+		day := row.Time.UTC().Format("Monday, 2 January 2006 (UTC)")
 		if n := len(groups); n == 0 || groups[n-1].Name != day {
 			groups = append(groups, queueGroup{Name: day})
 		}

@@ -15,13 +15,18 @@ import (
 
 // Values of the parameter sort. The default is by severity.
 const (
-	sortSeverity = "severity"
-	sortNewest   = "newest"
-	sortRule     = "rule"
+	sortSeverity   = "severity"
+	sortNewest     = "newest"
+	sortRule       = "rule"
+	sortSeen       = string(federation.LastSeenFirst)
+	sortSeenOldest = string(federation.EarliestSeenFirst)
 )
 
 // defaultStatus is the term of a list for which the reader has chosen no status.
-const defaultStatus = "status:" + string(federation.WorkOpen)
+const defaultStatus = "status:" + string(federation.WorkNeeded)
+
+// settledStatus is the term for the open alerts that defaultStatus omits.
+const settledStatus = "status:" + string(federation.WorkSettled)
 
 // anyValue is the value of a filter that removes its terms.
 const anyValue = "any"
@@ -47,9 +52,9 @@ type queueRequest struct {
 // readQueueRequest reads the parameters of the queue page. A filter replaces the terms of its field in the query.
 func readQueueRequest(values url.Values, me string, now time.Time) (r queueRequest, err error) {
 	r = queueRequest{me: me, sort: cmp.Or(values.Get("sort"), sortSeverity), Case: values.Get("case")}
-	if !slices.Contains([]string{sortSeverity, sortNewest, sortRule}, r.sort) {
+	if !slices.Contains([]string{sortSeverity, sortNewest, sortSeen, sortSeenOldest, sortRule}, r.sort) {
 		var wrong fault.Fields
-		wrong.Add("sort", r.sort, "severity, newest or rule")
+		wrong.Add("sort", r.sort, "severity, newest, seen, seen_oldest or rule")
 		return r, wrong.Err("invalid filter")
 	}
 	if r.columns, err = readColumns(values["column"]); err != nil {
@@ -88,8 +93,8 @@ func readQueueRequest(values url.Values, me string, now time.Time) (r queueReque
 	return r, r.page().Validate()
 }
 
-// text returns the query that the site answers. Unless the reader has chosen a status, a list has the open alerts. A
-// search includes closed ones, so that its result is no false all-clear.
+// text returns the query that the site answers. Unless the reader has chosen a status, a list has the alerts that
+// need work. A search includes closed ones, so that its result is no false all-clear.
 func (r queueRequest) text() string {
 	if len(r.terms.Of(query.Status)) > 0 || r.terms.Searches() {
 		return r.terms.String()
@@ -104,6 +109,8 @@ func (r queueRequest) page() ask.QueryRequest {
 	switch r.sort {
 	case sortNewest:
 		q.Sort = federation.NewestFirst
+	case sortSeen, sortSeenOldest:
+		q.Sort = federation.AlertOrder(r.sort)
 	case sortRule:
 		q.Limit = ask.MaxLimit
 	}

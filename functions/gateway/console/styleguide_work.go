@@ -30,7 +30,7 @@ func (k *Console) guideWork(alerts []federation.Alert) []guideSection {
 	}
 	rows[1].Indicator = "203.0.113.0/24"
 	rows[2].Case = &federation.RelatedCase{Title: "Beacons from the finance network"}
-	queue := queuePage{Base: k.Base, Work: workFigures(counts, "1", queueRequest{}, guideTime), Total: "180 alerts",
+	queue := queuePage{Base: k.Base, Work: workFigures(counts, "1", "4", queueRequest{}, guideTime), Total: "180 alerts",
 		Groups: groupBySeverity(rows, page, queueRequest{}), NextHref: "/alerts", ChangeHref: "/alerts/matching"}
 	reading, byRule := queue, queue
 	reading.Groups, reading.ChangeHref = groupBySeverity(readOnly, page, queueRequest{}), ""
@@ -49,6 +49,7 @@ func (k *Console) guideWork(alerts []federation.Alert) []guideSection {
 			part("search without a result", "queue", "table", searched),
 			part("filters without a result", "queue", "table", filtered),
 			part("search without a result so far", "queue", "table", partial),
+			part("query with a hint", "queue", "hints", queuePage{Hints: []string{"All terms must match."}}),
 			part("invalid query", "queue", "table", queuePage{Invalid: "Instead of “owner:”, query needs a value."}),
 			part("keyboard shortcuts", "queue", "keys", queuePage{}),
 			part("campaigns", "campaigns", "live", campaignsPage{

@@ -218,7 +218,8 @@ export class Changes {
 
   /** Sends a new status with the reason next to its button. If it is not saved, the reason returns to its field. */
   async #submitStatus(button, rows) {
-    const box = button.closest('.menu'), reason = box?.querySelector('[name=reason]'), text = reason?.value.trim() ?? '';
+    const box = button.closest('.menu'), reason = box?.querySelector('[name=reason]');
+    const text = reason?.value.trim() ?? '';
     if (button.value === 'false_positive' && !text) { reason.focus(); this.say('Give a reason for a false positive.', true); return; }
     const key = draftKey(button.form);
     if (box) {

@@ -36,7 +36,9 @@ let update = (live, next) => morph(live, next);
 export function onLive(f) { update = f; }
 
 /** Returns the address that opens this page again, also if the page is the response to a form. */
-export const pageAddress = () => new URLSearchParams(location.search).get('return') ?? location.pathname + location.search;
+export function pageAddress() {
+  return new URLSearchParams(location.search).get('return') ?? location.pathname + location.search;
+}
 
 function signInAgain() { location.replace(`/sign-in?${new URLSearchParams({ ended: 1, next: pageAddress() })}`); }
 
