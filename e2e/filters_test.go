@@ -159,7 +159,10 @@ func compareAnswers(t *testing.T, r *rapid.T, api, filters, text string, order f
 	var exported []federation.Alert
 	read("/export?format=json&"+filters, &exported)
 	others := map[string][]string{"export": ids(exported), "queue": nil}
-	_, page := get(t, api+"/alerts?query="+url.QueryEscape(text))
+	status, page := get(t, api+"/alerts?query="+url.QueryEscape(text))
+	if status != http.StatusOK {
+		r.Fatalf("the queue: %d %s", status, page)
+	}
 	for _, row := range queueRow.FindAllStringSubmatch(page, -1) {
 		others["queue"] = append(others["queue"], row[1])
 	}

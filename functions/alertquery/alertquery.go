@@ -130,7 +130,7 @@ func (q query) list(ctx context.Context, f ask.AlertFilter) (ask.List[federation
 // page returns one page of the alert queue for the console. If its alerts do not fit into one response, it omits the
 // oldest ones.
 func (q query) page(ctx context.Context, request ask.AlertQuery) (ask.AlertPage, error) {
-	page, err := q.store.ListsOf(store.Selection{Own: q.bus.Site().ID}).PageAlerts(ctx, request)
+	page, err := q.store.PageAlerts(ctx, request)
 	if err != nil {
 		return page, err
 	}

@@ -3,20 +3,44 @@ package search
 import (
 	"context"
 	"time"
+
+	"github.com/auroramesh/auroramesh/internal/backoff"
 )
 
 const (
-	// indexInterval is the time between two checks for search marks without a key.
+	// indexInterval is the time between two checks for alerts that are not indexed.
 	indexInterval = 10 * time.Second
 	// indexTime is how long one run adds keys. The rest of the interval is left to other work.
 	indexTime = 8 * time.Second
 	// indexBatch is the number of search marks in one transaction.
 	indexBatch = 1000
+	// wordBlocks is the number of blocks of the index of words in one transaction.
+	wordBlocks = 4
+	// wordPause is the pause after such a transaction, as a multiple of its time. So intake loses at most 5 %.
+	wordPause = 19
 )
 
-// index adds keys to the search marks that an older version has stored. After the last one, the stored alerts are
-// searched again for the indicators.
+// index brings the indexes of values and words up to date.
 func (s search) index(ctx context.Context) error {
+	end := time.Now().Add(indexTime)
+	if err := s.addKeys(ctx); err != nil {
+		return err
+	}
+	for began := time.Now(); began.Before(end); began = time.Now() {
+		n, err := s.store.IndexWords(ctx, wordBlocks)
+		if ctx.Err() != nil {
+			break // the function stops
+		}
+		if err != nil || n < wordBlocks || backoff.Sleep(ctx, min(wordPause*time.Since(began), time.Until(end))) != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addKeys adds keys to the search marks that an older version has stored. After the last one, the stored alerts are
+// searched again for the indicators.
+func (s search) addKeys(ctx context.Context) error {
 	began, total := time.Now(), 0
 	for time.Since(began) < indexTime {
 		n, err := s.store.AddMarkKeys(ctx, indexBatch)

@@ -10,12 +10,14 @@ type tables struct {
 	store.ListTables
 	store.IndicatorTables
 	store.PolicyTables
+	store.QueryTables
 	store.CaseTables
 }
 
 func tablesOf(st *store.Store) tables {
 	return tables{
 		st.AccessTables, st.MeshTables, st.AlertTables, st.ListTables, st.IndicatorTables, st.PolicyTables,
+		st.QueryTables,
 		st.CaseTables,
 	}
 }

@@ -316,6 +316,7 @@ func init() {
 	})
 	add("ResultColumns", func(ctx context.Context, s *store.Store) error { _, err := s.ResultColumns(ctx); return err })
 	add("AlertSources", func(ctx context.Context, s *store.Store) error { _, err := s.AlertSources(ctx); return err })
+	add("IndexWords", func(ctx context.Context, s *store.Store) error { _, err := s.IndexWords(ctx, 2); return err })
 	add("AddMarkKeys", func(ctx context.Context, s *store.Store) error { _, err := s.AddMarkKeys(ctx, 100); return err })
 	add("FindMatches", func(ctx context.Context, s *store.Store) error {
 		_, err := s.FindMatches(ctx, "", match.Indicator("ip", "203.0.113.0/24"), dbtest.T0)

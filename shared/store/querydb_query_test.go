@@ -101,8 +101,10 @@ func letters(alerts []federation.Alert) (all string) {
 
 func termsSelectAlerts(t *testing.T, f dbtest.Fixture) {
 	q := newQueue(t, f)
-	for _, limit := range []int{1000, 1} {
-		q.limit(limit)
+	for _, limit := range []int{1000, 1, 999, 2} {
+		if q.limit(limit); limit == 999 {
+			dbtest.Must(q.IndexWords(t.Context(), 10))(t)
+		}
 		for text, want := range map[string]string{
 			"": "abcde", "severity:>=high": "ace", "-severity:low,medium": "ace", "status:open": "abce", "status:all": "abcde",
 			"status:closed": "d", "-status:false_positive": "abce", "status:closed_at_origin": "e", "status:muted": "",

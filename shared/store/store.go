@@ -78,7 +78,7 @@
 // DeleteClosedCases, FindCases, HasLostOffer, InRestrictedCases, RelatedCases, RequestClosing, VoidEntries, WriteCase.
 //
 // [QueryTables] is [querydb.Tables], for queries and related alerts: AlertSources, CaseOfAlerts, GroupAlerts,
-// MatchingIDs, People, QueryAlerts, RelatedAlerts, ResultColumns.
+// IndexWords, MatchingIDs, People, QueryAlerts, RelatedAlerts, ResultColumns.
 //
 // [IndicatorTables] is [indicatordb.Tables], for indicators and sightings: ActiveIndicators, AddIndicators,
 // CompareNewAlerts, DeleteEndedIndicators, DueIndicators, ImportIndicators, Indicators, IndicatorsInAlerts,

@@ -41,7 +41,7 @@ var queues = []Workload{
 			return get(ctx, s.client, s.url+"/api/v1/alerts?limit=50&severity=critical")
 		}),
 	queueRequest("search", requestsPerRound,
-		"the first response to a search for a rare word in titles and at the start of IOCs", atMost(100),
+		"the first response to a search for a rare word", atMost(100),
 		func(ctx context.Context, s *queueSite, _ int) error {
 			_, err := s.search(ctx, federation.Cursor{})
 			return err
@@ -209,7 +209,10 @@ func (s *queueSite) storeAlerts(ctx context.Context, n int) error {
 		})
 	}
 	wg.Wait()
-	return cmp.Or(failed, ctx.Err())
+	if err := cmp.Or(failed, ctx.Err()); err != nil {
+		return err
+	}
+	return indexWords(ctx, st)
 }
 
 // oldAlert returns alert i of n, received within the last storedDays. One in a hundred is critical.

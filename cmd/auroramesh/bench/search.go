@@ -33,7 +33,8 @@ const (
 
 // searchedQueries have a share of the alerts as matches: all, a fifth, a third, 1 in 10,000, and so on.
 var searchedQueries = []string{
-	"status:open", "severity:high", "source:wazuh", "source:honeypot", "status:open severity:>=high source:wazuh",
+	"status:needs_work", "status:open", "severity:high",
+	"source:wazuh", "source:honeypot", "status:open severity:>=high source:wazuh",
 	"status:open ioc:d1.example", "asset:10.1.0.0/16", "source:honeypot technique:T1071", "mimikatz",
 }
 
@@ -167,7 +168,19 @@ func (s *searchedMesh) fill(ctx context.Context, dsn string) error {
 		}
 		_, err = st.RaiseAlerts(ctx, "", federation.Gate{}, batch)
 	}
+	if err == nil {
+		err = indexWords(ctx, st)
+	}
 	return errors.Join(err, st.Close())
+}
+
+// indexWords fills the index of words at once. A site does this slowly in the background.
+func indexWords(ctx context.Context, st *store.Store) error {
+	for {
+		if n, err := st.IndexWords(ctx, 20); err != nil || n == 0 {
+			return err
+		}
+	}
 }
 
 func (s *searchedMesh) fillPostgres(ctx context.Context, b *testbed) error {

@@ -15,7 +15,7 @@ import (
 
 // work starts a query of the alerts of one severity that need work, up to the limit of counters.
 func (s Tables) work(tx bun.IDB, severity federation.Severity, columns ...string) *bun.SelectQuery {
-	some := querydb.Work(tx, s.of.Own, severity, columns...).Limit(int64(s.db.SearchLimits.Counted))
+	some := querydb.Work(tx, s.of.Own, severity, int64(s.db.SearchLimits.Counted), columns...)
 	return tx.NewSelect().TableExpr("(?) AS c", some)
 }
 

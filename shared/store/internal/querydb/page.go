@@ -42,6 +42,7 @@ func (s Tables) QueryAlerts(ctx context.Context, of Selection, r PageRequest) (p
 	r.Sort, r.Limit = cmp.Or(r.Sort, federation.NewestFirst), cmp.Or(r.Limit, federation.DefaultPageLimit)
 	err = s.db.Read(ctx, "querying alerts", func(ctx context.Context, tx bun.Tx) (err error) {
 		p := pager{PageRequest: r, severities: map[federation.Severity]int{}}
+		of.endsEarly = r.Uncounted && p.isByTime()
 		if p.plan, err = s.plan(ctx, tx, of); err != nil {
 			return err
 		}
@@ -95,8 +96,12 @@ func (p *pager) searchSeverities(ctx context.Context) (stop federation.Cursor, e
 			first.after = p.After
 		}
 		stop, err = p.eachWindow(ctx, first, func(w window) (bool, error) {
-			q := w.limit(p.tx.NewSelect().Model((*alertdb.Row)(nil))).Where("a.severity = ?", severity)
-			err := p.add(ctx, p.filtered(q, w), false)
+			of := bun.SafeQuery("a.severity = ?", severity)
+			q := p.alerts(w).Where("?", unindexed(of))
+			if !p.isByID {
+				q = p.filtered(w.limit(p.tx.NewSelect().Model((*alertdb.Row)(nil))).Where("?", of), w)
+			}
+			err := p.add(ctx, q, p.isByID)
 			return !p.isFull(), err
 		})
 		if err != nil || p.isFull() {
@@ -165,7 +170,7 @@ func (p *pager) search(ctx context.Context, w window) error {
 		return p.count(ctx, w)
 	}
 	if p.Uncounted && p.isByTime() {
-		return p.add(ctx, p.alerts(w), p.cost == few)
+		return p.add(ctx, p.alerts(w), p.cost == few || p.isByID)
 	}
 	return p.addAll(ctx, p.alerts(w))
 }

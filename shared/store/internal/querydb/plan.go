@@ -29,6 +29,8 @@ type Selection struct {
 	HasMoreWatched bool
 	// Time limits the search of a query that no index answers.
 	Time time.Duration
+	// endsEarly is set if the search ends with the first matches in the order of time.
+	endsEarly bool
 }
 
 // condition returns a condition on the alerts a in a window.
@@ -73,6 +75,8 @@ type plan struct {
 	tx         bun.IDB
 	limits     sqldb.SearchLimits
 	filters    []filter
+	isByID     bool   // the leading filter lists the matches in a window
+	words      []word // for which [plan.skipBlocks] has yet to run
 	cost       cost
 	index      bun.Safe   // has the cells of a counted plan
 	deadline   time.Time  // after which no further window begins
@@ -85,7 +89,8 @@ type plan struct {
 func (s Tables) plan(ctx context.Context, tx bun.IDB, of Selection) (p *plan, err error) {
 	p = &plan{Selection: of, tx: tx, limits: s.db.SearchLimits, cost: counted, index: "alerts_counts",
 		deadline: time.Now().Add(of.Time)}
-	if tx.Dialect().Name() == dialect.PG { // compiling and starting workers cost more than they save in a window
+	// Compiling and starting workers cost more than they save in a window.
+	if tx.Dialect().Name() == dialect.PG && (!of.endsEarly || !p.isOrdered() || len(of.Query.Of(query.Source)) > 0) {
 		const settings = "SELECT set_config('jit', 'off', true), set_config('max_parallel_workers_per_gather', '0', true)"
 		if _, err := tx.ExecContext(ctx, settings); err != nil {
 			return nil, err
@@ -145,7 +150,12 @@ func (p *plan) alerts(w window) *bun.SelectQuery {
 		return p.inCells().Where("? AND ?", sqldb.In("a.status", federation.AlertStatuses()),
 			sqldb.In("a.severity", federation.Severities()))
 	}
-	q := w.limit(p.tx.NewSelect().Model((*alertdb.Row)(nil)))
+	q := p.tx.NewSelect().Model((*alertdb.Row)(nil))
+	if p.isByID {
+		q = w.limitPosition(q)
+	} else {
+		q = w.limit(q)
+	}
 	for _, f := range p.filters {
 		if f.leads {
 			q = q.Where("?", f.holds(w))
@@ -173,14 +183,16 @@ func (p *plan) countTo(ctx context.Context, q *bun.SelectQuery, limit int) (n in
 
 func (p *plan) term(ctx context.Context, t query.Term) (condition, cost, error) {
 	switch t.Field {
-	case query.Severity, query.TLP:
-		return fixed(sqldb.In("a."+string(t.Field), t.Values)), counted, nil
+	case query.Severity:
+		return fixed(sqldb.In("a.severity", t.Values)), counted, nil
+	case query.TLP:
+		return p.fewOrCounted(ctx, t, fixed(sqldb.In("a.tlp", t.Values)))
 	case query.Status:
 		return p.hasStatus(ctx, t)
 	case query.Wildcards:
 		return where("1 = 1"), counted, nil
 	case query.Origin:
-		return each(t.Values, p.hasOrigin), counted, nil
+		return p.fewOrCounted(ctx, t, each(t.Values, p.hasOrigin))
 	case query.Source:
 		return p.hasSource(ctx, t)
 	case query.Title:
@@ -204,6 +216,19 @@ func (p *plan) term(ctx context.Context, t query.Term) (condition, cost, error) 
 	}
 	c, err := p.hasWord(ctx, t)
 	return c, scanned, err
+}
+
+// fewOrCounted returns the condition for a column that has an index of its own, with its cost.
+func (p *plan) fewOrCounted(ctx context.Context, t query.Term, c condition) (condition, cost, error) {
+	if t.Not || len(t.Values) > 1 || p.isOrdered() {
+		return c, counted, nil
+	}
+	n, err := p.countTo(ctx, alertdb.NewestFirst(p.tx.NewSelect().Model((*alertdb.Row)(nil)).Where("?", c(window{}))),
+		p.limits.Rows+1)
+	if n > p.limits.Rows {
+		return c, counted, err
+	}
+	return c, few, err
 }
 
 func each(values []string, holds func(string) condition) condition {
@@ -245,7 +270,7 @@ func (p *plan) hasSource(ctx context.Context, t query.Term) (condition, cost, er
 		}
 	}
 	c := sqldb.Or(all...)
-	if t.Not {
+	if t.Not || p.endsEarly && p.isOrdered() {
 		return fixed(c), counted, nil
 	}
 	n, err := p.countTo(ctx, p.tx.NewSelect().Model((*alertdb.Row)(nil)).Where("?", c), p.limits.Rows+1)

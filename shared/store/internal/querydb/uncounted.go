@@ -69,7 +69,7 @@ func (p *pager) tryShortcuts(ctx context.Context) (isDone bool, err error) {
 // countMatches counts the matches from the position on, up to a limit.
 func (p *pager) countMatches(ctx context.Context, limit int) (total int, err error) {
 	if p.isOrdered() {
-		return p.countTo(ctx, alertdb.NewestFirst(p.inOrder()), limit)
+		return p.countTo(ctx, p.inOrder(), limit)
 	}
 	for _, part := range p.parts() {
 		q := part.alerts(window{}).Where("?", unindexed(p.isAfterPosition()))

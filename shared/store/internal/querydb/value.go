@@ -30,14 +30,21 @@ func (p *plan) hasValue(ctx context.Context, t query.Term) (condition, cost, err
 	if !hasIndex {
 		return p.hasCommonMark(matching), scanned, nil
 	}
-	var n int
-	some := p.tx.NewSelect().Model((*alertdb.MarkRow)(nil)).ColumnExpr("1").Where("?", matching).Limit(sqldb.Unlimited)
-	err := p.tx.NewSelect().ColumnExpr("count(*)").TableExpr("(?) AS few",
-		p.tx.NewSelect().TableExpr("(?) AS m", some).Limit(int64(p.limits.Titles+1))).Scan(ctx, &n)
-	if n > p.limits.Titles {
+	most := p.limits.Titles
+	if p.endsEarly {
+		most = p.limits.Rows
+	}
+	n, err := p.countMarks(ctx, matching, most+1)
+	if n > most {
 		return p.hasCommonMark(matching), scanned, err
 	}
 	return p.hasMark(matching), few, err
+}
+
+// countMarks counts the search marks with a condition that has an index, up to a limit.
+func (p *plan) countMarks(ctx context.Context, c sqldb.Condition, limit int) (int, error) {
+	all := p.tx.NewSelect().Model((*alertdb.MarkRow)(nil)).ColumnExpr("1").Where("?", c).Limit(sqldb.Unlimited)
+	return p.countTo(ctx, p.tx.NewSelect().TableExpr("(?) AS m", all), limit)
 }
 
 // isSubdomains reports whether a pattern such as *.bad.example is one of the questions of its term too.
@@ -69,8 +76,7 @@ func isOfField(field query.Field) sqldb.Condition {
 
 func (p *plan) hasMark(mark sqldb.Condition) condition {
 	return func(w window) sqldb.Condition {
-		marks := p.tx.NewSelect().Model((*alertdb.MarkRow)(nil)).Column("alert_id").Where("?", mark)
-		return bun.SafeQuery("a.id IN (?)", w.limitTime(marks, "m.created_at"))
+		return bun.SafeQuery("a.id IN (?)", p.marks(mark).Where("?", w.containsTime("m.created_at")))
 	}
 }
 

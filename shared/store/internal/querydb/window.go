@@ -19,6 +19,12 @@ type window struct {
 }
 
 func (w window) limit(q *bun.SelectQuery) *bun.SelectQuery {
+	// PostgreSQL does not see a range in two comparisons of rows, and would read the whole table.
+	return w.limitPosition(q).Where("?", w.containsTime("a.created_at"))
+}
+
+// limitPosition limits a query to the window without choosing an index.
+func (w window) limitPosition(q *bun.SelectQuery) *bun.SelectQuery {
 	after, upTo := "<", ">="
 	if w.isAscending {
 		after, upTo = ">", "<="
@@ -29,8 +35,7 @@ func (w window) limit(q *bun.SelectQuery) *bun.SelectQuery {
 	if !w.last.IsZero() {
 		q = q.Where("?", unindexed(comparePosition(upTo, w.last)))
 	}
-	// PostgreSQL does not see a range in two comparisons of rows, and would read the whole table.
-	return w.limitTime(q, "a.created_at")
+	return q
 }
 
 // comparePosition returns a condition that compares the alert a with a position in the order of time.
@@ -38,19 +43,25 @@ func comparePosition(operator string, with federation.Cursor) sqldb.Condition {
 	return bun.SafeQuery("(a.created_at, a.id) "+operator+" (?, ?)", sqldb.Stamp(with.At), with.ID)
 }
 
-// limitTime limits a column to the time of the window.
-func (w window) limitTime(q *bun.SelectQuery, column bun.Safe) *bun.SelectQuery {
-	newest, oldest := w.after, w.last
+// times returns the ends of the window. A zero time is no limit.
+func (w window) times() (oldest, newest time.Time) {
 	if w.isAscending {
-		newest, oldest = oldest, newest
+		return w.after.At, w.last.At
 	}
+	return w.last.At, w.after.At
+}
+
+// containsTime returns the condition that a column is in the time of the window.
+func (w window) containsTime(column bun.Safe) sqldb.Condition {
+	c := bun.SafeQuery("1 = 1")
+	oldest, newest := w.times()
 	if !newest.IsZero() {
-		q = q.Where("? <= ?", column, sqldb.Stamp(newest.At))
+		c = bun.SafeQuery("? <= ?", column, sqldb.Stamp(newest))
 	}
 	if !oldest.IsZero() {
-		q = q.Where("? >= ?", column, sqldb.Stamp(oldest.At))
+		c = bun.SafeQuery("? AND ? >= ?", c, column, sqldb.Stamp(oldest))
 	}
-	return q
+	return c
 }
 
 // position is the place of an alert in an order.
@@ -66,6 +77,9 @@ func (p position) cursor() federation.Cursor { return federation.Cursor{At: p.At
 // result is the position up to which it has searched. A plan that an index answers has a single window.
 func (p *plan) eachWindow(ctx context.Context, w window,
 	search func(window) (more bool, err error)) (stop federation.Cursor, err error) {
+	if err := p.skipBlocks(ctx); err != nil {
+		return stop, err
+	}
 	for ; ; w.after = w.last {
 		w.last = federation.Cursor{}
 		if p.cost == scanned {

@@ -12,10 +12,8 @@ import (
 	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/worddb"
 )
-
-// textColumns are the columns that a word searches. The IDs of rules are in the description or the external ID.
-var textColumns = []string{"a.title", "a.description", "a.external_id", "a.source", "a.origin_source"}
 
 // shortID is the length of the end of an ID that people see.
 const shortID = 8
@@ -64,15 +62,17 @@ func (p *plan) hasWord(ctx context.Context, t query.Term) (condition, error) {
 	}
 	words = sqldb.Distinct(words)
 	patterns, texts := anywhere(words, t.Patterns), p.hasUnicodeTitle(t)
-	for _, column := range textColumns {
+	for _, column := range worddb.TextColumns() {
 		texts = append(texts, p.like(column, patterns)...)
 	}
-	noted, err := p.hasNote(ctx, patterns)
+	noted, costOfNotes, err := p.hasNote(ctx, patterns)
 	if err != nil {
 		return nil, err
 	}
-	marks := append(p.like("m.value", inValues(words, t.Patterns)), p.matching(t.Questions))
-	all := []condition{fixed(sqldb.Or(texts...)), p.hasMark(sqldb.Or(marks...)), noted}
+	w := word{
+		filter: len(p.filters), not: t.Not, patterns: patterns, inText: sqldb.Or(texts...), others: []condition{noted},
+		inMark: sqldb.Or(p.like("m.value", inValues(words, t.Patterns))...), matchesMark: p.matching(t.Questions),
+	}
 	if ids := slices.DeleteFunc(words, func(w string) bool {
 		return uuid.Validate(w) != nil && (len(w) != shortID || !endOfID.MatchString(strings.ToLower(w)))
 	}); len(ids) > 0 {
@@ -80,9 +80,12 @@ func (p *plan) hasWord(ctx context.Context, t query.Term) (condition, error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, c)
+		w.others = append(w.others, c)
 	}
-	return anyOf(all), nil
+	if costOfNotes == few {
+		p.words = append(p.words, w)
+	}
+	return anyOf(append([]condition{fixed(w.inText), p.hasMark(sqldb.Or(w.inMark, w.matchesMark))}, w.others...)), nil
 }
 
 // startOfAddress matches the first numbers of an IPv4 address.
@@ -105,20 +108,19 @@ func inValues(words []string, patterns []query.Pattern) []query.Pattern {
 }
 
 // hasNote selects the alerts with a note that matches one of the patterns.
-func (p *plan) hasNote(ctx context.Context, patterns []query.Pattern) (condition, error) {
+func (p *plan) hasNote(ctx context.Context, patterns []query.Pattern) (condition, cost, error) {
 	inJSON := make([]query.Pattern, len(patterns))
 	for i, pattern := range patterns {
 		for _, text := range pattern {
 			encoded, err := federation.Marshal(text)
 			if err != nil {
-				return nil, err
+				return nil, 0, err
 			}
 			inJSON[i] = append(inJSON[i], string(encoded[1:len(encoded)-1]))
 		}
 	}
 	// The text follows the name of the field: {"text":"…"}
-	c, _, err := p.hasEntry(ctx, bun.SafeQuery(
+	return p.hasEntry(ctx, bun.SafeQuery(
 		"sl.kind = ? AND EXISTS (SELECT 1 FROM (SELECT substr(sl.body, 10) AS text) AS note WHERE ?)",
 		federation.EntryNote, sqldb.Or(p.like("note.text", inJSON)...)))
-	return c, err
 }

@@ -78,12 +78,14 @@ func fromIndex(tx bun.IDB, index bun.Safe) *bun.SelectQuery {
 	return q
 }
 
-// Work returns a query of some columns of the alerts of one severity that need work.
-func Work(tx bun.IDB, own federation.SiteID, severity federation.Severity, columns ...string) *bun.SelectQuery {
+// Work returns a query of some columns of up to limit alerts of one severity that need work.
+func Work(tx bun.IDB, own federation.SiteID, severity federation.Severity, limit int64,
+	columns ...string) *bun.SelectQuery {
 	of := bun.SafeQuery("a.severity = ?", severity)
 	return tx.NewSelect().TableExpr("(? UNION ALL SELECT * FROM (?) AS i) AS w",
 		tx.NewSelect().Model((*alertdb.Row)(nil)).Column(columns...).Where("? AND ?", isEndedButTouched(own), unindexed(of)),
-		fromIndex(tx, "alerts_work").Column(columns...).Where("? AND ?", isInWorkIndex(), of).OrderExpr(inIndexOrder))
+		fromIndex(tx, "alerts_work").Column(columns...).Where("? AND ?", isInWorkIndex(), of).OrderExpr(inIndexOrder).
+			Limit(limit)).Limit(limit)
 }
 
 // isOnly reports whether a term asks for exactly one state.

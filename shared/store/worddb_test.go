@@ -1,0 +1,97 @@
+package store_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/internal/query"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/worddb"
+)
+
+func TestWordsOnEveryDatabase(t *testing.T) {
+	dbtest.Run(t, indexOfWordsNeverChangesResults, wordThatIsCommittedLateIsFound)
+}
+
+// titlesWith returns the sorted titles of the matches of a query.
+func (q queue) titlesWith(text string, r store.PageRequest) []string {
+	r.Limit = 2000
+	return sortedTitles(dbtest.Must(q.QueryAlerts(q.t.Context(), q.selection(text), r))(q.t).Items)
+}
+
+func indexOfWordsNeverChangesResults(t *testing.T, f dbtest.Fixture) {
+	q, ctx, random := queue{Store: f.Migrated(t), t: t}, t.Context(), rand.New(rand.NewPCG(1, 2))
+	db := dbtest.DB(q.Store).Writer
+	q.limit(300)
+	var all []federation.Alert
+	add := func(n int, description string) {
+		for range n { // also with equal times, and before alerts that are indexed
+			a := dbtest.Received(t, fmt.Sprint(len(all)))
+			a.Description, a.CreatedAt = description, dbtest.After(time.Duration(random.IntN(400))*time.Second)
+			all = append(all, a)
+		}
+		dbtest.Must(q.ReceiveAlerts(ctx, all[len(all)-n:], nil))(t)
+	}
+	add(700, "routine")
+	for step := range 24 {
+		word, a := fmt.Sprintf("ΟΔΟΣ%cqx", 'A'+step), &all[step]
+		switch a.Version++; step % 4 {
+		case 0:
+			add(1, "has "+word+" in it")
+			a = &all[len(all)-1]
+		case 1:
+			a.Title = "title with " + word
+		case 2:
+			a.AffectedAssets = []string{"ws-" + word}
+		case 3:
+			a.IOCs = []federation.IOC{{Type: federation.FilePath, Value: "/tmp/" + word + "/x"}}
+		}
+		dbtest.Must(q.ReceiveAlerts(ctx, []federation.Alert{*a}, nil))(t)
+		for _, blocks := range []int{0, 1 + random.IntN(2)} {
+			dbtest.Must(q.IndexWords(ctx, blocks))(t)
+			r := store.PageRequest{Sort: federation.AlertOrders()[step%6], Uncounted: blocks == 1}
+			dbtest.Equal(t, word, q.titlesWith(strings.ToLower(word), r), []string{a.Title})
+		}
+	}
+	dbtest.Equal(t, "alerts with a part of the words", len(q.titlesWith("οδος*qx", store.PageRequest{})), 24)
+	dbtest.Equal(t, "alerts without one word", len(q.titlesWith("-οδοςaqx", store.PageRequest{})), len(all)-1)
+
+	candidates := func(word string) int {
+		dbtest.Must(q.IndexWords(ctx, 100))(t)
+		return len(dbtest.Must(worddb.Candidates(ctx, db, []query.Pattern{{word}}))(t))
+	}
+	dbtest.Must(db.ExecContext(ctx, "UPDATE alerts SET description = 'mimikatz' WHERE created_at < ?",
+		sqldb.Stamp(dbtest.After(10*time.Second))))(t)
+	dbtest.Equal(t, "spans for a rare word: the first block, and future alerts", candidates("mimikatz"), 2)
+	dbtest.Must(db.ExecContext(ctx, "UPDATE alerts SET description = '' WHERE description = 'mimikatz'"))(t)
+	dbtest.Equal(t, "spans for a removed word", candidates("mimikatz"), 1)
+	dbtest.Must(db.ExecContext(ctx, "DELETE FROM alerts WHERE title NOT LIKE '%77'"))(t)
+	candidates("x")
+	var blocks int
+	dbtest.Equal(t, "error", db.NewRaw("SELECT count(*) FROM word_blocks").Scan(ctx, &blocks), nil)
+	dbtest.Equal(t, "blocks after most alerts were deleted", blocks, 1)
+}
+
+func wordThatIsCommittedLateIsFound(t *testing.T, f dbtest.Fixture) {
+	q, ctx := newQueue(t, f), t.Context()
+	dbtest.Must(q.IndexWords(ctx, 10))(t)
+	db := dbtest.DB(q.Store)
+	dbtest.Must(db.Writer.ExecContext(ctx, "UPDATE alerts SET description = 'early' WHERE id = ?", q.ids["a"]))(t)
+	dbtest.Equal(t, "error", db.Write(ctx, "changing a text", func(ctx context.Context, tx bun.Tx) error {
+		_, err := tx.ExecContext(ctx, "UPDATE alerts SET description = 'mimikatz' WHERE id = ?", q.ids["b"])
+		if q.SupportsConcurrentWrites() {
+			dbtest.Equal(t, "blocks computed meanwhile", dbtest.Must(q.IndexWords(ctx, 10))(t), 1)
+		}
+		return err
+	}), nil)
+	dbtest.Equal(t, "matches", q.titlesWith("mimikatz", store.PageRequest{}), []string{"b Beacon"})
+}
