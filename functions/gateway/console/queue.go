@@ -270,7 +270,10 @@ func (p *queuePage) describe(page federation.QueryPage, r queueRequest, mayWrite
 	}
 	if terms := r.terms.Of(query.Word, query.Value, query.IOC, query.Asset, query.Technique); len(terms) == 1 &&
 		len(terms[0].Questions) > 0 && !terms[0].Not {
-		p.Searched = terms[0].Values[0]
+		p.Searched = terms[0].Questions[0].Value
+		if len(terms[0].Values) > 0 { // as it was typed, unless it has a wildcard
+			p.Searched = terms[0].Values[0]
+		}
 	}
 }
 
