@@ -112,5 +112,8 @@ func (v invoker) caseOf(ctx context.Context, id string) (*federation.Case, error
 	for i := range c.Alerts {
 		c.Alerts[i].Copy = nil
 	}
+	for i := range c.RemovedAlerts {
+		c.RemovedAlerts[i].Copy = nil
+	}
 	return &c, err
 }
