@@ -403,10 +403,10 @@ func TestEventsWaitUntilFileIsCorrect(t *testing.T) {
 func TestQuerySelectsAlertsOfTarget(t *testing.T) {
 	t.Parallel()
 	r := newReceiver(t)
-	s := newSite(t, "{soc: {kind: json, url: URL, secret_file: key, group_for: 1s, alerts: {query: '-scan'}}}", r)
+	s := newSite(t, "{soc: {kind: json, url: URL, secret_file: key, group_for: 1s, alerts: {query: '-scan -bea* wildcards:on -pi*'}}}", r)
 	s.start(t)
 	s.awaitConsumer(t)
-	s.raise(t, federation.Low, "Port scan", "Beacon")
+	s.raise(t, federation.Low, "Port scan", "Ping", "Beacon")
 	natstest.Eventually(t, "the alert has arrived", func() bool { return contains(r.texts(), "Beacon") })
 	if texts := r.texts(); len(texts) != 1 {
 		t.Errorf("got %q", texts)

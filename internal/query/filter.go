@@ -10,7 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// Filter contains the filters of lists and exports. Each is another spelling of a term. An empty one matches all alerts.
+// Filter contains the filters of lists and exports. Each is a spelling of a term. An empty one matches all alerts.
 type Filter struct {
 	Query string // further terms
 	// Severity, Status and TLP can have several values, separated by commas.
@@ -125,8 +125,8 @@ func timeTerm(operator string, at time.Time) string {
 	return string(Received) + ":" + operator + at.UTC().Format(time.RFC3339Nano)
 }
 
-// wordTerms returns a term for each word of the filter for a text. This filter also finds the values that begin with the
-// whole text, so 10.0.0.1 finds 10.0.0.12.
+// wordTerms returns a term for each word of the filter for a text. This filter also finds the values that begin with
+// the whole text, so 10.0.0.1 finds 10.0.0.12.
 func wordTerms(text string) (terms []string) {
 	text = strings.ToLower(strings.TrimSpace(text))
 	whole := ""

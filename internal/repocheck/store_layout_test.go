@@ -18,8 +18,8 @@ const storeParts = "shared/store/internal"
 var storeOrder = []string{
 	"pgserver", "sqldb", "recoverydb",
 	"restrictiondb", "accessdb", "outboxdb", "meshdb", "alertdb", "functiondb", "logdb", "deliverydb",
-	"notifydb", "sourcedb", "casedb", "worddb", "querydb", "listdb", "indicatordb", "mutedb", "policydb", "intake",
-	"logsync", "upkeep", "copydb",
+	"notifydb", "sourcedb", "casedb", "worddb", "relateddb", "querydb", "listdb", "indicatordb", "mutedb",
+	"policydb", "intake", "logsync", "upkeep", "copydb",
 }
 
 const maxStorePackageLines = 2000

@@ -103,7 +103,8 @@ func rowsWithoutTLPBecomeAmber(t *testing.T, f dbtest.Fixture) {
 		t.Fatal(err)
 	}
 	for _, back := range []string{
-		"DROP INDEX alerts_shared", "DROP INDEX alerts_tlp", "DROP INDEX alerts_counts", "ALTER TABLE alerts DROP COLUMN tlp",
+		"DROP INDEX alerts_shared", "DROP INDEX alerts_tlp", "DROP INDEX alerts_counts", "DROP INDEX alerts_work",
+		"ALTER TABLE alerts DROP COLUMN tlp",
 		"DELETE FROM auroramesh_migrations WHERE name = '0005_tlp'",
 	} {
 		if _, err := dbtest.DB(s).Writer.ExecContext(t.Context(), back); err != nil {
@@ -170,7 +171,7 @@ func rowsWithoutVersionBecomeVersionOne(t *testing.T, f dbtest.Fixture) {
 	}
 	dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{theirs}, nil))(t)
 	back := []string{"DROP INDEX alerts_shared", "DROP INDEX alerts_received", "DROP INDEX alerts_closed",
-		"DROP INDEX outbox_alert", "DROP INDEX alerts_closed_at_origin",
+		"DROP INDEX outbox_alert", "DROP INDEX alerts_closed_at_origin", "DROP INDEX alerts_work", "DROP INDEX alerts_ended",
 		"DELETE FROM auroramesh_migrations WHERE name = '0008_alert_versions'", "DROP TABLE published_alerts",
 		"ALTER TABLE outbox DROP COLUMN peer", "ALTER TABLE outbox DROP COLUMN version",
 		"ALTER TABLE outbox DROP COLUMN withdraws",

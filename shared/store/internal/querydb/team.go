@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/relateddb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -31,7 +32,7 @@ func (s Tables) CaseOfAlerts(ctx context.Context, own federation.SiteID,
 		}
 		idOf := map[string]string{}
 		for _, a := range alerts {
-			idOf[aboutOf(own, a)] = a.ID
+			idOf[relateddb.AboutOf(own, a)] = a.ID
 		}
 		var links []casedb.CaseAlertRow
 		if err := tx.NewSelect().Model(&links).Where("?", sqldb.In("about", slices.Collect(maps.Keys(idOf)))).
@@ -78,4 +79,10 @@ func (s Tables) People(ctx context.Context, own federation.SiteID) ([]string, er
 	}
 	delete(names, "")
 	return slices.Sorted(maps.Keys(names)), nil
+}
+
+// RelatedAlerts returns the other alerts that match the IOCs and assets of an alert, and their cases. The error is
+// NotFound if the alert does not exist.
+func (s Tables) RelatedAlerts(ctx context.Context, own federation.SiteID, id string) (federation.Related, error) {
+	return relateddb.Find(ctx, s.db, own, id)
 }

@@ -1,4 +1,5 @@
-package querydb
+// Package relateddb finds the alerts and cases that have the values of an alert. It owns no table.
+package relateddb
 
 import (
 	"cmp"
@@ -17,7 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
-// Limits of [Tables.RelatedAlerts].
+// Limits of [Find].
 const (
 	relatedValues   = 10     // IOCs, and as many assets
 	relatedPerValue = 100    // newest alerts that are counted, and as many of the most severe ones
@@ -26,10 +27,10 @@ const (
 	relatedCases    = 10
 )
 
-// RelatedAlerts returns the other alerts that match the IOCs and assets of an alert, and their cases. The error is
+// Find returns the other alerts that match the IOCs and assets of an alert, and their cases. The error is
 // NotFound if the alert does not exist.
-func (s Tables) RelatedAlerts(ctx context.Context, own federation.SiteID, id string) (r federation.Related, err error) {
-	err = s.db.Read(ctx, "looking for related alerts", func(ctx context.Context, tx bun.Tx) error {
+func Find(ctx context.Context, db *sqldb.DB, own federation.SiteID, id string) (r federation.Related, err error) {
+	err = db.Read(ctx, "looking for related alerts", func(ctx context.Context, tx bun.Tx) error {
 		row := alertdb.Row{ID: id}
 		err := tx.NewSelect().Model(&row).Column("iocs", "affected_assets", "assets_total").WherePK().Scan(ctx)
 		if err != nil {
@@ -155,8 +156,8 @@ func countVerdicts(values []federation.RelatedValue, hits [][]alertdb.Hit, rows 
 	}
 }
 
-// aboutOf returns what the entries about an alert have in [federation.Entry.About].
-func aboutOf(own federation.SiteID, r alertdb.Row) string {
+// AboutOf returns what the entries about an alert have in [federation.Entry.About].
+func AboutOf(own federation.SiteID, r alertdb.Row) string {
 	if r.OriginSite != nil {
 		return federation.AboutAlert(*r.OriginSite, *r.OriginAlertID)
 	}
@@ -179,7 +180,7 @@ func listRelated(ctx context.Context, tx bun.IDB, own federation.SiteID, rows []
 		}
 		var entries []federation.Entry
 		if isClosed {
-			if entries, err = logdb.EntriesAbout(ctx, tx, aboutOf(own, r)); err != nil {
+			if entries, err = logdb.EntriesAbout(ctx, tx, AboutOf(own, r)); err != nil {
 				return nil, nil, err
 			}
 		}
@@ -200,7 +201,7 @@ func casesOf(ctx context.Context, tx bun.IDB, own federation.SiteID, alerts []al
 	error) {
 	about := make([]string, len(alerts))
 	for i, r := range alerts {
-		about[i] = aboutOf(own, r)
+		about[i] = AboutOf(own, r)
 	}
 	ids := tx.NewSelect().Model((*casedb.CaseAlertRow)(nil)).Column("case_id").Where("?", sqldb.In("about", about))
 	var rows []casedb.Row
