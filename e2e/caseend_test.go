@@ -1,7 +1,10 @@
 package e2e_test
 
 import (
+	"log/slog"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 func TestCaseIsCorrectedAndClosedWithItsAlerts(t *testing.T) {
@@ -124,5 +128,29 @@ func TestClosedCaseClosesUntouchedAlertsAtTheirOrigins(t *testing.T) {
 		if got := m.arrives(t, 0, title)[0].Status; got != federation.New {
 			t.Errorf("%s is %s", title, got)
 		}
+	}
+}
+
+func TestSiteCanIgnoreRequestsToCloseItsAlerts(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = log.Close() }) // the test has read it
+	m := start(t, demo.Options{Log: slog.New(slog.NewTextHandler(log, nil)), Configure: func(i int, s *settings.Settings) {
+		quick(i, s)
+		s.PeersMayClose = false
+	}})
+	m.raise(t, 0, alert("Beacon", federation.High))
+	id := m.openCase(t, 1, ask.NewCase{Title: "Beacons", Alerts: []string{m.arrives(t, 1, "Beacon")[0].ID}})
+	command(t, "cases", "close", id, "--at-origins", "--api-base="+m.Sites[1].API)
+	natstest.Eventually(t, "the origin has decided", func() bool {
+		text, err := os.ReadFile(log.Name())
+		return err == nil && strings.Contains(string(text), "request to close an alert ignored")
+	})
+	if got := m.arrives(t, 0, "Beacon")[0].Status; got != federation.New {
+		t.Errorf("the alert is %s", got)
 	}
 }

@@ -22,6 +22,10 @@ func (l siteLog) closeRequested(ctx context.Context) error {
 	return l.store.CloseRequested(ctx, own, gates,
 		func(request federation.Entry, a federation.Alert, to federation.AlertStatus) error {
 			peer := string(request.Site)
+			if !l.peersMayClose {
+				l.log.InfoContext(ctx, "request to close an alert ignored", "peer", peer, "alert", a.ID)
+				return nil
+			}
 			record := access.NewChangeRecord(access.Entry{
 				ID: uuid.NewString(), At: l.now(), Kind: access.KindPeer, Who: peer, Name: peer, From: peer,
 				Action: "close with its case", Target: a.ID, Result: http.StatusOK, RequestID: function.RequestID(ctx),

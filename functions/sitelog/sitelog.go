@@ -47,13 +47,15 @@ type Config struct {
 	// MaxFileBytes is the size of all files above which the site rejects uploads, and fetches a file only when
 	// somebody opens it; 0: no limit.
 	MaxFileBytes int64
+	// PeersMayClose lets a peer close the untouched alerts of this site together with their case.
+	PeersMayClose bool
 }
 
 // NewWith is like [New], with all settings.
 func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	l := siteLog{gate: c.Gate, maxFileBytes: c.MaxFileBytes, store: tablesOf(st), bus: bus, log: log, now: now,
-		transfers: newTransfers(),
+		transfers: newTransfers(), peersMayClose: c.PeersMayClose,
 		rejected: prometheus.NewCounter(prometheus.CounterOpts{Name: "aurora_log_entries_rejected_total",
 			Help: "Entries of the site log that a peer sent without permission."}),
 		received: prometheus.NewCounter(prometheus.CounterOpts{Name: "aurora_log_entries_received_total",
@@ -83,6 +85,7 @@ func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Regist
 }
 
 type siteLog struct {
+	peersMayClose      bool
 	gate               federation.Gate
 	maxFileBytes       int64
 	store              tables
