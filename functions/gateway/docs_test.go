@@ -359,7 +359,7 @@ func TestUnfinishedSearchSaysHowFarItSearched(t *testing.T) {
 	s := newSite(t, ":8000")
 	answers(t, s, ask.CountWork, noOpenAlerts)
 	answers(t, s, ask.QueryAlerts, func(q ask.QueryRequest) (federation.QueryPage, error) {
-		if q.Query != `"x"` {
+		if q.Query != `"x"` && q.Query != "status:needs_work is:watched" { // the second one is a counter
 			t.Errorf("the search %s does not include closed alerts", q.Query)
 		}
 		return federation.QueryPage{QueryTotal: federation.QueryTotal{More: true, SearchedTo: &noon}}, q.Validate()

@@ -174,6 +174,14 @@ func (p *plan) filtered(q *bun.SelectQuery, w window) *bun.SelectQuery {
 	return q
 }
 
+// mostOfFew returns the number of matches up to which reading them all is cheaper than searching windows.
+func (p *plan) mostOfFew() int {
+	if p.endsEarly {
+		return p.limits.Rows
+	}
+	return p.limits.Titles
+}
+
 // countTo counts the rows of a query without columns, up to a limit.
 func (p *plan) countTo(ctx context.Context, q *bun.SelectQuery, limit int) (n int, err error) {
 	err = p.tx.NewSelect().ColumnExpr("count(*)").TableExpr("(?) AS few", q.ColumnExpr("1").Limit(int64(limit))).

@@ -30,12 +30,8 @@ func (p *plan) hasValue(ctx context.Context, t query.Term) (condition, cost, err
 	if !hasIndex {
 		return p.hasCommonMark(matching), scanned, nil
 	}
-	most := p.limits.Titles
-	if p.endsEarly {
-		most = p.limits.Rows
-	}
-	n, err := p.countMarks(ctx, matching, most+1)
-	if n > most {
+	n, err := p.countMarks(ctx, matching, p.mostOfFew()+1)
+	if n > p.mostOfFew() {
 		return p.hasCommonMark(matching), scanned, err
 	}
 	return p.hasMark(matching), few, err

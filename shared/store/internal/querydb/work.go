@@ -115,9 +115,9 @@ func (p *plan) hasStatus(ctx context.Context, t query.Term) (condition, cost, er
 	c := each(t.Values, func(value string) condition { return fixed(p.isInState(value)) })
 	switch {
 	case isOnly(t, federation.WorkNeeded):
-	case isOnly(t, federation.WorkSettled):
+	case isOnly(t, federation.WorkSettled) && len(p.Query.Of(query.ID)) == 0:
 		ended := func() *bun.SelectQuery { return fromIndex(p.tx, "alerts_ended").Where(hasEnded + " IS TRUE") }
-		if n, err := p.countTo(ctx, ended(), p.limits.Titles+1); err != nil || n > p.limits.Titles {
+		if n, err := p.countTo(ctx, ended(), p.mostOfFew()+1); err != nil || n > p.mostOfFew() {
 			return c, scanned, err
 		}
 		return where("a.id IN (?)", ended().Column("id").Where("?", isSettled(p.Own))), few, nil
