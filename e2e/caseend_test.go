@@ -143,8 +143,9 @@ func TestSiteCanIgnoreRequestsToCloseItsAlerts(t *testing.T) {
 		quick(i, s)
 		s.PeersMayClose = false
 	}})
-	m.raise(t, 0, alert("Beacon", federation.High))
+	atOrigin := m.raise(t, 0, alert("Beacon", federation.High)).ID
 	id := m.openCase(t, 1, ask.NewCase{Title: "Beacons", Alerts: []string{m.arrives(t, 1, "Beacon")[0].ID}})
+	command(t, "alerts", "show", atOrigin[28:], "--api-base="+m.Sites[1].API) // the short ID is the same at each site
 	command(t, "cases", "close", id, "--at-origins", "--api-base="+m.Sites[1].API)
 	natstest.Eventually(t, "the origin has decided", func() bool {
 		text, err := os.ReadFile(log.Name())

@@ -36,10 +36,13 @@ var filterSpellings = map[string]map[string]string{
 	"tlp":    {"green": "tlp:green", "TLP:AMBER,red": "-tlp:green"},
 	"source": {"edr": "source:edr", "SURI*": "source:suricata", "federation:site-b": "origin:site-b"},
 	"origin": {"local": "origin:site-a", "site-b": "origin:peers", "site:site-b": "-origin:local", "site-a": "origin:local"},
-	"q":      {"bad.example": "bad[.]example", "mimikatz": "mimi*z", "nano* beacon": `"nanocore beacon"`},
-	"ioc":    {"bad.example": "ioc:*.bad.example", "203.0.113.0/24": "ioc:203.0.113.*", "ws-*": "asset:ws-1,ws-2"},
-	"owner":  {"Ana": "owner:ana", "-": "owner:none"},
-	"since":  {"2020-01-01T00:00:00Z": "received:>1h"},
+	"q": {
+		"mimikatz,scan": "scan,mimikatz", "bad.example": "bad[.]example", "mimikatz": "mimi*z",
+		"nano* beacon": `"nanocore beacon"`,
+	},
+	"ioc":   {"bad.example": "ioc:*.bad.example", "203.0.113.0/24": "ioc:203.0.113.*", "ws-*": "asset:ws-1,ws-2"},
+	"owner": {"Ana": "owner:ana", "-": "owner:none"},
+	"since": {"2020-01-01T00:00:00Z": "received:>1h"},
 }
 
 func TestEveryWayToFilterFindsTheSameAlerts(t *testing.T) {
@@ -65,6 +68,9 @@ func TestEveryWayToFilterFindsTheSameAlerts(t *testing.T) {
 					value := rapid.SampledFrom(slices.Sorted(maps.Keys(filterSpellings[name]))).Draw(r, name)
 					filters.Set(name, value)
 					text += " " + filterSpellings[name][value]
+				}
+				if filters.Get("source") == "edr" && !filters.Has("origin") {
+					text += " origin:local"
 				}
 				order := rapid.SampledFrom(federation.AlertOrders()).Draw(r, "order")
 				if n := compareAnswers(t, r, m.Sites[0].API, filters.Encode(), text, order, all); n > 0 && n < len(all) {

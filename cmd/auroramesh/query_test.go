@@ -13,7 +13,7 @@ func TestQueryListsGroupsExportsAndChangesAlerts(t *testing.T) {
 	s.expect(0, "1 of 1 matching alert\n", "", "alerts", "--query", "seen:2026-01-31")
 	s.expect(0, "2 of 2 groups, 3 matching alerts", "", "alerts", "--group-by", "title")
 	s.expect(2, "one of the fields severity", "", "alerts", "--query", "sev:high")
-	s.expect(2, "replace the other filters", "", "alerts", "--query", "a", "--severity", "high")
+	s.expect(0, "1 of 1 matching alert", "", "alerts", "--query", "a", "--severity", "high")
 	s.expect(2, "2 matching alerts, add --yes", "", "alerts", "set-status-all", "beacon", "resolved")
 	s.expect(0, "2 of 2 matching alerts changed", "", "alerts", "set-status-all", "beacon", "resolved", "--yes")
 	s.expect(0, "1 of 1 matching alert\n", "", "alerts", "--query", "status:open")

@@ -47,7 +47,7 @@ func (g *gateway) registerAlertList(api huma.API) {
 			if err != nil {
 				return nil, err
 			}
-			list.Hints = query.HintsOf(in.String())
+			list.Hints = append(in.Hints(), list.Hints...)
 			return reply(encodeAlerts(list, f.Fields))
 		})
 }
@@ -154,7 +154,8 @@ func filterBindings(f *query.Filter) []binding {
 			"origin and untouched here. needs_work: open and not settled", several(statuses, ""))),
 		bind(&f.TLP, inQuery("tlp", "Only alerts with one of these TLP labels, separated by commas. Case and a leading "+
 			"TLP: are ignored", several(enumOf(federation.TLPs()), tlpFormat))),
-		bind(&f.Source, inQuery("source", "Only alerts of this sensor at any site, or of a peer, e.g. federation:site-b",
+		bind(&f.Source, inQuery("source", "Only alerts with this source, e.g. suricata or federation:site-b. With origin "+
+			"or *, also the alerts of that sensor at peers",
 			textOf(federation.MaxSource))),
 		bind(&f.Text, inQuery("q", "Only alerts with all of these words in their texts, values or notes. They may be "+
 			"defanged, and * stands for any text", textOf(federation.MaxSearch))),

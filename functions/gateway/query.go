@@ -40,7 +40,7 @@ func (g *gateway) listMatching(ctx context.Context, text string,
 	page, err := call(ctx, g, ask.QueryAlerts, r)
 	return ask.List[federation.Alert]{
 		Items: page.Items, Total: page.Total, More: page.More, Limit: f.Limit, Next: page.Next.String(),
-		SearchedTo: page.SearchedTo, Indexing: page.Indexing,
+		SearchedTo: page.SearchedTo, Indexing: page.Indexing, Hints: page.Hints,
 	}, err
 }
 

@@ -23,7 +23,7 @@ func (t Term) holds(own federation.SiteID, a federation.Alert) bool {
 	case TLP:
 		return t.HasName(string(a.TLP.OrDefault()))
 	case Source:
-		return t.HasName(a.Source) || t.HasName(a.Sensor())
+		return t.HasName(a.Source) || !t.Exact && t.HasName(a.Sensor())
 	case Origin:
 		site, group := own, federation.OriginLocal
 		if a.Origin != nil {

@@ -70,7 +70,7 @@ var specs = []Spec{
 	{Severity, texts(federation.Severities()), "<>=", true},
 	{Status, slices.Concat(texts(federation.WorkStates()), texts(federation.AlertStatuses()), []string{AnyStatus}), "=",
 		true},
-	{Source, nil, "", false},
+	{Source, nil, "=", false},
 	{Origin, []string{federation.OriginLocal, federation.OriginPeers}, "", false},
 	{Owner, []string{Me, Nobody}, "", false},
 	{TLP, texts(federation.TLPs()), "", true},
@@ -131,8 +131,8 @@ func (t token) term(now time.Time, me string, isLiteral bool) (term Term, allowe
 		if w.operator != "" && !strings.Contains(spec.operators, w.operator[:1]) {
 			return term, "a value without " + w.operator + ", or a value in quotes"
 		}
-		if term.Field == Title && (w.operator == "=") != term.Exact {
-			return term, "= before each title, or before none"
+		if (term.Field == Title || term.Field == Source) && (w.operator == "=") != term.Exact {
+			return term, "= before each " + string(term.Field) + ", or before none"
 		}
 		if allowed := term.add(spec, w, now, me); allowed != "" {
 			return term, allowed

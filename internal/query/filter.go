@@ -32,7 +32,7 @@ func OfList(f federation.AlertFilter) Filter {
 		if one.Open {
 			status = cmp.Or(string(one.Status), string(federation.WorkOpen))
 		}
-		statuses, sources = append(statuses, status), append(sources, patternWord(one.Source))
+		statuses, sources = append(statuses, status), append(sources, of.sourceWord(one.Source))
 	}
 	of.Query = anyOf(Status, statuses) + " " + anyOf(Source, sources)
 	return of
@@ -76,7 +76,7 @@ func (f Filter) String() string {
 	}
 	terms := slices.Concat([]string{
 		list(Severity, f.Severity, quoteIfNeeded), list(Status, f.Status, statusWord), list(TLP, f.TLP, quoteIfNeeded),
-		list(Origin, f.Origin, quoteIfNeeded), anyOf(Source, []string{patternWord(f.Source)}),
+		list(Origin, f.Origin, quoteIfNeeded), anyOf(Source, []string{f.sourceWord(f.Source)}),
 		anyOf(Owner, []string{patternWord(f.Owner)}), valueTerm(strings.TrimSpace(f.IOC)),
 		timeTerm(">=", f.Since), timeTerm("<", f.Until),
 	}, wordTerms(f.Text), []string{strings.TrimSpace(f.Query)})
@@ -98,6 +98,15 @@ func statusWord(status string) string {
 		return EvenMuted + status
 	}
 	return patternWord(status)
+}
+
+// sourceWord returns the word for the filter source. Programs use this filter to tell the alerts of their site from
+// copies, so it includes copies only together with a wildcard or an origin.
+func (f Filter) sourceWord(source string) string {
+	if source == "" || f.Origin != "" || strings.Contains(source, wildcard) {
+		return patternWord(source)
+	}
+	return "=" + quoteIfNeeded(source)
 }
 
 // patternWord returns a text as a word whose wildcards work, unless it needs quotes.
@@ -129,21 +138,44 @@ func timeTerm(operator string, at time.Time) string {
 // the whole text, so 10.0.0.1 finds 10.0.0.12.
 func wordTerms(text string) (terms []string) {
 	text = strings.ToLower(strings.TrimSpace(text))
-	whole := ""
-	if t, err := federation.ParseSearchTerm(text); err == nil && t.Type == federation.IP {
-		whole = "," + t.Value + wildcard
-	} else if err == nil && !strings.EqualFold(t.Value, text) {
-		whole = "," + quote(t.Value)
-	}
+	whole := valueWord(text)
 	for w := range strings.FieldsSeq(text) {
-		if t := scan(w)[0]; t.field != "" || t.not || w == "-" || patternWord(w) != w {
-			w = quote(w)
+		words := []string{textWord(w), valueWord(w), whole}
+		if parts := strings.Split(w, ","); strings.Count(text, ",") <= maxAlternatives && !slices.Contains(parts, "") {
+			for _, part := range parts {
+				words = append(words, textWord(part))
+			}
 		}
-		if !slices.Contains(terms, w+whole) {
-			terms = append(terms, w+whole)
+		slices.Sort(words)
+		if term := strings.TrimPrefix(strings.Join(slices.Compact(words), ","), ","); !slices.Contains(terms, term) {
+			terms = append(terms, term)
 		}
 	}
 	return terms
+}
+
+// maxAlternatives is the number of commas up to which they separate alternatives in the filter for a text.
+const maxAlternatives = 20
+
+// textWord returns the word that searches for a text without spaces.
+func textWord(text string) string {
+	if strings.HasPrefix(text, "-") || scan(text + ",x")[0].field != "" {
+		return quote(text)
+	}
+	return patternWord(text)
+}
+
+// valueWord returns the word for the values that begin with a text, or nothing if [textWord] finds them.
+func valueWord(text string) string {
+	switch t, err := federation.ParseSearchTerm(text); {
+	case err == nil && t.Type == federation.IP && strings.Contains(t.Value, ":"): // its start could look like a field
+		return wildcard + t.Value + wildcard
+	case err == nil && t.Type == federation.IP:
+		return t.Value + wildcard
+	case err == nil && !strings.EqualFold(t.Value, text):
+		return quote(t.Value)
+	}
+	return ""
 }
 
 // Params returns the filters as the parameters of a request to the API.

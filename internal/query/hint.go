@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/period"
 )
 
 // habits are notations of other query languages. In a query, they are ordinary text.
@@ -16,13 +17,15 @@ var habits = []struct {
 	isWhole bool // the notation is a term of its own, and never the value of a field
 	advice  string
 }{
-	{regexp.MustCompile(`(?i)^or$`), true, "For alternatives, use a comma: nanocore,checksum"},
-	{regexp.MustCompile(`\|`), false, "For alternatives, use a comma: nanocore,checksum"},
+	{regexp.MustCompile(`(?i)^or$`), true, "For alternatives, use a comma, as in trojan,beacon"},
+	{regexp.MustCompile(`\|`), false, "For alternatives, use a comma, as in trojan,beacon"},
 	{regexp.MustCompile(`(?i)^(and$|&&?$|\+\pL)`), true, "All terms must hold, so a space is enough"},
-	{regexp.MustCompile(`(?i)^(not$|!)`), false, "To exclude a term, put a minus sign before it: -checksum"},
+	{regexp.MustCompile(`(?i)^(not$|!)`), false, "To exclude a term, put a minus sign before it, as in -scan"},
 	{regexp.MustCompile(`^(\([^)]*|[^(]*\)|\(.*\))$`), false, "Queries have no parentheses: severity:high,critical"},
 	{regexp.MustCompile(`^'|'$`), false, `For a phrase, use double quotes: "pass the hash"`},
-	{regexp.MustCompile(`^%\pL|\pL%$|^[^/=]*\?[^=]*$|^\^`), false, "The only wildcard is *: nano*"},
+	{regexp.MustCompile(`^%\pL|\pL%$|^[^/=]*\?[^=]*$|^\^|^(\d+\.)+[xX]\b`), false, "The only wildcard is *"},
+	{regexp.MustCompile(`(?i)^(` + strings.Join(fieldNames(), "|") + `):`), false,
+		"Name the field only once, as in title:trojan,beacon"},
 	{regexp.MustCompile(`(?i)^(` + strings.Join(fieldNames(), "|") + `)?(!?=|[<>])`), true,
 		"A colon follows the name of a field: severity:>=high"},
 }
@@ -49,6 +52,42 @@ func HintsOf(text string) []string {
 	q, _ := Parse(text, time.Now(), Me) // the request itself reports an error
 	return q.Hints()
 }
+
+// Hints returns the hints for the query of the filters, and for terms in the filter that takes only words.
+func (f Filter) Hints() []string {
+	all := HintsOf(f.String())
+	for _, t := range scan(f.Text) {
+		if t.not || fieldNamed(t.field) != nil {
+			return append(all, quote(t.text)+" is searched as text. For fields and minus signs, use --query, or query in the API")
+		}
+	}
+	return all
+}
+
+// HintsForNoMatch returns sentences about terms that are often right, but can be the reason why nothing matches.
+func (q Query) HintsForNoMatch() (all []string) {
+	for _, t := range q {
+		_, value, _ := strings.Cut(t.Text, ":")
+		_, isAge := period.Parse(strings.TrimLeft(value, "<="), maxAge)
+		switch {
+		case t.Not:
+		case t.Field == IOC || t.Field == Asset:
+			all = append(all, "A value can be an IOC in one alert and an asset in another. value:"+value+" finds both")
+		case t.Field == Owner && slices.ContainsFunc([]string{"unassigned", "nobody", "null", "-"}, t.HasName):
+			all = append(all, "For alerts without an owner, use owner:none")
+		case len(t.Spans) > 0 && isAge && value[0] == '<':
+			all = append(all, t.Text+" means longer ago. For recent alerts, use "+strings.Replace(t.Text, "<", ">", 1))
+		case t.Field != Word && t.Field != Title || t.IsLiteral:
+		case len(t.Patterns) == 0 && strings.Contains(t.Text, wildcard):
+			all = append(all, "In quotes, * is an ordinary character")
+		case dotStar.MatchString(t.Text):
+			all = append(all, "In "+t.Text+", the dot is an ordinary character. * alone stands for any text")
+		}
+	}
+	return all
+}
+
+var dotStar = regexp.MustCompile(`(^|\D)\.\*`)
 
 func (t Term) hint() string {
 	for _, token := range scan(t.Text) {

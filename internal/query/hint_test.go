@@ -19,7 +19,7 @@ func TestNotationsOfOtherLanguagesGetHints(t *testing.T) {
 		"severity:high severity:low": "severity:high,low", query.Stored("title:nano*"): "wildcards:on",
 		`"or"`: "", "nano*": "", "https://a.example/?b=c": "", "100%": "", "status:open status:new": "", "a[.]example": "",
 		"severity:>=high severity:high": "", query.Stored("ioc:*.bad.example field.team:*"): "",
-		query.Stored("wildcards:on nano*"): "", "title:or": "",
+		query.Stored("wildcards:on nano*"): "", "title:or": "", "title:a,title:b": "only once", "10.0.0.x": "wildcard",
 	} {
 		if got := strings.Join(query.HintsOf(text), "\n"); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", text, got, want)
@@ -39,6 +39,7 @@ func TestStoredQueryHasWildcardsOnlyOnRequest(t *testing.T) {
 func TestAnyTextInFiltersSpellsValidQuery(t *testing.T) {
 	pieces := rapid.SampledFrom([]string{
 		"a", " ", "*", `"`, "„", ",", "-", "=", ">", ":", "OR", "severity", "10.0.0.1", "[.]", "\\", "/8", "ä", "field.",
+		"abcd::1",
 	})
 	rapid.Check(t, func(t *rapid.T) {
 		for range 50 {
@@ -51,4 +52,12 @@ func TestAnyTextInFiltersSpellsValidQuery(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestTermsInFilterForTextGetHint(t *testing.T) {
+	for text, want := range map[string]int{"trojan -scan": 1, "severity:high": 1, "a,b": 0, `C:\x ws-1`: 0} {
+		if got := (query.Filter{Text: text}).Hints(); len(got) != want {
+			t.Errorf("%s: got %q", text, got)
+		}
+	}
 }

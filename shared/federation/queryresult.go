@@ -42,6 +42,8 @@ type QueryPage struct {
 	Severities map[Severity]int `json:"severities"`
 	// Next is the position after which the next page starts, or zero. A page can be empty and have a next one.
 	Next Cursor `json:"next,omitzero"`
+	// Hints name possible reasons why expected alerts are missing.
+	Hints []string `json:"hints,omitempty"`
 }
 
 // AlertGroup counts the matching alerts that have the same value in one field.

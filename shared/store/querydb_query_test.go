@@ -17,7 +17,7 @@ import (
 
 func TestQueriesOnEveryDatabase(t *testing.T) {
 	dbtest.Run(t, termsSelectAlerts, pagesAndTotalsCoverAllMatches, stoppedSearchSaysHowFarItCame, groupsCoverAllMatches,
-		relatedAlertsHaveVerdictsAndCases)
+		emptyResultsHaveHints, relatedAlertsHaveVerdictsAndCases)
 }
 
 // queue is a store whose alerts have titles that begin with a letter.
@@ -39,7 +39,7 @@ func newQueue(t *testing.T, f dbtest.Fixture) queue {
 	for n, a := range []federation.NewAlert{
 		{Title: "a Pass the Hash", Severity: "critical", Source: "Wazuh", AffectedAssets: []string{"10.9.0.1"},
 			MitreTechniques: []string{"T1550.002"}},
-		{Title: "b Beacon", Severity: "low", Source: "suricata", Description: "sid 2001743, 100%", TLP: "red",
+		{Title: "b Beacon", Severity: "low", Source: "suricata", Description: "sid 2001743, 100% to 192.0.2.54", TLP: "red",
 			AffectedAssets: []string{"10.9.0.12"}, IOCs: iocs("cdn-1.example.org", `C:\Users\Public\evil.exe`)},
 		{Title: "c Ärger", Severity: "high", Source: "suricata", AffectedAssets: []string{"ws-1.corp.example"},
 			IOCs: iocs("https://long.example/a", "10.9.0.1")},
@@ -130,6 +130,7 @@ func termsSelectAlerts(t *testing.T, f dbtest.Fixture) {
 			"-asset:ws-*": "abde", "asset:*.12": "b", "ioc:*.example.org": "b", "ioc:*.exe": "b", "technique:t15*": "a",
 			"field.team:fin*": "b", "wildcards:off bea*": "", "wildcards:off -source:*zuh": "abcde",
 			"id:" + q.ids["c"][28:]: "c", q.ids["c"][28:]: "c", "status:=new": "abce",
+			"192.0.2.54": "b", "192.0.2.5": "", "92.0.2.54": "", "wildcards:off 192.0.2.5": "b",
 		} {
 			page := dbtest.Must(q.QueryAlerts(t.Context(), q.selection(text), store.PageRequest{Sort: federation.OldestFirst}))(t)
 			if got := letters(page.Items); got != want || page.Total != len(want) || page.More {
@@ -219,5 +220,19 @@ func relatedAlertsHaveVerdictsAndCases(t *testing.T, f dbtest.Fixture) {
 	if !slices.EqualFunc(r.Alerts, []string{"c Ärger: ", "d Scan: our scanner"},
 		func(a federation.RelatedAlert, want string) bool { return a.Title+": "+a.Reason == want }) {
 		t.Errorf("got the alerts %+v", r.Alerts)
+	}
+}
+
+func emptyResultsHaveHints(t *testing.T, f dbtest.Fixture) {
+	q := newQueue(t, f)
+	for text, want := range map[string]string{
+		"ioc:10.9.0.12": "value:10.9.0.12", "owner:unassigned": "owner:none", "received:<30d": "received:>30d",
+		"origin:londn": "not know origin:londn", "source:suricatta": "suricata,", "bea.*": "the dot", `"bea*"`: "In quotes",
+		"source:=wazuh": "Other sites", "source:edr severity:info": "", "ioc:10.9.0.1": "", "origin:peers severity:info": "",
+	} {
+		got := strings.Join(dbtest.Must(q.QueryAlerts(t.Context(), q.selection(text), store.PageRequest{}))(t).Hints, "\n")
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
 	}
 }

@@ -15,8 +15,8 @@ func TestWorkOnEveryDatabase(t *testing.T) { dbtest.Run(t, allCountersAgreeOnAle
 func allCountersAgreeOnAlertsThatNeedWork(t *testing.T, f dbtest.Fixture) {
 	q, ctx := queue{f.Migrated(t), t, map[string]string{}}, t.Context()
 	for i, title := range []string{"a open", "b closed", "c retracted", "d noted", "e owned", "f triaged", "g reopened",
-		"h noted by a function", "i noted at a third site"} {
-		a := dbtest.Received(t, title[:1])
+		"h noted by a function", "i noted at a third site", "j in a case"} {
+		a := dbtest.Received(t, dbtest.NewID(t))
 		a.Title, a.CreatedAt, q.ids[title[:1]] = title, dbtest.After(time.Duration(i)*time.Second), a.ID
 		if title == "c retracted" {
 			dbtest.Must(q.ReceiveAlerts(ctx, []federation.Alert{a}, nil))(t)
@@ -31,6 +31,9 @@ func allCountersAgreeOnAlertsThatNeedWork(t *testing.T, f dbtest.Fixture) {
 		dbtest.Must(q.UpdateAlert(ctx, dbtest.Own.ID, q.ids[letter], federation.AlertPatch{Status: status}, dbtest.T0,
 			func(_, _ federation.Alert) ([]store.Outgoing, error) { return nil, nil }))(t)
 	}
+	inCase := dbtest.Must(federation.NewCaseAlert(dbtest.Own.ID, dbtest.Must(q.Alert(ctx, q.ids["j"]))(t)))(t)
+	dbtest.OpenCase(t, q.Store, dbtest.OpenedAs("Beacons", federation.High),
+		store.NewEntry{Kind: federation.EntryCaseAlert, Body: inCase})
 	set("f", federation.Triaged)
 	set("g", federation.Resolved)
 	set("g", federation.New)
@@ -44,8 +47,8 @@ func allCountersAgreeOnAlertsThatNeedWork(t *testing.T, f dbtest.Fixture) {
 	for _, limit := range []int{1, 1000} {
 		q.limit(limit)
 		for text, want := range map[string]string{
-			"status:needs_work": "adefg", "status:settled": "bchi", "status:open": "abcdefghi", "-status:needs_work": "bchi",
-			"status:needs_work noted": "d", "status:needs_work origin:local": "", "status:needs_work,settled": "abcdefghi",
+			"status:needs_work": "adefgj", "status:settled": "bchi", "status:open": "abcdefghij", "-status:needs_work": "bchi",
+			"status:needs_work noted": "d", "status:needs_work origin:local": "", "status:needs_work,settled": "abcdefghij",
 		} {
 			for _, uncounted := range []bool{false, true} {
 				r := store.PageRequest{Sort: federation.OldestFirst, Limit: 2, Uncounted: uncounted}
@@ -55,8 +58,8 @@ func allCountersAgreeOnAlertsThatNeedWork(t *testing.T, f dbtest.Fixture) {
 			dbtest.Equal(t, text+" in groups", groups.Total, len(want))
 		}
 	}
-	dbtest.Equal(t, "counter of the queue", dbtest.Must(q.ListsOf(q.selection("")).CountWork(ctx))(t).Items[0].Open, 5)
-	dbtest.Equal(t, "wall", dbtest.Must(q.OpenAlerts(ctx, dbtest.Own.ID))(t).Items[0].Critical, 5)
+	dbtest.Equal(t, "counter of the queue", dbtest.Must(q.ListsOf(q.selection("")).CountWork(ctx))(t).Items[0].Open, 6)
+	dbtest.Equal(t, "wall", dbtest.Must(q.OpenAlerts(ctx, dbtest.Own.ID))(t).Items[0].Critical, 6)
 	period := federation.ReportPeriod{From: dbtest.T0, To: dbtest.After(time.Hour)}
-	dbtest.Equal(t, "report", len(dbtest.Must(q.ShiftReport(ctx, dbtest.Own.ID, period))(t).OpenAlerts), 5)
+	dbtest.Equal(t, "report", len(dbtest.Must(q.ShiftReport(ctx, dbtest.Own.ID, period))(t).OpenAlerts), 6)
 }

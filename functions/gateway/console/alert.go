@@ -116,6 +116,10 @@ func (k *Console) showAlert(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	a, err := call(r.Context(), k, ask.GetAlert, id)
+	if fault.Is(err, fault.NotFound) && shortid.IsEnd(id.ID) && shortid.Of(id.ID) == id.ID {
+		http.Redirect(w, r, queueRequest{}.href(query.Is(query.ID, id.ID)), http.StatusSeeOther)
+		return
+	}
 	if err != nil {
 		k.showError(w, r, "alert", title, err)
 		return
@@ -162,8 +166,13 @@ func (k *Console) showAlert(w http.ResponseWriter, r *http.Request) {
 // IsMine reports whether the reader is the only owner of the alert.
 func (p alertPage) IsMine() bool { return p.Me != "" && p.OwnerNames() == p.Me }
 
-// ShortID returns the end of the ID, which commands accept instead of the whole ID.
-func (p alertPage) ShortID() string { return shortid.Of(p.ID) }
+// ShortID returns the end of the ID at the origin, by which queries and commands find the alert at every site.
+func (p alertPage) ShortID() string {
+	if o := p.Alert.Origin; o != nil {
+		return shortid.Of(o.AlertID)
+	}
+	return shortid.Of(p.ID)
+}
 
 func statusChoices(selected federation.AlertStatus) (all []choice) {
 	for _, s := range federation.AlertStatuses() {

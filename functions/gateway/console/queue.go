@@ -258,7 +258,7 @@ func (k *Console) showPeople(w http.ResponseWriter, r *http.Request) {
 
 // describe sets the total and the links of a page.
 func (p *queuePage) describe(page federation.QueryPage, r queueRequest, mayWrite bool) {
-	p.IsOpenOnly = r.text() != p.Query
+	p.IsOpenOnly, p.Hints = r.text() != p.Query, append(p.Hints, page.Hints...)
 	if p.Total = plural(page.Total, "alert"); page.More {
 		p.Total = "At least " + p.Total
 	}

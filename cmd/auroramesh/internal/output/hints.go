@@ -3,13 +3,14 @@ package output
 import (
 	"fmt"
 	"io"
-
-	"github.com/auroramesh/auroramesh/internal/query"
+	"slices"
 )
 
-// WriteHints writes a line for each part of a query that was probably meant differently.
-func WriteHints(w io.Writer, text string) {
-	for _, hint := range query.HintsOf(text) {
-		fmt.Fprintln(w, "auroramesh:", Plain(hint))
+// WriteHints writes a line for each hint about a query, except for those that were written before.
+func WriteHints(w io.Writer, hints []string, written ...string) {
+	for _, hint := range hints {
+		if !slices.Contains(written, hint) {
+			fmt.Fprintln(w, "auroramesh:", Plain(hint))
+		}
 	}
 }

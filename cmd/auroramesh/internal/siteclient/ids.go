@@ -73,7 +73,8 @@ func idsIn(v *kong.Value) (ids []*string) {
 // IsShortID reports whether a text is the end of an ID, and not a whole one.
 func IsShortID(text string) bool { return shortid.IsEnd(text) && uuid.Validate(text) != nil }
 
-// Candidates returns the titles of the alerts or cases whose ID has the given end, by ID.
+// Candidates returns the titles of the alerts or cases whose ID has the given end, by ID. For an alert, its ID at the
+// origin counts too.
 func Candidates(ctx context.Context, client *apiclient.Client, kind, end string) (map[string]string, error) {
 	titles := map[string]string{}
 	if kind != "case" {
@@ -97,11 +98,10 @@ func Candidates(ctx context.Context, client *apiclient.Client, kind, end string)
 	return titles, nil
 }
 
-// OnlyID returns the only key of titles that has the given end. If there are several, the error lists them.
+// OnlyID returns the only key of titles, which are the candidates for the end of an ID.
+// If there are several, the error lists them.
 func OnlyID(kind, end string, titles map[string]string) (string, error) {
-	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(titles)), func(id string) bool {
-		return !strings.HasSuffix(id, strings.ToLower(end))
-	})
+	ids := slices.Sorted(maps.Keys(titles))
 	switch len(ids) {
 	case 0:
 		return "", fault.New(fault.NotFound, "there is no %s whose ID ends with %q", kind, end)

@@ -31,7 +31,7 @@ func (s Tables) ListAlerts(ctx context.Context, f federation.AlertFilter) (feder
 	}
 	page, err := s.page(ctx, query.OfList(f), r)
 	list.Items, list.Total, list.More, list.Next = page.Items, page.Total, page.More, page.Next.String()
-	list.SearchedTo, list.Indexing = page.SearchedTo, page.Indexing
+	list.SearchedTo, list.Indexing, list.Hints = page.SearchedTo, page.Indexing, page.Hints
 	if !f.IsCounted() {
 		list.Total, list.More = len(list.Items), list.Next != "" || list.SearchedTo != nil
 	} else if len(list.Items) < f.Limit {

@@ -51,6 +51,9 @@ func (s Tables) QueryAlerts(ctx context.Context, of Selection, r PageRequest) (p
 		} else {
 			page, err = p.find(ctx)
 		}
+		if page.Hints = p.hints; err == nil && page.Total == 0 && r.After.IsZero() {
+			page.Hints, err = p.explainNoMatch(ctx)
+		}
 		return err
 	})
 	return page, err

@@ -2,16 +2,17 @@ package querydb
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 	"github.com/uptrace/bun/dialect"
 
 	"github.com/auroramesh/auroramesh/internal/match"
 	"github.com/auroramesh/auroramesh/internal/query"
+	"github.com/auroramesh/auroramesh/internal/shortid"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
@@ -75,7 +76,9 @@ type plan struct {
 	tx         bun.IDB
 	limits     sqldb.SearchLimits
 	filters    []filter
-	isByID     bool   // the leading filter lists the matches in a window
+	isByID     bool     // the leading filter lists the matches in a window
+	sources    []string // the stored ones, if a term has needed them
+	hints      []string
 	words      []word // for which [plan.skipBlocks] has yet to run
 	cost       cost
 	index      bun.Safe   // has the cells of a counted plan
@@ -267,7 +270,15 @@ func (p *plan) hasSource(ctx context.Context, t query.Term) (condition, cost, er
 		if err != nil {
 			return nil, 0, err
 		}
+		p.sources = append(p.sources, stored...)
 		found := slices.DeleteFunc(slices.Clone(stored), func(s string) bool { return !t.HasName(s) })
+		if t.Exact && column != sourceColumns[0] {
+			if len(found) > 0 && !t.Not {
+				p.hints = append(p.hints, "Other sites have alerts of this sensor too. To include them, use the query "+
+					query.Is(query.Source, found[0]))
+			}
+			continue
+		}
 		if len(stored) == maxSources {
 			found = append(found, t.Values...)
 			all = append(all, p.like("a."+column, t.Patterns)...)
@@ -312,9 +323,6 @@ func (p *plan) isWithin(t query.Term) condition {
 	return anyOf(all)
 }
 
-// endOfID matches a text that is long enough to stand for the IDs that end with it.
-var endOfID = regexp.MustCompile(`^[0-9a-f-]{6,35}$`)
-
 // hasID selects the alerts that have one of the IDs at this site or at their origin, or an ID that ends with it.
 func (p *plan) hasID(ctx context.Context, t query.Term, ids []string) (condition, error) {
 	var sites []federation.SiteID
@@ -325,7 +333,7 @@ func (p *plan) hasID(ctx context.Context, t query.Term, ids []string) (condition
 	for _, id := range ids {
 		id = strings.ToLower(id)
 		var whole []string
-		if endOfID.MatchString(id) && !t.IsLiteral { // each part reads only an index
+		if shortid.IsEnd(id) && uuid.Validate(id) != nil && !t.IsLiteral { // each part reads only an index
 			if err := p.tx.NewRaw(`SELECT id FROM alerts WHERE id LIKE ?0 UNION ALL
 				SELECT origin_alert_id FROM alerts WHERE origin_site IS NOT NULL AND origin_alert_id LIKE ?0 LIMIT ?1`,
 				"%"+id, federation.MaxPageLimit).Scan(ctx, &whole); err != nil {

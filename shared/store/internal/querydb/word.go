@@ -2,14 +2,17 @@ package querydb
 
 import (
 	"context"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/google/uuid"
 	"github.com/uptrace/bun"
+	"github.com/uptrace/bun/dialect"
 
 	"github.com/auroramesh/auroramesh/internal/query"
+	"github.com/auroramesh/auroramesh/internal/shortid"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/worddb"
@@ -63,7 +66,12 @@ func (p *plan) hasWord(ctx context.Context, t query.Term) (condition, error) {
 	words = sqldb.Distinct(words)
 	patterns, texts := anywhere(words, t.Patterns), p.hasUnicodeTitle(t)
 	for _, column := range worddb.TextColumns() {
-		texts = append(texts, p.like(column, patterns)...)
+		for i, c := range p.like(column, patterns) {
+			if i < len(words) && !t.IsLiteral {
+				c = p.wholeAddress(c, column, words[i])
+			}
+			texts = append(texts, c)
+		}
 	}
 	noted, costOfNotes, err := p.hasNote(ctx, patterns)
 	if err != nil {
@@ -74,7 +82,7 @@ func (p *plan) hasWord(ctx context.Context, t query.Term) (condition, error) {
 		inMark: sqldb.Or(p.like("m.value", inValues(words, t.Patterns))...), matchesMark: p.matching(t.Questions),
 	}
 	if ids := slices.DeleteFunc(words, func(w string) bool {
-		return uuid.Validate(w) != nil && (len(w) != shortID || !endOfID.MatchString(strings.ToLower(w)))
+		return uuid.Validate(w) != nil && (len(w) != shortID || !shortid.IsEnd(w))
 	}); len(ids) > 0 {
 		c, err := p.hasID(ctx, t, ids)
 		if err != nil {
@@ -86,6 +94,17 @@ func (p *plan) hasWord(ctx context.Context, t query.Term) (condition, error) {
 		p.words = append(p.words, w)
 	}
 	return anyOf(append([]condition{fixed(w.inText), p.hasMark(sqldb.Or(w.inMark, w.matchesMark))}, w.others...)), nil
+}
+
+// wholeAddress narrows the condition that a column contains a word. No digit may be next to an IPv4 address.
+func (p *plan) wholeAddress(contains sqldb.Condition, column, word string) sqldb.Condition {
+	switch address, err := netip.ParseAddr(word); {
+	case err != nil || !address.Is4():
+		return contains
+	case p.tx.Dialect().Name() == dialect.PG:
+		return bun.SafeQuery("? AND ' ' || ? || ' ' ~ ?", contains, bun.Ident(column), `\D`+regexp.QuoteMeta(word)+`\D`)
+	}
+	return bun.SafeQuery("? AND ' ' || ? || ' ' GLOB ?", contains, bun.Ident(column), "*[^0-9]"+word+"[^0-9]*")
 }
 
 // startOfAddress matches the first numbers of an IPv4 address.

@@ -34,6 +34,10 @@ func touches(own federation.SiteID) sqldb.Condition {
 	return bun.SafeQuery(ofAlert+" AND sl.site = ?", own)
 }
 
+// isInOpenCase holds if the row ca puts the copy a into an open case, which counts as a touch.
+const isInOpenCase = `substr(ca.about, length(ca.about) - 35) = a.origin_alert_id AND
+	EXISTS (SELECT 1 FROM cases WHERE cases.id = ca.case_id AND NOT cases.closed)`
+
 func isNotClosed() sqldb.Condition {
 	return sqldb.In("a.status", slices.DeleteFunc(federation.AlertStatuses(),
 		func(s federation.AlertStatus) bool { return slices.Contains(federation.ClosedStatuses(), s) }))
@@ -42,8 +46,8 @@ func isNotClosed() sqldb.Condition {
 func isOpen() sqldb.Condition { return bun.SafeQuery("? AND a.muted_by = ''", isNotClosed()) }
 
 func isSettled(own federation.SiteID) sqldb.Condition {
-	return bun.SafeQuery(hasEnded+" IS TRUE AND a.muted_by = '' AND NOT EXISTS (SELECT 1 FROM site_log AS sl WHERE ?)",
-		touches(own))
+	return bun.SafeQuery(hasEnded+" IS TRUE AND a.muted_by = '' AND NOT EXISTS (SELECT 1 FROM site_log AS sl WHERE ?) "+
+		"AND NOT EXISTS (SELECT 1 FROM case_alerts AS ca WHERE "+isInOpenCase+")", touches(own))
 }
 
 // NeedsWork returns the condition that the alert a is in the state [federation.WorkNeeded] at the site own.
@@ -57,7 +61,7 @@ func NeededWork(own federation.SiteID, at time.Time) sqldb.Condition {
 		NeedsWork(own), isOpen(), sqldb.Stamp(at), sqldb.Stamp(at))
 }
 
-// No index has the condition [NeedsWork], because it depends on two tables. So the alerts that need work are read in
+// No index has the condition [NeedsWork], because it depends on other tables. So the alerts that need work are read in
 // two parts: those in the index alerts_work, and the few that have ended but were touched.
 
 func isInWorkIndex() sqldb.Condition {
@@ -65,8 +69,9 @@ func isInWorkIndex() sqldb.Condition {
 }
 
 func isEndedButTouched(own federation.SiteID) sqldb.Condition {
-	return bun.SafeQuery("a.id IN (SELECT a.id FROM site_log AS sl CROSS JOIN alerts AS a WHERE ? AND "+hasEnded+
-		" IS TRUE AND a.muted_by = '')", touches(own))
+	const ended = " CROSS JOIN alerts AS a WHERE " + hasEnded + " IS TRUE AND a.muted_by = '' AND "
+	return bun.SafeQuery("a.id IN (SELECT a.id FROM site_log AS sl"+ended+"? UNION ALL SELECT a.id FROM case_alerts AS ca"+
+		ended+isInOpenCase+")", touches(own))
 }
 
 // fromIndex starts a query of the alerts a in which SQLite, which has no statistics here, uses the given index.

@@ -120,6 +120,7 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	page, filter, err := firstPage(ctx, client, filter, env.Err)
+	output.WriteHints(env.Err, page.Hints, selected.Hints()...)
 	for err == nil && c.All && page.Next != "" {
 		filter.Skip, filter.Limit = 0, ask.MaxLimit
 		if filter.After, err = federation.ParseCursor("next", page.Next); err != nil {
@@ -318,10 +319,13 @@ func attentionText(a federation.Attention) string {
 	return "another asset is affected since " + output.Stamp(&a.At)
 }
 
-// formatStatus returns the status of an alert and says if a mute rule hides the alert.
+// formatStatus returns the status of an alert and says if a mute rule hides the alert, or its origin has closed it.
 func formatStatus(a federation.Alert) string {
 	if a.IsMuted() {
 		return string(a.Status) + ", muted"
+	}
+	if federation.WorkClosedAtOrigin.Matches(a) && a.Retraction == nil {
+		return string(a.Status) + ", closed at origin"
 	}
 	return string(a.Status)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -36,6 +37,7 @@ func (c *listCmd) runQuery(ctx context.Context, env *program.Env, text string) e
 		r.Limit = ask.MaxLimit
 	}
 	page, err := client.QueryAlerts(ctx, r)
+	output.WriteHints(env.Err, page.Hints, query.HintsOf(text)...)
 	for err == nil && page.Next != "" && (c.All || len(page.Items) < c.Limit) { // the site may have stopped early
 		if r.After, err = federation.ParseCursor("next", page.Next); err != nil {
 			return err
@@ -145,7 +147,7 @@ func (c *statusAllCmd) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
-	output.WriteHints(env.Err, c.Query)
+	output.WriteHints(env.Err, query.HintsOf(c.Query))
 	// The last change among the matches gives the time by the clock of the site.
 	page, err := client.QueryAlerts(ctx, ask.QueryRequest{Query: c.Query, Sort: federation.LatestChangeFirst, Limit: 1})
 	if err != nil {

@@ -1,7 +1,6 @@
 package cases
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -147,12 +146,16 @@ func (c *removeAlertCmd) wholeID(ctx context.Context, env *program.Env, end stri
 	if err != nil {
 		return "", err
 	}
-	titles, err := siteclient.Candidates(ctx, client, "alert", end)
-	if err != nil {
-		return "", err
-	}
+	titles := map[string]string{}
 	for _, a := range slices.Concat(d.Alerts, d.RemovedAlerts) {
-		titles[a.ID] = cmp.Or(titles[a.ID], "alert of "+string(a.Origin))
+		if strings.HasSuffix(a.ID, strings.ToLower(end)) {
+			titles[a.ID] = "alert of " + string(a.Origin)
+		}
+	}
+	if len(titles) == 0 {
+		if titles, err = siteclient.Candidates(ctx, client, "alert", end); err != nil {
+			return "", err
+		}
 	}
 	return siteclient.OnlyID("alert", end, titles)
 }

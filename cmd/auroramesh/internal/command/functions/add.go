@@ -100,7 +100,7 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env) error {
 	if f, err = client.SaveFunction(ctx, f); err != nil {
 		return err
 	}
-	output.WriteHints(env.Err, query.Stored(f.Query))
+	output.WriteHints(env.Err, query.HintsOf(query.Stored(f.Query)))
 	var creds fncreds.Created
 	switch at := locate(ctx, c.Flags, client); {
 	case at.dir != "":
