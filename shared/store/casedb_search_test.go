@@ -28,7 +28,7 @@ func casesAreFoundByTextsAndValues(t *testing.T, f dbtest.Fixture) {
 	one := dbtest.OpenCase(t, s, dbtest.OpenedAs("One", federation.High), adding(stored), adding(copied),
 		dbtest.NoteOnCase(`Ran C:\Tools\Mimikatz, sent to 198.51.100[.]77.`))
 	two := dbtest.OpenCase(t, s, dbtest.OpenedAs("Two", federation.Low), value("domain", "c2.evil.com"),
-		value("ip", "192.0.2.9"), removed,
+		value("ip", "192.0.2.9"), value("ip", "203.0.113.0/24"), removed,
 		store.NewEntry{Kind: federation.EntryNote, Body: federation.ValueNoteBody{Removes: removed.ID}},
 		store.NewEntry{Kind: federation.EntryChanged, Body: federation.ChangedBody{Summary: new("Große Übung")}})
 	list := func(f store.CaseFilter) (ids []string) {
@@ -40,12 +40,17 @@ func casesAreFoundByTextsAndValues(t *testing.T, f dbtest.Fixture) {
 	for text, want := range map[string][]string{
 		`tools\mimi`: {one}, "198.51.100.77": {one}, "nano*con": {one}, "ws-*": {one}, "worm": {one}, "übung": {two},
 		"evil[.]com": {one, two}, "192.0.2.0/24": {two}, two[28:]: {two}, "printer": nil, "summary": nil, "con*nano": nil,
+		"übung große": {two}, "mimikatz ws-17 nano*": {one}, `"sent to"`: {one}, `"to sent"`: nil, `"nano*"`: nil,
+		"worm,übung": {one, two}, "worm übung": nil, "evil -worm": {two}, `C:\Tools`: {one}, "mimikatz, sent": {one},
+		"203.0.113.44": {two}, "203.0.114.44": nil, "severity:high": nil,
 	} {
 		dbtest.Equal(t, text, list(store.CaseFilter{Text: text}), want)
 	}
 	dbtest.Equal(t, "second page", list(store.CaseFilter{Text: "evil", Page: federation.Page{Skip: 1}}), []string{two})
 	dbtest.Equal(t, "end of the ID", list(store.CaseFilter{IDEnd: strings.ToUpper(one[28:])}), []string{one})
-	for text, want := range map[string]int{"198.51.100.77": 1, "198.51.100.7": 0, "evil.com": 2, "mimikatz": 1} {
+	for text, want := range map[string]int{
+		"203.0.113.44": 1, "198.51.100.77": 1, "198.51.100.7": 0, "evil.com": 2, "mimikatz": 1,
+	} {
 		term := dbtest.Must(federation.ParseSearchTerm(text))(t)
 		dbtest.Equal(t, "cases with the value "+text, dbtest.Must(s.FindCases(ctx, term, false))(t).Total, want)
 	}

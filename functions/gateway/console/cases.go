@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -51,6 +52,9 @@ func (p casesPage) Heading() string {
 		return count(n) + " cases are offered to this site"
 	}
 }
+
+// Hints returns how the search was probably meant.
+func (p casesPage) Hints() []string { return query.HintsOf(p.Text) }
 
 type caseGroup struct {
 	Name, Count, Href string

@@ -7,10 +7,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/match"
+	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/internal/shortid"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -30,6 +32,32 @@ type search struct {
 	idEnd string
 	value func(federation.CaseValue) bool
 	text  func(string) bool // nil: only values count
+	terms []term            // if there are any, a case also matches if all of them hold
+}
+
+// term holds for a case if one of its alternatives matches, or if none does and isNegated is set.
+type term struct {
+	alternatives []search
+	isNegated    bool
+}
+
+// matches reports whether a case matches, and returns its first matching value, if any.
+func (s search) matches(id string, values []federation.CaseValue, texts []string) (value string, ok bool) {
+	if i := slices.IndexFunc(values, s.value); i >= 0 {
+		return values[i].Value, true
+	}
+	if s.text != nil && slices.ContainsFunc(texts, s.text) || s.idEnd != "" && strings.HasSuffix(id, s.idEnd) {
+		return "", true
+	}
+	for _, t := range s.terms {
+		if t.isNegated == slices.ContainsFunc(t.alternatives, func(word search) bool {
+			_, isFound := word.matches(id, values, texts)
+			return isFound
+		}) {
+			return "", false
+		}
+	}
+	return "", len(s.terms) > 0
 }
 
 // refanger restores the defanged values within a text in lower case.
@@ -43,9 +71,40 @@ func normalise(text string) string {
 	return text
 }
 
-// textSearch returns the search for [CaseFilter.Text].
+// textSearch returns the search for [CaseFilter.Text]. It finds the text as it is, and also reads it as a query if all
+// its terms are words.
 func textSearch(text string) search {
-	lower, parts := strings.ToLower(text), strings.Split(normalise(text), "*")
+	s := patternSearch(strings.Split(text, "*"))
+	q, err := query.Parse(text, time.Time{}, "")
+	if err != nil || len(q.Without(query.Word)) > 0 {
+		return s
+	}
+	for _, t := range q {
+		var alternatives []search
+		for _, word := range t.Values {
+			alternatives = append(alternatives, patternSearch(query.Pattern{word}))
+		}
+		for _, p := range t.Patterns {
+			alternatives = append(alternatives, patternSearch(p))
+		}
+		s.terms = append(s.terms, term{alternatives, t.Not})
+	}
+	return s
+}
+
+// isInNetwork reports whether v is a network that contains the address for which q asks.
+func isInNetwork(q match.Question, v federation.CaseValue) bool {
+	return !q.Exact && q.Type == federation.IP && v.Type == string(federation.IP) && strings.Contains(v.Value, "/") &&
+		match.Indicator(v.Type, v.Value).Matches(v.Type, q.Value)
+}
+
+// patternSearch returns the search for one word or phrase.
+func patternSearch(p query.Pattern) search {
+	text := strings.Join(p, "*")
+	lower, parts := strings.ToLower(text), make([]string, len(p))
+	for i, part := range p {
+		parts[i] = normalise(part)
+	}
 	s := search{text: func(t string) bool {
 		rest, isFound := normalise(t), false
 		for _, part := range parts {
@@ -57,7 +116,7 @@ func textSearch(text string) search {
 	}}
 	q, err := match.Read(text, false)
 	s.value = func(v federation.CaseValue) bool {
-		return s.text(v.Value) || err == nil && q.Type != "" && q.Matches(v.Type, v.Value)
+		return s.text(v.Value) || err == nil && q.Type != "" && (q.Matches(v.Type, v.Value) || isInNetwork(q, v))
 	}
 	if shortid.IsEnd(text) {
 		s.idEnd = lower
@@ -73,7 +132,7 @@ func (s Tables) FindCases(ctx context.Context, term federation.SearchTerm, exact
 		return federation.FoundCases{}, fault.New(fault.Invalid, "invalid value %q: use text in UTF-8", term.Value)
 	}
 	return s.findOthers(ctx, "", search{
-		value: func(v federation.CaseValue) bool { return q.Matches(v.Type, v.Value) },
+		value: func(v federation.CaseValue) bool { return q.Matches(v.Type, v.Value) || isInNetwork(q, v) },
 		text: func(t string) bool {
 			t = normalise(t)
 			return strings.Contains(t, value) && word.MatchString(t)
@@ -127,34 +186,34 @@ func find(ctx context.Context, tx bun.IDB, f CaseFilter, by search, found func(f
 		if err != nil {
 			return err
 		}
-		hasText, err := by.inTexts(ctx, tx, cases, alerts)
+		texts, err := by.readTexts(ctx, tx, cases, alerts)
 		if err != nil {
 			return err
 		}
 		for _, c := range cases {
-			values := c.AllValues(alerts[c.ID])
-			if i := slices.IndexFunc(values, by.value); i >= 0 {
-				found(c, values[i].Value)
-			} else if hasText[c.ID] || by.idEnd != "" && strings.HasSuffix(c.ID, by.idEnd) {
-				found(c, "")
+			if value, ok := by.matches(c.ID, c.AllValues(alerts[c.ID]), texts[c.ID]); ok {
+				found(c, value)
 			}
 		}
 	}
 	return nil
 }
 
-// inTexts reports by the ID of each case whether its title, the title of an alert, or a text in its timeline matches.
-func (s search) inTexts(ctx context.Context, tx bun.IDB, cases []federation.Case,
-	alerts map[string][]federation.Alert) (map[string]bool, error) {
-	matches := map[string]bool{}
+// readTexts returns by the ID of each case its title, those of its alerts, and the texts in its timeline. It reads
+// nothing if only values count.
+func (s search) readTexts(ctx context.Context, tx bun.IDB, cases []federation.Case,
+	alerts map[string][]federation.Alert) (map[string][]string, error) {
+	texts := map[string][]string{}
 	if s.text == nil {
-		return matches, nil
+		return texts, nil
 	}
 	var abouts []string
 	for _, c := range cases {
 		abouts = append(abouts, federation.AboutCase(c.ID))
-		matches[c.ID] = s.text(c.Title) ||
-			slices.ContainsFunc(alerts[c.ID], func(a federation.Alert) bool { return s.text(a.Title) })
+		texts[c.ID] = []string{c.Title}
+		for _, a := range alerts[c.ID] {
+			texts[c.ID] = append(texts[c.ID], a.Title)
+		}
 	}
 	var rows []logdb.Row
 	err := tx.NewSelect().Model(&rows).Column("about", "body").Where("about_id IN ?", bun.Tuple(abouts)).
@@ -166,12 +225,12 @@ func (s search) inTexts(ctx context.Context, tx bun.IDB, cases []federation.Case
 			Name, Summary, Reason string
 		}
 		id := strings.TrimPrefix(r.About, federation.AboutCase(""))
-		if !matches[id] && json.Unmarshal([]byte(r.Body), &b) == nil && b.Adds == nil && b.Removes == "" {
-			matches[id] = slices.ContainsFunc(
-				[]string{b.Text, b.Name, b.Summary, b.Reason, b.Assessment, b.LastAction, b.NextStep, b.Blockers}, s.text)
+		if json.Unmarshal([]byte(r.Body), &b) == nil && b.Adds == nil && b.Removes == "" {
+			texts[id] = append(texts[id],
+				b.Text, b.Name, b.Summary, b.Reason, b.Assessment, b.LastAction, b.NextStep, b.Blockers)
 		}
 	}
-	return matches, err
+	return texts, err
 }
 
 // AlertsOfCase returns the title, label, IOCs and assets of each alert of a case: those of the alert at this site, or

@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/timeline"
+	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -61,7 +62,7 @@ const casesExamples = `Examples:
 type listCmd struct {
 	siteclient.Flags
 	output.JSONFlag
-	Search   string `placeholder:"TEXT" help:"List only cases with this text in a title, note, summary, IOC or asset. * stands for any text."`
+	Search   string `placeholder:"TEXT" help:"List only cases with these words in a title, note, summary, IOC or asset. * stands for any text."`
 	Status   string `default:"open" placeholder:"WORD" predict:"case-status" help:"open, offered (to this site, without an answer), closed or all (default ${default})."`
 	Severity string `placeholder:"WORD" predict:"severity" help:"List only this severity: critical, high, medium, low or info."`
 	Owner    string `placeholder:"SITE" predict:"site" help:"List only cases that this site owns."`
@@ -100,14 +101,36 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
+	output.WriteHints(env.Err, query.HintsOf(c.Search))
 	if c.JSON {
 		return output.WriteJSON(env.Out, page)
+	}
+	if q.Text != "" && q.Status == ask.CasesOpen {
+		q.Status, q.Page = ask.CasesClosed, ask.Page{Limit: 1}
+		closed, err := client.Cases(ctx, q)
+		if err != nil {
+			return err
+		}
+		if closed.Total > 0 {
+			return writeWithClosed(env.Out, page, closed.Total)
+		}
 	}
 	isFiltered := q != ask.CaseQuery{Page: q.Page, Status: ask.CasesOpen}
 	if err := casesTable(env.Out, page); err != nil || page.Total > 0 || isFiltered {
 		return err
 	}
 	_, err = fmt.Fprintln(env.Err, "To open a case, run: auroramesh cases open TITLE --alert ID")
+	return err
+}
+
+// writeWithClosed writes the open cases that a search has found, and the number of the closed ones.
+func writeWithClosed(w io.Writer, open ask.List[federation.Case], closed int) error {
+	if open.Total == 0 {
+		fmt.Fprintln(w, "No open case matches.")
+	} else if err := casesTable(w, open); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(w, "%s: add --status all\n", count(closed, "closed case matches", "closed cases match"))
 	return err
 }
 
