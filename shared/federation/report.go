@@ -65,6 +65,17 @@ type ShiftReport struct {
 	Partial bool `json:"partial,omitempty"`
 }
 
+// UnlistedOpen returns the number of open critical and high alerts that are not in OpenAlerts.
+func (r ShiftReport) UnlistedOpen() int {
+	n := 0
+	for _, c := range r.Open {
+		if c.Name == string(Critical) || c.Name == string(High) {
+			n += c.Alerts
+		}
+	}
+	return max(n-len(r.OpenAlerts), 0)
+}
+
 // MaxReportAlerts is the highest number of alerts in each list of a [ShiftReport].
 const MaxReportAlerts = 100
 

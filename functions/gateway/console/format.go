@@ -26,6 +26,7 @@ var templateFuncs = template.FuncMap{
 	"row":        newAlertRow,
 	"seen":       seen,
 	"attention":  attentionText,
+	"plural":     plural,
 	"count":      count,
 	"valueHref":  valueHref,
 	"capitalise": func(s any) string { return capitalise(fmt.Sprint(s)) },

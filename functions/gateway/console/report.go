@@ -109,6 +109,9 @@ func sumCounts(counts []federation.ReportCount) (n int) {
 	return n
 }
 
+// OpenSevere returns the number of open critical and high alerts.
+func (p reportPage) OpenSevere() int { return len(p.OpenAlerts) + p.UnlistedOpen() }
+
 // Name returns the name of a site, or its ID if the site is unknown here.
 func (p reportPage) Name(id federation.SiteID) string { return nameOf(p.Names, id) }
 

@@ -96,8 +96,12 @@ func writeReport(w io.Writer, r federation.ShiftReport) error {
 		if m.Seconds == nil {
 			return "no alerts"
 		}
-		return fmt.Sprintf("%s (median of %d alerts)", time.Duration(*m.Seconds*float64(time.Second)).
-			Round(time.Second), m.Alerts)
+		noun := "alerts"
+		if m.Alerts == 1 {
+			noun = "alert"
+		}
+		return fmt.Sprintf("%s (median of %d %s)", time.Duration(*m.Seconds*float64(time.Second)).
+			Round(time.Second), m.Alerts, noun)
 	}
 	var b output.Sheet
 	b.Field("Site", string(r.SiteID))
@@ -133,12 +137,16 @@ func writeReport(w io.Writer, r federation.ShiftReport) error {
 		links.Row(output.Plain(f.LinkID), string(f.Status), cmp.Or(stampOrEmpty(f.From), "before"),
 			cmp.Or(stampOrEmpty(f.To), "lasting"), cmp.Or(string(f.Cause), "-"))
 	}
+	unlistedClosed := -len(r.ClosedAlerts)
+	for _, c := range r.Closed {
+		unlistedClosed += c.Alerts
+	}
 	for _, part := range []struct {
-		rows  int
-		write func(io.Writer) error
+		rows, unlisted int
+		write          func(io.Writer) error
 	}{
-		{len(r.Cases), caseTable(w, r.Cases).Print}, {len(r.OpenAlerts), open.Print}, {len(r.ClosedAlerts), closed.Print},
-		{len(r.LinkFailures), links.Print},
+		{len(r.Cases), 0, caseTable(w, r.Cases).Print}, {len(r.OpenAlerts), r.UnlistedOpen(), open.Print},
+		{len(r.ClosedAlerts), unlistedClosed, closed.Print}, {len(r.LinkFailures), 0, links.Print},
 	} {
 		if part.rows == 0 {
 			continue
@@ -148,6 +156,9 @@ func writeReport(w io.Writer, r federation.ShiftReport) error {
 		}
 		if err := part.write(w); err != nil {
 			return err
+		}
+		if part.unlisted > 0 {
+			fmt.Fprintf(w, "%d more, not listed (%d in all).\n", part.unlisted, part.rows+part.unlisted)
 		}
 	}
 	return nil
