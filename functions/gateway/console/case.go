@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/entrytext"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -65,6 +66,18 @@ type caseAlertRow struct {
 	// MayChange is whether the person can remove the alert, or add it again if IsRemoved is set.
 	MayChange, IsRemoved bool
 	CaseID               string
+	isCaseClosed         bool
+}
+
+// AtOrigin returns a remark if the case is closed and the alert is open at its origin.
+func (a caseAlertRow) AtOrigin() string {
+	switch {
+	case !a.isCaseClosed || a.Local == nil || !entrytext.IsOpenAtOrigin(*a.Local):
+		return ""
+	case a.Local.Origin.Status == federation.New: // a request to close it may be on its way
+		return "still open at " + a.Site
+	}
+	return "stays open at " + a.Site
 }
 
 // Row returns the texts that the queue shows for the alert.
@@ -202,7 +215,7 @@ func (k *Console) caseAlerts(ctx context.Context, c federation.Case, sites siteB
 	}
 	rows := make([]caseAlertRow, len(c.Alerts))
 	for i, a := range c.Alerts {
-		row := caseAlertRow{CaseAlert: a, CaseID: c.ID, MayChange: mayWrite && !c.Closed}
+		row := caseAlertRow{CaseAlert: a, CaseID: c.ID, MayChange: mayWrite && !c.Closed, isCaseClosed: c.Closed}
 		if local, ok := stored[key{a.Origin, a.ID}]; ok {
 			row.Local = &local
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/entrytext"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -164,4 +165,15 @@ func countNewAtOrigins(alerts []caseAlertRow) (n int) {
 		}
 	}
 	return n
+}
+
+// StayOpen returns a sentence about the alerts that the form cannot close at their origins, if there are any.
+func (f caseForm) StayOpen() string {
+	alerts := make([]federation.Alert, len(f.alerts))
+	for i, a := range f.alerts {
+		if alerts[i] = a.Shown(); a.Local == nil && a.Copy != nil && a.Site != "" {
+			alerts[i].Origin = &federation.Origin{SiteName: a.Site, Status: a.Copy.Status}
+		}
+	}
+	return entrytext.StayOpen(alerts)
 }

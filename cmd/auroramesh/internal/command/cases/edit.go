@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/internal/entrytext"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -101,12 +103,40 @@ func (c *closeCmd) Run(ctx context.Context, env *program.Env) error {
 			if c.AtOrigins {
 				text += " The sites that raised them are asked to close those on which nobody works there."
 			}
+			if n.CloseAlerts {
+				text = strings.TrimSpace(text + " " + c.stayOpen(ctx, env, changed))
+			}
 			if changed.OpenTasks() > 0 {
 				text += " " + openTasks(changed)
 			}
 			return text
 		})
 }
+
+// stayOpen returns a sentence about the alerts of a case that stay open at their origins, if there are any.
+func (c *closeCmd) stayOpen(ctx context.Context, env *program.Env, closed federation.Case) string {
+	const unknown = "Their status at other sites is not available."
+	client, err := c.Client(env)
+	if err != nil {
+		return unknown
+	}
+	var stored []federation.Alert
+	for some := range slices.Chunk(closed.Alerts, idsPerQuery) {
+		ids := make([]string, len(some))
+		for i, a := range some {
+			ids[i] = a.ID
+		}
+		found, err := client.QueryAlerts(ctx, ask.QueryRequest{Query: "id:" + strings.Join(ids, ","), Limit: ask.MaxLimit})
+		if err != nil {
+			return unknown
+		}
+		stored = append(stored, found.Items...)
+	}
+	return entrytext.StayOpen(stored)
+}
+
+// idsPerQuery is a number of IDs that fits into one query.
+const idsPerQuery = 50
 
 type reopenCmd struct {
 	caseFlags
