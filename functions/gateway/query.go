@@ -141,7 +141,9 @@ func queryDocs() map[string]schemaDocs {
 			"id": doc("ID at this site"), "title": doc("Title"), "severity": severity,
 			"status": doc("Status at this site", oneOf(federation.AlertStatuses())), "created_at": doc("When it was stored"),
 			"matched": doc("Its value that matches"), "person": doc("Who has closed it"), "reason": doc("Why it was closed"),
-			"last_seen_at": doc("Time of its last record"),
+			"last_seen_at": doc("Time of its last record"), "site_id": doc("The site that raised it"),
+			"site_name":        doc("Name of that site, if it is another one"),
+			"closed_at_origin": doc("Present if its origin has closed or retracted it, and this site has not closed it"),
 		},
 		"RelatedCase": {"id": doc("ID of the case"), "title": doc("Title"), "closed": doc("Whether the case is closed")},
 		"SightedIndicator": {

@@ -116,6 +116,11 @@ type RelatedAlert struct {
 	Matched   string      `json:"matched"` // its value that matches
 	// LastSeenAt is the time of its last record.
 	LastSeenAt time.Time `json:"last_seen_at,omitzero"`
+	// SiteID is the site that raised it. SiteName is set if that is another site.
+	SiteID   SiteID `json:"site_id,omitempty"`
+	SiteName string `json:"site_name,omitempty"`
+	// ClosedAtOrigin is set if it has the state [WorkClosedAtOrigin].
+	ClosedAtOrigin bool `json:"closed_at_origin,omitempty"`
 	// Person and Reason say who has closed the alert at this site, and why.
 	Person string `json:"person,omitempty"`
 	Reason string `json:"reason,omitempty"`

@@ -9,7 +9,9 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
 )
 
-func TestRelatedOnEveryDatabase(t *testing.T) { dbtest.Run(t, oldSevereAlertsComeFirst) }
+func TestRelatedOnEveryDatabase(t *testing.T) {
+	dbtest.Run(t, oldSevereAlertsComeFirst, copiesClosedAtOriginFollowOpenOnes)
+}
 
 func oldSevereAlertsComeFirst(t *testing.T, f dbtest.Fixture) {
 	s, seen, n := f.Migrated(t), dbtest.Days(-7), 0
@@ -38,4 +40,21 @@ func oldSevereAlertsComeFirst(t *testing.T, f dbtest.Fixture) {
 		dbtest.Equal(t, "alerts", titles, []string{"critical 2", "critical 1", "high 6", "high 5", "high 4"})
 		dbtest.Equal(t, "rest", r.UnlistedText(), c.rest)
 	}
+}
+
+func copiesClosedAtOriginFollowOpenOnes(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	var all []federation.Alert
+	for i, status := range []federation.AlertStatus{federation.New, federation.New, federation.Resolved} {
+		a := dbtest.Received(t, dbtest.NewID(t))
+		a.AffectedAssets, a.Origin.Status = []string{"ws-1"}, status
+		a.CreatedAt = dbtest.After(time.Duration(i) * time.Second)
+		all = append(all, a)
+	}
+	dbtest.Reject(t, s, all) // stores them, and rejects none
+	var got []string
+	for _, a := range dbtest.Must(s.RelatedAlerts(t.Context(), dbtest.Own.ID, all[0].ID))(t).Alerts {
+		got = append(got, fmt.Sprintf("%s %s %t", a.SiteID, a.SiteName, a.ClosedAtOrigin))
+	}
+	dbtest.Equal(t, "alerts", got, []string{"site-b Site B false", "site-b Site B true"})
 }

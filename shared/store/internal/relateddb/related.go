@@ -44,7 +44,7 @@ func Find(ctx context.Context, db *sqldb.DB, own federation.SiteID, id string) (
 		var rows []alertdb.Row
 		if err := alertdb.NewestFirst(tx.NewSelect().Model(&rows)).
 			Column("id", "title", "severity", "status", "created_at", "origin_site", "origin_alert_id").
-			Column("observed_at", "last_seen_at").
+			Column("observed_at", "last_seen_at", "origin_name", "origin_status", "retracted_at").
 			Where("?", sqldb.In("id", slices.Collect(maps.Keys(matched)))).Scan(ctx); err != nil {
 			return err
 		}
@@ -135,10 +135,24 @@ func mostSevereHits(ctx context.Context, tx bun.IDB, id string, matching []sqldb
 	return all, nil
 }
 
-// worstRelatedFirst orders alerts by severity, and open ones before closed ones.
+// worstRelatedFirst orders alerts by severity. Within one, open alerts come first, then those that only their origin
+// has closed, then closed ones.
 func worstRelatedFirst(a, b alertdb.Row) int {
+	place := func(r alertdb.Row) int {
+		i := slices.Index(federation.ClosedStatuses(), r.Status)
+		if i < 0 && !isClosedAtOrigin(r) {
+			return -2
+		}
+		return i
+	}
+	return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), place(a)-place(b))
+}
+
+// isClosedAtOrigin reports whether an alert has the state [federation.WorkClosedAtOrigin].
+func isClosedAtOrigin(r alertdb.Row) bool {
 	closed := federation.ClosedStatuses()
-	return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), slices.Index(closed, a.Status)-slices.Index(closed, b.Status))
+	return r.OriginSite != nil && !slices.Contains(closed, r.Status) &&
+		(!r.RetractedAt.IsZero() || r.OriginStatus != nil && slices.Contains(closed, *r.OriginStatus))
 }
 
 func countVerdicts(values []federation.RelatedValue, hits [][]alertdb.Hit, rows []alertdb.Row) {
@@ -177,6 +191,10 @@ func listRelated(ctx context.Context, tx bun.IDB, own federation.SiteID, rows []
 		a := federation.RelatedAlert{
 			ID: r.ID, Title: r.Title, Severity: r.Severity, Status: r.Status, CreatedAt: r.CreatedAt.Time,
 			Matched: matched[r.ID], LastSeenAt: cmp.Or(r.LastSeenAt, r.ObservedAt, r.CreatedAt).Time,
+		}
+		a.SiteID, a.ClosedAtOrigin = own, isClosedAtOrigin(r)
+		if r.OriginSite != nil {
+			a.SiteID, a.SiteName = *r.OriginSite, *cmp.Or(r.OriginName, new(""))
 		}
 		var entries []federation.Entry
 		if isClosed {

@@ -244,11 +244,15 @@ func (c *relatedCmd) Run(ctx context.Context, env *program.Env) error {
 		return nil
 	}
 	fmt.Fprintln(env.Out)
-	t = output.NewTable(env.Out, "SEVERITY", "STATUS", "CREATED", "LAST SEEN", "TITLE", "REASON", "ID")
+	t = output.NewTable(env.Out, "SEVERITY", "STATUS", "SITE", "CREATED", "LAST SEEN", "TITLE", "REASON", "ID")
 	for _, a := range r.Alerts {
-		t.Row(output.Plain(string(a.Severity)), output.Plain(string(a.Status)), output.Stamp(&a.CreatedAt),
+		status, site := string(a.Status), string(a.SiteID)
+		if a.ClosedAtOrigin {
+			status += ", closed at " + site
+		}
+		t.Row(output.Plain(string(a.Severity)), output.Plain(status), output.OrDash(site), output.Stamp(&a.CreatedAt),
 			output.Stamp(new(cmp.Or(a.LastSeenAt, a.CreatedAt))), // version 0.3.0 does not send it
-			output.Short(a.Title, 50), output.Short(cmp.Or(a.Reason, "-"), 40), output.Plain(a.ID))
+			output.Short(a.Title, 80), output.Short(cmp.Or(a.Reason, "-"), 40), output.Plain(a.ID))
 	}
 	if err = t.Print(env.Out); err == nil && len(r.Unlisted) > 0 {
 		_, err = fmt.Fprintln(env.Out, r.UnlistedText())
