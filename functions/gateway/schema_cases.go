@@ -108,7 +108,7 @@ func caseDocs() map[string]schemaDocs {
 			"matched": doc("The first matching value. It is missing if a text matches"),
 		},
 		"CaseIndicators": {
-			"values": doc("IOCs of the case. Default: all, but of its alerts no assets and no internal addresses",
+			"values": doc("IOCs of the case. Default: all but assets, user agents, and internal addresses and names",
 				maxItems(ask.MaxIndicators)),
 			"reason": doc("Why the sites are to watch for them. Default: the end of the ID of the case",
 				length(0, federation.MaxIndicatorReason)),

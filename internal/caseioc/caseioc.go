@@ -3,14 +3,15 @@ package caseioc
 
 import (
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// Suggested returns the IOCs that people have added, and those of alerts that are neither assets of the case nor
-// internal addresses. They become indicators unless a person chooses others.
+// Suggested returns the IOCs that become indicators unless a person chooses others. It omits those that would match
+// harmless alerts at other sites, and IOCs of alerts that are also assets of the case.
 func Suggested(values []federation.CaseValue) []federation.CaseValue {
 	isAsset := map[string]bool{}
 	for _, v := range values {
@@ -19,8 +20,45 @@ func Suggested(values []federation.CaseValue) []federation.CaseValue {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(values), func(v federation.CaseValue) bool {
-		address, err := netip.ParseAddr(v.Value)
-		isInternal := err == nil && (address.IsPrivate() || !address.IsGlobalUnicast())
-		return v.Type == federation.Asset || v.EntryID == "" && (isInternal || isAsset[strings.ToLower(v.Value)])
+		return v.Type == federation.Asset || isUnspecific(v) || v.EntryID == "" && isAsset[strings.ToLower(v.Value)]
 	})
+}
+
+// reserved contains the reserved networks that package netip counts as global. The networks for documentation are not
+// among them, because they stand for attackers in examples and drills.
+var reserved = []netip.Prefix{
+	netip.MustParsePrefix("0.0.0.0/8"), netip.MustParsePrefix("100.64.0.0/10"), netip.MustParsePrefix("192.0.0.0/24"),
+	netip.MustParsePrefix("198.18.0.0/15"), netip.MustParsePrefix("240.0.0.0/4"), netip.MustParsePrefix("fec0::/10"),
+}
+
+// localTopLevels are the last labels of names that have a meaning only within a network.
+var localTopLevels = []string{
+	"local", "localhost", "localdomain", "internal", "intranet", "lan", "home", "corp", "private", "arpa",
+}
+
+// isUnspecific reports whether an IOC is a user agent, or has a private or reserved address or a local name.
+func isUnspecific(v federation.CaseValue) bool {
+	host := v.Value
+	switch federation.IOCType(v.Type) {
+	case federation.UserAgent:
+		return true
+	case federation.IP, federation.Domain:
+		host, _, _ = strings.Cut(host, "/")
+	case federation.Email:
+		host = host[strings.LastIndex(host, "@")+1:]
+	case federation.URL:
+		u, err := url.Parse(host)
+		if err != nil || u.Host == "" {
+			return false
+		}
+		host = u.Hostname()
+	default:
+		return false
+	}
+	if a, err := netip.ParseAddr(host); err == nil {
+		return a.IsPrivate() || !a.IsGlobalUnicast() ||
+			slices.ContainsFunc(reserved, func(p netip.Prefix) bool { return p.Contains(a.Unmap()) })
+	}
+	labels := strings.Split(strings.TrimSuffix(strings.ToLower(host), "."), ".")
+	return len(labels) == 1 || slices.Contains(localTopLevels, labels[len(labels)-1])
 }

@@ -26,7 +26,7 @@ type CaseWatch struct {
 
 // CaseIndicators selects the IOCs of a case that become indicators. Active indicators of this site stay as they are.
 type CaseIndicators struct {
-	// Values are IOCs of the case. Default: all, but of its alerts no assets and no internal addresses.
+	// Values are IOCs of the case. Default: all but assets, user agents, and internal addresses and names.
 	Values []string `json:"values,omitempty"`
 	// Reason is for all sites. The default names the end of the ID, because the title is only for the participants.
 	Reason  string `json:"reason,omitempty"`

@@ -123,6 +123,10 @@ func (f *caseForm) setIndicatorFields(all []federation.CaseValue, values url.Val
 	for _, i := range iocs {
 		f.IOCs = append(f.IOCs, choice{i.Value, iocName(i.Type), slices.Contains(chosen, i.Value)})
 	}
+	if !values.Has("entry") && len(chosen) < len(iocs) {
+		f.Notice = "Assets, user agents, and internal addresses and names are not selected, because they also match " +
+			"harmless alerts. To add one, select it."
+	}
 	if len(iocs) == 0 {
 		f.Blocked = "The case has no IOCs."
 	}

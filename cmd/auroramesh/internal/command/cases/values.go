@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/internal/caseioc"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -108,7 +110,7 @@ func valuesTable(w io.Writer, values []federation.CaseValue) *output.Table {
 
 type watchCmd struct {
 	caseFlags
-	Values []string `arg:"" optional:"" name:"ioc" sep:"none" help:"IOCs of the case (default: all, but of its alerts no assets and no internal addresses)."`
+	Values []string `arg:"" optional:"" name:"ioc" sep:"none" help:"IOCs of the case (default: all but assets, user agents, and internal addresses and names)."`
 	Reason string   `placeholder:"TEXT" help:"Why the sites are to watch for them (default: the end of the ID of the case)."`
 	Yes    bool     `short:"y" help:"Add a value even if it is in another alert or case that must not leave this site."`
 }
@@ -127,6 +129,14 @@ func (c *watchCmd) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
+	chosen := c.Values
+	if len(chosen) == 0 {
+		all, err := client.CaseValues(ctx, c.ID)
+		if err != nil {
+			fmt.Fprintln(env.Err, "warning: the IOCs cannot be listed:", output.Plain(err.Error()))
+		}
+		chosen = c.reportLeftOut(env.Err, all)
+	}
 	added, err := client.WatchCase(ctx, c.ID, ask.CaseIndicators{Values: c.Values, Reason: c.Reason, Confirm: c.Yes})
 	if fault.Is(err, fault.Conflict) && strings.HasSuffix(fault.Of(err).Message, ask.HowToConfirm) {
 		return fmt.Errorf("%w with --yes", err)
@@ -137,7 +147,31 @@ func (c *watchCmd) Run(ctx context.Context, env *program.Env) error {
 	if c.JSON {
 		return output.WriteJSON(env.Out, added)
 	}
+	for _, value := range chosen {
+		fmt.Fprintln(env.Out, output.Plain(value))
+	}
 	_, err = fmt.Fprintf(env.Out, "Added %s; %d existed already. To list them, run: auroramesh indicators\n",
 		count(added.Added, "indicator", "indicators"), added.Unchanged)
 	return err
+}
+
+// reportLeftOut writes the IOCs that do not become indicators by default, and returns the others.
+func (c *watchCmd) reportLeftOut(w io.Writer, all federation.CaseValues) (chosen []string) {
+	suggested := caseioc.Suggested(all.Items)
+	var left []string
+	for _, v := range all.Items {
+		if slices.Contains(suggested, v) {
+			chosen = append(chosen, v.Value)
+		} else if v.Type != federation.Asset {
+			left = append(left, output.Plain(v.Value))
+		}
+	}
+	if len(left) > 0 {
+		fmt.Fprintf(w, "Left out as assets, user agents, or internal addresses and names:\n  %s\n"+
+			"To add one, run: auroramesh cases watch %s VALUE\n", strings.Join(left, "\n  "), output.Plain(c.ID))
+	}
+	if all.Omitted > 0 {
+		fmt.Fprintf(w, "Not listed: %s of the case.\n", count(all.Omitted, "more value", "more values"))
+	}
+	return chosen
 }
