@@ -93,7 +93,7 @@ func formatMoment(t any) string {
 	case at.Year() == now.Year() || now.Sub(at) < 300*24*time.Hour:
 		return at.Format("2 Jan 15:04")
 	}
-	return at.Format("2 Jan 2006")
+	return at.Format("2 Jan 2006 15:04:05")
 }
 
 // momentInText returns a moment with its zone, for a sentence. The browser converts only times in a <time> element.

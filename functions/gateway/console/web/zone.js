@@ -17,7 +17,8 @@ const forms = {
     const now = shifted(new Date());
     const day = `${t.getUTCDate()} ${months[t.getUTCMonth()]}`;
     if (t.toISOString().slice(0, 10) === now.toISOString().slice(0, 10)) return forms.second(t);
-    return `${day} ${t.getUTCFullYear() === now.getUTCFullYear() || now - t < 300 * 86_400_000 ? forms.minute(t) : t.getUTCFullYear()}`;
+    const isRecent = t.getUTCFullYear() === now.getUTCFullYear() || now - t < 300 * 86_400_000;
+    return isRecent ? `${day} ${forms.minute(t)}` : `${day} ${t.getUTCFullYear()} ${forms.second(t)}`;
   },
 };
 
