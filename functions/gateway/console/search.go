@@ -78,6 +78,9 @@ func (p searchPage) QueueHref() string {
 	return valueHref("", p.Value)
 }
 
+// TextHref returns the path of the queue with the alerts that contain the value in any text.
+func (p searchPage) TextHref() string { return queueRequest{}.href(query.Is(query.Word, p.Value)) }
+
 // answerRow is the result of one site. Src is set if the script must fetch it.
 type answerRow struct {
 	federation.Found

@@ -12,7 +12,7 @@ function showPlace() {
   if (i < 0 || !list.href.startsWith('/alerts')) return;
   $('back').href = list.href;
   $('filter-name').textContent = list.name;
-  $('place').textContent = `${i + 1} of ${list.ids.length}`;
+  $('place').textContent = `${i + 1} of ${list.ids.length}${list.total ? ` shown (${list.total.toLowerCase()})` : ''}`;
   for (const [id, at] of [['previous', i - 1], ['next', i + 1]]) {
     const to = list.ids[at];
     $(id).hidden = !to;

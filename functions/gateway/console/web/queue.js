@@ -263,7 +263,8 @@ function showViews() {
 function rememberList() {
   const status = document.querySelector('#filters [name=status]')?.selectedOptions[0]?.textContent ?? '';
   const query = document.querySelector('#filters [name=query]').value.trim();
-  remember({ href: location.pathname + location.search, name: query || status, ids: rows().map((r) => r.dataset.id) });
+  const ids = rows().map((r) => r.dataset.id), total = $('bar')?.dataset.total;
+  remember({ href: location.pathname + location.search, name: query || status, ids, total });
 }
 
 // ---------- Keys ----------
