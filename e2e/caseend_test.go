@@ -1,8 +1,10 @@
 package e2e_test
 
 import (
+	"io"
 	"log/slog"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -154,4 +156,47 @@ func TestSiteCanIgnoreRequestsToCloseItsAlerts(t *testing.T) {
 	if got := m.arrives(t, 0, "Beacon")[0].Status; got != federation.New {
 		t.Errorf("the alert is %s", got)
 	}
+}
+
+func TestClosedCaseNamesAlertsThatStayOpen(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	m := start(t, demo.Options{})
+	m.awaitPeers(t)
+	m.change(t, 0, m.raise(t, 0, alert("Beacon", federation.High)).ID, federation.AlertPatch{Status: "investigating"})
+	var a federation.Alert
+	natstest.Eventually(t, "site-b has the status", func() bool {
+		a = m.arrives(t, 1, "Beacon")[0]
+		return a.Origin.Status != federation.New
+	})
+	id, b := m.openCase(t, 1, ask.NewCase{Title: "Beacons", Alerts: []string{a.ID}}), "--api-base="+m.Sites[1].API
+	check := func(got, want string) {
+		t.Helper()
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing in %s", want, got)
+		}
+	}
+	page := func(path string) string {
+		r, err := http.Get(m.Sites[1].API + path) //nolint:noctx // the site ends with the test
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Body.Close()
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(body)
+	}
+	command(t, "cases", "add-value", id, "evil.com", "dc.local", b)
+	check(page("/cases/"+id+"/indicators"), "are not selected")
+	check(command(t, "cases", "watch", id, b), "evil.com\nAdded 1 indicator;")
+	stays := "stays open at " + a.Origin.SiteName
+	check(page("/cases/"+id+"/close"), "1 "+stays)
+	check(command(t, "cases", "close", id, "--at-origins", b), "1 "+stays)
+	check(page("/cases/"+id), stays)
+	check(page("/cases/"+id+"/report"), stays)
+	check(page("/report"), ">1 alert<")
+	check(page("/cases?q=a+or+b"), "use a comma")
+	check(command(t, "cases", "--search=beacons", b), "1 closed case matches")
 }
