@@ -57,10 +57,10 @@ func TestQueueShowsWholeTitlesAndTimesOfEvents(t *testing.T) {
 		p := queueOf(t, s.browser, "Ana", s.Sites[0].API, "", browsertest.Size{Width: width, Height: 900})
 		p.Await("the row has its marks", `document.querySelector('.here .marks').textContent === '×2, 3 assetsindicator'`)
 		p.Await("its indicator is counted", `document.querySelector('#work').textContent.includes('1 with an indicator')`)
-		p.Await("the row has the time of the last record", textOf(".here .time")+` === '13 Apr 2015'`)
+		p.Await("the row has the time of the last record", textOf(".here .time")+` === '13 Apr 2015 03:00:00'`)
 		p.Await("the panel has the short ID", textOf("#panel .short-id")+` === '`+worst.ID[28:]+`'`)
 		p.Await("the worst related alert is first, and the rest is counted", textOf(".related .state-of")+
-			` === 'new, 20 Apr 2015' && `+textOf(".unlisted")+` === '3 more: 3 low'`)
+			` === 'new, from this site, 20 Apr 2015 03:00:00' && `+textOf(".unlisted")+` === '3 more: 3 low'`)
 		if faults := browsertest.Eval[string](p, queueFaults); faults != "" {
 			t.Errorf("at %d pixels, these parts do not fit: %s", width, faults)
 		}

@@ -10,7 +10,9 @@ import (
 func TestReportCountsUnlistedAlerts(t *testing.T) {
 	var out strings.Builder
 	err := writeReport(&out, federation.ShiftReport{
-		Open:       []federation.ReportCount{{Name: "critical", Alerts: 15}, {Name: "high", Alerts: 122}, {Name: "low", Alerts: 9}},
+		Open: []federation.ReportCount{
+			{Name: "critical", Alerts: 15}, {Name: "high", Alerts: 122}, {Name: "low", Alerts: 9},
+		},
 		OpenAlerts: make([]federation.ReportAlert, 115), ToOwner: federation.ReportMedian{Alerts: 1, Seconds: new(1.0)},
 	})
 	for _, want := range []string{"22 more, not listed (137 in all)", "of 1 alert)"} {
