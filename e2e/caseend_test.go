@@ -190,7 +190,7 @@ func TestClosedCaseNamesAlertsThatStayOpen(t *testing.T) {
 	}
 	command(t, "cases", "add-value", id, "evil.com", "dc.local", b)
 	check(page("/cases/"+id+"/indicators"), "are not selected")
-	check(command(t, "cases", "watch", id, b), "evil.com\nAdded 1 indicator;")
+	check(command(t, "cases", "watch", id, b), "Indicator: 192.0.2.7\nAdded 2 indicators;")
 	stays := "stays open at " + a.Origin.SiteName
 	check(page("/cases/"+id+"/close"), "1 "+stays)
 	check(command(t, "cases", "close", id, "--at-origins", b), "1 "+stays)

@@ -148,7 +148,7 @@ func (c *watchCmd) Run(ctx context.Context, env *program.Env) error {
 		return output.WriteJSON(env.Out, added)
 	}
 	for _, value := range chosen {
-		fmt.Fprintln(env.Out, output.Plain(value))
+		fmt.Fprintln(env.Out, "Indicator:", output.Plain(value))
 	}
 	_, err = fmt.Fprintf(env.Out, "Added %s; %d existed already. To list them, run: auroramesh indicators\n",
 		count(added.Added, "indicator", "indicators"), added.Unchanged)
