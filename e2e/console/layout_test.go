@@ -20,7 +20,7 @@ const queueFaults = `(() => {
 	const pen = document.createElement('canvas').getContext('2d');
 	pen.font = getComputedStyle(query).font;
 	return Object.entries({
-		title: isCut($('.here .title a')), figures: isCut($('#work')),
+		title: isCut($('.here .title a')), figures: isCut($('#work')), assets: isCut($('#panel .hosts')),
 		menu: isCut($('.nav')) || !$('.nav [href="/sources"]').checkVisibility(),
 		hint: pen.measureText(query.placeholder).width + 20 > query.clientWidth,
 		note: $('#panel textarea').getBoundingClientRect().bottom > innerHeight / 2,
