@@ -43,7 +43,7 @@ func (s Tables) CountWork(ctx context.Context) (all federation.WorkSummary, err 
 // OpenAlerts counts the critical and high alerts that need work by the site that raised them, up to
 // [federation.MaxCountedAlerts] of each severity.
 func (s Tables) OpenAlerts(ctx context.Context, own federation.SiteID) (federation.OpenAlertsList, error) {
-	s.of.Own = own
+	s = s.ListsOf(querydb.Selection{Own: own})
 	list := federation.OpenAlertsList{Items: []federation.OpenAlerts{}}
 	sites := map[federation.SiteID]federation.OpenAlerts{}
 	err := s.db.Read(ctx, "counting open alerts", func(ctx context.Context, tx bun.Tx) error {

@@ -16,20 +16,21 @@ import (
 // Tables has the operations of this package. Other programs use it as store.ListTables.
 type Tables struct {
 	db *sqldb.DB
-	of querydb.Selection
+	of *querydb.Selection // a pointer keeps store.Store comparable
 }
 
 // New returns the operations in db.
-func New(db *sqldb.DB) Tables { return Tables{db: db} }
+func New(db *sqldb.DB) Tables { return Tables{db, new(querydb.Selection)} }
 
 // ListsOf returns the operations for the site and the limit of time in a selection. Their lists have only the alerts
 // that match its query. Without this, they search one window per call, and take the entries of all sites as touches.
-func (s Tables) ListsOf(of querydb.Selection) Tables { return Tables{s.db, of} }
+func (s Tables) ListsOf(of querydb.Selection) Tables { return Tables{s.db, &of} }
 
 func (s Tables) selection(f query.Filter) (querydb.Selection, error) {
 	terms, err := query.Parse(f.String(), time.Time{}, "") // filters have no ages
-	s.of.Query = slices.Concat(terms, s.of.Query)
-	return s.of, err
+	of := *s.of
+	of.Query = slices.Concat(terms, of.Query)
+	return of, err
 }
 
 // page returns a page of the alerts that pass the filters.
