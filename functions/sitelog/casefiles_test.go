@@ -132,7 +132,9 @@ func TestFileThatIsErasedWhileItIsFetchedIsNotStored(t *testing.T) {
 	if _, err := open(t, o.client, o.sums[0]); !fault.Is(err, fault.NotFound) {
 		t.Errorf("got %v, want that the file is not found", err)
 	}
-	if size, err := o.store.FileBytes(t.Context()); size != 0 || err != nil {
-		t.Errorf("the site stores %d bytes, %v", size, err)
-	}
+	// The site also fetches the file by itself, and this second fetch may not have deleted its chunk yet.
+	natstest.Eventually(t, "the site stores no bytes", func() bool {
+		size, err := o.store.FileBytes(t.Context())
+		return size == 0 && err == nil
+	})
 }

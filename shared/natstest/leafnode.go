@@ -1,12 +1,14 @@
 package natstest
 
 import (
+	"errors"
 	"net"
 	"net/url"
 	"strconv"
 	"testing"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 )
 
@@ -56,14 +58,19 @@ func startConf(t testing.TB, conf string, adjust []func(*server.Options)) *serve
 // Fetch returns the next n messages of a consumer without acknowledging them.
 func Fetch(t testing.TB, c jetstream.Consumer, n int) []jetstream.Msg {
 	t.Helper()
-	batch, err := c.Fetch(n, jetstream.FetchMaxWait(Limit))
-	if err != nil {
-		t.Fatal(err)
-	}
+	var batch jetstream.MessageBatch
 	var msgs []jetstream.Msg
-	for m := range batch.Messages() {
-		msgs = append(msgs, m)
-	}
+	// In a cluster, the other servers learn of a new consumer a moment after it was created.
+	Eventually(t, "the consumer answers", func() bool {
+		var err error
+		if batch, err = c.Fetch(n, jetstream.FetchMaxWait(Limit)); err != nil {
+			t.Fatal(err)
+		}
+		for m := range batch.Messages() {
+			msgs = append(msgs, m)
+		}
+		return len(msgs) > 0 || !errors.Is(batch.Error(), nats.ErrNoResponders)
+	})
 	if len(msgs) != n {
 		t.Fatalf("got %d of %d messages: %v", len(msgs), n, batch.Error())
 	}
