@@ -41,6 +41,8 @@ func alertDocs() map[string]schemaDocs {
 			"record creates no alert")
 	newAlert["incident"] = doc("Whether external_id names an incident that has its own status at the sensor, and " +
 		"not an event in a log. An incident with a new ID never joins a closed alert")
+	newAlert["changed_at"] = doc("When the sensor last changed the finding with this external_id. The record with the " +
+		"latest time counts, so a finding that the sensor has reopened returns to the queue")
 	newAlert["former"] = doc("Set by auroramesh ingest: identifies the same record as version 0.2.0 reads it, so that " +
 		"the site recognises records from before its upgrade. Other clients omit it")
 	newAlert["raw_log"] = doc("Log line that led to the alert: text of at most 131072 characters, or any JSON value, "+

@@ -43,8 +43,8 @@ type Client struct {
 	agent    string
 	key      string
 	person   string
-	// acceptsIncident caches whether the site knows [federation.NewAlert.Incident]. Copies of the client share it.
-	acceptsIncident *atomic.Pointer[bool]
+	// alertFields caches the fields of new alerts that the site knows. Copies of the client share it.
+	alertFields *atomic.Pointer[map[string]json.RawMessage]
 }
 
 // Option configures a [Client].
@@ -111,7 +111,7 @@ func New(base string, opts ...Option) (*Client, error) {
 	c := &Client{
 		base: u, http: &http.Client{Transport: transport}, attempts: 3, timeout: 30 * time.Second, silence: time.Minute,
 		pause: retryDelay{100 * time.Millisecond, 5 * time.Second}, onRetry: func(Retry) {}, agent: "auroramesh",
-		acceptsIncident: new(atomic.Pointer[bool]),
+		alertFields: new(atomic.Pointer[map[string]json.RawMessage]),
 	}
 	for _, o := range opts {
 		o(c)
@@ -178,23 +178,27 @@ func (c *Client) RaiseRecords(ctx context.Context, records []federation.NewAlert
 	return report.Items, err
 }
 
-// compatible returns the records without [federation.NewAlert.Incident] if the site would reject this field, as
-// versions up to 0.2.0 do.
+// compatible returns the records without the fields that the site would reject: incident up to version 0.2.0, and
+// changed_at up to 0.3.0.
 func (c *Client) compatible(ctx context.Context, records []federation.NewAlert) ([]federation.NewAlert, error) {
-	if !slices.ContainsFunc(records, func(n federation.NewAlert) bool { return n.Incident }) {
+	if !slices.ContainsFunc(records, func(n federation.NewAlert) bool { return n.Incident || n.ChangedAt != nil }) {
 		return records, nil
 	}
-	if c.acceptsIncident.Load() == nil {
-		accepts, err := c.acceptsField(ctx, "incident")
+	if c.alertFields.Load() == nil {
+		fields, err := c.readAlertFields(ctx)
 		if err != nil {
 			return nil, err
 		}
-		c.acceptsIncident.Store(&accepts)
+		c.alertFields.Store(&fields)
 	}
-	if !*c.acceptsIncident.Load() {
-		records = slices.Clone(records)
-		for i := range records {
+	fields := *c.alertFields.Load()
+	records = slices.Clone(records)
+	for i := range records {
+		if fields["incident"] == nil {
 			records[i].Incident = false
+		}
+		if fields["changed_at"] == nil {
+			records[i].ChangedAt = nil
 		}
 	}
 	return records, nil
@@ -214,11 +218,12 @@ func (c *Client) AcceptsBatches(ctx context.Context) (bool, error) {
 // AcceptsFormer reports whether the site accepts alerts with [federation.NewAlert.Former]. Versions up to 0.2.0 reject
 // them.
 func (c *Client) AcceptsFormer(ctx context.Context) (bool, error) {
-	return c.acceptsField(ctx, "former")
+	fields, err := c.readAlertFields(ctx)
+	return fields["former"] != nil, err
 }
 
-// acceptsField reports whether the site accepts new alerts with a field.
-func (c *Client) acceptsField(ctx context.Context, name string) (bool, error) {
+// readAlertFields returns the schema of each field that the site accepts in new alerts.
+func (c *Client) readAlertFields(ctx context.Context) (map[string]json.RawMessage, error) {
 	var document struct {
 		Components struct {
 			Schemas map[string]struct {
@@ -227,8 +232,7 @@ func (c *Client) acceptsField(ctx context.Context, name string) (bool, error) {
 		} `json:"components"`
 	}
 	_, err := c.call(ctx, "reading the API description", http.MethodGet, "/openapi.json", nil, nil, &document)
-	_, accepts := document.Components.Schemas["NewAlert"].Properties[name]
-	return accepts, err
+	return document.Components.Schemas["NewAlert"].Properties, err
 }
 
 // PreviewSharing returns which peers would receive an alert, and why. The site does not store the alert.

@@ -8,13 +8,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 func TestIncidentIsSentOnlyToSiteThatAcceptsIt(t *testing.T) {
-	for field, want := range map[string]int32{"incident": 2, "closed": 0} {
+	for field, want := range map[string]int32{"incident": 2, "changed_at": 2, "closed": 0} {
 		var descriptions, incidents atomic.Int32
 		site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
@@ -23,8 +24,8 @@ func TestIncidentIsSentOnlyToSiteThatAcceptsIt(t *testing.T) {
 				fmt.Fprintf(w, `{"components":{"schemas":{"NewAlert":{"properties":{%q:{}}}}}}`, field)
 				return
 			}
-			if body, err := io.ReadAll(r.Body); err == nil && strings.Contains(string(body), `"incident"`) {
-				incidents.Add(1)
+			if body, err := io.ReadAll(r.Body); err == nil {
+				incidents.Add(int32(strings.Count(string(body), `"incident"`) + strings.Count(string(body), `"changed_at"`)))
 			}
 			fmt.Fprint(w, `{"items":[{}]}`)
 		}))
@@ -33,7 +34,7 @@ func TestIncidentIsSentOnlyToSiteThatAcceptsIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		records := []federation.NewAlert{{Title: "Malware", ExternalID: "7", Incident: true}}
+		records := []federation.NewAlert{{Title: "Malware", ExternalID: "7", Incident: true, ChangedAt: new(time.Now())}}
 		if _, err := client.RaiseRecords(t.Context(), records); err != nil {
 			t.Fatal(err)
 		}

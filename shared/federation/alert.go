@@ -169,6 +169,9 @@ type NewAlert struct {
 	// Incident means that ExternalID names an incident that has its own status at the sensor, and not one of many events
 	// in a log. An incident with a new ID never joins a closed alert.
 	Incident bool `json:"incident,omitempty"`
+	// ChangedAt is when the sensor last changed the finding with this ExternalID, or nil if unknown. The record with the
+	// latest time has the present state, even if an earlier record had the same content.
+	ChangedAt *time.Time `json:"changed_at,omitempty"`
 	// Former is the [NewAlert.Fingerprint] of the same sensor record as version 0.2.0 reads it, or empty. With it, a site
 	// recognises a record that it has stored before its upgrade, although the title, the ID or the assets differ.
 	Former string `json:"former,omitempty"`
@@ -233,6 +236,9 @@ func (n NewAlert) check(wrong *fault.Fields) {
 	}
 	if n.ObservedAt != nil && !validTime(*n.ObservedAt) {
 		wrong.Add("observed_at", n.ObservedAt.String(), timeForm)
+	}
+	if n.ChangedAt != nil && !validTime(*n.ChangedAt) {
+		wrong.Add("changed_at", n.ChangedAt.String(), timeForm)
 	}
 }
 

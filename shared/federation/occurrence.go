@@ -34,6 +34,8 @@ type Candidates struct {
 	SameFinding *Alert // the alert that has records with the same ID
 	Open        *Alert // the newest open alert with the same match key
 	Closed      *Alert // the newest closed alert with the same match key
+	// Finding describes the earlier records with the same ID. It is the zero value if there are none.
+	Finding Finding
 	// HasAsset reports whether an alert already has an asset.
 	HasAsset func(a *Alert, asset string) bool
 }
@@ -70,7 +72,7 @@ func (r Record) isPermitted(a Alert) bool {
 
 // countsAsClosed reports whether the record is added to the closed alert instead of creating a new alert. The record
 // must have been observed before the alert was closed, or soon after the alert was closed as a false positive. It must
-// not have a higher severity or a new asset, nor report another incident.
+// not have a higher severity or a new asset, nor report another incident, or one that was reopened since.
 func (r Record) countsAsClosed(c Candidates, now time.Time) bool {
 	a := c.Closed
 	closedAt := a.closedAt()
@@ -79,6 +81,9 @@ func (r Record) countsAsClosed(c Candidates, now time.Time) bool {
 		return before
 	}
 	if r.Incident && c.SameFinding == nil && r.ID != a.Tracking.Finding { // the alert outlasts the stored findings
+		return false
+	}
+	if !c.Finding.Open && c.Finding.Precedes(r) && !r.ChangedAt.Before(closedAt) {
 		return false
 	}
 	if r.Severity.Rank() > max(a.Severity.Rank(), a.Tracking.Reported.Rank()) {

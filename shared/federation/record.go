@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"net/netip"
@@ -25,6 +26,8 @@ type Record struct {
 	Closed bool
 	// Incident means that ID names an incident of the sensor; see [NewAlert.Incident].
 	Incident bool
+	// ChangedAt orders the records with the same ID; see [NewAlert.ChangedAt]. It is not part of Hash, and can be nil.
+	ChangedAt *time.Time
 	// Former is the record as version 0.2.0 has read it, or nil if that is the same. See [NewAlert.Former] and
 	// [IOCInput.Repaired]. It may have only the fields by which a site recognises it.
 	Former *Record
@@ -49,7 +52,13 @@ func (n NewAlert) Record(id string, at time.Time) (Record, error) {
 	case n.ObservedAt != nil:
 		r.ID = r.Hash
 	}
-	if r.Former = parseFingerprint(n.Former, r.CreatedAt); r.Former != nil || len(n.IOCs.Repaired) == 0 {
+	if n.ExternalID != "" && n.ChangedAt != nil && !n.ChangedAt.After(at.Add(maxSensorLead)) {
+		r.ChangedAt = new(n.ChangedAt.UTC().Truncate(time.Microsecond)) // as the database stores it
+	}
+	if r.Former = parseFingerprint(n.Former, r.CreatedAt); r.Former != nil {
+		r.Former.ChangedAt = r.ChangedAt
+	}
+	if r.Former != nil || len(n.IOCs.Repaired) == 0 {
 		return r, nil
 	}
 	isRepaired := func(i IOC) bool { return slices.Contains(n.IOCs.Repaired, i) }
@@ -198,6 +207,7 @@ type Finding struct {
 	ID         string
 	AlertID    string     // alert to which the records belong, or empty
 	ObservedAt *time.Time // the latest observation time
+	ChangedAt  *time.Time // the latest time of change, or nil if the last record had none
 	Hashes     []string   // hashes of the last records
 	Open       bool       // whether the last record needs action
 	SeenAt     time.Time
@@ -207,19 +217,34 @@ type Finding struct {
 // the latest observation time need no hash.
 const maxFindingHashes = 50
 
-// Has reports whether the site has already received this record, or a record of the same finding with a later
-// observation time.
+// maxSensorLead is how far a time of a sensor can be in the future and still order records.
+const maxSensorLead = 24 * time.Hour
+
+// Has reports whether the site has already received this record, or a later record of the same finding. The time of
+// change decides which is later. If it is missing or equal, the observation time decides.
 func (f Finding) Has(r Record) bool {
+	switch {
+	case f.Precedes(r): // the finding may have returned to an earlier state
+		return f.Hashes[len(f.Hashes)-1] == shortHash(r.Hash)
+	case r.ChangedAt != nil && f.ChangedAt != nil && r.ChangedAt.Before(*f.ChangedAt):
+		return true
+	}
 	if at := r.orderedAt(); at != nil && f.ObservedAt != nil && at.Before(*f.ObservedAt) {
 		return true
 	}
 	return slices.Contains(f.Hashes, shortHash(r.Hash))
 }
 
+// Precedes reports whether the sensor has changed the finding after its last record, as r shows. If that record had no
+// time of change, its arrival counts, so that the records of an old log are not newer.
+func (f Finding) Precedes(r Record) bool {
+	return r.ChangedAt != nil && len(f.Hashes) > 0 && r.ChangedAt.After(*cmp.Or(f.ChangedAt, &f.SeenAt))
+}
+
 // orderedAt returns the time by which the records of a finding are ordered. An observation time far in the future comes
 // from a wrong clock and would hide later records, so orderedAt returns the time of arrival instead.
 func (r Record) orderedAt() *time.Time {
-	if r.ObservedAt != nil && r.ObservedAt.After(r.CreatedAt.Add(24*time.Hour)) {
+	if r.ObservedAt != nil && r.ObservedAt.After(r.CreatedAt.Add(maxSensorLead)) {
 		return &r.CreatedAt
 	}
 	return r.ObservedAt
@@ -232,7 +257,7 @@ func (f Finding) With(r Record, alertID string, at time.Time) Finding {
 	if at := r.orderedAt(); at != nil {
 		f.ObservedAt = at
 	}
-	f.ID, f.AlertID, f.Open, f.SeenAt = r.ID, alertID, !r.Closed, at
+	f.ID, f.AlertID, f.Open, f.ChangedAt, f.SeenAt = r.ID, alertID, !r.Closed, r.ChangedAt, at
 	return f
 }
 

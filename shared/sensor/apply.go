@@ -70,7 +70,9 @@ func (m *Mapping) mappings() []mapping[node] {
 		}}, mapping[node]{m.Severity.String(), "severity", m.Severity.severityNote(), func(record *node, d *draft) {
 			m.Severity.setSeverity(*record, d)
 		}})
-	add(m.ObservedAt, "observed_at", "", m.ObservedAt.setTime)
+	add(m.ObservedAt, "observed_at", "", func(record node, d *draft) {
+		d.ObservedAt = m.ObservedAt.time(record, d, "observed_at", "the alert has the time of its arrival")
+	})
 	idNote := ""
 	if m.Incidents {
 		idNote = incidentNote
@@ -87,6 +89,9 @@ func (m *Mapping) mappings() []mapping[node] {
 		}
 		d.setExternalID(parts...)
 		d.Incident = m.Incidents
+	})
+	add(m.ChangedAt, "changed_at", "", func(record node, d *draft) {
+		d.ChangedAt = m.ChangedAt.time(record, d, "changed_at", "the record cannot reopen its alert")
 	})
 	add(m.Closed, "closed", "if it is "+list(m.Closed.Values), func(record node, d *draft) {
 		d.Closed = slices.ContainsFunc(m.Closed.values(record), func(v string) bool {
@@ -192,32 +197,34 @@ func (p path) name() string {
 	return last[len(last)-1]
 }
 
-// setTime sets the time of the alert from the first field of the rule that can be read.
-func (r rule) setTime(record node, d *draft) {
+// time returns the time in the first field of the rule that can be read, or nil. key is the name of the rule. If no
+// field can be read, the warning ends with the consequence.
+func (r rule) time(record node, d *draft, key, consequence string) (found *time.Time) {
 	unreadable, field := "", ""
 	read := func(name, text string) bool {
 		at, ok := d.timeByRule(r, text)
 		if ok {
-			d.ObservedAt = &at
+			found = &at
 		} else if unreadable == "" {
 			unreadable, field = text, name
 		}
 		return ok
 	}
-	if r.Text != "" && read("observed_at", r.Text) {
-		return
+	if r.Text != "" && read(key, r.Text) {
+		return found
 	}
 	for _, p := range r.paths() {
 		for _, sections := range p.alternatives {
 			one := path{alternatives: [][]section{sections}}
 			if text := one.value(record); text != "" && read(one.name(), text) {
-				return
+				return found
 			}
 		}
 	}
 	if unreadable != "" {
-		d.warn(field, unreadable, "the alert has the time of its arrival")
+		d.warn(field, unreadable, consequence)
 	}
+	return nil
 }
 
 // timeByRule returns a time in UTC. It applies the layout and the zone of a rule.

@@ -88,6 +88,9 @@ func (d *draft) countCandidate() bool {
 func (d *draft) finish() federation.NewAlert {
 	n := d.NewAlert
 	n.Incident = n.Incident && n.ExternalID != "" && !d.isExport && !d.isFormer
+	if n.ExternalID == "" {
+		n.ChangedAt = nil
+	}
 	n.Title = oneLine(n.Title, federation.MaxTitle)
 	n.Source = oneLine(n.Source, federation.MaxSource)
 	n.Description = truncate(n.Description, federation.MaxDescription)

@@ -93,6 +93,9 @@ func (d *draft) values() map[string][]string {
 	if d.ObservedAt != nil {
 		values["observed_at"] = []string{d.ObservedAt.Format(time.RFC3339Nano)}
 	}
+	if d.ChangedAt != nil {
+		values["changed_at"] = []string{d.ChangedAt.Format(time.RFC3339Nano)}
+	}
 	if d.Closed {
 		values["closed"] = []string{"true"}
 	}
@@ -140,7 +143,7 @@ func (m *Mapping) paths() []path {
 	var all []path
 	for _, r := range []rule{
 		m.Title, m.Severity, m.Source, m.Description, m.ObservedAt, m.ExternalID, m.Closed, m.TLP, m.AssetType,
-		m.AffectedAssets, m.Hosts, m.Sensor, m.IOCs, m.MitreTechniques, m.Accounts, m.Workloads, m.OwnHosts,
+		m.AffectedAssets, m.Hosts, m.Sensor, m.IOCs, m.MitreTechniques, m.Accounts, m.Workloads, m.OwnHosts, m.ChangedAt,
 	} {
 		for r := &r; r != nil; r = r.Otherwise {
 			all = slices.Concat(all, r.paths(), r.With)

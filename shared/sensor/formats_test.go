@@ -31,6 +31,9 @@ func summarise(n *federation.NewAlert) string {
 	if n.Incident {
 		line("incident", "true")
 	}
+	if n.ChangedAt != nil {
+		line("changed", n.ChangedAt.Format(time.RFC3339Nano))
+	}
 	line("tlp", string(n.TLP))
 	if n.Closed {
 		line("closed", "true")

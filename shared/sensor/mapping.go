@@ -54,6 +54,7 @@ type Mapping struct {
 	Details         details  `yaml:"details"` // added to the description with their names
 	ObservedAt      rule     `yaml:"observed_at"`
 	ExternalID      rule     `yaml:"external_id"` // all fields together; if one is missing, the record has no ID
+	ChangedAt       rule     `yaml:"changed_at"`  // orders the records with the same ID
 	Closed          rule     `yaml:"closed"`
 	TLP             rule     `yaml:"tlp"`
 	AssetType       rule     `yaml:"asset_type"`

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"reflect"
 	"strings"
+	"time"
 
 	"github.com/auroramesh/auroramesh/internal/timetext"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -53,9 +54,13 @@ func mapNative(r *record, d *draft) (skipped string) {
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
 		d.reject(strings.Trim(name, `"`), "", "is no field of an alert")
 	} else if strings.Contains(err.Error(), "time") { // package time does not name the field
+		field := "observed_at"
+		if raw := r.fields["changed_at"]; raw != nil && json.Unmarshal(raw, new(time.Time)) != nil {
+			field = "changed_at"
+		}
 		var value text
-		_ = json.Unmarshal(r.fields["observed_at"], &value) // never fails
-		d.reject("observed_at", string(value), "a time in RFC 3339, such as 2026-01-31T12:00:00Z")
+		_ = json.Unmarshal(r.fields[field], &value) // never fails
+		d.reject(field, string(value), "a time in RFC 3339, such as 2026-01-31T12:00:00Z")
 	} else {
 		d.err = decodeError(Native, err)
 	}

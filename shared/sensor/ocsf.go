@@ -54,11 +54,13 @@ type finding struct {
 }
 
 type info struct {
-	UID      text              `json:"uid"`
-	Title    text              `json:"title"`
-	Desc     text              `json:"desc"`
-	LastSeen timestamp         `json:"last_seen_time"`
-	Attacks  lenient[[]attack] `json:"attacks"`
+	UID          text              `json:"uid"`
+	Title        text              `json:"title"`
+	Desc         text              `json:"desc"`
+	LastSeen     timestamp         `json:"last_seen_time"`
+	Modified     timestamp         `json:"modified_time"`
+	ModifiedText timestamp         `json:"modified_time_dt"`
+	Attacks      lenient[[]attack] `json:"attacks"`
 }
 
 type attack struct {
@@ -200,6 +202,11 @@ var ocsfMappings = []mapping[finding]{
 	{"finding_info.uid", "external_id", incidentNote, func(f *finding, d *draft) {
 		d.setExternalID(string(f.Finding.UID))
 		d.Incident = true
+	}},
+	{"finding_info.modified_time, or modified_time_dt", "changed_at", "", func(f *finding, d *draft) {
+		if at, ok := d.time(cmp.Or(f.Finding.Modified, f.Finding.ModifiedText), nil); ok {
+			d.ChangedAt = &at
+		}
 	}},
 	{"status_id, status, status_code, activity_id, compliance", "closed", "see below", func(f *finding, d *draft) {
 		d.Closed = f.closed()

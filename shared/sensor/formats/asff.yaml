@@ -7,6 +7,7 @@ severity: {from: Severity.Label|Severity.Normalized, levels: {critical: 90, high
 observed_at: LastObservedAt|UpdatedAt|FirstObservedAt|CreatedAt
 incidents: true
 external_id: Id
+changed_at: UpdatedAt
 closed: {from: [Workflow.Status, RecordState, Compliance.Status], values: [resolved, suppressed, archived, passed]}
 description: Description
 details: {file: Malware.Path, account: AwsAccountId, region: Region, generator: GeneratorId}

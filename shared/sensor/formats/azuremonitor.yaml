@@ -6,6 +6,7 @@ severity: {from: data.essentials.severity, values: {Sev0: critical, Sev1: high, 
 observed_at: data.essentials.firedDateTime
 incidents: true
 external_id: data.essentials.alertId
+changed_at: data.essentials.resolvedDateTime|data.essentials.firedDateTime
 closed: {from: data.essentials.monitorCondition, values: [resolved]}
 description: data.essentials.description
 details: {service: data.essentials.monitoringService, signal: data.essentials.signalType}

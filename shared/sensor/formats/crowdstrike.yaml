@@ -22,6 +22,7 @@ external_id:
   from: event.DetectId|event.CompositeId|event.IdentityProtectionIncidentId|event.IncidentID
   with: "[event.DetectId][event.CompositeId!].metadata.offset"
   note: an incident; with the offset, because several detections can have the same DetectId
+changed_at: metadata.eventCreationTime
 closed: {from: event.State, values: [closed, resolved, dismiss, dismissed, false_positive]}
 description: event.DetectDescription|event.Description|event.IncidentDescription
 details: {tactic: event.Tactic, technique: event.Technique, file: event.FileName, command: event.CommandLine, link: event.FalconHostLink}

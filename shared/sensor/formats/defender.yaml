@@ -6,6 +6,7 @@ severity: severity
 observed_at: lastActivityDateTime|lastEventTime|firstActivityDateTime|firstEventTime|createdDateTime|alertCreationTime
 incidents: true
 external_id: id
+changed_at: lastUpdateDateTime|lastUpdateTime
 closed: {from: status, values: [resolved]}
 description: description
 details: [serviceSource|detectionSource, category, incidentId, alertWebUrl]

@@ -6,6 +6,7 @@ severity: kibana.alert.severity|signal.rule.severity
 observed_at: kibana.alert.original_time|signal.original_time|@timestamp
 incidents: true
 external_id: kibana.alert.uuid
+changed_at: kibana.alert.workflow_status_updated_at|@timestamp
 closed: {from: kibana.alert.workflow_status, values: [closed]}
 description: kibana.alert.reason|kibana.alert.rule.description
 details: {rule: kibana.alert.rule.uuid, link: kibana.alert.url}

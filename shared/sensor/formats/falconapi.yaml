@@ -8,6 +8,7 @@ severity:
 observed_at: timestamp|updated_timestamp|created_timestamp
 incidents: true
 external_id: composite_id
+changed_at: updated_timestamp
 closed: {from: status, values: [closed]}
 description: description
 details: {tactic: tactic, technique: technique, command: cmdline, link: falcon_host_link}

@@ -7,6 +7,7 @@ severity: {from: severity, note: "below 4 low, below 7 medium, below 9 high, fro
 observed_at: service.eventLastSeen|updatedAt|createdAt
 incidents: true
 external_id: id
+changed_at: updatedAt
 closed: {from: service.archived, values: ["true"]}
 description: description
 details: {type: type, account: accountId, region: region, count: service.count}

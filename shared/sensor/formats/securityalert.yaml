@@ -6,6 +6,7 @@ severity: AlertSeverity|Severity
 observed_at: EndTime|StartTime|TimeGenerated|EndTimeUtc|StartTimeUtc
 incidents: true
 external_id: SystemAlertId
+changed_at: TimeGenerated
 closed: {from: Status, values: [resolved, dismissed]}
 description: Description
 details: {provider: ProviderName, product: ProductName, link: AlertLink}

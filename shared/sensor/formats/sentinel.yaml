@@ -7,6 +7,7 @@ severity: properties.severity
 observed_at: properties.lastActivityTimeUtc|properties.firstActivityTimeUtc|properties.createdTimeUtc
 incidents: true
 external_id: name
+changed_at: properties.lastModifiedTimeUtc
 closed: {from: properties.status, values: [closed]}
 description: properties.description
 details: {incident: properties.incidentNumber, link: properties.incidentUrl}

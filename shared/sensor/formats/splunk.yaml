@@ -10,6 +10,7 @@ severity: urgency|severity|result.urgency|result.severity
 observed_at: _time|result._time
 incidents: true
 external_id: event_id|result.event_id
+changed_at: review_time|result.review_time
 closed: {from: status_label|result.status_label, values: [closed, resolved]}
 description: {from: rule_description|result.rule_description, variables: [., result]}
 details: {search: search_name, link: results_link}

@@ -9,6 +9,7 @@ severity:
 observed_at: date
 incidents: true
 external_id: [type, source, sourceRef]
+changed_at: _updatedAt|updatedAt|_createdAt|createdAt
 closed: {from: status, values: [ignored]}
 tlp:
   from: tlp

@@ -137,6 +137,7 @@ type FindingRow struct {
 	ID            string             `bun:"id,pk"`
 	AlertID       string             `bun:"alert_id"`
 	ObservedAt    sqldb.Timestamp    `bun:"observed_at"`
+	ChangedAt     sqldb.Timestamp    `bun:"changed_at"`
 	Hashes        sqldb.List[string] `bun:"hashes"`
 	Open          bool               `bun:"open"`
 	SeenAt        sqldb.Timestamp    `bun:"seen_at"`
@@ -165,6 +166,6 @@ type AssetRow struct {
 func findingRowOf(f federation.Finding) FindingRow {
 	return FindingRow{
 		ID: f.ID, AlertID: f.AlertID, ObservedAt: sqldb.StampOf(f.ObservedAt), Hashes: f.Hashes, Open: f.Open,
-		SeenAt: sqldb.Stamp(f.SeenAt),
+		ChangedAt: sqldb.StampOf(f.ChangedAt), SeenAt: sqldb.Stamp(f.SeenAt),
 	}
 }

@@ -72,7 +72,7 @@ func readBatch(ctx context.Context, p *sqldb.Pipe, all []NewRecord) (*recordBatc
 		for _, r := range rows {
 			b.findings[r.ID] = federation.Finding{
 				ID: r.ID, AlertID: r.AlertID, ObservedAt: r.ObservedAt.Pointer(), Hashes: r.Hashes, Open: r.Open,
-				SeenAt: r.SeenAt.Time,
+				ChangedAt: r.ChangedAt.Pointer(), SeenAt: r.SeenAt.Time,
 			}
 		}
 	}
@@ -175,6 +175,10 @@ func (b *recordBatch) add(i int, r federation.Record) (*batchAlert, federation.O
 	finding, isKnown := b.findings[r.ID]
 	of := b.alerts[finding.AlertID]
 	if r.ID != "" && isKnown && finding.Has(r) {
+		if finding.Precedes(r) { // a state from before this record may still arrive, and must not count
+			finding.ChangedAt, finding.SeenAt = r.ChangedAt, r.CreatedAt
+			b.findings[r.ID], b.seen[r.ID] = finding, true
+		}
 		return of, federation.KnownAgain
 	}
 	if r.Former != nil {
@@ -231,6 +235,7 @@ func (b *recordBatch) match(r federation.Record, sameFinding *batchAlert) *batch
 	}
 	return candidates[r.Match(federation.Candidates{
 		SameFinding: pointer(sameFinding), Open: pointer(b.newest(r, false)), Closed: pointer(b.newest(r, true)),
+		Finding:  b.findings[r.ID],
 		HasAsset: func(a *federation.Alert, asset string) bool { return b.hasAsset(candidates[a], asset) },
 	}, r.CreatedAt)]
 }
