@@ -2,7 +2,7 @@
 //
 // A log consists of the current file and of the rotated files in the same directory. The name of a rotated file is that
 // of the current file with a number or a date, as in eve.json.1 and eve.json-20261226.gz. A file is recognised by its
-// first bytes, because a rotation may rename, copy or compress it.
+// first bytes, because a rotation may rename, copy or compress it. Wazuh keeps its rotated files in subdirectories.
 package logfile
 
 import (

@@ -343,8 +343,8 @@ func TestOnlyNamesOfRotationsBelongToLog(t *testing.T) {
 	}
 	l.check(os.Link(l.path+".1", l.path+".3"))
 	var got []string
-	for _, info := range scan(l.path) {
-		got = append(got, strings.TrimPrefix(info.Name(), "eve.json"))
+	for _, f := range scan(l.path) {
+		got = append(got, strings.TrimPrefix(f.info.Name(), "eve.json"))
 	}
 	if want := ".10.zst .2.gz .1 -2026-12-26.bz2 -20261225"; strings.Join(got, " ") != want {
 		t.Errorf("got %q, want %s", got, want)

@@ -129,7 +129,7 @@ func list(path string) (parts, error) {
 			return nil, err
 		}
 		before := scan(rotated)
-		all := openRotated(filepath.Dir(rotated), before)
+		all := openRotated(before)
 		if current != nil { // it can be a link to a file with a date
 			all = slices.DeleteFunc(all, func(p *part) bool {
 				same := os.SameFile(p.info, current.info)
@@ -141,22 +141,30 @@ func list(path string) (parts, error) {
 			all = append(all, current)
 		}
 		// A rotation renames one file after the other, and a list from that time can lack one of them.
-		if attempt == maxAttempts || slices.EqualFunc(before, scan(rotated), os.SameFile) {
+		if attempt == maxAttempts || slices.EqualFunc(before, scan(rotated), rotatedFile.same) {
 			return all, nil
 		}
 		all.close()
 	}
 }
 
+// rotatedFile is a rotated file that is not open yet.
+type rotatedFile struct {
+	path string
+	info fs.FileInfo
+}
+
+func (f rotatedFile) same(other rotatedFile) bool { return os.SameFile(f.info, other.info) }
+
 // rotatedSuffix matches the number or date of a rotated file, and the extension of its compression.
 var rotatedSuffix = regexp.MustCompile(`^(?:\.(\d{1,4})|[._-]\d{4}[\d._:T-]+?)(\.(?:gz|bz2|zst|xz|lz4|zip))?$`)
 
 // scan returns the rotated files of a log, oldest first. If it cannot read the directory, it returns none: the caller
 // then reports the gap.
-func scan(path string) []fs.FileInfo {
+func scan(path string) []rotatedFile {
 	dir, base := filepath.Dir(path), filepath.Base(path)
 	entries, _ := os.ReadDir(dir)
-	var found []fs.FileInfo
+	var found []rotatedFile
 	numbers := map[string]int{}
 	for _, e := range entries {
 		suffix, ok := strings.CutPrefix(e.Name(), base)
@@ -168,28 +176,31 @@ func scan(path string) []fs.FileInfo {
 		if _, ok := numbers[strings.TrimSuffix(e.Name(), match[2])]; ok {
 			continue
 		}
-		info, err := os.Stat(filepath.Join(dir, e.Name()))
-		if err != nil || !info.Mode().IsRegular() ||
-			slices.ContainsFunc(found, func(other fs.FileInfo) bool { return os.SameFile(info, other) }) {
+		name := filepath.Join(dir, e.Name())
+		info, err := os.Stat(name)
+		f := rotatedFile{name, info}
+		if err != nil || !info.Mode().IsRegular() || slices.ContainsFunc(found, f.same) {
 			continue
 		}
-		found = append(found, info)
+		found = append(found, f)
 		numbers[e.Name()], _ = strconv.Atoi(match[1]) // 0 for a date
 	}
+	if len(found) == 0 {
+		return scanWazuh(path)
+	}
 	// Among files of the same time, a higher number or an earlier date is older.
-	slices.SortStableFunc(found, func(a, b fs.FileInfo) int {
-		return cmp.Or(a.ModTime().Compare(b.ModTime()), numbers[b.Name()]-numbers[a.Name()])
+	slices.SortStableFunc(found, func(a, b rotatedFile) int {
+		return cmp.Or(a.info.ModTime().Compare(b.info.ModTime()), numbers[b.info.Name()]-numbers[a.info.Name()])
 	})
 	return found
 }
 
 // openRotated opens the rotated files that are not empty.
-func openRotated(dir string, files []fs.FileInfo) (all parts) {
-	for _, info := range files {
-		name := filepath.Join(dir, info.Name())
-		switch p, err := openPart(name, true); {
+func openRotated(files []rotatedFile) (all parts) {
+	for _, f := range files {
+		switch p, err := openPart(f.path, true); {
 		case err != nil:
-			all = append(all, &part{name: name, info: info, rotated: true, err: err})
+			all = append(all, &part{name: f.path, info: f.info, rotated: true, err: err})
 		case len(p.head) == 0:
 			p.close()
 		default:
