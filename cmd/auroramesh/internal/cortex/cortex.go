@@ -30,7 +30,7 @@ const (
 )
 
 // Program starts an analyzer, and returns at most limit bytes of its output, also after an error.
-type Program func(ctx context.Context, input []byte, limit int) ([]byte, error)
+type Program func(ctx context.Context, input []byte, limit int, args ...string) ([]byte, error)
 
 // Analyzer handles events with an analyzer.
 type Analyzer struct {

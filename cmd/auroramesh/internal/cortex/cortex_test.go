@@ -45,7 +45,7 @@ func newFake(t *testing.T) *fake {
 		t.Fatal(err)
 	}
 	f := &fake{T: t}
-	f.analyzer = New(d, func(_ context.Context, input []byte, _ int) ([]byte, error) {
+	f.analyzer = New(d, func(_ context.Context, input []byte, _ int, _ ...string) ([]byte, error) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.inputs = append(f.inputs, string(input))

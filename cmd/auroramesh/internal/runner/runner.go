@@ -90,10 +90,12 @@ func (p *Program) Handle(ctx context.Context, event []byte) ([]byte, error) {
 	return out, nil
 }
 
-// Output starts the program with an input, and returns at most limit bytes of its standard output, also after an
-// error.
-func (p *Program) Output(ctx context.Context, input []byte, limit int) ([]byte, error) {
-	out, tail, err := p.run(ctx, input, limit)
+// Output starts the program with an input and further arguments, and returns at most limit bytes of its standard
+// output, also after an error.
+func (p *Program) Output(ctx context.Context, input []byte, limit int, args ...string) ([]byte, error) {
+	once := *p
+	once.args = slices.Concat(p.args, args)
+	out, tail, err := once.run(ctx, input, limit)
 	return out, withTail(err, tail)
 }
 

@@ -66,7 +66,7 @@ func (f programFlags) handler(command []string, log *slog.Logger) (h handler, st
 		return pool.Handle, pool.Close, nil
 	case f.Cortex != "":
 		p.Dir = dir
-		return cortex.New(analyzer, p.Output, f.Cache).Handle, func() {}, nil
+		return cortex.New(analyzer, analyzer.InJobDirectory(command, p.Output), f.Cache).Handle, func() {}, nil
 	}
 	return p.Handle, func() {}, nil
 }
