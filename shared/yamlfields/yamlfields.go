@@ -111,10 +111,10 @@ func readText(wrong *fault.Fields, path string, node *yaml.Node, v reflect.Value
 		wrong.Add(path, "", "is a single value, no list or object")
 	case v.Kind() != reflect.Bool:
 		v.SetString(node.Value)
-	case node.Value != "true" && node.Value != "false":
+	case !strings.EqualFold(node.Value, "true") && !strings.EqualFold(node.Value, "false"):
 		wrong.Add(path, node.Value, "true or false")
 	default:
-		v.SetBool(node.Value == "true")
+		v.SetBool(strings.EqualFold(node.Value, "true"))
 	}
 }
 

@@ -129,3 +129,9 @@ func TestSourcesOfRuleIgnoreCase(t *testing.T) {
 		t.Error("EDR does not match the source edr")
 	}
 }
+
+func TestFlagsAreReadInAnyCase(t *testing.T) {
+	if got := mailTarget(t, "localhost:25", "offers: TRUE, sightings: False"); !got.Offers || got.Sightings {
+		t.Errorf("offers is %t and sightings is %t", got.Offers, got.Sightings)
+	}
+}
