@@ -64,6 +64,11 @@ type Target struct {
 	To           []string `yaml:"to"`
 	Username     string   `yaml:"username"`
 	PasswordFile string   `yaml:"password_file"`
+	// TokenURL and ClientID select OAuth 2.0 with client credentials. PasswordFile then contains the client secret.
+	// The default of Scope is that of Exchange Online.
+	TokenURL string `yaml:"token_url"`
+	ClientID string `yaml:"client_id"`
+	Scope    string `yaml:"scope"`
 	// TLS is starttls, implicit or none. The default is implicit for the port 465, and starttls otherwise.
 	TLS string `yaml:"tls"`
 	// Helo is the name of this machine in the greeting. The default is its host name, or its address if the name has no
@@ -228,6 +233,7 @@ func (t *Target) checkAddress(add func(field, value, allowed string), dir string
 	foreign := map[string]string{
 		"server": t.Server, "from": t.From, "to": strings.Join(t.To, ", "), "username": t.Username,
 		"password_file": t.PasswordFile, "tls": t.TLS, "helo": t.Helo,
+		"token_url": t.TokenURL, "client_id": t.ClientID, "scope": t.Scope,
 	}
 	switch t.Kind {
 	case JSON, Slack, Teams:

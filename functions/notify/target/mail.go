@@ -56,6 +56,7 @@ func (t *Target) checkMail(add func(field, value, allowed string)) {
 	if (t.Username == "") != (t.PasswordFile == "") {
 		add("password_file", t.PasswordFile, "both username and password_file, or none of them")
 	}
+	t.checkOAuth(add)
 }
 
 // newMail returns the e-mail for a message. Its Message-ID is the same in each attempt.

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -51,12 +53,24 @@ func TestMailArrivesAtRealServer(t *testing.T) {
 	if out, err := exec.Command(python, "-c", "import aiosmtpd").CombinedOutput(); err != nil {
 		testprogram.Missing(t, "aiosmtpd", fmt.Errorf("install python3-aiosmtpd: %w: %s", err, out))
 	}
+	tokens := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		const want = "client_id=app&client_secret=s3cret&grant_type=client_credentials&" +
+			"scope=https%3A%2F%2Foutlook.office365.com%2F.default"
+		if err := r.ParseForm(); err != nil || r.PostForm.Encode() != want {
+			t.Errorf("the request for a token is %v, %v", r.PostForm, err)
+		}
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"token_type":"Bearer","expires_in":3599,"access_token":"t0ken"}`)
+	}))
+	defer tokens.Close()
+	oauth := "username: mailbox, password_file: password, client_id: app, token_url: '" + tokens.URL + "'"
 	for _, c := range []struct {
 		name, mode, fields string
 		onPort465          bool
 	}{
 		{"STARTTLS", "starttls", login, false},
 		{"implicit TLS", "implicit", login + ", tls: implicit", false},
+		{"XOAUTH2", "starttls", oauth, false},
 		{"port 465", "implicit", login, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -38,7 +38,7 @@ func (t *Target) sendMail(ctx context.Context, m Message, now time.Time) error {
 	}
 	if err != nil {
 		err = mailError("connecting", err)
-	} else if err = t.authenticate(c, host); err != nil {
+	} else if err = t.authenticate(ctx, c, host); err != nil {
 		err = mailError("authentication", err)
 	} else {
 		err = transfer(c, msg, m.AcceptedBy)
@@ -81,15 +81,18 @@ func (t *Target) openSession(ctx context.Context, host, mode string) (*smtp.Clie
 	return client.DialToSMTPClientWithContext(ctx)
 }
 
-// authenticate logs in if the target has a username. It uses LOGIN if the server offers this but not PLAIN, and PLAIN
-// otherwise, because some servers accept PLAIN without announcing it in the standard form.
-func (t *Target) authenticate(c *smtp.Client, host string) error {
+// authenticate logs in if the target has a username. For a password, it uses LOGIN if the server offers this but not
+// PLAIN, and PLAIN otherwise, because some servers accept PLAIN without announcing it in the standard form.
+func (t *Target) authenticate(ctx context.Context, c *smtp.Client, host string) error {
 	if t.Username == "" {
 		return nil
 	}
 	password, err := readSecret(t.PasswordFile)
 	if err != nil {
 		return fmt.Errorf("password_file: %w", err)
+	}
+	if t.TokenURL != "" {
+		return t.authenticateWithToken(ctx, c, password)
 	}
 	_, offer := c.Extension("AUTH")
 	if all := strings.Fields(strings.ToUpper(offer)); slices.Contains(all, "LOGIN") && !slices.Contains(all, "PLAIN") {

@@ -2,11 +2,12 @@
 
 Usage: smtpd.py starttls|implicit CERTIFICATE OUTPUT
 
-The server requires TLS, a full name in the greeting, and AUTH LOGIN. It does not know the recipient b@example.org, and
-writes the last message to OUTPUT.
+The server requires TLS, a full name in the greeting, and AUTH LOGIN or XOAUTH2. It does not know the recipient
+b@example.org, and writes the last message to OUTPUT.
 """
 
 import asyncio
+import base64
 import socket
 import ssl
 import sys
@@ -17,6 +18,9 @@ mode, certificate, output = sys.argv[1:]
 
 
 class Handler:
+    async def auth_XOAUTH2(self, server, args):
+        return AuthResult(success=base64.b64decode(args[1]) == b"user=mailbox\1auth=Bearer t0ken\1\1", handled=False)
+
     async def handle_RCPT(self, server, session, envelope, address, options):
         if "." not in session.host_name:
             return "504 5.5.2 the greeting needs a full name"
