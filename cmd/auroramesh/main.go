@@ -174,7 +174,7 @@ func execute(args []string, in io.Reader, out, errs io.Writer) (code int) {
 		kong.Name("auroramesh"),
 		kong.Description("Connects the security operations centres of an organisation: "+
 			"each site sees its peers and receives the alerts that they share."),
-		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true}),
+		kong.ConfigureHelp(helpOptions),
 		kong.Help(printHelp), groups, kong.PostBuild(sitedir.AddFlag),
 		kong.Writers(out, errs),
 		kong.Vars{"version": version},

@@ -105,6 +105,9 @@ func (c contract) addCommands(t *testing.T, p program, expected []contract) {
 func listCommands(t *testing.T, p program, parent string) map[string]string {
 	t.Helper()
 	help, _, _ := p.run(t, append(strings.Fields(parent), "--help")...)
+	if parent == "" && strings.Contains(help, "help --all") {
+		help, _, _ = p.run(t, "help", "--all")
+	}
 	_, list, _ := strings.Cut(help, "\nFlags:\n")
 	found := map[string]string{}
 	for _, m := range commandLine.FindAllStringSubmatch(list, -1) {
