@@ -258,6 +258,7 @@ func tokens(e Env) *oidc.Verifier {
 	}
 	return oidc.New(oidc.Config{
 		Issuer: s.OIDCIssuer, Audience: s.OIDCAudience, ScopePrefix: s.OIDCPrefix, Client: http.DefaultClient, Now: e.Now,
+		Roles: s.OIDCRoles,
 	})
 }
 

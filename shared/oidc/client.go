@@ -4,20 +4,16 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
-	"crypto/sha512"
 	"crypto/subtle"
-	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
-	"github.com/go-jose/go-jose/v4"
+	gooidc "github.com/coreos/go-oidc/v3/oidc"
+	"golang.org/x/oauth2"
 
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -31,7 +27,7 @@ type Client struct {
 	ID, Secret string
 	// Scopes are the scopes that the site requests in addition to openid. The names of the site's own scopes get the
 	// prefix [Config.ScopePrefix]. If Scopes is empty, the site requests the scopes that the console needs,
-	// except admin.
+	// except admin. With [Config.Roles], it requests only the name and the groups of the person.
 	Scopes []string
 	// Redirect is the URL of the site to which the issuer redirects people after the sign-in.
 	Redirect string
@@ -51,29 +47,34 @@ func (c *Client) Begin(ctx context.Context) (address string, p Pending, err erro
 	if err != nil {
 		return "", p, err
 	}
-	to, err := url.Parse(known.authorize)
-	if err != nil {
-		return "", p, fmt.Errorf("parsing the URL of the issuer's sign-in page: %w", err)
+	p = Pending{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier()}
+	return c.config(known).AuthCodeURL(p.State, gooidc.Nonce(p.Nonce), oauth2.S256ChallengeOption(p.Verifier)), p, nil
+}
+
+// config returns the client for an issuer. It names itself in one place of a request, because Okta rejects two.
+func (c *Client) config(known metadata) *oauth2.Config {
+	endpoint := known.provider.Endpoint()
+	endpoint.AuthStyle = oauth2.AuthStyleInHeader // to detect the style, the library would send a code twice
+	if c.Secret == "" {
+		endpoint.AuthStyle = oauth2.AuthStyleInParams
 	}
-	p = Pending{State: random(), Nonce: random(), Verifier: random()}
-	challenge := sha256.Sum256([]byte(p.Verifier))
-	q := to.Query() // the issuer's URL may contain parameters
-	for name, value := range map[string]string{
-		"response_type": "code", "client_id": c.ID, "redirect_uri": c.Redirect,
-		"scope": strings.Join(c.requestedScopes(), " "),
-		"state": p.State, "nonce": p.Nonce,
-		"code_challenge": base64.RawURLEncoding.EncodeToString(challenge[:]), "code_challenge_method": "S256",
-	} {
-		q.Set(name, value)
+	return &oauth2.Config{
+		ClientID: c.ID, ClientSecret: c.Secret, Endpoint: endpoint, RedirectURL: c.Redirect, Scopes: c.requestedScopes(known),
 	}
-	to.RawQuery = q.Encode()
-	return to.String(), p, nil
 }
 
 // requestedScopes returns the scopes of a sign-in request.
-func (c *Client) requestedScopes() []string {
+func (c *Client) requestedScopes(known metadata) []string {
 	names := c.Scopes
-	if len(names) == 0 {
+	switch {
+	case len(names) > 0:
+	case c.Roles != "":
+		names = []string{gooidc.ScopeProfile, gooidc.ScopeEmail}
+		// Dex and Okta send groups only with this scope. Entra ID does not know it.
+		if strings.HasPrefix(c.Roles, "groups:") && slices.Contains(known.Scopes, "groups") {
+			names = append(names, "groups")
+		}
+	default:
 		// Issuers reject scopes that they do not know, so new versions must not request more. Some grant
 		// each scope to everybody unless they are told otherwise, so admin is requested only if it is listed.
 		names = strings.Fields(access.Join([]access.Scope{
@@ -106,23 +107,30 @@ func (c *Client) Finish(ctx context.Context, p Pending, query url.Values) (who a
 	if err != nil {
 		return who, err
 	}
-	tokens, err := c.exchange(ctx, known.token, query.Get("code"), p.Verifier)
+	tokens, err := c.exchange(ctx, known, query.Get("code"), p.Verifier)
 	if err != nil {
 		return who, err
 	}
-	id, err := c.claims(ctx, tokens.ID, c.ID)
+	idToken, ok := tokens.Extra("id_token").(string)
+	if !ok {
+		return who, fault.New(fault.Unauthorized, "the issuer returned no ID token")
+	}
+	id, err := c.claims(ctx, idToken, c.ID)
 	if err != nil {
 		return who, err
 	}
 	if subtle.ConstantTimeCompare([]byte(id.Nonce), []byte(p.Nonce)) != 1 {
 		return who, invalidToken("it is for another sign-in")
 	}
-	if id.AccessHash != "" && id.AccessHash != accessHash(id.algorithm, tokens.Access) {
+	if id.AccessTokenHash != "" && id.VerifyAccessToken(tokens.AccessToken) != nil {
 		return who, invalidToken("the access token is for another sign-in")
+	}
+	if c.Roles != "" {
+		return c.personByRole(ctx, known, id, tokens)
 	}
 	// The subjects of the two tokens may differ: Okta puts the login name into the access token, and Microsoft Entra ID
 	// has a subject for each application. The nonce and the code bind both tokens to this sign-in.
-	granted, err := c.claims(ctx, tokens.Access, c.Audience)
+	granted, err := c.claims(ctx, tokens.AccessToken, c.Audience)
 	if err != nil {
 		return who, err
 	}
@@ -131,96 +139,38 @@ func (c *Client) Finish(ctx context.Context, p Pending, query url.Values) (who a
 	return who, nil
 }
 
-// accessHash returns the at_hash claim for an access token: the first half of its hash. The signature algorithm of the
-// ID token determines the hash function, see section 3.1.3.6 of OpenID Connect Core.
-func accessHash(algorithm, token string) string {
-	h := sha256.New()
-	switch {
-	case strings.HasSuffix(algorithm, "384"):
-		h = sha512.New384()
-	case strings.HasSuffix(algorithm, "512"), algorithm == string(jose.EdDSA):
-		h = sha512.New()
-	}
-	h.Write([]byte(token))
-	return base64.RawURLEncoding.EncodeToString(h.Sum(nil)[:h.Size()/2])
-}
-
 // endpoints returns the issuer's metadata with valid URLs for the sign-in.
 func (c *Client) endpoints(ctx context.Context) (metadata, error) {
 	known, age, failed := c.cached()
-	if known.authorize == "" || age >= KeysFor {
-		c.refresh(ctx, nil)
+	if age >= KeysFor {
+		c.refresh(ctx)
 		known, _, failed = c.cached()
 	}
-	if !ValidURL(known.authorize) || !ValidURL(known.token) {
-		if failed == nil {
-			failed = fmt.Errorf("invalid authorization_endpoint %q or token_endpoint %q: use https, or http on loopback",
-				known.authorize, known.token)
+	if known.provider != nil {
+		e := known.provider.Endpoint()
+		if ValidURL(e.AuthURL) && ValidURL(e.TokenURL) {
+			return known, nil
 		}
-		return known, fmt.Errorf("%w: %w",
-			fault.New(fault.Unavailable, "the address of the issuer's sign-in page is not available"), failed)
+		failed = fmt.Errorf("invalid authorization_endpoint %q or token_endpoint %q: use https, or http on loopback",
+			e.AuthURL, e.TokenURL)
 	}
-	return known, nil
+	return known, fmt.Errorf("%w: %w",
+		fault.New(fault.Unavailable, "the address of the issuer's sign-in page is not available"), failed)
 }
 
-// tokens is the issuer's response to a code.
-type tokens struct {
-	Access string `json:"access_token"`
-	ID     string `json:"id_token"`
-	Error  string `json:"error"`
-	Reason string `json:"error_description"`
-}
-
-// exchange exchanges a code for tokens at the given URL.
-func (c *Client) exchange(ctx context.Context, address, code, verifier string) (t tokens, err error) {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+// exchange exchanges a code for tokens.
+func (c *Client) exchange(ctx context.Context, known metadata, code, verifier string) (*oauth2.Token, error) {
+	ctx, cancel := c.requestContext(ctx)
 	defer cancel()
-	form := url.Values{
-		"grant_type": {"authorization_code"}, "code": {code}, "code_verifier": {verifier},
-		"redirect_uri": {c.Redirect}, "client_id": {c.ID},
+	tokens, err := c.config(known).Exchange(ctx, code, oauth2.VerifierOption(verifier))
+	if r, ok := errors.AsType[*oauth2.RetrieveError](err); ok && r.Response.StatusCode < http.StatusInternalServerError {
+		return nil, rejectedByIssuer(cmp.Or(r.ErrorCode, r.Response.Status), r.ErrorDescription)
+	} else if err != nil {
+		return nil, fmt.Errorf("%w: %s", fault.New(fault.Unavailable, "the issuer does not respond"), shorten(err.Error()))
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, address, strings.NewReader(form.Encode()))
-	if err != nil {
-		return t, fmt.Errorf("requesting tokens from the issuer: %w", err)
-	}
-	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	req.Header.Set("Accept", "application/json")
-	if c.Secret != "" {
-		req.SetBasicAuth(url.QueryEscape(c.ID), url.QueryEscape(c.Secret)) // RFC 6749, 2.3.1
-	}
-	unavailable := fault.New(fault.Unavailable, "the issuer does not respond")
-	res, err := c.Client.Do(req)
-	if err != nil {
-		return t, fmt.Errorf("%w: %w", unavailable, err)
-	}
-	defer res.Body.Close()
-	if err := json.NewDecoder(io.LimitReader(res.Body, maxDocument)).Decode(&t); err != nil {
-		return t, fmt.Errorf("%w: %s: %w", unavailable, res.Status, err)
-	}
-	switch {
-	case res.StatusCode == http.StatusOK && t.Access != "" && t.ID != "":
-		return t, nil
-	case res.StatusCode >= http.StatusInternalServerError:
-		return t, fmt.Errorf("%w: %w", unavailable, errors.New(res.Status))
-	case t.Error != "":
-		return t, rejectedByIssuer(t.Error, t.Reason)
-	}
-	return t, fault.New(fault.Unauthorized, "the issuer returned no tokens: %s", res.Status)
+	return tokens, nil
 }
 
-// rejectedByIssuer returns the error for a sign-in that the issuer rejected. It puts the issuer's text on one line and
-// shortens it to 200 characters.
 func rejectedByIssuer(code, description string) error {
-	text := strings.Join(strings.Fields(code+" "+description), " ")
-	if r := []rune(text); len(r) > 200 {
-		text = string(r[:200]) + "…"
-	}
-	return fault.New(fault.Unauthorized, "the issuer rejected the sign-in: %s", text)
-}
-
-// random returns 256 random bits, encoded for a URL.
-func random() string {
-	b := make([]byte, 32)
-	_, _ = rand.Read(b) // it never returns an error
-	return base64.RawURLEncoding.EncodeToString(b)
+	return fault.New(fault.Unauthorized, "the issuer rejected the sign-in: %s", shorten(code+" "+description))
 }

@@ -2,13 +2,14 @@ package oidc
 
 import (
 	"context"
+	"crypto"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"strings"
 	"time"
 
+	gooidc "github.com/coreos/go-oidc/v3/oidc"
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -29,46 +30,35 @@ const (
 
 // metadata contains what the issuer publishes about itself.
 type metadata struct {
-	keys jose.JSONWebKeySet
-	// authorize is the URL at which people sign in. token is the URL at which the site exchanges a code for tokens.
-	authorize, token string
+	KeysURL string   `json:"jwks_uri"`
+	Scopes  []string `json:"scopes_supported"`
+
+	provider *gooidc.Provider // nil until the issuer has responded
+	keys     gooidc.StaticKeySet
 }
 
-// key returns the issuer's key for a token with the given header.
-func (v *Verifier) key(ctx context.Context, h jose.Header) (any, error) {
-	known, age, _ := v.cached()
-	key := known.key(h)
-	if key == nil || age >= KeysFor {
-		v.refresh(ctx, func() bool {
-			known, age, _ := v.cached()
-			return known.key(h) != nil && age < KeysFor
-		})
-	}
-	known, age, failed := v.cached()
-	if age >= StaleFor {
-		return nil, fmt.Errorf("%w: %w",
-			fault.New(fault.Unavailable, "no token can be checked, because the issuer's keys are not available"), failed)
-	}
-	if key = known.key(h); key == nil {
-		return nil, invalidToken("it is signed with an unknown key")
-	}
-	return key, nil
+// keySet checks the signature of one token with the cached keys. The key set of the library would request the keys for
+// each forged token, and would not notice a withdrawn key.
+type keySet struct {
+	*Verifier
+	unavailable error // the library does not wrap the error of VerifySignature
 }
 
-// key returns the key for a token with the given header, or nil if there is none. If the header has no key ID, the
-// issuer must have exactly one key that fits.
-func (m metadata) key(h jose.Header) any {
-	var found []jose.JSONWebKey
-	for _, k := range m.keys.Keys {
-		fits := k.IsPublic() && (k.Use == "" || k.Use == "sig") && (k.Algorithm == "" || k.Algorithm == h.Algorithm)
-		if fits && (h.KeyID == "" || k.KeyID == h.KeyID) {
-			found = append(found, k)
+// VerifySignature implements [gooidc.KeySet].
+func (s *keySet) VerifySignature(ctx context.Context, token string) ([]byte, error) {
+	if known, age, _ := s.cached(); age < KeysFor {
+		if payload, err := known.keys.VerifySignature(ctx, token); err == nil {
+			return payload, nil
 		}
 	}
-	if len(found) != 1 {
-		return nil
+	s.refresh(ctx)
+	known, age, failed := s.cached()
+	if age >= StaleFor {
+		s.unavailable = fmt.Errorf("%w: %w",
+			fault.New(fault.Unavailable, "no token can be checked, because the issuer's keys are not available"), failed)
+		return nil, s.unavailable
 	}
-	return found[0].Key
+	return known.keys.VerifySignature(ctx, token)
 }
 
 // cached returns the cached metadata, its age, and the error of the last request if that failed. The age is [StaleFor]
@@ -83,14 +73,10 @@ func (v *Verifier) cached() (known metadata, age time.Duration, failed error) {
 }
 
 // refresh fetches the metadata, unless the last request was less than [FetchAfter] ago. Only one request runs at a
-// time, and other callers wait for it. If fresh then returns true, another caller has already fetched what this caller
-// needs, and no request is sent. fresh can be nil.
-func (v *Verifier) refresh(ctx context.Context, fresh func() bool) {
+// time, and other callers wait for it.
+func (v *Verifier) refresh(ctx context.Context) {
 	v.fetching.Lock()
 	defer v.fetching.Unlock()
-	if fresh != nil && fresh() {
-		return
-	}
 	now := v.Now()
 	if !v.tried.IsZero() && now.Sub(v.tried) < FetchAfter {
 		return
@@ -106,57 +92,64 @@ func (v *Verifier) refresh(ctx context.Context, fresh func() bool) {
 
 // fetch requests the discovery document and the keys of the issuer.
 func (v *Verifier) fetch(ctx context.Context) (known metadata, err error) {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	ctx, cancel := v.requestContext(ctx)
 	defer cancel()
-	var discovery struct {
-		Issuer    string `json:"issuer"`
-		Keys      string `json:"jwks_uri"`
-		Authorize string `json:"authorization_endpoint"`
-		Token     string `json:"token_endpoint"`
+	if known.provider, err = gooidc.NewProvider(ctx, v.Issuer); err == nil {
+		err = known.provider.Claims(&known)
 	}
-	err = v.get(ctx, strings.TrimSuffix(v.Issuer, "/")+"/.well-known/openid-configuration", &discovery)
 	if err != nil {
-		return known, err
+		return known, fmt.Errorf("reading the discovery document of %s: %s", v.Issuer, shorten(err.Error()))
 	}
-	if discovery.Issuer != v.Issuer {
-		return known, fmt.Errorf("the issuer identifies itself as %q, not %q", discovery.Issuer, v.Issuer)
+	if !ValidURL(known.KeysURL) {
+		return known, fmt.Errorf("invalid URL of the issuer's keys %q: use https, or http on loopback", known.KeysURL)
 	}
-	if !ValidURL(discovery.Keys) {
-		return known, fmt.Errorf("invalid URL of the issuer's keys %q: use https, or http on loopback", discovery.Keys)
-	}
-	known.authorize, known.token = discovery.Authorize, discovery.Token
-	var raw struct {
-		Keys []json.RawMessage `json:"keys"`
-	}
-	if err := v.get(ctx, discovery.Keys, &raw); err != nil {
-		return known, err
-	}
-	for _, data := range raw.Keys {
-		var k jose.JSONWebKey
-		if json.Unmarshal(data, &k) == nil { // the issuer may have keys of unsupported types
-			known.keys.Keys = append(known.keys.Keys, k)
-		}
+	if known.keys.PublicKeys, err = v.fetchKeys(ctx, known.KeysURL); err != nil {
+		return known, fmt.Errorf("reading the keys at %s: %w", known.KeysURL, err)
 	}
 	return known, nil
 }
 
-// get requests a JSON document and decodes it into a value.
-func (v *Verifier) get(ctx context.Context, address string, into any) error {
+// fetchKeys returns the public keys for signatures at an address. It skips keys of unsupported types.
+func (v *Verifier) fetchKeys(ctx context.Context, address string) (keys []crypto.PublicKey, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return fmt.Errorf("requesting %s: %w", address, err)
+		return nil, err
 	}
-	req.Header.Set("Accept", "application/json")
-	res, err := v.Client.Do(req)
+	res, err := limitedTransport{v.Client}.RoundTrip(req)
 	if err != nil {
-		return fmt.Errorf("requesting the issuer: %w", err) // it names the address
+		return nil, err
 	}
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("requesting %s: %s", address, res.Status)
+		return nil, errors.New(res.Status)
 	}
-	if err := json.NewDecoder(io.LimitReader(res.Body, maxDocument)).Decode(into); err != nil {
-		return fmt.Errorf("reading %s: %w", address, err)
+	var set struct{ Keys []json.RawMessage }
+	if err := json.NewDecoder(res.Body).Decode(&set); err != nil {
+		return nil, err
 	}
-	return nil
+	for _, data := range set.Keys {
+		var k jose.JSONWebKey
+		if json.Unmarshal(data, &k) == nil && k.IsPublic() && (k.Use == "" || k.Use == "sig") {
+			keys = append(keys, k.Key)
+		}
+	}
+	return keys, nil
+}
+
+// requestContext returns a context that limits the duration and the size of the libraries' requests to the issuer.
+func (v *Verifier) requestContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	client := &http.Client{Transport: limitedTransport{v.Client}, CheckRedirect: v.Client.CheckRedirect}
+	return context.WithTimeout(gooidc.ClientContext(ctx, client), fetchTimeout)
+}
+
+// limitedTransport limits the responses of a client to maxDocument.
+type limitedTransport struct{ client *http.Client }
+
+func (t limitedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	res, err := t.client.Do(req) //nolint:gosec // the operator names the issuer
+	if err != nil {
+		return nil, errors.Unwrap(err) // without the URL, which the caller adds
+	}
+	res.Body = http.MaxBytesReader(nil, res.Body, maxDocument)
+	return res, nil
 }

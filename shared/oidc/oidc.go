@@ -1,7 +1,7 @@
 // Package oidc verifies access tokens of an OpenID Connect issuer and lets people sign in there, see [Client].
 //
 // A token is a JWT that the issuer has signed. The package finds the issuer's keys with its discovery document and
-// caches them. It requests them again if a token names an unknown key, but at most once per [FetchAfter], regardless of
+// caches them. It requests them again if no key fits a token, but at most once per [FetchAfter], regardless of
 // the number of tokens. It accepts only asymmetric signatures.
 package oidc
 
@@ -15,9 +15,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/go-jose/go-jose/v4"
+	gooidc "github.com/coreos/go-oidc/v3/oidc"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"github.com/auroramesh/auroramesh/internal/claimrole"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
@@ -26,20 +27,25 @@ import (
 const Leeway = 30 * time.Second
 
 // algorithms lists the accepted signature algorithms.
-var algorithms = []jose.SignatureAlgorithm{
-	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
+var algorithms = []string{
+	gooidc.RS256, gooidc.RS384, gooidc.RS512, gooidc.PS256, gooidc.PS384, gooidc.PS512,
+	gooidc.ES256, gooidc.ES384, gooidc.ES512, gooidc.EdDSA,
 }
 
 // Config determines which tokens a [Verifier] accepts.
 type Config struct {
 	Issuer string
-	// Audience is the value that the aud claim of an access token must contain. It identifies this site.
+	// Audience is the value that the aud claim of an access token must contain. It identifies this site. If it
+	// is empty, [Verifier.Verify] accepts no token.
 	Audience string
 	// ScopePrefix precedes the names of the site's scopes at the issuer, e.g. "soc/". An access token may contain them
 	// without the prefix, as those of Microsoft Entra ID do.
 	ScopePrefix string
 	Client      *http.Client
 	Now         func() time.Time
+	// Roles maps the values of a claim to roles, as in "groups: soc-admins=admin, soc=analyst". If it is set, the scopes
+	// in a token grant nothing.
+	Roles string
 }
 
 // Verifier verifies tokens. It is safe for concurrent use.
@@ -60,17 +66,15 @@ func New(c Config) *Verifier { return &Verifier{Config: c} }
 // claims contains the claims of a token that this package uses. Issuers put the scopes into scope as one string
 // (RFC 9068), or into scp as a string or a list.
 type claims struct {
-	jwt.Claims
-	Scope    words  `json:"scope"`
-	SCP      words  `json:"scp"`
-	Username string `json:"preferred_username"`
-	ClientID string `json:"client_id"`
-	Party    string `json:"azp"`
-	Nonce    string `json:"nonce"`
-	// AccessHash is the hash of the access token that was issued with an ID token, or empty.
-	AccessHash string `json:"at_hash"`
+	*gooidc.IDToken `json:"-"`
+	NotBefore       jwt.NumericDate `json:"nbf"`
+	Scope           words           `json:"scope"`
+	SCP             words           `json:"scp"`
+	Username        string          `json:"preferred_username"`
+	ClientID        string          `json:"client_id"`
+	Party           string          `json:"azp"`
 
-	algorithm string // of the signature
+	all claimrole.Claims
 }
 
 type words []string
@@ -93,11 +97,19 @@ func (w *words) UnmarshalJSON(data []byte) error {
 // Verify returns the principal of an access token and the time at which the token expires. The error is
 // [fault.Unauthorized] if the token is invalid, and [fault.Unavailable] if the issuer's keys are not available.
 func (v *Verifier) Verify(ctx context.Context, token string) (p access.Principal, expires time.Time, err error) {
+	if v.Audience == "" {
+		return p, expires, fault.New(fault.Unauthorized, "this site accepts no access tokens: OIDC_AUDIENCE is not set")
+	}
 	c, err := v.claims(ctx, token, v.Audience)
 	if err != nil {
 		return p, expires, err
 	}
-	return v.principal(c), c.Expiry.Time().Add(Leeway), nil
+	if p = v.principal(c); v.Roles != "" {
+		if p.Scopes, err = v.scopesByRole(c); err != nil {
+			return access.Principal{}, expires, err
+		}
+	}
+	return p, c.Expiry.Add(Leeway), nil
 }
 
 func (v *Verifier) principal(c claims) access.Principal {
@@ -106,25 +118,22 @@ func (v *Verifier) principal(c claims) access.Principal {
 
 // claims verifies a token and returns its claims.
 func (v *Verifier) claims(ctx context.Context, token, audience string) (c claims, err error) {
-	parsed, err := jwt.ParseSigned(token, algorithms)
-	if err != nil || len(parsed.Headers) != 1 {
-		return c, invalidToken("it is not a JWT with a supported signature")
+	keys, now := &keySet{Verifier: v}, v.Now()
+	c.IDToken, err = gooidc.NewVerifier(v.Issuer, keys, &gooidc.Config{
+		ClientID: audience, SupportedSigningAlgs: algorithms, Now: func() time.Time { return now.Add(-Leeway) },
+	}).Verify(ctx, token)
+	switch {
+	case keys.unavailable != nil:
+		return c, keys.unavailable
+	case err != nil:
+		return c, invalidToken(shorten(strings.TrimPrefix(err.Error(), "oidc: ")))
+	case c.Claims(&c) != nil || c.Claims(&c.all) != nil:
+		return c, invalidToken("the format of the claims is invalid")
+	case c.Subject == "":
+		return c, invalidToken("the claim sub is missing")
+	case c.NotBefore.Time().Sub(now) > Leeway || c.IssuedAt.Sub(now) > Leeway: // the library allows five minutes
+		return c, invalidToken("it is not valid yet")
 	}
-	key, err := v.key(ctx, parsed.Headers[0])
-	if err != nil {
-		return c, err
-	}
-	if err := parsed.Claims(key, &c); err != nil {
-		return c, invalidToken("the signature or the format of the claims is invalid")
-	}
-	if c.Expiry == nil || c.Subject == "" {
-		return c, invalidToken("the claim exp or sub is missing")
-	}
-	expected := jwt.Expected{Issuer: v.Issuer, AnyAudience: jwt.Audience{audience}, Time: v.Now()}
-	if err := c.ValidateWithLeeway(expected, Leeway); err != nil {
-		return c, invalidToken(reason(err))
-	}
-	c.algorithm = parsed.Headers[0].Algorithm
 	return c, nil
 }
 
@@ -132,19 +141,13 @@ func invalidToken(reason string) error {
 	return fault.New(fault.Unauthorized, "invalid token: %s", reason)
 }
 
-// reason describes a validation error of the JWT library.
-func reason(err error) string {
-	switch {
-	case errors.Is(err, jwt.ErrExpired):
-		return "it has expired"
-	case errors.Is(err, jwt.ErrNotValidYet), errors.Is(err, jwt.ErrIssuedInTheFuture):
-		return "it is not valid yet"
-	case errors.Is(err, jwt.ErrInvalidAudience):
-		return "it is for another audience"
-	case errors.Is(err, jwt.ErrInvalidIssuer):
-		return "it is from another issuer"
+// shorten puts a text of the issuer or of a token on one line of at most 300 characters.
+func shorten(text string) string {
+	text = strings.Join(strings.Fields(text), " ")
+	if r := []rune(text); len(r) > 300 {
+		return string(r[:300]) + "…"
 	}
-	return "its claims are invalid"
+	return text
 }
 
 // name returns the name that is shown for the subject of the token.

@@ -223,21 +223,21 @@ func TestVerifyRejectsOnlyInvalidTokens(t *testing.T) {
 	}
 	v := i.verifier()
 	for name, c := range map[string]struct{ token, want string }{
-		"empty":                       {"", "not a JWT"},
-		"not a token":                 {"hunter2", "not a JWT"},
-		"no signature":                {unsigned(`{"alg":"none","kid":"one"}`), "not a JWT"},
-		"no signature, in upper case": {unsigned(`{"alg":"NONE","kid":"one"}`), "not a JWT"},
-		"a shared secret":             {sign(t, public, jose.HS256, "one", i.claims()), "not a JWT"},
+		"empty":                       {"", "malformed jwt"},
+		"not a token":                 {"hunter2", "malformed jwt"},
+		"no signature":                {unsigned(`{"alg":"none","kid":"one"}`), "malformed jwt"},
+		"no signature, in upper case": {unsigned(`{"alg":"NONE","kid":"one"}`), "malformed jwt"},
+		"a shared secret":             {sign(t, public, jose.HS256, "one", i.claims()), "malformed jwt"},
 		"another key with a known ID": {sign(t, otherKey, jose.RS256, "one", i.claims()), "signature"},
-		"an unknown key":              {sign(t, otherKey, jose.RS256, "two", i.claims()), "unknown key"},
+		"an unknown key":              {sign(t, otherKey, jose.RS256, "two", i.claims()), "no public keys"},
 		"other claims":                {parts[0] + "." + encode(admin) + "." + parts[2], "signature"},
-		"another audience":            {signed(with("aud", "https://other.example")), "another audience"},
-		"no audience":                 {signed(with("aud", nil)), "another audience"},
-		"another issuer":              {signed(with("iss", "https://evil.example")), "another issuer"},
+		"another audience":            {signed(with("aud", "https://other.example")), "expected audience"},
+		"no audience":                 {signed(with("aud", nil)), "expected audience"},
+		"another issuer":              {signed(with("iss", "https://evil.example")), "different provider"},
 		"expired":                     {signed(with("exp", noon.Add(-oidc.Leeway-time.Second).Unix())), "expired"},
-		"no expiry":                   {signed(with("exp", nil)), "exp or sub is missing"},
+		"no expiry":                   {signed(with("exp", nil)), "expired"},
 		"not valid yet":               {signed(with("nbf", noon.Add(oidc.Leeway+time.Second).Unix())), "not valid yet"},
-		"no subject":                  {signed(with("sub", nil)), "exp or sub is missing"},
+		"no subject":                  {signed(with("sub", nil)), "sub is missing"},
 		"scopes that are a number":    {signed(with("scope", 7)), "format of the claims"},
 	} {
 		p, _, err := v.Verify(t.Context(), c.token)
@@ -281,8 +281,9 @@ func TestUnknownKeyRefreshesIssuerKeysAtMostOncePerInterval(t *testing.T) {
 	if err := check(old); !fault.Is(err, fault.Unauthorized) {
 		t.Errorf("a withdrawn key: %v", err)
 	}
+	forged := newIssuer(t).key("forged")
 	for n := range 50 {
-		if err := check(sign(t, i.keys["new"], jose.ES256, fmt.Sprint(n), i.claims())); !fault.Is(err, fault.Unauthorized) {
+		if err := check(sign(t, forged, jose.ES256, fmt.Sprint(n), i.claims())); !fault.Is(err, fault.Unauthorized) {
 			t.Errorf("an unknown key: %v", err)
 		}
 	}

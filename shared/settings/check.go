@@ -11,6 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/auroramesh/auroramesh/internal/claimrole"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -139,7 +140,10 @@ func (s Settings) check(wrong *fault.Fields) {
 	if s.OIDCIssuer != "" && (!oidc.ValidURL(s.OIDCIssuer) || s.HTTPAuth != string(access.Required)) {
 		add("OIDCIssuer", Redact(s.OIDCIssuer))
 	}
-	if (s.OIDCIssuer == "") != (s.OIDCAudience == "") {
+	if _, err := claimrole.Parse(s.OIDCRoles); s.OIDCRoles != "" && (err != nil || s.OIDCIssuer == "") {
+		add("OIDCRoles", s.OIDCRoles)
+	}
+	if (s.OIDCIssuer == "") != (s.OIDCAudience == "") && (s.OIDCRoles == "" || s.OIDCClient == "") {
 		add("OIDCAudience", s.OIDCAudience)
 	}
 	if s.OIDCClient != "" && s.OIDCIssuer == "" || s.OIDCClient == "" && s.OIDCRedirect != "" {

@@ -255,7 +255,7 @@ func TestVariablesHaveDescriptionsAndValidExamples(t *testing.T) {
 			delete(required[name], name)
 		}
 	}
-	required["OIDC_CLIENT_SECRET"], required["OIDC_SCOPES"] = client, client
+	required["OIDC_CLIENT_SECRET"], required["OIDC_SCOPES"], required["OIDC_ROLES"] = client, client, client
 	for _, v := range settings.Variables() {
 		if _, ok := want[v.Name]; ok {
 			got[v.Name] = v.Allowed

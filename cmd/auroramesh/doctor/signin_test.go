@@ -13,7 +13,9 @@ func TestSingleSignOnWithDefaultScopesIsReported(t *testing.T) {
 	if got := examine(settings.Settings{OIDCClient: "soc"}); len(got) != 1 || !strings.Contains(got[0].Solution, "OIDC_SCOPES=") {
 		t.Errorf("with the default scopes: %+v", got)
 	}
-	for _, s := range []settings.Settings{{}, {OIDCClient: "soc", OIDCScopes: "alerts:read"}} {
+	for _, s := range []settings.Settings{
+		{}, {OIDCClient: "soc", OIDCScopes: "alerts:read"}, {OIDCClient: "soc", OIDCRoles: "groups: soc=admin"},
+	} {
 		if got := examine(s); len(got) != 0 {
 			t.Errorf("with the client %q and the scopes %q: %+v", s.OIDCClient, s.OIDCScopes, got)
 		}

@@ -80,13 +80,21 @@ func start(t testing.TB, now func() time.Time, p *Provider) *Issuer {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+path+"/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
 		i.respond(w, http.StatusOK, map[string]string{
-			"issuer": i.ID, "jwks_uri": i.URL + "/keys",
+			"issuer": i.ID, "jwks_uri": i.URL + "/keys", "userinfo_endpoint": i.URL + "/userinfo",
 			"authorization_endpoint": i.URL + "/authorize?of=test", "token_endpoint": i.URL + "/token",
 		})
 	})
 	mux.HandleFunc("GET /keys", func(w http.ResponseWriter, _ *http.Request) {
 		public := jose.JSONWebKey{Key: key.Public(), KeyID: "one", Use: "sig"}
 		i.respond(w, http.StatusOK, jose.JSONWebKeySet{Keys: []jose.JSONWebKey{public}})
+	})
+	mux.HandleFunc("GET /userinfo", func(w http.ResponseWriter, _ *http.Request) {
+		claims := map[string]any{"sub": "u-17"}
+		if p != nil {
+			claims["sub"] = p.id(nil)["sub"]
+			maps.Copy(claims, p.userInfo)
+		}
+		i.respond(w, http.StatusOK, claims)
 	})
 	mux.HandleFunc("GET /authorize", i.authorize)
 	mux.HandleFunc("POST /token", i.token)
@@ -168,7 +176,12 @@ func (i *Issuer) token(w http.ResponseWriter, r *http.Request) {
 	requested, ok := i.codes[r.PostFormValue("code")]
 	delete(i.codes, r.PostFormValue("code"))
 	sum := sha256.Sum256([]byte(r.PostFormValue("code_verifier")))
-	user, password, _ := r.BasicAuth()
+	user, password, hasHeader := r.BasicAuth()
+	if i.provider != nil && i.provider.oneCredential && hasHeader && r.PostForm.Has("client_id") {
+		i.respond(w, http.StatusUnauthorized,
+			map[string]string{"error": "invalid_request", "error_description": "Cannot supply multiple client credentials."})
+		return
+	}
 	if !ok || base64.RawURLEncoding.EncodeToString(sum[:]) != requested.Get("code_challenge") ||
 		r.PostFormValue("redirect_uri") != requested.Get("redirect_uri") ||
 		user != url.QueryEscape(ClientID) || password != url.QueryEscape(Secret) {

@@ -29,7 +29,14 @@ type Provider struct {
 	id, access func(requested []string) map[string]any
 	// hashes reports whether the ID tokens contain at_hash.
 	hashes bool
+	// oneCredential reports whether the provider rejects a client that names itself in both header and body.
+	oneCredential bool
+	// userInfo contains claims that only the userinfo endpoint returns.
+	userInfo map[string]any
 }
+
+// standard are the scopes of OpenID Connect that each provider knows.
+var standard = []string{"openid", "profile", "email"}
 
 // permitted are the scopes of the site that the person may have, without the prefix.
 var permitted = []string{"alerts:read", "sites:read"}
@@ -47,10 +54,11 @@ func okta() Provider {
 	const user, login = "00uid4BxXw6I6TV4m0g3", "r.haas@example.com"
 	return Provider{
 		Name: "Okta", Path: "/oauth2/aus9o8wzkhckw9TLa0h7", Audience: "https://soc-a.example",
-		Scopes: permitted, User: login, UserID: login, hashes: true,
+		Scopes: permitted, User: login, UserID: login, hashes: true, oneCredential: true,
+		userInfo: map[string]any{"preferred_username": login, "groups": []string{"Everyone", "SOC Analysts"}},
 		reject: func(requested []string) (code, description string) {
 			for _, s := range requested {
-				if s != "openid" && !slices.Contains(permitted, s) {
+				if !slices.Contains(standard, s) && !slices.Contains(permitted, s) {
 					return "access_denied", "Policy evaluation failed for this request, please check the policy configurations."
 				}
 			}
@@ -81,7 +89,7 @@ func entra() Provider {
 		pairing = "HKZpfaHyWadeOouYlitjrI-KffTm222X5rrV3xDqfKQ"
 	)
 	user := func(requested []string) map[string]any {
-		c := map[string]any{"ver": "2.0", "rh": "0.ARwA6Wgx", "uti": "fqiBqXLPj0eQa82S"}
+		c := map[string]any{"ver": "2.0", "rh": "0.ARwA6Wgx", "uti": "fqiBqXLPj0eQa82S", "roles": []string{"SOC.Analyst"}}
 		if slices.Contains(requested, "profile") {
 			maps.Copy(c, map[string]any{
 				"name": "Robin Haas", "preferred_username": "r.haas@example.com", "tid": tenant,
@@ -95,7 +103,7 @@ func entra() Provider {
 		Scopes: append([]string{"profile"}, permitted...), User: "r.haas@example.com", UserID: pairing,
 		reject: func(requested []string) (code, description string) {
 			for _, s := range requested {
-				if s != "openid" && s != "profile" && !strings.HasPrefix(s, prefix) {
+				if !slices.Contains(standard, s) && !strings.HasPrefix(s, prefix) {
 					return "invalid_scope", "AADSTS650053: The application asked for scope '" + s +
 						"' that doesn't exist on the resource."
 				}
@@ -130,7 +138,7 @@ func keycloak() Provider {
 		Scopes: permitted, User: "r.haas", UserID: user, hashes: true,
 		reject: func(requested []string) (code, description string) {
 			for _, s := range requested {
-				if s != "openid" && !slices.Contains(permitted, s) {
+				if !slices.Contains(standard, s) && !slices.Contains(permitted, s) {
 					return "invalid_scope", "Invalid scopes: " + strings.Join(requested, " ")
 				}
 			}
@@ -143,7 +151,7 @@ func keycloak() Provider {
 			return map[string]any{
 				"sub": user, "typ": "Bearer", "azp": ClientID, "preferred_username": "r.haas", "acr": "1",
 				"aud": []string{"https://soc-a.example", "account"}, "scope": strings.Join(requested, " ") + " profile email",
-				"realm_access": map[string]any{"roles": []string{"default-roles-soc", "offline_access"}},
+				"realm_access": map[string]any{"roles": []string{"default-roles-soc", "offline_access", "soc-analyst"}},
 			}
 		},
 	}
