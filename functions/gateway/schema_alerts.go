@@ -43,8 +43,9 @@ func alertDocs() map[string]schemaDocs {
 		"not an event in a log. An incident with a new ID never joins a closed alert")
 	newAlert["changed_at"] = doc("When the sensor last changed the finding with this external_id. The record with the " +
 		"latest time counts, so a finding that the sensor has reopened returns to the queue")
-	newAlert["former"] = doc("Set by auroramesh ingest: identifies the same record as version 0.2.0 reads it, so that " +
-		"the site recognises records from before its upgrade. Other clients omit it")
+	newAlert["former"] = doc("Set by auroramesh ingest: identifies the same record as a released version reads it, " +
+		"so that the site recognises records from before its upgrade. Other clients omit it")
+	newAlert["older"] = doc("Like former, for up to eight older versions")
 	newAlert["raw_log"] = doc("Log line that led to the alert: text of at most 131072 characters, or any JSON value, "+
 		"which is stored as compact text", anyValue)
 

@@ -178,10 +178,12 @@ func (c *Client) RaiseRecords(ctx context.Context, records []federation.NewAlert
 	return report.Items, err
 }
 
-// compatible returns the records without the fields that the site would reject: incident up to version 0.2.0, and
-// changed_at up to 0.3.0.
+// compatible returns the records without the fields that the site would reject: incident and former up to
+// version 0.2.0, and changed_at and older up to 0.3.0.
 func (c *Client) compatible(ctx context.Context, records []federation.NewAlert) ([]federation.NewAlert, error) {
-	if !slices.ContainsFunc(records, func(n federation.NewAlert) bool { return n.Incident || n.ChangedAt != nil }) {
+	if !slices.ContainsFunc(records, func(n federation.NewAlert) bool {
+		return n.Incident || n.ChangedAt != nil || n.Former != "" || n.Older != nil
+	}) {
 		return records, nil
 	}
 	if c.alertFields.Load() == nil {
@@ -196,6 +198,12 @@ func (c *Client) compatible(ctx context.Context, records []federation.NewAlert) 
 	for i := range records {
 		if fields["incident"] == nil {
 			records[i].Incident = false
+		}
+		if fields["former"] == nil {
+			records[i].Former = ""
+		}
+		if fields["older"] == nil {
+			records[i].Older = nil
 		}
 		if fields["changed_at"] == nil {
 			records[i].ChangedAt = nil

@@ -172,9 +172,11 @@ type NewAlert struct {
 	// ChangedAt is when the sensor last changed the finding with this ExternalID, or nil if unknown. The record with the
 	// latest time has the present state, even if an earlier record had the same content.
 	ChangedAt *time.Time `json:"changed_at,omitempty"`
-	// Former is the [NewAlert.Fingerprint] of the same sensor record as version 0.2.0 reads it, or empty. With it, a site
-	// recognises a record that it has stored before its upgrade, although the title, the ID or the assets differ.
+	// Former is the [NewAlert.Fingerprint] of the same sensor record as a released version reads it, or empty. With it, a
+	// site recognises a record that it has stored before its upgrade, although the title, the ID or the assets differ.
 	Former string `json:"former,omitempty"`
+	// Older has the fingerprints of up to eight versions before that of Former.
+	Older []string `json:"older,omitempty"`
 }
 
 var techniquePattern = regexp.MustCompile(`^T[0-9]{4}(\.[0-9]{3})?$`)
@@ -233,6 +235,11 @@ func (n NewAlert) check(wrong *fault.Fields) {
 	checkText(wrong, "external_id", n.ExternalID, 0, MaxExternalID)
 	if n.Former != "" && parseFingerprint(n.Former, time.Time{}) == nil {
 		wrong.Add("former", n.Former, "the value that auroramesh ingest has set, or none")
+	}
+	for i, text := range first(n.Older, maxOlder+1) {
+		if i == maxOlder || parseFingerprint(text, time.Time{}) == nil {
+			wrong.Add("older["+itoa(i)+"]", text, "at most "+itoa(maxOlder)+" values that auroramesh ingest has set")
+		}
 	}
 	if n.ObservedAt != nil && !validTime(*n.ObservedAt) {
 		wrong.Add("observed_at", n.ObservedAt.String(), timeForm)

@@ -28,8 +28,9 @@ type Record struct {
 	Incident bool
 	// ChangedAt orders the records with the same ID; see [NewAlert.ChangedAt]. It is not part of Hash, and can be nil.
 	ChangedAt *time.Time
-	// Former is the record as version 0.2.0 has read it, or nil if that is the same. See [NewAlert.Former] and
-	// [IOCInput.Repaired]. It may have only the fields by which a site recognises it.
+	// Former is the record as a released version has read it, or nil if that is the same. See [NewAlert.Former] and
+	// [IOCInput.Repaired]. It may have only the fields by which a site recognises it. Its own Former is that of an
+	// older version.
 	Former *Record
 }
 
@@ -55,8 +56,11 @@ func (n NewAlert) Record(id string, at time.Time) (Record, error) {
 	if n.ExternalID != "" && n.ChangedAt != nil && !n.ChangedAt.After(at.Add(maxSensorLead)) {
 		r.ChangedAt = new(n.ChangedAt.UTC().Truncate(time.Microsecond)) // as the database stores it
 	}
-	if r.Former = parseFingerprint(n.Former, r.CreatedAt); r.Former != nil {
-		r.Former.ChangedAt = r.ChangedAt
+	for _, text := range slices.Backward(append([]string{n.Former}, n.Older...)) {
+		if former := parseFingerprint(text, r.CreatedAt); former != nil {
+			former.ChangedAt, former.Former = r.ChangedAt, r.Former
+			r.Former = former
+		}
 	}
 	if r.Former != nil || len(n.IOCs.Repaired) == 0 {
 		return r, nil
@@ -81,6 +85,9 @@ func (n NewAlert) Fingerprint() (string, error) {
 	}
 	return strings.Join([]string{r.ID, r.Hash, r.MatchKey, observed}, "."), nil
 }
+
+// maxOlder is the maximum length of [NewAlert.Older].
+const maxOlder = 8
 
 // parseFingerprint returns the record with a fingerprint that arrives at the given time, or nil if the text is invalid.
 func parseFingerprint(text string, at time.Time) *Record {

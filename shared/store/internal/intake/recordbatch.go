@@ -49,11 +49,10 @@ func readBatch(ctx context.Context, p *sqldb.Pipe, all []NewRecord) (*recordBatc
 	}
 	var ids, keys, hashes, assets []string
 	for _, r := range all {
-		if r.Record.ID != "" {
-			ids = append(ids, r.Record.ID)
-		}
-		if former := r.Record.Former; former != nil && former.ID != "" {
-			ids = append(ids, former.ID)
+		for version := &r.Record; version != nil; version = version.Former {
+			if version.ID != "" {
+				ids = append(ids, version.ID)
+			}
 		}
 		keys = append(keys, r.Record.MatchKey)
 		hashes = append(hashes, federation.DedupHash(r.Record.Title, r.Record.Source, r.Record.IOCs))
@@ -154,14 +153,20 @@ func (b *recordBatch) readHiddenAssets(ctx context.Context, tx bun.IDB, assets [
 
 // readErasures reads the erasures of the alerts to which the records may belong, even if these alerts are deleted.
 func (b *recordBatch) readErasures(ctx context.Context, tx bun.IDB, all []NewRecord) (err error) {
-	keys := make([]string, len(all))
-	for i, r := range all {
-		if keys[i] = r.Record.ErasureKey(); r.Record.Former != nil {
-			keys = append(keys, r.Record.Former.ErasureKey())
-		}
+	var keys []string
+	for _, r := range all {
+		keys = append(keys, erasureKeys(&r.Record)...)
 	}
 	b.erasures, err = logdb.ErasuresOf(ctx, tx, sqldb.Distinct(keys))
 	return err
+}
+
+// erasureKeys returns the key of a record, and those that released versions give it.
+func erasureKeys(r *federation.Record) (keys []string) {
+	for ; r != nil; r = r.Former {
+		keys = append(keys, r.ErasureKey())
+	}
+	return keys
 }
 
 // hasAsset reports whether an alert has an asset.
@@ -181,14 +186,14 @@ func (b *recordBatch) add(i int, r federation.Record) (*batchAlert, federation.O
 		}
 		return of, federation.KnownAgain
 	}
-	if r.Former != nil {
-		if former, ok := b.findings[r.Former.ID]; ok && former.Has(*r.Former) {
+	for version := r.Former; version != nil; version = version.Former {
+		if former, ok := b.findings[version.ID]; ok && former.Has(*version) {
 			return b.alerts[former.AlertID], federation.KnownAgain
 		}
 	}
 	for _, e := range b.erasures {
 		isErased := false
-		if e.MatchKey == r.ErasureKey() || r.Former != nil && e.MatchKey == r.Former.ErasureKey() {
+		if slices.Contains(erasureKeys(&r), e.MatchKey) {
 			r, isErased = r.EraseIn(e.Target, e.At.Time)
 		}
 		if isErased {

@@ -40,23 +40,12 @@ func (c *Command) connect(ctx context.Context, env *program.Env, siteOutage *sit
 	if err != nil {
 		return nil, "", err
 	}
-	acceptsFormer := false
-	if batches {
-		if acceptsFormer, err = probe.AcceptsFormer(ctx); err != nil {
-			return nil, "", err
-		}
-	}
 	siteOutage.Over()
 	send := raiseBatch(client)
 	if !batches {
 		send = raiseSingly(client, c.Concurrency)
 	}
 	return func(ctx context.Context, records []federation.NewAlert) []raised {
-		if !acceptsFormer {
-			for i := range records {
-				records[i].Former = ""
-			}
-		}
 		results := send(ctx, records)
 		if ctx.Err() == nil {
 			siteOutage.Over()
