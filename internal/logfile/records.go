@@ -18,25 +18,13 @@ func (f *File) Records(o sensor.Options) iter.Seq2[sensor.Record, error] {
 		file := sync.OnceValue(f.Fingerprint) // a followed file may be empty before its first record
 		for r, err := range sensor.Read(f, o) {
 			if r.Alert != nil && err == nil {
-				err = identify(file(), r)
+				err = r.Identify(func(n *federation.NewAlert) error { return setID(n, file(), r) })
 			}
 			if !yield(r, err) || err != nil {
 				return
 			}
 		}
 	}
-}
-
-// identify sets the missing ID of the alert of a record. The parameter file is the fingerprint of the file.
-func identify(file string, r sensor.Record) (err error) {
-	if err := setID(r.Alert, file, r); err != nil || r.Former == nil || r.Alert.Former != "" {
-		return err
-	}
-	if err := setID(r.Former, file, r); err != nil { // as version 0.2.0 has done
-		return err
-	}
-	r.Alert.Former, err = r.Former.Fingerprint()
-	return err
 }
 
 // setID derives a missing ID from the content of a record and its position in a file.

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -28,16 +27,32 @@ func failed(record node, all []condition) *condition {
 // mapRecord fills the draft with the fields of a record. If the record is not an alert, it only returns the kind of the
 // record.
 func (m *Mapping) mapRecord(record node, d *draft) (skipped string) {
-	skipped = m.Format + " record"
-	if len(m.rows) == 0 {
-		return skipped
-	}
-	if c := failed(record, m.only); c != nil {
-		d.reason = c.failure()
-		return skipped
+	if reason, isSkipped := m.skips(record); isSkipped {
+		if reason != nil && d.trace != nil {
+			d.reason = reason.failure()
+		}
+		return m.Format + " record"
 	}
 	applyAll(m.rows, &record, d)
 	return ""
+}
+
+// skips reports whether a record is no alert. unmet is the condition that it fails, or nil if the format has no alerts.
+func (m *Mapping) skips(record node) (unmet *condition, isSkipped bool) {
+	if len(m.rows) == 0 {
+		return nil, true
+	}
+	if c := failed(record, m.only); c != nil {
+		return c, true
+	}
+	holds := func(c condition) bool { return c.holds(record) }
+	i := slices.IndexFunc(m.routine, holds)
+	if i < 0 || slices.ContainsFunc(m.unless, holds) {
+		return nil, false
+	}
+	opposite := m.routine[i]
+	opposite.not = !opposite.not
+	return &opposite, true
 }
 
 // mappings returns the mappings for all fields of the alert. The conversion and the manual use them.
@@ -197,70 +212,28 @@ func (p path) name() string {
 	return last[len(last)-1]
 }
 
-// time returns the time in the first field of the rule that can be read, or nil. key is the name of the rule. If no
-// field can be read, the warning ends with the consequence.
-func (r rule) time(record node, d *draft, key, consequence string) (found *time.Time) {
-	unreadable, field := "", ""
-	read := func(name, text string) bool {
-		at, ok := d.timeByRule(r, text)
-		if ok {
-			found = &at
-		} else if unreadable == "" {
-			unreadable, field = text, name
-		}
-		return ok
-	}
-	if r.Text != "" && read(key, r.Text) {
-		return found
-	}
-	for _, p := range r.paths() {
-		for _, sections := range p.alternatives {
-			one := path{alternatives: [][]section{sections}}
-			if text := one.value(record); text != "" && read(one.name(), text) {
-				return found
-			}
-		}
-	}
-	if unreadable != "" {
-		d.warn(field, unreadable, consequence)
-	}
-	return nil
-}
-
-// timeByRule returns a time in UTC. It applies the layout and the zone of a rule.
-func (d *draft) timeByRule(r rule, text string) (at time.Time, ok bool) {
-	if r.Layout != "" {
-		zone := r.Zone
-		if zone == nil && d.zone != nil && d.corrects() {
-			zone = d.zone
-		}
-		if at, err := time.ParseInLocation(r.Layout, text, cmp.Or(zone, time.UTC)); err == nil {
-			return d.time(timestamp(at.Format(time.RFC3339Nano)), time.UTC)
-		}
-	}
-	lacksYear := func(layout string) bool { _, err := time.Parse(layout, text); return err == nil }
-	if r.Zone != nil && slices.ContainsFunc(layoutsWithoutYear, lacksYear) && !d.corrects() {
-		return d.time(timestamp(text), time.UTC)
-	}
-	return d.time(timestamp(text), r.Zone)
-}
-
-// title returns the first value of the rule, or a later one if the first is only a number.
+// title returns the first value of the rule, or a later one if the first is only a number or a placeholder.
 func (r rule) title(record node, d *draft) string {
 	if r.Text != "" {
 		return r.expand(r.Text, record)
 	}
-	number := ""
+	number, placeholder := "", ""
 	for _, p := range r.paths() {
-		switch v := p.value(record); {
+		v := p.value(record)
+		if text, ok := r.translate(v); ok && d.corrects030() {
+			v = text
+		}
+		switch {
 		case v == "":
+		case isPlaceholder(v) && d.corrects030():
+			placeholder = cmp.Or(placeholder, v)
 		case isCode(v):
 			number = cmp.Or(number, v)
 		case number == "" || d.corrects():
 			return r.expand(v, record)
 		}
 	}
-	return number
+	return cmp.Or(number, placeholder)
 }
 
 // isCode reports whether a text is a decimal or hexadecimal number, possibly with punctuation.

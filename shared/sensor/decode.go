@@ -5,7 +5,9 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"unicode/utf8"
 
+	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
@@ -80,4 +82,21 @@ func utf16Order(head []byte) (order unicode.Endianness, ok bool) {
 		return unicode.BigEndian, true
 	}
 	return unicode.LittleEndian, false
+}
+
+// asUTF8 returns a text in which each byte that is no valid UTF-8 is read as Windows-1252, which includes the letters
+// of Latin-1. Released versions leave the text unchanged.
+func asUTF8(text []byte, v version) []byte {
+	if v != current || utf8.Valid(text) {
+		return text
+	}
+	valid := make([]byte, 0, 2*len(text))
+	for len(text) > 0 {
+		c, size := utf8.DecodeRune(text)
+		if size == 1 {
+			c = charmap.Windows1252.DecodeByte(text[0])
+		}
+		valid, text = utf8.AppendRune(valid, c), text[size:]
+	}
+	return valid
 }

@@ -54,6 +54,9 @@ type draft struct {
 	isExport    bool                // a site has exported the record, so its IOCs and assets are exact
 	isFormer    bool                // the record is read as in version 0.2.0
 	isCorrected bool                // version 0.2.0 reads the record in another way
+	version     version             // whose rules apply
+	// isCorrected030 is set if version 0.3.0 reads the record in another way.
+	isCorrected030 bool
 	// trace is called after each [mapping] with the fields that it reads. It can be nil.
 	trace func(from string)
 }
@@ -115,10 +118,11 @@ func (d *draft) finish() federation.NewAlert {
 }
 
 // rawLog returns the raw log of a record: its original text raw, or its compact JSON if raw is nil.
-func (r *record) rawLog(raw []byte) federation.RawLog {
+func (r *record) rawLog(raw []byte, v version) federation.RawLog {
 	if raw == nil {
 		raw = r.data
 	}
+	raw = asUTF8(raw, v)
 	var compact bytes.Buffer
 	if json.Compact(&compact, raw) == nil {
 		raw = compact.Bytes()
@@ -221,7 +225,10 @@ func (d *draft) time(value timestamp, zone *time.Location) (at time.Time, ok boo
 	if at, ok := spreadsheetTime(string(value), zone); ok && d.corrects() {
 		return at, true
 	}
-	at, ok = value.timeIn(zone)
+	if at, ok = value.timeIn(zone); !ok {
+		at, ok = exportedTime(string(value), zone)
+		ok = ok && d.corrects030()
+	}
 	return at, ok && at.Year() >= 1970 && at.Year() <= 9999
 }
 

@@ -146,14 +146,14 @@ func (m *Mapping) paths() []path {
 		m.AffectedAssets, m.Hosts, m.Sensor, m.IOCs, m.MitreTechniques, m.Accounts, m.Workloads, m.OwnHosts, m.ChangedAt,
 	} {
 		for r := &r; r != nil; r = r.Otherwise {
-			all = slices.Concat(all, r.paths(), r.With)
+			all = slices.Concat(all, r.paths(), r.With, r.ZoneFrom)
 		}
 	}
 	all = append(all, m.Programs.paths()...)
 	for _, d := range m.Details {
 		all = append(all, d.path)
 	}
-	for _, c := range slices.Concat(m.when, m.only) {
+	for _, c := range slices.Concat(m.when, m.only, m.routine, m.unless) {
 		all = append(all, c.field)
 	}
 	return all

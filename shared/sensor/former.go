@@ -2,8 +2,8 @@ package sensor
 
 import (
 	"bytes"
+	"cmp"
 	"embed"
-	"reflect"
 	"slices"
 	"sync"
 
@@ -11,13 +11,13 @@ import (
 )
 
 // A site recognises a record by hashes of its alert. If a correction changes the alert, a log that is read again after
-// an upgrade would give duplicates. So such a record is also read as in version 0.2.0, and its alert carries the
-// fingerprint of that result.
+// an upgrade would give duplicates. So such a record is also read as in the released versions, and its alert carries
+// the fingerprints of those results. ADR 34 says when the rules of a version are deleted.
 //
-// To correct a mapping, first copy its released file to the folder former, and never edit it there. In Go, guard a
-// correction with [draft.corrects].
+// To correct a mapping, add the released value of each changed key to corrections.yaml. In Go, guard a correction with
+// [draft.corrects030]. The folder former has the mappings of version 0.2.0: never add or edit a file there.
 
-// version names the rules by which a line of CEF, LEEF or fast.log is read.
+// version names the rules by which a record is read.
 type version int
 
 const (
@@ -49,15 +49,12 @@ func (d *draft) corrects() bool {
 // labels and IOCs.
 func (d *draft) mayDiffer() bool { return d.isCorrected || d.TLP != "" || len(d.IOCs.Repaired) > 0 }
 
-// former returns the alert that version 0.2.0 creates from a record. It returns nil if that version creates none, or if
+// alert020 returns the alert that version 0.2.0 creates from a record. It returns nil if that version creates none, or if
 // no correction applies. data and raw are the parameters of [Options.convert], and now is its draft. The raw
 // log of the result is empty if it is unchanged.
-func (o Options) former(data, raw []byte, r *record, f format, now *draft) *federation.NewAlert {
+func (o Options) alert020(data, raw []byte, r *record, f format, now *draft) *federation.NewAlert {
 	if f.name == Native || now.isExport {
 		return nil
-	}
-	if n := o.withMisreadHost(data, raw, r, now); n != nil {
-		return n
 	}
 	o.version = version020
 	isParsedAgain := r.isLine
@@ -77,7 +74,7 @@ func (o Options) former(data, raw []byte, r *record, f format, now *draft) *fede
 	} else if !isParsedAgain && !now.mayDiffer() {
 		return nil
 	}
-	d := &draft{home: o.Home, isFormer: true}
+	d := &draft{home: o.Home, isFormer: true, version: version020}
 	if skipped := f.apply(r, d); skipped != "" || d.err != nil {
 		return nil
 	}
@@ -88,27 +85,62 @@ func (o Options) former(data, raw []byte, r *record, f format, now *draft) *fede
 		n.Severity = "relabelled"
 	}
 	if r.isLine { // its raw log has the parsed fields
-		n.RawLog = r.rawLog(raw)
+		n.RawLog = r.rawLog(raw, version020)
 	}
 	return &n
 }
 
-// withMisreadHost returns the alert that version 0.3.0 creates from a line whose syslog header has an ISO time and no
-// host, or nil if that alert is the same as now. An alert has only one fingerprint, so this version takes precedence
-// over 0.2.0.
-func (o Options) withMisreadHost(data, raw []byte, r *record, now *draft) *federation.NewAlert {
-	if raw == nil && !r.isLine || r.has("syslog_host") || !isoTime.Match(r.fields["syslog_time"]) {
+// addFormer adds the alerts that released versions create from the record, if they may differ. For the parameters, see
+// [Options.alert020].
+func (o Options) addFormer(result *Record, data, raw []byte, r *record, f format, now *draft) error {
+	if o.version == current && differs030(data, raw, r, f, now) {
+		if object, ok := parseLine(string(raw), version030); ok {
+			data = object
+		}
+		o.version = version030
+		released := o.convert(data, raw)
+		result.Former, result.older = released.Alert, released.Former
+	} else if !o.skips020 {
+		if result.Former = o.alert020(data, raw, r, f, now); result.Former != nil {
+			result.Former.RawLog = cmp.Or(result.Former.RawLog, result.Alert.RawLog)
+		}
+	}
+	return result.setFingerprints()
+}
+
+// Identify calls setID for the alert of the record, and for the alerts that released versions create from it. A caller
+// that gives IDs to records without ID and time must use it, so that a site recognises them after its upgrade.
+func (r Record) Identify(setID func(*federation.NewAlert) error) error {
+	isChanged := false
+	for _, n := range []*federation.NewAlert{r.Alert, r.Former, r.older} {
+		if n == nil {
+			continue
+		}
+		before := n.ExternalID
+		if err := setID(n); err != nil {
+			return err
+		}
+		isChanged = isChanged || n.ExternalID != before
+	}
+	if !isChanged {
 		return nil
 	}
-	if object, ok := parseLine(string(raw), version030); ok {
-		data = object
-	}
-	o.version, o.skipsFormer = version030, true
-	n, present := o.convert(data, raw).Alert, now.finish()
-	if present.RawLog = r.rawLog(raw); reflect.DeepEqual(n, &present) {
+	return r.setFingerprints()
+}
+
+// setFingerprints gives the alert the fingerprints of the alerts of released versions.
+func (r Record) setFingerprints() (err error) {
+	if r.Former == nil {
 		return nil
 	}
-	return n
+	if r.Alert.Former, err = r.Former.Fingerprint(); err != nil || r.older == nil {
+		return err
+	}
+	older, err := r.older.Fingerprint()
+	if r.Alert.Older = nil; older != "" && older != r.Alert.Former {
+		r.Alert.Older = []string{older}
+	}
+	return err
 }
 
 // hasSameFields reports whether version 0.2.0 finds the same fields in a line of CEF or LEEF.

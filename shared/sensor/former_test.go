@@ -1,7 +1,6 @@
 package sensor
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -40,10 +39,14 @@ func TestRecordsAreRecognisedByHashesOfReleasedVersion(t *testing.T) {
 			t.Fatalf("line %d: %v, %v", r.Line, err, r.Refused)
 		}
 		known := record(r.Alert)
-		if r.Former != nil && r.Alert.Former == "" { // it has neither ID nor time, so the caller identifies it
+		if r.older != nil && r.Alert.Older == nil {
+			known = record(r.older)
+		} else if r.Former != nil && r.Alert.Former == "" && r.older == nil { // it has neither ID nor time, so the caller identifies it
 			known = record(r.Former)
 		}
-		known = cmp.Or(known.Former, known)
+		for known.Former != nil {
+			known = known.Former
+		}
 		line := fmt.Sprintf("records.log:%d %.12s %.12s\n", r.Line, known.ID, known.Hash)
 		if r.Line == relabelled {
 			if line == released[r.Line-1] {

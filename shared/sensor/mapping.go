@@ -41,6 +41,8 @@ type Mapping struct {
 	When []string `yaml:"when"`
 	// Only is the list of conditions for a record of this format to be an alert. Other records are skipped.
 	Only []string `yaml:"only"`
+	// Routine describes further records that are skipped.
+	Routine routine `yaml:"routine"`
 	// Records is the path of the list that contains the records, if they are inside one object.
 	Records string `yaml:"records"`
 	// Incidents is set if ExternalID names incidents that have their own status at the product; see
@@ -68,9 +70,24 @@ type Mapping struct {
 	IOCs            rule     `yaml:"iocs"`      // the type follows from the value
 	MitreTechniques rule     `yaml:"mitre_techniques"`
 
-	when, only []condition
-	rows       []mapping[node]
-	readsGroup bool // it reads a notification of Alertmanager as a whole
+	when, only, routine, unless []condition
+	rows                        []mapping[node]
+	readsGroup                  bool // it reads a notification of Alertmanager as a whole
+}
+
+// routine describes the records about normal operation: they meet a condition of If, and none of Unless.
+type routine struct {
+	If     []string `yaml:"if"`
+	Unless []string `yaml:"unless"`
+}
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (r *routine) UnmarshalYAML(node *yaml.Node) error {
+	if err := checkKeys(node, "if", "unless"); err != nil {
+		return err
+	}
+	type plain routine
+	return node.Decode((*plain)(r))
 }
 
 // rule says how a field of the alert is filled.
@@ -78,7 +95,7 @@ type rule struct {
 	From []group
 	// Text is a fixed value instead of one from the record.
 	Text string
-	// Values translates values: to a severity, a TLP label, or "true" for closed. Letter case does not matter.
+	// Values translates values: to a title, a severity, a TLP label, or "true" for closed. Letter case does not matter.
 	Values map[string]string
 	// Levels maps each severity to the lowest number in the record that results in this severity.
 	Levels map[federation.Severity]float64
@@ -86,9 +103,11 @@ type rule struct {
 	Layout string
 	// Zone is the time zone of times without one. If it is nil, [Options.Zone] applies.
 	Zone *time.Location
-	// With are further parts of an ID, which may be missing.
+	// ZoneFrom are the fields in which a record names its zone, which replaces Zone.
+	ZoneFrom group
+	// With are further parts of an ID or a time, which may be missing.
 	With group
-	// Otherwise is the rule for the severity if the fields of this one have no known value. It can be nil.
+	// Otherwise is the rule for the severity or time if the fields of this one have no known value. It can be nil.
 	Otherwise *rule
 	// Variables are the objects whose fields replace $name$ in a title or description. "." is the record itself.
 	Variables []string
@@ -205,6 +224,7 @@ func (m *Mapping) compile() error {
 		return all
 	}
 	m.when, m.only = conditions("when", m.When), conditions("only", m.Only)
+	m.routine, m.unless = conditions("routine.if", m.Routine.If), conditions("routine.unless", m.Routine.Unless)
 	if words := append(m.Severity.paths(), m.TLP.paths()...); len(words) > 0 {
 		for _, p := range words { // a frequent mistake
 			if federation.ParseSeverity(p.text).Valid() || federation.ParseTLP(p.text).Valid() {
@@ -247,6 +267,7 @@ func (m *Mapping) compile() error {
 // UnmarshalYAML reads a name, a list of names, or an object with the fields of a rule as its keys. An element of a list
 // can be a list of fields that belong to one host.
 func (r *rule) UnmarshalYAML(node *yaml.Node) error {
+	*r = rule{}
 	var full struct {
 		From      yaml.Node                       `yaml:"from"`
 		Values    yaml.Node                       `yaml:"values"`
@@ -254,13 +275,15 @@ func (r *rule) UnmarshalYAML(node *yaml.Node) error {
 		Text      string                          `yaml:"text"`
 		Layout    string                          `yaml:"layout"`
 		Zone      string                          `yaml:"zone"`
+		ZoneFrom  yaml.Node                       `yaml:"zone_from"`
 		Note      string                          `yaml:"note"`
 		With      yaml.Node                       `yaml:"with"`
 		Otherwise *rule                           `yaml:"otherwise"`
 		Variables []string                        `yaml:"variables"`
 	}
 	if node.Kind == yaml.MappingNode {
-		err := checkKeys(node, "from", "text", "values", "levels", "layout", "zone", "note", "with", "otherwise", "variables")
+		err := checkKeys(node, "from", "text", "values", "levels", "layout", "zone", "note", "with", "otherwise",
+			"variables", "zone_from")
 		if err != nil {
 			return err
 		}
@@ -272,6 +295,11 @@ func (r *rule) UnmarshalYAML(node *yaml.Node) error {
 		if full.Zone != "" {
 			if r.Zone, err = time.LoadLocation(full.Zone); err != nil {
 				return fmt.Errorf("line %d: unknown zone %q: use a name such as Europe/Berlin", node.Line, full.Zone)
+			}
+		}
+		if full.ZoneFrom.Kind != 0 {
+			if r.ZoneFrom, err = readGroup(&full.ZoneFrom); err != nil {
+				return err
 			}
 		}
 		if full.With.Kind != 0 {
@@ -302,6 +330,9 @@ func (r *rule) UnmarshalYAML(node *yaml.Node) error {
 }
 
 func checkKeys(node *yaml.Node, allowed ...string) error {
+	if node.Kind != yaml.MappingNode {
+		return fmt.Errorf("line %d: use an object with the keys %s", node.Line, strings.Join(allowed, ", "))
+	}
 	for i := 0; i < len(node.Content); i += 2 {
 		if key := node.Content[i]; !slices.Contains(allowed, key.Value) {
 			return fmt.Errorf("line %d: unknown key %q: use %s", key.Line, key.Value, strings.Join(allowed, ", "))
@@ -371,7 +402,7 @@ func (r rule) String() string {
 		}
 		groups = append(groups, strings.Join(names, " with "))
 	}
-	for _, p := range r.With {
+	for _, p := range slices.Concat(r.With, r.ZoneFrom) {
 		groups = append(groups, p.String())
 	}
 	if r.Otherwise != nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -26,14 +25,29 @@ type section struct {
 // the field is a list, its elements are compared one by one, and one equal element is enough for a match.
 type condition struct {
 	field  path
-	values []*regexp.Regexp // if empty, any value is a match
-	text   string           // the values as written
+	values []wildcard // if empty, any value is a match
+	text   string     // the values as written
 	not    bool
+}
+
+// wildcard has the parts of a value between its asterisks, in lower case.
+type wildcard []string
+
+// matches reports whether a text in lower case is the value, with any text in place of each asterisk.
+func (w wildcard) matches(text string) bool {
+	if len(w) == 1 {
+		return text == w[0]
+	}
+	text, ok := strings.CutPrefix(text, w[0])
+	for i := 1; ok && i < len(w)-1; i++ {
+		_, text, ok = strings.Cut(text, w[i])
+	}
+	return ok && strings.HasSuffix(text, w[len(w)-1])
 }
 
 // parsePath parses the notation of a field.
 func parsePath(text string) (path, error) {
-	p := path{text: strings.TrimSpace(text)}
+	p := path{text: strings.ReplaceAll(strings.TrimSpace(text), "| ", "|")}
 	for _, alternative := range splitAlternatives(text) {
 		sections, err := parseSections(strings.TrimSpace(alternative))
 		if err != nil {
@@ -123,8 +137,7 @@ func parseCondition(text string) (condition, error) {
 		return c, err
 	}
 	for _, value := range strings.Split(values, "|") {
-		pattern := strings.ReplaceAll(regexp.QuoteMeta(strings.TrimSpace(value)), `\*`, ".*")
-		c.values = append(c.values, regexp.MustCompile(`(?is)^`+pattern+`$`))
+		c.values = append(c.values, strings.Split(strings.ToLower(strings.TrimSpace(value)), "*"))
 	}
 	return c, nil
 }
@@ -146,9 +159,9 @@ func (c condition) failure() string {
 func (c condition) holds(record node) bool {
 	for _, sections := range c.field.alternatives {
 		for _, v := range find(record, sections) {
-			text := v.scalar()
+			text := strings.ToLower(v.scalar())
 			if len(c.values) == 0 && (text != "" || !v.isEmpty()) ||
-				slices.ContainsFunc(c.values, func(r *regexp.Regexp) bool { return r.MatchString(text) }) {
+				slices.ContainsFunc(c.values, func(w wildcard) bool { return w.matches(text) }) {
 				return !c.not
 			}
 		}

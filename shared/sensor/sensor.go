@@ -17,7 +17,6 @@ package sensor
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -54,8 +53,8 @@ type Options struct {
 
 	explanation *Explanation // of the next record, or nil
 	around      label.Found  // the labels of the table or list that contains the next record
-	skipsFormer bool         // Record.Former is not needed
-	version     version      // whose rules read the lines; see former.go
+	skips020    bool         // version 0.2.0 cannot have read the record
+	version     version      // whose rules read the records; see former.go
 }
 
 // Record is one record of a stream. Exactly one of Alert, Skipped and Refused is set.
@@ -73,9 +72,11 @@ type Record struct {
 	Unresolved string
 	// Warning names the fields of the record that could not be read and are not part of the alert, or is empty.
 	Warning string
-	// Former is the alert as version 0.2.0 reads the record, or nil if that is the same. Alert.Former is its fingerprint.
-	// A caller that gives IDs to records without ID and time must do so for Former too, and set the fingerprint.
+	// Former is the alert of the newest released version that may read the record in another way, or nil. Alert.Former
+	// is its fingerprint. See also [Record.Identify].
 	Former *federation.NewAlert
+
+	older *federation.NewAlert // like Former, for the version before it
 }
 
 // Read returns the records of r in order. It decompresses gzip, bzip2 and zstd, and converts UTF-16. An error ends the
@@ -167,7 +168,7 @@ func Convert(data []byte, o Options) Record {
 	if err := checkOneEvent(raw); err != nil {
 		return Record{Refused: err, Text: excerpt(data, nil)}
 	}
-	o.skipsFormer = true
+	o.skips020 = true // it had no sources
 	if o.Markings != nil {
 		o.Markings = maps.Clone(o.Markings) // the record may be a definition
 	}
@@ -192,15 +193,18 @@ func (o Options) convert(data, raw []byte) Record {
 	if err := checkObject(data); err != nil {
 		return Record{Refused: err}
 	}
-	rec, f, err := o.recognise(data)
+	rec, f, err := o.recognise(asUTF8(data, o.version))
 	if err == nil && f.mapping == nil {
 		err = rec.checkDecodable()
 	}
 	if err != nil {
 		return Record{Refused: err}
 	}
+	if m := mappings030()[f.mapping]; m != nil && o.version == version030 {
+		f = m.format()
+	}
 	rec.defineMarking(o.Markings)
-	d := &draft{home: o.Home, domains: o.Domains, zone: o.Zone, markings: o.Markings}
+	d := &draft{home: o.Home, domains: o.Domains, zone: o.Zone, markings: o.Markings, version: o.version}
 	if o.explanation != nil {
 		o.explanation.begin(rec, f, o.Mappings, d)
 	}
@@ -211,18 +215,15 @@ func (o Options) convert(data, raw []byte) Record {
 	n := d.NewAlert
 	if f.name != Native {
 		n = d.finish()
-		n.RawLog = rec.rawLog(raw)
+		n.RawLog = rec.rawLog(raw, o.version)
 	}
 	if err := n.Validate(); err != nil {
 		return Record{Refused: err}
 	}
 	result := Record{Alert: &n, Unresolved: truncate(d.unresolved, maxNames), Warning: strings.Join(d.warnings, "; ")}
-	if !o.skipsFormer && o.explanation == nil {
-		if result.Former = o.former(data, raw, rec, f, d); result.Former != nil {
-			result.Former.RawLog = cmp.Or(result.Former.RawLog, n.RawLog)
-			if n.Former, err = result.Former.Fingerprint(); err != nil {
-				return Record{Refused: err}
-			}
+	if o.explanation == nil {
+		if err := o.addFormer(&result, data, raw, rec, f, d); err != nil {
+			return Record{Refused: err}
 		}
 	}
 	return result

@@ -20,6 +20,7 @@ type table struct {
 	header    string // see headerLines
 	isChanged bool   // header is out of date
 	columns   []string
+	isUTC     map[int]bool // the columns whose names end with [UTC]
 	separator rune
 	zeek      bool
 	path      string // the name of the log, only for Zeek
@@ -27,6 +28,12 @@ type table struct {
 
 // columnName matches the name of a column. A line is a header if most of its cells match, and the others are empty.
 var columnName = regexp.MustCompile(`^[\pL_@$][\pL\pN _.@$#/()%?&-]*$|^Unnamed: [0-9]+$`)
+
+// columnWithUnit matches a name with a zone or a unit, such as "TimeGenerated [UTC]". A path cannot contain brackets.
+var columnWithUnit = regexp.MustCompile(`^(.+) \[([^\[\]]+)\] *$`)
+
+// endsWithClock matches a time without a zone.
+var endsWithClock = regexp.MustCompile(`[ T][0-9]+:[0-9:.]+(?:\pZ[AP]M)?$`)
 
 // newTable returns the table that begins with the given header, or nil if the text is no header.
 func newTable(header string) *table {
@@ -38,7 +45,7 @@ func newTable(header string) *table {
 		return t
 	}
 	for _, separator := range []rune{',', ';', '\t'} {
-		t := &table{header: header, separator: separator}
+		t := &table{header: header, separator: separator, isUTC: map[int]bool{}}
 		columns, err := t.cells(header)
 		for len(columns) > 0 && strings.TrimSpace(columns[len(columns)-1]) == "" {
 			columns = columns[:len(columns)-1] // separators at the end of the line
@@ -48,6 +55,9 @@ func newTable(header string) *table {
 		}
 		unnamed := 0
 		for i, name := range columns {
+			if m := columnWithUnit.FindStringSubmatch(name); m != nil {
+				name, t.isUTC[i] = m[1], m[2] == "UTC"
+			}
 			if columns[i] = strings.TrimSpace(name); columns[i] == "" {
 				columns[i], unnamed = "column "+strconv.Itoa(i+1), unnamed+1
 			} else if !columnName.MatchString(columns[i]) {
@@ -145,6 +155,8 @@ func (t *table) row(line string) ([]byte, error) {
 	}
 	for i, name := range t.columns {
 		switch {
+		case t.isUTC[i] && endsWithClock.MatchString(cells[i]):
+			setField(object, name, cells[i]+" UTC")
 		case !t.zeek:
 			setField(object, name, cells[i])
 		case cells[i] != "-" && cells[i] != "(empty)":

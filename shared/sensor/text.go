@@ -34,7 +34,7 @@ func parseText(text []byte, v version) (object, raw []byte) {
 		return text, nil
 	}
 	if len(text) <= maxText {
-		if object, ok := parseLine(string(text), v); ok {
+		if object, ok := parseLine(string(asUTF8(text, v)), v); ok {
 			return object, text
 		}
 	}
@@ -53,7 +53,7 @@ func parseLine(line string, v version) (object []byte, ok bool) {
 	case start < 0:
 		start, ok = parseFastLog(fields, line, v)
 	case line[start] == 'C':
-		ok = parseCEF(fields, line[start:])
+		ok = parseCEF(fields, line[start:], v)
 	default:
 		ok = parseLEEF(fields, line[start:], v)
 	}
@@ -178,6 +178,20 @@ func headerFields(text string, n int) (values []string, rest string) {
 // cefHeader has the names of the header fields after the version.
 var cefHeader = []string{"deviceVendor", "deviceProduct", "deviceVersion", "signatureId", "name", "severity"}
 
+// leefHeader is the same for LEEF.
+var leefHeader = []string{"vendor", "product", "version", "eventID"}
+
+// extensionPrefix precedes a key that has the name of a field in the header.
+const extensionPrefix = "extension."
+
+// setExtension sets a field that follows the header of an event. It replaces no value of the header.
+func setExtension(fields map[string]string, header []string, key, value string, v version) {
+	if v == current && slices.Contains(header, key) && fields[key] != "" && !isPlaceholder(fields[key]) {
+		key = extensionPrefix + key
+	}
+	setField(fields, key, strings.TrimSpace(value))
+}
+
 // pairs returns the keys and values in a text such as "src=10.0.0.1 msg=two words". A value ends before the next key.
 func pairs(text string) iter.Seq2[string, string] {
 	return func(yield func(key, value string) bool) {
@@ -213,7 +227,7 @@ var cefEscapes = strings.NewReplacer(`\\`, `\`, `\=`, `=`, `\|`, `|`, `\n`, "\n"
 
 // parseCEF parses an event in the Common Event Format. A field such as cs1 is also available under the name in
 // cs1Label.
-func parseCEF(fields map[string]string, text string) bool {
+func parseCEF(fields map[string]string, text string, v version) bool {
 	values, extension := headerFields(text, len(cefHeader)+1)
 	if len(values) <= len(cefHeader) {
 		return false
@@ -225,7 +239,7 @@ func parseCEF(fields map[string]string, text string) bool {
 		if strings.Contains(value, `\`) {
 			value = cefEscapes.Replace(value)
 		}
-		setField(fields, key, strings.TrimSpace(value))
+		setExtension(fields, cefHeader, key, value, v)
 	}
 	for key, alias := range fields {
 		if name, ok := strings.CutSuffix(key, "Label"); ok && alias != "" {
@@ -242,7 +256,7 @@ func parseLEEF(fields map[string]string, text string, v version) bool {
 	if len(values) < 5 {
 		return false
 	}
-	for i, name := range []string{"vendor", "product", "version", "eventID"} {
+	for i, name := range leefHeader {
 		fields[name] = values[i+1]
 	}
 	separator := "\t"
@@ -259,13 +273,13 @@ func parseLEEF(fields map[string]string, text string, v version) bool {
 		separator = escapedTab
 	default:
 		for key, value := range pairs(attributes) {
-			setField(fields, key, strings.TrimSpace(value))
+			setExtension(fields, leefHeader, key, value, v)
 		}
 		return true
 	}
 	for _, attribute := range strings.Split(attributes, separator) {
 		if key, value, ok := strings.Cut(attribute, "="); ok {
-			setField(fields, strings.TrimSpace(key), strings.TrimSpace(value))
+			setExtension(fields, leefHeader, strings.TrimSpace(key), value, v)
 		}
 	}
 	return true

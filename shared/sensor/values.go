@@ -162,6 +162,28 @@ func localTime(s string, zone *time.Location) (at time.Time, ok bool) {
 	return time.Time{}, false
 }
 
+// exportedLayouts are further notations, of portals and reports. With a comma and AM or PM, the month comes first.
+var exportedLayouts = []string{
+	"1/2/2006, 3:04:05 PM", "2 Jan 2006 15:04:05", "2 Jan 2006 15:04", "2 January 2006 15:04:05", "2-Jan-2006 15:04:05",
+	"2 Jan 2006, 15:04:05", "Mon, 2 Jan 2006 15:04:05",
+}
+
+// exportedTime parses a time in one of [exportedLayouts], and returns it in UTC. zone applies if the time has none.
+func exportedTime(s string, zone *time.Location) (at time.Time, ok bool) {
+	words := strings.Fields(s) // browsers write a narrow space before AM
+	if last := len(words) - 1; last > 0 {
+		if named, ok := parseZone(words[last]); ok {
+			words, zone = words[:last], named
+		}
+	}
+	for _, layout := range exportedLayouts {
+		if at, err := time.ParseInLocation(layout, strings.Join(words, " "), zone); err == nil {
+			return at.UTC(), true
+		}
+	}
+	return time.Time{}, false
+}
+
 // inZone returns the time in UTC at which the clocks of a zone show the given date and time.
 func inZone(t time.Time, zone *time.Location) time.Time {
 	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), zone).UTC()

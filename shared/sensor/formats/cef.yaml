@@ -3,8 +3,8 @@ product: CEF (Common Event Format)
 note: |-
   The site reads the header into the fields deviceVendor, deviceProduct, deviceVersion, signatureId, name and severity.
   Some products name their own fields: cs1Label contains the name, and cs1 the value. A mapping can use this name. The
-  site skips traffic logs. It does not use externalId as the ID of a record, because firewalls write the number of a
-  session there.
+  site skips [routine events](#routine-events). It does not use externalId as the ID of a record, because firewalls
+  write the number of a session there. A key with the name of a header field becomes, for example, extension.name.
 when: [deviceVendor, deviceProduct, signatureId|name]
 only:
   - "name!=traffic|traffic:*|accept|allow"
@@ -12,15 +12,37 @@ only:
   - "cat!=traffic|traffic:*"
   - "[severity=0|1|2|3|low|unknown].cat!=traffic*"
   - "signatureId!=traffic"
+  - "[act=accept].name!=network event"
+routine:
+  if:
+    - >-
+      name=accepted|allowed|permit|permitted|connection*allowed|connection*accepted|connection opened|
+      connection_opened|connection closed|connection_closed|successful request|dhcpack|dhcpoffer|dhcprequest|
+      dhcpdiscover|dhcprelease|dhcp lease*
+    - >-
+      [act|action=accept|accepted|allow|allowed|permit|permitted|pass|passed|req_passed|delivered].name=connection*|
+      session*|firewall*|flow*|log|*log event|normal|dhcp*|dns*|http|https|http request|tcp*|udp*|icmp*|mail|email|message
+    - "[severity=unknown].act=accept"
+  unless:
+    - severity=7|8|9|10|high|very*high|critical
+    - >-
+      name|cat=*attack*|*exploit*|*malware*|*malicious*|*virus*|*threat*|*intrusion*|*suspicious*|*anomal*|*botnet*|*phish*|
+      *spyware*|*trojan*|*ransom*|*scan*|*inject*|*violation*|*alert*|*detect*|*c2*|*c&c*|*command*|*blacklist*
+    - "*Verdict=malicious|positive|suspect*|infected"
+    - >-
+      [*MalwareName|*VirusName|*ThreatName|*malware_name|*virus_name|*threat_name][*MalwareName|*VirusName|
+      *ThreatName|*malware_name|*virus_name|*threat_name!=none|n/a|-|unknown]
+    - Protection Name|FTNTFGTattack|FortinetFortiGateattack
 title:
   from:
+    - "*MalwareName|*VirusName|*ThreatName|*malware_name|*virus_name|*threat_name"
     - "[deviceProduct=PAN-OS].cat|FTNTFGTattack|FortinetFortiGateattack|FTNTFGTvirus|FortinetFortiGatevirus|Protection Name|name"
     - signatureId
     - cat|msg
   note: the first that is more than a number. Some products have the name of the attack in a field of their own
 source: {from: deviceProduct, note: "in lower case, or `cef`"}
 severity: {from: severity, note: "0 to 3 low, 4 to 6 medium, 7 and 8 high, 9 and 10 critical, or a word"}
-observed_at: rt|end|start|FTNTFGTeventtime|FortinetFortiGateeventtime|syslog_time
+observed_at: {from: rt|end|start|FTNTFGTeventtime|FortinetFortiGateeventtime|syslog_time, zone_from: dtz}
 tlp: {from: tlp, note: an own field with this name}
 description: msg|reason
 details: {vendor: deviceVendor, product: deviceProduct, signature: signatureId, category: cat, action: act, protocol: proto, port: dpt, file: filePath|fname}

@@ -27,9 +27,12 @@ closed: {from: event.State, values: [closed, resolved, dismiss, dismissed, false
 description: event.DetectDescription|event.Description|event.IncidentDescription
 details: {tactic: event.Tactic, technique: event.Technique, file: event.FileName, command: event.CommandLine, link: event.FalconHostLink}
 affected_assets:
-  - event.ComputerName|event.Hostname|event.SourceEndpointHostName|event.EndpointName|event.HostNames|event.HostID|event.ResourceId
-  - event.LocalIP|event.SourceEndpointIpAddress|event.EndpointIp
+  - event.ComputerName|event.Hostname|event[SourceEndpointIpAddress!].SourceEndpointHostName|event[EndpointIp!].EndpointName|event.HostNames|event.HostID|event.ResourceId
+  - event.LocalIP
   - event.TargetEndpointHostName
+own_hosts:
+  - [event.SourceEndpointIpAddress, "event[SourceEndpointIpAddress].SourceEndpointHostName"]
+  - [event.EndpointIp, "event[EndpointIp].EndpointName"]
 hosts:
   - event.NetworkAccesses.RemoteAddress|event.MobileNetworkConnections.RemoteAddress
   - event.DnsRequests.DomainName|event.MobileDnsRequests.DomainName

@@ -1,6 +1,8 @@
 format: elastic
 product: Elastic Security alert
+note: The site skips building blocks, which Kibana hides too.
 when: [kibana.alert.rule.name|signal.rule.name]
+only: ["kibana.alert.building_block_type|kibana.alert.rule.building_block_type|signal.rule.building_block_type!"]
 title: kibana.alert.rule.name|signal.rule.name
 severity: kibana.alert.severity|signal.rule.severity
 observed_at: kibana.alert.original_time|signal.original_time|@timestamp

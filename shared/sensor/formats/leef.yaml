@@ -1,9 +1,34 @@
 format: leef
 product: LEEF (Log Event Extended Format of QRadar)
-note: The site reads the header into the fields vendor, product, version and eventID.
+note: The site reads the header into the fields vendor, product, version and eventID. It skips [routine events](#routine-events).
 when: [eventID, vendor, product]
+routine:
+  if:
+    - >-
+      eventID=accepted|allowed|permit|permitted|connection*allowed|connection*accepted|connection opened|
+      connection_opened|connection closed|connection_closed|successful request|dhcpack|dhcpoffer|dhcprequest|
+      dhcpdiscover|dhcprelease|dhcp lease*
+    - >-
+      [act|action=accept|accepted|allow|allowed|permit|permitted|pass|passed|req_passed|delivered].eventID=connection*|
+      session*|firewall*|flow*|log|*log event|normal|dhcp*|dns*|http|https|http request|tcp*|udp*|icmp*|mail|email|message
+    - eventID|cat=traffic|accept|allow
+  unless:
+    - sev|severity=7|8|9|10|high|very*high|critical
+    - >-
+      eventID|cat=*attack*|*exploit*|*malware*|*malicious*|*virus*|*threat*|*intrusion*|*suspicious*|*anomal*|*botnet*|*phish*|
+      *spyware*|*trojan*|*ransom*|*scan*|*inject*|*violation*|*alert*|*detect*|*c2*|*c&c*|*command*|*blacklist*
+    - "*Verdict=malicious|positive|suspect*|infected"
+    - >-
+      [*MalwareName|*VirusName|*ThreatName|*malware_name|*virus_name|*threat_name][*MalwareName|*VirusName|
+      *ThreatName|*malware_name|*virus_name|*threat_name!=none|n/a|-|unknown]
 title:
-  from: [eventID, EventName|name|EventMessage|title|signature, cat, msg|description, policy|rule|action]
+  from:
+    - "*MalwareName|*VirusName|*ThreatName|*malware_name|*virus_name|*threat_name"
+    - eventID
+    - EventName|name|EventMessage|title|signature
+    - cat
+    - msg|description
+    - policy|rule|action
   note: the first that is more than a number
 source: {from: product, note: "in lower case, or `leef`"}
 severity: {from: sev|severity, note: "1 to 3 low, 4 to 6 medium, 7 and 8 high, 9 and 10 critical"}

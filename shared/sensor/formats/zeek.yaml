@@ -5,7 +5,7 @@ when: [ts, _path|note|id.orig_h]
 only: [note, msg|sub]
 title: msg|note
 observed_at: ts
-external_id: [uid, ts, note]
+external_id: {from: [uid, ts, note], with: [msg, sub]}
 details: [note, sub, p, peer_descr]
 hosts:
   - src|id.orig_h
