@@ -113,7 +113,10 @@ var list []Entry
 func init() { // the gateway entry refers to list, which would be an initialization cycle in the declaration of list
 	list = []Entry{
 		{Name: "access", New: func(e Env, _ *function.Bus) function.Function {
-			return access.New(e.Settings.Session(), e.Store, e.Log, e.Now)
+			c := access.Config{
+				SessionLifetime: e.Settings.Session(), NeedsFactor: e.Settings.SecondFactor, MayInvite: e.Settings.MayInvite,
+			}
+			return access.NewWith(c, e.Store, e.Log, e.Now)
 		}},
 		{Name: "alertquery", New: func(e Env, b *function.Bus) function.Function {
 			return alertquery.New(e.Store, b, e.Now)

@@ -46,6 +46,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/mutes"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/notify"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/peerkey"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/people"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/policy"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/probe"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/proxy"
@@ -89,6 +90,7 @@ type cli struct {
 	Init    setup.InitCommand     `cmd:"" group:"site" help:"Make this site the primary of a new mesh."`
 	Invite  setup.InviteCommand   `cmd:"" group:"site" help:"Print the command with which another site joins the mesh."`
 	Join    setup.JoinCommand     `cmd:"" group:"site" help:"Join a mesh with the token of an invitation."`
+	People  people.Command        `cmd:"" group:"site" help:"Add the people who sign in to the console, and change their roles."`
 	Backup  backup.Command        `cmd:"" group:"site" help:"Write the database, keys and settings of a site to one file."`
 	Restore backup.RestoreCommand `cmd:"" group:"site" help:"Restore a site from its backup."`
 	Promote setup.PromoteCommand  `cmd:"" group:"site" help:"Make this site the primary, after the loss of the primary."`

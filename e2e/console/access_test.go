@@ -124,7 +124,8 @@ func TestReadOnlyKeyOpensConsoleWithoutActions(t *testing.T) {
 	p.Await("the sign-in page opens", `location.pathname === '/sign-in' &&
 		document.querySelector('input[type=password]')`)
 	p.Accessible()
-	p.Do(chromedp.SendKeys(chromedp.CSS("input[type=password]"), key(t, site, access.AlertsRead)+"\r"))
+	p.Click(".with-key summary")
+	p.Do(chromedp.SendKeys(chromedp.CSS("#key"), key(t, site, access.AlertsRead)+"\r"))
 	p.Await("the queue opens",
 		`location.pathname === '/alerts' && `+rows+`[0]?.textContent.includes('For reading only')`)
 	p.Await("the page names the outage, without a link or the next step",

@@ -38,6 +38,7 @@ func (p typist) loseSession(script string) {
 	browsertest.Eval[bool](p.Page, `fetch('/sign-out', {method: 'POST'}).then(() => { `+script+` }) && true`)
 	p.Await("the page says that the session has ended",
 		`location.pathname === '/sign-in' && document.body.textContent.includes('Your session has ended')`)
+	p.Click(".with-key summary")
 	p.write("#key", p.key+"\r")
 }
 
@@ -56,6 +57,7 @@ func TestTypedTextIsKeptUntilItIsSaved(t *testing.T) {
 	p.Expect("401") // the browser logs rejected requests
 	p.Expect("409")
 	p.Await("a first visit had no session", `document.querySelector('#key') && !document.querySelector('.door p')`)
+	p.Click(".with-key summary")
 	p.write("#key", secret+"\r")
 	p.sees("#title", "Beacon")
 	p.write("#title", "Trojan")
@@ -114,6 +116,7 @@ func TestTypedTextIsKeptUntilItIsSaved(t *testing.T) {
 	p.Click(".who form button")
 	p.Await("signing out deletes the drafts", `location.pathname === '/sign-in' && !`+storage+`.includes('call')`)
 	p.Expect("403")
+	p.Click(".with-key summary")
 	p.write("#key", key(t, site, access.AlertsWrite)+"\r")
 	p.Await("the page names the missing scope", `document.querySelector('.problem')?.textContent.includes('alerts:read')`)
 }

@@ -1,4 +1,4 @@
-// Package access manages the API keys of a site, the console sessions and the audit log.
+// Package access manages the people and API keys of a site, the console sessions and the audit log.
 //
 // It is the only function that reads the hashes of secrets. The gateway asks it to check the credentials of a request
 // and caches the result for a few seconds.
@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -23,10 +24,24 @@ const sweepInterval = 10 * time.Minute
 // New returns the access function. A session ends after sessionLifetime, or earlier if its API key expires or is
 // revoked.
 func New(sessionLifetime time.Duration, st *store.Store, log *slog.Logger, now func() time.Time) function.Function {
-	a := access{sessionLifetime, st.AccessTables, log, now}
+	return NewWith(Config{SessionLifetime: sessionLifetime}, st, log, now)
+}
+
+// Config contains the settings of the function.
+type Config struct {
+	SessionLifetime time.Duration
+	// NeedsFactor rejects passwords without a second factor.
+	NeedsFactor bool
+	// MayInvite is set if administrators may invite sites. Only one who has just signed in can then make another.
+	MayInvite bool
+}
+
+// NewWith is like [New] with all settings.
+func NewWith(c Config, st *store.Store, log *slog.Logger, now func() time.Time) function.Function {
+	a := access{c, st.AccessTables, log, now}
 	return function.Function{
 		Name:        "access",
-		Description: "Manages API keys, sessions and the audit log, and authenticates requests.",
+		Description: "Manages people, API keys, sessions and the audit log, and authenticates requests.",
 		Triggers: []function.Trigger{
 			function.Reply(ask.CheckKey, a.checkKey),
 			function.Reply(ask.CreateKey, a.createKey),
@@ -36,6 +51,16 @@ func New(sessionLifetime time.Duration, st *store.Store, log *slog.Logger, now f
 			function.Reply(ask.OpenIssuerSession, a.openIssuerSession),
 			function.Reply(ask.CheckSession, a.checkSession),
 			function.Reply(ask.CloseSession, a.closeSession),
+			function.Reply(admin.ListPeople, a.listPeople, function.Parallel(1)),
+			function.Reply(admin.AddPerson, a.addPerson, function.Parallel(1)),
+			function.Reply(admin.SetRole, a.setRole, function.Parallel(1)),
+			function.Reply(admin.ResetPerson, a.resetPerson, function.Parallel(1)),
+			function.Reply(admin.RemovePerson, a.removePerson, function.Parallel(1)),
+			function.Reply(admin.Colleagues, a.colleagues, function.Parallel(1)),
+			function.Reply(admin.CheckLink, a.checkLink, function.Parallel(1)),
+			// One request at a time limits the memory and the processors that the hashes of passwords take.
+			function.Reply(admin.UseLink, a.useLink, function.Parallel(1)),
+			function.Reply(admin.SignIn, a.signIn, function.Parallel(1)),
 			function.Reply(ask.AppendAudit, a.appendAudit),
 			function.Reply(ask.ListAudit, a.listAudit),
 			function.Reply(ask.VerifyAudit, a.verifyAudit, function.Timeout(verifyTimeout)),
@@ -46,10 +71,10 @@ func New(sessionLifetime time.Duration, st *store.Store, log *slog.Logger, now f
 }
 
 type access struct {
-	sessionLifetime time.Duration
-	store           store.AccessTables
-	log             *slog.Logger
-	now             func() time.Time
+	Config
+	store store.AccessTables
+	log   *slog.Logger
+	now   func() time.Time
 }
 
 // authenticate returns the API key with the given ID if the hash of its secret matches. The error for a wrong hash does

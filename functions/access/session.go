@@ -34,18 +34,18 @@ func (a access) openIssuerSession(ctx context.Context, r ask.IssuerSession) (ask
 	return s, nil
 }
 
-// newSession returns a session with the full lifetime for a principal whose API key or sign-in at the OIDC issuer is
+// newSession returns a session with the full lifetime for a principal whose credentials are
 // already verified. It also stores the principal in the audit record of the request.
 func (a access) newSession(ctx context.Context, p sharedaccess.Principal) ask.Session {
 	p.Kind = sharedaccess.KindSession
 	sharedaccess.ChangeRecordOf(ctx).SetPrincipal(p)
-	return ask.Session{Secret: sharedaccess.NewSession(), Until: a.now().Add(a.sessionLifetime), Principal: p}
+	return ask.Session{Secret: sharedaccess.NewSession(), Until: a.now().Add(a.SessionLifetime), Principal: p}
 }
 
 func (a access) checkSession(ctx context.Context, p ask.SessionProof) (ask.AuthenticatedPrincipal, error) {
 	key, until, err := a.store.Session(ctx, p.Hash)
 	if fault.Is(err, fault.NotFound) {
-		return a.checkIssuerSession(ctx, p)
+		return a.checkPersonSession(ctx, p)
 	}
 	if err != nil {
 		return ask.AuthenticatedPrincipal{}, err

@@ -89,6 +89,7 @@ func (g *gateway) api(mux *routes, metrics prometheus.Gatherer) huma.API {
 	g.registerFunctions(api)
 	g.registerDeadLetters(api)
 	g.registerAccess(api)
+	g.registerPeople(api)
 	g.registerNotifications(api)
 	g.registerSources(api)
 	if g.Links != nil {

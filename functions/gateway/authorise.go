@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
@@ -55,6 +56,11 @@ func (g *gateway) authorise(rule routeRule, next http.Handler) http.Handler {
 			setCallDeadline(r.Context(), time.Time{})
 		}
 		ctx := access.WithPrincipal(r.Context(), p)
+		if rule.scope == access.Admin {
+			if c, err := credentialOf(r); err == nil && c.kind == access.KindSession {
+				ctx = admin.WithSession(ctx, c.hash)
+			}
+		}
 		if rule.streaming && g.Auth == access.Required {
 			watched, stop := context.WithCancel(ctx)
 			defer stop()

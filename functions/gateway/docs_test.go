@@ -89,6 +89,8 @@ func TestOpenAPIContainsExactlyExpectedRoutes(t *testing.T) {
 		"GET /api/v1/functions/{name}/calls/{id}", "GET /api/v1/functions/{name}/event", "GET /api/v1/alerts/{id}/results",
 		"POST /services/collector/event", "POST /services/collector/raw", "GET /services/collector/health",
 		"GET /api/v1/sources", "GET /api/v1/sources/rejected",
+		"GET /api/v1/access/people", "POST /api/v1/access/people", "PATCH /api/v1/access/people/{name}",
+		"DELETE /api/v1/access/people/{name}", "POST /api/v1/access/people/{name}/reset",
 	}
 	slices.Sort(want)
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -147,8 +147,8 @@ func newGateway(c Config) *gateway {
 		metrics: newMetrics(c.Registry, c.Site.ID), streams: &streamCounter{by: map[string]int{}}, routes: newRoutes(),
 		credentials: newCredentialCache(c.Now), mappings: mappingdir.New(c.Mappings, c.Log),
 		requests: newRateLimiter(c.RatePerSecond, c.Now), signIns: newRateLimiter(signInRate, c.Now),
-		senders: newSenders(c),
-		bodies:  semaphore.NewWeighted(bodyMemory), decoding: semaphore.NewWeighted(decodingMemory),
+		senders: newSenders(c), passwords: semaphore.NewWeighted(maxPasswordChecks),
+		bodies: semaphore.NewWeighted(bodyMemory), decoding: semaphore.NewWeighted(decodingMemory),
 	}
 	g.audit = &batcher[access.Entry, struct{}]{
 		timeoutError: g.timeoutError(ask.AppendAudit.Function), send: g.writeAudit,
@@ -212,6 +212,7 @@ type gateway struct {
 	mappings     *mappingdir.Dir
 	bodies       *semaphore.Weighted // see [bodyMemory]
 	decoding     *semaphore.Weighted // see [decodingMemory]
+	passwords    *semaphore.Weighted // see [maxPasswordChecks]
 }
 
 // withCallTimeout returns a context for calling a function. All calls of one request share [CallTimeout]. For an event

@@ -42,6 +42,11 @@ func inQuery(name, description string, schema *huma.Schema) *huma.Param {
 	return p
 }
 
+// inPath returns a parameter in the path.
+func inPath(name, description string, schema *huma.Schema) *huma.Param {
+	return &huma.Param{Name: name, In: "path", Required: true, Description: description, Schema: schema}
+}
+
 // textOf returns the schema of a text with 1 to most characters.
 func textOf(most int) *huma.Schema {
 	return &huma.Schema{Type: huma.TypeString, MinLength: new(1), MaxLength: &most}

@@ -141,6 +141,12 @@ var routeRules = map[string]routeRule{
 	"GET /api/v1/functions/{name}/event":      reads(access.AlertsRead),
 	"GET /api/v1/alerts/{id}/results":         reads(access.AlertsRead),
 
+	"GET /api/v1/access/people":               reads(access.Admin),
+	"POST /api/v1/access/people":              creates(access.Admin),
+	"PATCH /api/v1/access/people/{name}":      changes(access.Admin),
+	"DELETE /api/v1/access/people/{name}":     changes(access.Admin),
+	"POST /api/v1/access/people/{name}/reset": changes(access.Admin),
+
 	"GET /api/v1/sources":          reads(access.SitesRead),
 	"GET /api/v1/sources/rejected": reads(access.Admin),
 	"GET /sources":                 page(access.SitesRead),
@@ -168,6 +174,8 @@ var routeRules = map[string]routeRule{
 
 	"GET /sign-in":            public,
 	"POST /sign-in":           {public: true, audited: true, status: http.StatusSeeOther},
+	"GET /sign-in/link":       public,
+	"POST /sign-in/link":      {public: true, audited: true, status: http.StatusSeeOther},
 	"POST /sign-out":          {public: true, audited: true, status: http.StatusSeeOther},
 	"GET /person":             public,
 	"POST /person":            public, // it changes only a cookie of the browser

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
+	"github.com/auroramesh/auroramesh/internal/people"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -22,7 +23,7 @@ const (
 
 func (g *gateway) registerSignIn(mux *routes) {
 	mux.HandleFunc("GET "+signInPath, func(w http.ResponseWriter, r *http.Request) {
-		if _, ok := access.PrincipalOf(r.Context()); ok {
+		if _, ok := access.PrincipalOf(r.Context()); ok && (!r.URL.Query().Has("again") || g.Auth != access.Required) {
 			next := localPath(r.URL.Query().Get("next"))
 			http.Redirect(w, r, next, http.StatusSeeOther) //nolint:gosec // a local path
 			return
@@ -30,6 +31,8 @@ func (g *gateway) registerSignIn(mux *routes) {
 		g.showSignIn(w, r, http.StatusOK, r.URL.Query().Get("next"), "")
 	})
 	mux.HandleFunc("POST "+signInPath, g.signIn)
+	mux.HandleFunc("GET "+people.LinkPath, g.showLink)
+	mux.HandleFunc("POST "+people.LinkPath, g.useLink)
 	mux.HandleFunc("POST "+signOutPath, g.signOut)
 	mux.HandleFunc("GET "+beginPath, g.beginSignIn)
 	mux.HandleFunc("GET "+callbackPath, g.finishSignIn)
@@ -44,24 +47,15 @@ func (g *gateway) showSignIn(w http.ResponseWriter, r *http.Request, status int,
 	g.console.SignIn(w, r, status, p)
 }
 
-// signIn opens a session for a person who submits a valid API key. It sends the secret of the session as a cookie that
-// scripts and other sites cannot read. [gateway.checkOrigin] has already rejected requests from pages of another
-// origin.
+// signIn opens a session for a person who submits a password or an API key. It sends the secret of the session as a
+// cookie that scripts and other sites cannot read. [gateway.checkOrigin] has already rejected requests from pages of
+// another origin.
 func (g *gateway) signIn(w http.ResponseWriter, r *http.Request) {
-	if g.Auth != access.Required {
-		http.Redirect(w, r, "/", http.StatusSeeOther)
+	if !g.readSignInForm(w, r) {
 		return
 	}
-	if !g.allowSignIn(w, r) {
-		return
-	}
-	if err := r.ParseForm(); err != nil {
-		f := fault.New(fault.Malformed, "invalid form data")
-		var over *http.MaxBytesError
-		if errors.As(err, &over) {
-			f = fault.New(fault.TooLarge, "the form exceeds the limit of %d bytes", MaxBody)
-		}
-		writeProblem(w, r, f)
+	if r.PostForm.Has("password") {
+		g.signInWithPassword(w, r)
 		return
 	}
 	next, key := r.PostForm.Get("next"), strings.TrimSpace(r.PostForm.Get("key"))
@@ -83,6 +77,28 @@ func (g *gateway) signIn(w http.ResponseWriter, r *http.Request) {
 	}
 	g.setSession(w, r, s)
 	http.Redirect(w, r, localPath(next), http.StatusSeeOther) //nolint:gosec // a local path
+}
+
+// readSignInForm parses the form of an attempt to sign in. If it returns false, it has written the response.
+func (g *gateway) readSignInForm(w http.ResponseWriter, r *http.Request) bool {
+	if g.Auth != access.Required {
+		http.Redirect(w, r, "/", http.StatusSeeOther)
+		return false
+	}
+	if !g.allowSignIn(w, r) {
+		return false
+	}
+	r.Body = http.MaxBytesReader(w, r.Body, maxSignInForm)
+	if err := r.ParseForm(); err != nil {
+		f := fault.New(fault.Malformed, "invalid form data")
+		var over *http.MaxBytesError
+		if errors.As(err, &over) {
+			f = fault.New(fault.TooLarge, "the form exceeds the limit of %d bytes", maxSignInForm)
+		}
+		writeProblem(w, r, f)
+		return false
+	}
+	return true
 }
 
 // allowSignIn reports whether the address of the client may attempt to sign in now. If it returns false, it has already

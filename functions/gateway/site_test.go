@@ -22,6 +22,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
+	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/people"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
@@ -164,6 +166,10 @@ func newWholeSite(t *testing.T) *site {
 	t.Helper()
 	s := newSite(t, "0.0.0.0:8000")
 	answersReports(t, s)
+	answers(t, s, admin.AddPerson, func(c admin.PersonChange) (people.AccountLink, error) {
+		return people.AccountLink{}, people.NewAccount{Name: c.Name, Role: c.Role}.Validate()
+	})
+	answers(t, s, admin.SetRole, func(admin.PersonChange) (people.Account, error) { return people.Account{}, nil })
 	seen := map[string]federation.Alert{}
 	answers(t, s, ask.RaiseAlerts, func(r ask.RaiseBatch) (ask.RaiseBatchResult, error) {
 		s.mu.Lock()

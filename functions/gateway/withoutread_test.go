@@ -30,7 +30,7 @@ type realSite struct {
 	store *store.Store
 }
 
-func startRealSite(t *testing.T) realSite {
+func startRealSite(t *testing.T, change ...func(*app.Config)) realSite {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "site.db")
 	st, dsn := storetest.OpenAt(t, path), "sqlite:"+path
@@ -43,7 +43,11 @@ func startRealSite(t *testing.T) realSite {
 	if err != nil {
 		t.Fatal(err)
 	}
-	running, err := app.Start(t.Context(), app.Config{Settings: s, Version: "0.0.1", Log: slog.New(slog.DiscardHandler)})
+	c := app.Config{Settings: s, Version: "0.0.1", Log: slog.New(slog.DiscardHandler)}
+	for _, f := range change {
+		f(&c)
+	}
+	running, err := app.Start(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,10 +30,8 @@ func (c *Client) Keys(ctx context.Context, p ask.Page) (ask.List[access.Key], er
 // CreateKey creates an API key. The request is never retried: if the response was lost, the key exists, but nobody
 // knows its secret.
 func (c *Client) CreateKey(ctx context.Context, n access.NewKey) (access.MadeKey, error) {
-	once := *c
-	once.attempts = 1
 	var made access.MadeKey
-	_, err := once.call(ctx, "creating the key", http.MethodPost, keysPath, nil, n, &made)
+	_, err := c.once().call(ctx, "creating the key", http.MethodPost, keysPath, nil, n, &made)
 	return made, err
 }
 

@@ -633,6 +633,8 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 
 // small lists the methods that use no big table except the outbox, to which they only add rows.
 var small = []string{
+	"Accounts", "AddPerson", "ResetPerson", "SetRole", "RemovePerson", "AccountOfLink", "UseLink", "Credentials",
+	"OpenPersonSession", "PersonSession", "CheckRecentSignIn", "CountAttempt", "Colleagues",
 	"Key", "Keys", "CreateKey", "UseKey", "RevokeKey", "OpenSession", "OpenIssuerSession", "SaveDrill", "Drills",
 	"IssuerSession", "Session", "CloseSession", "DeleteSessions", "AuditHead",
 	"TrustedKey", "TrustedKeys", "TrustedKeysOf", "PinFirstSeen", "PinKey", "UnpinKey", "RecordKeyRejection",

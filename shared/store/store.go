@@ -30,9 +30,10 @@
 // CheckToken, EndLostHold, ForgetCopies, HasRestriction, Holds, KeepToken, LastCopy, NewestRestriction, SetHold,
 // TokenRestrictions, Uncopied.
 //
-// [AccessTables] is [accessdb.Tables], for API keys, sessions and the audit log: AppendAudit, Audit, AuditHead,
-// AuditStart, CloseSession, CreateKey, DeleteAudit, DeleteSessions, IssuerSession, Key, Keys, OpenIssuerSession,
-// OpenSession, RevokeKey, Session, UseKey, VerifyAudit.
+// [AccessTables] is [accessdb.Tables], for people, API keys, sessions and the audit log: AccountOfLink, Accounts,
+// AddPerson, AppendAudit, Audit, AuditHead, AuditStart, CheckRecentSignIn, CloseSession, Colleagues, CountAttempt,
+// CreateKey, Credentials, DeleteAudit, DeleteSessions, IssuerSession, Key, Keys, OpenIssuerSession, OpenPersonSession,
+// OpenSession, PersonSession, RemovePerson, ResetPerson, RevokeKey, Session, SetRole, UseKey, UseLink, VerifyAudit.
 //
 // [OutboxTables] is [outboxdb.Tables], for messages to publish, and where alerts were published: DeleteForwardRecords,
 // OldestQueuedAlert, Outbox, OutboxDepth, OwnSharing, Places, Published, QueuedAlerts, Sharing, Sharings.

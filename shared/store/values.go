@@ -3,7 +3,10 @@ package store
 import (
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/people"
+	"github.com/auroramesh/auroramesh/internal/role"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/functiondb"
@@ -32,6 +35,18 @@ type MigrationState = sqldb.MigrationState
 
 // Limits limits how many connections one process opens to a PostgreSQL server, and how long a statement may take.
 type Limits = sqldb.Limits
+
+// The values of the methods for people.
+type (
+	Account     = people.Account
+	AccountLink = people.AccountLink
+	AccountList = people.AccountList
+	Colleagues  = people.Colleagues
+	Credentials = people.Credentials
+	NewAccount  = people.NewAccount
+	NewSession  = accessdb.NewSession
+	Role        = role.Role
+)
 
 // NewErasure is the order of a person to erase content.
 type NewErasure = upkeep.NewErasure

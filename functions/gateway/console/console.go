@@ -75,7 +75,7 @@ func New(c Config) *Console {
 		"map", "matrix", "queue", "campaigns", "outcome", "problem", "alert", "link", "site", "deliveries", "search",
 		"drill", "policy", "mute", "sign-in", "person", "wall", "erasure", "matching", "alertedit",
 		"continue", "styleguide", "report", "indicators", "cases", "case", "caseform", "newcase", "functions", "call",
-		"sources", "rejected", "mywork", "casereport",
+		"sources", "rejected", "mywork", "casereport", "password",
 	} {
 		k.pages[name] = sync.OnceValue(func() *template.Template {
 			return template.Must(template.New(name).Funcs(templateFuncs).Funcs(workFuncs).ParseFS(web, "web/layout.html",

@@ -7,14 +7,17 @@ type SignIn struct {
 	Next   string // path to open after signing in
 	Error  string // why the last attempt failed
 	Issuer string // path that starts the sign-in at the OIDC issuer; empty if the site has none
-	Focus  bool   // whether the API key field gets the focus
+	Focus  bool   // whether the first field gets the focus
 	// HasEnded is whether the person had a session.
 	HasEnded bool
+	// Name is the name in the last attempt, and WithKey whether that attempt used an API key.
+	Name    string
+	WithKey bool
 }
 
 // SignIn shows the sign-in page.
 func (k *Console) SignIn(w http.ResponseWriter, r *http.Request, status int, p SignIn) {
-	p.Focus = p.Issuer == ""
+	p.Focus, p.Name, p.WithKey = p.Issuer == "", r.PostForm.Get("name"), r.PostForm.Has("key")
 	v := k.view(r, "sign-in", "Sign in", p)
 	v.Live, v.Authenticated = false, false
 	k.show(w, r, status, "sign-in", v)

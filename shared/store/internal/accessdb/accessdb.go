@@ -1,5 +1,5 @@
-// Package accessdb stores API keys and sessions, and reads and checks the audit log. Package sqldb owns the tables of
-// the audit log, because each transaction can add a record.
+// Package accessdb stores people, API keys and sessions, and reads and checks the audit log. Package sqldb owns the
+// tables of the audit log, because each transaction can add a record.
 package accessdb
 
 import "github.com/auroramesh/auroramesh/shared/store/internal/sqldb"

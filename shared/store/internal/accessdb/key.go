@@ -194,6 +194,11 @@ func (s Tables) OpenIssuerSession(ctx context.Context, hash string, p access.Pri
 		Hash: hash, Subject: p.ID, Name: p.Name, Scopes: p.Scopes, CreatedAt: sqldb.Stamp(at), ExpiresAt: sqldb.Stamp(until),
 	}
 	return s.db.Write(ctx, "opening a session", func(ctx context.Context, tx bun.Tx) error {
+		if _, err := tx.NewInsert().Model(&issuerPersonRow{Subject: p.ID, Name: p.Name, SignedInAt: row.CreatedAt}).
+			On("CONFLICT (subject) DO UPDATE").Set("name = EXCLUDED.name, signed_in_at = EXCLUDED.signed_in_at").
+			Exec(ctx); err != nil {
+			return err
+		}
 		_, err := tx.NewInsert().Model(&row).Exec(ctx)
 		return err
 	})
@@ -210,28 +215,36 @@ func (s Tables) IssuerSession(ctx context.Context, hash string) (p access.Princi
 		row.ExpiresAt.Time, sqldb.Failed("reading a session", err)
 }
 
-// CloseSession deletes a session, if it exists. The session may have been opened with an API key or through the OIDC
-// issuer.
+// CloseSession deletes a session of any kind, if it exists.
 func (s Tables) CloseSession(ctx context.Context, hash string) error {
 	return s.db.Write(ctx, "closing a session", func(ctx context.Context, tx bun.Tx) error {
-		if _, err := tx.NewDelete().Model((*sessionRow)(nil)).Where("hash = ?", hash).Exec(ctx); err != nil {
-			return err
-		}
-		_, err := tx.NewDelete().Model((*issuerSessionRow)(nil)).Where("hash = ?", hash).Exec(ctx)
+		_, err := sqldb.DeleteInOrder(ctx,
+			tx.NewDelete().Model((*sessionRow)(nil)).Where("hash = ?", hash),
+			tx.NewDelete().Model((*issuerSessionRow)(nil)).Where("hash = ?", hash),
+			tx.NewDelete().Model((*personSessionRow)(nil)).Where("hash = ?", hash),
+		)
 		return err
 	})
 }
 
 // DeleteSessions deletes the sessions that ended before the given time and returns their number. It also deletes those
-// that began after it, by a clock that was ahead, because they would last too long.
+// that began after it, by a clock that was ahead, because they would last too long. Old attempts to sign in and old
+// names from the identity provider go too.
 func (s Tables) DeleteSessions(ctx context.Context, before time.Time) (n int64, err error) {
 	ended := bun.SafeQuery("expires_at < ? OR created_at > ?", sqldb.Stamp(before), sqldb.Horizon(before, time.Minute))
 	err = s.db.Write(ctx, "deleting expired sessions", func(ctx context.Context, tx bun.Tx) error {
 		deleted, err := sqldb.DeleteInOrder(ctx,
 			tx.NewDelete().Model((*sessionRow)(nil)).Where("?", ended),
 			tx.NewDelete().Model((*issuerSessionRow)(nil)).Where("?", ended),
+			tx.NewDelete().Model((*personSessionRow)(nil)).Where("?", ended),
 		)
-		n = int64(deleted)
+		if n = int64(deleted); err != nil {
+			return err
+		}
+		_, err = sqldb.DeleteInOrder(ctx,
+			tx.NewDelete().Model((*attemptRow)(nil)).Where("since < ?", sqldb.Stamp(before.Add(-attemptWindow))),
+			tx.NewDelete().Model((*issuerPersonRow)(nil)).Where("signed_in_at < ?", sqldb.Stamp(before.Add(-issuerPersonAge))),
+		)
 		return err
 	})
 	return n, err

@@ -21,6 +21,7 @@ const (
 	KeyGate     = "gate/"     // PEER/DIRECTION
 	KeyPin      = "pin/"      // SITE
 	KeyAPIKey   = "key/"      // ID of a revoked API key
+	KeyPerson   = "person/"   // ID of a person
 	KeyAlert    = "alert/"    // ID of a local alert
 	KeyOffer    = "offer/"    // ID of a case
 	KeyErasure  = "erasure/"  // ID of its entry

@@ -58,6 +58,8 @@ func applyRestriction(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, r restrict
 	case restrictiondb.KeyAPIKey:
 		_, err := accessdb.Revoke(ctx, tx, of, r.At())
 		return err
+	case restrictiondb.KeyPerson:
+		return withState(r, func(s accessdb.PersonState) error { return accessdb.RestorePerson(ctx, tx, of, s) })
 	case restrictiondb.KeyFunction:
 		return withState(r, func(f *federation.OwnFunction) error { return functiondb.Restore(ctx, tx, of, f, r.At()) })
 	case restrictiondb.KeyAlert:

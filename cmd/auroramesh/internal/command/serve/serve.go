@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -22,6 +23,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/internal/enrol"
 	"github.com/auroramesh/auroramesh/internal/owner"
+	"github.com/auroramesh/auroramesh/internal/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -47,7 +49,7 @@ the primary of a mesh, and "auroramesh join" a secondary. The flags for addresse
 for the database apply only to a new site.
 
 If other machines can reach the API, it requires keys and TLS, and prints the first
-key once.`
+key once. "auroramesh people add" lets people sign in with a password.`
 }
 
 // Run runs the site until ctx ends.
@@ -119,6 +121,11 @@ func run(ctx context.Context, env *program.Env, dir enrol.Dir, s enrol.Site, con
 	}
 	if secured {
 		if err := printFirstKey(ctx, env); err != nil {
+			return err
+		}
+	}
+	if access.Mode(config.Settings.HTTPAuth) == access.Required {
+		if err := printFirstAdmin(ctx, env); err != nil {
 			return err
 		}
 	}
@@ -219,6 +226,26 @@ func printFirstKey(ctx context.Context, env *program.Env) error {
 				key.Secret)
 		}
 		return err
+	})
+}
+
+// printFirstAdmin says how to get the link for an administrator, unless one can sign in.
+func printFirstAdmin(ctx context.Context, env *program.Env) error {
+	return sitestore.With(ctx, func(st *store.Store) error {
+		all, err := st.Accounts(ctx)
+		if err != nil {
+			return err
+		}
+		command := "people add NAME --role admin"
+		for _, a := range all.Items {
+			if a.Role == role.Admin && a.HasPassword {
+				return nil
+			} else if a.Role == role.Admin {
+				command = "people reset " + strconv.Quote(a.Name)
+			}
+		}
+		fmt.Fprintf(env.Out, "No administrator has a password yet. To get the link for one: %s\n", sitedir.Command(command))
+		return nil
 	})
 }
 

@@ -1,0 +1,189 @@
+// Package people implements "auroramesh people": add, list, change and remove the people of a site.
+package people
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/internal/role"
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+// Command contains the subcommands of "auroramesh people".
+type Command struct {
+	List   listCmd   `cmd:"" default:"withargs" help:"List the people of a site (the default)."`
+	Add    addCmd    `cmd:"" help:"Add a person, and print the link with which they set a password."`
+	Role   roleCmd   `cmd:"" help:"Change the role of a person."`
+	Reset  resetCmd  `cmd:"" help:"Delete the password and second factor of a person, and print a new link."`
+	Remove removeCmd `cmd:"" help:"Remove a person and end their sessions."`
+}
+
+// Help returns the details for --help.
+func (*Command) Help() string {
+	return `A viewer reads. An analyst also changes alerts, cases and indicators. An admin may do everything.
+
+On the machine of the site, the commands use its database, so they work even if nobody can
+sign in. With --api-base they use the API of a site, which requires a key with the scope admin.
+
+Examples:
+  auroramesh people add ana --role analyst
+  auroramesh people role ana admin
+  auroramesh people reset ana
+  auroramesh people remove ana`
+}
+
+type listCmd struct {
+	sitestore.Flags
+	output.JSONFlag
+}
+
+// Run lists the people.
+func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
+	var all apiclient.AccountList
+	err := c.Local()
+	if err != nil {
+		read := func(client *apiclient.Client) (apiclient.AccountList, error) { return client.People(ctx) }
+		all, err = sitestore.AskSite(env, c.Flags, err, read)
+	} else {
+		err = sitestore.With(ctx, func(st *store.Store) (err error) {
+			all, err = st.Accounts(ctx)
+			return err
+		})
+	}
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return output.WriteJSON(env.Out, all)
+	}
+	t := output.NewTable(env.Out, "NAME", "ROLE", "SIGN-IN", "LAST SIGN-IN")
+	for _, a := range all.Items {
+		t.Row(output.Plain(a.Name), output.Plain(string(a.Role)), a.State(time.Now()), output.Stamp(a.SignedInAt))
+	}
+	return t.Print(env.Out)
+}
+
+type personFlags struct {
+	sitestore.Flags
+	output.JSONFlag
+	Name string `arg:"" help:"Name of the person."`
+}
+
+// change is a change of a person, with its two ways to a site.
+type change[Result any] struct {
+	action string // for the audit log
+	remote func(*apiclient.Client) (Result, error)
+	local  func(context.Context, *store.Store) (Result, error)
+	print  func(*program.Env, Result) error
+}
+
+func (c change[Result]) run(ctx context.Context, env *program.Env, f personFlags) error {
+	result, err := c.apply(ctx, env, f)
+	if err != nil {
+		return err
+	}
+	if f.JSON {
+		return output.WriteJSON(env.Out, result)
+	}
+	return c.print(env, result)
+}
+
+func (c change[Result]) apply(ctx context.Context, env *program.Env, f personFlags) (result Result, err error) {
+	if f.APIBase != "" {
+		client, err := f.Client(env)
+		if err != nil {
+			return result, err
+		}
+		return c.remote(client)
+	}
+	entry, err := sitestore.AuditEntry("people "+c.action, f.Name, time.Now())
+	if err != nil {
+		return result, err
+	}
+	err = sitestore.With(ctx, func(st *store.Store) error {
+		result, err = c.local(access.WithChangeRecord(ctx, access.NewChangeRecord(entry)), st)
+		return err
+	})
+	return result, err
+}
+
+type addCmd struct {
+	personFlags
+	Role role.Role `required:"" placeholder:"ROLE" help:"Role of the person: viewer, analyst or admin."`
+}
+
+// Run adds a person.
+func (c *addCmd) Run(ctx context.Context, env *program.Env) error {
+	return change[apiclient.AccountLink]{
+		action: "add " + string(c.Role), print: c.printLink,
+		remote: func(site *apiclient.Client) (apiclient.AccountLink, error) {
+			return site.AddPerson(ctx, c.Name, c.Role)
+		},
+		local: func(ctx context.Context, st *store.Store) (apiclient.AccountLink, error) {
+			return st.AddPerson(ctx, store.NewAccount{Name: c.Name, Role: c.Role}, time.Now())
+		},
+	}.run(ctx, env, c.personFlags)
+}
+
+type resetCmd struct{ personFlags }
+
+// Run resets a person.
+func (c *resetCmd) Run(ctx context.Context, env *program.Env) error {
+	return change[apiclient.AccountLink]{
+		action: "reset", print: c.printLink,
+		remote: func(site *apiclient.Client) (apiclient.AccountLink, error) { return site.ResetPerson(ctx, c.Name) },
+		local: func(ctx context.Context, st *store.Store) (apiclient.AccountLink, error) {
+			return st.ResetPerson(ctx, c.Name, time.Now())
+		},
+	}.run(ctx, env, c.personFlags)
+}
+
+type roleCmd struct {
+	personFlags
+	Role role.Role `arg:"" help:"New role: viewer, analyst or admin."`
+}
+
+// Run changes the role of a person.
+func (c *roleCmd) Run(ctx context.Context, env *program.Env) error {
+	return change[apiclient.Account]{
+		action: "role " + string(c.Role),
+		remote: func(site *apiclient.Client) (apiclient.Account, error) { return site.SetRole(ctx, c.Name, c.Role) },
+		local: func(ctx context.Context, st *store.Store) (apiclient.Account, error) {
+			return st.SetRole(ctx, c.Name, c.Role, false, time.Now())
+		},
+		print: func(env *program.Env, a apiclient.Account) error {
+			_, err := fmt.Fprintln(env.Out, output.Plain(a.Name+" has the role "+string(a.Role)+"."))
+			return err
+		},
+	}.run(ctx, env, c.personFlags)
+}
+
+type removeCmd struct {
+	personFlags
+	prompt.YesFlag
+}
+
+// Run removes a person.
+func (c *removeCmd) Run(ctx context.Context, env *program.Env) error {
+	if err := c.Confirm(ctx, env, "Remove "+c.Name+"?"); err != nil {
+		return err
+	}
+	return change[apiclient.Account]{
+		action: "remove",
+		remote: func(site *apiclient.Client) (apiclient.Account, error) { return site.RemovePerson(ctx, c.Name) },
+		local: func(ctx context.Context, st *store.Store) (apiclient.Account, error) {
+			return st.RemovePerson(ctx, c.Name, false, time.Now())
+		},
+		print: func(env *program.Env, a apiclient.Account) error {
+			_, err := fmt.Fprintf(env.Out, "%s was removed. Their sessions end within 5 s.\n", output.Plain(a.Name))
+			return err
+		},
+	}.run(ctx, env, c.personFlags)
+}

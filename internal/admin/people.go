@@ -1,0 +1,97 @@
+// Package admin defines the endpoints for signing in and for the page Settings. Only the functions of the same site
+// can reach them.
+package admin
+
+import (
+	"context"
+
+	"github.com/auroramesh/auroramesh/internal/people"
+	"github.com/auroramesh/auroramesh/internal/role"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/function"
+)
+
+// Endpoints for people.
+var (
+	ListPeople = function.Endpoint[ask.None, people.AccountList]{
+		Function: "access", Name: "listpeople", Doc: "list the people of the site",
+	}
+	AddPerson = function.Endpoint[PersonChange, people.AccountLink]{
+		Function: "access", Name: "addperson", Doc: "add a person and return their link once",
+	}
+	SetRole = function.Endpoint[PersonChange, people.Account]{
+		Function: "access", Name: "setrole", Doc: "change the role of a person",
+	}
+	ResetPerson = function.Endpoint[PersonChange, people.AccountLink]{
+		Function: "access", Name: "resetperson", Doc: "replace the password and second factor of a person by a link",
+	}
+	RemovePerson = function.Endpoint[PersonChange, people.Account]{
+		Function: "access", Name: "removeperson", Doc: "remove a person and their sessions",
+	}
+	Colleagues = function.Endpoint[ask.None, people.Colleagues]{
+		Function: "access", Name: "colleagues", Doc: "list the names to which work can be assigned",
+	}
+	CheckLink = function.Endpoint[ask.SessionProof, OpenLink]{
+		Function: "access", Name: "checklink", Doc: "return the person of the unused link with this hash",
+	}
+	UseLink = function.Endpoint[LinkUse, ask.Session]{
+		Function: "access", Name: "uselink", Doc: "set the password and second factor of a person, and open a session",
+	}
+	SignIn = function.Endpoint[Attempt, ask.Session]{
+		Function: "access", Name: "signin", Doc: "check a password and a code, and open a session",
+	}
+)
+
+// PersonChange names a person and, for [AddPerson] and [SetRole], their role.
+type PersonChange struct {
+	Name    string    `json:"name"`
+	Role    role.Role `json:"role,omitempty"`
+	Session string    `json:"session,omitempty"` // see [SessionOf]
+}
+
+// RoleChange is the body of the HTTP request for [SetRole].
+type RoleChange struct {
+	Role role.Role `json:"role" enum:"viewer,analyst,admin" doc:"The new role"`
+}
+
+// Validate returns an error for an unknown role.
+func (c RoleChange) Validate() error {
+	_, err := role.Parse(string(c.Role))
+	return err
+}
+
+// OpenLink describes a link that can be used.
+type OpenLink struct {
+	Name        string `json:"name"`
+	NeedsFactor bool   `json:"needs_factor"`
+}
+
+// LinkUse contains what a person has chosen. Without a code, they get no second factor.
+type LinkUse struct {
+	Hash     string `json:"hash"` // of the secret in the link
+	Password string `json:"password"`
+	Factor   string `json:"factor"`
+	Code     string `json:"code"`
+}
+
+// Attempt is an attempt to sign in.
+type Attempt struct {
+	Name     string `json:"name"`
+	Password string `json:"password"`
+	Code     string `json:"code"`
+	Address  string `json:"address"` // of the client
+}
+
+type sessionKey struct{}
+
+// WithSession returns a context with the hash of the session of an HTTP request.
+func WithSession(ctx context.Context, hash string) context.Context {
+	return context.WithValue(ctx, sessionKey{}, hash)
+}
+
+// SessionOf returns the hash of the session of an HTTP request, or an empty text. With it, a function checks whether a
+// person has just signed in.
+func SessionOf(ctx context.Context) string {
+	hash, _ := ctx.Value(sessionKey{}).(string)
+	return hash
+}

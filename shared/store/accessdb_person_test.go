@@ -1,0 +1,122 @@
+package store_test
+
+import (
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/people"
+	"github.com/auroramesh/auroramesh/internal/role"
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
+)
+
+func TestPeople(t *testing.T) {
+	dbtest.Run(t, replicasAcceptLinkAndCodeOnce, attemptsAreLimitedPerNameAndNetwork, restoreUndoesNoChangeOfPerson,
+		colleaguesIncludeKeysAndIssuer)
+}
+
+// aLink adds an analyst and returns the hash of their link.
+func aLink(t *testing.T, s *store.Store, name string) string {
+	t.Helper()
+	link := dbtest.Must(s.AddPerson(t.Context(), people.NewAccount{Name: name, Role: role.Analyst}, dbtest.T0))(t)
+	_, token, _ := strings.Cut(link.Path, "=")
+	return access.Hash(token)
+}
+
+func aSession(hash string) store.NewSession {
+	return store.NewSession{Hash: hash, At: dbtest.T0, Until: dbtest.After(time.Hour)}
+}
+
+// successes makes n calls at once, and counts those that do not fail with the code.
+func successes(t *testing.T, n int, code fault.Code, f func(i int) error) int {
+	t.Helper()
+	rejected := dbtest.AtOnce(t, n, func(i int) (bool, error) {
+		if err := f(i); !fault.Is(err, code) {
+			return false, err
+		}
+		return true, nil
+	})
+	return len(slices.DeleteFunc(rejected, func(is bool) bool { return is }))
+}
+
+func replicasAcceptLinkAndCodeOnce(t *testing.T, f dbtest.Fixture) {
+	all := f.Replicas(t, 3)
+	link, c := aLink(t, all[0], "ana"), people.Credentials{PasswordHash: "hash", Factor: "factor", Step: 7}
+	dbtest.Equal(t, "uses of the link", successes(t, 3, fault.NotFound, func(i int) error {
+		return all[i].UseLink(t.Context(), link, c, aSession(rand.Text()))
+	}), 1)
+	c.Step++
+	dbtest.Equal(t, "uses of the code", successes(t, 3, fault.NotFound, func(i int) error {
+		return all[i].OpenPersonSession(t.Context(), "ANA", "10.0.0.1", c, aSession(rand.Text()))
+	}), 1)
+}
+
+func attemptsAreLimitedPerNameAndNetwork(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	for _, at := range []time.Time{dbtest.T0, dbtest.After(15 * time.Minute)} {
+		dbtest.Equal(t, "attempts with a name", successes(t, 12, fault.TooMany, func(i int) error {
+			return s.CountAttempt(t.Context(), []string{"ana", "ANA"}[i%2], "10.0.0."+strconv.Itoa(i), at)
+		}), 10)
+	}
+	dbtest.Equal(t, "attempts of a network", successes(t, 52, fault.TooMany, func(i int) error {
+		return s.CountAttempt(t.Context(), strconv.Itoa(i), "2001:db8::"+strconv.Itoa(i), dbtest.T0)
+	}), 50)
+}
+
+func restoreUndoesNoChangeOfPerson(t *testing.T, f dbtest.Fixture) {
+	s, ctx := f.Migrated(t), t.Context()
+	use := func(link, session string) {
+		c := people.Credentials{PasswordHash: "secret hash", Factor: "secret factor"}
+		dbtest.Equal(t, "using a link", s.UseLink(ctx, link, c, aSession(session)), nil)
+	}
+	execute := func(statement string) {
+		for _, table := range []string{"people", "person_sessions", "restrictions"} {
+			dbtest.Must(dbtest.DB(s).Writer.ExecContext(ctx, strings.ReplaceAll(statement, "NAME", table)))(t)
+		}
+	}
+	for _, name := range []string{"lowered", "removed", "reset", "unchanged"} {
+		use(aLink(t, s, name), name)
+	}
+	link := aLink(t, s, "invited")
+	execute("CREATE TABLE old_NAME AS SELECT * FROM NAME")
+	use(link, "invited")
+	dbtest.Must(s.SetRole(ctx, "lowered", role.Viewer, true, dbtest.T0))(t)
+	dbtest.Must(s.RemovePerson(ctx, "removed", true, dbtest.T0))(t)
+	dbtest.Must(s.ResetPerson(ctx, "reset", dbtest.T0))(t)
+	changes := dbtest.Must(s.Uncopied(ctx, 100))(t)
+	execute("DELETE FROM NAME")
+	execute("INSERT INTO NAME SELECT * FROM old_NAME")
+
+	for _, r := range changes {
+		dbtest.Equal(t, "has a secret", strings.Contains(string(r.Body), "secret"), false)
+		dbtest.Must(s.ImportRestriction(ctx, "site-a", r, dbtest.T0))(t)
+	}
+	var got []string
+	for _, a := range dbtest.Must(s.Accounts(ctx))(t).Items {
+		_, _, err := s.PersonSession(ctx, a.Name)
+		got = append(got, fmt.Sprintf("%s: %s, %s, session %t", a.Name, a.Role, a.State(dbtest.T0), err == nil))
+	}
+	dbtest.Equal(t, "people", got, []string{
+		"invited: analyst, needs a new link, session false", "lowered: viewer, password and code, session false",
+		"reset: analyst, needs a new link, session false", "unchanged: analyst, password and code, session true",
+	})
+}
+
+func colleaguesIncludeKeysAndIssuer(t *testing.T, f dbtest.Fixture) {
+	s, ctx := f.Migrated(t), t.Context()
+	aLink(t, s, "Ana")
+	aKey(t, s, "first key", dbtest.T0, nil)
+	for _, name := range []string{"ana", "ben"} {
+		dbtest.Equal(t, "using a key", s.UseKey(ctx, aKey(t, s, name, dbtest.T0, nil), dbtest.T0), nil)
+	}
+	dbtest.Equal(t, "signing in", s.OpenIssuerSession(ctx, "h", access.Principal{ID: "1", Name: "Cy"}, dbtest.T0, dbtest.T0), nil)
+	dbtest.Must(s.DeleteSessions(ctx, dbtest.Days(1)))(t)
+	dbtest.Equal(t, "names", dbtest.Must(s.Colleagues(ctx, dbtest.Days(1)))(t).Names, []string{"Ana", "ben", "Cy"})
+}

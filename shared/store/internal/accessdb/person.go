@@ -1,0 +1,194 @@
+package accessdb
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/internal/people"
+	"github.com/auroramesh/auroramesh/internal/role"
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+type personRow struct {
+	bun.BaseModel `bun:"table:people,alias:pe"`
+	ID            string          `bun:"id,pk"`
+	Name          string          `bun:"name"`
+	Folded        string          `bun:"folded"`
+	Role          role.Role       `bun:"role"`
+	Generation    string          `bun:"generation"`
+	PasswordHash  string          `bun:"password_hash"`
+	Factor        string          `bun:"factor"`
+	Step          int64           `bun:"step"`
+	LinkHash      string          `bun:"link_hash"`
+	LinkExpiresAt sqldb.Timestamp `bun:"link_expires_at"`
+	SignedInAt    sqldb.Timestamp `bun:"signed_in_at"`
+}
+
+func (r *personRow) account() people.Account {
+	return people.Account{
+		ID: r.ID, Name: r.Name, Role: r.Role, HasPassword: r.PasswordHash != "", HasSecondFactor: r.Factor != "",
+		LinkExpiresAt: r.LinkExpiresAt.Pointer(), SignedInAt: r.SignedInAt.Pointer(),
+	}
+}
+
+// setCredentials begins a generation, in which no earlier password, second factor or link works.
+func (r *personRow) setCredentials(generation string, c people.Credentials) {
+	r.Generation, r.PasswordHash, r.Factor, r.Step = generation, c.PasswordHash, c.Factor, c.Step
+	r.LinkHash, r.LinkExpiresAt = "", sqldb.Timestamp{}
+}
+
+// newLink replaces the credentials by a link.
+func (r *personRow) newLink(at time.Time) people.AccountLink {
+	secret := access.NewSession()
+	r.setCredentials(uuid.NewString(), people.Credentials{})
+	r.LinkHash, r.LinkExpiresAt = access.Hash(secret), sqldb.Stamp(at.Add(people.LinkLifetime))
+	return people.AccountLink{Account: r.account(), Path: people.LinkPath + "?token=" + secret}
+}
+
+// PersonState is the restriction of a person. It contains nothing with which somebody could sign in or guess a
+// password. A removed person has no role.
+type PersonState struct {
+	Role       role.Role `json:"role,omitempty"`
+	Generation string    `json:"generation"`
+}
+
+// store updates a person, or deletes one without a role.
+func (r *personRow) store(ctx context.Context, tx bun.IDB) error {
+	if r.Role != "" {
+		return sqldb.Update(ctx, tx, r)
+	}
+	_, err := tx.NewDelete().Model(r).WherePK().Exec(ctx)
+	return err
+}
+
+// record stores a change so that a restore does not undo it.
+func (r *personRow) record(ctx context.Context, tx bun.IDB, at time.Time) error {
+	if err := r.store(ctx, tx); err != nil {
+		return err
+	}
+	return restrictiondb.Record(ctx, tx, restrictiondb.KeyPerson+r.ID, PersonState{r.Role, r.Generation}, at)
+}
+
+// RestorePerson applies a change that the database has lost. If that was a reset or the use of a link, the person needs
+// a new link.
+func RestorePerson(ctx context.Context, tx bun.IDB, id string, state PersonState) error {
+	row := personRow{ID: id}
+	if err := sqldb.ForUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx); errors.Is(err, sql.ErrNoRows) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if row.Role = state.Role; row.Generation != state.Generation {
+		row.setCredentials(state.Generation, people.Credentials{})
+	}
+	if err := row.store(ctx, tx); err != nil {
+		return err
+	}
+	return row.endSessions(ctx, tx)
+}
+
+func findPerson(ctx context.Context, q *bun.SelectQuery, name string) (row personRow, err error) {
+	if err = sql.ErrNoRows; people.IsName(name) {
+		err = q.Model(&row).Where("folded = ?", people.Fold(name)).Scan(ctx)
+	}
+	if errors.Is(err, sql.ErrNoRows) {
+		err = fault.New(fault.NotFound, "there is no person %.100q at this site", name)
+	}
+	return row, err
+}
+
+// Accounts returns the people of the site by name.
+func (s Tables) Accounts(ctx context.Context) (people.AccountList, error) {
+	var rows []personRow
+	err := s.db.Reader.NewSelect().Model(&rows).Order("folded").Scan(ctx)
+	all := people.AccountList{Items: make([]people.Account, len(rows))}
+	for i, r := range rows {
+		all.Items[i] = r.account()
+	}
+	return all, sqldb.Failed("listing the people", err)
+}
+
+// AddPerson adds a person and returns their link. The error is Conflict if the name exists.
+func (s Tables) AddPerson(ctx context.Context, n people.NewAccount, at time.Time) (people.AccountLink, error) {
+	if err := n.Validate(); err != nil {
+		return people.AccountLink{}, err
+	}
+	row := personRow{ID: uuid.NewString(), Name: n.Name, Folded: people.Fold(n.Name), Role: n.Role}
+	return row.newLink(at), s.db.Write(ctx, "adding a person", func(ctx context.Context, tx bun.Tx) error {
+		isNew, err := sqldb.Insert(ctx, tx, &row)
+		if err == nil && !isNew {
+			return fault.New(fault.Conflict, "a person with the name %q exists: choose another name, or reset this person", n.Name)
+		}
+		return err
+	})
+}
+
+// ResetPerson replaces the password, the second factor and the sessions of a person by a new link.
+func (s Tables) ResetPerson(ctx context.Context, name string, at time.Time) (link people.AccountLink, err error) {
+	err = s.db.Write(ctx, "resetting a person", func(ctx context.Context, tx bun.Tx) error {
+		row, err := findPerson(ctx, sqldb.ForUpdate(tx.NewSelect()), name)
+		if err != nil {
+			return err
+		}
+		if err := row.endSessions(ctx, tx); err != nil {
+			return err
+		}
+		link = row.newLink(at)
+		return row.record(ctx, tx, at)
+	})
+	return link, err
+}
+
+// SetRole changes the role of a person. A lower role ends their sessions. With keepAdmin, the error is Conflict if no
+// administrator with a password would remain.
+func (s Tables) SetRole(ctx context.Context, name string, to role.Role, keepAdmin bool,
+	at time.Time) (people.Account, error) {
+	to, err := role.Parse(string(to))
+	if err != nil {
+		return people.Account{}, err
+	}
+	a, err := s.changeRole(ctx, name, to, keepAdmin, at)
+	a.Role = to
+	return a, err
+}
+
+// RemovePerson deletes a person and their sessions. For keepAdmin, see [Tables.SetRole].
+func (s Tables) RemovePerson(ctx context.Context, name string, keepAdmin bool, at time.Time) (people.Account, error) {
+	return s.changeRole(ctx, name, "", keepAdmin, at)
+}
+
+func (s Tables) changeRole(ctx context.Context, name string, to role.Role, keepAdmin bool,
+	at time.Time) (before people.Account, err error) {
+	err = s.db.Write(ctx, "changing a person", func(ctx context.Context, tx bun.Tx) error {
+		var admins []personRow // locked, so that two of them cannot remove each other
+		if err := sqldb.ForUpdate(tx.NewSelect().Model(&admins).Where("role = ?", role.Admin).
+			Where("password_hash <> ''").Order("id")).Scan(ctx); err != nil {
+			return err
+		}
+		row, err := findPerson(ctx, sqldb.ForUpdate(tx.NewSelect()), name)
+		if before = row.account(); err != nil || row.Role == to {
+			return err
+		}
+		if keepAdmin && len(admins) == 1 && admins[0].ID == row.ID {
+			return fault.New(fault.Conflict, "the last administrator who can sign in is %s: add another one first, or "+
+				"run `auroramesh people` on the machine of the site", row.Name)
+		}
+		if slices.Index(role.All, to) < slices.Index(role.All, row.Role) {
+			if err := row.endSessions(ctx, tx); err != nil {
+				return err
+			}
+		}
+		row.Role = to
+		return row.record(ctx, tx, at)
+	})
+	return before, err
+}
