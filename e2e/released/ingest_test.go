@@ -17,9 +17,10 @@ func TestLogOfReleasedVersionGivesNoDuplicatesAfterUpgrade(t *testing.T) {
 			t.Skip("this version does not remember records")
 		}
 		released, current := r.binary(t), currentBinary(t)
-		log := must(filepath.Abs("../../shared/sensor/testdata/former/records.log"))(t)
+		logs := must(filepath.Abs("../../shared/sensor/testdata/former"))(t)
 		ingest := func(binary string, s *site) (summary struct{ Read, Known int }) {
-			out, errs, code := newProgram(t, binary).run(t, "ingest", "--json", "--api-base", s.api.Base(), log)
+			out, errs, code := newProgram(t, binary).run(t, "ingest", "--json", "--api-base", s.api.Base(),
+				filepath.Join(logs, "records.log"), filepath.Join(logs, "corrected.log"))
 			if err := json.Unmarshal([]byte(out), &summary); err != nil || code != 0 {
 				t.Fatalf("exit code %d, %v: %s%s", code, err, out, errs)
 			}

@@ -93,3 +93,30 @@ func TestRecordWithStricterLabelIsNewButStaysErased(t *testing.T) {
 		}
 	}
 }
+
+// testdata/former/corrected.txt has the ID and the hash of each record of corrected.log in version 0.3.0.
+func TestCorrectedRecordsKeepFingerprintsOfVersion030(t *testing.T) {
+	log, err := os.ReadFile("testdata/former/corrected.log")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, err := os.ReadFile("testdata/former/corrected.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got strings.Builder
+	for line := range strings.Lines(string(log)) {
+		r := Convert([]byte(line), Options{})
+		if r.Former == nil {
+			t.Fatalf("%s has no former alert: %+v", line, r)
+		}
+		former, err := r.Former.Record("", time.Time{})
+		if err != nil || !strings.HasPrefix(r.Alert.Former, former.ID) {
+			t.Fatalf("%s has the fingerprint %q: %v", line, r.Alert.Former, err)
+		}
+		fmt.Fprintf(&got, "%.12s %.12s\n", former.ID, former.Hash)
+	}
+	if diff := gocmp.Diff(string(want), got.String()); diff != "" {
+		t.Error(diff)
+	}
+}
