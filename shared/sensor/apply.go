@@ -31,11 +31,13 @@ func (m *Mapping) mapRecord(record node, d *draft) (skipped string) {
 		if reason != nil && d.trace != nil {
 			d.reason = reason.failure()
 		}
-		return m.Format + " record"
+		return m.skippedKind()
 	}
 	applyAll(m.rows, &record, d)
 	return ""
 }
+
+func (m *Mapping) skippedKind() string { return m.Format + " record" }
 
 // skips reports whether a record is no alert. unmet is the condition that it fails, or nil if the format has no alerts.
 func (m *Mapping) skips(record node) (unmet *condition, isSkipped bool) {

@@ -64,6 +64,9 @@ func formatTable() string {
 		for _, c := range m.when {
 			fields = append(fields, "`"+c.field.String()+"`")
 		}
+		if m.Line != nil {
+			fields[0] = "a line of text with " + fields[0]
+		}
 		rows = append(rows, []string{"`" + m.Format + "`", m.Product, strings.Join(fields, ", ")})
 	}
 	rows = append(rows, []string{"`native`", "the body of `POST /api/v1/alerts`", "`title`, `severity` and `source`"})

@@ -50,8 +50,8 @@ var envelopes = []string{
 // maxEnvelopes is the maximum number of envelopes around a record.
 const maxEnvelopes = 4
 
-// enveloped returns the records in the envelopes of r. For v, see [parseLine].
-func (r *record) enveloped(v version) iter.Seq2[*record, error] {
+// enveloped returns the records in the envelopes of r.
+func (r *record) enveloped(o Options) iter.Seq2[*record, error] {
 	return func(yield func(*record, error) bool) {
 		if r.has("suricata") {
 			if inner, err := fromFilebeat(r); inner != nil || err != nil {
@@ -62,11 +62,12 @@ func (r *record) enveloped(v version) iter.Seq2[*record, error] {
 		for _, name := range envelopes {
 			value, line := []byte(r.fields[name]), []byte(nil)
 			if len(value) > 0 && value[0] == '"' {
-				value, line = parseText([]byte(unquote(value)), v)
-			}
-			if err := checkOneEvent(line); err != nil {
-				yield(nil, err)
-				return
+				parsed := o.parse([]byte(unquote(value)))
+				if parsed.err != nil {
+					yield(nil, parsed.err)
+					return
+				}
+				value, line = parsed.data, parsed.raw
 			}
 			if len(value) == 0 || value[0] != '{' || !json.Valid(value) {
 				continue
@@ -79,7 +80,7 @@ func (r *record) enveloped(v version) iter.Seq2[*record, error] {
 				return
 			}
 		}
-		if object := r.stashedNotable(); object != nil && v != version020 {
+		if object := r.stashedNotable(); object != nil && o.version != version020 {
 			yield(newRecord(object))
 		}
 	}

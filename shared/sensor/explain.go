@@ -107,7 +107,7 @@ func (d *draft) values() map[string][]string {
 
 // unused returns the fields of a record that the mapping does not read.
 func (m *Mapping) unused(record node) []string {
-	used := map[string]bool{}
+	used := map[string]bool{lineFormatField: m.Line != nil}
 	for _, p := range m.paths() {
 		for _, name := range p.fields() {
 			used[strings.ToLower(name)] = true

@@ -85,7 +85,7 @@ type record struct {
 	// envelope is the record that contains this one, or nil.
 	envelope *record
 	decoded  any  // caches the struct of a format in Go, because a record can be mapped twice
-	isLine   bool // its envelope has it as a line of CEF, LEEF or fast.log
+	isLine   bool // its envelope has it as a line of text
 }
 
 // newRecord returns the record in a valid JSON object, or an error if it exceeds a limit.
@@ -134,6 +134,8 @@ type format struct {
 	mapping *Mapping
 }
 
+func (f format) readsLines() bool { return f.mapping != nil && f.mapping.Line != nil }
+
 // goFormats are the formats that are implemented in Go, except the native one.
 var goFormats = []format{
 	{Suricata, isSuricata, mapSuricata, nil},
@@ -143,7 +145,9 @@ var goFormats = []format{
 
 func (m *Mapping) format() format {
 	return format{Format(m.Format),
-		func(r *record) bool { return len(m.when) > 0 && matches(r.root, m.when) },
+		func(r *record) bool {
+			return (len(m.when) > 0 || m.Line != nil) && matches(r.root, m.when)
+		},
 		func(r *record, d *draft) string { return m.mapRecord(r.root, d) }, m,
 	}
 }
@@ -204,7 +208,7 @@ func (o Options) recognise(data []byte) (*record, format, error) {
 		return outermost, all[0], nil
 	}
 	for _, m := range o.Mappings {
-		if c := failed(innermost.root, m.when); c != nil {
+		if c := failed(innermost.root, m.when); c != nil && m.Line == nil {
 			return nil, format{}, fault.New(fault.Invalid, "no format fits; the mapping %s does not, because %s",
 				m.Format, c.failure())
 		}
@@ -217,8 +221,15 @@ func (o Options) recognise(data []byte) (*record, format, error) {
 // search returns the first record that has one of the formats: r itself, or a record in at most depth envelopes. If
 // there is none, it returns the innermost record of the first envelopes and the zero format.
 func (o Options) search(r *record, all []format, depth int) (*record, format, error) {
+	if name := r.root.text(lineFormatField); name != "" {
+		for _, f := range all {
+			if f.readsLines() && f.name == Format(name) && f.fits(r) {
+				return r, f, nil
+			}
+		}
+	}
 	for _, f := range all {
-		if f.fits(r) {
+		if !f.readsLines() && f.fits(r) {
 			return r, f, nil
 		}
 	}
@@ -226,7 +237,7 @@ func (o Options) search(r *record, all []format, depth int) (*record, format, er
 	if depth == 0 {
 		return r, format{}, nil
 	}
-	for inner, err := range r.enveloped(o.version) {
+	for inner, err := range r.enveloped(o) {
 		if err != nil {
 			return nil, format{}, err
 		}

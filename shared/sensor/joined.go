@@ -11,6 +11,8 @@ import (
 // fastLogPriority is part of each line of fast.log.
 const fastLogPriority = "[Priority: "
 
+var errSeveralEvents = fault.New(fault.Invalid, "the line contains several events: end each of them with LF or CRLF")
+
 // checkOneEvent returns an error if a line of CEF, LEEF or fast.log contains a further event, which would be lost or
 // change the first. Text that an attacker can write into a value does not count, or it could hide an alert.
 func checkOneEvent(line []byte) error {
@@ -18,7 +20,7 @@ func checkOneEvent(line []byte) error {
 		!hasSeveralEvents(withEventPrefix(string(line))) {
 		return nil
 	}
-	return fault.New(fault.Invalid, "the line contains several events: end each of them with LF or CRLF")
+	return errSeveralEvents
 }
 
 func hasSeveralEvents(line string) bool {

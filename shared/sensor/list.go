@@ -159,22 +159,25 @@ func followedByObject(r *bufio.Reader, n int) bool {
 	}
 }
 
+// peekLine returns the next line of r, or as much of it as fits into the buffer, without consuming it.
+func peekLine(r *bufio.Reader) string {
+	for n := 0; ; n++ {
+		if head := buffered(r, n); n == len(head) || head[n] == '\n' {
+			return strings.TrimRight(string(head[:n]), "\r")
+		}
+	}
+}
+
 // findTable returns the table whose header is the next line of r, or nil if that line is no header.
 func findTable(r *bufio.Reader) *table {
-	for n := 0; ; n++ {
-		head := buffered(r, n)
-		if n < len(head) && head[n] != '\n' {
-			continue
-		}
-		line := strings.TrimRight(string(head[:n]), "\r\n")
-		if _, isEvent := parseLine(line, current); isEvent {
-			return nil
-		}
-		if strings.HasPrefix(line, "#") && !strings.HasPrefix(line, "#separator") && !strings.HasPrefix(line, "#fields") {
-			return nil
-		}
-		return newTable(line)
+	line := peekLine(r)
+	if _, isEvent := parseLine(line, current); isEvent {
+		return nil
 	}
+	if strings.HasPrefix(line, "#") && !strings.HasPrefix(line, "#separator") && !strings.HasPrefix(line, "#fields") {
+		return nil
+	}
+	return newTable(line)
 }
 
 // isJoined reports whether another object follows on the line of the object that r reads next, which has size bytes.

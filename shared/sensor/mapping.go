@@ -37,6 +37,8 @@ type Mapping struct {
 	Product string `yaml:"product"`
 	// Note is a sentence for the manual.
 	Note string `yaml:"note"`
+	// Line says how a line of text is divided into fields. It is nil for formats whose records have named fields.
+	Line *lineRule `yaml:"line"`
 	// When is the list of conditions for a record to have this format: "field" or "field=value". All must hold.
 	When []string `yaml:"when"`
 	// Only is the list of conditions for a record of this format to be an alert. Other records are skipped.
@@ -72,6 +74,7 @@ type Mapping struct {
 
 	when, only, routine, unless []condition
 	rows                        []mapping[node]
+	extractsFirst               bool // a condition needs a field of Line.Extract
 	readsGroup                  bool // it reads a notification of Alertmanager as a whole
 }
 
@@ -156,11 +159,17 @@ func (d details) String() string {
 // group has fields that belong to one host, such as its address and its name.
 type group []path
 
+// lineNumber matches the position in an error of the YAML parser.
+var lineNumber = regexp.MustCompile(`line [0-9]`)
+
 // ReadMapping reads a mapping in YAML. The error names the line or the field.
 func ReadMapping(r io.Reader) (*Mapping, error) {
 	invalid := func(err error) error {
 		text := strings.TrimPrefix(err.Error(), "yaml: ")
-		return fault.New(fault.Invalid, "invalid mapping: %s", text[max(0, strings.LastIndex(text, "line ")):])
+		if all := lineNumber.FindAllStringIndex(text, -1); all != nil {
+			text = text[all[len(all)-1][0]:]
+		}
+		return fault.New(fault.Invalid, "invalid mapping: %s", text)
 	}
 	top, err := yamldoc.Parse(r, "the mapping")
 	if err != nil {
@@ -225,6 +234,8 @@ func (m *Mapping) compile() error {
 	}
 	m.when, m.only = conditions("when", m.When), conditions("only", m.Only)
 	m.routine, m.unless = conditions("routine.if", m.Routine.If), conditions("routine.unless", m.Routine.Unless)
+	m.extractsFirst = m.Line != nil &&
+		slices.ContainsFunc(slices.Concat(m.when, m.only, m.routine, m.unless), m.Line.extracts)
 	if words := append(m.Severity.paths(), m.TLP.paths()...); len(words) > 0 {
 		for _, p := range words { // a frequent mistake
 			if federation.ParseSeverity(p.text).Valid() || federation.ParseTLP(p.text).Valid() {

@@ -95,7 +95,7 @@ func TestErrorForInvalidMappingShowsLineOrField(t *testing.T) {
 	for in, want := range map[string]string{
 		"":                                "the mapping is empty",
 		"- a":                             "invalid mapping: line 1: keys such as format and title are missing",
-		"format: x\ntitel: a":             "line 2: unknown key \"titel\": use format, product, note, when",
+		"format: x\ntitel: a":             "line 2: unknown key \"titel\": use format, product, note, line, when",
 		"format: x\ntitle: a..b":          `line 2: invalid field "a..b": a name between the dots is missing`,
 		"format: x\ntitle: a[b=c":         `line 2: invalid field "a[b=c": the closing bracket is missing`,
 		"format: x\ntitle: {form: a}":     `line 2: unknown key "form": use from, text, values, levels, layout, zone, note`,

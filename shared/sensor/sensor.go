@@ -118,6 +118,8 @@ func (o Options) records(s *splitter) iter.Seq2[Record, error] {
 				rec = Record{Line: s.line, Next: s.position()}
 			case v.err != nil:
 				rec.Refused, rec.Text = v.err, excerpt(nil, v.raw)
+			case v.skipped != "" && o.explanation == nil:
+				rec.Skipped = v.skipped
 			default:
 				o.around = s.around
 				rec = o.convert(v.data, v.raw)
@@ -164,15 +166,18 @@ func Map(data []byte, o Options) (alert *federation.NewAlert, skipped string, er
 
 // Convert is like [Map], but also returns the warnings. The result has no position.
 func Convert(data []byte, o Options) Record {
-	object, raw := parseText(data, current)
-	if err := checkOneEvent(raw); err != nil {
-		return Record{Refused: err, Text: excerpt(data, nil)}
+	v := o.parse(data)
+	if v.err != nil {
+		return Record{Refused: v.err, Text: excerpt(data, nil)}
+	}
+	if v.skipped != "" {
+		return Record{Skipped: v.skipped}
 	}
 	o.skips020 = true // it had no sources
 	if o.Markings != nil {
 		o.Markings = maps.Clone(o.Markings) // the record may be a definition
 	}
-	rec := o.convert(object, raw)
+	rec := o.convert(v.data, v.raw)
 	if rec.Refused != nil {
 		rec.Text = excerpt(data, nil)
 	}
@@ -221,7 +226,7 @@ func (o Options) convert(data, raw []byte) Record {
 		return Record{Refused: err}
 	}
 	result := Record{Alert: &n, Unresolved: truncate(d.unresolved, maxNames), Warning: strings.Join(d.warnings, "; ")}
-	if o.explanation == nil {
+	if o.explanation == nil && !f.readsLines() { // no released version has mappings for lines
 		if err := o.addFormer(&result, data, raw, rec, f, d); err != nil {
 			return Record{Refused: err}
 		}
@@ -244,7 +249,7 @@ func checkObject(data []byte) error {
 		return fault.New(fault.Invalid, "the lines end with CR alone: save the file with LF or CRLF")
 	case isText:
 		return fault.New(fault.Invalid, "unknown text: a record is a JSON object, a line of CEF, LEEF or fast.log, "+
-			"or a row of CSV after a header with the names of the columns")
+			"or a row of CSV after a header with the names of the columns; a mapping with the key line can describe other text")
 	case isTooDeep(data):
 		return errTooDeep
 	}

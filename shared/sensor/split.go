@@ -42,8 +42,10 @@ type value struct {
 	line int
 	data []byte
 	raw  []byte // the original text if it was not in JSON
-	err  error
-	next Position // where to resume: after the record, or before an incomplete last line
+	// skipped is the kind of a line that is already known to be no alert, or empty.
+	skipped string
+	err     error
+	next    Position // where to resume: after the record, or before an incomplete last line
 }
 
 // splitter splits a stream into records. It keeps at most [MaxRecord] bytes of a record in memory. If a record is
@@ -67,15 +69,16 @@ type splitter struct {
 	depth  int  // the number of objects around it
 	table  *table
 	// around contains the labels of the present table or list, which apply to all its records.
-	around   label.Found
-	markings label.Markings // those of the user
+	around     label.Found
+	options    Options
+	unfinished []unfinishedLine // at most one per stream of a container, the oldest first
 }
 
 func (o Options) newSplitter(r io.Reader) *splitter {
 	from := o.From
 	s := &splitter{r: bufio.NewReaderSize(r, bufferSize), shape: from.Shape, offset: from.Offset, line: from.Line + 1}
 	s.inside = from.Shape == Array || from.Shape == List // a position in a list is always after an element
-	s.depth, s.markings = from.Depth, o.Markings
+	s.depth, s.options = from.Depth, o
 	if first, rest, ok := strings.Cut(from.Header, "\n"); ok && label.IsStrict(first) {
 		s.around.TLP, from.Header = label.InText(first), rest
 	}
@@ -155,6 +158,9 @@ func (s *splitter) detectShape() error {
 		return err
 	}
 	s.shape, s.inside, s.ended = Lines, false, false
+	if c != '{' && s.isMappedLine(c) {
+		return nil
+	}
 	switch c {
 	case '[':
 		s.shape = Array
@@ -185,13 +191,23 @@ func (s *splitter) detectShape() error {
 	return err
 }
 
+// isMappedLine reports whether a mapping for lines reads the next line, which begins with c. Such a line can look like
+// an array, or like the header of a table.
+func (s *splitter) isMappedLine(c byte) bool {
+	if c == '[' && followedByObject(s.r, 1) {
+		return false
+	}
+	_, ok := s.options.parseByMapping([]byte(peekLine(s.r)))
+	return ok
+}
+
 // beginList skips the start of an object up to the first element of a list of records. If no such object follows, it
 // skips nothing.
 func (s *splitter) beginList() objectStart {
 	object := findList(s.r, s.lists, !s.keepsGroups)
 	if object.list > 0 {
 		s.shape, s.depth, s.inside, s.first, s.ended, s.hasList = List, object.depth, true, true, false, true
-		s.around = labelsBeforeList(buffered(s.r, 0)[:object.list], object.depth, s.markings)
+		s.around = labelsBeforeList(buffered(s.r, 0)[:object.list], object.depth, s.options.Markings)
 		s.discard(object.list)
 	}
 	return object
@@ -211,25 +227,28 @@ func (s *splitter) textLine() (value, error) {
 		v := value{line: s.line}
 		start := s.position()
 		size, complete, err := s.readLine()
-		if err != nil {
-			return value{}, err
+		if errors.Is(err, io.EOF) && len(s.unfinished) > 0 {
+			u := s.unfinished[0]
+			s.unfinished = nil
+			return value{line: u.start.Line + 1, raw: u.text, err: errUnfinished, next: u.start}, nil
 		}
-		v.next = s.position()
 		switch {
+		case err != nil:
+			return value{}, err
 		case size > s.maxKept():
 			v.err = tooLarge(size, MaxRecord)
-			return v, nil
-		case len(bytes.TrimSpace(bytes.Trim(s.buf, padding))) == 0:
+		case len(bytes.TrimSpace(bytes.Trim(s.buf, padding))) == 0, !s.joinParts(&v, start, complete):
 			continue
-		case s.countOnly:
+		}
+		if v.next = s.resumeAt(s.position()); v.err != nil || s.countOnly {
 			return v, nil
 		}
-		if v.data, v.raw = parseText(s.buf, current); len(v.data) > 0 {
-			if v.err = checkOneEvent(v.raw); !complete && !json.Valid(v.data) {
-				v.next = start
-			}
-			return v, nil
+		parsed := s.options.parse(s.buf)
+		// A line that is still being written can lack the fields that make it an alert.
+		if parsed.line, parsed.next = v.line, v.next; !complete && (parsed.skipped != "" || !json.Valid(parsed.data)) {
+			parsed.next = s.resumeAt(start)
 		}
+		return parsed, nil
 	}
 }
 

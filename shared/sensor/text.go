@@ -18,9 +18,9 @@ import (
 const padding = " \t\r\n\x00"
 
 // RecordJSON returns the fields of a raw log as a JSON object, with the names that mappings use. It reads JSON, CEF,
-// LEEF and fast.log, with or without a syslog header. For any other text, it returns nil.
+// LEEF, fast.log and the lines of firewalls, with or without a syslog header. For any other text, it returns nil.
 func RecordJSON(rawLog string) []byte {
-	if object, _ := parseText([]byte(rawLog), current); bytes.HasPrefix(object, []byte("{")) && json.Valid(object) {
+	if object := (Options{}).parse([]byte(rawLog)).data; bytes.HasPrefix(object, []byte("{")) && json.Valid(object) {
 		return object
 	}
 	return nil

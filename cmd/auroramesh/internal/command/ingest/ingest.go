@@ -45,8 +45,9 @@ type Command struct {
 
 // Help returns the details for --help.
 func (*Command) Help() string {
-	return `Turns what sensors write into alerts. Reads JSON, CSV, CEF, LEEF and Zeek logs of any
-size, also compressed with gzip, bzip2 or zstd. docs/connect/ingest.md lists all formats and
+	return `Turns what sensors write into alerts. Reads JSON, CSV, CEF, LEEF, Zeek logs, and the
+syslog of FortiGate, Palo Alto, Cisco and Sophos firewalls. Files can have any size, and can
+be compressed with gzip, bzip2 or zstd. docs/connect/ingest.md lists all formats and
 shows how to describe your own. It is safe to read a file again: the site recognises
 its records. If the site requires a key, the scope alerts:raise is enough. If the site
 becomes unreachable, the command waits; at the start, it waits only with --follow.

@@ -107,7 +107,7 @@ func TestIngestSummaryCountsEachOutcome(t *testing.T) {
 	want := summary{Read: 6, New: 2, Occurrences: 1, Duplicates: 1, Skipped: map[string]int{"suricata flow": 1},
 		Refused: 2, Refusals: []rejection{
 			{path, 3, "no"}, {path, 4, "unknown text: a record is a JSON object, a line of CEF, LEEF or fast.log, " +
-				"or a row of CSV after a header with the names of the columns"},
+				"or a row of CSV after a header with the names of the columns; a mapping with the key line can describe other text"},
 		}}
 	if diff := cmp.Diff(want, in.summary); diff != "" {
 		t.Error(diff)
