@@ -41,7 +41,7 @@ func (w *worker) raise(ctx context.Context, records []record) (unstored int, err
 	var waiting []encoded
 	for i := range records {
 		r := &records[i]
-		if r.Alert == nil {
+		if r.Record = w.Filter(r.Record); r.Alert == nil {
 			w.count(r, federation.Skipped, r.Refused)
 			continue
 		}

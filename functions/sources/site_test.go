@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 
 // site is a site with NATS and a database. A test starts the functions that it needs.
 type site struct {
-	t       *testing.T
+	t       testing.TB
 	dir     string
 	environ map[string]string
 	store   *store.Store
@@ -41,7 +41,7 @@ type site struct {
 }
 
 // newSite returns a site whose file has the given entries.
-func newSite(t *testing.T, entries string) *site {
+func newSite(t testing.TB, entries string) *site {
 	t.Helper()
 	server, dir := natstest.Start(t, "site-a"), t.TempDir()
 	s := &site{t: t, dir: dir, bus: natstest.Bus(t, server, "site-a", "client")}
@@ -58,7 +58,7 @@ func newSite(t *testing.T, entries string) *site {
 func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
 
 // write replaces a file atomically.
-func write(t *testing.T, path, text string) {
+func write(t testing.TB, path, text string) {
 	t.Helper()
 	err := os.WriteFile(path+".new", []byte(text), 0o600)
 	if err == nil {

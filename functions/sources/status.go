@@ -97,7 +97,7 @@ func statusOf(src source.Source, stored store.Source, now time.Time) federation.
 		s.State, s.Problem = federation.SourceRejecting, "records or senders were rejected in the last hour"
 		s.Solution = "Read the reasons with `auroramesh sources rejected`, and correct the sender or add a mapping."
 		if kind == federation.SourceSyslog {
-			s.Solution += " To skip ordinary log lines, set `only`."
+			s.Solution += " To skip ordinary log lines, set `only` or `exclude`."
 		}
 	default:
 		s.State = federation.SourceOK

@@ -97,6 +97,7 @@ func (s *Source) check(wrong *fault.Fields, dir string) {
 	default:
 	}
 	s.options(wrong)
+	s.checkFilter(wrong)
 	for _, path := range paths {
 		if *path != "" && !filepath.IsAbs(*path) {
 			*path = filepath.Join(dir, *path)

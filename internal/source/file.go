@@ -45,6 +45,9 @@ type Source struct {
 	Home        []string       `yaml:"home" for:"file syslog poll"`
 	TLP         federation.TLP `yaml:"tlp" for:"file syslog poll indicators"`
 
+	MinSeverity federation.Severity `yaml:"min_severity" for:"file syslog poll"`
+	Exclude     []string            `yaml:"exclude" for:"file syslog poll"`
+
 	Allow        []string `yaml:"allow" for:"syslog"`
 	Only         []string `yaml:"only" for:"syslog"`
 	CertFile     string   `yaml:"cert_file" for:"syslog"`

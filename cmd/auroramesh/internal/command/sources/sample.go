@@ -152,7 +152,7 @@ func (s *sample) listen(ctx context.Context, env *program.Env, o sensor.Options)
 
 // add prints or counts a record. It returns errEnough after the last one that is wanted.
 func (s *sample) add(r sensor.Record) error {
-	if r.Skipped != "" {
+	if r = s.source.Filter(r); r.Skipped != "" {
 		s.skipped[r.Skipped]++
 		return nil
 	}
