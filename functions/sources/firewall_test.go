@@ -101,7 +101,8 @@ func BenchmarkFirewallTraffic(b *testing.B) {
 		lines := linesOf(b, format)
 		traffic[format] = lines[len(lines)-1]
 	}
-	traffic["cef"] = strings.Replace(traffic["fortigate"], ">", ">Dec 28 23:00:00 fw1 CEF:0|V|P|1|13|traffic:forward|3|", 1)
+	traffic["cef"] = strings.NewReplacer(">", ">Dec 28 23:00:00 fw1 CEF:0|V|P|1|13|traffic:forward|3|", `"`, "").
+		Replace(traffic["fortigate"])
 	for _, format := range slices.Sorted(maps.Keys(traffic)) {
 		for _, network := range []string{"udp", "tcp"} {
 			b.Run(format+"/"+network, func(b *testing.B) { sendTraffic(b, network, []byte(traffic[format])) })

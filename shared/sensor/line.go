@@ -2,12 +2,9 @@ package sensor
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
-
-	"github.com/auroramesh/auroramesh/internal/label"
 )
 
 // lineFormatField is the field with the name of the mapping that has divided a line. Only this mapping fits the record.
@@ -62,6 +59,7 @@ func (m *Mapping) readLine(text message) (v value, ok bool) {
 		return v, false
 	}
 	fields := newLineFields(m.Format, text)
+	defer fields.free()
 	if p := l.Pattern; p != nil && !p.addGroups(fields, text.text) && !p.addGroups(fields, text.line) {
 		return v, false
 	}
@@ -87,7 +85,7 @@ func (m *Mapping) readLine(text message) (v value, ok bool) {
 	if !matches(record, m.when) {
 		return v, false
 	}
-	if strings.Contains(text.line, "\r") || strings.Contains(text.line, "\n") {
+	if strings.ContainsAny(text.line, "\r\n") {
 		return value{err: errSeveralEvents}, true
 	}
 	if _, isSkipped := m.skips(record); isSkipped {
@@ -95,57 +93,6 @@ func (m *Mapping) readLine(text message) (v value, ok bool) {
 	} else if !m.extractsFirst { // patterns are slow, and most lines are skipped
 		extract()
 	}
-	v.data = fields.object()
+	v.data = bytes.Clone(fields.object())
 	return v, true
-}
-
-// lineFields collects the fields of a line as JSON.
-type lineFields struct {
-	data  []byte // without the closing brace
-	names map[string]bool
-}
-
-// newLineFields returns the fields that each line has.
-func newLineFields(format string, text message) *lineFields {
-	const usualFields, usualSize = 48, 512
-	f := &lineFields{make([]byte, 0, len(text.line)+usualSize), make(map[string]bool, usualFields)}
-	f.add(lineFormatField, format)
-	f.add("syslog_time", text.time)
-	f.add("syslog_host", text.host)
-	f.add("syslog_program", text.program)
-	f.add("tlp", labelInHeader(text.structured))
-	return f
-}
-
-// add adds a field. The first value of a name counts, because a later one can be part of a text from an attacker. All
-// labels are added, because the strictest counts.
-func (f *lineFields) add(name, value string) {
-	if f.names[name] && label.FieldOf(name) == label.Other {
-		return
-	}
-	if f.names[name] = true; value == "" {
-		return
-	}
-	f.data = appendString(append(f.data, ','), name)
-	f.data = appendString(append(f.data, ':'), value)
-}
-
-// isFull reports whether the record exceeds [maxFields].
-func (f *lineFields) isFull() bool { return len(f.names) > maxFields }
-
-// object returns the fields as a JSON object, which is valid until the next call of add.
-func (f *lineFields) object() []byte {
-	f.data[0] = '{'
-	return append(f.data, '}')
-}
-
-// appendString appends a text in UTF-8 as a JSON string. Unlike package json, it does not allocate.
-func appendString(data []byte, text string) []byte {
-	data, start := append(data, '"'), 0
-	for i := range len(text) {
-		if c := text[i]; c < ' ' || c == '"' || c == '\\' {
-			data, start = fmt.Appendf(append(data, text[start:i]...), `\u%04x`, c), i+1
-		}
-	}
-	return append(append(data, text[start:]...), '"')
 }

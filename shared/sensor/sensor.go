@@ -195,8 +195,10 @@ func excerpt(data, raw []byte) string {
 // convert converts a record in JSON. raw is the original text of a record that had another format, and nil otherwise.
 // The result has no position.
 func (o Options) convert(data, raw []byte) Record {
-	if err := checkObject(data); err != nil {
-		return Record{Refused: err}
+	if raw == nil { // otherwise this package has encoded the object
+		if err := checkObject(data); err != nil {
+			return Record{Refused: err}
+		}
 	}
 	rec, f, err := o.recognise(asUTF8(data, o.version))
 	if err == nil && f.mapping == nil {

@@ -68,8 +68,7 @@ func parseLine(line string, v version) (object []byte, ok bool) {
 	if tlp := labelInHeader(header); tlp != "" {
 		fields["tlp"] = label.StricterValue("tlp", tlp, fields["tlp"])
 	}
-	object, err := json.Marshal(fields)
-	return object, err == nil
+	return encodeFields(fields, 2*len(line)), true
 }
 
 // eventFormat matches the start of an event in CEF or LEEF. rsyslog adds the space.
