@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/logfile"
+	"github.com/auroramesh/auroramesh/internal/poll"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -17,9 +18,9 @@ type cursor struct {
 	Of string `json:"of"`
 	// Mark is the position in a log.
 	Mark logfile.Mark `json:"mark,omitzero"`
-	// Covered is the time up to which a product was polled, or at which a list was last imported.
-	Covered time.Time `json:"covered,omitzero"`
-	ETag    string    `json:"etag,omitempty"` // of the imported list
+	// Position is that of a poll. For a list, its field Covered is the time of the last import.
+	poll.Position
+	ETag string `json:"etag,omitempty"` // of the imported list
 	// Succeeded is the time of the last successful poll or download.
 	Succeeded time.Time `json:"succeeded,omitzero"`
 	// NotBefore is the end of the pause that the server has asked for.

@@ -20,7 +20,7 @@ func (w *worker) poll(ctx context.Context, c cursor) error {
 	}
 	overlap := w.Overlap.Duration()
 	if c.Covered.IsZero() {
-		c.Covered = w.site.now().Add(overlap - w.History.Duration())
+		c.Position = w.FirstPosition(w.site.now())
 		if err := w.storeStart(ctx, c); err != nil {
 			return err
 		}
@@ -33,22 +33,24 @@ func (w *worker) poll(ctx context.Context, c cursor) error {
 				return c, 0, err
 			}
 			if at.IsTrusted() {
-				c.Covered = at.Now().Add(-w.History.Duration())
+				c.Position = poll.Position{Covered: at.Now().Add(-w.History.Duration()), IsFirst: true}
 			}
 		}
-		began, err := w.PollOnce(ctx, o, c.Covered.Add(-overlap), &memory, w.site.now, func(page []sensor.Record) error {
+		store := func(page []sensor.Record, after poll.Position) error {
 			records := make([]record, len(page))
 			for i, r := range page {
 				records[i].Record = r
 			}
-			_, err := w.raise(ctx, records)
-			return err
-		})
+			if _, err := w.raise(ctx, records); err != nil || len(records) == 0 {
+				return err
+			}
+			c.Position = after
+			return w.moveCursor(c)
+		}
+		next, err := w.PollOnce(ctx, o, c.Position, &memory, w.site.now, store)
+		c.Position = next
 		if status, ok := errors.AsType[*poll.StatusError](err); ok {
 			return c, status.Pause, err
-		}
-		if err == nil && began.After(c.Covered) {
-			c.Covered = began
 		}
 		return c, 0, err
 	})

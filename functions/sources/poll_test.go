@@ -25,10 +25,11 @@ import (
 	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
-// put adds the records from FROM to TO, which the product has created some time ago.
+// put adds the records from FROM to TO, which the product has created some time ago. Up to eight have the same time.
 func put(product *polltest.Server, from, to int, age time.Duration) {
+	now := time.Now().Truncate(time.Millisecond)
 	for i := from; i <= to; i++ {
-		product.Put(polltest.Record{ID: strconv.Itoa(i), Created: time.Now().Add(-age)})
+		product.Put(polltest.Record{ID: strconv.Itoa(i), Created: now.Add(time.Duration(i/8-to/8)*time.Second - age)})
 	}
 }
 
@@ -53,7 +54,7 @@ func TestEachProductDeliversNewLateAndChangedRecordsOnce(t *testing.T) {
 			s.awaitAlerts(15, 16)
 			changed := int64(0)
 			if name != "opensearch" { // an alert of Wazuh has no status
-				product.Put(polltest.Record{ID: "7", Created: time.Now().Add(-2 * time.Hour), Updated: time.Now(), Closed: true})
+				product.Put(polltest.Record{ID: "7", Created: *s.alerts()["Alert 7"].ObservedAt, Updated: time.Now(), Closed: true})
 				natstest.Eventually(t, "the alert is closed", func() bool { return s.alerts()["Alert 7"].IsClosed() })
 				changed = 1
 			}
@@ -66,9 +67,20 @@ func TestEachProductDeliversNewLateAndChangedRecordsOnce(t *testing.T) {
 				t.Errorf("the site has %d alerts, and the source is %+v", n, got)
 			}
 			c, hasTokens := product.Counts(), name != "elastic" && name != "opensearch"
-			if c.Early > 0 || c.Busy == 0 || c.EmptyPages == 0 || hasTokens && (c.Expired == 0 || c.Tokens > c.Expired+1) {
+			if c.Early > 0 || c.Busy == 0 || hasTokens && (c.Expired == 0 || c.Tokens > c.Expired+1) {
 				t.Errorf("the product has counted %+v", c)
 			}
+			if changed == 0 {
+				return
+			}
+			closed := s.alerts()["Alert 7"]
+			product.Put(polltest.Record{ID: "7", Created: *closed.ObservedAt, Updated: time.Now()})
+			natstest.Eventually(t, "the reopened incident is in the queue", func() bool {
+				page, err := s.store.ListAlerts(t.Context(), federation.AlertFilter{})
+				return err == nil && len(page.Items) == 17 && slices.ContainsFunc(page.Items, func(a federation.Alert) bool {
+					return a.PreviousID == closed.ID && !a.IsClosed()
+				})
+			})
 		})
 	}
 }

@@ -32,8 +32,9 @@ func (w *worker) repeat(ctx context.Context, c cursor, retry time.Duration,
 		if now = w.site.now(); serverPause > 0 {
 			err = fmt.Errorf("%w; %w", err, pauseError(now.Add(serverPause)))
 		}
+		c = next
 		if w.setProblem(err); err == nil {
-			c, wait = next, every
+			wait = every
 			c.Succeeded, c.NotBefore = now, time.Time{}
 			w.note(func(r *federation.SourceReport, now time.Time) { r.Activity.LastPollAt = now })
 		} else {

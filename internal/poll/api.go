@@ -1,9 +1,8 @@
 // Package poll fetches new and changed records from the HTTP API of a product.
 //
 // An [API] describes the requests in YAML. A poll asks for all records that have changed since a given time, and
-// follows the pages to the end. Its result is the time at which it began. The caller stores this cursor after the
-// records, and begins the next poll somewhat before it, because products publish some records late. The site recognises
-// the records that it gets twice.
+// reads the pages to the end. The caller stores the [Position] after the records of each page. Polls overlap, because
+// products publish some records late. The site recognises the records that it gets twice.
 package poll
 
 import (
@@ -31,6 +30,9 @@ type API struct {
 	Request    Request           `yaml:"request"`
 	// Records is the field of a page with the list of records. If it is empty, the page is this list.
 	Records string `yaml:"records"`
+	// Changed is the field of a record with the time by which the request selects and sorts, oldest first. If it is
+	// empty, the position follows the clock, and an interrupted poll starts again.
+	Changed string `yaml:"changed"`
 	// Errors is a field of a page that must be missing or empty.
 	Errors  string   `yaml:"errors"`
 	Next    Next     `yaml:"next"`
@@ -57,6 +59,7 @@ type Next struct {
 	Link        string `yaml:"link"`         // field of the page with the URL of the next one
 	Token       string `yaml:"token"`        // field of the page with the token for the next one
 	RecordToken string `yaml:"record_token"` // the same, but a field of the last record
+	Offset      bool   `yaml:"offset"`       // the token is the number of records on the earlier pages
 	// Into is the field of the body that gets the token, or the query parameter if the request has no body.
 	Into string `yaml:"into"`
 }
@@ -127,8 +130,11 @@ func (a *API) check(wrong *fault.Fields) {
 	}
 	ways := []string{a.Next.Link, a.Next.Token, a.Next.RecordToken}
 	ways = slices.DeleteFunc(ways, func(field string) bool { return field == "" })
-	if hasToken := a.Next.Token+a.Next.RecordToken != ""; len(ways) > 1 || hasToken != (a.Next.Into != "") {
-		wrong.Add("next", "", "needs either link, or token and into, or record_token and into")
+	if a.Next.Offset {
+		ways = append(ways, "offset")
+	}
+	if hasToken := len(ways) > 0 && a.Next.Link == ""; len(ways) > 1 || hasToken != (a.Next.Into != "") {
+		wrong.Add("next", "", "needs either link, or into with one of token, record_token and offset")
 	}
 	if d := a.Details; d != nil {
 		if d.Request.check(wrong, "details.request", append(parameters, recordPrefix+"FIELD")); d.Into == "" {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -15,8 +16,8 @@ func fieldsOf(data []byte) (fields map[string]json.RawMessage, isObject bool) {
 	return fields, err == nil && fields != nil
 }
 
-// fieldAt returns the value at a path such as meta.next, or nil. A key can contain dots itself. An empty path gives the
-// whole value.
+// fieldAt returns the value at a path such as meta.next, or nil. A key can contain dots itself. A number selects an element
+// of a list, from 0. An empty path gives the whole value.
 func fieldAt(data json.RawMessage, path string) json.RawMessage {
 	if path == "" {
 		return data
@@ -27,6 +28,10 @@ func fieldAt(data json.RawMessage, path string) json.RawMessage {
 	}
 	if outer, inner, ok := strings.Cut(path, "."); ok && fields[outer] != nil {
 		return fieldAt(fields[outer], inner)
+	}
+	var list []json.RawMessage
+	if i, err := strconv.Atoi(path); err == nil && json.Unmarshal(data, &list) == nil && i >= 0 && i < len(list) {
+		return list[i]
 	}
 	return nil
 }

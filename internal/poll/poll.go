@@ -10,8 +10,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"strconv"
-	"strings"
 	"time"
 
 	"golang.org/x/oauth2"
@@ -26,6 +24,8 @@ type Client struct {
 	Header                 http.Header // for each request to the API; it can contain credentials
 	HTTP                   *http.Client
 	Now                    func() time.Time
+	// Overlap is the longest usual delay with which the product publishes a record.
+	Overlap time.Duration
 }
 
 // Memory saves work between the polls of one source. The zero value is empty. Losing it loses no record.
@@ -46,59 +46,58 @@ type poll struct {
 	Client
 	memory *Memory
 	values map[string]string
-	api    *url.URL // all requests go to its origin
-	began  time.Time
-	// detailsErr is the first failure of a request for details. It does not stop the other records.
-	detailsErr error
+	api    *url.URL  // all requests go to its origin
+	began  time.Time // by the earlier of the clocks of site and product
+	at     Position
+	found  progress
+	handle Handler
+	// current contains the hashes of the complete records of this poll.
+	current map[recordHash]bool
+	// incomplete is the first failure that stops the position, but not the later records.
+	incomplete error
 }
 
-// Poll calls handle with each page of the records that have changed since the given time. It omits the records that
-// handle has already accepted with the same memory. It returns the time at which it began. If the clock of the product
-// is behind, that is the time of the product.
+// Handler stores the records of a page, which may be none, and then the position after them.
+type Handler func(records []json.RawMessage, after Position) error
+
+// Poll calls handle with each page of the records that have changed since a position. It omits the records that handle
+// has already accepted with the same memory. It returns the position for the next poll, also with an error.
 //
 // If the product rejects the request for the details of a record, handle gets the record without them. Poll then
 // returns this error after the last page, so that the next poll tries again.
-func (c Client) Poll(ctx context.Context, from time.Time, memory *Memory,
-	handle func(records []json.RawMessage) error) (began time.Time, err error) {
-	p := &poll{Client: c, memory: memory, began: c.Now(), values: map[string]string{}}
-	maps.Copy(p.values, c.Values)
-	p.values["from"] = from.UTC().Format(time.RFC3339)
-	p.values["from_seconds"] = strconv.FormatInt(from.Unix(), 10)
-	p.values["from_milliseconds"] = strconv.FormatInt(from.UnixMilli(), 10)
-	first, err := p.build(c.API.Request, nil)
-	if err != nil {
-		return began, err
+func (c Client) Poll(ctx context.Context, at Position, memory *Memory, handle Handler) (Position, error) {
+	p := &poll{
+		Client: c, memory: memory, began: c.Now(), values: map[string]string{}, at: at, handle: handle,
+		found: progress{started: c.Now(), isResumed: !at.Resume.IsZero()}, current: map[recordHash]bool{},
 	}
-	if p.api = first.url; memory.handled == nil {
+	maps.Copy(p.values, c.Values)
+	if memory.handled == nil {
 		memory.handled = map[recordHash]bool{}
 	}
-	current, requested := map[recordHash]bool{}, map[recordHash]bool{}
-	for r, more := first, true; more; {
-		id := hashOf(append([]byte(r.url.String()), r.body...))
-		if requested[id] {
-			return began, fmt.Errorf("%s has named the same page twice as the next one", p.api.Host)
-		}
-		requested[id] = true
-		page, err := p.send(ctx, r)
-		if err != nil {
-			return began, err
-		}
-		records, err := p.recordsOf(page)
-		if err != nil {
-			return began, err
-		}
-		if err := p.handleNew(ctx, records, current, handle); err != nil {
-			return began, err
-		}
-		if r, more, err = p.next(first, page, records); err != nil {
-			return began, err
-		}
+	start := at.Covered.Add(-c.Overlap).Truncate(time.Second)
+	err := p.readPages(ctx, cmp.Or(at.Resume, start), c.API.Changed != "")
+	if errors.Is(err, errUnsorted) {
+		p.at.Resume = time.Time{}
+		err = p.readPages(ctx, start, false)
 	}
-	if p.detailsErr != nil {
-		return began, p.detailsErr
+	if err = cmp.Or(err, p.incomplete); err != nil {
+		return p.at.failed(), err
 	}
-	memory.handled = current // the others are too old for the next poll
-	return p.began, nil
+	if !p.found.isResumed {
+		memory.handled = p.current // the others are too old for the next poll
+	}
+	if c.API.Changed == "" {
+		p.found.reached = p.began
+	}
+	p.found.reached = later(p.found.reached, p.began.Add(-maxSilence))
+	return p.at.completed(p.found, c.Overlap), nil
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
 }
 
 func hashOf(data []byte) recordHash {
@@ -121,9 +120,9 @@ func (p *poll) recordsOf(page json.RawMessage) (records []json.RawMessage, err e
 	return records, nil
 }
 
-// handleNew calls handle with the records of a page that are not in the memory, and adds all records to current.
-func (p *poll) handleNew(ctx context.Context, records []json.RawMessage, current map[recordHash]bool,
-	handle func([]json.RawMessage) error) error {
+// handleNew calls the handler with the records of a page that are not in the memory. resume is the time at which a poll
+// can continue after them, or zero.
+func (p *poll) handleNew(ctx context.Context, records []json.RawMessage, resume time.Time) error {
 	var fresh []json.RawMessage
 	var hashes []recordHash // of the records that are complete
 	for _, record := range records {
@@ -137,20 +136,23 @@ func (p *poll) handleNew(ctx context.Context, records []json.RawMessage, current
 		case err == nil:
 			record, hashes = complete, append(hashes, hash)
 		case isStatus && status.Code != http.StatusTooManyRequests && !status.hasPause:
-			p.detailsErr = cmp.Or(p.detailsErr, err)
+			p.incomplete = cmp.Or(p.incomplete, err)
 		default:
 			return err
 		}
 		fresh = append(fresh, record)
 	}
-	if len(fresh) > 0 {
-		if err := handle(fresh); err != nil {
-			return err
-		}
+	after := p.at
+	if p.incomplete == nil {
+		after.Resume = resume
 	}
+	if err := p.handle(fresh, after); err != nil {
+		return err
+	}
+	p.at = after
 	for _, h := range hashes {
-		if len(current) < maxHandled {
-			current[h] = true
+		if len(p.current) < maxHandled {
+			p.current[h] = true
 		}
 		if len(p.memory.handled) < maxHandled {
 			p.memory.handled[h] = true
@@ -169,7 +171,7 @@ func (p *poll) withDetails(ctx context.Context, record json.RawMessage) (json.Ra
 	if err != nil {
 		return nil, err
 	}
-	response, err := p.send(ctx, r)
+	response, err := p.send(ctx, r, p.incomplete == nil) // a broken route must not delay each record
 	if status, ok := errors.AsType[*StatusError](err); ok && status.Code == http.StatusNotFound {
 		return record, nil // it was deleted meanwhile
 	}
@@ -181,31 +183,4 @@ func (p *poll) withDetails(ctx context.Context, record json.RawMessage) (json.Ra
 		return record, nil // it has none
 	}
 	return withField(record, d.Into, details)
-}
-
-// next returns the request for the page after the given one. more is false after the last page.
-func (p *poll) next(first request, page json.RawMessage, records []json.RawMessage) (r request, more bool, err error) {
-	n := p.API.Next
-	var value json.RawMessage
-	switch {
-	case n.Link+n.Token != "":
-		value = fieldAt(page, n.Link+n.Token)
-	case n.RecordToken != "" && len(records) > 0:
-		if value = fieldAt(records[len(records)-1], n.RecordToken); isEmpty(value) {
-			return r, false, fmt.Errorf("a record of %s lacks %s, which leads to the next page", p.api.Host, n.RecordToken)
-		}
-	}
-	switch r = first; {
-	case isEmpty(value):
-		return r, false, nil
-	case n.Link != "":
-		if r.url, err = first.url.Parse(strings.ReplaceAll(textOf(value), " ", "%20")); err != nil { // Azure sends spaces
-			err = fmt.Errorf("%s has returned an invalid URL in %s", p.api.Host, n.Link)
-		}
-	case r.body != nil:
-		r.body, err = withField(r.body, n.Into, value)
-	default:
-		r.url = withQuery(r.url, map[string]string{n.Into: textOf(value)})
-	}
-	return r, true, err
 }

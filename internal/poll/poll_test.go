@@ -46,13 +46,14 @@ func pollOnce(t *testing.T, description string, server http.HandlerFunc) (record
 		API: api, Values: map[string]string{"url": s.URL}, HTTP: s.Client(), Now: time.Now, ClientID: "site",
 		ClientSecret: "the-secret", Header: http.Header{"X-Key": {"the-api-key"}},
 	}
-	began, err = c.Poll(t.Context(), time.Unix(1700, 0), new(poll.Memory), func(page []json.RawMessage) error {
+	at := poll.Position{Covered: time.Unix(1700, 0), IsFirst: true}
+	at, err = c.Poll(t.Context(), at, new(poll.Memory), func(page []json.RawMessage, _ poll.Position) error {
 		for _, r := range page {
 			records = append(records, string(r))
 		}
 		return nil
 	})
-	return records, began, err
+	return records, at.Covered, err
 }
 
 func TestPollPutsTokenIntoQueryOfRequestWithoutBody(t *testing.T) {
@@ -168,5 +169,30 @@ details: {request: {url: "https://example.com/${record.id}"}}`)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
+	}
+}
+
+func TestProductThatIgnoresOrderLosesNoRecord(t *testing.T) {
+	got, _, err := pollOnce(t, ownAPI+"changed: t\nnext: {token: next, into: page}", func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, map[string]string{
+			"since=1700":        `{"data":{"items":[{"t":1700000003},{"t":1700000002}]},"next":2}`,
+			"page=2&since=1700": `{"data":{"items":[{"t":1700000001}]}}`,
+		}[r.URL.RawQuery])
+	})
+	if err != nil || len(got) != 3 {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+func TestBrokenConnectionRepeatsPage(t *testing.T) {
+	var requests atomic.Int32
+	got, _, err := pollOnce(t, ownAPI, func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 1 {
+			panic(http.ErrAbortHandler)
+		}
+		fmt.Fprint(w, `{"data":{"items":[1]}}`)
+	})
+	if err != nil || len(got) != 1 {
+		t.Errorf("got %v, %v", got, err)
 	}
 }

@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +28,8 @@ const (
 	requestTimeout = 2 * time.Minute
 	maxResponse    = 64 << 20
 	maxAttempts    = 6
+	// faultPause is the first pause after a fault. It doubles with each attempt.
+	faultPause = 100 * time.Millisecond
 	// maxPause is the longest pause within a poll. If the product asks for a longer one, the poll fails.
 	maxPause = 2 * time.Minute
 )
@@ -57,6 +61,8 @@ type request struct {
 	header http.Header
 	body   json.RawMessage // nil if there is none
 }
+
+func (r request) hash() recordHash { return hashOf(append([]byte(r.url.String()), r.body...)) }
 
 // expand replaces the placeholders in a text. It escapes the values of parameters with escape, and the fields of the
 // record with escapeField.
@@ -126,14 +132,21 @@ func (p *poll) client() *http.Client {
 }
 
 // send returns the body of the successful response to a request. It waits and repeats the request if the product is
-// busy, and gets a new token if the product rejects the present one.
-func (p *poll) send(ctx context.Context, r request) (json.RawMessage, error) {
+// busy, and gets a new token if the product rejects the present one. If retriesFaults is set, it also repeats the
+// request after a fault of the server or the connection.
+func (p *poll) send(ctx context.Context, r request, retriesFaults bool) (json.RawMessage, error) {
 	if to, api := originOf(r.url), originOf(p.api); to != api {
 		return nil, fmt.Errorf("the next request would go to %s, but only %s gets the credentials", to, api)
 	}
 	for attempt := 1; ; attempt++ {
 		oldToken := p.memory.token
 		body, err := p.sendOnce(ctx, r)
+		if retriesFaults && attempt < maxAttempts && isPassingFault(err) {
+			if backoff.Sleep(ctx, faultPause<<(attempt-1)) != nil {
+				return nil, ctx.Err()
+			}
+			continue
+		}
 		status, isStatus := errors.AsType[*StatusError](err)
 		if !isStatus || attempt == maxAttempts {
 			return body, err
@@ -154,6 +167,19 @@ func (p *poll) send(ctx context.Context, r request) (json.RawMessage, error) {
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// isPassingFault reports whether an error is a broken connection, or a fault of a server that has asked for no pause.
+func isPassingFault(err error) bool {
+	if status, ok := errors.AsType[*StatusError](err); ok {
+		return !status.hasPause && slices.Contains([]int{
+			http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
+		}, status.Code)
+	}
+	if failed, ok := errors.AsType[*net.OpError](err); ok {
+		return failed.Op == "read" || failed.Op == "write"
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 func (p *poll) sendOnce(ctx context.Context, r request) (json.RawMessage, error) {

@@ -71,20 +71,25 @@ func (s Source) pollClient(now func() time.Time) (c poll.Client, err error) {
 		}
 	}
 	transport, header, err := s.connection()
-	c.HTTP, c.Header = &http.Client{Transport: transport}, header
+	c.HTTP, c.Header, c.Overlap = &http.Client{Transport: transport}, header, s.Overlap.Duration()
 	return c, err
+}
+
+// FirstPosition returns the position from which a poll reads the history of the source.
+func (s Source) FirstPosition(now time.Time) poll.Position {
+	return poll.Position{Covered: now.Add(s.Overlap.Duration() - s.History.Duration()), IsFirst: true}
 }
 
 // PollOnce is [poll.Client.Poll] with converted records. It reads the files of the source each time, so that new
 // credentials apply at once.
-func (s Source) PollOnce(ctx context.Context, o sensor.Options, from time.Time, memory *poll.Memory,
-	now func() time.Time, handle func([]sensor.Record) error) (began time.Time, err error) {
+func (s Source) PollOnce(ctx context.Context, o sensor.Options, at poll.Position, memory *poll.Memory,
+	now func() time.Time, handle func([]sensor.Record, poll.Position) error) (poll.Position, error) {
 	c, err := s.pollClient(now)
 	if err != nil {
-		return began, err
+		return at, err
 	}
 	defer c.HTTP.CloseIdleConnections()
-	return c.Poll(ctx, from, memory, func(page []json.RawMessage) error {
+	return c.Poll(ctx, at, memory, func(page []json.RawMessage, after poll.Position) error {
 		records := make([]sensor.Record, len(page))
 		for i, data := range page {
 			var compact bytes.Buffer
@@ -95,6 +100,6 @@ func (s Source) PollOnce(ctx context.Context, o sensor.Options, from time.Time, 
 				records[i].Alert.ExternalID = fmt.Sprintf("poll:%x", sha256.Sum256(compact.Bytes()))
 			}
 		}
-		return handle(records)
+		return handle(records, after)
 	})
 }

@@ -1,7 +1,10 @@
 // Package timetext reads times with a zone in the notations that sensors use. The API and all formats accept them.
 package timetext
 
-import "time"
+import (
+	"strconv"
+	"time"
+)
 
 var layouts = []string{
 	time.RFC3339Nano, "2006-01-02T15:04:05.999999999Z0700", "2006-01-02T15:04:05.999999999Z07",
@@ -27,4 +30,20 @@ func RepairJSON(raw []byte) (repaired []byte, ok bool) {
 	}
 	at, ok := Parse(string(raw[1 : len(raw)-1]))
 	return []byte(`"` + at.Format(time.RFC3339Nano) + `"`), ok
+}
+
+// ParseAsUTC is like [Parse], and also reads a time without a zone as UTC. A whole number with at least ten digits
+// counts seconds, milliseconds, microseconds or nanoseconds since 1970.
+func ParseAsUTC(text string) (at time.Time, ok bool) {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		perSecond := int64(1)
+		for n/perSecond >= 1e11 {
+			perSecond *= 1000
+		}
+		return time.Unix(n/perSecond, n%perSecond*(1e9/perSecond)).UTC(), n >= 1e9
+	}
+	if at, ok := Parse(text); ok {
+		return at, true
+	}
+	return Parse(text + "Z")
 }

@@ -1,6 +1,6 @@
 // Package polltest has stand-ins for the products that a site can poll. Each follows the documentation of its vendor,
 // rejects requests that differ from it, and is as awkward as the documentation allows: it has small pages, empty pages,
-// tokens that expire early, and limits its rate.
+// tokens that expire early and a gateway that times out, and limits its rate and the depth of its pages.
 package polltest
 
 import (
@@ -26,6 +26,10 @@ const (
 	// Each busyEvery-th request gets the status 429 and asks for the pause busyFor.
 	busyEvery = 7
 	busyFor   = 20 * time.Millisecond
+	// Each timeoutEvery-th request gets the status 504.
+	timeoutEvery = 20
+	// MaxDepth is the number of records that the pages of one query can skip.
+	MaxDepth  = 12
 	tenant    = "contoso.example"
 	workspace = "/subscriptions/1/resourceGroups/soc/providers/Microsoft.OperationalInsights/workspaces/main"
 )
@@ -55,7 +59,7 @@ type Server struct {
 
 // Counts says what a stand-in has done.
 type Counts struct {
-	Requests, Tokens, Expired, Busy, EmptyPages, Details int
+	Requests, Tokens, Expired, Busy, Timeouts, EmptyPages, Details int
 	// Early is the number of requests that came before the end of a pause.
 	Early int
 }
@@ -149,6 +153,10 @@ func (s *Server) respond(h http.Header, r *http.Request) (int, object) {
 		}
 		return failure(http.StatusTooManyRequests, "too many requests")
 	}
+	if s.counts.Requests%timeoutEvery == 0 {
+		s.counts.Timeouts++
+		return failure(http.StatusGatewayTimeout, "the server did not respond")
+	}
 	if strings.HasSuffix(r.URL.Path, "/token") {
 		return s.token(r)
 	}
@@ -190,13 +198,21 @@ func (s *Server) token(r *http.Request) (int, object) {
 	return status, object{"access_token": token, "token_type": "bearer", "expires_in": 1799}
 }
 
-// changedSince returns the records that were updated at or after the time between a prefix and a suffix.
+// changedSince returns the records that were updated at or after the time between a prefix and a suffix, in the
+// order of their updates.
 func (s *Server) changedSince(text, prefix, suffix string) (all []Record, ok bool) {
 	text, hasPrefix := strings.CutPrefix(text, prefix)
 	text, hasSuffix := strings.CutSuffix(text, suffix)
 	from, err := time.Parse(time.RFC3339, text)
 	all = slices.DeleteFunc(slices.Clone(s.records), func(r Record) bool { return r.Updated.Before(from) })
+	slices.SortFunc(all, func(a, b Record) int { return cmp.Or(a.Updated.Compare(b.Updated), cmp.Compare(a.ID, b.ID)) })
 	return all, err == nil && hasPrefix && hasSuffix
+}
+
+// isTooDeep reports whether the page with a token is beyond [MaxDepth].
+func isTooDeep(token string) bool {
+	n, _ := strconv.Atoi(token) // 0 for the first page
+	return (n+1)/2*pageSize > MaxDepth
 }
 
 // pageAt returns the records of the page with a token, and the token of the next page if there is one. Each second page

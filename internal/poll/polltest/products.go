@@ -10,10 +10,6 @@ import (
 	"time"
 )
 
-func newestFirst(a, b Record) int {
-	return cmp.Or(b.Updated.Compare(a.Updated), cmp.Compare(a.ID, b.ID))
-}
-
 func oldestFirst(a, b Record) int {
 	return cmp.Or(cmp.Compare(a.Created.UnixMilli(), b.Created.UnixMilli()), cmp.Compare(a.ID, b.ID))
 }
@@ -22,10 +18,10 @@ func oldestFirst(a, b Record) int {
 func (s *Server) defender(r *http.Request) (int, object) {
 	q := r.URL.Query()
 	all, ok := s.changedSince(q.Get("$filter"), "lastUpdateDateTime ge ", "")
-	if !ok || r.Method != http.MethodGet || r.URL.Path != "/v1.0/security/alerts_v2" || q.Has("$orderby") {
+	if !ok || r.Method != http.MethodGet || r.URL.Path != "/v1.0/security/alerts_v2" ||
+		q.Get("$orderby") != "lastUpdateDateTime asc" || isTooDeep(q.Get("$skiptoken")) {
 		return failure(http.StatusBadRequest, "invalid request")
 	}
-	slices.SortFunc(all, newestFirst)
 	page, next := s.pageAt(all, q.Get("$skiptoken"))
 	values := []object{}
 	for _, a := range page {
@@ -54,10 +50,10 @@ func (s *Server) sentinel(r *http.Request) (int, object) {
 		return http.StatusOK, object{"entities": []object{{"kind": "Host", "properties": object{"hostName": "pc-" + id[1:]}}}}
 	}
 	all, ok := s.changedSince(q.Get("$filter"), "properties/lastModifiedTimeUtc ge ", "")
-	if !ok || rest != "" || r.Method != http.MethodGet || q.Get("$orderby") != "properties/lastModifiedTimeUtc desc" {
+	if !ok || rest != "" || r.Method != http.MethodGet || q.Get("$orderby") != "properties/lastModifiedTimeUtc asc" ||
+		isTooDeep(q.Get("$skipToken")) {
 		return failure(http.StatusBadRequest, "invalid request")
 	}
-	slices.SortFunc(all, newestFirst)
 	page, next := s.pageAt(all, q.Get("$skipToken"))
 	values := []object{}
 	for _, a := range page {
@@ -81,12 +77,11 @@ func (s *Server) crowdstrike(r *http.Request) (int, object) {
 		Limit               int
 	}
 	err := json.NewDecoder(r.Body).Decode(&body)
-	all, ok := s.changedSince(body.Filter, "updated_timestamp:>='", "'")
+	all, ok := s.changedSince(body.Filter, "updated_timestamp:>='", "'+(product:!'automated-lead-context')")
 	if err != nil || !ok || r.Method != http.MethodPost || r.URL.Path != "/alerts/combined/alerts/v1" ||
-		body.Sort != "created_timestamp|asc" || body.Limit > 1000 {
+		body.Sort != "updated_timestamp|asc" || isTooDeep(body.After) || body.Limit > 1000 {
 		return failure(http.StatusBadRequest, "invalid request")
 	}
-	slices.SortFunc(all, oldestFirst)
 	page, next := s.pageAt(all, body.After)
 	var resources []object
 	for _, a := range page {
@@ -107,17 +102,22 @@ func (s *Server) search(r *http.Request) (int, object) {
 	}
 	var body struct {
 		Query struct {
-			Bool struct{ Should, Filter []clause }
+			Bool struct {
+				Should, Filter []clause
+				Minimum        int `json:"minimum_should_match"`
+			}
 		}
+		From        int
 		Sort        []map[string]json.RawMessage
 		SearchAfter []json.RawMessage `json:"search_after"`
 	}
-	index, unique := "/wazuh-alerts-*", "_id"
+	index, sortFields := "/wazuh-alerts-*", 1
 	if s.Product == "elastic" {
-		index, unique = "/.alerts-security.alerts-*", "kibana.alert.uuid"
+		index, sortFields = "/.alerts-security.alerts-*", 2
 	}
-	if json.NewDecoder(r.Body).Decode(&body) != nil || r.URL.Path != index+"/_search" || len(body.Sort) != 2 ||
-		string(body.Sort[0]["@timestamp"]) != `"asc"` || body.Sort[1][unique] == nil {
+	if json.NewDecoder(r.Body).Decode(&body) != nil || r.URL.Path != index+"/_search" || len(body.Sort) != sortFields ||
+		string(body.Sort[0]["@timestamp"]) != `"asc"` || sortFields == 2 && body.Sort[1]["kibana.alert.uuid"] == nil ||
+		body.From > MaxDepth || body.Query.Bool.Minimum != min(len(body.Query.Bool.Should), 1) {
 		return failure(http.StatusBadRequest, "invalid request")
 	}
 	var after Record
@@ -132,7 +132,7 @@ func (s *Server) search(r *http.Request) (int, object) {
 	hits := []object{}
 	for _, a := range slices.SortedFunc(slices.Values(s.records), oldestFirst) {
 		times := map[string]time.Time{"@timestamp": a.Created}
-		if a.Closed {
+		if a.Updated.After(a.Created) {
 			times["kibana.alert.workflow_status_updated_at"] = a.Updated
 		}
 		isInRange := func(c clause) bool {
@@ -141,12 +141,13 @@ func (s *Server) search(r *http.Request) (int, object) {
 			}
 			return false
 		}
-		if len(hits) < pageSize && oldestFirst(a, after) > 0 &&
+		if len(hits) < body.From+pageSize && oldestFirst(a, after) > 0 &&
 			slices.ContainsFunc(slices.Concat(body.Query.Bool.Should, body.Query.Bool.Filter), isInRange) {
-			hits = append(hits, object{"_id": a.ID, "_source": s.document(a), "sort": []any{a.Created.UnixMilli(), a.ID}})
+			sort := []any{a.Created.UnixMilli(), a.ID}[:sortFields]
+			hits = append(hits, object{"_id": a.ID, "_source": s.document(a), "sort": sort})
 		}
 	}
-	if len(hits) == 0 {
+	if hits = hits[min(body.From, len(hits)):]; len(hits) == 0 {
 		s.counts.EmptyPages++
 	}
 	return http.StatusOK, object{"timed_out": false, "_shards": object{"failed": 0}, "hits": object{"hits": hits}}
@@ -157,7 +158,7 @@ func (s *Server) document(a Record) object {
 		return object{
 			"@timestamp": a.Created, "kibana.alert.uuid": a.ID, "kibana.alert.rule.name": "Alert " + a.ID,
 			"kibana.alert.severity": "high", "kibana.alert.workflow_status": a.status("open", "closed"),
-			"host": object{"name": "pc-" + a.ID},
+			"host": object{"name": "pc-" + a.ID}, "kibana.alert.workflow_status_updated_at": a.Updated,
 		}
 	}
 	return object{

@@ -1,15 +1,17 @@
 # CrowdStrike Falcon: the operation PostCombinedAlertsV1.
-# Its documentation advises to sort by a field that does not change, because pages are read from live data.
+# The default filter omits the signals of automated leads, which are no alerts.
 parameters:
   url: https://api.crowdstrike.com
+  filter: "product:!'automated-lead-context'"
 oauth:
   token_url: ${url}/oauth2/token
 request:
   method: POST
   url: ${url}/alerts/combined/alerts/v1
   body: |
-    {"filter": "updated_timestamp:>='${from}'", "sort": "created_timestamp|asc", "limit": 200}
+    {"filter": "updated_timestamp:>='${from}'+(${filter})", "sort": "updated_timestamp|asc", "limit": 200}
 records: resources
+changed: updated_timestamp
 errors: errors
 next:
   token: meta.pagination.after

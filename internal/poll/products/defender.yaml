@@ -1,5 +1,6 @@
 # Microsoft Defender XDR: "List alerts_v2" of Microsoft Graph v1.0.
-# The newest alerts come first, and the API has no $orderby. A page can be empty and still have a link.
+# Its reference omits $orderby, but the API accepts it (elastic/integrations#20348). Pages end after 6,000 alerts.
+# A page can be empty and still have a link.
 parameters:
   tenant: ""
   url: https://graph.microsoft.com
@@ -11,9 +12,11 @@ request:
   url: ${url}/v1.0/security/alerts_v2
   query:
     $filter: lastUpdateDateTime ge ${from}
+    $orderby: lastUpdateDateTime asc
     $top: "200"
   headers:
     Prefer: include-unknown-enum-members
 records: value
+changed: lastUpdateDateTime
 next:
   link: "@odata.nextLink"

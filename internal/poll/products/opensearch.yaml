@@ -1,4 +1,6 @@
-# OpenSearch, such as the indexer of Wazuh: the search API, with search_after.
+# OpenSearch, such as the indexer of Wazuh: the search API.
+# Only _id is unique in each index, and sorting by it fills the heap of the server. So documents with the same time are
+# read by their offset. The preference selects the same replicas for each page, which keeps their order.
 parameters:
   url: ""
   index: wazuh-alerts-*
@@ -9,6 +11,7 @@ request:
   query:
     allow_no_indices: "false"
     allow_partial_search_results: "false"
+    preference: auroramesh
   body: |
     {
       "size": 200,
@@ -16,10 +19,11 @@ request:
         {"range": {"@timestamp": {"gte": "${from}"}}},
         {"query_string": {"query": "${query}"}}
       ]}},
-      "sort": [{"@timestamp": "asc"}, {"_id": "asc"}]
+      "sort": [{"@timestamp": "asc"}]
     }
 records: hits.hits
+changed: sort.0
 errors: _shards.failures
 next:
-  record_token: sort
-  into: search_after
+  offset: true
+  into: from

@@ -1,5 +1,4 @@
 # Microsoft Sentinel: "Incidents - List" and "Incidents - List Entities" of Azure Resource Manager.
-# In descending order, an incident that changes during a poll can only make a page repeat another one, not skip it.
 parameters:
   tenant: ""
   workspace: ""
@@ -13,9 +12,10 @@ request:
   query:
     api-version: "2024-09-01"
     $filter: properties/lastModifiedTimeUtc ge ${from}
-    $orderby: properties/lastModifiedTimeUtc desc
+    $orderby: properties/lastModifiedTimeUtc asc
     $top: "50"
 records: value
+changed: properties.lastModifiedTimeUtc
 next:
   link: nextLink
 details:

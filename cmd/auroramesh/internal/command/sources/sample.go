@@ -117,8 +117,8 @@ func (s *sample) read(ctx context.Context, env *program.Env, o sensor.Options) e
 	case federation.SourceSyslog:
 		return s.listen(ctx, env, o)
 	default:
-		from := time.Now().Add(-src.History.Duration())
-		_, err := src.PollOnce(ctx, o, from, new(poll.Memory), time.Now, func(page []sensor.Record) error {
+		from := src.FirstPosition(time.Now())
+		_, err := src.PollOnce(ctx, o, from, new(poll.Memory), time.Now, func(page []sensor.Record, _ poll.Position) error {
 			for _, r := range page {
 				if err := s.add(r); err != nil {
 					return err
