@@ -26,7 +26,7 @@ func acceptsPassword(r *http.Request) bool {
 	return strings.HasPrefix(r.URL.Path, taxiiPath) || r.URL.Path == indicatorValuesPath
 }
 
-// seesRestricted reports whether a TAXII client gets indicators that must not leave the site. With the scope
+// seesRestricted reports whether a client gets indicators that must not leave the site. With the scope
 // alerts:read, the API shows them anyway.
 func seesRestricted(ctx context.Context) bool {
 	p, _ := access.PrincipalOf(ctx)
@@ -48,7 +48,7 @@ func (g *gateway) registerIndicatorValues(api huma.API) {
 		{
 			Name: "format", In: "query",
 			Description: "plain; base64: a dataset of Suricata; iprep: a reputation file of Suricata, for addresses; " +
-				"rpz: a response policy zone, for domains",
+				"rpz: a response policy zone, for domains; noscheme: URLs without http:// and https://, for PAN-OS",
 			Schema: &huma.Schema{Type: huma.TypeString, Enum: enumOf(blocklist.Formats()), Default: blocklist.Plain},
 		},
 		{Name: "If-None-Match", In: "header", Description: "The ETag of the list that the client has", Schema: text},

@@ -54,14 +54,15 @@ func Types() []string {
 
 // The formats of lists.
 const (
-	Plain  = "plain"
-	Base64 = "base64" // a dataset of Suricata with the type string
-	IPRep  = "iprep"  // a reputation file of Suricata
-	RPZ    = "rpz"    // a response policy zone of a DNS resolver
+	Plain    = "plain"
+	Base64   = "base64"   // a dataset of Suricata with the type string
+	IPRep    = "iprep"    // a reputation file of Suricata
+	RPZ      = "rpz"      // a response policy zone of a DNS resolver
+	NoScheme = "noscheme" // URLs without their scheme, as PAN-OS expects them
 )
 
 // Formats returns the formats of lists.
-func Formats() []string { return []string{Plain, Base64, IPRep, RPZ} }
+func Formats() []string { return []string{Plain, Base64, IPRep, RPZ, NoScheme} }
 
 // List selects the content and the format of a list. An empty format is [Plain].
 type List struct{ Type, Format string }
@@ -88,6 +89,8 @@ func (l List) Validate() error {
 		wrong.Add("type", l.Type, "ip, ipv4 or ipv6 with the format iprep")
 	case l.Format == RPZ && l.IOCType() != federation.Domain:
 		wrong.Add("type", l.Type, "domain with the format rpz")
+	case l.Format == NoScheme && l.IOCType() != federation.URL:
+		wrong.Add("type", l.Type, "url with the format noscheme")
 	}
 	return wrong.Err("invalid list")
 }

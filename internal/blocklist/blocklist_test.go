@@ -69,3 +69,13 @@ func TestListWithUnsuitableTypeOrFormatIsInvalid(t *testing.T) {
 		}
 	}
 }
+
+func TestURLsWithoutSchemeHaveNoDuplicatesOrWildcards(t *testing.T) {
+	got := blocklist.List{Type: "url", Format: blocklist.NoScheme}.Lines([]string{
+		"https://a.example/x?u=http://b", "http://a.example/x?u=http://b#top", "http://bank.example@c.example",
+		"http://d.example/*", "ftp://e.example/",
+	})
+	if want := "a.example/x?u=http://b\nc.example/\n"; string(got) != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

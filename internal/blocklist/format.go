@@ -21,11 +21,16 @@ func (l List) Header(at time.Time) string {
 		at.Unix())
 }
 
-// Lines returns the lines for the values, sorted and without duplicates. It sorts values in place.
+// Lines returns the lines for the values, sorted and without duplicates. It overwrites values.
 //
 // It omits values that the format cannot contain. They come from other sites too, and one such value could add lines
 // to the list, or make a program reject all of it.
 func (l List) Lines(values []string) []byte {
+	if l.Format == NoScheme {
+		for i, v := range values {
+			values[i] = withoutScheme(v)
+		}
+	}
 	slices.Sort(values)
 	var text []byte
 	for _, v := range slices.Compact(values) {
@@ -51,6 +56,18 @@ func (l List) Lines(values []string) []byte {
 	return text
 }
 
+// withoutScheme returns the host, the path and the query of a web address, or an empty string for another URL. A slash
+// always ends the host, so that it matches no longer name.
+func withoutScheme(address string) string {
+	scheme, rest, _ := strings.Cut(address, "://")
+	if scheme != "http" && scheme != "https" {
+		return ""
+	}
+	rest, _, _ = strings.Cut(rest, "#")
+	end := strings.IndexAny(rest+"/", "/?")
+	return rest[strings.LastIndexByte(rest[:end], '@')+1:end] + "/" + strings.TrimPrefix(rest[end:], "/")
+}
+
 // maxZoneName is the maximum length of a domain in a zone. It leaves 50 of the 253 characters of a name for the name of
 // the zone.
 const maxZoneName = 200
@@ -64,6 +81,8 @@ func (l List) canContain(value string) bool {
 	case l.Format == RPZ: // a last label such as rpz-ip would make the name a rule for addresses
 		return isDomain(value) && len(value) <= maxZoneName &&
 			!strings.HasPrefix(value[strings.LastIndexByte(value, '.')+1:], "rpz-")
+	case l.Format == NoScheme: // PAN-OS reads * and ^ as wildcards, and a space as the start of a comment
+		return value != "" && !strings.ContainsAny(value, "*^ ") && !strings.ContainsFunc(value, unicode.IsControl)
 	case kind == federation.Domain:
 		return isDomain(value)
 	}

@@ -23,7 +23,7 @@ type exportCmd struct {
 	siteclient.Flags
 	File   string `arg:"" optional:"" help:"File to write (default: standard output)."`
 	Type   string `required:"" placeholder:"WORD" help:"Type of the values, for example ip, ipv4, ipv6, domain, url or hash_sha256."`
-	Format string `default:"plain" placeholder:"WORD" help:"Format: plain (the default), base64 or iprep for Suricata, or rpz for DNS resolvers."`
+	Format string `default:"plain" placeholder:"WORD" help:"Format: plain (the default), base64 or iprep for Suricata, rpz for DNS resolvers, or noscheme for the URL lists of PAN-OS."`
 }
 
 func (*exportCmd) Help() string {
