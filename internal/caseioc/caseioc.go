@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/reserved"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -24,13 +25,6 @@ func Suggested(values []federation.CaseValue) []federation.CaseValue {
 	})
 }
 
-// reserved contains the reserved networks that package netip counts as global. The networks for documentation are not
-// among them, because they stand for attackers in examples and drills.
-var reserved = []netip.Prefix{
-	netip.MustParsePrefix("0.0.0.0/8"), netip.MustParsePrefix("100.64.0.0/10"), netip.MustParsePrefix("192.0.0.0/24"),
-	netip.MustParsePrefix("198.18.0.0/15"), netip.MustParsePrefix("240.0.0.0/4"), netip.MustParsePrefix("fec0::/10"),
-}
-
 // localTopLevels are the last labels of names that have a meaning only within a network.
 var localTopLevels = []string{
 	"local", "localhost", "localdomain", "internal", "intranet", "lan", "home", "corp", "private", "arpa",
@@ -42,8 +36,9 @@ func isUnspecific(v federation.CaseValue) bool {
 	switch federation.IOCType(v.Type) {
 	case federation.UserAgent:
 		return true
-	case federation.IP, federation.Domain:
-		host, _, _ = strings.Cut(host, "/")
+	case federation.IP:
+		return reserved.Overlaps(host)
+	case federation.Domain:
 	case federation.Email:
 		host = host[strings.LastIndex(host, "@")+1:]
 	case federation.URL:
@@ -55,9 +50,8 @@ func isUnspecific(v federation.CaseValue) bool {
 	default:
 		return false
 	}
-	if a, err := netip.ParseAddr(host); err == nil {
-		return a.IsPrivate() || !a.IsGlobalUnicast() ||
-			slices.ContainsFunc(reserved, func(p netip.Prefix) bool { return p.Contains(a.Unmap()) })
+	if _, err := netip.ParseAddr(host); err == nil {
+		return reserved.Overlaps(host)
 	}
 	labels := strings.Split(strings.TrimSuffix(strings.ToLower(host), "."), ".")
 	return len(labels) == 1 || slices.Contains(localTopLevels, labels[len(labels)-1])

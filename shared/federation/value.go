@@ -86,9 +86,13 @@ func cleanValue(text string) string {
 		}
 		return r
 	}, text)
+	whole := text
 	text = strings.TrimFunc(text, func(r rune) bool {
 		return unicode.IsSpace(r) || strings.ContainsRune(",;\"'`<>“”„‘’«»", r)
 	})
+	if strings.Contains(text, "://") && strings.Count(text, "'")%2 == 1 && strings.HasPrefix(whole, text+"'") {
+		text += "'" // it closes a quote inside the URL
+	}
 	if looksLikePath(text) { // brackets are common in file names
 		return text
 	}

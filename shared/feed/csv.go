@@ -7,24 +7,27 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/period"
 )
 
 // Names of the columns that readCSV recognises, in lower case and with underscores for spaces.
 var (
-	valueColumns  = []string{"value", "indicator", "ioc", "ioc_value", "indicator_value", "data", "observable"}
-	typeColumns   = []string{"type", "indicator_type", "ioc_type", "entity_type"}
-	reasonColumns = []string{"reason", "comment", "description", "threat", "notes", "note"}
+	valueColumns = []string{
+		"value", "indicator", "ioc", "ioc_value", "indicator_value", "indicatorvalue", "data", "observable",
+	}
+	typeColumns   = []string{"type", "indicator_type", "indicatortype", "ioc_type", "entity_type"}
+	reasonColumns = []string{"reason", "comment", "description", "threat", "notes", "note", "meta.desc"}
 	labelColumns  = []string{"tlp", "tlp_level", "tlp_marking", "marking", "markings", "traffic_light_protocol"}
 	tagColumns    = []string{"tags", "tag", "labels", "attribute_tag", "event_tag"}
-	untilColumns  = []string{"until", "valid_until", "expires"}
+	untilColumn   = regexp.MustCompile(`^(until|valid_?(until|to)|expir(es?|y|ation)(_?(at|on|date|time|utc))*)$`)
 	dateColumn    = regexp.MustCompile(`^(date|(first|last)_?(seen|online)|added|created|modified|updated|timestamp)`)
 )
+
+// zeekHeader precedes the names of the columns in a file of Zeek.
+const zeekHeader = "#fields"
 
 // sampleRows is the number of rows from which the layout of a table is recognised.
 const sampleRows = 200
@@ -62,6 +65,9 @@ func columnName(text string) string {
 
 // isHeader reports whether the row has no value, and a name that stands for values, types or labels.
 func (r row) isHeader() bool {
+	if _, _, isRange := rangeColumns(r.names()); isRange {
+		return true
+	}
 	return !r.hasValue() && slices.ContainsFunc(r.names(), func(name string) bool {
 		kind := kindOf(name)
 		return slices.Contains(slices.Concat(valueColumns, typeColumns, labelColumns, tagColumns), name) ||
@@ -116,6 +122,10 @@ func readRows(data []byte, delimiter rune, limit int) (rows []row) {
 func splitHeader(rows []row) (names []string, body []row) {
 	header := -1
 	for i, r := range rows[:min(len(rows), sampleRows)] {
+		if r.cell(0) == zeekHeader {
+			header = i
+			break
+		}
 		if r.isComment() {
 			if len(r.cells) > 1 && !r.hasValue() && (header < 0 || r.isHeader() || !rows[header].isHeader()) {
 				header = i
@@ -141,7 +151,9 @@ func splitHeader(rows []row) (names []string, body []row) {
 	}
 	for i, r := range rows {
 		if i == header {
-			names = r.names()
+			if names = r.names(); r.cell(0) == zeekHeader {
+				names = names[1:]
+			}
 		} else if !r.isComment() {
 			body = append(body, r)
 		}
@@ -149,12 +161,18 @@ func splitHeader(rows []row) (names []string, body []row) {
 	return names, body
 }
 
+// adBlockRule matches a line whose bars are no delimiters.
+var adBlockRule = regexp.MustCompile(`(?m)^(@@)?\|\|[^|\s]+\^`)
+
 // findDelimiter returns the delimiter that gives the most rows the same number of cells. isTable reports whether the
 // data are a table rather than a text with notes after its values.
 func findDelimiter(data []byte) (delimiter rune, isTable bool) {
 	delimiter = ','
 	best := 0
 	for _, d := range ",;\t|" {
+		if d == '|' && adBlockRule.Match(data[:min(len(data), sniffLength)]) {
+			continue
+		}
 		names, body := splitHeader(readRows(data, d, sampleRows))
 		counts, split, leading := map[int]int{len(names): 1}, 0, 0
 		for _, r := range body {
@@ -236,6 +254,7 @@ type columnContent struct {
 	filled, typeNames int
 	values            int // cells that begin with a value with a fixed form
 	marked            int // of these, hashes and defanged values
+	contacts          int // cells with a mailbox such as abuse@
 	names             int // cells with another value, such as a path
 }
 
@@ -250,7 +269,9 @@ func (t *table) contents() (all []columnContent) {
 			if c.filled == sampleRows || text == "" || text == "-" || strings.EqualFold(text, "n/a") {
 				continue
 			}
-			c.filled++
+			if c.filled++; roleAddress.MatchString(text) {
+				c.contacts++
+			}
 			if s := scanText(text); s.isFirst {
 				if c.values++; s.values[0].isHash() || s.values[0].isDefanged {
 					c.marked++
@@ -278,7 +299,7 @@ func (t *table) chooseValues(contents []columnContent) []int {
 			continue
 		case t.isMain(i) && (c.values+c.names > 0 || t.kind >= 0 && c.filled > 0):
 			main = append(main, i)
-		case kind == contextKind || kind == foreignKind:
+		case kind == contextKind || kind == foreignKind || 2*c.contacts > c.filled && len(contents) > 1:
 			continue
 		case kind != "" && kind != fileKind && c.values > 0 && (2*c.values >= c.filled || kind == anyKind):
 			typed = append(typed, i)
@@ -301,13 +322,28 @@ func (t *table) chooseValues(contents []columnContent) []int {
 
 // readCSV reads a table.
 func (s Source) readCSV(data []byte, delimiter rune) (List, error) {
-	t := table{kinds: map[string]string{}}
 	rows := readRows(data, delimiter, len(data))
-	if t.names, t.rows = splitHeader(rows); len(t.rows) == 0 {
+	names, body := splitHeader(rows)
+	tlp := label.InText(strings.ReplaceAll(strings.Join(names, " "), "_", " "))
+	for _, r := range rows {
+		if r.isComment() {
+			tlp = label.Strictest(tlp, label.InText(strings.Join(r.cells, " ")))
+		}
+	}
+	return s.readTable(names, body, tlp)
+}
+
+// readTable reads the rows of a table whose values have at least the given label, which may be empty.
+func (s Source) readTable(names []string, rows []row, tlp federation.TLP) (List, error) {
+	if len(rows) == 0 {
 		return List{}, nil
 	}
+	t := table{names: names, rows: rows, kinds: map[string]string{}}
+	if s.Column == "" {
+		t.joinNetworks()
+	}
 	t.kind, t.reason = t.column(typeColumns...), t.column(reasonColumns...)
-	t.until, t.toIDs = t.column(untilColumns...), t.column("to_ids")
+	t.until, t.toIDs = slices.IndexFunc(t.names, untilColumn.MatchString), t.column("to_ids")
 	contents := t.contents()
 	for i, c := range contents {
 		isNamedOtherwise := t.name(i) != "" && !t.isMain(i) && t.kindOf(t.name(i)) != anyKind &&
@@ -334,12 +370,6 @@ func (s Source) readCSV(data []byte, delimiter rune) (List, error) {
 			number := strconv.Itoa(i + 1)
 			list.omit(strings.TrimSpace("column "+number+" "+t.name(i)), "a further column with values (--column "+number+
 				" imports it)")
-		}
-	}
-	tlp := label.InText(strings.ReplaceAll(strings.Join(t.names, " "), "_", " "))
-	for _, r := range rows {
-		if r.isComment() {
-			tlp = label.Strictest(tlp, label.InText(strings.Join(r.cells, " ")))
 		}
 	}
 	for _, r := range t.rows {
@@ -371,7 +401,11 @@ func (l *List) addRow(s Source, t *table, r row) {
 		l.skip(e.where, withoutToIDs)
 		return
 	}
-	if until := r.cell(t.until); until != "" {
+	if why := t.exclusion(r); why != "" {
+		l.skipEnded(e.where, why)
+		return
+	}
+	if until := r.cell(t.until); !hasNoEnd(until) {
 		var ok bool
 		if e.Until, ok = parseEnd(until); !ok {
 			l.reject(e.where, until, "not a date such as 2027-01-31")
@@ -398,6 +432,8 @@ func (l *List) addRow(s Source, t *table, r row) {
 		switch text, kind := r.cell(column), t.kindAt(r, column); {
 		case text == "" || text == "-" || strings.EqualFold(text, "n/a"):
 			continue
+		case len(t.values) > 1 && !t.isMain(column) && roleAddress.MatchString(text):
+			l.skip(e.where, contactValues)
 		case kind == foreignKind:
 			l.reject(e.where, text, unknownType)
 		default:
@@ -415,14 +451,6 @@ func (l *List) addRow(s Source, t *table, r row) {
 			}
 		}
 	}
-}
-
-// parseEnd is [period.ParseEnd], and also reads a time in UTC with a space after its day.
-func parseEnd(text string) (time.Time, bool) {
-	if end, err := time.Parse(time.DateTime, text); err == nil {
-		return end, true
-	}
-	return period.ParseEnd(text)
 }
 
 // labelsInRow returns the labels in all columns of a row that contain labels or tags.

@@ -1,5 +1,5 @@
-// Package feed reads lists of indicators: text, CSV, MISP, STIX bundles and TAXII 2.1 collections, from files and from
-// URLs that a person has given.
+// Package feed reads lists of indicators: text, CSV, JSON Lines, MISP, STIX bundles and TAXII 2.1 collections, from
+// files and from URLs that a person has given.
 //
 // A source is read whole before its result is used. If any part of it is missing or damaged, reading fails, so that
 // nobody takes an incomplete list for a complete one.
@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/label"
+	"github.com/auroramesh/auroramesh/internal/reserved"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -70,12 +71,27 @@ type Omission struct {
 }
 
 // omit notes that a part of the source was left out.
-func (l *List) omit(where, what string) {
-	if i := slices.IndexFunc(l.Omitted, func(o Omission) bool { return o.What == what }); i >= 0 {
-		l.Omitted[i].Count++
+func (l *List) omit(where, what string) { l.addOmission(Omission{What: what, First: where, Count: 1}) }
+
+func (l *List) addOmission(n Omission) {
+	if i := slices.IndexFunc(l.Omitted, func(o Omission) bool { return o.What == n.What }); i >= 0 {
+		l.Omitted[i].Count += n.Count
 		return
 	}
-	l.Omitted = append(l.Omitted, Omission{What: what, First: where, Count: 1})
+	l.Omitted = append(l.Omitted, n)
+}
+
+// addList adds the content of another file of the same source.
+func (l *List) addList(other List) {
+	l.Items, l.Rejected = append(l.Items, other.Items...), append(l.Rejected, other.Rejected...)
+	l.Damaged = append(l.Damaged, other.Damaged...)
+	l.Skipped, l.Ended, l.Old = l.Skipped+other.Skipped, l.Ended+other.Ended, l.Old+other.Old
+	for _, o := range other.Omitted {
+		l.addOmission(o)
+	}
+	for _, marking := range other.Unresolved {
+		l.labelOf(label.Found{Unresolved: marking})
+	}
 }
 
 // skip notes a value that the source does not give for detection.
@@ -119,6 +135,10 @@ type Source struct {
 	MaxAge time.Duration
 	// AllAttributes also reads the attributes of MISP that lack to_ids.
 	AllAttributes bool
+	// Private also reads private and reserved addresses, and the networks that contain them.
+	Private bool
+	// Cache keeps the events of a MISP feed for the next reading with the same settings. It can be nil.
+	Cache *Cache
 	// These are pointers, so that sources stay comparable.
 	markings *label.Markings
 	header   *http.Header
@@ -242,6 +262,9 @@ func (s Source) readFile(ctx context.Context) (List, error) {
 
 // readJSON reads STIX objects or any form of MISP.
 func (s Source) readJSON(ctx context.Context, data []byte) (List, error) {
+	if isJSONLines(data) {
+		return s.readJSONLines(ctx, data)
+	}
 	type head struct{ Type, Objects, More json.RawMessage }
 	var objects []json.RawMessage
 	var first head
@@ -294,6 +317,9 @@ func (l *List) addCell(s Source, e entry, kind, text string) {
 		if _, _, err := federation.ReadValue(kind, text); err != nil && len(fault.Of(err).Fields) > 0 {
 			why = "not " + fault.Of(err).Fields[0].Allowed
 		}
+		if _, isRange := readRange(text); isRange {
+			why = invalidRange
+		}
 		l.reject(e.where, text, why)
 	}
 	l.add(s, e, values)
@@ -313,6 +339,8 @@ func (l *List) add(s Source, e entry, values []value) {
 		switch {
 		case isAddress && isPlaceholder(v.text):
 			l.reject(e.where, v.text, "not the address of a particular host or network")
+		case isAddress && !s.Private && reserved.Overlaps(v.text):
+			l.skip(e.where, "private and reserved networks (--private imports them)")
 		case s.MaxAge > 0 && age > s.MaxAge:
 			l.skipEnded(e.where, "values that are older than --max-age")
 		default:

@@ -5,21 +5,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-	"golang.org/x/sync/errgroup"
-
 	"github.com/auroramesh/auroramesh/internal/label"
-	"github.com/auroramesh/auroramesh/shared/fault"
 )
-
-// parallelEvents is the number of event files that are read at the same time.
-const parallelEvents = 8
 
 // mispText is a string, a number or a boolean. The versions of MISP differ in which of them they write.
 type mispText string
@@ -166,46 +157,16 @@ func mispEvents(data []byte, name string, depth int) (events []mispEvent, err er
 func (s Source) readMISP(ctx context.Context, data []byte) (List, error) {
 	events, err := mispEvents(data, s.Name(), 0)
 	if err == nil && len(events) == 0 {
-		events, err = s.readManifest(ctx, data)
+		return s.readManifest(ctx, data)
 	}
-	if err != nil {
-		return List{}, err
-	}
-	var list List
+	return s.listOf(events), err
+}
+
+func (s Source) listOf(events []mispEvent) (list List) {
 	for _, e := range events {
 		list.addEvent(s, e)
 	}
-	return list, nil
-}
-
-// readManifest returns the events that the manifest of a feed lists.
-func (s Source) readManifest(ctx context.Context, data []byte) ([]mispEvent, error) {
-	var manifest map[string]json.RawMessage
-	err := json.Unmarshal(data, &manifest)
-	ids := slices.Sorted(maps.Keys(manifest))
-	if err != nil || slices.ContainsFunc(ids, func(id string) bool { return uuid.Validate(id) != nil }) {
-		return nil, fault.New(fault.Invalid,
-			"%s is JSON, but contains no MISP event, no manifest of a MISP feed and no STIX objects", s.Name())
-	}
-	events := make([][]mispEvent, len(ids))
-	group, groupCtx := errgroup.WithContext(ctx)
-	group.SetLimit(parallelEvents)
-	for i, id := range ids {
-		group.Go(func() error {
-			data, _, err := s.sibling(id + ".json").load(groupCtx)
-			if err != nil {
-				return fmt.Errorf("event %s: %w", id, err)
-			}
-			if events[i], err = mispEvents(data, id+".json", 0); err == nil && len(events[i]) == 0 {
-				return fault.New(fault.Invalid, "%s.json contains no event", id)
-			}
-			return err
-		})
-	}
-	if err := group.Wait(); err != nil {
-		return nil, err
-	}
-	return slices.Concat(events...), nil
+	return list
 }
 
 func (l *List) addEvent(s Source, e mispEvent) {

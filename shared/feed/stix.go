@@ -112,15 +112,15 @@ func (s Source) readSTIX(all []json.RawMessage, bundle []byte) (List, error) {
 	return list, nil
 }
 
-// withRepairedTimes returns an indicator with its times in RFC 3339.
+// withRepairedTimes returns an indicator with its times in RFC 3339. All times of STIX are in UTC.
 func withRepairedTimes(data []byte) []byte {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(data, &fields) != nil {
 		return data
 	}
 	for _, name := range []string{"created", "modified", "valid_from", "valid_until"} {
-		if at, ok := timetext.RepairJSON(fields[name]); ok {
-			fields[name] = at
+		if at, ok := timetext.ParseAsUTC(strings.Trim(string(fields[name]), `"`)); ok {
+			fields[name] = []byte(`"` + at.Format(time.RFC3339Nano) + `"`)
 		}
 	}
 	repaired, err := json.Marshal(fields)

@@ -108,6 +108,15 @@ func isWrapped(line, next string) bool {
 func (r *textReader) readLine(where, line string) {
 	e := entry{where: where, Item: Item{TLP: label.InText(line)}}
 	line = strings.TrimSpace(commentEnd.ReplaceAllString(line, ""))
+	if why := exclusionInLine(line); why != "" {
+		r.list.skipEnded(where, why)
+		return
+	}
+	if zoneRecord.MatchString(line) {
+		r.tlp = label.Strictest(r.tlp, e.TLP)
+		r.list.omit(where, "records that describe a zone")
+		return
+	}
 	if rule := blockRule.FindStringSubmatch(line); rule != nil {
 		for name := range strings.FieldsSeq(strings.ReplaceAll(strings.Join(rule[1:], " "), "/", " ")) {
 			if !localNames.MatchString(name) {
@@ -120,6 +129,10 @@ func (r *textReader) readLine(where, line string) {
 	text := strings.TrimFunc(line[len(marker):], func(r rune) bool { return r == '|' || unicode.IsSpace(r) })
 	if strings.Trim(text, "-=*_~+|:`. ") == "" {
 		return // a rule, or the border of a table
+	}
+	if _, isRange := readRange(text); isRange {
+		r.list.addCell(r.source, e, ipKind, text)
+		return
 	}
 	s := r.scanLine(text)
 	if len(s.values) > 0 && s.values[0].kind == urlKind && !s.values[0].isDefanged && strings.Contains(text, "://") &&

@@ -101,6 +101,9 @@ type scan struct {
 // scanText finds the values that a text lists: the one with which it begins, further ones of the same type that follow
 // directly, every hash, and defanged values that begin a field. Other values, such as the link to a report, are notes.
 func scanText(text string) (s scan) {
+	if networks, isRange := readRange(text); isRange {
+		return scan{values: networks, isFirst: len(networks) > 0}
+	}
 	fields := []string{text}
 	if strings.ContainsFunc(text, unicode.IsSpace) {
 		fields = fieldSeparator.Split(spacedSign.ReplaceAllString(text, "$1$2$3"), -1)
@@ -152,6 +155,9 @@ func readName(text string) (value, bool) {
 // empty. Publishers often state a wrong type, so a value with a fixed form counts even if it has another type.
 func readCell(kind, text string) []value {
 	text = strings.TrimSpace(text)
+	if networks, isRange := readRange(text); isRange && !strings.Contains(text, "\n") {
+		return networks
+	}
 	typed, isTyped := value{}, false
 	if kind != "" {
 		typed, isTyped = readValue(kind, text)
@@ -201,6 +207,8 @@ const (
 var kindWords = func() (all []kindWord) {
 	for _, k := range [][2]string{
 		{contextKind, `desc|description|references?|refs?|report|reporter|blog|article|permalink|details?|notes?|` +
+			`abuse ?(contact|e ?mail|mailbox)|^contact( ?e ?mail)?$|analyst|author|owner|submitter|` +
+			`(created|modified|updated|added|reported|submitted) ?by|` +
 			`comments?|virustotal|vt|uuid|message id|^(link|source|source url|text|title|id)$`},
 		{foreignKind, `imphash|authentihash|ssdeep|tlsh|ja3s?|ja4|jarm|sha ?(224|384|512)|sha3|subject|wallet|bitcoin|` +
 			`serial`},
@@ -212,7 +220,7 @@ var kindWords = func() (all []kindWord) {
 		{emailKind, `e ?mails?|sender`},
 		{urlKind, `ur[li]s?`},
 		{domainKind, `domains?|domainname|hostnames?|fqdn`},
-		{ipKind, `ips?|ipv[46]|ipaddr(ess)?|cidr`},
+		{ipKind, `ips?|ipv[46]|ipaddr(ess)?|cidr|^(netblock|subnet)$`},
 		{fileKind, `files?|filename|filepath|path`},
 		{federation.Asset, `^asset$`},
 		{federation.Technique, `^technique$`},

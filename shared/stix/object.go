@@ -68,7 +68,7 @@ var paths = map[federation.IOCType][]string{
 	federation.IP: {
 		"ipv4-addr:value", "ipv6-addr:value", "network-traffic:dst_ref.value", "network-traffic:src_ref.value",
 	},
-	federation.Domain:      {"domain-name:value"},
+	federation.Domain:      {"domain-name:value", "hostname:value", "x-opencti-hostname:value"},
 	federation.URL:         {"url:value"},
 	federation.MD5:         {"file:hashes.MD5", "file:hashes.'MD5'"},
 	federation.SHA1:        {"file:hashes.'SHA-1'", "file:hashes.SHA1", "file:hashes.'SHA1'"},

@@ -29,8 +29,18 @@ func ParsePattern(pattern string) (terms []federation.SearchTerm, ok bool) {
 // comparison is a part of a pattern.
 type comparison struct {
 	federation.SearchTerm
-	path        string // see [plainPath]
-	isCondition bool   // it is more than the test for a value; Value is its text
+	path        string   // see [plainPath]
+	isCondition bool     // it is more than the test for a value; Value is its text
+	excluded    []string // the values in quotes, if the condition is that the property has none of them
+}
+
+// isImpliedBy reports whether c only excludes values that a property cannot have if the other comparison holds.
+func (c comparison) isImpliedBy(other comparison) bool {
+	return len(c.excluded) > 0 && other.path == c.path && other.Type != "" && !federation.IsNetwork(other.Value) &&
+		!slices.ContainsFunc(c.excluded, func(quoted string) bool {
+			value := escaped.ReplaceAllString(strings.TrimSuffix(strings.TrimPrefix(quoted, "'"), "'"), "$1")
+			return strings.EqualFold(value, other.Value) || federation.IsNetwork(value)
+		})
 }
 
 var (
@@ -151,6 +161,9 @@ func (p *parser) comparison() (all []comparison) {
 		if isNegated || !isEqual || len(v) < 2 || v[0] != '\'' {
 			c := p.conditionFrom(start)
 			c.path = path
+			if isNegated && isEqual || !isNegated && (operator == "!=" || operator == "<>") {
+				c.excluded = values
+			}
 			return []comparison{c}
 		}
 		t := federation.SearchTerm{Type: kind, Value: escaped.ReplaceAllString(v[1:len(v)-1], "$1")}
@@ -177,7 +190,7 @@ func identifying(all []comparison) []comparison {
 			hasSource = hasSource || strings.Contains(c.path, ":src_ref")
 			hasDestination = hasDestination || strings.Contains(c.path, ":dst_ref")
 		default:
-			isNarrower = isNarrower || !detailPath.MatchString(c.path)
+			isNarrower = isNarrower || !detailPath.MatchString(c.path) && !slices.ContainsFunc(all, c.isImpliedBy)
 		}
 	}
 	if len(hashes) > 0 || isNarrower || hasSource && hasDestination {

@@ -1,0 +1,90 @@
+package feed
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/auroramesh/auroramesh/shared/fault"
+)
+
+const (
+	// parallelEvents is the number of event files that are read at the same time.
+	parallelEvents = 8
+	// cacheTime is how long an unchanged event is not read again. Its values can pass [Source.MaxAge] meanwhile.
+	cacheTime = 24 * time.Hour
+)
+
+// Cache contains the values of each event of a MISP feed, so that only new and changed events are downloaded. The zero
+// value is empty. It is not safe for concurrent use.
+type Cache struct {
+	events map[string]cachedEvent
+}
+
+type cachedEvent struct {
+	version [sha256.Size]byte // hash of its entry in the manifest, which has its timestamp and its tags
+	readAt  time.Time
+	list    List
+}
+
+// readManifest reads the events that the manifest of a feed lists.
+func (s Source) readManifest(ctx context.Context, data []byte) (list List, err error) {
+	var manifest map[string]json.RawMessage
+	err = json.Unmarshal(data, &manifest)
+	ids := slices.Sorted(maps.Keys(manifest))
+	if err != nil || slices.ContainsFunc(ids, func(id string) bool { return uuid.Validate(id) != nil }) {
+		return list, fault.New(fault.Invalid,
+			"%s is JSON, but contains no MISP event, no manifest of a MISP feed and no STIX objects", s.Name())
+	}
+	if s.Cache == nil {
+		s.Cache = new(Cache)
+	}
+	events := make([]cachedEvent, len(ids))
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelEvents)
+	for i, id := range ids {
+		group.Go(func() (err error) {
+			events[i], err = s.readEvent(groupCtx, id, manifest[id])
+			return err
+		})
+	}
+	err = group.Wait()
+	s.Cache.events = map[string]cachedEvent{} // after an error too, so that the next reading continues
+	for i, e := range events {
+		s.Cache.events[ids[i]] = e
+		list.addList(e.list)
+	}
+	if err != nil {
+		return List{}, err
+	}
+	return list, nil
+}
+
+// readEvent returns the event with an entry in the manifest, from the cache if it has not changed.
+func (s Source) readEvent(ctx context.Context, id string, entry json.RawMessage) (cachedEvent, error) {
+	var head struct{ Timestamp mispText }
+	version, known := sha256.Sum256(entry), s.Cache.events[id]
+	if known.version == version && s.Now.Sub(known.readAt).Abs() < cacheTime && json.Unmarshal(entry, &head) == nil &&
+		head.Timestamp != "" {
+		return known, nil
+	}
+	data, _, err := s.sibling(id + ".json").load(ctx)
+	if err != nil {
+		return cachedEvent{}, fmt.Errorf("event %s: %w", id, err)
+	}
+	events, err := mispEvents(data, id+".json", 0)
+	if err != nil {
+		return cachedEvent{}, err
+	}
+	if len(events) == 0 {
+		return cachedEvent{}, fault.New(fault.Invalid, "%s.json contains no event", id)
+	}
+	return cachedEvent{version, s.Now, s.listOf(events)}, nil
+}

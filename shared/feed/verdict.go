@@ -1,0 +1,101 @@
+package feed
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/timetext"
+	"github.com/auroramesh/auroramesh/shared/period"
+)
+
+// Texts for values that their own row or line excludes.
+const (
+	allowedValues = "values that the list allows or calls harmless"
+	deletedValues = "values that the list marks as deleted, disabled or expired"
+	contactValues = "addresses of contacts"
+)
+
+var (
+	allowedWord = regexp.MustCompile(`(?i)^(allow(ed)?|permit(ted)?|pass(thru)?|(allow|white|safe)[ _-]?list(ed)?|` +
+		`benign|clean|safe|harmless|trusted|legitimate|known[ _-]good|false[ _-]?positive)$`)
+	deletedWord = regexp.MustCompile(`(?i)^(deleted?|removed?|revoked|withdrawn|expired|disabled|inactive|delisted)$`)
+	// verdictColumn matches the names of the columns that can have one of these words.
+	verdictColumn = regexp.MustCompile(
+		`^((ioc|indicator)_?)?(action|status|state|verdict|disposition|reputation|classification|policy|list(_?type)?)$`)
+	// exceptionRule matches an exception of a response policy zone, an ad blocker, Unbound or dnsmasq.
+	exceptionRule = regexp.MustCompile(
+		`(?i)\sCNAME\s+rpz-(passthru|tcp-only)\b|^@@|^local-zone:.*\s(\w*transparent|nodefault)$|^server=/.*/#$`)
+	// zoneRecord matches the lines of a zone that describe the zone itself.
+	zoneRecord = regexp.MustCompile(`^\$(TTL|ORIGIN)\s|^(\S+\s+)?(\d+\s+)?(IN\s+)?(SOA|NS)\s+\S+\.(\s|$)`)
+	// roleAddress matches the mailboxes at which providers accept complaints.
+	roleAddress = regexp.MustCompile(`(?i)^([\w.-]*abuse[\w.-]*|noc|hostmaster)@`)
+)
+
+// exclusionOf returns why a word excludes its value, or an empty string.
+func exclusionOf(word string) string {
+	switch {
+	case allowedWord.MatchString(word):
+		return allowedValues
+	case deletedWord.MatchString(word):
+		return deletedValues
+	}
+	return ""
+}
+
+// exclusionInLine returns why a line of a text excludes its value, or an empty string. The line must be a rule, or have
+// only the verdict after its value.
+func exclusionInLine(line string) string {
+	if exceptionRule.MatchString(line) {
+		return allowedValues
+	}
+	if end := strings.IndexAny(line, " \t,;"); end > 0 {
+		if why := exclusionOf(strings.Trim(line[end:], " \t,;|()[]-")); why != "" && scanText(line).isFirst {
+			return why
+		}
+	}
+	return ""
+}
+
+// exclusion returns why a row excludes its values, or an empty string.
+func (t *table) exclusion(r row) (why string) {
+	for i := 0; i < len(r.cells) && why == ""; i++ {
+		flag := strings.TrimPrefix(strings.TrimPrefix(t.name(i), "is"), "_")
+		switch cell := strings.ToLower(r.cell(i)); {
+		case slices.Contains([]string{"true", "yes", "1"}, cell):
+			if !slices.Contains([]string{"harmless", "clean"}, flag) || cell != "1" { // VirusTotal counts engines in them
+				why = exclusionOf(flag)
+			}
+		case slices.Contains([]string{"false", "no", "0"}, cell) && (flag == "active" || flag == "enabled"):
+			why = deletedValues
+		case len(t.names) == 0 || verdictColumn.MatchString(t.name(i)):
+			why = exclusionOf(cell)
+		}
+	}
+	return why
+}
+
+// hasNoEnd reports whether a cell says that its value does not end.
+func hasNoEnd(text string) bool {
+	return slices.Contains([]string{"", "-", "0", "n/a", "never", "none", "null", "false"}, strings.ToLower(text))
+}
+
+// parseEnd is [period.ParseEnd] with further notations. A time without a zone is in UTC. It reads no date such as
+// 02/03/2027, whose month depends on the country, unless AM or PM shows that it is American.
+func parseEnd(text string) (time.Time, bool) {
+	if strings.IndexAny(text, "/.") == len("2006") {
+		text = strings.Replace(text, text[4:5], "-", 2)
+	}
+	for _, layout := range []string{"2006-1-2", "20060102", "2 Jan 2006", "Jan 2, 2006"} {
+		if day, err := time.Parse(layout, text); err == nil {
+			return period.EndOfDay(day.Format(time.DateOnly))
+		}
+	}
+	for _, layout := range []string{"2006-01-02 15:04", "1/2/2006 3:04:05 PM", "1/2/2006, 3:04:05 PM"} {
+		if end, err := time.Parse(layout, text); err == nil {
+			return end, true
+		}
+	}
+	return timetext.ParseAsUTC(text)
+}
