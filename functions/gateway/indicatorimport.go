@@ -7,6 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/auroramesh/auroramesh/internal/indicatorimport"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -21,7 +22,14 @@ func (g *gateway) registerIndicatorImport(api huma.API) {
 	huma.Register(api, op,
 		func(ctx context.Context, in *body[ask.IndicatorImport]) (*answer[ask.IndicatorsImported], error) {
 			setCallDeadline(ctx, time.Now().Add(ask.ImportTimeout))
-			return reply(call(ctx, g, ask.ImportIndicators, in.Value))
+			if !in.Value.DryRun {
+				return reply(call(ctx, g, ask.ImportIndicators, in.Value))
+			}
+			result, err := call(ctx, g, indicatorimport.Preview, in.Value)
+			if result.Preview != nil && !seesRestricted(ctx) { // these values are not from the request
+				result.Preview.Withdrawn = nil
+			}
+			return reply(result, err)
 		})
 	documentBody(api, op.Method, op.Path, map[string]*huma.Example{
 		"short": {Summary: "A list with two values", Value: ask.IndicatorImport{
@@ -46,7 +54,9 @@ func indicatorImportDocs() schemaDocs {
 		"tlp":   doc("Label for the values that have none of their own", oneOf(federation.TLPs())),
 		"confirm": doc("Permit an import that withdraws at least 10 values and more than half of the list. Otherwise " +
 			"the response has the status 409"),
-		"skip": doc("To continue an import, the value of next in the previous response", atLeast(0)),
+		"private": doc("Also import private and reserved addresses, and the networks that contain them"),
+		"dry_run": doc("Change nothing, and return what the import would change"),
+		"skip":    doc("To continue an import, the value of next in the previous response", atLeast(0)),
 	}
 }
 
@@ -57,7 +67,18 @@ func indicatorsImportedDocs() schemaDocs {
 		"added":     doc("Number of indicators that this request has added, changed or extended", atLeast(0)),
 		"withdrawn": doc("Number of indicators that this request has withdrawn", atLeast(0)),
 		"excluded":  doc("Number of values that this request did not add, because a person has withdrawn them", atLeast(0)),
+		"private":   doc("Number of private and reserved networks that were left out", atLeast(0)),
+		"preview":   doc("The changes of a dry run"),
 		"more":      doc("Whether the import needs another request"),
 		"next":      doc("Value of skip for the next request", atLeast(0)),
+	}
+}
+
+// importPreviewDocs documents the changes of a dry run.
+func importPreviewDocs() schemaDocs {
+	return schemaDocs{
+		"added":         doc("The first 100 values that the import would add, change or extend"),
+		"withdrawn":     doc("The first 100 values that the import would withdraw. Needs the scope alerts:read"),
+		"needs_confirm": doc("Whether the import would fail without confirm"),
 	}
 }

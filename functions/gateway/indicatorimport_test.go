@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -88,5 +90,82 @@ func TestImportNeedsScopeAndValidBodyAndIsAudited(t *testing.T) {
 		`{"list":"a","items":[{"value":"203.0.113"}]}`: "items[0].value",
 	} {
 		contains(t, s.do(t, http.MethodPost, importPath, body, "X-API-Key", key), http.StatusUnprocessableEntity, want)
+	}
+}
+
+func (s realSite) clientWith(t *testing.T, url string, scopes ...access.Scope) *apiclient.Client {
+	t.Helper()
+	client, err := apiclient.New(url, apiclient.APIKey(s.key(t, scopes...)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return client
+}
+
+func indicatorItems(values string) (items []ask.IndicatorInput) {
+	for v := range strings.FieldsSeq(values) {
+		items = append(items, ask.IndicatorInput{Value: v})
+	}
+	return items
+}
+
+func TestDryRunPredictsImportAndChangesNothing(t *testing.T) {
+	s := startRealSite(t)
+	client := s.clientWith(t, s.url, access.AlertsWrite, access.AlertsRead)
+	run := func(c *apiclient.Client, n ask.IndicatorImport) ask.IndicatorsImported {
+		got, err := c.ImportIndicators(t.Context(), n)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return got
+	}
+	run(client, ask.IndicatorImport{List: "a", Items: indicatorItems("same.example gone.example both.example no.example")})
+	run(client, ask.IndicatorImport{List: "b", Items: indicatorItems("both.example")})
+	if _, err := client.WithdrawIndicators(t.Context(), ask.WithdrawnIndicators{Items: indicatorItems("no.example")}); err != nil {
+		t.Fatal(err)
+	}
+	n := ask.IndicatorImport{List: "a", Items: indicatorItems("same.example new.example no.example 10.0.0.0/8"), DryRun: true}
+	want := ask.IndicatorsImported{
+		Values: 3, Added: 1, Withdrawn: 1, Excluded: 1, Next: 3, Private: 1,
+		Preview: &ask.ImportPreview{Added: []string{"new.example"}, Withdrawn: []string{"gone.example"}},
+	}
+	if diff := cmp.Diff(want, run(client, n)); diff != "" {
+		t.Errorf("dry run: %s", diff)
+	}
+	want.Preview.Withdrawn = nil
+	if diff := cmp.Diff(want, run(s.clientWith(t, s.url, access.AlertsWrite), n)); diff != "" {
+		t.Errorf("dry run without the right to read: %s", diff)
+	}
+	old := s.clientWith(t, s.withoutImport(t), access.AlertsWrite, access.AlertsRead, access.SitesRead)
+	if _, err := old.ImportIndicators(t.Context(), n); !fault.Is(err, fault.Unsupported) {
+		t.Errorf("dry run at an older site: %v", err)
+	}
+	n.DryRun, want.Preview = false, nil
+	if diff := cmp.Diff(want, run(client, n)); diff != "" {
+		t.Errorf("import: %s", diff)
+	}
+	if n.Private = true; run(client, n).Added != 1 {
+		t.Error("the private network was not imported on request")
+	}
+}
+
+func TestPrivateIndicatorNeedsConfirmation(t *testing.T) {
+	s := startRealSite(t)
+	client := s.clientWith(t, s.url, access.AlertsWrite)
+	n := ask.NewIndicators{Items: indicatorItems("172.16.0.0/12"), Reason: "scan", TLP: "red"}
+	if _, err := client.AddIndicators(t.Context(), n); err != nil {
+		t.Fatalf("an indicator that stays at the site: %v", err)
+	}
+	for value, want := range map[string]string{
+		"0.0.0.0/1": "reserved", "127.0.0.1": "reserved", "fd00::/8": "reserved", "172.16.0.9": "must not leave this site",
+	} {
+		n := ask.NewIndicators{Items: indicatorItems(value), Reason: "scan"}
+		if _, err := client.AddIndicators(t.Context(), n); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", value, err, want)
+		}
+		n.Confirm = true
+		if got, err := client.AddIndicators(t.Context(), n); err != nil || got.Added != 1 {
+			t.Errorf("%s, confirmed: %+v, %v", value, got, err)
+		}
 	}
 }

@@ -138,9 +138,11 @@ func indicatorDocs() map[string]schemaDocs {
 			"list": doc(
 				"Name of the import that maintains the indicators. It changes none that a person or another import maintains",
 				length(0, federation.MaxIndicatorList)),
-			"confirm": doc("Add values that occur here only in alerts that must not leave this site. Otherwise the response has the status 409"),
+			"confirm": doc("Add private and reserved networks, and values that occur here only in alerts that must not " +
+				"leave this site. Otherwise the response has the status 409"),
 		},
 		"IndicatorImport": indicatorImportDocs(), "IndicatorsImported": indicatorsImportedDocs(),
+		"ImportPreview":  importPreviewDocs(),
 		"IndicatorInput": {"value": value, "type": kind, "reason": reason, "until": doc(until), "tlp": tlp},
 		"IndicatorsAdded": {
 			"added":     doc("Number of new or changed indicators", atLeast(0)),

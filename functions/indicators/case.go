@@ -14,7 +14,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// addFromCase adds IOCs of a case as indicators, with the checks of [watcher.add].
+// addFromCase adds IOCs of a case as indicators, with the checks of [watcher.add]. A private address is never
+// suggested, so a person has chosen it, and only a network needs a confirmation too.
 func (w watcher) addFromCase(ctx context.Context, q ask.CaseWatch) (added ask.IndicatorsAdded, err error) {
 	c, err := w.store.Case(ctx, strings.ToLower(q.ID))
 	if err != nil {
@@ -44,9 +45,13 @@ func (w watcher) addFromCase(ctx context.Context, q ask.CaseWatch) (added ask.In
 			n.Items = append(n.Items, ask.IndicatorInput{Type: v.Type, Value: v.Value, TLP: labelOf(v, c, alerts)})
 		}
 	}
+	check := w.checkMayLeave
+	if slices.ContainsFunc(values, federation.IsNetwork) {
+		check = w.checkByHand
+	}
 	if len(n.Items) > 0 {
 		if err = n.Validate(); err == nil {
-			added, err = w.add(ctx, n)
+			added, err = w.addChecked(ctx, n, check)
 		}
 	}
 	added.Unchanged = len(iocs) - added.Added

@@ -1,6 +1,7 @@
 package indicators
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -20,21 +21,26 @@ const (
 )
 
 // importList replaces the indicators of a list with its current values.
-func (w watcher) importList(ctx context.Context, n ask.IndicatorImport) (result ask.IndicatorsImported, err error) {
-	if n.SHA256 != "" {
-		if n.Items, err = w.readListFile(ctx, n.SHA256); err != nil {
-			return result, err
-		}
-	}
+func (w watcher) importList(ctx context.Context, n ask.IndicatorImport) (ask.IndicatorsImported, error) {
 	site := &ownSite{w: w, list: n.List}
-	plan, err := indicatorimport.Compare(ctx, site, n, w.now())
-	if err != nil {
-		return result, err
-	}
 	end := w.now().Add(importWriteTime)
-	result, err = plan.Apply(ctx, site, func() bool { return w.now().After(end) })
-	result.Excluded = site.excluded
-	return result, err
+	compare := func() (plan indicatorimport.Plan, err error) {
+		if n.SHA256 != "" {
+			if n.Items, err = w.readListFile(ctx, n.SHA256); err != nil {
+				return plan, err
+			}
+		}
+		return indicatorimport.Compare(ctx, site, n, w.now())
+	}
+	return w.imports.Continue(n, compare, func(plan *indicatorimport.Plan) (result ask.IndicatorsImported, err error) {
+		if n.DryRun {
+			result, err = site.preview(ctx, plan, end)
+		} else {
+			result, err = plan.Apply(ctx, site, func() bool { return w.now().After(end) })
+		}
+		result.Excluded = site.excluded
+		return result, cmp.Or(err, ctx.Err()) // after its time limit, the client repeats the request
+	})
 }
 
 // readListFile returns the items in an uploaded file.
@@ -100,13 +106,18 @@ func (s *ownSite) AddIndicators(ctx context.Context, n ask.NewIndicators) (ask.I
 
 // WithdrawIndicators implements [indicatorimport.Site]. It keeps the indicators that another list contains.
 func (s *ownSite) WithdrawIndicators(ctx context.Context, q ask.WithdrawnIndicators) (ask.IndicatorsWithdrawn, error) {
-	all := make([]federation.Indicator, len(q.Items))
-	for n, item := range q.Items { // they are in the stored form
-		all[n] = federation.Indicator{Type: item.Type, Value: item.Value}
-	}
-	withdrawn, err := s.w.store.RemoveFromList(ctx, s.w.bus.Site().ID, s.list, all, s.w.now())
+	withdrawn, err := s.w.store.RemoveFromList(ctx, s.w.bus.Site().ID, s.list, storedValues(q), s.w.now())
 	if err == nil {
 		s.w.wake(ctx, ask.SiteLog)
 	}
 	return ask.IndicatorsWithdrawn{Withdrawn: withdrawn}, err
+}
+
+// storedValues returns the indicators of a request whose items are in the stored form.
+func storedValues(q ask.WithdrawnIndicators) []federation.Indicator {
+	all := make([]federation.Indicator, len(q.Items))
+	for n, item := range q.Items {
+		all[n] = federation.Indicator{Type: item.Type, Value: item.Value}
+	}
+	return all
 }

@@ -12,8 +12,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicatorimport"
 	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/internal/match"
+	"github.com/auroramesh/auroramesh/internal/reserved"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -37,7 +39,7 @@ const (
 // not share.
 func New(gate federation.Gate, reportNotShared bool, st *store.Store, bus *function.Bus, log *slog.Logger,
 	now func() time.Time) function.Function {
-	w := watcher{gate, reportNotShared, tablesOf(st), bus, log, now, &allowCache{}}
+	w := watcher{gate, reportNotShared, tablesOf(st), bus, log, now, &allowCache{}, &indicatorimport.Runs{}}
 	return function.Function{
 		Name:        ask.Indicators,
 		Description: "Watches for the values that people at any site have added as indicators.",
@@ -51,6 +53,8 @@ func New(gate federation.Gate, reportNotShared bool, st *store.Store, bus *funct
 			function.Reply(ask.WithdrawIndicators, w.withdraw),
 			// One import at a time, because a long list needs much memory.
 			function.Reply(ask.ImportIndicators, w.importList,
+				function.Timeout(ask.ImportTimeout), function.Parallel(1)),
+			function.Reply(indicatorimport.Preview, w.previewImport,
 				function.Timeout(ask.ImportTimeout), function.Parallel(1)),
 			function.OnWake(w.search, function.CancelOnStop()),
 			function.Every(watchInterval, w.watch, function.Named("watch"), function.CancelOnStop()),
@@ -68,6 +72,7 @@ type watcher struct {
 	log             *slog.Logger
 	now             func() time.Time
 	allowed         *allowCache
+	imports         *indicatorimport.Runs
 }
 
 func (w watcher) list(ctx context.Context, q federation.IndicatorQuery) (ask.List[federation.Indicator], error) {
@@ -99,12 +104,18 @@ func (w watcher) watched(ctx context.Context, q ask.ValuesQuery) (ask.Indicators
 }
 
 func (w watcher) add(ctx context.Context, n ask.NewIndicators) (ask.IndicatorsAdded, error) {
+	return w.addChecked(ctx, n, w.checkByHand)
+}
+
+// addChecked adds indicators if the request is confirmed or passes the check.
+func (w watcher) addChecked(ctx context.Context, n ask.NewIndicators,
+	check func(context.Context, []federation.Indicator) error) (ask.IndicatorsAdded, error) {
 	all, err := w.read(n)
 	if err != nil {
 		return ask.IndicatorsAdded{}, err
 	}
 	if !n.Confirm {
-		if err := w.checkMayLeave(ctx, all); err != nil {
+		if err := check(ctx, all); err != nil {
 			return ask.IndicatorsAdded{}, err
 		}
 	}
@@ -153,6 +164,27 @@ func (w watcher) read(n ask.NewIndicators) ([]federation.Indicator, error) {
 		all = append(all, i)
 	}
 	return all, nil
+}
+
+// checkByHand is [watcher.checkMayLeave], and also returns a Conflict error if a private or reserved network would
+// reach the block lists. The error has both reasons, because one confirmation answers both.
+func (w watcher) checkByHand(ctx context.Context, all []federation.Indicator) error {
+	var private []string
+	for _, i := range all {
+		if i.Type == string(federation.IP) && i.TLP.OrDefault().Shareable() && reserved.Overlaps(i.Value) {
+			private = append(private, i.Value)
+		}
+	}
+	err := w.checkMayLeave(ctx, all)
+	if len(private) == 0 || err != nil && !fault.Is(err, fault.Conflict) {
+		return err
+	}
+	end := "To add them anyway, confirm it"
+	if err != nil {
+		end = "Also, " + fault.Of(err).Message
+	}
+	return fault.New(fault.Conflict, "these values have private or reserved addresses, so each site would watch and "+
+		"block its own hosts: %s. %s", strings.Join(private, ", "), end)
 }
 
 // checkMayLeave returns a Conflict error if a value occurs at this site, but only in alerts whose label forbids

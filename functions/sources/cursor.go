@@ -35,6 +35,9 @@ func (w *worker) identity() string {
 	if w.Kind() == federation.SourceIndicators { // each setting can change the result of an import
 		parts = fmt.Sprintf("%q %d %d %t", []any{w.Indicators, w.Format, w.Column, w.Markings, w.TLP}, w.Until, w.MaxAge,
 			w.AllAttributes)
+		if w.Private {
+			parts += " private"
+		}
 	}
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(parts)))
 }

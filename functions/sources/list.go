@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/feed"
 	"github.com/auroramesh/auroramesh/shared/filetransfer"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
@@ -30,12 +31,13 @@ func (w *worker) importList(ctx context.Context, c cursor) error {
 	if w.Until != 0 {
 		refresh = min(refresh, w.Until.Duration()/4)
 	}
+	var cache feed.Cache
 	return w.repeat(ctx, c, listRetry, func(c cursor) (cursor, time.Duration, error) {
 		now := w.site.now()
 		if now.Sub(c.Covered).Abs() >= refresh {
 			c.ETag = ""
 		}
-		d, err := w.Download(ctx, c.ETag, now)
+		d, err := w.Download(ctx, c.ETag, &cache, now)
 		if err != nil || d.IsUnchanged {
 			return c, d.Pause, err
 		}
@@ -51,29 +53,35 @@ func (w *worker) importList(ctx context.Context, c cursor) error {
 // sendList replaces the indicators of a list. It waits while the function indicators is not available, as at the start
 // of a site, so that the list is not downloaded again.
 func (w *worker) sendList(ctx context.Context, n ask.IndicatorImport) (ask.IndicatorsImported, error) {
-	const attempts = 8
 	bus := w.site.bus
-	transport := indicatorimport.Transport{
+	result, err := indicatorimport.Transport{
 		Upload: func(ctx context.Context, file []byte) (ask.File, error) {
-			return filetransfer.Write(ctx, bus, bytes.NewReader(file))
+			return whenAvailable(ctx, func() (ask.File, error) { return filetransfer.Write(ctx, bus, bytes.NewReader(file)) })
 		},
 		Import: func(ctx context.Context, n ask.IndicatorImport) (ask.IndicatorsImported, error) {
-			ctx, cancel := context.WithTimeout(ctx, ask.ImportTimeout)
-			defer cancel()
-			return function.Ask(ctx, bus, bus.Site().ID, ask.ImportIndicators, n)
+			return whenAvailable(ctx, func() (ask.IndicatorsImported, error) {
+				ctx, cancel := context.WithTimeout(ctx, ask.ImportTimeout)
+				defer cancel()
+				return function.Ask(ctx, bus, bus.Site().ID, ask.ImportIndicators, n)
+			})
 		},
+	}.Send(ctx, n)
+	if fault.Is(err, fault.Conflict) {
+		if problem, ok := strings.CutSuffix(fault.Of(err).Message, indicatorimport.HowToConfirm); ok {
+			err = fmt.Errorf("%simport it once with: auroramesh indicators import URL --list %s --yes", problem, w.Name)
+		}
 	}
+	return result, err
+}
+
+// whenAvailable repeats a request for some time while its function is not available.
+func whenAvailable[T any](ctx context.Context, request func() (T, error)) (T, error) {
+	const attempts = 8
 	for attempt := 0; ; attempt++ {
-		result, err := transport.Send(ctx, n)
-		if fault.Is(err, fault.Unavailable) && attempt < attempts && backoff.Sleep(ctx, retryDelay(attempt)) == nil {
-			continue
+		result, err := request()
+		if !fault.Is(err, fault.Unavailable) || attempt == attempts || backoff.Sleep(ctx, retryDelay(attempt)) != nil {
+			return result, err
 		}
-		if fault.Is(err, fault.Conflict) {
-			if problem, ok := strings.CutSuffix(fault.Of(err).Message, indicatorimport.HowToConfirm); ok {
-				err = fmt.Errorf("%simport it once with: auroramesh indicators import URL --list %s --yes", problem, w.Name)
-			}
-		}
-		return result, err
 	}
 }
 

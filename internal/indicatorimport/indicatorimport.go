@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/label"
+	"github.com/auroramesh/auroramesh/internal/reserved"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -41,10 +42,12 @@ type SharingSite interface {
 
 // Plan contains the changes of an import.
 type Plan struct {
-	list  string
-	items []ask.IndicatorInput // the distinct values of the list
-	add   []int                // ascending indexes of the items to add
-	gone  []key
+	list         string
+	items        []ask.IndicatorInput // the distinct values of the list
+	add          []int                // ascending indexes of the items to add
+	gone         []key
+	private      int  // number of values that were left out
+	needsConfirm bool // only in a dry run
 }
 
 type key struct{ kind, value string }
@@ -55,7 +58,7 @@ type key struct{ kind, value string }
 // To fit a long list into the memory of a function, Compare overwrites n.Items, and keeps only one page of the stored
 // indicators at a time.
 func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Time) (Plan, error) {
-	items, index, err := distinct(n.Items)
+	items, index, private, err := distinct(n.Items, n.Private)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -95,12 +98,14 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 			return Plan{}, err
 		}
 	}
-	if len(gone) >= guardFrom && 2*len(gone) > before && !n.Confirm {
+	needsConfirm := len(gone) >= guardFrom && 2*len(gone) > before && !n.Confirm
+	if needsConfirm && !n.DryRun {
 		return Plan{}, fault.New(fault.Conflict,
 			"the import would withdraw %d of the %d values of the list; nothing was changed. If that is right, %s",
 			len(gone), before, HowToConfirm)
 	}
-	p := Plan{list: n.List, items: items, gone: slices.Collect(maps.Keys(gone))}
+	p := Plan{list: n.List, items: items, private: private, needsConfirm: needsConfirm}
+	p.gone = slices.SortedFunc(maps.Keys(gone), func(a, b key) int { return strings.Compare(a.value, b.value) })
 	for i := range items {
 		if i < n.Skip || isCurrent[i] {
 			continue
@@ -118,11 +123,17 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 
 // distinct converts the types and values of the items, in place, to the form in which a site stores them. It returns
 // one item per value, and the index of each. If a value occurs twice, the last item counts, with the strictest label.
-func distinct(items []ask.IndicatorInput) (all []ask.IndicatorInput, index map[key]int, err error) {
+// Unless withPrivate is set, it leaves out the private and reserved networks, and counts them.
+func distinct(items []ask.IndicatorInput, withPrivate bool) (
+	all []ask.IndicatorInput, index map[key]int, private int, err error) {
 	all, index = items[:0], make(map[key]int, len(items))
 	for _, item := range items {
 		if item.Type, item.Value, err = item.Read(); err != nil {
-			return nil, nil, err
+			return nil, nil, 0, err
+		}
+		if !withPrivate && item.Type == string(federation.IP) && reserved.Overlaps(item.Value) {
+			private++
+			continue
 		}
 		if i, ok := index[key{item.Type, item.Value}]; ok {
 			item.TLP = label.Strictest(all[i].TLP, item.TLP)
@@ -132,7 +143,7 @@ func distinct(items []ask.IndicatorInput) (all []ask.IndicatorInput, index map[k
 		index[key{item.Type, item.Value}] = len(all)
 		all = append(all, item)
 	}
-	return all, index, nil
+	return all, index, private, nil
 }
 
 // eachActive calls visit for each active indicator that the site has imported from a list.
@@ -176,10 +187,14 @@ func isOutdated(was federation.Indicator, item ask.IndicatorInput, until *time.T
 	return wanted < remaining || remaining < wanted/2 || wanted > period+periodTolerance
 }
 
+// NeedsConfirm reports whether the plan of a dry run withdraws so much that the import needs a confirmation.
+func (p *Plan) NeedsConfirm() bool { return p.needsConfirm }
+
 // Apply makes the changes in batches, the withdrawals last. Before each batch except the first, it calls pause, and
-// returns an incomplete result if pause returns true.
-func (p Plan) Apply(ctx context.Context, site Site, pause func() bool) (ask.IndicatorsImported, error) {
-	result := ask.IndicatorsImported{Values: len(p.items), Next: len(p.items)}
+// returns an incomplete result if pause returns true. It removes the changes that it has made from the plan, and counts
+// them also if it returns an error.
+func (p *Plan) Apply(ctx context.Context, site Site, pause func() bool) (ask.IndicatorsImported, error) {
+	result := ask.IndicatorsImported{Values: len(p.items), Next: len(p.items), Private: p.private}
 	hasStarted := false
 	for indexes := range slices.Chunk(p.add, ask.MaxIndicators) {
 		if hasStarted && pause() {
@@ -195,7 +210,7 @@ func (p Plan) Apply(ctx context.Context, site Site, pause func() bool) (ask.Indi
 		if err != nil {
 			return result, err
 		}
-		result.Added, hasStarted = result.Added+r.Added, true
+		result.Added, p.add, hasStarted = result.Added+r.Added, p.add[len(indexes):], true
 	}
 	for keys := range slices.Chunk(p.gone, ask.MaxIndicators) {
 		if hasStarted && pause() {
@@ -210,7 +225,7 @@ func (p Plan) Apply(ctx context.Context, site Site, pause func() bool) (ask.Indi
 		if err != nil {
 			return result, err
 		}
-		result.Withdrawn, hasStarted = result.Withdrawn+r.Withdrawn, true
+		result.Withdrawn, p.gone, hasStarted = result.Withdrawn+r.Withdrawn, p.gone[len(keys):], true
 	}
 	return result, nil
 }

@@ -63,7 +63,7 @@ func (s site) importBatch(t *testing.T, n ask.IndicatorImport, now time.Time) (a
 
 func addresses(from, to int) (items []ask.IndicatorInput) {
 	for i := from; i < to; i++ {
-		items = append(items, ask.IndicatorInput{Type: "ip", Value: fmt.Sprintf("198.18.%d.%d", i/256, i%256)})
+		items = append(items, ask.IndicatorInput{Type: "ip", Value: fmt.Sprintf("198.20.%d.%d", i/256, i%256)})
 	}
 	return items
 }
@@ -179,7 +179,32 @@ func TestEmptyImportWithdrawsAllButKeptValues(t *testing.T) {
 	if err := n.Validate(); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := s.importBatch(t, n, noon); err != nil || got.Withdrawn != 2 || s.active["198.18.0.0"].Value == "" {
+	if got, err := s.importBatch(t, n, noon); err != nil || got.Withdrawn != 2 || s.active["198.20.0.0"].Value == "" {
 		t.Errorf("got %+v, %v, active: %v", got, err, s.active)
+	}
+}
+
+func TestLongImportComparesOnceAndCountsChangesOfLostResponses(t *testing.T) {
+	s := siteWith(t, addresses(4000, 5600))
+	var runs indicatorimport.Runs
+	var comparisons, added, withdrawn int
+	n := ask.IndicatorImport{List: "blocked", Items: addresses(0, 2200), Confirm: true}
+	for request, more := 1, true; more; request++ {
+		got, err := runs.Continue(n, func() (indicatorimport.Plan, error) {
+			comparisons++
+			return indicatorimport.Compare(t.Context(), s, n, noon)
+		}, func(p *indicatorimport.Plan) (ask.IndicatorsImported, error) {
+			r, err := p.Apply(t.Context(), s, func() bool { return true })
+			if request == 3 || request == 7 {
+				err = context.DeadlineExceeded
+			}
+			return r, err
+		})
+		if isLost := request == 1; err == nil && !isLost {
+			added, withdrawn, n.Skip, more = added+got.Added, withdrawn+got.Withdrawn, got.Next, got.More
+		}
+	}
+	if comparisons != 1 || added != 2200 || withdrawn != 1600 || len(s.active) != 2200 {
+		t.Errorf("%d comparisons, %d added, %d withdrawn, %d active", comparisons, added, withdrawn, len(s.active))
 	}
 }

@@ -1,14 +1,23 @@
 package indicatorimport
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/feed"
+	"github.com/auroramesh/auroramesh/shared/function"
 )
+
+// Preview is the endpoint for a dry run. [ask.ImportIndicators] is not safe for it during an upgrade, because the
+// function of version 0.3.0 does not know [ask.IndicatorImport.DryRun].
+var Preview = function.Endpoint[ask.IndicatorImport, ask.IndicatorsImported]{
+	Function: ask.Indicators, Name: "preview", Doc: "return what the import of a list would change",
+}
 
 // Request returns the request that imports the values of a source, without the name of the list. It returns an error
 // if the source cannot be the whole list. The parameter name stands for the source in errors.
@@ -61,12 +70,28 @@ func (t Transport) Send(ctx context.Context, n ask.IndicatorImport) (total ask.I
 		if err != nil {
 			return total, err
 		}
-		part.Added, part.Withdrawn = part.Added+total.Added, part.Withdrawn+total.Withdrawn
-		part.Excluded += total.Excluded
-		if total, n.Skip = part, part.Next; !total.More {
+		if total, n.Skip = sum(total, part), part.Next; !total.More {
 			return total, nil
 		}
 	}
+}
+
+// maxNamed is the number of values in each list of an [ask.ImportPreview].
+const maxNamed = 100
+
+// sum returns the result of a request together with the changes of earlier requests.
+func sum(earlier, part ask.IndicatorsImported) ask.IndicatorsImported {
+	part.Added += earlier.Added
+	part.Withdrawn += earlier.Withdrawn
+	part.Excluded += earlier.Excluded
+	if p := part.Preview; p != nil {
+		before := cmp.Or(earlier.Preview, &ask.ImportPreview{})
+		first := func(a, b []string) []string { return slices.Concat(a, b)[:min(len(a)+len(b), maxNamed)] }
+		part.Preview = &ask.ImportPreview{
+			Added: first(before.Added, p.Added), Withdrawn: first(before.Withdrawn, p.Withdrawn), NeedsConfirm: p.NeedsConfirm,
+		}
+	}
+	return part
 }
 
 // maxInline is the size in bytes up to which the values of a list are part of the request instead of a file.

@@ -73,6 +73,7 @@ type Source struct {
 	MaxAge        Period `yaml:"max_age" for:"indicators"`
 	Column        string `yaml:"column" for:"indicators"`
 	AllAttributes bool   `yaml:"all_attributes" for:"indicators"`
+	Private       bool   `yaml:"private" for:"indicators"`
 }
 
 // Defaults of a source.

@@ -22,7 +22,7 @@ type Download struct {
 	feed.List
 	// Import is the request that imports the list.
 	Import ask.IndicatorImport
-	// ETag identifies this version of the list. It is empty if the list has none, or consists of several files.
+	// ETag identifies this version of the list. It is empty if the list has none, or if several files were read.
 	ETag string
 	// IsUnchanged is set if the list still has the given ETag. The other fields are then empty.
 	IsUnchanged bool
@@ -31,8 +31,8 @@ type Download struct {
 }
 
 // Download reads the list of a source of indicators, unless it still has the given ETag, which may be empty. It returns
-// an error if the result is unlikely to be the list.
-func (s Source) Download(ctx context.Context, etag string, now time.Time) (d Download, err error) {
+// an error if the result is unlikely to be the list. The cache can be nil.
+func (s Source) Download(ctx context.Context, etag string, cache *feed.Cache, now time.Time) (d Download, err error) {
 	transport, header, err := s.connection()
 	if err != nil {
 		return d, err
@@ -43,7 +43,7 @@ func (s Source) Download(ctx context.Context, etag string, now time.Time) (d Dow
 	watched := &watchedTransport{RoundTripper: transport, ifNoneMatch: etag}
 	d.List, err = feed.Source{
 		Location: s.Indicators, Format: s.Format, Column: s.Column, Client: &http.Client{Transport: watched}, Now: now,
-		MaxAge: s.MaxAge.Duration(), AllAttributes: s.AllAttributes,
+		MaxAge: s.MaxAge.Duration(), AllAttributes: s.AllAttributes, Private: s.Private, Cache: cache,
 	}.WithMarkings(label.ParseMarkings(new(fault.Fields), s.Markings)).WithHeader(header).Read(ctx)
 	switch {
 	case watched.isUnchanged:
@@ -57,7 +57,7 @@ func (s Source) Download(ctx context.Context, etag string, now time.Time) (d Dow
 		d.ETag = watched.etag
 	}
 	d.Import, err = indicatorimport.Request(d.List, s.Location())
-	if d.Import.List, d.Import.TLP = s.Name, s.TLP; s.Until != 0 {
+	if d.Import.List, d.Import.TLP, d.Import.Private = s.Name, s.TLP, s.Private; s.Until != 0 {
 		d.Import.Until = new(now.Add(s.Until.Duration()))
 	}
 	return d, err

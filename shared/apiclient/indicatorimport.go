@@ -20,6 +20,13 @@ import (
 // also the scope alerts:read.
 func (c *Client) ImportIndicators(ctx context.Context, n ask.IndicatorImport) (ask.IndicatorsImported, error) {
 	result, err := c.importAtSite(ctx, n)
+	if n.DryRun && (fault.Is(err, fault.NotFound) || rejectsField(err, "dry_run")) {
+		return result, fault.New(fault.Unsupported, "the site has an older version, which has no dry run: upgrade it")
+	}
+	if n.Private && rejectsField(err, "private") { // version 0.3.0 always imports these networks
+		n.Private = false
+		return c.importAtSite(ctx, n)
+	}
 	if !fault.Is(err, fault.NotFound) {
 		return result, err
 	}
@@ -33,6 +40,11 @@ func (c *Client) ImportIndicators(ctx context.Context, n ask.IndicatorImport) (a
 		return result, err
 	}
 	return plan.Apply(ctx, c, func() bool { return false })
+}
+
+// rejectsField reports whether a site has rejected a field of the request.
+func rejectsField(err error, name string) bool {
+	return err != nil && slices.ContainsFunc(fault.Of(err).Fields, func(f fault.Field) bool { return f.Name == name })
 }
 
 // importAtSite sends the requests of an import. The error is NotFound if the site lacks a route.

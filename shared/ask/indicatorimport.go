@@ -36,6 +36,10 @@ type IndicatorImport struct {
 	TLP   federation.TLP `json:"tlp,omitempty"`
 	// Confirm permits an import that withdraws more than half of the list.
 	Confirm bool `json:"confirm,omitempty"`
+	// Private also imports private and reserved addresses, and the networks that contain them.
+	Private bool `json:"private,omitempty"`
+	// DryRun changes nothing. The result says what the import would change.
+	DryRun bool `json:"dry_run,omitempty"`
 	// Skip continues an import: see [IndicatorsImported].
 	Skip int `json:"skip,omitempty"`
 }
@@ -50,6 +54,19 @@ type IndicatorsImported struct {
 	// More is set if the import is not complete. To continue, send the same request with Skip set to Next.
 	More bool `json:"more"`
 	Next int  `json:"next"`
+	// Private is the number of private and reserved networks that the import has left out. Values does not count them.
+	Private int `json:"private,omitempty"`
+	// Preview is set after a dry run.
+	Preview *ImportPreview `json:"preview,omitempty"`
+}
+
+// ImportPreview names the first 100 values that an import would add or extend, and the first 100 that it would
+// withdraw.
+type ImportPreview struct {
+	Added     []string `json:"added,omitempty"`
+	Withdrawn []string `json:"withdrawn,omitempty"`
+	// NeedsConfirm is set if the import would fail without [IndicatorImport.Confirm].
+	NeedsConfirm bool `json:"needs_confirm"`
 }
 
 var sha256Pattern = regexp.MustCompile(`^[0-9a-f]{64}$`)

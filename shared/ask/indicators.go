@@ -41,7 +41,7 @@ type NewIndicators struct {
 	// List is the name of the import that maintains the indicators.
 	List string `json:"list,omitempty"`
 	// Confirm permits telling a value to the other sites although it occurs here only in alerts that must not leave this
-	// site.
+	// site, or although it is a private or reserved network.
 	Confirm bool `json:"confirm,omitempty"`
 }
 

@@ -102,6 +102,18 @@ func init() {
 		_, _, err := s.ImportIndicators(ctx, dbtest.Own.ID, listed, dbtest.T0)
 		return err
 	}}
+	moreCalls["PreviewImport"] = []func(context.Context,
+		*store.Store) error{func(ctx context.Context, s *store.Store) error {
+		listed := []federation.Indicator{dbtest.WatchedFor("203.0.113.8", "feed")}
+		_, _, err := s.PreviewImport(ctx, dbtest.Own.ID, listed, dbtest.T0)
+		return err
+	}}
+	moreCalls["PreviewRemoval"] = []func(context.Context,
+		*store.Store) error{func(ctx context.Context, s *store.Store) error {
+		listed := []federation.Indicator{dbtest.WatchedFor("203.0.113.8", "feed")}
+		_, err := s.PreviewRemoval(ctx, dbtest.Own.ID, "feed", listed, dbtest.T0)
+		return err
+	}}
 	moreCalls["CompareNewAlerts"] = []func(context.Context,
 		*store.Store) error{func(ctx context.Context, s *store.Store) error {
 		return s.CompareNewAlerts(ctx, dbtest.T0.Add(time.Second))

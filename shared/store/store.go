@@ -83,8 +83,8 @@
 //
 // [IndicatorTables] is [indicatordb.Tables], for indicators and sightings: ActiveIndicators, AddIndicators,
 // CompareNewAlerts, DeleteEndedIndicators, DueIndicators, ImportIndicators, Indicators, IndicatorsInAlerts,
-// ListedIndicators, MatchedIndicators, RemoveFromList, RenewArrivals, SearchIndicatorsAgain, StoreSightings,
-// WithStoredLabels, WithdrawIndicators.
+// ListedIndicators, MatchedIndicators, PreviewImport, PreviewRemoval, RemoveFromList, RenewArrivals,
+// SearchIndicatorsAgain, StoreSightings, WithStoredLabels, WithdrawIndicators.
 //
 // [MuteTables] is [mutedb.Tables], for mute rules: AddMuteRule, ApplyMuteRules, DeleteMuteRule, MuteRules,
 // PreviewMuteRule.

@@ -45,14 +45,14 @@ func excludeFromImports(ctx context.Context, tx bun.Tx, own federation.SiteID, w
 	return storeExclusions(ctx, tx, until)
 }
 
-// withoutExcluded returns the indicators that have no exclusion, and extends the exclusions of the others.
+// withoutExcluded returns the indicators that have no exclusion, and the extended ends of the other exclusions.
 func withoutExcluded(ctx context.Context, tx bun.Tx, own federation.SiteID,
-	all []federation.Indicator) (permitted []federation.Indicator, err error) {
+	all []federation.Indicator) (permitted []federation.Indicator, until map[string]time.Time, err error) {
 	ids, until := idsOf(own, all), map[string]time.Time{}
 	for some := range slices.Chunk(ids, idBatch) {
 		var rows []exclusionRow
 		if err := tx.NewSelect().Model(&rows).Where("indicator_id IN ?", bun.Tuple(some)).Scan(ctx); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		for _, x := range rows {
 			until[x.IndicatorID] = x.Until.Time
@@ -65,7 +65,7 @@ func withoutExcluded(ctx context.Context, tx bun.Tx, own federation.SiteID,
 			permitted = append(permitted, i)
 		}
 	}
-	return permitted, storeExclusions(ctx, tx, until)
+	return permitted, until, nil
 }
 
 // storeExclusions stores exclusions. The parameter until has their ends by the ID of the indicator.

@@ -43,8 +43,11 @@ func (s Tables) ImportIndicators(ctx context.Context, own federation.SiteID, all
 	at time.Time) (changed, excluded int, err error) {
 	err = s.db.Write(ctx, "importing indicators", func(ctx context.Context, tx bun.Tx) error {
 		return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
-			permitted, err := withoutExcluded(ctx, tx, own, all)
+			permitted, until, err := withoutExcluded(ctx, tx, own, all)
 			if err != nil {
+				return err
+			}
+			if err := storeExclusions(ctx, tx, until); err != nil {
 				return err
 			}
 			excluded = len(all) - len(permitted)
@@ -60,17 +63,27 @@ func (s Tables) ImportIndicators(ctx context.Context, own federation.SiteID, all
 func addIndicators(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID,
 	all []federation.Indicator, at time.Time) (int, error) {
 	ids := idsOf(own, all)
-	stored, err := indicatorsByID(ctx, tx, ids)
+	stored, listings, err := readWithListings(ctx, tx, ids)
 	if err != nil {
 		return 0, err
 	}
-	listings, err := readListings(ctx, tx, ids)
+	changed, listed, replaced := additions(own, all, stored, listings, at)
+	if err := deleteListings(ctx, tx, replaced); err != nil {
+		return 0, err
+	}
+	err = sqldb.ReplaceAll(ctx, tx, listed, sqldb.ReplaceOn("list, indicator_id", "reason", "tlp", "until", "updated_at"))
 	if err != nil {
 		return 0, err
 	}
-	var changed []federation.Indicator
-	var listed []listingRow
-	replaced := map[string][]string{} // IDs of indicators, by list
+	return len(changed), appendChanged(ctx, tx, head, own, stored, changed, at)
+}
+
+// additions returns what adding indicators changes: the indicators, the new listings, and for each list the IDs of the
+// indicators whose listings are outdated.
+func additions(own federation.SiteID, all []federation.Indicator, stored map[string]indicatorRow,
+	listings map[string][]listingRow, at time.Time) (
+	changed []federation.Indicator, listed []listingRow, replaced map[string][]string) {
+	ids, replaced := idsOf(own, all), map[string][]string{}
 	for n, i := range all {
 		r, others := stored[ids[n]], listings[ids[n]]
 		var was listingRow
@@ -105,14 +118,7 @@ func addIndicators(ctx context.Context, tx bun.Tx, head *logdb.Head, own federat
 			changed = append(changed, i)
 		}
 	}
-	if err := deleteListings(ctx, tx, replaced); err != nil {
-		return 0, err
-	}
-	err = sqldb.ReplaceAll(ctx, tx, listed, sqldb.ReplaceOn("list, indicator_id", "reason", "tlp", "until", "updated_at"))
-	if err != nil {
-		return 0, err
-	}
-	return len(changed), appendChanged(ctx, tx, head, own, stored, changed, at)
+	return changed, listed, replaced
 }
 
 // appendChanged writes the entries for new and changed indicators. The parameter stored has their earlier rows.
@@ -142,30 +148,11 @@ func (s Tables) RemoveFromList(ctx context.Context, own federation.SiteID, list 
 			if err := deleteListings(ctx, tx, map[string][]string{list: ids}); err != nil {
 				return err
 			}
-			stored, err := indicatorsByID(ctx, tx, ids)
+			stored, listings, err := readWithListings(ctx, tx, ids)
 			if err != nil {
 				return err
 			}
-			listings, err := readListings(ctx, tx, ids)
-			if err != nil {
-				return err
-			}
-			var gone, moved []federation.Indicator
-			successors := map[string][]string{} // IDs of indicators, by list
-			for _, id := range ids {
-				r, others := stored[id], listings[id]
-				if !r.isActive(at) || r.List != list {
-					continue
-				}
-				i := r.indicator()
-				if len(others) == 0 || !others[0].Until.After(at) {
-					gone = append(gone, i)
-					continue
-				}
-				l := others[0]
-				i.List, i.Reason, i.TLP, i.Until = l.List, l.Reason, label.Strictest(i.TLP, l.TLP), l.Until.Time
-				moved, successors[l.List] = append(moved, i), append(successors[l.List], id)
-			}
+			gone, moved, successors := removals(list, ids, stored, listings, at)
 			if err := deleteListings(ctx, tx, successors); err != nil {
 				return err
 			}
@@ -177,6 +164,29 @@ func (s Tables) RemoveFromList(ctx context.Context, own federation.SiteID, list 
 		})
 	})
 	return withdrawn, err
+}
+
+// removals returns what removing values from a list changes: the indicators that end, those that another list takes
+// over, and the IDs of the latter for each list.
+func removals(list string, ids []string, stored map[string]indicatorRow, listings map[string][]listingRow,
+	at time.Time) (gone, moved []federation.Indicator, successors map[string][]string) {
+	successors = map[string][]string{}
+	for _, id := range ids {
+		r := stored[id]
+		others := slices.DeleteFunc(slices.Clone(listings[id]), func(l listingRow) bool { return l.List == list })
+		if !r.isActive(at) || r.List != list {
+			continue
+		}
+		i := r.indicator()
+		if len(others) == 0 || !others[0].Until.After(at) {
+			gone = append(gone, i)
+			continue
+		}
+		l := others[0]
+		i.List, i.Reason, i.TLP, i.Until = l.List, l.Reason, label.Strictest(i.TLP, l.TLP), l.Until.Time
+		moved, successors[l.List] = append(moved, i), append(successors[l.List], id)
+	}
+	return gone, moved, successors
 }
 
 // ListedIndicators returns a page of the values of a list whose active indicators a person or another list maintains.
@@ -213,6 +223,15 @@ func (s Tables) ListedIndicators(ctx context.Context, list, after string, limit 
 		next = rows[limit-1].IndicatorID
 	}
 	return page, next, nil
+}
+
+// readWithListings returns indicators and their listings, by their ID.
+func readWithListings(ctx context.Context, tx bun.IDB, ids []string) (
+	stored map[string]indicatorRow, listings map[string][]listingRow, err error) {
+	if stored, err = indicatorsByID(ctx, tx, ids); err == nil {
+		listings, err = readListings(ctx, tx, ids)
+	}
+	return stored, listings, err
 }
 
 // readListings returns the listings of indicators by their ID, the one with the latest end first.

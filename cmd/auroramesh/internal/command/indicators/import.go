@@ -17,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/headerlines"
 	"github.com/auroramesh/auroramesh/internal/indicatorimport"
 	"github.com/auroramesh/auroramesh/internal/label"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/feed"
@@ -24,7 +25,7 @@ import (
 
 type importCmd struct {
 	siteclient.Flags
-	Source        string   `arg:"" help:"File, folder or URL: text, CSV, a MISP feed or event, a STIX bundle, or a TAXII 2.1 collection. - is standard input."`
+	Source        string   `arg:"" help:"File, folder or URL: text, CSV, JSON Lines, a MISP feed or event, a STIX bundle, or a TAXII 2.1 collection. - is standard input."`
 	Name          string   `name:"list" required:"" placeholder:"NAME" help:"Name of the list. The next import with this name withdraws the values that are missing."`
 	Format        string   `placeholder:"WORD" help:"Format, if it is not recognised: text, csv, misp, stix or taxii."`
 	Column        string   `placeholder:"NAME" help:"Column of a CSV file with the values: its name or its number. Default: a column such as value or indicator, or else all columns such as domain and ip, or else the column with the most values. Columns of hashes or defanged values count too."`
@@ -37,6 +38,8 @@ type importCmd struct {
 	Header        []string `env:"AURORAMESH_IMPORT_HEADER" sep:"none" placeholder:"NAME:VALUE" help:"Header for the URL, or @FILE with one header per line (${env})."`
 	MaxAge        string   `placeholder:"AGE" help:"Skip the values that the source last changed or saw longer ago, for example 180d. Without it, the import warns of addresses older than a year."`
 	AllAttributes bool     `help:"Also import the attributes of MISP that lack to_ids."`
+	Private       bool     `help:"Also import private and reserved addresses, and the networks that contain them."`
+	DryRun        bool     `help:"Show what the import would change, and change nothing."`
 	Yes           bool     `short:"y" help:"Permit an import that withdraws more than half of the list."`
 }
 
@@ -88,7 +91,7 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env) error {
 	defer cancel()
 	source := feed.Source{
 		Location: c.Source, Stdin: env.In, Format: c.Format, Column: c.Column, User: c.User, Password: c.Password,
-		Client: http.DefaultClient, Now: now, MaxAge: maxAge, AllAttributes: c.AllAttributes,
+		Client: http.DefaultClient, Now: now, MaxAge: maxAge, AllAttributes: c.AllAttributes, Private: c.Private,
 	}.WithMarkings(markings).WithHeader(header)
 	list, err := source.Read(readCtx)
 	if err != nil {
@@ -103,6 +106,7 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	request.List, request.Until, request.TLP, request.Confirm = c.Name, until, tlp, c.Yes
+	request.Private, request.DryRun = c.Private, c.DryRun
 	result, err := client.ImportIndicators(ctx, request)
 	if fault.Is(err, fault.Conflict) {
 		if problem, ok := strings.CutSuffix(fault.Of(err).Message, indicatorimport.HowToConfirm); ok {
@@ -116,9 +120,30 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env) error {
 		fmt.Fprintf(env.Err, "left out: values that a person has withdrawn (indicators add restores them): %d\n",
 			result.Excluded)
 	}
+	if result.Preview != nil {
+		writePreview(env.Out, result)
+	}
 	_, err = fmt.Fprintf(env.Out, "%d values: %d added or extended, %d withdrawn, %d rejected, %d skipped.\n",
 		result.Values, result.Added, result.Withdrawn, len(list.Rejected), list.Skipped+result.Excluded)
 	return err
+}
+
+// writePreview writes the changes of a dry run.
+func writePreview(w io.Writer, result ask.IndicatorsImported) {
+	write := func(sign string, values []string, total int) {
+		for _, v := range values {
+			fmt.Fprintln(w, sign, output.Plain(v))
+		}
+		if total > len(values) {
+			fmt.Fprintf(w, "%s (%d not shown)\n", sign, total-len(values))
+		}
+	}
+	write("+", result.Preview.Added, result.Added)
+	write("-", result.Preview.Withdrawn, result.Withdrawn)
+	if result.Preview.NeedsConfirm {
+		fmt.Fprintln(w, "The import needs --yes, because it withdraws more than half of the list.")
+	}
+	fmt.Fprintln(w, "Dry run: nothing was changed. The import would have this result:")
 }
 
 // header returns the headers for the URL. Its errors do not contain their values, which are secret.

@@ -136,7 +136,7 @@ type addCmd struct {
 	Until  string   `placeholder:"TIME" help:"End, for example 30d or 2027-01-31 (default: 30 days for an IP address, 365 for a hash, 90 for others)."`
 	TLP    string   `name:"tlp" placeholder:"WORD" help:"Label: clear, green, amber, amber+strict or red (default: the stored label, or amber). With the last two, only this site watches."`
 	Type   string   `placeholder:"WORD" help:"Type of the values, if it cannot be inferred, for example asset or file_path."`
-	Yes    bool     `short:"y" help:"Add values that occur here only in alerts that must not leave this site."`
+	Yes    bool     `short:"y" help:"Add private and reserved networks, and values that occur here only in alerts that must not leave this site."`
 }
 
 func (*addCmd) Help() string {

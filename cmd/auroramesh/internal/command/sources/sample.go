@@ -223,7 +223,7 @@ func (s *sample) finish() error {
 
 // testList shows the first values of a list of indicators.
 func (c *testCmd) testList(ctx context.Context, env *program.Env, src source.Source) error {
-	d, err := src.Download(ctx, "", time.Now())
+	d, err := src.Download(ctx, "", nil, time.Now())
 	for _, r := range d.Rejected[:min(len(d.Rejected), c.Records)] {
 		fmt.Fprintf(env.Err, "%s: %s is %s\n", output.Plain(r.Where), output.Short(r.Value, 80), output.Plain(r.Why))
 	}
