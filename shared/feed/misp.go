@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/label"
+	"github.com/auroramesh/auroramesh/internal/misp"
 )
 
 // mispText is a string, a number or a boolean. The versions of MISP differ in which of them they write.
@@ -24,7 +25,7 @@ func (t *mispText) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-func (t mispText) isSet() bool { return t == "1" || strings.EqualFold(string(t), "true") }
+func (t mispText) isSet() bool { return misp.IsSet(string(t)) }
 
 func (t mispText) time() time.Time { return timeOf(string(t)) }
 
@@ -198,53 +199,21 @@ func (l *List) addAttribute(s Source, event mispEvent, a mispAttribute, outer la
 		where:   "attribute " + a.UUID,
 		changed: cmp.Or(a.LastSeen.time(), a.Timestamp.time(), event.Date.time(), event.Timestamp.time()),
 	}
-	types, values := partsOf(a)
-	switch isContext := !a.ToIDs.isSet(); {
-	case a.Deleted.isSet():
+	attribute := misp.Attribute{Type: a.Type, Value: string(a.Value), ToIDs: string(a.ToIDs), Deleted: string(a.Deleted)}
+	switch use, parts := attribute.Read(); {
+	case use == misp.Deleted:
 		l.skipEnded(e.where, "deleted attributes")
-	case isContext && (len(types) == 0 || a.Type == "link"):
+	case use == misp.Description:
 		l.skip(e.where, "comments, links and other attributes that describe an event")
-	case isContext && !s.AllAttributes:
+	case use == misp.Context && !s.AllAttributes:
 		l.skip(e.where, withoutToIDs)
-	case len(types) == 0:
+	case len(parts) == 0:
 		l.reject(e.where, string(a.Value), "of the type "+a.Type+", which alerts do not contain")
 	default:
 		e.Reason = shorten(strings.TrimSpace(event.Info))
 		e.TLP = l.labelOf(a.addTo(a.Object.addTo(outer, markings), markings))
-		for i := range types {
-			l.addCell(s, e, types[i], values[i])
+		for _, p := range parts {
+			l.addCell(s, e, p.Type, p.Value)
 		}
 	}
-}
-
-// mispTypes maps the types of MISP to those of indicators. In a type with several parts, such as filename|md5, an empty
-// type stands for a part that is no indicator.
-var mispTypes = map[string][]string{
-	"ip-src": {"ip"}, "ip-dst": {"ip"}, "ip-src|port": {"ip", ""}, "ip-dst|port": {"ip", ""},
-	"domain": {"domain"}, "hostname": {"domain"}, "hostname|port": {"domain", ""}, "domain|ip": {"domain", "ip"},
-	"url": {"url"}, "uri": {"url"}, "link": {"url"},
-	"md5": {"hash_md5"}, "sha1": {"hash_sha1"}, "sha256": {"hash_sha256"},
-	"filename|md5": {"", "hash_md5"}, "filename|sha1": {"", "hash_sha1"}, "filename|sha256": {"", "hash_sha256"},
-	"malware-sample":       {"", "hash_md5"},
-	"x509-fingerprint-md5": {"hash_md5"}, "x509-fingerprint-sha1": {"hash_sha1"},
-	"x509-fingerprint-sha256": {"hash_sha256"},
-	"email":                   {"email"}, "email-src": {"email"}, "email-dst": {"email"}, "email-reply-to": {"email"},
-	"whois-registrant-email": {"email"}, "dns-soa-email": {"email"},
-	"filename": {"file_path"}, "mutex": {"mutex"}, "regkey": {"registry_key"}, "regkey|value": {"registry_key", ""},
-	"user-agent": {"user_agent"}, "vulnerability": {"cve"},
-}
-
-// partsOf returns the indicators in an attribute.
-func partsOf(a mispAttribute) (types, values []string) {
-	parts := []string{string(a.Value)}
-	known := mispTypes[a.Type]
-	if len(known) > 1 {
-		parts = strings.SplitN(string(a.Value), "|", len(known))
-	}
-	for i, kind := range known {
-		if kind != "" && i < len(parts) {
-			types, values = append(types, kind), append(values, parts[i])
-		}
-	}
-	return types, values
 }

@@ -160,6 +160,7 @@ func (m *Mapping) mappings() []mapping[node] {
 			d.anyIOC(v)
 		}
 	})
+	add(m.MISPAttributes, "iocs", "", func(record node, d *draft) { d.mispAttributes(m.MISPAttributes, record) })
 	if len(m.Programs) > 0 {
 		rows = append(rows, mapping[node]{m.Programs.String(), "iocs", "see *Programs*", func(record *node, d *draft) {
 			m.Programs.addTo(*record, d)
@@ -341,9 +342,7 @@ func (d *draft) anyIOC(value string) {
 		return
 	}
 	if strings.HasPrefix(value, "[") {
-		for _, m := range stixComparison.FindAllStringSubmatch(value, maxCandidates) {
-			d.typedIOC(m[1], m[2], m[3])
-		}
+		d.stixPattern(value)
 		return
 	}
 	var parts []string
@@ -367,23 +366,5 @@ func (d *draft) anyIOC(value string) {
 	}
 	if _, hash, named := strings.Cut(value, "="); named { // such as SHA256=…
 		d.ioc(anyHash, hash)
-	}
-}
-
-// stixComparison matches a comparison in a STIX pattern: the type of the object, its property and the value.
-var stixComparison = regexp.MustCompile(`([a-z0-9-]+):([^=<>\[\]]*?)\s*=\s*'([^']+)'`)
-
-// typedIOC adds the value of a property of a STIX object.
-func (d *draft) typedIOC(object, property, value string) {
-	switch {
-	case strings.HasPrefix(property, "hashes"):
-		d.ioc(anyHash, value)
-	case object == "file":
-		d.ioc(federation.FilePath, value)
-	case (object == "ipv4-addr" && strings.HasSuffix(value, "/32") || strings.HasSuffix(value, "/128") &&
-		object == "ipv6-addr") && d.corrects():
-		d.anyIOC(value[:strings.LastIndexByte(value, '/')])
-	default:
-		d.anyIOC(value)
 	}
 }

@@ -24,6 +24,9 @@ falconapi:
     - device.local_ip|source_endpoint_address_ip4
     - target_endpoint_host_name
   own_hosts: [[source_ips, source_hosts]]
+misp:
+  misp_attributes: []
+  iocs: ["Event.Attribute[to_ids=true][type!=filename].value", "Event.Object.Attribute[to_ids=true][type!=filename].value"]
 zeek:
   when: [uid]
   external_id: [uid, ts, note]

@@ -144,6 +144,7 @@ func (m *Mapping) paths() []path {
 	for _, r := range []rule{
 		m.Title, m.Severity, m.Source, m.Description, m.ObservedAt, m.ExternalID, m.Closed, m.TLP, m.AssetType,
 		m.AffectedAssets, m.Hosts, m.Sensor, m.IOCs, m.MitreTechniques, m.Accounts, m.Workloads, m.OwnHosts, m.ChangedAt,
+		m.MISPAttributes,
 	} {
 		for r := &r; r != nil; r = r.Otherwise {
 			all = slices.Concat(all, r.paths(), r.With, r.ZoneFrom)

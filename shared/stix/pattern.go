@@ -26,6 +26,24 @@ func ParsePattern(pattern string) (terms []federation.SearchTerm, ok bool) {
 	return terms, ok
 }
 
+// PatternValues returns each value that a pattern requires a property to have. Unlike [ParsePattern], it also returns
+// values that match only together with others, so they describe a threat but are not fit for blocking.
+func PatternValues(pattern string) (terms []federation.SearchTerm) {
+	p := parser{tokens: tokenPattern.FindAllString(pattern, -1)}
+	for len(p.tokens) > 0 {
+		if object, _, isPath := strings.Cut(p.tokens[0], ":"); !isPath || strings.Contains(object, "'") {
+			p.next()
+			continue
+		}
+		for _, c := range p.comparison() {
+			if !c.isCondition {
+				terms = append(terms, c.SearchTerm)
+			}
+		}
+	}
+	return terms
+}
+
 // comparison is a part of a pattern.
 type comparison struct {
 	federation.SearchTerm

@@ -9,7 +9,7 @@ observed_at: Event.timestamp|Event.date
 external_id: Event.uuid
 tlp: {from: Event.Tag.name, note: a tag such as `tlp:green`}
 details: {organisation: Event.Orgc.name, tags: Event.Tag.name}
-iocs:
-  from: ["Event.Attribute[to_ids=true][type!=filename].value", "Event.Object.Attribute[to_ids=true][type!=filename].value"]
-  note: attributes with `to_ids`, except file names
+misp_attributes:
+  from: [Event.Attribute, "Event.Object[deleted!=true][deleted!=1].Attribute"]
+  note: attributes with `to_ids` that are not deleted, except file names
 mitre_techniques: Event.Tag.name

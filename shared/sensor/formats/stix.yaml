@@ -10,5 +10,5 @@ closed: {from: revoked, values: ["true"]}
 tlp: {from: object_marking_refs, note: the markings of TLP 1.0 and 2.0 and those that the bundle has defined before}
 description: description
 details: [indicator_types, pattern]
-iocs: {from: pattern, note: the values in quotes}
+iocs: {from: pattern, note: "the values that it looks for, but not those after `!=` or `NOT`"}
 mitre_techniques: kill_chain_phases.phase_name
