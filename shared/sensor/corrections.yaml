@@ -1,5 +1,5 @@
 # The keys of the built-in mappings that have changed since version 0.3.0, with their values in that version. "when"
-# selects the records whose alerts can differ; without it, all can. See former.go.
+# selects the records whose alerts can differ. See former.go.
 cef:
   when: ["dtz|*MalwareName|*VirusName|*ThreatName|*malware_name|*virus_name|*threat_name"]
   title:

@@ -49,8 +49,8 @@ func (d *draft) corrects() bool {
 // labels and IOCs.
 func (d *draft) mayDiffer() bool { return d.isCorrected || d.TLP != "" || len(d.IOCs.Repaired) > 0 }
 
-// alert020 returns the alert that version 0.2.0 creates from a record. It returns nil if that version creates none, or if
-// no correction applies. data and raw are the parameters of [Options.convert], and now is its draft. The raw
+// alert020 returns the alert that version 0.2.0 creates from a record. It returns nil if that version creates none, or
+// if no correction applies. data and raw are the parameters of [Options.convert], and now is its draft. The raw
 // log of the result is empty if it is unchanged.
 func (o Options) alert020(data, raw []byte, r *record, f format, now *draft) *federation.NewAlert {
 	if f.name == Native || now.isExport {

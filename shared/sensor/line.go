@@ -55,7 +55,8 @@ func (m *Mapping) detectsLines() bool {
 // readLine returns the record in a line. ok is false if the line has another format.
 func (m *Mapping) readLine(text message) (v value, ok bool) {
 	l := m.Line
-	if len(l.Contains) > 0 && !slices.ContainsFunc(l.Contains, func(s string) bool { return strings.Contains(text.line, s) }) {
+	isInLine := func(s string) bool { return strings.Contains(text.line, s) }
+	if len(l.Contains) > 0 && !slices.ContainsFunc(l.Contains, isInLine) {
 		return v, false
 	}
 	fields := newLineFields(m.Format, text)

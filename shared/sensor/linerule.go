@@ -181,7 +181,8 @@ func (l *lineRule) addPairs(to *lineFields, text string) {
 	}
 }
 
-// keyAt returns the key with which a text begins, or an empty string. A key can contain spaces if they separate no pairs.
+// keyAt returns the key with which a text begins, or an empty string. A key can contain spaces if they separate no
+// pairs.
 func (l *lineRule) keyAt(text string) string {
 	const maxKey = 64
 	for i := range min(len(text), maxKey) {

@@ -99,7 +99,7 @@ func beginsWithMinutes(text string) bool {
 	return len(text) > size && text[2] == ':' && text[size] != ':' && strings.Trim(text[:size], digits) == ":"
 }
 
-// cutTraditional removes a header like that of RFC 3164: a time, a zone, a host and a program. Devices omit any of them.
+// cutTraditional removes a header like that of RFC 3164: a time, a zone, a host and a program. Each can be missing.
 func (m *message) cutTraditional(hasPriority bool) bool {
 	at := timeAtStart(m.text)
 	rest, hasTime := strings.CutPrefix(strings.TrimPrefix(m.text[len(at):], ":"), " ")

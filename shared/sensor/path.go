@@ -47,7 +47,7 @@ func (w wildcard) matches(text string) bool {
 
 // parsePath parses the notation of a field.
 func parsePath(text string) (path, error) {
-	p := path{text: strings.ReplaceAll(strings.TrimSpace(text), "| ", "|")}
+	p := path{text: unfolded(text)}
 	for _, alternative := range splitAlternatives(text) {
 		sections, err := parseSections(strings.TrimSpace(alternative))
 		if err != nil {
@@ -57,6 +57,9 @@ func parsePath(text string) (path, error) {
 	}
 	return p, nil
 }
+
+// unfolded returns alternatives without the spaces that YAML puts in place of line breaks.
+func unfolded(text string) string { return strings.ReplaceAll(strings.TrimSpace(text), "| ", "|") }
 
 // splitAlternatives splits text at bars that are not in brackets.
 func splitAlternatives(text string) []string {
@@ -130,7 +133,7 @@ func parseSections(text string) ([]section, error) {
 // bars, and * in a value stands for any text.
 func parseCondition(text string) (condition, error) {
 	name, values, hasValues := cutOutsideBrackets(text, '=')
-	c := condition{text: strings.TrimSpace(values)}
+	c := condition{text: unfolded(values)}
 	name, c.not = strings.CutSuffix(name, "!")
 	var err error
 	if c.field, err = parsePath(name); err != nil || !hasValues {

@@ -175,3 +175,38 @@ func zeekText(s string) string {
 		return string([]byte{byte(c)})
 	})
 }
+
+// row reads the next row of a table.
+func (s *splitter) row() (value, error) {
+	for {
+		v := value{line: s.line}
+		start := s.offset
+		size, complete, err := s.readLine()
+		for read := 0; err == nil && complete && size <= maxText && s.table.isOpen(s.buf[read:], read > 0); {
+			read = len(s.buf)
+			size, complete, err = s.readMore()
+		}
+		if err != nil {
+			return value{}, err
+		}
+		line := bytes.TrimRight(s.buf, "\r\n")
+		switch {
+		case size > maxText:
+			v.err = tooLarge(size, maxText)
+		case isBlank(line):
+			continue
+		case s.table.zeek && line[0] == '#' && size > bufferSize: // the limit of a header of CSV too
+			v.err = tooLarge(size, bufferSize)
+		case s.table.zeek && line[0] == '#':
+			s.table.zeekHeader(string(line))
+			continue
+		case !s.countOnly:
+			v.data, v.err = s.table.row(string(line))
+			v.raw = line
+		}
+		if v.next = s.position(); !complete && v.err != nil {
+			v.next.Offset, v.next.Line = start, v.line-1
+		}
+		return v, nil
+	}
+}
