@@ -16,8 +16,8 @@ func fieldsOf(data []byte) (fields map[string]json.RawMessage, isObject bool) {
 	return fields, err == nil && fields != nil
 }
 
-// fieldAt returns the value at a path such as meta.next, or nil. A key can contain dots itself. A number selects an element
-// of a list, from 0. An empty path gives the whole value.
+// fieldAt returns the value at a path such as meta.next, or nil. A key can contain dots itself. A number selects an
+// element of a list, from 0. An empty path gives the whole value.
 func fieldAt(data json.RawMessage, path string) json.RawMessage {
 	if path == "" {
 		return data

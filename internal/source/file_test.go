@@ -44,7 +44,7 @@ func TestReadNamesFieldValueAndWhatIsAllowed(t *testing.T) {
 		"{name: a, poll: falcon}":                                          "use crowdstrike, defender, elastic, opensearch, sentinel, or the path",
 		"{name: a, poll: defender}":                                        "tenant: is required for defender",
 		"{name: a, poll: crowdstrike, client_id: a}":                       "together with client_secret_file",
-		"{name: a, poll: elastic, url: 'https://es', with: {indices: a}}":  "with.indices: is unknown: elastic has the parameters index, url",
+		"{name: a, poll: elastic, url: 'https://es', with: {indices: a}}":  "with.indices: is unknown: elastic has the parameters index, query, url",
 		"{name: a, poll: elastic, url: 'user:hunter2@es:9200'}":            "url: must begin with https://",
 		"{name: a, indicators: 'ftp://example.com/list?key=hunter2'}":      "indicators: must be a path, or begin with https://",
 		"{name: a, indicators: list.txt, tlp: purple}":                     `tlp "purple"`,
