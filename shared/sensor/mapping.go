@@ -65,7 +65,7 @@ type Mapping struct {
 	AffectedAssets  rule     `yaml:"affected_assets"`
 	Accounts        rule     `yaml:"accounts"`        // assets, except those of the operating system
 	Workloads       rule     `yaml:"workloads"`       // assets whose names have several parts, such as namespace and pod
-	OwnHosts        rule     `yaml:"own_hosts"`       // like Hosts, but a name is an asset unless the host has a foreign address
+	OwnHosts        rule     `yaml:"own_hosts"`       // like Hosts, but a name is an asset unless its address is foreign
 	Programs        programs `yaml:"programs"`        // hashes, which are IOCs unless the program is part of the system
 	Hosts           rule     `yaml:"hosts"`           // addresses, names and URLs, which become assets or IOCs
 	Sensor          rule     `yaml:"sensor"`          // the reporting device, an asset only if there is no other
