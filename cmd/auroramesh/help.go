@@ -58,7 +58,9 @@ Run "auroramesh <command> --help" for the details of a command.
 	return err
 }
 
-var helpOptions = kong.HelpOptions{Compact: true, NoExpandSubcommands: true, ValueFormatter: kong.DefaultHelpValueFormatter}
+var helpOptions = kong.HelpOptions{
+	Compact: true, NoExpandSubcommands: true, ValueFormatter: kong.DefaultHelpValueFormatter,
+}
 
 type helpCmd struct {
 	Command []string `arg:"" optional:"" help:"Command, for example alerts list."`
