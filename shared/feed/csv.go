@@ -22,9 +22,12 @@ var (
 	reasonColumns = []string{"reason", "comment", "description", "threat", "notes", "note", "meta.desc"}
 	labelColumns  = []string{"tlp", "tlp_level", "tlp_marking", "marking", "markings", "traffic_light_protocol"}
 	tagColumns    = []string{"tags", "tag", "labels", "attribute_tag", "event_tag"}
-	untilColumn   = regexp.MustCompile(`^(until|valid_?(until|to)|expir(es?|y|ation)(_?(at|on|date|time|utc))*)$`)
+	untilColumn   = regexp.MustCompile(`^(until|valid[_-]?(until|to)|expir(es?|y|ation))` + timeSuffix + `*$`)
 	dateColumn    = regexp.MustCompile(`^(date|(first|last)_?(seen|online)|added|created|modified|updated|timestamp)`)
 )
+
+// timeSuffix matches a word that can end the name of a column with times, as in "ExpirationDateTime [UTC]".
+const timeSuffix = `(?:[_-]?(?:at|on|date|time|timestamp|[\[(]?utc[\])]?))`
 
 // zeekHeader precedes the names of the columns in a file of Zeek.
 const zeekHeader = "#fields"
@@ -258,6 +261,8 @@ type columnContent struct {
 	names             int // cells with another value, such as a path
 }
 
+func (c columnContent) hasContacts() bool { return 2*c.contacts > c.filled }
+
 // contents returns the content of each column. The sample has the first filled cells, so it finds a sparse column.
 func (t *table) contents() (all []columnContent) {
 	for _, r := range t.rows {
@@ -299,7 +304,7 @@ func (t *table) chooseValues(contents []columnContent) []int {
 			continue
 		case t.isMain(i) && (c.values+c.names > 0 || t.kind >= 0 && c.filled > 0):
 			main = append(main, i)
-		case kind == contextKind || kind == foreignKind || 2*c.contacts > c.filled && len(contents) > 1:
+		case kind == contextKind || kind == foreignKind || c.hasContacts() && len(contents) > 1:
 			continue
 		case kind != "" && kind != fileKind && c.values > 0 && (2*c.values >= c.filled || kind == anyKind):
 			typed = append(typed, i)
@@ -368,8 +373,11 @@ func (s Source) readTable(names []string, rows []row, tlp federation.TLP) (List,
 	for i, c := range contents {
 		if !slices.Contains(t.values, i) && 2*c.values > c.filled {
 			number := strconv.Itoa(i + 1)
-			list.omit(strings.TrimSpace("column "+number+" "+t.name(i)), "a further column with values (--column "+number+
-				" imports it)")
+			what := "a further column with values (--column " + number + " imports it)"
+			if c.hasContacts() {
+				what = "a column with " + contactValues
+			}
+			list.omit(strings.TrimSpace("column "+number+" "+t.name(i)), what)
 		}
 	}
 	for _, r := range t.rows {
@@ -401,7 +409,7 @@ func (l *List) addRow(s Source, t *table, r row) {
 		l.skip(e.where, withoutToIDs)
 		return
 	}
-	if why := t.exclusion(r); why != "" {
+	if why := t.exclusion(r, s.Now); why != "" {
 		l.skipEnded(e.where, why)
 		return
 	}

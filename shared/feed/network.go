@@ -15,12 +15,22 @@ const addressPattern = `(\d+\.\d+\.\d+\.\d+|[0-9a-fA-F]*:[0-9a-fA-F]*:[0-9a-fA-F
 var addressPair = regexp.MustCompile(`^` + addressPattern + `(\s*[-–—/,;]\s*|\s+(?:to\s+|(?:net)?mask\s+)?)` +
 	addressPattern + `(?:[\s,;]+(\d+))?(?:[\s,;]|$)`)
 
+// defangedDot matches a digit of an address and the defanged dot after it.
+var defangedDot = regexp.MustCompile(`(?i)(\d)[\[({](?:\.|dot)[\])}]`)
+
 // invalidRange is the reason for rejecting a range. The limit keeps two unrelated addresses from becoming a range.
 const invalidRange = "not a range from a lower to a higher address within one /8 (IPv6: /32), or a valid netmask"
 
 // readRange returns the networks of a range or of an address with a mask at the beginning of a text. isRange is also
 // set if the range is invalid, and so has no networks.
 func readRange(text string) (networks []value, isRange bool) {
+	if strings.ContainsAny(text, "[({") && defangedDot.MatchString(text) {
+		networks, isRange = readRange(defangedDot.ReplaceAllString(text, "$1."))
+		for i := range networks {
+			networks[i].isDefanged = true
+		}
+		return networks, isRange
+	}
 	m := addressPair.FindStringSubmatch(text)
 	if m == nil {
 		return nil, false

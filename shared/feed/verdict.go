@@ -24,6 +24,8 @@ var (
 	// verdictColumn matches the names of the columns that can have one of these words.
 	verdictColumn = regexp.MustCompile(
 		`^((ioc|indicator)_?)?(action|status|state|verdict|disposition|reputation|classification|policy|list(_?type)?)$`)
+	// deletionColumn matches the names of the columns with the time at which a value was deleted.
+	deletionColumn = regexp.MustCompile(`^(deleted|removed|revoked|withdrawn|expired|delisted)` + timeSuffix + `*$`)
 	// exceptionRule matches an exception of a response policy zone, an ad blocker, Unbound or dnsmasq.
 	exceptionRule = regexp.MustCompile(
 		`(?i)\sCNAME\s+rpz-(passthru|tcp-only)\b|^@@|^local-zone:.*\s(\w*transparent|nodefault)$|^server=/.*/#$`)
@@ -59,7 +61,7 @@ func exclusionInLine(line string) string {
 }
 
 // exclusion returns why a row excludes its values, or an empty string.
-func (t *table) exclusion(r row) (why string) {
+func (t *table) exclusion(r row, now time.Time) (why string) {
 	for i := 0; i < len(r.cells) && why == ""; i++ {
 		flag := strings.TrimPrefix(strings.TrimPrefix(t.name(i), "is"), "_")
 		switch cell := strings.ToLower(r.cell(i)); {
@@ -69,6 +71,11 @@ func (t *table) exclusion(r row) (why string) {
 			}
 		case slices.Contains([]string{"false", "no", "0"}, cell) && (flag == "active" || flag == "enabled"):
 			why = deletedValues
+		case deletionColumn.MatchString(t.name(i)):
+			// Programs write the year 1 or 1970 for a time that is not set.
+			if at, ok := parseEnd(r.cell(i)); ok && at.Year() > 1970 && !at.After(now) {
+				why = deletedValues
+			}
 		case len(t.names) == 0 || verdictColumn.MatchString(t.name(i)):
 			why = exclusionOf(cell)
 		}
