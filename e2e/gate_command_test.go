@@ -46,6 +46,10 @@ func TestGatesSetCommandKeepsOtherFields(t *testing.T) {
 			gateHead + "site-b  outbound   critical *    all      -               -             not yet\n", "",
 		},
 		{
+			"gates set site-b --min-severity low --dry-run", 0,
+			"Newest alerts compared: 0. The present gate admits 0, and the new one 0. Nothing was changed.\n", "",
+		},
+		{
 			"gates set site-b --strip-iocs ip", 0,
 			gateHead + "site-b  outbound   critical *    all      -               ip *          not yet\n", "",
 		},

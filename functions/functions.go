@@ -232,7 +232,8 @@ func init() { // the gateway entry refers to list, which would be an initializat
 // person must then renew its certificate and change the addresses of its hubs.
 var forCertificates = []Entry{
 	{Name: "authority", Signs: true, New: func(e Env, b *function.Bus) function.Function {
-		return authority.New(enrol.Dir(e.Settings.Dir).Authority(), e.Store, b, e.Log, e.Now)
+		c := authority.Config{Dir: enrol.Dir(e.Settings.Dir).Authority(), MayInvite: e.Settings.MayInvite}
+		return authority.NewWith(c, e.Store, b, e.Log, e.Now)
 	}},
 	{Name: "renewal", Signs: true, New: func(e Env, b *function.Bus) function.Function {
 		return renewal.New(e.Settings.Dir, federation.SiteID(e.Settings.Primary), b, e.Log, e.Now)

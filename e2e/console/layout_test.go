@@ -21,7 +21,7 @@ const queueFaults = `(() => {
 	pen.font = getComputedStyle(query).font;
 	return Object.entries({
 		title: isCut($('.here .title a')), figures: isCut($('#work')), assets: isCut($('#panel .hosts')),
-		menu: isCut($('.nav')) || !$('.nav [href="/sources"]').checkVisibility(),
+		menu: isCut($('.nav')) || !$('.nav [href="/settings"]').checkVisibility(),
 		hint: pen.measureText(query.placeholder).width + 20 > query.clientWidth,
 		note: $('#panel textarea').getBoundingClientRect().bottom > innerHeight / 2,
 		height: new Set(` + rows + `.map(r => r.offsetHeight)).size > 1,

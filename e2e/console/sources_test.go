@@ -15,7 +15,7 @@ func TestSourcesPageShowsSenderAndItsRejectedRecords(t *testing.T) {
 	s := start(t)
 	base := s.Sites[0].API
 	p := s.browser.Open(t, base+"/sources", browsertest.Desk)
-	p.Await("the page says how to add a source", hasText("#live", "SOURCES_FILE"))
+	p.Await("the page says how to add a source", hasText("main", "SOURCES_FILE"))
 	checkLook(t, p, "sources-empty")
 	response, err := http.Post(base+"/api/v1/ingest", "application/json", strings.NewReader(
 		`{"title":"Beacon","severity":"low","source":"edr"}`+"\n"+`{"door":"<b>`+strings.Repeat("x", 300)+`</b>"}`))

@@ -6,6 +6,7 @@ import (
 
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // verifyTimeout limits the verification of the whole audit log.
@@ -23,8 +24,8 @@ func (a access) listAudit(ctx context.Context, f ask.AuditFilter) (ask.AuditPage
 	if err != nil {
 		return ask.AuditPage{}, err
 	}
-	records, err := a.store.Audit(ctx, f.Before, f.Limit)
-	return ask.AuditPage{Items: records, Head: head}, err
+	records, next, err := a.store.FindAudit(ctx, store.AuditQuery(f))
+	return ask.AuditPage{Items: records, Head: head, Next: next}, err
 }
 
 func (a access) verifyAudit(ctx context.Context, c ask.AuditCheck) (sharedaccess.Verification, error) {

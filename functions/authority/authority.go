@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/clock"
 	"github.com/auroramesh/auroramesh/internal/enrol"
 	"github.com/auroramesh/auroramesh/internal/roster"
@@ -21,13 +22,28 @@ import (
 
 // New returns the authority function for the site to which bus is connected. dir is the directory of the authority.
 func New(dir string, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
-	f := issuer{dir, st.MeshTables, bus, log, now, clock.New(st, now)}
+	return NewWith(Config{Dir: dir}, st, bus, log, now)
+}
+
+// Config contains the settings of the function.
+type Config struct {
+	Dir string // of the authority
+	// MayInvite lets a person who has just signed in invite and revoke sites in the console.
+	MayInvite bool
+}
+
+// NewWith is like [New] with all settings.
+func NewWith(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
+	f := issuer{c.Dir, c.MayInvite, st.AccessTables, st.MeshTables, bus, log, now, clock.New(st, now)}
 	return function.Function{
 		Name:        "authority",
 		Description: "Issues certificates to invited sites, renews them, disconnects expired ones, and signs the roster.",
 		Triggers: []function.Trigger{
 			function.Reply(enrol.JoinEndpoint("*"), f.join, function.Parallel(1)),
 			function.Reply(enrol.RenewEndpoint("*"), f.renew, function.Parallel(1)),
+			function.Reply(admin.IssuedCertificates, f.certificates, function.Parallel(1)),
+			function.Reply(admin.InviteSite, f.invite, function.Parallel(1), function.Timeout(time.Minute)),
+			function.Reply(admin.RevokeSite, f.revoke, function.Parallel(1), function.Timeout(time.Minute)),
 			function.Every(time.Minute, f.apply, function.Timeout(time.Minute), function.CancelOnStop()),
 			function.OnWake(f.apply, function.Timeout(time.Minute), function.CancelOnStop()),
 		},
@@ -36,12 +52,14 @@ func New(dir string, st *store.Store, bus *function.Bus, log *slog.Logger, now f
 }
 
 type issuer struct {
-	dir   string
-	store store.MeshTables
-	bus   *function.Bus
-	log   *slog.Logger
-	now   func() time.Time
-	clock clock.Clock
+	dir       string
+	mayInvite bool
+	sessions  store.AccessTables
+	store     store.MeshTables
+	bus       *function.Bus
+	log       *slog.Logger
+	now       func() time.Time
+	clock     clock.Clock
 }
 
 // join pins the signing key of an invited site and returns its certificate.

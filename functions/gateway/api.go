@@ -90,6 +90,7 @@ func (g *gateway) api(mux *routes, metrics prometheus.Gatherer) huma.API {
 	g.registerDeadLetters(api)
 	g.registerAccess(api)
 	g.registerPeople(api)
+	g.registerCertificates(api)
 	g.registerNotifications(api)
 	g.registerSources(api)
 	if g.Links != nil {

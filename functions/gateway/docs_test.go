@@ -91,6 +91,12 @@ func TestOpenAPIContainsExactlyExpectedRoutes(t *testing.T) {
 		"GET /api/v1/sources", "GET /api/v1/sources/rejected",
 		"GET /api/v1/access/people", "POST /api/v1/access/people", "PATCH /api/v1/access/people/{name}",
 		"DELETE /api/v1/access/people/{name}", "POST /api/v1/access/people/{name}/reset",
+		"GET /api/v1/federation/certificates",
+		"DELETE /api/v1/federation/certificates/{site}",
+		"POST /api/v1/federation/invitations",
+		"POST /api/v1/sources/{name}/test",
+		"POST /api/v1/notifications/targets/{name}/test",
+		"POST /api/v1/sharing/gates/{peer}/{direction}/preview",
 	}
 	slices.Sort(want)
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -334,7 +340,7 @@ func TestDocsExamplesHavePlaceholdersForIDs(t *testing.T) {
 func TestEmptyConsolePagesShowFirstSteps(t *testing.T) {
 	s := newWholeSite(t)
 	for path, wants := range map[string][]string{
-		"/":       {"Site A</a>", "site-a", `href="/docs"`, `href="/alerts"`, "auroramesh demo"},
+		"/":       {"Site A</a>", "site-a", `href="/settings"`, `href="/alerts"`, "auroramesh demo"},
 		"/alerts": {"No alerts need work", "auroramesh ingest FILE"},
 	} {
 		page := string(s.do(t, "GET", path, "").body)

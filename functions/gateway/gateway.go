@@ -171,7 +171,7 @@ func newGateway(c Config) *gateway {
 	g.registerTAXII(g.routes)
 	g.console = console.New(console.Config{
 		Site: c.Site, Base: g.base, Bus: c.Bus, Log: c.Log, Now: c.Now, OnInternalError: setCause, StyleGuide: c.StyleGuide,
-		Functions: c.Functions, Home: c.Home,
+		Functions: c.Functions, Home: c.Home, Origin: originOf,
 	})
 	for pattern, page := range g.console.Routes() {
 		if routeRules[pattern].page && pattern != "GET /wall" && pattern != "GET /mesh" { // these only show
@@ -250,6 +250,14 @@ func baseURL(listen string, tls bool) string {
 		host = "localhost"
 	}
 	return scheme + net.JoinHostPort(host, port)
+}
+
+// originOf returns the scheme and the host with which a client has reached the gateway.
+func originOf(r *http.Request) string {
+	if connOf(r).secure {
+		return "https://" + r.Host
+	}
+	return "http://" + r.Host
 }
 
 // onlyLoopback reports whether only clients on this machine can reach the listen address.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/ask"
 )
 
@@ -17,6 +18,11 @@ func (g *gateway) registerNotifications(api huma.API) {
 	huma.Register(api, op, func(ctx context.Context, _ *struct{}) (*answer[ask.TargetList], error) {
 		return reply(call(ctx, g, ask.NotificationTargets, ask.None{}))
 	})
+
+	op = operation(http.MethodPost, "/api/v1/notifications/targets/{name}/test", "test-notification-target", tagState,
+		"Test a target of notifications", "Sends a test message to a target in the file NOTIFY_FILE.",
+		http.StatusNotFound, http.StatusConflict)
+	forward(g, api, op, admin.TestTarget, nameInFile)
 }
 
 // notificationDocs documents the schemas of notifications.

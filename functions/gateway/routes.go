@@ -27,7 +27,8 @@ var (
 	public        = routeRule{public: true}
 	authenticated = routeRule{}
 	// form is the rule of a form on a console page.
-	form = routeRule{scope: access.AlertsWrite, page: true, audited: true}
+	form      = routeRule{scope: access.AlertsWrite, page: true, audited: true}
+	adminForm = routeRule{scope: access.Admin, page: true, audited: true}
 )
 
 func reads(s access.Scope) routeRule   { return routeRule{scope: s} }
@@ -147,6 +148,35 @@ var routeRules = map[string]routeRule{
 	"DELETE /api/v1/access/people/{name}":     changes(access.Admin),
 	"POST /api/v1/access/people/{name}/reset": changes(access.Admin),
 
+	"GET /api/v1/federation/certificates":                   reads(access.SitesRead),
+	"DELETE /api/v1/federation/certificates/{site}":         changes(access.Admin),
+	"POST /api/v1/federation/invitations":                   creates(access.Admin),
+	"POST /api/v1/sources/{name}/test":                      changes(access.Admin),
+	"POST /api/v1/notifications/targets/{name}/test":        changes(access.Admin),
+	"POST /api/v1/sharing/gates/{peer}/{direction}/preview": reads(access.AlertsRead),
+
+	"GET /settings":                             page(""),
+	"GET /assets/settings.js":                   public,
+	"GET /settings/sites":                       page(access.SitesRead),
+	"POST /settings/sites":                      adminForm,
+	"POST /settings/sites/{name}/revoke":        adminForm,
+	"GET /settings/people":                      page(access.Admin),
+	"POST /settings/people":                     adminForm,
+	"POST /settings/people/{name}/reset":        adminForm,
+	"POST /settings/people/{name}/role":         adminForm,
+	"POST /settings/people/{name}/remove":       adminForm,
+	"GET /settings/keys":                        page(access.Admin),
+	"POST /settings/keys":                       adminForm,
+	"POST /settings/keys/{name}/replace":        adminForm,
+	"POST /settings/keys/{name}/revoke":         adminForm,
+	"GET /settings/notifications":               page(access.SitesRead),
+	"POST /settings/notifications/{name}/test":  adminForm,
+	"POST /settings/sources/{name}/test":        adminForm,
+	"GET /settings/sharing":                     page(access.SitesRead),
+	"GET /settings/sharing/{peer}/{direction}":  page(access.SharingWrite),
+	"POST /settings/sharing/{peer}/{direction}": {scope: access.SharingWrite, page: true, audited: true},
+	"GET /settings/audit":                       page(access.Admin),
+
 	"GET /api/v1/sources":          reads(access.SitesRead),
 	"GET /api/v1/sources/rejected": reads(access.Admin),
 	"GET /sources":                 page(access.SitesRead),
@@ -222,7 +252,7 @@ var routeRules = map[string]routeRule{
 	"GET /mutes/new":           page(access.AlertsWrite),
 	"POST /mutes/delete":       form,
 	"GET /erasures/new":        page(access.Admin),
-	"POST /erasures":           {scope: access.Admin, page: true, audited: true},
+	"POST /erasures":           adminForm,
 	"GET /erasures/{id}":       page(access.Admin),
 	"GET /search":              page(access.AlertsRead),
 	"GET /work":                page(access.AlertsRead),

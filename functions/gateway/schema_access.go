@@ -33,6 +33,7 @@ func accessDocs() map[string]schemaDocs {
 		},
 		"AuditPage": {
 			"items": doc("The records of this page, newest first"),
+			"next":  doc("Value of before for the next page; absent at the end. With a filter, even an empty page can have it"),
 			"head": doc("Last record of the whole log. Save it elsewhere to verify later that these records are still " +
 				"unchanged"),
 		},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -83,6 +84,18 @@ func (g *gateway) registerSharing(api huma.API) {
 			Summary: "Share alerts of all sources again",
 			Value:   federation.GatePatch{Sources: &[]string{}, ExceptSources: &[]string{}},
 		},
+	})
+
+	op = withBody[federation.GateSetting](api,
+		operation(http.MethodPost, gatePath+"/preview", "preview-sharing-gate", tagMesh, "Preview a gate",
+			"Compares a whole new gate with the present one on the newest stored alerts. Nothing is changed."))
+	op.Parameters = gateParams()
+	huma.Register(api, op,
+		func(ctx context.Context, in *body[federation.GateSetting]) (*answer[admin.GatePreview], error) {
+			return reply(call(ctx, g, admin.PreviewGate, ask.GateChange{GateOf: in.gate(), Gate: in.Value}))
+		})
+	documentBody(api, op.Method, op.Path, map[string]*huma.Example{
+		"critical": {Summary: "Only critical alerts", Value: federation.GateSetting{MinSeverity: federation.Critical}},
 	})
 
 	op = operation(http.MethodDelete, gatePath, "reset-sharing-gate", tagMesh, "Reset the gate of a peer",

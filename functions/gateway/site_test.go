@@ -166,6 +166,8 @@ func newWholeSite(t *testing.T) *site {
 	t.Helper()
 	s := newSite(t, "0.0.0.0:8000")
 	answersReports(t, s)
+	answers(t, s, admin.InviteSite, func(c admin.SiteChange) (admin.Invitation, error) { return admin.Invitation{}, c.Validate() })
+	answers(t, s, admin.PreviewGate, func(c ask.GateChange) (admin.GatePreview, error) { return admin.GatePreview{}, c.Validate() })
 	answers(t, s, admin.AddPerson, func(c admin.PersonChange) (people.AccountLink, error) {
 		return people.AccountLink{}, people.NewAccount{Name: c.Name, Role: c.Role}.Validate()
 	})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -37,6 +38,15 @@ func (g *gateway) registerSources(api huma.API) {
 		}
 		return reply(call(ctx, g, ask.RejectedRecords, q))
 	})
+
+	op = operation(http.MethodPost, sourcesPath+"/{name}/test", "test-source", tagState, "Test a source",
+		"Reads the first records of a file, a product or a list in SOURCES_FILE. It stores nothing and moves no cursor.",
+		http.StatusNotFound, http.StatusConflict)
+	forward(g, api, op, admin.TestSource, nameInFile)
+}
+
+func nameInFile(n *admin.Named) []binding {
+	return []binding{bind(&n.Name, inPath("name", "Its name in the file", textOf(ask.MaxSourceName)))}
 }
 
 // sourceDocs documents the schemas of sources.

@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/clock"
 	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/internal/recovery"
@@ -51,8 +52,11 @@ func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registe
 	f := function.Function{
 		Name:        "notify",
 		Description: "Sends notifications about alerts, sources and links to chats, webhooks and mailboxes.",
-		Triggers:    []function.Trigger{function.Reply(ask.NotificationTargets, n.targets)},
-		Checks:      []function.Check{{Part: "database", Run: st.Ready}},
+		Triggers: []function.Trigger{
+			function.Reply(ask.NotificationTargets, n.targets),
+			function.Reply(admin.TestTarget, n.testTarget, function.Parallel(1), function.Timeout(2*admin.TestTime)),
+		},
+		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}
 	reg.MustRegister(collector{n})
 	if path == "" {

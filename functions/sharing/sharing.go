@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -29,6 +30,7 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, now func() ti
 		Description: "Manages the sharing gates of the peers and previews their decisions.",
 		Triggers: []function.Trigger{
 			function.Reply(ask.PreviewSharing, s.preview),
+			function.Reply(admin.PreviewGate, s.previewGate, function.Parallel(1)),
 			function.Reply(ask.SharingGates, s.gates),
 			function.Reply(ask.SetGate, s.set),
 			function.Reply(ask.UpdateGate, s.update),

@@ -8,8 +8,9 @@ type tables struct {
 	store.MeshTables
 	store.MuteTables
 	store.PolicyTables
+	store.ListTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.RestrictionTables, st.MeshTables, st.MuteTables, st.PolicyTables}
+	return tables{st.RestrictionTables, st.MeshTables, st.MuteTables, st.PolicyTables, st.ListTables}
 }

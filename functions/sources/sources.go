@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/clock"
 	"github.com/auroramesh/auroramesh/internal/mappingdir"
 	"github.com/auroramesh/auroramesh/internal/reload"
@@ -49,6 +50,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 		Triggers: []function.Trigger{
 			function.Reply(ask.ListSources, s.list, function.Parallel(2)),
 			function.Reply(ask.RejectedRecords, s.rejected, function.Parallel(1)),
+			function.Reply(admin.TestSource, s.testSource, function.Parallel(1), function.Timeout(2*admin.TestTime)),
 			function.Reply(ask.ReportSender, s.reportSender, function.Parallel(1)),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/enrol"
 	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/internal/roster"
@@ -176,4 +177,19 @@ func (t trust) enforce(ctx context.Context, state federation.RosterState) error 
 	}
 	err := t.store.ChangeRosterState(ctx, state.ID, func(s *federation.RosterState) { s.Enforced = true })
 	return errors.Join(err, t.bus.Wake(ask.Heartbeat))
+}
+
+// certificates returns the certificates in the roster, for a site that does not run the authority.
+func (t trust) certificates(ctx context.Context, _ ask.None) (admin.CertificateList, error) {
+	all := admin.CertificateList{
+		Items: []admin.SiteCertificate{}, ReadOnly: "only a primary that runs the function authority invites and revokes sites",
+	}
+	if t.caFile == "" {
+		return all, nil
+	}
+	own, err := t.readRoster(ctx)
+	for _, s := range enrol.SiteStatuses(own.Sites, t.now()) {
+		all.Items = append(all.Items, admin.SiteCertificate(s))
+	}
+	return all, err
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -32,6 +33,7 @@ func NewWithRoster(caFile string, st *store.Store, bus *function.Bus, log *slog.
 			function.Reply(ask.TrustedKeys, t.list),
 			function.Reply(ask.PinKey, t.pin),
 			function.Reply(ask.UnpinKey, t.unpin),
+			function.Reply(admin.RosterCertificates, t.certificates, function.Parallel(1)),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}

@@ -137,6 +137,8 @@ func TestPrimaryRejectsPublishingOutsideOfPermissions(t *testing.T) {
 		"acknowledging a local message of the primary": subject.Ack("site-a", "site-a",
 			"$JS.ACK.TICKS_site-a.heartbeat_beat.1.1.1.0.0"),
 		"reconciling as another site":             subject.Reconcile("site-a", "site-b", "digest"),
+		"a request to add a person":               subject.Function("site-a", "access", "addperson"),
+		"a request to invite a site":              subject.Function("site-a", "authority", "invite"),
 		"a request to a function":                 subject.Function("site-a", "alertquery", "list"),
 		"a request to a function of another site": subject.Function("site-b", "alertintake", "raise"),
 		"a request for the topology of another site": subject.Function("site-a", "topologyquery",

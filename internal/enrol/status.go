@@ -31,20 +31,28 @@ func Statuses(a *authority.Authority, now time.Time) []Status {
 		certs := relays[name].Certificates
 		all = append(all, status(federation.SiteID(name), certs[len(certs)-1:], "relay", now))
 	}
-	enrolled := a.Enrolled()
-	for _, id := range slices.Sorted(maps.Keys(enrolled)) {
-		e := enrolled[id]
-		state := "enrolled"
-		if e.RevokedAt != nil {
-			state = "revoked"
-		}
-		all = append(all, status(federation.SiteID(id), e.Certificates, state, now))
-	}
+	all = append(all, SiteStatuses(a.Enrolled(), now)...)
 	invitations := a.Invitations(now)
 	for _, site := range slices.Sorted(maps.Keys(invitations)) {
 		if i := invitations[site]; !i.Used {
 			all = append(all, Status{Site: site, Status: "invited", Serial: i.Serial, Expires: i.ExpiresAt})
 		}
+	}
+	return all
+}
+
+// SiteStatuses returns the status of each site in a register or a roster, ordered by ID.
+func SiteStatuses(enrolled map[string]authority.Enrolee, now time.Time) (all []Status) {
+	for _, id := range slices.Sorted(maps.Keys(enrolled)) {
+		e := enrolled[id]
+		if len(e.Certificates) == 0 {
+			continue
+		}
+		state := "enrolled"
+		if e.RevokedAt != nil {
+			state = "revoked"
+		}
+		all = append(all, status(federation.SiteID(id), e.Certificates, state, now))
 	}
 	return all
 }

@@ -56,6 +56,12 @@ func (c *Client) Audit(ctx context.Context, f ask.AuditFilter) (ask.AuditPage, e
 	if f.Limit > 0 {
 		q.Set("limit", strconv.Itoa(f.Limit))
 	}
+	if f.Text != "" {
+		q.Set("q", f.Text)
+	}
+	if f.Failed {
+		q.Set("result", "failed")
+	}
 	var page ask.AuditPage
 	_, err := c.call(ctx, "reading the audit log", http.MethodGet, auditPath, q, nil, &page)
 	return page, err

@@ -130,11 +130,18 @@ type AuditFilter struct {
 	// Before limits the page to records with a lower sequence number. 0: start with the newest record.
 	Before int64 `json:"before"`
 	Limit  int   `json:"limit"`
+	// Text selects the records whose principal, address, action or target contains it, in any case.
+	Text string `json:"q,omitempty"`
+	// Failed selects the requests that were rejected or have failed.
+	Failed bool `json:"failed,omitempty"`
 }
 
 // Validate returns an error for values out of range.
 func (f AuditFilter) Validate() error {
 	var wrong fault.Fields
+	if !validText(f.Text, 200) {
+		wrong.Add("q", f.Text, "at most 200 characters")
+	}
 	if f.Before < 0 {
 		wrong.Add("before", strconv.FormatInt(f.Before, 10), "a sequence number from 1, or 0 for the newest")
 	}
@@ -149,6 +156,8 @@ type AuditPage struct {
 	Items []access.Record `json:"items"`
 	// Head identifies the newest record of the whole log, not of this page.
 	Head access.Head `json:"head"`
+	// Next is [AuditFilter.Before] for the next page, or 0. With a filter, even an empty page can have one.
+	Next int64 `json:"next,omitempty"`
 }
 
 // AuditCheck is a request to verify the audit log.

@@ -2,14 +2,17 @@ package store_test
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
 )
 
 func TestAuditLogOnEveryDatabase(t *testing.T) {
 	dbtest.Run(t,
+		auditLogIsSearchedInPages,
 		auditLogIsOneChain,
 		changedAuditLogIsDetected,
 		rewrittenAuditLogIsDetected,
@@ -107,5 +110,21 @@ func concurrentAuditEntriesFormOneChain(t *testing.T, f dbtest.Fixture) {
 	v := dbtest.Must(stores[0].VerifyAudit(t.Context(), nil))(t)
 	if want := int64(len(stores)*each + each); v.Broken != nil || v.Records != want {
 		t.Errorf("%+v, broken %+v; want %d records", v, v.Broken, want)
+	}
+}
+
+func auditLogIsSearchedInPages(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	for i, name := range []string{"Ana", "Ben", "ana", "Ana"} {
+		e := dbtest.AuditEntry(strconv.Itoa(i))
+		e.Name, e.Result = name, []int{401, 401, 403, 200}[i]
+		dbtest.Must(s.AppendAudit(t.Context(), []access.Entry{e}))(t)
+	}
+	for before, want := range map[int64][]int64{0: {3, 3}, 3: {1, 0}} {
+		found, next, err := s.FindAudit(t.Context(), store.AuditQuery{Before: before, Limit: 1, Text: "ANA", Failed: true})
+		if err != nil || len(found) != 1 {
+			t.Fatalf("got %v, %v", found, err)
+		}
+		dbtest.Equal(t, "record and next", []int64{found[0].Seq, next}, want)
 	}
 }

@@ -624,6 +624,10 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 			_, err := s.Audit(ctx, 0, 50)
 			return err
 		}, func(ctx context.Context, s *store.Store) error { _, err := s.Audit(ctx, 9000, 50); return err }},
+		"FindAudit": {func(ctx context.Context, s *store.Store) error {
+			_, _, err := s.FindAudit(ctx, store.AuditQuery{Limit: 50})
+			return err
+		}, func(ctx context.Context, s *store.Store) error { _, err := s.Audit(ctx, 9000, 50); return err }},
 		"VerifyAudit": one(func(ctx context.Context, s *store.Store) error { _, err := s.VerifyAudit(ctx, nil); return err }),
 		"DeleteGate": one(func(ctx context.Context, s *store.Store) error {
 			return s.DeleteGate(ctx, "site-c", federation.Inbound, late)

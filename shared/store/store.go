@@ -32,8 +32,9 @@
 //
 // [AccessTables] is [accessdb.Tables], for people, API keys, sessions and the audit log: AccountOfLink, Accounts,
 // AddPerson, AppendAudit, Audit, AuditHead, AuditStart, CheckRecentSignIn, CloseSession, Colleagues, CountAttempt,
-// CreateKey, Credentials, DeleteAudit, DeleteSessions, IssuerSession, Key, Keys, OpenIssuerSession, OpenPersonSession,
-// OpenSession, PersonSession, RemovePerson, ResetPerson, RevokeKey, Session, SetRole, UseKey, UseLink, VerifyAudit.
+// CreateKey, Credentials, DeleteAudit, DeleteSessions, FindAudit, IssuerSession, Key, Keys, OpenIssuerSession,
+// OpenPersonSession, OpenSession, PersonSession, RemovePerson, ResetPerson, RevokeKey, Session, SetRole, UseKey,
+// UseLink, VerifyAudit.
 //
 // [OutboxTables] is [outboxdb.Tables], for messages to publish, and where alerts were published: DeleteForwardRecords,
 // OldestQueuedAlert, Outbox, OutboxDepth, OwnSharing, Places, Published, QueuedAlerts, Sharing, Sharings.

@@ -48,6 +48,9 @@ type (
 	Role        = role.Role
 )
 
+// AuditQuery selects audit records.
+type AuditQuery = accessdb.AuditQuery
+
 // NewErasure is the order of a person to erase content.
 type NewErasure = upkeep.NewErasure
 

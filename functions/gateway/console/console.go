@@ -26,6 +26,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/functionlist"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -58,6 +59,8 @@ type Config struct {
 	Functions []string
 	// Home lists the public networks and the domains of the site, separated by commas.
 	Home string
+	// Origin returns the scheme and host at which the client reaches the site. If it is nil, links have only a path.
+	Origin func(*http.Request) string
 }
 
 // Console renders the pages of one site.
@@ -76,11 +79,12 @@ func New(c Config) *Console {
 		"drill", "policy", "mute", "sign-in", "person", "wall", "erasure", "matching", "alertedit",
 		"continue", "styleguide", "report", "indicators", "cases", "case", "caseform", "newcase", "functions", "call",
 		"sources", "rejected", "mywork", "casereport", "password",
+		"certificates", "accounts", "apikeys", "gates", "gate", "targets", "audit",
 	} {
 		k.pages[name] = sync.OnceValue(func() *template.Template {
 			return template.Must(template.New(name).Funcs(templateFuncs).Funcs(workFuncs).ParseFS(web, "web/layout.html",
 				"web/work.html", "web/who.html", "web/links.html", "web/caseparts.html", "web/results.html",
-				"web/record.html", "web/drawing.html", "web/"+name+".html"))
+				"web/record.html", "web/drawing.html", "web/settings.html", "web/"+name+".html"))
 		})
 	}
 	return k
@@ -155,8 +159,30 @@ func (k *Console) Routes() map[string]http.HandlerFunc {
 		"GET /assets/record.js":  asset("record.js", "text/javascript; charset=utf-8"),
 		"GET /assets/zone.js":    asset("zone.js", "text/javascript; charset=utf-8"),
 
-		"GET /sources":          k.showSources,
+		"GET /sources":          withoutResult(k.showSources),
 		"GET /sources/rejected": k.showRejected,
+
+		"GET /settings":                             openSettings,
+		"GET /assets/settings.js":                   asset("settings.js", "text/javascript; charset=utf-8"),
+		"GET /settings/sites":                       withoutResult(k.showCertificates),
+		"POST /settings/sites":                      settingsForm(k.inviteSite, k.showCertificates),
+		"POST /settings/sites/{name}/revoke":        settingsForm(k.revokeSite, k.showCertificates),
+		"GET /settings/people":                      withoutResult(k.showAccounts),
+		"POST /settings/people":                     settingsForm(k.newLink(admin.AddPerson), k.showAccounts),
+		"POST /settings/people/{name}/reset":        settingsForm(k.newLink(admin.ResetPerson), k.showAccounts),
+		"POST /settings/people/{name}/role":         settingsForm(k.setRole, k.showAccounts),
+		"POST /settings/people/{name}/remove":       settingsForm(k.removePerson, k.showAccounts),
+		"GET /settings/keys":                        withoutResult(k.showKeys),
+		"POST /settings/keys":                       settingsForm(k.addKey, k.showKeys),
+		"POST /settings/keys/{name}/replace":        settingsForm(k.replaceKey, k.showKeys),
+		"POST /settings/keys/{name}/revoke":         settingsForm(k.revokeKey, k.showKeys),
+		"GET /settings/notifications":               withoutResult(k.showTargets),
+		"POST /settings/notifications/{name}/test":  settingsForm(k.test(admin.TestTarget), k.showTargets),
+		"POST /settings/sources/{name}/test":        settingsForm(k.test(admin.TestSource), k.showSources),
+		"GET /settings/sharing":                     withoutResult(k.showGates),
+		"GET /settings/sharing/{peer}/{direction}":  k.showGate,
+		"POST /settings/sharing/{peer}/{direction}": k.saveGate,
+		"GET /settings/audit":                       k.showAudit,
 
 		"GET /cases":              k.showCases,
 		"POST /cases":             k.openCase,
@@ -222,6 +248,8 @@ var mainClasses = map[string]string{
 	"queue": "split", "alert": "sheet", "campaigns": "sheet", "outcome": "sheet", "search": "sheet", "report": "sheet",
 	"policy": "sheet", "mute": "sheet", "erasure": "sheet", "matching": "sheet", "alertedit": "sheet",
 	"mywork": "sheet", "casereport": "sheet",
+	"certificates": "sheet", "accounts": "sheet", "apikeys": "sheet", "gates": "sheet", "gate": "sheet",
+	"targets": "sheet", "audit": "sheet",
 	"indicators": "sheet full", "cases": "sheet", "case": "sheet", "caseform": "sheet", "newcase": "sheet",
 }
 
@@ -236,10 +264,15 @@ type view struct {
 	Events      bool   // whether the client may follow the event stream
 	Nav         []navLink
 
+	// The pages of Settings have links to its parts, the result of the last form, and the fields of their form.
+	Parts  []navLink
+	Result result
+	Fields []formField
+
 	Authenticated bool // true for every client of a site without authentication
 	SignedIn      bool
 	MayWrite      bool // whether the client may change alerts
-	MayErase      bool
+	IsAdmin       bool
 	Mesh          bool // whether the client may see the sites and links
 	Who, Scopes   string
 	Person        string // the name that the person has entered; see [PersonOf]
@@ -253,6 +286,8 @@ type navLink struct {
 	Offered          string // number of cases that are offered to this site
 }
 
+func (n navLink) isCurrent() bool { return n.Current }
+
 // view returns the data of a page for the principal of the request.
 func (k *Console) view(r *http.Request, page, title string, data any) view {
 	p, authenticated := access.PrincipalOf(r.Context())
@@ -260,14 +295,10 @@ func (k *Console) view(r *http.Request, page, title string, data any) view {
 		Page: page, Title: title, Home: "/", Main: mainClasses[page],
 		Site: k.Site, Live: true, Refresh: r.URL.RequestURI(), Events: p.May(access.AlertsRead),
 		Authenticated: authenticated, SignedIn: authenticated && p.Kind != access.KindLocal,
-		MayWrite: p.May(access.AlertsWrite), MayErase: p.May(access.Admin), Mesh: p.May(access.SitesRead),
+		MayWrite: p.May(access.AlertsWrite), IsAdmin: p.May(access.Admin), Mesh: p.May(access.SitesRead),
 		Who: p.Name, Scopes: access.Join(p.Scopes), Person: PersonOf(r), Data: data,
 	}
-	for _, n := range []struct {
-		scope            access.Scope
-		name, href, icon string
-		pages            []string
-	}{
+	v.Nav = menuFor(p, page, []menuItem{
 		{access.AlertsRead, "Alerts", "/alerts", "alerts", []string{
 			"queue", "alert", "campaigns", "outcome", "report", "matching", "call", "alertedit",
 		}},
@@ -275,21 +306,15 @@ func (k *Console) view(r *http.Request, page, title string, data any) view {
 		{access.AlertsRead, "Cases", "/cases", "cases", []string{"cases", "case", "caseform", "newcase", "casereport"}},
 		{access.AlertsRead, "Search", "/search", "search", []string{"search"}},
 		{access.AlertsRead, "Indicators", "/indicators", "indicators", []string{"indicators"}},
-		{access.SitesRead, "Mesh", "/mesh", "mesh", []string{"map", "matrix", "link", "site"}},
-		{access.AlertsRead, "Policy", "/policy", "policy", []string{"policy", "mute"}},
-		{access.SitesRead, "Deliveries", "/deliveries", "both", []string{"deliveries", "drill"}},
-		{access.SitesRead, "Sources", "/sources", "down", []string{"sources", "rejected"}},
-		{access.SitesRead, "Functions", "/functions", "function", []string{"functions"}},
-	} {
-		if !p.May(n.scope) {
-			continue
-		}
-		if len(v.Nav) == 0 {
-			v.Home = n.href
-		}
-		v.Nav = append(v.Nav, navLink{Name: n.name, Href: n.href, Icon: n.icon, Current: slices.Contains(n.pages, page)})
+		{access.SitesRead, "Mesh", "/mesh", "mesh", []string{"map", "matrix", "link", "site", "deliveries", "drill"}},
+	})
+	if len(v.Nav) > 0 {
+		v.Home = v.Nav[0].Href
 	}
-	v.Nav = append(v.Nav, navLink{Name: "API", Href: "/docs", Icon: "technique"})
+	if parts := menuFor(p, page, settingsParts); slices.ContainsFunc(parts, navLink.isCurrent) {
+		v.Parts = parts
+	}
+	v.Nav = append(v.Nav, navLink{Name: "Settings", Href: "/settings", Icon: "policy", Current: v.Parts != nil})
 	return v
 }
 

@@ -27,7 +27,7 @@ type passwordPage struct {
 // ChoosePassword shows the page of the link in a parsed request. rejected is the error of its form, or nil.
 func (k *Console) ChoosePassword(w http.ResponseWriter, r *http.Request, rejected error) {
 	p := passwordPage{Token: r.Form.Get("token"), Factor: r.PostForm.Get("factor"), Fields: []formField{
-		{Name: "password", Label: "Password", Hint: "At least 12 characters. Several words are easy to remember."},
+		{Name: "password", Label: "Password", Hint: "At least 12 characters."},
 		{Name: "repeated", Label: "Password again"},
 		{Name: "code", Missing: "This site demands a second factor."},
 	}}

@@ -41,15 +41,16 @@ func newSourcesPage(all []federation.SourceStatus, mayReadRejected bool) sources
 	return p
 }
 
-func (k *Console) showSources(w http.ResponseWriter, r *http.Request) {
+func (k *Console) showSources(w http.ResponseWriter, r *http.Request, tested result) {
 	const title = "Sources"
 	p, _ := access.PrincipalOf(r.Context())
 	all, err := call(r.Context(), k, ask.ListSources, ask.SourcesQuery{HideErrors: !p.May(access.AlertsRead)})
-	if err != nil {
-		k.showError(w, r, "sources", title, err)
+	page := newSourcesPage(all.Items, p.May(access.Admin))
+	if err != nil || r.Method == http.MethodPost {
+		showSettings(k, w, r, settingsPage{name: "sources", title: title, result: tested}, page, err)
 		return
 	}
-	v := k.view(r, "sources", title, newSourcesPage(all.Items, p.May(access.Admin)))
+	v := k.view(r, "sources", title, page)
 	v.Events = false // the counts change without events
 	k.show(w, r, http.StatusOK, "sources", v)
 }

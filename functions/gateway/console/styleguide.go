@@ -95,7 +95,7 @@ func (k *Console) guide() guidePage {
 		}},
 		k.guidePolicy(),
 		k.guideFunctions(alerts[0]),
-		k.guideSources(),
+		k.guideSources(), k.guideSettings(),
 		{"Deliveries", false, []guidePart{
 			part("with dead letters", "deliveries", "live", guideDeliveries()),
 			readOnly("read-only access", "deliveries", "live", deliveriesPage{Deliveries: guideDeliveries().Deliveries[:2],
@@ -115,7 +115,7 @@ func (k *Console) guide() guidePage {
 			part("no permission", "problem", "live", forbidden(access.SitesRead)),
 		}},
 		{"Sign-in", false, []guidePart{
-			part("with an API key", "sign-in", "live", SignIn{Next: "/"}),
+			part("with a password", "sign-in", "live", SignIn{Next: "/"}),
 			part("after the end of a session", "sign-in", "live", SignIn{Next: "/", HasEnded: true}),
 			part("with a rejected API key", "sign-in", "live",
 				SignIn{Next: "/", Error: "The API key was rejected: unknown key."}),

@@ -11,6 +11,7 @@ import * as notify from '/assets/notify.js';
 import * as queue from '/assets/queue.js';
 import * as record from '/assets/record.js';
 import * as search from '/assets/search.js';
+import * as settings from '/assets/settings.js';
 import * as upload from '/assets/upload.js';
 import * as zone from '/assets/zone.js';
 
@@ -25,6 +26,7 @@ const { page } = document.body.dataset;
 drafts.start();
 zone.start();
 record.start();
+settings.start();
 if (page === 'map' || page === 'wall') map.start();
 if (page === 'queue' && document.getElementById('queue')) queue.start();
 if (page === 'search') search.start();

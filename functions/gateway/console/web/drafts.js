@@ -25,7 +25,7 @@ function initialOf(field) {
 }
 
 function fieldsOf(form) {
-  if (form?.method !== 'post') return [];
+  if (form?.method !== 'post' || form.matches('[action^="/settings/"]')) return []; // a draft of a role would look saved
   return [...form.elements].filter((f) => f.name && types.includes(f.type) && !ignored.includes(f.name));
 }
 

@@ -1,7 +1,10 @@
 package accessdb
 
 import (
+	"cmp"
 	"context"
+	"database/sql"
+	"errors"
 	"math"
 	"strconv"
 
@@ -27,19 +30,57 @@ func (s Tables) AppendAudit(ctx context.Context, entries []access.Entry) (head a
 // Audit returns up to limit audit records, newest first. It starts below the given sequence number, or with the newest
 // record if that number is 0.
 func (s Tables) Audit(ctx context.Context, before int64, limit int) ([]access.Record, error) {
-	if before == 0 {
-		before = math.MaxInt64
+	records, _, err := s.FindAudit(ctx, AuditQuery{Before: before, Limit: limit})
+	return records, err
+}
+
+// auditSearched is the number of records that one search reads at most, because no index has their texts.
+const auditSearched = 200_000
+
+// AuditQuery selects audit records.
+type AuditQuery struct {
+	Before int64 // 0: from the newest record
+	Limit  int
+	Text   string // in the principal, the address, the action or the target
+	Failed bool
+}
+
+// FindAudit returns matching records, newest first. next is the value of Before that continues the search, or 0.
+func (s Tables) FindAudit(ctx context.Context, f AuditQuery) (records []access.Record, next int64, err error) {
+	older := func() *bun.SelectQuery {
+		return s.db.Reader.NewSelect().Model((*sqldb.AuditRow)(nil)).Where("seq < ?", cmp.Or(f.Before, math.MaxInt64)).
+			OrderExpr("seq DESC")
+	}
+	q := older()
+	if f.Limit > 0 {
+		q = q.Limit(int64(f.Limit) + 1)
+	}
+	if f.Text != "" || f.Failed {
+		err := older().Column("seq").Offset(auditSearched).Limit(1).Scan(ctx, &next)
+		if err != nil && !errors.Is(err, sql.ErrNoRows) {
+			return nil, 0, sqldb.Failed("reading the audit log", err)
+		}
+		q = q.Where("seq >= ?", next)
+	}
+	if f.Text != "" {
+		var found []sqldb.Condition
+		for _, column := range []string{"who", "name", "source", "action", "target"} {
+			found = append(found, sqldb.ContainsWord(q, column, f.Text))
+		}
+		q = q.Where("?", sqldb.Or(found...))
+	}
+	if f.Failed {
+		q = q.Where("result >= 400")
 	}
 	var rows []sqldb.AuditRow
-	if err := s.db.Reader.NewSelect().Model(&rows).Where("seq < ?", before).OrderExpr("seq DESC").Limit(int64(limit)).
-		Scan(ctx); err != nil {
-		return nil, sqldb.Failed("reading the audit log", err)
+	if err = q.Scan(ctx, &rows); len(rows) > f.Limit && f.Limit > 0 {
+		rows, next = rows[:f.Limit], rows[f.Limit-1].Seq
 	}
-	records := make([]access.Record, len(rows))
+	records = make([]access.Record, len(rows))
 	for i, r := range rows {
 		records[i] = r.Record()
 	}
-	return records, nil
+	return records, next, sqldb.Failed("reading the audit log", err)
 }
 
 // AuditHead returns the head of the audit log, which identifies the last record. It is zero if the log is empty.

@@ -44,8 +44,10 @@ Examples:
 type listCmd struct {
 	sitestore.Flags
 	output.JSONFlag
-	Limit  int   `default:"50" help:"How many records to list: 1 to 200 (default ${default})."`
-	Before int64 `placeholder:"SEQ" help:"List only records before this one."`
+	Limit  int    `default:"50" help:"How many records to list: 1 to 200 (default ${default})."`
+	Before int64  `placeholder:"SEQ" help:"List only records before this one."`
+	Text   string `help:"List only records with this text in the name, address, action or target."`
+	Failed bool   `help:"List only requests that were rejected or have failed."`
 }
 
 func (*listCmd) Help() string { return auditHelp }
@@ -55,7 +57,7 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 	if err := flagvalue.CheckNotZero("limit", c.Limit, ask.MaxLimit); err != nil {
 		return err
 	}
-	f := ask.AuditFilter{Before: c.Before, Limit: c.Limit}
+	f := ask.AuditFilter{Before: c.Before, Limit: c.Limit, Text: c.Text, Failed: c.Failed}
 	if err := f.Validate(); err != nil {
 		return err
 	}
@@ -76,6 +78,9 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	_, err = fmt.Fprintf(env.Out, "\n%d of %d records\n", len(page.Items), page.Head.Seq)
+	if page.Next > 0 && (c.Text != "" || c.Failed) {
+		fmt.Fprintf(env.Err, "To search older records, add --before %d.\n", page.Next)
+	}
 	return err
 }
 
@@ -88,7 +93,7 @@ func (c *listCmd) page(ctx context.Context, env *program.Env, f ask.AuditFilter)
 		if page.Head, err = st.AuditHead(ctx); err != nil {
 			return err
 		}
-		page.Items, err = st.Audit(ctx, f.Before, f.Limit)
+		page.Items, page.Next, err = st.FindAudit(ctx, store.AuditQuery(f))
 		return err
 	})
 	return page, err

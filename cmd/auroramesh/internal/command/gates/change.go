@@ -9,6 +9,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -48,7 +49,7 @@ func (f gateFlags) changeGate(ctx context.Context, env *program.Env, c gateChang
 	case err != nil:
 		return err
 	default:
-		setting := settingOf(old)
+		setting := admin.GateSetting(old)
 		if removed := removedRestrictions(setting.Over(def), c.next(setting).Over(def)); len(removed) > 0 {
 			warning = fmt.Sprintf("This removes restrictions from the %s gate of %s:\n  %s%s", f.Direction, f.Peer,
 				strings.Join(removed, "\n  "), c.hint)
@@ -112,13 +113,31 @@ func (f gateFlags) current(ctx context.Context, client *apiclient.Client) (g ask
 	}, def, nil
 }
 
-// settingOf returns only those fields of a gate that are set for its peer.
-func settingOf(g ask.PeerGate) federation.GateSetting {
-	s := federation.GateSetting{Sources: g.Sources, ExceptSources: g.ExceptSources, StripIOCs: g.StripIOCs}
-	if slices.Contains(g.Set, "min_severity") {
-		s.MinSeverity = g.MinSeverity
+// preview prints what a change would mean for the newest alerts.
+func (f gateFlags) preview(ctx context.Context, env *program.Env, patch federation.GatePatch) error {
+	client, err := f.Client(env)
+	if err != nil {
+		return err
 	}
-	return s
+	old, _, err := f.current(ctx, client)
+	if err != nil {
+		return err
+	}
+	p, err := client.PreviewGate(ctx, f.gate(), patch.Apply(admin.GateSetting(old)))
+	if err != nil {
+		return err
+	}
+	if f.JSON {
+		return output.WriteJSON(env.Out, p)
+	}
+	if _, err := fmt.Fprintln(env.Out, p.Summary(), "Nothing was changed."); err != nil || len(p.Changes) == 0 {
+		return err
+	}
+	t := output.NewTable(env.Out, "ALERT", "PRESENT GATE", "NEW GATE")
+	for _, c := range p.Changes {
+		t.Row(output.Short(c.Title, 50), output.Plain(c.Before), output.Plain(c.After))
+	}
+	return t.Print(env.Out)
 }
 
 // removedRestrictions lists the restrictions of the old gate that the next gate does not have. Each is written as the

@@ -131,6 +131,7 @@ func (w *words) Decode(ctx *kong.DecodeContext) error {
 type setCmd struct {
 	gateFlags
 	fieldFlags
+	DryRun bool `help:"Only show how the new gate would treat the newest alerts."`
 }
 
 func (*setCmd) Help() string {
@@ -152,6 +153,9 @@ func (c *setCmd) Run(ctx context.Context, env *program.Env) error {
 	}
 	if err := (ask.GateUpdate{GateOf: c.gate(), Patch: patch}).Validate(); err != nil {
 		return err
+	}
+	if c.DryRun {
+		return c.preview(ctx, env, patch)
 	}
 	return c.changeGate(ctx, env, gateChange{
 		next: patch.Apply,

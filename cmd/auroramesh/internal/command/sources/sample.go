@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/internal/label"
-	"github.com/auroramesh/auroramesh/internal/poll"
 	"github.com/auroramesh/auroramesh/internal/source"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -97,37 +95,10 @@ type sample struct {
 func (s *sample) count() int { return s.shown + len(s.skipped) }
 
 func (s *sample) read(ctx context.Context, env *program.Env, o sensor.Options) error {
-	src := s.source
-	switch src.Kind() {
-	case federation.SourceFile:
-		f, err := os.Open(src.File)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		for r, err := range sensor.Read(f, o) {
-			if err := cmp.Or(err, ctx.Err()); err != nil {
-				return err
-			}
-			if err := s.add(r); err != nil {
-				return err
-			}
-		}
-		return nil
-	case federation.SourceSyslog:
+	if s.source.Kind() == federation.SourceSyslog {
 		return s.listen(ctx, env, o)
-	default:
-		from := src.FirstPosition(time.Now())
-		_, err := src.PollOnce(ctx, o, from, new(poll.Memory), time.Now, func(page []sensor.Record, _ poll.Position) error {
-			for _, r := range page {
-				if err := s.add(r); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-		return err
 	}
+	return s.source.Sample(ctx, o, time.Now, s.add)
 }
 
 func (s *sample) listen(ctx context.Context, env *program.Env, o sensor.Options) error {

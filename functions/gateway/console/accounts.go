@@ -1,0 +1,68 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/people"
+	"github.com/auroramesh/auroramesh/internal/role"
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/function"
+)
+
+var roleChoices = []choice{
+	{Value: string(role.Viewer), Name: "Viewer: reads"},
+	{Value: string(role.Analyst), Name: "Analyst: also changes alerts, cases and indicators"},
+	{Value: string(role.Admin), Name: "Admin: may do everything"},
+}
+
+// accountsPage lists the people of the site.
+type accountsPage struct {
+	people.AccountList
+	Roles []role.Role
+	Now   time.Time
+}
+
+func (k *Console) showAccounts(w http.ResponseWriter, r *http.Request, done result) {
+	all, err := call(r.Context(), k, admin.ListPeople, ask.None{})
+	showSettings(k, w, r, settingsPage{"accounts", "People", done, []formField{
+		{Name: "name", Label: "Name", Value: r.PostForm.Get("name"), Max: access.MaxName,
+			Hint: "The person signs in with it. Other sites see it next to notes."},
+		{Name: "role", Label: "Role", Options: optionsOf(entered(r.PostForm, "role", string(role.Analyst)), roleChoices...)},
+	}}, accountsPage{all, role.All, k.Now()}, err)
+}
+
+func personChange(r *http.Request) admin.PersonChange {
+	return admin.PersonChange{
+		Name: cmp.Or(r.PathValue("name"), strings.TrimSpace(r.PostForm.Get("name"))),
+		Role: role.Role(r.PostForm.Get("role")), Session: admin.SessionOf(r.Context()),
+	}
+}
+
+// newLink returns the change that adds or resets a person.
+func (k *Console) newLink(e function.Endpoint[admin.PersonChange, people.AccountLink]) func(*http.Request) result {
+	return func(r *http.Request) result {
+		link, err := call(r.Context(), k, e, personChange(r))
+		if k.Origin != nil {
+			link.Path = k.Origin(r) + link.Path
+		}
+		return result{
+			Text:   "Give this link only to " + link.Name + ". It works once, within 24 hours, and is not shown again.",
+			Secret: link.Path, err: err,
+		}
+	}
+}
+
+func (k *Console) setRole(r *http.Request) result {
+	a, err := call(r.Context(), k, admin.SetRole, personChange(r))
+	return result{Text: a.Name + " has the role " + string(a.Role) + ".", err: err}
+}
+
+func (k *Console) removePerson(r *http.Request) result {
+	a, err := call(r.Context(), k, admin.RemovePerson, personChange(r))
+	return result{Text: a.Name + " was removed. API keys that they have created stay valid.", err: err}
+}

@@ -1,0 +1,80 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
+)
+
+// TestTime limits the test of a source or a target, so that its result arrives before the request times out.
+const TestTime = 8 * time.Second
+
+// Endpoints that try something and store nothing.
+var (
+	TestSource = function.Endpoint[Named, TestResult]{
+		Function: ask.Sources, Name: "test", Doc: "read the first records of a source in the file",
+	}
+	TestTarget = function.Endpoint[Named, TestResult]{
+		Function: "notify", Name: "test", Doc: "send a test message to a target in the file",
+	}
+	PreviewGate = function.Endpoint[ask.GateChange, GatePreview]{
+		Function: ask.Sharing, Name: "previewgate", Doc: "compare a new gate with the present one on the newest alerts",
+	}
+)
+
+// Named selects a source or a target in its file. A request never contains an address or a path.
+type Named struct {
+	Name string `json:"name"`
+}
+
+// Validate returns an error for an empty name.
+func (n Named) Validate() error {
+	var wrong fault.Fields
+	if n.Name == "" {
+		wrong.Add("name", "", "a name in the file")
+	}
+	return wrong.Err("the request is not valid")
+}
+
+// TestResult is the result of testing a source or a target.
+type TestResult struct {
+	Works   bool     `json:"works" doc:"Whether the test has succeeded"`
+	Text    string   `json:"text" doc:"What has happened"`
+	Samples []string `json:"samples,omitempty" doc:"The first records or values of a source"`
+}
+
+// GatePreview compares a new gate with the present one.
+type GatePreview struct {
+	Compared int          `json:"compared" doc:"Number of stored alerts that were compared: the newest 200 of the sending site"`
+	Before   int          `json:"before" doc:"How many of them the present gate admits"`
+	After    int          `json:"after" doc:"How many of them the new gate admits"`
+	Changes  []GateEffect `json:"changes" doc:"The alerts that the gates treat differently, newest first"`
+}
+
+// GateEffect is what a new gate changes for one alert.
+type GateEffect struct {
+	ID     string `json:"id" doc:"ID of the alert"`
+	Title  string `json:"title" doc:"Its title"`
+	Before string `json:"before" doc:"Decision of the present gate"`
+	After  string `json:"after" doc:"Decision of the new gate"`
+}
+
+// Summary returns the numbers as a sentence.
+func (p GatePreview) Summary() string {
+	return fmt.Sprintf("Newest alerts compared: %d. The present gate admits %d, and the new one %d.", p.Compared,
+		p.Before, p.After)
+}
+
+// GateSetting returns only those fields of a gate that are set for its peer.
+func GateSetting(g ask.PeerGate) federation.GateSetting {
+	s := federation.GateSetting{Sources: g.Sources, ExceptSources: g.ExceptSources, StripIOCs: g.StripIOCs}
+	if slices.Contains(g.Set, "min_severity") {
+		s.MinSeverity = g.MinSeverity
+	}
+	return s
+}

@@ -1,0 +1,44 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/poll"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/sensor"
+)
+
+// Sample passes the records of a file or a product to add, from the start and without a cursor. It stops at the first
+// error of add.
+func (s Source) Sample(ctx context.Context, o sensor.Options, now func() time.Time,
+	add func(sensor.Record) error) error {
+	if s.Kind() != federation.SourceFile {
+		_, err := s.PollOnce(ctx, o, s.FirstPosition(now()), new(poll.Memory), now,
+			func(page []sensor.Record, _ poll.Position) error {
+				for _, r := range page {
+					if err := add(r); err != nil {
+						return err
+					}
+				}
+				return nil
+			})
+		return err
+	}
+	f, err := os.Open(s.File)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	for r, err := range sensor.Read(f, o) {
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		if err := add(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}

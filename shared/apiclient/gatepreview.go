@@ -1,0 +1,23 @@
+package apiclient
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// GatePreview compares a new gate with the present one.
+type GatePreview = admin.GatePreview
+
+// PreviewGate returns how a new gate would treat the newest alerts. It changes nothing.
+func (c *Client) PreviewGate(ctx context.Context, of ask.GateOf, s federation.GateSetting) (p GatePreview, err error) {
+	if err := of.Validate(); err != nil {
+		return p, err
+	}
+	path := "/api/v1/sharing/gates/" + string(of.Peer) + "/" + string(of.Direction) + "/preview"
+	_, err = c.call(ctx, "previewing the gate", http.MethodPost, path, nil, s, &p)
+	return p, err
+}
