@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -106,4 +107,41 @@ func TestMyWorkAndReportOfCaseInBrowser(t *testing.T) {
 			t.Errorf("the printed report has the label %s and this text:\n%s", label, text)
 		}
 	})
+}
+
+func TestMyWorkOmitsNamesakeAndGainsAcceptedCase(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	s, ctx := start(t), t.Context()
+	alert := raise(t, s.a, "Beacon", federation.Critical)
+	natstest.Eventually(t, "site-b has the alert", func() bool {
+		page, err := s.b.Alerts(ctx, ask.AlertFilter{})
+		return err == nil && page.Total > 0
+	})
+	_, errOwner := s.a.AppendTimeline(ctx, alert.ID, ask.TimelineInput{Kind: federation.EntryOwner, Owner: new("Ana")})
+	c, err := s.a.OpenCase(ctx, ask.NewCase{Title: "Intrusion"})
+	for _, input := range []ask.CaseInput{
+		{Kind: federation.EntryTask, Task: &federation.TaskBody{Text: "Block it", Person: "Ana"}},
+		{Kind: federation.EntryChanged, Change: &federation.ChangedBody{Assignee: new("Ana")}},
+		{Kind: federation.EntryOffered, Offer: &federation.OfferBody{To: "site-b", Assessment: "a", LastAction: "b", NextStep: "c", Blockers: "d"}},
+	} {
+		if err == nil {
+			_, err = s.a.AppendToCase(ctx, c.ID, input)
+		}
+	}
+	if err := errors.Join(errOwner, err); err != nil {
+		t.Fatal(err)
+	}
+	p := s.browser.Open(t, s.Sites[1].API+"/person?next=/work", browsertest.Desk)
+	browsertest.Eval[bool](p, fill("main form", `{name: 'Ana'}`))
+	p.Await("only the offer appears", textOf("main")+`.includes('Intrusion') && `+textOf("#my-alerts")+`.includes('None') && `+
+		textOf("#my-tasks")+`.includes('None') && `+textOf("#my-cases")+`.includes('None')`)
+	p.Do(chromedp.Navigate(s.Sites[1].API + "/cases/" + c.ID))
+	p.Click(`form:has([value=accepted]) button`)
+	p.Await("the case is accepted", `!document.querySelector('[value=accepted]')`)
+	p.Do(chromedp.Navigate(s.Sites[1].API + "/work"))
+	p.Await("the case is mine", textOf("#my-cases")+`.includes('Intrusion')`)
+	p = s.browser.Open(t, s.Sites[0].API+"/person?next=/work", browsertest.Desk)
+	browsertest.Eval[bool](p, fill("main form", `{name: 'ana'}`))
+	p.Await("the namesake keeps her work", textOf("#my-alerts")+`.includes('Beacon') && `+textOf("#my-tasks")+`.includes('Block it')`)
 }

@@ -237,3 +237,21 @@ func TestOnlyRecentSignInMakesAdministratorWhoMayInvite(t *testing.T) {
 	}
 	s.do(t, "PATCH", path+"/ben", `{"role":"admin"}`, "Cookie", s.signIn(t, "root", password, "").session(t)).is(t, 200)
 }
+
+func TestConsoleAssignsOnlyToPeopleOfSite(t *testing.T) {
+	s := startPeopleSite(t)
+	ben, key := s.person(t, "ben", role.Analyst), s.key(t, access.Admin)
+	link := s.link(t, "Zoë", role.Analyst)
+	create := func(path, body string) string {
+		return decode[struct{ ID string }](t, s.do(t, "POST", path, body, "X-API-Key", key).is(t, 201)).ID
+	}
+	alert := create("/api/v1/alerts", `{"title":"Beacon","severity":"high","source":"edr"}`)
+	c := create("/api/v1/cases", `{"title":"Intrusion"}`)
+	create("/api/v1/cases/"+c+"/timeline", `{"kind":"task","task":{"text":"Block it","person":"ZOË"}}`)
+	s.get(t, ben, "/alerts/people").is(t, 200, `"Zoë"`)
+	s.post(t, ben, "/alerts/timeline", "id", alert, "assign", "1", "colleague", "anna").is(t, 422, "ben, test, Zoë")
+	s.post(t, ben, "/cases/"+c+"/edit", "assignee", "anna", "was_assignee", "").is(t, 422, "ben, test, Zoë")
+	s.post(t, ben, "/alerts/timeline", "id", alert, "assign", "1", "colleague", "zoë")
+	s.get(t, ben, "/api/v1/alerts/"+alert+"/timeline").is(t, 200, `"person":"Zoë"`)
+	s.get(t, s.use(t, link).session(t), "/work").is(t, 200, "Beacon", "Block it")
+}

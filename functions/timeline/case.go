@@ -39,7 +39,11 @@ func (t timeline) cases(ctx context.Context, q ask.CaseQuery) (ask.List[federati
 		}
 		f.Alert = federation.AboutOf(own, alert)
 	}
-	return t.store.Cases(ctx, f)
+	page, err := t.store.Cases(ctx, f)
+	if err == nil && q.OwnPerson {
+		err = t.dropForeignWork(ctx, page.Items, f.Person)
+	}
+	return page, err
 }
 
 func (t timeline) getCase(ctx context.Context, of ask.CaseID) (federation.Case, error) {

@@ -178,7 +178,7 @@ func (t *Term) add(spec *Spec, w word, now time.Time, me string) (allowed string
 		if value == Me && me == "" {
 			return "the name of a person, because the request does not say who you are"
 		} else if value == Me {
-			value = me
+			value, t.Me = me, me
 		}
 	case Word:
 		if term, err := federation.ParseSearchTerm(value); err == nil {

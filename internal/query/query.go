@@ -36,6 +36,8 @@ type Term struct {
 	// Name and AnyValue are for [Result]: the name of the field, and whether the term holds for each of its values.
 	Name     string
 	AnyValue bool
+	// Me is the value for which owner:me stands. Unlike a name, it excludes namesakes at other sites.
+	Me string
 	// Exact is set if a title must be equal to the word, or if a source does not stand for that sensor at peers.
 	Exact bool
 	// Patterns are the words with a wildcard. They are not in Values.

@@ -434,9 +434,11 @@ func (c Case) OpenTasks() int {
 	return n
 }
 
-// OpenTasksOf returns the tasks of a person that are not done.
+// OpenTasksOf returns the tasks of a person that are not done. It compares names without regard to case.
 func (c Case) OpenTasksOf(person string) []Task {
-	return slices.DeleteFunc(slices.Clone(c.Tasks), func(t Task) bool { return t.Done || t.Person != person })
+	return slices.DeleteFunc(slices.Clone(c.Tasks), func(t Task) bool {
+		return t.Done || !strings.EqualFold(t.Person, person)
+	})
 }
 
 // VoidEntries returns the IDs of those entries about a case that do not count, because their site owned the case only

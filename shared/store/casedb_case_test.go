@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -81,7 +82,7 @@ func casesAreSelectedByPerson(t *testing.T, f dbtest.Fixture) {
 	dbtest.OpenCase(t, s, dbtest.OpenedAs("finished task", federation.Low), task(ana, true), task(ana+"a", false))
 	dbtest.OpenCase(t, s, dbtest.OpenedAs(ana, federation.Low))
 	var got []string
-	for _, c := range dbtest.Must(s.Cases(t.Context(), store.CaseFilter{Person: ana}))(t).Items {
+	for _, c := range dbtest.Must(s.Cases(t.Context(), store.CaseFilter{Person: strings.ToUpper(ana)}))(t).Items {
 		got = append(got, c.ID)
 	}
 	dbtest.Equal(t, "cases", got, []string{assigned, open})

@@ -22,9 +22,10 @@ import (
 // alertPage is the data of the page of an alert, and of the panel beside the queue.
 type alertPage struct {
 	alertRow
-	Me    string
-	IOCs  []iocRow
-	Hosts []hostRow
+	IsMine bool // the reader is the only owner
+	Me     string
+	IOCs   []iocRow
+	Hosts  []hostRow
 	// Records is the number of records from which Hosts was made. The site keeps only the newest records.
 	Records      int
 	NewestRawLog string // empty if it is that of the alert
@@ -127,7 +128,7 @@ func (k *Console) showAlert(w http.ResponseWriter, r *http.Request) {
 	v := k.view(r, "alert", a.Title, nil)
 	principal, _ := access.PrincipalOf(r.Context())
 	p := alertPage{alertRow: newAlertRow(a, v.MayWrite), HiddenAssets: a.AssetsTotal - len(a.AffectedAssets),
-		Me: principal.Person().Name}
+		Me: principal.Person().Name, IsMine: k.isOnlyOwner(a, principal.Person().Name)}
 	names := k.siteNames(r)
 	var parts sync.WaitGroup // each sets its own fields
 	parts.Go(func() { p.IOCs = k.iocRows(r.Context(), a.IOCs, names) })
@@ -162,9 +163,6 @@ func (k *Console) showAlert(w http.ResponseWriter, r *http.Request) {
 	}
 	k.show(w, r, http.StatusOK, "alert", v)
 }
-
-// IsMine reports whether the reader is the only owner of the alert.
-func (p alertPage) IsMine() bool { return p.Me != "" && p.OwnerNames() == p.Me }
 
 // ShortID returns the end of the ID at the origin, by which queries and commands find the alert at every site.
 func (p alertPage) ShortID() string {

@@ -24,6 +24,9 @@ func (k *Console) changeCase(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		err = k.appendCase(r.Context(), r.PathValue("id"), input)
 	}
+	if err == nil && input.Kind == federation.EntryAccepted && readerName(r) != "" {
+		err = k.assignAccepted(r)
+	}
 	if err == nil {
 		http.Redirect(w, r, casePath(r.PathValue("id"), done), http.StatusSeeOther)
 		return
@@ -137,6 +140,7 @@ func (k *Console) task(r *http.Request) (*federation.TaskBody, error) {
 		t.Person = principal.Person().Name
 	case "assign":
 		t.Person = strings.TrimSpace(r.PostForm.Get("person"))
+		return &t, k.checkColleague(r, "person", &t.Person)
 	default:
 		return nil, fault.New(fault.Invalid, "invalid do %q: use done, open, mine or assign", do)
 	}

@@ -29,8 +29,8 @@ func editing(f formField, stored string, values url.Values) formField {
 func (k *Console) editFields(r *http.Request, c federation.Case, values url.Values) []formField {
 	assignee := formField{Name: "assignee", Label: "Assigned to", Max: ask.MaxOwner, Optional: true,
 		Hint: "Who leads the work at this site."}
-	if people, err := call(r.Context(), k, ask.People, ask.None{}); err == nil { // the field works without suggestions
-		assignee.Suggestions = people.Items
+	if known, err := k.colleagues(r); err == nil { // the field works without suggestions
+		assignee.Suggestions = known.Names
 	}
 	return append([]formField{
 		editing(titleField(""), c.Title, values), editing(severityField(""), string(c.Severity), values),

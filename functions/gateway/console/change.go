@@ -227,6 +227,9 @@ func (k *Console) changeTimeline(w http.ResponseWriter, r *http.Request) {
 	}
 	me := readerName(r)
 	input, err := readTimelineInput(r.PostForm)
+	if err == nil && !r.PostForm.Has("undo") {
+		err = k.checkColleague(r, "owner", input.Owner)
+	}
 	if err == nil && input.Kind == federation.EntryOwner && input.Owner == nil {
 		if input.Owner = &me; me == "" {
 			http.Redirect(w, r, "/person?next="+url.QueryEscape(p.Back), http.StatusSeeOther)
@@ -288,7 +291,7 @@ func readTimelineInput(form url.Values) (ask.TimelineInput, error) {
 // setOwner sets the owner of one alert. The form field seen_owner names the owners that the page showed. The change
 // replaces them without a confirmation.
 func (k *Console) setOwner(r *http.Request, p *outcomePage, a federation.Alert, input ask.TimelineInput) error {
-	if ownerNames(a) == *input.Owner {
+	if k.isOnlyOwner(a, *input.Owner) || len(a.Owners) == 0 && *input.Owner == "" {
 		return nil
 	}
 	if len(a.Owners) > 0 && r.PostForm.Get("seen_owner") == ownerNames(a) {

@@ -2,6 +2,7 @@ package console
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -62,14 +63,15 @@ func (k *Console) addMyAlerts(r *http.Request, p *myWorkPage) error {
 }
 
 func (k *Console) addMyCases(r *http.Request, p *myWorkPage) error {
-	found, err := call(r.Context(), k, ask.Cases, ask.CaseQuery{Page: ask.Page{Limit: ask.MaxLimit}, Person: p.Me})
+	found, err := call(r.Context(), k, ask.Cases,
+		ask.CaseQuery{Page: ask.Page{Limit: ask.MaxLimit}, Person: p.Me, OwnPerson: true})
 	if err != nil {
 		return err
 	}
 	p.CasesLeft = found.Total - len(found.Items)
 	sites := k.siteBook(r)
 	for _, row := range k.caseRows(found.Items, sites) {
-		if row.Assignee == p.Me {
+		if strings.EqualFold(row.Assignee, p.Me) {
 			p.Cases = append(p.Cases, row)
 		}
 		for _, t := range row.OpenTasksOf(p.Me) {

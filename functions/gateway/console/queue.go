@@ -248,12 +248,12 @@ func (k *Console) markCases(ctx context.Context, rows []alertRow) error {
 
 // showPeople sends the names that a form suggests as owners.
 func (k *Console) showPeople(w http.ResponseWriter, r *http.Request) {
-	people, err := call(r.Context(), k, ask.People, ask.None{})
+	known, err := k.colleagues(r)
 	if err != nil {
 		k.showError(w, r, "queue", "People", err)
 		return
 	}
-	k.write(w, r, http.StatusOK, "queue", "people", view{Data: people.Items})
+	k.write(w, r, http.StatusOK, "queue", "people", view{Data: known.Names})
 }
 
 // describe sets the total and the links of a page.

@@ -3,7 +3,7 @@
 import { sending } from '/assets/drafts.js';
 import { needsSignIn, refresh, setAddress } from '/assets/live.js';
 import { morph } from '/assets/morph.js';
-import { closeMenu, openMenu } from '/assets/change.js';
+import { closeMenu, openMenu, showPeople } from '/assets/change.js';
 import { keysAreOn } from '/assets/keys.js';
 
 const $ = (id) => document.getElementById(id);
@@ -46,6 +46,7 @@ async function send(form, button) {
 }
 
 export function start() {
+  document.addEventListener('focusin', (e) => { if (e.target.name === 'person') showPeople(); });
   document.addEventListener('submit', (e) => {
     if (!e.target.matches('[data-stay]')) return;
     e.preventDefault();

@@ -24,11 +24,11 @@ export function openMenu(menu) {
 }
 
 /** Loads the names that the field for a colleague suggests. */
-async function showPeople() {
+export async function showPeople() {
   try {
     const response = await fetch('/alerts/people', { signal: AbortSignal.timeout(8_000), redirect: 'manual' });
     if (response.ok) $('people').innerHTML = await response.text();
-  } catch { /* the field accepts any name */ }
+  } catch { /* the field works without suggestions */ }
 }
 
 /** Keeps the list that the person sees, for the pages of its alerts. */

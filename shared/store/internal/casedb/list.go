@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/uptrace/bun"
 	"github.com/uptrace/bun/dialect"
@@ -94,15 +95,18 @@ func selectCases(q *bun.SelectQuery, f CaseFilter) *bun.SelectQuery {
 	return q
 }
 
-// wherePerson selects the cases that are assigned to a person or have an open task for them.
+// wherePerson selects the cases that are assigned to a person or have an open task for them, ignoring case.
 func wherePerson(q *bun.SelectQuery, name string) *bun.SelectQuery {
+	names := bun.SafeQuery(`SELECT state ->> 'assignee' AS name UNION ALL
+		SELECT task.value ->> 'person' FROM json_each(state, '$.tasks') AS task WHERE NOT task.value ->> 'done'`)
 	if q.Dialect().Name() == dialect.PG {
 		// jsonb rejects the character NUL, which a text of a peer could contain.
-		return q.Where(`replace(state, '\u0000', '\ufffd')::jsonb @> ANY (ARRAY[jsonb_build_object('assignee', ?0::text),
-			jsonb_build_object('tasks', jsonb_build_array(jsonb_build_object('person', ?0::text, 'done', false)))])`, name)
+		names = bun.SafeQuery(`SELECT ?0 ->> 'assignee' AS name UNION ALL
+			SELECT task ->> 'person' FROM jsonb_path_query(?0, '$.tasks[*]') AS task WHERE task ->> 'done' = 'false'`,
+			bun.Safe(`replace(state, '\u0000', '\ufffd')::jsonb`))
 	}
-	return q.Where(`state ->> 'assignee' = ?0 OR EXISTS (SELECT 1 FROM json_each(state, '$.tasks') AS task
-		WHERE task.value ->> 'person' = ?0 AND NOT task.value ->> 'done')`, name)
+	return q.Where("EXISTS (SELECT 1 FROM (?) AS assigned WHERE length(name) = ? AND ?)", names,
+		utf8.RuneCountInString(name), sqldb.ContainsText(q, "name", name))
 }
 
 // Case returns a case with the copies of its alerts.

@@ -214,7 +214,7 @@ func (p *plan) term(ctx context.Context, t query.Term) (condition, cost, error) 
 		c, err := p.hasID(ctx, t, t.Values)
 		return c, few, err
 	case query.Owner:
-		return p.hasOwner(ctx, t.Values)
+		return p.hasOwner(ctx, t.Values, t.Me)
 	case query.State:
 		return p.hasState(ctx, t.Values)
 	case query.Value, query.IOC, query.Asset, query.Technique:
@@ -356,7 +356,7 @@ func isAmong(ids, hashes []string) condition {
 }
 
 // hasOwner selects as [federation.Owners] does: an entry counts until another one lists its ID as replaced.
-func (p *plan) hasOwner(ctx context.Context, names []string) (condition, cost, error) {
+func (p *plan) hasOwner(ctx context.Context, names []string, me string) (condition, cost, error) {
 	current := bun.SafeQuery(`sl.kind = ? AND NOT EXISTS (SELECT 1 FROM site_log AS later WHERE
 		later.about_id = sl.about_id AND later.kind = sl.kind AND later.body LIKE '%' || sl.id || '%')`,
 		federation.EntryOwner)
@@ -372,8 +372,14 @@ func (p *plan) hasOwner(ctx context.Context, names []string) (condition, cost, e
 		if err != nil {
 			return nil, 0, err
 		}
-		c, cost, err := p.hasEntry(ctx, bun.SafeQuery("? AND ?", current,
-			sqldb.ContainsText(p.tx.NewSelect(), "sl.body", `"owner":`+string(encoded))))
+		q, owner := p.tx.NewSelect(), `"owner":`+string(encoded)
+		entry := bun.SafeQuery("? AND ?", current, sqldb.ContainsText(q, "sl.body", owner))
+		if name == me { // this site has chosen the name, or somebody else has returned the alert to it
+			entry = bun.SafeQuery(`?0 AND (sl.site = ?1 OR lower(sl.person) <> lower(?2) AND EXISTS (SELECT 1 FROM
+				site_log AS mine WHERE mine.about_id = sl.about_id AND mine.kind = sl.kind AND mine.site = ?1 AND ?3))`,
+				entry, p.Own, name, sqldb.ContainsText(q, "mine.body", owner))
+		}
+		c, cost, err := p.hasEntry(ctx, entry)
 		if err != nil {
 			return nil, 0, err
 		}
