@@ -115,7 +115,9 @@ func TestLinkWorksOnceAndExpires(t *testing.T) {
 	s.use(t, link).is(t, 404, "was used")
 	s.post(t, session, "/sign-out").is(t, 303)
 	s.get(t, session, "/api/v1/access/me").is(t, 401)
-	session = s.signIn(t, "ZOË", password, "").session(t)
+	replaced := s.signIn(t, "ZOË", password, "").session(t)
+	session = s.post(t, replaced, "/sign-in", "name", "zoë", "password", password).session(t)
+	s.get(t, replaced, "/api/v1/access/me").is(t, 401)
 
 	s.advance(people.LinkLifetime)
 	s.use(t, late).is(t, 404, "has expired")

@@ -114,22 +114,33 @@ func (g *gateway) allowSignIn(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-// setSession sends the session cookie to the browser.
+// setSession sends the session cookie to the browser. It ends the session that the cookie replaces, because signing
+// out could not end it later.
 func (g *gateway) setSession(w http.ResponseWriter, r *http.Request, s ask.Session) {
+	if err := g.closeSession(r); err != nil {
+		g.log.WarnContext(r.Context(), "failed to end a replaced session", "error", err)
+	}
 	setPrincipal(r.Context(), s.Principal)
 	c := g.cookie(r, s.Secret) //nolint:gosec // Secure is set for TLS
 	c.Expires = s.Until
 	http.SetCookie(w, c)
 }
 
+// closeSession ends the session of a request, if it has one.
+func (g *gateway) closeSession(r *http.Request) error {
+	if c, err := credentialOf(r); err == nil && c.kind == access.KindSession {
+		defer g.credentials.forget(c.hash)
+		_, err := call(r.Context(), g, ask.CloseSession, ask.SessionProof{Hash: c.hash})
+		return err
+	}
+	return nil
+}
+
 // signOut ends the session of the request, if it has one, and deletes its cookie.
 func (g *gateway) signOut(w http.ResponseWriter, r *http.Request) {
-	if c, err := credentialOf(r); err == nil && c.kind == access.KindSession {
-		if _, err := call(r.Context(), g, ask.CloseSession, ask.SessionProof{Hash: c.hash}); err != nil {
-			writeProblem(w, r, fault.Of(err))
-			return
-		}
-		g.credentials.forget(c.hash)
+	if err := g.closeSession(r); err != nil {
+		writeProblem(w, r, fault.Of(err))
+		return
 	}
 	expired := g.cookie(r, "") //nolint:gosec // Secure is set for TLS
 	expired.MaxAge = -1
