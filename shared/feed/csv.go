@@ -22,7 +22,7 @@ var (
 	reasonColumns = []string{"reason", "comment", "description", "threat", "notes", "note", "meta.desc"}
 	labelColumns  = []string{"tlp", "tlp_level", "tlp_marking", "marking", "markings", "traffic_light_protocol"}
 	tagColumns    = []string{"tags", "tag", "labels", "attribute_tag", "event_tag"}
-	untilColumn   = regexp.MustCompile(`^(until|valid[_-]?(until|to)|expir(es?|y|ation))` + timeSuffix + `*$`)
+	untilColumn   = regexp.MustCompile(`^(until|end[_-]?(date|time)|valid[_-]?(until|to)|expir(es?|y|ation))` + timeSuffix + `*$`)
 	dateColumn    = regexp.MustCompile(`^(date|(first|last)_?(seen|online)|added|created|modified|updated|timestamp)`)
 )
 

@@ -15,6 +15,9 @@ const addressPattern = `(\d+\.\d+\.\d+\.\d+|[0-9a-fA-F]*:[0-9a-fA-F]*:[0-9a-fA-F
 var addressPair = regexp.MustCompile(`^` + addressPattern + `(\s*[-–—/,;]\s*|\s+(?:to\s+|(?:net)?mask\s+)?)` +
 	addressPattern + `(?:[\s,;]+(\d+))?(?:[\s,;]|$)`)
 
+// shortRange matches a range whose end is only the last number of an address, as in 192.0.2.10-20.
+var shortRange = regexp.MustCompile(`^(\d+\.\d+\.\d+\.)(\d+)\s*[-–—]\s*(\d{1,3})$`)
+
 // defangedDot matches a digit of an address and the defanged dot after it.
 var defangedDot = regexp.MustCompile(`(?i)(\d)[\[({](?:\.|dot)[\])}]`)
 
@@ -31,7 +34,7 @@ func readRange(text string) (networks []value, isRange bool) {
 		}
 		return networks, isRange
 	}
-	m := addressPair.FindStringSubmatch(text)
+	m := addressPair.FindStringSubmatch(shortRange.ReplaceAllString(text, "$1$2-$1$3"))
 	if m == nil {
 		return nil, false
 	}

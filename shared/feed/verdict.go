@@ -18,7 +18,7 @@ const (
 )
 
 var (
-	allowedWord = regexp.MustCompile(`(?i)^(allow(ed)?|permit(ted)?|pass(thru)?|(allow|white|safe)[ _-]?list(ed)?|` +
+	allowedWord = regexp.MustCompile(`(?i)^(do.?not.?block|allow(ed)?|permit(ted)?|pass(thru)?|(allow|white|safe)[ _-]?list(ed)?|` +
 		`benign|clean|safe|harmless|trusted|legitimate|known[ _-]good|false[ _-]?positive)$`)
 	deletedWord = regexp.MustCompile(`(?i)^(deleted?|removed?|revoked|withdrawn|expired|disabled|inactive|delisted)$`)
 	// verdictColumn matches the names of the columns that can have one of these words.
