@@ -19,6 +19,7 @@ func TestBackupMovesSiteBetweenDatabases(t *testing.T) {
 	m.init()
 	m.serve()
 	m.raise("on SQLite")
+	m.run("people", "add", "ana", "--role", "admin")
 	before := m.run("alerts", "--json")
 	m.stop()
 	first, withSQLite := m.backUp(), m.env
@@ -47,4 +48,5 @@ func TestBackupMovesSiteBetweenDatabases(t *testing.T) {
 	m.serve()
 	m.raise("on SQLite again")
 	m.has(3)
+	m.prints("ana admin link not used yet", "people")
 }
