@@ -76,7 +76,7 @@ func (a access) signIn(ctx context.Context, t admin.Attempt) (ask.Session, error
 	return s, err
 }
 
-const wrongCredentials = "the name, the password or the code is wrong; each code works only once" //nolint:gosec // a message
+const wrongCredentials = "the name, the password or the code is wrong; each code works only once"
 
 func (a access) lacksFactor(account people.Account) bool {
 	return a.NeedsFactor && !account.HasSecondFactor

@@ -80,7 +80,7 @@ func (c Client) Poll(ctx context.Context, at Position, memory *Memory, handle Ha
 		p.at.Resume = time.Time{}
 		err = p.readPages(ctx, start, false)
 	}
-	if err = cmp.Or(err, p.incomplete); err != nil {
+	if err := cmp.Or(err, p.incomplete); err != nil {
 		return p.at.failed(), err
 	}
 	if !p.found.isResumed {

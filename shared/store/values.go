@@ -36,17 +36,29 @@ type MigrationState = sqldb.MigrationState
 // Limits limits how many connections one process opens to a PostgreSQL server, and how long a statement may take.
 type Limits = sqldb.Limits
 
-// The values of the methods for people.
-type (
-	Account     = people.Account
-	AccountLink = people.AccountLink
-	AccountList = people.AccountList
-	Colleagues  = people.Colleagues
-	Credentials = people.Credentials
-	NewAccount  = people.NewAccount
-	NewSession  = accessdb.NewSession
-	Role        = role.Role
-)
+// Account is a person who signs in at this site.
+type Account = people.Account
+
+// AccountLink is the link with which a person sets a password.
+type AccountLink = people.AccountLink
+
+// AccountList lists the people of this site.
+type AccountList = people.AccountList
+
+// Colleagues lists the names to which work can be assigned.
+type Colleagues = people.Colleagues
+
+// Credentials are the secrets with which a person signs in.
+type Credentials = people.Credentials
+
+// NewAccount describes a person to add.
+type NewAccount = people.NewAccount
+
+// NewSession describes a session to open.
+type NewSession = accessdb.NewSession
+
+// Role determines what a person may do.
+type Role = role.Role
 
 // AuditQuery selects audit records.
 type AuditQuery = accessdb.AuditQuery
