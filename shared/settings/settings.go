@@ -29,7 +29,7 @@ type Settings struct {
 	HeartbeatSeconds int    `env:"FEDERATION_HEARTBEAT_INTERVAL_SECONDS" envDefault:"15" allowed:"a whole number from 1 to 3600" help:"Interval between heartbeats, in seconds."`
 	DegradedSeconds  int    `env:"FEDERATION_DEGRADED_AFTER_SECONDS" envDefault:"45" allowed:"a whole number from 1 to 86400, greater than FEDERATION_HEARTBEAT_INTERVAL_SECONDS" help:"Time without a heartbeat after which a link and a site are degraded, in seconds."`
 	DownSeconds      int    `env:"FEDERATION_DOWN_AFTER_SECONDS" envDefault:"120" allowed:"a whole number from 1 to 604800, greater than FEDERATION_DEGRADED_AFTER_SECONDS" help:"Time without a heartbeat after which a link is down and a site offline, in seconds."`
-	Exchange         string `env:"FEDERATION_EXCHANGE" envDefault:"direct" example:"hub" allowed:"direct or hub" help:"How alerts reach the other sites. direct: each site gets them from each other site. hub: the primary forwards them (relay mode). This works between sites that all have this value, if the primary has it too."`
+	Exchange         string `env:"FEDERATION_EXCHANGE" envDefault:"direct" example:"relay" allowed:"direct, relay or hub" help:"How alerts reach the other sites. direct: each site gets them from each other site. relay: the primary forwards them between the sites in this mode, if it is in this mode too. hub means the same as relay, and is the name that the site reports."`
 	MinSeverity      string `env:"FEDERATION_FEDERATE_MIN_SEVERITY" envDefault:"high" example:"critical" allowed:"critical, high, medium, low or info" help:"Lowest severity of the local alerts that are shared with the peers."`
 
 	PolicyPublisher string `env:"FEDERATION_POLICY_PUBLISHER" example:"site-a" allowed:"1 to 63 of a-z, 0-9 and '-', the first not '-'" help:"ID of the site that publishes the policy for this site. It can be this site itself. Default: this site applies no policy."`
@@ -120,6 +120,9 @@ func Load(environ map[string]string) (Settings, error) {
 	}
 	if s.SiteName == "" {
 		s.SiteName = s.SiteID
+	}
+	if s.Exchange == "relay" { // peers and the API know relay mode only as "hub"
+		s.Exchange = string(federation.ExchangeHub)
 	}
 	s.DatabaseMaxOpenSet = environ["DATABASE_MAX_OPEN_CONNS"] != ""
 	s.check(&wrong)

@@ -122,6 +122,18 @@ func TestLoadReturnsDefaultsForUnsetAndEmptyVariables(t *testing.T) {
 	}
 }
 
+func TestBothNamesOfRelayModeReachPeersAsHub(t *testing.T) {
+	for _, name := range []string{"relay", "hub"} {
+		s, err := settings.Load(map[string]string{"FEDERATION_EXCHANGE": name})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := s.Identity("1.2.3").Exchange; got != "hub" {
+			t.Errorf("with FEDERATION_EXCHANGE=%s, peers see %q, want hub", name, got)
+		}
+	}
+}
+
 func TestLoadAcceptsValidValues(t *testing.T) {
 	for name, env := range map[string]map[string]string{
 		"federation off":           {"FEDERATION_ENABLED": "false"},
