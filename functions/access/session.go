@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"time"
 
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -28,7 +29,10 @@ func (a access) openIssuerSession(ctx context.Context, r ask.IssuerSession) (ask
 	s := a.newSession(ctx, r.Principal)
 	s.Principal.Scopes = sharedaccess.Sorted(r.Principal.Scopes)
 	hash := sharedaccess.Hash(s.Secret)
-	if err := a.store.OpenIssuerSession(ctx, hash, s.Principal, a.now(), s.Until); err != nil {
+	// The session counts from the check at the issuer, so that a mere redirect is no recent sign-in. The limit keeps the
+	// person in the list of colleagues if that time is old or unknown.
+	age := min(max(a.now().Sub(r.CheckedAt), 0), time.Hour)
+	if err := a.store.OpenIssuerSession(ctx, hash, s.Principal, a.now().Add(-age), s.Until); err != nil {
 		return ask.Session{}, err
 	}
 	return s, nil

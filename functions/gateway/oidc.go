@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/people"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -24,6 +25,8 @@ const (
 type pendingSignIn struct {
 	oidc.Pending
 	Next string `json:"to"`
+	// Again only selects an error message. The function access decides whether a sign-in is recent.
+	Again bool `json:"again,omitempty"`
 }
 
 // beginSignIn redirects the browser to the issuer.
@@ -36,12 +39,16 @@ func (g *gateway) beginSignIn(w http.ResponseWriter, r *http.Request) {
 	if !g.allowSignIn(w, r) {
 		return
 	}
-	to, p, err := g.SignIn.Begin(r.Context())
+	begin, again := g.SignIn.Begin, r.URL.Query().Has("again")
+	if again {
+		begin = g.SignIn.BeginAgain
+	}
+	to, p, err := begin(r.Context())
 	if err != nil {
 		g.showSignInError(w, r, next, err)
 		return
 	}
-	data, err := json.Marshal(pendingSignIn{p, next})
+	data, err := json.Marshal(pendingSignIn{p, next, again})
 	if err != nil {
 		g.showSignInError(w, r, next, err)
 		return
@@ -72,7 +79,11 @@ func (g *gateway) finishSignIn(w http.ResponseWriter, r *http.Request) {
 	expired := g.pendingCookie(r, "") //nolint:gosec // Secure is set for TLS
 	expired.MaxAge = -1
 	http.SetCookie(w, expired)
-	principal, err := g.SignIn.Finish(r.Context(), p.Pending, r.URL.Query())
+	principal, checkedAt, err := g.SignIn.FinishWithTime(r.Context(), p.Pending, r.URL.Query())
+	if err == nil && p.Again && g.SignIn.Now().Sub(checkedAt) >= people.RecentSignIn {
+		err = fault.New(fault.Unauthorized, "the issuer has not confirmed a new sign-in: let it add the claim auth_time "+
+			"to ID tokens, or sign in with a password")
+	}
 	if err != nil {
 		g.showSignInError(w, r, p.Next, err)
 		return
@@ -82,7 +93,7 @@ func (g *gateway) finishSignIn(w http.ResponseWriter, r *http.Request) {
 			"the issuer grants %s none of the scopes %s", principal.Name, access.ScopeNames()))
 		return
 	}
-	s, err := call(r.Context(), g, ask.OpenIssuerSession, ask.IssuerSession{Principal: principal})
+	s, err := call(r.Context(), g, ask.OpenIssuerSession, ask.IssuerSession{Principal: principal, CheckedAt: checkedAt})
 	if err != nil {
 		g.showSignInError(w, r, p.Next, err)
 		return

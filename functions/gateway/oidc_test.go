@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/oidc"
 	"github.com/auroramesh/auroramesh/shared/oidc/oidctest"
+	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 const callback = "http://127.0.0.1:1/sign-in/callback" // nothing listens there; the tests send the request themselves
@@ -40,7 +41,12 @@ func newSiteWithIssuer(t *testing.T) (*guarded, *oidctest.Issuer) {
 // begin starts a sign-in at the issuer. It returns the cookie of the sign-in and the URL to which the issuer redirects.
 func (g *guarded) begin(t *testing.T, issuer *oidctest.Issuer, next string) (cookie string, back *url.URL) {
 	t.Helper()
-	r := g.do(t, "GET", "/sign-in/begin?next="+url.QueryEscape(next), "")
+	return visitIssuer(t, issuer, g.do(t, "GET", "/sign-in/begin?next="+url.QueryEscape(next), ""))
+}
+
+// visitIssuer follows the response that starts a sign-in.
+func visitIssuer(t *testing.T, issuer *oidctest.Issuer, r response) (cookie string, back *url.URL) {
+	t.Helper()
 	c := cookieOf(t, r)
 	if r.status != 303 || !strings.HasPrefix(r.header.Get("Location"), issuer.URL+"/authorize?") || !c.HttpOnly ||
 		c.SameSite != http.SameSiteLaxMode || c.MaxAge != 600 {
@@ -161,5 +167,38 @@ func TestSignInFailsWithoutReachableIssuer(t *testing.T) {
 		!strings.Contains(string(r.body), "Signing in at your organisation is not possible") ||
 		!strings.Contains(string(r.body), `value="/alerts"`) {
 		t.Errorf("with an unreachable issuer: %d %s", r.status, r.body)
+	}
+}
+
+func TestSignInAtIssuerIsRecentOnlyIfIssuerSaysSo(t *testing.T) {
+	issuer := oidctest.Start(t, time.Now)
+	s := startPeopleSite(t, func(c *settings.Settings) {
+		c.OIDCIssuer, c.OIDCClient, c.OIDCSecret, c.OIDCRedirect = issuer.ID, oidctest.ClientID, oidctest.Secret, callback
+		c.MayInvite, c.OIDCRoles = true, "sub: u-17=admin"
+	})
+	s.get(t, "", "/sign-in?again=1").is(t, 200, "/sign-in/begin?next=%2F&amp;again=1")
+	now := time.Now().Unix()
+	for _, c := range []struct {
+		query    string
+		authTime any
+		want     int
+	}{
+		{"", nil, 403}, {"", "today", 403}, {"", now - 600, 403}, {"", now + 3600, 403},
+		{"?again=1", nil, 401}, {"?again=1", now - 600, 401}, {"?again=1", now, 201},
+	} {
+		s.advance(time.Second) // because of the rate limit
+		issuer.Change(func(claims map[string]any) { claims["auth_time"] = c.authTime })
+		r := s.get(t, "", "/sign-in/begin"+c.query)
+		to := r.header.Get("Location")
+		if asks := strings.Contains(to, "prompt=login") && strings.Contains(to, "max_age=0"); asks != (c.query != "") {
+			t.Errorf("%+v redirects to %s", c, to)
+		}
+		cookie, back := visitIssuer(t, issuer, r)
+		if r = s.get(t, cookie, back.RequestURI()); c.want == 401 {
+			r.is(t, 401, "auth_time")
+			continue
+		}
+		session, _, _ := strings.Cut(r.is(t, 200).header["Set-Cookie"][1], ";")
+		s.do(t, "POST", "/api/v1/access/people", `{"name":"eve","role":"admin"}`, "Cookie", session).is(t, c.want)
 	}
 }

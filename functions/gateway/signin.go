@@ -43,6 +43,9 @@ func (g *gateway) showSignIn(w http.ResponseWriter, r *http.Request, status int,
 	p := console.SignIn{Next: localPath(next), Error: message, HasEnded: r.URL.Query().Has("ended")}
 	if g.SignIn != nil {
 		p.Issuer = beginPath + "?next=" + url.QueryEscape(p.Next)
+		if r.URL.Query().Has("again") {
+			p.Issuer += "&again=1"
+		}
 	}
 	g.console.SignIn(w, r, status, p)
 }

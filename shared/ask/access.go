@@ -77,6 +77,8 @@ func checkHash(hash string) error {
 // IssuerSession is a user whom the gateway has authenticated with the OIDC issuer.
 type IssuerSession struct {
 	Principal access.Principal `json:"principal"`
+	// CheckedAt is when the issuer last checked the user, or zero if it does not say.
+	CheckedAt time.Time `json:"checked_at,omitzero"`
 }
 
 // Validate returns an error if the principal has no ID.

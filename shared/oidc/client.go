@@ -11,8 +11,10 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	gooidc "github.com/coreos/go-oidc/v3/oidc"
+	"github.com/go-jose/go-jose/v4/jwt"
 	"golang.org/x/oauth2"
 
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -43,12 +45,23 @@ type Pending struct {
 // Begin starts a sign-in. It returns the URL of the issuer's sign-in page and the state that the browser must keep for
 // [Client.Finish]. The error is [fault.Unavailable] if the issuer does not respond.
 func (c *Client) Begin(ctx context.Context) (address string, p Pending, err error) {
+	return c.begin(ctx)
+}
+
+// BeginAgain is like [Client.Begin], but asks the issuer to check the person even if they have a session there. A
+// browser can remove this request from the URL, so rely only on the time that [Client.FinishWithTime] returns.
+func (c *Client) BeginAgain(ctx context.Context) (address string, p Pending, err error) {
+	return c.begin(ctx, oauth2.SetAuthURLParam("prompt", "login"), oauth2.SetAuthURLParam("max_age", "0"))
+}
+
+func (c *Client) begin(ctx context.Context, options ...oauth2.AuthCodeOption) (address string, p Pending, err error) {
 	known, err := c.endpoints(ctx)
 	if err != nil {
 		return "", p, err
 	}
 	p = Pending{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier()}
-	return c.config(known).AuthCodeURL(p.State, gooidc.Nonce(p.Nonce), oauth2.S256ChallengeOption(p.Verifier)), p, nil
+	options = append(options, gooidc.Nonce(p.Nonce), oauth2.S256ChallengeOption(p.Verifier))
+	return c.config(known).AuthCodeURL(p.State, options...), p, nil
 }
 
 // config returns the client for an issuer. It names itself in one place of a request, because Okta rejects two.
@@ -97,34 +110,58 @@ func (c *Client) requestedScopes(known metadata) []string {
 // the browser to the site. The error is [fault.Unauthorized] if these parameters or the tokens are invalid, and
 // [fault.Unavailable] if the issuer does not respond.
 func (c *Client) Finish(ctx context.Context, p Pending, query url.Values) (who access.Principal, err error) {
+	who, _, err = c.FinishWithTime(ctx, p, query)
+	return who, err
+}
+
+// FinishWithTime is like [Client.Finish], and also returns when the issuer last checked the person. The time is zero
+// if the ID token has no valid claim auth_time.
+func (c *Client) FinishWithTime(
+	ctx context.Context, p Pending, query url.Values,
+) (who access.Principal, at time.Time, err error) {
 	if p.State == "" || subtle.ConstantTimeCompare([]byte(p.State), []byte(query.Get("state"))) != 1 {
-		return who, fault.New(fault.Unauthorized, "this sign-in was not started in this browser, or was started too long ago")
+		return who, at, fault.New(fault.Unauthorized,
+			"this sign-in was not started in this browser, or was started too long ago")
 	}
 	if code := query.Get("error"); code != "" {
-		return who, rejectedByIssuer(code, query.Get("error_description"))
+		return who, at, rejectedByIssuer(code, query.Get("error_description"))
 	}
 	known, err := c.endpoints(ctx)
 	if err != nil {
-		return who, err
+		return who, at, err
 	}
 	tokens, err := c.exchange(ctx, known, query.Get("code"), p.Verifier)
 	if err != nil {
-		return who, err
+		return who, at, err
 	}
 	idToken, ok := tokens.Extra("id_token").(string)
 	if !ok {
-		return who, fault.New(fault.Unauthorized, "the issuer returned no ID token")
+		return who, at, fault.New(fault.Unauthorized, "the issuer returned no ID token")
 	}
 	id, err := c.claims(ctx, idToken, c.ID)
 	if err != nil {
-		return who, err
+		return who, at, err
 	}
 	if subtle.ConstantTimeCompare([]byte(id.Nonce), []byte(p.Nonce)) != 1 {
-		return who, invalidToken("it is for another sign-in")
+		return who, at, invalidToken("it is for another sign-in")
 	}
 	if id.AccessTokenHash != "" && id.VerifyAccessToken(tokens.AccessToken) != nil {
-		return who, invalidToken("the access token is for another sign-in")
+		return who, at, invalidToken("the access token is for another sign-in")
 	}
+	var checked struct {
+		At *jwt.NumericDate `json:"auth_time"`
+	}
+	if id.Claims(&checked) == nil && checked.At.Time().Sub(c.Now()) <= Leeway {
+		at = checked.At.Time()
+	}
+	who, err = c.person(ctx, known, id, tokens)
+	return who, at, err
+}
+
+// person returns the principal for a verified ID token.
+func (c *Client) person(
+	ctx context.Context, known metadata, id claims, tokens *oauth2.Token,
+) (who access.Principal, err error) {
 	if c.Roles != "" {
 		return c.personByRole(ctx, known, id, tokens)
 	}
