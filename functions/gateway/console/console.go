@@ -387,7 +387,7 @@ func (k *Console) Forbidden(w http.ResponseWriter, r *http.Request, missing acce
 func forbidden(missing access.Scope) errorPage {
 	return errorPage{
 		Heading: "You have no access to this page",
-		Text:    fmt.Sprintf("It requires the scope %s. Ask the administrator of this site for it.", missing),
+		Text:    fmt.Sprintf("It requires the scope %s. Ask an administrator for a role or key that has it.", missing),
 	}
 }
 
