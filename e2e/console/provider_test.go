@@ -75,6 +75,11 @@ func TestGroupsAtRealProviderDecideRole(t *testing.T) {
 		p.Await("the session has the scopes of the role", `window.me?.scopes.join(' ') === '`+access.Join(r.Scopes())+`'`)
 		p.Click(".who form button")
 	}
+	p.Await("the session has ended", `location.pathname === '/sign-in'`)
+	p.Do(chromedp.Navigate(site.API + "/sign-in?again=1"))
+	signIn("admin")
+	p.Await("the provider confirms a new sign-in", `document.body.classList.contains('live')`)
+	p.Click(".who form button")
 	p.Expect("401")
 	signIn("guest")
 	p.Await("the page names the groups", `/guest has no role.*staff, soc-guest/.test(document.body.innerText)`)
