@@ -118,6 +118,7 @@ func TestMyWorkOmitsNamesakeAndGainsAcceptedCase(t *testing.T) {
 		page, err := s.b.Alerts(ctx, ask.AlertFilter{})
 		return err == nil && page.Total > 0
 	})
+	apiclient.Person("Ana")(s.a)
 	_, errOwner := s.a.AppendTimeline(ctx, alert.ID, ask.TimelineInput{Kind: federation.EntryOwner, Owner: new("Ana")})
 	c, err := s.a.OpenCase(ctx, ask.NewCase{Title: "Intrusion"})
 	for _, input := range []ask.CaseInput{
@@ -144,4 +145,40 @@ func TestMyWorkOmitsNamesakeAndGainsAcceptedCase(t *testing.T) {
 	p = s.browser.Open(t, s.Sites[0].API+"/person?next=/work", browsertest.Desk)
 	browsertest.Eval[bool](p, fill("main form", `{name: 'ana'}`))
 	p.Await("the namesake keeps her work", textOf("#my-alerts")+`.includes('Beacon') && `+textOf("#my-tasks")+`.includes('Block it')`)
+}
+
+func TestMyWorkShowsWhatAnotherSiteAssigns(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	s, ctx := start(t), t.Context()
+	apiclient.Person("Ana")(s.a)
+	// Ben does not work at site-a, so his entries are like those of version 0.3.0.
+	for reader, name := range map[string]string{"Ben": "Ben", "Ana": "ana@site-b"} {
+		title := "For " + reader
+		alert := raise(t, s.a, title, federation.Critical)
+		_, errOwner := s.a.AppendTimeline(ctx, alert.ID, ask.TimelineInput{Kind: federation.EntryOwner, Owner: &name})
+		c, err := s.a.OpenCase(ctx, ask.NewCase{Title: title})
+		for _, input := range []ask.CaseInput{
+			{Kind: federation.EntryTask, Task: &federation.TaskBody{Text: title, Person: name}},
+			{Kind: federation.EntryChanged, Change: &federation.ChangedBody{Assignee: &name}},
+			{Kind: federation.EntryOffered, Offer: &federation.OfferBody{To: "site-b", Assessment: "a", LastAction: "b", NextStep: "c", Blockers: "d"}},
+		} {
+			if err == nil {
+				_, err = s.a.AppendToCase(ctx, c.ID, input)
+			}
+		}
+		if err := errors.Join(errOwner, err); err != nil {
+			t.Fatal(err)
+		}
+		p := s.browser.Open(t, s.Sites[1].API+"/person?next=/work", browsertest.Desk)
+		browsertest.Eval[bool](p, fill("main form", `{name: '`+reader+`'}`))
+		for _, part := range []string{"#my-alerts", "#my-cases", "#my-tasks"} {
+			p.Await(part+" has the work of "+name, textOf(part)+`.includes('`+title+`')`)
+		}
+		if _, err := s.b.AppendToCase(ctx, c.ID, ask.CaseInput{Kind: federation.EntryAccepted}); err != nil {
+			t.Fatal(err)
+		}
+		p.Do(chromedp.Navigate(s.Sites[1].API + "/work"))
+		p.Await("the task stays after the hand-over", textOf("#my-tasks")+`.includes('`+title+`')`)
+	}
 }

@@ -256,4 +256,8 @@ func TestConsoleAssignsOnlyToPeopleOfSite(t *testing.T) {
 	s.post(t, ben, "/alerts/timeline", "id", alert, "assign", "1", "colleague", "zoë")
 	s.get(t, ben, "/api/v1/alerts/"+alert+"/timeline").is(t, 200, `"person":"Zoë"`)
 	s.get(t, s.use(t, link).session(t), "/work").is(t, 200, "Beacon", "Block it")
+	s.get(t, ben, "/api/v1/cases/"+c).is(t, 200, `"own_person":true`)
+	s.post(t, ben, "/cases/"+c+"/edit", "assignee", "ben@nowhere", "was_assignee", "").is(t, 422, "NAME@SITE")
+	s.post(t, ben, "/cases/"+c+"/edit", "assignee", "ben@site-a", "was_assignee", "").is(t, 303)
+	s.get(t, ben, "/work").is(t, 200, "Intrusion")
 }

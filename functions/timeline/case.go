@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/people"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -39,9 +40,12 @@ func (t timeline) cases(ctx context.Context, q ask.CaseQuery) (ask.List[federati
 		}
 		f.Alert = federation.AboutOf(own, alert)
 	}
+	if q.OwnPerson {
+		f.Alias = people.AtSite(f.Person, string(own))
+	}
 	page, err := t.store.Cases(ctx, f)
 	if err == nil && q.OwnPerson {
-		err = t.dropForeignWork(ctx, page.Items, f.Person)
+		err = t.dropForeignWork(ctx, page.Items)
 	}
 	return page, err
 }
@@ -224,6 +228,10 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 		}
 		request.Alerts = nil // they need not be stored here
 	}
+	names, err := t.ownNamesFor(ctx, in.Kind)
+	if err != nil {
+		return federation.Case{}, err
+	}
 	c, err := t.store.WriteCase(ctx, t.bus.Site().ID, request, t.now(),
 		func(c *federation.Case, alerts []federation.Alert) ([]store.NewEntry, error) {
 			if c == nil {
@@ -231,7 +239,7 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 			}
 			all, err := caseChange{t.bus.Site().ID, *c, in, alerts, peers}.entries()
 			if err == nil && len(all) > 0 {
-				all[0].ID = request.ID
+				all[0].ID, all[0].Body = request.ID, names.marked(all[0].Body)
 			}
 			return all, err
 		})

@@ -13,11 +13,12 @@ type tables struct {
 	store.RestrictionTables
 	store.ListTables
 	store.IndicatorTables
+	store.AccessTables
 }
 
 func tablesOf(st *store.Store) tables {
 	return tables{
 		st.MeshTables, st.AlertTables, st.LogTables, st.CaseTables, st.UpkeepTables, st.OutboxTables,
-		st.RestrictionTables, st.ListTables, st.IndicatorTables,
+		st.RestrictionTables, st.ListTables, st.IndicatorTables, st.AccessTables,
 	}
 }

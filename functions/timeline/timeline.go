@@ -131,8 +131,14 @@ func (t timeline) append(ctx context.Context, request ask.NewTimelineEntry) (ask
 			wrong.Add("owner", "", "a name, because this site does not know who sent the request")
 			return ask.TimelineEntry{}, wrong.Err("the entry is not valid")
 		}
+		names, err := t.ownNamesFor(ctx, n.Kind)
+		if err != nil {
+			return ask.TimelineEntry{}, err
+		}
 		create = func(existing []federation.Entry) (store.NewEntry, error) {
-			return newOwner(owner, self, request, existing)
+			e, err := newOwner(owner, self, request, existing)
+			e.Body = names.marked(e.Body)
+			return e, err
 		}
 	}
 	e, err := t.store.AppendEntry(ctx, t.bus.Site().ID, request.AlertID, t.now(), create)

@@ -97,6 +97,9 @@ func Fold(name string) string {
 	return norm.NFC.String(strings.ToLower(strings.ToUpper(strings.TrimSpace(name))))
 }
 
+// AtSite returns the name by which any site can assign work to a person of the given site, such as ana@paris.
+func AtSite(name, site string) string { return name + "@" + site }
+
 // Colleagues are the names to which work can be assigned.
 type Colleagues struct {
 	Names []string `json:"names"`

@@ -45,7 +45,8 @@ type CaseQuery struct {
 	// Person selects the cases that are assigned to this person or have an open task of this person: see
 	// [federation.Case.OpenTasksOf]. Empty: any.
 	Person string `json:"person,omitempty"`
-	// OwnPerson says that Person works at this site. The cases then lack the assignments of namesakes at other sites.
+	// OwnPerson says that Person works at this site. The cases then lack the assignments of namesakes at other sites,
+	// and include those to NAME@SITE.
 	OwnPerson bool `json:"own_person,omitempty"`
 }
 

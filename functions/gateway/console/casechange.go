@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/people"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -137,7 +138,11 @@ func (k *Console) task(r *http.Request) (*federation.TaskBody, error) {
 		t.Done = do == "done"
 	case "mine":
 		principal, _ := access.PrincipalOf(r.Context())
-		t.Person = principal.Person().Name
+		me := principal.Person().Name
+		if me != "" && k.isPerson(t.Person, me) && len(c.Sites) > 1 { // the same name would leave it with a namesake
+			me = people.AtSite(me, string(k.Site.ID))
+		}
+		t.Person = me
 	case "assign":
 		t.Person = strings.TrimSpace(r.PostForm.Get("person"))
 		return &t, k.checkColleague(r, "person", &t.Person)

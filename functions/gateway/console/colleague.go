@@ -32,7 +32,7 @@ func (k *Console) signedInColleagues(r *http.Request) (people.Colleagues, error)
 }
 
 // checkColleague replaces the name in a field by its spelling in the list. At a site with accounts, another name is an
-// error, because nobody would see the work.
+// error, because nobody would see the work. Only its own site could check a name of the form NAME@SITE.
 func (k *Console) checkColleague(r *http.Request, field string, name *string) error {
 	if name == nil || strings.TrimSpace(*name) == "" || *name == readerName(r) {
 		return nil
@@ -40,12 +40,25 @@ func (k *Console) checkColleague(r *http.Request, field string, name *string) er
 	c, err := k.signedInColleagues(r)
 	if i := slices.IndexFunc(c.Names, func(n string) bool { return people.Fold(n) == people.Fold(*name) }); i >= 0 {
 		*name = c.Names[i]
-	} else if c.HasAccounts {
+	} else if c.HasAccounts && !k.endsWithSite(r, *name) {
 		var wrong fault.Fields
-		wrong.Add(field, *name, "a person of this site: "+shorten(200, strings.Join(c.Names, ", ")))
+		wrong.Add(field, *name, "NAME@SITE with the ID of a site, or a person of this site: "+
+			shorten(200, strings.Join(c.Names, ", ")))
 		return wrong.Err("the name is unknown")
 	}
 	return err
+}
+
+// endsWithSite reports whether a name has the form NAME@SITE, with a site of the mesh.
+func (k *Console) endsWithSite(r *http.Request, name string) bool {
+	at := strings.LastIndex(name, "@")
+	_, isKnown := k.siteNames(r)[federation.SiteID(strings.ToLower(strings.TrimSpace(name[at+1:])))]
+	return at > 0 && isKnown
+}
+
+// isPerson reports whether the name in an assignment fits a person of this site.
+func (k *Console) isPerson(assigned, name string) bool {
+	return strings.EqualFold(assigned, name) || strings.EqualFold(assigned, people.AtSite(name, string(k.Site.ID)))
 }
 
 // isOnlyOwner reports whether the only owner of an alert is the person of this site with the name.

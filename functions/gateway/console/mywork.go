@@ -2,7 +2,6 @@ package console
 
 import (
 	"net/http"
-	"strings"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -71,11 +70,13 @@ func (k *Console) addMyCases(r *http.Request, p *myWorkPage) error {
 	p.CasesLeft = found.Total - len(found.Items)
 	sites := k.siteBook(r)
 	for _, row := range k.caseRows(found.Items, sites) {
-		if strings.EqualFold(row.Assignee, p.Me) {
+		if k.isPerson(row.Assignee, p.Me) {
 			p.Cases = append(p.Cases, row)
 		}
-		for _, t := range row.OpenTasksOf(p.Me) {
-			p.Tasks = append(p.Tasks, myTask{t, row.Case})
+		for _, t := range row.Tasks {
+			if !t.Done && k.isPerson(t.Person, p.Me) {
+				p.Tasks = append(p.Tasks, myTask{t, row.Case})
+			}
 		}
 	}
 	var offered casesPage

@@ -1,6 +1,7 @@
 package casedb
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -29,6 +30,7 @@ type CaseFilter struct {
 	Severity  federation.Severity
 	Alert     string // an alert in the case, as in [federation.Entry.About]
 	Person    string // the assignee, or the person of an open task
+	Alias     string // another name of Person
 }
 
 // Cases returns a page of cases, and the number of all selected cases. Open cases come first, then those with the
@@ -90,13 +92,13 @@ func selectCases(q *bun.SelectQuery, f CaseFilter) *bun.SelectQuery {
 		q = q.Where("id IN (SELECT case_id FROM case_alerts WHERE about = ?)", f.Alert)
 	}
 	if f.Person != "" {
-		q = wherePerson(q, f.Person)
+		q = wherePerson(q, f.Person, cmp.Or(f.Alias, f.Person))
 	}
 	return q
 }
 
 // wherePerson selects the cases that are assigned to a person or have an open task for them, ignoring case.
-func wherePerson(q *bun.SelectQuery, name string) *bun.SelectQuery {
+func wherePerson(q *bun.SelectQuery, name, alias string) *bun.SelectQuery {
 	names := bun.SafeQuery(`SELECT state ->> 'assignee' AS name UNION ALL
 		SELECT task.value ->> 'person' FROM json_each(state, '$.tasks') AS task WHERE NOT task.value ->> 'done'`)
 	if q.Dialect().Name() == dialect.PG {
@@ -105,8 +107,9 @@ func wherePerson(q *bun.SelectQuery, name string) *bun.SelectQuery {
 			SELECT task ->> 'person' FROM jsonb_path_query(?0, '$.tasks[*]') AS task WHERE task ->> 'done' = 'false'`,
 			bun.Safe(`replace(state, '\u0000', '\ufffd')::jsonb`))
 	}
-	return q.Where("EXISTS (SELECT 1 FROM (?) AS assigned WHERE length(name) = ? AND ?)", names,
-		utf8.RuneCountInString(name), sqldb.ContainsText(q, "name", name))
+	return q.Where("EXISTS (SELECT 1 FROM (?) AS assigned WHERE length(name) = ? AND ? OR length(name) = ? AND ?)", names,
+		utf8.RuneCountInString(name), sqldb.ContainsText(q, "name", name),
+		utf8.RuneCountInString(alias), sqldb.ContainsText(q, "name", alias))
 }
 
 // Case returns a case with the copies of its alerts.

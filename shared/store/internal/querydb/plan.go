@@ -11,6 +11,7 @@ import (
 	"github.com/uptrace/bun/dialect"
 
 	"github.com/auroramesh/auroramesh/internal/match"
+	"github.com/auroramesh/auroramesh/internal/people"
 	"github.com/auroramesh/auroramesh/internal/query"
 	"github.com/auroramesh/auroramesh/internal/shortid"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -362,6 +363,9 @@ func (p *plan) hasOwner(ctx context.Context, names []string, me string) (conditi
 		federation.EntryOwner)
 	var all []condition
 	highest := few
+	if me != "" {
+		names = append([]string{people.AtSite(me, string(p.Own))}, names...)
+	}
 	for _, name := range names {
 		if name == query.Nobody {
 			owned := p.entriesOfAlert(bun.SafeQuery("? AND sl.body NOT LIKE ?", current, `%"owner":""%`))
@@ -374,8 +378,9 @@ func (p *plan) hasOwner(ctx context.Context, names []string, me string) (conditi
 		}
 		q, owner := p.tx.NewSelect(), `"owner":`+string(encoded)
 		entry := bun.SafeQuery("? AND ?", current, sqldb.ContainsText(q, "sl.body", owner))
-		if name == me { // this site has chosen the name, or somebody else has returned the alert to it
-			entry = bun.SafeQuery(`?0 AND (sl.site = ?1 OR lower(sl.person) <> lower(?2) AND EXISTS (SELECT 1 FROM
+		if name == me { // omit what another site has assigned to its own person, unless it has returned the alert
+			entry = bun.SafeQuery(`?0 AND (sl.site = ?1 OR sl.body NOT LIKE '%"own_person":true%' OR
+				lower(sl.person) <> lower(?2) AND EXISTS (SELECT 1 FROM
 				site_log AS mine WHERE mine.about_id = sl.about_id AND mine.kind = sl.kind AND mine.site = ?1 AND ?3))`,
 				entry, p.Own, name, sqldb.ContainsText(q, "mine.body", owner))
 		}
