@@ -24,17 +24,13 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, e
 		return nil, err
 	}
 	due := map[federation.SiteID]time.Duration{}
-	if peers := routes.Peers(); len(routes.To) == 0 && intervalFor(len(peers)) == interval { // no need to read the links
-		for _, peer := range peers {
-			due[peer] = interval
-		}
-		return due, nil
-	}
 	pause := max(min(pace.Pause(len(routes.To)), p.relayedInterval), interval)
 	links, err := p.candidates(ctx, routes, pause)
 	if err != nil {
 		return nil, fmt.Errorf("reading the links: %w", err)
 	}
+	p.buffer.begin(own, links)
+	watched := p.watchedByHub(routes, links)
 	slices.SortFunc(links, func(a, b federation.Link) int { return a.Probe.At.Compare(b.Probe.At) })
 	now, shortest := p.now(), intervalFor(len(routes.Peers()))
 	longest := max(p.relayedInterval, shortest)
@@ -43,6 +39,11 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, e
 		peer := l.Peer(own)
 		isDue := func(every time.Duration) bool { return l.Probe.Due(now, every, federation.Shift(own, peer, every)) }
 		switch relayed := isRelayed(routes, peer); {
+		case !relayed && watched[peer] && isSteady(l):
+			// These links share a round, and so a transaction. The first echo stores the longer interval.
+			if l.Probe.EverySeconds == 0 || l.Probe.Due(now, longest, federation.Shift(own, own, longest)) {
+				due[peer] = longest
+			}
 		case !relayed && isDue(shortest):
 			due[peer] = shortest
 		case relayed && left > 0 && isDue(longest):

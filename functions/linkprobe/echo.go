@@ -45,10 +45,13 @@ func (p prober) overloaded(ctx context.Context) bool {
 	return err == nil && time.Since(sent) > overloadedAfter || fault.Is(err, fault.Timeout)
 }
 
+// sender sends one echo to a peer, and reports whether it has a result.
+type sender func(context.Context, federation.SiteID) (federation.Echo, bool)
+
 // sendAll sends one echo to each peer and returns the results. It starts with a random peer, because [sendPeriod] can
 // end before all peers get an echo. The results lack the echoes for which send returns false.
 func (p prober) sendAll(ctx context.Context, peers []federation.SiteID,
-	send func(context.Context, federation.SiteID) (federation.Echo, bool)) map[federation.SiteID]federation.Echo {
+	send sender) map[federation.SiteID]federation.Echo {
 	var (
 		results = make(map[federation.SiteID]federation.Echo, len(peers))
 		mu      sync.Mutex
@@ -110,19 +113,30 @@ func (p prober) record(ctx context.Context, results map[federation.SiteID]federa
 	echoes := make(map[string]federation.Echo, len(results)) // by link ID
 	for peer, e := range results {
 		p.echoes.WithLabelValues(string(peer), string(e.Outcome)).Inc()
-		echoes[federation.LinkID(own, peer)] = e
+		if e, isKept := p.buffer.add(peer, e); !isKept {
+			echoes[federation.LinkID(own, peer)] = e
+		}
 	}
 	done, err := p.store.RecordEchoes(ctx, own, echoes, p.now(), p.thresholds)
 	if err != nil {
 		return nil, fmt.Errorf("recording the echoes: %w", err)
 	}
+	var lost []federation.SiteID
+	for peer, e := range results {
+		id := federation.LinkID(own, peer)
+		isChanged := slices.ContainsFunc(done.Changes, func(c store.Change) bool { return c.ID == id })
+		if e.Outcome != federation.Answered && (isChanged || done.Doubted[id]) {
+			lost = append(lost, peer)
+		}
+	}
+	err = p.announce(ctx, lost)
 	if len(done.Changes) == 0 {
-		return done.Doubted, nil
+		return done.Doubted, err
 	}
 	for _, c := range done.Changes {
 		p.log.WarnContext(ctx, "link status changed", "id", c.ID, "from", c.From, "to", c.To, "cause", c.Cause)
 	}
-	return done.Doubted, errors.Join(p.bus.Wake(ask.AlertRelay), p.informPeers(ctx, done.Changes))
+	return done.Doubted, errors.Join(err, p.bus.Wake(ask.AlertRelay), p.informPeers(ctx, done.Changes))
 }
 
 // informPeers sends a heartbeat before it is due, because the server of a peer behind this site may not have noticed

@@ -2,8 +2,8 @@
 //
 // It sends an echo to every peer once a second, and records the round-trip time or the loss. So a silent link shows
 // within seconds, long before a heartbeat is late, and a disconnected peer can be distinguished from a slow one. A link
-// that carries no alerts, because the primary forwards them, gets one echo per heartbeat interval. A site with
-// thousands of peers sends less often.
+// that carries no alerts, because the primary forwards them, gets one echo per heartbeat interval. So does a link
+// between two sites of one hub in a large mesh; see hub.go. A site with thousands of peers sends less often.
 //
 // An overloaded site loses echoes although its links work. So each round also sends an echo to the own site, and losses
 // do not count if that one is late.
@@ -25,7 +25,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/internal/pace"
-	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -48,6 +47,7 @@ func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store
 	reg prometheus.Registerer, log *slog.Logger, now func() time.Time) function.Function {
 	p := prober{relayedInterval: relayedInterval, thresholds: t, store: st.MeshTables, bus: bus, log: log, now: now,
 		routes: pace.Routes(st.Routes), lastFullRound: new(atomic.Int64),
+		buffer: &buffer{}, suspects: &suspects{reports: make(chan []federation.SiteID, 16)},
 		links: &slowLinks{late: map[federation.SiteID]federation.Echo{}},
 		echoes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_link_echoes_total",
 			Help: "Echoes sent to a peer by outcome: answered, lost (no answer within 0.8 s, or 3 s on a slow link), " +
@@ -73,7 +73,8 @@ func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store
 			function.On(subject.Refused, p.publishRejected, function.Named("refused")),
 			function.OnBatch(subject.AllRefused, p.recordRejected, reports("told", recheckPause)...),
 			function.OnWake(pace.Rounds(now, p.recheck), function.CancelOnStop()),
-			function.Reply(ask.Echo, p.echo, function.Parallel(2), function.OncePerServer()),
+			function.Background(p.checkSuspects, function.Named("suspects")),
+			function.Reply(echoEndpoint, p.echo, function.Parallel(2), function.OncePerServer()),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}
@@ -86,6 +87,8 @@ type prober struct {
 	routes          pace.ReadRoutes
 	lastFullRound   *atomic.Int64 // Unix time in milliseconds; see candidates
 	links           *slowLinks
+	buffer          *buffer
+	suspects        *suspects
 	bus             *function.Bus
 	echoes          *prometheus.CounterVec
 	trips           *prometheus.HistogramVec
@@ -93,7 +96,8 @@ type prober struct {
 	now             func() time.Time
 }
 
-func (p prober) echo(context.Context, ask.None) (federation.EchoReply, error) {
+func (p prober) echo(_ context.Context, q echoRequest) (federation.EchoReply, error) {
+	p.suspects.report(q.Lost)
 	return federation.EchoReply{At: p.now().UTC(), Server: function.ServerName(p.bus.Conn())}, nil
 }
 
@@ -102,18 +106,18 @@ func (p prober) echo(context.Context, ask.None) (federation.EchoReply, error) {
 func (p prober) probe(ctx context.Context) error {
 	due, err := p.due(ctx)
 	for err == nil && len(due) > 0 {
-		due, err = p.runRound(ctx, due)
+		due, err = p.runRound(ctx, due, p.sendRegular)
 	}
 	return err
 }
 
 // runRound sends one echo to each of the given peers and records the results. It returns the peers whose echo was lost
 // although the link is known to work, with their intervals.
-func (p prober) runRound(ctx context.Context, due map[federation.SiteID]time.Duration) (
+func (p prober) runRound(ctx context.Context, due map[federation.SiteID]time.Duration, send sender) (
 	retry map[federation.SiteID]time.Duration, err error) {
 	overloaded := make(chan bool, 1)
 	go func() { overloaded <- p.overloaded(ctx) }()
-	results := p.sendAll(ctx, slices.Sorted(maps.Keys(due)), p.sendRegular)
+	results := p.sendAll(ctx, slices.Sorted(maps.Keys(due)), send)
 	p.addLate(results)
 	ignoreLosses := <-overloaded
 	for peer, e := range results {

@@ -20,6 +20,10 @@ const (
 	maxPause = 5 * time.Second
 )
 
+// ManyPeers is the number of peers from which a site avoids idle work per pair of sites. A smaller mesh would save
+// little. See docs/adr/0037-an-idle-mesh-is-quiet.md.
+const ManyPeers = 5
+
 // Pause returns the minimum time between two rounds of messages to the given number of peers.
 func Pause(peers int) time.Duration {
 	return min(time.Duration(peers)*time.Duration(peers)*perPair, maxPause)

@@ -83,6 +83,8 @@ type Echo struct {
 	PeerAt  time.Time     // when the peer answered, by its clock; zero unless answered
 	// Every is the interval between echoes on the link. 0: the interval has not changed.
 	Every time.Duration
+	// Previous is an earlier echo that is not stored yet, or nil. The store ignores it if it has a newer one.
+	Previous *Echo
 }
 
 // EchoReply is a peer's answer to an echo.

@@ -70,7 +70,8 @@ func HealthSite(subj string) federation.SiteID {
 }
 
 // Signed reports whether messages with this subject carry the signature of their site. This is true for gossip and
-// shared alerts. Requests between sites are signed separately. Echoes are not signed, because they contain only a time.
+// shared alerts. Requests between sites are signed separately. Echoes are not signed, because they contain only a time,
+// or a request for further echoes.
 func Signed(subj string) bool {
 	return strings.HasPrefix(subj, "aurora.federation.health.") || strings.HasPrefix(subj, "aurora.alerts.federation.")
 }

@@ -52,11 +52,7 @@ func (s Tables) recordEchoes(ctx context.Context, own federation.SiteID, ids []s
 		}
 		for i := range rows {
 			r := &rows[i]
-			e := echoes[r.ID]
-			if m, ended := completedMinute(r.ID, r.Probe.V, e.At); ended {
-				over = append(over, m)
-			}
-			r.Probe.V = r.Probe.V.Next(e)
+			over = append(over, r.addEcho(echoes[r.ID])...)
 			if c, changed := r.judge(r.leaving(), at, t); changed {
 				done.Changes = append(done.Changes, c)
 			}
@@ -76,6 +72,18 @@ func (s Tables) recordEchoes(ctx context.Context, own federation.SiteID, ids []s
 		return Echoed{}, err
 	}
 	return done, nil
+}
+
+// addEcho adds an echo and those before it to the link, and returns the minutes that they complete.
+func (r *LinkRow) addEcho(e federation.Echo) (over []MinuteRow) {
+	if e.Previous != nil && e.Previous.At.After(r.Probe.V.At) {
+		over = r.addEcho(*e.Previous)
+	}
+	if m, ended := completedMinute(r.ID, r.Probe.V, e.At); ended {
+		over = append(over, m)
+	}
+	r.Probe.V = r.Probe.V.Next(e)
+	return over
 }
 
 // leaving reports whether the peer announced its shutdown and has sent no heartbeat since.

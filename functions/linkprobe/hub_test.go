@@ -1,0 +1,88 @@
+package linkprobe_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	conf "github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/storetest"
+	"github.com/auroramesh/auroramesh/shared/subject"
+)
+
+// storeInStar returns the database of a site whose peers are connected to site-a, except for site-g, which has a
+// released version.
+func storeInStar(t *testing.T, own federation.SiteID) *store.Store {
+	t.Helper()
+	st := storetest.Open(t)
+	storetest.AddPeer(t, st, own, "site-g", time.Now())
+	if _, err := st.RecordOwnHeartbeat(t.Context(), natstest.Identity(own), time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range []federation.SiteID{"site-a", "site-b", "site-c", "site-d", "site-e"} {
+		g := federation.Gossip{SiteID: id, SiteName: string(id), SentAt: time.Now(), Roster: &federation.RosterState{}}
+		if id != "site-a" {
+			g.Hub = "site-a"
+		}
+		var err error
+		if id == own {
+			err = st.SetHub(t.Context(), own, g.Hub)
+		} else {
+			_, err = st.RecordGossips(t.Context(), own, []federation.Gossip{g}, time.Now(), ages)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range 8 {
+		echoes := map[string]federation.Echo{}
+		for _, peer := range []federation.SiteID{"site-a", "site-c", "site-d", "site-g"} {
+			echoes[federation.LinkID(own, peer)] = federation.Echo{At: time.Now(), Outcome: federation.Answered, PeerAt: time.Now()}
+		}
+		if _, err := st.RecordEchoes(t.Context(), own, echoes, time.Now(), ages); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return st
+}
+
+// It is not parallel, because the tests with thousands of peers make echoes late.
+func TestSiteWithRareEchoesLearnsOfSilentPeerFromItsHub(t *testing.T) {
+	natstest.Long(t)
+	hub := natstest.StartHub(t, conf.DevHub)
+	leaf := natstest.StartLeaf(t, conf.DevLeaf, hub)
+	natstest.AwaitLeaf(t, hub, leaf)
+	var silent atomic.Value
+	for _, peer := range []string{"site-c", "site-d", "site-e", "site-g"} {
+		onEcho(t, hub, peer, func(msg *nats.Msg) {
+			if silent.Load() != msg.Subject {
+				if err := msg.Respond([]byte(`{"at":"` + time.Now().Format(time.RFC3339Nano) + `"}`)); err != nil {
+					t.Log(err) // an announcement can outlast the connection
+				}
+			}
+		})
+	}
+	const never = 1000 * time.Hour
+	a := startWith(t, hub, "site-a", storeInStar(t, "site-a"), never)
+	b := startWith(t, leaf, "site-b", storeInStar(t, "site-b"), never)
+	natstest.Eventually(t, "site-b relies on its hub", func() bool {
+		return b.link(t, "site-c").Probe.EverySeconds > 0 && b.link(t, "site-d").Probe.EverySeconds > 0
+	})
+	for _, l := range []federation.Link{b.link(t, "site-a"), b.link(t, "site-g"), a.link(t, "site-c")} {
+		if l.Probe.EverySeconds != 0 {
+			t.Errorf("%s gets an echo every %d s, want one per second", l.ID, l.Probe.EverySeconds)
+		}
+	}
+	silent.Store(subject.Echo("site-c"))
+	b.awaitLink(t, "site-c", federation.LinkDegraded, federation.EchoLost)
+
+	a.stop()
+	silent.Store(subject.Echo("site-d"))
+	b.awaitLink(t, "site-d", federation.LinkDegraded, federation.EchoLost)
+	b.awaitLink(t, "site-c", federation.Healthy, "")
+}
