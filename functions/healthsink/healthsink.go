@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/backoff"
 	"github.com/auroramesh/auroramesh/internal/roster"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -31,13 +32,14 @@ const (
 // may have the tier "primary"; if it is empty, any site may.
 func New(primary federation.SiteID, t federation.Thresholds, st *store.Store, bus *function.Bus,
 	now func() time.Time) function.Function {
-	s := sink{primary, t, tablesOf(st), bus, now}
+	s := sink{primary, t, tablesOf(st), bus, now, &buffer{last: map[federation.SiteID]federation.Gossip{}}}
 	return function.Function{
 		Name:        "healthsink",
 		Description: "Records the gossip of the peers: updates their sites and links.",
 		Triggers: []function.Trigger{
 			function.OnBatch(subject.AllHealth, s.record, function.Named("gossip"), function.Verified(subject.HealthSite),
 				function.Batch(maxBatch, batchInterval)),
+			function.Background(s.storeKept, function.Named("store")),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}
@@ -49,6 +51,20 @@ type sink struct {
 	store      tables
 	bus        *function.Bus
 	now        func() time.Time
+	buffer     *buffer
+}
+
+// storeKept stores the heartbeats in the buffer once per storeInterval, until ctx ends.
+func (s sink) storeKept(ctx context.Context) error {
+	for backoff.Sleep(ctx, storeInterval) == nil {
+		limited, cancel := context.WithTimeout(ctx, storeInterval)
+		err := s.save(limited, nil, nil)
+		cancel()
+		if err != nil && ctx.Err() == nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // record stores a batch of gossip and wakes the functions that react to changes in it.
@@ -82,17 +98,46 @@ func (s sink) record(ctx context.Context, batch []function.Received[federation.G
 	if err := s.store.RecordViolations(ctx, violations); err != nil {
 		return err
 	}
-	results, err := s.store.RecordGossips(ctx, own, gossips, s.now(), s.thresholds)
+	if err := s.save(ctx, gossips, func(i int) { rejected[indexes[i]] = function.Drop("older than known") }); err != nil {
+		return errors.Join(rejected, err)
+	}
+	return rejected
+}
+
+// save stores the heartbeats in the buffer and then the new ones, unless all new ones fit into the buffer. It calls
+// onStale with the index of each new heartbeat that is older than the stored one. Without onStale, it always
+// empties the buffer.
+func (s sink) save(ctx context.Context, arrived []federation.Gossip, onStale func(int)) error {
+	s.buffer.Lock()
+	defer s.buffer.Unlock()
+	own, now, kept := s.bus.Site().ID, s.now(), 0
+	for i := range arrived {
+		if arrived[i].ArrivedAt = now; i == kept && s.buffer.keep(own, arrived[i], s.thresholds) {
+			kept++
+		}
+	}
+	gossips := slices.Concat(s.buffer.kept, arrived[kept:])
+	if len(gossips) == 0 || onStale != nil && kept == len(arrived) {
+		return nil
+	}
+	s.buffer.kept = nil
+	results, err := s.store.RecordGossips(ctx, own, gossips, now, s.thresholds)
 	if err != nil {
+		clear(s.buffer.last)
 		return fmt.Errorf("recording the gossip of %d sites: %w", len(gossips), err)
 	}
 	var recorded []federation.Gossip
 	statusChanged, exchangeChanged := false, false
 	for i, r := range results {
 		if r.Stale {
-			rejected[indexes[i]] = function.Drop("older than known")
+			if earlier := len(gossips) - len(arrived); i >= earlier {
+				onStale(i - earlier)
+			}
 			continue
 		}
+		last := gossips[i]
+		last.Links = nil // they can be many
+		s.buffer.last[last.SiteID] = last
 		recorded = append(recorded, gossips[i])
 		statusChanged = statusChanged || r.FirstSeen || len(r.Transitions) > 0
 		exchangeChanged = exchangeChanged || r.Exchanged
@@ -107,12 +152,8 @@ func (s sink) record(ctx context.Context, batch []function.Received[federation.G
 		// alertrelay publishes the events about the change.
 		failed = errors.Join(failed, s.bus.Wake(ask.Heartbeat), s.bus.Wake(ask.AlertRelay))
 	}
-	failed = errors.Join(failed, s.recordLogPositions(ctx, recorded), s.probeContradicted(ctx, recorded),
+	return errors.Join(failed, s.recordLogPositions(ctx, recorded), s.probeContradicted(ctx, recorded),
 		s.compareRosters(ctx, recorded))
-	if failed != nil {
-		return errors.Join(rejected, failed)
-	}
-	return rejected
 }
 
 // recordLogPositions stores how long the site logs of the peers are, and wakes sitelog if this site is behind.

@@ -56,6 +56,8 @@ type Gossip struct {
 	Roster *RosterState `json:"roster,omitempty"`
 	// Hub is the site or relay to which the sender is connected, or empty.
 	Hub SiteID `json:"hub,omitempty"`
+	// ArrivedAt is set by a receiver that stores the gossip later than it has arrived.
+	ArrivedAt time.Time `json:"-"`
 }
 
 // MaxGossipLinks is the highest number of links in one gossip message.

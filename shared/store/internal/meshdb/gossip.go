@@ -1,6 +1,7 @@
 package meshdb
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -72,7 +73,7 @@ func (s Tables) RecordGossips(ctx context.Context, own federation.SiteID, gossip
 			} else if names != nil {
 				names[g.SiteName] = g.SiteID
 			}
-			results[i] = known[g.SiteID].apply(g, own, at, t)
+			results[i] = known[g.SiteID].apply(g, own, cmp.Or(g.ArrivedAt, at), t)
 			if results[i].FirstSeen {
 				out = append(out, firstSeenEvent(own, g.SiteID, at))
 			}

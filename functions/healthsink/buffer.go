@@ -1,0 +1,44 @@
+package healthsink
+
+import (
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/pace"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// storeInterval is the longest time for which a heartbeat stays in memory.
+const storeInterval = 10 * time.Second
+
+// buffer keeps the heartbeats that only confirm the stored state of their site, so that a site with many peers stores
+// them in one transaction. To lose them in a crash is the same as to miss one heartbeat.
+type buffer struct {
+	sync.Mutex // held until the heartbeats are stored, which keeps their order
+	last       map[federation.SiteID]federation.Gossip
+	kept       []federation.Gossip
+}
+
+// keep keeps a heartbeat if it has no news for the site own, and reports whether it has done so.
+func (b *buffer) keep(own federation.SiteID, g federation.Gossip, t federation.Thresholds) bool {
+	last, interval := b.last[g.SiteID], time.Duration(g.IntervalSeconds)*time.Second
+	// A site sends a heartbeat out of turn if it has news, and a late one can change a status.
+	isRegular := g.Number == last.Number+1 && (g.ArrivedAt.Sub(last.ArrivedAt)-interval).Abs() < 2*time.Second
+	hasTime := storeInterval < interval && 2*interval+storeInterval < t.Degraded
+	hasNews := len(g.Lacks) > 0 || slices.ContainsFunc(g.Links, func(v federation.LinkView) bool {
+		return v.Peer == own || v.Status != federation.Healthy
+	})
+	if len(b.last) < pace.ManyPeers || !isRegular || !hasTime || hasNews || !reflect.DeepEqual(state(g), state(last)) {
+		return false
+	}
+	b.last[g.SiteID], b.kept = g, append(b.kept, g)
+	return true
+}
+
+// state returns a heartbeat without the fields that differ each time.
+func state(g federation.Gossip) federation.Gossip {
+	g.Number, g.Links, g.SentAt, g.LinksSince, g.ArrivedAt = 0, nil, time.Time{}, time.Time{}, time.Time{}
+	return g
+}

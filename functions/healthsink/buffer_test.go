@@ -1,0 +1,57 @@
+package healthsink
+
+import (
+	"testing"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/pace"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/store/storetest"
+)
+
+func TestHeartbeatIsStoredLaterOnlyIfItHasNoNews(t *testing.T) {
+	st, now := storetest.Open(t), time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
+	s := sink{
+		thresholds: federation.Thresholds{Degraded: 45 * time.Second, Down: 2 * time.Minute}, store: tablesOf(st),
+		bus: natstest.Bus(t, natstest.Start(t, "site-a"), "site-a", "healthsink"), now: func() time.Time { return now },
+		buffer: &buffer{last: map[federation.SiteID]federation.Gossip{}},
+	}
+	g := federation.Gossip{Tier: federation.Secondary, IntervalSeconds: 15}
+	isStored := func() bool {
+		links, err := st.LinksTo(t.Context(), "site-a", []federation.SiteID{g.SiteID})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return links[0].LastHeartbeatAt.Equal(g.SentAt)
+	}
+	send := func(what string, after time.Duration, want bool) {
+		t.Helper()
+		now = now.Add(after)
+		g.Number, g.SentAt = g.Number+1, now
+		err := s.save(t.Context(), []federation.Gossip{g}, func(int) { t.Errorf("%s is stale", what) })
+		if err != nil || isStored() != want {
+			t.Fatalf("%s: stored at once: %t, %v", what, !want, err)
+		}
+	}
+	const interval = 15 * time.Second
+	for i := range pace.ManyPeers {
+		g.SiteID, g.SiteName = storetest.NumberedSite(i), string(storetest.NumberedSite(i))
+		send("a new site", interval, true)
+		send("its second heartbeat", interval, i < pace.ManyPeers-1)
+	}
+	now = now.Add(storeInterval)
+	if err := s.save(t.Context(), nil, nil); err != nil || !isStored() {
+		t.Fatalf("the heartbeat is not stored with the time of its arrival: %v", err)
+	}
+	send("a late heartbeat", interval, true)
+	send("an extra heartbeat", time.Second, true)
+	g.LogPosition = new(int64(7))
+	send("a longer site log", interval, true)
+	g.Links = []federation.LinkView{{Peer: "site-x", Status: federation.Down}}
+	send("a failed link", interval, true)
+	g.Links = nil
+	send("no news", interval, false)
+	g.Leaving = true
+	send("a shutdown", interval, true)
+}
