@@ -101,7 +101,10 @@ func (r reconciler) digest(ctx context.Context, q ask.DigestQuestion) (ask.Diges
 			answer.Hours = append(answer.Hours, hour)
 		}
 	}
-	return answer, nil
+	if len(answer.Hours) == 0 {
+		answer.Unchanged, err = r.hasNoNews(ctx, to)
+	}
+	return answer, err
 }
 
 // compare handles the second step. It compares one page of alerts and returns those that the peer does not have and

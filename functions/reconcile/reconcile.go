@@ -24,10 +24,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/restriction"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -61,7 +63,7 @@ type Config struct {
 // New returns the reconcile function for the site to which bus is connected.
 func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
-	r := reconciler{Config: c, store: tablesOf(st), bus: bus, log: log, now: now,
+	r := reconciler{Config: c, store: tablesOf(st), bus: bus, log: log, now: now, keptTokens: new(sync.Map),
 		restrictions: restriction.New(st, bus, true, now), recovery: recovery.New(st, bus, log, now),
 		resent: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_resent_total",
 			Help: "Alerts that this site sent again, because they were missing at a peer."}, []string{"peer"}),
@@ -103,6 +105,7 @@ type reconciler struct {
 
 	restrictions restriction.Copy
 	recovery     recovery.Site
+	keptTokens   *sync.Map // by peer, the token that it has last confirmed
 }
 
 // backfillStart returns the start of the period that a full reconciliation covers.
@@ -164,7 +167,8 @@ func (r reconciler) reconcileRecent(ctx context.Context) error {
 		case missing && last.From.Before(now.Add(-recentPeriod)):
 			return later(last.From, start), true
 		}
-		return later(now.Add(-recentPeriod), start), true
+		from := later(now.Add(-recentPeriod), start)
+		return from, !r.isUnchanged(ctx, o, from, last)
 	})
 }
 
@@ -185,6 +189,8 @@ type origin struct {
 	sharedAt time.Time
 	// keepsTokens is false for peers of version 0.2.0 or older.
 	keepsTokens bool
+	// mayBeUnchanged is false in a small mesh, in relay mode, and for peers of version 0.3.0 or older.
+	mayBeUnchanged bool
 }
 
 func (o origin) relayed() bool { return o.primary != "" }
@@ -209,6 +215,7 @@ func (r reconciler) origins(ctx context.Context) ([]origin, error) {
 		if routes.From[s.ID] {
 			o.primary = routes.Primary
 		}
+		o.mayBeUnchanged = len(sites) > pace.ManyPeers && !o.relayed() && s.Roster != nil
 		all = append(all, o)
 	}
 	return all, nil

@@ -43,6 +43,7 @@ func (r reconciler) exchangeToken(ctx context.Context, o origin) (answered bool,
 		r.log.DebugContext(ctx, "peer did not return its token", "peer", o.id, "error", err)
 		return false, nil
 	}
+	r.keptTokens.Store(o.id, kept.Token)
 	if kept.Token == offer.Token {
 		return true, nil
 	}

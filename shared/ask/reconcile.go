@@ -113,6 +113,8 @@ type DigestAnswer struct {
 	Until    time.Time `json:"until"`    // earlier than requested if the requested time is in the future at the origin
 	Compared int       `json:"compared"` // number of alerts that the peer should have
 	Hours    []int64   `json:"hours"`    // hours that differ, numbered since 1970, oldest first
+	// Unchanged is set if the result that the origin has stored still holds, so that it needs no further step.
+	Unchanged bool `json:"unchanged,omitempty"`
 }
 
 // MaxHeld is the highest number of alerts in one page of a reconciliation.
