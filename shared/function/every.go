@@ -125,7 +125,7 @@ func (t *everyTrigger) provision(ctx context.Context, r *Running) (jetstream.Con
 	case err == nil:
 		config.MemoryStorage = c.CachedInfo().Config.MemoryStorage
 	case errors.Is(err, jetstream.ErrConsumerNotFound):
-		config.MemoryStorage = isSingle && t.interval < time.Minute
+		config.MemoryStorage = isSingle && t.interval <= time.Minute
 	default:
 		return nil, fmt.Errorf("finding the consumer for ticks: %w", err)
 	}
