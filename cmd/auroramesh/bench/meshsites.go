@@ -39,16 +39,17 @@ var (
 	crowdedLauncher = []string{"sh", "-c", `echo 5000000 >/proc/self/timerslack_ns; exec nice "$@"`, "sh"}
 )
 
-// servedMesh is a mesh in relay mode that was set up with the commands init, invite and join. Each site is one process
+// servedMesh is a mesh that was set up with the commands init, invite and join. Each site is one process
 // of "auroramesh serve" with SQLite.
 type servedMesh struct {
-	dir      string
-	settings []string         // environment variables of all sites
-	sites    []*servedSite    // the first is the primary
-	proxy    *linkproxy.Proxy // connects the last sites to the primary
-	monitor  string           // address of the counters of the primary's NATS server
-	nextPort int
-	crowded  bool // see crowdedSites
+	dir       string
+	settings  []string         // environment variables of all sites
+	sites     []*servedSite    // the first is the primary
+	proxy     *linkproxy.Proxy // connects the last sites to the primary
+	monitor   string           // address of the counters of the primary's NATS server
+	nextPort  int
+	isDefault bool // the sites keep the settings of init and join, and so use direct mode
+	crowded   bool // see crowdedSites
 }
 
 type servedSite struct {
@@ -59,13 +60,13 @@ type servedSite struct {
 	process *process // nil if the site does not run
 }
 
-// start sets up n sites and waits until they run in relay mode. The last ones, as many as proxied, connect through the
+// start sets up n sites and waits until they are connected. The last ones, as many as proxied, connect through the
 // proxy. Even after an error, the caller must close the mesh.
 func (m *servedMesh) start(ctx context.Context, n, proxied int, progress func(string, ...any)) (err error) {
 	if m.dir, err = os.MkdirTemp("", "auroramesh-bench-"); err != nil {
 		return fmt.Errorf("creating a directory: %w", err)
 	}
-	m.crowded = n > crowdedSites
+	m.crowded = n > crowdedSites && !m.isDefault
 	m.nextPort = firstMeshPort + os.Getpid()%40*200 // two benchmarks on one machine rarely try the same ports
 	if err := m.startPrimary(ctx); err != nil {
 		return err
@@ -87,7 +88,10 @@ func (m *servedMesh) start(ctx context.Context, n, proxied int, progress func(st
 		}
 	}
 	// New sites begin in direct mode, which a small machine can bear only for a few of them at a time.
-	running := 1
+	running, connected := 1, waitForRelayMode
+	if m.isDefault {
+		connected = waitForLinks
+	}
 	for some := range slices.Chunk(m.sites[1:], startedTogether) {
 		var group errgroup.Group
 		for _, s := range some {
@@ -98,12 +102,12 @@ func (m *servedMesh) start(ctx context.Context, n, proxied int, progress func(st
 			return err
 		}
 		running += len(some)
-		if err := waitForRelayMode(ctx, some, running); err != nil {
+		if err := connected(ctx, some, running); err != nil {
 			return err
 		}
 		progress("%d sites are running", running)
 	}
-	return waitForRelayMode(ctx, m.sites[1:], n)
+	return connected(ctx, m.sites[1:], n)
 }
 
 func servedID(i int) federation.SiteID { return federation.SiteID(fmt.Sprintf("site-%02d", i+1)) }
@@ -122,7 +126,11 @@ func (m *servedMesh) startPrimary(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := m.configure(s, infra.SiteFile, fmt.Sprintf("AURORA_COMPRESSION: \"off\"\nhttp: %q", m.monitor)); err != nil {
+	settings := fmt.Sprintf("http: %q", m.monitor)
+	if !m.isDefault {
+		settings += "\nAURORA_COMPRESSION: \"off\""
+	}
+	if err := m.configure(s, infra.SiteFile, settings); err != nil {
 		return err
 	}
 	return s.serve(ctx)
@@ -136,8 +144,11 @@ func (m *servedMesh) create(ctx context.Context, command ...string) (*servedSite
 	}
 	s := &servedSite{id: servedID(len(m.sites))}
 	s.env = append([]string{
-		"AURORAMESH_DIR=" + filepath.Join(m.dir, string(s.id)), "FEDERATION_EXCHANGE=hub", "LOG_LEVEL=warn",
+		"AURORAMESH_DIR=" + filepath.Join(m.dir, string(s.id)), "LOG_LEVEL=warn",
 	}, m.settings...)
+	if !m.isDefault {
+		s.env = append(s.env, "FEDERATION_EXCHANGE=hub")
+	}
 	s.api, err = apiclient.New("http://"+free[1], apiclient.Attempts(20), apiclient.Timeout(time.Minute),
 		apiclient.Backoff(100*time.Millisecond, time.Second))
 	if err != nil {

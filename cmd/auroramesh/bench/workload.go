@@ -51,7 +51,7 @@ func Workloads() []Workload {
 	return slices.Concat(
 		[]Workload{ingest, ingestProcessor, ingestRelayed, ingestIndexed}, intakes, []Workload{publish}, endToEnds,
 		queries, backlogs, queues, searches, []Workload{note, indicators, watched, evidence}, ownFunctions, pulls,
-		meshes, []Workload{syslogIntake, gossip, start, idle, idleOutside}, detections,
+		meshes, idleMeshes, []Workload{syslogIntake, gossip, start, idle, idleOutside}, detections,
 	)
 }
 
