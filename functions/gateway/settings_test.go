@@ -52,6 +52,7 @@ func TestSettingsManagePeopleAndKeysAndShowThemInAuditLog(t *testing.T) {
 	s.do(t, "GET", "/api/v1/access/me", "", "X-API-Key", next).is(t, 200, `"ids"`, `["alerts:raise"]`)
 
 	s.get(t, root, "/settings/audit?verify=1&q=ruiz").is(t, 200, "audit log is valid", "/role/analyst")
+	s.get(t, root, "/api/v1/access/audit?q=ids").is(t, 200, `"target":"/settings/keys/ids/viewer"`)
 	const failed = "/api/v1/access/audit?q=PEOPLE&result=failed&limit=1"
 	page := decode[ask.AuditPage](t, s.get(t, root, failed).is(t, 200, `Ruiz/role"`))
 	page = decode[ask.AuditPage](t, s.get(t, root, fmt.Sprint(failed, "&before=", page.Next)).is(t, 200, `"POST /settings/people"`))

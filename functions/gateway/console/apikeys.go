@@ -69,6 +69,10 @@ func (k *Console) addKey(r *http.Request) result {
 		}
 		n.ExpiresAt = new(k.Now().AddDate(0, 0, days))
 	}
+	if err := n.Validate(); err != nil { // limits the size of the audit record
+		return result{err: err}
+	}
+	access.ChangeRecordOf(r.Context()).AddToTarget(n.Name + "/" + r.PostForm.Get("scopes"))
 	return k.createKey(r.Context(), n)
 }
 
