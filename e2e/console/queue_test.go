@@ -87,7 +87,7 @@ func (s *sites) queueHasFilters(t *testing.T) {
 	p = s.queue(t, "", browsertest.Desk)
 	p.Await("the figures count all open alerts", `[...document.querySelectorAll('#work a')].some(a => a.textContent === '60 to work on' || parseInt(a.textContent) > 60)`)
 	p.Click("#work a.critical")
-	p.Await("a figure is a filter", `location.search === '?severity=critical' && `+rows+`.length > 0 && `+rows+`.every(r => r.dataset.severity === 'critical')`)
+	p.Await("a figure is a filter", `location.search === '?hide=settled&severity=critical' && `+rows+`.length > 0 && `+rows+`.every(r => r.dataset.severity === 'critical')`)
 	p.Await("the page is live", isLive)
 	p.Click("#views summary")
 	p.Do(chromedp.SendKeys(chromedp.CSS("#views input"), "Mine\r"))
@@ -95,7 +95,7 @@ func (s *sites) queueHasFilters(t *testing.T) {
 	p.Await("the alerts are grouped by rule", `document.querySelectorAll('#live tr.group').length > 1 && `+isLive)
 	p.Click("#views summary")
 	p.Click("#views .view a")
-	p.Await("the saved view opens", `location.search === '?severity=critical'`)
+	p.Await("the saved view opens", `location.search === '?hide=settled&severity=critical'`)
 }
 
 // keysActOnCursor checks that a change does not move the cursor, although the changed alert no longer matches the filter.

@@ -35,7 +35,8 @@ type queuePage struct {
 	Case *federation.Case // to which the reader adds alerts, or nil
 
 	Query                                      string
-	IsOpenOnly                                 bool     // whether the page has added defaultStatus to the query
+	IsOpenOnly                                 bool     // whether the page has added a status to the query
+	HidesSettled                               bool     // whether that status omits settled alerts
 	Invalid                                    string   // why the query is not valid
 	Hints                                      []string // how the query was probably meant
 	Fields                                     string   // JSON of the fields and values that the search field completes
@@ -94,7 +95,7 @@ func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 		Me: request.me, Query: request.terms.String(), Statuses: stateChoices(request),
 		Owners: ownerChoices(request), Periods: timeChoices(request), Orders: orderChoices(request),
 		ExportCSV: request.exportHref("csv"), ExportJSON: request.exportHref("json"), Columns: request.columns,
-		IsByReceipt: request.sort == sortNewest, Hints: request.terms.Hints(),
+		IsByReceipt: request.sort == sortNewest, Hints: request.terms.Hints(), HidesSettled: request.hidesSettled,
 	}
 	if k.StyleGuide { // the demo sets it; a real site would share the sample alerts
 		p.Base = k.Base
@@ -318,7 +319,7 @@ func workFigures(counts ask.WorkSummary, watched, settled string, r queueRequest
 	for _, c := range counts.Items {
 		all.Open, all.More = all.Open+c.Open, all.More || c.More
 	}
-	columns := queueRequest{columns: r.columns}
+	columns := queueRequest{columns: r.columns, hidesSettled: true}
 	of := func(severity federation.Severity, class string) figure {
 		i := slices.IndexFunc(counts.Items, func(c federation.WorkCounts) bool { return c.Severity == severity })
 		f := figure{Value: countText(counts.Items[i]), Name: string(severity), Class: class,

@@ -33,7 +33,7 @@ func filterChoices(selected string, all ...choice) []choice {
 }
 
 func stateChoices(r queueRequest) []choice {
-	selected := string(federation.WorkNeeded)
+	selected := r.impliedStatus()
 	if r.terms.Searches() {
 		selected = query.AnyStatus
 	}

@@ -22,7 +22,7 @@ const (
 	sortSeenOldest = string(federation.EarliestSeenFirst)
 )
 
-// defaultStatus is the term of a list for which the reader has chosen no status.
+// defaultStatus is the term of the queue without filters.
 const defaultStatus = "status:" + string(federation.WorkNeeded)
 
 // settledStatus is the term for the open alerts that defaultStatus omits.
@@ -47,11 +47,15 @@ type queueRequest struct {
 	sort, Case string
 	after      federation.Cursor
 	columns    []string // names of the fields of own functions that the list shows
+	// hidesSettled is set without filters and with hide=settled. Other addresses can be saved views of version 0.3.0
+	// or older, which must keep showing all open alerts.
+	hidesSettled bool
 }
 
 // readQueueRequest reads the parameters of the queue page. A filter replaces the terms of its field in the query.
 func readQueueRequest(values url.Values, me string, now time.Time) (r queueRequest, err error) {
 	r = queueRequest{me: me, sort: cmp.Or(values.Get("sort"), sortSeverity), Case: values.Get("case")}
+	r.hidesSettled = values.Get("hide") == "settled" // also for an invalid query, which the reader then corrects
 	if !slices.Contains([]string{sortSeverity, sortNewest, sortSeen, sortSeenOldest, sortRule}, r.sort) {
 		var wrong fault.Fields
 		wrong.Add("sort", r.sort, "severity, newest, seen, seen_oldest or rule")
@@ -87,19 +91,28 @@ func readQueueRequest(values url.Values, me string, now time.Time) (r queueReque
 		return r, err
 	}
 	r.terms = append(r.terms, more...)
+	r.hidesSettled = r.hidesSettled || len(r.terms) == 0
 	if r.after, err = federation.ParseCursor("after", strings.Replace(values.Get("after"), "~", "_", 1)); err != nil {
 		return r, err
 	}
 	return r, r.page().Validate()
 }
 
-// text returns the query that the site answers. Unless the reader has chosen a status, a list has the alerts that
-// need work. A search includes closed ones, so that its result is no false all-clear.
+// impliedStatus returns the status of a list for which the reader has chosen none.
+func (r queueRequest) impliedStatus() string {
+	if r.hidesSettled {
+		return string(federation.WorkNeeded)
+	}
+	return string(federation.WorkOpen)
+}
+
+// text returns the query that the site answers. Unless the reader has chosen a status, a list has the alerts with the
+// implied one. A search includes closed ones, so that its result is no false all-clear.
 func (r queueRequest) text() string {
 	if len(r.terms.Of(query.Status)) > 0 || r.terms.Searches() {
 		return r.terms.String()
 	}
-	return strings.TrimSpace(defaultStatus + " " + r.terms.String())
+	return strings.TrimSpace("status:" + r.impliedStatus() + " " + r.terms.String())
 }
 
 func (r queueRequest) page() ask.QueryRequest {
@@ -136,6 +149,9 @@ func (r queueRequest) href(text string, more ...string) string {
 		if values.Set(pair[0], pair[1]); pair[1] == "" || pair[0] == "sort" && pair[1] == sortSeverity {
 			values.Del(pair[0])
 		}
+	}
+	if r.hidesSettled && (values.Has("query") || values.Has("severity")) {
+		values.Set("hide", "settled")
 	}
 	return strings.TrimSuffix("/alerts?"+values.Encode(), "?")
 }
