@@ -155,3 +155,19 @@ unused: colour, x.y`,
 		t.Errorf("a format in Go is not explained: %+v, %v", e, err)
 	}
 }
+
+func TestExplainSeparatesNativeFieldsFromOuterLabel(t *testing.T) {
+	const in = `{"tags":["tlp:red"],"event":{"title":"x","severity":"low","source":"edr","tlp":"green"}}`
+	e, err := Explain(strings.NewReader(in), Options{}, 1, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const own = "the field with the same name"
+	want := []Step{
+		{own, "severity", "low"}, {own, "source", "edr"}, {own, "title", "x"}, {own, "tlp", "green"},
+		{"tags and markings at any level", "tlp", "red"},
+	}
+	if diff := cmp.Diff(want, e.Steps); diff != "" {
+		t.Error(diff)
+	}
+}

@@ -49,6 +49,9 @@ func mapNative(r *record, d *draft) (skipped string) {
 	dec.DisallowUnknownFields()
 	err := dec.Decode(&d.NewAlert)
 	if err == nil {
+		if d.trace != nil {
+			d.trace("the field with the same name")
+		}
 		return ""
 	}
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
