@@ -37,8 +37,8 @@ A signature proves who wrote an entry only if you know the key of the site, beca
 from the sites themselves: "auroramesh peer-key --json" writes them. With --api-base or --context, the command uses the keys
 that your own site knows.
 
-The exit code is 4 if something was changed, and 5 if a key, an entry or a file is missing, or if the check needs a newer
-version.
+The exit code is 4 if something was changed, or if the check needs a newer version.
+It is 5 if a key, an entry or a file is missing.
 
 Examples:
   auroramesh cases verify case.zip --keys keys.json
