@@ -36,9 +36,9 @@ func CopyNew(ctx context.Context, p *sqldb.Pipe, rows []Row) ([]Row, error) {
 	}
 	// LATERAL makes the planner look up each hash in the index. Otherwise it would scan a small table as a whole.
 	var existing []string
-	p.Add(sqldb.Statement{
+	p.AddLookup(sqldb.Statement{
 		Query: "SELECT h FROM unnest($1::text[]) AS h, LATERAL (SELECT FROM alerts WHERE dedup_hash = h LIMIT 1) AS a",
-		Args:  []any{hashes}, Unprepared: true, Row: sqldb.AppendTo(&existing),
+		Args:  []any{hashes}, Row: sqldb.AppendTo(&existing),
 	})
 	if _, err := p.Flush(ctx); err != nil {
 		return nil, err

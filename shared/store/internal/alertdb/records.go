@@ -32,7 +32,8 @@ type RecordChange struct {
 // SaveRecords queues the statements that write the changed alerts with their search marks, records and assets, and the
 // changed findings.
 func SaveRecords(p *sqldb.Pipe, changes []RecordChange, changedFindings []federation.Finding) error {
-	var created, counted, edited []Row
+	created := make([]Row, 0, len(changes))
+	var counted, edited []Row
 	var occurrences []OccurrenceRow
 	var assets []AssetRow
 	var hidden []MarkRow // of assets that new alerts do not list

@@ -95,6 +95,7 @@ func (s Tables) raise(ctx context.Context, p *sqldb.Pipe, own federation.SiteID,
 	if isAudited {
 		head = sqldb.LockAudit(p)
 	}
+	candidates := addCandidatesQuery(p, all)
 	tx, err := p.Flush(ctx)
 	if err != nil {
 		return stored, err
@@ -103,8 +104,15 @@ func (s Tables) raise(ctx context.Context, p *sqldb.Pipe, own federation.SiteID,
 		Records: make([]StoredRecord, len(all)),
 		Gates:   policydb.GatesIn(*gates, federation.Outbound, gate, (*policy).Gate()),
 	}
+	given := all
 	all = muteRecords(rateRecords(all, *policy), *mutes)
-	batch, err := readBatch(ctx, p, all)
+	if !slices.EqualFunc(given, all, func(a, b NewRecord) bool { return a.Record.MatchKey == b.Record.MatchKey }) {
+		candidates = addCandidatesQuery(p, all) // a muted record has another key
+		if _, err := p.Flush(ctx); err != nil {
+			return stored, err
+		}
+	}
+	batch, err := readBatch(ctx, tx, all, *candidates)
 	if err != nil {
 		return stored, err
 	}

@@ -41,27 +41,21 @@ type batchAlert struct {
 	seenAt     map[string][2]time.Time // for each asset in the batch, the times of its first and last record
 }
 
-// readBatch reads the stored findings and alerts to which a batch of records may belong, and locks the alerts.
-func readBatch(ctx context.Context, p *sqldb.Pipe, all []NewRecord) (*recordBatch, error) {
+// readBatch reads the stored findings and alerts to which a batch of records may belong, and locks the alerts. The
+// parameter candidates is the result of [addCandidatesQuery].
+func readBatch(ctx context.Context, tx bun.IDB, all []NewRecord, candidates []string) (*recordBatch, error) {
 	b := &recordBatch{
 		findings: map[string]federation.Finding{}, seen: map[string]bool{}, alerts: map[string]*batchAlert{},
 		byKey: map[string][]*batchAlert{}, byHash: map[string]*batchAlert{}, assets: map[assetKey]bool{},
 	}
-	var ids, keys, hashes, assets []string
+	var ids, assets []string
 	for _, r := range all {
 		for version := &r.Record; version != nil; version = version.Former {
 			if version.ID != "" {
 				ids = append(ids, version.ID)
 			}
 		}
-		keys = append(keys, r.Record.MatchKey)
-		hashes = append(hashes, federation.DedupHash(r.Record.Title, r.Record.Source, r.Record.IOCs))
 		assets = append(assets, r.Record.AffectedAssets...)
-	}
-	candidates := addCandidatesQuery(p, sqldb.Distinct(keys), sqldb.Distinct(hashes))
-	tx, err := p.Flush(ctx)
-	if err != nil {
-		return nil, err
 	}
 	if len(ids) > 0 {
 		var rows []alertdb.FindingRow
@@ -75,7 +69,7 @@ func readBatch(ctx context.Context, p *sqldb.Pipe, all []NewRecord) (*recordBatc
 			}
 		}
 	}
-	if err := readCandidates(ctx, tx, b, *candidates); err != nil {
+	if err := readCandidates(ctx, tx, b, candidates); err != nil {
 		return nil, err
 	}
 	return b, b.readHiddenAssets(ctx, tx, sqldb.Distinct(assets))
@@ -83,7 +77,12 @@ func readBatch(ctx context.Context, p *sqldb.Pipe, all []NewRecord) (*recordBatc
 
 // addCandidatesQuery queues the query for the IDs of alerts to which records may belong: the newest open and the newest
 // closed alert for each match key, and the alerts that version 0.1.0 stored. The result is valid after the next flush.
-func addCandidatesQuery(p *sqldb.Pipe, keys, hashes []string) *[]string {
+func addCandidatesQuery(p *sqldb.Pipe, all []NewRecord) *[]string {
+	keys, hashes := make([]string, len(all)), make([]string, len(all))
+	for i, r := range all {
+		keys[i], hashes[i] = r.Record.MatchKey, federation.DedupHash(r.Record.Title, r.Record.Source, r.Record.IOCs)
+	}
+	keys, hashes = sqldb.Distinct(keys), sqldb.Distinct(hashes)
 	query := func(inKeys, inHashes string) string {
 		return "SELECT max(id) FROM alerts AS a WHERE match_key " + inKeys + " AND match_key <> '' " +
 			"GROUP BY match_key, (" + alertdb.WhereClosed + ") " +
@@ -337,7 +336,7 @@ func (b *recordBatch) changed() []*batchAlert {
 func (b *recordBatch) messages(ctx context.Context, gates federation.Gates, own federation.SiteID, all []NewRecord,
 	changed []*batchAlert, at time.Time) ([]outboxdb.Row, error) {
 	var out []outboxdb.Row
-	var created []federation.Alert
+	created := make([]federation.Alert, 0, len(changed))
 	for _, a := range changed {
 		isNew := a.stored == nil
 		next, isDue := a.NextVersion(at)

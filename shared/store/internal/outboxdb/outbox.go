@@ -203,26 +203,39 @@ func DeleteUnpublished(ctx context.Context, tx bun.IDB, alertID string, before i
 
 // Outbox returns up to limit messages in the order in which they are published: by priority, then by age.
 func (s Tables) Outbox(ctx context.Context, limit int) ([]Queued, error) {
-	var rows []Row
-	if err := Waiting(s.db.Reader.NewSelect().Model(&rows), limit).Scan(ctx); err != nil {
-		return nil, sqldb.Failed("reading the outbox", err)
+	const columns = "id, subject, msg_id, priority, alert_id, version, peer, withdraws, payload, queued_at, " +
+		"traceparent, proof"
+	queued := []Queued{}
+	var r Row
+	into := []any{&r.ID, &r.Subject, &r.MsgID, &r.Priority, &r.AlertID, &r.Version, &r.Peer, &r.Withdraws, &r.Payload,
+		&r.QueuedAt, &r.Traceparent, &r.Proof}
+	read := func(scan func(...any) error) error {
+		r = Row{}
+		err := scan(into...)
+		queued = append(queued, r.queued())
+		return err
 	}
-	return queuedOf(rows), nil
+	// A prepared statement needs no planning, and returns the payloads as bytes instead of hexadecimal text.
+	query := Waiting(s.db.Reader.NewSelect().Model((*Row)(nil)).ColumnExpr(columns), limit).String()
+	if err := s.db.ReadPiped(ctx, "reading the outbox", func(p *sqldb.Pipe) {
+		p.AddLookup(sqldb.Statement{Query: query, Row: read, Alone: func(ctx context.Context, tx bun.Tx) error {
+			return sqldb.ReadRows(tx.QueryContext(ctx, query))(read)
+		}})
+	}); err != nil {
+		return nil, err
+	}
+	return queued, nil
 }
 
-func queuedOf(rows []Row) []Queued {
-	queued := make([]Queued, len(rows))
-	for i, r := range rows {
-		queued[i] = Queued{
-			ID: r.ID,
-			Outgoing: Outgoing{
-				Subject: r.Subject, MsgID: r.MsgID, Priority: r.Priority, AlertID: r.AlertID, Version: r.Version, Peer: r.Peer,
-				Withdraws: r.Withdraws, Payload: r.Payload, Trace: r.Traceparent, Proof: r.Proof.Proof,
-			},
-			QueuedAt: r.QueuedAt.Time,
-		}
+func (r Row) queued() Queued {
+	return Queued{
+		ID: r.ID,
+		Outgoing: Outgoing{
+			Subject: r.Subject, MsgID: r.MsgID, Priority: r.Priority, AlertID: r.AlertID, Version: r.Version, Peer: r.Peer,
+			Withdraws: r.Withdraws, Payload: r.Payload, Trace: r.Traceparent, Proof: r.Proof.Proof,
+		},
+		QueuedAt: r.QueuedAt.Time,
 	}
-	return queued
 }
 
 // Waiting limits a query of the outbox to the messages that are published next, in their order.

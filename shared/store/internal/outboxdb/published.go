@@ -63,7 +63,7 @@ func (s Tables) Published(ctx context.Context, at time.Time, done []Confirmed) (
 		peer    federation.SiteID
 		version int
 	}
-	newest := map[key]PublishedRow{} // a statement must not write the same row twice
+	newest := make(map[key]PublishedRow, len(done)) // a statement must not write the same row twice
 	for i, d := range done {
 		ids[i] = d.ID
 		k := key{d.AlertID, d.Peer, d.Version}

@@ -294,6 +294,9 @@ func textOf(v reflect.Value) (sql, text string, null bool, err error) {
 	case v.Type() == reflect.TypeFor[[]byte]():
 		return "bytea", `\x` + hex.EncodeToString(v.Bytes()), false, nil
 	}
+	if v.CanAddr() {
+		v = v.Addr() // Interface would allocate a copy
+	}
 	if t, ok := v.Interface().(texter); ok {
 		return t.Text()
 	}

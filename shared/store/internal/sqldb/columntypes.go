@@ -47,7 +47,10 @@ func (t Timestamp) AppendQuery(gen schema.QueryGen, b []byte) ([]byte, error) {
 
 // Text implements [texter].
 func (t Timestamp) Text() (sql, text string, null bool, err error) {
-	return "timestamptz", t.UTC().Format("2006-01-02 15:04:05.999999-07"), t.IsZero(), nil
+	if t.IsZero() {
+		return "timestamptz", "", true, nil
+	}
+	return "timestamptz", t.UTC().Format("2006-01-02 15:04:05.999999-07"), false, nil
 }
 
 // Scan implements [database/sql.Scanner].
