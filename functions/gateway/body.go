@@ -275,7 +275,7 @@ func topLevel(data []byte) ([]member, error) {
 // splitMembers is the fast path of topLevel and takes a fifth of the time of decodeMembers. It supports only valid
 // objects whose names contain no escapes, and returns false for all other data.
 func splitMembers(data []byte) (members []member, ok bool) {
-	if !json.Valid(data) { // the code below relies on valid JSON
+	if !fastjson.Valid(data) { // the code below relies on valid JSON
 		return nil, false
 	}
 	data = bytes.Trim(data, jsonSpace)

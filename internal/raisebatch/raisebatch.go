@@ -4,9 +4,10 @@ package raisebatch
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
+
+	fastjson "github.com/go-json-experiment/json/v1"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -21,8 +22,8 @@ func Send(ctx context.Context, bus *function.Bus, requests [][]byte) ([]ask.Rais
 	if err != nil {
 		return nil, err
 	}
-	var result ask.RaiseBatchResult
-	if err := json.Unmarshal(response, &result); err != nil {
+	result := ask.RaiseBatchResult{Items: make([]ask.RaiseResult, 0, len(requests))}
+	if err := fastjson.Unmarshal(response, &result); err != nil {
 		return nil, fmt.Errorf("decoding the results of %d alerts: %w", len(requests), err)
 	}
 	if len(result.Items) != len(requests) {

@@ -23,12 +23,10 @@ func DedupHash(title, source string, iocs []IOC) string {
 func ReplayHash(origin SiteID, alertID string) string { return hash("peer", string(origin), alertID) }
 
 func hash(parts ...string) string {
-	h := sha256.New()
-	var size [8]byte
+	data := make([]byte, 0, 1024) // on the stack
 	for _, p := range parts {
-		binary.BigEndian.PutUint64(size[:], uint64(len(p)))
-		h.Write(size[:])
-		h.Write([]byte(p))
+		data = append(binary.BigEndian.AppendUint64(data, uint64(len(p))), p...)
 	}
-	return hex.EncodeToString(h.Sum(nil))
+	sum := sha256.Sum256(data)
+	return string(hex.AppendEncode(data[:0], sum[:]))
 }

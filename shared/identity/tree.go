@@ -81,7 +81,7 @@ func ParseInclusionProof(text string) (*InclusionProof, error) {
 		return nil, errInclusionProof
 	}
 	p := &InclusionProof{Index: binary.BigEndian.Uint32(b), Size: binary.BigEndian.Uint32(b[4:])}
-	p.Path = make([]hash, 0, maxPath)
+	p.Path = make([]hash, 0, len(b)/sha256.Size)
 	for rest := b[proofHeader:]; len(rest) > 0; rest = rest[sha256.Size:] {
 		p.Path = append(p.Path, hash(rest))
 	}
