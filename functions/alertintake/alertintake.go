@@ -15,6 +15,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/eventwake"
 	"github.com/auroramesh/auroramesh/internal/owncall"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -119,7 +120,7 @@ type result struct {
 // storeValid validates alerts and stores the valid ones in one transaction. It returns one result per request.
 func (i intake) storeValid(ctx context.Context, requests []ask.RaiseRequest) []result {
 	results := make([]result, len(requests))
-	var valid []store.NewRecord
+	valid := make([]store.NewRecord, 0, len(requests))
 	var indexes []int // of the valid requests
 	for n, request := range requests {
 		if len(requests) == 1 {
@@ -188,11 +189,15 @@ func (i intake) storeTogether(ctx context.Context, all []store.NewRecord) []resu
 	stored, err := i.store.RaiseAlerts(ctx, i.bus.Site().ID, i.gate, all)
 	switch {
 	case err == nil:
+		wake := eventwake.Send
 		for n, r := range stored.Records {
 			results[n].StoredRecord = r
 			i.countRaised(stored.Gates, r)
+			if r.Shared {
+				wake = outbox.Wake
+			}
 		}
-		outbox.Wake(ctx, i.bus, i.log)
+		wake(ctx, i.bus, i.log)
 	case len(all) == 1 || fault.Is(err, fault.Unavailable) || fault.Is(err, fault.Timeout):
 		for n := range results {
 			results[n].err = err

@@ -20,6 +20,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/eventwake"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -34,7 +35,7 @@ const (
 	// sweepInterval is the time after which the outbox is read even without a wake-up.
 	sweepInterval = 2 * time.Second
 	// wakeInterval is the minimum time between two reads of the outbox, so that one read serves several wake-ups.
-	wakeInterval = 5 * time.Millisecond
+	wakeInterval = 2 * time.Millisecond
 	// maxBatch is the maximum number of messages that are read from the outbox, published and deleted together.
 	maxBatch = 500
 )
@@ -59,6 +60,7 @@ func NewWithGate(gate federation.Gate, limits stream.Limits, st *store.Store, bu
 		Description: "Publishes the shared alerts and events in the outbox to the streams of the site.",
 		Triggers: []function.Trigger{
 			function.OnWake(r.emptyOutbox, function.Lingering(wakeInterval)),
+			eventwake.Trigger(r.emptyOutbox),
 			function.Every(sweepInterval, r.emptyOutbox, function.Named("sweep")),
 		},
 		Streams: []jetstream.StreamConfig{stream.Alerts(site, limits), stream.Events(site), stream.Receipts(site)},
@@ -175,6 +177,7 @@ func (r relay) publish(ctx context.Context, queued []store.Queued) (done []store
 		sent = append(sent, q)
 	}
 	sequences, err := r.bus.Store(ctx, msgs)
+	done = slices.Grow(done, len(sent))
 	for i, q := range sent {
 		if sequences[i] > 0 {
 			done = append(done, store.Confirmed{Queued: q, Sequence: sequences[i]})

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/eventwake"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -130,6 +132,17 @@ func TestSweepPublishesWithoutWakeUp(t *testing.T) {
 	t.Parallel()
 	s := start(t)
 	s.commit("one", federation.High)
+	s.eventuallyPublishes("one")
+}
+
+func TestWakeUpForEventsEmptiesOutboxWithoutSweep(t *testing.T) {
+	t.Parallel()
+	s := site{t, storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "alertrelay")}
+	f := NewWithGate(defaultGate, stream.Limits{}, s.store, s.bus, prometheus.NewRegistry(), time.Now)
+	f.Triggers = f.Triggers[:len(f.Triggers)-1] // the last one is the sweep
+	natstest.Run(t, s.bus, f)
+	s.commit("one", federation.High)
+	eventwake.Send(t.Context(), s.bus, slog.Default())
 	s.eventuallyPublishes("one")
 }
 

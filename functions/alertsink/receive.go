@@ -55,6 +55,9 @@ var hashSeed = maphash.MakeSeed()
 // split distributes the alerts of a batch by the hash of their ID. All versions of an alert are in the same half,
 // because they must be stored in order.
 func split(batch []signedAlert) (halves [2]half) {
+	for i := range halves {
+		halves[i].alerts = make([]signedAlert, 0, len(batch)*11/20) // the halves differ a little
+	}
 	for i, signed := range batch {
 		h := &halves[maphash.String(hashSeed, signed.Said.OriginID)%2]
 		h.alerts, h.indexes = append(h.alerts, signed), append(h.indexes, i)

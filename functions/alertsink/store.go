@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/eventwake"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -45,7 +46,7 @@ func (s sink) storeBatch(ctx context.Context, batch []signedAlert) error {
 		return err
 	}
 
-	var accepted []federation.Alert
+	accepted := make([]federation.Alert, 0, len(batch))
 	var rejected []store.RejectedAlert
 	reasons := function.Rejected{} // of the rejected alerts, by index in the batch
 	counts := outcomeCounts{}
@@ -87,8 +88,13 @@ func (s sink) storeBatch(ctx context.Context, batch []signedAlert) error {
 			return err
 		}
 	}
+	wake := eventwake.Send
 	arrivals, err := s.store.ReceiveAlerts(ctx, accepted, func(arrived []store.ReceivedAlert) []store.Outgoing {
-		return append(newEvents(own, now, arrived, state.Last), forwarder.messages(from, batch, arrived)...)
+		forwarded := forwarder.messages(from, batch, arrived)
+		if len(forwarded) > 0 {
+			wake = outbox.Wake
+		}
+		return append(newEvents(own, now, arrived, state.Last), forwarded...)
 	}, rejected...)
 	if err != nil {
 		return fmt.Errorf("storing %d alerts from %s: %w", len(accepted), from, err)
@@ -97,7 +103,7 @@ func (s sink) storeBatch(ctx context.Context, batch []signedAlert) error {
 		counts.add(accepted[i].Origin.SiteID, arrivalOutcomes[arrival])
 	}
 	s.count(counts) // after the commit: a batch that fails is delivered again
-	outbox.Wake(ctx, s.bus, s.log)
+	wake(ctx, s.bus, s.log)
 	if len(reasons) > 0 {
 		return reasons
 	}
@@ -123,8 +129,9 @@ func localID(origin federation.SiteID, originID string) string {
 // new alerts. A changed alert that returns after a recovery has both, because the site may have had an older version.
 func newEvents(own federation.SiteID, now time.Time, arrived []store.ReceivedAlert,
 	last store.Recovery) (events []store.Outgoing) {
-	var created []federation.Alert
-	for _, a := range arrived {
+	created := make([]federation.Alert, 0, len(arrived))
+	for i := range arrived {
+		a := &arrived[i]
 		if a.Arrival == store.Stored {
 			created = append(created, a.Alert)
 			if a.Alert.Version == 1 || !recovery.MayRepeat(last, a.Alert.Origin.RaisedAt, now) {
@@ -143,15 +150,12 @@ func newEvents(own federation.SiteID, now time.Time, arrived []store.ReceivedAle
 // outdated version after the origin had lowered the severity or retracted the alert.
 func (s sink) decide(ctx context.Context, gates federation.Gates, batch []signedAlert) ([]federation.Decision, error) {
 	decisions := make([]federation.Decision, len(batch))
-	admitted := map[string]bool{} // by replay hash
-	var rejected []string         // replay hashes
+	var rejected []string // replay hashes
 	for i, signed := range batch {
 		alert := signed.Said
 		decisions[i] = gates.For(alert.OriginSite).Decide(alert.Severity, alert.TLP, alert.Source)
-		if hash := replayHash(signed); decisions[i].Admitted {
-			admitted[hash] = true
-		} else {
-			rejected = append(rejected, hash)
+		if !decisions[i].Admitted {
+			rejected = append(rejected, replayHash(signed))
 		}
 	}
 	if len(rejected) == 0 {
@@ -160,6 +164,12 @@ func (s sink) decide(ctx context.Context, gates federation.Gates, batch []signed
 	stored, err := s.store.FindStored(ctx, rejected)
 	if err != nil {
 		return nil, err
+	}
+	admitted := map[string]bool{} // by replay hash
+	for i, signed := range batch {
+		if decisions[i].Admitted {
+			admitted[replayHash(signed)] = true
+		}
 	}
 	for i, signed := range batch {
 		if hash := replayHash(signed); stored[hash] || admitted[hash] {
