@@ -36,8 +36,10 @@ const (
 	sweepInterval = 2 * time.Second
 	// wakeInterval is the minimum time between two reads of the outbox, so that one read serves several wake-ups.
 	wakeInterval = 2 * time.Millisecond
-	// maxBatch is the maximum number of messages that are read from the outbox, published and deleted together.
-	maxBatch = 500
+	// maxBatch is the number of messages that are read from the outbox, published and deleted together. After a full
+	// batch whose payloads have at most smallPayload bytes on average, it is doubled, which halves the syncs to disk.
+	maxBatch     = 500
+	smallPayload = 8 << 10
 )
 
 // New returns the alertrelay function for a site whose default gate admits high and critical alerts.
@@ -109,34 +111,44 @@ func (r relay) outboxMetrics() prometheus.Collector {
 }
 
 // emptyOutbox reads, publishes and deletes messages until the outbox is empty.
-func (r relay) emptyOutbox(ctx context.Context) error {
-	for ctx.Err() == nil {
-		if more, err := r.publishNext(ctx); !more {
+func (r relay) emptyOutbox(ctx context.Context) (err error) {
+	for limit := maxBatch; ctx.Err() == nil; {
+		if limit, err = r.publishNext(ctx, limit); limit == 0 {
 			return err
 		}
 	}
 	return ctx.Err()
 }
 
-// publishNext reads, publishes and deletes one batch. It reports whether another batch should follow at once.
-func (r relay) publishNext(ctx context.Context) (more bool, err error) {
+// publishNext reads, publishes and deletes up to limit messages. It returns the limit for the next batch, or 0 if none
+// should follow at once.
+func (r relay) publishNext(ctx context.Context, limit int) (next int, err error) {
 	select {
 	case r.busy <- struct{}{}:
 		defer func() { <-r.busy }()
 	case <-time.After(r.maxWait):
 	case <-ctx.Done():
-		return false, ctx.Err()
+		return 0, ctx.Err()
 	}
-	queued, err := r.store.Outbox(ctx, maxBatch)
+	queued, err := r.store.Outbox(ctx, limit)
 	if err != nil || len(queued) == 0 {
-		return false, err
+		return 0, err
 	}
 	done, failed := r.publish(ctx, queued)
 	if err := r.deletePublished(ctx, done); err != nil {
-		return false, err
+		return 0, err
 	}
-	// A message that was added since has its own wake-up.
-	return len(queued) == maxBatch && len(done) > 0, failed
+	if len(queued) < limit || len(done) == 0 { // a message that was added since has its own wake-up
+		return 0, failed
+	}
+	size := 0
+	for _, q := range queued {
+		size += len(q.Payload)
+	}
+	if size > limit*smallPayload {
+		return maxBatch, failed
+	}
+	return 2 * maxBatch, failed
 }
 
 // publish publishes messages and returns those that can be deleted from the outbox. If older versions of an alert
@@ -190,16 +202,20 @@ func (r relay) publish(ctx context.Context, queued []store.Queued) (done []store
 // this is most of the work for a batch.
 func (r relay) withMACs(queued []store.Queued) []store.Queued {
 	queued = slices.Clone(queued)
-	var parts sync.WaitGroup
-	for part := range slices.Chunk(queued, 50) {
-		parts.Go(func() {
-			for i, q := range part {
-				if q.AlertID != "" && q.Proof == nil {
-					part[i].Payload = r.bus.AddMAC(q.Payload)
-				}
+	add := func(part []store.Queued) {
+		for i, q := range part {
+			if q.AlertID != "" && q.Proof == nil {
+				part[i].Payload = r.bus.AddMAC(q.Payload)
 			}
-		})
+		}
 	}
+	const partSize = 50
+	first := min(partSize, len(queued)) // a few alerts take less time than the start of a goroutine
+	var parts sync.WaitGroup
+	for part := range slices.Chunk(queued[first:], partSize) {
+		parts.Go(func() { add(part) })
+	}
+	add(queued[:first])
 	parts.Wait()
 	return queued
 }

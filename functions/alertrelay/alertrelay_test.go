@@ -146,6 +146,24 @@ func TestWakeUpForEventsEmptiesOutboxWithoutSweep(t *testing.T) {
 	s.eventuallyPublishes("one")
 }
 
+func TestBatchGrowsOnlyAfterFullBatchOfSmallMessages(t *testing.T) {
+	t.Parallel()
+	bus, st := start(t).bus, storetest.Open(t) // the running function has another outbox
+	s, r := site{t, st, bus}, newRelay(defaultGate, st, bus, time.Now)
+	for i, c := range []struct{ bytes, limit, want int }{
+		{smallPayload, 1, 2 * maxBatch}, {smallPayload + 1, 1, maxBatch}, {smallPayload, 2, 0},
+	} {
+		a, message := s.newAlert(fmt.Sprint(i), federation.High)
+		message.Payload = make([]byte, c.bytes)
+		if _, _, err := st.RaiseAlert(t.Context(), a, []store.Outgoing{message}); err != nil {
+			t.Fatal(err)
+		}
+		if next, err := r.publishNext(t.Context(), c.limit); err != nil || next != c.want {
+			t.Errorf("%+v: the next limit is %d, %v", c, next, err)
+		}
+	}
+}
+
 func TestEventsArePublishedOnce(t *testing.T) {
 	t.Parallel()
 	s := start(t)
