@@ -30,6 +30,7 @@ const standbyListener = `max_control_line: 262144 # standby
 leafnodes {
   listen: %q # standby
   no_advertise: true # standby
+  compression: { mode: s2_auto, rtt_thresholds: ["10ms", "1h"] } # standby
   tls { # standby
     cert_file: $AURORA_CERT_FILE, key_file: $AURORA_KEY_FILE, ca_file: $AURORA_CA_FILE # standby
     min_version: "1.3", verify_and_map: true, timeout: 5, handshake_first: "300ms" # standby
