@@ -40,6 +40,11 @@ type heartbeatSite struct {
 
 func startHeartbeat(t testing.TB) *heartbeatSite {
 	t.Helper()
+	return startHeartbeatEvery(t, interval)
+}
+
+func startHeartbeatEvery(t testing.TB, interval time.Duration) *heartbeatSite {
+	t.Helper()
 	server := natstest.Start(t, own)
 	s := &heartbeatSite{TB: t, store: storetest.Open(t), bus: natstest.Bus(t, server, own, "heartbeat")}
 	s.clock.Store(time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC).UnixNano())

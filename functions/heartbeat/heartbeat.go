@@ -127,6 +127,7 @@ func (h heartbeat) beat(ctx context.Context) error {
 			return err
 		}
 	}
+	g.Pulls = h.pulls(ctx, routes)
 	if roster.ID != "" { // only the hubs of an authority have their names in certificates
 		err = h.updateHub(ctx, &g)
 	}

@@ -56,6 +56,8 @@ type Gossip struct {
 	Roster *RosterState `json:"roster,omitempty"`
 	// Hub is the site or relay to which the sender is connected, or empty.
 	Hub SiteID `json:"hub,omitempty"`
+	// Pulls confirms the pull requests of the peers. It is nil if the sender has few peers or could not check them.
+	Pulls *PullState `json:"pulls,omitempty"`
 	// ArrivedAt is set by a receiver that stores the gossip later than it has arrived.
 	ArrivedAt time.Time `json:"-"`
 }
@@ -236,3 +238,12 @@ func validTime(t time.Time) bool {
 }
 
 func hasNUL(s string) bool { return strings.IndexByte(s, 0) >= 0 }
+
+// PullState says that a pull request waits at each consumer of the sender's alerts, except those in Missing.
+type PullState struct {
+	Missing []string `json:"missing,omitempty"`
+}
+
+// MaxPullsInterval is the longest heartbeat interval with which a site sends a [PullState]. With a longer one, its
+// peers would notice a lost request too late.
+const MaxPullsInterval = 15 * time.Second

@@ -54,7 +54,7 @@ func SourceOf(ctx context.Context) Source {
 func ConsumeEach[M any](sources func(context.Context) ([]Source, error), rescan time.Duration,
 	handler func(context.Context, []M) error, opts ...Option) Trigger {
 	o := newOptions("consume", opts, "Timeout", "Batch", "Lingering", "Attempts", "OnDeadLetter", "VerifiedOrigin",
-		"Calm", "Relisted")
+		"Calm", "ConfirmedByGossip", "Relisted")
 	return &consumeTrigger[M]{
 		options: o, sources: sources, rescan: rescan, handler: handler, relist: make(chan struct{}, 1),
 		firstRetry: minSourceRetry,
@@ -86,7 +86,8 @@ type consumeTrigger[M any] struct {
 	outage   outage
 	relist   chan struct{} // has a value if the sources must be listed immediately
 
-	firstRetry time.Duration // pause after the first failure of a source
+	confirmations confirmations
+	firstRetry    time.Duration // pause after the first failure of a source
 }
 
 func (t *consumeTrigger[M]) describe(*Running) (name, kind, detail string) {
@@ -240,7 +241,9 @@ func (t *consumeTrigger[M]) attach(ctx context.Context, r *Running, m *meter, s 
 		open:     func(msgs []*delivery) func() { return t.handOver(r, m, s, msgs) },
 	}
 	if s.Site != r.bus.site.ID {
-		p.calm = t.calm
+		p.calm, p.byGossip = t.calm, t.confirmations.of(s)
+	} else {
+		p.isLocal = r.bus.hasSingleServer()
 	}
 	return r.pull(ctx, m, p)
 }

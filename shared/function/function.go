@@ -74,6 +74,7 @@ type options struct {
 	signerOf        func(subject string) federation.SiteID
 	verifyOrigin    bool
 	calm            time.Duration
+	readsGossip     bool
 	isNews          func(subject string, data []byte) bool
 	newsOn          []string
 	listOn          []string

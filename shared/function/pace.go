@@ -2,10 +2,14 @@ package function
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // pace sets the expiry and the heartbeats of pull requests, which determine how many messages an idle pull causes.
@@ -20,6 +24,10 @@ var (
 	// each of two pulls. The request must not count as lost in this time.
 	briskPace = pace{5 * time.Second, time.Second, 5 * time.Second}
 	calmPace  = pace{30 * time.Second, 5 * time.Second, 10 * time.Second}
+	// dormantPace is for idle pulls with [ConfirmedByGossip]. Their first request has trialPace, and shows that the
+	// server answers.
+	dormantPace = pace{10 * time.Minute, 0, 10*time.Minute + 10*time.Second}
+	trialPace   = pace{time.Second, 0, 5 * time.Second}
 	// localPace is for pulls that no link can lose. A site has more than twenty, one per schedule.
 	localPace = pace{time.Minute, 15 * time.Second, 20 * time.Second}
 )
@@ -36,10 +44,16 @@ func Calm(after time.Duration, isNews func(subject string, data []byte) bool, su
 
 // nextPace returns the pace of the next request.
 func (q *puller) nextPace() pace {
-	if q.isLocal && q.confirmed {
+	isIdle := q.calm > 0 && time.Since(q.active) > q.calm
+	mayBeDormant := isIdle && time.Now().Before(q.byGossip.validUntil())
+	switch {
+	case q.isLocal && q.confirmed:
 		return localPace
-	}
-	if q.calm > 0 && time.Since(q.active) > q.calm && time.Since(q.links.last()) > q.calm {
+	case mayBeDormant && q.confirmed:
+		return dormantPace
+	case mayBeDormant:
+		return trialPace
+	case isIdle && time.Since(q.began) > q.calm && time.Since(q.links.last()) > q.calm:
 		return calmPace
 	}
 	return briskPace
@@ -80,7 +94,7 @@ func (e *linkEvents) last() time.Time {
 	return e.at
 }
 
-// listen subscribes to the events of [Calm] and [Relisted] until stop is called.
+// listen subscribes to the events of [Calm], [ConfirmedByGossip] and [Relisted] until stop is called.
 func (t *consumeTrigger[M]) listen(ctx context.Context, r *Running) (stop func(), err error) {
 	var subs []*nats.Subscription
 	stop = func() {
@@ -107,6 +121,13 @@ func (t *consumeTrigger[M]) listen(ctx context.Context, r *Running) (stop func()
 	})
 	if err != nil {
 		return stop, err
+	}
+	if own := r.bus.site.ID; t.readsGossip {
+		onTransition := func(msg *nats.Msg) { t.confirmations.onTransition(msg, own) }
+		if err := errors.Join(on([]string{subject.AllHealth}, t.confirmations.onGossip),
+			on([]string{subject.Event(own, federation.LinkTransition)}, onTransition)); err != nil {
+			return stop, err
+		}
 	}
 	err = on(t.listOn, func(*nats.Msg) {
 		select {

@@ -35,6 +35,7 @@ type pulling struct {
 	calm     time.Duration                          // idle time after which it pulls less often; see [Calm]; 0: never
 	isLocal  bool                                   // the consumer is at the connected server; see localPace
 	links    *linkEvents                            // see [Calm]
+	byGossip *confirmation                          // see [ConfirmedByGossip]; may be nil
 	batch    int                                    // maximum number of messages that are handled together
 	linger   time.Duration                          // how long the first message of a batch waits for more
 	answered func()                                 // called once, when the server answers
@@ -110,12 +111,14 @@ type puller struct {
 	sub         *nats.Subscription
 	reconnected chan nats.Status
 	linkChanged <-chan struct{}
+	doubted     <-chan struct{} // nil unless the last request is dormant
 
-	limit     int       // bytes that the next request asks for
-	oversized bool      // the next message exceeds the limit
-	more      bool      // the consumer had more messages when it sent the last one
-	confirmed bool      // the server has answered a request of the current inbox
-	active    time.Time // when the pull began or last received a message
+	limit     int  // bytes that the next request asks for
+	oversized bool // the next message exceeds the limit
+	more      bool // the consumer had more messages when it sent the last one
+	confirmed bool // the server has answered a request of the current inbox
+	began     time.Time
+	active    time.Time // when the pull last received a message
 	heard     time.Time // when the server last answered, or was last asked
 
 	// The state of the last request. The server never has more than one request.
@@ -134,7 +137,7 @@ func newPuller(ctx context.Context, r *Running, p pulling) (*puller, error) {
 	}
 	info := p.consumer.CachedInfo()
 	q := &puller{
-		pulling: p, r: r, ackTo: ackTo, active: time.Now(),
+		pulling: p, r: r, ackTo: ackTo, began: time.Now(),
 		requests: fmt.Sprintf("%sCONSUMER.MSG.NEXT.%s.%s", r.bus.api(p.origin), info.Stream, info.Name),
 		inbox:    make(chan *nats.Msg, min(p.batch, maxRequest)+10), // with room for a few status messages
 	}
@@ -154,7 +157,7 @@ func (q *puller) subscribe() error {
 		return fmt.Errorf("subscribing to pulled messages: %w", err)
 	}
 	q.sub, q.open, q.limit, q.heard = sub, 0, minRequestBytes, time.Now()
-	q.linkChanged, q.confirmed = q.links.next(), false
+	q.linkChanged, q.doubted, q.confirmed, q.pace = q.links.next(), nil, false, briskPace
 	return nil
 }
 
@@ -199,11 +202,12 @@ func (q *puller) read(ctx context.Context, previous <-chan struct{}) (*deliverie
 		if err := q.request(b); err != nil {
 			return b, err
 		}
-		silence.Reset(time.Until(q.heard.Add(q.pace.silence)))
+		silence.Reset(time.Until(q.deadline()))
 		var enough <-chan struct{}
 		if len(b.msgs) > 0 && linger == nil {
 			enough = previous
 		}
+		mayBeLost := false
 		select {
 		case msg := <-q.inbox:
 			d, err := q.receive(msg)
@@ -229,22 +233,27 @@ func (q *puller) read(ctx context.Context, previous <-chan struct{}) (*deliverie
 			return b, nil
 		case <-q.linkChanged: // a request that waits for a message may be lost
 			q.linkChanged = q.links.next()
-			if q.pace == calmPace || time.Since(q.heard) > q.pace.heartbeat {
-				if err := q.subscribe(); err != nil {
-					return b, err
-				}
-			}
+			mayBeLost = q.pace == calmPace || q.pace.heartbeat > 0 && time.Since(q.heard) > q.pace.heartbeat
+		case <-q.doubted: // the gossip may be older than the request, or have overtaken its last messages
+			q.doubted, mayBeLost = q.byGossip.doubted.next(), time.Since(q.heard) > time.Second
 		case <-q.reconnected:
+			mayBeLost = true
+		case <-silence.C:
+			switch {
+			case q.pace == dormantPace:
+				mayBeLost = !time.Now().Before(q.deadline())
+			case q.r.bus.nc.IsConnected():
+				return b, jetstream.ErrNoHeartbeat
+			default:
+				q.heard = time.Now()
+			}
+		case <-ctx.Done():
+			return b, ctx.Err()
+		}
+		if mayBeLost {
 			if err := q.subscribe(); err != nil {
 				return b, err
 			}
-		case <-silence.C:
-			if q.r.bus.nc.IsConnected() {
-				return b, jetstream.ErrNoHeartbeat
-			}
-			q.heard = time.Now()
-		case <-ctx.Done():
-			return b, ctx.Err()
 		}
 	}
 	return b, nil
@@ -260,7 +269,9 @@ func (q *puller) request(b *deliveries) error {
 	if q.open > 0 || !q.r.bus.nc.IsConnected() {
 		return nil
 	}
-	q.pace = q.nextPace()
+	if q.pace, q.doubted = q.nextPace(), nil; q.pace == dormantPace {
+		q.doubted = q.byGossip.doubted.next()
+	}
 	req := struct {
 		Expires   time.Duration `json:"expires"`
 		Batch     int           `json:"batch"`

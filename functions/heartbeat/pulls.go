@@ -1,0 +1,54 @@
+package heartbeat
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/pace"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/stream"
+	"github.com/auroramesh/auroramesh/shared/subject"
+)
+
+const (
+	// pullsTimeout limits the time by which a busy JetStream can delay a heartbeat.
+	pullsTimeout = time.Second
+	// maxMissingPulls limits the size of the gossip.
+	maxMissingPulls = 200
+)
+
+// pulls returns the consumers of the peers at which no pull request waits. It returns nil if the peers must watch their
+// requests themselves, also after an error: deliverywatch reads the same consumers and reports it.
+func (h heartbeat) pulls(ctx context.Context, routes store.Routes) *federation.PullState {
+	pullers := slices.DeleteFunc(slices.Clone(routes.Sites), func(s federation.Site) bool {
+		route, isRelayed := routes.To[s.ID]
+		return s.Local || s.Revoked || isRelayed && !route.Direct
+	})
+	if len(pullers) < pace.ManyPeers || h.interval > federation.MaxPullsInterval {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pullsTimeout)
+	defer cancel()
+	alerts, err := h.bus.JetStream().Stream(ctx, subject.AlertStream(h.bus.Site().ID))
+	if err != nil {
+		return nil
+	}
+	consumers, err := stream.Consumers(ctx, alerts)
+	if err != nil {
+		return nil
+	}
+	var state federation.PullState
+	for _, s := range pullers {
+		for _, lane := range subject.AlertConsumers(s.ID) {
+			if c := consumers[lane.Consumer]; c == nil || c.NumWaiting == 0 {
+				state.Missing = append(state.Missing, lane.Consumer)
+			}
+		}
+	}
+	if len(state.Missing) > maxMissingPulls {
+		return nil
+	}
+	return &state
+}
