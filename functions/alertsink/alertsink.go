@@ -43,7 +43,7 @@ const (
 func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	s := sink{store: tablesOf(st), bus: bus, log: log, now: now, splitting: make(chan struct{}, maxSplitting),
-		routes: pace.Routes(st.Routes),
+		routes: pace.Routes(st.Routes, st.Peers),
 		received: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_received_total",
 			Help: "Alerts received from a peer, by outcome: stored, updated (newer version of a stored alert), " +
 				"replay (already stored), refused (rejected by the inbound gate for this peer) or echo (raised at this site)."},
@@ -60,7 +60,7 @@ func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slo
 				function.OnDeadLetter(s.recordDeadLetter),
 				function.Calm(calmAfter, isLinkChange, subject.Connected, subject.Disconnected,
 					subject.Event(site, federation.LinkTransition)),
-				function.Relisted(subject.Event(site, federation.SiteSeen))),
+				function.ConfirmedByGossip(), function.Relisted(subject.Event(site, federation.SiteSeen))),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}

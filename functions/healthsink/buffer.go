@@ -18,6 +18,7 @@ const storeInterval = 10 * time.Second
 type buffer struct {
 	sync.Mutex // held until the heartbeats are stored, which keeps their order
 	last       map[federation.SiteID]federation.Gossip
+	views      map[federation.SiteID]federation.LinkView // of the links to this site, as last stored
 	kept       []federation.Gossip
 }
 
@@ -28,7 +29,9 @@ func (b *buffer) keep(own federation.SiteID, g federation.Gossip, t federation.T
 	isRegular := g.Number == last.Number+1 && (g.ArrivedAt.Sub(last.ArrivedAt)-interval).Abs() < 2*time.Second
 	hasTime := storeInterval < interval && 2*interval+storeInterval < t.Degraded
 	hasNews := len(g.Lacks) > 0 || slices.ContainsFunc(g.Links, func(v federation.LinkView) bool {
-		return v.Peer == own || v.Status != federation.Healthy
+		known, isKnown := b.views[g.SiteID]
+		return v.Status == federation.Down ||
+			v.Peer == own && (!isKnown || v.Status != known.Status || v.Cause != known.Cause || v.Relayed != known.Relayed)
 	})
 	if len(b.last) < pace.ManyPeers || !isRegular || !hasTime || hasNews || !reflect.DeepEqual(state(g), state(last)) {
 		return false
@@ -40,5 +43,21 @@ func (b *buffer) keep(own federation.SiteID, g federation.Gossip, t federation.T
 // state returns a heartbeat without the fields that differ each time.
 func state(g federation.Gossip) federation.Gossip {
 	g.Number, g.Links, g.SentAt, g.LinksSince, g.ArrivedAt = 0, nil, time.Time{}, time.Time{}, time.Time{}
+	g.Pulls = nil // it is not stored
 	return g
+}
+
+func newBuffer() *buffer {
+	return &buffer{last: map[federation.SiteID]federation.Gossip{}, views: map[federation.SiteID]federation.LinkView{}}
+}
+
+// stored records that the site own has stored a heartbeat.
+func (b *buffer) stored(own federation.SiteID, g federation.Gossip) {
+	for _, v := range g.Links {
+		if v.Peer == own {
+			b.views[g.SiteID] = v
+		}
+	}
+	g.Links = nil // they can be many
+	b.last[g.SiteID] = g
 }

@@ -15,7 +15,7 @@ func TestHeartbeatIsStoredLaterOnlyIfItHasNoNews(t *testing.T) {
 	s := sink{
 		thresholds: federation.Thresholds{Degraded: 45 * time.Second, Down: 2 * time.Minute}, store: tablesOf(st),
 		bus: natstest.Bus(t, natstest.Start(t, "site-a"), "site-a", "healthsink"), now: func() time.Time { return now },
-		buffer: &buffer{last: map[federation.SiteID]federation.Gossip{}},
+		buffer: newBuffer(),
 	}
 	g := federation.Gossip{Tier: federation.Secondary, IntervalSeconds: 15}
 	isStored := func() bool {
@@ -50,6 +50,9 @@ func TestHeartbeatIsStoredLaterOnlyIfItHasNoNews(t *testing.T) {
 	send("a longer site log", interval, true)
 	g.Links = []federation.LinkView{{Peer: "site-x", Status: federation.Down}}
 	send("a failed link", interval, true)
+	g.Links = []federation.LinkView{{Peer: "site-a", Status: federation.Healthy}}
+	send("a new view of the link to this site", interval, true)
+	send("the same view", interval, false)
 	g.Links = nil
 	send("no news", interval, false)
 	g.Leaving = true

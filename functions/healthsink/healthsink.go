@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/backoff"
+	"github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/internal/roster"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -32,7 +33,7 @@ const (
 // may have the tier "primary"; if it is empty, any site may.
 func New(primary federation.SiteID, t federation.Thresholds, st *store.Store, bus *function.Bus,
 	now func() time.Time) function.Function {
-	s := sink{primary, t, tablesOf(st), bus, now, &buffer{last: map[federation.SiteID]federation.Gossip{}}}
+	s := sink{primary, t, tablesOf(st), bus, now, newBuffer()}
 	return function.Function{
 		Name:        "healthsink",
 		Description: "Records the gossip of the peers: updates their sites and links.",
@@ -135,9 +136,7 @@ func (s sink) save(ctx context.Context, arrived []federation.Gossip, onStale fun
 			}
 			continue
 		}
-		last := gossips[i]
-		last.Links = nil // they can be many
-		s.buffer.last[last.SiteID] = last
+		s.buffer.stored(own, gossips[i])
 		recorded = append(recorded, gossips[i])
 		statusChanged = statusChanged || r.FirstSeen || len(r.Transitions) > 0
 		exchangeChanged = exchangeChanged || r.Exchanged
@@ -150,7 +149,10 @@ func (s sink) save(ctx context.Context, arrived []federation.Gossip, onStale fun
 	if statusChanged {
 		// A peer that is new or back may not know this site, so heartbeat sends gossip without waiting for its interval.
 		// alertrelay publishes the events about the change.
-		failed = errors.Join(failed, s.bus.Wake(ask.Heartbeat), s.bus.Wake(ask.AlertRelay))
+		failed = errors.Join(failed, s.bus.Wake(ask.AlertRelay))
+		if len(s.buffer.last) < pace.CrowdedPeers { // in a larger mesh, all sites would send one to all others at once
+			failed = errors.Join(failed, s.bus.Wake(ask.Heartbeat))
+		}
 	}
 	return errors.Join(failed, s.recordLogPositions(ctx, recorded), s.probeContradicted(ctx, recorded),
 		s.compareRosters(ctx, recorded))

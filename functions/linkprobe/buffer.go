@@ -13,13 +13,16 @@ const (
 	storeInterval = 10 * time.Second
 	// A steady link has at least minSteady echoes, and has lost none of the last maxSteady.
 	minSteady, maxSteady = 8, 30
-	// minTripChange is the least change of the round trip that is stored at once.
+	// minTripChange is the least change of the round trip that is stored early, after two such echoes in a row.
 	minTripChange = 10 * time.Millisecond
 )
 
-// isSteady reports whether a link has been working without a loss.
+// isSteady reports whether a link has been working without a loss. Echoes before its last reconnect do not count.
 func isSteady(l federation.Link) bool {
 	trips := l.Probe.Trips
+	if l.Probe.Anew > 0 {
+		trips = trips[len(trips)-l.Probe.Anew:]
+	}
 	return l.Status == federation.Healthy && len(trips) >= minSteady &&
 		slices.Min(trips[max(len(trips)-maxSteady, 0):]) >= 0
 }
@@ -67,8 +70,9 @@ func (b *buffer) add(peer federation.SiteID, e federation.Echo) (_ federation.Ec
 // round, so that they need one transaction.
 func confirms(e federation.Echo, stored federation.Probe) bool {
 	trip := time.Duration(stored.Trips[len(stored.Trips)-1]) * time.Microsecond
+	isUsual := func(e *federation.Echo) bool { return e == nil || (e.Trip-trip).Abs() < max(trip/4, minTripChange) }
 	offset := time.Duration(stored.OffsetMicros) * time.Microsecond
 	return e.Outcome == federation.Answered && e.Every == interval &&
 		e.At.Truncate(storeInterval).Equal(stored.At.Truncate(storeInterval)) &&
-		(e.Trip-trip).Abs() < max(trip/4, minTripChange) && (e.PeerAt.Sub(e.At.Add(e.Trip/2))-offset).Abs() < time.Second
+		(isUsual(&e) || isUsual(e.Previous)) && (e.PeerAt.Sub(e.At.Add(e.Trip/2))-offset).Abs() < time.Second
 }

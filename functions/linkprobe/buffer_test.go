@@ -23,7 +23,7 @@ func TestBufferStoresEveryEchoButWritesOnlyNews(t *testing.T) {
 	}{
 		{"a new link", federation.Answered, 0, 0, 8, 8},
 		{"a steady link", federation.Answered, 0, 0, 22, 3},
-		{"a longer round trip", federation.Answered, 40 * time.Millisecond, 0, 1, 1},
+		{"a longer round trip", federation.Answered, 40 * time.Millisecond, 0, 2, 1},
 		{"another clock", federation.Answered, 40 * time.Millisecond, time.Second * 9, 1, 1},
 		{"a loss", federation.Lost, 0, 0, 1, 1},
 		{"answers after a loss", federation.Answered, 0, 0, 30, 30},

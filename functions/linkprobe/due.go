@@ -34,6 +34,8 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, e
 	slices.SortFunc(links, func(a, b federation.Link) int { return a.Probe.At.Compare(b.Probe.At) })
 	now, shortest := p.now(), intervalFor(len(routes.Peers()))
 	longest := max(p.relayedInterval, shortest)
+	neighbours := crowd(routes)
+	crowded := min(2*pace.Pause(len(neighbours)).Round(interval), longest)
 	left := max(int(relayedBurst*time.Duration(len(routes.To))*pause/longest), minRelayedEchoes)
 	for _, l := range links {
 		peer := l.Peer(own)
@@ -43,6 +45,10 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, e
 			// These links share a round, and so a transaction. The first echo stores the longer interval.
 			if l.Probe.EverySeconds == 0 || l.Probe.Due(now, longest, federation.Shift(own, own, longest)) {
 				due[peer] = longest
+			}
+		case !relayed && slices.Contains(neighbours, peer) && !l.Probe.State.Unreachable():
+			if l.Probe.Due(now, crowded, federation.Shift(own, own, crowded)) {
+				due[peer] = crowded
 			}
 		case !relayed && isDue(shortest):
 			due[peer] = shortest

@@ -140,16 +140,23 @@ func (p prober) record(ctx context.Context, results map[federation.SiteID]federa
 }
 
 // informPeers sends a heartbeat before it is due, because the server of a peer behind this site may not have noticed
-// the changes. Lost echoes between secondaries in relay mode can wait for the next regular heartbeat. An overloaded
-// primary delays the echoes of all pairs of sites, and a heartbeat of each site to each other would add to its load.
+// the changes. Lost echoes between secondaries in relay mode, and all changes in a [crowd], can wait for the next
+// regular heartbeat. An overloaded primary delays the echoes of all pairs of sites, and a heartbeat of each site to
+// each other would add to its load.
 func (p prober) informPeers(ctx context.Context, changes []store.Change) error {
 	routes, err := p.routes(ctx, p.bus.Site())
 	relayed := map[string]bool{} // by link ID
 	for peer := range routes.To {
 		relayed[federation.LinkID(p.bus.Site().ID, peer)] = isRelayed(routes, peer)
 	}
+	announced := map[string]bool{} // by link ID
+	for _, peer := range crowd(routes) {
+		announced[federation.LinkID(p.bus.Site().ID, peer)] = true
+	}
 	const down = string(federation.Down)
-	isUrgent := func(c store.Change) bool { return !relayed[c.ID] || c.From == down || c.To == down }
+	isUrgent := func(c store.Change) bool {
+		return !announced[c.ID] && (!relayed[c.ID] || c.From == down || c.To == down)
+	}
 	if slices.ContainsFunc(changes, isUrgent) {
 		return errors.Join(err, p.bus.Wake(ask.Heartbeat))
 	}

@@ -69,6 +69,15 @@ func announcingHub(routes store.Routes) federation.SiteID {
 	return ""
 }
 
+// crowd returns the other sites of the hub if they are so many that the work for all their pairs could overload it. Its
+// late answers would then cause more such work.
+func crowd(routes store.Routes) []federation.SiteID {
+	if peers := sitesOf(routes, announcingHub(routes)); len(peers) >= pace.CrowdedPeers {
+		return peers
+	}
+	return nil
+}
+
 // watchedByHub returns the peers for which this site can rely on the echoes of its hub.
 func (p prober) watchedByHub(routes store.Routes, links []federation.Link) map[federation.SiteID]bool {
 	hub, watched := announcingHub(routes), map[federation.SiteID]bool{}
@@ -128,9 +137,11 @@ func (p prober) check(ctx context.Context, peers []federation.SiteID) error {
 	links, err := p.store.LinksTo(ctx, own, slices.DeleteFunc(routes.Peers(), func(peer federation.SiteID) bool {
 		return isRelayed(routes, peer) || !slices.Contains(peers, peer)
 	}))
+	isCrowded := len(crowd(routes)) > 0
 	for _, l := range links {
+		isRepeated := isCrowded && len(peers) > maxLate && p.suspects.contains(l.Peer(own)) // the hub is busy
 		p.suspects.since.Store(l.Peer(own), time.Now())
-		if l.Probe.EverySeconds > 0 {
+		if (l.Probe.EverySeconds > 0 || isCrowded) && !isRepeated {
 			due[l.Peer(own)] = interval
 		}
 	}

@@ -46,7 +46,7 @@ const (
 func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store, bus *function.Bus,
 	reg prometheus.Registerer, log *slog.Logger, now func() time.Time) function.Function {
 	p := prober{relayedInterval: relayedInterval, thresholds: t, store: st.MeshTables, bus: bus, log: log, now: now,
-		routes: pace.Routes(st.Routes), lastFullRound: new(atomic.Int64),
+		routes: pace.Routes(st.Routes, st.Peers), lastFullRound: new(atomic.Int64),
 		buffer: &buffer{}, suspects: &suspects{reports: make(chan []federation.SiteID, 16)},
 		links: &slowLinks{late: map[federation.SiteID]federation.Echo{}},
 		echoes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_link_echoes_total",

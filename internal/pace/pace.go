@@ -24,6 +24,10 @@ const (
 // little. See docs/adr/0037-an-idle-mesh-is-quiet.md.
 const ManyPeers = 5
 
+// CrowdedPeers is the number of peers from which a site also avoids work per pair of sites after a fault. [Pause] then
+// exceeds a second.
+const CrowdedPeers = 25
+
 // Pause returns the minimum time between two rounds of messages to the given number of peers.
 func Pause(peers int) time.Duration {
 	return min(time.Duration(peers)*time.Duration(peers)*perPair, maxPause)

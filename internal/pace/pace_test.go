@@ -2,7 +2,6 @@ package pace_test
 
 import (
 	"context"
-	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,21 +49,21 @@ func TestStoppedHandlerSkipsDelayedRound(t *testing.T) {
 	})
 }
 
-func TestRoutesAreReusedOnlyWithManyRelayedPeers(t *testing.T) {
+func TestRoutesOfManyPeersAreReusedUntilPeerJoins(t *testing.T) {
 	t.Parallel()
-	for peers, want := range map[int]int{0: 10, 22: 10, 48: 2} {
+	for peers, want := range map[int]int{1: 10, pace.ManyPeers: 3} {
 		synctest.Test(t, func(t *testing.T) {
-			routes, reads := store.Routes{To: map[federation.SiteID]store.RelayedPeer{}}, 0
-			for i := range peers {
-				routes.To[federation.SiteID(strconv.Itoa(i))] = store.RelayedPeer{}
-			}
+			routes, reads := store.Routes{Sites: make([]federation.Site, peers)}, 0
 			read := pace.Routes(func(context.Context, federation.Identity) (store.Routes, error) {
 				reads++
 				return routes, nil
-			})
-			for range 10 {
-				if got, err := read(t.Context(), federation.Identity{}); err != nil || len(got.To) != peers {
-					t.Errorf("got %d peers, %v, want %d", len(got.To), err, peers)
+			}, func(context.Context, federation.SiteID) ([]federation.SiteID, error) { return routes.Peers(), nil })
+			for i := range 10 {
+				if i == 2 {
+					routes.Sites = append(routes.Sites, federation.Site{})
+				}
+				if got, err := read(t.Context(), federation.Identity{}); err != nil || len(got.Sites) != len(routes.Sites) {
+					t.Errorf("got %d peers, %v, want %d", len(got.Sites), err, len(routes.Sites))
 				}
 				<-time.After(time.Second)
 			}

@@ -12,10 +12,10 @@ import (
 // ReadRoutes is the type of [store.Store.Routes].
 type ReadRoutes func(context.Context, federation.Identity) (store.Routes, error)
 
-// Routes wraps read for a caller that polls the routes of one site every second, which reads three rows per peer. If
-// the [Pause] for the peers in relay mode is longer than a second, the routes are reused for this time. The caller must
-// not modify them.
-func Routes(read ReadRoutes) ReadRoutes {
+// Routes wraps read for a caller that polls the routes of one site every second, which reads three rows per peer. With
+// [ManyPeers], the routes are reused for maxPause, unless peers returns another number of peers. The caller must not
+// modify them.
+func Routes(read ReadRoutes, peers func(context.Context, federation.SiteID) ([]federation.SiteID, error)) ReadRoutes {
 	var (
 		mu     sync.Mutex
 		cached store.Routes
@@ -25,11 +25,13 @@ func Routes(read ReadRoutes) ReadRoutes {
 		mu.Lock()
 		defer mu.Unlock()
 		if time.Now().Before(until) {
-			return cached, nil
+			if current, err := peers(ctx, own.ID); err != nil || len(current) == len(cached.Peers()) {
+				return cached, err
+			}
 		}
 		routes, err := read(ctx, own)
-		if pause := Pause(len(routes.To)); err == nil && pause > time.Second {
-			cached, until = routes, time.Now().Add(pause)
+		if err == nil && len(routes.Peers()) >= ManyPeers {
+			cached, until = routes, time.Now().Add(maxPause)
 		}
 		return routes, err
 	}
