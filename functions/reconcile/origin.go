@@ -46,8 +46,9 @@ type receiver struct {
 	gate federation.Gate
 	// pullers are the sites that pull the alerts for this peer from this site: the peer itself or, in relay mode, the
 	// primary. During the switch to relay mode, both do.
-	pullers []federation.SiteID
-	relayed bool // the primary forwards the alerts
+	pullers      []federation.SiteID
+	relayed      bool // the primary forwards the alerts
+	mayBeRelayed bool // the gates allow that
 }
 
 func (r reconciler) askingReceiver(ctx context.Context) (receiver, error) {
@@ -60,9 +61,19 @@ func (r reconciler) askingReceiver(ctx context.Context) (receiver, error) {
 		return receiver{}, err
 	}
 	to := receiver{peer: peer, gate: gates.For(peer), pullers: []federation.SiteID{peer}}
+	to.mayBeRelayed = gates.AllowRelay(peer) // a new gate can end relay mode for the peer
+	return to, nil
+}
+
+// routedReceiver is [reconciler.askingReceiver] with the route, for which it reads all sites.
+func (r reconciler) routedReceiver(ctx context.Context) (receiver, error) {
+	to, err := r.askingReceiver(ctx)
+	if err != nil {
+		return to, err
+	}
 	routes, err := r.store.Routes(ctx, r.bus.Site())
-	route, relayed := routes.To[peer]
-	to.relayed = relayed && gates.AllowRelay(peer) // a new gate can end relay mode for the peer
+	route, relayed := routes.To[to.peer]
+	to.relayed = relayed && to.mayBeRelayed
 	switch {
 	case to.relayed && route.Direct:
 		to.pullers = append(to.pullers, routes.Primary)
@@ -101,7 +112,7 @@ func (r reconciler) digest(ctx context.Context, q ask.DigestQuestion) (ask.Diges
 			answer.Hours = append(answer.Hours, hour)
 		}
 	}
-	if len(answer.Hours) == 0 {
+	if q.IsCheck && len(answer.Hours) == 0 {
 		answer.Unchanged, err = r.hasNoNews(ctx, to)
 	}
 	return answer, err
@@ -111,7 +122,7 @@ func (r reconciler) digest(ctx context.Context, q ask.DigestQuestion) (ask.Diges
 // that are not in transit. It skips alerts that this site has just raised. The span can contain such alerts if the
 // clock of the peer is behind.
 func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.CompareAnswer, error) {
-	to, err := r.askingReceiver(ctx)
+	to, err := r.routedReceiver(ctx)
 	if err != nil {
 		return ask.CompareAnswer{}, err
 	}
@@ -309,7 +320,7 @@ func unavailable(err error) error {
 
 // resend handles the third step. It sends alerts to the peer again.
 func (r reconciler) resend(ctx context.Context, q ask.AlertIDs) (ask.Resent, error) {
-	to, err := r.askingReceiver(ctx)
+	to, err := r.routedReceiver(ctx)
 	if err != nil {
 		return ask.Resent{}, err
 	}

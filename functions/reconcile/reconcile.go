@@ -24,6 +24,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -65,6 +66,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 	now func() time.Time) function.Function {
 	r := reconciler{Config: c, store: tablesOf(st), bus: bus, log: log, now: now, keptTokens: new(sync.Map),
 		restrictions: restriction.New(st, bus, true, now), recovery: recovery.New(st, bus, log, now),
+		confirmed: &confirmed{},
 		resent: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_resent_total",
 			Help: "Alerts that this site sent again, because they were missing at a peer."}, []string{"peer"}),
 	}
@@ -105,6 +107,7 @@ type reconciler struct {
 
 	restrictions restriction.Copy
 	recovery     recovery.Site
+	confirmed    *confirmed
 	keptTokens   *sync.Map // by peer, the token that it has last confirmed
 }
 
@@ -123,14 +126,22 @@ func (r reconciler) onSitesSeen(ctx context.Context, events []function.Received[
 }
 
 // onLinkRecovered reconciles with the peer at the other end of the link. It does nothing if the primary forwards the
-// alerts of this peer, because these alerts did not depend on the link.
+// alerts of this peer, because these alerts did not depend on the link. After a short outage, a site with
+// [pace.CrowdedPeers] waits for the regular rounds, because a fault of the hub affects the links of all pairs.
 func (r reconciler) onLinkRecovered(ctx context.Context, e federation.Event) error {
 	if e.Transition == nil || e.Transition.To != string(federation.Healthy) {
 		return nil
 	}
-	return r.reconcileEach(ctx, func(o origin) (time.Time, bool) {
-		return r.backfillStart(), o.link == e.Transition.ID && !o.relayed()
-	})
+	all, err := r.origins(ctx)
+	i := slices.IndexFunc(all, func(o origin) bool { return o.link == e.Transition.ID && !o.relayed() })
+	if err != nil || i < 0 {
+		return err
+	}
+	last, err := r.store.LastReconciliation(ctx, all[i].id, federation.Inbound)
+	if err != nil || takesTurns(all[i], last, r.now()) {
+		return err
+	}
+	return r.reconcile(ctx, all[i], r.backfillStart())
 }
 
 // reconcileAll reconciles the whole backfill period with each peer from which this site pulls.
@@ -156,13 +167,13 @@ func (r reconciler) reconcileRecent(ctx context.Context) error {
 		return err
 	}
 	now, start := r.now().UTC(), r.backfillStart()
-	return r.reconcileEach(ctx, func(o origin) (time.Time, bool) {
+	err = r.reconcileEach(ctx, func(o origin) (time.Time, bool) {
 		last, found := results[store.PeerDirection{Peer: o.id, Direction: federation.Inbound}]
 		missing := found && last.Lost+last.Pending > 0
 		switch {
 		case recovered.IsOpen(), o.relayed() && (!found || r.fullTurn(o.id, now) != r.fullTurn(o.id, last.At)):
 			return start, true
-		case o.relayed() && !missing && last.Until.After(o.sharedAt):
+		case o.relayed() && !missing && last.Until.After(o.sharedAt), r.canRest(o, last, now):
 			return time.Time{}, false
 		case missing && last.From.Before(now.Add(-recentPeriod)):
 			return later(last.From, start), true
@@ -170,6 +181,10 @@ func (r reconciler) reconcileRecent(ctx context.Context) error {
 		from := later(now.Add(-recentPeriod), start)
 		return from, !r.isUnchanged(ctx, o, from, last)
 	})
+	if ctx.Err() != nil { // the function stops
+		return err
+	}
+	return errors.Join(err, r.storeConfirmed(ctx))
 }
 
 // fullTurn returns the number of the interval that contains the given time. The intervals have the length fullInterval
@@ -191,6 +206,7 @@ type origin struct {
 	keepsTokens bool
 	// mayBeUnchanged is false in a small mesh, in relay mode, and for peers of version 0.3.0 or older.
 	mayBeUnchanged bool
+	peers          int // of this site
 }
 
 func (o origin) relayed() bool { return o.primary != "" }
@@ -198,16 +214,12 @@ func (o origin) relayed() bool { return o.primary != "" }
 // origins returns all peers, with the site that forwards their alerts.
 func (r reconciler) origins(ctx context.Context) ([]origin, error) {
 	own := r.bus.Site().ID
-	sites, err := r.store.Sites(ctx, own)
-	if err != nil {
-		return nil, err
-	}
 	routes, err := r.store.Routes(ctx, r.bus.Site())
 	if err != nil {
 		return nil, err
 	}
 	var all []origin
-	for _, s := range sites {
+	for _, s := range routes.Sites {
 		if s.ID == own {
 			continue
 		}
@@ -215,7 +227,8 @@ func (r reconciler) origins(ctx context.Context) ([]origin, error) {
 		if routes.From[s.ID] {
 			o.primary = routes.Primary
 		}
-		o.mayBeUnchanged = len(sites) > pace.ManyPeers && !o.relayed() && s.Roster != nil
+		o.peers = len(routes.Sites) - 1
+		o.mayBeUnchanged = o.peers >= pace.ManyPeers && !o.relayed() && s.Roster != nil
 		all = append(all, o)
 	}
 	return all, nil

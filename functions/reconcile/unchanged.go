@@ -2,19 +2,75 @@ package reconcile
 
 import (
 	"context"
+	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // In a large mesh, most pairs of sites have nothing new. They still compare their digests in each interval, but skip
-// the other four requests and store no result.
+// the other four requests, and update the times of all their results in one transaction.
 
-// isComplete reports whether a reconciliation has found no difference, and is not older than the last full one.
+const (
+	// checkTimeout limits the comparison of digests. After it, the whole reconciliation adds to the load of a busy peer.
+	checkTimeout = 3 * time.Second
+	// crowdedChecks is about the number of complete results that a site with [pace.CrowdedPeers] checks per round.
+	crowdedChecks = 12
+)
+
+// takesTurns reports whether an origin needs no check in each round.
+func takesTurns(o origin, last federation.Reconciliation, now time.Time) bool {
+	return o.mayBeUnchanged && o.peers >= pace.CrowdedPeers && isComplete(last, now)
+}
+
+// canRest reports whether this round skips an origin, so that the work of a site does not grow with its peers.
+func (r reconciler) canRest(o origin, last federation.Reconciliation, now time.Time) bool {
+	if !takesTurns(o, last, now) {
+		return false
+	}
+	every := r.Interval * time.Duration(o.peers/crowdedChecks)
+	shift := federation.Shift(r.bus.Site().ID, o.id, every)
+	return federation.Turn(now, every, shift) == federation.Turn(last.At, every, shift)
+}
+
+// confirmed contains the times at which results were found to hold, until they are stored.
+type confirmed struct {
+	sync.Mutex
+	times map[store.PeerDirection]time.Time
+	since time.Time // of the oldest
+}
+
+// confirm records that a result still holds. The next round stores the time. If another replica runs the rounds, a
+// later call does.
+func (r reconciler) confirm(ctx context.Context, peer federation.SiteID, d federation.Direction) error {
+	c, now := r.confirmed, r.now().UTC()
+	c.Lock()
+	if c.times == nil {
+		c.times, c.since = map[store.PeerDirection]time.Time{}, now
+	}
+	c.times[store.PeerDirection{Peer: peer, Direction: d}] = now
+	isOverdue := now.Sub(c.since) > 2*r.Interval
+	c.Unlock()
+	if isOverdue {
+		return r.storeConfirmed(ctx)
+	}
+	return nil
+}
+
+func (r reconciler) storeConfirmed(ctx context.Context) error {
+	r.confirmed.Lock()
+	times := r.confirmed.times
+	r.confirmed.times = nil
+	r.confirmed.Unlock()
+	return r.store.ConfirmReconciliations(ctx, times)
+}
+
+// isComplete reports whether a reconciliation has found no difference, and the full rounds still renew it.
 func isComplete(last federation.Reconciliation, now time.Time) bool {
-	return last.Lost+last.Pending+last.Extra == 0 && !last.At.After(now) && now.Sub(last.At) < fullInterval
+	return last.Lost+last.Pending+last.Extra == 0 && !last.At.After(now) && now.Sub(last.Until) < 2*fullInterval
 }
 
 // isUnchanged compares the digests since the given time with an origin, and reports whether the last result still
@@ -31,17 +87,17 @@ func (r reconciler) isUnchanged(ctx context.Context, o origin, from time.Time, l
 	if err != nil || now.Refused != last.Refused || now.Duplicated != last.Duplicated {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	question := ask.DigestQuestion{From: from, Until: now.Until, Digests: digests}
+	question := ask.DigestQuestion{From: from, Until: now.Until, Digests: digests, IsCheck: true}
 	answer, err := call(ctx, r, o.id, ask.ReconcileDigest(r.bus.Site().ID), question)
-	return err == nil && answer.Unchanged
+	return err == nil && answer.Unchanged && r.confirm(ctx, o.id, federation.Inbound) == nil
 }
 
-// hasNoNews reports whether the last result for a peer is complete, and covers all alerts that the peer may get.
+// hasNoNews reports whether the last result for a peer is complete, and covers all alerts that the peer may get. If
+// so, it confirms the result.
 func (r reconciler) hasNoNews(ctx context.Context, to receiver) (bool, error) {
-	results, err := r.store.Reconciliations(ctx)
-	last := results[store.PeerDirection{Peer: to.peer, Direction: federation.Outbound}]
+	last, err := r.store.LastReconciliation(ctx, to.peer, federation.Outbound)
 	if err != nil || !isComplete(last, r.now()) {
 		return false, err
 	}
@@ -53,5 +109,8 @@ func (r reconciler) hasNoNews(ctx context.Context, to receiver) (bool, error) {
 	err = r.store.EachShared(ctx, span, 0, func(a federation.Alert) {
 		hasNews = hasNews || to.gate.WithoutHold().Admits(a).Admitted
 	})
-	return !hasNews, err
+	if err != nil || hasNews {
+		return false, err
+	}
+	return true, r.confirm(ctx, to.peer, federation.Outbound)
 }

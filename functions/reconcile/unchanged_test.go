@@ -10,7 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
-func TestUnchangedPairStoresNothingButStillFindsLoss(t *testing.T) {
+func TestUnchangedPairConfirmsItsResultAndStillFindsLoss(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	top, secondary := startServers(t)
@@ -22,13 +22,16 @@ func TestUnchangedPairStoresNothingButStillFindsLoss(t *testing.T) {
 	if _, err := b.RecordGossips(t.Context(), peer, []federation.Gossip{g}, time.Now(), ages); err != nil {
 		t.Fatal(err)
 	}
-	start(t, top, origin, a, rarely)
+	start(t, top, origin, a, often)
 	bus := start(t, secondary, peer, b, often)
-	natstest.Eventually(t, "the result stays the same", func() bool {
-		before, found := lastResult(t, b, origin, federation.Inbound)
-		awaitTicks(t, bus, 2)
-		after, _ := lastResult(t, b, origin, federation.Inbound)
-		return found && after.At.Equal(before.At)
+	natstest.Eventually(t, "both sites only advance the time of the result", func() bool {
+		in, _ := lastResult(t, b, origin, federation.Inbound)
+		out, _ := lastResult(t, a, peer, federation.Outbound)
+		awaitTicks(t, bus, 3)
+		laterIn, _ := lastResult(t, b, origin, federation.Inbound)
+		laterOut, _ := lastResult(t, a, peer, federation.Outbound)
+		return laterIn.At.After(in.At) && laterIn.Until.Equal(in.Until) &&
+			laterOut.At.After(out.At) && laterOut.Until.Equal(out.Until)
 	})
 	raise(t, a, "ahead", federation.High, -time.Hour) // no digest covers it
 	natstest.Eventually(t, "the alert is sent again", func() bool { return len(queuedAlerts(t, a)) > 0 })

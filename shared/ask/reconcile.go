@@ -90,6 +90,8 @@ type DigestQuestion struct {
 	From    time.Time          `json:"from"`
 	Until   time.Time          `json:"until"`
 	Digests federation.Digests `json:"digests"`
+	// IsCheck is set if the peer takes no further step after an answer with Unchanged.
+	IsCheck bool `json:"check,omitempty"`
 }
 
 // MaxHours is the highest number of hours in one reconciliation. The first hour and the last hour can be partial.

@@ -63,11 +63,11 @@
 // GatesSeen, LogPosition, LogReaders, OwnersOf, PeersWithLog, RecordLogPositions, StoreFilePart.
 //
 // [DeliveryTables] is [deliverydb.Tables], for rejections, reconciliations, stalled deliveries and drills:
-// BacklogDrops, CountExcluded, CountPeerRejections, CountReceived, CountRejectedByPeers, CountShareable,
-// CountSharedBetween, CountUnacknowledged, DeletePeerRejections, DeleteRejectedAlerts, DeliveryWatches, Drills,
-// EachReceived, EachShared, ForgetResends, NewestShared, PeerRejections, ReceivedVersions, Reconciliations,
-// RecordDeliveryRepair, RecordDrop, RecordExcluded, RecordPeerRejections, RecordReconciliation, RejectedAlerts,
-// RejectingPeers, Resend, SaveDeliveryWatches, SaveDrill, SaveRejectedAlerts.
+// BacklogDrops, ConfirmReconciliations, CountExcluded, CountPeerRejections, CountReceived, CountRejectedByPeers,
+// CountShareable, CountSharedBetween, CountUnacknowledged, DeletePeerRejections, DeleteRejectedAlerts, DeliveryWatches,
+// Drills, EachReceived, EachShared, ForgetResends, LastReconciliation, NewestShared, PeerRejections, ReceivedVersions,
+// Reconciliations, RecordDeliveryRepair, RecordDrop, RecordExcluded, RecordPeerRejections, RecordReconciliation,
+// RejectedAlerts, RejectingPeers, Resend, SaveDeliveryWatches, SaveDrill, SaveRejectedAlerts.
 //
 // [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, DeleteNotifications,
 // FinishAttempt, FinishMessage, LastRecordOf, LastRecordUpTo, NextNotifications, NotificationTargets, ReportedLinks,

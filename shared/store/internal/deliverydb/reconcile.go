@@ -236,6 +236,38 @@ type PeerDirection struct {
 	Direction federation.Direction
 }
 
+// ConfirmReconciliations advances the times of results that still hold. It skips results that have found a difference
+// in the meantime.
+func (s Tables) ConfirmReconciliations(ctx context.Context, times map[PeerDirection]time.Time) error {
+	if len(times) == 0 {
+		return nil
+	}
+	return s.db.Write(ctx, "confirming reconciliations", func(ctx context.Context, tx bun.Tx) error {
+		var rows []reconciliationRow
+		complete := tx.NewSelect().Model(&rows).Where("lost + pending + extra = 0").Order("peer", "direction")
+		if err := sqldb.ForUpdate(complete).Scan(ctx); err != nil {
+			return err
+		}
+		for i, r := range rows {
+			if at := times[PeerDirection{r.Peer, r.Direction}]; at.After(r.At.Time) {
+				rows[i].At = sqldb.Stamp(at)
+			}
+		}
+		return sqldb.UpdateAll(ctx, tx, rows, "at")
+	})
+}
+
+// LastReconciliation returns the result of the last reconciliation with a peer, or the zero value.
+func (s Tables) LastReconciliation(ctx context.Context, peer federation.SiteID, d federation.Direction) (
+	federation.Reconciliation, error) {
+	var rows []reconciliationRow
+	err := s.db.Reader.NewSelect().Model(&rows).Where("peer = ? AND direction = ?", peer, d).Scan(ctx)
+	if err != nil || len(rows) == 0 {
+		return federation.Reconciliation{}, sqldb.Failed("reading a reconciliation", err)
+	}
+	return rows[0].reconciliation(), nil
+}
+
 // Reconciliations returns the result of the last reconciliation for each peer and direction.
 func (s Tables) Reconciliations(ctx context.Context) (map[PeerDirection]federation.Reconciliation, error) {
 	var rows []reconciliationRow
