@@ -16,11 +16,13 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -43,6 +45,7 @@ func New(gate federation.Gate, limit federation.BacklogBound, st *store.Store, b
 	reg prometheus.Registerer, now func() time.Time) function.Function {
 	l := ledger{
 		gate: gate, limit: limit, store: tablesOf(st), bus: bus, now: now, metrics: newMetrics(reg), counts: &countCache{},
+		idle: new(atomic.Pointer[alertStream]),
 	}
 	site := bus.Site().ID
 	return function.Function{
@@ -71,6 +74,9 @@ type ledger struct {
 	now     func() time.Time
 	metrics metrics
 	counts  *countCache
+	idle    *atomic.Pointer[alertStream] // the last measured stream, if no peer had pending alerts
+	// earlier is a stream whose consumers [ledger.readStream] may reuse. Only measure sets it, in its copy of the ledger.
+	earlier *alertStream
 }
 
 func (l ledger) saveDrill(ctx context.Context, r drillreport.Report) (ask.None, error) {
@@ -233,9 +239,13 @@ func (l ledger) backlog(ctx context.Context, alerts alertStream) (federation.Bac
 
 // measure updates the gauges. It sends no request to a peer.
 func (l ledger) measure(ctx context.Context) error {
+	l.earlier = l.idle.Swap(nil)
 	s, err := l.readSnapshot(ctx)
 	if err != nil {
 		return err
+	}
+	if len(s.peers) >= pace.ManyPeers && s.alerts.isDelivered() {
+		l.idle.Store(&s.alerts)
 	}
 	l.metrics.setReconciliations(s.reconciliations, s.peers, l.now())
 	for _, p := range s.peers {

@@ -3,6 +3,7 @@ package ledger
 import (
 	"context"
 	"errors"
+	"reflect"
 	"slices"
 	"time"
 
@@ -24,6 +25,21 @@ type alertStream struct {
 	consumers map[string]*jetstream.ConsumerInfo
 	// rejecting contains the peers that have rejected an alert of the stream.
 	rejecting map[federation.SiteID]bool
+	readAt    time.Time
+}
+
+// maxIdleAge limits how long the gauges rely on consumers without pending alerts. A changed gate can give a consumer
+// pending alerts although the stream stays the same.
+const maxIdleAge = 30 * time.Second
+
+// isDelivered reports whether no consumer has pending alerts.
+func (s alertStream) isDelivered() bool {
+	for _, c := range s.consumers {
+		if c.NumPending > 0 || c.NumAckPending > 0 {
+			return false
+		}
+	}
+	return true
 }
 
 func (l ledger) readStream(ctx context.Context) (alertStream, error) {
@@ -35,12 +51,15 @@ func (l ledger) readStream(ctx context.Context) (alertStream, error) {
 	if err != nil {
 		return alertStream{}, unavailable(err)
 	}
+	if e := l.earlier; e != nil && time.Since(e.readAt) < maxIdleAge && reflect.DeepEqual(e.state, info.State) {
+		return *e, nil
+	}
 	consumers, err := stream.Consumers(ctx, s)
 	if err != nil {
 		return alertStream{}, unavailable(err)
 	}
 	rejecting, err := l.store.RejectingPeers(ctx, info.State.FirstSeq, info.State.LastSeq)
-	return alertStream{s, info.Created, info.State, consumers, rejecting}, err
+	return alertStream{s, info.Created, info.State, consumers, rejecting, time.Now()}, err
 }
 
 // unavailable converts an error of the local JetStream to an error for the client.
