@@ -26,32 +26,39 @@ const (
 	analystEvery = 5
 )
 
-// largeMeshSettings are the settings that the manual recommends from 50 sites.
+// largeMeshSettings are the settings that the manual recommends for the largest meshes.
 var largeMeshSettings = []string{
 	"FEDERATION_HEARTBEAT_INTERVAL_SECONDS=60", "FEDERATION_DEGRADED_AFTER_SECONDS=180",
 	"FEDERATION_DOWN_AFTER_SECONDS=480", "FEDERATION_RECONCILE_INTERVAL_SECONDS=300",
 }
 
-// meshes measure meshes of whole sites. The larger one needs all of two cores, and 12 GB of memory.
-var meshes = []Workload{meshWorkload("mesh", meshSites), meshWorkload("mesh-50", 50)}
+// meshes measure meshes of whole sites. The larger ones need all of two cores.
+var meshes = []Workload{
+	meshWorkload("mesh", meshSites, true), meshWorkload("mesh-50", 50, true), meshWorkload("mesh-100", 100, false),
+}
 
 // meshWorkload returns the workload for a number of sites. The scale can only reduce it, because each site needs over
 // 100 MB of memory. Each round sets up a new mesh, so that the baseline runs alone.
-func meshWorkload(name string, sites int) Workload {
+func meshWorkload(name string, sites int, isDefault bool) Workload {
+	settings := "the settings for large meshes"
+	if isDefault {
+		settings = "default settings"
+	}
 	return Workload{
 		Name: name, Unit: milliseconds, fixed: true, explicit: sites > meshSites, Goals: []Goal{atMost(1000)},
-		Does: fmt.Sprintf("from the request with an alert until another of %d whole sites reports it, over TLS in relay "+
-			"mode, with notes and searches; then %d sites are cut off and the primary is killed; fails if an alert or "+
-			"note is lost or duplicated; memory is that of the primary", sites, cutSites(sites)),
+		Does: fmt.Sprintf("from the request with an alert until another of %d whole sites reports it, with a standby, %s, "+
+			"notes and searches; then %d sites are cut off and the primary is killed; fails if an alert or "+
+			"note is lost or duplicated; memory is that of the primary", sites, settings, cutSites(sites)),
 		Baseline: "the same with 4 sites and without failures",
 		prepare: func(_ context.Context, b *testbed) (sides, error) {
 			n := min(max(b.scaled(sites), minMeshSites), sites)
+			m := servedMesh{isDefault: isDefault, hasStandby: true}
 			return sides{
 				own: func(ctx context.Context) (Sample, error) {
-					return b.runMesh(ctx, n, n, (*meshRun).measureDelivery, (*meshRun).cutLinks, (*meshRun).restartPrimary)
+					return b.runMesh(ctx, m, n, n, (*meshRun).measureDelivery, (*meshRun).cutLinks, (*meshRun).restartPrimary)
 				},
 				baseline: func(ctx context.Context) (Sample, error) {
-					return b.runMesh(ctx, minMeshSites, n, (*meshRun).measureDelivery)
+					return b.runMesh(ctx, m, minMeshSites, n, (*meshRun).measureDelivery)
 				},
 			}, nil
 		},
@@ -75,17 +82,19 @@ type meshRun struct {
 
 // runMesh starts n sites, runs the phases, and checks what the sites have stored.
 func (b *testbed) runMesh(
-	ctx context.Context, n, turns int, phases ...func(*meshRun, context.Context) error,
+	ctx context.Context, m servedMesh, n, turns int, phases ...func(*meshRun, context.Context) error,
 ) (_ Sample, err error) {
 	started := time.Now()
 	r := &meshRun{
-		journal: newJournal(n), turns: turns, interval: time.Second, idle: 30 * time.Second,
+		servedMesh: m, journal: newJournal(n), turns: turns, interval: time.Second, idle: 30 * time.Second,
 		sample: Sample{More: map[string]float64{"sites": float64(n)}},
 		progress: func(format string, args ...any) {
 			b.Progress(fmt.Sprintf("mesh: %3.0f s: ", time.Since(started).Seconds()) + fmt.Sprintf(format, args...))
 		},
 	}
-	r.settings = largeMeshSettings
+	if !m.isDefault {
+		r.settings = largeMeshSettings
+	}
 	if b.Scale < smallScale {
 		r.interval, r.idle = 100*time.Millisecond, 200*time.Millisecond
 		r.settings = []string{"FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2", "FEDERATION_RECONCILE_INTERVAL_SECONDS=5"}
@@ -175,18 +184,20 @@ func (r *meshRun) measureDelivery(ctx context.Context) error {
 func (r *meshRun) cutLinks(ctx context.Context) error {
 	r.progress("cutting off %s ...", Counted(cutSites(len(r.sites)), "site"))
 	started := time.Now()
+	r.standbyProxy.Set(linkproxy.Cut) // or the sites would connect to the standby
 	r.proxy.Set(linkproxy.Cut)
 	if err := r.work(ctx, r.sites, r.turns, outageBatch); err != nil {
 		return err
 	}
 	return r.measureCatchUp(ctx, "after the cut", started, func() error {
 		r.proxy.Set(linkproxy.Pass)
+		r.standbyProxy.Set(linkproxy.Pass)
 		return nil
 	})
 }
 
-// restartPrimary kills the primary right after it has confirmed alerts, lets the other sites work, and measures how
-// long the mesh needs to catch up.
+// restartPrimary kills the primary right after it has confirmed alerts, and lets the other sites work through the
+// standby. Then it measures how long the restarted primary needs to catch up.
 func (r *meshRun) restartPrimary(ctx context.Context) error {
 	r.progress("killing the primary ...")
 	started := time.Now()
@@ -194,9 +205,18 @@ func (r *meshRun) restartPrimary(ctx context.Context) error {
 		return err
 	}
 	r.sites[0].kill()
+	killed := time.Now()
 	if err := r.work(ctx, r.sites[1:], r.turns/2, outageBatch); err != nil {
 		return err
 	}
+	r.journal.setRunning(len(r.sites) - 1)
+	alerts, notes, err := r.waitForArrivals(ctx, killed)
+	if err != nil {
+		return err
+	}
+	r.record("without the primary, slowest alert (s)", percentile(alerts.delays, 1).Seconds())
+	r.record("without the primary, slowest note (s)", percentile(notes.delays, 1).Seconds())
+	r.journal.setRunning(len(r.sites))
 	return r.measureCatchUp(ctx, "after the restart", started, func() error { return r.sites[0].serve(ctx) })
 }
 
@@ -327,7 +347,7 @@ func (r *meshRun) waitForArrivals(ctx context.Context, from time.Time) (alerts, 
 		}
 		return err
 	})
-	if err != nil {
+	if err != nil && r.sites[0].process != nil {
 		err = errors.Join(err, r.verify(ctx)) // names a site
 	}
 	return alerts, notes, err

@@ -16,9 +16,8 @@ import (
 // journal records the alerts and notes that were written in a mesh, and when each site reported them in its event
 // stream. An alert gets at most one note and no other change, so its title identifies both.
 type journal struct {
-	sites int
-
 	mu            sync.Mutex
+	sites         int                 // how many must report each alert and note
 	alerts, notes map[string]*written // by the title of the alert
 }
 
@@ -40,6 +39,12 @@ func newJournal(sites int) *journal {
 
 func newWritten(origin federation.SiteID) *written {
 	return &written{origin: origin, at: time.Now(), arrivals: map[federation.SiteID]siteArrival{}}
+}
+
+func (j *journal) setRunning(sites int) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.sites = sites
 }
 
 // addAlert records that a site is about to raise an alert.

@@ -32,11 +32,11 @@ const (
 	crowdedSites = 7
 )
 
-// The Go runtimes of 49 processes would spend much processor time on their monitor threads, signals and garbage
-// collection. So Linux may delay the timers of crowded secondaries by 5 ms, and they use more memory.
+// The Go runtimes of so many processes would spend much processor time on their monitor threads, signals and garbage
+// collection. So Linux may delay the timers of crowded secondaries by 20 ms, and they use more memory.
 var (
 	crowdedSettings = []string{"GOMAXPROCS=1", "GOGC=300", "GODEBUG=asyncpreemptoff=1"}
-	crowdedLauncher = []string{"sh", "-c", `echo 5000000 >/proc/self/timerslack_ns; exec nice "$@"`, "sh"}
+	crowdedLauncher = []string{"sh", "-c", `echo 20000000 >/proc/self/timerslack_ns; exec nice "$@"`, "sh"}
 )
 
 // servedMesh is a mesh that was set up with the commands init, invite and join. Each site is one process
@@ -50,6 +50,9 @@ type servedMesh struct {
 	nextPort  int
 	isDefault bool // the sites keep the settings of init and join, and so use direct mode
 	crowded   bool // see crowdedSites
+
+	hasStandby   bool             // the second site is the standby
+	standbyProxy *linkproxy.Proxy // connects all sites to the standby
 }
 
 type servedSite struct {
@@ -66,21 +69,13 @@ func (m *servedMesh) start(ctx context.Context, n, proxied int, progress func(st
 	if m.dir, err = os.MkdirTemp("", "auroramesh-bench-"); err != nil {
 		return fmt.Errorf("creating a directory: %w", err)
 	}
-	m.crowded = n > crowdedSites && !m.isDefault
+	m.crowded = n > crowdedSites && m.hasStandby
 	m.nextPort = firstMeshPort + os.Getpid()%40*200 // two benchmarks on one machine rarely try the same ports
 	if err := m.startPrimary(ctx); err != nil {
 		return err
 	}
 	for i := 1; i < n; i++ {
-		invite := []string{"invite", string(servedID(i)), "--token-only"}
-		if i >= n-proxied {
-			invite = append(invite, "--hub", m.proxy.Addr())
-		}
-		token, err := m.sites[0].run(ctx, invite...)
-		if err != nil {
-			return err
-		}
-		if _, err := m.create(ctx, "join", token); err != nil {
+		if err := m.join(ctx, i >= n-proxied); err != nil {
 			return err
 		}
 		if len(m.sites)%10 == 0 {
@@ -95,7 +90,7 @@ func (m *servedMesh) start(ctx context.Context, n, proxied int, progress func(st
 	for some := range slices.Chunk(m.sites[1:], startedTogether) {
 		var group errgroup.Group
 		for _, s := range some {
-			s.yields = m.crowded
+			s.yields = m.crowded && s != m.sites[1] // the standby is a hub
 			group.Go(func() error { return s.serve(ctx) })
 		}
 		if err := group.Wait(); err != nil {
@@ -108,6 +103,30 @@ func (m *servedMesh) start(ctx context.Context, n, proxied int, progress func(st
 		progress("%d sites are running", running)
 	}
 	return connected(ctx, m.sites[1:], n)
+}
+
+// join invites the next site and sets it up.
+func (m *servedMesh) join(ctx context.Context, isProxied bool) error {
+	invite, join := []string{"invite", string(servedID(len(m.sites))), "--token-only"}, []string{"join"}
+	if isProxied {
+		invite = append(invite, "--hub", m.proxy.Addr())
+	}
+	if m.hasStandby && len(m.sites) == 1 {
+		free, err := m.freeAddresses(1)
+		if err != nil {
+			return err
+		}
+		if m.standbyProxy, err = linkproxy.Listen("127.0.0.1:0", free[0]); err != nil {
+			return err
+		}
+		host, port, _ := strings.Cut(m.standbyProxy.Addr(), ":")
+		invite, join = append(invite, "--standby", "--host", host, "--port", port), append(join, "--leafnode-listen", free[0])
+	}
+	token, err := m.sites[0].run(ctx, invite...)
+	if err == nil {
+		_, err = m.create(ctx, append(join, token)...)
+	}
+	return err
 }
 
 func servedID(i int) federation.SiteID { return federation.SiteID(fmt.Sprintf("site-%02d", i+1)) }
@@ -156,7 +175,7 @@ func (m *servedMesh) create(ctx context.Context, command ...string) (*servedSite
 	}
 	m.sites = append(m.sites, s)
 	_, err = s.run(ctx, append(command, "--listen", free[0], "--http-listen", free[1])...)
-	if err != nil || !m.crowded {
+	if err != nil || !m.crowded || m.isDefault {
 		return s, err
 	}
 	// A site that waits seconds for the processor would lose its connections, and reconnecting adds to the load.
@@ -311,8 +330,10 @@ func (m *servedMesh) close() (err error) {
 	for _, s := range slices.Backward(m.sites) {
 		s.kill()
 	}
-	if m.proxy != nil {
-		err = m.proxy.Close()
+	for _, p := range []*linkproxy.Proxy{m.proxy, m.standbyProxy} {
+		if p != nil {
+			err = errors.Join(err, p.Close())
+		}
 	}
 	return errors.Join(err, os.RemoveAll(m.dir))
 }
