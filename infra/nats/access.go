@@ -229,10 +229,13 @@ const anySite = federation.SiteID("*")
 // other sites, so that they stay the same when another site joins. They must not include $LDS.>: a site that changes
 // its hub would meet its own old subscription there, which NATS takes for a loop.
 func Permissions(site federation.SiteID) (publish, subscribe []string) {
-	own := subject.AlertStream(site)
+	own, pulls := subject.AlertStream(site), subject.PullInbox(subject.Inbox(anySite)+".*", site)
 	publish = []string{
 		subject.Health(site), subject.Echo(anySite), openEnded(subject.Reconcile(anySite, site, "*")),
-		discovery, subject.Inbox(anySite) + ".>", pullable,
+		discovery, pulls, pullable,
+	}
+	for other := subject.Inbox(anySite) + ".*"; strings.Count(other, ".") < strings.Count(pulls, "."); other += ".*" {
+		publish = append(publish, other)
 	}
 	for _, lane := range subject.AlertConsumers(site) { // [Access.denied] excludes equal names in other streams
 		publish = append(publish,

@@ -495,3 +495,19 @@ func TestPrimaryReportsNameAndCertificateOfLeafnode(t *testing.T) {
 	w.send(t, msg(subject.Health("site-b"), "", "forged"))
 	await(subject.Disconnected, `"user":"`+user+`"`, `"reason":"Protocol Violation"`)
 }
+
+func TestPrimaryAnnouncesInboxOfPullOnlyToItsOrigin(t *testing.T) {
+	t.Parallel()
+	r, pairs := newRealm(t, "site-b", "site-c")
+	leaf := r.connectRaw(t, pairs["site-c"], "site-c").awaitPong(t)
+	inbox := subject.Inbox("site-a") + ".one"
+	other, own, last := subject.PullInbox(inbox, "site-b"), subject.PullInbox(inbox, "site-c"), inbox+".last"
+	for _, subj := range []string{other, own, last} {
+		if _, err := r.hub.nc.SubscribeSync(subj); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := leaf.readUntil(last); strings.Contains(got, other) || !strings.Contains(got, own) {
+		t.Errorf("site-c has received:\n%s", got)
+	}
+}

@@ -208,8 +208,13 @@ func (t *consumeTrigger[M]) pauseAfter(ctx context.Context, r *Running, m *meter
 		m.metrics.restarts.WithLabelValues(m.function, m.trigger).Inc()
 		m.sources.note(r, t.name, s, err)
 	}
+	var doubted <-chan struct{}
+	if c := t.confirmations.of(s); c.isCrowded() {
+		wait, doubted = 5*wait, c.doubted.next()
+	}
 	select {
 	case <-ctx.Done():
+	case <-doubted:
 	case <-arrived:
 	case <-time.After(wait):
 	}
@@ -221,7 +226,11 @@ func (t *consumeTrigger[M]) findConsumer(ctx context.Context, r *Running, s Sour
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	timeout := 2 * time.Second
+	if t.confirmations.of(s).isCrowded() {
+		timeout = crowdedTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	c, err := js.Consumer(ctx, s.Stream, s.Consumer)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -15,6 +16,13 @@ import (
 // confirmationValidity is how long the gossip of a site confirms pull requests. It outlasts one missed heartbeat.
 const confirmationValidity = 2*federation.MaxPullsInterval + 5*time.Second
 
+const (
+	// crowdedSites is the number of sites from which the pulls of a trigger are crowded.
+	crowdedSites = 25
+	// crowdedTimeout is how long a crowded pull waits for an answer.
+	crowdedTimeout = 20 * time.Second
+)
+
 // ConfirmedByGossip lets the idle pulls of a trigger with [Calm] do without heartbeats of the server, as long as the
 // gossip of their site has a [federation.PullState]. Such a dormant pull sends its request again if the gossip lists
 // its consumer, if the gossip stops, or if the link to the site goes down or returns.
@@ -24,8 +32,15 @@ func ConfirmedByGossip() Option {
 
 // confirmation is the state of the pull request of one source, according to its site.
 type confirmation struct {
-	reported linkEvents // the site has reported on its consumers
-	doubted  linkEvents // the request may be lost
+	reported linkEvents    // the site has reported on its consumers
+	doubted  linkEvents    // the request may be lost
+	sites    *atomic.Int64 // number of sites of the trigger
+}
+
+// isCrowded reports whether the pull waits longer for answers, and relies on its site to report a lost request. A busy
+// site with many pulls would otherwise time out and repeat them all, and so stay busy. c may be nil.
+func (c *confirmation) isCrowded() bool {
+	return c != nil && c.sites.Load() >= crowdedSites && !c.reported.last().IsZero()
 }
 
 // validUntil returns the time until which the pull may be dormant. c may be nil.
@@ -40,6 +55,7 @@ func (c *confirmation) validUntil() time.Time {
 type confirmations struct {
 	mu    sync.Mutex
 	sites map[federation.SiteID]map[string]*confirmation // by site and consumer
+	count atomic.Int64                                   // of sites
 }
 
 func (c *confirmations) of(s Source) *confirmation {
@@ -50,9 +66,10 @@ func (c *confirmations) of(s Source) *confirmation {
 	}
 	if c.sites[s.Site] == nil {
 		c.sites[s.Site] = map[string]*confirmation{}
+		c.count.Add(1)
 	}
 	if c.sites[s.Site][s.Consumer] == nil {
-		c.sites[s.Site][s.Consumer] = &confirmation{}
+		c.sites[s.Site][s.Consumer] = &confirmation{sites: &c.count}
 	}
 	return c.sites[s.Site][s.Consumer]
 }

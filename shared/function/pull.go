@@ -111,7 +111,7 @@ type puller struct {
 	sub         *nats.Subscription
 	reconnected chan nats.Status
 	linkChanged <-chan struct{}
-	doubted     <-chan struct{} // nil unless the last request is dormant
+	doubted     <-chan struct{} // nil unless the last request is dormant or crowded
 
 	limit     int  // bytes that the next request asks for
 	oversized bool // the next message exceeds the limit
@@ -152,7 +152,7 @@ func newPuller(ctx context.Context, r *Running, p pulling) (*puller, error) {
 // subscribe creates an inbox for the next requests. The server forgets the requests of the previous inbox.
 func (q *puller) subscribe() error {
 	q.unsubscribe()
-	sub, err := q.r.bus.nc.ChanSubscribe(q.r.bus.nc.NewInbox(), q.inbox)
+	sub, err := q.r.bus.nc.ChanSubscribe(subject.PullInbox(q.r.bus.nc.NewInbox(), q.origin), q.inbox)
 	if err != nil {
 		return fmt.Errorf("subscribing to pulled messages: %w", err)
 	}
@@ -233,7 +233,7 @@ func (q *puller) read(ctx context.Context, previous <-chan struct{}) (*deliverie
 			return b, nil
 		case <-q.linkChanged: // a request that waits for a message may be lost
 			q.linkChanged = q.links.next()
-			mayBeLost = q.pace == calmPace || q.pace.heartbeat > 0 && time.Since(q.heard) > q.pace.heartbeat
+			mayBeLost = q.pace == calmPace || q.doubted == nil && q.pace.heartbeat > 0 && time.Since(q.heard) > q.pace.heartbeat
 		case <-q.doubted: // the gossip may be older than the request, or have overtaken its last messages
 			q.doubted, mayBeLost = q.byGossip.doubted.next(), time.Since(q.heard) > time.Second
 		case <-q.reconnected:
@@ -269,7 +269,7 @@ func (q *puller) request(b *deliveries) error {
 	if q.open > 0 || !q.r.bus.nc.IsConnected() {
 		return nil
 	}
-	if q.pace, q.doubted = q.nextPace(), nil; q.pace == dormantPace {
+	if q.pace, q.doubted = q.nextPace(), nil; q.pace == dormantPace || q.pace == crowdedPace {
 		q.doubted = q.byGossip.doubted.next()
 	}
 	req := struct {

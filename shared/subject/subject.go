@@ -372,6 +372,13 @@ func TickConsumer(function, trigger string) string { return function + "_" + tri
 // Inbox returns the inbox prefix of a site's connections. Permissions use it to decide which site may receive replies.
 func Inbox(site federation.SiteID) string { return "_INBOX." + string(site) }
 
+// PullInbox returns the subject on which a pull gets the messages of a site. inbox is a new inbox of the connection.
+// The result is longer than any other inbox, so that a hub can allow it for that site alone. The hub then announces the
+// subscription only to that site. Otherwise, its announcements would grow with the cube of the number of sites.
+func PullInbox(inbox string, origin federation.SiteID) string {
+	return inbox + ".pull.from.one.site." + string(origin)
+}
+
 // IsInbox reports whether a reply subject is an inbox of the site, or of any connection if site is empty.
 func IsInbox(reply string, site federation.SiteID) bool {
 	if tokens := strings.SplitN(reply, ".", 4); len(tokens) == 4 && tokens[0] == "_GR_" {
