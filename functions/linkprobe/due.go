@@ -47,7 +47,10 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, e
 				due[peer] = longest
 			}
 		case !relayed && slices.Contains(neighbours, peer) && !l.Probe.State.Unreachable():
-			if l.Probe.Due(now, crowded, federation.Shift(own, own, crowded)) {
+			// While the link to the hub is not steady, all these links would change their status with each of its losses.
+			shift := federation.Shift(own, own, crowded)
+			if len(watched) > 0 && l.Probe.Doubted() ||
+				federation.Turn(now, crowded, shift) != federation.Turn(l.Probe.At, crowded, shift) {
 				due[peer] = crowded
 			}
 		case !relayed && isDue(shortest):

@@ -139,7 +139,9 @@ func (p prober) check(ctx context.Context, peers []federation.SiteID) error {
 	}))
 	isCrowded := len(crowd(routes)) > 0
 	for _, l := range links {
-		isRepeated := isCrowded && len(peers) > maxLate && p.suspects.contains(l.Peer(own)) // the hub is busy
+		// A busy hub or peer loses many echoes, and must not get more from all sites after each.
+		isRepeated := isCrowded && p.suspects.contains(l.Peer(own)) &&
+			(len(peers) > maxLate || p.now().Sub(l.Probe.At) < slowTimeout)
 		p.suspects.since.Store(l.Peer(own), time.Now())
 		if (l.Probe.EverySeconds > 0 || isCrowded) && !isRepeated {
 			due[l.Peer(own)] = interval

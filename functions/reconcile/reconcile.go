@@ -66,7 +66,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 	now func() time.Time) function.Function {
 	r := reconciler{Config: c, store: tablesOf(st), bus: bus, log: log, now: now, keptTokens: new(sync.Map),
 		restrictions: restriction.New(st, bus, true, now), recovery: recovery.New(st, bus, log, now),
-		confirmed: &confirmed{},
+		confirmed: &confirmed{}, recentRoutes: pace.Routes(st.Routes, st.Peers),
 		resent: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_resent_total",
 			Help: "Alerts that this site sent again, because they were missing at a peer."}, []string{"peer"}),
 	}
@@ -108,6 +108,7 @@ type reconciler struct {
 	restrictions restriction.Copy
 	recovery     recovery.Site
 	confirmed    *confirmed
+	recentRoutes pace.ReadRoutes
 	keptTokens   *sync.Map // by peer, the token that it has last confirmed
 }
 
@@ -132,7 +133,8 @@ func (r reconciler) onLinkRecovered(ctx context.Context, e federation.Event) err
 	if e.Transition == nil || e.Transition.To != string(federation.Healthy) {
 		return nil
 	}
-	all, err := r.origins(ctx)
+	routes, err := r.recentRoutes(ctx, r.bus.Site()) // all links can recover at once
+	all := r.originsOf(routes)
 	i := slices.IndexFunc(all, func(o origin) bool { return o.link == e.Transition.ID && !o.relayed() })
 	if err != nil || i < 0 {
 		return err
@@ -213,11 +215,12 @@ func (o origin) relayed() bool { return o.primary != "" }
 
 // origins returns all peers, with the site that forwards their alerts.
 func (r reconciler) origins(ctx context.Context) ([]origin, error) {
-	own := r.bus.Site().ID
 	routes, err := r.store.Routes(ctx, r.bus.Site())
-	if err != nil {
-		return nil, err
-	}
+	return r.originsOf(routes), err
+}
+
+func (r reconciler) originsOf(routes store.Routes) []origin {
+	own := r.bus.Site().ID
 	var all []origin
 	for _, s := range routes.Sites {
 		if s.ID == own {
@@ -231,7 +234,7 @@ func (r reconciler) origins(ctx context.Context) ([]origin, error) {
 		o.mayBeUnchanged = o.peers >= pace.ManyPeers && !o.relayed() && s.Roster != nil
 		all = append(all, o)
 	}
-	return all, nil
+	return all
 }
 
 // reconcileEach reconciles with each peer for which due returns true. due also returns the start of the period to
