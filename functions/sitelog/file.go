@@ -28,7 +28,8 @@ func (l siteLog) checkRoom(ctx context.Context, size int64) error {
 	used, err := l.store.FileBytes(ctx)
 	if err == nil && used+size > l.maxFileBytes {
 		err = fault.New(fault.TooLarge, "the files of this site take %d MiB, this one needs at least %.1f more, and "+
-			"FILES_MAX_MB allows %d: raise the setting, or erase files", used>>20, max(float64(size)/(1<<20), 0.1), l.maxFileBytes>>20)
+			"FILES_MAX_MB allows %d: raise the setting, or erase files",
+			used>>20, max(float64(size)/(1<<20), 0.1), l.maxFileBytes>>20)
 	}
 	return err
 }
