@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -476,6 +477,16 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 			_, err := s.Resend(ctx, peer, []string{alert.ID}, late, func(a federation.Alert) (store.Outgoing, bool, error) {
 				return store.Outgoing{AlertID: a.ID, Version: 9, Peer: peer}, true, nil
 			})
+			return err
+		}),
+		"ConfirmReconciliations": one(func(ctx context.Context, s *store.Store) error {
+			of := store.PeerDirection{Peer: peer, Direction: federation.Outbound}
+			result := federation.Reconciliation{At: dbtest.T0, From: dbtest.T0, Until: dbtest.T0}
+			return errors.Join(s.RecordReconciliation(ctx, peer, of.Direction, result),
+				s.ConfirmReconciliations(ctx, map[store.PeerDirection]time.Time{of: late}))
+		}),
+		"LastReconciliation": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.LastReconciliation(ctx, peer, federation.Inbound)
 			return err
 		}),
 		"RecordReconciliation": one(func(ctx context.Context, s *store.Store) error {
