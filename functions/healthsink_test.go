@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/healthsink"
+	"github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -129,7 +130,7 @@ func (s healthSinkSite) sites() []federation.Site {
 
 func TestBatchRecordsNewestGossipAndDropsUnusableMessages(t *testing.T) {
 	s := startHealthSink(t, storetest.Open(t))
-	heartbeats := s.countWakeUps(ask.Heartbeat)
+	relays := s.countWakeUps(ask.AlertRelay)
 	now := time.Now()
 	const peers = 200
 	for i := range peers {
@@ -169,9 +170,9 @@ func TestBatchRecordsNewestGossipAndDropsUnusableMessages(t *testing.T) {
 			t.Errorf("%s has the name %q and is %s, want %q and online", peer.ID, peer.Name, peer.Status, want)
 		}
 	}
-	natstest.Eventually(t, "heartbeat is woken", func() bool { return heartbeats() > 0 })
-	if n := heartbeats(); n > peers/2 {
-		t.Errorf("heartbeat was woken %d times for %d new peers, want once per batch", n, peers)
+	natstest.Eventually(t, "alertrelay is woken", func() bool { return relays() > 0 })
+	if n := relays(); n > peers/2 {
+		t.Errorf("alertrelay was woken %d times for %d new peers, want once per batch", n, peers)
 	}
 	if events, err := s.store.Outbox(t.Context(), 10_000); err != nil || len(events) != peers {
 		t.Errorf("got %d events about new peers, want %d: %v", len(events), peers, err)
@@ -230,5 +231,25 @@ func TestErrorAfterCommitStillWakesOtherFunctions(t *testing.T) {
 	natstest.Eventually(t, "the own gossip is counted", func() bool { return s.rejected("own gossip") == 1 })
 	if n := probes(); n != 0 {
 		t.Errorf("linkprobe was woken %d times, so the links were readable", n)
+	}
+}
+
+func TestNewPeerWakesHeartbeatOnlyInSmallMesh(t *testing.T) {
+	t.Parallel()
+	for known, want := range map[int]int{pace.LargeMeshPeers - 2: 1, pace.LargeMeshPeers - 1: 0} {
+		st := storetest.Open(t)
+		storetest.AddPeers(t, st, own, known, time.Now())
+		s := startHealthSink(t, st)
+		heartbeats := s.countWakeUps(ask.Heartbeat)
+		s.publish(peer, gossip(peer, time.Now()))
+		s.publish(own, gossip(own, time.Now()))
+		natstest.Eventually(t, "both are handled", func() bool { return s.rejected("own gossip") == 1 })
+		// The answer follows the wake-up on the same connections.
+		if _, err := function.Ask(t.Context(), s.bus, own, function.HealthEndpoint("healthsink"), struct{}{}); err != nil {
+			t.Fatal(err)
+		}
+		if got := heartbeats(); got != want {
+			t.Errorf("%d known peers: heartbeat was woken %d times, want %d", known, got, want)
+		}
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/auroramesh/auroramesh/internal/pace"
+	"github.com/auroramesh/auroramesh/internal/routecache"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -43,7 +43,7 @@ const (
 func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	s := sink{store: tablesOf(st), bus: bus, log: log, now: now, splitting: make(chan struct{}, maxSplitting),
-		routes: pace.Routes(st.Routes, st.Peers),
+		routes: routecache.New(st.Routes, st.Peers),
 		received: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_received_total",
 			Help: "Alerts received from a peer, by outcome: stored, updated (newer version of a stored alert), " +
 				"replay (already stored), refused (rejected by the inbound gate for this peer) or echo (raised at this site)."},
@@ -68,7 +68,7 @@ func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slo
 
 type sink struct {
 	store     tables
-	routes    pace.ReadRoutes
+	routes    routecache.Read
 	bus       *function.Bus
 	log       *slog.Logger
 	received  *prometheus.CounterVec

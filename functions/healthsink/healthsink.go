@@ -147,15 +147,21 @@ func (s sink) save(ctx context.Context, arrived []federation.Gossip, onStale fun
 		failed = s.bus.Wake(ask.PeerAdmit)
 	}
 	if statusChanged {
-		// A peer that is new or back may not know this site, so heartbeat sends gossip without waiting for its interval.
 		// alertrelay publishes the events about the change.
-		failed = errors.Join(failed, s.bus.Wake(ask.AlertRelay))
-		if len(s.buffer.last) < pace.CrowdedPeers { // in a larger mesh, all sites would send one to all others at once
-			failed = errors.Join(failed, s.bus.Wake(ask.Heartbeat))
-		}
+		failed = errors.Join(failed, s.bus.Wake(ask.AlertRelay), s.greetPeers(ctx))
 	}
 	return errors.Join(failed, s.recordLogPositions(ctx, recorded), s.probeContradicted(ctx, recorded),
 		s.compareRosters(ctx, recorded))
+}
+
+// greetPeers wakes heartbeat, because a peer that is new or back may not know this site. It does nothing in a large
+// mesh, in which all sites would send a heartbeat to all others at once.
+func (s sink) greetPeers(ctx context.Context) error {
+	peers, err := s.store.Peers(ctx, s.bus.Site().ID)
+	if len(peers) >= pace.LargeMeshPeers {
+		return err
+	}
+	return errors.Join(err, s.bus.Wake(ask.Heartbeat))
 }
 
 // recordLogPositions stores how long the site logs of the peers are, and wakes sitelog if this site is behind.

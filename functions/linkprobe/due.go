@@ -34,8 +34,8 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, e
 	slices.SortFunc(links, func(a, b federation.Link) int { return a.Probe.At.Compare(b.Probe.At) })
 	now, shortest := p.now(), intervalFor(len(routes.Peers()))
 	longest := max(p.relayedInterval, shortest)
-	neighbours := crowd(routes)
-	crowded := min(2*pace.Pause(len(neighbours)).Round(interval), longest)
+	neighbours := largeMesh(routes)
+	rarely := min(2*pace.Pause(len(neighbours)).Round(interval), longest)
 	left := max(int(relayedBurst*time.Duration(len(routes.To))*pause/longest), minRelayedEchoes)
 	for _, l := range links {
 		peer := l.Peer(own)
@@ -48,10 +48,10 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, e
 			}
 		case !relayed && slices.Contains(neighbours, peer) && !l.Probe.State.Unreachable():
 			// While the link to the hub is not steady, all these links would change their status with each of its losses.
-			shift := federation.Shift(own, own, crowded)
+			shift := federation.Shift(own, own, rarely)
 			if len(watched) > 0 && l.Probe.Doubted() ||
-				federation.Turn(now, crowded, shift) != federation.Turn(l.Probe.At, crowded, shift) {
-				due[peer] = crowded
+				federation.Turn(now, rarely, shift) != federation.Turn(l.Probe.At, rarely, shift) {
+				due[peer] = rarely
 			}
 		case !relayed && isDue(shortest):
 			due[peer] = shortest

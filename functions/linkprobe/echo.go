@@ -140,9 +140,9 @@ func (p prober) record(ctx context.Context, results map[federation.SiteID]federa
 }
 
 // informPeers sends a heartbeat before it is due, because the server of a peer behind this site may not have noticed
-// the changes. Lost echoes between secondaries in relay mode, and all changes in a [crowd], can wait for the next
-// regular heartbeat. An overloaded primary delays the echoes of all pairs of sites, and a heartbeat of each site to
-// each other would add to its load.
+// the changes. Lost echoes between secondaries in relay mode, and all changes in a [largeMesh], can wait for the
+// next regular heartbeat. An overloaded primary delays the echoes of all pairs of sites, and a heartbeat of each
+// site to each other would add to its load.
 func (p prober) informPeers(ctx context.Context, changes []store.Change) error {
 	routes, err := p.routes(ctx, p.bus.Site())
 	relayed := map[string]bool{} // by link ID
@@ -150,7 +150,7 @@ func (p prober) informPeers(ctx context.Context, changes []store.Change) error {
 		relayed[federation.LinkID(p.bus.Site().ID, peer)] = isRelayed(routes, peer)
 	}
 	announced := map[string]bool{} // by link ID
-	for _, peer := range crowd(routes) {
+	for _, peer := range largeMesh(routes) {
 		announced[federation.LinkID(p.bus.Site().ID, peer)] = true
 	}
 	const down = string(federation.Down)

@@ -69,10 +69,10 @@ func announcingHub(routes store.Routes) federation.SiteID {
 	return ""
 }
 
-// crowd returns the other sites of the hub if they are so many that the work for all their pairs could overload it. Its
-// late answers would then cause more such work.
-func crowd(routes store.Routes) []federation.SiteID {
-	if peers := sitesOf(routes, announcingHub(routes)); len(peers) >= pace.CrowdedPeers {
+// largeMesh returns the other sites of the hub if they are so many that the work for all their pairs could overload it.
+// Its late answers would then cause more such work.
+func largeMesh(routes store.Routes) []federation.SiteID {
+	if peers := sitesOf(routes, announcingHub(routes)); len(peers) >= pace.LargeMeshPeers {
 		return peers
 	}
 	return nil
@@ -137,13 +137,13 @@ func (p prober) check(ctx context.Context, peers []federation.SiteID) error {
 	links, err := p.store.LinksTo(ctx, own, slices.DeleteFunc(routes.Peers(), func(peer federation.SiteID) bool {
 		return isRelayed(routes, peer) || !slices.Contains(peers, peer)
 	}))
-	isCrowded := len(crowd(routes)) > 0
+	inLargeMesh := len(largeMesh(routes)) > 0
 	for _, l := range links {
 		// A busy hub or peer loses many echoes, and must not get more from all sites after each.
-		isRepeated := isCrowded && p.suspects.contains(l.Peer(own)) &&
+		isRepeated := inLargeMesh && p.suspects.contains(l.Peer(own)) &&
 			(len(peers) > maxLate || p.now().Sub(l.Probe.At) < slowTimeout)
 		p.suspects.since.Store(l.Peer(own), time.Now())
-		if (l.Probe.EverySeconds > 0 || isCrowded) && !isRepeated {
+		if (l.Probe.EverySeconds > 0 || inLargeMesh) && !isRepeated {
 			due[l.Peer(own)] = interval
 		}
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/internal/pace"
+	"github.com/auroramesh/auroramesh/internal/routecache"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -46,7 +47,7 @@ const (
 func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store, bus *function.Bus,
 	reg prometheus.Registerer, log *slog.Logger, now func() time.Time) function.Function {
 	p := prober{relayedInterval: relayedInterval, thresholds: t, store: st.MeshTables, bus: bus, log: log, now: now,
-		routes: pace.Routes(st.Routes, st.Peers), lastFullRound: new(atomic.Int64),
+		routes: routecache.New(st.Routes, st.Peers), lastFullRound: new(atomic.Int64),
 		buffer: &buffer{}, suspects: &suspects{reports: make(chan []federation.SiteID, 16)},
 		links: &slowLinks{late: map[federation.SiteID]federation.Echo{}},
 		echoes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_link_echoes_total",
@@ -84,7 +85,7 @@ type prober struct {
 	relayedInterval time.Duration
 	thresholds      federation.Thresholds
 	store           store.MeshTables
-	routes          pace.ReadRoutes
+	routes          routecache.Read
 	lastFullRound   *atomic.Int64 // Unix time in milliseconds; see candidates
 	links           *slowLinks
 	buffer          *buffer

@@ -98,8 +98,8 @@ func (p prober) followReports(ctx context.Context, reports []function.Received[r
 // recheck probes all peers after gossip contradicted the measured link state, and returns their number.
 func (p prober) recheck(ctx context.Context) (peers int, err error) {
 	routes, err := p.routes(ctx, p.bus.Site())
-	// In a crowd, the hub announces losses, and unreachable peers with a direct route get an echo per second.
-	if err != nil || len(crowd(routes)) > 0 && len(routes.To) == 0 {
+	// In a large mesh, the hub announces losses, and unreachable peers with a direct route get an echo per second.
+	if err != nil || len(largeMesh(routes)) > 0 && len(routes.To) == 0 {
 		return len(routes.Peers()), err
 	}
 	links, err := p.store.Links(ctx)

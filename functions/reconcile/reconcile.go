@@ -33,6 +33,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/restriction"
+	"github.com/auroramesh/auroramesh/internal/routecache"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -66,7 +67,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 	now func() time.Time) function.Function {
 	r := reconciler{Config: c, store: tablesOf(st), bus: bus, log: log, now: now, keptTokens: new(sync.Map),
 		restrictions: restriction.New(st, bus, true, now), recovery: recovery.New(st, bus, log, now),
-		confirmed: &confirmed{}, recentRoutes: pace.Routes(st.Routes, st.Peers),
+		confirmed: &confirmed{}, recentRoutes: routecache.New(st.Routes, st.Peers),
 		resent: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_resent_total",
 			Help: "Alerts that this site sent again, because they were missing at a peer."}, []string{"peer"}),
 	}
@@ -108,7 +109,7 @@ type reconciler struct {
 	restrictions restriction.Copy
 	recovery     recovery.Site
 	confirmed    *confirmed
-	recentRoutes pace.ReadRoutes
+	recentRoutes routecache.Read
 	keptTokens   *sync.Map // by peer, the token that it has last confirmed
 }
 
@@ -128,7 +129,7 @@ func (r reconciler) onSitesSeen(ctx context.Context, events []function.Received[
 
 // onLinkRecovered reconciles with the peer at the other end of the link. It does nothing if the primary forwards the
 // alerts of this peer, because these alerts did not depend on the link. After a short outage, a site with
-// [pace.CrowdedPeers] waits for the regular rounds, because a fault of the hub affects the links of all pairs.
+// [pace.LargeMeshPeers] waits for the regular rounds, because a fault of the hub affects the links of all pairs.
 func (r reconciler) onLinkRecovered(ctx context.Context, e federation.Event) error {
 	if e.Transition == nil || e.Transition.To != string(federation.Healthy) {
 		return nil

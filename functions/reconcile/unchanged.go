@@ -11,19 +11,19 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
-// In a large mesh, most pairs of sites have nothing new. They still compare their digests in each interval, but skip
-// the other four requests, and update the times of all their results in one transaction.
+// Among many sites, most pairs have nothing new. They still compare their digests, but skip the other four requests,
+// and update the times of all their results in one transaction. In a large mesh, the pairs take turns.
 
 const (
 	// checkTimeout limits the comparison of digests. After it, the whole reconciliation adds to the load of a busy peer.
 	checkTimeout = 3 * time.Second
-	// crowdedChecks is about the number of complete results that a site with [pace.CrowdedPeers] checks per round.
-	crowdedChecks = 12
+	// checksPerRound is about the number of complete results that a site with [pace.LargeMeshPeers] checks per round.
+	checksPerRound = 12
 )
 
 // takesTurns reports whether an origin needs no check in each round.
 func takesTurns(o origin, last federation.Reconciliation, now time.Time) bool {
-	return o.mayBeUnchanged && o.peers >= pace.CrowdedPeers && isComplete(last, now)
+	return o.mayBeUnchanged && o.peers >= pace.LargeMeshPeers && isComplete(last, now)
 }
 
 // canRest reports whether this round skips an origin, so that the work of a site does not grow with its peers.
@@ -31,7 +31,7 @@ func (r reconciler) canRest(o origin, last federation.Reconciliation, now time.T
 	if !takesTurns(o, last, now) {
 		return false
 	}
-	every := r.Interval * time.Duration(o.peers/crowdedChecks)
+	every := r.Interval * time.Duration(o.peers/checksPerRound)
 	shift := federation.Shift(r.bus.Site().ID, o.id, every)
 	return federation.Turn(now, every, shift) == federation.Turn(last.At, every, shift)
 }
@@ -91,7 +91,14 @@ func (r reconciler) isUnchanged(ctx context.Context, o origin, from time.Time, l
 	defer cancel()
 	question := ask.DigestQuestion{From: from, Until: now.Until, Digests: digests, IsCheck: true}
 	answer, err := call(ctx, r, o.id, ask.ReconcileDigest(r.bus.Site().ID), question)
-	return err == nil && answer.Unchanged && r.confirm(ctx, o.id, federation.Inbound) == nil
+	if err != nil || !answer.Unchanged {
+		return false
+	}
+	if err := r.confirm(ctx, o.id, federation.Inbound); err != nil {
+		r.log.WarnContext(ctx, "failed to store the times of reconciliations", "error", err)
+		return false
+	}
+	return true
 }
 
 // hasNoNews reports whether the last result for a peer is complete, and covers all alerts that the peer may get. If

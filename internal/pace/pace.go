@@ -24,9 +24,10 @@ const (
 // little. See docs/adr/0037-an-idle-mesh-is-quiet.md.
 const ManyPeers = 5
 
-// CrowdedPeers is the number of peers from which a site also avoids work per pair of sites after a fault. [Pause] then
-// exceeds a second.
-const CrowdedPeers = 25
+// LargeMeshPeers is the number of peers from which a site also avoids work per pair of sites after a fault. [Pause]
+// then exceeds a second. Each function counts the peers with which it has such work. See
+// docs/adr/0038-a-busy-hub-gets-no-more-work.md.
+const LargeMeshPeers = 25
 
 // Pause returns the minimum time between two rounds of messages to the given number of peers.
 func Pause(peers int) time.Duration {

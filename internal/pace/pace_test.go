@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/pace"
-	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 func TestOnlyEarlyRoundsWaitAndLongerWithMorePeers(t *testing.T) {
@@ -47,29 +45,4 @@ func TestStoppedHandlerSkipsDelayedRound(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestRoutesOfManyPeersAreReusedUntilPeerJoins(t *testing.T) {
-	t.Parallel()
-	for peers, want := range map[int]int{1: 10, pace.ManyPeers: 3} {
-		synctest.Test(t, func(t *testing.T) {
-			routes, reads := store.Routes{Sites: make([]federation.Site, peers)}, 0
-			read := pace.Routes(func(context.Context, federation.Identity) (store.Routes, error) {
-				reads++
-				return routes, nil
-			}, func(context.Context, federation.SiteID) ([]federation.SiteID, error) { return routes.Peers(), nil })
-			for i := range 10 {
-				if i == 2 {
-					routes.Sites = append(routes.Sites, federation.Site{})
-				}
-				if got, err := read(t.Context(), federation.Identity{}); err != nil || len(got.Sites) != len(routes.Sites) {
-					t.Errorf("got %d peers, %v, want %d", len(got.Sites), err, len(routes.Sites))
-				}
-				<-time.After(time.Second)
-			}
-			if reads != want {
-				t.Errorf("%d peers: got %d reads, want %d", peers, reads, want)
-			}
-		})
-	}
 }

@@ -136,6 +136,7 @@ func (t *consumeTrigger[M]) pullAll(ctx context.Context, r *Running, m *meter) e
 			}
 			listed = true
 			m.setTrouble(nil)
+			t.confirmations.setSources(sources)
 			wanted := map[Source]bool{}
 			for _, s := range sources {
 				wanted[s] = true
@@ -209,7 +210,7 @@ func (t *consumeTrigger[M]) pauseAfter(ctx context.Context, r *Running, m *meter
 		m.sources.note(r, t.name, s, err)
 	}
 	var doubted <-chan struct{}
-	if c := t.confirmations.of(s); c.isCrowded() {
+	if c := t.confirmations.of(s); c.inLargeMesh() {
 		wait, doubted = 5*wait, c.doubted.next()
 	}
 	select {
@@ -227,8 +228,8 @@ func (t *consumeTrigger[M]) findConsumer(ctx context.Context, r *Running, s Sour
 		return nil, err
 	}
 	timeout := 2 * time.Second
-	if t.confirmations.of(s).isCrowded() {
-		timeout = crowdedTimeout
+	if t.confirmations.of(s).inLargeMesh() {
+		timeout = largeMeshTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

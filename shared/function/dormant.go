@@ -2,6 +2,7 @@ package function
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	sitepace "github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -16,12 +18,8 @@ import (
 // confirmationValidity is how long the gossip of a site confirms pull requests. It outlasts one missed heartbeat.
 const confirmationValidity = 2*federation.MaxPullsInterval + 5*time.Second
 
-const (
-	// crowdedSites is the number of sites from which the pulls of a trigger are crowded.
-	crowdedSites = 25
-	// crowdedTimeout is how long a crowded pull waits for an answer.
-	crowdedTimeout = 20 * time.Second
-)
+// largeMeshTimeout is how long a pull in a large mesh waits for an answer.
+const largeMeshTimeout = 20 * time.Second
 
 // ConfirmedByGossip lets the idle pulls of a trigger with [Calm] do without heartbeats of the server, as long as the
 // gossip of their site has a [federation.PullState]. Such a dormant pull sends its request again if the gossip lists
@@ -37,10 +35,10 @@ type confirmation struct {
 	sites    *atomic.Int64 // number of sites of the trigger
 }
 
-// isCrowded reports whether the pull waits longer for answers, and relies on its site to report a lost request. A busy
-// site with many pulls would otherwise time out and repeat them all, and so stay busy. c may be nil.
-func (c *confirmation) isCrowded() bool {
-	return c != nil && c.sites.Load() >= crowdedSites && !c.reported.last().IsZero()
+// inLargeMesh reports whether the pull waits longer for answers, and relies on its site to report a lost request. A
+// busy site with many pulls would otherwise time out and repeat them all, and so stay busy. c may be nil.
+func (c *confirmation) inLargeMesh() bool {
+	return c != nil && c.sites.Load() >= sitepace.LargeMeshPeers && !c.reported.last().IsZero()
 }
 
 // validUntil returns the time until which the pull may be dormant. c may be nil.
@@ -51,11 +49,11 @@ func (c *confirmation) validUntil() time.Time {
 	return c.reported.last().Add(confirmationValidity)
 }
 
-// confirmations contains a confirmation for each source that a trigger has pulled from.
+// confirmations contains a confirmation for each source of a trigger.
 type confirmations struct {
 	mu    sync.Mutex
 	sites map[federation.SiteID]map[string]*confirmation // by site and consumer
-	count atomic.Int64                                   // of sites
+	count atomic.Int64                                   // of the sites that were last listed
 }
 
 func (c *confirmations) of(s Source) *confirmation {
@@ -66,12 +64,23 @@ func (c *confirmations) of(s Source) *confirmation {
 	}
 	if c.sites[s.Site] == nil {
 		c.sites[s.Site] = map[string]*confirmation{}
-		c.count.Add(1)
 	}
 	if c.sites[s.Site][s.Consumer] == nil {
 		c.sites[s.Site][s.Consumer] = &confirmation{sites: &c.count}
 	}
 	return c.sites[s.Site][s.Consumer]
+}
+
+// setSources counts the sites of the sources, and deletes the confirmations of all other sites.
+func (c *confirmations) setSources(sources []Source) {
+	listed := map[federation.SiteID]bool{}
+	for _, s := range sources {
+		listed[s.Site] = true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.sites, func(site federation.SiteID, _ map[string]*confirmation) bool { return !listed[site] })
+	c.count.Store(int64(len(listed)))
 }
 
 // onGossip records the report of a site. It does not verify the signature: only a hub can forge the gossip, and a hub

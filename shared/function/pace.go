@@ -28,9 +28,9 @@ var (
 	// server answers.
 	dormantPace = pace{10 * time.Minute, 0, 10*time.Minute + 10*time.Second}
 	trialPace   = pace{time.Second, 0, 5 * time.Second}
-	// These replace trialPace and all paces with heartbeats for a crowded pull; see [confirmation.isCrowded].
-	crowdedTrialPace = pace{time.Second, 0, crowdedTimeout}
-	crowdedPace      = pace{30 * time.Second, 5 * time.Second, crowdedTimeout}
+	// These replace trialPace and all paces with heartbeats in a large mesh; see [confirmation.inLargeMesh].
+	largeMeshTrialPace = pace{time.Second, 0, largeMeshTimeout}
+	largeMeshPace      = pace{30 * time.Second, 5 * time.Second, largeMeshTimeout}
 	// localPace is for pulls that no link can lose. A site has more than twenty, one per schedule.
 	localPace = pace{time.Minute, 15 * time.Second, 20 * time.Second}
 )
@@ -48,17 +48,17 @@ func Calm(after time.Duration, isNews func(subject string, data []byte) bool, su
 // nextPace returns the pace of the next request.
 func (q *puller) nextPace() pace {
 	isIdle := q.calm > 0 && time.Since(q.active) > q.calm
-	isCrowded := q.byGossip.isCrowded()
-	mayBeDormant := (isIdle || isCrowded && !q.more) && time.Now().Before(q.byGossip.validUntil())
+	inLargeMesh := q.byGossip.inLargeMesh()
+	mayBeDormant := (isIdle || inLargeMesh && !q.more) && time.Now().Before(q.byGossip.validUntil())
 	switch {
 	case q.isLocal && q.confirmed:
 		return localPace
 	case mayBeDormant && q.confirmed:
 		return dormantPace
-	case isCrowded && q.confirmed:
-		return crowdedPace
-	case isCrowded:
-		return crowdedTrialPace
+	case inLargeMesh && q.confirmed:
+		return largeMeshPace
+	case inLargeMesh:
+		return largeMeshTrialPace
 	case mayBeDormant:
 		return trialPace
 	case isIdle && time.Since(q.began) > q.calm && time.Since(q.links.last()) > q.calm:

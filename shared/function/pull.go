@@ -111,7 +111,7 @@ type puller struct {
 	sub         *nats.Subscription
 	reconnected chan nats.Status
 	linkChanged <-chan struct{}
-	doubted     <-chan struct{} // nil unless the last request is dormant or crowded
+	doubted     <-chan struct{} // nil unless the last request has dormantPace or largeMeshPace
 
 	limit     int  // bytes that the next request asks for
 	oversized bool // the next message exceeds the limit
@@ -269,7 +269,7 @@ func (q *puller) request(b *deliveries) error {
 	if q.open > 0 || !q.r.bus.nc.IsConnected() {
 		return nil
 	}
-	if q.pace, q.doubted = q.nextPace(), nil; q.pace == dormantPace || q.pace == crowdedPace {
+	if q.pace, q.doubted = q.nextPace(), nil; q.pace == dormantPace || q.pace == largeMeshPace {
 		q.doubted = q.byGossip.doubted.next()
 	}
 	req := struct {

@@ -11,7 +11,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
-func TestSiteInCrowdProbesNewLinksRarelyButHubAndUnreachablePeersEachSecond(t *testing.T) {
+func TestSiteInLargeMeshProbesNewLinksRarelyButHubAndUnreachablePeersEachSecond(t *testing.T) {
 	t.Parallel()
 	const own, hub = "site-b", "site-a"
 	st, now := storetest.Open(t), time.Now()

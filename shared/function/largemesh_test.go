@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	sitepace "github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -20,10 +21,15 @@ func TestPullWaitsLongerOnlyAmongManySitesThatReportLostRequests(t *testing.T) {
 	}
 	all.of(Source{Site: "site-b"}).reported.publish()
 	check("few sites", "site-b", briskPace)
-	for i := range crowdedSites {
-		check("a released version", federation.SiteID(strconv.Itoa(i)), briskPace)
+	sources := []Source{{Site: "site-b"}}
+	for i := range sitepace.LargeMeshPeers - 1 {
+		sources = append(sources, Source{Site: federation.SiteID(strconv.Itoa(i))})
 	}
-	check("a backlog among many sites", "site-b", crowdedPace)
+	all.setSources(sources)
+	check("a released version", sources[1].Site, briskPace)
+	check("a backlog among many sites", "site-b", largeMeshPace)
 	q.more = false
 	check("no backlog", "site-b", dormantPace)
+	all.setSources(sources[:1])
+	check("after a switch to relay mode", "site-b", briskPace)
 }
