@@ -35,7 +35,7 @@ func (l ledger) alertDeliveries(ctx context.Context, id ask.AlertID) (federation
 		all.OriginSite = a.Origin.SiteID
 		return all, nil
 	}
-	s, err := l.readSnapshot(ctx)
+	s, err := l.readSnapshot(ctx, nil)
 	if err != nil {
 		return federation.AlertDeliveries{}, err
 	}

@@ -75,8 +75,6 @@ type ledger struct {
 	metrics metrics
 	counts  *countCache
 	idle    *atomic.Pointer[alertStream] // the last measured stream, if no peer had pending alerts
-	// earlier is a stream whose consumers [ledger.readStream] may reuse. Only measure sets it, in its copy of the ledger.
-	earlier *alertStream
 }
 
 func (l ledger) saveDrill(ctx context.Context, r drillreport.Report) (ask.None, error) {
@@ -104,11 +102,12 @@ type snapshot struct {
 	reconciliations map[store.PeerDirection]federation.Reconciliation
 }
 
-func (l ledger) readSnapshot(ctx context.Context) (s snapshot, err error) {
+// readSnapshot reads the state of the deliveries. earlier may be nil; see [ledger.readStream].
+func (l ledger) readSnapshot(ctx context.Context, earlier *alertStream) (s snapshot, err error) {
 	if s.peers, err = l.store.Peers(ctx, l.bus.Site().ID); err != nil {
 		return s, err
 	}
-	if s.alerts, err = l.readStream(ctx); err != nil {
+	if s.alerts, err = l.readStream(ctx, earlier); err != nil {
 		return s, err
 	}
 	if s.queued, err = l.store.QueuedAlerts(ctx); err != nil {
@@ -147,7 +146,7 @@ func (s snapshot) reconciliation(peer federation.SiteID, d federation.Direction)
 }
 
 func (l ledger) deliveries(ctx context.Context, _ ask.None) (federation.Deliveries, error) {
-	s, err := l.readSnapshot(ctx)
+	s, err := l.readSnapshot(ctx, nil)
 	if err != nil {
 		return federation.Deliveries{}, err
 	}
@@ -183,7 +182,7 @@ func (l ledger) deliveries(ctx context.Context, _ ask.None) (federation.Deliveri
 // outboundDeliveries returns the deliveries to the peers. It sends no request to a peer, so it also answers at once if
 // a link is down.
 func (l ledger) outboundDeliveries(ctx context.Context, _ ask.None) (federation.Deliveries, error) {
-	s, err := l.readSnapshot(ctx)
+	s, err := l.readSnapshot(ctx, nil)
 	if err != nil {
 		return federation.Deliveries{}, err
 	}
@@ -239,8 +238,7 @@ func (l ledger) backlog(ctx context.Context, alerts alertStream) (federation.Bac
 
 // measure updates the gauges. It sends no request to a peer.
 func (l ledger) measure(ctx context.Context) error {
-	l.earlier = l.idle.Swap(nil)
-	s, err := l.readSnapshot(ctx)
+	s, err := l.readSnapshot(ctx, l.idle.Swap(nil))
 	if err != nil {
 		return err
 	}

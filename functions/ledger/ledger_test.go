@@ -17,6 +17,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/ledger"
 	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -340,6 +341,41 @@ func TestGaugesShowOutboundDeliveries(t *testing.T) {
 	equal(t, "gauges", got, map[string]float64{
 		"ies_pending/site-b": 1, "ies_stored/site-b": 1, "ies_refused/site-b": 0, "y_oldest_pending_seconds/site-b": 3600,
 	})
+}
+
+func TestGaugesOfManyPeersListConsumersAgainOnlyAfterNewAlert(t *testing.T) {
+	t.Parallel()
+	server := startPrimary(t)
+	bus := natstest.Bus(t, server, own, "origin")
+	s := newSite(t, server, time.Now)
+	storetest.AddPeers(t, s.store, own, pace.ManyPeers, time.Now())
+	admit(t, bus, own, peer)
+	measure := func() {
+		t.Helper()
+		tick, err := bus.JetStream().Publish(t.Context(), subject.Tick(own, "ledger", "measure"), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		natstest.Eventually(t, "the gauges are updated", func() bool {
+			c, err := bus.JetStream().Consumer(t.Context(), subject.TickStream(own),
+				subject.TickConsumer("ledger", "measure"))
+			return err == nil && c.CachedInfo().AckFloor.Stream >= tick.Sequence
+		})
+	}
+	measure()
+	lists, err := bus.Conn().SubscribeSync("$JS.API.CONSUMER.LIST." + subject.AlertStream(own))
+	if err != nil {
+		t.Fatal(err)
+	}
+	measure()
+	if n, _, err := lists.Pending(); err != nil || n != 0 {
+		t.Errorf("the consumers of an unchanged stream were listed %d times, %v", n, err)
+	}
+	publish(t, bus, federation.High)
+	measure()
+	if n, _, err := lists.Pending(); err != nil || n == 0 {
+		t.Errorf("the consumers were not listed after a new alert: %v", err)
+	}
 }
 
 func TestInboundDeliveryReadsConsumerAtPeer(t *testing.T) {

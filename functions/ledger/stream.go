@@ -25,7 +25,7 @@ type alertStream struct {
 	consumers map[string]*jetstream.ConsumerInfo
 	// rejecting contains the peers that have rejected an alert of the stream.
 	rejecting map[federation.SiteID]bool
-	readAt    time.Time
+	readAt    time.Time // of the consumers
 }
 
 // maxIdleAge limits how long the gauges rely on consumers without pending alerts. A changed gate can give a consumer
@@ -42,7 +42,9 @@ func (s alertStream) isDelivered() bool {
 	return true
 }
 
-func (l ledger) readStream(ctx context.Context) (alertStream, error) {
+// readStream reads the stream and its consumers. It reuses the consumers of earlier, if this is not nil, is recent and
+// has the same messages.
+func (l ledger) readStream(ctx context.Context, earlier *alertStream) (alertStream, error) {
 	s, err := l.bus.JetStream().Stream(ctx, subject.AlertStream(l.bus.Site().ID))
 	if err != nil {
 		return alertStream{}, unavailable(err)
@@ -51,15 +53,14 @@ func (l ledger) readStream(ctx context.Context) (alertStream, error) {
 	if err != nil {
 		return alertStream{}, unavailable(err)
 	}
-	if e := l.earlier; e != nil && time.Since(e.readAt) < maxIdleAge && reflect.DeepEqual(e.state, info.State) {
-		return *e, nil
-	}
-	consumers, err := stream.Consumers(ctx, s)
-	if err != nil {
+	read := alertStream{Stream: s, created: info.Created, state: info.State, readAt: time.Now()}
+	if earlier != nil && time.Since(earlier.readAt) < maxIdleAge && reflect.DeepEqual(earlier.state, info.State) {
+		read.consumers, read.readAt = earlier.consumers, earlier.readAt
+	} else if read.consumers, err = stream.Consumers(ctx, s); err != nil {
 		return alertStream{}, unavailable(err)
 	}
-	rejecting, err := l.store.RejectingPeers(ctx, info.State.FirstSeq, info.State.LastSeq)
-	return alertStream{s, info.Created, info.State, consumers, rejecting, time.Now()}, err
+	read.rejecting, err = l.store.RejectingPeers(ctx, info.State.FirstSeq, info.State.LastSeq)
+	return read, err
 }
 
 // unavailable converts an error of the local JetStream to an error for the client.
