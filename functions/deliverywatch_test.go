@@ -17,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/deliverywatch"
 	"github.com/auroramesh/auroramesh/functions/peeradmit"
 	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -342,4 +343,32 @@ func TestDeliveryIsNotStalledWhileTheLinkIsDown(t *testing.T) {
 		a.check(t, federation.Disconnected)
 	}
 	equal(t, "repairs while the link is down", a.counter(t, "aurora_delivery_repairs_total"), 2)
+}
+
+func TestAlertWithoutPullRequestWakesHeartbeatOfSiteWithManyPeers(t *testing.T) {
+	t.Parallel()
+	a := newDeliveryWatchSite(t, natstest.Start(t, own), own, peer)
+	storetest.AddPeers(t, a.store, own, pace.ManyPeers, a.now())
+	a.watch(t)
+	wakeUps, err := a.bus.Conn().SubscribeSync(subject.Nudge(own, ask.Heartbeat))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := a.bus.JetStream().CreateConsumer(t.Context(), subject.AlertStream(own),
+		jetstream.ConsumerConfig{Durable: subject.AlertConsumer(peer), AckWait: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	check := func(what string, want int) {
+		t.Helper()
+		a.check(t, federation.Answered)
+		if got, _, err := wakeUps.Pending(); err != nil || got != want {
+			t.Errorf("%s: got %d wake-ups, %v, want %d", what, got, err, want)
+		}
+	}
+	check("no alert", 0)
+	a.share(t, federation.High, 2)
+	check("alerts without a request", 1)
+	natstest.Fetch(t, c, 1)
+	check("the peer works on an alert", 1)
 }

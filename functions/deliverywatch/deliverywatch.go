@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -93,11 +94,13 @@ func (w watcher) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	isRequestMissing := false
 	deliveries := make([]federation.DeliveryWatch, 0, len(consumers))
 	for _, c := range consumers {
 		p := progressOf(c)
 		if works, known := linkWorks[p.Peer]; known {
 			deliveries = append(deliveries, before[p.Consumer].Next(p, now, w.stalledAfter, works))
+			isRequestMissing = isRequestMissing || works && c.NumPending > 0 && c.NumWaiting+c.NumAckPending == 0
 		}
 	}
 	changes, err := w.store.SaveDeliveryWatches(ctx, own, before, deliveries, now, w.thresholds)
@@ -121,6 +124,10 @@ func (w watcher) check(ctx context.Context) error {
 	}
 	if len(changes)+repaired > 0 {
 		failed = append(failed, w.bus.Wake(ask.AlertRelay))
+	}
+	// The heartbeat of a site with many peers reports lost pull requests. A large mesh sends no extra heartbeats.
+	if isRequestMissing && len(links) >= pace.ManyPeers && len(links) < pace.LargeMeshPeers {
+		failed = append(failed, w.bus.Wake(ask.Heartbeat))
 	}
 	return errors.Join(failed...)
 }
