@@ -334,3 +334,32 @@ func TestExtraHeartbeatDoesNotOvertakeScheduledOne(t *testing.T) {
 		last = g
 	}
 }
+
+func TestChangedLatenciesOfManyLinksAreSpreadOverHeartbeats(t *testing.T) {
+	t.Parallel()
+	s := startHeartbeat(t)
+	const peers = 12
+	measure := func(trip time.Duration) {
+		echoes := map[string]federation.Echo{}
+		for i := range peers {
+			echoes[federation.LinkID(own, storetest.NumberedSite(i))] = federation.Echo{
+				At: s.now(), Outcome: federation.Answered, Trip: trip, PeerAt: s.now(),
+			}
+		}
+		if _, err := s.store.RecordEchoes(t.Context(), own, echoes, s.now(), heartbeatThresholds); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.addPeers(peers)
+	for range 6 {
+		measure(10 * time.Millisecond)
+		s.skip(1)
+	}
+	for range 20 {
+		s.clock.Add(int64(time.Second))
+		measure(100 * time.Millisecond)
+	}
+	if g, _ := s.nextGossip(time.Second); len(g.Links) < 2 || len(g.Links) > 3 {
+		t.Errorf("the gossip has %d of %d links, want two changed ones and at most one in turn", len(g.Links), peers)
+	}
+}
