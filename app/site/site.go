@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -168,6 +169,9 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 		r, err := function.Start(e.New(env, bus), bus, metrics, log)
 		if err != nil {
 			bus.Conn().Close()
+			if e.Name == gateway.Name && errors.Is(err, syscall.EADDRINUSE) {
+				err = fmt.Errorf("%w: stop the program that uses this port, or change HTTP_LISTEN", err)
+			}
 			return s, err
 		}
 		s.running = append(s.running, r)

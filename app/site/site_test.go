@@ -42,6 +42,23 @@ func TestDefaultSettingsContainDefaultStoreLimits(t *testing.T) {
 	}
 }
 
+func TestBusyHTTPPortNamesItsSetting(t *testing.T) {
+	s, err := settings.Load(map[string]string{
+		"NATS_URL": natstest.Start(t, "site-b").ClientURL(), "FEDERATION_SITE_ID": "site-b",
+		"HTTP_LISTEN":  strings.TrimPrefix(start(t, "gateway").url, "http://"),
+		"DATABASE_URL": "sqlite::memory:", "FEDERATION_IDENTITY_DIR": t.TempDir(),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = site.Start(t.Context(), site.Config{
+		Settings: s, Version: "0.0.1", Log: slog.New(slog.DiscardHandler), Functions: []string{"gateway"},
+	})
+	if err == nil || !strings.Contains(err.Error(), "change HTTP_LISTEN") {
+		t.Errorf("got %v, want an error that names HTTP_LISTEN", err)
+	}
+}
+
 // certificateFiles writes a certificate for 127.0.0.1 that is valid for ten days, and its key. It returns their paths
 // and the certificate authority.
 func certificateFiles(t *testing.T) (cert, key string, signer *x509.CertPool) {

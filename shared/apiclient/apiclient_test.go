@@ -333,7 +333,7 @@ func TestErrorShowsAddressOfUnreachableSite(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = c.Topology(t.Context())
-	want := "reading the topology: no site answers at " + srv.URL + ": connection refused; start one with `auroramesh demo`, or name the address of another with --api-base"
+	want := "reading the topology: no site answers at " + srv.URL + ": connection refused; start one with `auroramesh serve` or `auroramesh demo`, or name the address of another with --api-base"
 	if !fault.Is(err, fault.Unavailable) || err.Error() != want {
 		t.Errorf("got %v", err)
 	}

@@ -146,7 +146,7 @@ func (c *Client) unreachable(err error) *failure {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return &failure{retry: true, err: fault.New(fault.Unavailable,
-			"no site answers at %s: connection refused; start one with `auroramesh demo`, or name the address of another with --api-base", c.Base())}
+			"no site answers at %s: connection refused; start one with `auroramesh serve` or `auroramesh demo`, or name the address of another with --api-base", c.Base())}
 	case errors.As(err, &dns):
 		return &failure{retry: true, err: fault.New(fault.Unavailable,
 			"no site answers at %s: the name %q cannot be resolved", c.Base(), dns.Name)}

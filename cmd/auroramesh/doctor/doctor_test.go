@@ -654,6 +654,7 @@ func TestStoppedServerIsStartedWithConfigurationOfSite(t *testing.T) {
 		{map[string]string{"NATS_URL": "tls://" + closed, "NATS_CA": "/etc/auroramesh/ca.crt", "FEDERATION_SITE_TIER": "primary"},
 			"nats-server -c nats-server.conf in /etc/auroramesh."},
 		{map[string]string{"NATS_URL": "tls://" + closed}, "nats-server -c nats-leaf.conf in the directory of the site."},
+		{map[string]string{"NATS_URL": "tls://" + closed}, "Start the site with auroramesh serve"},
 	} {
 		findings := Examine(t.Context(), config(load(t, c.env))).status("nats").Findings
 		if len(findings) != 1 || !strings.Contains(findings[0].Solution, c.want) {

@@ -77,15 +77,15 @@ func startServer(s settings.Settings) string {
 	case primary:
 		conf = "dev-hub.conf"
 	}
+	start := "Start its service, or run"
 	if deployed {
+		start = "Start the site with auroramesh serve, or its service. For a separate NATS server, run"
 		dir = "the directory of the site"
 		if file := cmp.Or(s.NATSCA, s.NATSNkey); file != "" {
 			dir = filepath.Dir(file)
 		}
 	}
-	return fmt.Sprintf(
-		"Start its service, or run nats-server -c %s in %s. If it runs elsewhere, set NATS_URL to its address.",
-		conf, dir)
+	return fmt.Sprintf("%s nats-server -c %s in %s. If it runs elsewhere, set NATS_URL to its address.", start, conf, dir)
 }
 
 // jetStream checks that JetStream answers and accepts writes.
