@@ -3,12 +3,14 @@
 package released_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/pace"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -42,6 +44,32 @@ func TestReleasedAndCurrentSitesJoinEachOther(t *testing.T) {
 				b.erasesAt(t, a)
 				a.watchesNetworkAt(t, b, "192.0.2.0/24", "192.0.2.7")
 				b.watchesNetworkAt(t, a, "198.51.100.0/24", "198.51.100.7")
+			})
+		}
+	})
+}
+
+// TestPartlyUpgradedMeshOfManySitesCatchesUp has enough sites for the current ones to reduce their idle work.
+func TestPartlyUpgradedMeshOfManySitesCatchesUp(t *testing.T) {
+	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
+		for name, binary := range map[string][2]string{
+			"released primary": {released, current}, "current primary": {current, released},
+		} {
+			t.Run(name, func(t *testing.T) {
+				sites := []*site{serveSite(t, binary[0], initSite(t, r, binary[0]))}
+				for i := 1; i <= pace.ManyPeers+1; i++ {
+					token := sites[0].run(t, binary[0], "invite", fmt.Sprintf("site-%c", 'a'+i), "--token-only")
+					sites = append(sites, serveSite(t, binary[i%2], joinSite(t, r, binary[i%2], token)))
+				}
+				// Each site raises its alert after another fault. The primary is killed last.
+				for i, s := range slices.Backward(sites) {
+					for _, s := range sites {
+						s.waitForHealthyLinks(t, len(sites)-1)
+					}
+					s.functions.Kill(t)
+					sites[i] = serveSite(t, binary[i%2], s)
+					sites[(i+1)%len(sites)].exchangesAlertsWith(t, sites)
+				}
 			})
 		}
 	})
