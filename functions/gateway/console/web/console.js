@@ -36,9 +36,9 @@ if (page === 'alert' && document.getElementById('alert')) alert.start();
 if (page === 'alert' || page === 'queue') functions.start();
 if (page === 'alert' || page === 'case') upload.start();
 if (['cases', 'case', 'caseform', 'newcase'].includes(page)) cases.start();
+notify.start(); // its button would move the others if it appeared after the page
 await live.painted;
 live.start();
-notify.start();
 
 const received = {}; // parts of the top bar by ID, as they were received
 

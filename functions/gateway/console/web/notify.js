@@ -2,6 +2,8 @@
 // while the console is open. They are off until the person switches them on. All tabs share one event stream for them,
 // which stays open in hidden tabs.
 
+import { painted } from '/assets/live.js';
+
 const chosen = 'notifications'; // in the local storage
 const shownOffers = 'notified-offers'; // in the local storage: the IDs of the last offers, so that each is shown once
 const wait = 2_000; // in milliseconds; alerts that arrive within this time cause one notification
@@ -88,7 +90,7 @@ function listen(events) {
     checkOutages(false);
     end.signal.addEventListener('abort', () => { source.close(); release(); });
   });
-  navigator.locks.request('auroramesh-notifications', { signal: end.signal }, open)
+  painted.then(() => navigator.locks.request('auroramesh-notifications', { signal: end.signal }, open))
     .catch((e) => { if (e.name !== 'AbortError') throw e; });
   return () => end.abort();
 }
