@@ -49,8 +49,8 @@ func TestReleasedAndCurrentSitesJoinEachOther(t *testing.T) {
 	})
 }
 
-// TestPartlyUpgradedMeshOfManySitesCatchesUp has enough sites for the current ones to reduce their idle work.
-func TestPartlyUpgradedMeshOfManySitesCatchesUp(t *testing.T) {
+// The mesh has so many sites that those of the current version reduce their idle work.
+func TestPartlyUpgradedMeshSharesAlertsAfterEachSiteIsKilled(t *testing.T) {
 	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
 		for name, binary := range map[string][2]string{
 			"released primary": {released, current}, "current primary": {current, released},
@@ -61,7 +61,7 @@ func TestPartlyUpgradedMeshOfManySitesCatchesUp(t *testing.T) {
 					token := sites[0].run(t, binary[0], "invite", fmt.Sprintf("site-%c", 'a'+i), "--token-only")
 					sites = append(sites, serveSite(t, binary[i%2], joinSite(t, r, binary[i%2], token)))
 				}
-				// Each site raises its alert after another fault. The primary is killed last.
+				// After each restart, the next site raises an alert. The primary is killed last.
 				for i, s := range slices.Backward(sites) {
 					for _, s := range sites {
 						s.waitForHealthyLinks(t, len(sites)-1)

@@ -79,7 +79,7 @@ func startServer(s settings.Settings) string {
 	}
 	start := "Start its service, or run"
 	if deployed {
-		start = "Start the site with auroramesh serve, or its service. For a separate NATS server, run"
+		start = "Start the site with auroramesh serve or as a service. For a separate NATS server, run"
 		dir = "the directory of the site"
 		if file := cmp.Or(s.NATSCA, s.NATSNkey); file != "" {
 			dir = filepath.Dir(file)
