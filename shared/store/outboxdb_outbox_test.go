@@ -18,6 +18,7 @@ func TestOutboxOnEveryDatabase(t *testing.T) {
 		sequencesOfPublishedAlertsAreStored,
 		sharingIsRecordedInOneTransaction,
 		outboxIDsAreNeverReused,
+		newMessageWithIDOfLostOneStaysInOutbox,
 		forwardedMessageKeepsProof,
 		oldForwardRecordsAreDeleted,
 	)
@@ -182,6 +183,27 @@ func outboxIDsAreNeverReused(t *testing.T, f dbtest.Fixture) {
 		seen[id] = true
 		dbtest.ClearOutbox(t, s)
 	}
+}
+
+// A relay reads a message from one server, and deletes it at a replica that has given its ID to another message.
+func newMessageWithIDOfLostOneStaysInOutbox(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	for i, id := range []string{"replicated", "new"} {
+		at := dbtest.After(time.Duration(i) * time.Minute)
+		if _, _, err := s.RaiseAlert(t.Context(), dbtest.AlertOf(t, id, at), []store.Outgoing{{MsgID: id}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	queued := dbtest.Must(s.Outbox(t.Context(), 10))(t)
+	lost := store.Confirmed{Queued: store.Queued{
+		ID: queued[1].ID, Outgoing: store.Outgoing{MsgID: "lost"}, QueuedAt: dbtest.After(time.Second),
+	}}
+	gone := dbtest.Must(s.Published(t.Context(), dbtest.T0, []store.Confirmed{{Queued: queued[0]}, lost}))(t)
+	dbtest.Equal(t, "messages that were gone", gone, []store.Confirmed{lost})
+	dbtest.Equal(t, "remaining messages", dbtest.Messages(t, s), []string{"new"})
+
+	dbtest.Must(s.Published(t.Context(), dbtest.T0, []store.Confirmed{{Queued: store.Queued{ID: queued[1].ID}}}))(t)
+	dbtest.Equal(t, "after a call with the ID alone", dbtest.Messages(t, s), []string(nil))
 }
 
 // forwardedMessage returns the message that forwards a version of an alert of site-b.

@@ -57,15 +57,13 @@ func (s Tables) Published(ctx context.Context, at time.Time, done []Confirmed) (
 	if len(done) == 0 {
 		return nil, nil
 	}
-	ids := make([]int64, len(done))
 	type key struct {
 		alert   string
 		peer    federation.SiteID
 		version int
 	}
 	newest := make(map[key]PublishedRow, len(done)) // a statement must not write the same row twice
-	for i, d := range done {
-		ids[i] = d.ID
+	for _, d := range done {
 		k := key{d.AlertID, d.Peer, d.Version}
 		if d.AlertID == "" || d.Sequence == 0 { // an event, or a message that only withdrew an alert
 			continue
@@ -86,13 +84,7 @@ func (s Tables) Published(ctx context.Context, at time.Time, done []Confirmed) (
 	err = s.db.Piped(ctx, "clearing the outbox", func(_ context.Context, p *sqldb.Pipe) error {
 		// The commit need not wait for the disk: if a crash undoes it, the messages are published again with the same IDs.
 		p.AsyncCommit()
-		p.Add(sqldb.Statement{
-			Query: "DELETE FROM outbox WHERE id = ANY($1) RETURNING id", Args: []any{ids}, Unprepared: true, Row: readID,
-			Alone: func(ctx context.Context, tx bun.Tx) error {
-				return sqldb.ReadRows(tx.Tx.QueryContext(ctx, tx.NewDelete().Model((*Row)(nil)).Where("id IN ?",
-					bun.Tuple(ids)).Returning("id").String()))(readID)
-			},
-		})
+		p.Add(deleteQueued(done, readID))
 		if len(published) == 0 {
 			return nil
 		}
@@ -107,6 +99,36 @@ func (s Tables) Published(ctx context.Context, at time.Time, done []Confirmed) (
 		return nil, err
 	}
 	return slices.DeleteFunc(slices.Clone(done), func(d Confirmed) bool { return deleted[d.ID] }), nil
+}
+
+// deleteQueued returns the statement that deletes messages from the outbox, and passes the deleted IDs to read.
+//
+// The ID alone does not identify a message: after a failover, a replica that lagged gives the IDs of lost messages to
+// new ones. So the statement also compares the times at which they were queued, unless the caller has set none.
+func deleteQueued(done []Confirmed, read func(scan func(...any) error) error) sqldb.Statement {
+	ids, times := make([]int64, len(done)), []time.Time{}
+	for i, d := range done {
+		if ids[i] = d.ID; !d.QueuedAt.IsZero() {
+			times = append(times, d.QueuedAt)
+		}
+	}
+	times = slices.CompactFunc(times, time.Time.Equal) // the messages of one transaction have the same time
+	return sqldb.Statement{
+		Query: "DELETE FROM outbox WHERE id = ANY($1) AND " +
+			"(queued_at = ANY($2::timestamptz[]) OR cardinality($2) = 0) RETURNING id",
+		Args: []any{ids, times}, Unprepared: true, Row: read,
+		Alone: func(ctx context.Context, tx bun.Tx) error {
+			q := tx.NewDelete().Model((*Row)(nil)).Where("id IN ?", bun.Tuple(ids)).Returning("id")
+			if len(times) > 0 {
+				stamps := make([]sqldb.Timestamp, len(times))
+				for i, at := range times {
+					stamps[i] = sqldb.Stamp(at)
+				}
+				q = q.Where("queued_at IN ?", bun.Tuple(stamps))
+			}
+			return sqldb.ReadRows(tx.Tx.QueryContext(ctx, q.String()))(read)
+		},
+	}
 }
 
 // Place is the position in the stream at which a version of an alert was published.
