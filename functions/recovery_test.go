@@ -54,6 +54,32 @@ func TestLostAlertBeginsOneRecoveryThatReplaysLaterEvents(t *testing.T) {
 	equal(t, "replayed", replayed, []string{"stored"})
 }
 
+func TestReplayStartsAgainIfItsWorkGoesBackWithDatabase(t *testing.T) {
+	t.Parallel()
+	st, bus, ctx := storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "test"), t.Context()
+	events, err := bus.JetStream().CreateStream(ctx, stream.Events(own))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = bus.JetStream().Publish(ctx, subject.Event(own, federation.CaseUpdated), []byte(`{"case_id":"c"}`))
+	equal(t, "publishing", err, nil)
+	equal(t, "the replica", st.ChangeRecoveryState(ctx, func(s *store.RecoveryState) {
+		s.Events = store.StreamPosition{Created: events.CachedInfo().Created}
+		s.Handled = map[string]uint64{subject.NotifyConsumer: 0}
+	}), nil)
+	r, replays := recovery.New(st, bus, noLog, time.Now), 0
+	equal(t, "request", r.RequestReplay(ctx), nil)
+	for range 3 {
+		equal(t, "replay", r.Replay(ctx, subject.NotifyConsumer, func(ctx context.Context, _ []recovery.Event) error {
+			if replays++; replays == 1 { // a failover between the work and the record of its progress
+				return r.RequestReplay(ctx)
+			}
+			return nil
+		}), nil)
+	}
+	equal(t, "replays", replays, 2)
+}
+
 func TestRestrictionIsConfirmedOnlyWithItsCopy(t *testing.T) {
 	t.Parallel()
 	st, bus := storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "test")

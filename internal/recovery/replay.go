@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -32,7 +33,7 @@ func requestReplay(state *store.RecoveryState) {
 	after := map[string]uint64{}
 	maps.Copy(after, state.Handled)
 	maps.Copy(after, state.Replay) // these are older
-	state.Replay = after
+	state.Replay, state.ReplayID = after, rand.Text()
 }
 
 // Replay passes events to handle that a consumer has acknowledged, but whose work went back with the database. It does
@@ -48,11 +49,13 @@ func (s Site) Replay(ctx context.Context, consumer string, handle func(context.C
 	if err != nil {
 		return err
 	}
-	// advance stores the progress, unless the database has gone back again.
+	// advance stores the progress, unless the database has gone back again. It may then have the same position, but
+	// lack the work.
+	request := state.ReplayID
 	advance := func(to uint64, isEnd bool) error {
 		defer func() { after = to }()
 		return s.store.ChangeRecoveryState(ctx, func(state *store.RecoveryState) {
-			if stored, ok := state.Replay[consumer]; ok && stored == after {
+			if stored, ok := state.Replay[consumer]; ok && stored == after && state.ReplayID == request {
 				if state.Replay[consumer] = to; isEnd {
 					delete(state.Replay, consumer)
 				}

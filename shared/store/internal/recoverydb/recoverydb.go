@@ -27,6 +27,8 @@ type State struct {
 	Handled map[string]uint64 `json:"handled,omitempty"`
 	// Replay has the sequence after which a consumer must handle its events again.
 	Replay map[string]uint64 `json:"replay,omitempty"`
+	// ReplayID changes with each request for a replay.
+	ReplayID string `json:"replay_id,omitempty"`
 	// Reread has the cursor from which a source must read again.
 	Reread map[string]string `json:"reread,omitempty"`
 	// IsRestored is set from a restore until the next start.
