@@ -49,8 +49,8 @@ func (s Site) Replay(ctx context.Context, consumer string, handle func(context.C
 	if err != nil {
 		return err
 	}
-	// advance stores the progress, unless the database has gone back again. It may then have the same position, but
-	// lack the work.
+	// advance stores the progress, unless the database has gone back again. Such a database can contain the same
+	// position without the work that this replay has done since.
 	request := state.ReplayID
 	advance := func(to uint64, isEnd bool) error {
 		defer func() { after = to }()
