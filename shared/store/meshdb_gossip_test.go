@@ -21,6 +21,7 @@ func TestGossipOnEveryDatabase(t *testing.T) {
 		announcedShutdownTakesSiteAndLinkDown,
 		ownSiteIsListedFirst,
 		firstGossipCreatesPeer,
+		newPeerIsKnownTogetherWithItsLog,
 		staleGossipChangesNothing,
 		olderHeartbeatIsAcceptedAfterSilence,
 		nameOfAnotherSiteIsReplacedByID,
@@ -252,6 +253,18 @@ func firstGossipCreatesPeer(t *testing.T, f dbtest.Fixture) {
 	})
 	dbtest.Equal(t, "the next gossip", dbtest.MustRecordGossip(t, s,
 		dbtest.GossipOf("site-b", dbtest.After(12*time.Second)), dbtest.After(15*time.Second)), store.GossipResult{})
+}
+
+func newPeerIsKnownTogetherWithItsLog(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	current, older := dbtest.GossipOf("site-b", dbtest.T0), dbtest.GossipOf("site-old", dbtest.T0)
+	current.LogPosition = new(int64(3))
+	dbtest.MustRecordGossip(t, s, current, dbtest.T0)
+	dbtest.MustRecordGossip(t, s, older, dbtest.T0)
+	dbtest.Equal(t, "the peers with a log", dbtest.Must(s.PeersWithLog(t.Context()))(t), []federation.SiteID{"site-b"})
+	if !dbtest.Must(s.RecordLogPositions(t.Context(), map[federation.SiteID]int64{"site-b": 3}))(t) {
+		t.Error("the entries of the new peer count as read")
+	}
 }
 
 func staleGossipChangesNothing(t *testing.T, f dbtest.Fixture) {

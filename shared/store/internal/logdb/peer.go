@@ -100,28 +100,34 @@ func (s Tables) RecordLogPositions(ctx context.Context,
 	for _, r := range rows {
 		known[r.Peer] = r
 	}
-	var changed []PeerRow
+	changed := map[federation.SiteID]int64{}
 	for _, p := range peers {
 		position := announced[p]
 		r := known[p]
 		isBehind = isBehind || r.Read != position
 		if r.Announced == nil || *r.Announced != position || r.Waiting {
-			changed = append(changed, PeerRow{Peer: p, Announced: &position})
+			changed[p] = position
 		}
 	}
 	if len(changed) == 0 {
 		return isBehind, nil
 	}
 	err = s.db.Write(ctx, "recording the positions of site logs", func(ctx context.Context, tx bun.Tx) error {
-		for i := range changed {
-			if _, err := tx.NewInsert().Model(&changed[i]).On("CONFLICT (peer) DO UPDATE").Set("announced = EXCLUDED.announced").
-				Set("waiting = EXCLUDED.waiting").Exec(ctx); err != nil {
-				return err
-			}
-		}
-		return nil
+		return SavePositions(ctx, tx, changed)
 	})
 	return isBehind, err
+}
+
+// SavePositions writes the positions that peers have announced. It locks the rows in the order of the peers.
+func SavePositions(ctx context.Context, tx bun.Tx, announced map[federation.SiteID]int64) error {
+	for _, p := range slices.Sorted(maps.Keys(announced)) {
+		row := &PeerRow{Peer: p, Announced: new(announced[p])}
+		if _, err := tx.NewInsert().Model(row).On("CONFLICT (peer) DO UPDATE").Set("announced = EXCLUDED.announced").
+			Set("waiting = EXCLUDED.waiting").Exec(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // LogRead says from which position this site reads the log of a peer.

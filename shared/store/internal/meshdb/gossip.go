@@ -11,6 +11,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -39,6 +40,9 @@ type GossipResult struct {
 //
 // An older heartbeat never overwrites a newer one (see [federation.Gossip.Follows]), even if two replicas store
 // heartbeats at the same time. The outbox gets an event for each change.
+//
+// A new peer is stored together with the position of its site log, because a known peer without one counts as an older
+// version. The caller stores later positions with [logdb.Tables.RecordLogPositions].
 func (s Tables) RecordGossips(ctx context.Context, own federation.SiteID, gossips []federation.Gossip, at time.Time,
 	t federation.Thresholds) (results []GossipResult, err error) {
 	heard := map[federation.SiteID]bool{}
@@ -65,6 +69,7 @@ func (s Tables) RecordGossips(ctx context.Context, own federation.SiteID, gossip
 		var out []outboxdb.Outgoing
 		var changes []Change
 		var violations []federation.Violation
+		newLogs := map[federation.SiteID]int64{}
 		for i, g := range gossips {
 			if user, used := names[g.SiteName]; used && user != g.SiteID {
 				violations = append(violations, federation.Violation{Site: g.SiteID, Kind: federation.TakenSiteName,
@@ -76,6 +81,9 @@ func (s Tables) RecordGossips(ctx context.Context, own federation.SiteID, gossip
 			results[i] = known[g.SiteID].apply(g, own, cmp.Or(g.ArrivedAt, at), t)
 			if results[i].FirstSeen {
 				out = append(out, firstSeenEvent(own, g.SiteID, at))
+				if g.LogPosition != nil {
+					newLogs[g.SiteID] = *g.LogPosition
+				}
 			}
 			changes = append(changes, results[i].Transitions...)
 		}
@@ -99,6 +107,9 @@ func (s Tables) RecordGossips(ctx context.Context, own federation.SiteID, gossip
 					return err
 				}
 			}
+		}
+		if err := logdb.SavePositions(ctx, tx, newLogs); err != nil {
+			return err
 		}
 		if err := outboxdb.Enqueue(ctx, tx, at, out...); err != nil {
 			return err
