@@ -205,18 +205,18 @@ func (r *meshRun) restartPrimary(ctx context.Context) error {
 		return err
 	}
 	r.sites[0].kill()
+	r.journal.setStopped(r.sites[0].id)
 	killed := time.Now()
 	if err := r.work(ctx, r.sites[1:], r.turns/2, outageBatch); err != nil {
 		return err
 	}
-	r.journal.setRunning(len(r.sites) - 1)
 	alerts, notes, err := r.waitForArrivals(ctx, killed)
 	if err != nil {
 		return err
 	}
 	r.record("without the primary, slowest alert (s)", percentile(alerts.delays, 1).Seconds())
 	r.record("without the primary, slowest note (s)", percentile(notes.delays, 1).Seconds())
-	r.journal.setRunning(len(r.sites))
+	r.journal.setStopped("")
 	return r.measureCatchUp(ctx, "after the restart", started, func() error { return r.sites[0].serve(ctx) })
 }
 

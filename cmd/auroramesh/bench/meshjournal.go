@@ -17,7 +17,8 @@ import (
 // stream. An alert gets at most one note and no other change, so its title identifies both.
 type journal struct {
 	mu            sync.Mutex
-	sites         int                 // how many must report each alert and note
+	sites         int
+	stopped       federation.SiteID   // the site that does not run, or empty
 	alerts, notes map[string]*written // by the title of the alert
 }
 
@@ -41,10 +42,11 @@ func newWritten(origin federation.SiteID) *written {
 	return &written{origin: origin, at: time.Now(), arrivals: map[federation.SiteID]siteArrival{}}
 }
 
-func (j *journal) setRunning(sites int) {
+// setStopped records which site does not run. An empty ID means that all run.
+func (j *journal) setStopped(site federation.SiteID) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.sites = sites
+	j.stopped = site
 }
 
 // addAlert records that a site is about to raise an alert.
@@ -55,12 +57,12 @@ func (j *journal) addAlert(site federation.SiteID, title string) {
 }
 
 // addNote records that a site is about to write a note. It chooses an alert of another site that all sites have, and
-// returns its title and its ID at the site.
+// returns its title and its ID at the site. The origin of the alert must run, because it forwards the note.
 func (j *journal) addNote(site federation.SiteID) (title, alertID string, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for title, a := range j.alerts {
-		if a.origin != site && len(a.arrivals) == j.sites && j.notes[title] == nil {
+		if a.origin != site && a.origin != j.stopped && len(a.arrivals) == j.sites && j.notes[title] == nil {
 			j.notes[title] = newWritten(site)
 			return title, a.arrivals[site].alertID, nil
 		}
@@ -95,12 +97,16 @@ type arrivalSummary struct {
 func (j *journal) since(from time.Time) (alerts, notes arrivalSummary) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	running := j.sites
+	if j.stopped != "" {
+		running--
+	}
 	summarise := func(all map[string]*written) (s arrivalSummary) {
 		for _, w := range all {
 			if w.at.Before(from) {
 				continue
 			}
-			s.missing += j.sites - len(w.arrivals)
+			s.missing += running - len(w.arrivals)
 			for site, a := range w.arrivals {
 				if site != w.origin {
 					s.delays = append(s.delays, a.at.Sub(w.at))

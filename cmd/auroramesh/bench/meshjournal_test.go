@@ -46,3 +46,29 @@ func TestJournalCountsOneArrivalPerSite(t *testing.T) {
 		t.Errorf("got the delays %v, want only that of the secondary", alerts.delays)
 	}
 }
+
+func TestJournalExpectsNothingOfStoppedSite(t *testing.T) {
+	t.Parallel()
+	j := newJournal(2)
+	stored := func(title string, sites ...federation.SiteID) {
+		for _, site := range sites {
+			j.observe(site, federation.Event{Kind: federation.AlertStored, Alert: &federation.Alert{Title: title}})
+		}
+	}
+	j.addAlert(primary, "before")
+	stored("before", primary, secondary)
+	j.setStopped(primary)
+	stopped := time.Now()
+	if title, _, err := j.addNote(secondary); err == nil {
+		t.Errorf("got the alert %q for a note, but its origin cannot forward the note", title)
+	}
+	j.addAlert(secondary, "during")
+	stored("during", secondary)
+	if alerts, _ := j.since(stopped); alerts.missing != 0 {
+		t.Errorf("%d alerts are missing while the primary is stopped, want 0", alerts.missing)
+	}
+	j.setStopped("")
+	if alerts, _ := j.since(stopped); alerts.missing != 1 {
+		t.Errorf("%d alerts are missing after its start, want 1", alerts.missing)
+	}
+}
