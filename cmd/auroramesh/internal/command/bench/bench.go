@@ -42,7 +42,7 @@ because a busy machine slows both sides.
 The goal of a workload applies to its own value, not to the ratio.
 
 All workloads at scale 1 take hours: detect-alarms alone takes ten minutes in each
-of five rounds. One round at scale 0.01, as in the first example, takes about five
+of five rounds. One round at scale 0.01, as in the first example, takes five to ten
 minutes on two cores. Ctrl-C prints the results so far.
 
 Examples:
