@@ -153,23 +153,21 @@ func TestRelayRejectsGatewayFromSite(t *testing.T) {
 	}
 }
 
-// This documents a limitation of the NATS server. If a gateway is interrupted, the relay does not tell its sites that
-// the subscribers in the other region are gone. A request then times out instead of failing immediately, as it does if
-// a leafnode is interrupted, and a link is down only when the heartbeat is late. The outdated interest remains after
-// the gateway is restored, until the leafnode of the requesting site reconnects.
-func TestRequestTimesOutWhileGatewayIsInterrupted(t *testing.T) {
+// If a gateway is interrupted, the relay tells its sites that the subscribers in the other region are gone. So their
+// links are down at once, as if a leafnode were interrupted. This needs nats-server 2.15.3.
+func TestRequestHasNoRespondersWhileGatewayIsInterrupted(t *testing.T) {
 	t.Parallel()
 	r := newRegions(t, "site-b", "site-c")
 	b, c := r.site(t, "site-b", r.northAt), r.site(t, "site-c", r.southAt)
 	respond(t, c.end, subject.Echo("site-c"), "site-c")
 	awaitEcho(t, b.end, "site-c", nil)
 	r.cut(t)
-	awaitEcho(t, b.end, "site-c", natsgo.ErrTimeout)
+	awaitEcho(t, b.end, "site-c", natsgo.ErrNoResponders)
 	r.heal(t)
 	awaitEcho(t, b.end, "site-c", nil)
 	c.server.Shutdown()
 	natstest.Eventually(t, "site-c is disconnected", func() bool { return r.south.NumLeafNodes() == 0 })
-	awaitEcho(t, b.end, "site-c", natsgo.ErrTimeout)
+	awaitEcho(t, b.end, "site-c", natsgo.ErrNoResponders)
 	b.server.Shutdown()
 	awaitEcho(t, r.site(t, "site-b", r.northAt).end, "site-c", natsgo.ErrNoResponders)
 }

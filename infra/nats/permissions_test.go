@@ -200,8 +200,8 @@ func TestPrimaryRejectsPublishingOutsideOfPermissions(t *testing.T) {
 	}
 }
 
-// NATS permissions do not apply to acknowledgements from a leafnode. The mappings of the deployed configuration must
-// keep them from reaching a consumer of the primary or of another secondary.
+// The primary disconnects a site that acknowledges under $JS.ACK. Before nats-server 2.15.3, permissions do not apply to
+// these subjects, so the mappings of the deployed configuration must also keep them from reaching any consumer.
 func TestAcknowledgementInNameOfAnotherSiteIsIgnored(t *testing.T) {
 	t.Parallel()
 	r, pairs := newRealm(t, "site-b", "site-c")
@@ -220,14 +220,19 @@ func TestAcknowledgementInNameOfAnotherSiteIsIgnored(t *testing.T) {
 		s := createStream(t, at, peer.site)
 		held := pull(t, at, peer, string(peer.site))
 		w := r.connectRaw(t, pairs["site-c"], "site-c").awaitPong(t)
-		w.send(t, msg(held.Reply(), "", "+ACK"), msg(subject.Health("site-c"), "", "next"), "PING")
-		w.awaitPong(t)
-		natstest.Eventually(t, "the next message of site-c arrives at site-b", func() bool {
-			m, err := atB.NextMsg(20 * time.Millisecond)
-			if err != nil { // the subscription may not have reached the primary yet
-				w.send(t, msg(held.Reply(), "", "+ACK"), msg(subject.Health("site-c"), "", "next"))
+		w.send(t, msg(held.Reply(), "", "+ACK"), "PING")
+		if w.readUntil("PONG") != "" {
+			t.Errorf("site-c stays connected after it has acknowledged an alert of %s", origin)
+		}
+		// No permission stops a client of the primary, so its acknowledgement meets the mappings.
+		natstest.Eventually(t, "the message after the acknowledgement arrives at site-b", func() bool {
+			for _, m := range [][2]string{{held.Reply(), "+ACK"}, {subject.Health("site-a"), string(origin)}} {
+				if err := r.hub.nc.Publish(m[0], []byte(m[1])); err != nil {
+					t.Fatal(err)
+				}
 			}
-			return err == nil && string(m.Data) == "next"
+			m, err := atB.NextMsg(20 * time.Millisecond) // the subscription may not have reached the primary yet
+			return err == nil && string(m.Data) == string(origin)
 		})
 		if n := pending(t, s, string(peer.site)); n != 1 {
 			t.Errorf("%s has %d unacknowledged alerts for %s, want 1", origin, n, peer.site)
