@@ -70,12 +70,17 @@ func loadModule(t *testing.T, dir string) module {
 			}
 			syntax = append(syntax, file)
 		}
-		checked, err := (&types.Config{Importer: all, IgnoreFuncBodies: true}).Check(p.PkgPath, files, syntax, nil)
+		// Other modules cannot spell the path of an internal package, so it may move to another folder.
+		path, internal := p.PkgPath, strings.Contains(p.PkgPath+"/", "/internal/")
+		if internal {
+			path = modulePath + "internal/" + p.Name
+		}
+		checked, err := (&types.Config{Importer: all, IgnoreFuncBodies: true}).Check(path, files, syntax, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		all[p.PkgPath] = checked
-		if !strings.Contains(p.PkgPath+"/", "/internal/") {
+		if !internal {
 			importable[p.PkgPath] = checked
 		}
 	}

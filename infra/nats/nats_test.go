@@ -145,7 +145,7 @@ func functions(t *testing.T) []string {
 	}
 	var names []string
 	for _, e := range entries {
-		if e.IsDir() {
+		if e.IsDir() && e.Name() != "internal" {
 			names = append(names, e.Name())
 		}
 	}

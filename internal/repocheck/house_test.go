@@ -215,7 +215,7 @@ func forbidden(f file, inner string) string {
 	case within(f.dir(), "functions/gateway") && !f.test && within(inner, "shared/store"):
 		return "the gateway has no database connection; it asks the function that has one"
 	case strings.HasPrefix(f.dir(), "functions/") && !f.test &&
-		within(inner, "functions") && !within(inner, function(f.dir())):
+		within(inner, "functions") && !within(inner, function(f.dir())) && !within(inner, "functions/internal"):
 		return "a function never imports another; it sends a request (shared/ask) or publishes (shared/subject)"
 	}
 	return ""
