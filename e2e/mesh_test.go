@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/demo"
-	"github.com/auroramesh/auroramesh/internal/migrated"
+	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/functions"
-	"github.com/auroramesh/auroramesh/internal/testprogram"
+	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/recovery"
-	"github.com/auroramesh/auroramesh/internal/restriction"
+	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/store"
 )

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/demofile"
-	"github.com/auroramesh/auroramesh/internal/testprogram"
+	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/testprogram"
+	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/sitetest"

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 )
 
 // program is a process that is restarted if it ends by itself, as by a service manager.

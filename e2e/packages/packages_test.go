@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 )
 
 // installReleased installs the package of a released version, sets up a primary as the manual of 0.2.0 does, and stores

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 )
 
 // TestTutorialWorksWithSuricata runs docs/connect/tutorial.md as it is written, as a user with sudo and with Debian's

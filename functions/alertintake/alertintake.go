@@ -15,8 +15,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/auroramesh/auroramesh/internal/eventwake"
-	"github.com/auroramesh/auroramesh/internal/owncall"
+	"github.com/auroramesh/auroramesh/functions/internal/eventwake"
+	"github.com/auroramesh/auroramesh/functions/internal/owncall"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

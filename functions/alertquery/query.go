@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/match"
-	grammar "github.com/auroramesh/auroramesh/internal/query"
+	"github.com/auroramesh/auroramesh/internal/rules/match"
+	grammar "github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"

@@ -3,7 +3,7 @@ package alertquery
 import (
 	"context"
 
-	grammar "github.com/auroramesh/auroramesh/internal/query"
+	grammar "github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/internal/streamscan"
+	"github.com/auroramesh/auroramesh/internal/kit/streamscan"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

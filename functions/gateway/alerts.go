@@ -15,8 +15,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/auroramesh/auroramesh/internal/raisebatch"
-	"github.com/auroramesh/auroramesh/internal/traceparent"
+	"github.com/auroramesh/auroramesh/internal/kit/traceparent"
+	"github.com/auroramesh/auroramesh/internal/source/raisebatch"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"

@@ -18,7 +18,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	fastjson "github.com/go-json-experiment/json/v1"
 
-	"github.com/auroramesh/auroramesh/internal/timetext"
+	"github.com/auroramesh/auroramesh/internal/kit/timetext"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

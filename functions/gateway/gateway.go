@@ -27,9 +27,9 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
-	"github.com/auroramesh/auroramesh/internal/functionlist"
-	"github.com/auroramesh/auroramesh/internal/linkmetrics"
-	"github.com/auroramesh/auroramesh/internal/mappingdir"
+	"github.com/auroramesh/auroramesh/functions/internal/functionlist"
+	"github.com/auroramesh/auroramesh/internal/mesh/linkmetrics"
+	"github.com/auroramesh/auroramesh/internal/source/mappingdir"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/certificate"

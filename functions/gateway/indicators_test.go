@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/blocklist"
+	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

@@ -16,8 +16,8 @@ import (
 	"github.com/pquerna/otp/totp"
 
 	app "github.com/auroramesh/auroramesh/app/site"
-	"github.com/auroramesh/auroramesh/internal/people"
-	"github.com/auroramesh/auroramesh/internal/role"
+	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"

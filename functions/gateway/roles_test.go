@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
-	"github.com/auroramesh/auroramesh/internal/role"
+	"github.com/auroramesh/auroramesh/internal/rules/role"
 )
 
 // Each route needs a line in testdata/roles.txt, so that somebody has decided who may use it.

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
-	"github.com/auroramesh/auroramesh/internal/role"
+	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/settings"

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
-	"github.com/auroramesh/auroramesh/internal/people"
+	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"

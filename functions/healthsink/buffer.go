@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/pace"
+	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

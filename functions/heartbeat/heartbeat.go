@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/pace"
-	"github.com/auroramesh/auroramesh/internal/uplink"
+	"github.com/auroramesh/auroramesh/functions/internal/uplink"
+	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

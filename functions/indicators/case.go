@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/caseioc"
-	"github.com/auroramesh/auroramesh/internal/label"
-	"github.com/auroramesh/auroramesh/internal/shortid"
+	"github.com/auroramesh/auroramesh/internal/indicator/caseioc"
+	"github.com/auroramesh/auroramesh/internal/kit/shortid"
+	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/indicatorimport"
+	"github.com/auroramesh/auroramesh/internal/indicator/indicatorimport"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

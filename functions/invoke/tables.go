@@ -1,7 +1,7 @@
 package invoke
 
 import (
-	"github.com/auroramesh/auroramesh/internal/sighting"
+	"github.com/auroramesh/auroramesh/functions/internal/sighting"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 

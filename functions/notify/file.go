@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
-	"github.com/auroramesh/auroramesh/internal/query"
-	"github.com/auroramesh/auroramesh/internal/reload"
+	"github.com/auroramesh/auroramesh/internal/kit/reload"
+	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
-	"github.com/auroramesh/auroramesh/internal/label"
 	"github.com/auroramesh/auroramesh/internal/recovery"
+	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
-	"github.com/auroramesh/auroramesh/internal/findings"
+	"github.com/auroramesh/auroramesh/internal/mesh/findings"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 )
 
 const (

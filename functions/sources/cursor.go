@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/logfile"
-	"github.com/auroramesh/auroramesh/internal/poll"
+	"github.com/auroramesh/auroramesh/internal/source/logfile"
+	"github.com/auroramesh/auroramesh/internal/source/poll"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/logfile"
-	"github.com/auroramesh/auroramesh/internal/raisebatch"
+	"github.com/auroramesh/auroramesh/internal/source/logfile"
+	"github.com/auroramesh/auroramesh/internal/source/raisebatch"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/sensor"

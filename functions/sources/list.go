@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/backoff"
-	"github.com/auroramesh/auroramesh/internal/indicatorimport"
+	"github.com/auroramesh/auroramesh/internal/indicator/indicatorimport"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/source"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/backoff"
-	"github.com/auroramesh/auroramesh/internal/raisebatch"
-	"github.com/auroramesh/auroramesh/internal/syslog"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/source/raisebatch"
+	"github.com/auroramesh/auroramesh/internal/source/syslog"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/sensor"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/poll"
+	"github.com/auroramesh/auroramesh/internal/source/poll"
 	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 

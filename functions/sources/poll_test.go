@@ -17,8 +17,8 @@ import (
 	"time"
 
 	app "github.com/auroramesh/auroramesh/app/site"
-	"github.com/auroramesh/auroramesh/internal/poll"
-	"github.com/auroramesh/auroramesh/internal/poll/polltest"
+	"github.com/auroramesh/auroramesh/internal/source/poll"
+	"github.com/auroramesh/auroramesh/internal/source/poll/polltest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/settings"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/backoff"
-	"github.com/auroramesh/auroramesh/internal/raisebatch"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/source/raisebatch"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

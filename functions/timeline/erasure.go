@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/backoff"
-	"github.com/auroramesh/auroramesh/internal/restriction"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/outbox"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/testprogram"
+	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 )
 
 func TestSystemdUnitsAreHardened(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/clock"
+	"github.com/auroramesh/auroramesh/internal/recovery/clock"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/store"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 )
 
 // goFileOrCode matches the name of a Go file in the text of a page, or a block of Go code.

@@ -242,10 +242,10 @@ func TestFederationPackageDoesNoIO(t *testing.T) {
 		for _, imported := range f.imports {
 			first, _, _ := strings.Cut(imported, "/")
 			switch {
-			case imported == module+"shared/fault", imported == module+"internal/defang":
+			case imported == module+"shared/fault", imported == module+"internal/kit/defang":
 			case slices.Contains(domainTables, imported):
 			case strings.Contains(first, "."):
-				t.Errorf("%s imports %s: shared/federation may only import the standard library, shared/fault, internal/defang and domainTables",
+				t.Errorf("%s imports %s: shared/federation may only import the standard library, shared/fault, internal/kit/defang and domainTables",
 					f.path, imported)
 			case slices.Contains(io, imported):
 				t.Errorf("%s imports %s: shared/federation does no I/O", f.path, imported)

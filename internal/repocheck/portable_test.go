@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/tools/go/packages"
 
-	"github.com/auroramesh/auroramesh/internal/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 )
 
 // A build for another system compiles all dependencies again, which takes minutes. This test only checks the types.

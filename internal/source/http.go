@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/headerlines"
+	"github.com/auroramesh/auroramesh/internal/source/headerlines"
 )
 
 // readSecret returns the content of a file without the spaces around it. The parameter field names the file in errors.

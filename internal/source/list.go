@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/indicatorimport"
-	"github.com/auroramesh/auroramesh/internal/label"
-	"github.com/auroramesh/auroramesh/internal/retryafter"
+	"github.com/auroramesh/auroramesh/internal/indicator/indicatorimport"
+	"github.com/auroramesh/auroramesh/internal/kit/retryafter"
+	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/feed"

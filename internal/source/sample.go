@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/poll"
+	"github.com/auroramesh/auroramesh/internal/source/poll"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/sensor"
 )

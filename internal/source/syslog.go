@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/auroramesh/auroramesh/internal/syslog"
+	"github.com/auroramesh/auroramesh/internal/source/syslog"
 	"github.com/auroramesh/auroramesh/shared/certfile"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/sensor"

@@ -6,8 +6,8 @@ import (
 	"net/url"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
-	"github.com/auroramesh/auroramesh/internal/people"
-	"github.com/auroramesh/auroramesh/internal/role"
+	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/rules/role"
 )
 
 const peoplePath = "/api/v1/access/people"

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/atomicfile"
-	"github.com/auroramesh/auroramesh/internal/filelock"
-	"github.com/auroramesh/auroramesh/internal/owner"
+	"github.com/auroramesh/auroramesh/internal/kit/atomicfile"
+	"github.com/auroramesh/auroramesh/internal/kit/filelock"
+	"github.com/auroramesh/auroramesh/internal/kit/owner"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

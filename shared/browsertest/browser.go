@@ -8,7 +8,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/auroramesh/auroramesh/internal/testprogram"
+	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 )
 
 // Browser is a profile of Chromium. It shares no cookies, storage or connections with other profiles.

@@ -30,7 +30,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"github.com/auroramesh/auroramesh/internal/testprogram"
+	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 )
 
 // EnvRequire is the environment variable that lists the programs whose tests must not be skipped.

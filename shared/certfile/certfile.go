@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/auroramesh/auroramesh/internal/reload"
+	"github.com/auroramesh/auroramesh/internal/kit/reload"
 )
 
 // Files is a pair of a certificate file and a key file.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/auroramesh/auroramesh/internal/defang"
+	"github.com/auroramesh/auroramesh/internal/kit/defang"
 )
 
 // IOCType is the type of an IOC.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/defang"
+	"github.com/auroramesh/auroramesh/internal/kit/defang"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

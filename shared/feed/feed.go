@@ -22,8 +22,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/label"
-	"github.com/auroramesh/auroramesh/internal/reserved"
+	"github.com/auroramesh/auroramesh/internal/kit/reserved"
+	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

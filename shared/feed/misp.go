@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/label"
-	"github.com/auroramesh/auroramesh/internal/misp"
+	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/shared/internal/misp"
 )
 
 // mispText is a string, a number or a boolean. The versions of MISP differ in which of them they write.

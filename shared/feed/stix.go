@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/label"
-	"github.com/auroramesh/auroramesh/internal/timetext"
+	"github.com/auroramesh/auroramesh/internal/kit/timetext"
+	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/stix"
 )
 

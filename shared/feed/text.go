@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/auroramesh/auroramesh/internal/label"
+	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	sitepace "github.com/auroramesh/auroramesh/internal/pace"
+	sitepace "github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

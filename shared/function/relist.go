@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 )
 
 // relistAfter is the time for which a trigger collects announcements of new sources before it lists all sources.

@@ -14,7 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
-	"github.com/auroramesh/auroramesh/internal/jsonschema"
+	"github.com/auroramesh/auroramesh/shared/internal/jsonschema"
 )
 
 // MetadataReplica is the key of the replica ID in the metadata of a micro service. A replica is one micro service.

@@ -9,7 +9,7 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/auroramesh/auroramesh/internal/traceparent"
+	"github.com/auroramesh/auroramesh/internal/kit/traceparent"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

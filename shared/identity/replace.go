@@ -12,8 +12,8 @@ import (
 
 	"github.com/nats-io/nkeys"
 
-	"github.com/auroramesh/auroramesh/internal/atomicfile"
-	"github.com/auroramesh/auroramesh/internal/owner"
+	"github.com/auroramesh/auroramesh/internal/kit/atomicfile"
+	"github.com/auroramesh/auroramesh/internal/kit/owner"
 )
 
 // FormerFile is the name of the file with the private keys that [Replace] has replaced, one per line. While it exists,

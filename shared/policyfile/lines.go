@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/auroramesh/auroramesh/internal/yamldoc"
+	"github.com/auroramesh/auroramesh/internal/kit/yamldoc"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/yamldoc"
+	"github.com/auroramesh/auroramesh/internal/kit/yamldoc"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/period"

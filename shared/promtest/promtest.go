@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/testprogram"
+	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 )
 
 // EnvRequire is the environment variable that lists the programs whose tests must not be skipped.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
-	"github.com/auroramesh/auroramesh/internal/compression"
+	"github.com/auroramesh/auroramesh/internal/kit/compression"
 )
 
 // bufferSize is the size of read buffers in bytes.

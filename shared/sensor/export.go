@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/alertexport"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/internal/alertexport"
 )
 
 // The names of the mappings that read the exports of a site.

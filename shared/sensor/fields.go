@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/auroramesh/auroramesh/internal/label"
+	"github.com/auroramesh/auroramesh/internal/rules/label"
 )
 
 // lineFields collects the fields of a line as JSON.

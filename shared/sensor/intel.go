@@ -4,8 +4,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/misp"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/internal/misp"
 	"github.com/auroramesh/auroramesh/shared/stix"
 )
 

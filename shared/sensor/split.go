@@ -9,7 +9,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/label"
+	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 )
 
 // Tail reads a growing file. At the end of the file, Read waits for more data. After the file was rotated or truncated,

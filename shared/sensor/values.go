@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/timetext"
+	"github.com/auroramesh/auroramesh/internal/kit/timetext"
 )
 
 // The types in this file decode fields that tools write in different ways. Values that they cannot decode are empty, so

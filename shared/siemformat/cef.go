@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/alertexport"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/internal/alertexport"
 )
 
 // cefSeverities are the severities of CEF, from 0 to 10.

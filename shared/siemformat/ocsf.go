@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/alertexport"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/internal/alertexport"
 )
 
 // finding is an alert as a Detection Finding of OCSF 1.3.

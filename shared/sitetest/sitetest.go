@@ -20,8 +20,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/plaintest"
-	"github.com/auroramesh/auroramesh/internal/testpostgres"
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/testpostgres"
 	"github.com/auroramesh/auroramesh/shared/store/localpostgres"
 )
 

@@ -3,7 +3,7 @@ package stix
 import (
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/label"
+	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

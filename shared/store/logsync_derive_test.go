@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/logrules"
+	"github.com/auroramesh/auroramesh/internal/rules/logrules"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/policyfile"
 	"github.com/auroramesh/auroramesh/shared/store"

@@ -3,8 +3,8 @@ package store
 import (
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/people"
-	"github.com/auroramesh/auroramesh/internal/role"
+	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/internal/streamscan"
+	"github.com/auroramesh/auroramesh/internal/kit/streamscan"
 )
 
 // eraseBatch is the number of messages that [Erase] reads at once.

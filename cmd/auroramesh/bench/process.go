@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 )
 
 // process is a child process: this program with other arguments, or a baseline program.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 )
 
 // serfCluster is a cluster of three Serf agents on the loopback interface. Each agent is a process.

@@ -3,8 +3,8 @@ package doctor
 import (
 	"context"
 
-	"github.com/auroramesh/auroramesh/internal/enrol"
-	"github.com/auroramesh/auroramesh/internal/hubdial"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
 )
 
 // dialHubs connects to each hub of the site as its leafnode does. The site does not have to run.

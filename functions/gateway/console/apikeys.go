@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/role"
+	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"

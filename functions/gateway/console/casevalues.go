@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/caseioc"
-	"github.com/auroramesh/auroramesh/internal/shortid"
+	"github.com/auroramesh/auroramesh/internal/indicator/caseioc"
+	"github.com/auroramesh/auroramesh/internal/kit/shortid"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

@@ -26,8 +26,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/functionlist"
 	"github.com/auroramesh/auroramesh/internal/admin"
-	"github.com/auroramesh/auroramesh/internal/functionlist"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

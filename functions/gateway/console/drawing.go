@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/meshtree"
+	"github.com/auroramesh/auroramesh/internal/mesh/meshtree"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/meshmap"
 )

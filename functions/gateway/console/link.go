@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/findings"
+	"github.com/auroramesh/auroramesh/internal/mesh/findings"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

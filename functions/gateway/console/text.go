@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/auroramesh/auroramesh/internal/shortid"
+	"github.com/auroramesh/auroramesh/internal/kit/shortid"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

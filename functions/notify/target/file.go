@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/query"
-	"github.com/auroramesh/auroramesh/internal/yamldoc"
+	"github.com/auroramesh/auroramesh/internal/kit/yamldoc"
+	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/period"

@@ -9,7 +9,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/auroramesh/auroramesh/internal/query"
+	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
-	"github.com/auroramesh/auroramesh/internal/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

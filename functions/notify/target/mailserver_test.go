@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
-	"github.com/auroramesh/auroramesh/internal/testprogram"
+	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 )
 
 // python is the interpreter for which Debian installs the package python3-aiosmtpd.

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/retryafter"
+	"github.com/auroramesh/auroramesh/internal/kit/retryafter"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/plaintest"
-	"github.com/auroramesh/auroramesh/internal/testprogram"
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 )
 
 // newCluster returns a new cluster, or skips the test if PostgreSQL is not installed.

@@ -4,7 +4,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/testpostgres"
+	"github.com/auroramesh/auroramesh/internal/testkit/testpostgres"
 	"github.com/auroramesh/auroramesh/shared/store/localpostgres"
 )
 

@@ -10,8 +10,8 @@ package postgrestest
 import (
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/testpostgres"
-	"github.com/auroramesh/auroramesh/internal/testprogram"
+	"github.com/auroramesh/auroramesh/internal/testkit/testpostgres"
+	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 )
 
 // Environment variables that select the server and make it mandatory.

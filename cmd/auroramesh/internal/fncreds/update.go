@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/infra/nats"
-	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 )
 
 // Update writes the certificate authority of the site to the credentials that lack it, and returns sentences for the

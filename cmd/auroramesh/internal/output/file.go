@@ -4,7 +4,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/auroramesh/auroramesh/internal/atomicfile"
+	"github.com/auroramesh/auroramesh/internal/kit/atomicfile"
 )
 
 // ReplaceFile writes a file and moves it to path if write succeeds. Otherwise the file at path does not change.

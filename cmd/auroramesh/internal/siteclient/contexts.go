@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/atomicfile"
+	"github.com/auroramesh/auroramesh/internal/kit/atomicfile"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 )
 
 // AddFlag moves the flag --site-dir from the program to its commands, and renames it to --dir. It leaves out the

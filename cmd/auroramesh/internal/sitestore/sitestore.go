@@ -15,7 +15,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/auroramesh/auroramesh/app/site"
-	"github.com/auroramesh/auroramesh/internal/owner"
+	"github.com/auroramesh/auroramesh/internal/kit/owner"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"

@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
-	"github.com/auroramesh/auroramesh/internal/entrytext"
+	"github.com/auroramesh/auroramesh/internal/rules/entrytext"
 	"github.com/auroramesh/auroramesh/shared/ask"
 )
 

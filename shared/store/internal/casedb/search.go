@@ -11,9 +11,9 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/match"
-	"github.com/auroramesh/auroramesh/internal/query"
-	"github.com/auroramesh/auroramesh/internal/shortid"
+	"github.com/auroramesh/auroramesh/internal/kit/shortid"
+	"github.com/auroramesh/auroramesh/internal/rules/match"
+	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"

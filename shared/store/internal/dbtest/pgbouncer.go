@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/auroramesh/auroramesh/internal/plaintest"
-	"github.com/auroramesh/auroramesh/internal/testprogram"
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 )
 
 // StartPgBouncer runs PgBouncer for a database until the test ends, and returns its DSN. mode is session or

@@ -7,7 +7,7 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/logrules"
+	"github.com/auroramesh/auroramesh/internal/rules/logrules"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/policyfile"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"

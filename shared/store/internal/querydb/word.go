@@ -11,8 +11,8 @@ import (
 	"github.com/uptrace/bun"
 	"github.com/uptrace/bun/dialect"
 
-	"github.com/auroramesh/auroramesh/internal/query"
-	"github.com/auroramesh/auroramesh/internal/shortid"
+	"github.com/auroramesh/auroramesh/internal/kit/shortid"
+	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/worddb"

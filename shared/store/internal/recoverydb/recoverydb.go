@@ -1,5 +1,5 @@
 // Package recoverydb stores the state with which a site notices that its database went back or its clock has jumped.
-// The packages internal/recovery and internal/clock have the rules.
+// The packages internal/recovery and internal/recovery/clock have the rules.
 package recoverydb
 
 import (

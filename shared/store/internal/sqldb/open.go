@@ -19,7 +19,7 @@ import (
 	"github.com/uptrace/bun"
 	_ "modernc.org/sqlite" // registers the driver "sqlite"
 
-	"github.com/auroramesh/auroramesh/internal/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

@@ -1,5 +1,5 @@
 // Package authority implements "auroramesh authority": enrol sites, and rotate and revoke their certificates. Package
-// internal/enrol writes the directories of the sites.
+// internal/mesh/enrol writes the directories of the sites.
 package authority
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/infra/nats"
-	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"

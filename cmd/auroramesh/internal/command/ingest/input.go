@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
-	"github.com/auroramesh/auroramesh/internal/logfile"
+	"github.com/auroramesh/auroramesh/internal/source/logfile"
 	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/atomicfile"
-	"github.com/auroramesh/auroramesh/internal/logfile"
+	"github.com/auroramesh/auroramesh/internal/kit/atomicfile"
+	"github.com/auroramesh/auroramesh/internal/source/logfile"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

@@ -10,7 +10,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/auroramesh/auroramesh/internal/atomicfile"
+	"github.com/auroramesh/auroramesh/internal/kit/atomicfile"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
-	"github.com/auroramesh/auroramesh/internal/enrol"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"

@@ -18,9 +18,9 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/auroramesh/auroramesh/infra/nats"
-	"github.com/auroramesh/auroramesh/internal/enrol"
-	"github.com/auroramesh/auroramesh/internal/hubdial"
-	"github.com/auroramesh/auroramesh/internal/natslog"
+	"github.com/auroramesh/auroramesh/internal/kit/natslog"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

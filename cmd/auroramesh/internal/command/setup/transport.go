@@ -8,8 +8,8 @@ import (
 	"golang.org/x/net/http/httpproxy"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/internal/enrol"
-	"github.com/auroramesh/auroramesh/internal/hubdial"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
 	"github.com/auroramesh/auroramesh/shared/authority"
 )
 

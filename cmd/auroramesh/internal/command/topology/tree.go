@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
-	"github.com/auroramesh/auroramesh/internal/findings"
-	"github.com/auroramesh/auroramesh/internal/meshtree"
+	"github.com/auroramesh/auroramesh/internal/mesh/findings"
+	"github.com/auroramesh/auroramesh/internal/mesh/meshtree"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 

@@ -1,0 +1,38 @@
+package routecache_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/auroramesh/auroramesh/functions/internal/routecache"
+	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+func TestRoutesOfManyPeersAreReusedUntilPeerJoins(t *testing.T) {
+	t.Parallel()
+	for peers, want := range map[int]int{1: 10, pace.ManyPeers: 3} {
+		synctest.Test(t, func(t *testing.T) {
+			routes, reads := store.Routes{Sites: make([]federation.Site, peers)}, 0
+			read := routecache.New(func(context.Context, federation.Identity) (store.Routes, error) {
+				reads++
+				return routes, nil
+			}, func(context.Context, federation.SiteID) ([]federation.SiteID, error) { return routes.Peers(), nil })
+			for i := range 10 {
+				if i == 2 {
+					routes.Sites = append(routes.Sites, federation.Site{})
+				}
+				if got, err := read(t.Context(), federation.Identity{}); err != nil || len(got.Sites) != len(routes.Sites) {
+					t.Errorf("got %d peers, %v, want %d", len(got.Sites), err, len(routes.Sites))
+				}
+				<-time.After(time.Second)
+			}
+			if reads != want {
+				t.Errorf("%d peers: got %d reads, want %d", peers, reads, want)
+			}
+		})
+	}
+}

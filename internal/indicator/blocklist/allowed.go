@@ -1,0 +1,117 @@
+package blocklist
+
+import (
+	"iter"
+	"net/netip"
+	"slices"
+
+	"github.com/auroramesh/auroramesh/internal/rules/match"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// Allowed contains the values that no product may block. The zero value contains none.
+type Allowed struct {
+	keys     []string       // sorted; see [match.Key]
+	networks []netip.Prefix // sorted; none contains another
+}
+
+// NewAllowed returns the given values and networks as a set.
+func NewAllowed(values iter.Seq[string]) *Allowed {
+	var a Allowed
+	var networks []netip.Prefix
+	for v := range values {
+		if network, err := netip.ParsePrefix(v); err == nil {
+			networks = append(networks, network.Masked())
+		} else {
+			a.keys = append(a.keys, match.Key(v))
+		}
+	}
+	slices.Sort(a.keys)
+	slices.SortFunc(networks, func(p, q netip.Prefix) int {
+		if c := p.Addr().Compare(q.Addr()); c != 0 {
+			return c
+		}
+		return p.Bits() - q.Bits()
+	})
+	for _, n := range networks {
+		if last := len(a.networks) - 1; last < 0 || !a.networks[last].Overlaps(n) {
+			a.networks = append(a.networks, n)
+		}
+	}
+	return &a
+}
+
+// IsEmpty reports whether the set contains no value.
+func (a *Allowed) IsEmpty() bool { return len(a.keys)+len(a.networks) == 0 }
+
+// IsCoveredBy reports whether a product that blocks an indicator would also block an allowed value. A public suffix
+// covers the names below it too, because resolvers block them with it.
+func (a *Allowed) IsCoveredBy(kind, value string) bool {
+	if a.IsEmpty() {
+		return false
+	}
+	if network, ok := networkOf(kind, value); ok && a.overlapping(network).IsValid() {
+		return true
+	}
+	ranges := match.Search(federation.IndicatorTerm(kind, value), false).Ranges()
+	return slices.ContainsFunc(ranges, func(r match.Range) bool {
+		at, _ := slices.BinarySearch(a.keys, r.From)
+		return at < len(a.keys) && a.keys[at] <= r.To
+	})
+}
+
+// AppendBlockable appends the value of an indicator unless it covers an allowed value. If a network covers one,
+// AppendBlockable appends the smaller networks that contain its other addresses.
+func (a *Allowed) AppendBlockable(values []string, kind, value string) []string {
+	if !a.IsCoveredBy(kind, value) {
+		return append(values, value)
+	}
+	network, ok := networkOf(kind, value)
+	if !ok || network.IsSingleIP() {
+		return values
+	}
+	if allowed := a.overlapping(network); allowed.IsValid() && allowed.Bits() <= network.Bits() {
+		return values
+	}
+	bits, upper := network.Bits(), network.Addr().AsSlice()
+	upper[bits/8] |= 0x80 >> (bits % 8)
+	middle, _ := netip.AddrFromSlice(upper) // has the right length
+	for _, start := range []netip.Addr{network.Addr(), middle} {
+		values = a.AppendBlockable(values, kind, networkText(netip.PrefixFrom(start, bits+1)))
+	}
+	return values
+}
+
+// overlapping returns an allowed network that has an address in common with the given one, or an invalid network.
+func (a *Allowed) overlapping(network netip.Prefix) netip.Prefix {
+	at, _ := slices.BinarySearchFunc(a.networks, network.Addr(), func(p netip.Prefix, start netip.Addr) int {
+		return p.Addr().Compare(start)
+	})
+	for _, n := range a.networks[max(at-1, 0):min(at+1, len(a.networks))] {
+		if n.Overlaps(network) {
+			return n
+		}
+	}
+	return netip.Prefix{}
+}
+
+// networkOf returns the addresses of an indicator. ok is false if it is neither an address nor a network.
+func networkOf(kind, value string) (network netip.Prefix, ok bool) {
+	if kind != string(federation.IP) {
+		return network, false
+	}
+	if address, err := netip.ParseAddr(value); err == nil {
+		address = address.Unmap()
+		return netip.PrefixFrom(address, address.BitLen()), true
+	}
+	network, err := netip.ParsePrefix(value)
+	return network.Masked(), err == nil
+}
+
+// networkText returns a network in CIDR notation, or only the address if it has one address.
+func networkText(network netip.Prefix) string {
+	if network.IsSingleIP() {
+		return network.Addr().String()
+	}
+	return network.String()
+}
