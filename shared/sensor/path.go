@@ -33,9 +33,16 @@ type condition struct {
 // wildcard has the parts of a value between its asterisks, in lower case.
 type wildcard []string
 
-// matches reports whether a text in lower case is the value, with any text in place of each asterisk.
+// matches reports whether a text in lower case is the value, with any text in place of each asterisk. The values
+// <general> and <number> stand for each text of their kind.
 func (w wildcard) matches(text string) bool {
 	if len(w) == 1 {
+		switch w[0] {
+		case "<general>":
+			return generalName.MatchString(text)
+		case "<number>":
+			return isCode(strings.ToUpper(text))
+		}
 		return text == w[0]
 	}
 	text, ok := strings.CutPrefix(text, w[0])

@@ -16,13 +16,14 @@ only:
 routine:
   if:
     - >-
-      name=accepted|allowed|permit|permitted|connection*allowed|connection*accepted|connection opened|
-      connection_opened|connection closed|connection_closed|successful request|dhcpack|dhcpoffer|dhcprequest|
-      dhcpdiscover|dhcprelease|dhcp lease*
+      name=accepted|allowed|permit|permitted|connection opened|connection_opened|connection closed|connection_closed|
+      successful request|dhcpack|dhcpoffer|dhcprequest|dhcpdiscover|dhcprelease
+    - "[name=connection*allowed|connection*accepted|dhcp lease*].name=<general>"
     - >-
-      [act|action=accept|accepted|allow|allowed|permit|permitted|pass|passed|req_passed|delivered].name=connection*|
-      session*|firewall*|flow*|log|*log event|normal|dhcp*|dns*|http|https|http request|tcp*|udp*|icmp*|mail|email|message
-    - "[severity=unknown].act=accept"
+      [act|action=accept|accepted|allow|allowed|permit|permitted|pass|passed|req_passed|delivered].name=<general>|
+      log|log event|consolidated log event|traffic log event|normal|http|https|http request|mail|email|message
+    # Check Point names a connection after its service.
+    - "[deviceVendor=check*point][deviceProduct=*firewall*|application control|url filtering][severity=unknown].act=accept"
   unless:
     - severity=7|8|9|10|high|very*high|critical
     - >-

@@ -5,17 +5,21 @@ when: [eventID, vendor, product]
 routine:
   if:
     - >-
-      eventID=accepted|allowed|permit|permitted|connection*allowed|connection*accepted|connection opened|
-      connection_opened|connection closed|connection_closed|successful request|dhcpack|dhcpoffer|dhcprequest|
-      dhcpdiscover|dhcprelease|dhcp lease*
+      eventID=accepted|allowed|permit|permitted|connection opened|connection_opened|connection closed|connection_closed|
+      successful request|dhcpack|dhcpoffer|dhcprequest|dhcpdiscover|dhcprelease
+    - "[eventID=connection*allowed|connection*accepted|dhcp lease*].eventID=<general>"
     - >-
-      [act|action=accept|accepted|allow|allowed|permit|permitted|pass|passed|req_passed|delivered].eventID=connection*|
-      session*|firewall*|flow*|log|*log event|normal|dhcp*|dns*|http|https|http request|tcp*|udp*|icmp*|mail|email|message
-    - eventID|cat=traffic|accept|allow
+      [act|action=accept|accepted|allow|allowed|permit|permitted|pass|passed|req_passed|delivered].eventID=<general>|
+      log|log event|consolidated log event|traffic log event|normal|http|https|http request|mail|email|message
+    - eventID=traffic|accept|allow
+    - >-
+      [cat=traffic|accept|allow].eventID=<general>|start|end|deny|drop|drop-icmp|reject|block|reset-both|reset-client|
+      reset-server
+    - "[cat=traffic|accept|allow][EventName|name|EventMessage|title|signature!].eventID=<number>"
   unless:
     - sev|severity=7|8|9|10|high|very*high|critical
     - >-
-      eventID|cat=*attack*|*exploit*|*malware*|*malicious*|*virus*|*threat*|*intrusion*|*suspicious*|*anomal*|*botnet*|*phish*|
+      cat=*attack*|*exploit*|*malware*|*malicious*|*virus*|*threat*|*intrusion*|*suspicious*|*anomal*|*botnet*|*phish*|
       *spyware*|*trojan*|*ransom*|*scan*|*inject*|*violation*|*alert*|*detect*|*c2*|*c&c*|*command*|*blacklist*
     - "*Verdict=malicious|positive|suspect*|infected"
     - >-
