@@ -34,10 +34,7 @@ func (w *worker) identity() string {
 	parts := fmt.Sprintf("%q", []any{w.File, w.Poll, w.URL, w.Tenant, w.Workspace, w.With})
 	if w.Kind() == federation.SourceIndicators { // each setting can change the result of an import
 		parts = fmt.Sprintf("%q %d %d %t", []any{w.Indicators, w.Format, w.Column, w.Markings, w.TLP}, w.Until, w.MaxAge,
-			w.AllAttributes)
-		if w.Private {
-			parts += " private"
-		}
+			[]bool{w.AllAttributes, w.KeepAllowed, w.Private})
 	}
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(parts)))
 }

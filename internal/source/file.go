@@ -73,6 +73,7 @@ type Source struct {
 	MaxAge        Period `yaml:"max_age" for:"indicators"`
 	Column        string `yaml:"column" for:"indicators"`
 	AllAttributes bool   `yaml:"all_attributes" for:"indicators"`
+	KeepAllowed   bool   `yaml:"keep_allowed" for:"indicators"`
 	Private       bool   `yaml:"private" for:"indicators"`
 }
 

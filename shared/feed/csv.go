@@ -211,6 +211,7 @@ type table struct {
 	names                      []string
 	rows                       []row
 	kind, reason, until, toIDs int
+	action                     int // see [table.logAction]
 	values                     []int
 	kinds                      map[string]string // caches [kindOf]
 }
@@ -349,6 +350,7 @@ func (s Source) readTable(names []string, rows []row, tlp federation.TLP) (List,
 	}
 	t.kind, t.reason = t.column(typeColumns...), t.column(reasonColumns...)
 	t.until, t.toIDs = slices.IndexFunc(t.names, untilColumn.MatchString), t.column("to_ids")
+	t.action = t.logAction()
 	contents := t.contents()
 	for i, c := range contents {
 		isNamedOtherwise := t.name(i) != "" && !t.isMain(i) && t.kindOf(t.name(i)) != anyKind &&
@@ -409,7 +411,7 @@ func (l *List) addRow(s Source, t *table, r row) {
 		l.skip(e.where, withoutToIDs)
 		return
 	}
-	if why := t.exclusion(r, s.Now); why != "" {
+	if why := t.exclusion(s, r); why != "" {
 		l.skipEnded(e.where, why)
 		return
 	}

@@ -135,6 +135,8 @@ type Source struct {
 	MaxAge time.Duration
 	// AllAttributes also reads the attributes of MISP that lack to_ids.
 	AllAttributes bool
+	// KeepAllowed also reads the rows and lines with a word such as "allowed" or "benign".
+	KeepAllowed bool
 	// Private also reads private and reserved addresses, and the networks that contain them.
 	Private bool
 	// Cache keeps the events of a MISP feed for the next reading with the same settings. It can be nil.

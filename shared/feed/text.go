@@ -108,7 +108,7 @@ func isWrapped(line, next string) bool {
 func (r *textReader) readLine(where, line string) {
 	e := entry{where: where, Item: Item{TLP: label.InText(line)}}
 	line = strings.TrimSpace(commentEnd.ReplaceAllString(line, ""))
-	if why := exclusionInLine(line); why != "" {
+	if why := r.source.exclusionInLine(line); why != "" {
 		r.list.skipEnded(where, why)
 		return
 	}

@@ -40,6 +40,21 @@ func TestRowThatExcludesItsValueIsSkippedAndNamed(t *testing.T) {
 	expectValues(t, feed.Source{Private: true}, [][2]string{{"10.0.0.0/8", "10.0.0.0/8"}})
 }
 
+func TestActionInLogIsNoVerdict(t *testing.T) {
+	const list = "indicator,action\n192.0.2.1,allowed\n192.0.2.2,blocked"
+	expectValues(t, feed.Source{}, [][2]string{
+		{"ip,action\n192.0.2.1,allowed\n192.0.2.2,blocked\n192.0.2.3,whitelisted", "192.0.2.1 192.0.2.2"},
+		{"ip,dst_port,action\n192.0.2.1,443,pass", "192.0.2.1"},
+		{"ip,action\n192.0.2.1,allow\n192.0.2.2,block", "192.0.2.2"},
+		{"ip,verdict\n192.0.2.1,allowed\n192.0.2.2,blocked", "192.0.2.2"},
+		{list, "192.0.2.2"},
+	})
+	expectValues(t, feed.Source{KeepAllowed: true}, [][2]string{
+		{list, "192.0.2.1 192.0.2.2"},
+		{"192.0.2.1 allowed\n192.0.2.2 deleted", "192.0.2.1"},
+	})
+}
+
 func TestRangeBecomesNetworks(t *testing.T) {
 	for _, format := range []string{"", "csv"} {
 		expectValues(t, feed.Source{Format: format}, [][2]string{

@@ -38,6 +38,7 @@ type importCmd struct {
 	Header        []string `env:"AURORAMESH_IMPORT_HEADER" sep:"none" placeholder:"NAME:VALUE" help:"Header for the URL, or @FILE with one header per line (${env})."`
 	MaxAge        string   `placeholder:"AGE" help:"Skip the values that the source last changed or saw longer ago, for example 180d. Without it, the import warns of addresses older than a year."`
 	AllAttributes bool     `help:"Also import the attributes of MISP that lack to_ids."`
+	KeepAllowed   bool     `help:"Also import the rows with a word such as allowed or benign, for example those of a log."`
 	Private       bool     `help:"Also import private and reserved addresses, and the networks that contain them."`
 	DryRun        bool     `help:"Show what the import would change, and change nothing."`
 	Yes           bool     `short:"y" help:"Permit an import that withdraws more than half of the list."`
@@ -92,6 +93,7 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env) error {
 	source := feed.Source{
 		Location: c.Source, Stdin: env.In, Format: c.Format, Column: c.Column, User: c.User, Password: c.Password,
 		Client: http.DefaultClient, Now: now, MaxAge: maxAge, AllAttributes: c.AllAttributes, Private: c.Private,
+		KeepAllowed: c.KeepAllowed,
 	}.WithMarkings(markings).WithHeader(header)
 	list, err := source.Read(readCtx)
 	if err != nil {
