@@ -177,6 +177,10 @@ type NewAlert struct {
 	Former string `json:"former,omitempty"`
 	// Older has the fingerprints of up to eight versions before that of Former.
 	Older []string `json:"older,omitempty"`
+	// FormerTitle and FormerAssets are the title and the further assets that version 0.3.0 finds in the same sensor
+	// record, if they differ. Mute rules and severity rules match them too.
+	FormerTitle  string   `json:"former_title,omitempty"`
+	FormerAssets []string `json:"former_assets,omitempty"`
 }
 
 var techniquePattern = regexp.MustCompile(`^T[0-9]{4}(\.[0-9]{3})?$`)
@@ -240,6 +244,13 @@ func (n NewAlert) check(wrong *fault.Fields) {
 		if i == maxOlder || parseFingerprint(text, time.Time{}) == nil {
 			wrong.Add("older["+itoa(i)+"]", text, "at most "+itoa(maxOlder)+" values that auroramesh ingest has set")
 		}
+	}
+	checkText(wrong, "former_title", n.FormerTitle, 0, MaxTitle)
+	if len(n.FormerAssets) > MaxAssets {
+		wrong.Add("former_assets", itoa(len(n.FormerAssets))+" entries", "at most "+itoa(MaxAssets)+" entries")
+	}
+	for i, a := range first(n.FormerAssets, MaxAssets) {
+		checkText(wrong, "former_assets["+itoa(i)+"]", a, 1, MaxAsset)
 	}
 	if n.ObservedAt != nil && !validTime(*n.ObservedAt) {
 		wrong.Add("observed_at", n.ObservedAt.String(), timeForm)
@@ -342,6 +353,7 @@ func (n NewAlert) Alert(id string, at time.Time) Alert {
 	a.DedupHash = hash("alert", a.ID)
 	a.MatchKey, a.Tracking.IsIOC = matchKey(a)
 	a.Tracking.Open, a.Tracking.Reported = 1, a.Severity
+	a.Tracking.FormerTitle, a.Tracking.FormerAssets = n.FormerTitle, n.FormerAssets
 	a.updateSharedSeverity()
 	a.noteShared(a.CreatedAt)
 	return a

@@ -197,6 +197,9 @@ func (a *Alert) noteEdit(p AlertPatch, was Alert) {
 			t.Edited = append(t.Edited, f.name)
 		}
 	}
+	if a.Title != was.Title {
+		t.FormerTitle = ""
+	}
 	if p.AffectedAssets == nil {
 		return
 	}

@@ -172,22 +172,24 @@ func (m MuteRules) index(a Alert) int {
 		return -1
 	}
 	source, title := strings.ToLower(a.Source), strings.ToLower(a.Title)
+	formerTitle := strings.ToLower(a.Tracking.FormerTitle)
 	var assets, iocs []string
-	for _, asset := range a.AffectedAssets {
+	for _, asset := range slices.Concat(a.AffectedAssets, a.Tracking.FormerAssets) {
 		assets = append(assets, strings.ToLower(asset))
 	}
 	for _, i := range a.IOCs {
 		iocs = append(iocs, strings.ToLower(i.Value))
 	}
+	present := assets[:len(a.AffectedAssets)]
 	hasJoined := a.Occurrences > 1 && a.Tracking.IsIOC
 	for i, r := range m {
 		isAsset := func(asset string) bool { return matchesPattern(r.asset, asset) }
 		isOther := func(asset string) bool { return !isAsset(asset) }
 		switch {
 		case r.source != "" && !matchesPattern(r.source, source),
-			r.title != "" && !matchesPattern(r.title, title),
+			r.title != "" && !matchesPattern(r.title, title) && !matchesPattern(r.title, formerTitle),
 			r.asset != "" && !slices.ContainsFunc(assets, isAsset),
-			r.asset != "" && hasJoined && (slices.ContainsFunc(assets, isOther) || a.AssetsTotal > len(assets)),
+			r.asset != "" && hasJoined && (slices.ContainsFunc(present, isOther) || a.AssetsTotal > len(present)),
 			r.ioc != "" && !slices.ContainsFunc(iocs, func(i string) bool { return matchesPattern(r.ioc, i) }):
 		default:
 			return i

@@ -182,7 +182,7 @@ func (a *Alert) replaceContent(r Record) {
 		name string
 		set  func()
 	}{
-		{"title", func() { a.Title = r.Title }},
+		{"title", func() { a.Title, a.Tracking.FormerTitle = r.Title, r.Tracking.FormerTitle }},
 		{"description", func() { a.Description = r.Description }},
 		{"asset_type", func() { a.AssetType = r.AssetType }},
 		{"iocs", func() { a.IOCs = r.IOCs }},

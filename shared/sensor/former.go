@@ -100,12 +100,27 @@ func (o Options) addFormer(result *Record, data, raw []byte, r *record, f format
 		o.version = version030
 		released := o.convert(data, raw)
 		result.Former, result.older = released.Alert, released.Former
+		if released.Alert != nil {
+			addFormerValues(result.Alert, released.Alert)
+		}
 	} else if !o.skips020 {
 		if result.Former = o.alert020(data, raw, r, f, now); result.Former != nil {
 			result.Former.RawLog = cmp.Or(result.Former.RawLog, result.Alert.RawLog)
 		}
 	}
 	return result.setFingerprints()
+}
+
+// addFormerValues gives an alert the title and the assets that only its former version has, because rules may name them.
+func addFormerValues(n, former *federation.NewAlert) {
+	if former.Title != n.Title {
+		n.FormerTitle = former.Title
+	}
+	for _, asset := range former.AffectedAssets {
+		if !slices.Contains(n.AffectedAssets, asset) {
+			n.FormerAssets = append(n.FormerAssets, asset)
+		}
+	}
 }
 
 // Identify calls setID for the alert of the record, and for the alerts that released versions create from it. A caller

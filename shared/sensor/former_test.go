@@ -120,3 +120,27 @@ func TestCorrectedRecordsKeepFingerprintsOfVersion030(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+func TestMuteRuleMatchesFormerAndPresentValues(t *testing.T) {
+	const (
+		virus = "CEF:0|Acme|AV|1|100|Test file found|8|dhost=lab-1 MalwareName=EICAR"
+		logon = `{"composite_id":"c","severity":70,"name":"Logon","source_endpoint_address_ip4":"203.0.113.5"}`
+	)
+	for _, c := range []struct {
+		record string
+		rule   federation.NewMuteRule
+		want   bool
+	}{
+		{virus, federation.NewMuteRule{Title: "Test file found"}, true},
+		{virus, federation.NewMuteRule{Title: "EICAR"}, true},
+		{virus, federation.NewMuteRule{Title: "Test file found", Asset: "lab-2"}, false},
+		{"LEEF:1.0|Acme|AV|1|Test file found|VirusName=EICAR", federation.NewMuteRule{Title: "test*"}, true},
+		{logon, federation.NewMuteRule{Asset: "203.0.113.5"}, true},
+		{logon, federation.NewMuteRule{Title: "Test*"}, false},
+	} {
+		rules := federation.NewMuteRules([]federation.MuteRule{{ID: "rule", NewMuteRule: c.rule}})
+		if got := rules.Match(onlyRecord(t, c.record).Alert.Alert("", time.Time{})) != ""; got != c.want {
+			t.Errorf("%s, %v: got %t, want %t", c.record, c.rule.Fields(), got, c.want)
+		}
+	}
+}

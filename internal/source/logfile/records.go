@@ -32,7 +32,9 @@ func setID(n *federation.NewAlert, file string, r sensor.Record) error {
 	if n.ExternalID != "" || n.ObservedAt != nil {
 		return nil
 	}
-	content, err := json.Marshal(n)
+	hashed := *n
+	hashed.FormerTitle, hashed.FormerAssets = "", nil // the ID must equal that of version 0.4.0, which lacks them
+	content, err := json.Marshal(hashed)
 	if err != nil {
 		return fmt.Errorf("encoding a record: %w", err)
 	}
