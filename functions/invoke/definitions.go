@@ -20,7 +20,18 @@ import (
 func (v invoker) save(ctx context.Context, d ask.FunctionDefinition) (federation.OwnFunction, error) {
 	var wrong fault.Fields
 	if slices.Contains(v.builtIn, d.Name) {
-		wrong.Add("name", d.Name, "a name that no built-in function has")
+		// An own function can be older than the built-in function with its name.
+		all, err := v.store.OwnFunctions(ctx)
+		if err != nil {
+			return federation.OwnFunction{}, err
+		}
+		exists := false
+		for _, f := range all {
+			exists = exists || f.Name == d.Name
+		}
+		if !exists {
+			wrong.Add("name", d.Name, "a name that no built-in function has")
+		}
 	}
 	terms, err := query.ParseStored(d.Query, v.now())
 	if err != nil {
@@ -81,7 +92,11 @@ func (v invoker) statuses(ctx context.Context) ([]federation.FunctionStatus, err
 	for i := range all {
 		g.Go(func() error {
 			replicas, err := discovery.Services(ctx, v.bus.Conn(), v.site, all[i].Name)
-			all[i].Replicas = len(replicas)
+			for _, r := range replicas {
+				if discovery.IsOwn(r, v.site) {
+					all[i].Replicas++
+				}
+			}
 			all[i].Assess(v.now())
 			return err
 		})

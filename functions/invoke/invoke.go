@@ -27,8 +27,8 @@ import (
 // callsTrigger is the name of the trigger that makes the calls. Dead letters name it.
 const callsTrigger = "calls"
 
-// New returns the invoke function for the site to which bus is connected. An own function cannot have one of the names
-// in builtIn.
+// New returns the invoke function for the site to which bus is connected. A new own function cannot have one of the
+// names in builtIn.
 func New(builtIn []string, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	v := invoker{builtIn: builtIn, store: tablesOf(st), bus: bus, site: bus.Site().ID, log: log, now: now}

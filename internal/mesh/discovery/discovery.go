@@ -95,6 +95,12 @@ func belongsTo(s micro.Stats, site federation.SiteID) bool {
 	if id := s.Metadata["site"]; id != "" {
 		return id == string(site)
 	}
+	return IsOwn(s, site)
+}
+
+// IsOwn reports whether a service is a replica of an own function of the site. Its name does not say so, because an own
+// function can be older than the built-in function with the same name.
+func IsOwn(s micro.Stats, site federation.SiteID) bool {
 	return slices.ContainsFunc(s.Endpoints, func(e *micro.EndpointStats) bool {
 		return e.Subject == subject.Function(site, "fn", s.Name)
 	})
@@ -105,7 +111,8 @@ func Functions(ctx context.Context, nc *nats.Conn, site federation.SiteID) ([]as
 	services, err := Services(ctx, nc, site, "")
 	byName, seen := map[string]ask.RunningFunction{}, map[string]bool{}
 	for _, s := range services {
-		f := byName[s.Name]
+		key := fmt.Sprint(s.Name, " ", IsOwn(s, site))
+		f := byName[key]
 		f.Name, f.Version = s.Name, s.Version
 		if replica := cmp.Or(s.Metadata[function.MetadataReplica], s.ID); !seen[replica] {
 			seen[replica] = true
@@ -116,9 +123,9 @@ func Functions(ctx context.Context, nc *nats.Conn, site federation.SiteID) ([]as
 			f.Errors += e.NumErrors
 			f.ProcessingTime += e.ProcessingTime
 		}
-		byName[s.Name] = f
+		byName[key] = f
 	}
 	return slices.SortedFunc(maps.Values(byName), func(a, b ask.RunningFunction) int {
-		return cmp.Compare(a.Name, b.Name)
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Version, b.Version))
 	}), err
 }
