@@ -17,6 +17,20 @@ import (
 // RowsOnly is the standard output of a command with --no-headers. Tables omit their column names and totals there.
 type RowsOnly struct{ io.Writer }
 
+// IsRowsOnly reports whether w is the output of a command with --no-headers.
+func IsRowsOnly(w io.Writer) bool {
+	_, ok := w.(RowsOnly)
+	return ok
+}
+
+// Remarks returns the writer for the text around a table: w, or with --no-headers one that discards the text.
+func Remarks(w io.Writer) io.Writer {
+	if IsRowsOnly(w) {
+		return io.Discard
+	}
+	return w
+}
+
 // Table collects rows and writes them in aligned columns.
 type Table struct {
 	colour bool
@@ -64,7 +78,7 @@ func (t *Table) Print(w io.Writer) error {
 		}
 	}
 	rows := t.rows
-	if _, ok := w.(RowsOnly); ok {
+	if IsRowsOnly(w) {
 		rows = rows[1:]
 	}
 	var b strings.Builder
@@ -118,7 +132,7 @@ func WantsColour(w io.Writer) bool {
 // WritePosition prints which items of the whole list are on a page, and the flag that shows the next page. The
 // parameter items is their name in plural.
 func WritePosition[T any](w io.Writer, page ask.List[T], items string) error {
-	if _, ok := w.(RowsOnly); ok {
+	if IsRowsOnly(w) {
 		return nil
 	}
 	end, total := page.Skip+len(page.Items), strconv.Itoa(page.Total)

@@ -161,7 +161,7 @@ func writeAlerts(w io.Writer, alerts []federation.Alert, order federation.AlertO
 	}
 	t := output.NewTable(w, "SEVERITY", "TLP", "STATUS", at, "SOURCE", "TITLE", "ID")
 	for _, a := range alerts {
-		cells := alertCells(a)
+		cells := alertCells(w, a)
 		cells[3] = output.Stamp(new(ask.AlertFilter{Sort: order}.Position(a).At))
 		t.Row(cells...)
 	}
@@ -169,12 +169,12 @@ func writeAlerts(w io.Writer, alerts []federation.Alert, order federation.AlertO
 }
 
 // alertCells returns the cells of an alert in the table of alerts.
-func alertCells(a federation.Alert) []string {
+func alertCells(w io.Writer, a federation.Alert) []string {
 	title := a.Title
 	if a.Retraction != nil {
 		title = "(retracted) " + title
 	}
-	return []string{output.Plain(string(a.Severity)), output.Plain(string(a.TLP)), output.Plain(formatStatus(a)),
+	return []string{output.Plain(string(a.Severity)), output.Plain(string(a.TLP)), output.Plain(formatStatus(w, a)),
 		output.Stamp(&a.CreatedAt), output.Short(a.Source, 28), output.Short(title, 64), output.Plain(a.ID)}
 }
 
@@ -214,7 +214,7 @@ func (c *listCmd) follow(ctx context.Context, env *program.Env, text string) err
 		if c.JSON {
 			return output.WriteJSONLine(env.Out, a)
 		}
-		_, err := fmt.Fprint(env.Out, output.FormatRow(alertCells(*a), widths, colour))
+		_, err := fmt.Fprint(env.Out, output.FormatRow(alertCells(env.Out, *a), widths, colour))
 		return err
 	})
 	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
@@ -253,7 +253,7 @@ func (c *showCmd) Run(ctx context.Context, env *program.Env) error {
 // alertSheet writes all fields of an alert, one per line.
 func alertSheet(w io.Writer, a federation.Alert) error {
 	var b output.Sheet
-	severity, status := string(a.Severity), formatStatus(a)
+	severity, status := string(a.Severity), formatStatus(w, a)
 	b.Field("Title", a.Title)
 	if output.WantsColour(w) {
 		fmt.Fprintf(&b, "%-18s%s\n%-18s%s\n", "Severity:", output.Paint(output.Plain(severity)), "Status:",
@@ -320,11 +320,12 @@ func attentionText(a federation.Attention) string {
 }
 
 // formatStatus returns the status of an alert and says if a mute rule hides the alert, or its origin has closed it.
-func formatStatus(a federation.Alert) string {
+// Scripts compare the status, so they do not get the latter.
+func formatStatus(w io.Writer, a federation.Alert) string {
 	if a.IsMuted() {
 		return string(a.Status) + ", muted"
 	}
-	if federation.WorkClosedAtOrigin.Matches(a) && a.Retraction == nil {
+	if federation.WorkClosedAtOrigin.Matches(a) && a.Retraction == nil && !output.IsRowsOnly(w) {
 		return string(a.Status) + ", closed at origin"
 	}
 	return string(a.Status)

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -21,4 +22,13 @@ func TestAlertSheetEscapesControlCharacters(t *testing.T) {
 			t.Fatalf("the sheet contains a control character: %q", sheet.String())
 		}
 	})
+}
+
+func TestStatusForScriptsOmitsThatOfOrigin(t *testing.T) {
+	a := federation.Alert{Status: federation.New, Origin: &federation.Origin{Status: federation.Resolved}}
+	var out strings.Builder
+	forPeople, forScripts := formatStatus(&out, a), formatStatus(output.RowsOnly{Writer: &out}, a)
+	if forPeople != "new, closed at origin" || forScripts != "new" {
+		t.Errorf("got %q, and %q with --no-headers", forPeople, forScripts)
+	}
 }

@@ -247,7 +247,7 @@ func (c *relatedCmd) Run(ctx context.Context, env *program.Env) error {
 	t = output.NewTable(env.Out, "SEVERITY", "STATUS", "SITE", "CREATED", "LAST SEEN", "TITLE", "REASON", "ID")
 	for _, a := range r.Alerts {
 		status, site := string(a.Status), string(a.SiteID)
-		if a.ClosedAtOrigin {
+		if a.ClosedAtOrigin && !output.IsRowsOnly(env.Out) {
 			status += ", closed at " + site
 		}
 		t.Row(output.Plain(string(a.Severity)), output.Plain(status), output.OrDash(site), output.Stamp(&a.CreatedAt),
@@ -255,7 +255,7 @@ func (c *relatedCmd) Run(ctx context.Context, env *program.Env) error {
 			output.Short(a.Title, 80), output.Short(cmp.Or(a.Reason, "-"), 40), output.Plain(a.ID))
 	}
 	if err = t.Print(env.Out); err == nil && len(r.Unlisted) > 0 {
-		_, err = fmt.Fprintln(env.Out, r.UnlistedText())
+		_, err = fmt.Fprintln(output.Remarks(env.Out), r.UnlistedText())
 	}
 	return err
 }

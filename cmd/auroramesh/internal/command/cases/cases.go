@@ -111,7 +111,7 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 		if err != nil {
 			return err
 		}
-		if closed.Total > 0 {
+		if closed.Total > 0 && !output.IsRowsOnly(env.Out) {
 			return writeWithClosed(env.Out, page, closed.Total)
 		}
 	}

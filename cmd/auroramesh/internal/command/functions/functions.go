@@ -89,7 +89,7 @@ func writeFunctions(w io.Writer, all []federation.FunctionStatus) error {
 	if err := t.Print(w); err != nil {
 		return err
 	}
-	if _, rowsOnly := w.(output.RowsOnly); rowsOnly || len(notes) == 0 {
+	if output.IsRowsOnly(w) || len(notes) == 0 {
 		return nil
 	}
 	_, err := fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n"))

@@ -158,7 +158,7 @@ func writeReport(w io.Writer, r federation.ShiftReport) error {
 			return err
 		}
 		if part.unlisted > 0 {
-			fmt.Fprintf(w, "%d more, not listed (%d in all).\n", part.unlisted, part.rows+part.unlisted)
+			fmt.Fprintf(output.Remarks(w), "%d more, not listed (%d in all).\n", part.unlisted, part.rows+part.unlisted)
 		}
 	}
 	return nil

@@ -129,7 +129,7 @@ func searchTable(w io.Writer, r ask.SearchResult) error {
 	if err := newestFound(w, r); err != nil {
 		return err
 	}
-	return output.WriteCases(w, "Cases at this site", r.Cases)
+	return output.WriteCases(output.Remarks(w), "Cases at this site", r.Cases)
 }
 
 // newestFound writes the newest alerts of all sites. Their IDs are those at the site that was asked.

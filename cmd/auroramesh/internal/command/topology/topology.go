@@ -51,7 +51,7 @@ func (c *Command) Run(ctx context.Context, env *program.Env) error {
 	}
 	fmt.Fprintf(env.Out, "The mesh as %s sees it at %s\n\n", output.Plain(string(topology.SiteID)),
 		output.Stamp(&topology.GeneratedAt))
-	writeOverview(env.Out, topology)
+	writeOverview(output.Remarks(env.Out), topology)
 	if err := output.WriteSites(env.Out, topology.Sites); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (c *Command) Run(ctx context.Context, env *program.Env) error {
 	for _, l := range topology.Links {
 		if e := l.ConnectionError; e != nil && !printed[e.Problem] && !findings.Mention(topology.Findings, e) {
 			printed[e.Problem] = true
-			fmt.Fprintf(env.Out, "\nConnection error (%s): %s\n  %s\n", output.Plain(string(e.Reason)),
+			fmt.Fprintf(output.Remarks(env.Out), "\nConnection error (%s): %s\n  %s\n", output.Plain(string(e.Reason)),
 				output.Plain(e.Problem), output.Plain(e.Solution))
 		}
 	}
