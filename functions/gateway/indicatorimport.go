@@ -54,7 +54,7 @@ func indicatorImportDocs() schemaDocs {
 		"tlp":   doc("Label for the values that have none of their own", oneOf(federation.TLPs())),
 		"confirm": doc("Permit an import that withdraws at least 10 values and more than half of the list. Otherwise " +
 			"the response has the status 409"),
-		"private": doc("Also import private and reserved addresses, and the networks that contain them"),
+		"private": doc("Put private and reserved addresses into block lists too, and import whole ranges such as 10.0.0.0/8"),
 		"dry_run": doc("Change nothing, and return what the import would change"),
 		"skip":    doc("To continue an import, the value of next in the previous response", atLeast(0)),
 	}
@@ -63,14 +63,15 @@ func indicatorImportDocs() schemaDocs {
 // indicatorsImportedDocs documents the response of an import.
 func indicatorsImportedDocs() schemaDocs {
 	return schemaDocs{
-		"values":    doc("Number of distinct values in the list", atLeast(0)),
-		"added":     doc("Number of indicators that this request has added, changed or extended", atLeast(0)),
-		"withdrawn": doc("Number of indicators that this request has withdrawn", atLeast(0)),
-		"excluded":  doc("Number of values that this request did not add, because a person has withdrawn them", atLeast(0)),
-		"private":   doc("Number of private and reserved networks that were left out", atLeast(0)),
-		"preview":   doc("The changes of a dry run"),
-		"more":      doc("Whether the import needs another request"),
-		"next":      doc("Value of skip for the next request", atLeast(0)),
+		"values":     doc("Number of distinct values in the list", atLeast(0)),
+		"added":      doc("Number of indicators that this request has added, changed or extended", atLeast(0)),
+		"withdrawn":  doc("Number of indicators that this request has withdrawn", atLeast(0)),
+		"excluded":   doc("Number of values that this request did not add, because a person has withdrawn them", atLeast(0)),
+		"private":    doc("Number of whole private and reserved ranges that were left out", atLeast(0)),
+		"watch_only": doc("Number of private and reserved addresses that stay out of block lists without private", atLeast(0)),
+		"preview":    doc("The changes of a dry run"),
+		"more":       doc("Whether the import needs another request"),
+		"next":       doc("Value of skip for the next request", atLeast(0)),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 const importPath = "/api/v1/indicators/import"
@@ -126,7 +128,7 @@ func TestDryRunPredictsImportAndChangesNothing(t *testing.T) {
 	}
 	n := ask.IndicatorImport{List: "a", Items: indicatorItems("same.example new.example no.example 10.0.0.0/8"), DryRun: true}
 	want := ask.IndicatorsImported{
-		Values: 3, Added: 1, Withdrawn: 1, Excluded: 1, Next: 3, Private: 1,
+		Values: 3, Added: 1, Withdrawn: 1, Excluded: 1, Next: 4, Private: 1,
 		Preview: &ask.ImportPreview{Added: []string{"new.example"}, Withdrawn: []string{"gone.example"}},
 	}
 	if diff := cmp.Diff(want, run(client, n)); diff != "" {
@@ -149,23 +151,60 @@ func TestDryRunPredictsImportAndChangesNothing(t *testing.T) {
 	}
 }
 
-func TestPrivateIndicatorNeedsConfirmation(t *testing.T) {
+func TestPrivateAddressIsWatchedButBlockedOnlyIfConfirmed(t *testing.T) {
 	s := startRealSite(t)
-	client := s.clientWith(t, s.url, access.AlertsWrite)
-	n := ask.NewIndicators{Items: indicatorItems("172.16.0.0/12"), Reason: "scan", TLP: "red"}
-	if _, err := client.AddIndicators(t.Context(), n); err != nil {
-		t.Fatalf("an indicator that stays at the site: %v", err)
-	}
-	for value, want := range map[string]string{
-		"0.0.0.0/1": "reserved", "127.0.0.1": "reserved", "fd00::/8": "reserved", "172.16.0.9": "must not leave this site",
-	} {
-		n := ask.NewIndicators{Items: indicatorItems(value), Reason: "scan"}
-		if _, err := client.AddIndicators(t.Context(), n); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v, want %q", value, err, want)
+	client := s.clientWith(t, s.url, access.AlertsWrite, access.AlertsRead)
+	key := s.key(t, access.IndicatorsRead)
+	expect := func(step string, watched int, blocked string) {
+		t.Helper()
+		page, err := client.Indicators(t.Context(), federation.IndicatorQuery{})
+		list := s.do(t, http.MethodGet, "/api/v1/indicators/values?type=ip", "", "X-API-Key", key)
+		got := strings.Join(slices.Sorted(strings.FieldsSeq(string(list.body))), " ")
+		if err != nil || len(page.Items) != watched || got != blocked {
+			t.Fatalf("%s: %d watched and %q blocked, want %d and %q: %v", step, len(page.Items), got, watched, blocked, err)
 		}
-		n.Confirm = true
-		if got, err := client.AddIndicators(t.Context(), n); err != nil || got.Added != 1 {
-			t.Errorf("%s, confirmed: %+v, %v", value, got, err)
+		objects := string(s.do(t, http.MethodGet, taxiiObjects, "", "X-API-Key", key).body)
+		if strings.Count(objects, `"pattern":`)-strings.Count(objects, `"revoked":true`) != len(strings.Fields(blocked)) {
+			t.Fatalf("%s: TAXII has other valid values than %q: %s", step, blocked, objects)
 		}
 	}
+	add := func(values string, confirm bool, watchOnly int) {
+		t.Helper()
+		n := ask.NewIndicators{Items: indicatorItems(values), Reason: "scan", Confirm: confirm}
+		if got, err := client.AddIndicators(t.Context(), n); err != nil || got.WatchOnly != watchOnly {
+			t.Fatalf("%s: got %+v, %v, want %d only watched", values, got, err, watchOnly)
+		}
+	}
+	load := func(n ask.IndicatorImport, values string, watchOnly int) {
+		t.Helper()
+		n.Items = indicatorItems(values)
+		if got, err := client.ImportIndicators(t.Context(), n); err != nil || got.WatchOnly != watchOnly {
+			t.Fatalf("%s: got %+v, %v, want %d only watched", values, got, err, watchOnly)
+		}
+	}
+
+	load(ask.IndicatorImport{List: "decoys", TLP: "red"}, "10.9.9.1 172.16.0.0/12", 0)
+	load(ask.IndicatorImport{List: "decoys"}, "10.9.9.1 172.16.0.0/12", 0)
+	expect("red list", 2, "")
+	_, err := client.AddIndicators(t.Context(), ask.NewIndicators{Items: indicatorItems("172.16.0.9"), Reason: "scan"})
+	if !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "block lists") {
+		t.Errorf("address in a red network: %v", err)
+	}
+
+	load(ask.IndicatorImport{List: "a", Private: true}, "10.1.1.1 192.168.0.0/16", 0)
+	expect("confirmed list", 4, "10.1.1.1 192.168.0.0/16")
+	load(ask.IndicatorImport{List: "a"}, "10.1.1.1 192.168.0.0/16", 1)
+	expect("unconfirmed list", 3, "")
+	load(ask.IndicatorImport{List: "b", Private: true}, "10.1.1.1", 0)
+	load(ask.IndicatorImport{List: "a"}, "10.1.1.1", 1)
+	expect("one of two lists confirmed", 3, "10.1.1.1")
+	load(ask.IndicatorImport{List: "b"}, "10.1.1.1", 1)
+	load(ask.IndicatorImport{List: "a", Empty: true}, "", 0)
+	expect("unconfirmed successor", 3, "")
+
+	add("203.0.113.99 10.1.2.6 fd00::/8", false, 2)
+	expect("by hand", 6, "203.0.113.99")
+	add("10.1.2.6", true, 0)
+	add("10.1.2.6", false, 0)
+	expect("confirmed before", 6, "10.1.2.6 203.0.113.99")
 }

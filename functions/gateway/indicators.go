@@ -118,7 +118,8 @@ func indicatorDocs() map[string]schemaDocs {
 			"added_at":   doc("When the last change arrived at this site. No two indicators have the same time"),
 			"allow_list": doc("Allow list of the policy that contains the value; this site does not search for it. It is missing if there is none",
 				length(1, federation.MaxPolicyPath)),
-			"sightings": doc("The sites that have reported alerts with the value"),
+			"watch_only": doc("Set for a private or reserved address that nobody has confirmed. It stays out of block lists"),
+			"sightings":  doc("The sites that have reported alerts with the value"),
 		},
 		"ListIndicator": listDocs("The indicators of this page"),
 		"Sighting": {
@@ -138,15 +139,16 @@ func indicatorDocs() map[string]schemaDocs {
 			"list": doc(
 				"Name of the import that maintains the indicators. It changes none that a person or another import maintains",
 				length(0, federation.MaxIndicatorList)),
-			"confirm": doc("Add private and reserved networks, and values that occur here only in alerts that must not " +
-				"leave this site. Otherwise the response has the status 409"),
+			"confirm": doc("Put private and reserved addresses into block lists too. Also add values that occur here only " +
+				"in alerts that must not leave this site; otherwise the response to them has the status 409"),
 		},
 		"IndicatorImport": indicatorImportDocs(), "IndicatorsImported": indicatorsImportedDocs(),
 		"ImportPreview":  importPreviewDocs(),
 		"IndicatorInput": {"value": value, "type": kind, "reason": reason, "until": doc(until), "tlp": tlp},
 		"IndicatorsAdded": {
-			"added":     doc("Number of new or changed indicators", atLeast(0)),
-			"unchanged": doc("Number of indicators that were active already, or that another import maintains", atLeast(0)),
+			"added":      doc("Number of new or changed indicators", atLeast(0)),
+			"unchanged":  doc("Number of indicators that were active already, or that another import maintains", atLeast(0)),
+			"watch_only": doc("Number of private and reserved addresses that stay out of block lists without confirm", atLeast(0)),
 		},
 		"WithdrawnIndicators": {
 			"items": doc("The indicators. Only their types and values count", maxItems(ask.MaxIndicators)),

@@ -80,6 +80,7 @@ func sourceDocs() map[string]schemaDocs {
 			"last_rejected_at": doc("When a record or a request was rejected last"),
 			"last_loss_at":     doc("When the last message was dropped, or the last gap was found"),
 			"last_error_at":    doc("Time of the last error"),
+			"note":             doc("Which values the last import of a list has left out or kept out of block lists"),
 			"last_error":       doc("Text of the last error, even if the source works again"),
 		},
 		"RejectedRecordList": {"items": doc("The records, newest first")},

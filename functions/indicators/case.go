@@ -40,20 +40,22 @@ func (w watcher) addFromCase(ctx context.Context, q ask.CaseWatch) (added ask.In
 	n := ask.NewIndicators{Reason: cmp.Or(q.Input.Reason, "Case "+shortid.Of(c.ID)), Confirm: q.Input.Confirm}
 	for _, v := range iocs {
 		if !slices.ContainsFunc(active, func(i federation.Indicator) bool {
-			return i.Site == w.bus.Site().ID && i.Type == v.Type && i.Value == v.Value
+			return i.Site == w.bus.Site().ID && i.Type == v.Type && i.Value == v.Value && (!i.WatchOnly || !n.Confirm)
 		}) {
 			n.Items = append(n.Items, ask.IndicatorInput{Type: v.Type, Value: v.Value, TLP: labelOf(v, c, alerts)})
 		}
 	}
-	check := w.checkMayLeave
-	if slices.ContainsFunc(values, federation.IsNetwork) {
-		check = w.checkByHand
+	if len(n.Items) == 0 {
+		return ask.IndicatorsAdded{Unchanged: len(iocs)}, nil
 	}
-	if len(n.Items) > 0 {
-		if err = n.Validate(); err == nil {
-			added, err = w.addChecked(ctx, n, check)
-		}
+	if err := n.Validate(); err != nil {
+		return added, err
 	}
+	all, err := w.read(n, n.Confirm || !slices.ContainsFunc(values, federation.IsNetwork))
+	if err != nil {
+		return added, err
+	}
+	added, err = w.addChecked(ctx, all, n.Confirm)
 	added.Unchanged = len(iocs) - added.Added
 	return added, err
 }

@@ -22,7 +22,7 @@ const (
 
 // importList replaces the indicators of a list with its current values.
 func (w watcher) importList(ctx context.Context, n ask.IndicatorImport) (ask.IndicatorsImported, error) {
-	site := &ownSite{w: w, list: n.List}
+	site := &ownSite{w: w, list: n.List, private: n.Private}
 	end := w.now().Add(importWriteTime)
 	compare := func() (plan indicatorimport.Plan, err error) {
 		if n.SHA256 != "" {
@@ -65,7 +65,8 @@ func (w watcher) readListFile(ctx context.Context, sum string) ([]ask.IndicatorI
 type ownSite struct {
 	w        watcher
 	list     string
-	excluded int // values that were not added, because a person has withdrawn them
+	private  bool // see [ask.IndicatorImport.Private]
+	excluded int  // values that were not added, because a person has withdrawn them
 }
 
 // Indicators implements [indicatorimport.Site].
@@ -89,7 +90,7 @@ func (s *ownSite) EachListed(ctx context.Context, list string, visit func(federa
 
 // AddIndicators implements [indicatorimport.Site].
 func (s *ownSite) AddIndicators(ctx context.Context, n ask.NewIndicators) (ask.IndicatorsAdded, error) {
-	all, err := s.w.read(n)
+	all, err := s.w.read(n, s.private)
 	if err != nil {
 		return ask.IndicatorsAdded{}, err
 	}

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
 	"github.com/auroramesh/auroramesh/internal/indicator/indicatorimport"
-	"github.com/auroramesh/auroramesh/internal/kit/reserved"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/internal/rules/match"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -104,18 +104,29 @@ func (w watcher) watched(ctx context.Context, q ask.ValuesQuery) (ask.Indicators
 }
 
 func (w watcher) add(ctx context.Context, n ask.NewIndicators) (ask.IndicatorsAdded, error) {
-	return w.addChecked(ctx, n, w.checkByHand)
-}
-
-// addChecked adds indicators if the request is confirmed or passes the check.
-func (w watcher) addChecked(ctx context.Context, n ask.NewIndicators,
-	check func(context.Context, []federation.Indicator) error) (ask.IndicatorsAdded, error) {
-	all, err := w.read(n)
+	all, err := w.read(n, n.Confirm)
 	if err != nil {
 		return ask.IndicatorsAdded{}, err
 	}
-	if !n.Confirm {
-		if err := check(ctx, all); err != nil {
+	return w.addChecked(ctx, all, n.Confirm)
+}
+
+// addChecked adds indicators if they are confirmed or may leave the site.
+func (w watcher) addChecked(ctx context.Context, all []federation.Indicator,
+	isConfirmed bool) (ask.IndicatorsAdded, error) {
+	var private []string
+	for _, i := range all {
+		if i.WatchOnly {
+			private = append(private, i.Value)
+		}
+	}
+	if !isConfirmed {
+		err := w.checkMayLeave(ctx, all)
+		if fault.Is(err, fault.Conflict) && len(private) > 0 {
+			err = fault.New(fault.Conflict, "a confirmation puts these private or reserved addresses into the block "+
+				"lists of all sites: %s. Also, %s", strings.Join(private, ", "), fault.Of(err).Message)
+		}
+		if err != nil {
 			return ask.IndicatorsAdded{}, err
 		}
 	}
@@ -124,12 +135,23 @@ func (w watcher) addChecked(ctx context.Context, n ask.NewIndicators,
 		w.wake(ctx, ask.SiteLog)
 		w.wake(ctx, ask.Indicators)
 	}
-	return ask.IndicatorsAdded{Added: added, Unchanged: len(all) - added}, err
+	result := ask.IndicatorsAdded{Added: added, Unchanged: len(all) - added}
+	if err != nil || len(private) == 0 {
+		return result, err
+	}
+	stored, err := w.store.ActiveIndicators(ctx, private, w.now()) // a stored label or confirmation counts too
+	for _, i := range stored {
+		if i.WatchOnly && i.Site == w.bus.Site().ID && slices.Contains(private, i.Value) {
+			result.WatchOnly++
+		}
+	}
+	return result, err
 }
 
 // read returns the indicators of a request without duplicates. If a value occurs twice, the last one counts, with
-// the strictest label. An indicator has no label if the request names none.
-func (w watcher) read(n ask.NewIndicators) ([]federation.Indicator, error) {
+// the strictest label. An indicator has no label if the request names none. Private addresses are only watched,
+// unless blockPrivate is set.
+func (w watcher) read(n ask.NewIndicators, blockPrivate bool) ([]federation.Indicator, error) {
 	at := w.now()
 	var wrong fault.Fields
 	var all []federation.Indicator
@@ -161,30 +183,10 @@ func (w watcher) read(n ask.NewIndicators) ([]federation.Indicator, error) {
 			i.TLP = label.Strictest(all[earlier].TLP, i.TLP)
 			all = slices.Delete(all, earlier, earlier+1)
 		}
+		i.WatchOnly = !blockPrivate && blocklist.NeedsConfirmation(i.Type, i.Value, i.TLP)
 		all = append(all, i)
 	}
 	return all, nil
-}
-
-// checkByHand is [watcher.checkMayLeave], and also returns a Conflict error if a private or reserved network would
-// reach the block lists. The error has both reasons, because one confirmation answers both.
-func (w watcher) checkByHand(ctx context.Context, all []federation.Indicator) error {
-	var private []string
-	for _, i := range all {
-		if i.Type == string(federation.IP) && i.TLP.OrDefault().Shareable() && reserved.Overlaps(i.Value) {
-			private = append(private, i.Value)
-		}
-	}
-	err := w.checkMayLeave(ctx, all)
-	if len(private) == 0 || err != nil && !fault.Is(err, fault.Conflict) {
-		return err
-	}
-	end := "To add them anyway, confirm it"
-	if err != nil {
-		end = "Also, " + fault.Of(err).Message
-	}
-	return fault.New(fault.Conflict, "these values have private or reserved addresses, so each site would watch and "+
-		"block its own hosts: %s. %s", strings.Join(private, ", "), end)
 }
 
 // checkMayLeave returns a Conflict error if a value occurs at this site, but only in alerts whose label forbids

@@ -26,7 +26,8 @@ const (
 	revokeTimeout = 5 * time.Minute
 )
 
-// outlet gives indicators to other products, which may block them. It keeps back those that cover an allowed value.
+// outlet gives indicators to other products, which may block them. It keeps back those that cover an allowed value,
+// and those that are only watched.
 type outlet struct {
 	store tables
 	bus   *function.Bus
@@ -88,7 +89,9 @@ func (o *outlet) values(ctx context.Context, q blocklist.Query) (blocklist.Page,
 	found, next, err := o.active(ctx, []string{string(q.Type)}, federation.OutsideAudience(false), q.After)
 	page := blocklist.Page{Next: next}
 	for _, i := range found {
-		page.Values = allowed.AppendBlockable(page.Values, i.Type, i.Value)
+		if !i.WatchOnly {
+			page.Values = allowed.AppendBlockable(page.Values, i.Type, i.Value)
+		}
 	}
 	return page, err
 }
@@ -108,7 +111,7 @@ func (o *outlet) active(ctx context.Context, types []string, audience federation
 	return page.Items, next, err
 }
 
-// collection returns a page of indicators for TAXII. An indicator that covers an allowed value is withdrawn in it, so
+// collection returns a page of indicators for TAXII. An indicator that the outlet keeps back is withdrawn in it, so
 // that a client that already has the indicator deletes it.
 func (o *outlet) collection(ctx context.Context, q federation.IndicatorQuery) (ask.List[federation.Indicator], error) {
 	allowed, err := o.allowed(ctx)
@@ -117,7 +120,9 @@ func (o *outlet) collection(ctx context.Context, q federation.IndicatorQuery) (a
 	}
 	page, err := o.store.Indicators(ctx, q, o.now())
 	for n := range page.Items {
-		if i := &page.Items[n]; !i.Withdrawn && allowed.IsCoveredBy(i.Type, i.Value) {
+		if i := &page.Items[n]; i.WatchOnly {
+			i.Withdrawn = true
+		} else if !i.Withdrawn && allowed.IsCoveredBy(i.Type, i.Value) {
 			// A client may have a version from before the policy, and accepts only a newer one, in milliseconds.
 			if i.Withdrawn = true; i.Updated.Before(allowed.since) {
 				i.Updated = i.Updated.Add(time.Millisecond)

@@ -34,7 +34,7 @@ type drySite struct {
 
 // AddIndicators implements [indicatorimport.Site].
 func (s *drySite) AddIndicators(ctx context.Context, n ask.NewIndicators) (ask.IndicatorsAdded, error) {
-	all, err := s.w.read(n)
+	all, err := s.w.read(n, s.private)
 	if err != nil {
 		return ask.IndicatorsAdded{}, err
 	}

@@ -21,6 +21,7 @@ type cursor struct {
 	// Position is that of a poll. For a list, its field Covered is the time of the last import.
 	poll.Position
 	ETag string `json:"etag,omitempty"` // of the imported list
+	Note string `json:"note,omitempty"` // see [listNote]
 	// Succeeded is the time of the last successful poll or download.
 	Succeeded time.Time `json:"succeeded,omitzero"`
 	// NotBefore is the end of the pause that the server has asked for.

@@ -43,7 +43,7 @@ func (w *worker) importList(ctx context.Context, c cursor) error {
 		}
 		result, err := w.sendList(ctx, d.Import)
 		if err == nil {
-			c.ETag, c.Covered = d.ETag, now
+			c.ETag, c.Covered, c.Note = d.ETag, now, listNote(d, result)
 			w.countList(d, result)
 		}
 		return c, 0, err
@@ -85,12 +85,26 @@ func whenAvailable[T any](ctx context.Context, request func() (T, error)) (T, er
 	}
 }
 
+// flagsAsSettings replaces the flags of an import with the settings of a source.
+var flagsAsSettings = strings.NewReplacer("--keep-allowed", "keep_allowed: true", "--all-attributes",
+	"all_attributes: true", "--max-age", "max_age", "--column", "column:")
+
+// listNote says which values an import has left out or kept out of block lists, and which setting changes that.
+func listNote(d source.Download, result ask.IndicatorsImported) string {
+	parts := indicatorimport.PrivateNotes(result, "private: true")
+	for _, o := range d.Omitted {
+		parts = append(parts, fmt.Sprintf("left out: %s: %d", flagsAsSettings.Replace(o.What), o.Count))
+	}
+	return strings.Join(parts, "; ")
+}
+
 // countList counts the values of an imported list.
 func (w *worker) countList(d source.Download, result ask.IndicatorsImported) {
 	w.note(func(r *federation.SourceReport, now time.Time) {
 		a := federation.SourceActivity{
 			New: int64(result.Added), Known: int64(max(result.Values-result.Added-result.Excluded, 0)),
-			Skipped: int64(d.Skipped + result.Excluded), Rejected: int64(len(d.Rejected)), Warnings: int64(len(d.Unresolved)),
+			Skipped: int64(d.Skipped + result.Excluded + result.Private), Rejected: int64(len(d.Rejected)),
+			Warnings: int64(len(d.Unresolved)),
 		}
 		if result.Added+result.Withdrawn > 0 {
 			a.LastRecordAt = now

@@ -89,3 +89,16 @@ func TestListIsRefreshedAndDoubtfulDownloadChangesNothing(t *testing.T) {
 		return i.Until.After(s.now().Add(3 * 24 * time.Hour))
 	})
 }
+
+func TestListNamesSettingsForValuesThatItOmitsOrOnlyWatches(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "{name: decoys, indicators: decoys.txt}")
+	write(t, s.path("decoys.txt"), "10.9.9.1\n192.168.0.0/16\n192.0.2.1 allowed\n")
+	s.start("indicators", "sitelog", "sources")
+	s.await("decoys", "its note names the settings", func(o federation.SourceStatus) bool {
+		return strings.Count(o.Note, "private: true") == 2 && strings.Contains(o.Note, "keep_allowed: true")
+	})
+	if n, first := s.indicators(); n != 1 || !first.WatchOnly {
+		t.Errorf("got %d indicators, such as %+v", n, first)
+	}
+}

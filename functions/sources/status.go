@@ -2,6 +2,7 @@ package sources
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -70,6 +71,10 @@ func (s *sources) list(ctx context.Context, q ask.SourcesQuery) (ask.SourceList,
 func statusOf(src source.Source, stored store.Source, now time.Time) federation.SourceStatus {
 	a, kind := stored.Activity, src.Kind()
 	s := federation.SourceStatus{Name: src.Name, Kind: kind, Location: src.Location(), SourceActivity: a}
+	var c cursor
+	if json.Unmarshal([]byte(stored.Cursor), &c) == nil { // it may be missing, and the worker reports a damaged one
+		s.Note = c.Note
+	}
 	silentSince := a.LastRecordAt
 	if silentSince.IsZero() {
 		silentSince = stored.CreatedAt

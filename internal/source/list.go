@@ -43,8 +43,7 @@ func (s Source) Download(ctx context.Context, etag string, cache *feed.Cache, no
 	watched := &watchedTransport{RoundTripper: transport, ifNoneMatch: etag}
 	d.List, err = feed.Source{
 		Location: s.Indicators, Format: s.Format, Column: s.Column, Client: &http.Client{Transport: watched}, Now: now,
-		MaxAge: s.MaxAge.Duration(), AllAttributes: s.AllAttributes, Private: s.Private, Cache: cache,
-		KeepAllowed: s.KeepAllowed,
+		MaxAge: s.MaxAge.Duration(), AllAttributes: s.AllAttributes, KeepAllowed: s.KeepAllowed, Cache: cache,
 	}.WithMarkings(label.ParseMarkings(new(fault.Fields), s.Markings)).WithHeader(header).Read(ctx)
 	switch {
 	case watched.isUnchanged:

@@ -36,7 +36,7 @@ type IndicatorImport struct {
 	TLP   federation.TLP `json:"tlp,omitempty"`
 	// Confirm permits an import that withdraws more than half of the list.
 	Confirm bool `json:"confirm,omitempty"`
-	// Private also imports private and reserved addresses, and the networks that contain them.
+	// Private lets private and reserved addresses into block lists, and imports whole ranges such as 10.0.0.0/8.
 	Private bool `json:"private,omitempty"`
 	// DryRun changes nothing. The result says what the import would change.
 	DryRun bool `json:"dry_run,omitempty"`
@@ -54,8 +54,10 @@ type IndicatorsImported struct {
 	// More is set if the import is not complete. To continue, send the same request with Skip set to Next.
 	More bool `json:"more"`
 	Next int  `json:"next"`
-	// Private is the number of private and reserved networks that the import has left out. Values does not count them.
+	// Private is the number of whole private and reserved ranges that were left out. Values does not count them.
 	Private int `json:"private,omitempty"`
+	// WatchOnly is the number of private and reserved addresses that the list does not put into block lists.
+	WatchOnly int `json:"watch_only,omitempty"`
 	// Preview is set after a dry run.
 	Preview *ImportPreview `json:"preview,omitempty"`
 }

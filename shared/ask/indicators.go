@@ -41,7 +41,7 @@ type NewIndicators struct {
 	// List is the name of the import that maintains the indicators.
 	List string `json:"list,omitempty"`
 	// Confirm permits telling a value to the other sites although it occurs here only in alerts that must not leave this
-	// site, or although it is a private or reserved network.
+	// site. It also lets private and reserved addresses into block lists.
 	Confirm bool `json:"confirm,omitempty"`
 }
 
@@ -60,6 +60,8 @@ type IndicatorInput struct {
 type IndicatorsAdded struct {
 	Added     int `json:"added"`     // new or changed indicators
 	Unchanged int `json:"unchanged"` // indicators that the site had already, or that another import maintains
+	// WatchOnly is the number of values that stay out of block lists; see [federation.Indicator.WatchOnly].
+	WatchOnly int `json:"watch_only,omitempty"`
 }
 
 // WithdrawnIndicators is a request to withdraw indicators. Only the type and the value of each item count.

@@ -38,6 +38,8 @@ type Indicator struct {
 	Sightings []Sighting `json:"sightings"`
 	// AllowList is the allow list of the policy that contains the value, or empty. The site then does not search for it.
 	AllowList string `json:"allow_list,omitempty"`
+	// WatchOnly is set for a private or reserved address that nobody has confirmed. It stays out of all block lists.
+	WatchOnly bool `json:"watch_only,omitempty"`
 }
 
 // Sighting is the report of a site that its alerts contain an indicator. It has the rules of a search by a peer: see
@@ -94,6 +96,9 @@ type IndicatorBody struct {
 	Reason string           `json:"reason,omitempty"`
 	List   string           `json:"list,omitempty"`
 	Groups []IndicatorGroup `json:"groups"`
+	// WatchOnly has the indicators with [Indicator.WatchOnly]. They are not in Groups, because versions up to 0.4.0
+	// would put them into their block lists.
+	WatchOnly []IndicatorGroup `json:"watch_only,omitempty"`
 }
 
 // IndicatorGroup contains indicators with the same type and end date.
@@ -187,11 +192,12 @@ func PackIndicators(all []Indicator) (bodies []IndicatorBody, labels []TLP) {
 	type shared struct {
 		reason, list string
 		tlp          TLP
+		watchOnly    bool
 	}
 	byShared := map[shared][]Indicator{}
 	var order []shared
 	for _, i := range all {
-		key := shared{i.Reason, i.List, i.TLP}
+		key := shared{i.Reason, i.List, i.TLP, i.WatchOnly}
 		if _, ok := byShared[key]; !ok {
 			order = append(order, key)
 		}
@@ -207,6 +213,9 @@ func PackIndicators(all []Indicator) (bodies []IndicatorBody, labels []TLP) {
 		})
 		body, count, size := IndicatorBody{Reason: key.reason, List: key.list}, 0, 0
 		flush := func() {
+			if key.watchOnly {
+				body.Groups, body.WatchOnly = []IndicatorGroup{}, body.Groups
+			}
 			bodies, labels = append(bodies, body), append(labels, key.tlp)
 			body, count, size = IndicatorBody{Reason: key.reason, List: key.list}, 0, 0
 		}
@@ -240,12 +249,12 @@ func (e Entry) Indicators() []Indicator {
 		return nil
 	}
 	var all []Indicator
-	for _, g := range body.Groups {
+	for n, g := range slices.Concat(body.Groups, body.WatchOnly) {
 		for _, value := range g.Values {
 			all = append(all, Indicator{
 				Site: e.Site, Type: g.Type, Value: value, Reason: body.Reason, List: body.List, TLP: e.TLP, Person: e.Person,
 				Verified: e.Verified, Until: g.Until.UTC(), Withdrawn: e.Kind == EntryIndicatorWithdrawn,
-				Created: e.At, Updated: e.At,
+				Created: e.At, Updated: e.At, WatchOnly: n >= len(body.Groups),
 			})
 		}
 	}
@@ -300,7 +309,7 @@ func (e Entry) checkIndicators(wrong *fault.Fields) {
 	checkText(wrong, "reason", body.Reason, 0, MaxIndicatorReason)
 	checkText(wrong, "list", body.List, 0, MaxIndicatorList)
 	count := 0
-	for _, g := range body.Groups {
+	for _, g := range slices.Concat(body.Groups, body.WatchOnly) {
 		if !validTime(g.Until) {
 			wrong.Add("until", g.Until.String(), timeForm)
 		}

@@ -86,3 +86,12 @@ func TestIndicatorsGoToAllPeersAndSightingsToAuthor(t *testing.T) {
 		}
 	}
 }
+
+func TestWatchOnlyIndicatorIsNotInGroupsThatOlderVersionsBlock(t *testing.T) {
+	bodies, _ := federation.PackIndicators([]federation.Indicator{
+		{Type: "ip", Value: "10.1.2.6", WatchOnly: true}, {Type: "ip", Value: "192.0.2.1"},
+	})
+	if len(bodies) != 2 || len(bodies[0].Groups) > 0 || len(bodies[0].WatchOnly) != 1 || len(bodies[1].Groups) != 1 {
+		t.Errorf("got %+v", bodies)
+	}
+}

@@ -111,6 +111,8 @@ type SourceStatus struct {
 	State    SourceState `json:"state"`
 	Problem  string      `json:"problem,omitempty"`  // the cause of a state other than ok
 	Solution string      `json:"solution,omitempty"` // the next step for a person
+	// Note says which values the last import of a list has left out or kept out of block lists.
+	Note string `json:"note,omitempty"`
 	SourceActivity
 }
 

@@ -22,7 +22,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/kit/reserved"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -137,7 +136,9 @@ type Source struct {
 	AllAttributes bool
 	// KeepAllowed also reads the rows and lines with a word such as "allowed" or "benign".
 	KeepAllowed bool
-	// Private also reads private and reserved addresses, and the networks that contain them.
+	// Private has no effect.
+	//
+	// Deprecated: the site decides about private addresses; use the field Private of the import.
 	Private bool
 	// Cache keeps the events of a MISP feed for the next reading with the same settings. It can be nil.
 	Cache *Cache
@@ -341,8 +342,6 @@ func (l *List) add(s Source, e entry, values []value) {
 		switch {
 		case isAddress && isPlaceholder(v.text):
 			l.reject(e.where, v.text, "not the address of a particular host or network")
-		case isAddress && !s.Private && reserved.Overlaps(v.text):
-			l.skip(e.where, "private and reserved networks (--private imports them)")
 		case s.MaxAge > 0 && age > s.MaxAge:
 			l.skipEnded(e.where, "values that are older than --max-age")
 		default:

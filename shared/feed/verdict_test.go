@@ -30,14 +30,13 @@ func TestRowThatExcludesItsValueIsSkippedAndNamed(t *testing.T) {
 		"a.example (not allowed)\nb.example (false positive)":                                           "allows",
 		"domain,email\na.example,abuse@hoster.example":                                                  "contacts",
 		"domain,analyst_email\na.example,kim@soc.example":                                               "further column",
-		"a.example\n10.0.0.0/8\n0.0.0.0/1\n169.254.1.1\nfc00::/7":                                       "private",
 		`{"value":"a.example"}` + "\n" + `{"value":"b.example","revoked":true}`:                         "deleted",
 	} {
 		if got, list := read(t, feed.Source{}, text); got != "a.example" || !omits(list, why) || len(list.Rejected) > 0 {
 			t.Errorf("%q: got %+v", text, list)
 		}
 	}
-	expectValues(t, feed.Source{Private: true}, [][2]string{{"10.0.0.0/8", "10.0.0.0/8"}})
+	expectValues(t, feed.Source{}, [][2]string{{"10.0.0.0/8", "10.0.0.0/8"}})
 }
 
 func TestActionInLogIsNoVerdict(t *testing.T) {

@@ -111,7 +111,7 @@ func (o Options) addFormer(result *Record, data, raw []byte, r *record, f format
 	return result.setFingerprints()
 }
 
-// addFormerValues gives an alert the title and the assets that only its former version has, because rules may name them.
+// addFormerValues gives an alert the title and the assets that only its former version has. Rules may name them.
 func addFormerValues(n, former *federation.NewAlert) {
 	if former.Title != n.Title {
 		n.FormerTitle = former.Title

@@ -22,6 +22,9 @@ func sources(ctx context.Context, p *probe) []Finding {
 	}
 	var findings []Finding
 	for _, s := range all.Items {
+		if s.Note != "" {
+			p.notes = append(p.notes, "The list "+s.Name+": "+s.Note)
+		}
 		// Requests without a key come from people too, who have seen the reason.
 		if s.State != federation.SourceOK && !strings.HasPrefix(s.Name, federation.SourceHTTPPrefix) {
 			findings = append(findings, Finding{

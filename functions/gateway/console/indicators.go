@@ -164,8 +164,9 @@ func (k *Console) showIndicators(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if added, err := strconv.Atoi(values.Get("added")); err == nil {
-		unchanged, _ := strconv.Atoi(values.Get("unchanged")) // without it, there is none
-		p.Added = &ask.IndicatorsAdded{Added: added, Unchanged: unchanged}
+		unchanged, _ := strconv.Atoi(values.Get("unchanged"))  // without it, there is none
+		watchOnly, _ := strconv.Atoi(values.Get("watch_only")) // likewise
+		p.Added = &ask.IndicatorsAdded{Added: added, Unchanged: unchanged, WatchOnly: watchOnly}
 	}
 	p.Form.Values = values.Get("value")
 	k.renderIndicators(w, r, http.StatusOK, p)
@@ -192,6 +193,9 @@ func (k *Console) addIndicators(w http.ResponseWriter, r *http.Request) {
 		var added ask.IndicatorsAdded
 		if added, err = call(r.Context(), k, ask.AddIndicators, n); err == nil {
 			result := url.Values{"added": {strconv.Itoa(added.Added)}, "unchanged": {strconv.Itoa(added.Unchanged)}}
+			if added.WatchOnly > 0 {
+				result.Set("watch_only", strconv.Itoa(added.WatchOnly))
+			}
 			http.Redirect(w, r, "/indicators?"+result.Encode(), http.StatusSeeOther)
 			return
 		}
@@ -239,13 +243,13 @@ func (k *Console) withdrawIndicator(w http.ResponseWriter, r *http.Request) {
 }
 
 // restoreIndicator adds a withdrawn indicator again as it was. The sites that receive it know the value already, so
-// this needs no confirmation.
+// this needs no confirmation. With the field block, it confirms a private address for block lists.
 func (k *Console) restoreIndicator(w http.ResponseWriter, r *http.Request) {
 	i, err := k.ownIndicator(r, r.PostFormValue("id"))
 	if err == nil {
 		_, err = call(r.Context(), k, ask.AddIndicators, ask.NewIndicators{
 			Items: []ask.IndicatorInput{{Type: i.Type, Value: i.Value}}, Reason: i.Reason, Until: &i.Until, TLP: i.TLP,
-			List: i.List, Confirm: true,
+			List: i.List, Confirm: !i.WatchOnly || r.PostForm.Has("block"),
 		})
 	}
 	if err != nil {

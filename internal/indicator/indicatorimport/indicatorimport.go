@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
 	"github.com/auroramesh/auroramesh/internal/kit/reserved"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -47,6 +48,7 @@ type Plan struct {
 	add          []int                // ascending indexes of the items to add
 	gone         []key
 	private      int  // number of values that were left out
+	watchOnly    int  // number of values that stay out of block lists
 	needsConfirm bool // only in a dry run
 }
 
@@ -58,7 +60,7 @@ type key struct{ kind, value string }
 // To fit a long list into the memory of a function, Compare overwrites n.Items, and keeps only one page of the stored
 // indicators at a time.
 func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Time) (Plan, error) {
-	items, index, private, err := distinct(n.Items, n.Private)
+	items, index, err := distinct(n.Items)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -80,12 +82,20 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 		}
 		isKept[key{kind, value}] = true
 	}
+	isWatchOnly := func(i ask.IndicatorInput) bool {
+		return !n.Private && blocklist.NeedsConfirmation(i.Type, i.Value, i.TLP)
+	}
+	// Public lists name whole private ranges, which would match nearly every alert of every site.
+	isLeftOut := func(i ask.IndicatorInput) bool { return isWatchOnly(i) && reserved.ContainsRange(i.Value) }
 	before := 0
 	compare := func(was federation.Indicator) {
 		before++
 		if i, ok := index[key{was.Type, was.Value}]; ok {
 			items[i].TLP = cmp.Or(items[i].TLP, was.TLP) // a site of version 0.2.0 would set amber
-			isCurrent[i] = !isOutdated(was, items[i], n.Until, now)
+			isCurrent[i] = !isOutdated(was, items[i], n.Until, now) && was.WatchOnly == isWatchOnly(items[i])
+			if isLeftOut(items[i]) {
+				gone[key{was.Type, was.Value}] = true
+			}
 		} else if !isKept[key{was.Type, was.Value}] {
 			gone[key{was.Type, was.Value}] = true
 		}
@@ -104,9 +114,16 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 			"the import would withdraw %d of the %d values of the list; nothing was changed. If that is right, %s",
 			len(gone), before, HowToConfirm)
 	}
-	p := Plan{list: n.List, items: items, private: private, needsConfirm: needsConfirm}
+	p := Plan{list: n.List, items: items, needsConfirm: needsConfirm}
 	p.gone = slices.SortedFunc(maps.Keys(gone), func(a, b key) int { return strings.Compare(a.value, b.value) })
 	for i := range items {
+		if isLeftOut(items[i]) {
+			p.private++
+			continue
+		}
+		if isWatchOnly(items[i]) {
+			p.watchOnly++
+		}
 		if i < n.Skip || isCurrent[i] {
 			continue
 		}
@@ -123,17 +140,11 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 
 // distinct converts the types and values of the items, in place, to the form in which a site stores them. It returns
 // one item per value, and the index of each. If a value occurs twice, the last item counts, with the strictest label.
-// Unless withPrivate is set, it leaves out the private and reserved networks, and counts them.
-func distinct(items []ask.IndicatorInput, withPrivate bool) (
-	all []ask.IndicatorInput, index map[key]int, private int, err error) {
+func distinct(items []ask.IndicatorInput) (all []ask.IndicatorInput, index map[key]int, err error) {
 	all, index = items[:0], make(map[key]int, len(items))
 	for _, item := range items {
 		if item.Type, item.Value, err = item.Read(); err != nil {
-			return nil, nil, 0, err
-		}
-		if !withPrivate && item.Type == string(federation.IP) && reserved.Overlaps(item.Value) {
-			private++
-			continue
+			return nil, nil, err
 		}
 		if i, ok := index[key{item.Type, item.Value}]; ok {
 			item.TLP = label.Strictest(all[i].TLP, item.TLP)
@@ -143,7 +154,7 @@ func distinct(items []ask.IndicatorInput, withPrivate bool) (
 		index[key{item.Type, item.Value}] = len(all)
 		all = append(all, item)
 	}
-	return all, index, private, nil
+	return all, index, nil
 }
 
 // eachActive calls visit for each active indicator that the site has imported from a list.
@@ -194,7 +205,9 @@ func (p *Plan) NeedsConfirm() bool { return p.needsConfirm }
 // returns an incomplete result if pause returns true. It removes the changes that it has made from the plan, and counts
 // them also if it returns an error.
 func (p *Plan) Apply(ctx context.Context, site Site, pause func() bool) (ask.IndicatorsImported, error) {
-	result := ask.IndicatorsImported{Values: len(p.items), Next: len(p.items), Private: p.private}
+	result := ask.IndicatorsImported{
+		Values: len(p.items) - p.private, Next: len(p.items), Private: p.private, WatchOnly: p.watchOnly,
+	}
 	hasStarted := false
 	for indexes := range slices.Chunk(p.add, ask.MaxIndicators) {
 		if hasStarted && pause() {

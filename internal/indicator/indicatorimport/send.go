@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -103,4 +104,17 @@ func fitsInRequest(n ask.IndicatorImport) bool {
 	}
 	body, err := federation.Marshal(n)
 	return err == nil && len(body) <= maxInline
+}
+
+// PrivateNotes returns lines that say what an import has done with private addresses. The parameter confirmation is the
+// flag or setting that confirms them.
+func PrivateNotes(r ask.IndicatorsImported, confirmation string) (lines []string) {
+	if r.Private > 0 {
+		lines = append(lines,
+			fmt.Sprintf("left out: whole private and reserved ranges (%s imports them): %d", confirmation, r.Private))
+	}
+	if r.WatchOnly > 0 {
+		lines = append(lines, blocklist.WatchOnlyNote(r.WatchOnly, confirmation))
+	}
+	return lines
 }

@@ -29,3 +29,11 @@ func Overlaps(text string) bool {
 	network, err := netip.ParsePrefix(text)
 	return err == nil && slices.ContainsFunc(networks, network.Overlaps)
 }
+
+// ContainsRange reports whether a text is a network with a whole private or reserved range, such as 10.0.0.0/8.
+func ContainsRange(text string) bool {
+	network, err := netip.ParsePrefix(text)
+	return err == nil && slices.ContainsFunc(networks, func(n netip.Prefix) bool {
+		return network.Bits() <= n.Bits() && network.Overlaps(n)
+	})
+}

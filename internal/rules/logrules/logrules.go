@@ -15,8 +15,9 @@ import (
 //	1  version 0.2.0
 //	2  version 0.3.0: summary, verdict and assignee of a case, removal of its alerts, takeover, erasures
 //	3  what an erasure leaves in the files of a site
-//	4  the own values of a case
-const Current = 4
+//	4  version 0.4.0: the own values of a case
+//	5  indicators that are only watched
+const Current = 5
 
 // MergeCase is [federation.MergeCase] by the rules with the given number.
 func MergeCase(rules int, entries []federation.Entry) (federation.Case, bool) {

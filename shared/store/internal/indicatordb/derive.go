@@ -39,9 +39,9 @@ func deriveIndicators(ctx context.Context, tx bun.Tx, head *logdb.Head, e federa
 		r := stored[id]
 		delete(stored, id) // as in applyChanges, the first of two equal values counts
 		if until := sqldb.Stamp(i.Until); r.EntryID == e.ID && (r.Reason != i.Reason || r.List != i.List ||
-			r.TLP != i.TLP || r.Withdrawn != i.Withdrawn || !r.Until.Equal(until.Time)) {
+			r.TLP != i.TLP || r.Withdrawn != i.Withdrawn || r.WatchOnly != i.WatchOnly || !r.Until.Equal(until.Time)) {
 			r.Reason, r.List, r.TLP, r.Withdrawn, r.Until = i.Reason, i.List, i.TLP, i.Withdrawn, until
-			r.AddedAt = head.NextArrival(at)
+			r.WatchOnly, r.AddedAt = i.WatchOnly, head.NextArrival(at)
 			changed = append(changed, r)
 		}
 	}

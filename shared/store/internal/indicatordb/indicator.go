@@ -34,6 +34,7 @@ type indicatorRow struct {
 	Verified      bool              `bun:"verified"`
 	Until         sqldb.Timestamp   `bun:"until"`
 	Withdrawn     bool              `bun:"withdrawn"`
+	WatchOnly     bool              `bun:"watch_only"`
 	CreatedAt     sqldb.Timestamp   `bun:"created_at"`
 	UpdatedAt     sqldb.Timestamp   `bun:"updated_at"`
 	AddedAt       sqldb.Timestamp   `bun:"added_at"`
@@ -56,6 +57,7 @@ func indicatorRowOf(i federation.Indicator) indicatorRow {
 		Head:   alertdb.IndexedPart(i.Value),
 		Reason: i.Reason, List: i.List, TLP: i.TLP, Person: i.Person, Verified: i.Verified, Until: sqldb.Stamp(i.Until),
 		Withdrawn: i.Withdrawn, CreatedAt: sqldb.Stamp(i.Created), UpdatedAt: sqldb.Stamp(i.Updated),
+		WatchOnly: i.WatchOnly,
 	}
 }
 
@@ -63,12 +65,17 @@ func (r indicatorRow) indicator() federation.Indicator {
 	return federation.Indicator{
 		Site: r.Site, Type: r.Type, Value: r.Value, Reason: r.Reason, List: r.List, TLP: r.TLP, Person: r.Person,
 		Verified: r.Verified, Until: r.Until.Time, Withdrawn: r.Withdrawn, Created: r.CreatedAt.Time,
-		Updated: r.UpdatedAt.Time, Added: r.AddedAt.Time, Sightings: []federation.Sighting{},
+		Updated: r.UpdatedAt.Time, Added: r.AddedAt.Time, Sightings: []federation.Sighting{}, WatchOnly: r.WatchOnly,
 	}
 }
 
 // isActive reports whether sites watch for the value at the given time.
 func (r indicatorRow) isActive(at time.Time) bool { return !r.Withdrawn && r.Until.After(at) }
+
+// isBlockable reports whether the value may be in block lists at the given time.
+func (r indicatorRow) isBlockable(at time.Time) bool {
+	return r.isActive(at) && r.TLP.Shareable() && !r.WatchOnly
+}
 
 // AddIndicators adds indicators of this site to the site log and returns how many are new or changed. An indicator with
 // a list does not replace one that a person or another list maintains. An indicator without a label keeps its stored
@@ -202,7 +209,8 @@ func applyChanges(ctx context.Context, tx bun.Tx, head *logdb.Head, entries []fe
 			r.Order, r.EntryID = e.Order, e.ID
 			if exists {
 				r.ReportedAt, r.SeenAt = was.ReportedAt, was.SeenAt
-				if r.Withdrawn || !was.Withdrawn {
+				// TAXII shows a value that is only watched as revoked, with the ID that its clients know.
+				if r.Withdrawn || r.WatchOnly || !was.Withdrawn && !was.WatchOnly {
 					r.CreatedAt = was.CreatedAt
 				} else if was.isForgotten() { // STIX revokes for ever, so the indicator needs a new ID
 					r.CreatedAt = sqldb.Stamp(at)
@@ -239,7 +247,7 @@ func applyChanges(ctx context.Context, tx bun.Tx, head *logdb.Head, entries []fe
 func replaceIndicators(ctx context.Context, tx bun.Tx, rows []indicatorRow) error {
 	return sqldb.ReplaceAll(ctx, tx, rows, sqldb.ReplaceOn("id", "stix_id", "reason", "list", "tlp", "person",
 		"verified", "until", "withdrawn", "created_at", "updated_at", "added_at", "ord", "entry_id", "search_at",
-		"matched"))
+		"matched", "watch_only"))
 }
 
 // DeleteEndedIndicators deletes up to limit indicators that ended or were withdrawn before the given time. It

@@ -24,6 +24,14 @@ type listingRow struct {
 	TLP           federation.TLP  `bun:"tlp"`
 	Until         sqldb.Timestamp `bun:"until"`
 	UpdatedAt     sqldb.Timestamp `bun:"updated_at"`
+	WatchOnly     bool            `bun:"watch_only"`
+}
+
+// isConfirmedBy reports whether one of the listings lets its value into block lists at the given time.
+func isConfirmedBy(listings []listingRow, at time.Time) bool {
+	return slices.ContainsFunc(listings, func(l listingRow) bool {
+		return l.Until.After(at) && l.TLP.Shareable() && !l.WatchOnly
+	})
 }
 
 // idBatch is the number of IDs in one statement.
@@ -71,7 +79,8 @@ func addIndicators(ctx context.Context, tx bun.Tx, head *logdb.Head, own federat
 	if err := deleteListings(ctx, tx, replaced); err != nil {
 		return 0, err
 	}
-	err = sqldb.ReplaceAll(ctx, tx, listed, sqldb.ReplaceOn("list, indicator_id", "reason", "tlp", "until", "updated_at"))
+	err = sqldb.ReplaceAll(ctx, tx, listed,
+		sqldb.ReplaceOn("list, indicator_id", "reason", "tlp", "until", "updated_at", "watch_only"))
 	if err != nil {
 		return 0, err
 	}
@@ -92,21 +101,25 @@ func additions(own federation.SiteID, all []federation.Indicator, stored map[str
 			replaced[i.List] = append(replaced[i.List], ids[n])
 		}
 		i.Site, i.TLP = own, cmp.Or(i.TLP, label.Strictest(was.TLP, r.TLP)).OrDefault()
+		i.WatchOnly = i.WatchOnly && i.TLP.Shareable()
 		switch {
 		case i.List == "":
+			i.WatchOnly = i.WatchOnly && !r.isBlockable(at) // an earlier confirmation stays valid
 		case r.isActive(at) && r.List != i.List:
 			listed = append(listed, listingRow{
 				List: i.List, IndicatorID: r.ID, Reason: i.Reason, TLP: i.TLP, Until: sqldb.Stamp(i.Until),
-				UpdatedAt: sqldb.Stamp(at),
+				UpdatedAt: sqldb.Stamp(at), WatchOnly: i.WatchOnly,
 			})
-			until, tlp := i.Until, i.TLP
+			until, tlp, watchOnly := i.Until, i.TLP, i.WatchOnly
 			if i = r.indicator(); r.List != "" {
 				i.Until = sqldb.Latest(i.Until, until)
 			}
 			if !tlp.Shareable() { // the value must not stay at the peers because another source is more open
 				i.TLP = label.Strictest(i.TLP, tlp)
 			}
+			i.WatchOnly = i.WatchOnly && watchOnly
 		default:
+			i.WatchOnly = i.WatchOnly && !isConfirmedBy(others, at)
 			for _, l := range others {
 				if i.Until = sqldb.Latest(i.Until, l.Until.Time); !l.TLP.Shareable() {
 					i.TLP = label.Strictest(i.TLP, l.TLP)
@@ -114,7 +127,7 @@ func additions(own federation.SiteID, all []federation.Indicator, stored map[str
 			}
 		}
 		isSame := r.Reason == i.Reason && r.List == i.List && r.TLP == i.TLP && r.Until.Equal(sqldb.Stamp(i.Until).Time)
-		if !isSame || !r.isActive(at) {
+		if !isSame || r.WatchOnly != i.WatchOnly || !r.isActive(at) {
 			changed = append(changed, i)
 		}
 	}
@@ -127,7 +140,8 @@ func appendChanged(ctx context.Context, tx bun.Tx, head *logdb.Head, own federat
 	var relabelled []federation.Indicator
 	for _, i := range changed {
 		r := stored[indicatorID(own, i.Type, i.Value)]
-		if r.isActive(at) && r.TLP.Shareable() && !i.TLP.Shareable() { // the peers do not get the new entry
+		// The peers do not get an entry with a strict label, and versions up to 0.4.0 ignore a value that is only watched.
+		if r.isActive(at) && r.TLP.Shareable() && !i.TLP.Shareable() || r.isBlockable(at) && i.WatchOnly {
 			relabelled = append(relabelled, r.indicator())
 		}
 	}
@@ -184,6 +198,7 @@ func removals(list string, ids []string, stored map[string]indicatorRow, listing
 		}
 		l := others[0]
 		i.List, i.Reason, i.TLP, i.Until = l.List, l.Reason, label.Strictest(i.TLP, l.TLP), l.Until.Time
+		i.WatchOnly = (i.WatchOnly || l.WatchOnly) && !isConfirmedBy(others, at)
 		moved, successors[l.List] = append(moved, i), append(successors[l.List], id)
 	}
 	return gone, moved, successors
@@ -216,6 +231,7 @@ func (s Tables) ListedIndicators(ctx context.Context, list, after string, limit 
 		if r := stored[l.IndicatorID]; r.isActive(at) && r.List != list && l.Until.After(at) {
 			i := r.indicator()
 			i.List, i.Reason, i.TLP, i.Until, i.Updated = list, l.Reason, l.TLP, l.Until.Time, l.UpdatedAt.Time
+			i.WatchOnly = l.WatchOnly
 			page = append(page, i)
 		}
 	}

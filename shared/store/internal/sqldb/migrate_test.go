@@ -51,6 +51,7 @@ var migrationNames = []string{
 	"0045_excluded_alerts", "0046_value_keys", "0047_indicator_lists", "0048_own_functions", "0049_sources",
 	"0050_held_notifications", "0051_log_rules", "0052_roster", "0053_findings", "0054_recovery",
 	"0055_needs_work", "0056_word_blocks", "0057_finding_changes", "0058_people",
+	"0059_watch_only",
 }
 
 func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {

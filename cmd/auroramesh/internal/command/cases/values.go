@@ -9,6 +9,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
 	"github.com/auroramesh/auroramesh/internal/indicator/caseioc"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -146,6 +147,9 @@ func (c *watchCmd) Run(ctx context.Context, env *program.Env) error {
 	}
 	if c.JSON {
 		return output.WriteJSON(env.Out, added)
+	}
+	if added.WatchOnly > 0 {
+		fmt.Fprintln(env.Err, blocklist.WatchOnlyNote(added.WatchOnly, "--yes"))
 	}
 	for _, value := range chosen {
 		fmt.Fprintln(env.Out, "Indicator:", output.Plain(value))

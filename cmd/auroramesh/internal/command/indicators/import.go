@@ -39,7 +39,7 @@ type importCmd struct {
 	MaxAge        string   `placeholder:"AGE" help:"Skip the values that the source last changed or saw longer ago, for example 180d. Without it, the import warns of addresses older than a year."`
 	AllAttributes bool     `help:"Also import the attributes of MISP that lack to_ids."`
 	KeepAllowed   bool     `help:"Also import the rows with a word such as allowed or benign, for example those of a log."`
-	Private       bool     `help:"Also import private and reserved addresses, and the networks that contain them."`
+	Private       bool     `help:"Put private and reserved addresses into block lists too, and import whole ranges such as 10.0.0.0/8."`
 	DryRun        bool     `help:"Show what the import would change, and change nothing."`
 	Yes           bool     `short:"y" help:"Permit an import that withdraws more than half of the list."`
 }
@@ -92,8 +92,7 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env) error {
 	defer cancel()
 	source := feed.Source{
 		Location: c.Source, Stdin: env.In, Format: c.Format, Column: c.Column, User: c.User, Password: c.Password,
-		Client: http.DefaultClient, Now: now, MaxAge: maxAge, AllAttributes: c.AllAttributes, Private: c.Private,
-		KeepAllowed: c.KeepAllowed,
+		Client: http.DefaultClient, Now: now, MaxAge: maxAge, AllAttributes: c.AllAttributes, KeepAllowed: c.KeepAllowed,
 	}.WithMarkings(markings).WithHeader(header)
 	list, err := source.Read(readCtx)
 	if err != nil {
@@ -122,11 +121,14 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env) error {
 		fmt.Fprintf(env.Err, "left out: values that a person has withdrawn (indicators add restores them): %d\n",
 			result.Excluded)
 	}
+	for _, line := range indicatorimport.PrivateNotes(result, "--private") {
+		fmt.Fprintln(env.Err, line)
+	}
 	if result.Preview != nil {
 		writePreview(env.Out, result)
 	}
 	_, err = fmt.Fprintf(env.Out, "%d values: %d added or extended, %d withdrawn, %d rejected, %d skipped.\n",
-		result.Values, result.Added, result.Withdrawn, len(list.Rejected), list.Skipped+result.Excluded)
+		result.Values, result.Added, result.Withdrawn, len(list.Rejected), list.Skipped+result.Excluded+result.Private)
 	return err
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -136,7 +137,7 @@ type addCmd struct {
 	Until  string   `placeholder:"TIME" help:"End, for example 30d or 2027-01-31 (default: 30 days for an IP address, 365 for a hash, 90 for others)."`
 	TLP    string   `name:"tlp" placeholder:"WORD" help:"Label: clear, green, amber, amber+strict or red (default: the stored label, or amber). With the last two, only this site watches."`
 	Type   string   `placeholder:"WORD" help:"Type of the values, if it cannot be inferred, for example asset or file_path."`
-	Yes    bool     `short:"y" help:"Add private and reserved networks, and values that occur here only in alerts that must not leave this site."`
+	Yes    bool     `short:"y" help:"Put private and reserved addresses into block lists too, and add values that occur here only in alerts that must not leave this site."`
 }
 
 func (*addCmd) Help() string {
@@ -170,6 +171,9 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env) error {
 		return err
 	case c.JSON:
 		return output.WriteJSON(env.Out, added)
+	}
+	if added.WatchOnly > 0 {
+		fmt.Fprintln(env.Err, blocklist.WatchOnlyNote(added.WatchOnly, "--yes"))
 	}
 	_, err = fmt.Fprintf(env.Out, "%d added, %d unchanged.\n", added.Added, added.Unchanged)
 	return err
