@@ -87,7 +87,10 @@ func (a access) authenticate(ctx context.Context, p ask.KeyProof) (sharedaccess.
 	if err != nil || subtle.ConstantTimeCompare([]byte(hash), []byte(p.Hash)) != 1 {
 		return key, fault.New(fault.Unauthorized, "invalid API key")
 	}
-	return key, key.Good(a.now())
+	if err := key.Good(a.now()); err != nil {
+		return key, err
+	}
+	return key, a.store.CheckKeySuspension(ctx, key)
 }
 
 func (a access) checkKey(ctx context.Context, p ask.KeyProof) (ask.AuthenticatedPrincipal, error) {

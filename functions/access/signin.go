@@ -72,6 +72,8 @@ func (a access) signIn(ctx context.Context, t admin.Attempt) (ask.Session, error
 	err = a.store.OpenPersonSession(ctx, t.Name, t.Address, c, a.stored(s))
 	if fault.Is(err, fault.NotFound) {
 		err = a.reject(unaudited, t, account, wrongCredentials)
+	} else if fault.Is(err, fault.Unauthorized) {
+		err = a.reject(unaudited, t, account, fault.Of(err).Message)
 	}
 	return s, err
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync/atomic"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -72,14 +72,17 @@ func (r reconciler) exchangeTokens(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var isAnswered atomic.Bool
+	var mu sync.Mutex
+	var checked []federation.SiteID
 	var group errgroup.Group
 	group.SetLimit(parallelTokens)
 	for _, o := range all {
 		group.Go(func() error {
 			answered, err := r.exchangeToken(ctx, o)
 			if answered {
-				isAnswered.Store(true)
+				mu.Lock()
+				defer mu.Unlock()
+				checked = append(checked, o.id)
 			}
 			return err
 		})
@@ -87,11 +90,15 @@ func (r reconciler) exchangeTokens(ctx context.Context) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	if !isAnswered.Load() && slices.ContainsFunc(all, func(o origin) bool { return o.keepsTokens }) {
+	if len(checked) == 0 && slices.ContainsFunc(all, func(o origin) bool { return o.keepsTokens }) {
 		return nil
 	}
+	isConfirmed, err := r.restrictions.ConfirmByPeers(ctx, checked)
+	if err != nil {
+		return err
+	}
 	isEnded, err := r.store.SetHold(ctx, federation.HoldUnconfirmed, false, r.now())
-	if err != nil || !isEnded {
+	if err != nil || !isEnded && !isConfirmed {
 		return err
 	}
 	return errors.Join(r.bus.Wake(ask.Heartbeat), r.bus.Wake(ask.PeerAdmit))

@@ -9,9 +9,10 @@ import (
 // no searches and reports no sightings, because it may not know its sharing rules.
 type HoldReason string
 
-// The reasons. Only HoldLost needs a person.
+// The reasons. HoldLost needs a person, and so does HoldRestored at a site without peers.
 const (
 	HoldLost        HoldReason = "rules_lost"   // a peer has proved that the site has lost changes of its rules
+	HoldRestored    HoldReason = "restored"     // nothing has confirmed the people and API keys of a restored backup yet
 	HoldUnchecked   HoldReason = "no_jetstream" // the site cannot read the copy of its rules
 	HoldUnconfirmed HoldReason = "no_copy"      // the copy of its rules is missing, and no peer has confirmed them yet
 	HoldPolicy      HoldReason = "no_policy"    // the site waits for the policy of its publisher
@@ -19,7 +20,7 @@ const (
 
 // HoldReasons returns every reason, the most serious first.
 func HoldReasons() []HoldReason {
-	return []HoldReason{HoldLost, HoldUnchecked, HoldUnconfirmed, HoldPolicy}
+	return []HoldReason{HoldLost, HoldRestored, HoldUnchecked, HoldUnconfirmed, HoldPolicy}
 }
 
 // Worse returns the more serious of two reasons. Both may be empty.
@@ -34,7 +35,9 @@ func (r HoldReason) Worse(o HoldReason) HoldReason {
 func (r HoldReason) Cause() string {
 	switch r {
 	case HoldLost:
-		return "it has lost changes of its gates, keys or labels in a restore"
+		return "it has lost changes of its people, sessions, gates, keys or labels in a restore"
+	case HoldRestored:
+		return "it was restored from a backup, and cannot tell whose access has ended since then"
 	case HoldUnchecked:
 		return "it cannot read the copy of its sharing rules in JetStream"
 	case HoldUnconfirmed:
@@ -50,6 +53,9 @@ func (r HoldReason) Solution() string {
 	switch r {
 	case HoldLost:
 		return "Repeat the changes that were made after the backup, then run auroramesh sharing resume."
+	case HoldRestored:
+		return "It resumes when a peer confirms that nothing is lost. Without a peer, repeat the changes that were " +
+			"made after the backup, then run auroramesh sharing resume."
 	case HoldUnchecked:
 		return "It resumes when JetStream works and the function sharing runs."
 	case HoldUnconfirmed:

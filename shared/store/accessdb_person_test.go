@@ -2,7 +2,9 @@ package store_test
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,13 +15,14 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
 )
 
 func TestPeople(t *testing.T) {
 	dbtest.Run(t, replicasAcceptLinkAndCodeOnce, attemptsAreLimitedPerNameAndNetwork, restoreUndoesNoChangeOfPerson,
-		colleaguesIncludeKeysAndIssuer)
+		colleaguesIncludeKeysAndIssuer, holdSuspendsOnlyOlderCredentials)
 }
 
 // aLink adds an analyst and returns the hash of their link.
@@ -81,7 +84,7 @@ func restoreUndoesNoChangeOfPerson(t *testing.T, f dbtest.Fixture) {
 			dbtest.Must(dbtest.DB(s).Writer.ExecContext(ctx, strings.ReplaceAll(statement, "NAME", table)))(t)
 		}
 	}
-	for _, name := range []string{"lowered", "removed", "reset", "unchanged"} {
+	for _, name := range []string{"lowered", "removed", "reset", "signed out", "unchanged"} {
 		use(aLink(t, s, name), name)
 	}
 	link := aLink(t, s, "invited")
@@ -90,6 +93,7 @@ func restoreUndoesNoChangeOfPerson(t *testing.T, f dbtest.Fixture) {
 	dbtest.Must(s.SetRole(ctx, "lowered", role.Viewer, true, dbtest.T0))(t)
 	dbtest.Must(s.RemovePerson(ctx, "removed", true, dbtest.T0))(t)
 	dbtest.Must(s.ResetPerson(ctx, "reset", dbtest.T0))(t)
+	dbtest.Equal(t, "signing out", s.CloseSession(ctx, "signed out"), nil)
 	changes := dbtest.Must(s.Uncopied(ctx, 100))(t)
 	execute("DELETE FROM NAME")
 	execute("INSERT INTO NAME SELECT * FROM old_NAME")
@@ -105,7 +109,8 @@ func restoreUndoesNoChangeOfPerson(t *testing.T, f dbtest.Fixture) {
 	}
 	dbtest.Equal(t, "people", got, []string{
 		"invited: analyst, needs a new link, session false", "lowered: viewer, password and code, session false",
-		"reset: analyst, needs a new link, session false", "unchanged: analyst, password and code, session true",
+		"reset: analyst, needs a new link, session false", "signed out: analyst, password and code, session false",
+		"unchanged: analyst, password and code, session true",
 	})
 }
 
@@ -119,4 +124,46 @@ func colleaguesIncludeKeysAndIssuer(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "signing in", s.OpenIssuerSession(ctx, "h", access.Principal{ID: "1", Name: "Cy"}, dbtest.T0, dbtest.T0), nil)
 	dbtest.Must(s.DeleteSessions(ctx, dbtest.Days(1)))(t)
 	dbtest.Equal(t, "names", dbtest.Must(s.Colleagues(ctx, dbtest.Days(1)))(t).Names, []string{"Ana", "ben", "Cy"})
+}
+
+func holdSuspendsOnlyOlderCredentials(t *testing.T, f dbtest.Fixture) {
+	s, ctx := f.Migrated(t), t.Context()
+	// issue creates one credential of each kind. Its result lists those that work.
+	issue := func(name string) func() string {
+		c, end := people.Credentials{PasswordHash: "hash"}, dbtest.After(time.Hour)
+		link, key := aLink(t, s, name+" invited"), aKey(t, s, name, dbtest.T0, nil)
+		dbtest.Equal(t, "sessions", errors.Join(s.UseLink(ctx, aLink(t, s, name), c, aSession(name)),
+			s.OpenSession(ctx, name+" key", key.ID, dbtest.T0, end),
+			s.OpenIssuerSession(ctx, name+" issuer", access.Principal{ID: name}, dbtest.T0, end)), nil)
+		return func() string {
+			errs := map[string]error{
+				"password": s.OpenPersonSession(ctx, name, "", c, aSession(rand.Text())), "key": s.CheckKeySuspension(ctx, key),
+			}
+			_, errs["link"] = s.AccountOfLink(ctx, link, dbtest.T0)
+			_, _, errs["session"] = s.PersonSession(ctx, name)
+			_, _, errs["key-session"] = s.Session(ctx, name+" key")
+			_, _, errs["issuer-session"] = s.IssuerSession(ctx, name+" issuer")
+			maps.DeleteFunc(errs, func(_ string, err error) bool { return err != nil })
+			return strings.Join(slices.Sorted(maps.Keys(errs)), " ")
+		}
+	}
+	const all = "issuer-session key key-session link password session"
+	older := issue("older")
+	dbtest.Must(s.SetHold(ctx, federation.HoldUnconfirmed, true, dbtest.T0))(t)
+	dbtest.Equal(t, "without JetStream", older(), all)
+
+	dbtest.Must(s.SetHold(ctx, federation.HoldRestored, true, dbtest.T0))(t)
+	newer := issue("newer")
+	dbtest.Equal(t, "after a restore", []string{older(), newer()}, []string{"", all})
+	dbtest.Equal(t, "sensor", s.CheckKeySuspension(ctx, access.Key{Scopes: []access.Scope{access.AlertsRaise}}), nil)
+
+	dbtest.Must(s.CheckToken(ctx, 7, dbtest.After(time.Minute)))(t)
+	dbtest.Must(s.SetHold(ctx, federation.HoldRestored, false, dbtest.T0))(t)
+	dbtest.Equal(t, "after the proof of a loss", []string{older(), newer()}, []string{"", all})
+
+	dbtest.Equal(t, "resuming", s.ResumeSharing(ctx, dbtest.After(time.Minute)), nil)
+	dbtest.Equal(t, "after the resumption", []string{older(), newer()}, []string{"key link password", all})
+
+	dbtest.Must(s.SetHold(ctx, federation.HoldLost, true, dbtest.After(-time.Hour)))(t)
+	dbtest.Equal(t, "in another hold, with a clock that is behind", newer(), "")
 }

@@ -276,7 +276,8 @@ func init() {
 
 func init() {
 	small = append(small, "CheckPolicyHold", "CheckToken", "ForgetCopies", "HasLostOffer", "Holds", "ImportRestriction",
-		"KeepToken", "LastCopy", "NewestRestriction", "ResumeSharing", "SetHold", "StartRestrictions", "Uncopied")
+		"KeepToken", "LastCopy", "NewestRestriction", "ResumeSharing", "SetHold", "StartRestrictions", "Uncopied",
+		"Restrictions", "CheckKeySuspension")
 	moreCalls["DeriveAgain"] = []func(context.Context, *store.Store) error{func(ctx context.Context, s *store.Store) error {
 		_, err := s.DeriveAgain(ctx, dbtest.Own.ID, dbtest.T0)
 		return err

@@ -27,14 +27,14 @@
 // OnNewServer, RecoveryState.
 //
 // [RestrictionTables] is [restrictiondb.Tables], for the copies of restrictions, holds and the tokens of peers:
-// CheckToken, EndLostHold, ForgetCopies, HasRestriction, Holds, KeepToken, LastCopy, NewestRestriction, SetHold,
-// TokenRestrictions, Uncopied.
+// CheckToken, EndLostHold, ForgetCopies, HasRestriction, Holds, KeepToken, LastCopy, NewestRestriction, Restrictions,
+// SetHold, TokenRestrictions, Uncopied.
 //
 // [AccessTables] is [accessdb.Tables], for people, API keys, sessions and the audit log: AccountOfLink, Accounts,
-// AddPerson, AppendAudit, Audit, AuditHead, AuditStart, CheckRecentSignIn, CloseSession, Colleagues, CountAttempt,
-// CreateKey, Credentials, DeleteAudit, DeleteSessions, FindAudit, IssuerSession, Key, Keys, OpenIssuerSession,
-// OpenPersonSession, OpenSession, PersonSession, RemovePerson, ResetPerson, RevokeKey, Session, SetRole, UseKey,
-// UseLink, VerifyAudit.
+// AddPerson, AppendAudit, Audit, AuditHead, AuditStart, CheckKeySuspension, CheckRecentSignIn, CloseSession,
+// Colleagues, CountAttempt, CreateKey, Credentials, DeleteAudit, DeleteSessions, FindAudit, IssuerSession, Key, Keys,
+// OpenIssuerSession, OpenPersonSession, OpenSession, PersonSession, RemovePerson, ResetPerson, RevokeKey, Session,
+// SetRole, UseKey, UseLink, VerifyAudit.
 //
 // [OutboxTables] is [outboxdb.Tables], for messages to publish, and where alerts were published: DeleteForwardRecords,
 // OldestQueuedAlert, Outbox, OutboxDepth, OwnSharing, Places, Published, QueuedAlerts, Sharing, Sharings.

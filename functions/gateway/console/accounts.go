@@ -25,6 +25,7 @@ type accountsPage struct {
 	people.AccountList
 	Roles []role.Role
 	Now   time.Time
+	Hold  string // see [Console.holdNotice]
 }
 
 func (k *Console) showAccounts(w http.ResponseWriter, r *http.Request, done result) {
@@ -33,7 +34,16 @@ func (k *Console) showAccounts(w http.ResponseWriter, r *http.Request, done resu
 		{Name: "name", Label: "Name", Value: r.PostForm.Get("name"), Max: access.MaxName,
 			Hint: "The person signs in with it. Other sites see it next to notes."},
 		{Name: "role", Label: "Role", Options: optionsOf(entered(r.PostForm, "role", string(role.Analyst)), roleChoices...)},
-	}}, accountsPage{all, role.All, k.Now()}, err)
+	}}, accountsPage{all, role.All, k.Now(), k.holdNotice(r)}, err)
+}
+
+// holdNotice returns what a hold of the site means for its people and API keys, or an empty text.
+func (k *Console) holdNotice(r *http.Request) string {
+	holds, err := call(r.Context(), k, ask.SharingHolds, ask.None{})
+	if err != nil { // /health reports the function, and people must be removable without it
+		return ""
+	}
+	return people.HoldNotice(holds.Items)
 }
 
 func personChange(r *http.Request) admin.PersonChange {

@@ -33,6 +33,7 @@ type keysPage struct {
 	Items []access.Key
 	Roles []choice
 	Now   time.Time
+	Hold  string // see [Console.holdNotice]
 }
 
 // Works reports whether a key is neither revoked nor expired.
@@ -55,7 +56,7 @@ func (k *Console) showKeys(w http.ResponseWriter, r *http.Request, done result) 
 		{Name: "scopes", Label: "Role", Options: optionsOf(r.PostForm.Get("scopes"), keyRoles...)},
 		{Name: "days", Label: "Valid for days", Value: r.PostForm.Get("days"), Max: 5, Optional: true,
 			Hint: "Leave it empty for a key that does not expire."},
-	}}, keysPage{all, keyRoles, k.Now()}, err)
+	}}, keysPage{all, keyRoles, k.Now(), k.holdNotice(r)}, err)
 }
 
 func (k *Console) addKey(r *http.Request) result {

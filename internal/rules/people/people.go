@@ -34,6 +34,7 @@ type Account struct {
 	HasSecondFactor bool       `json:"has_second_factor" doc:"Whether signing in needs a code"`
 	LinkExpiresAt   *time.Time `json:"link_expires_at" doc:"When the unused link expires; null if there is none"`
 	SignedInAt      *time.Time `json:"signed_in_at" doc:"Time of the last sign-in; null if there was none"`
+	Suspended       bool       `json:"suspended,omitempty" doc:"Whether a hold after a restore blocks the password or link"`
 }
 
 // Principal returns the principal of the sessions of a person.
@@ -44,6 +45,8 @@ func (a Account) Principal() access.Principal {
 // State says how a person can sign in at the given time.
 func (a Account) State(at time.Time) string {
 	switch {
+	case a.Suspended:
+		return "suspended"
 	case a.HasSecondFactor:
 		return "password and code"
 	case a.HasPassword:

@@ -30,6 +30,7 @@ type keyRow struct {
 	ExpiresAt     sqldb.Timestamp          `bun:"expires_at"`
 	RevokedAt     sqldb.Timestamp          `bun:"revoked_at"`
 	LastUsedAt    sqldb.Timestamp          `bun:"last_used_at"`
+	IssuedIn      suspension               `bun:"issued_in"`
 }
 
 func (r keyRow) key() access.Key {
@@ -45,8 +46,11 @@ func (s Tables) CreateKey(ctx context.Context, k access.Key, hash string) error 
 		ID: k.ID, Hash: hash, Name: k.Name, Scopes: k.Scopes, CreatedBy: k.CreatedBy,
 		CreatedAt: sqldb.Stamp(k.CreatedAt), ExpiresAt: sqldb.StampOf(k.ExpiresAt),
 	}
-	return s.db.Write(ctx, "storing the key "+k.ID, func(ctx context.Context, tx bun.Tx) error {
-		_, err := tx.NewInsert().Model(&row).Exec(ctx)
+	return s.db.Write(ctx, "storing the key "+k.ID, func(ctx context.Context, tx bun.Tx) (err error) {
+		if row.IssuedIn, err = currentSuspension(ctx, tx); err != nil {
+			return err
+		}
+		_, err = tx.NewInsert().Model(&row).Exec(ctx)
 		return err
 	})
 }
@@ -157,7 +161,8 @@ func (s Tables) OpenSession(ctx context.Context, hash, keyID string, at, until t
 	})
 }
 
-// Session returns the API key with which a session was opened, and when the session ends.
+// Session returns the API key with which a session was opened, and when the session ends. The error is Unauthorized if
+// the session is suspended.
 func (s Tables) Session(ctx context.Context, hash string) (k access.Key, until time.Time, err error) {
 	err = s.db.Read(ctx, "reading a session", func(ctx context.Context, tx bun.Tx) error {
 		session := sessionRow{Hash: hash}
@@ -173,7 +178,7 @@ func (s Tables) Session(ctx context.Context, hash string) (k access.Key, until t
 			return err
 		}
 		k, until = row.key(), session.ExpiresAt.Time
-		return nil
+		return checkSuspension(ctx, tx, row.IssuedIn)
 	})
 	return k, until, err
 }
@@ -186,6 +191,7 @@ type issuerSessionRow struct {
 	Scopes        sqldb.List[access.Scope] `bun:"scopes"`
 	CreatedAt     sqldb.Timestamp          `bun:"created_at"`
 	ExpiresAt     sqldb.Timestamp          `bun:"expires_at"`
+	IssuedIn      suspension               `bun:"issued_in"`
 }
 
 // OpenIssuerSession stores a session of a user who signed in through the OIDC issuer.
@@ -193,38 +199,68 @@ func (s Tables) OpenIssuerSession(ctx context.Context, hash string, p access.Pri
 	row := issuerSessionRow{
 		Hash: hash, Subject: p.ID, Name: p.Name, Scopes: p.Scopes, CreatedAt: sqldb.Stamp(at), ExpiresAt: sqldb.Stamp(until),
 	}
-	return s.db.Write(ctx, "opening a session", func(ctx context.Context, tx bun.Tx) error {
+	return s.db.Write(ctx, "opening a session", func(ctx context.Context, tx bun.Tx) (err error) {
+		if row.IssuedIn, err = currentSuspension(ctx, tx); err != nil {
+			return err
+		}
 		if _, err := tx.NewInsert().Model(&issuerPersonRow{Subject: p.ID, Name: p.Name, SignedInAt: row.CreatedAt}).
 			On("CONFLICT (subject) DO UPDATE").Set("name = EXCLUDED.name, signed_in_at = EXCLUDED.signed_in_at").
 			Exec(ctx); err != nil {
 			return err
 		}
-		_, err := tx.NewInsert().Model(&row).Exec(ctx)
+		_, err = tx.NewInsert().Model(&row).Exec(ctx)
 		return err
 	})
 }
 
 // IssuerSession returns the user of a session that was opened through the OIDC issuer, and when the session ends.
+// The error is Unauthorized if the session is suspended.
 func (s Tables) IssuerSession(ctx context.Context, hash string) (p access.Principal, until time.Time, err error) {
 	row := issuerSessionRow{Hash: hash}
 	err = s.db.Reader.NewSelect().Model(&row).WherePK().Scan(ctx)
 	if errors.Is(err, sql.ErrNoRows) {
 		return p, until, fault.New(fault.NotFound, "the session does not exist")
 	}
+	if err == nil {
+		err = checkSuspension(ctx, s.db.Reader, row.IssuedIn)
+	}
 	return access.Principal{Kind: access.KindSession, ID: row.Subject, Name: row.Name, Scopes: row.Scopes},
 		row.ExpiresAt.Time, sqldb.Failed("reading a session", err)
 }
 
-// CloseSession deletes a session of any kind, if it exists.
+// CloseSession deletes a session of any kind, if it exists. A restore does not undo this.
 func (s Tables) CloseSession(ctx context.Context, hash string) error {
 	return s.db.Write(ctx, "closing a session", func(ctx context.Context, tx bun.Tx) error {
-		_, err := sqldb.DeleteInOrder(ctx,
-			tx.NewDelete().Model((*sessionRow)(nil)).Where("hash = ?", hash),
-			tx.NewDelete().Model((*issuerSessionRow)(nil)).Where("hash = ?", hash),
-			tx.NewDelete().Model((*personSessionRow)(nil)).Where("hash = ?", hash),
-		)
-		return err
+		return closeSessions(ctx, tx, time.Now(), hash)
 	})
+}
+
+// closeSessions deletes sessions, and records a restriction for each that existed.
+func closeSessions(ctx context.Context, tx bun.IDB, at time.Time, hashes ...string) error {
+	var closed []string
+	for _, hash := range hashes {
+		if existed, err := DeleteSession(ctx, tx, hash); err != nil {
+			return err
+		} else if existed {
+			closed = append(closed, hash)
+		}
+	}
+	for _, hash := range closed { // the lock of the restrictions comes last
+		if err := restrictiondb.Record(ctx, tx, restrictiondb.KeySession+hash, struct{}{}, at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// DeleteSession deletes a session of any kind, and reports whether it existed.
+func DeleteSession(ctx context.Context, tx bun.IDB, hash string) (bool, error) {
+	n, err := sqldb.DeleteInOrder(ctx,
+		tx.NewDelete().Model((*sessionRow)(nil)).Where("hash = ?", hash),
+		tx.NewDelete().Model((*issuerSessionRow)(nil)).Where("hash = ?", hash),
+		tx.NewDelete().Model((*personSessionRow)(nil)).Where("hash = ?", hash),
+	)
+	return n > 0, err
 }
 
 // DeleteSessions deletes the sessions that ended before the given time and returns their number. It also deletes those

@@ -31,6 +31,7 @@ type personRow struct {
 	LinkHash      string          `bun:"link_hash"`
 	LinkExpiresAt sqldb.Timestamp `bun:"link_expires_at"`
 	SignedInAt    sqldb.Timestamp `bun:"signed_in_at"`
+	IssuedIn      suspension      `bun:"issued_in"` // of the last link
 }
 
 func (r *personRow) account() people.Account {
@@ -108,11 +109,16 @@ func findPerson(ctx context.Context, q *bun.SelectQuery, name string) (row perso
 
 // Accounts returns the people of the site by name.
 func (s Tables) Accounts(ctx context.Context) (people.AccountList, error) {
+	current, err := currentSuspension(ctx, s.db.Reader)
+	if err != nil {
+		return people.AccountList{}, err
+	}
 	var rows []personRow
-	err := s.db.Reader.NewSelect().Model(&rows).Order("folded").Scan(ctx)
+	err = s.db.Reader.NewSelect().Model(&rows).Order("folded").Scan(ctx)
 	all := people.AccountList{Items: make([]people.Account, len(rows))}
 	for i, r := range rows {
 		all.Items[i] = r.account()
+		all.Items[i].Suspended = current.blocks(r.IssuedIn) && (r.PasswordHash != "" || r.LinkHash != "")
 	}
 	return all, sqldb.Failed("listing the people", err)
 }
@@ -123,7 +129,10 @@ func (s Tables) AddPerson(ctx context.Context, n people.NewAccount, at time.Time
 		return people.AccountLink{}, err
 	}
 	row := personRow{ID: uuid.NewString(), Name: n.Name, Folded: people.Fold(n.Name), Role: n.Role}
-	return row.newLink(at), s.db.Write(ctx, "adding a person", func(ctx context.Context, tx bun.Tx) error {
+	return row.newLink(at), s.db.Write(ctx, "adding a person", func(ctx context.Context, tx bun.Tx) (err error) {
+		if row.IssuedIn, err = currentSuspension(ctx, tx); err != nil {
+			return err
+		}
 		isNew, err := sqldb.Insert(ctx, tx, &row)
 		if err == nil && !isNew {
 			return fault.New(fault.Conflict, "a person with the name %q exists: choose another name, or reset this person", n.Name)
@@ -140,6 +149,9 @@ func (s Tables) ResetPerson(ctx context.Context, name string, at time.Time) (lin
 			return err
 		}
 		if err := row.endSessions(ctx, tx); err != nil {
+			return err
+		}
+		if row.IssuedIn, err = currentSuspension(ctx, tx); err != nil {
 			return err
 		}
 		link = row.newLink(at)

@@ -54,9 +54,13 @@ func findLink(ctx context.Context, q *bun.SelectQuery, hash string, at time.Time
 	return row, err
 }
 
-// AccountOfLink returns the person whose valid link has a secret with this hash, or a NotFound error.
+// AccountOfLink returns the person whose valid link has a secret with this hash, or a NotFound error. The error is
+// Unauthorized if the link is suspended.
 func (s Tables) AccountOfLink(ctx context.Context, hash string, at time.Time) (people.Account, error) {
 	row, err := findLink(ctx, s.db.Reader.NewSelect(), hash, at)
+	if err == nil {
+		err = checkSuspension(ctx, s.db.Reader, row.IssuedIn)
+	}
 	return row.account(), sqldb.Failed("reading a link", err)
 }
 
@@ -64,6 +68,9 @@ func (s Tables) AccountOfLink(ctx context.Context, hash string, at time.Time) (p
 func (s Tables) UseLink(ctx context.Context, hash string, c people.Credentials, n NewSession) error {
 	return s.db.Write(ctx, "using a link", func(ctx context.Context, tx bun.Tx) error {
 		row, err := findLink(ctx, sqldb.ForUpdate(tx.NewSelect()), hash, n.At)
+		if err == nil {
+			err = checkSuspension(ctx, tx, row.IssuedIn)
+		}
 		if err != nil {
 			return err
 		}
@@ -83,7 +90,8 @@ func (s Tables) Credentials(ctx context.Context, name string) (people.Account, p
 }
 
 // OpenPersonSession opens a session for a person whose credentials the caller has checked, and takes back the attempt
-// of the address. The error is NotFound if they have changed since, or if the step of the code was used before.
+// of the address. The error is NotFound if they have changed since, or if the step of the code was used before. It
+// is Unauthorized if they are suspended.
 func (s Tables) OpenPersonSession(ctx context.Context, name, address string, checked people.Credentials,
 	n NewSession) error {
 	return s.db.Write(ctx, "opening a session", func(ctx context.Context, tx bun.Tx) error {
@@ -93,6 +101,9 @@ func (s Tables) OpenPersonSession(ctx context.Context, name, address string, che
 		}
 		if row.PasswordHash != checked.PasswordHash || row.Factor != "" && checked.Step <= row.Step {
 			return fault.New(fault.NotFound, "the credentials are outdated")
+		}
+		if err := checkSuspension(ctx, tx, row.IssuedIn); err != nil {
+			return err
 		}
 		if _, err := tx.NewUpdate().Model(&attemptRow{Hash: addressHash(address)}).WherePK().
 			Set("attempts = attempts - 1").Exec(ctx); err != nil {
@@ -106,7 +117,8 @@ func (s Tables) OpenPersonSession(ctx context.Context, name, address string, che
 	})
 }
 
-// PersonSession returns the person of a session and its end, or a NotFound error.
+// PersonSession returns the person of a session and its end, or a NotFound error. The error is Unauthorized if the
+// session is suspended.
 func (s Tables) PersonSession(ctx context.Context, hash string) (a people.Account, until time.Time, err error) {
 	session, row := personSessionRow{Hash: hash}, personRow{}
 	if err = s.db.Reader.NewSelect().Model(&session).WherePK().Scan(ctx); err == nil {
@@ -114,6 +126,9 @@ func (s Tables) PersonSession(ctx context.Context, hash string) (a people.Accoun
 	}
 	if errors.Is(err, sql.ErrNoRows) {
 		err = fault.New(fault.NotFound, "the session does not exist")
+	}
+	if err == nil {
+		err = checkSuspension(ctx, s.db.Reader, row.IssuedIn)
 	}
 	return row.account(), session.ExpiresAt.Time, sqldb.Failed("reading a session", err)
 }

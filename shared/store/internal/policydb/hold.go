@@ -7,6 +7,7 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
@@ -62,9 +63,13 @@ func (s Tables) waitsForPolicy(ctx context.Context, own federation.SiteID, at ti
 	})
 }
 
-// ResumeSharing ends all holds, because a person has confirmed the present rules of the site.
+// ResumeSharing ends all holds, because a person has confirmed the present rules, people and API keys of the site. It
+// closes the suspended sessions.
 func (s Tables) ResumeSharing(ctx context.Context, at time.Time) error {
 	return s.db.Write(ctx, "resuming the sharing", func(ctx context.Context, tx bun.Tx) error {
+		if err := accessdb.CloseSuspendedSessions(ctx, tx, at); err != nil {
+			return err
+		}
 		row := PolicyRow{One: 1}
 		if err := tx.NewSelect().Model(&row).Column("publisher", "number").WherePK().Scan(ctx); err != nil {
 			return err

@@ -1,11 +1,13 @@
 package restrictiondb
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -19,8 +21,13 @@ type HoldRow struct {
 
 // Holds returns the reasons for which this site holds its alerts, oldest first.
 func (s Tables) Holds(ctx context.Context) ([]federation.Hold, error) {
+	return Holds(ctx, s.db.Reader)
+}
+
+// Holds is [Tables.Holds] within a transaction.
+func Holds(ctx context.Context, tx bun.IDB) ([]federation.Hold, error) {
 	var rows []HoldRow
-	err := s.db.Reader.NewSelect().Model(&rows).Order("since", "reason").Scan(ctx)
+	err := tx.NewSelect().Model(&rows).Order("since", "reason").Scan(ctx)
 	holds := make([]federation.Hold, len(rows))
 	for i, r := range rows {
 		holds[i] = federation.Hold{Reason: r.Reason, Since: r.Since.Time}
@@ -114,7 +121,12 @@ func (s Tables) CheckToken(ctx context.Context, number int64, at time.Time) (isK
 		if _, err := sqldb.Insert(ctx, tx, &lostRow{Number: number}); err != nil {
 			return err
 		}
-		_, err := sqldb.Insert(ctx, tx, &HoldRow{Reason: federation.HoldLost, Since: sqldb.Stamp(at)})
+		holds, err := Holds(ctx, tx)
+		if err != nil {
+			return err
+		}
+		since := cmp.Or(people.SuspendedSince(holds), at) // credentials from a running suspension stay valid
+		_, err = sqldb.Insert(ctx, tx, &HoldRow{Reason: federation.HoldLost, Since: sqldb.Stamp(since)})
 		return err
 	})
 	return isKnown, err

@@ -22,6 +22,7 @@ const (
 	KeyPin      = "pin/"      // SITE
 	KeyAPIKey   = "key/"      // ID of a revoked API key
 	KeyPerson   = "person/"   // ID of a person
+	KeySession  = "session/"  // hash of a session that was closed
 	KeyAlert    = "alert/"    // ID of a local alert
 	KeyOffer    = "offer/"    // ID of a case
 	KeyErasure  = "erasure/"  // ID of its entry
@@ -117,7 +118,7 @@ func NewestOf[State any](ctx context.Context, tx bun.IDB, prefix string, ids []s
 	return states, nil
 }
 
-// Import stores a change that was read from JetStream. It calls apply if the database lacked the change, and has no
+// Import stores a change that was read from a copy. It calls apply if the database lacked the change, and has no
 // later one with the same key.
 func Import(ctx context.Context, tx bun.IDB, r Restriction, apply func() error) error {
 	copied := row{Number: r.Number, Key: r.Key, Body: string(r.Body), Sequence: int64(r.Sequence)}
@@ -152,8 +153,17 @@ func (s Tables) LastCopy(ctx context.Context) (Restriction, error) {
 
 // Uncopied returns up to limit changes that have no copy in JetStream, oldest first.
 func (s Tables) Uncopied(ctx context.Context, limit int) ([]Restriction, error) {
+	return list(ctx, s.db.Reader.NewSelect().Where("sequence = 0").Limit(int64(limit)))
+}
+
+// Restrictions returns all changes, oldest first.
+func (s Tables) Restrictions(ctx context.Context) ([]Restriction, error) {
+	return list(ctx, s.db.Reader.NewSelect())
+}
+
+func list(ctx context.Context, q *bun.SelectQuery) ([]Restriction, error) {
 	var rows []row
-	err := s.db.Reader.NewSelect().Model(&rows).Where("sequence = 0").Order("number").Limit(int64(limit)).Scan(ctx)
+	err := q.Model(&rows).Order("number").Scan(ctx)
 	all := make([]Restriction, len(rows))
 	for i, r := range rows {
 		all[i] = r.restriction()

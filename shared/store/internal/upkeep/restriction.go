@@ -19,8 +19,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
-// ImportRestriction stores a change that was read from JetStream, and applies it if the database lacked it. It reports
-// whether it has applied it.
+// ImportRestriction stores a change that was read from JetStream or from a replaced database, and applies it if the
+// database lacked it. It reports whether it has applied it.
 func (s Tables) ImportRestriction(ctx context.Context, own federation.SiteID, r restrictiondb.Restriction,
 	at time.Time) (isApplied bool, err error) {
 	doing := "applying the restriction " + r.Key
@@ -60,6 +60,9 @@ func applyRestriction(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, r restrict
 		return err
 	case restrictiondb.KeyPerson:
 		return withState(r, func(s accessdb.PersonState) error { return accessdb.RestorePerson(ctx, tx, of, s) })
+	case restrictiondb.KeySession:
+		_, err := accessdb.DeleteSession(ctx, tx, of)
+		return err
 	case restrictiondb.KeyFunction:
 		return withState(r, func(f *federation.OwnFunction) error { return functiondb.Restore(ctx, tx, of, f, r.At()) })
 	case restrictiondb.KeyAlert:
