@@ -31,6 +31,7 @@ func TestBackupMovesSiteBetweenDatabases(t *testing.T) {
 	if after := m.run("alerts", "--json"); after != before || !strings.Contains(after, "on SQLite") {
 		t.Errorf("the alerts have changed from %s to %s", before, after)
 	}
+	m.prints("ana admin link not used yet", "people")
 	m.raise("on PostgreSQL")
 	m.stop()
 	if names, err := exec.Command("tar", "-tf", m.backUp()).Output(); err != nil ||

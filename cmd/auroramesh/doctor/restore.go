@@ -9,8 +9,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/archive"
 	"github.com/auroramesh/auroramesh/internal/recovery"
+	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/meshmap"
+	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // reportedFor is the time for which the report of a recovery is shown.
@@ -23,9 +25,16 @@ func lastBackup(ctx context.Context, p *probe) []Finding {
 	if err != nil {
 		return unreadable("the time of the last backup", err)
 	}
-	p.notes = []string{"No backup was made with auroramesh backup."}
-	if at := state.BackupAt; !at.IsZero() {
-		p.notes[0] = fmt.Sprintf("The last backup is %s old.", meshmap.Duration(p.Now().Sub(at).Abs()))
+	applied, err := p.store.Migrations(ctx)
+	if err != nil {
+		return unreadable("the migrations", err)
+	}
+	if !state.BackupAt.IsZero() {
+		p.notes = []string{fmt.Sprintf("The last backup is %s old.", meshmap.Duration(p.Now().Sub(state.BackupAt).Abs()))}
+	}
+	isLater := func(m store.MigrationState) bool { return m.AppliedAt != nil && m.AppliedAt.After(state.BackupAt) }
+	if slices.ContainsFunc(applied, isLater) {
+		p.notes = append(p.notes, "No backup was made with this version: run auroramesh backup FILE.")
 	}
 	for _, path := range archive.Replaced(p.Settings) {
 		p.notes = append(p.notes, "A restore has kept "+path+". Erasures do not reach it: delete it.")
@@ -76,6 +85,9 @@ func holds(ctx context.Context, p *probe) []Finding {
 		problem := fmt.Sprintf("this site has sent no alerts since %s, because %s",
 			h.Since.UTC().Format(time.DateTime+"Z"), h.Reason.Cause())
 		findings = append(findings, Finding{problem, h.Reason.Solution()})
+	}
+	if notice := people.HoldNotice(own); notice != "" {
+		p.notes = []string{notice}
 	}
 	for _, s := range sites {
 		if s.Hold() == federation.HoldLost { // the other holds end by themselves

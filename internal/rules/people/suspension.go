@@ -17,7 +17,7 @@ func SuspendedSince(holds []federation.Hold) (since time.Time) {
 	return since
 }
 
-// HoldNotice explains to an administrator what the holds mean for people and API keys. It is empty if they mean nothing.
+// HoldNotice explains to an administrator what the holds mean for people and API keys. It can be empty.
 func HoldNotice(holds []federation.Hold) string {
 	switch {
 	case !SuspendedSince(holds).IsZero():

@@ -35,7 +35,9 @@ type Restored struct {
 	Replaced []string
 	// Authority is set if the list of sites is that of the backup.
 	Authority bool
-	// Warnings name the files of the directory that do not fit the backup.
+	// Access says who can use the site.
+	Access Access
+	// Warnings name the data of the directory that is damaged or does not fit the backup.
 	Warnings []string
 }
 
@@ -120,9 +122,17 @@ func (p *Plan) checkUnused(ctx context.Context) error {
 		"this data, add --keep-database. To replace it, or to restore to another database, set DATABASE_URL", p.Database)
 }
 
-// Restore replaces the database, writes the missing files and migrates the database.
+// Restore replaces the database, writes the missing files and migrates the database. The restrictions of the replaced
+// database stay in force.
 func (p *Plan) Restore(ctx context.Context, now time.Time, bar *output.Progress) (done Restored, err error) {
 	b, dir, stamp := p.backup, p.dir, replacedMark+now.UTC().Format("20060102T150405Z")
+	var old replaced
+	if p.Database != "" {
+		if old, err = p.readReplaced(ctx); err != nil { // a damaged database is a reason for a restore
+			done.Warnings = append(done.Warnings, "the replaced database cannot be read, so repeat the changes of "+
+				"people and keys that were made while the site was stopped: "+err.Error())
+		}
+	}
 	if p.displace {
 		if done.Replaced, err = b.moveAside(dir, p.was, stamp); err != nil {
 			return done, fmt.Errorf("moving the site %s aside: %w", p.was.ID, err)
@@ -135,6 +145,9 @@ func (p *Plan) Restore(ctx context.Context, now time.Time, bar *output.Progress)
 		}
 		if err != nil {
 			return done, fmt.Errorf("restoring the database: %w", err)
+		}
+		if done.Access, err = p.prepareDatabase(ctx, old, now); err != nil {
+			return done, fmt.Errorf("preparing the restored database, which may let removed people and keys in: %w", err)
 		}
 	}
 	if p.sameMesh || p.displace {
@@ -150,6 +163,9 @@ func (p *Plan) Restore(ctx context.Context, now time.Time, bar *output.Progress)
 	if key := filepath.Join(p.settings.IdentityDir, identity.File); b.differs(key) {
 		done.Warnings = append(done.Warnings, key+" is not the signing key in the backup. Unless you have replaced it "+
 			"on purpose, delete it and restore again, so that the site recognises its alerts. Then pin it at the peers")
+	}
+	if p.Database != "" {
+		return done, nil
 	}
 	_, err = sitestore.Migrate(ctx, p.settings)
 	return done, err

@@ -81,6 +81,9 @@ restores only those keys and settings that are missing, because existing ones ma
 newer. After its start, the site gets newer alerts back from its peers. A backup of
 SQLite also fits PostgreSQL, and the other way round. See docs/operate/restore.md.
 
+Removals of people, revocations of keys and the other restrictions of the replaced
+database stay in force. The command says whether you must confirm who has access.
+
 On a new machine, it replaces a database with data only if DATABASE_URL names it.`
 }
 
@@ -133,6 +136,7 @@ func (c RestoreCommand) Run(ctx context.Context, env *program.Env) error {
 			"run version 0.3.0 or older. So that a revoked site cannot connect first, revoke each site again that was "+
 			"revoked later, before the start.\n  %s\n", sitedir.Command("authority list"))
 	}
+	printAccess(env, done.Access)
 	start := sitedir.Command("serve")
 	if sitedir.HasService(dir) {
 		start = "sudo systemctl enable --now auroramesh"
@@ -140,4 +144,22 @@ func (c RestoreCommand) Run(ctx context.Context, env *program.Env) error {
 	fmt.Fprintf(env.Out, "Start the site. It recovers by itself, and doctor shows what has returned:\n"+
 		"  %s\n  %s\n", start, sitedir.Command("doctor"))
 	return nil
+}
+
+// printAccess says who can use a restored site, and what the operator must do about it.
+func printAccess(env *program.Env, a archive.Access) {
+	const repeat = "repeat the removals, resets, lower roles and revocations since the backup"
+	switch a {
+	case archive.AccessUnused:
+	case archive.AccessCurrent:
+		fmt.Fprintln(env.Out, "Access that had ended in the replaced database stays ended.")
+	case archive.AccessSuspended:
+		fmt.Fprintf(env.Out, "The passwords, links, sessions and API keys of the backup are suspended, except for keys "+
+			"that only raise alerts. They work again when JetStream or a peer confirms them after the start. Otherwise, "+
+			"%s, and confirm them yourself:\n  %s\n", repeat, sitedir.Command("sharing resume"))
+	case archive.AccessOfBackup:
+		fmt.Fprintf(env.Out, "The backup is of version 0.4.0 or older, so its people and API keys work until JetStream "+
+			"or a peer reports a later change. Before the start, %s:\n  %s\n  %s\n",
+			repeat, sitedir.Command("people"), sitedir.Command("api-key list"))
+	}
 }

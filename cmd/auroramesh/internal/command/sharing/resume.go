@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -26,8 +27,9 @@ type ResumeCommand struct{ prompt.YesFlag }
 // Help returns the details for --help.
 func (*ResumeCommand) Help() string {
 	return `A site that may have lost changes of its sharing rules holds its alerts. The command lists
-the gates, API keys and pinned keys that the site has now, and asks before it resumes.
-Repeat the missing changes first: the waiting alerts pass the gates of this moment.
+the gates, people, API keys and pinned keys that the site has now, and asks before it
+resumes. Repeat the missing changes first: the waiting alerts pass the gates of this
+moment, and suspended passwords, links and API keys work again.
 
 Run it on a machine of the site with the settings of the site. It does not use the API,
 because a revoked API key may be valid again.
@@ -58,7 +60,7 @@ func (c *ResumeCommand) Run(ctx context.Context, env *program.Env) error {
 				h.Reason.Cause())
 		}
 		for _, list := range []func(context.Context, io.Writer, *store.Store, settings.Settings) error{
-			listGates, listKeys, listPins,
+			listGates, listPeople, listKeys, listPins,
 		} {
 			if err := list(ctx, env.Out, st, s); err != nil {
 				return err
@@ -66,10 +68,19 @@ func (c *ResumeCommand) Run(ctx context.Context, env *program.Env) error {
 		}
 		fmt.Fprintln(env.Out, "\nLabels, retractions and erasures after the backup may be lost too. "+
 			"Peers return those that they know within ten minutes.")
+		question, result := "Share the waiting alerts with these rules?", "shares its alerts again."
+		if !people.SuspendedSince(holds).IsZero() {
+			fmt.Fprintln(env.Out, "All these people and API keys get their access back, with the passwords and links of "+
+				"the backup. First repeat each later `people remove`, `people reset`, `people role` and `api-key revoke`.")
+			question = "Let these people and keys in, and share the waiting alerts with these rules?"
+			result += " Its people can sign in, and its API keys work."
+		} else if notice := people.HoldNotice(holds); notice != "" {
+			fmt.Fprintln(env.Out, notice)
+		}
 		if !c.CanConfirm(env) {
 			return fault.New(fault.Conflict, "nothing was changed: to resume with these rules, use --yes")
 		}
-		if err := c.Confirm(ctx, env, "Share the waiting alerts with these rules?"); err != nil {
+		if err := c.Confirm(ctx, env, question); err != nil {
 			return err
 		}
 		entry, err := sitestore.AuditEntry("sharing resume", s.SiteID, time.Now())
@@ -79,7 +90,7 @@ func (c *ResumeCommand) Run(ctx context.Context, env *program.Env) error {
 		if err := st.ResumeSharing(access.WithChangeRecord(ctx, access.NewChangeRecord(entry)), time.Now()); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(env.Out, "%s shares its alerts again.\n", s.SiteID)
+		_, err = fmt.Fprintf(env.Out, "%s %s\n", s.SiteID, result)
 		return err
 	})
 }
@@ -104,6 +115,19 @@ func listGates(ctx context.Context, w io.Writer, st *store.Store, s settings.Set
 	add(fmt.Sprintf("policy %d", policy.Number), policy.Rules.Gate, policy.AppliedAt)
 	for _, g := range gates {
 		add(string(g.Peer)+" "+string(g.Direction), g.GateSetting, g.UpdatedAt)
+	}
+	return t.Print(w)
+}
+
+func listPeople(ctx context.Context, w io.Writer, st *store.Store, _ settings.Settings) error {
+	all, err := st.Accounts(ctx)
+	if err != nil || len(all.Items) == 0 {
+		return err
+	}
+	fmt.Fprintln(w)
+	t := output.NewTable(w, "PERSON", "ROLE", "SIGN-IN", "LAST SIGN-IN")
+	for _, a := range all.Items {
+		t.Row(output.Plain(a.Name), string(a.Role), a.State(time.Now()), output.Stamp(a.SignedInAt))
 	}
 	return t.Print(w)
 }

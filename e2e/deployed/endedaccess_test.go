@@ -1,0 +1,120 @@
+//go:build linux
+
+package deployed_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/sitetest"
+)
+
+// withAdmins starts a primary that requires sign-in, and has the administrators ana and ben. It returns an API key.
+func withAdmins(t *testing.T, flags ...string) (m *machine, key string) {
+	t.Helper()
+	m = newMachine(t, "site-a")
+	m.env = append(m.env, "HTTP_AUTH=required")
+	m.init(flags...)
+	m.serve()
+	key = regexp.MustCompile(`amk_\w+`).FindString(m.run("api-key", "create", "--name", "ops", "--scope", "admin"))
+	m.run("people", "add", "ana", "--role", "admin")
+	m.run("people", "add", "ben", "--role", "admin")
+	m.api[0] = client(t, m.http, key)
+	return m, key
+}
+
+// rejectsKey checks that the site rejects the key of its client for a reason.
+func (m *machine) rejectsKey(reason string) {
+	m.t.Helper()
+	_, err := m.api[0].Keys(m.t.Context(), ask.Page{})
+	if !fault.Is(err, fault.Unauthorized) || !strings.Contains(err.Error(), reason) {
+		m.t.Errorf("a request with the key ends with %v, want %q", err, reason)
+	}
+}
+
+func TestRestoreKeepsChangesMadeWhileSiteWasStopped(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"SQLite", "PostgreSQL"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			var flags []string
+			if kind == "PostgreSQL" && os.Getenv(wanted) != "" {
+				flags = []string{"--database-url", sitetest.Database(t)}
+			}
+			m, key := withAdmins(t, flags...)
+			m.prints("with this version", "doctor")
+			backup := m.backUp()
+			m.stop()
+			id, _ := access.IDOf(key)
+			m.run("people", "remove", "ana", "--yes")
+			m.run("api-key", "revoke", id)
+			m.says([]string{"restore", backup}, "stays ended")
+			m.serve()
+			m.rejectsKey("revoked")
+			m.prints("SIGN-IN ben admin link not used yet", "people")
+		})
+	}
+}
+
+func TestRestoreOverDamagedDatabaseNeedsNoPerson(t *testing.T) {
+	t.Parallel()
+	m, _ := withAdmins(t)
+	if _, err := m.api[0].ResetPerson(t.Context(), "ben"); err != nil { // waits for a copy in JetStream
+		t.Fatal(err)
+	}
+	backup := m.backUp()
+	if _, err := m.api[0].RemovePerson(t.Context(), "ana"); err != nil {
+		t.Fatal(err)
+	}
+	m.stop()
+	if err := os.WriteFile(filepath.Join(m.dir, "auroramesh.db"), []byte("damaged"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	m.says([]string{"restore", backup}, "cannot be read", "suspended")
+	m.serve()
+	m.prints("SIGN-IN ben admin link not used yet", "people")
+}
+
+func TestRestoreWithoutPeersSuspendsAccessUntilResume(t *testing.T) {
+	t.Parallel()
+	m, _ := withAdmins(t)
+	backup := m.backUp()
+	m.destroy()
+	m.run("restore", backup)
+	m.serve()
+	m.stop()
+	m.says([]string{"restore", backup}, "suspended") // the new database, stream and peer confirm nothing
+	m.serve()
+	m.add("site-b").prints("site-a .*online", "sites")
+	m.prints("API keys are suspended", "doctor")
+	m.rejectsKey("suspended")
+	m.run("people", "reset", "ben")
+	m.prints("ana admin suspended never ben admin link not used yet", "sharing", "resume")
+	m.run("sharing", "resume", "--yes")
+	natstest.Eventually(t, "the key works", func() bool {
+		_, err := m.api[0].Keys(t.Context(), ask.Page{})
+		return err == nil
+	})
+}
+
+func TestPeerEndsSuspensionIfNothingIsLost(t *testing.T) {
+	t.Parallel()
+	a, _ := withAdmins(t)
+	b := a.add("site-b")
+	exchange("before the backup", 2, a, b)
+	backup := a.backUp()
+	b.stop()
+	a.destroy()
+	a.run("restore", backup)
+	a.serve()
+	a.rejectsKey("suspended")
+	b.serve()
+	a.prints("ana admin link not used yet", "people")
+}
