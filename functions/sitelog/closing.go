@@ -22,7 +22,11 @@ func (l siteLog) closeRequested(ctx context.Context) error {
 	return l.store.CloseRequested(ctx, own, gates,
 		func(request federation.Entry, a federation.Alert, to federation.AlertStatus) error {
 			peer := string(request.Site)
-			if !l.peersMayClose {
+			permitted, err := l.closing.Permits(ctx)
+			if err != nil {
+				return err
+			}
+			if !permitted {
 				l.log.InfoContext(ctx, "request to close an alert ignored", "peer", peer, "alert", a.ID)
 				return nil
 			}
@@ -30,7 +34,7 @@ func (l siteLog) closeRequested(ctx context.Context) error {
 				ID: uuid.NewString(), At: l.now(), Kind: access.KindPeer, Who: peer, Name: peer, From: peer,
 				Action: "close with its case", Target: a.ID, Result: http.StatusOK, RequestID: function.RequestID(ctx),
 			})
-			_, err := function.Ask(access.WithChangeRecord(ctx, record), l.bus, own, ask.UpdateAlert, ask.AlertUpdate{
+			_, err = function.Ask(access.WithChangeRecord(ctx, record), l.bus, own, ask.UpdateAlert, ask.AlertUpdate{
 				ID: a.ID, ReadAt: &a.UpdatedAt,
 				Patch: federation.AlertPatch{Status: to, Reason: "Closed with its case at " + peer},
 			})

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/auroramesh/auroramesh/internal/rules/peerclose"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -49,13 +50,17 @@ type Config struct {
 	MaxFileBytes int64
 	// PeersMayClose lets a peer close the untouched alerts of this site together with their case.
 	PeersMayClose bool
+	// PeersMayCloseIsDefault means that the operator has not chosen PeersMayClose. It then does not apply to a site that
+	// was upgraded from version 0.3.0 or older without running 0.4.0.
+	PeersMayCloseIsDefault bool
 }
 
 // NewWith is like [New], with all settings.
 func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	l := siteLog{gate: c.Gate, maxFileBytes: c.MaxFileBytes, store: tablesOf(st), bus: bus, log: log, now: now,
-		transfers: newTransfers(), peersMayClose: c.PeersMayClose,
+		transfers: newTransfers(),
+		closing:   peerclose.Rule{Setting: c.PeersMayClose, IsDefault: c.PeersMayCloseIsDefault, Migrations: st.Migrations},
 		rejected: prometheus.NewCounter(prometheus.CounterOpts{Name: "aurora_log_entries_rejected_total",
 			Help: "Entries of the site log that a peer sent without permission."}),
 		received: prometheus.NewCounter(prometheus.CounterOpts{Name: "aurora_log_entries_received_total",
@@ -85,7 +90,7 @@ func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Regist
 }
 
 type siteLog struct {
-	peersMayClose      bool
+	closing            peerclose.Rule
 	gate               federation.Gate
 	maxFileBytes       int64
 	store              tables

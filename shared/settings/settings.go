@@ -36,7 +36,10 @@ type Settings struct {
 	PolicyMayWiden  bool   `env:"FEDERATION_POLICY_MAY_WIDEN" envDefault:"false" example:"true" allowed:"true or false" help:"Let the policy share more alerts than the settings of this site do. Its minimum severity then replaces FEDERATION_FEDERATE_MIN_SEVERITY, and its severity rules can raise a severity. The gates for single peers still apply."`
 
 	ReportNotShared bool `env:"FEDERATION_REPORT_NOT_SHARED" envDefault:"true" example:"false" allowed:"true or false" help:"When another site searches for a value, report how many matching alerts this site does not share with it. Alerts with the label amber+strict or red never count."`
-	PeersMayClose   bool `env:"FEDERATION_PEERS_MAY_CLOSE" envDefault:"true" example:"false" allowed:"true or false" help:"Close the untouched alerts of this site when another site closes their case and asks for it."`
+	PeersMayClose   bool `env:"FEDERATION_PEERS_MAY_CLOSE" envDefault:"true" example:"false" allowed:"true or false" help:"Close the untouched alerts of this site when another site closes their case and asks for it. The default is false at a site that was upgraded from version 0.3.0 or older without running 0.4.0. auroramesh doctor shows which applies."`
+
+	// PeersMayCloseSet reports whether the environment contains FEDERATION_PEERS_MAY_CLOSE.
+	PeersMayCloseSet bool
 
 	ReconcileSeconds int `env:"FEDERATION_RECONCILE_INTERVAL_SECONDS" envDefault:"30" allowed:"a whole number from 5 to 3600" help:"Time between two comparisons of the alerts with those of each other site, in seconds."`
 	BackfillHours    int `env:"FEDERATION_BACKFILL_HOURS" envDefault:"168" allowed:"a whole number from 1 to 8760" help:"The sites compare their alerts of this many hours, and send missing ones again. A new site gets no older alerts."`
@@ -125,6 +128,7 @@ func Load(environ map[string]string) (Settings, error) {
 		s.Exchange = string(federation.ExchangeHub)
 	}
 	s.DatabaseMaxOpenSet = environ["DATABASE_MAX_OPEN_CONNS"] != ""
+	s.PeersMayCloseSet = environ["FEDERATION_PEERS_MAY_CLOSE"] != ""
 	s.check(&wrong)
 	return s, wrong.Err("the settings are not valid")
 }

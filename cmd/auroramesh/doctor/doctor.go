@@ -113,6 +113,7 @@ var checks = []check{
 	{"restore", []string{"database", "migrations"}, lostAlerts},
 	{"hold", []string{"database", "migrations"}, holds},
 	{"policy", []string{"database", "migrations"}, policy},
+	{"closing", []string{"database", "migrations"}, closing},
 	{"notifications", []string{"database", "migrations"}, notifications},
 }
 

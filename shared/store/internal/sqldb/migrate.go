@@ -54,7 +54,8 @@ func (d Database) Migrate(ctx context.Context) (applied []string, err error) {
 	return applied, nil
 }
 
-// Apply applies the missing migrations that are wanted, and returns their names.
+// Apply applies the missing migrations that are wanted, and returns their names. It records the same time for all of
+// them, so that the table shows which versions a site has skipped.
 func (db *DB) Apply(ctx context.Context, tx bun.Tx, wanted func(name string) bool) (applied []string, err error) {
 	all, err := db.Dialect.migrations()
 	if err != nil {
@@ -75,6 +76,10 @@ func (db *DB) Apply(ctx context.Context, tx bun.Tx, wanted func(name string) boo
 			return nil, fmt.Errorf("creating the migrations table: %w", err)
 		}
 	}
+	var now Timestamp
+	if err := tx.QueryRowContext(ctx, "SELECT ?", bun.Safe(db.Dialect.Now)).Scan(&now); err != nil {
+		return nil, fmt.Errorf("reading the time: %w", err)
+	}
 	for _, m := range all {
 		if _, ok := done[m.name]; ok || !wanted(m.name) {
 			continue
@@ -88,8 +93,7 @@ func (db *DB) Apply(ctx context.Context, tx bun.Tx, wanted func(name string) boo
 		if _, err := tx.Tx.ExecContext(ctx, strings.Join(statements, "\n;")); err != nil {
 			return nil, fmt.Errorf("applying %s: %w", m.name, err)
 		}
-		if _, err := tx.NewRaw("INSERT INTO auroramesh_migrations (name, applied_at) VALUES (?, ?)", m.name,
-			bun.Safe(db.Dialect.Now)).Exec(ctx); err != nil {
+		if _, err := tx.NewInsert().Model(&migrationRow{Name: m.name, AppliedAt: now}).Exec(ctx); err != nil {
 			return nil, fmt.Errorf("recording %s: %w", m.name, err)
 		}
 		applied = append(applied, m.name)

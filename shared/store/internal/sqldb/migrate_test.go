@@ -64,7 +64,9 @@ func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {
 	}
 	dbtest.Equal(t, "first time", dbtest.Must(s.Migrate(t.Context()))(t), want)
 	dbtest.Equal(t, "second time", dbtest.Must(s.Migrate(t.Context()))(t), []string(nil))
-	for i, m := range dbtest.Must(s.Migrations(t.Context()))(t) {
+	after := dbtest.Must(s.Migrations(t.Context()))(t)
+	for i, m := range after {
+		dbtest.Equal(t, "time of "+m.Name, m.AppliedAt, after[0].AppliedAt)
 		if m.Name != want[i] || m.AppliedAt == nil || time.Since(*m.AppliedAt).Abs() > time.Hour ||
 			m.AppliedAt.Location() != time.UTC {
 			t.Errorf("migration %d is %s, applied at %v", i, m.Name, m.AppliedAt)
