@@ -56,13 +56,14 @@ func TestExportedNamesStayCompatible(t *testing.T) {
 	})
 }
 
-// nameBreaks returns a line for each change that breaks a program that uses the released packages. It changes current.
+// nameBreaks returns a line for each change that breaks a program that uses the released packages. It changes both.
 func nameBreaks(released, current module) (breaks []string) {
 	for path, was := range released {
 		if now := current[path]; now != nil {
 			moveTypesBack(was, now)
 		}
 	}
+	breaks = slices.Concat(released.addExposedTypes(), current.addExposedTypes())
 	for path, was := range released {
 		name, now := strings.TrimPrefix(path, modulePath), current[path]
 		if now == nil {
@@ -133,24 +134,27 @@ func jsonTags(t types.Type) map[string]string {
 	return found
 }
 
+// loadFiles returns a module with the given files. In them, MODULE stands for its path.
+func loadFiles(t *testing.T, files map[string]string) module {
+	t.Helper()
+	dir := t.TempDir()
+	files["go.mod"] = "module " + strings.TrimSuffix(modulePath, "/") + "\ngo 1.26\n"
+	for name, text := range files {
+		path := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(strings.ReplaceAll(text, "MODULE/", modulePath)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return loadModule(t, dir)
+}
+
 func TestMovedNamesAreCompatibleAndStillCompared(t *testing.T) {
 	t.Parallel()
-	load := func(files map[string]string) module {
-		dir := t.TempDir()
-		files["go.mod"] = "module " + strings.TrimSuffix(modulePath, "/") + "\ngo 1.26\n"
-		for name, text := range files {
-			path := filepath.Join(dir, name)
-			if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(path, []byte(strings.ReplaceAll(text, "MODULE/", modulePath)), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-		return loadModule(t, dir)
-	}
 	const user = `package user; import "MODULE/store"; func New(*store.Store, store.Mute) {}`
-	released := load(map[string]string{
+	released := loadFiles(t, map[string]string{
 		"user/user.go":            user,
 		"gone/gone.go":            "package gone",
 		"internal/hidden/file.go": "package hidden",
@@ -163,7 +167,7 @@ func TestMovedNamesAreCompatibleAndStillCompared(t *testing.T) {
 			func (*Store) DeleteMute(string) {}
 			func (*Store) AddMute(Mute) {}`,
 	})
-	current := load(map[string]string{
+	current := loadFiles(t, map[string]string{
 		"user/user.go": user,
 		"store/store.go": `package store; import "MODULE/store/internal/mutedb"
 			const Limit = mutedb.Limit
