@@ -4,7 +4,6 @@ package released_test
 
 import (
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -58,28 +57,12 @@ func handCaseToReleasedPeer(t *testing.T, r *release) {
 		})
 	}
 	waitForResult(origin)
-	askReleasedPeerToClose(t, origin, peer)
+	asked := origin.asksToClose(t, peer)
+	if r.atLeast("0.4.0") { // older versions only show the note
+		natstest.Within(t, sitetest.Timeout, "the peer closes its alert", func() bool {
+			return must(peer.api.Alert(ctx, asked))(t).Status == federation.Resolved
+		})
+	}
 	peer.stop(t)
 	waitForResult(startSite(t, current, peer.dir, settings...))
-}
-
-// askReleasedPeerToClose checks that a released version stores the request to close its alert as a note.
-func askReleasedPeerToClose(t *testing.T, owner, peer *site) {
-	ctx := t.Context()
-	raised := must(peer.api.RaiseRecord(ctx, federation.NewAlert{Title: "Worm", Severity: federation.High, Source: "edr"}))(t)
-	var found []federation.Alert
-	natstest.Within(t, sitetest.Timeout, "the alert of the peer arrives", func() bool {
-		found = must(owner.api.QueryAlerts(ctx, ask.QueryRequest{Query: "title:worm"}))(t).Items
-		return len(found) == 1
-	})
-	id := must(owner.api.OpenCase(ctx, ask.NewCase{Title: "Worm", Alerts: []string{found[0].ID}}))(t).ID
-	must(owner.api.AppendToCase(ctx, id, ask.CaseInput{
-		Kind: federation.EntryChanged, Change: &federation.ChangedBody{Closed: new(true)}, CloseAlerts: true,
-		CloseAtOrigins: true,
-	}))(t)
-	natstest.Within(t, sitetest.Timeout, "the peer has the note", func() bool {
-		return slices.ContainsFunc(must(peer.api.Timeline(ctx, raised.Alert.ID))(t).Items, func(e ask.TimelineEntry) bool {
-			return e.Kind == federation.EntryNote && e.SignatureVerified
-		})
-	})
 }

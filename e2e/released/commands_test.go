@@ -204,7 +204,7 @@ func (c contract) addLimitsOfSettings(t *testing.T, p program, r *release) {
 			t.Error(err)
 		}
 		with := p
-		with.env = append(slices.Clip(p.env), strings.Fields(string(text))...)
+		with.env = append(slices.Clip(p.env), strings.Split(strings.TrimSpace(string(text)), "\n")...)
 		_, message, code := with.run(t, "config", "check")
 		if code != 0 {
 			t.Logf("%s: %s", file, message)

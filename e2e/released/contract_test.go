@@ -167,6 +167,10 @@ var bookmarks = map[string][]string{
 		"/mesh", "/work", "/functions", "/sources", "/sources/rejected", "/alerts?query=severity:high",
 		"/services/collector/health/1.0",
 	},
+	"0.4.0": {
+		"/settings", "/settings/audit", "/settings/keys", "/settings/notifications", "/settings/people",
+		"/settings/sharing", "/settings/sites", "/alerts?hide=settled",
+	},
 }
 
 // documentedMetric matches a row of the table in docs/reference/metrics.md, which another test compares with the

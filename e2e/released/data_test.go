@@ -177,6 +177,9 @@ func fillAndRemember(t *testing.T, r *release, old []*site) (checkUpgraded func(
 	if r.atLeast("0.3.0") {
 		continueAutomation = fillAutomation(t, r, old)
 	}
+	if r.atLeast("0.4.0") {
+		fillPeopleAndValues(t, old)
+	}
 	before := []map[string]any{snapshot(t, r, old[0]), snapshot(t, r, old[1])}
 	return func(upgraded []*site) {
 		t.Helper()
@@ -363,6 +366,10 @@ var collections = map[string][]collection{"0.1.0": {
 	},
 	{path: "/api/v1/alerts?query=ioc:192.0.2.0/24", list: "items", key: field("id")},
 	{path: "/api/v1/functions", list: "items", key: field("name"), fields: []string{"definition"}},
+}, "0.4.0": {
+	{path: "/api/v1/access/people", list: "items", key: field("id"), fields: []string{"name", "role"}},
+	{path: "/api/v1/cases?status=open", list: "items", key: field("id"), details: "/api/v1/cases/", parts: []string{"/values"}},
+	{path: "/api/v1/alerts?query=status:needs_work", list: "items", key: field("id")},
 }}
 
 func field(name string) func(map[string]any) string {

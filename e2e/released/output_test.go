@@ -28,6 +28,9 @@ func outputOf(command, text string) map[string]string {
 	}
 	found := map[string]string{}
 	for path, f := range fieldsOf(v) {
+		if command == "alerts related" && strings.HasPrefix(path, "unlisted") {
+			continue // depends on how many alerts the drill has raised
+		}
 		found[strings.TrimSpace(command+" --json "+path)] = f.String()
 	}
 	return found

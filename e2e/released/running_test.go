@@ -235,6 +235,9 @@ func (o observer) addOutputs(r *release) {
 	if r.atLeast("0.3.0") {
 		o.addAutomationOutputs()
 	}
+	if r.atLeast("0.4.0") {
+		o.addPeopleAndValueOutputs()
+	}
 
 	var trust struct{ Keys []item }
 	o.do(&trust, "trust", "trust")
@@ -439,8 +442,8 @@ var (
 	variesByRun = regexp.MustCompile(`^(le|version|go_version|file)=`)
 	// byChance matches series that count disturbances. A site has them only if its link was cut at the right moment,
 	// or if the machine was busy.
-	byChance = regexp.MustCompile(`_redelivered_total|_restarts_total|outcome="lost"|reason="older than known"|` +
-		`cause="(echo_lost|heartbeat_late)"|function="reconcile",(outcome="[^o]|reason=)`)
+	byChance = regexp.MustCompile(`_redelivered_total|_restarts_total|outcome="(lost|unjudged)"|` +
+		`reason="older than known"|cause="(echo_lost|heartbeat_late)"|function="reconcile",(outcome="[^o]|reason=)`)
 )
 
 // addSeries adds the metrics that both sites serve, with their label values. Of the metrics per HTTP route, it adds

@@ -120,6 +120,7 @@ func upgradeServedSites(t *testing.T, r *release, released, current string, from
 			}
 			s.run(t, current, "restore", filepath.Join(backups, s.id), "--yes")
 		}
+		s.env = append(s.env, "LOG_LEVEL=info")
 		sites[i] = serveSite(t, current, s)
 	}
 	checkUpgraded(sites)
@@ -134,6 +135,54 @@ func upgradeServedSites(t *testing.T, r *release, released, current string, from
 	// The authority of the released version admits a further site.
 	c := joinSite(t, r, current, sites[0].run(t, current, "invite", "site-c", "--token-only"))
 	serveSite(t, current, c).waitForHealthyLinks(t, 2)
+
+	// The upgrade does not change whether peers may close alerts, but the setting does.
+	for _, s := range sites {
+		s.checkClosingBy(t, c, r.atLeast("0.4.0"))
+	}
+	c.checkClosingBy(t, sites[0], true)
+	sites[1].env = append(sites[1].env, "FEDERATION_PEERS_MAY_CLOSE=true")
+	sites[1].restart(t, current).checkClosingBy(t, sites[0], true)
+}
+
+// TestUpgradeIsUndoneByStartingReleasedVersion follows "Go back" in docs/operate/upgrade.md with a primary on
+// PostgreSQL and a secondary site on SQLite, and then upgrades them again.
+func TestUpgradeIsUndoneByStartingReleasedVersion(t *testing.T) {
+	t.Parallel()
+	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
+		a := serveSite(t, released, initSite(t, r, released, "--database-url", sitetest.Database(t)))
+		b := joinSite(t, r, released, a.run(t, released, "invite", "site-b", "--token-only"))
+		sites := []*site{a, serveSite(t, released, b)}
+		recordOutages(t, sites, func(i int) *site { return serveSite(t, released, sites[i]) })
+		checkData := fillAndRemember(t, r, sites)
+
+		var raised [2][]federation.Alert
+		changeTo := func(binary string) {
+			for i, s := range sites {
+				s.stop(t)
+				n := federation.NewAlert{Title: fmt.Sprint("Change ", len(raised[1-i])), Severity: federation.High, Source: "edr"}
+				raised[1-i] = append(raised[1-i], must(sites[1-i].api.RaiseRecord(t.Context(), n))(t).Alert)
+				sites[i] = serveSite(t, binary, s)
+			}
+			for i, s := range sites {
+				waitForAlerts(t, s, sites[1-i], raised[1-i]...)
+			}
+		}
+		changeTo(current)
+		unshared := federation.NewAlert{Title: "Only in this database", Severity: federation.Low, Source: "edr"}
+		id := must(sites[0].api.RaiseRecord(t.Context(), unshared))(t).Alert.ID
+		changeTo(released)
+		must(sites[0].api.Alert(t.Context(), id))(t)
+		checkData(sites)
+		changeTo(current)
+	})
+}
+
+// restart stops a served site, and starts it with the given version.
+func (s *site) restart(t *testing.T, binary string) *site {
+	t.Helper()
+	s.stop(t)
+	return serveSite(t, binary, s)
 }
 
 // loseAllButJetStream empties the directory of the site, except for the data of NATS, which no backup contains.

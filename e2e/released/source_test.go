@@ -39,6 +39,7 @@ var releases = []*release{
 	newRelease("0.1.0", "334873b255024b01845cd0c34ed4146d40910c90"),
 	newRelease("0.2.0", "9f9acc6049121dc5f2a87a4419156e0d0b006a9a"),
 	newRelease("0.3.0", "e5399694a1dde2895c0ce4b96b0f50abc9920b35"),
+	newRelease("0.4.0", "da985bffc1e812bcf060c2e5aea09eda73040119"),
 }
 
 // newest is the last release. The current version has all its features.

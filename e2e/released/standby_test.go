@@ -22,7 +22,7 @@ func TestUpgradedHubsServeReleasedSite(t *testing.T) {
 		}
 		released, current := r.binary(t), currentBinary(t)
 		a := serveSite(t, current, initSite(t, r, current))
-		standby := serveSite(t, current, createSite(t, r, current, a.inviteStandby(t, "site-b")))
+		standby := serveSite(t, current, createSite(t, r, current, a.inviteStandby(t, current, "site-b")))
 		behind := serveSite(t, current, joinSite(t, r, current, a.run(t, current, "invite", "site-c", "--token-only")))
 		var old *site
 		if r.atLeast("0.3.0") {
@@ -32,7 +32,7 @@ func TestUpgradedHubsServeReleasedSite(t *testing.T) {
 				"--http-listen", sitetest.FreeAddress(t))
 			old = startSite(t, released, filepath.Join(a.dir, "authority", "site-d"), r.settings()...)
 		}
-		a.waitForRoster(t, standby, behind)
+		a.waitForRoster(t, current, standby, behind)
 
 		a.stop(t)
 		behind.stop(t) // without the function hubs, it does not return from the standby
@@ -49,6 +49,10 @@ func TestUpgradedHubsServeReleasedSite(t *testing.T) {
 		for s, peer := range map[*site]*site{old: behind, behind: old} {
 			s.worksOnCaseWith(t, peer, true)
 			s.investigatesWith(t, peer)
+		}
+		if r.atLeast("0.4.0") {
+			a.waitForRoster(t, current, old)
+			return
 		}
 		const want = "do not use the standby site-b, because their version knows no roster: site-d"
 		out, err := sitetest.Try(t, a.env, current, "doctor", "--dir", a.dir)
@@ -71,10 +75,10 @@ func TestUpgradedMeshGetsStandbyAndFailsOver(t *testing.T) {
 			s.stop(t)
 			sites[i] = serveSite(t, current, s)
 		}
-		sites[1].run(t, current, sites[0].inviteStandby(t, "site-b", "--again")...)
+		sites[1].run(t, current, sites[0].inviteStandby(t, current, "site-b", "--again")...)
 		sites[1].stop(t)
 		sites[1] = serveSite(t, current, sites[1])
-		sites[0].waitForRoster(t, sites[1:]...)
+		sites[0].waitForRoster(t, current, sites[1:]...)
 
 		sites[0].functions.Kill(t)
 		for _, s := range sites[1:] {
@@ -83,19 +87,47 @@ func TestUpgradedMeshGetsStandbyAndFailsOver(t *testing.T) {
 		sites[2].investigatesWith(t, sites[3])
 		sites[0] = serveSite(t, current, sites[0])
 		sites[0].exchangesAlertsWith(t, sites)
-		sites[0].waitForRoster(t, sites[1:]...)
+		sites[0].waitForRoster(t, current, sites[1:]...)
+	})
+}
+
+func TestReleasedAndCurrentSitesFailOverToEachOther(t *testing.T) {
+	t.Parallel()
+	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
+		if !r.atLeast("0.4.0") {
+			return
+		}
+		for name, binary := range map[string][2]string{
+			"released standby": {current, released}, "current standby": {released, current},
+		} {
+			t.Run(name, func(t *testing.T) {
+				a := serveSite(t, binary[0], initSite(t, r, binary[0]))
+				sites := []*site{
+					serveSite(t, binary[1], createSite(t, r, binary[1], a.inviteStandby(t, binary[0], "site-b"))),
+					serveSite(t, binary[0], joinSite(t, r, binary[0], a.run(t, binary[0], "invite", "site-c", "--token-only"))),
+				}
+				a.waitForRoster(t, binary[0], sites...)
+				a.functions.Kill(t)
+				sites[0].exchangesAlertsWith(t, sites)
+				// Without the primary, the upgraded sites depend on the stored roster.
+				for i, s := range sites {
+					sites[i] = s.restart(t, current)
+				}
+				sites[1].exchangesAlertsWith(t, sites)
+			})
+		}
 	})
 }
 
 // inviteStandby returns the arguments with which a site joins the primary s as the standby.
-func (s *site) inviteStandby(t *testing.T, id string, flags ...string) []string {
+func (s *site) inviteStandby(t *testing.T, binary, id string, flags ...string) []string {
 	t.Helper()
 	args := append([]string{"invite", id, "--standby", "--host", "127.0.0.1", "--token-only"}, flags...)
-	return []string{"join", s.run(t, currentBinary(t), args...), "--leafnode-listen", sitetest.FreeAddress(t)}
+	return []string{"join", s.run(t, binary, args...), "--leafnode-listen", sitetest.FreeAddress(t)}
 }
 
 // waitForRoster waits until the sites have applied the roster of the primary s, and are connected to it.
-func (s *site) waitForRoster(t *testing.T, sites ...*site) {
+func (s *site) waitForRoster(t *testing.T, binary string, sites ...*site) {
 	t.Helper()
 	type row struct {
 		ID        string `json:"site_id"`
@@ -105,7 +137,7 @@ func (s *site) waitForRoster(t *testing.T, sites ...*site) {
 	for _, peer := range sites {
 		natstest.Within(t, sitetest.Timeout, peer.id+" has applied the roster", func() bool {
 			var rows []row
-			if err := json.Unmarshal([]byte(s.run(t, currentBinary(t), "authority", "list", "--json")), &rows); err != nil {
+			if err := json.Unmarshal([]byte(s.run(t, binary, "authority", "list", "--json")), &rows); err != nil {
 				t.Fatal(err)
 			}
 			return slices.Contains(rows, row{ID: peer.id, Roster: "current"})
