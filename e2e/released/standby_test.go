@@ -33,11 +33,16 @@ func TestUpgradedHubsServeReleasedSite(t *testing.T) {
 			old = startSite(t, released, filepath.Join(a.dir, "authority", "site-d"), r.settings()...)
 		}
 		a.waitForRoster(t, current, standby, behind)
+		peersAtStandby := 1
+		if r.atLeast("0.4.0") { // the released site fails over too
+			a.waitForRoster(t, current, old)
+			peersAtStandby++
+		}
 
 		a.stop(t)
 		behind.stop(t) // without the function hubs, it does not return from the standby
 		sitetest.Start(t, behind.dir, "behind", behind.env, current, "serve", "--dir", behind.dir, "--without", "hubs")
-		behind.waitForHealthyLinks(t, 1)
+		behind.waitForHealthyLinks(t, peersAtStandby)
 		behind.worksOnCaseWith(t, standby, true)
 		a = serveSite(t, current, a)
 
@@ -51,7 +56,6 @@ func TestUpgradedHubsServeReleasedSite(t *testing.T) {
 			s.investigatesWith(t, peer)
 		}
 		if r.atLeast("0.4.0") {
-			a.waitForRoster(t, current, old)
 			return
 		}
 		const want = "do not use the standby site-b, because their version knows no roster: site-d"
