@@ -50,6 +50,8 @@ type service struct {
 	Metadata                       map[string]string
 	Endpoints                      []struct {
 		Name, Subject string
+		Requests      int `json:"num_requests"`
+		Errors        int `json:"num_errors"`
 		Metadata      map[string]string
 	}
 }
@@ -86,7 +88,12 @@ func TestNATSCommandListsOnlyFunctionsOfItsSite(t *testing.T) {
 			s.Version != "0.0.1" || s.Description == "" {
 			t.Errorf("%s is listed as %+v", s.Name, s)
 		}
+		listed := map[string]bool{}
 		for _, e := range s.Endpoints {
+			if listed[e.Name] {
+				t.Errorf("%s.%s is listed twice", s.Name, e.Name)
+			}
+			listed[e.Name] = true
 			if e.Metadata["trigger"] == "reply" &&
 				(e.Metadata["description"] == "" || e.Metadata["request_schema"] == "" || e.Metadata["response_schema"] == "") {
 				t.Errorf("%s.%s has the metadata %v", s.Name, e.Name, e.Metadata)
@@ -96,6 +103,24 @@ func TestNATSCommandListsOnlyFunctionsOfItsSite(t *testing.T) {
 	if slices.Sort(names); !slices.Equal(names, slices.Sorted(slices.Values(functions.Names()))) {
 		t.Errorf("the list has %v, want each function once", names)
 	}
+	out, err := exec.Command(cli, "-s", m.Sites[0].NATS, "--timeout", natstest.Limit.String(), "request", "--count", "3",
+		"aurora.site.site-a.alertquery.get", `{"id":"01a2c6ea-0000-7000-8000-000000000000"}`).CombinedOutput()
+	if err != nil || strings.Count(string(out), "Nats-Service-Error-Code: 404") != 3 {
+		t.Errorf("three requests for an unknown alert: %v: %s", err, out)
+	}
+	natstest.Eventually(t, "the statistics count each of these requests and errors once", func() bool {
+		var answers []service
+		err := json.Unmarshal([]byte(micro("stats", "alertquery", "--json")), &answers)
+		requests, failed := 0, 0
+		for _, s := range answers {
+			for _, e := range s.Endpoints {
+				if e.Name == "get" {
+					requests, failed = requests+e.Requests, failed+e.Errors
+				}
+			}
+		}
+		return err == nil && requests == 3 && failed == 3
+	})
 	for _, c := range [][3]string{
 		{"info", "topologyquery", "aurora.site.site-a.topologyquery.topology"},
 		{"info", "heartbeat", `"every"`},

@@ -49,7 +49,7 @@
 //   - function.go describes functions, triggers and options.
 //   - run.go starts a function: it registers the NATS micro service, creates the streams and starts the triggers. It
 //     also stops it: the function accepts no new work, finishes running handlers and closes its connection.
-//   - service.go describes the function for `nats micro`: its metadata, schemas and statistics.
+//   - service.go has the micro service, its endpoints and their workers. stats.go completes its statistics.
 //   - reply.go, on.go, onbatch.go, every.go, consume.go and http.go have one kind of trigger each. A trigger receives a
 //     message, verifies its signature if necessary (signed.go, proof.go) and decodes it (decode.go). Those of every.go
 //     and consume.go get their messages from JetStream (pull.go, ack.go).

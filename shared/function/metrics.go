@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/nats-io/nats.go/micro"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -79,9 +78,8 @@ type meter struct {
 	seconds           prometheus.Observer
 	ok                prometheus.Counter
 
-	endpoint *micro.EndpointInfo // nil if the trigger is not an endpoint
-	requests atomic.Int64        // to an endpoint or over HTTP, including rejected ones
-	busy     atomic.Int64        // nanoseconds in the handler
+	requests atomic.Int64 // over HTTP, including rejected ones
+	busy     atomic.Int64 // nanoseconds in the handler
 
 	mu       sync.Mutex
 	calls    uint64

@@ -101,7 +101,7 @@ func TestClientWithoutSupportForPartsGetsTooLargeError(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if code := answer.Header.Get(micro.ErrorCodeHeader); code != string(fault.TooLarge) || answer.Header.Get(function.HeaderParts) == "" {
+		if code := answer.Header.Get(micro.ErrorCodeHeader); code != "413" || answer.Header.Get(function.HeaderParts) == "" {
 			t.Errorf("%s: the response has the headers %v", what, answer.Header)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"strconv"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
@@ -24,8 +25,8 @@ func Reply[Req, Res any](
 	return &replyTrigger[Req, Res]{options: o, endpoint: e, handler: handler}
 }
 
-// Limits of the messages that wait for one instance of an endpoint or subscription. A request beyond them would time
-// out before it is handled.
+// Limits of the messages that wait for one worker of an endpoint, or for one subscription. A request beyond them would
+// time out before it is handled.
 const (
 	maxWaiting      = 16_384
 	maxWaitingBytes = 64 << 20 // of an endpoint
@@ -160,8 +161,8 @@ func (t *replyTrigger[Req, Res]) renew(r *Running, m *meter, request []byte) {
 	}
 }
 
-// respondError sends err as a NATS micro error. The sender of the request does not see the text of an internal error;
-// the log has it.
+// respondError sends err as a NATS micro error: the header has the HTTP status, and the body has the code. The sender
+// of the request does not see the text of an internal error; the log has it.
 func (r *Running) respondError(req micro.Request, id, endpoint string, err error, sign responseSigner) {
 	f := fault.Of(err)
 	if f.Code == fault.Internal || f.Code == fault.Timeout {
@@ -169,7 +170,7 @@ func (r *Running) respondError(req micro.Request, id, endpoint string, err error
 	} else {
 		r.log.Debug("request rejected", "endpoint", endpoint, "request_id", id, "code", f.Code, "error", err)
 	}
-	if err := req.Error(string(f.Code), f.Message, f.JSON(), sign(f.JSON())...); err != nil {
+	if err := req.Error(strconv.Itoa(f.Code.HTTPStatus()), f.Message, f.JSON(), sign(f.JSON())...); err != nil {
 		r.log.Warn("failed to send an error response", "endpoint", endpoint, "request_id", id, "error", err)
 	}
 }

@@ -76,7 +76,8 @@ func TestReplyReturnsResponsesAndErrorCodes(t *testing.T) {
 		"a field of the wrong type": `{"n":"one"}`} {
 		t.Run(name, func(t *testing.T) {
 			msg, err := asker.Conn().Request(subject.Function(site, "double", "do"), []byte(data), natstest.Limit)
-			if err != nil || msg.Header.Get(micro.ErrorCodeHeader) != string(fault.Invalid) {
+			if err != nil || msg.Header.Get(micro.ErrorCodeHeader) != "422" ||
+				!strings.Contains(string(msg.Data), `"code":"invalid"`) {
 				t.Fatalf("got %v %v", msg, err)
 			}
 		})
@@ -105,7 +106,7 @@ func TestParallelRequestsAreHandledAtTheSameTime(t *testing.T) {
 	}, function.Parallel(n)))
 	asker := natstest.Bus(t, s, site, "asker")
 	var wg sync.WaitGroup
-	for i := range 16 * n { // enough that each of the n instances gets some at random
+	for i := range 16 * n {
 		wg.Go(func() {
 			if _, err := function.Ask(ctx(t), asker, site, double, number{i}); err != nil {
 				t.Error(err)

@@ -7,13 +7,12 @@ import (
 	"github.com/nats-io/nats.go/micro"
 )
 
-// request implements [micro.Request] for a message to an endpoint.
-type request struct{ msg *nats.Msg }
-
-func (r request) Data() []byte           { return r.msg.Data }
-func (r request) Headers() micro.Headers { return micro.Headers(r.msg.Header) }
-func (r request) Subject() string        { return r.msg.Subject }
-func (r request) Reply() string          { return r.msg.Reply }
+// request is a request of micro whose answers go directly to the connection. micro reads the result of its own methods
+// when the handler returns, which is a data race with a worker. It also publishes error texts in its statistics.
+type request struct {
+	micro.Request
+	nc *nats.Conn
+}
 
 func (r request) Respond(data []byte, opts ...micro.RespondOpt) error {
 	return r.send(&nats.Msg{Data: data}, opts)
@@ -36,5 +35,6 @@ func (r request) send(response *nats.Msg, opts []micro.RespondOpt) error {
 	for _, apply := range opts {
 		apply(response)
 	}
-	return r.msg.RespondMsg(response)
+	response.Subject = r.Reply()
+	return r.nc.PublishMsg(response)
 }

@@ -8,11 +8,13 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/nats-io/nats.go/micro"
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/internal/jsonschema"
@@ -22,15 +24,17 @@ import (
 
 // Running is one running replica of a function. [Start] returns it.
 type Running struct {
-	id            string // distinguishes the replicas
-	fn            Function
-	bus           *Bus
-	log           *slog.Logger
-	metrics       *Metrics
-	meters        []*meter
-	subscriptions []*nats.Subscription  // of the endpoints and the discovery
-	schemas       *jsonschema.Generator // only during the start
-	addr          string                // of the HTTP trigger, empty without one
+	id         string // distinguishes the replicas
+	fn         Function
+	bus        *Bus
+	log        *slog.Logger
+	metrics    *Metrics
+	meters     []*meter
+	service    micro.Service
+	extraStats []*nats.Subscription  // see subscribeExtraStats
+	atWorkers  atomic.Int64          // requests that the workers of endpoints have not yet answered
+	schemas    *jsonschema.Generator // only during the start
+	addr       string                // of the HTTP trigger, empty without one
 
 	base     context.Context // of every handler; ends when the time for draining is over
 	cancel   context.CancelFunc
@@ -72,13 +76,28 @@ func (r *Running) start() error {
 	if len(r.fn.Streams) > 0 {
 		r.supervise(r.meters[0], r.maintainStreams)
 	}
-	for i, t := range triggers {
-		if err := t.start(r, r.meters[i]); err != nil {
-			return err
+	startTriggers := func(http bool) error {
+		for i, m := range r.meters {
+			if (m.kind == "http") != http {
+				continue
+			}
+			if err := triggers[i].start(r, m); err != nil {
+				return err
+			}
 		}
+		return nil
+	}
+	if err := startTriggers(true); err != nil { // the metadata of the service has the port that they get
+		return err
+	}
+	if err := r.addService(); err != nil {
+		return err
+	}
+	if err := startTriggers(false); err != nil {
+		return err
 	}
 	r.schemas = nil
-	if err := r.register(); err != nil {
+	if err := r.subscribeExtraStats(); err != nil {
 		return err
 	}
 	// The server must know the subscriptions before Start returns. If the connection is lost, the client sends them
@@ -321,10 +340,8 @@ func (r *Running) stop(ctx context.Context) error {
 	close(r.draining)
 
 	var failed []error
-	for _, sub := range r.subscriptions {
-		if err := sub.Drain(); err != nil && !errors.Is(err, nats.ErrConnectionClosed) {
-			failed = append(failed, fmt.Errorf("deregistering: %w", err))
-		}
+	if err := r.stopService(ctx); err != nil {
+		failed = append(failed, fmt.Errorf("deregistering: %w", err))
 	}
 	idle := make(chan struct{})
 	go func() { r.loops.Wait(); close(idle) }()
@@ -361,7 +378,7 @@ func flushTimeout(ctx context.Context) time.Duration {
 	return max(time.Until(deadline), time.Second)
 }
 
-// awaitHandlers waits until no handler runs and the micro endpoints have unsubscribed, which leaves only the inbox of
+// awaitHandlers waits until no handler runs and all triggers have unsubscribed, which leaves only the inbox of
 // the connection. It returns false if ctx ends first. The check cannot see a message that has left its subscription but
 // not yet reached its handler. Therefore the function must be idle in three checks in a row.
 func (r *Running) awaitHandlers(ctx context.Context) bool {
@@ -387,7 +404,7 @@ func (r *Running) inFlight() (n int) {
 	for _, m := range r.meters {
 		n += m.health().InFlight
 	}
-	return n
+	return n + int(r.atWorkers.Load())
 }
 
 // oneLine turns an error text into a valid header value of at most about 500 bytes.

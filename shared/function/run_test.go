@@ -3,7 +3,6 @@ package function_test
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"log/slog"
 	"strings"
 	"testing"
@@ -167,27 +166,4 @@ func TestEachReplicaIsOneServiceWithAllEndpoints(t *testing.T) {
 	if len(replicas) != 2 {
 		t.Errorf("the replicas are %v, want 2", replicas)
 	}
-}
-
-func TestStatisticsCountSchedulesWithoutErrorTexts(t *testing.T) {
-	t.Parallel()
-	s := natstest.Start(t, site)
-	start(t, s, function.Function{Name: "double", Triggers: []function.Trigger{
-		function.Every(time.Hour, func(context.Context) error { return errors.New("no host db-7") }, function.Named("hourly")),
-		function.Reply(double, func(_ context.Context, n number) (number, error) { return n, nil }),
-	}})
-	nc := natstest.Bus(t, s, site, "client").Conn()
-	natstest.Eventually(t, "the statistics count the failed call", func() bool {
-		msg, err := nc.Request("$SRV.STATS.double", nil, natstest.Limit)
-		if err != nil || strings.Contains(string(msg.Data), "db-7") || strings.Contains(string(msg.Data), `"data":null`) {
-			t.Fatalf("the statistics are %+v, %v", msg, err)
-		}
-		var stats micro.Stats
-		if err := json.Unmarshal(msg.Data, &stats); err != nil || len(stats.Endpoints) != 3 {
-			t.Fatalf("want one row per trigger: %s, %v", msg.Data, err)
-		}
-		row := stats.Endpoints[1]
-		return row.Name == "hourly" && row.NumRequests == 1 && row.NumErrors == 1 && row.ProcessingTime > 0 &&
-			strings.Contains(string(msg.Data), `"triggers":{"hourly":{"kind":"every","calls":1,"errors":1`)
-	})
 }

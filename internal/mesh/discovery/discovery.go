@@ -84,11 +84,36 @@ func Services(ctx context.Context, nc *nats.Conn, site federation.SiteID, name s
 		if json.Unmarshal(data, &s) != nil || slices.Contains(s.Endpoints, nil) {
 			continue // not the answer of a micro service
 		}
-		if belongsTo(s, site) {
+		if !belongsTo(s, site) {
+			continue
+		}
+		if i := slices.IndexFunc(all, func(o micro.Stats) bool { return o.Name == s.Name && o.ID == s.ID }); i >= 0 {
+			merge(&all[i], s)
+		} else {
 			all = append(all, s)
 		}
 	}
 	return all, err
+}
+
+// merge adds another answer of the same service to sum. A built-in function sends two, in any order.
+func merge(sum *micro.Stats, other micro.Stats) {
+	for _, e := range other.Endpoints {
+		i := slices.IndexFunc(sum.Endpoints, func(row *micro.EndpointStats) bool { return row.Name == e.Name })
+		if i < 0 {
+			sum.Endpoints = append(sum.Endpoints, e)
+			continue
+		}
+		row := sum.Endpoints[i]
+		row.NumRequests += e.NumRequests
+		row.NumErrors += e.NumErrors
+		row.ProcessingTime += e.ProcessingTime
+		row.AverageProcessingTime = row.ProcessingTime / time.Duration(max(row.NumRequests, 1))
+		row.LastError = cmp.Or(row.LastError, e.LastError)
+		if row.Data == nil {
+			row.Data = e.Data
+		}
+	}
 }
 
 func belongsTo(s micro.Stats, site federation.SiteID) bool {
