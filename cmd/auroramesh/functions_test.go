@@ -137,6 +137,21 @@ func TestGoExampleMarksPrivateAddresses(t *testing.T) {
 	sitetest.Stop(t, replica)
 }
 
+func TestMicroExampleCountsIOCs(t *testing.T) {
+	natstest.Long(t)
+	program := filepath.Join(t.TempDir(), "count")
+	if err := sitetest.Build(program, examples+"micro", "."); err != nil {
+		t.Fatal(err)
+	}
+	s := startOpenSite(t)
+	s.functions(0, "Saved", "add", "count", "--on", "alert")
+	replica := s.startReplica("count", program, "-url", s.nats)
+	if r := s.awaitResult(s.raiseBeacon("web-01")); r.Fields["iocs"] != "2" {
+		t.Errorf("got %+v", r)
+	}
+	sitetest.Stop(t, replica)
+}
+
 func TestShellExampleBlocksOnlyConfirmedPublicAddress(t *testing.T) {
 	natstest.Long(t)
 	t.Setenv("BLOCK_SET", "")
