@@ -44,7 +44,8 @@ func New(interval time.Duration, federated bool, functions []string, gate federa
 	}
 	if federated {
 		triggers = append(triggers, function.Reply(ask.FunctionsAtPeer, h.askPeer),
-			function.Reply(ask.PeerFunctions(ask.AnyPeer), h.listForPeer, function.Parallel(1)))
+			function.Reply(ask.PeerFunctions(ask.AnyPeer), h.listForPeer, function.Parallel(1)),
+			function.Background(h.announceStart, function.Named("start")))
 	}
 	return function.Function{
 		Name:        ask.Heartbeat,
