@@ -183,6 +183,7 @@ func TestSiteExplainsWhyItCannotConnect(t *testing.T) {
 	}
 	move(a.leafnodes, other)
 	b.explains(federation.ConnectionWrongName, "not 127.0.0.2")
+	b.awaitLink("has its present cause", func(l federation.Link) bool { return l.Cause == federation.TransportDisconnected })
 	a.stop()
 	move(other, a.leafnodes)
 	b.awaitLink("works", func(l federation.Link) bool { return l.Status == federation.Healthy && l.ConnectionError == nil })

@@ -45,3 +45,15 @@ func (p Probe) currentError(now time.Time) *ConnectionError {
 	}
 	return nil
 }
+
+// fitsShutdown reports whether a link can have the error although its peer is stopped. e may be nil.
+func (e *ConnectionError) fitsShutdown() bool {
+	if e == nil {
+		return true
+	}
+	switch e.Reason {
+	case ConnectionRefused, ConnectionTimeout, ConnectionProxy, ConnectionOther, ConnectionDuplicatePeer:
+		return true
+	}
+	return false
+}

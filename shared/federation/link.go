@@ -182,13 +182,26 @@ func (l Link) At(now time.Time, t Thresholds) Link {
 	age := max(now.Sub(*l.LastHeartbeatAt), 0)
 	seconds := age.Seconds()
 	l.HeartbeatAgeSeconds = &seconds
-	if l.Cause == PeerLeaving { // holds until the peer's next gossip
+	if l.Cause == PeerLeaving { // the link is down until the peer's next gossip
+		l.Cause = l.causeAfterShutdown(age, now, t)
 		return l
 	}
 	if status, cause := t.Judge(age, l.Probe, now); status.rank() >= l.Status.rank() {
 		l.Status, l.Cause = status, cause
 	}
 	return l
+}
+
+// causeAfterShutdown returns why a link is down whose peer announced its shutdown the given time ago. The shutdown
+// stays the cause until the connection fails in a way that it does not explain.
+func (l Link) causeAfterShutdown(age time.Duration, now time.Time, t Thresholds) Cause {
+	switch _, measured := t.Judge(age, l.Probe, now); {
+	case !l.ConnectionError.fitsShutdown():
+		return TransportDisconnected
+	case measured == AuthRefused, measured == HeartbeatLate && l.Probe.Works(now):
+		return measured
+	}
+	return PeerLeaving
 }
 
 // At returns the site as it is at the given time. Its status is the worse of the stored status and the status that

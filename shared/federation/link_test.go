@@ -154,3 +154,29 @@ func TestFindLinkAcceptsReversedID(t *testing.T) {
 		}
 	}
 }
+
+func TestLinkToStoppedPeerNamesPresentCause(t *testing.T) {
+	for _, c := range []struct {
+		after  time.Duration
+		echo   federation.EchoOutcome
+		reason federation.ConnectionReason
+		want   federation.Cause
+	}{
+		{time.Second, federation.Answered, "", federation.PeerLeaving},
+		{time.Hour, federation.Disconnected, "", federation.PeerLeaving},
+		{time.Hour, federation.Disconnected, federation.ConnectionRefused, federation.PeerLeaving},
+		{time.Second, federation.Disconnected, federation.ConnectionWrongName, federation.TransportDisconnected},
+		{time.Second, federation.Refused, "", federation.AuthRefused},
+		{time.Hour, federation.Answered, "", federation.HeartbeatLate},
+	} {
+		l, now := federation.NewLink("site-a", "site-b", noon), noon.Add(c.after)
+		l.Status, l.Cause, l.LastHeartbeatAt = federation.Down, federation.PeerLeaving, new(noon)
+		if l.Probe.State, l.Probe.At = c.echo, now; c.reason != "" {
+			l.Probe.ConnectionError = &federation.ConnectionError{Reason: c.reason, At: now}
+		}
+		l = l.At(now, federation.Thresholds{Degraded: time.Minute, Down: 2 * time.Minute})
+		if l.Status != federation.Down || l.Cause != c.want {
+			t.Errorf("%+v: got %s, %s", c, l.Status, l.Cause)
+		}
+	}
+}

@@ -149,7 +149,7 @@ func (m *mesh) findOwnOutage() {
 	switch kind := ownError(e); {
 	case kind != "":
 		m.add(kind, m.own.ID, first, lost)
-	case first.ID == hub && first.symptom == federation.FindingStopped && fitsStop(e):
+	case first.ID == hub && first.symptom == federation.FindingStopped:
 		m.add(federation.FindingStopped, hub, first, lost)
 	case e == nil && len(lost) == 1 && first.symptom != federation.FindingCutOff: // the hub may work
 	default:

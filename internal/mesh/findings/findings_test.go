@@ -74,7 +74,11 @@ func setState(s *federation.Site, l *federation.Link, state string) {
 		echoes("+---+---+---" + strings.Repeat("+", cleanEchoes))
 	default:
 		l.ConnectionError = &federation.ConnectionError{
-			Reason: federation.ConnectionReason(state), Problem: "a problem", Solution: "A solution.",
+			Reason: federation.ConnectionReason(state), Problem: "a problem", Solution: "A solution.", At: now,
+		}
+		if l.Cause == federation.PeerLeaving { // the error can replace this cause
+			l.Probe.ConnectionError, l.LastHeartbeatAt = l.ConnectionError, &now
+			*l = l.At(now, federation.Thresholds{Degraded: time.Minute, Down: time.Hour})
 		}
 	}
 }

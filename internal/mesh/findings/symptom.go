@@ -125,10 +125,3 @@ func ownError(e *federation.ConnectionError) federation.MeshFindingKind {
 	}
 	return ""
 }
-
-// fitsStop reports whether a stopped hub can cause the error. Otherwise the hub has started again since its shutdown.
-func fitsStop(e *federation.ConnectionError) bool {
-	return e == nil || slices.Contains([]federation.ConnectionReason{
-		federation.ConnectionRefused, federation.ConnectionTimeout, federation.ConnectionProxy, federation.ConnectionOther,
-	}, e.Reason)
-}
