@@ -22,7 +22,7 @@ x-function: &function
     start_period: 3m # a slow machine needs this time to start all containers
 
 x-nats: &nats
-  image: nats:2.15.2-alpine
+  image: nats:2.15.4-alpine
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

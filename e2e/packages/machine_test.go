@@ -73,7 +73,7 @@ func packageFile(dir, version string) string {
 // release builds the Debian package of source in dir, with the release script in the directory scripts.
 func release(t *testing.T, scripts, version, source, dir string) {
 	t.Helper()
-	run(t, "env", "DIST="+dir, "PLATFORMS=linux/"+runtime.GOARCH, "FORMATS=deb",
+	run(t, "env", "DIST="+dir, "PLATFORMS=linux/"+runtime.GOARCH, "FORMATS=deb", "TOOLCHAIN=local",
 		filepath.Join(scripts, "infra/release/release.sh"), version, source)
 }
 

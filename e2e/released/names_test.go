@@ -29,7 +29,10 @@ var promisedByFirstRelease = []string{
 // it, such as "shared/ask.Page.Skip". A renamed or moved name does not belong here: the old one stays as an alias.
 var deliberateNameChanges = map[string]changes{
 	"0.1.0": {"shared/sensor.MaxRecord": {correctsResult, "valid MISP events with thousands of attributes were rejected"}},
+	"0.2.0": newerServer, "0.3.0": newerServer, "0.4.0": newerServer,
 }
+
+var newerServer = changes{"infra/deploy.NATS": {correctsResult, "nats-server 2.15.2 can stop dialling its hub"}}
 
 // releasedNameBreaks is [releasedBreaks] for exported names.
 var releasedNameBreaks = map[string][]string{

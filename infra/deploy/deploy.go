@@ -26,7 +26,7 @@ type Function struct {
 
 // Versions of the programs that auroramesh needs.
 const (
-	NATS       = "2.15.2"
+	NATS       = "2.15.4"
 	PostgreSQL = "17"
 )
 

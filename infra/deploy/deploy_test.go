@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v4"
+	"golang.org/x/mod/semver"
 
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/infra/deploy"
@@ -496,9 +497,17 @@ func TestPrometheusScrapesAllSystemdUnits(t *testing.T) {
 	}
 }
 
-func TestDeploymentUsesNATSAndGoVersionsOfModule(t *testing.T) {
-	if !strings.Contains(read(t, "go.mod"), "github.com/nats-io/nats-server/v2 v"+deploy.NATS+"\n") {
-		t.Errorf("go.mod does not use nats-server %s", deploy.NATS)
+func TestDeploymentUsesVersionsOfModuleOrNewerPatches(t *testing.T) {
+	find := func(path, pattern string) string {
+		return "v" + regexp.MustCompile(pattern).FindStringSubmatch(read(t, path))[1]
+	}
+	for module, deployed := range map[string]string{
+		find("go.mod", `nats-server/v2 v(\S+)`): "v" + deploy.NATS,
+		find("go.mod", `(?m)^go (\S+)$`):        find("Dockerfile", `FROM golang:(\S+)-alpine AS build`),
+	} {
+		if semver.MajorMinor(deployed) != semver.MajorMinor(module) || semver.Compare(deployed, module) < 0 {
+			t.Errorf("go.mod has %s, but the deployment has %s", module, deployed)
+		}
 	}
 	for _, path := range []string{"infra/kubernetes/site-a/kustomization.yaml",
 		"infra/kubernetes/site-b/kustomization.yaml"} {
@@ -506,10 +515,7 @@ func TestDeploymentUsesNATSAndGoVersionsOfModule(t *testing.T) {
 			t.Errorf("%s does not use nats-server %s", path, deploy.NATS)
 		}
 	}
-	dockerfile, version := read(t, "Dockerfile"), regexp.MustCompile(`(?m)^go (\S+)$`).FindStringSubmatch(read(t,
-		"go.mod"))[1]
-	if !strings.Contains(dockerfile, "FROM golang:"+version+"-alpine AS build\n") ||
-		!strings.Contains(dockerfile, "\nUSER 65532:65532\n") {
-		t.Errorf("the Dockerfile does not build with Go %s, or runs as root", version)
+	if !strings.Contains(read(t, "Dockerfile"), "\nUSER 65532:65532\n") {
+		t.Error("the image runs as root")
 	}
 }

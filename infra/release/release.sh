@@ -6,6 +6,7 @@
 #   auroramesh_VERSION.cdx.json    software bill of materials in the CycloneDX format
 #   SHA256SUMS                     checksums of all of them
 # DIST names another directory for the result. PLATFORMS and FORMATS limit it, for tests.
+# Go downloads the version of itself that the Dockerfile names. TOOLCHAIN=local uses the installed one instead.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 version=${1:?usage: release.sh VERSION [SOURCE]}
@@ -24,7 +25,8 @@ mkdir -p "$dist"
 dist=$(cd "$dist" && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-export CGO_ENABLED=0
+GOTOOLCHAIN=${TOOLCHAIN:-$("$here/go-version.sh")}
+export CGO_ENABLED=0 GOTOOLCHAIN
 cd "$source"
 
 # build OUTPUT PACKAGE builds a program for $GOOS and $GOARCH.

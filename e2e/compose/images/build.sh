@@ -1,10 +1,12 @@
 #!/bin/sh
 # Builds a local image in place of an official one, from Debian packages and Go modules: build.sh IMAGE
-# IMAGE is the name in compose.yaml or in the Dockerfile, such as nats:2.15.2-alpine. An image of this name that has
+# IMAGE is the name in compose.yaml or in the Dockerfile, such as nats:2.15.4-alpine. An image of this name that has
 # another origin stays as it is. One that this script made is built again if a recipe or the modules have changed.
 set -eu
 image=$1
 name=${image%%:*}
+version=${image#*:}
+version=${version%-alpine}
 cd "$(dirname "$0")"
 root=$(cd ../../.. && pwd)
 recipe=$(cat ./* "$root/go.mod" | sha256sum | cut -c 1-16)
@@ -19,7 +21,8 @@ cp ./* "$context"
 cd "$root"
 case $name in
 nats)
-	go build -ldflags=-w -o "$context/nats-server" github.com/nats-io/nats-server/v2
+	# The deployed server needs a newer Go than the project.
+	GOTOOLCHAIN=go1.27.3 GOBIN=$context go install -ldflags=-w "github.com/nats-io/nats-server/v2@v$version"
 	;;
 golang)
 	cp -a "$(go env GOROOT)" "$context/go"
@@ -30,6 +33,5 @@ golang)
 	rm -rf "$context/modules"
 	;;
 esac
-version=${image#*:}
-docker build --quiet --tag "$image" --label "auroramesh.test=$recipe" --build-arg "VERSION=${version%-alpine}" \
+docker build --quiet --tag "$image" --label "auroramesh.test=$recipe" --build-arg "VERSION=$version" \
 	--file "$context/$name.Dockerfile" "$context"

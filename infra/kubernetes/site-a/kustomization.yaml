@@ -12,7 +12,7 @@ labels:
       - {kind: Deployment, path: spec/template/metadata/labels, create: true}
 images:
   - {name: auroramesh, newName: registry.example.org/auroramesh, newTag: 0.4.0} # the one that you have pushed
-  - {name: nats, newName: nats, newTag: 2.15.2-alpine}
+  - {name: nats, newName: nats, newTag: 2.15.4-alpine}
 configMapGenerator:
   - name: auroramesh
     literals:
