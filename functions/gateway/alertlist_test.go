@@ -81,8 +81,8 @@ func TestSingleSitesAndLinksAreReturned(t *testing.T) {
 func TestEventStreamOmitsLowerSeverities(t *testing.T) {
 	s := newWholeSite(t)
 	c := s.follow(t, "/api/v1/events?min_severity=high")
-	for id, severity := range map[string]federation.Severity{"low": federation.Low, "high": federation.High} {
-		data, err := json.Marshal(federation.Event{Kind: federation.AlertStored, At: noon, Alert: &federation.Alert{ID: id, Severity: severity}})
+	for _, severity := range []federation.Severity{federation.Low, federation.High} { // the high one ends the test
+		data, err := json.Marshal(federation.Event{Kind: federation.AlertStored, At: noon, Alert: &federation.Alert{ID: string(severity), Severity: severity}})
 		if err != nil {
 			t.Fatal(err)
 		}
