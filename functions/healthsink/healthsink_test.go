@@ -1,4 +1,4 @@
-package functions_test
+package healthsink_test
 
 import (
 	"database/sql"
@@ -20,6 +20,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
+
+const own, peer federation.SiteID = "site-a", "site-b"
 
 // healthSinkSite is a site that runs healthsink.
 type healthSinkSite struct {

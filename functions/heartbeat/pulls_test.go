@@ -1,4 +1,4 @@
-package functions_test
+package heartbeat_test
 
 import (
 	"slices"

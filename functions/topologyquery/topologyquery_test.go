@@ -1,4 +1,4 @@
-package functions_test
+package topologyquery_test
 
 import (
 	"context"
@@ -18,6 +18,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/stream"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
+
+const own, peer federation.SiteID = "site-a", "site-b"
 
 func TestTopologyLargerThanOneMessageIsComplete(t *testing.T) {
 	const peers = 3500 // twice as many as fit into one message

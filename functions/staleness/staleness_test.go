@@ -1,4 +1,4 @@
-package functions_test
+package staleness_test
 
 import (
 	"log/slog"
@@ -19,6 +19,10 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
+
+const own, peer federation.SiteID = "site-a", "site-b"
+
+var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 var stalenessThresholds = federation.Thresholds{Degraded: time.Minute, Down: time.Hour}
 

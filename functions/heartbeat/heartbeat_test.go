@@ -1,4 +1,4 @@
-package functions_test
+package heartbeat_test
 
 import (
 	"encoding/json"
@@ -22,6 +22,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
+
+const own, peer federation.SiteID = "site-a", "site-b"
 
 // interval is so long that the schedule publishes only the first gossip. The tests request the others.
 const interval = time.Hour
