@@ -8,16 +8,14 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/signin"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
-// The header and the cookie that can contain a credential. Authorization: Bearer is also accepted.
-const (
-	apiKeyHeader = "X-API-Key" //nolint:gosec // the name of a header, no key
-	sessionName  = "auroramesh_session"
-)
+// apiKeyHeader can contain an API key. Authorization: Bearer is also accepted.
+const apiKeyHeader = "X-API-Key" //nolint:gosec // the name of a header, no key
 
 // authenticate returns the principal of a request. The error is [fault.Unauthorized] if the credential is missing or
 // not valid, and [fault.Unavailable] if it cannot be checked.
@@ -89,7 +87,7 @@ func credentialOf(r *http.Request) (credential, error) {
 	if key != "" {
 		return keyCredential(key)
 	}
-	for _, name := range []string{sessionCookie(true), sessionCookie(false)} {
+	for _, name := range []string{signin.SessionCookie(true), signin.SessionCookie(false)} {
 		if c, err := r.Cookie(name); err == nil && c.Value != "" {
 			return credential{kind: access.KindSession, hash: access.Hash(c.Value)}, nil
 		}
@@ -107,15 +105,6 @@ func keyCredential(key string) (credential, error) {
 		return credential{}, fault.New(fault.Unauthorized, "invalid API key format")
 	}
 	return credential{kind: access.KindKey, keyID: id, hash: access.Hash(key)}, nil
-}
-
-// sessionCookie returns the name of the session cookie. With TLS the name has the prefix __Host-. Browsers accept a
-// cookie with this prefix only from the host itself and only over TLS.
-func sessionCookie(tls bool) string {
-	if tls {
-		return "__Host-" + sessionName
-	}
-	return sessionName
 }
 
 // checkCredential returns the principal of a credential and the time when it expires. The gateway verifies access

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/signin"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -26,7 +27,8 @@ func (g *gateway) authorise(rule routeRule, next http.Handler) http.Handler {
 		if err != nil {
 			f := fault.Of(err)
 			if rule.page && f.Code == fault.Unauthorized {
-				redirectToSignIn(w, r)
+				c, err := credentialOf(r)
+				signin.Redirect(w, r, err == nil && c.kind == access.KindSession)
 				return
 			}
 			if f.Code == fault.Unauthorized {

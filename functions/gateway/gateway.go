@@ -27,6 +27,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/signin"
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/taxii"
 	"github.com/auroramesh/auroramesh/functions/internal/functionlist"
 	"github.com/auroramesh/auroramesh/internal/mesh/linkmetrics"
 	"github.com/auroramesh/auroramesh/internal/source/mappingdir"
@@ -146,8 +148,7 @@ func newGateway(c Config) *gateway {
 		bus: c.Bus, log: c.Log, now: c.Now, functionList: functionlist.New(c.Bus, c.Functions),
 		metrics: newMetrics(c.Registry, c.Site.ID), streams: &streamCounter{by: map[string]int{}}, routes: newRoutes(),
 		credentials: newCredentialCache(c.Now), mappings: mappingdir.New(c.Mappings, c.Log),
-		requests: newRateLimiter(c.RatePerSecond, c.Now), signIns: newRateLimiter(signInRate, c.Now),
-		senders: newSenders(c), passwords: semaphore.NewWeighted(maxPasswordChecks),
+		requests: newRateLimiter(c.RatePerSecond, c.Now), senders: newSenders(c),
 		bodies: semaphore.NewWeighted(bodyMemory), decoding: semaphore.NewWeighted(decodingMemory),
 	}
 	g.audit = &batcher[access.Entry, struct{}]{
@@ -164,18 +165,23 @@ func newGateway(c Config) *gateway {
 		maxItems: maxTopologyRequests, size: func(ask.None) int { return 0 }, timeout: batchTimeout,
 	}
 	register(c.Registry, &healthCollector{g})
-	g.registerSignIn(g.routes)
-	g.registerPerson(g.routes)
 	g.routes.HandleFunc("GET "+console.FilesPath+"{sha256}", g.downloadPage)
 	g.routes.HandleFunc("GET /cases/{id}/export", g.exportCase)
-	g.registerTAXII(g.routes)
+	taxii.Server{
+		SiteName: c.Site.Name, MaxBody: MaxBody, Indicators: g.taxiiIndicators, Origin: originOf, OnInternalError: setCause,
+	}.Register(g.routes.HandleFunc)
 	g.console = console.New(console.Config{
 		Site: c.Site, Base: g.base, Bus: c.Bus, Log: c.Log, Now: c.Now, OnInternalError: setCause, StyleGuide: c.StyleGuide,
 		Functions: c.Functions, Home: c.Home, Origin: originOf,
 	})
+	signIn := signin.New(signin.Config{
+		Gateway: signInGateway{g, newRateLimiter(signInRate, c.Now)}, Site: c.Site.ID, Auth: c.Auth, Issuer: c.SignIn,
+		Console: g.console, Bus: c.Bus, Log: c.Log,
+	})
+	signIn.Register(g.routes.HandleFunc)
 	for pattern, page := range g.console.Routes() {
 		if routeRules[pattern].page && pattern != "GET /wall" && pattern != "GET /mesh" { // these only show
-			page = g.askForPerson(page)
+			page = signIn.AskForPerson(page)
 		}
 		g.routes.HandleFunc(pattern, page)
 	}
@@ -204,7 +210,6 @@ type gateway struct {
 	routes       *routes
 	credentials  *credentialCache
 	requests     *rateLimiter // by principal
-	signIns      *rateLimiter // by client address
 	audit        *batcher[access.Entry, struct{}]
 	newAlerts    *batcher[[]byte, ask.RaiseResult]
 	topology     *batcher[ask.None, encoded[federation.Topology]]
@@ -212,7 +217,6 @@ type gateway struct {
 	mappings     *mappingdir.Dir
 	bodies       *semaphore.Weighted // see [bodyMemory]
 	decoding     *semaphore.Weighted // see [decodingMemory]
-	passwords    *semaphore.Weighted // see [maxPasswordChecks]
 }
 
 // withCallTimeout returns a context for calling a function. All calls of one request share [CallTimeout]. For an event

@@ -13,9 +13,12 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/taxii"
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
 	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 const indicatorValuesPath = indicatorsPath + "/values"
@@ -23,7 +26,7 @@ const indicatorValuesPath = indicatorsPath + "/values"
 // acceptsPassword reports whether a request may have its API key as the password of HTTP basic authentication. Many
 // TAXII clients and firewalls can send it in no other way.
 func acceptsPassword(r *http.Request) bool {
-	return strings.HasPrefix(r.URL.Path, taxiiPath) || r.URL.Path == indicatorValuesPath
+	return strings.HasPrefix(r.URL.Path, taxii.Path) || r.URL.Path == indicatorValuesPath
 }
 
 // seesRestricted reports whether a client gets indicators that must not leave the site. With the scope
@@ -31,6 +34,13 @@ func acceptsPassword(r *http.Request) bool {
 func seesRestricted(ctx context.Context) bool {
 	p, _ := access.PrincipalOf(ctx)
 	return p.May(access.AlertsRead)
+}
+
+// taxiiIndicators returns a page of the indicators that a TAXII client may read.
+func (g *gateway) taxiiIndicators(ctx context.Context,
+	q federation.IndicatorQuery) (ask.List[federation.Indicator], error) {
+	q.Labels = federation.OutsideAudience(seesRestricted(ctx)).Labels()
+	return call(ctx, g, blocklist.Collection, q)
 }
 
 func (g *gateway) registerIndicatorValues(api huma.API) {

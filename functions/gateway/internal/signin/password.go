@@ -1,4 +1,4 @@
-package gateway
+package signin
 
 import (
 	"context"
@@ -19,39 +19,39 @@ const (
 )
 
 // signInWithPassword opens a session for a person of this site.
-func (g *gateway) signInWithPassword(w http.ResponseWriter, r *http.Request) {
+func (h *Handlers) signInWithPassword(w http.ResponseWriter, r *http.Request) {
 	var s ask.Session
 	var err error = fault.New(fault.TooMany, "too many people are signing in: try again in a moment")
-	if g.passwords.TryAcquire(1) {
-		defer g.passwords.Release(1)
+	if h.passwords.TryAcquire(1) {
+		defer h.passwords.Release(1)
 		// The attempt keeps its place even if the client leaves, because the function still checks it.
-		s, err = call(context.WithoutCancel(r.Context()), g, admin.SignIn, admin.Attempt{
+		s, err = call(context.WithoutCancel(r.Context()), h, admin.SignIn, admin.Attempt{
 			Name: strings.TrimSpace(r.PostForm.Get("name")), Password: r.PostForm.Get("password"),
-			Code: r.PostForm.Get("code"), Address: connOf(r).address,
+			Code: r.PostForm.Get("code"), Address: h.Gateway.Address(r),
 		})
 	}
 	next := r.PostForm.Get("next")
 	if f := fault.Of(err); f != nil {
 		if f.Code == fault.Internal {
-			setCause(r.Context(), err)
+			h.Gateway.SetCause(r.Context(), err)
 		}
-		g.showSignIn(w, r, f.Code.HTTPStatus(), next, "Signing in failed: "+f.Message+".")
+		h.showSignIn(w, r, f.Code.HTTPStatus(), next, "Signing in failed: "+f.Message+".")
 		return
 	}
-	g.setSession(w, r, s)
+	h.setSession(w, r, s)
 	http.Redirect(w, r, localPath(next), http.StatusSeeOther) //nolint:gosec // a local path
 }
 
 // showLink shows the form of a link. It does not use the link up, because chats open links for their previews.
-func (g *gateway) showLink(w http.ResponseWriter, r *http.Request) {
-	if g.readSignInForm(w, r) {
-		g.console.ChoosePassword(w, r, nil)
+func (h *Handlers) showLink(w http.ResponseWriter, r *http.Request) {
+	if h.readSignInForm(w, r) {
+		h.Console.ChoosePassword(w, r, nil)
 	}
 }
 
 // useLink stores the password and the second factor that a person has chosen, and signs the person in.
-func (g *gateway) useLink(w http.ResponseWriter, r *http.Request) {
-	if !g.readSignInForm(w, r) {
+func (h *Handlers) useLink(w http.ResponseWriter, r *http.Request) {
+	if !h.readSignInForm(w, r) {
 		return
 	}
 	u := admin.LinkUse{
@@ -61,14 +61,14 @@ func (g *gateway) useLink(w http.ResponseWriter, r *http.Request) {
 	if u.Password != r.PostForm.Get("repeated") {
 		var wrong fault.Fields
 		wrong.Add("repeated", "(hidden)", "the same password in both fields")
-		g.console.ChoosePassword(w, r, wrong.Err("the passwords differ"))
+		h.Console.ChoosePassword(w, r, wrong.Err("the passwords differ"))
 		return
 	}
-	s, err := call(r.Context(), g, admin.UseLink, u)
+	s, err := call(r.Context(), h, admin.UseLink, u)
 	if err != nil {
-		g.console.ChoosePassword(w, r, err)
+		h.Console.ChoosePassword(w, r, err)
 		return
 	}
-	g.setSession(w, r, s)
+	h.setSession(w, r, s)
 	http.Redirect(w, r, "/", http.StatusSeeOther)
 }

@@ -1,4 +1,4 @@
-package gateway
+package taxii
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -20,8 +19,8 @@ import (
 // stixTime is the layout of the version of a STIX object.
 const stixTime = "2006-01-02T15:04:05.000Z"
 
-// taxiiObject is an object of the collection. The collection has only the last version of each object.
-type taxiiObject struct {
+// object is an object of the collection. The collection has only the last version of each object.
+type object struct {
 	id             string
 	added, version time.Time
 	content        any
@@ -29,12 +28,12 @@ type taxiiObject struct {
 
 // tlpMarkings are the marking definitions of TLP 2.0 to which the indicators refer, as OASIS has published them. They
 // are the oldest objects of the collection.
-var tlpMarkings = func() (all []taxiiObject) {
+var tlpMarkings = func() (all []object) {
 	const extension = "extension-definition--60a3c5c5-0d10-413e-aab3-9e08dde9e88d"
 	created := time.Date(2022, 10, 1, 0, 0, 0, 0, time.UTC)
 	for n, t := range federation.TLPs() {
 		id := label.STIXID(t)
-		all = append(all, taxiiObject{id, created.Add(time.Duration(n) * time.Second), created, map[string]any{
+		all = append(all, object{id, created.Add(time.Duration(n) * time.Second), created, map[string]any{
 			"type": "marking-definition", "spec_version": "2.1", "id": id, "created": created.Format(stixTime),
 			"name": t.Mark(), "extensions": map[string]any{
 				extension: map[string]any{"extension_type": "property-extension", "tlp_2_0": t},
@@ -44,25 +43,25 @@ var tlpMarkings = func() (all []taxiiObject) {
 	return all
 }()
 
-func (o taxiiObject) asObject() any  { return o.content }
-func (o taxiiObject) asVersion() any { return o.version.Format(stixTime) }
+func (o object) asObject() any  { return o.content }
+func (o object) asVersion() any { return o.version.Format(stixTime) }
 
-func (o taxiiObject) asManifest() any {
-	return map[string]any{"id": o.id, "date_added": taxiiTime(o.added), "version": o.asVersion(), "media_type": stixType}
+func (o object) asManifest() any {
+	return map[string]any{"id": o.id, "date_added": formatTime(o.added), "version": o.asVersion(), "media_type": stixType}
 }
 
-// taxiiFilter contains the parameters of a request for objects. An empty list matches all objects.
-type taxiiFilter struct {
+// filter contains the parameters of a request for objects. An empty list matches all objects.
+type filter struct {
 	after                              time.Time
 	limit                              int
 	ids, types, specVersions, versions []string
 }
 
-func parseTAXIIFilter(values url.Values) (taxiiFilter, error) {
+func parseFilter(values url.Values) (filter, error) {
 	list := func(name string) []string {
 		return strings.FieldsFunc(values.Get("match["+name+"]"), func(r rune) bool { return r == ',' })
 	}
-	f := taxiiFilter{
+	f := filter{
 		after: time.UnixMicro(0), limit: ask.MaxLimit,
 		ids: list("id"), types: list("type"), specVersions: list("spec_version"), versions: list("version"),
 	}
@@ -97,11 +96,11 @@ func isEmptyOrContains(list []string, value string) bool {
 	return len(list) == 0 || slices.Contains(list, value)
 }
 
-func (f taxiiFilter) matchesType(kind string) bool {
+func (f filter) matchesType(kind string) bool {
 	return isEmptyOrContains(f.types, kind) && isEmptyOrContains(f.specVersions, "2.1")
 }
 
-func (f taxiiFilter) matches(o taxiiObject) bool {
+func (f filter) matches(o object) bool {
 	kind, _, _ := strings.Cut(o.id, "--")
 	return o.added.After(f.after) && f.matchesType(kind) && isEmptyOrContains(f.ids, o.id) &&
 		(len(f.versions) == 0 || slices.ContainsFunc(f.versions, func(v string) bool {
@@ -110,10 +109,10 @@ func (f taxiiFilter) matches(o taxiiObject) bool {
 		}))
 }
 
-// taxiiObjects returns a page of the objects that match a filter, and whether more can follow. Pages are in the order
+// objects returns a page of the objects that match a filter, and whether more can follow. Pages are in the order
 // in which the objects arrived at this site, and each arrival has a later time than the one before. So no page repeats
 // or skips an object.
-func (g *gateway) taxiiObjects(ctx context.Context, f taxiiFilter) (found []taxiiObject, more bool, err error) {
+func (s Server) objects(ctx context.Context, f filter) (found []object, more bool, err error) {
 	for _, o := range tlpMarkings {
 		if f.matches(o) {
 			found = append(found, o)
@@ -121,19 +120,18 @@ func (g *gateway) taxiiObjects(ctx context.Context, f taxiiFilter) (found []taxi
 	}
 	q := federation.IndicatorQuery{
 		Page: ask.Page{Limit: f.limit}, State: federation.IndicatorsAll, Types: stix.Types(), IDs: f.ids, After: &f.after,
-		Labels: federation.OutsideAudience(seesRestricted(ctx)).Labels(),
 	}
 	if len(f.versions) > 0 { // the store does not apply this filter, so a page can have few matches
 		q.Limit = ask.MaxLimit
 	}
 	for more = f.matchesType("indicator"); more && len(found) < f.limit; {
-		page, err := call(ctx, g, blocklist.Collection, q)
+		page, err := s.Indicators(ctx, q)
 		if err != nil {
 			return nil, false, err
 		}
 		for _, i := range page.Items {
 			content := stix.ObjectOf(i)
-			if o := (taxiiObject{content.ID, i.Added, content.Modified, content}); f.matches(o) {
+			if o := (object{content.ID, i.Added, content.Modified, content}); f.matches(o) {
 				found = append(found, o)
 			}
 			q.After = &i.Added
@@ -143,32 +141,32 @@ func (g *gateway) taxiiObjects(ctx context.Context, f taxiiFilter) (found []taxi
 	return found[:min(len(found), f.limit)], more || len(found) > f.limit, nil
 }
 
-// taxiiRequest returns the page for a request to the collection, or to one of its objects.
-func (g *gateway) taxiiRequest(r *http.Request) (found []taxiiObject, more bool, err error) {
-	f, err := parseTAXIIFilter(r.URL.Query())
+// requestedObjects returns the page for a request to the collection, or to one of its objects.
+func (s Server) requestedObjects(r *http.Request) (found []object, more bool, err error) {
+	f, err := parseFilter(r.URL.Query())
 	if err != nil {
 		return nil, false, err
 	}
 	id := r.PathValue("object")
 	if id == "" {
-		return g.taxiiObjects(r.Context(), f)
+		return s.objects(r.Context(), f)
 	}
-	found, _, err = g.taxiiObjects(r.Context(), taxiiFilter{after: time.UnixMicro(0), limit: 1, ids: []string{id}})
+	found, _, err = s.objects(r.Context(), filter{after: time.UnixMicro(0), limit: 1, ids: []string{id}})
 	if err == nil && len(found) == 0 {
 		err = fault.New(fault.NotFound, "unknown object %q", id)
 	}
-	return slices.DeleteFunc(found, func(o taxiiObject) bool { return !f.matches(o) }), false, err
+	return slices.DeleteFunc(found, func(o object) bool { return !f.matches(o) }), false, err
 }
 
-// taxiiPage returns the handler that writes a page of objects as the list with the given name.
-func (g *gateway) taxiiPage(name string, item func(taxiiObject) any) http.HandlerFunc {
+// pageHandler returns the handler that writes a page of objects as the list with the given name.
+func (s Server) pageHandler(name string, item func(object) any) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		found, more, err := g.taxiiRequest(r)
+		found, more, err := s.requestedObjects(r)
 		if err != nil {
 			if fault.Of(err).Code == fault.Internal {
-				setCause(r.Context(), err)
+				s.OnInternalError(r.Context(), err)
 			}
-			writeTAXIIError(w, err)
+			writeError(w, err)
 			return
 		}
 		envelope := map[string]any{}
@@ -182,11 +180,11 @@ func (g *gateway) taxiiPage(name string, item func(taxiiObject) any) http.Handle
 			if more {
 				envelope["more"], envelope["next"] = true, strconv.FormatInt(last.UnixMicro(), 10)
 			}
-			w.Header().Set("X-Taxii-Date-Added-First", taxiiTime(first))
-			w.Header().Set("X-Taxii-Date-Added-Last", taxiiTime(last))
+			w.Header().Set("X-Taxii-Date-Added-First", formatTime(first))
+			w.Header().Set("X-Taxii-Date-Added-Last", formatTime(last))
 		}
-		writeTAXII(w, http.StatusOK, envelope)
+		write(w, http.StatusOK, envelope)
 	}
 }
 
-func taxiiTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000000Z") }
+func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000000Z") }

@@ -1,4 +1,4 @@
-package gateway
+package signin
 
 import (
 	"encoding/base64"
@@ -30,30 +30,30 @@ type pendingSignIn struct {
 }
 
 // beginSignIn redirects the browser to the issuer.
-func (g *gateway) beginSignIn(w http.ResponseWriter, r *http.Request) {
+func (h *Handlers) beginSignIn(w http.ResponseWriter, r *http.Request) {
 	next := localPath(r.URL.Query().Get("next"))
-	if g.SignIn == nil || g.Auth != access.Required {
+	if h.Issuer == nil || h.Auth != access.Required {
 		http.Redirect(w, r, signInPath, http.StatusSeeOther)
 		return
 	}
-	if !g.allowSignIn(w, r) {
+	if !h.allowSignIn(w, r) {
 		return
 	}
-	begin, again := g.SignIn.Begin, r.URL.Query().Has("again")
+	begin, again := h.Issuer.Begin, r.URL.Query().Has("again")
 	if again {
-		begin = g.SignIn.BeginAgain
+		begin = h.Issuer.BeginAgain
 	}
 	to, p, err := begin(r.Context())
 	if err != nil {
-		g.showSignInError(w, r, next, err)
+		h.showSignInError(w, r, next, err)
 		return
 	}
 	data, err := json.Marshal(pendingSignIn{p, next, again})
 	if err != nil {
-		g.showSignInError(w, r, next, err)
+		h.showSignInError(w, r, next, err)
 		return
 	}
-	c := g.pendingCookie(r, base64.RawURLEncoding.EncodeToString(data)) //nolint:gosec // Secure is set for TLS
+	c := h.pendingCookie(r, base64.RawURLEncoding.EncodeToString(data)) //nolint:gosec // Secure is set for TLS
 	c.MaxAge = int(signInTimeout.Seconds())
 	http.SetCookie(w, c)
 	http.Redirect(w, r, to, http.StatusSeeOther)
@@ -62,62 +62,62 @@ func (g *gateway) beginSignIn(w http.ResponseWriter, r *http.Request) {
 // finishSignIn opens a session for a person who returns from the issuer. It responds with a page that redirects the
 // browser. It does not use an HTTP redirect, because the browser would then attribute the next request to the page of
 // the issuer and not send the session cookie.
-func (g *gateway) finishSignIn(w http.ResponseWriter, r *http.Request) {
-	if g.SignIn == nil || g.Auth != access.Required {
+func (h *Handlers) finishSignIn(w http.ResponseWriter, r *http.Request) {
+	if h.Issuer == nil || h.Auth != access.Required {
 		http.Redirect(w, r, signInPath, http.StatusSeeOther)
 		return
 	}
-	if !g.allowSignIn(w, r) {
+	if !h.allowSignIn(w, r) {
 		return
 	}
 	var p pendingSignIn
-	if c, err := r.Cookie(pendingCookieName(connOf(r).secure)); err == nil {
+	if c, err := r.Cookie(pendingCookieName(h.Gateway.IsSecure(r))); err == nil {
 		if data, err := base64.RawURLEncoding.DecodeString(c.Value); err == nil {
 			_ = json.Unmarshal(data, &p) // with an invalid cookie, Finish rejects the state
 		}
 	}
-	expired := g.pendingCookie(r, "") //nolint:gosec // Secure is set for TLS
+	expired := h.pendingCookie(r, "") //nolint:gosec // Secure is set for TLS
 	expired.MaxAge = -1
 	http.SetCookie(w, expired)
-	principal, checkedAt, err := g.SignIn.FinishWithTime(r.Context(), p.Pending, r.URL.Query())
-	if err == nil && p.Again && g.SignIn.Now().Sub(checkedAt) >= people.RecentSignIn {
+	principal, checkedAt, err := h.Issuer.FinishWithTime(r.Context(), p.Pending, r.URL.Query())
+	if err == nil && p.Again && h.Issuer.Now().Sub(checkedAt) >= people.RecentSignIn {
 		err = fault.New(fault.Unauthorized, "the issuer has not confirmed a new sign-in: let it add the claim auth_time "+
 			"to ID tokens, or sign in with a password")
 	}
 	if err != nil {
-		g.showSignInError(w, r, p.Next, err)
+		h.showSignInError(w, r, p.Next, err)
 		return
 	}
 	if len(principal.Scopes) == 0 {
-		g.showSignInError(w, r, p.Next, fault.New(fault.Unauthorized,
+		h.showSignInError(w, r, p.Next, fault.New(fault.Unauthorized,
 			"the issuer grants %s none of the scopes %s", principal.Name, access.ScopeNames()))
 		return
 	}
-	s, err := call(r.Context(), g, ask.OpenIssuerSession, ask.IssuerSession{Principal: principal, CheckedAt: checkedAt})
+	s, err := call(r.Context(), h, ask.OpenIssuerSession, ask.IssuerSession{Principal: principal, CheckedAt: checkedAt})
 	if err != nil {
-		g.showSignInError(w, r, p.Next, err)
+		h.showSignInError(w, r, p.Next, err)
 		return
 	}
-	g.setSession(w, r, s)
-	g.console.Continue(w, r, localPath(p.Next))
+	h.setSession(w, r, s)
+	h.Console.Continue(w, r, localPath(p.Next))
 }
 
 // showSignInError shows the sign-in page with the reason why the sign-in at the issuer failed.
-func (g *gateway) showSignInError(w http.ResponseWriter, r *http.Request, next string, err error) {
+func (h *Handlers) showSignInError(w http.ResponseWriter, r *http.Request, next string, err error) {
 	f := fault.Of(err)
 	if f.Code != fault.Unauthorized {
-		setCause(r.Context(), err)
-		g.showSignIn(w, r, f.Code.HTTPStatus(), next,
+		h.Gateway.SetCause(r.Context(), err)
+		h.showSignIn(w, r, f.Code.HTTPStatus(), next,
 			"Signing in at your organisation is not possible at the moment: "+f.Message+".")
 		return
 	}
-	g.showSignIn(w, r, http.StatusUnauthorized, next, "Signing in failed: "+f.Message+".")
+	h.showSignIn(w, r, http.StatusUnauthorized, next, "Signing in failed: "+f.Message+".")
 }
 
 // pendingCookie returns the cookie of a started sign-in. It has SameSite=Lax, because the browser must send it with the
 // request that comes from the issuer's page.
-func (*gateway) pendingCookie(r *http.Request, value string) *http.Cookie {
-	tls := connOf(r).secure
+func (h *Handlers) pendingCookie(r *http.Request, value string) *http.Cookie {
+	tls := h.Gateway.IsSecure(r)
 	return &http.Cookie{ //nolint:gosec // Secure is set for TLS
 		Name: pendingCookieName(tls), Value: value, Path: "/", HttpOnly: true, Secure: tls, SameSite: http.SameSiteLaxMode,
 	}
