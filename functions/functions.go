@@ -98,12 +98,20 @@ type Entry struct {
 	Signs bool
 	// Optional is set if a site is ready without the function, because a deployment of a released version lacks it.
 	Optional bool
-	New      func(Env, *function.Bus) function.Function
+	// NeedsDirectory is set if the function writes to the directory of the site. A site also works without it, but a
+	// person must then renew its certificate and change the addresses of its hubs.
+	NeedsDirectory bool
+	New            func(Env, *function.Bus) function.Function
 }
 
 // All returns the functions that every site needs, in the order in which they start. Functions that answer requests
 // start before those that send them.
-func All() []Entry { return list }
+func All() []Entry {
+	return slices.DeleteFunc(BuiltIn(), func(e Entry) bool { return e.NeedsDirectory })
+}
+
+// BuiltIn is [All] with the functions that need the directory of the site.
+func BuiltIn() []Entry { return slices.Clone(list) }
 
 // limits returns the limits of the alert stream.
 func limits(s settings.Settings) stream.Limits { return stream.Above(s.Backlog()) }
@@ -112,6 +120,16 @@ var list []Entry
 
 func init() { // the gateway entry refers to list, which would be an initialization cycle in the declaration of list
 	list = []Entry{
+		{Name: "authority", Signs: true, NeedsDirectory: true, New: func(e Env, b *function.Bus) function.Function {
+			c := authority.Config{Dir: enrol.Dir(e.Settings.Dir).Authority(), MayInvite: e.Settings.MayInvite}
+			return authority.NewWith(c, e.Store, b, e.Log, e.Now)
+		}},
+		{Name: "renewal", Signs: true, NeedsDirectory: true, New: func(e Env, b *function.Bus) function.Function {
+			return renewal.New(e.Settings.Dir, federation.SiteID(e.Settings.Primary), b, e.Log, e.Now)
+		}},
+		{Name: "hubs", NeedsDirectory: true, New: func(e Env, b *function.Bus) function.Function {
+			return hubs.New(e.Settings.Dir, e.Settings.Heartbeat(), e.Store, b, e.Log, e.Now)
+		}},
 		{Name: "access", New: func(e Env, _ *function.Bus) function.Function {
 			c := access.Config{
 				SessionLifetime: e.Settings.Session(), NeedsFactor: e.Settings.SecondFactor, MayInvite: e.Settings.MayInvite,
@@ -193,7 +211,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return notify.New(e.Settings.NotifyFile, e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "invoke", Optional: true, New: func(e Env, b *function.Bus) function.Function {
-			return invoke.New(append(Names(), "authority", "renewal", "hubs"), e.Store, b, e.Registerer, e.Log, e.Now)
+			return invoke.New(namesOf(list), e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "sources", Optional: true, New: func(e Env, b *function.Bus) function.Function {
 			c := sources.Config{File: e.Settings.SourcesFile, Mappings: e.Settings.Mappings, Home: e.Settings.IngestHome}
@@ -228,22 +246,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 	}
 }
 
-// forCertificates contains the functions that write to the directory of the site. A site also works without them, but a
-// person must then renew its certificate and change the addresses of its hubs.
-var forCertificates = []Entry{
-	{Name: "authority", Signs: true, New: func(e Env, b *function.Bus) function.Function {
-		c := authority.Config{Dir: enrol.Dir(e.Settings.Dir).Authority(), MayInvite: e.Settings.MayInvite}
-		return authority.NewWith(c, e.Store, b, e.Log, e.Now)
-	}},
-	{Name: "renewal", Signs: true, New: func(e Env, b *function.Bus) function.Function {
-		return renewal.New(e.Settings.Dir, federation.SiteID(e.Settings.Primary), b, e.Log, e.Now)
-	}},
-	{Name: "hubs", New: func(e Env, b *function.Bus) function.Function {
-		return hubs.New(e.Settings.Dir, e.Settings.Heartbeat(), e.Store, b, e.Log, e.Now)
-	}},
-}
-
-// unmetNeed returns what a function in forCertificates lacks with these settings, or an empty text.
+// unmetNeed returns what a function that needs the directory lacks with these settings, or an empty text.
 func unmetNeed(s settings.Settings, name string) string {
 	switch {
 	case s.Dir == "" || s.Primary == "":
@@ -288,7 +291,7 @@ func expected(s settings.Settings) []string {
 // possible returns the names of the functions that run at a site with these settings.
 func possible(s settings.Settings) []string {
 	var names []string
-	for _, e := range list {
+	for _, e := range All() {
 		if !e.Mesh || s.Enabled {
 			names = append(names, e.Name)
 		}
@@ -296,45 +299,46 @@ func possible(s settings.Settings) []string {
 	return names
 }
 
-// Names returns the names of all functions in the order in which they start.
-func Names() []string {
-	names := make([]string, len(list))
-	for i, e := range list {
+// Names returns the names of the functions of [All].
+func Names() []string { return namesOf(All()) }
+
+func namesOf(entries []Entry) []string {
+	names := make([]string, len(entries))
+	for i, e := range entries {
 		names[i] = e.Name
 	}
 	return names
 }
 
 // Choose returns the functions with the given names in the order in which they start. Without names, it returns all
-// functions that the settings need, and "authority", "renewal" and "hubs" if they can run. It returns an error for an
+// functions that the settings need, and those that need the directory if they can run. It returns an error for an
 // unknown or repeated name, and for a function that cannot run with the settings.
 func Choose(s settings.Settings, names ...string) ([]Entry, error) {
 	if len(names) == 0 {
 		names = possible(s)
-		for _, e := range forCertificates {
-			if unmetNeed(s, e.Name) == "" {
+		for _, e := range list {
+			if e.NeedsDirectory && unmetNeed(s, e.Name) == "" {
 				names = append(names, e.Name)
 			}
 		}
 	}
-	all := slices.Concat(forCertificates, list)
 	var wrong fault.Fields
 	for at, n := range names {
-		i := slices.IndexFunc(all, func(e Entry) bool { return e.Name == n })
+		i := slices.IndexFunc(list, func(e Entry) bool { return e.Name == n })
 		switch {
 		case i < 0:
-			wrong.Add("function", n, strings.Join(Names(), ", ")+", authority, renewal, hubs")
+			wrong.Add("function", n, strings.Join(namesOf(list), ", "))
 		case slices.Contains(names[:at], n):
 			wrong.Add("function", n, "each function once per process; start a second process for a second replica")
-		case i < len(forCertificates) && unmetNeed(s, n) != "":
+		case list[i].NeedsDirectory && unmetNeed(s, n) != "":
 			wrong.Add("function", n, "this function only with "+unmetNeed(s, n))
-		case all[i].Mesh && !s.Enabled:
+		case list[i].Mesh && !s.Enabled:
 			wrong.Add("function", n,
 				strings.Join(possible(s), ", ")+"; the others need federation, which is off (FEDERATION_ENABLED=false)")
 		}
 	}
 	var chosen []Entry
-	for _, e := range all {
+	for _, e := range list {
 		if slices.Contains(names, e.Name) {
 			chosen = append(chosen, e)
 		}

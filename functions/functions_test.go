@@ -23,12 +23,13 @@ func TestEachFunctionRunsOnPackageMicro(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.Dir, s.Primary = t.TempDir(), string(own)
 	server, registry := natstest.Start(t, own), prometheus.NewRegistry()
 	env := functions.Env{
 		Settings: s, Store: storetest.Open(t), Registry: registry, Registerer: registry,
 		Log: slog.New(slog.DiscardHandler), Now: time.Now,
 	}
-	for _, e := range functions.All() {
+	for _, e := range functions.BuiltIn() {
 		bus, stacks := natstest.Bus(t, server, own, e.Name), make(chan string, 1)
 		bus.WrapReplies(func(ctx context.Context, handler func(context.Context) error) error {
 			if function.RequestID(ctx) == t.Name() {

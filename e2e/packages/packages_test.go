@@ -73,6 +73,7 @@ func TestUpgradedPackageKeepsItsFormUntilItIsChanged(t *testing.T) {
 	if statuses := m.upgrade(t); len(statuses) != 1 || statuses["200"] < 20 {
 		t.Errorf("requests by status during an upgrade: %v, want only 200", statuses)
 	}
+	m.sh(t, "systemctl is-active auroramesh@hubs && systemctl is-enabled auroramesh@hubs")
 	m.rejects(t, "auroramesh")
 	m.hasForm(t, perFunction)
 	m.asAnalyst(t, "sudo auroramesh doctor")

@@ -22,6 +22,8 @@ type Function struct {
 	Signs bool
 	// Mesh is set if the function cannot run with FEDERATION_ENABLED=false.
 	Mesh bool
+	// NeedsDirectory is set if the function writes to the directory of the site, which is read-only in containers.
+	NeedsDirectory bool
 }
 
 // Versions of the programs that auroramesh needs.
@@ -55,6 +57,7 @@ var generated = map[string]string{
 	"infra/systemd/auroramesh.target":          "auroramesh.target.tmpl",
 	"infra/systemd/auroramesh-replica.service": "auroramesh-replica.service.tmpl",
 	"infra/systemd/last-to-stop.conf":          "last-to-stop.conf.tmpl",
+	"infra/systemd/site-directory.conf":        "site-directory.conf.tmpl",
 	"infra/prometheus/functions.json":          "targets.json.tmpl",
 	"infra/systemd/functions/" + each + ".env": "function.env.tmpl",
 }
@@ -64,8 +67,9 @@ const each = "FUNCTION"
 
 // data contains the values for a template.
 type data struct {
-	Functions  []Function
-	Function   Function // set only for files that exist once per function
+	Functions  []Function // without the Writers
+	Writers    []Function // those that need the directory of the site
+	Function   Function   // set only for files that exist once per function
 	NATS       string
 	PostgreSQL string
 	Sites      []siteData
@@ -96,6 +100,8 @@ var sites = []siteData{
 
 // Files returns the content of the generated files by path, relative to the root of the repository.
 func Files(functions []Function) (map[string]string, error) {
+	writers := slices.DeleteFunc(slices.Clone(functions), func(f Function) bool { return !f.NeedsDirectory })
+	functions = slices.DeleteFunc(slices.Clone(functions), func(f Function) bool { return f.NeedsDirectory })
 	t, err := template.New("").Funcs(template.FuncMap{
 		"last": func(i int) bool { return i == len(functions)-1 },
 		"metricsPort": func(name string) (int, error) {
@@ -119,7 +125,7 @@ func Files(functions []Function) (map[string]string, error) {
 		return nil
 	}
 	for path, name := range generated {
-		d := data{Functions: functions, NATS: NATS, PostgreSQL: PostgreSQL, Sites: sites}
+		d := data{Functions: functions, Writers: writers, NATS: NATS, PostgreSQL: PostgreSQL, Sites: sites}
 		if !strings.Contains(path, each) {
 			if err := render(path, name, d); err != nil {
 				return nil, err

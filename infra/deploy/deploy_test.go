@@ -31,8 +31,10 @@ var update = flag.Bool("update", false, "update the generated files")
 // list returns the deployment properties of all functions.
 func list() []deploy.Function {
 	var all []deploy.Function
-	for _, e := range functions.All() {
-		all = append(all, deploy.Function{Name: e.Name, Stateless: e.Stateless, Signs: e.Signs, Mesh: e.Mesh})
+	for _, e := range functions.BuiltIn() {
+		all = append(all, deploy.Function{
+			Name: e.Name, Stateless: e.Stateless, Signs: e.Signs, Mesh: e.Mesh, NeedsDirectory: e.NeedsDirectory,
+		})
 	}
 	return all
 }
@@ -322,7 +324,7 @@ func TestKubernetesDeploysEachFunctionWithProbesBudgetAndKeys(t *testing.T) {
 			}
 		}
 	}
-	for _, f := range list() {
+	for _, f := range functions.All() {
 		want := []string{"functions.nk"}
 		if f.Signs {
 			want = append(want, "identity.nk")
@@ -402,6 +404,17 @@ func TestKustomizeBuildsManifests(t *testing.T) {
 		}
 		if strings.Contains(string(out), "image: auroramesh\n") {
 			t.Errorf("%s has an image without a registry", site)
+		}
+	}
+}
+
+// The target does not start these functions, because not every site can run them.
+func TestPackageAndManualCoverFunctionsThatNeedDirectory(t *testing.T) {
+	for _, f := range list() {
+		for _, path := range []string{"infra/release/nfpm.yaml", "docs/setup/install.md", "docs/operate/upgrade.md"} {
+			if f.NeedsDirectory && !strings.Contains(read(t, path), "auroramesh@"+f.Name) {
+				t.Errorf("%s lacks the unit of %s", path, f.Name)
+			}
 		}
 	}
 }

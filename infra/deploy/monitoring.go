@@ -18,6 +18,9 @@ func Monitoring(functions []Function) (map[string]string, error) {
 	var lines []string
 	for _, s := range sites {
 		for _, f := range functions {
+			if f.NeedsDirectory {
+				continue
+			}
 			line, err := json.Marshal(target{
 				[]string{f.Name + s.Suffix + ":9100"}, map[string]string{"site": s.ID, "function": f.Name},
 			})

@@ -45,8 +45,8 @@ tree() {
 	install -D -m 644 -t "$lib/systemd/system" infra/systemd/*.service infra/systemd/auroramesh.target
 	install -D -m 644 -t "$lib/systemd/system/auroramesh@heartbeat.service.d" infra/systemd/last-to-stop.conf
 	if [ -e infra/systemd/site-directory.conf ]; then # the source of 0.2.0 and older lacks it
-		for unit in authority hubs renewal; do
-			install -D -m 644 -t "$lib/systemd/system/auroramesh@$unit.service.d" infra/systemd/site-directory.conf
+		for unit in $(grep -o 'auroramesh@[a-z]*' "$here/../systemd/site-directory.conf"); do
+			install -D -m 644 -t "$lib/systemd/system/$unit.service.d" infra/systemd/site-directory.conf
 		done
 	fi
 	for unit in "$lib"/systemd/system/*.service; do

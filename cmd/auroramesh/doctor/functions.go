@@ -3,7 +3,6 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions"
@@ -28,8 +27,8 @@ func functionHealth(ctx context.Context, p *probe) []Finding {
 		cancel()
 		if err != nil {
 			silent++
-			if !slices.Contains(functions.Names(), e.Name) {
-				continue // a site also works without authority, renewal and hubs, and other checks report the results
+			if e.NeedsDirectory {
+				continue // a site also works without it, and other checks report the results
 			}
 			if e.Optional {
 				continue // the checks of own functions and of sources report it if the site needs it
