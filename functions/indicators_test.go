@@ -11,6 +11,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/indicators"
 	"github.com/auroramesh/auroramesh/functions/sitelog"
+	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -133,15 +134,16 @@ func TestPeerReportsSightingAndStopsAfterWithdrawal(t *testing.T) {
 }
 
 func TestNewAlertCausesSighting(t *testing.T) {
-	natstest.Long(t)
-	s := startIndicators(t)
-	if err := s.add("site-a", ask.NewIndicators{}); err != nil {
-		t.Fatal(err)
-	}
-	s.raise("site-a", federation.Low, "")
-	natstest.Eventually(t, "site-a has found its new alert", func() bool {
-		all := s.list("site-a")
-		return len(all[0].Sightings) == 1 && all[0].Sightings[0].Alerts == 1
+	simtime.Run(t, func(t *testing.T) {
+		s := startIndicators(t)
+		if err := s.add("site-a", ask.NewIndicators{}); err != nil {
+			t.Fatal(err)
+		}
+		s.raise("site-a", federation.Low, "")
+		natstest.Eventually(t, "site-a has found its new alert", func() bool {
+			all := s.list("site-a")
+			return len(all[0].Sightings) == 1 && all[0].Sightings[0].Alerts == 1
+		})
 	})
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/ledger"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -29,7 +30,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-func TestMain(m *testing.M) { os.Exit(natstest.Main(m)) }
+func TestMain(m *testing.M) { os.Exit(plaintest.MainWide(m)) }
 
 const (
 	own  federation.SiteID = "site-a"

@@ -15,6 +15,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/reconcile"
 	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -24,7 +25,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-func TestMain(m *testing.M) { os.Exit(natstest.Main(m)) }
+func TestMain(m *testing.M) { os.Exit(plaintest.MainWide(m)) }
 
 const (
 	origin federation.SiteID = "site-a"

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -53,34 +54,34 @@ func TestCachedResponseExpires(t *testing.T) {
 }
 
 func TestCachedResponseIsRenewedBeforeItExpires(t *testing.T) {
-	natstest.Long(t)
-	t.Parallel()
-	s := natstest.Start(t, site)
-	var calls atomic.Int64
-	hold := make(chan struct{})
-	start(t, s, doubler(func(ctx context.Context, n number) (number, error) {
-		if calls.Add(1) > 1 {
-			select {
-			case <-hold:
-			case <-ctx.Done():
+	simtime.Run(t, func(t *testing.T) {
+		s := natstest.Start(t, site)
+		var calls atomic.Int64
+		hold := make(chan struct{})
+		start(t, s, doubler(func(ctx context.Context, n number) (number, error) {
+			if calls.Add(1) > 1 {
+				select {
+				case <-hold:
+				case <-ctx.Done():
+				}
+			}
+			return number{2 * n.N}, nil
+		}, function.CacheFor(20*time.Second), function.Parallel(1)))
+		asker := natstest.Bus(t, s, site, "asker")
+		natstest.Eventually(t, "the next response is computed", func() bool {
+			if _, err := function.Ask(ctx(t), asker, site, double, number{1}); err != nil {
+				t.Fatal(err)
+			}
+			return calls.Load() == 2
+		})
+		for range 3 {
+			if got, err := function.Ask(ctx(t), asker, site, double, number{1}); err != nil || got.N != 2 {
+				t.Errorf("meanwhile, the last response is missing: %d, %v", got.N, err)
 			}
 		}
-		return number{2 * n.N}, nil
-	}, function.CacheFor(20*time.Second), function.Parallel(1)))
-	asker := natstest.Bus(t, s, site, "asker")
-	natstest.Eventually(t, "the next response is computed", func() bool {
-		if _, err := function.Ask(ctx(t), asker, site, double, number{1}); err != nil {
-			t.Fatal(err)
+		close(hold)
+		if n := calls.Load(); n != 2 {
+			t.Errorf("the handler was called %d times", n)
 		}
-		return calls.Load() == 2
 	})
-	for range 3 {
-		if got, err := function.Ask(ctx(t), asker, site, double, number{1}); err != nil || got.N != 2 {
-			t.Errorf("meanwhile, the last response is missing: %d, %v", got.N, err)
-		}
-	}
-	close(hold)
-	if n := calls.Load(); n != 2 {
-		t.Errorf("the handler was called %d times", n)
-	}
 }

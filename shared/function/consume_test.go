@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -266,32 +267,32 @@ func TestRejectedMessagesAreNotStoredAsDeadLetters(t *testing.T) {
 }
 
 func TestTemporaryErrorsDoNotCountAsAttempts(t *testing.T) {
-	natstest.Long(t)
-	t.Parallel()
-	s := natstest.Start(t, site)
-	b := natstest.Bus(t, s, site, "sender")
-	publish := numbers(t, b)
-	publish(`{"n":1}`)
-	publish(`{"n":2}`)
-	var mu sync.Mutex
-	left := 6 // more than the attempts
-	var got seen
-	start(t, s, reader(func(_ context.Context, ns []number) error {
-		mu.Lock()
-		defer mu.Unlock()
-		if left--; left >= 0 {
-			return fault.New(fault.Unavailable, "the database is down")
+	simtime.Run(t, func(t *testing.T) {
+		s := natstest.Start(t, site)
+		b := natstest.Bus(t, s, site, "sender")
+		publish := numbers(t, b)
+		publish(`{"n":1}`)
+		publish(`{"n":2}`)
+		var mu sync.Mutex
+		left := 6 // more than the attempts
+		var got seen
+		start(t, s, reader(func(_ context.Context, ns []number) error {
+			mu.Lock()
+			defer mu.Unlock()
+			if left--; left >= 0 {
+				return fault.New(fault.Unavailable, "the database is down")
+			}
+			got.add(ns...)
+			return nil
+		}, function.Batch(10, time.Second), function.Attempts(2)))
+		settled(t, b)
+		if ns := got.sorted(); !slices.Equal(ns, []int{1, 2}) {
+			t.Errorf("got %v", ns)
 		}
-		got.add(ns...)
-		return nil
-	}, function.Batch(10, time.Second), function.Attempts(2)))
-	settled(t, b)
-	if ns := got.sorted(); !slices.Equal(ns, []int{1, 2}) {
-		t.Errorf("got %v", ns)
-	}
-	if l := letters(t, b); len(l) != 0 {
-		t.Errorf("the dead letters are %q", l)
-	}
+		if l := letters(t, b); len(l) != 0 {
+			t.Errorf("the dead letters are %q", l)
+		}
+	})
 }
 
 func TestConsumeDoesNotAcknowledgeBeforeTheHandlerReturns(t *testing.T) {

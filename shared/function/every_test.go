@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/stream"
@@ -20,30 +21,30 @@ import (
 )
 
 func TestScheduleCallsOneReplicaPerInterval(t *testing.T) {
-	natstest.Long(t)
-	t.Parallel()
-	s := natstest.Start(t, site)
-	ticks := make(chan time.Time, 100)
-	began := time.Now()
-	for range 3 {
-		start(t, s, function.Function{Name: "clock", Triggers: []function.Trigger{
-			function.Every(time.Second, func(context.Context) error { ticks <- time.Now(); return nil }),
-		}})
-	}
-	<-ticks // the first tick comes at once
-	last := <-ticks
-	var gaps []time.Duration
-	for range 5 {
-		next := <-ticks
-		gaps, last = append(gaps, next.Sub(last)), next
-	}
-	// A busy machine delays some ticks, but it makes none come early and does not change the median.
-	if took := last.Sub(began); took < 4*time.Second {
-		t.Errorf("six intervals of a second took %v", took)
-	}
-	if slices.Sort(gaps); gaps[len(gaps)/2] > 1600*time.Millisecond {
-		t.Errorf("intervals of a second took %v", gaps)
-	}
+	simtime.Run(t, func(t *testing.T) {
+		s := natstest.Start(t, site)
+		ticks := make(chan time.Time, 100)
+		began := time.Now()
+		for range 3 {
+			start(t, s, function.Function{Name: "clock", Triggers: []function.Trigger{
+				function.Every(time.Second, func(context.Context) error { ticks <- time.Now(); return nil }),
+			}})
+		}
+		<-ticks // the first tick comes at once
+		last := <-ticks
+		var gaps []time.Duration
+		for range 5 {
+			next := <-ticks
+			gaps, last = append(gaps, next.Sub(last)), next
+		}
+		// A busy machine delays some ticks, but it makes none come early and does not change the median.
+		if took := last.Sub(began); took < 4*time.Second {
+			t.Errorf("six intervals of a second took %v", took)
+		}
+		if slices.Sort(gaps); gaps[len(gaps)/2] > 1600*time.Millisecond {
+			t.Errorf("intervals of a second took %v", gaps)
+		}
+	})
 }
 
 func TestScheduleIsReplacedOnlyWhenIntervalChanges(t *testing.T) {
@@ -97,55 +98,55 @@ func TestDeletedTickStreamIsRestored(t *testing.T) {
 }
 
 func TestTickIsRedeliveredOnlyIfItsReplicaDies(t *testing.T) {
-	natstest.Long(t)
-	t.Parallel() // it mostly waits
-	s := natstest.Start(t, site)
-	started := make(chan string, 10)
-	fn := func(name string, until <-chan struct{}) function.Function {
-		return function.Function{Name: "clock", Triggers: []function.Trigger{
-			function.Every(time.Hour, func(ctx context.Context) error {
-				started <- name
-				select {
-				case <-until:
-				case <-ctx.Done():
-				}
-				return nil
-			}, function.Timeout(30*time.Second)),
-		}}
-	}
-	// The first replica loses its connection while it handles a tick.
-	bus := natstest.Bus(t, s, site, "clock")
-	killed, err := function.Start(fn("killed", nil), bus, function.NewMetrics(prometheus.NewRegistry()),
-		slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := <-started; got != "killed" {
-		t.Fatal(got)
-	}
-	bus.Conn().Close()
-	over, cancel := context.WithCancel(context.Background())
-	cancel()
-	if err := killed.Stop(over); err == nil {
-		t.Error("a replica without a connection stopped without an error")
-	}
+	simtime.Run(t, func(t *testing.T) {
+		s := natstest.Start(t, site)
+		started := make(chan string, 10)
+		fn := func(name string, until <-chan struct{}) function.Function {
+			return function.Function{Name: "clock", Triggers: []function.Trigger{
+				function.Every(time.Hour, func(ctx context.Context) error {
+					started <- name
+					select {
+					case <-until:
+					case <-ctx.Done():
+					}
+					return nil
+				}, function.Timeout(30*time.Second)),
+			}}
+		}
+		// The first replica loses its connection while it handles a tick.
+		bus := natstest.Bus(t, s, site, "clock")
+		killed, err := function.Start(fn("killed", nil), bus, function.NewMetrics(prometheus.NewRegistry()),
+			slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := <-started; got != "killed" {
+			t.Fatal(got)
+		}
+		bus.Conn().Close()
+		over, cancel := context.WithCancel(context.Background())
+		cancel()
+		if err := killed.Stop(over); err == nil {
+			t.Error("a replica without a connection stopped without an error")
+		}
 
-	release := make(chan struct{})
-	for range 2 {
-		start(t, s, fn("second", release))
-	}
-	select {
-	case <-started:
-	case <-time.After(natstest.Limit):
-		t.Fatal("no other replica got the tick")
-	}
-	// The second replica runs, so it keeps its tick for as long as the handler takes.
-	select {
-	case <-started:
-		t.Error("another replica got a tick that is still handled")
-	case <-time.After(7 * time.Second):
-	}
-	close(release)
+		release := make(chan struct{})
+		for range 2 {
+			start(t, s, fn("second", release))
+		}
+		select {
+		case <-started:
+		case <-time.After(natstest.Limit):
+			t.Fatal("no other replica got the tick")
+		}
+		// The second replica runs, so it keeps its tick for as long as the handler takes.
+		select {
+		case <-started:
+			t.Error("another replica got a tick that is still handled")
+		case <-time.After(7 * time.Second):
+		}
+		close(release)
+	})
 }
 
 // countTicks starts a function with a schedule and returns the number of its calls.

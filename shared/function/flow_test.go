@@ -22,6 +22,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
@@ -251,46 +252,47 @@ func TestFailureAfterTemporaryErrorsCountsAsFirstAttempt(t *testing.T) {
 
 // Heartbeats must not use up the room for messages in the inbox.
 func TestPullHeartbeatsDoNotFillInboxOfSlowHandler(t *testing.T) {
-	t.Parallel()
-	s := natstest.Start(t, site)
-	b := natstest.Bus(t, s, site, "test")
-	publish := numbers(t, b)
-	publish(`{"n":1}`)
-	publish(`{"n":2}`) // is read and waits, so that no third one is requested
-	own := natstest.Bus(t, s, site, "reader")
-	inboxes, _, _ := strings.Cut(own.Conn().NewInbox(), ".")
-	beats := make(chan *nats.Msg, 100)
-	if _, err := b.Conn().ChanSubscribe(inboxes+".>", beats); err != nil {
-		t.Fatal(err)
-	}
-	if err := b.Conn().Flush(); err != nil {
-		t.Fatal(err)
-	}
-	release := make(chan struct{})
-	r, err := function.Start(reader(func(context.Context, []number) error { <-release; return nil }, function.Timeout(time.Minute)), own, function.NewMetrics(prometheus.NewRegistry()), slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { stop(t, r) })
-	heartbeats := 0
-	natstest.Eventually(t, "more heartbeats have arrived than the inbox has room for", func() bool {
-		for {
-			select {
-			case msg := <-beats:
-				if msg.Header.Get("Status") != "" {
-					heartbeats++
-				}
-			default:
-				return heartbeats > 3
-			}
+	simtime.Run(t, func(t *testing.T) {
+		s := natstest.Start(t, site)
+		b := natstest.Bus(t, s, site, "test")
+		publish := numbers(t, b)
+		publish(`{"n":1}`)
+		publish(`{"n":2}`) // is read and waits, so that no third one is requested
+		own := natstest.Bus(t, s, site, "reader")
+		inboxes, _, _ := strings.Cut(own.Conn().NewInbox(), ".")
+		beats := make(chan *nats.Msg, 100)
+		if _, err := b.Conn().ChanSubscribe(inboxes+".>", beats); err != nil {
+			t.Fatal(err)
 		}
+		if err := b.Conn().Flush(); err != nil {
+			t.Fatal(err)
+		}
+		release := make(chan struct{})
+		r, err := function.Start(reader(func(context.Context, []number) error { <-release; return nil }, function.Timeout(time.Minute)), own, function.NewMetrics(prometheus.NewRegistry()), slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { stop(t, r) })
+		heartbeats := 0
+		natstest.Eventually(t, "more heartbeats have arrived than the inbox has room for", func() bool {
+			for {
+				select {
+				case msg := <-beats:
+					if msg.Header.Get("Status") != "" {
+						heartbeats++
+					}
+				default:
+					return heartbeats > 3
+				}
+			}
+		})
+		if err := own.Conn().Flush(); err != nil {
+			t.Fatal(err)
+		}
+		if err := own.Conn().LastError(); err != nil {
+			t.Errorf("NATS reports %v", err)
+		}
+		close(release)
+		settled(t, b)
 	})
-	if err := own.Conn().Flush(); err != nil {
-		t.Fatal(err)
-	}
-	if err := own.Conn().LastError(); err != nil {
-		t.Errorf("NATS reports %v", err)
-	}
-	close(release)
-	settled(t, b)
 }

@@ -10,64 +10,65 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 func TestConsumePausesAndLogsOnceWhileACheckFails(t *testing.T) {
-	natstest.Long(t)
-	t.Parallel()
-	s := natstest.Start(t, site)
-	b := natstest.Bus(t, s, site, "test")
-	publish := numbers(t, b)
-	waitFor(t, b, 2*time.Second) // messages that are in transit when the outage begins are lost
-	for n := range 100 {
-		publish(fmt.Sprintf(`{"n":%d}`, n))
-	}
-	var down atomic.Bool
-	var checks, calls atomic.Int64
-	down.Store(true)
-	var got seen
-	fn := reader(func(_ context.Context, ns []number) error {
-		calls.Add(1)
-		if down.Load() {
-			return fault.New(fault.Unavailable, "the rows cannot be written")
+	simtime.Run(t, func(t *testing.T) {
+		s := natstest.Start(t, site)
+		b := natstest.Bus(t, s, site, "test")
+		publish := numbers(t, b)
+		waitFor(t, b, 2*time.Second) // messages that are in transit when the outage begins are lost
+		for n := range 100 {
+			publish(fmt.Sprintf(`{"n":%d}`, n))
 		}
-		got.add(ns...)
-		return nil
-	}, function.Batch(10, time.Second))
-	fn.Checks = []function.Check{{Part: "database", Run: func(context.Context) error {
-		checks.Add(1)
-		if down.Load() {
-			return fault.New(fault.Unavailable, "the database is down")
+		var down atomic.Bool
+		var checks, calls atomic.Int64
+		down.Store(true)
+		var got seen
+		fn := reader(func(_ context.Context, ns []number) error {
+			calls.Add(1)
+			if down.Load() {
+				return fault.New(fault.Unavailable, "the rows cannot be written")
+			}
+			got.add(ns...)
+			return nil
+		}, function.Batch(10, time.Second))
+		fn.Checks = []function.Check{{Part: "database", Run: func(context.Context) error {
+			checks.Add(1)
+			if down.Load() {
+				return fault.New(fault.Unavailable, "the database is down")
+			}
+			return nil
+		}}}
+		var log lines
+		reg := prometheus.NewRegistry()
+		r, err := function.Start(fn, natstest.Bus(t, s, site, fn.Name), function.NewMetrics(reg),
+			slog.New(slog.NewTextHandler(&log, nil)))
+		if err != nil {
+			t.Fatal(err)
 		}
-		return nil
-	}}}
-	var log lines
-	reg := prometheus.NewRegistry()
-	r, err := function.Start(fn, natstest.Bus(t, s, site, fn.Name), function.NewMetrics(reg),
-		slog.New(slog.NewTextHandler(&log, nil)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { stop(t, r) })
-	natstest.Eventually(t, "the check runs repeatedly", func() bool { return checks.Load() > 5 })
-	if n := calls.Load(); n > 2 {
-		t.Errorf("the handler was called %d times", n)
-	}
-	if log.count("level=WARN") != 1 || log.count("level=ERROR") != 0 {
-		t.Errorf("the log has %s", log.text.String())
-	}
-	down.Store(false)
-	natstest.Eventually(t, "all are handled", func() bool { return len(got.sorted()) >= 100 })
-	settled(t, b)
-	if len(got.sorted()) != 100 || log.count("dependency recovered") != 1 || log.count("level=WARN") != 1 {
-		t.Errorf("%d were handled; the log has %s", len(got.sorted()), log.text.String())
-	}
-	if again := counter(t, reg, "aurora_function_messages_redelivered_total", "function", "reader"); again > 60 {
-		t.Errorf("%v were delivered again", again) // at most the messages that were fetched when the outage began
-	}
+		t.Cleanup(func() { stop(t, r) })
+		natstest.Eventually(t, "the check runs repeatedly", func() bool { return checks.Load() > 5 })
+		if n := calls.Load(); n > 2 {
+			t.Errorf("the handler was called %d times", n)
+		}
+		if log.count("level=WARN") != 1 || log.count("level=ERROR") != 0 {
+			t.Errorf("the log has %s", log.text.String())
+		}
+		down.Store(false)
+		natstest.Eventually(t, "all are handled", func() bool { return len(got.sorted()) >= 100 })
+		settled(t, b)
+		if len(got.sorted()) != 100 || log.count("dependency recovered") != 1 || log.count("level=WARN") != 1 {
+			t.Errorf("%d were handled; the log has %s", len(got.sorted()), log.text.String())
+		}
+		if again := counter(t, reg, "aurora_function_messages_redelivered_total", "function", "reader"); again > 60 {
+			t.Errorf("%v were delivered again", again) // at most the messages that were fetched when the outage began
+		}
+	})
 }
 
 func TestConsumeReportsAMissingConsumerAndReadsTheOthers(t *testing.T) {

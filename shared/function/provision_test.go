@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -161,25 +162,25 @@ func TestTriggersRecoverAfterTheServerLostItsStorage(t *testing.T) {
 }
 
 func TestDeletedStreamIsRestoredBeforeNextRegularCheck(t *testing.T) {
-	natstest.Long(t)
-	t.Parallel()
-	s := natstest.Start(t, site)
-	b := natstest.Bus(t, s, site, "observer")
-	r, _ := start(t, s, function.Function{Name: "clock", Streams: []jetstream.StreamConfig{stream.Events(site)}})
-	ready(t, r)
-	answered, err := b.Conn().SubscribeSync("$JS.EVENT.ADVISORY.API")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := answered.NextMsg(natstest.Limit); err != nil { // the next regular check follows after 30 s
-		t.Fatal(err)
-	}
-	created, err := b.Conn().SubscribeSync("$JS.EVENT.ADVISORY.STREAM.CREATED." + subject.EventStream(site))
-	if err != nil {
-		t.Fatal(err)
-	}
-	natstest.DeleteStream(t, b.JetStream(), subject.EventStream(site))
-	if _, err := created.NextMsg(25 * time.Second); err != nil {
-		t.Errorf("the stream was not created again: %v", err)
-	}
+	simtime.Run(t, func(t *testing.T) {
+		s := natstest.Start(t, site)
+		b := natstest.Bus(t, s, site, "observer")
+		r, _ := start(t, s, function.Function{Name: "clock", Streams: []jetstream.StreamConfig{stream.Events(site)}})
+		ready(t, r)
+		answered, err := b.Conn().SubscribeSync("$JS.EVENT.ADVISORY.API")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := answered.NextMsg(natstest.Limit); err != nil { // the next regular check follows after 30 s
+			t.Fatal(err)
+		}
+		created, err := b.Conn().SubscribeSync("$JS.EVENT.ADVISORY.STREAM.CREATED." + subject.EventStream(site))
+		if err != nil {
+			t.Fatal(err)
+		}
+		natstest.DeleteStream(t, b.JetStream(), subject.EventStream(site))
+		if _, err := created.NextMsg(25 * time.Second); err != nil {
+			t.Errorf("the stream was not created again: %v", err)
+		}
+	})
 }

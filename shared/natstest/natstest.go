@@ -10,8 +10,10 @@ import (
 	"testing"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/identity"
@@ -41,6 +43,7 @@ func StartOptions(t testing.TB, o *server.Options) *server.Server {
 func StartPlain(t testing.TB, o *server.Options) *server.Server {
 	t.Helper()
 	o.Host, o.NoSigs, o.NoLog = "127.0.0.1", true, true
+	o.DontListen = o.DontListen || simtime.Active()
 	if o.Port == 0 {
 		o.Port = server.RANDOM_PORT
 	}
@@ -80,7 +83,11 @@ func Bus(t testing.TB, s *server.Server, site federation.SiteID, name string) *f
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), Limit)
 	defer cancel()
-	b, err := function.Connect(ctx, Identity(site), name, s.ClientURL(), slog.New(slog.DiscardHandler))
+	url, options := s.ClientURL(), []nats.Option(nil)
+	if simtime.Active() {
+		url, options = nats.DefaultURL, append(options, nats.InProcessServer(s)) // does not dial the URL
+	}
+	b, err := function.Connect(ctx, Identity(site), name, url, slog.New(slog.DiscardHandler), options...)
 	if err != nil {
 		t.Fatalf("connecting %s: %v", name, err)
 	}

@@ -24,12 +24,17 @@ func Long(t testing.TB) {
 // Main runs the tests of a package. Use it if the parallel tests mostly wait: it runs up to four of them at the same
 // time, instead of one per processor, unless the flag -parallel is set. It returns the exit code, as [testing.M.Run]
 // does.
-func Main(m *testing.M) int {
+func Main(m *testing.M) int { return runParallel(m, "4") }
+
+// MainWide is [Main] with sixteen tests at the same time. Use it if they start single functions, and no whole sites.
+func MainWide(m *testing.M) int { return runParallel(m, "16") }
+
+func runParallel(m *testing.M, limit string) int {
 	flag.Parse()
 	set := false
 	flag.Visit(func(f *flag.Flag) { set = set || f.Name == "test.parallel" })
 	if !set {
-		if err := flag.Set("test.parallel", "4"); err != nil {
+		if err := flag.Set("test.parallel", limit); err != nil {
 			panic(err)
 		}
 	}
