@@ -27,8 +27,8 @@ func read(t *testing.T, name string) string {
 
 func TestArchitectureListsAllFunctions(t *testing.T) {
 	doc := read(t, "docs/design/architecture.md")
-	for _, name := range functions.Names() {
-		if !strings.Contains(doc, "\n| `"+name+"` |") {
+	for _, e := range functions.BuiltIn() {
+		if name := e.Name; !strings.Contains(doc, "\n| `"+name+"` |") {
 			t.Errorf("docs/design/architecture.md has no row for the function %s", name)
 		}
 	}
@@ -105,9 +105,10 @@ func TestThreatModelRefersToExistingTests(t *testing.T) {
 }
 
 func TestArchitectureDiagramShowsAllFunctions(t *testing.T) {
-	diagram := strings.Fields(strings.Split(read(t, "docs/design/architecture.md"), "```")[1])
-	for _, name := range functions.Names() {
-		if !slices.Contains(diagram, name) {
+	_, section, _ := strings.Cut(read(t, "docs/design/architecture.md"), "\n## Functions\n")
+	diagram := strings.Fields(strings.Split(section, "```")[1])
+	for _, e := range functions.BuiltIn() {
+		if name := e.Name; !slices.Contains(diagram, name) {
 			t.Errorf("the diagram in docs/design/architecture.md lacks the function %s", name)
 		}
 	}

@@ -1,5 +1,3 @@
-// Package source reads the file with the sources of a site, and connects to each kind of source. The function sources
-// and the command "sources test" use it, so that a test shows what the site does.
 package source
 
 import (
