@@ -105,10 +105,14 @@ func TestConsoleWithoutScriptsAsksBeforeCallAndShowsItsState(t *testing.T) {
 
 func TestFunctionListCountsReplicasOfThisSiteAlsoWithoutInvoke(t *testing.T) {
 	s := newSite(t, ":8000", "alertquery")
-	for _, of := range [][2]string{{"site-a", "1"}, {"site-a", "1"}, {"site-a", "2"}, {"site-b", "3"}} {
+	for _, of := range [][2]string{{"site-a", "1"}, {"site-a", "1"}, {"site-a", "2"}, {"site-b", "3"}, {"site-a", "own"}} {
 		svc, err := micro.AddService(s.bus.Conn(), micro.Config{
 			Name: "alertquery", Version: "1.0.0", Metadata: map[string]string{"site": of[0], function.MetadataReplica: of[1]},
 		})
+		if err == nil && of[1] == "own" { // an own function with the same name
+			err = svc.AddEndpoint("call", micro.HandlerFunc(func(micro.Request) {}),
+				micro.WithEndpointSubject("aurora.site.site-a.fn.alertquery"))
+		}
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
+	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // ownTimeout limits the request for the own functions.
@@ -61,6 +62,7 @@ func (l *Lister) All(ctx context.Context, now time.Time) (ask.FunctionList, erro
 	if err != nil {
 		return ask.FunctionList{}, err
 	}
+	stats = slices.DeleteFunc(stats, func(s micro.Stats) bool { return discovery.IsOwn(s, l.bus.Site().ID) })
 	all := append([]federation.FunctionStatus{}, own.Items...)
 	if p, _ := access.PrincipalOf(ctx); !p.May(access.AlertsRead) {
 		for i := range all {
@@ -159,8 +161,9 @@ func (l *Lister) describe(ctx context.Context, name string) string {
 	if err != nil || json.Unmarshal(answer.Data, &info) != nil {
 		return ""
 	}
-	if info.Metadata["site"] != string(l.bus.Site().ID) {
-		return "" // the discovery crosses a link, and a peer was faster
+	isOwn := func(e micro.EndpointInfo) bool { return e.Subject == subject.Function(l.bus.Site().ID, "fn", name) }
+	if info.Metadata["site"] != string(l.bus.Site().ID) || slices.ContainsFunc(info.Endpoints, isOwn) {
+		return "" // a peer to which the discovery crosses was faster, or an own function with this name
 	}
 	l.descriptions.Store(name, info.Description)
 	return info.Description
