@@ -63,7 +63,7 @@ func TestRestoreKeepsChangesMadeWhileSiteWasStopped(t *testing.T) {
 	}
 }
 
-func TestRestoreOverDamagedDatabaseNeedsNoPerson(t *testing.T) {
+func TestRestoreOverDamagedDatabaseAppliesCopyAndSuspendsTheRest(t *testing.T) {
 	t.Parallel()
 	m, _ := withAdmins(t)
 	if _, err := m.api[0].ResetPerson(t.Context(), "ben"); err != nil { // waits for a copy in JetStream
@@ -79,7 +79,8 @@ func TestRestoreOverDamagedDatabaseNeedsNoPerson(t *testing.T) {
 	}
 	m.says([]string{"restore", backup}, "cannot be read", "suspended")
 	m.serve()
-	m.prints("SIGN-IN ben admin link not used yet", "people")
+	m.prints("SIGN-IN ben admin suspended", "people") // JetStream lacks the changes at a stopped site
+	m.rejectsKey("suspended")
 }
 
 func TestRestoreWithoutPeersSuspendsAccessUntilResume(t *testing.T) {
@@ -104,17 +105,24 @@ func TestRestoreWithoutPeersSuspendsAccessUntilResume(t *testing.T) {
 	})
 }
 
-func TestPeerEndsSuspensionIfNothingIsLost(t *testing.T) {
+func TestRemovalThatNoPeerKnowsStaysInForceWhileAlertsCross(t *testing.T) {
 	t.Parallel()
 	a, _ := withAdmins(t)
 	b := a.add("site-b")
 	exchange("before the backup", 2, a, b)
 	backup := a.backUp()
 	b.stop()
+	a.run("people", "remove", "ana", "--yes")
 	a.destroy()
 	a.run("restore", backup)
 	a.serve()
-	a.rejectsKey("suspended")
 	b.serve()
-	a.prints("ana admin link not used yet", "people")
+	old := a.api[0]
+	key := regexp.MustCompile(`amk_\w+`).FindString(a.run("api-key", "create", "--name", "new", "--scope", "admin"))
+	a.api[0] = client(t, a.http, key)
+	exchange("after the restore", 4, a, b)
+	a.api[0] = old
+	a.rejectsKey("suspended")
+	a.prints("ana admin suspended", "people")
+	a.prints("good new .* suspended ops", "api-key", "list")
 }

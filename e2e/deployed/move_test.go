@@ -27,6 +27,7 @@ func TestBackupMovesSiteBetweenDatabases(t *testing.T) {
 	m.env = append(slices.Clone(m.env), "DATABASE_URL="+sitetest.Database(t))
 	m.fails("restore move.tar.gz", "serve")
 	m.run("restore", first)
+	m.run("sharing", "resume", "--yes")
 	m.serve()
 	if after := m.run("alerts", "--json"); after != before || !strings.Contains(after, "on SQLite") {
 		t.Errorf("the alerts have changed from %s to %s", before, after)
@@ -46,6 +47,7 @@ func TestBackupMovesSiteBetweenDatabases(t *testing.T) {
 	}
 	m.env = withSQLite
 	m.run("restore", kept[0])
+	m.run("sharing", "resume", "--yes")
 	m.serve()
 	m.raise("on SQLite again")
 	m.has(3)

@@ -253,9 +253,15 @@ func (g *gateway) holdHealth(ctx context.Context) []part {
 	}
 	var reason federation.HoldReason
 	for _, h := range holds.Items {
-		reason = reason.Worse(h.Reason)
+		if h.Reason != federation.HoldRestored {
+			reason = reason.Worse(h.Reason)
+		}
 	}
-	return []part{{"hold", degraded, "this site sends no alerts, because " + reason.Cause() + ". " + reason.Solution()}}
+	effect := "sends no alerts"
+	if reason == "" {
+		reason, effect = federation.HoldRestored, "suspends people and API keys"
+	}
+	return []part{{"hold", degraded, "this site " + effect + ", because " + reason.Cause() + ". " + reason.Solution()}}
 }
 
 func (g *gateway) certificateHealth() part {

@@ -16,6 +16,7 @@ func accessDocs() map[string]schemaDocs {
 		"created_by": doc("Principal that created the key"), "created_at": doc("When the key was created"),
 		"expires_at":   doc("When the key expires; null if it does not expire"),
 		"revoked_at":   doc("When the key was revoked; null if it was not"),
+		"suspended":    doc("Whether a hold after a restore blocks the key"),
 		"last_used_at": doc("When the key was last used, to the minute; null if it never was"),
 	}
 	created := schemaDocs{"secret": doc("The secret that clients send. It is shown only once")}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -72,17 +72,14 @@ func (r reconciler) exchangeTokens(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var mu sync.Mutex
-	var checked []federation.SiteID
+	var isAnswered atomic.Bool
 	var group errgroup.Group
 	group.SetLimit(parallelTokens)
 	for _, o := range all {
 		group.Go(func() error {
 			answered, err := r.exchangeToken(ctx, o)
 			if answered {
-				mu.Lock()
-				defer mu.Unlock()
-				checked = append(checked, o.id)
+				isAnswered.Store(true)
 			}
 			return err
 		})
@@ -90,15 +87,11 @@ func (r reconciler) exchangeTokens(ctx context.Context) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	if len(checked) == 0 && slices.ContainsFunc(all, func(o origin) bool { return o.keepsTokens }) {
+	if !isAnswered.Load() && slices.ContainsFunc(all, func(o origin) bool { return o.keepsTokens }) {
 		return nil
 	}
-	isConfirmed, err := r.restrictions.ConfirmByPeers(ctx, checked)
-	if err != nil {
-		return err
-	}
 	isEnded, err := r.store.SetHold(ctx, federation.HoldUnconfirmed, false, r.now())
-	if err != nil || !isEnded && !isConfirmed {
+	if err != nil || !isEnded {
 		return err
 	}
 	return errors.Join(r.bus.Wake(ask.Heartbeat), r.bus.Wake(ask.PeerAdmit))

@@ -26,7 +26,7 @@ func (s sharing) copyRestrictions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if isChanged || federation.HoldUnconfirmed.In(holds) || federation.HoldRestored.In(holds) {
+	if isChanged || federation.HoldUnconfirmed.In(holds) {
 		return s.bus.Wake(ask.Reconcile)
 	}
 	return nil
@@ -55,6 +55,6 @@ func Metrics(st store.RestrictionTables) prometheus.Collector {
 		return nil
 	}, metric.Figure{
 		Name: name, Labels: []string{"reason"},
-		Help: "1 while the site sends no alerts for this reason: rules_lost, restored, no_jetstream, no_copy or no_policy.",
+		Help: "1 while the site sends no alerts for this reason: rules_lost, no_jetstream, no_copy or no_policy.",
 	})
 }

@@ -38,6 +38,8 @@ type Key struct {
 	RevokedAt *time.Time `json:"revoked_at"`
 	// LastUsedAt is rounded down to the minute. It is nil if the key was never used.
 	LastUsedAt *time.Time `json:"last_used_at"`
+	// Suspended is set in a list of keys if a hold after a restore blocks the key.
+	Suspended bool `json:"suspended,omitempty"`
 }
 
 // Good returns nil if the key is valid at the given time, and a [fault.Unauthorized] error otherwise.

@@ -9,18 +9,20 @@ import (
 // no searches and reports no sightings, because it may not know its sharing rules.
 type HoldReason string
 
-// The reasons. HoldLost needs a person, and so does HoldRestored at a site without peers.
+// The reasons. Only HoldLost needs a person.
 const (
 	HoldLost        HoldReason = "rules_lost"   // a peer has proved that the site has lost changes of its rules
-	HoldRestored    HoldReason = "restored"     // nothing has confirmed the people and API keys of a restored backup yet
 	HoldUnchecked   HoldReason = "no_jetstream" // the site cannot read the copy of its rules
 	HoldUnconfirmed HoldReason = "no_copy"      // the copy of its rules is missing, and no peer has confirmed them yet
 	HoldPolicy      HoldReason = "no_policy"    // the site waits for the policy of its publisher
 )
 
-// HoldReasons returns every reason, the most serious first.
+// HoldRestored suspends the people and API keys of a restored backup until a person confirms them. It holds no alerts.
+const HoldRestored HoldReason = "restored"
+
+// HoldReasons returns every reason that holds alerts, the most serious first.
 func HoldReasons() []HoldReason {
-	return []HoldReason{HoldLost, HoldRestored, HoldUnchecked, HoldUnconfirmed, HoldPolicy}
+	return []HoldReason{HoldLost, HoldUnchecked, HoldUnconfirmed, HoldPolicy}
 }
 
 // Worse returns the more serious of two reasons. Both may be empty.
@@ -54,8 +56,7 @@ func (r HoldReason) Solution() string {
 	case HoldLost:
 		return "Repeat the changes that were made after the backup, then run auroramesh sharing resume."
 	case HoldRestored:
-		return "It resumes when a peer confirms that nothing is lost. Without a peer, repeat the changes that were " +
-			"made after the backup, then run auroramesh sharing resume."
+		return "Repeat the later changes of people and API keys, then run auroramesh sharing resume."
 	case HoldUnchecked:
 		return "It resumes when JetStream works and the function sharing runs."
 	case HoldUnconfirmed:

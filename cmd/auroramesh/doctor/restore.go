@@ -82,7 +82,7 @@ func holds(ctx context.Context, p *probe) []Finding {
 	}
 	var findings []Finding
 	for _, h := range own {
-		problem := fmt.Sprintf("this site has sent no alerts since %s, because %s",
+		problem := fmt.Sprintf("this site %s since %s, because %s", people.HoldEffect(h.Reason),
 			h.Since.UTC().Format(time.DateTime+"Z"), h.Reason.Cause())
 		findings = append(findings, Finding{problem, h.Reason.Solution()})
 	}

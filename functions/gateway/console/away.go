@@ -2,6 +2,7 @@ package console
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -32,9 +33,11 @@ func (k *Console) showAway(w http.ResponseWriter, r *http.Request) {
 	p, _ := access.PrincipalOf(r.Context())
 	n := newAwayNotice(t)
 	// Without an answer, /health reports the function.
-	if holds, err := call(r.Context(), k, ask.SharingHolds, ask.None{}); err == nil && len(holds.Items) > 0 {
+	holds, err := call(r.Context(), k, ask.SharingHolds, ask.None{})
+	stopsAlerts := func(h federation.Hold) bool { return h.Reason != federation.HoldRestored }
+	if i := slices.IndexFunc(holds.Items, stopsAlerts); err == nil && i >= 0 {
 		n.Text, n.Href, n.Title = "This site sends no alerts", "/deliveries", "Other sites miss its new alerts."
-		if reason := holds.Items[0].Reason; p.May(access.SitesRead) {
+		if reason := holds.Items[i].Reason; p.May(access.SitesRead) {
 			n.Title = capitalise(reason.Cause()) + ". " + reason.Solution()
 		}
 	}

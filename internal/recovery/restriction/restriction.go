@@ -44,7 +44,6 @@ func Wake(ctx context.Context, bus *function.Bus, log *slog.Logger) {
 type Copy struct {
 	store struct {
 		store.RestrictionTables
-		store.RecoveryTables
 		store.MeshTables
 		store.PolicyTables
 		store.UpkeepTables
@@ -55,12 +54,11 @@ type Copy struct {
 	syncing   chan struct{} // has a value during Sync, so that concurrent requests do not copy the same changes
 }
 
-// New returns the copy of the site to which bus is connected. It begins holds only at a federated site.
+// New returns the copy of the site to which bus is connected. A site that is not federated never holds its alerts.
 func New(st *store.Store, bus *function.Bus, federated bool, now func() time.Time) Copy {
 	c := Copy{bus: bus, federated: federated, now: now, syncing: make(chan struct{}, 1)}
 	c.store.RestrictionTables, c.store.MeshTables = st.RestrictionTables, st.MeshTables
 	c.store.PolicyTables, c.store.UpkeepTables = st.PolicyTables, st.UpkeepTables
-	c.store.RecoveryTables = st.RecoveryTables
 	return c
 }
 
@@ -71,9 +69,6 @@ func (c Copy) Recover(ctx context.Context, log *slog.Logger) (applied int, err e
 	applied, err = c.read(ctx, true)
 	if applied > 0 {
 		log.WarnContext(ctx, "restrictions applied that the database had lost", "changes", applied)
-	}
-	if err == nil {
-		err = c.confirmByCopy(ctx)
 	}
 	if errors.Is(err, errJetStream) {
 		log.WarnContext(ctx, "failed to read the copy of the restrictions, trying again later", "error", err)

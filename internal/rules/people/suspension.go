@@ -17,6 +17,14 @@ func SuspendedSince(holds []federation.Hold) (since time.Time) {
 	return since
 }
 
+// HoldEffect returns what a site has done since a hold began, such as "has sent no alerts".
+func HoldEffect(r federation.HoldReason) string {
+	if r == federation.HoldRestored {
+		return "has suspended people and API keys"
+	}
+	return "has sent no alerts"
+}
+
 // HoldNotice explains to an administrator what the holds mean for people and API keys. It can be empty.
 func HoldNotice(holds []federation.Hold) string {
 	switch {

@@ -97,8 +97,8 @@ func (p *Plan) keepRestrictions(ctx context.Context, st *store.Store, old replac
 		return AccessUnused, err
 	}
 	if !people.SuspendedSince(holds).IsZero() { // a new hold also suspends the credentials from the hold in the backup
-		if _, err = st.SetHold(ctx, federation.HoldLost, false, now); err == nil {
-			_, err = st.SetHold(ctx, federation.HoldLost, true, now)
+		if _, err = st.SetHold(ctx, federation.HoldRestored, false, now); err == nil {
+			_, err = st.SetHold(ctx, federation.HoldRestored, true, now)
 		}
 		return AccessSuspended, err
 	}

@@ -73,11 +73,16 @@ func unknownKey(id string, err error) error {
 
 // Keys returns a page of the keys, newest first.
 func (s Tables) Keys(ctx context.Context, p federation.Page) (federation.List[access.Key], error) {
+	current, err := currentSuspension(ctx, s.db.Reader)
+	if err != nil {
+		return federation.List[access.Key]{}, err
+	}
 	var rows []keyRow
-	err := s.db.Reader.NewSelect().Model(&rows).OrderExpr("created_at DESC, id").Scan(ctx)
+	err = s.db.Reader.NewSelect().Model(&rows).OrderExpr("created_at DESC, id").Scan(ctx)
 	keys, found := make([]access.Key, len(rows)), false
 	for i, r := range rows {
 		keys[i] = r.key()
+		keys[i].Suspended = current.blocks(r.IssuedIn) && !onlyRaises(keys[i])
 	}
 	page := federation.PageOf(keys, p, func(k access.Key) string { return k.ID },
 		func(k access.Key, position string) bool {

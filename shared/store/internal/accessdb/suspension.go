@@ -39,10 +39,12 @@ func checkSuspension(ctx context.Context, tx bun.IDB, issuedIn suspension) error
 	return err
 }
 
+func onlyRaises(k access.Key) bool { return slices.Equal(k.Scopes, []access.Scope{access.AlertsRaise}) }
+
 // CheckKeySuspension returns an Unauthorized error if a hold suspends a key. A key that only raises alerts is never
 // suspended, because the site would miss the alerts of its sensors.
 func (s Tables) CheckKeySuspension(ctx context.Context, k access.Key) error {
-	if slices.Equal(k.Scopes, []access.Scope{access.AlertsRaise}) {
+	if onlyRaises(k) {
 		return nil
 	}
 	row := keyRow{ID: k.ID}

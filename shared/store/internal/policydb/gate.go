@@ -109,7 +109,7 @@ func gatesOf(db bun.IDB, own federation.SiteID, d federation.Direction) *bun.Sel
 	if d == federation.Inbound {
 		return known.UnionAll(set)
 	}
-	holds := db.NewSelect().Model((*restrictiondb.HoldRow)(nil)).ColumnExpr("reason, ?, '', '[]', '[]', '[]'", holdRow)
+	holds := restrictiondb.SelectAlertHolds(db).ColumnExpr("reason, ?, '', '[]', '[]', '[]'", holdRow)
 	return known.UnionAll(set).UnionAll(holds)
 }
 

@@ -19,7 +19,7 @@ type HoldRow struct {
 	Since         sqldb.Timestamp       `bun:"since"`
 }
 
-// Holds returns the reasons for which this site holds its alerts, oldest first.
+// Holds returns the reasons for which this site holds its alerts or suspends access, oldest first.
 func (s Tables) Holds(ctx context.Context) ([]federation.Hold, error) {
 	return Holds(ctx, s.db.Reader)
 }
@@ -37,7 +37,12 @@ func Holds(ctx context.Context, tx bun.IDB) ([]federation.Hold, error) {
 
 // IsHolding reports whether this site holds its alerts.
 func IsHolding(ctx context.Context, tx bun.IDB) (bool, error) {
-	return tx.NewSelect().Model((*HoldRow)(nil)).Exists(ctx)
+	return SelectAlertHolds(tx).Exists(ctx)
+}
+
+// SelectAlertHolds returns a query for the holds that stop alerts.
+func SelectAlertHolds(tx bun.IDB) *bun.SelectQuery {
+	return tx.NewSelect().Model((*HoldRow)(nil)).Where("reason <> ?", federation.HoldRestored)
 }
 
 // SetHold begins or ends the hold with one reason, and reports whether that was a change. It writes only if so.

@@ -172,13 +172,15 @@ func (c *listCmd) list(ctx context.Context, env *program.Env, p ask.Page) (list 
 	return list, err
 }
 
-// keyState returns the state of a key: "good", "expired" or "revoked".
+// keyState returns the state of a key: "good", "suspended", "expired" or "revoked".
 func keyState(k access.Key, now time.Time) string {
 	switch {
 	case k.RevokedAt != nil:
 		return "revoked"
 	case k.Good(now) != nil:
 		return "expired"
+	case k.Suspended:
+		return "suspended"
 	}
 	return "good"
 }

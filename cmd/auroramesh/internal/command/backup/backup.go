@@ -155,8 +155,8 @@ func printAccess(env *program.Env, a archive.Access) {
 		fmt.Fprintln(env.Out, "Access that had ended in the replaced database stays ended.")
 	case archive.AccessSuspended:
 		fmt.Fprintf(env.Out, "The passwords, links, sessions and API keys of the backup are suspended, except for keys "+
-			"that only raise alerts. They work again when JetStream or a peer confirms them after the start. Otherwise, "+
-			"%s, and confirm them yourself:\n  %s\n", repeat, sitedir.Command("sharing resume"))
+			"that only raise alerts. To let them in again, %s, and confirm them:\n  %s\n",
+			repeat, sitedir.Command("sharing resume"))
 	case archive.AccessOfBackup:
 		fmt.Fprintf(env.Out, "The backup is of version 0.4.0 or older, so its people and API keys work until JetStream "+
 			"or a peer reports a later change. Before the start, %s:\n  %s\n  %s\n",

@@ -56,8 +56,8 @@ func (c *ResumeCommand) Run(ctx context.Context, env *program.Env) error {
 			return err
 		}
 		for _, h := range holds {
-			fmt.Fprintf(env.Out, "%s has sent no alerts since %s, because %s.\n", s.SiteID, output.Stamp(&h.Since),
-				h.Reason.Cause())
+			fmt.Fprintf(env.Out, "%s %s since %s, because %s.\n", s.SiteID, people.HoldEffect(h.Reason),
+				output.Stamp(&h.Since), h.Reason.Cause())
 		}
 		for _, list := range []func(context.Context, io.Writer, *store.Store, settings.Settings) error{
 			listGates, listPeople, listKeys, listPins,
@@ -72,8 +72,8 @@ func (c *ResumeCommand) Run(ctx context.Context, env *program.Env) error {
 		if !people.SuspendedSince(holds).IsZero() {
 			fmt.Fprintln(env.Out, "All these people and API keys get their access back, with the passwords and links of "+
 				"the backup. First repeat each later `people remove`, `people reset`, `people role` and `api-key revoke`.")
-			question = "Let these people and keys in, and share the waiting alerts with these rules?"
-			result += " Its people can sign in, and its API keys work."
+			question = "Let these people and keys in, and share alerts with these rules?"
+			result = "shares its alerts. Its people can sign in, and its API keys work."
 		} else if notice := people.HoldNotice(holds); notice != "" {
 			fmt.Fprintln(env.Out, notice)
 		}
