@@ -98,6 +98,9 @@ func indicatorTable(w io.Writer, page ask.List[federation.Indicator]) error {
 		if i.AllowList != "" {
 			seen = "not searched: in allow list " + output.Plain(i.AllowList)
 		}
+		if i.WatchOnly && !i.Withdrawn && !output.IsRowsOnly(w) {
+			seen += " (not in block lists)"
+		}
 		t.Row(output.Short(i.Value, 80), output.Plain(string(i.Site)), output.Short(reason, 60), until, seen)
 	}
 	if err := t.Print(w); err != nil {
