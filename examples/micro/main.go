@@ -8,6 +8,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -61,6 +62,10 @@ func run() error {
 	if err != nil {
 		return err
 	}
+	if err := errors.Join(nc.Flush(), nc.LastError()); err != nil { // such as the ID of another site
+		return err
+	}
+	fmt.Println("count is running at", *site)
 	<-ctx.Done()
 	return service.Stop() // the site repeats a call that gets no answer
 }
