@@ -37,7 +37,7 @@ func (c *Client) Case(ctx context.Context, id string) (ask.CaseDocument, error) 
 		return d, errNoCase()
 	}
 	_, err := c.call(ctx, "reading the case", http.MethodGet, casesPath+"/"+url.PathEscape(id), nil, nil, &d)
-	if d.Rules > logrules.Current { // d lacks the fields that these rules have added
+	if d.Rules > logrules.OfCases { // d lacks the fields that these rules have added
 		d.Rules = 0
 	}
 	return d, err

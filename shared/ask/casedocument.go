@@ -21,7 +21,7 @@ func NewCaseDocument(timeline []TimelineEntry) (d CaseDocument, ok bool) {
 	for i, e := range timeline {
 		entries[i] = e.Entry
 	}
-	d.Entries, d.Rules = timeline, logrules.Current
+	d.Entries, d.Rules = timeline, logrules.OfCases
 	d.Case, ok = federation.MergeCase(entries)
 	return d, ok
 }

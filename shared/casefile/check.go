@@ -174,7 +174,7 @@ func (r *Report) checkCase(d ask.CaseDocument) {
 	if len(changed) == 0 {
 		r.Outdated = outdated
 	}
-	r.NewerRules = d.Rules > logrules.Current
+	r.NewerRules = d.Rules > logrules.OfCases
 	for _, name := range changed {
 		r.Faults = append(r.Faults, Fault{Place: "field " + name, Problem: "does not match the entries"})
 	}
@@ -191,7 +191,7 @@ func olderMerges(d ask.CaseDocument) (all []federation.Case) {
 		return []federation.Case{c}
 	}
 	// Any site may have merged the case, and an older command has then dropped the fields that it does not know.
-	for site := logrules.Current; site > 0; site-- {
+	for site := logrules.OfCases; site > 0; site-- {
 		c, _ := logrules.MergeCase(site, entries)
 		for command := site; command > 0; command-- {
 			all = append(all, logrules.KnownFields(command, c))

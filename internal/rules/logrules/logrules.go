@@ -10,7 +10,8 @@ import (
 )
 
 // Current is the number of the rules of this version. Raise it if the same entries give other data than before, for
-// example because of a new kind of entry or a new field. Then extend [MergeCase], so that older exports stay valid.
+// example because of a new kind of entry or a new field. If this affects cases, also raise [OfCases], and extend
+// [MergeCase] so that older exports stay valid.
 //
 //	1  version 0.2.0
 //	2  version 0.3.0: summary, verdict and assignee of a case, removal of its alerts, takeover, erasures
@@ -18,6 +19,10 @@ import (
 //	4  version 0.4.0: the own values of a case
 //	5  indicators that are only watched
 const Current = 5
+
+// OfCases is the newest number that has changed how a case is merged. A case names this number, so that an older
+// version can verify it although other rules have changed.
+const OfCases = 4
 
 // MergeCase is [federation.MergeCase] by the rules with the given number.
 func MergeCase(rules int, entries []federation.Entry) (federation.Case, bool) {
