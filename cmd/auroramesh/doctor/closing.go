@@ -3,7 +3,7 @@ package doctor
 import (
 	"context"
 
-	"github.com/auroramesh/auroramesh/internal/rules/peerclose"
+	"github.com/auroramesh/auroramesh/internal/mesh/peerclose"
 )
 
 // closing notes whether peers may close the alerts of this site, and why.
