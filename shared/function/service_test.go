@@ -49,6 +49,7 @@ func TestReplicaThatStopsUnderLoadDropsNoRequest(t *testing.T) {
 	s := natstest.Start(t, site)
 	start(t, s, doubler(func(_ context.Context, n number) (number, error) { return n, nil }))
 	client := natstest.Bus(t, s, site, "client")
+	limited := ctx(t)
 	var done atomic.Bool
 	var clients sync.WaitGroup
 	defer clients.Wait()
@@ -56,7 +57,7 @@ func TestReplicaThatStopsUnderLoadDropsNoRequest(t *testing.T) {
 	for range 32 {
 		clients.Go(func() {
 			for !done.Load() {
-				if _, err := function.Ask(t.Context(), client, site, double, number{1}); err != nil {
+				if _, err := function.Ask(limited, client, site, double, number{1}); err != nil {
 					t.Error(err)
 					return
 				}
