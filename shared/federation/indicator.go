@@ -38,7 +38,7 @@ type Indicator struct {
 	Sightings []Sighting `json:"sightings"`
 	// AllowList is the allow list of the policy that contains the value, or empty. The site then does not search for it.
 	AllowList string `json:"allow_list,omitempty"`
-	// WatchOnly is set for a private or reserved address that nobody has confirmed. It stays out of all block lists.
+	// WatchOnly is set for an unconfirmed private or reserved address. It stays out of all block lists.
 	WatchOnly bool `json:"watch_only,omitempty"`
 }
 

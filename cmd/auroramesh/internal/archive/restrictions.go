@@ -30,7 +30,7 @@ const (
 	AccessOfBackup                // later changes are unknown, but a backup up to version 0.4.0 must work at once
 )
 
-// replaced is what a restore needs from the database that it replaces.
+// replaced contains the restrictions of the database that a restore replaces.
 type replaced struct {
 	restrictions []store.Restriction
 	isSuspended  bool // so it may lack changes itself

@@ -15,7 +15,7 @@ import (
 
 // suspension identifies a hold during which older credentials do not work. It is the start of the hold in microseconds
 // since 1970, or 0 for none. Each credential stores the suspension in which it was issued. These values are compared
-// only for equality, so that a wrong clock lets nobody in or out.
+// only for equality, so that a wrong clock does not affect access.
 type suspension int64
 
 func currentSuspension(ctx context.Context, tx bun.IDB) (suspension, error) {
@@ -54,7 +54,7 @@ func (s Tables) CheckKeySuspension(ctx context.Context, k access.Key) error {
 	return checkSuspension(ctx, s.db.Reader, row.IssuedIn)
 }
 
-// CloseSuspendedSessions closes the sessions that a hold suspends, because nobody can tell who has signed out.
+// CloseSuspendedSessions closes the sessions that a hold suspends, because their sign-outs may be lost.
 func CloseSuspendedSessions(ctx context.Context, tx bun.IDB, at time.Time) error {
 	current, err := currentSuspension(ctx, tx)
 	if err != nil || current == 0 {
