@@ -15,9 +15,9 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/alertsink"
 	"github.com/auroramesh/auroramesh/functions/deliverywatch"
+	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/functions/peeradmit"
 	"github.com/auroramesh/auroramesh/infra/nats"
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -345,12 +345,11 @@ func TestDeliveryIsNotStalledWhileTheLinkIsDown(t *testing.T) {
 	equal(t, "repairs while the link is down", a.counter(t, "aurora_delivery_repairs_total"), 2)
 }
 
-func TestAlertWithoutPullRequestWakesHeartbeatOfSiteWithManyPeers(t *testing.T) {
+func TestAlertWithoutPullRequestIsReportedToHeartbeat(t *testing.T) {
 	t.Parallel()
 	a := newDeliveryWatchSite(t, natstest.Start(t, own), own, peer)
-	storetest.AddPeers(t, a.store, own, pace.ManyPeers, a.now())
 	a.watch(t)
-	wakeUps, err := a.bus.Conn().SubscribeSync(subject.Nudge(own, ask.Heartbeat))
+	wakeUps, err := a.bus.Conn().SubscribeSync(subject.HandOver(own, ask.Heartbeat, peerchange.Trigger))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -49,7 +48,7 @@ func TestReleasedAndCurrentSitesJoinEachOther(t *testing.T) {
 	})
 }
 
-// The mesh has so many sites that those of the current version reduce their idle work.
+// The mesh has so many sites that those of version 0.4.0 reduce their idle work too.
 func TestPartlyUpgradedMeshSharesAlertsAfterEachSiteIsKilled(t *testing.T) {
 	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
 		for name, binary := range map[string][2]string{
@@ -57,7 +56,7 @@ func TestPartlyUpgradedMeshSharesAlertsAfterEachSiteIsKilled(t *testing.T) {
 		} {
 			t.Run(name, func(t *testing.T) {
 				sites := []*site{serveSite(t, binary[0], initSite(t, r, binary[0]))}
-				for i := 1; i <= pace.ManyPeers+1; i++ {
+				for i := 1; i <= 6; i++ {
 					token := sites[0].run(t, binary[0], "invite", fmt.Sprintf("site-%c", 'a'+i), "--token-only")
 					sites = append(sites, serveSite(t, binary[i%2], joinSite(t, r, binary[i%2], token)))
 				}

@@ -16,7 +16,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -125,9 +125,8 @@ func (w watcher) check(ctx context.Context) error {
 	if len(changes)+repaired > 0 {
 		failed = append(failed, w.bus.Wake(ask.AlertRelay))
 	}
-	// The heartbeat of a site with many peers reports lost pull requests. A large mesh sends no extra heartbeats.
-	if isRequestMissing && len(links) >= pace.ManyPeers && len(links) < pace.LargeMeshPeers {
-		failed = append(failed, w.bus.Wake(ask.Heartbeat))
+	if isRequestMissing { // the next heartbeat lists it
+		failed = append(failed, peerchange.Report(w.bus))
 	}
 	return errors.Join(failed...)
 }

@@ -6,12 +6,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// storeInterval is the longest time for which a heartbeat stays in memory.
-const storeInterval = 10 * time.Second
+const minStoreInterval, maxStoreInterval = 500 * time.Millisecond, 10 * time.Second
+
+// storeInterval returns the longest time for which a heartbeat stays in memory: 10 s with the default thresholds.
+func storeInterval(t federation.Thresholds) time.Duration {
+	return min(max(t.Degraded/9*2, minStoreInterval), maxStoreInterval)
+}
 
 // buffer keeps the heartbeats that only confirm the stored state of their site, so that a site with many peers stores
 // them in one transaction. To lose them in a crash is the same as to miss one heartbeat.
@@ -24,16 +27,16 @@ type buffer struct {
 
 // keep keeps a heartbeat if it has no news for the site own, and reports whether it has done so.
 func (b *buffer) keep(own federation.SiteID, g federation.Gossip, t federation.Thresholds) bool {
-	last, interval := b.last[g.SiteID], time.Duration(g.IntervalSeconds)*time.Second
+	last, interval, delay := b.last[g.SiteID], time.Duration(g.IntervalSeconds)*time.Second, storeInterval(t)
 	// A site sends a heartbeat out of turn if it has news, and a late one can change a status.
-	isRegular := g.Number == last.Number+1 && (g.ArrivedAt.Sub(last.ArrivedAt)-interval).Abs() < 2*time.Second
-	hasTime := storeInterval < interval && 2*interval+storeInterval < t.Degraded
+	isRegular := g.Number == last.Number+1 && (g.ArrivedAt.Sub(last.ArrivedAt)-interval).Abs() < delay/5
+	hasTime := delay < interval && 2*interval+delay < t.Degraded
 	hasNews := len(g.Lacks) > 0 || slices.ContainsFunc(g.Links, func(v federation.LinkView) bool {
 		known, isKnown := b.views[g.SiteID]
 		return v.Status == federation.Down ||
 			v.Peer == own && (!isKnown || v.Status != known.Status || v.Cause != known.Cause || v.Relayed != known.Relayed)
 	})
-	if len(b.last) < pace.ManyPeers || !isRegular || !hasTime || hasNews || !reflect.DeepEqual(state(g), state(last)) {
+	if !isRegular || !hasTime || hasNews || !reflect.DeepEqual(state(g), state(last)) {
 		return false
 	}
 	b.last[g.SiteID], b.kept = g, append(b.kept, g)

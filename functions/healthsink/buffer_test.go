@@ -4,20 +4,25 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func TestHeartbeatIsStoredLaterOnlyIfItHasNoNews(t *testing.T) {
+	for _, interval := range []time.Duration{2 * time.Second, 15 * time.Second} {
+		t.Run(interval.String(), func(t *testing.T) { testBuffer(t, interval) })
+	}
+}
+
+func testBuffer(t *testing.T, interval time.Duration) {
 	st, now := storetest.Open(t), time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
 	s := sink{
-		thresholds: federation.Thresholds{Degraded: 45 * time.Second, Down: 2 * time.Minute}, store: tablesOf(st),
+		thresholds: federation.Thresholds{Degraded: 3 * interval, Down: 8 * interval}, store: tablesOf(st),
 		bus: natstest.Bus(t, natstest.Start(t, "site-a"), "site-a", "healthsink"), now: func() time.Time { return now },
 		buffer: newBuffer(),
 	}
-	g := federation.Gossip{Tier: federation.Secondary, IntervalSeconds: 15}
+	g := federation.Gossip{Tier: federation.Secondary, IntervalSeconds: int(interval.Seconds())}
 	isStored := func() bool {
 		links, err := st.LinksTo(t.Context(), "site-a", []federation.SiteID{g.SiteID})
 		if err != nil {
@@ -34,13 +39,12 @@ func TestHeartbeatIsStoredLaterOnlyIfItHasNoNews(t *testing.T) {
 			t.Fatalf("%s: stored at once: %t, %v", what, !want, err)
 		}
 	}
-	const interval = 15 * time.Second
-	for i := range pace.ManyPeers {
+	for i := range 2 {
 		g.SiteID, g.SiteName = storetest.NumberedSite(i), string(storetest.NumberedSite(i))
 		send("a new site", interval, true)
-		send("its second heartbeat", interval, i < pace.ManyPeers-1)
+		send("its second heartbeat", interval, false)
 	}
-	now = now.Add(storeInterval)
+	now = now.Add(storeInterval(s.thresholds).Truncate(time.Millisecond))
 	if err := s.save(t.Context(), nil, nil); err != nil || !isStored() {
 		t.Fatalf("the heartbeat is not stored with the time of its arrival: %v", err)
 	}

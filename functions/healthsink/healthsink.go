@@ -12,9 +12,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -57,8 +57,8 @@ type sink struct {
 
 // storeKept stores the heartbeats in the buffer once per storeInterval, until ctx ends.
 func (s sink) storeKept(ctx context.Context) error {
-	for backoff.Sleep(ctx, storeInterval) == nil {
-		limited, cancel := context.WithTimeout(ctx, storeInterval)
+	for backoff.Sleep(ctx, storeInterval(s.thresholds)) == nil {
+		limited, cancel := context.WithTimeout(ctx, maxStoreInterval)
 		err := s.save(limited, nil, nil)
 		cancel()
 		if err != nil && ctx.Err() == nil {
@@ -147,21 +147,11 @@ func (s sink) save(ctx context.Context, arrived []federation.Gossip, onStale fun
 		failed = s.bus.Wake(ask.PeerAdmit)
 	}
 	if statusChanged {
-		// alertrelay publishes the events about the change.
-		failed = errors.Join(failed, s.bus.Wake(ask.AlertRelay), s.greetPeers(ctx))
+		// alertrelay publishes the events about the change. A peer that is new or back may not know this site.
+		failed = errors.Join(failed, s.bus.Wake(ask.AlertRelay), peerchange.Report(s.bus))
 	}
 	return errors.Join(failed, s.recordLogPositions(ctx, recorded), s.probeContradicted(ctx, recorded),
 		s.compareRosters(ctx, recorded))
-}
-
-// greetPeers wakes heartbeat, because a peer that is new or back may not know this site. It does nothing in a large
-// mesh, in which all sites would send a heartbeat to all others at once.
-func (s sink) greetPeers(ctx context.Context) error {
-	peers, err := s.store.Peers(ctx, s.bus.Site().ID)
-	if len(peers) >= pace.LargeMeshPeers {
-		return err
-	}
-	return errors.Join(err, s.bus.Wake(ask.Heartbeat))
 }
 
 // recordLogPositions stores how long the site logs of the peers are, and wakes sitelog if this site is behind.

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/healthsink"
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -223,7 +223,7 @@ func TestErrorAfterCommitStillWakesOtherFunctions(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := startHealthSink(t, st)
-	heartbeats, relays := s.countWakeUps(ask.Heartbeat), s.countWakeUps(ask.AlertRelay)
+	heartbeats, relays := s.countWakeUps(ask.Heartbeat+"."+peerchange.Trigger), s.countWakeUps(ask.AlertRelay)
 	probes := s.countWakeUps(ask.LinkProbe)
 	s.publish(own, gossip(own, now))
 	s.publish("site-b", gossip("site-b", now, federation.LinkView{Peer: "site-c", Status: federation.Down,
@@ -236,13 +236,13 @@ func TestErrorAfterCommitStillWakesOtherFunctions(t *testing.T) {
 	}
 }
 
-func TestNewPeerWakesHeartbeatOnlyInSmallMesh(t *testing.T) {
+func TestNewPeerIsReportedToHeartbeatInMeshOfAnySize(t *testing.T) {
 	t.Parallel()
-	for known, want := range map[int]int{pace.LargeMeshPeers - 2: 1, pace.LargeMeshPeers - 1: 0} {
+	for _, known := range []int{1, 24} {
 		st := storetest.Open(t)
 		storetest.AddPeers(t, st, own, known, time.Now())
 		s := startHealthSink(t, st)
-		heartbeats := s.countWakeUps(ask.Heartbeat)
+		heartbeats := s.countWakeUps(ask.Heartbeat + "." + peerchange.Trigger)
 		s.publish(peer, gossip(peer, time.Now()))
 		s.publish(own, gossip(own, time.Now()))
 		natstest.Eventually(t, "both are handled", func() bool { return s.rejected("own gossip") == 1 })
@@ -250,8 +250,8 @@ func TestNewPeerWakesHeartbeatOnlyInSmallMesh(t *testing.T) {
 		if _, err := function.Ask(t.Context(), s.bus, own, function.HealthEndpoint("healthsink"), struct{}{}); err != nil {
 			t.Fatal(err)
 		}
-		if got := heartbeats(); got != want {
-			t.Errorf("%d known peers: heartbeat was woken %d times, want %d", known, got, want)
+		if got := heartbeats(); got != 1 {
+			t.Errorf("%d known peers: heartbeat was woken %d times, want 1", known, got)
 		}
 	}
 }

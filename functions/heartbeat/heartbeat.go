@@ -1,9 +1,9 @@
 // Package heartbeat publishes the state of this site to its peers (gossip) once per interval, and updates the site's
 // own row in the database.
 //
-// healthsink wakes it when a peer appears, so that the peer knows this site without waiting for the next interval. When
-// the last function of the site stops, heartbeat announces the shutdown. It also exchanges the lists of running
-// functions with the peers, on request.
+// Other functions report news to it, and it decides whether and when they cause an extra heartbeat. When the last
+// function of the site stops, heartbeat announces the shutdown. It also exchanges the lists of running functions with
+// the peers, on request.
 package heartbeat
 
 import (
@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/functions/internal/uplink"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -40,6 +41,7 @@ func New(interval time.Duration, federated bool, functions []string, gate federa
 	triggers := []function.Trigger{
 		function.Every(interval, h.beat, function.Named("beat")),
 		function.OnWake(pace.Rounds(now, h.extraBeat), function.CancelOnStop()),
+		function.OnWork(peerchange.Trigger, h.onPeerChange),
 		function.Reply(ask.SetAgents, h.setAgents, function.Parallel(1)),
 	}
 	if federated {
@@ -68,6 +70,15 @@ type heartbeat struct {
 	// sending keeps a scheduled and an extra heartbeat from overlapping. The one with the earlier time could get the
 	// higher number, and would replace the newer one at the peers.
 	sending *sync.Mutex
+}
+
+// onPeerChange asks for an extra heartbeat, except in a large mesh: all its sites would send one to all others at once.
+func (h heartbeat) onPeerChange(ctx context.Context, _ []ask.None) error {
+	peers, err := h.store.Peers(ctx, h.bus.Site().ID)
+	if err != nil || pace.IsLarge(len(peers)) {
+		return err
+	}
+	return h.bus.Wake(ask.Heartbeat)
 }
 
 // extraBeat sends a heartbeat before it is due, and returns the number of peers.

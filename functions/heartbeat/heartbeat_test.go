@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,7 +14,9 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/auroramesh/auroramesh/functions/heartbeat"
+	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -293,6 +296,24 @@ func TestSecondExtraHeartbeatWaitsInLargeMesh(t *testing.T) {
 	s.nextGossip(0)
 	if elapsed := time.Since(started); elapsed < pace.Pause(peers) {
 		t.Errorf("two extra heartbeats took %s, want at least %s", elapsed, pace.Pause(peers))
+	}
+}
+
+func TestChangeOfPeerCausesHeartbeatExceptInLargeMesh(t *testing.T) {
+	t.Parallel()
+	for peers, want := range map[int]bool{1: true, 24: true, 25: false} {
+		t.Run(strconv.Itoa(peers), func(t *testing.T) {
+			simtime.Run(t, func(t *testing.T) {
+				s := startHeartbeat(t)
+				s.addPeers(peers)
+				if err := peerchange.Report(s.bus); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := s.published.NextMsg(10 * time.Second); (err == nil) != want {
+					t.Errorf("%d peers: got %v, want a heartbeat: %t", peers, err, want)
+				}
+			})
+		})
 	}
 }
 

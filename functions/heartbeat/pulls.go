@@ -2,10 +2,8 @@ package heartbeat
 
 import (
 	"context"
-	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/stream"
@@ -22,11 +20,7 @@ const (
 // pulls returns the consumers of the peers at which no pull request waits. It returns nil if the peers must watch their
 // requests themselves, also after an error: deliverywatch reads the same consumers and reports it.
 func (h heartbeat) pulls(ctx context.Context, routes store.Routes) *federation.PullState {
-	pullers := slices.DeleteFunc(slices.Clone(routes.Sites), func(s federation.Site) bool {
-		route, isRelayed := routes.To[s.ID]
-		return s.Local || s.Revoked || isRelayed && !route.Direct
-	})
-	if len(pullers) < pace.ManyPeers || h.interval > federation.MaxPullsInterval {
+	if h.interval > federation.MaxPullsInterval {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, pullsTimeout)
@@ -40,7 +34,10 @@ func (h heartbeat) pulls(ctx context.Context, routes store.Routes) *federation.P
 		return nil
 	}
 	var state federation.PullState
-	for _, s := range pullers {
+	for _, s := range routes.Sites {
+		if route, isRelayed := routes.To[s.ID]; s.Local || s.Revoked || isRelayed && !route.Direct {
+			continue
+		}
 		for _, lane := range subject.AlertConsumers(s.ID) {
 			if c := consumers[lane.Consumer]; c == nil || c.NumWaiting == 0 {
 				state.Missing = append(state.Missing, lane.Consumer)

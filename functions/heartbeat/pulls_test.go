@@ -7,7 +7,6 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
@@ -18,7 +17,7 @@ import (
 func TestGossipListsConsumersWithoutPullRequest(t *testing.T) {
 	t.Parallel()
 	s := startHeartbeatEvery(t, federation.MaxPullsInterval)
-	storetest.AddPeers(t, s.store, own, pace.ManyPeers, s.now())
+	storetest.AddPeers(t, s.store, own, 2, s.now())
 	if g, _ := s.nextGossip(time.Second); g.Pulls != nil {
 		t.Errorf("without a stream, the gossip confirms pulls: %+v", g.Pulls)
 	}

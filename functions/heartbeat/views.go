@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
@@ -15,8 +14,8 @@ import (
 // only one of them.
 const viewRepeats = 4
 
-// maxLatencyViews limits the views that a site with many peers adds to a heartbeat only because their latency has
-// changed. A busy hub changes that of all links, and forwards each view to all sites.
+// maxLatencyViews limits the views that a site adds to a heartbeat only because their latency has changed.
+// A busy hub changes that of all links, and forwards each view to all sites.
 const maxLatencyViews = 2
 
 // addViews adds this site's views of its links to the gossip, so that the peer at the other end knows them. A view is
@@ -51,13 +50,11 @@ func (h heartbeat) addViews(ctx context.Context, g *federation.Gossip, last time
 		peer, isRelayed := relayed[v.Peer]
 		v.Relayed = isRelayed && !peer.Direct
 		before, known := sent[v.Peer]
-		hasChanged := v.Differs(before)
-		if hasChanged && len(links) >= pace.ManyPeers && len(changed) >= maxLatencyViews {
+		if len(changed) >= maxLatencyViews {
 			before.Latency = v.Latency
-			hasChanged = v.Differs(before)
 		}
 		switch {
-		case !known || hasChanged || before.At.After(now): // a time in the future: the clock was set back
+		case !known || v.Differs(before) || before.At.After(now): // a time in the future: the clock was set back
 			changed = append(changed, v)
 		case !l.PeerKeeps || before.At.After(g.LinksSince) || turn%int64(len(links)) == int64(i):
 			repeated = append(repeated, v)

@@ -22,7 +22,6 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -242,7 +241,7 @@ func (l ledger) measure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(s.peers) >= pace.ManyPeers && s.alerts.isDelivered() {
+	if s.alerts.isDelivered() {
 		l.idle.Store(&s.alerts)
 	}
 	l.metrics.setReconciliations(s.reconciliations, s.peers, l.now())

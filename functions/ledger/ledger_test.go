@@ -17,7 +17,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/ledger"
 	"github.com/auroramesh/auroramesh/infra/nats"
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -344,12 +343,12 @@ func TestGaugesShowOutboundDeliveries(t *testing.T) {
 	})
 }
 
-func TestGaugesOfManyPeersListConsumersAgainOnlyAfterNewAlert(t *testing.T) {
+func TestGaugesListConsumersAgainOnlyAfterNewAlert(t *testing.T) {
 	t.Parallel()
 	server := startPrimary(t)
 	bus := natstest.Bus(t, server, own, "origin")
 	s := newSite(t, server, time.Now)
-	storetest.AddPeers(t, s.store, own, pace.ManyPeers, time.Now())
+	storetest.AddPeers(t, s.store, own, 1, time.Now())
 	admit(t, bus, own, peer)
 	measure := func() {
 		t.Helper()

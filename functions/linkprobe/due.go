@@ -35,7 +35,7 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, e
 	now, shortest := p.now(), intervalFor(len(routes.Peers()))
 	longest := max(p.relayedInterval, shortest)
 	neighbours := largeMesh(routes)
-	rarely := min(2*pace.Pause(len(neighbours)).Round(interval), longest)
+	rarely := min(2*pace.Pause(len(routes.Peers())).Round(interval), longest)
 	left := max(int(relayedBurst*time.Duration(len(routes.To))*pause/longest), minRelayedEchoes)
 	for _, l := range links {
 		peer := l.Peer(own)

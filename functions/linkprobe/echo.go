@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -139,10 +140,9 @@ func (p prober) record(ctx context.Context, results map[federation.SiteID]federa
 	return done.Doubted, errors.Join(err, p.bus.Wake(ask.AlertRelay), p.informPeers(ctx, done.Changes))
 }
 
-// informPeers sends a heartbeat before it is due, because the server of a peer behind this site may not have noticed
-// the changes. Lost echoes between secondaries in relay mode, and all changes in a [largeMesh], can wait for the
-// next regular heartbeat. An overloaded primary delays the echoes of all pairs of sites, and a heartbeat of each
-// site to each other would add to its load.
+// informPeers reports changed links to heartbeat, because the server of a peer behind this site may not have noticed
+// them. Lost echoes between secondaries in relay mode can wait for the next regular heartbeat. If only links to other
+// sites of the hub have changed, the hub announces this to all of them.
 func (p prober) informPeers(ctx context.Context, changes []store.Change) error {
 	routes, err := p.routes(ctx, p.bus.Site())
 	relayed := map[string]bool{} // by link ID
@@ -150,15 +150,16 @@ func (p prober) informPeers(ctx context.Context, changes []store.Change) error {
 		relayed[federation.LinkID(p.bus.Site().ID, peer)] = isRelayed(routes, peer)
 	}
 	announced := map[string]bool{} // by link ID
-	for _, peer := range largeMesh(routes) {
+	for _, peer := range sitesOf(routes, announcingHub(routes)) {
 		announced[federation.LinkID(p.bus.Site().ID, peer)] = true
 	}
 	const down = string(federation.Down)
-	isUrgent := func(c store.Change) bool {
-		return !announced[c.ID] && (!relayed[c.ID] || c.From == down || c.To == down)
-	}
-	if slices.ContainsFunc(changes, isUrgent) {
+	isUrgent := func(c store.Change) bool { return !relayed[c.ID] || c.From == down || c.To == down }
+	switch {
+	case slices.ContainsFunc(changes, func(c store.Change) bool { return isUrgent(c) && !announced[c.ID] }):
 		return errors.Join(err, p.bus.Wake(ask.Heartbeat))
+	case slices.ContainsFunc(changes, isUrgent):
+		return errors.Join(err, peerchange.Report(p.bus))
 	}
 	return err
 }

@@ -69,11 +69,11 @@ func announcingHub(routes store.Routes) federation.SiteID {
 	return ""
 }
 
-// largeMesh returns the other sites of the hub if they are so many that the work for all their pairs could overload it.
+// largeMesh returns the other sites of the hub if the mesh is so large that the work for all pairs could overload it.
 // Its late answers would then cause more such work.
 func largeMesh(routes store.Routes) []federation.SiteID {
-	if peers := sitesOf(routes, announcingHub(routes)); len(peers) >= pace.LargeMeshPeers {
-		return peers
+	if pace.IsLarge(len(routes.Peers())) {
+		return sitesOf(routes, announcingHub(routes))
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func largeMesh(routes store.Routes) []federation.SiteID {
 func (p prober) watchedByHub(routes store.Routes, links []federation.Link) map[federation.SiteID]bool {
 	hub, watched := announcingHub(routes), map[federation.SiteID]bool{}
 	l, found := federation.FindLink(links, federation.LinkID(p.bus.Site().ID, hub))
-	if found && isSteady(l) && len(routes.Peers()) >= pace.ManyPeers {
+	if found && isSteady(l) {
 		for _, peer := range sitesOf(routes, hub) {
 			watched[peer] = !p.suspects.contains(peer)
 		}

@@ -3,7 +3,7 @@
 // It sends an echo to every peer once a second, and records the round-trip time or the loss. So a silent link shows
 // within seconds, long before a heartbeat is late, and a disconnected peer can be distinguished from a slow one. A link
 // that carries no alerts, because the primary forwards them, gets one echo per heartbeat interval. So does a link
-// between two sites of one hub in a large mesh; see hub.go. A site with thousands of peers sends less often.
+// between two sites of one hub; see hub.go. A site with thousands of peers sends less often.
 //
 // An overloaded site loses echoes although its links work. So each round also sends an echo to the own site, and losses
 // do not count if that one is late.

@@ -33,7 +33,6 @@ import (
 	"github.com/auroramesh/auroramesh/functions/internal/routecache"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -128,8 +127,8 @@ func (r reconciler) onSitesSeen(ctx context.Context, events []function.Received[
 }
 
 // onLinkRecovered reconciles with the peer at the other end of the link. It does nothing if the primary forwards the
-// alerts of this peer, because these alerts did not depend on the link. After a short outage, a site with
-// [pace.LargeMeshPeers] waits for the regular rounds, because a fault of the hub affects the links of all pairs.
+// alerts of this peer, because these alerts did not depend on the link. After a short outage, a site in a
+// large mesh waits for the regular rounds, because a fault of the hub affects the links of all pairs.
 func (r reconciler) onLinkRecovered(ctx context.Context, e federation.Event) error {
 	if e.Transition == nil || e.Transition.To != string(federation.Healthy) {
 		return nil
@@ -207,7 +206,7 @@ type origin struct {
 	sharedAt time.Time
 	// keepsTokens is false for peers of version 0.2.0 or older.
 	keepsTokens bool
-	// mayBeUnchanged is false in a small mesh, in relay mode, and for peers of version 0.3.0 or older.
+	// mayBeUnchanged is false in relay mode, and for peers of version 0.3.0 or older.
 	mayBeUnchanged bool
 	peers          int // of this site
 }
@@ -232,7 +231,7 @@ func (r reconciler) originsOf(routes store.Routes) []origin {
 			o.primary = routes.Primary
 		}
 		o.peers = len(routes.Sites) - 1
-		o.mayBeUnchanged = o.peers >= pace.ManyPeers && !o.relayed() && s.Roster != nil
+		o.mayBeUnchanged = !o.relayed() && s.Roster != nil
 		all = append(all, o)
 	}
 	return all

@@ -11,19 +11,15 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
-// Among many sites, most pairs have nothing new. They still compare their digests, but skip the other four requests,
+// Most pairs of sites have nothing new. They still compare their digests, but skip the other four requests,
 // and update the times of all their results in one transaction. In a large mesh, the pairs take turns.
 
-const (
-	// checkTimeout limits the comparison of digests. After it, the whole reconciliation adds to the load of a busy peer.
-	checkTimeout = 3 * time.Second
-	// checksPerRound is about the number of complete results that a site with [pace.LargeMeshPeers] checks per round.
-	checksPerRound = 12
-)
+// checkTimeout limits the comparison of digests. After it, the whole reconciliation adds to the load of a busy peer.
+const checkTimeout = 3 * time.Second
 
 // takesTurns reports whether an origin needs no check in each round.
 func takesTurns(o origin, last federation.Reconciliation, now time.Time) bool {
-	return o.mayBeUnchanged && o.peers >= pace.LargeMeshPeers && isComplete(last, now)
+	return o.mayBeUnchanged && pace.IsLarge(o.peers) && isComplete(last, now)
 }
 
 // canRest reports whether this round skips an origin, so that the work of a site does not grow with its peers.
@@ -31,7 +27,7 @@ func (r reconciler) canRest(o origin, last federation.Reconciliation, now time.T
 	if !takesTurns(o, last, now) {
 		return false
 	}
-	every := r.Interval * time.Duration(o.peers/checksPerRound)
+	every := r.Interval * time.Duration(pace.Turns(o.peers))
 	shift := federation.Shift(r.bus.Site().ID, o.id, every)
 	return federation.Turn(now, every, shift) == federation.Turn(last.At, every, shift)
 }

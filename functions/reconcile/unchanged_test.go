@@ -4,10 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func TestUnchangedPairConfirmsItsResultAndStillFindsLoss(t *testing.T) {
@@ -15,7 +13,6 @@ func TestUnchangedPairConfirmsItsResultAndStillFindsLoss(t *testing.T) {
 	t.Parallel()
 	top, secondary := startServers(t)
 	a, b := newStore(t, origin, peer), newStore(t, peer, origin)
-	storetest.AddPeers(t, b, peer, pace.ManyPeers, time.Now())
 	g := federation.Gossip{
 		SiteID: origin, SiteName: "A", SentAt: time.Now(), Roster: &federation.RosterState{}, Sharing: &federation.SharingState{},
 	}

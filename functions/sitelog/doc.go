@@ -7,8 +7,7 @@
 //  1. A site stores a change and its entry in one transaction. The entry gets the next position in the log. Each
 //     transaction locks the end of the log, so entries appear in the order of their positions, and a reader cannot miss
 //     one.
-//  2. Each heartbeat contains the last position (log_position). With up to announceLimit peers, the site sends an extra
-//     heartbeat after a new entry.
+//  2. Each heartbeat contains the last position (log_position). A new entry causes an extra heartbeat.
 //  3. A peer that lacks entries requests them in pages of at most maxPage bytes.
 //  4. The site returns the entries that the peer may read, each signed by its author. The console marks a changed one
 //     with "signature not verified".

@@ -30,9 +30,6 @@ const (
 	maxPages = 10
 	// pageTimeout limits the request for one page.
 	pageTimeout = 5 * time.Second
-	// announceLimit is the number of peers up to which new entries cause an extra heartbeat. In a larger mesh, only the
-	// regular heartbeats announce them.
-	announceLimit = 50
 )
 
 // New returns the sitelog function for the site to which bus is connected. gate is the outbound gate for peers without
@@ -135,10 +132,6 @@ func (l siteLog) exchange(ctx context.Context) error {
 func (l siteLog) announce(ctx context.Context) error {
 	isNew, err := l.store.AnnounceLog(ctx)
 	if err != nil || !isNew {
-		return err
-	}
-	peers, err := l.store.Peers(ctx, l.bus.Site().ID)
-	if err != nil || len(peers) > announceLimit {
 		return err
 	}
 	return l.bus.Wake(ask.Heartbeat)

@@ -38,7 +38,7 @@ type confirmation struct {
 // inLargeMesh reports whether the pull waits longer for answers, and relies on its site to report a lost request. A
 // busy site with many pulls would otherwise time out and repeat them all, and so stay busy. c may be nil.
 func (c *confirmation) inLargeMesh() bool {
-	return c != nil && c.sites.Load() >= sitepace.LargeMeshPeers && !c.reported.last().IsZero()
+	return c != nil && sitepace.IsLarge(int(c.sites.Load())) && !c.reported.last().IsZero()
 }
 
 // validUntil returns the time until which the pull may be dormant. c may be nil.

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	sitepace "github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -22,7 +21,7 @@ func TestPullWaitsLongerOnlyAmongManySitesThatReportLostRequests(t *testing.T) {
 	all.of(Source{Site: "site-b"}).reported.publish()
 	check("few sites", "site-b", briskPace)
 	sources := []Source{{Site: "site-b"}}
-	for i := range sitepace.LargeMeshPeers - 1 {
+	for i := range 24 {
 		sources = append(sources, Source{Site: federation.SiteID(strconv.Itoa(i))})
 	}
 	all.setSources(sources)

@@ -11,15 +11,11 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
-// maxAge is how long routes are reused.
-const maxAge = 5 * time.Second
-
 // Read is the type of [store.Store.Routes].
 type Read func(context.Context, federation.Identity) (store.Routes, error)
 
-// New wraps read for a caller that polls the routes of one site every second, which reads three rows per peer. With
-// [pace.ManyPeers], the routes are reused for maxAge, unless peers returns another number of peers. The caller must
-// not modify them.
+// New wraps read for a caller that polls the routes of one site every second, which reads three rows per peer. The
+// routes are reused for [pace.RouteAge], unless peers returns another number of peers. The caller must not modify them.
 func New(read Read, peers func(context.Context, federation.SiteID) ([]federation.SiteID, error)) Read {
 	var (
 		mu     sync.Mutex
@@ -35,8 +31,8 @@ func New(read Read, peers func(context.Context, federation.SiteID) ([]federation
 			}
 		}
 		routes, err := read(ctx, own)
-		if err == nil && len(routes.Peers()) >= pace.ManyPeers {
-			cached, until = routes, time.Now().Add(maxAge)
+		if err == nil {
+			cached, until = routes, time.Now().Add(pace.RouteAge(len(routes.Peers())))
 		}
 		return routes, err
 	}

@@ -7,14 +7,13 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/routecache"
-	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
-func TestRoutesOfManyPeersAreReusedUntilPeerJoins(t *testing.T) {
+func TestRoutesAreReusedUntilPeerJoins(t *testing.T) {
 	t.Parallel()
-	for peers, want := range map[int]int{1: 10, pace.ManyPeers: 3} {
+	for peers, want := range map[int]int{1: 10, 2: 6, 5: 3} {
 		synctest.Test(t, func(t *testing.T) {
 			routes, reads := store.Routes{Sites: make([]federation.Site, peers)}, 0
 			read := routecache.New(func(context.Context, federation.Identity) (store.Routes, error) {

@@ -1,4 +1,4 @@
-// Package pace limits how often a site of a large mesh repeats work for all its peers.
+// Package pace derives from the number of peers how often a site repeats work for all of them.
 //
 // All sites notice a changed link at about the same time. If each informs or probes all others at once, and again for
 // each further link, the messages grow with the cube of the number of sites. They then delay the echoes, which changes
@@ -8,6 +8,7 @@ package pace
 import (
 	"context"
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
@@ -18,21 +19,33 @@ const (
 	perPair = 2 * time.Millisecond
 	// maxPause is the longest pause, which applies from 50 peers.
 	maxPause = 5 * time.Second
+	// largeMeshPeers is the number of peers from which [Pause] clearly exceeds the second between two echoes.
+	largeMeshPeers = 25
+	// checksPerRound is about the number of complete reconciliations that a site in a large mesh checks per round.
+	checksPerRound = 12
 )
 
-// ManyPeers is the number of peers from which a site avoids idle work per pair of sites. A smaller mesh would save
-// little. See docs/adr/0037-an-idle-mesh-is-quiet.md.
-const ManyPeers = 5
+// addedPeers is empty in a release. The fault suite sets it with the linker, so that a few sites act as a large mesh.
+var (
+	addedPeers string
+	added, _   = strconv.Atoi(addedPeers)
+)
 
-// LargeMeshPeers is the number of peers from which a site also avoids work per pair of sites after a fault. [Pause]
-// then exceeds a second. Each function counts the peers with which it has such work. See
+// IsLarge reports whether a site avoids work per pair of sites after a fault. See
 // docs/adr/0038-a-busy-hub-gets-no-more-work.md.
-const LargeMeshPeers = 25
+func IsLarge(peers int) bool { return peers+added >= largeMeshPeers }
 
 // Pause returns the minimum time between two rounds of messages to the given number of peers.
 func Pause(peers int) time.Duration {
-	return min(time.Duration(peers)*time.Duration(peers)*perPair, maxPause)
+	n := time.Duration(peers + added)
+	return min(n*n*perPair, maxPause)
 }
+
+// RouteAge returns how long a site reuses the routes to its peers: 0.2 s with one peer, and 5 s from five.
+func RouteAge(peers int) time.Duration { return min(100*Pause(peers), maxPause) }
+
+// Turns returns the number of rounds over which a site in a large mesh spreads its checks of complete reconciliations.
+func Turns(peers int) int { return (peers + added) / checksPerRound }
 
 // Rounds returns a handler for wake-ups that calls round at most once per [Pause]. It delays a call that comes too
 // early, so that one round handles all wake-ups of this time. The first call after a quiet period is not delayed. If
