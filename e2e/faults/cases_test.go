@@ -17,7 +17,7 @@ import (
 // cases lets a site work on cases until ctx ends: four times per second, it opens a case, or does something that the state of
 // an existing case permits.
 func (l *load) cases(ctx context.Context, n *node, sites []*node) {
-	for i := 0; backoff.Sleep(ctx, 250*time.Millisecond) == nil; i++ {
+	for i := 0; backoff.Sleep(ctx, l.scaled(250*time.Millisecond)) == nil; i++ {
 		peer := federation.SiteID(sites[l.draw(len(sites))].id)
 		page, err := n.api.Cases(ctx, ask.CaseQuery{Status: ask.CasesAll})
 		if err != nil {

@@ -45,14 +45,14 @@ func (m *mesh) deciding(length time.Duration) (enough func()) {
 	wait := func() {
 		select {
 		case <-running.Done():
-		case <-time.After(max(length/rounds, shortestRound)):
+		case <-time.After(max(length/rounds, m.load.scaled(shortestRound))):
 		}
 	}
 	var wg sync.WaitGroup
 	for _, n := range m.sites {
 		isRelayed := n.exchange.Load() == federation.ExchangeHub
 		wg.Go(func() {
-			for i := 0; backoff.Sleep(running, time.Second) == nil; i++ {
+			for i := 0; backoff.Sleep(running, m.load.scaled(time.Second)) == nil; i++ {
 				if sources := m.excludedSources(n); len(sources) > 0 {
 					m.probe(ctx, n, sources[len(sources)-1-i%min(len(sources), 6)]) // a restore endangers the newest
 				}

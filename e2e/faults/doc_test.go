@@ -56,6 +56,12 @@
 // Before the random schedule, each of them occurs alone under load, and lasts until site-c has moved to the other hub and
 // exchanged alerts with it. After the schedule, site-c must return to the primary. The log shows each move.
 //
+// # With more sites
+//
+// TestSitesOfSmallAndLargeMeshLoseNoAlert and TestSixSitesWithStandbyLoseNoAlert run the random schedule in direct mode
+// with four and six such sites, and less load per site. Some of them run a build that adds 24 to its number of peers.
+// This tests the code of a large mesh, but not its load.
+//
 // # Decisions
 //
 // Each site makes each kind of decision up to 20 times. Each decision has its own source, alert or value, so that its
@@ -71,9 +77,9 @@
 //   - No table of any site contains the text of an erased note, raw log or alert. The suite does not search the
 //     streams.
 //   - All sites agree on the state of an added or withdrawn indicator. No table of another site contains a red one.
-//   - Site-d joins after two thirds of the faults. It gets the earlier alerts and entries, the indicators and the
+//   - A guest joins after two thirds of the faults. It gets the earlier alerts and entries, the indicators and the
 //     policy, and nothing that is excluded.
-//   - Site-d leaves after the faults, and the others forget it. They still exchange their alerts.
+//   - The guest leaves after the faults, and the others forget it. They still exchange their alerts.
 //
 // Each site raises an alert with an excluded source every second, and with each such source after the faults. In relay
 // mode, only the primary changes gates and policies contain mute rules, because a secondary site whose gate excludes

@@ -30,7 +30,7 @@ type attached struct {
 // evidence attaches a file to an alert or a case every two seconds until ctx ends, and opens one that another site has
 // attached.
 func (l *load) evidence(ctx context.Context, n *node) {
-	for i := 0; backoff.Sleep(ctx, 2*time.Second) == nil; i++ {
+	for i := 0; backoff.Sleep(ctx, l.scaled(2*time.Second)) == nil; i++ {
 		if sha256, err := l.attach(context.WithoutCancel(ctx), n, i%2 == 0); err == nil {
 			l.mu.Lock()
 			l.attached[n.id] = append(l.attached[n.id], attached{sha256: sha256})

@@ -174,7 +174,7 @@ func functionKilled(ctx context.Context, m *mesh, n *node, r *rand.Rand) (func()
 	go func() {
 		defer close(burst)
 		for _, s := range m.sites {
-			m.load.burst(ctx, s, 100, m.load.next)
+			m.load.burst(ctx, s, 300/len(m.sites), m.load.next)
 		}
 	}()
 	for enough := before + 50 + r.IntN(200); ; {

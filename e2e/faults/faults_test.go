@@ -22,7 +22,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
-// rate is the number of alerts per second and site.
+// rate is the number of alerts per second and site in a mesh of usualSites.
 const rate = 20
 
 // pace is the time per fault in a schedule.
@@ -142,12 +142,23 @@ func (m *mesh) raising(rate int) (enough func()) {
 
 func TestAdmittedAlertsReachPeersOnceInDirectMode(t *testing.T) {
 	t.Parallel() // the tests mostly wait
-	runDirect(t, false)
+	runDirect(t, options{})
 }
 
-func runDirect(t *testing.T, hasStandby bool) {
+// This is the smallest mesh that runs the code for all sizes: two secondary sites share a hub, and one acts as in a
+// large mesh. Heartbeats are rarer than echoes, so that both rely on the echoes of the hub.
+func TestSitesOfSmallAndLargeMeshLoseNoAlert(t *testing.T) {
+	runDirect(t, options{sites: 4, standby: true, large: []string{"site-d"}, heartbeat: 2, compare: 5})
+}
+
+func TestSixSitesWithStandbyLoseNoAlert(t *testing.T) {
+	runDirect(t, options{sites: 6, standby: true, large: []string{"site-e", "site-f"}, heartbeat: 5, compare: 15})
+}
+
+func runDirect(t *testing.T, o options) {
 	p, w := wanted(t), wishes(t)
-	m := up(t, options{programs: p, postgres: true, seed: w.seed, decisions: true, standby: hasStandby})
+	o.programs, o.postgres, o.seed, o.decisions = p, true, w.seed, true
+	m := up(t, o)
 	all := m.draw(w)
 	m.disturb(w, all, m.raising(rate))
 	m.verify(w, len(all))
@@ -187,7 +198,9 @@ func runRelayed(t *testing.T, hasStandby bool) {
 func (m *mesh) disturb(w wish, all []planned, enough func()) {
 	m.t.Helper()
 	if m.hasStandby {
-		m.proveFailover()
+		if len(m.sites) == usualSites { // it needs only three, and takes a minute
+			m.proveFailover()
+		}
 		defer m.logHubs(m.sites[2])()
 		defer m.awaitHub(m.sites[2], m.sites[0])
 	}

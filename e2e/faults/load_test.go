@@ -19,7 +19,8 @@ import (
 
 // load creates alerts and records which of them the sites have accepted.
 type load struct {
-	name string // part of every title
+	name  string // part of every title
+	sites int    // that share the load
 
 	mu       sync.Mutex
 	random   *rand.Rand
@@ -45,9 +46,16 @@ type accepted struct {
 
 func newLoad(seed uint64) *load {
 	return &load{
-		name: fmt.Sprintf("run %d", seed), random: rand.New(rand.NewPCG(seed, 1)), answered: map[string][]accepted{}, since: map[string]int{},
+		name: fmt.Sprintf("run %d", seed), sites: usualSites,
+		random: rand.New(rand.NewPCG(seed, 1)), answered: map[string][]accepted{}, since: map[string]int{},
 		noted: map[string][]string{}, notedSince: map[string]int{}, attached: map[string][]attached{}, attachedSince: map[string]int{},
 	}
+}
+
+// scaled returns the pause between two actions of a site, given that in a mesh of usualSites. It grows with the pairs
+// of sites, because each action causes work at each peer.
+func (l *load) scaled(pause time.Duration) time.Duration {
+	return pause * time.Duration(l.sites*l.sites) / (usualSites * usualSites)
 }
 
 // next returns a random alert with any severity and TLP label. About half of them are shared.
@@ -88,7 +96,7 @@ func (l *load) raise(ctx context.Context, n *node, a federation.NewAlert, times 
 
 // steadily creates alerts at a constant rate per second until ctx ends. It returns when all requests have ended.
 func (l *load) steadily(ctx context.Context, n *node, rate int) {
-	tick := time.NewTicker(time.Second / time.Duration(rate))
+	tick := time.NewTicker(l.scaled(time.Second) / time.Duration(rate))
 	defer tick.Stop()
 	slots := make(chan struct{}, 32) // limits the waiting requests while a site is down
 	var wg sync.WaitGroup
@@ -168,7 +176,7 @@ func (l *load) repeat(ctx context.Context, n *node) {
 // notes writes a note about one of the newest alerts of a site each 200 ms until ctx ends. Half of these alerts come from
 // peers.
 func (l *load) notes(ctx context.Context, n *node) {
-	for i := 0; backoff.Sleep(ctx, 200*time.Millisecond) == nil; i++ {
+	for i := 0; backoff.Sleep(ctx, l.scaled(200*time.Millisecond)) == nil; i++ {
 		alerts, err := l.newest(ctx, n)
 		if err != nil || len(alerts) == 0 {
 			continue

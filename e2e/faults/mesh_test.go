@@ -75,7 +75,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// mesh contains three sites. site-a is the primary.
+// mesh contains the sites of a test. site-a is the primary.
 type mesh struct {
 	t          *testing.T
 	dir        string
@@ -98,7 +98,27 @@ type options struct {
 	compare   int      // reconciliation interval in seconds; 0: the default
 	decisions bool     // the sites follow a policy, and have an operator and a guest
 	standby   bool     // the sites are set up with init, invite and join, and site-b is the standby
+	sites     int      // without the guest; 0: usualSites
+	heartbeat int      // interval in seconds; 0: 1
+	large     []string // sites that act as in a large mesh
 }
+
+// usualSites is the size of most meshes. A larger one has less load per site.
+const usualSites = 3
+
+// siteID returns the ID of the site with an index.
+func siteID(i int) string { return fmt.Sprintf("site-%c", 'a'+i) }
+
+// builtLarge builds the command with 24 peers added to each count, and returns its path.
+var builtLarge = sync.OnceValues(func() (string, error) {
+	p, err := built()
+	if err != nil {
+		return "", err
+	}
+	path := p.auroramesh + "-large"
+	return path, sitetest.Build(path, root, "./cmd/auroramesh",
+		"-ldflags=-w -X github.com/auroramesh/auroramesh/internal/rules/pace.addedPeers=24")
+})
 
 // up starts a mesh and waits until all links are healthy.
 func up(t *testing.T, o options) *mesh {
@@ -110,11 +130,12 @@ func up(t *testing.T, o options) *mesh {
 		t.Fatalf("cannot create %s", dir)
 	}
 	m := &mesh{t: t, dir: dir, check: o.check, load: newLoad(o.seed), expected: newExpected(), hasStandby: o.standby}
-	for _, id := range []string{"site-a", "site-b", "site-c"} {
-		m.sites = append(m.sites, m.add(o, id))
+	m.load.sites = cmp.Or(o.sites, usualSites)
+	for i := range m.load.sites {
+		m.sites = append(m.sites, m.add(o, siteID(i)))
 	}
 	if o.decisions {
-		m.guest = m.add(o, "site-d")
+		m.guest = m.add(o, siteID(len(m.sites)))
 		m.operate(o.auroramesh)
 	}
 	for _, n := range m.sites {
@@ -146,7 +167,12 @@ func (m *mesh) fatal(err error) {
 // add creates a site and migrates its database, but starts no process.
 func (m *mesh) add(o options, id string) *node {
 	m.t.Helper()
-	dir := filepath.Join(m.dir, id)
+	if slices.Contains(o.large, id) {
+		var err error
+		o.auroramesh, err = builtLarge()
+		m.fatal(err)
+	}
+	dir, heartbeat := filepath.Join(m.dir, id), cmp.Or(o.heartbeat, 1)
 	n := &node{id: id, storeDir: filepath.Join(dir, "jetstream"), dsn: "sqlite:" + filepath.Join(dir, "site.db")}
 	n.exchange.Store(federation.ExchangeDirect)
 	m.fatal(os.MkdirAll(n.storeDir, 0o700))
@@ -172,11 +198,16 @@ func (m *mesh) add(o options, id string) *node {
 	}
 	n.env = []string{
 		"FEDERATION_SITE_ID=" + id, "FEDERATION_SITE_TIER=" + string(tier),
-		"FEDERATION_HEARTBEAT_INTERVAL_SECONDS=1", "FEDERATION_DEGRADED_AFTER_SECONDS=3", "FEDERATION_DOWN_AFTER_SECONDS=6",
+		"FEDERATION_HEARTBEAT_INTERVAL_SECONDS=" + strconv.Itoa(heartbeat),
+		"FEDERATION_DEGRADED_AFTER_SECONDS=" + strconv.Itoa(3*heartbeat),
+		"FEDERATION_DOWN_AFTER_SECONDS=" + strconv.Itoa(6*heartbeat),
 		"NATS_URL=nats://" + address(n.ports.nats), "DATABASE_URL=" + n.dsn, "HTTP_LISTEN=" + address(n.ports.api),
 		"LOG_LEVEL=warn",
 		"FEDERATION_RECONCILE_INTERVAL_SECONDS=" + strconv.Itoa(cmp.Or(o.compare, 30)),
 		"FEDERATION_IDENTITY_DIR=" + filepath.Join(dir, "identity"), // outside of the data that faults change
+	}
+	if o.sites > usualSites { // saves processor time
+		n.env = append(n.env, "GOMAXPROCS=1", "GOGC=300")
 	}
 	if o.decisions {
 		n.env = append(n.env, "FEDERATION_POLICY_PUBLISHER="+publisher)
