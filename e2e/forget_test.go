@@ -57,11 +57,16 @@ func TestForgottenSiteLosesItsIndicatorsAndCases(t *testing.T) {
 		natstest.Eventually(t, "site-c is offline", func() bool { return m.status(t, i, "site-c") == federation.Offline })
 	}
 	_, err := m.api[0].AppendToCase(ctx, c.ID, ask.CaseInput{Kind: federation.EntryTakenOver})
-	if !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "sites forget site-c") {
+	if !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), ask.HowToConfirm) {
 		t.Errorf("taking over from a known site: %v", err)
 	}
 
-	command(t, "sites", "forget", "site-c", "--api-base", m.Sites[0].API)
+	for _, flag := range []string{"--dry-run", "--dry-run=false"} {
+		out := command(t, "sites", "forget", "site-c", flag, "--api-base", m.Sites[0].API)
+		if !strings.HasPrefix(out, "Forgetting site-c ends 1 indicator") {
+			t.Errorf("with %s, the command prints %s", flag, out)
+		}
+	}
 	command(t, "cases", "take-over", c.ID, "--reason", "site-c was closed", "--api-base", m.Sites[0].API)
 	command(t, "cases", "close", c.ID, "--api-base", m.Sites[0].API)
 	await(1, "site-a", true) // although site-b still knows site-c

@@ -137,7 +137,8 @@ func caseDocs() map[string]schemaDocs {
 			"follows": follows, "alert_ids": alertIDs, "site_ids": doc("Sites to invite"),
 		},
 		"CaseInput": {
-			"kind": doc("What to add. With taken_over, this site becomes the owner in place of a deleted site", oneOf([]federation.EntryKind{
+			"kind": doc("What to add. With taken_over, this site becomes the owner in place of a deleted "+
+				"site or, with confirm, of one whose link is down", oneOf([]federation.EntryKind{
 				federation.EntryNote, federation.EntryEvidence, federation.EntryCaseAlert, federation.EntryInvited,
 				federation.EntryTask, federation.EntryAlertRemoved,
 				federation.EntryOffered, federation.EntryWithdrawn, federation.EntryAccepted, federation.EntryRejected,
@@ -145,9 +146,10 @@ func caseDocs() map[string]schemaDocs {
 			})),
 			"id": doc("A new UUID that the client chose. A second request with the same ID adds no second entry",
 				length(0, 36)),
-			"text":      doc("Text of a note", length(1, federation.MaxNote)),
-			"file":      doc("Evidence: a file that was sent to POST /api/v1/files before"),
-			"confirm":   doc("Send an invitation, offer or value although the site has warned about it with the status 409"),
+			"text": doc("Text of a note", length(1, federation.MaxNote)),
+			"file": doc("Evidence: a file that was sent to POST /api/v1/files before"),
+			"confirm": doc("Send an invitation, offer, value or takeover although the site has warned about it " +
+				"with the status 409"),
 			"alert_ids": alertIDs, "site_id": doc("The invited site", pattern(siteIDForm)),
 			"task":   doc("A new task, or the new state of an existing one"),
 			"offer":  doc("The offer. All of its texts are required"),

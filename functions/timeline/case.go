@@ -213,10 +213,10 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 			return federation.Case{}, err
 		}
 	}
-	var peers []federation.SiteID
+	var links map[federation.SiteID]federation.Link
 	if in.Kind == federation.EntryTakenOver {
 		var err error
-		if peers, err = t.store.Peers(ctx, t.bus.Site().ID); err != nil {
+		if links, err = t.links(ctx); err != nil {
 			return federation.Case{}, err
 		}
 	}
@@ -237,7 +237,7 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 			if c == nil {
 				return nil, fault.New(fault.NotFound, "there is no case %q at this site", n.CaseID)
 			}
-			all, err := caseChange{t.bus.Site().ID, *c, in, alerts, peers}.entries()
+			all, err := caseChange{t.bus.Site().ID, *c, in, alerts, links}.entries()
 			if err == nil && len(all) > 0 {
 				all[0].ID, all[0].Body = request.ID, names.marked(all[0].Body)
 			}
@@ -259,6 +259,23 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 		t.announce(ctx)
 	}
 	return c, nil
+}
+
+// links returns the link to each known peer. A missing link counts as down.
+func (t timeline) links(ctx context.Context) (map[federation.SiteID]federation.Link, error) {
+	peers, err := t.store.Peers(ctx, t.bus.Site().ID)
+	if err != nil {
+		return nil, err
+	}
+	links := make(map[federation.SiteID]federation.Link, len(peers))
+	for _, peer := range peers {
+		links[peer] = federation.Link{Status: federation.Down}
+	}
+	all, err := t.store.Links(ctx)
+	for _, l := range all {
+		links[l.Peer(t.bus.Site().ID)] = l
+	}
+	return links, err
 }
 
 // checkPeers returns an error if this site does not know all of the given peers, or if the version of one of them has

@@ -15,8 +15,8 @@ type caseChange struct {
 	own    federation.SiteID
 	c      federation.Case
 	in     ask.CaseInput
-	alerts []federation.Alert  // those in the input
-	peers  []federation.SiteID // the known peers; only set for a takeover
+	alerts []federation.Alert                    // those in the input
+	links  map[federation.SiteID]federation.Link // to the known peers; only set for a takeover
 }
 
 // entries returns the new entries, or a Conflict error if the present state of the case does not permit them. There are
@@ -137,15 +137,18 @@ func (w caseChange) offer() (any, error) {
 	return o, nil
 }
 
-// takeOver returns the body of the entry that makes this site the owner in place of a removed one.
+// takeOver returns the body of the entry that makes this site the owner in place of a removed or unreachable one.
 func (w caseChange) takeOver() (any, error) {
-	switch {
+	switch link, isKnown := w.links[w.c.Owner]; {
 	case w.c.Owner == w.own:
 		return nil, fault.New(fault.Conflict, "%s owns the case already", w.own)
-	case slices.Contains(w.peers, w.c.Owner):
+	case isKnown && link.Status != federation.Down:
 		return nil, fault.New(fault.Conflict,
-			"%[1]s owns the case and is a site of the mesh: ask it for an offer, or run \"auroramesh sites forget %[1]s\" "+
-				"if it never returns", w.c.Owner)
+			"%s owns the case, and the link to it is %s, not down: ask it for an offer", w.c.Owner, link.Status)
+	case isKnown && !w.in.Confirm:
+		return nil, fault.New(fault.Conflict,
+			"%s owns the case and is unreachable, but its analysts may still work on it: to take the case over, %s",
+			w.c.Owner, ask.HowToConfirm)
 	}
 	return federation.TakeOverBody{From: w.c.Owner, Term: w.c.Term, Reason: strings.TrimSpace(w.in.Reason)}, nil
 }

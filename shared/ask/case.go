@@ -115,7 +115,8 @@ type CaseInput struct {
 	Offer  *federation.OfferBody    `json:"offer,omitempty"`     // without Term, which this site adds
 	Change *federation.ChangedBody  `json:"change,omitempty"`    // without Term, which this site adds
 	Reason string                   `json:"reason,omitempty"`    // of a withdrawal, an answer or a takeover
-	// Confirm permits an invitation, offer or value that was rejected with a message that ends with [HowToConfirm].
+	// Confirm permits an invitation, offer, value or takeover that was rejected with a message that ends with
+	// [HowToConfirm].
 	Confirm bool `json:"confirm,omitempty"`
 	// Previous has the values that the person has seen. A change fails with a Conflict error if it would replace another
 	// value, or close alerts with another verdict. Fields that are nil are not checked.

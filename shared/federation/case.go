@@ -121,10 +121,10 @@ type AnswerBody struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// TakeOverBody is the body of an [EntryTakenOver]. A participating site becomes the owner of a case whose owner was
-// removed from the mesh.
+// TakeOverBody is the body of an [EntryTakenOver]. A participating site becomes the owner of a case whose owner is
+// unreachable, or was removed from the mesh.
 type TakeOverBody struct {
-	From   SiteID `json:"from"`           // the removed owner
+	From   SiteID `json:"from"`           // the replaced owner
 	Term   string `json:"term,omitempty"` // the term of that owner: see [Case.Term]
 	Reason string `json:"reason,omitempty"`
 }

@@ -25,8 +25,9 @@ type casePage struct {
 	federation.Case
 	IsOwner   bool   // whether this site owns the case
 	OwnerName string // empty: this site
-	// MayTakeOver is whether the owner was removed from the mesh, and the person can make this site the owner.
+	// MayTakeOver is whether the owner is down or was removed, and the person can make this site the owner.
 	MayTakeOver bool
+	IsOwnerDown bool
 	Others      string // names of the other sites
 	Handover    *handover
 	Entries     []entryRow
@@ -134,7 +135,8 @@ func (k *Console) newCasePage(r *http.Request) (casePage, error) {
 		NoteID: uuid.NewString(), TaskID: uuid.NewString()}
 	if !p.IsOwner {
 		p.OwnerName = sites.name(c.Owner)
-		p.MayTakeOver = mayWrite && sites.isRemoved(c.Owner)
+		p.IsOwnerDown = slices.Contains(sites.down, c.Owner)
+		p.MayTakeOver = mayWrite && (sites.isRemoved(c.Owner) || p.IsOwnerDown && !c.Closed)
 	}
 	for _, t := range c.Tasks {
 		p.Tasks = append(p.Tasks, taskRow{t, c.ID, p.Me, mayWrite && !c.Closed})

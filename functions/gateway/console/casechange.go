@@ -79,6 +79,8 @@ func (k *Console) caseInput(r *http.Request) (input ask.CaseInput, done string, 
 		input.Alerts, done = selectedIDs(r.PostForm), string(input.Kind)
 	case federation.EntryChanged:
 		input.Change, input.Reason, done = &federation.ChangedBody{Closed: new(false)}, "", "reopened"
+	case federation.EntryTakenOver:
+		input.Confirm, done = r.PostForm.Has("confirm"), string(input.Kind)
 	case "value_removed":
 		input.Kind, done = federation.EntryNote, string(input.Kind)
 		input.RemoveValues = []federation.CaseValue{{Type: r.PostForm.Get("type"), Value: r.PostForm.Get("value")}}

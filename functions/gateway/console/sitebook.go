@@ -18,6 +18,7 @@ type siteBook struct {
 	own   federation.SiteID
 	names map[federation.SiteID]string
 	away  map[federation.SiteID]*time.Time // the last heartbeat of each site whose link is down
+	down  []federation.SiteID              // like away, without the links that only the peer reports as down
 	// unread contains the peers that can work on cases, with the entries that they have not received yet. It is nil if
 	// this is not known.
 	unread map[federation.SiteID][]string
@@ -41,6 +42,9 @@ func (k *Console) siteBook(r *http.Request) siteBook {
 	for _, l := range meshmap.Links(t) {
 		if l.Status() == federation.Down {
 			b.away[l.Peer.ID] = l.LastHeartbeatAt
+		}
+		if l.Link.Status == federation.Down {
+			b.down = append(b.down, l.Peer.ID)
 		}
 	}
 	return b

@@ -41,7 +41,8 @@ func (k *Console) guideCases() []guideSection {
 			Withdrawn: o.withdrawn, Person: "Ana", Verified: true, At: guideTime, OfferBody: guideOffer(o.to)}
 		offers = append(offers, part(o.name, "case", "handover", k.newHandover(offered, sites, true)))
 	}
-	offers = append(offers, part("owner removed", "case", "take-over", casePage{Case: c, OwnerName: "site-09"}))
+	offers = append(offers, part("owner removed", "case", "take-over", casePage{Case: c, OwnerName: "site-09"}),
+		part("owner unreachable", "case", "owner-down", casePage{Case: c, OwnerName: "Site 2"}))
 	alerts := []caseAlertRow{}
 	for _, a := range c.Alerts {
 		alerts = append(alerts, caseAlertRow{CaseAlert: a, CaseID: c.ID, MayCopy: a.Origin == own && a.Copy == nil})

@@ -41,7 +41,7 @@ type Command struct {
 	Accept      acceptCmd      `cmd:"" help:"Accept a case that another site offers."`
 	Reject      rejectCmd      `cmd:"" help:"Reject a case that another site offers."`
 	Withdraw    withdrawCmd    `cmd:"" help:"Withdraw an offer."`
-	TakeOver    takeOverCmd    `cmd:"" help:"Become the owner of a case whose owner was removed from the mesh."`
+	TakeOver    takeOverCmd    `cmd:"" help:"Become the owner of a case whose owner is down or was removed."`
 	Export      exportCmd      `cmd:"" help:"Save a case with its evidence, so that others can check it."`
 	Verify      verifyCmd      `cmd:"" help:"Check the signatures and files of an export, without a site."`
 }

@@ -159,19 +159,23 @@ func (c *withdrawCmd) Run(ctx context.Context, env *program.Env) error {
 type takeOverCmd struct {
 	caseFlags
 	Reason string `placeholder:"TEXT" help:"Reason, for the timeline."`
+	Yes    bool   `short:"y" help:"Take the case over although its owner may still work on it."`
 }
 
 func (*takeOverCmd) Help() string {
-	return `Run "auroramesh sites forget" for the lost owner first. If several sites take over the
-same case, all sites agree on one of them.
+	return `The link to the owner must be down. The owner may only be cut off and still work on the case,
+so the command needs --yes, unless the owner was removed with "auroramesh sites forget".
+
+If the owner returns, it becomes a participant. If several sites take over the same case, all
+sites agree on one of them.
 
 Example:
-  auroramesh cases take-over 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f --reason "site-a was closed"`
+  auroramesh cases take-over 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f --yes --reason "site-a is offline"`
 }
 
 // Run takes over a case.
 func (c *takeOverCmd) Run(ctx context.Context, env *program.Env) error {
-	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryTakenOver, Reason: c.Reason},
+	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryTakenOver, Reason: c.Reason, Confirm: c.Yes},
 		func(changed federation.Case) string {
 			return fmt.Sprintf("%s owns the case %q.", changed.Owner, changed.Title)
 		})

@@ -50,7 +50,8 @@ func (*listCmd) Run(ctx context.Context, env *program.Env, c *Command) error {
 }
 
 type forgetCmd struct {
-	Site string `arg:"" predict:"site" help:"ID of the site."`
+	Site   string `arg:"" predict:"site" help:"ID of the site."`
+	DryRun bool   `help:"Only print how many indicators would end."`
 }
 
 func (*forgetCmd) Help() string {
@@ -58,13 +59,15 @@ func (*forgetCmd) Help() string {
 alerts of the site, its sharing gates and its pinned key stay. Run the command at each
 site that knows the removed one.
 
-The indicators of the site end here. To continue or close its cases, list them with
-"auroramesh cases --owner SITE", and run "auroramesh cases take-over" at one site.
+The indicators of the site end here, and leave the block lists. The command first prints their
+number on standard error. "auroramesh cases take-over" continues the cases of a site that is
+down, and does not need this command.
 
 A site that still sends heartbeats appears again. Revoke its certificate first:
 auroramesh authority revoke.
 
-Example:
+Examples:
+  auroramesh sites forget site-b --dry-run
   auroramesh sites forget site-b`
 }
 
@@ -76,6 +79,14 @@ func (f *forgetCmd) Run(ctx context.Context, env *program.Env, c *Command) error
 	}
 	client, err := c.Client(env)
 	if err != nil {
+		return err
+	}
+	// The count is optional, because an API key may permit the deletion but not the list.
+	active, err := client.Indicators(ctx, federation.IndicatorQuery{Site: of.Site, Page: ask.Page{Limit: 1}})
+	if err == nil && (active.Total > 0 || f.DryRun) {
+		fmt.Fprintln(env.Err, endingIndicators(of.Site, active.Total))
+	}
+	if f.DryRun {
 		return err
 	}
 	was, err := client.ForgetSite(ctx, of.Site)
@@ -100,4 +111,15 @@ func (f *forgetCmd) Run(ctx context.Context, env *program.Env, c *Command) error
 		"It was %s. If it still sends heartbeats, it appears again until you disconnect it at the "+
 			"primary:\n  auroramesh authority revoke %s\n", output.Plain(string(was.Status)), name)
 	return err
+}
+
+// endingIndicators returns the warning that forgetting a site ends its n active indicators.
+func endingIndicators(site federation.SiteID, n int) string {
+	switch n {
+	case 0:
+		return fmt.Sprintf("Forgetting %s ends no indicators at this site.", site)
+	case 1:
+		return fmt.Sprintf("Forgetting %s ends 1 indicator at this site, and removes it from the block lists.", site)
+	}
+	return fmt.Sprintf("Forgetting %s ends %d indicators at this site, and removes them from the block lists.", site, n)
 }
