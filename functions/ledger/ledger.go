@@ -97,6 +97,8 @@ type snapshot struct {
 	relayedSeverities []federation.Severity
 	// down contains the peers whose link is down. A request to them would only wait for its timeout.
 	down map[federation.SiteID]bool
+	// lastHeard contains the last heartbeat of each peer whose link is not healthy.
+	lastHeard map[federation.SiteID]*time.Time
 	// reconciliations are the last results by peer and direction.
 	reconciliations map[store.PeerDirection]federation.Reconciliation
 }
@@ -129,8 +131,11 @@ func (l ledger) readSnapshot(ctx context.Context, earlier *alertStream) (s snaps
 		s.relayedSeverities = gates.Default.Severities()
 	}
 	links, err := l.store.Links(ctx)
-	s.down = map[federation.SiteID]bool{}
+	s.down, s.lastHeard = map[federation.SiteID]bool{}, map[federation.SiteID]*time.Time{}
 	for _, link := range links {
+		if link.Status != federation.Healthy {
+			s.lastHeard[link.Peer(l.bus.Site().ID)] = link.LastHeartbeatAt
+		}
 		if link.Status == federation.Down {
 			s.down[link.Peer(l.bus.Site().ID)] = true
 		}
@@ -168,6 +173,9 @@ func (l ledger) deliveries(ctx context.Context, _ ask.None) (federation.Deliveri
 				rows[2*i+1] = s.relayedInbound(p, stored[p], primaryReachable)
 			} else {
 				rows[2*i+1] = l.directInbound(ctx, s, p, stored[p])
+			}
+			if in := &rows[2*i+1]; s.down[p] || !in.Reachable {
+				in.UnreachableSince = s.lastHeard[p]
 			}
 		})
 	}

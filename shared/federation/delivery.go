@@ -26,6 +26,9 @@ type Delivery struct {
 	// Reachable reports whether JetStream answered. In direct mode the origin is asked, in relay mode the primary.
 	// Reachable can be false only for inbound deliveries.
 	Reachable bool `json:"reachable"`
+	// UnreachableSince is the time of the last heartbeat of the peer, for an inbound delivery whose link is down, or
+	// degraded and not Reachable. The figures then omit the last alerts of the peer, unless a hub has forwarded them.
+	UnreachableSince *time.Time `json:"unreachable_since,omitempty"`
 	// Detail explains why figures are missing.
 	Detail string `json:"detail,omitempty"`
 	// Shared counts the messages in the origin's stream that the peer's gate admits. Each version of an alert is one

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/mesh/roster"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -19,7 +20,47 @@ func checkRoster(ctx context.Context, p *probe) []Finding {
 	if err != nil {
 		return unreadable("the sites", err)
 	}
-	return slices.Concat(connectedRevoked(ctx, p), withoutFailover(p, sites), unappliedRoster(ctx, p))
+	return slices.Concat(connectedRevoked(ctx, p), withoutFailover(p, sites), unappliedRoster(ctx, p),
+		noteUnpinned(ctx, p))
+}
+
+// noteUnpinned adds notes about the sites in the roster whose key is not pinned here. This is no finding, because such
+// a site may just not have started yet.
+func noteUnpinned(ctx context.Context, p *probe) []Finding {
+	stored, _, err := p.store.SignedRoster(ctx)
+	if err != nil {
+		return nil // unappliedRoster reports it
+	}
+	r, err := enrol.Dir(filepath.Dir(enrol.CAFile(p.Settings))).Roster(stored)
+	if err != nil {
+		return nil // only a process with the files can verify the roster
+	}
+	peers := joinedPeers(r.Content, p.bus.Site().ID)
+	pinned, err := p.store.TrustedKeysOf(ctx, peers)
+	if err != nil {
+		return unreadable("the pinned keys", err)
+	}
+	for _, site := range peers {
+		if pinned[site] == "" {
+			p.notes = append(p.notes,
+				fmt.Sprintf("%s has no pinned key here, so this site accepts nothing that others forward from it", site),
+				"  Its first heartbeat pins the key. If it is lost, read its KEY with auroramesh peer-key at the primary,",
+				fmt.Sprintf("  or at another site that knew it, and run here: auroramesh peer-key pin %s KEY", site))
+		}
+	}
+	return nil
+}
+
+// joinedPeers returns the primary and the sites that have joined and are not revoked, without the site own, in order.
+func joinedPeers(r roster.Content, own federation.SiteID) []federation.SiteID {
+	all := []federation.SiteID{r.Primary}
+	for id, e := range r.Sites {
+		if e.Joined && e.RevokedAt == nil {
+			all = append(all, federation.SiteID(id))
+		}
+	}
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(id federation.SiteID) bool { return id == "" || id == own })
 }
 
 // connectedRevoked reports the revoked sites that a hub still accepts.

@@ -14,6 +14,7 @@ import (
 
 type deliveriesPage struct {
 	Summary       string
+	HasUnknown    bool // whether a peer is unreachable, so that its last alerts are unknown
 	Deliveries    []deliveryRow
 	Left          int // number of deliveries that are not shown
 	Backlog       federation.Backlog
@@ -50,7 +51,7 @@ func newDeliveryRow(d federation.Delivery, m mesh) deliveryRow {
 		}
 	}
 	row := deliveryRow{Peer: d.Peer, From: m.Own.Name, To: peer, Shared: "–", Stored: "–", Rejected: "–", NotShared: "–",
-		Backlog: "unknown", Unreachable: !d.Reachable, Reconciled: reconciled(d.Reconciliation, m.now)}
+		Backlog: "unknown", Unreachable: isUnreachable(d), Reconciled: reconciled(d.Reconciliation, m.now)}
 	if d.Direction == federation.Inbound {
 		row.From, row.To = row.To, row.From
 	}
@@ -84,9 +85,15 @@ func newDeliveryRow(d federation.Delivery, m mesh) deliveryRow {
 	}
 	if r := d.Reconciliation; r != nil {
 		row.Missing = r.Lost+r.Duplicated+r.Extra > 0
+		if row.Unreachable {
+			row.Reconciled += laterUnknown
+		}
 	}
 	return row
 }
+
+// isUnreachable reports whether the origin of a delivery is unreachable, or the primary that forwards its alerts.
+func isUnreachable(d federation.Delivery) bool { return !d.Reachable || d.UnreachableSince != nil }
 
 func (k *Console) showDeliveries(w http.ResponseWriter, r *http.Request) {
 	const title = "Deliveries"
@@ -133,7 +140,7 @@ func newDeliveriesPage(d federation.Deliveries, m mesh) deliveriesPage {
 		if d.Reconciliation != nil {
 			missing += d.Reconciliation.Lost
 		}
-		if !d.Reachable {
+		if isUnreachable(d) {
 			unreachable++
 		}
 	}
@@ -144,6 +151,9 @@ func newDeliveriesPage(d federation.Deliveries, m mesh) deliveriesPage {
 		return p
 	}
 	parts := []string{"No alert is missing"}
+	if p.HasUnknown = unreachable > 0; p.HasUnknown {
+		parts[0] = "No alert was missing at the last reconciliation"
+	}
 	if missing > 0 {
 		parts[0] = plural(missing, "alert") + " missing at the last reconciliation"
 	}

@@ -149,8 +149,14 @@ func (m mesh) row(l meshmap.Link) linkRow {
 		r.Critical = count(m.Open.Of(l.Peer.ID).Critical)
 	}
 	r.Reconciled = reconciled(d.Reconciliation, m.now)
+	if l.Status() == federation.Down && d.Reconciliation != nil {
+		r.Reconciled += laterUnknown
+	}
 	return r
 }
+
+// laterUnknown follows the result of a reconciliation with a site that is unreachable.
+const laterUnknown = "; later alerts unknown"
 
 // reconciled returns the time and the result of a reconciliation, for example "15:25, none missing".
 func reconciled(r *federation.Reconciliation, now time.Time) string {

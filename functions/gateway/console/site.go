@@ -26,6 +26,7 @@ type sitePage struct {
 	Alerts    []wallAlert
 	NoAlerts  string // why there is no list of alerts
 	Link      *linkRow
+	IsDown    bool // whether the link is down
 	Functions []functionRow
 	Failed    string
 	Waited    time.Duration
@@ -84,6 +85,7 @@ func newSitePage(m mesh, s federation.Site) sitePage {
 	for _, l := range m.Links {
 		if l.Peer.ID == s.ID {
 			row := m.row(l)
+			p.IsDown = l.Status() == federation.Down
 			p.Link, p.Heard, p.Status, p.Class = &row, m.heard(l), "Link "+strings.ToLower(row.State[:1])+row.State[1:],
 				stateClasses[l.Status()]
 		}

@@ -89,8 +89,23 @@ func deliveriesTable(w io.Writer, all federation.Deliveries) error {
 	if err := t.Print(w); err != nil {
 		return err
 	}
+	writeUnknown(output.Remarks(w), all.Deliveries)
 	_, err := fmt.Fprintf(w, "\nBacklog: %s\n", formatBacklog(all.Backlog))
 	return err
+}
+
+// writeUnknown names the unreachable peers, for which "lost 0" does not mean that this site has all alerts.
+func writeUnknown(w io.Writer, all []federation.Delivery) {
+	var peers strings.Builder
+	for _, d := range all {
+		if at := d.UnreachableSince; at != nil {
+			fmt.Fprintf(&peers, "%s is unreachable since %s.\n", output.Plain(string(d.Peer)), output.Stamp(at))
+		}
+	}
+	if peers.Len() > 0 {
+		fmt.Fprintf(w, "\n%sThe last alerts of an unreachable site are unknown here, unless the primary or the\n"+
+			"standby received them. RECONCILED holds only up to its time.\n", &peers)
+	}
 }
 
 // formatRoute returns whether the alerts of a delivery go directly to their receiver, or which site forwards them.
