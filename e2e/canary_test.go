@@ -21,6 +21,7 @@ import (
 	"github.com/nats-io/nats.go/micro"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -268,6 +269,11 @@ func (c *canaries) askForEverything(t *testing.T) {
 		federation.Share(alert("forged", federation.High).Alert(c.alerts[0], now), c.Sites[holder].ID()),
 	}}))(t)
 	must(asPeer(t, bus, ask.LogEntries, ask.EntriesRequest{Forwarded: true}))(t)
+	reader := must(c.database(t, holder).AsReader(t.Context()))(t)
+	for site := range reader.Sites {
+		reader.Sites[site] = audience.Progress{}
+	}
+	must(asPeer(t, bus, ask.LogEntries, ask.EntriesRequest{Reader: &reader}))(t)
 	must(asPeer(t, bus, ask.PeerSearch, ask.PeerSearchQuery{Value: "common-host"}))(t)
 	must(asPeer(t, bus, ask.PeerFunctions, ask.None{}))(t)
 	for _, sum := range c.files {

@@ -68,7 +68,7 @@ func restoreRestrictions(t *testing.T, in *installation) {
 		natstest.Eventually(t, "the peers have tokens", func() bool {
 			db, _ := connect(t, m.Sites[1].Settings.DatabaseURL)
 			defer closeOrFail(t, db)
-			newest := cells(t, db, "SELECT max(number) FROM restrictions")[0]
+			newest := cells(t, db, "SELECT max(number) FROM restrictions WHERE key NOT LIKE 'audience%'")[0]
 			return len(m.tablesWith(t, 0, newest)) > 0 && len(m.tablesWith(t, 2, newest)) > 0
 		})
 	})

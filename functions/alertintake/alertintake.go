@@ -17,6 +17,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/internal/eventwake"
 	"github.com/auroramesh/auroramesh/functions/internal/owncall"
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -162,7 +163,7 @@ func (i intake) prepare(request ask.RaiseRequest) (store.NewRecord, error) {
 // share returns the function that creates the messages for the peers. trace is the trace context of the request.
 func (i intake) share(trace string) store.ShareFunc {
 	return func(gates federation.Gates, alert federation.Alert) ([]store.Outgoing, error) {
-		return i.newOutboxMessages(gates, gates.Routes(alert), trace)
+		return i.newOutboxMessages(gates, alert, trace)
 	}
 }
 
@@ -276,11 +277,11 @@ func (i intake) update(ctx context.Context, u ask.AlertUpdate) (federation.Alert
 			if err := i.checkSize(after); err != nil {
 				return nil, err
 			}
-			var routes []federation.Route
+			var messages []store.Outgoing
+			var err error
 			if after.Version != before.Version { // otherwise the change does not concern the peers
-				routes = gates.Routes(after)
+				messages, err = i.newOutboxMessages(gates, after, "")
 			}
-			messages, err := i.newOutboxMessages(gates, routes, "")
 			event := federation.Event{Kind: federation.AlertUpdated, At: after.UpdatedAt, Alert: &after}
 			return append(messages, store.EventMessage(i.bus.Site().ID, event, after.ID)), err
 		})
@@ -312,10 +313,10 @@ func (i intake) updateAll(ctx context.Context, u ask.AlertsUpdate) (ask.AlertsUp
 }
 
 // newOutboxMessages returns the message for each route on which an alert leaves this site.
-func (i intake) newOutboxMessages(gates federation.Gates, routes []federation.Route,
+func (i intake) newOutboxMessages(gates federation.Gates, alert federation.Alert,
 	trace string) (messages []store.Outgoing, err error) {
-	for _, route := range routes {
-		m, err := newOutboxMessage(i.bus.Site(), gates, route)
+	for _, route := range gates.Routes(alert) {
+		m, err := newOutboxMessage(i.bus.Site(), gates, route, audience.Of(gates, alert, route.Peer))
 		if err != nil {
 			return nil, err
 		}
@@ -327,10 +328,11 @@ func (i intake) newOutboxMessages(gates federation.Gates, routes []federation.Ro
 
 // newOutboxMessage returns the message for one route. In relay mode, a message for all peers permits the primary to
 // forward the alert.
-func newOutboxMessage(site federation.Identity, gates federation.Gates,
-	route federation.Route) (store.Outgoing, error) {
+func newOutboxMessage(site federation.Identity, gates federation.Gates, route federation.Route,
+	admitted *federation.AlertAudience) (store.Outgoing, error) {
 	alert := route.Alert
 	shared := federation.Share(alert, site)
+	shared.Audience = admitted
 	if route.Peer == "" && site.Exchange == federation.ExchangeHub && site.Tier == federation.Secondary {
 		shared.Relay = gates.Relay(alert)
 	}

@@ -9,12 +9,14 @@ type tables struct {
 	store.AlertTables
 	store.DeliveryTables
 	store.PolicyTables
+	store.AudienceTables
 	store.IntakeTables
 	store.RecoveryTables
 }
 
 func tablesOf(st *store.Store) tables {
 	return tables{
-		st.Database, st.MeshTables, st.AlertTables, st.DeliveryTables, st.PolicyTables, st.IntakeTables, st.RecoveryTables,
+		st.Database, st.MeshTables, st.AlertTables, st.DeliveryTables, st.PolicyTables, st.AudienceTables,
+		st.IntakeTables, st.RecoveryTables,
 	}
 }

@@ -107,15 +107,11 @@ func (h heartbeat) beat(ctx context.Context) error {
 		return nil
 	}
 	g := h.newGossip(site, now)
-	position, err := h.store.LogPosition(ctx)
-	if err != nil {
-		return err
-	}
 	roster, err := h.store.RosterState(ctx)
 	if err != nil {
 		return err
 	}
-	g.LogPosition, g.Roster = &position, &roster
+	g.Roster = &roster
 	routes, err := h.store.Routes(ctx, own)
 	if err != nil {
 		return err
@@ -129,6 +125,14 @@ func (h heartbeat) beat(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := h.store.StateAudiences(ctx, own.ID, gates, routes.Sites, now, h.bus.SignEntry); err != nil {
+		return err
+	}
+	position, err := h.store.LogPosition(ctx)
+	if err != nil {
+		return err
+	}
+	g.LogPosition = &position
 	if g.Policy, err = h.policy(ctx, gates); err != nil {
 		return err
 	}

@@ -8,8 +8,9 @@ type tables struct {
 	store.LogTables
 	store.DeliveryTables
 	store.PolicyTables
+	store.AudienceTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.MeshTables, st.LogTables, st.DeliveryTables, st.PolicyTables}
+	return tables{st.MeshTables, st.LogTables, st.DeliveryTables, st.PolicyTables, st.AudienceTables}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -42,8 +43,9 @@ func (r reconciler) askingPeer(ctx context.Context) (federation.SiteID, error) {
 
 // receiver is the peer that sent the request, with the gate and the route of this site's alerts to it.
 type receiver struct {
-	peer federation.SiteID
-	gate federation.Gate
+	peer  federation.SiteID
+	gate  federation.Gate
+	gates federation.Gates // of all peers
 	// pullers are the sites that pull the alerts for this peer from this site: the peer itself or, in relay mode, the
 	// primary. During the switch to relay mode, both do.
 	pullers      []federation.SiteID
@@ -60,7 +62,7 @@ func (r reconciler) askingReceiver(ctx context.Context) (receiver, error) {
 	if err != nil {
 		return receiver{}, err
 	}
-	to := receiver{peer: peer, gate: gates.For(peer), pullers: []federation.SiteID{peer}}
+	to := receiver{peer: peer, gate: gates.For(peer), gates: gates, pullers: []federation.SiteID{peer}}
 	to.mayBeRelayed = gates.AllowRelay(peer) // a new gate can end relay mode for the peer
 	return to, nil
 }
@@ -344,12 +346,15 @@ func (r reconciler) resend(ctx context.Context, q ask.AlertIDs) (ask.Resent, err
 // resentMessage returns the message that sends an alert to one peer again. It returns false if the alert must not be
 // shared with this peer. This check is necessary, because a peer can request any ID.
 func (r reconciler) resentMessage(to receiver, a federation.Alert, at time.Time) (store.Outgoing, bool, error) {
+	admitted := audience.Of(to.gates, a, to.peer)
 	a, d := federation.PeerAudience(to.gate).Version(a)
 	if !d.Admitted || a.SharedSeverity == "" || a.CreatedAt.Before(r.backfillStart()) {
 		return store.Outgoing{}, false, nil
 	}
 	site := r.bus.Site()
-	payload, err := federation.Marshal(federation.Share(a, site))
+	shared := federation.Share(a, site)
+	shared.Audience = admitted
+	payload, err := federation.Marshal(shared)
 	if err != nil {
 		return store.Outgoing{}, false, fmt.Errorf("encoding a shared alert: %w", err)
 	}

@@ -10,12 +10,13 @@ type tables struct {
 	store.AlertTables
 	store.DeliveryTables
 	store.PolicyTables
+	store.AudienceTables
 	store.IntakeTables
 }
 
 func tablesOf(st *store.Store) tables {
 	return tables{
 		st.RestrictionTables, st.OutboxTables, st.MeshTables, st.AlertTables, st.DeliveryTables, st.PolicyTables,
-		st.IntakeTables,
+		st.AudienceTables, st.IntakeTables,
 	}
 }

@@ -172,6 +172,9 @@ func (s sharing) change(ctx context.Context, g ask.GateOf, save func() error) (a
 	if err := save(); err != nil {
 		return ask.PeerGate{}, err
 	}
+	if err := s.compareGates(ctx); err != nil {
+		return ask.PeerGate{}, err
+	}
 	_ = s.copyRestrictions(ctx)                               // the schedule repeats it, and reports the error
 	if g.Direction == federation.Outbound && !s.gate.Closed { // without federation, the peers have no consumers
 		if _, err := function.Ask(ctx, s.bus, own, ask.AdmitPeers, ask.None{}); err != nil {
@@ -193,4 +196,14 @@ func (s sharing) change(ctx context.Context, g ask.GateOf, save func() error) (a
 	outbound := s.gate
 	outbound.MinSeverity = all.Default.MinSeverity
 	return peerGate(outbound, g, false, nil), nil // the gate of an unknown peer was reset
+}
+
+// compareGates records whether an outbound gate has become stricter. Each heartbeat does so too, but would miss a gate
+// that changes twice in between.
+func (s sharing) compareGates(ctx context.Context) error {
+	gates, err := s.store.Gates(ctx, s.bus.Site().ID, federation.Outbound, s.gate)
+	if err == nil && gates.Rules > 0 {
+		_, err = s.store.CompareGates(ctx, gates, s.now())
+	}
+	return err
 }

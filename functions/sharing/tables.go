@@ -8,9 +8,12 @@ type tables struct {
 	store.MeshTables
 	store.MuteTables
 	store.PolicyTables
+	store.AudienceTables
 	store.ListTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.RestrictionTables, st.MeshTables, st.MuteTables, st.PolicyTables, st.ListTables}
+	return tables{
+		st.RestrictionTables, st.MeshTables, st.MuteTables, st.PolicyTables, st.AudienceTables, st.ListTables,
+	}
 }

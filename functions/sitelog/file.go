@@ -53,7 +53,7 @@ func (l siteLog) fetchChunk(ctx context.Context, q ask.FileChunkQuery) (ask.File
 }
 
 // answerFile returns a part of a file to a peer that may have an entry that names the file. If the file is missing
-// here, it is fetched from another site: only the origin of an alert may give the evidence of other sites to the peers.
+// here, it is fetched from another site, because peers get the evidence of other sites from the origin of its alert.
 func (l siteLog) answerFile(ctx context.Context, q ask.PeerFileQuery) (ask.FileData, error) {
 	own, peer := l.bus.Site().ID, subject.ReconcilePeer(function.SubjectOf(ctx))
 	gates, err := l.store.Gates(ctx, own, federation.Outbound, l.gate)
@@ -65,6 +65,12 @@ func (l siteLog) answerFile(ctx context.Context, q ask.PeerFileQuery) (ask.FileD
 		if may, err = l.store.MayShareFile(ctx, own, peer, gates.For(peer), q.SHA256); err != nil {
 			return ask.FileData{}, err
 		}
+	}
+	if !may {
+		if may, err = l.forwardsFile(ctx, peer, q.SHA256); err != nil {
+			return ask.FileData{}, err
+		}
+		q.OnlyStored = true // the peer asks the other sites of the audience itself
 	}
 	if !may {
 		return ask.FileData{}, fault.New(fault.NotFound, "%s has no file %s for %s", own, q.SHA256, peer)

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/peerclose"
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -56,8 +58,8 @@ type Config struct {
 func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	l := siteLog{gate: c.Gate, maxFileBytes: c.MaxFileBytes, store: tablesOf(st), bus: bus, log: log, now: now,
-		transfers: newTransfers(),
-		closing:   peerclose.Rule{Setting: c.PeersMayClose, IsDefault: c.PeersMayCloseIsDefault, Migrations: st.Migrations},
+		transfers: newTransfers(), catchUp: new(catchUp), unpinned: new(sync.Map),
+		closing: peerclose.Rule{Setting: c.PeersMayClose, IsDefault: c.PeersMayCloseIsDefault, Migrations: st.Migrations},
 		rejected: prometheus.NewCounter(prometheus.CounterOpts{Name: "aurora_log_entries_rejected_total",
 			Help: "Entries of the site log that a peer sent without permission."}),
 		received: prometheus.NewCounter(prometheus.CounterOpts{Name: "aurora_log_entries_received_total",
@@ -94,6 +96,8 @@ type siteLog struct {
 	bus                *function.Bus
 	rejected, received prometheus.Counter
 	transfers          *transfers
+	catchUp            *catchUp
+	unpinned           *sync.Map // by peer, the sites without a pinned key that were last logged
 	log                *slog.Logger
 	now                func() time.Time
 }
@@ -110,23 +114,43 @@ func (l siteLog) answer(ctx context.Context, q ask.EntriesRequest) (ask.EntriesR
 	}
 	var unsigned error
 	sign := func(e *federation.Entry) { unsigned = errors.Join(unsigned, l.bus.SignEntry(e)) }
-	page, err := l.store.EntriesFor(ctx, own, peer, store.EntriesRequest(q), gates.For(peer), l.now(), maxPage, sign)
+	request := store.EntriesRequest{
+		After: q.After, Recovery: q.Recovery, Forwarded: q.Forwarded, Reader: q.Reader, IsCaughtUp: l.catchUp.isDone(),
+	}
+	page, err := l.store.EntriesFor(ctx, own, peer, request, gates.For(peer), l.now(), maxPage, sign)
 	for i, e := range page.Entries {
 		if l.hasOldKey(e) { // the peer may never have known that key, and could not forward the entry
 			sign(&page.Entries[i])
 		}
 	}
-	return ask.EntriesReply{Entries: page.Entries, Upto: page.Upto, More: page.More}, errors.Join(err, unsigned)
+	if page.HasDeferred { // another replica may have offered the entries
+		_, err = l.isCaughtUp(ctx)
+	}
+	return ask.EntriesReply{
+		Entries: page.Entries, Upto: page.Upto, More: page.More, Statements: page.Statements, Unpinned: page.Unpinned,
+	}, errors.Join(err, unsigned)
 }
 
 func (l siteLog) readers(ctx context.Context, q ask.LogReadersQuery) (ask.List[federation.LogReader], error) {
-	readers, err := l.store.LogReaders(ctx, l.bus.Site().ID, q.CaseID)
+	readers, err := l.readersOf(ctx, q)
 	return ask.List[federation.LogReader]{Items: readers, Total: len(readers)}, err
+}
+
+func (l siteLog) readersOf(ctx context.Context, q ask.LogReadersQuery) ([]federation.LogReader, error) {
+	own := l.bus.Site().ID
+	if q.AlertID == "" {
+		return l.store.LogReaders(ctx, own, q.CaseID)
+	}
+	gates, err := l.store.Gates(ctx, own, federation.Outbound, l.gate)
+	if err != nil {
+		return nil, err
+	}
+	return l.store.AlertReaders(ctx, own, q.AlertID, gates)
 }
 
 // exchange announces new entries of this site to the peers, and reads the logs of peers that have announced theirs.
 func (l siteLog) exchange(ctx context.Context) error {
-	return errors.Join(l.announce(ctx), l.readAll(ctx))
+	return errors.Join(l.forward(ctx), l.announce(ctx), l.readAll(ctx))
 }
 
 func (l siteLog) announce(ctx context.Context) error {
@@ -154,7 +178,11 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 	hasPolicy := r.After == 0 // a site that waits for a policy also needs to know that there is none
 	hasNotes := false
 	for range maxPages {
-		page, err := l.request(ctx, r)
+		reader, err := l.store.AsReader(ctx)
+		if err != nil {
+			return err
+		}
+		page, err := l.request(ctx, r, reader)
 		if err != nil {
 			l.log.DebugContext(ctx, "peer did not return its site log", "peer", r.Peer, "error", err)
 			return nil
@@ -163,12 +191,7 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 			l.log.WarnContext(ctx, "site log does not advance", "peer", r.Peer, "after", r.After, "upto", page.Upto)
 			return nil
 		}
-		accept, err := l.accept(ctx, r.Peer, page.Entries)
-		if err != nil {
-			return err
-		}
-		stored, err := l.store.StoreEntries(ctx, l.bus.Site().ID, r.Peer, r.After,
-			store.EntriesPage{Entries: page.Entries, Upto: page.Upto, More: page.More}, l.now(), accept)
+		stored, err := l.storePage(ctx, r, reader, page)
 		if err != nil {
 			return fmt.Errorf("storing the site log of %s: %w", r.Peer, err)
 		}
@@ -211,23 +234,40 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 			return err
 		}
 		r.After = page.Upto
+		l.catchUp.progress()
 	}
 	return nil
+}
+
+// storePage stores the valid statements and entries of a page, and returns the new entries.
+func (l siteLog) storePage(ctx context.Context, r store.LogRead, reader audience.Reader,
+	page ask.EntriesReply) ([]federation.Entry, error) {
+	l.reportUnpinned(ctx, r.Peer, page.Unpinned)
+	statements, err := l.verifiedStatements(ctx, r.Peer, page.Statements)
+	if err != nil {
+		return nil, err
+	}
+	accept, err := l.accept(ctx, r.Peer, reader, page.Entries)
+	if err != nil {
+		return nil, err
+	}
+	return l.store.StoreEntries(ctx, l.bus.Site().ID, r.Peer, r.After,
+		store.EntriesPage{Entries: page.Entries, Upto: page.Upto, More: page.More, Statements: statements}, l.now(), accept)
 }
 
 func isOf(kind federation.EntryKind) func(federation.Entry) bool {
 	return func(e federation.Entry) bool { return e.Kind == kind }
 }
 
-func (l siteLog) request(ctx context.Context, r store.LogRead) (ask.EntriesReply, error) {
+func (l siteLog) request(ctx context.Context, r store.LogRead, reader audience.Reader) (ask.EntriesReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
 	return function.Ask(ctx, l.bus, r.Peer, ask.LogEntries(l.bus.Site().ID),
-		ask.EntriesRequest{After: r.After, Recovery: r.Recovery, Forwarded: true})
+		ask.EntriesRequest{After: r.After, Recovery: r.Recovery, Forwarded: true, Reader: &reader})
 }
 
 // accept returns the function that checks whether a peer may send an entry.
-func (l siteLog) accept(ctx context.Context, peer federation.SiteID,
+func (l siteLog) accept(ctx context.Context, peer federation.SiteID, reader audience.Reader,
 	entries []federation.Entry) (func(federation.Entry, int64) error, error) {
 	own := l.bus.Site().ID
 	keys, err := l.forwardedKeys(ctx, peer, entries)
@@ -239,6 +279,9 @@ func (l siteLog) accept(ctx context.Context, peer federation.SiteID,
 			return err
 		}
 		may, mustVerify := e.MaySend(own, peer)
+		if !may && reader.Accepts(e) {
+			may, mustVerify = true, true
+		}
 		if _, isCase := e.Case(); isCase && e.Site != own && len(keys[e.Site]) == 0 {
 			mustVerify = false // the timeline shows that the signature is not verified
 		}

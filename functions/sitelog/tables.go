@@ -8,9 +8,10 @@ type tables struct {
 	store.LogTables
 	store.CaseTables
 	store.PolicyTables
+	store.AudienceTables
 	store.LogSyncTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.MeshTables, st.LogTables, st.CaseTables, st.PolicyTables, st.LogSyncTables}
+	return tables{st.MeshTables, st.LogTables, st.CaseTables, st.PolicyTables, st.AudienceTables, st.LogSyncTables}
 }

@@ -17,7 +17,7 @@ const storeParts = "shared/store/internal"
 // storeOrder lists the packages of the store. A package imports only those before it.
 var storeOrder = []string{
 	"pgserver", "sqldb", "recoverydb",
-	"restrictiondb", "accessdb", "outboxdb", "alertdb", "functiondb", "logdb", "meshdb", "deliverydb",
+	"restrictiondb", "accessdb", "outboxdb", "alertdb", "functiondb", "logdb", "meshdb", "deliverydb", "audiencedb",
 	"notifydb", "sourcedb", "casedb", "worddb", "relateddb", "querydb", "listdb", "indicatordb", "mutedb",
 	"policydb", "intake", "logsync", "upkeep", "copydb",
 }

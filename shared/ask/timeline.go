@@ -1,10 +1,12 @@
 package ask
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -38,13 +40,21 @@ type EntriesRequest struct {
 	Recovery int64 `json:"recovery"`
 	// Forwarded asks also for the entries of other sites about cases. Version 0.2.0 would reject them.
 	Forwarded bool `json:"forwarded,omitempty"`
+	// Reader asks also for the entries that the site forwards in place of their origin. Version 0.4.0 would reject them.
+	Reader *audience.Reader `json:"reader,omitempty"`
 }
 
-// Validate returns an error for negative numbers.
+// Validate returns an error for negative numbers and invalid site IDs.
 func (r EntriesRequest) Validate() error {
 	var wrong fault.Fields
 	if r.After < 0 || r.Recovery < 0 {
 		wrong.Add("after, recovery", "a negative number", "whole numbers from 0")
+	}
+	for site := range cmp.Or(r.Reader, &audience.Reader{}).Sites {
+		if !site.Valid() {
+			wrong.Add("reader.sites", string(site), federation.SiteIDForm)
+			break
+		}
 	}
 	return wrong.Err("the request is not valid")
 }
@@ -55,6 +65,10 @@ type EntriesReply struct {
 	// Upto is the position after this page. Entries up to this position are in the page, or not for the asking site.
 	Upto int64 `json:"upto"`
 	More bool  `json:"more,omitempty"` // another page follows
+	// Statements are the signed statements about audiences that the asking site lacks.
+	Statements []federation.Entry `json:"statements,omitempty"`
+	// Unpinned lists the origins that are away and whose keys the asking site lacks. It gets nothing of them.
+	Unpinned []federation.SiteID `json:"unpinned,omitempty"`
 }
 
 // AlertTimeline contains everything that people at all sites wrote about an alert, in the same order at every site.

@@ -315,6 +315,8 @@ type Alert struct {
 	Origin *Origin `json:"origin,omitempty"`
 	// OriginMAC is the value of [SharedAlert.OriginMAC] that an alert from a peer had on arrival.
 	OriginMAC string `json:"-"`
+	// Audience is the [SharedAlert.Audience] of an alert from a peer. A retracted alert has none.
+	Audience *AlertAudience `json:"-"`
 	// SharedSeverity is the highest severity with which a local alert was allowed to leave its site. It is empty if the
 	// alert was never allowed to leave.
 	SharedSeverity Severity `json:"-"`

@@ -262,7 +262,7 @@ func (a Alert) Supersede(next Alert) (Alert, bool) {
 		a.Erased = was.Erased
 	}
 	a.ID, a.Status, a.CreatedAt, a.DedupHash = was.ID, was.Status, was.CreatedAt, was.DedupHash
-	a.ClosedAt, a.Attention = was.ClosedAt, was.Attention
+	a.ClosedAt, a.Attention, a.Audience = was.ClosedAt, was.Attention, next.Audience
 	a.Version, a.Retraction, a.UpdatedAt, a.OriginMAC = next.Version, next.Retraction, next.UpdatedAt, next.OriginMAC
 	switch {
 	case a.Retraction != nil, a.Erased == EraseAlert:

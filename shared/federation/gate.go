@@ -157,6 +157,8 @@ func (g Gate) Stripped(iocs []IOC) []IOCType {
 type Gates struct {
 	Default Gate
 	Peers   map[SiteID]Gate
+	// Rules is the value of [AlertAudience.Rules] for outbound gates. It is 0 before the first heartbeat of the site.
+	Rules int64
 }
 
 // For returns the gate of a peer.

@@ -32,9 +32,12 @@ type SharedAlert struct {
 	Retraction *Retraction `json:"retraction,omitempty"`
 	// Relay permits the primary to forward the alert. If it is nil, the primary must not forward the alert.
 	Relay *Relay `json:"relay,omitempty"`
-	// OriginMAC is a message authentication code of all fields but Muted and Relay. Only the origin has the key. If a
-	// peer returns the alert, the origin can verify that it had shared the alert with exactly this content. Version
-	// 0.1.0 does not send this field.
+	// Audience names the peers that may get this message from other sites. It is nil in a copy without some IOCs, and
+	// if the origin runs version 0.4.0 or older.
+	Audience *AlertAudience `json:"audience,omitempty"`
+	// OriginMAC is a message authentication code of all fields but Muted, Relay and Audience. Only the origin has the
+	// key. If a peer returns the alert, the origin can verify that it had shared the alert with exactly this content.
+	// Version 0.1.0 does not send this field.
 	OriginMAC string `json:"origin_mac,omitempty"`
 	NewAlert
 }
@@ -131,6 +134,9 @@ func (s SharedAlert) Validate() error {
 			}
 		}
 	}
+	if s.Audience != nil {
+		s.Audience.check(&wrong)
+	}
 	s.check(&wrong)
 	if t := s.TLP.OrDefault(); t.Valid() && !t.Shareable() {
 		wrong.Add("tlp", string(t), sharedTLPForm+": other labels must not leave their site")
@@ -152,6 +158,8 @@ func (s SharedAlert) Received(id string, at time.Time) Alert {
 	}
 	if r := s.Retraction; r != nil {
 		a.Retraction = &Retraction{At: r.At.UTC().Truncate(time.Microsecond), Reason: r.Reason}
+	} else {
+		a.Audience = s.Audience
 	}
 	a.Source = FederatedSource + string(s.OriginSite)
 	a.DedupHash = ReplayHash(s.OriginSite, s.OriginID)

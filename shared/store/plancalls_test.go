@@ -376,3 +376,16 @@ func init() {
 		"ChangeRecoveryState", "EndLostHold", "HasRestriction", "ImportReceipts", "OnNewServer",
 		"QueuedAlerts", "RecoveryState", "SkipHeartbeats", "TokenRestrictions")
 }
+
+func init() {
+	type calls = []func(context.Context, *store.Store) error
+	maps.Copy(moreCalls, map[string]calls{
+		"HasUnforwarded": {func(ctx context.Context, s *store.Store) error {
+			_, err := s.HasUnforwarded(ctx, "site-b")
+			return err
+		}},
+		"ForwardEntries": {func(ctx context.Context, s *store.Store) error { return s.ForwardEntries(ctx, "site-b") }},
+	})
+	small = append(small, "AlertReaders", "AsReader", "AudienceStatement", "CompareGates", "HasNewErasures",
+		"MayForwardFile", "Presence", "ReadLogsAgain", "StateAudiences", "UnreadLogs")
+}

@@ -60,7 +60,8 @@
 //
 // [LogTables] is [logdb.Tables], for timelines, evidence files and positions in the site log: AnnounceLog, AppendEntry,
 // ClaimLog, DeleteIncompleteFile, DeleteUnusedFiles, EntriesAbout, FileBytes, FileChunk, FileSize, FinishFile,
-// GatesSeen, LogPosition, LogReaders, OwnersOf, PeersWithLog, RecordLogPositions, StoreFilePart.
+// ForwardEntries, GatesSeen, HasNewErasures, HasUnforwarded, LogPosition, LogReaders, OwnersOf, PeersWithLog,
+// ReadLogsAgain, RecordLogPositions, StoreFilePart, UnreadLogs.
 //
 // [DeliveryTables] is [deliverydb.Tables], for rejections, reconciliations, stalled deliveries and drills:
 // BacklogDrops, ConfirmReconciliations, CountExcluded, CountPeerRejections, CountReceived, CountRejectedByPeers,
@@ -68,6 +69,9 @@
 // Drills, EachReceived, EachShared, ForgetResends, LastReconciliation, NewestShared, PeerRejections, ReceivedVersions,
 // Reconciliations, RecordDeliveryRepair, RecordDrop, RecordExcluded, RecordPeerRejections, RecordReconciliation,
 // RejectedAlerts, RejectingPeers, Resend, SaveDeliveryWatches, SaveDrill, SaveRejectedAlerts.
+//
+// [AudienceTables] is [audiencedb.Tables], for the work without the origin of an alert: AsReader, AudienceStatement,
+// CompareGates, Presence, StateAudiences.
 //
 // [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, DeleteNotifications,
 // FinishAttempt, FinishMessage, LastRecordOf, LastRecordUpTo, NextNotifications, NotificationTargets, ReportedLinks,
@@ -98,8 +102,8 @@
 // [IntakeTables] is [intake.Tables], for raising, changing, receiving and recovering alerts: ApplyResult, RaiseAlert,
 // RaiseAlerts, ReceiveAlerts, RecoverAlerts, SaveAttempts, ShareDueAlerts, UpdateAlert.
 //
-// [LogSyncTables] is [logsync.Tables], for the exchange of the site log with peers: DeleteStrayEntries, DeriveAgain,
-// EntriesFor, FileHolders, MayShareFile, OfferEntries, RestoreStatuses, StoreEntries.
+// [LogSyncTables] is [logsync.Tables], for the exchange of the site log with peers: AlertReaders, DeleteStrayEntries,
+// DeriveAgain, EntriesFor, FileHolders, MayForwardFile, MayShareFile, OfferEntries, RestoreStatuses, StoreEntries.
 //
 // [UpkeepTables] is [upkeep.Tables], for deleting sites and old alerts, lost restrictions and the shift report:
 // CountRows, DeleteAlertsClosedAtOrigin, DeleteClosedAlerts, DeleteMutedAlerts, Erase, EraseDue, Erasure,
@@ -112,6 +116,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/functiondb"
@@ -147,6 +152,7 @@ type Store struct {
 	ListTables
 	LogTables
 	DeliveryTables
+	AudienceTables
 	NotifyTables
 	SourceTables
 	CaseTables
@@ -201,6 +207,10 @@ type LogTables = logdb.Tables
 // DeliveryTables is the part of a [Store] for rejections, reconciliations, stalled deliveries and drills. For its
 // methods, run go doc deliverydb.Tables.
 type DeliveryTables = deliverydb.Tables
+
+// AudienceTables is the part of a [Store] for the work without the origin of an alert. For its methods, run go doc
+// audiencedb.Tables.
+type AudienceTables = audiencedb.Tables
 
 // NotifyTables is the part of a [Store] for notifications and their targets. For its methods, run go doc
 // notifydb.Tables.
@@ -271,6 +281,7 @@ func OpenWithin(ctx context.Context, dsn string, limits Limits) (*Store, error) 
 		ListTables:        listdb.New(db),
 		LogTables:         logdb.New(db),
 		DeliveryTables:    deliverydb.New(db),
+		AudienceTables:    audiencedb.New(db),
 		NotifyTables:      notifydb.New(db),
 		SourceTables:      sourcedb.New(db),
 		CaseTables:        casedb.New(db),

@@ -64,12 +64,13 @@ type Row struct {
 // tracking contains the fields of an alert that no query filters or sorts by. They are stored in one JSON document.
 type tracking struct {
 	federation.Tracking
-	Attention     *federation.Attention    `json:"attention,omitempty"`
-	RecoveredFrom federation.SiteID        `json:"recovered_from,omitempty"`
-	OriginMAC     string                   `json:"origin_mac,omitempty"`
-	Erased        federation.ErasureTarget `json:"erased,omitempty"`
-	OriginMuted   bool                     `json:"origin_muted,omitempty"`
-	ExcludedAt    *time.Time               `json:"excluded_at,omitempty"`
+	Attention     *federation.Attention     `json:"attention,omitempty"`
+	RecoveredFrom federation.SiteID         `json:"recovered_from,omitempty"`
+	OriginMAC     string                    `json:"origin_mac,omitempty"`
+	Erased        federation.ErasureTarget  `json:"erased,omitempty"`
+	OriginMuted   bool                      `json:"origin_muted,omitempty"`
+	ExcludedAt    *time.Time                `json:"excluded_at,omitempty"`
+	Audience      *federation.AlertAudience `json:"audience,omitempty"`
 }
 
 // RowOf returns the row that stores an alert.
@@ -85,7 +86,7 @@ func RowOf(a federation.Alert) Row {
 		PreviousID: a.PreviousID, MatchKey: a.MatchKey, MutedBy: a.MutedBy,
 		Tracking: sqldb.Document[tracking]{V: tracking{
 			Tracking: a.Tracking, Attention: a.Attention, RecoveredFrom: a.RecoveredFrom, OriginMAC: a.OriginMAC,
-			Erased: a.Erased,
+			Erased: a.Erased, Audience: a.Audience,
 		}},
 		ShareAt: sqldb.StampOf(a.ShareAt),
 	}
@@ -117,6 +118,7 @@ func (r Row) Alert() federation.Alert {
 		ClosedAt: r.ClosedAt.Pointer(), PreviousID: r.PreviousID, MatchKey: r.MatchKey, MutedBy: r.MutedBy,
 		Tracking: r.Tracking.V.Tracking, Attention: r.Tracking.V.Attention, ShareAt: r.ShareAt.Pointer(),
 		RecoveredFrom: r.Tracking.V.RecoveredFrom, OriginMAC: r.Tracking.V.OriginMAC, Erased: r.Tracking.V.Erased,
+		Audience: r.Tracking.V.Audience,
 	}
 	if a.FirstSeenAt == nil { // stored by version 0.1.0
 		seen := a.CreatedAt

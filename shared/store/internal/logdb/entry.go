@@ -43,6 +43,10 @@ type Row struct {
 	StrayAt sqldb.Timestamp `bun:"stray_at"`
 	// DerivedBy is the number of the rules by which other tables were derived from the entry; see [logrules.Current].
 	DerivedBy int `bun:"derived_by"`
+	// OriginPosition is a position in the log of the site AboutSite up to which a reader has got the entry, or 0.
+	OriginPosition int64 `bun:"origin_position"`
+	// ForwardPosition is the position at which this site offers the entry in place of the site AboutSite, or 0.
+	ForwardPosition int64 `bun:"forward_position"`
 }
 
 // RowOf returns the row that stores an entry at the site own. It has no position yet.

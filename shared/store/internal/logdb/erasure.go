@@ -23,12 +23,15 @@ type ErasureRow struct {
 	DueAt         sqldb.Timestamp          `bun:"due_at"`
 }
 
+// dueAtOnce is the time at which a new erasure is due.
+var dueAtOnce = time.Unix(1, 0)
+
 // noteErasures adds the work for those of the new entries that are erasures.
 func noteErasures(ctx context.Context, tx bun.IDB, entries ...federation.Entry) error {
 	var rows []ErasureRow
 	for _, e := range entries {
 		if e.Kind == federation.EntryErasure { // due at once, even if the clock of its author is ahead
-			rows = append(rows, ErasureRow{ID: e.ID, About: e.About, At: sqldb.Stamp(e.At), DueAt: sqldb.Stamp(time.Unix(1, 0))})
+			rows = append(rows, ErasureRow{ID: e.ID, About: e.About, At: sqldb.Stamp(e.At), DueAt: sqldb.Stamp(dueAtOnce)})
 		}
 	}
 	if len(rows) == 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -63,6 +64,7 @@ type PeerRow struct {
 	Sent          int64                           `bun:"sent"`
 	Gate          sqldb.Document[federation.Gate] `bun:"gate"`
 	Returned      int64                           `bun:"returned"`
+	Reader        sqldb.Document[audience.Reader] `bun:"reader"` // of the last request
 }
 
 // LockPeer locks and returns the row of a peer. It creates a missing row.
@@ -185,4 +187,20 @@ func (s Tables) GatesSeen(ctx context.Context) (map[federation.SiteID]federation
 		gates[r.Peer] = r.Gate.V
 	}
 	return gates, nil
+}
+
+// ReadLogsAgain makes the logs of all peers due, also those without announced entries.
+func (s Tables) ReadLogsAgain(ctx context.Context) error {
+	return s.db.Write(ctx, "requesting the logs of all peers", func(ctx context.Context, tx bun.Tx) error {
+		inOrder := sqldb.ForUpdate(tx.NewSelect().Model((*PeerRow)(nil)).Column("peer").Order("peer"))
+		_, err := tx.NewUpdate().Model((*PeerRow)(nil)).Set("asked_at = NULL").Where("peer IN (?)", inOrder).Exec(ctx)
+		return err
+	})
+}
+
+// UnreadLogs returns the peers whose logs this site has not read to the end since [Tables.ReadLogsAgain].
+func (s Tables) UnreadLogs(ctx context.Context) (peers []federation.SiteID, err error) {
+	err = s.db.Reader.NewSelect().Model((*PeerRow)(nil)).Column("peer").
+		Where("asked_at IS NULL OR waiting OR announced > read_upto").Scan(ctx, &peers)
+	return peers, sqldb.Failed("looking for site logs to read", err)
 }

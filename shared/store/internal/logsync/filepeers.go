@@ -7,6 +7,7 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
@@ -67,22 +68,32 @@ func (s Tables) FileHolders(ctx context.Context, own federation.SiteID,
 		if err != nil {
 			return err
 		}
-		var others []federation.SiteID
+		p, err := audiencedb.ReadPresence(ctx, tx, own)
+		if err != nil {
+			return err
+		}
+		forwards, err := forwardsFile(ctx, tx, p, rows)
+		if err != nil {
+			return err
+		}
+		var others, away []federation.SiteID
 		for _, id := range peers {
 			peer := federation.SiteID(id)
 			admits := func(string) bool { return true } // only the peer knows its gate
 			participates := func(id string) bool { return slices.Contains(sites[id], peer) }
 			switch {
-			case !slices.ContainsFunc(rows, func(r logdb.Row) bool {
+			case !forwards(peer, own) && !slices.ContainsFunc(rows, func(r logdb.Row) bool {
 				return r.Entry().MayShareFiles(peer, own, admits, participates)
 			}):
 			case slices.ContainsFunc(rows, func(r logdb.Row) bool { return r.Site == peer }):
 				holders = append(holders, peer)
+			case slices.Contains(p.Away, peer):
+				away = append(away, peer)
 			default:
 				others = append(others, peer)
 			}
 		}
-		holders = append(holders, others...)
+		holders = slices.Concat(holders, others, away)
 		return nil
 	})
 	return holders, err

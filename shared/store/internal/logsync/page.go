@@ -1,8 +1,10 @@
 package logsync
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/uptrace/bun"
 
@@ -14,6 +16,14 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
+// offer is an entry at one position of the log. An entry that this site forwards can have two.
+type offer struct {
+	logdb.Row
+	position   int64
+	isForPeer  bool
+	isDeferred bool // the peer may have it when this site has caught up
+}
+
 // readLogPage returns the entries after a position that a peer may have. It reads the head of the log first: entries up
 // to that position are visible to the following queries.
 func readLogPage(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, q EntriesRequest, gate federation.Gate,
@@ -22,45 +32,86 @@ func readLogPage(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, q 
 	if err := tx.NewSelect().Model(&head).WherePK().Scan(ctx); err != nil {
 		return EntriesPage{}, err
 	}
-	page, size := EntriesPage{Upto: q.After, Entries: []federation.Entry{}}, 0
-	for scanned := 0; ; {
-		var rows []logdb.Row
-		if err := tx.NewSelect().Model(&rows).Where("position > ?", page.Upto).Order("position").Limit(logPageRows).
-			Scan(ctx); err != nil {
-			return EntriesPage{}, err
-		}
-		admits, participates, err := conditions(ctx, tx, peer, gate, rows)
+	page, size := EntriesPage{Upto: q.After, Entries: []federation.Entry{}, More: true}, 0
+	var deferred []string
+scan:
+	for scanned := 0; page.More && scanned < maxLogScan; scanned += logPageRows {
+		q.After = page.Upto
+		offers, err := nextOffers(ctx, tx, own, peer, q, gate, head.Position)
 		if err != nil {
 			return EntriesPage{}, err
 		}
-		for _, r := range rows {
-			e := r.Entry()
-			_, isCase := e.Case()
-			isForwarded := isCase && e.Site != own && e.Site != peer
-			if (q.Forwarded || !isForwarded) && e.MayReceive(own, peer, admits, participates) {
-				if e.Site == own && e.Signature == "" {
-					sign(&e)
-					if err := logdb.SaveSignature(ctx, tx, e); err != nil {
-						return EntriesPage{}, err
-					}
+		for _, o := range offers {
+			if o.isDeferred {
+				deferred = append(deferred, o.ID)
+			} else if o.isForPeer {
+				if size += len(o.Body) + 600; size > limit && len(page.Entries) > 0 { // 600: the other fields
+					break scan
 				}
-				if size += len(e.Body) + 600; size > limit && len(page.Entries) > 0 { // 600: the other fields
-					page.More = true
-					return page, nil
-				}
-				page.Entries = append(page.Entries, e)
+				page.Entries = append(page.Entries, o.Entry())
 			}
-			page.Upto = r.Position
+			page.Upto = o.position
 		}
-		if scanned += len(rows); len(rows) < logPageRows {
-			page.Upto = max(page.Upto, head.Position)
-			return page, nil
-		}
-		if scanned >= maxLogScan {
-			page.More = true
-			return page, nil
+		if len(offers) < logPageRows {
+			page.Upto, page.More = max(page.Upto, head.Position), false
 		}
 	}
+	if page.HasDeferred = len(deferred) > 0; page.HasDeferred {
+		if err := logdb.ResetForwarded(ctx, tx, "id IN ?", bun.Tuple(deferred)); err != nil {
+			return EntriesPage{}, err
+		}
+	}
+	return page, signNew(ctx, tx, own, page.Entries, sign)
+}
+
+// signNew signs the entries of this site that leave it for the first time.
+func signNew(ctx context.Context, tx bun.Tx, own federation.SiteID, entries []federation.Entry,
+	sign func(*federation.Entry)) error {
+	var signed []federation.Entry
+	for i, e := range entries {
+		if e.Site == own && e.Signature == "" {
+			sign(&entries[i])
+			signed = append(signed, entries[i])
+		}
+	}
+	// Peers read the same entries in different orders. One order of the locks prevents deadlocks.
+	slices.SortFunc(signed, func(a, b federation.Entry) int { return strings.Compare(a.ID, b.ID) })
+	for _, e := range signed {
+		if err := logdb.SaveSignature(ctx, tx, e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rowsAfter returns up to logPageRows entries whose position in a column is in the given range, in this order.
+func rowsAfter(ctx context.Context, tx bun.IDB, column bun.Ident, after, upto int64) (rows []logdb.Row, err error) {
+	err = tx.NewSelect().Model(&rows).Where("? BETWEEN ? AND ?", column, after+1, upto).Where("? > 0", column).
+		OrderExpr("?", column).Limit(logPageRows).Scan(ctx)
+	return rows, err
+}
+
+// nextOffers returns the next logPageRows offers up to a position, in their order.
+func nextOffers(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, q EntriesRequest, gate federation.Gate,
+	upto int64) ([]offer, error) {
+	rows, err := rowsAfter(ctx, tx, "position", q.After, upto)
+	if err != nil {
+		return nil, err
+	}
+	admits, participates, err := conditions(ctx, tx, peer, gate, rows)
+	if err != nil {
+		return nil, err
+	}
+	offers, err := forwardedOffers(ctx, tx, own, peer, q, upto)
+	for _, r := range rows {
+		e := r.Entry()
+		_, isCase := e.Case()
+		isForwarded := isCase && e.Site != own && e.Site != peer
+		isForPeer := (q.Forwarded || !isForwarded) && e.MayReceive(own, peer, admits, participates)
+		offers = append(offers, offer{Row: r, position: r.Position, isForPeer: isForPeer})
+	}
+	slices.SortFunc(offers, func(a, b offer) int { return cmp.Compare(a.position, b.position) })
+	return offers[:min(len(offers), logPageRows)], err
 }
 
 // conditions returns the functions that [federation.Entry.MayReceive] needs to decide about the given entries.

@@ -8,9 +8,11 @@ import (
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/indicatordb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
@@ -35,6 +37,10 @@ type EntriesRequest struct {
 	Recovery int64 // a new value asks for the return of entries that the peer has lost
 	// Forwarded asks also for the entries of other sites about cases.
 	Forwarded bool
+	// Reader asks also for statements, and for the entries that this site forwards in place of their origin.
+	Reader *audience.Reader
+	// IsCaughtUp is set if this site knows the erasures and statements of its peers. Otherwise it defers these entries.
+	IsCaughtUp bool
 }
 
 // EntriesPage is one page of a site log.
@@ -42,6 +48,12 @@ type EntriesPage struct {
 	Entries []federation.Entry
 	Upto    int64 // position after this page
 	More    bool  // another page follows
+	// Statements are the signed statements about audiences that the reader lacks.
+	Statements []federation.Entry
+	// Unpinned lists the origins that are away and whose keys the reader lacks.
+	Unpinned []federation.SiteID
+	// HasDeferred is set if forwarded entries will get new positions, because this site has not caught up.
+	HasDeferred bool
 }
 
 // EntriesFor returns the next entries of the site log that a peer may have. The parameter gate is the present gate for
@@ -60,8 +72,16 @@ func (s Tables) EntriesFor(ctx context.Context, own, peer federation.SiteID, q E
 		if err := offerAgain(ctx, tx, row, q, gate, at); err != nil {
 			return err
 		}
+		if err := updateReader(ctx, tx, row, q.Reader); err != nil {
+			return err
+		}
 		if page, err = readLogPage(ctx, tx, own, peer, q, gate, limit, sign); err != nil {
 			return err
+		}
+		if q.Reader != nil {
+			if page.Statements, page.Unpinned, err = audiencedb.StatementsFor(ctx, tx, own, *q.Reader); err != nil {
+				return err
+			}
 		}
 		row.Sent = max(row.Sent, page.Upto)
 		return logdb.SavePeer(ctx, tx, row)
@@ -92,6 +112,9 @@ func offerAgain(ctx context.Context, tx bun.Tx, row *logdb.PeerRow, q EntriesReq
 				return read.Where("position > 0").Where("position <= ?", q.After)
 			})
 			if err != nil {
+				return err
+			}
+			if err := logdb.ResetForwarded(ctx, tx, "forward_position <= ?", q.After); err != nil {
 				return err
 			}
 			row.Sent, row.Recovery = q.After, at.UnixMicro()
@@ -150,7 +173,8 @@ func offerAdmitted(ctx context.Context, tx bun.Tx, head *logdb.Head, before, now
 
 // StoreEntries stores a page of the log of a peer and returns the entries that are new. The parameter after is the
 // position that was requested. If another replica has stored the page meanwhile, the result is empty. The function
-// accept returns an error for each entry that the peer must not send; such entries are skipped.
+// accept returns an error for each entry that the peer must not send; such entries are skipped. The caller
+// must have verified the statements in the page.
 func (s Tables) StoreEntries(ctx context.Context, own, peer federation.SiteID, after int64,
 	page EntriesPage, at time.Time,
 	accept func(e federation.Entry, highestOrder int64) error) (stored []federation.Entry, err error) {
@@ -159,10 +183,15 @@ func (s Tables) StoreEntries(ctx context.Context, own, peer federation.SiteID, a
 		if err != nil || row.Read != after {
 			return err
 		}
-		if len(page.Entries) > 0 {
+		if len(page.Entries)+len(page.Statements) > 0 {
 			// The lock comes before the existing entries are read, because another peer may send the same ones.
 			err := logdb.WithHead(ctx, tx, func(head *logdb.Head) (err error) {
-				stored, err = storeEntries(ctx, tx, head, own, page.Entries, at, accept)
+				for _, signed := range page.Statements {
+					if err := audiencedb.Receive(ctx, tx, head, own, signed, at); err != nil {
+						return err
+					}
+				}
+				stored, err = storeEntries(ctx, tx, head, own, peer, page, at, accept)
 				return err
 			})
 			if err != nil {
@@ -187,14 +216,18 @@ func (s Tables) StoreEntries(ctx context.Context, own, peer federation.SiteID, a
 func StoreLost(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, e federation.Entry,
 	at time.Time) error {
 	accept := func(federation.Entry, int64) error { return nil }
-	_, err := storeEntries(ctx, tx, head, own, []federation.Entry{e}, at, accept)
+	_, err := storeEntries(ctx, tx, head, own, "", EntriesPage{Entries: []federation.Entry{e}}, at, accept)
 	return err
 }
 
 // storeEntries stores the accepted entries that are new, applies them to indicators, cases and policies, and returns
 // them.
-func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, entries []federation.Entry,
+func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own, peer federation.SiteID, page EntriesPage,
 	at time.Time, accept func(federation.Entry, int64) error) (stored []federation.Entry, err error) {
+	entries := page.Entries
+	if len(entries) == 0 {
+		return nil, nil
+	}
 	var ids, aboutIDs, abouts []string
 	for _, e := range entries {
 		ids, aboutIDs, abouts = append(ids, e.ID), append(aboutIDs, logdb.RowOf(own, e).AboutID), append(abouts, e.About)
@@ -206,6 +239,9 @@ func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own federati
 	var known []string
 	if err := tx.NewSelect().Model((*logdb.Row)(nil)).Column("id").Where("id IN ?", bun.Tuple(ids)).
 		Scan(ctx, &known); err != nil {
+		return nil, err
+	}
+	if err := logdb.SaveOriginPosition(ctx, tx, peer, known, page.Upto); err != nil {
 		return nil, err
 	}
 	orders, err := highestOrders(ctx, tx, sqldb.Distinct(aboutIDs))
@@ -240,10 +276,10 @@ func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own federati
 		if !present[r.About] || isReturnedStatus(own, r) || r.AboutSite == "" && casedb.IsCloseRequest(stored[i]) {
 			rows[i].StrayAt = logdb.StrayTime(stored[i], at)
 		}
-		// Only the origin forwards entries about its alerts, because only the origin knows its gates.
-		if _, isCase := stored[i].Case(); isCase || r.Site == own || r.AboutSite == "" && r.About != r.AboutID {
-			rows[i].Position = head.NextPosition()
+		if r.AboutSite == peer {
+			rows[i].OriginPosition = page.Upto
 		}
+		place(head, own, &rows[i])
 	}
 	if err := logdb.Insert(ctx, tx, rows); err != nil {
 		return nil, err
@@ -255,6 +291,17 @@ func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own federati
 		return nil, err
 	}
 	return stored, policydb.EndOldPolicies(ctx, tx, stored, at)
+}
+
+// place gives a position to a received entry that other peers read from this site at all times. Entries about the
+// alerts of peers get one only while their origin is away: see [logdb.Tables.ForwardEntries].
+func place(head *logdb.Head, own federation.SiteID, r *logdb.Row) {
+	switch _, isCase := r.Entry().Case(); {
+	case isCase, r.Site == own, r.AboutSite == "" && r.About != r.AboutID:
+		r.Position = head.NextPosition()
+	case r.Kind == federation.EntryErasure:
+		r.ForwardPosition = head.NextPosition()
+	}
 }
 
 // highestOrders returns the highest order of the existing entries, by [federation.Entry.About].

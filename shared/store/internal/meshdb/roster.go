@@ -52,11 +52,12 @@ func (s Tables) RosterState(ctx context.Context) (federation.RosterState, error)
 
 // RevokedSites returns the peers that the roster revokes, in order.
 func (s Tables) RevokedSites(ctx context.Context) ([]federation.SiteID, error) {
-	all, err := revokedSites(ctx, s.db.Reader)
+	all, err := ReadRevoked(ctx, s.db.Reader)
 	return all, sqldb.Failed("reading the revoked sites", err)
 }
 
-func revokedSites(ctx context.Context, tx bun.IDB) (all []federation.SiteID, err error) {
+// ReadRevoked is [Tables.RevokedSites] within a transaction.
+func ReadRevoked(ctx context.Context, tx bun.IDB) (all []federation.SiteID, err error) {
 	err = tx.NewSelect().Model((*revokedRow)(nil)).Column("site").Scan(ctx, &all)
 	slices.Sort(all)
 	return all, err
@@ -66,7 +67,7 @@ func revokedSites(ctx context.Context, tx bun.IDB) (all []federation.SiteID, err
 // removal of a standby are restrictions. Other changes are not, so that their loss in a restore needs no person.
 func (s Tables) ReplaceRoster(ctx context.Context, old string, r Roster, at time.Time) error {
 	return s.withRoster(ctx, old, func(ctx context.Context, tx bun.Tx, was rosterRow) error {
-		revoked, err := revokedSites(ctx, tx)
+		revoked, err := ReadRevoked(ctx, tx)
 		if err != nil {
 			return err
 		}

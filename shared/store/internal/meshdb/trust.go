@@ -12,6 +12,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -107,6 +108,9 @@ func (s Tables) PinKey(ctx context.Context, own, site federation.SiteID, key str
 		}
 		return restrictiondb.Record(ctx, tx, restrictiondb.KeyPin+string(site), key, at)
 	})
+	if err == nil { // the peers may have entries of this site, which only this key proves
+		err = logdb.New(s.db).ReadLogsAgain(ctx)
+	}
 	return row.trusted(own), err
 }
 

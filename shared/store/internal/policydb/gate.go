@@ -3,12 +3,14 @@ package policydb
 import (
 	"context"
 	"errors"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
@@ -94,11 +96,14 @@ func (s Tables) Inbound(ctx context.Context, own federation.SiteID,
 	return GatesIn(*rows, federation.Inbound, def, nil), forwardsFor, nil
 }
 
-// holdRow is the direction of the rows of [gatesOf] that stand for holds. Their peer is the reason.
-const holdRow federation.Direction = "hold"
+// The directions of the rows of [gatesOf] that are no gates.
+const (
+	holdRow  federation.Direction = "hold"  // its peer is the reason
+	rulesRow federation.Direction = "rules" // its peer is [federation.Gates.Rules]
+)
 
-// gatesOf selects one row per known peer, one row per gate of the direction, and one row per hold. It is a single
-// statement because it runs for every alert.
+// gatesOf selects one row per known peer, one row per gate of the direction, one row per hold, and one with the number
+// of the rules. It is a single statement because it runs for every alert.
 func gatesOf(db bun.IDB, own federation.SiteID, d federation.Direction) *bun.SelectQuery {
 	known := db.NewSelect().Model((*meshdb.SiteRow)(nil)).
 		ColumnExpr(
@@ -110,7 +115,9 @@ func gatesOf(db bun.IDB, own federation.SiteID, d federation.Direction) *bun.Sel
 		return known.UnionAll(set)
 	}
 	holds := restrictiondb.SelectAlertHolds(db).ColumnExpr("reason, ?, '', '[]', '[]', '[]'", holdRow)
-	return known.UnionAll(set).UnionAll(holds)
+	rules := db.NewSelect().Model((*audiencedb.StatementRow)(nil)).
+		ColumnExpr("CAST(rules AS text), ?, '', '[]', '[]', '[]'", rulesRow).Where("site = ?", own)
+	return known.UnionAll(set).UnionAll(holds).UnionAll(rules)
 }
 
 // GatesIn converts the rows of [gatesOf] to gates. The parameter policy is the gate of the policy in force, or nil.
@@ -124,12 +131,13 @@ func GatesIn(rows []GateRow, d federation.Direction, def federation.Gate,
 	}
 	gates := federation.Gates{Default: def.Under(policy), Peers: make(map[federation.SiteID]federation.Gate, len(rows))}
 	for _, r := range rows {
-		if r.Direction == holdRow {
-			continue
-		}
-		if r.Direction == d {
+		switch _, isSet := gates.Peers[r.Peer]; {
+		case r.Direction == holdRow:
+		case r.Direction == rulesRow:
+			gates.Rules, _ = strconv.ParseInt(string(r.Peer), 10, 64) // the column has only such numbers
+		case r.Direction == d:
 			gates.Peers[r.Peer] = r.setting().Over(def).Under(policy)
-		} else if _, set := gates.Peers[r.Peer]; !set { // the row of a known peer; its gate may come before or after it
+		case !isSet: // the row of a known peer; its gate may come before or after it
 			gates.Peers[r.Peer] = gates.Default
 		}
 	}

@@ -29,6 +29,9 @@ const (
 	KeyFunction = "function/" // name of an own function
 
 	KeyPeerErasure = KeyErasure + "peer/" // ID of an entry that a peer has written
+
+	KeyAudience  = "audience_rules"      // the outbound gates from which the site has derived audiences
+	KeyStatement = "audience_statement/" // SITE that has restricted its audiences
 )
 
 // Restriction is one change of something that limits what leaves a site, or who may use it.
@@ -200,7 +203,9 @@ func (s Tables) TokenRestrictions(ctx context.Context) (own, policy Restriction,
 		}
 		return rows[0].restriction(), nil
 	}
-	if own, err = newest("key NOT IN (?, ?) AND key NOT LIKE ?", KeyPolicy, KeyRoster, KeyPeerErasure+"%"); err == nil {
+	own, err = newest("key NOT IN (?, ?, ?) AND key NOT LIKE ? AND key NOT LIKE ?", KeyPolicy, KeyRoster, KeyAudience,
+		KeyPeerErasure+"%", KeyStatement+"%")
+	if err == nil {
 		policy, err = newest("key = ?", KeyPolicy)
 	}
 	return own, policy, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/indicatordb"
@@ -38,7 +39,10 @@ func (s Tables) ForgetSite(ctx context.Context, own, peer federation.SiteID, at 
 		if err := logdb.DeletePeer(ctx, tx, peer); err != nil {
 			return err
 		}
-		return casedb.EndOffers(ctx, tx, own, peer, at)
+		if err := casedb.EndOffers(ctx, tx, own, peer, at); err != nil {
+			return err
+		}
+		return audiencedb.Forget(ctx, tx, peer)
 	})
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return federation.Site{}, err

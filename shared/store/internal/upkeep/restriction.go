@@ -11,6 +11,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/functiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/intake"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
@@ -65,6 +66,8 @@ func applyRestriction(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, r restrict
 		return err
 	case restrictiondb.KeyFunction:
 		return withState(r, func(f *federation.OwnFunction) error { return functiondb.Restore(ctx, tx, of, f, r.At()) })
+	case restrictiondb.KeyStatement:
+		return withState(r, func(signed federation.Entry) error { return audiencedb.SaveStatement(ctx, tx, signed) })
 	case restrictiondb.KeyAlert:
 		return withState(r, func(a federation.AlertRestriction) error { return intake.RestoreAlert(ctx, p, of, a, at) })
 	}

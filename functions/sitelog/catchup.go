@@ -1,0 +1,129 @@
+package sitelog
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// A site that was cut off or restored can have content that its origin has since erased or restricted. So it reads the
+// logs of its peers before it forwards anything in place of an origin.
+
+const (
+	// settleTime is the pause after a peer has returned, because the other links usually recover moments later.
+	settleTime = 2 * time.Second
+	// catchUpTimeout is the time without progress after which a site stops waiting for the log of a reachable peer.
+	catchUpTimeout = 20 * time.Second
+	// maxBlindTime is the time without a check of the links after which a replica may have missed an outage.
+	maxBlindTime = 30 * time.Second
+	// awaitTimeout limits the time for which a request waits, and awaitInterval is the time between its checks.
+	awaitTimeout, awaitInterval = 4 * time.Second, 100 * time.Millisecond
+)
+
+// catchUp tracks which logs this replica must still read. A new replica reads all.
+type catchUp struct {
+	mu         sync.Mutex
+	present    []federation.SiteID
+	seenAt     time.Time // when present was read
+	unread     []federation.SiteID
+	returnedAt time.Time // of the last peer that has returned
+	askedAt    time.Time // of the last request or page; zero until the logs are requested
+}
+
+// observe begins to catch up again if a peer has returned.
+func (c *catchUp) observe(present []federation.SiteID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	hasReturned := slices.ContainsFunc(present, func(s federation.SiteID) bool { return !slices.Contains(c.present, s) })
+	if hasReturned || time.Since(c.seenAt) > maxBlindTime {
+		c.unread, c.returnedAt, c.askedAt = slices.Clone(present), time.Now(), time.Time{}
+	}
+	c.present, c.seenAt = present, time.Now()
+	c.waitOnlyFor(present)
+}
+
+func (c *catchUp) waitOnlyFor(peers []federation.SiteID) {
+	c.unread = slices.DeleteFunc(c.unread, func(s federation.SiteID) bool { return !slices.Contains(peers, s) })
+}
+
+// progress restarts the timeout, because a long log is being read.
+func (c *catchUp) progress() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.askedAt.IsZero() {
+		c.askedAt = time.Now()
+	}
+}
+
+func (c *catchUp) isDone() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.present) > 0 && len(c.unread) == 0 && time.Since(c.seenAt) <= maxBlindTime
+}
+
+// presence returns which origins are away, and notices those that have returned.
+func (l siteLog) presence(ctx context.Context) (audience.Presence, error) {
+	p, err := l.store.Presence(ctx, l.bus.Site().ID)
+	if err == nil {
+		l.catchUp.observe(p.Present)
+	}
+	return p, err
+}
+
+// isCaughtUp reports whether this site has read the logs of all reachable peers, and applied their erasures. If not, it
+// takes the next step. A site without anything to forward therefore sends no request.
+func (l siteLog) isCaughtUp(ctx context.Context) (bool, error) {
+	if _, err := l.presence(ctx); err != nil {
+		return false, err
+	}
+	if err := l.continueCatchUp(ctx); err != nil || !l.catchUp.isDone() {
+		return false, err
+	}
+	mustErase, err := l.store.HasNewErasures(ctx)
+	return err == nil && !mustErase, err
+}
+
+func (l siteLog) continueCatchUp(ctx context.Context) error {
+	c := l.catchUp
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case len(c.unread) == 0, time.Since(c.returnedAt) < settleTime:
+		return nil
+	case c.askedAt.IsZero():
+		if err := l.store.ReadLogsAgain(ctx); err != nil {
+			return err
+		}
+		c.askedAt = time.Now()
+		return l.bus.Wake(ask.SiteLog)
+	}
+	unread, err := l.store.UnreadLogs(ctx)
+	if err != nil {
+		return err
+	}
+	if c.waitOnlyFor(unread); len(c.unread) > 0 && time.Since(c.askedAt) > catchUpTimeout {
+		l.log.WarnContext(ctx, "forwarding without the site logs of some peers", "peers", c.unread)
+		c.unread = nil
+	}
+	return nil
+}
+
+// awaitCatchUp returns an Unavailable error unless this site catches up within awaitTimeout.
+func (l siteLog) awaitCatchUp(ctx context.Context, _ ask.None) (ask.None, error) {
+	for start := time.Now(); time.Since(start) < awaitTimeout; {
+		if isDone, err := l.isCaughtUp(ctx); err != nil || isDone {
+			return ask.None{}, err
+		}
+		if err := backoff.Sleep(ctx, awaitInterval); err != nil {
+			return ask.None{}, err
+		}
+	}
+	return ask.None{}, fault.New(fault.Unavailable, "%s is still reading the site logs of its peers", l.bus.Site().ID)
+}

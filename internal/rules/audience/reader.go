@@ -1,0 +1,40 @@
+package audience
+
+import "github.com/auroramesh/auroramesh/shared/federation"
+
+// Reader is the part of a request for the site log that asks for statements, and for the entries that a site forwards
+// in place of their origin. Version 0.4.0 and older send none.
+type Reader struct {
+	// Sites contains each site whose key the reader has pinned.
+	Sites map[federation.SiteID]Progress `json:"sites"`
+}
+
+// Progress says what a [Reader] has of one site.
+type Progress struct {
+	Read      int64 `json:"read,omitempty"`      // position in the log of that site
+	Statement int64 `json:"statement,omitempty"` // number of its statement
+	// IsForgotten is set if a person has deleted that site at the reader, which ends its indicators there.
+	IsForgotten bool `json:"forgotten,omitempty"`
+}
+
+// Knows reports whether the reader can verify the signatures of a site.
+func (r Reader) Knows(site federation.SiteID) bool {
+	_, ok := r.Sites[site]
+	return ok
+}
+
+// Accepts reports whether the reader stores an entry that a site forwards in place of its origin, if its signature is
+// valid.
+func (r Reader) Accepts(e federation.Entry) bool {
+	origin, ok := OriginOf(e)
+	_, _, isAlert := e.Alert()
+	return ok && r.Knows(e.Site) && r.Knows(origin) && (isAlert || !r.Sites[origin].IsForgotten)
+}
+
+// HasRead reports whether the reader has read the log of an origin up to a position. The position 0 is unknown.
+func (r Reader) HasRead(origin federation.SiteID, position int64) bool {
+	return position > 0 && position <= r.Sites[origin].Read
+}
+
+// Presence sorts the peers that have made a [Statement] by whether this site reaches them. Forgotten ones are away.
+type Presence struct{ Present, Away []federation.SiteID }

@@ -1,0 +1,75 @@
+package audiencedb
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// CompareGates compares the outbound gates of this site with those of the last call, and returns the present rules. It
+// writes only if a gate has changed.
+func (s Tables) CompareGates(ctx context.Context, gates federation.Gates, at time.Time) (audience.Rules, error) {
+	const doing = "comparing the gates with the earlier ones"
+	var was, now audience.Rules
+	read := func(ctx context.Context, tx bun.IDB) (err error) {
+		was, _, err = restrictiondb.Newest[audience.Rules](ctx, tx, restrictiondb.KeyAudience)
+		now = was.Next(gates, at)
+		return err
+	}
+	if err := read(ctx, s.db.Reader); err != nil || now.Number == was.Number {
+		return now, sqldb.Failed(doing, err)
+	}
+	err := s.db.Write(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
+		if err := logdb.Lock(ctx, tx); err != nil {
+			return err
+		}
+		if err := read(ctx, tx); err != nil || now.Number == was.Number {
+			return err
+		}
+		return restrictiondb.Record(ctx, tx, restrictiondb.KeyAudience, now, at)
+	})
+	return now, err
+}
+
+// StateAudiences makes a new statement of this site if its gates, its hold, its peers or its key have changed. The site
+// log then gets a new position, so that the peers read the statement after the next heartbeat.
+func (s Tables) StateAudiences(ctx context.Context, own federation.SiteID, gates federation.Gates,
+	sites []federation.Site, at time.Time, sign func(*federation.Entry) error) error {
+	const doing = "stating the audiences"
+	// The statement comes first. If a newer one is stored afterwards, the rules may be outdated.
+	stored, err := signedStatement(ctx, s.db.Reader, own)
+	if err != nil {
+		return sqldb.Failed(doing, err)
+	}
+	was := audience.Read(stored)
+	gates.Rules = was.Rules
+	rules, err := s.CompareGates(ctx, gates, at)
+	if err != nil {
+		return err
+	}
+	now := rules.Statement(sites, gates.Default.Hold != "")
+	now.Number = max(was.Number+1, at.UnixMicro())
+	signed, err := now.Entry(own)
+	if err := errors.Join(err, sign(&signed)); err != nil || now.Same(was) && signed.Key == stored.Key {
+		return err
+	}
+	return s.db.Write(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
+		return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
+			if last, err := signedStatement(ctx, tx, own); err != nil || last.Signature != stored.Signature {
+				return err
+			}
+			if len(now.Peers) > 0 {
+				head.Announced = head.NextPosition()
+			}
+			return SaveStatement(ctx, tx, signed)
+		})
+	})
+}

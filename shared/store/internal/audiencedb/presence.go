@@ -1,0 +1,76 @@
+package audiencedb
+
+import (
+	"context"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// reached selects the ends of the links whose peer answers. A wrong clock or a stalled delivery does not stop the log.
+func reached(tx bun.IDB, own federation.SiteID) *bun.SelectQuery {
+	return tx.NewSelect().Model((*meshdb.LinkRow)(nil)).
+		ColumnExpr("CASE WHEN site_a = ? THEN site_b ELSE site_a END", own).
+		Where("status = ? OR cause IN (?, ?)", federation.Healthy, federation.DeliveryStalled, federation.ClockSkew)
+}
+
+// ReadPresence is [Tables.Presence] within a transaction.
+func ReadPresence(ctx context.Context, tx bun.IDB, own federation.SiteID) (p audience.Presence, err error) {
+	q := tx.NewSelect().Model((*StatementRow)(nil)).ColumnExpr("site, site IN (?)", reached(tx, own)).
+		Where("site <> ?", own).Order("site")
+	err = sqldb.ReadRows(q.Rows(ctx))(func(scan func(...any) error) error {
+		var site federation.SiteID
+		var isPresent bool
+		err := scan(&site, &isPresent)
+		if isPresent {
+			p.Present = append(p.Present, site)
+		} else {
+			p.Away = append(p.Away, site)
+		}
+		return err
+	})
+	return p, err
+}
+
+// Presence returns which origins are away.
+func (s Tables) Presence(ctx context.Context, own federation.SiteID) (audience.Presence, error) {
+	p, err := ReadPresence(ctx, s.db.Reader, own)
+	return p, sqldb.Failed("looking for sites that are away", err)
+}
+
+// AsReader returns what this site has of the sites whose keys it has pinned.
+//
+// A site with a pinned key is unknown for one of two reasons. It was forgotten, or it was lost before this site joined,
+// and an administrator has pinned its key.
+func (s Tables) AsReader(ctx context.Context) (audience.Reader, error) {
+	r := audience.Reader{Sites: map[federation.SiteID]audience.Progress{}}
+	q := s.db.Reader.NewSelect().TableExpr("trusted_keys AS k").
+		ColumnExpr("k.site, COALESCE(lp.read_upto, 0), COALESCE(st.number, 0)").
+		ColumnExpr("s.id IS NULL AND (k.pinned_by = ? OR COALESCE(st.forgotten, FALSE))", federation.FirstSeen).
+		Join("LEFT JOIN log_peers AS lp ON lp.peer = k.site").Join("LEFT JOIN sites AS s ON s.id = k.site").
+		Join("LEFT JOIN audience_statements AS st ON st.site = k.site")
+	err := sqldb.ReadRows(q.Rows(ctx))(func(scan func(...any) error) error {
+		var site federation.SiteID
+		var p audience.Progress
+		err := scan(&site, &p.Read, &p.Statement, &p.IsForgotten)
+		r.Sites[site] = p
+		return err
+	})
+	return r, sqldb.Failed("reading the positions in the logs of the peers", err)
+}
+
+// SilentSince returns the time of the last heartbeat for each peer that this site does not reach.
+func SilentSince(ctx context.Context, tx bun.IDB, own federation.SiteID) (map[federation.SiteID]time.Time, error) {
+	var rows []meshdb.SiteRow
+	err := tx.NewSelect().Model(&rows).Column("id", "last_heartbeat_at").Where("id NOT IN (?)", reached(tx, own)).Scan(ctx)
+	since := map[federation.SiteID]time.Time{}
+	for _, r := range rows {
+		since[r.ID] = r.LastHeartbeatAt.Time
+	}
+	return since, err
+}

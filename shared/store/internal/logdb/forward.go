@@ -1,0 +1,78 @@
+package logdb
+
+import (
+	"context"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// forwardBatch is the number of entries of one origin that [Tables.ForwardEntries] offers at once.
+const forwardBatch = 1000
+
+// unforwarded selects the entries about the alerts and indicators of an origin that have no [Row.ForwardPosition].
+func unforwarded(tx bun.IDB, origin federation.SiteID) *bun.SelectQuery {
+	return tx.NewSelect().Model((*Row)(nil)).Column("id").Where("forward_position = 0 AND about_site <> ''").
+		Where("about_site = ?", origin).Where("tlp IN ?", bun.Tuple(federation.ShareableTLPs())).Order("id DESC")
+}
+
+// HasUnforwarded reports whether [Tables.ForwardEntries] has work.
+func (s Tables) HasUnforwarded(ctx context.Context, origin federation.SiteID) (bool, error) {
+	var ids []string
+	err := unforwarded(s.db.Reader, origin).Limit(1).Scan(ctx, &ids)
+	return len(ids) > 0, sqldb.Failed("looking for entries to forward", err)
+}
+
+// ForwardEntries offers the peers the next entries about the alerts and indicators of an origin that is away. It begins
+// with the newest, so that a note does not wait for the whole history. Each request selects those for its peer.
+func (s Tables) ForwardEntries(ctx context.Context, origin federation.SiteID) error {
+	return s.db.Write(ctx, "forwarding the entries of "+string(origin), func(ctx context.Context, tx bun.Tx) error {
+		return WithHead(ctx, tx, func(head *Head) error {
+			var rows []Row
+			err := sqldb.ForUpdateSkipping(unforwarded(tx, origin).Limit(forwardBatch)).Scan(ctx, &rows)
+			if err != nil || len(rows) == 0 {
+				return err
+			}
+			for i := range rows {
+				rows[i].ForwardPosition = head.NextPosition()
+			}
+			return sqldb.UpdateEach(ctx, tx, rows, "forward_position")
+		})
+	})
+}
+
+// ResetForwarded ends the offers of the entries that match a condition. While their origin is away, they get new
+// positions, so that peers which have skipped them read them.
+func ResetForwarded(ctx context.Context, tx bun.IDB, condition string, args ...any) error {
+	if err := Lock(ctx, tx); err != nil {
+		return err
+	}
+	_, err := tx.NewUpdate().Model((*Row)(nil)).Set("forward_position = 0").Where("forward_position > 0").
+		Where(condition, args...).Exec(ctx)
+	return err
+}
+
+// SaveOriginPosition stores that the log of an origin has the given entries up to a position. The origin sends them to
+// the other sites, so this site offers only the erasures.
+func SaveOriginPosition(ctx context.Context, tx bun.IDB, origin federation.SiteID, ids []string, position int64) error {
+	if len(ids) == 0 || origin == "" {
+		return nil
+	}
+	_, err := tx.NewUpdate().Model((*Row)(nil)).Set("origin_position = ?", position).Set("forward_position = 0").
+		Where("id IN ?", bun.Tuple(ids)).Where("about_site = ?", origin).Where("kind <> ?", federation.EntryErasure).Exec(ctx)
+	return err
+}
+
+// HasNewErasures reports whether this site has received an erasure that it has not examined yet.
+func HasNewErasures(ctx context.Context, tx bun.IDB) (bool, error) {
+	return tx.NewSelect().Model((*ErasureRow)(nil)).Where("due_at IS NOT NULL").
+		Where("due_at <= ?", sqldb.Stamp(dueAtOnce)).Where("target = ''").Exists(ctx)
+}
+
+// HasNewErasures reports whether this site has received an erasure that it has not examined yet.
+func (s Tables) HasNewErasures(ctx context.Context) (bool, error) {
+	has, err := HasNewErasures(ctx, s.db.Reader)
+	return has, sqldb.Failed("looking for erasures", err)
+}

@@ -1,0 +1,120 @@
+package logsync
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// audiences has what decides about the entries that sites forward in place of their origin.
+type audiences struct {
+	statements map[federation.SiteID]audience.Statement
+	ofAlerts   map[string]*federation.AlertAudience // by dedup hash
+}
+
+// audiencesOf reads the statements and audiences for the given entries.
+func audiencesOf(ctx context.Context, tx bun.IDB, rows []logdb.Row) (a audiences, err error) {
+	a = audiences{map[federation.SiteID]audience.Statement{}, map[string]*federation.AlertAudience{}}
+	var hashes []string
+	for _, r := range rows {
+		hashes = append(hashes, federation.ReplayHash(r.AboutSite, r.AboutID))
+		if _, isRead := a.statements[r.AboutSite]; !isRead {
+			if a.statements[r.AboutSite], err = audiencedb.Statement(ctx, tx, r.AboutSite); err != nil {
+				return a, err
+			}
+		}
+	}
+	if len(hashes) == 0 {
+		return a, nil
+	}
+	var alerts []alertdb.Row
+	err = tx.NewSelect().Model(&alerts).Column("dedup_hash", "tracking").
+		Where("dedup_hash IN ?", bun.Tuple(sqldb.Distinct(hashes))).Scan(ctx)
+	for _, r := range alerts {
+		a.ofAlerts[r.DedupHash] = r.Tracking.V.Audience
+	}
+	return a, err
+}
+
+func (a audiences) forward(r logdb.Row, from, to federation.SiteID) bool {
+	ofAlert := a.ofAlerts[federation.ReplayHash(r.AboutSite, r.AboutID)]
+	return a.statements[r.AboutSite].ForwardsEntry(r.Entry(), ofAlert, from, to)
+}
+
+// forwardedOffers returns the next entries that this site offers in place of their origin. A peer gets only those that
+// it cannot have from the origin, so that the restart of a site causes little traffic.
+func forwardedOffers(ctx context.Context, tx bun.IDB, own, peer federation.SiteID, q EntriesRequest,
+	upto int64) (offers []offer, err error) {
+	if q.Reader == nil {
+		return nil, nil
+	}
+	rows, err := rowsAfter(ctx, tx, "forward_position", q.After, upto)
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	all, err := audiencesOf(ctx, tx, rows)
+	if err != nil {
+		return nil, err
+	}
+	mustErase, err := logdb.HasNewErasures(ctx, tx)
+	for _, r := range rows {
+		hasIt := r.Site == peer || q.Reader.HasRead(r.AboutSite, r.OriginPosition) ||
+			r.AboutSite == peer && (r.OriginPosition > 0 || r.Site == own)
+		o := offer{Row: r, position: r.ForwardPosition}
+		o.isForPeer = !hasIt && q.Reader.Accepts(r.Entry()) && all.forward(r, own, peer)
+		o.isDeferred = o.isForPeer && r.Kind != federation.EntryErasure && (mustErase || !q.IsCaughtUp)
+		offers = append(offers, o)
+	}
+	return offers, err
+}
+
+// updateReader sets the reader of a peer, which may be nil. If the peer has pinned a key or was upgraded, the entries
+// that it has skipped are offered again.
+func updateReader(ctx context.Context, tx bun.IDB, row *logdb.PeerRow, r *audience.Reader) error {
+	was := row.Reader.V
+	row.Reader.V = *cmp.Or(r, &audience.Reader{})
+	pinned := slices.DeleteFunc(slices.Collect(maps.Keys(row.Reader.V.Sites)), was.Knows)
+	if len(pinned) == 0 || row.Sent == 0 {
+		return nil
+	}
+	return logdb.ResetForwarded(ctx, tx, "about_site IN ? OR site IN ?", bun.Tuple(pinned), bun.Tuple(pinned))
+}
+
+// forwardsFile returns a function that reports whether a site may give the file of the entries to another one, because
+// the origin of its alert is away.
+func forwardsFile(ctx context.Context, tx bun.IDB, p audience.Presence,
+	rows []logdb.Row) (func(from, to federation.SiteID) bool, error) {
+	rows = slices.DeleteFunc(slices.Clone(rows), func(r logdb.Row) bool { return !slices.Contains(p.Away, r.AboutSite) })
+	all, err := audiencesOf(ctx, tx, rows)
+	return func(from, to federation.SiteID) bool {
+		return slices.ContainsFunc(rows, func(r logdb.Row) bool { return all.forward(r, from, to) })
+	}, err
+}
+
+// MayForwardFile reports whether this site may give a file to a peer in place of an origin that is away.
+func (s Tables) MayForwardFile(ctx context.Context, own, peer federation.SiteID, sum string) (may bool, err error) {
+	err = s.db.Read(ctx, "looking for the audience of a file", func(ctx context.Context, tx bun.Tx) error {
+		rows, err := entriesNaming(ctx, tx, sum)
+		if err != nil {
+			return err
+		}
+		p, err := audiencedb.ReadPresence(ctx, tx, own)
+		if err != nil {
+			return err
+		}
+		forwards, err := forwardsFile(ctx, tx, p, rows)
+		may = err == nil && forwards(own, peer)
+		return err
+	})
+	return may, err
+}
