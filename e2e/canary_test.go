@@ -21,6 +21,7 @@ import (
 	"github.com/nats-io/nats.go/micro"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -269,6 +270,10 @@ func (c *canaries) askForEverything(t *testing.T) {
 		federation.Share(alert("forged", federation.High).Alert(c.alerts[0], now), c.Sites[holder].ID()),
 	}}))(t)
 	must(asPeer(t, bus, ask.LogEntries, ask.EntriesRequest{Forwarded: true}))(t)
+	lost := lostsite.Query{Origin: demo.SiteID(holder), Span: federation.Span{After: federation.Mark{At: from}, Until: now}}
+	must(asPeer(t, bus, lostsite.Digests, lost))(t)
+	lost.Alerts, lost.OnlyRetractions = must(asPeer(t, bus, lostsite.List, lost))(t).Held, true
+	must(asPeer(t, bus, lostsite.Fetch, lost))(t)
 	reader := must(c.database(t, holder).AsReader(t.Context()))(t)
 	for site := range reader.Sites {
 		reader.Sites[site] = audience.Progress{}

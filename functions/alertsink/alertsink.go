@@ -9,17 +9,23 @@
 //  3. In relay mode, the sink of the primary adds to the same transaction the messages that forward the alerts to the
 //     other peers, with the signature of their origin.
 //  4. After the commit, the trigger acknowledges the batch to the peer.
+//
+// The primary and the standby also store the signed messages, and other sites the signed retractions. While an origin
+// is away, the function reconcile fetches the missing ones from there: see late.go.
 package alertsink
 
 import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/internal/routecache"
+	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -43,7 +49,8 @@ const (
 func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	s := sink{store: tablesOf(st), bus: bus, log: log, now: now, splitting: make(chan struct{}, maxSplitting),
-		routes: routecache.New(st.Routes, st.Peers),
+		routes:    routecache.New(st.Routes, st.Peers),
+		isStandby: new(atomic.Bool),
 		received: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_received_total",
 			Help: "Alerts received from a peer, by outcome: stored, updated (newer version of a stored alert), " +
 				"replay (already stored), refused (rejected by the inbound gate for this peer) or echo (raised at this site)."},
@@ -61,6 +68,7 @@ func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slo
 				function.Calm(calmAfter, isLinkChange, subject.Connected, subject.Disconnected,
 					subject.Event(site, federation.LinkTransition)),
 				function.ConfirmedByGossip(), function.Relisted(subject.Event(site, federation.SiteSeen))),
+			function.Reply(lostsite.Receive, s.receiveLate),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}
@@ -73,6 +81,7 @@ type sink struct {
 	log       *slog.Logger
 	received  *prometheus.CounterVec
 	now       func() time.Time
+	isStandby *atomic.Bool  // by the last list of the sources
 	splitting chan struct{} // holds one value for each batch that is being stored in halves
 }
 
@@ -82,6 +91,7 @@ func (s sink) sources(ctx context.Context) ([]function.Source, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.isStandby.Store(slices.ContainsFunc(routes.Sites, func(s federation.Site) bool { return s.Local && s.Standby }))
 	var sources []function.Source
 	for _, peer := range routes.PullsFrom() {
 		for _, lane := range subject.AlertConsumers(s.bus.Site().ID) {

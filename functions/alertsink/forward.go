@@ -30,7 +30,7 @@ func (s sink) checkForwarded(ctx context.Context, from federation.SiteID, batch 
 	for _, signed := range batch {
 		// An alert that its origin addressed to this site alone needs no permission.
 		_, recipient, _ := subject.ForwardTarget(signed.Proof.Subject)
-		if isForwarded(signed) && recipient == "" && !signed.Said.Relay.Admits(from, own) {
+		if isForwarded(signed) && recipient != own && !signed.Said.Relay.Admits(from, own) {
 			return &identity.Rejection{Reason: identity.Misdirected, Site: string(signed.Proof.Site)}
 		}
 	}

@@ -29,10 +29,16 @@ type signedAlert = function.Signed[federation.SharedAlert]
 // storeBatch stores alerts from one peer in one transaction. If the inbound gate rejects some of them, storeBatch
 // stores the others and returns the reasons for the rejections as a [function.Rejected].
 func (s sink) storeBatch(ctx context.Context, batch []signedAlert) error {
-	own, from, now := s.bus.Site().ID, function.SourceOf(ctx).Site, s.now()
+	from := function.SourceOf(ctx).Site
 	if err := s.checkForwarded(ctx, from, batch); err != nil {
 		return err
 	}
+	return s.storeVerified(ctx, from, batch, false)
+}
+
+// storeVerified stores alerts that this site may have. See [store.ReceivedBatch] for isLate.
+func (s sink) storeVerified(ctx context.Context, from federation.SiteID, batch []signedAlert, isLate bool) error {
+	own, now := s.bus.Site().ID, s.now()
 	gates, relayPeers, err := s.store.Inbound(ctx, own, federation.InboundGate())
 	if err != nil {
 		return err
@@ -89,13 +95,16 @@ func (s sink) storeBatch(ctx context.Context, batch []signedAlert) error {
 		}
 	}
 	wake := eventwake.Send
-	arrivals, err := s.store.ReceiveAlerts(ctx, accepted, func(arrived []store.ReceivedAlert) []store.Outgoing {
+	messages := func(arrived []store.ReceivedAlert) []store.Outgoing {
 		forwarded := forwarder.messages(from, batch, arrived)
 		if len(forwarded) > 0 {
 			wake = outbox.Wake
 		}
 		return append(newEvents(own, now, arrived, state.Last), forwarded...)
-	}, rejected...)
+	}
+	arrivals, err := s.store.ReceiveBatch(ctx, store.ReceivedBatch{
+		Alerts: accepted, Rejected: rejected, Messages: messages, Signed: s.forPeers(batch), IsLate: isLate,
+	})
 	if err != nil {
 		return fmt.Errorf("storing %d alerts from %s: %w", len(accepted), from, err)
 	}

@@ -46,7 +46,7 @@ func New(limit federation.BacklogBound, st *store.Store, bus *function.Bus, reg 
 		return g
 	}
 	b := backlog{
-		limit: limit, store: st.DeliveryTables, bus: bus, log: log, now: now, clock: clock.New(st, now),
+		limit: limit, store: tablesOf(st), bus: bus, log: log, now: now, clock: clock.New(st, now),
 		messages: gauge("aurora_backlog_messages", "Alerts in the stream for the other sites."),
 		bytes:    gauge("aurora_backlog_bytes", "Size of the stream for the other sites."),
 		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_backlog_dropped_total",
@@ -67,6 +67,8 @@ func New(limit federation.BacklogBound, st *store.Store, bus *function.Bus, reg 
 		Triggers: []function.Trigger{
 			function.Every(interval, b.enforceLimit, function.Named("keep"), function.Timeout(timeout)),
 			function.Every(time.Minute, b.enforceAge, function.Named("age"), function.Timeout(timeout), function.CancelOnStop()),
+			function.Every(signedInterval, b.limitSigned, function.Named("signed"), function.Timeout(signedInterval),
+				function.CancelOnStop()),
 		},
 		Streams: []jetstream.StreamConfig{stream.Alerts(bus.Site().ID, stream.Above(limit))},
 		Checks:  []function.Check{{Part: "database", Run: st.Ready}},
@@ -75,7 +77,7 @@ func New(limit federation.BacklogBound, st *store.Store, bus *function.Bus, reg 
 
 type backlog struct {
 	limit           federation.BacklogBound
-	store           store.DeliveryTables
+	store           tables
 	bus             *function.Bus
 	log             *slog.Logger
 	now             func() time.Time

@@ -43,8 +43,7 @@ func (r reconciler) reconcile(ctx context.Context, o origin, from time.Time) err
 	if _, err = r.exchangeToken(ctx, o); err == nil {
 		err = r.run(ctx, o, from)
 	}
-	if errors.Is(err, context.Canceled) || fault.Is(err, fault.Unavailable) || fault.Is(err, fault.Timeout) ||
-		fault.Is(err, fault.NotFound) {
+	if isTemporary(err) {
 		r.log.DebugContext(ctx, "reconciliation not finished", "peer", o.id, "error", err)
 		return nil
 	}
@@ -52,6 +51,12 @@ func (r reconciler) reconcile(ctx context.Context, o origin, from time.Time) err
 		return fmt.Errorf("reconciling with %s: %w", o.id, err)
 	}
 	return nil
+}
+
+// isTemporary reports whether a later reconciliation can succeed without a person.
+func isTemporary(err error) bool {
+	return errors.Is(err, context.Canceled) || fault.Is(err, fault.Unavailable) || fault.Is(err, fault.Timeout) ||
+		fault.Is(err, fault.NotFound)
 }
 
 func (r reconciler) run(ctx context.Context, o origin, from time.Time) error {

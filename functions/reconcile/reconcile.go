@@ -18,6 +18,8 @@
 //  4. resend: the origin sends them again.
 //  5. return: the receiver returns alerts that the origin has lost.
 //  6. conclude: both sites store the result.
+//
+// While an origin is away, the site reconciles its alerts with the primary and the standby: see lost.go and holder.go.
 package reconcile
 
 import (
@@ -31,6 +33,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/internal/routecache"
+	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -67,6 +70,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 	r := reconciler{Config: c, store: tablesOf(st), bus: bus, log: log, now: now, keptTokens: new(sync.Map),
 		restrictions: restriction.New(st, bus, true, now), recovery: recovery.New(st, bus, log, now),
 		confirmed: &confirmed{}, recentRoutes: routecache.New(st.Routes, st.Peers),
+		lost: &lostState{},
 		resent: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_resent_total",
 			Help: "Alerts that this site sent again, because they were missing at a peer."}, []string{"peer"}),
 	}
@@ -91,6 +95,12 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 			function.Reply(ask.ReconcileReturn(ask.AnyPeer), r.recoverAlerts),
 			function.Reply(ask.ReconcileHeld(ask.AnyPeer), r.held),
 			function.Reply(ask.ReconcileToken(ask.AnyPeer), r.keepToken),
+			function.Every(c.Interval, r.reconcileLost, options(function.Named("lost"))...),
+			function.OnBatch(subject.Event(site, federation.LinkTransition), r.onLinksChanged,
+				options(function.Named("links"), function.Batch(seenBatch, seenLinger))...),
+			function.Reply(lostsite.Digests(ask.AnyPeer), r.signedDigests, function.Timeout(holderTimeout)),
+			function.Reply(lostsite.List(ask.AnyPeer), r.listSigned),
+			function.Reply(lostsite.Fetch(ask.AnyPeer), r.fetchSigned, function.Timeout(holderTimeout)),
 			function.OnWake(r.exchangeTokens, options(function.Lingering(100*time.Millisecond))...),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
@@ -109,6 +119,7 @@ type reconciler struct {
 	recovery     recovery.Site
 	confirmed    *confirmed
 	recentRoutes routecache.Read
+	lost         *lostState
 	keptTokens   *sync.Map // by peer, the token that it has last confirmed
 }
 

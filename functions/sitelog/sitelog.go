@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/mesh/peerclose"
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -77,6 +78,7 @@ func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Regist
 			function.Reply(ask.FetchFileChunk, l.fetchChunk, function.Parallel(maxFetches), function.Timeout(fetchTimeout)),
 			function.Reply(ask.PeerFile(ask.AnyPeer), l.answerFile, function.Parallel(maxFetches)),
 			function.Reply(ask.LogReaders, l.readers),
+			function.Reply(lostsite.CatchUp, l.awaitCatchUp),
 			function.OnWake(l.exchange, function.CancelOnStop()),
 			function.OnWork(caseFilesTrigger, l.fetchCaseFiles, function.Timeout(time.Hour), function.CancelOnStop()),
 			function.Every(time.Second, l.exchange, function.Named("exchange"), function.CancelOnStop()),

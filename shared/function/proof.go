@@ -97,3 +97,11 @@ func (r *Running) verifyOrigin(ctx context.Context, from federation.SiteID, in m
 	}
 	return p, nil
 }
+
+// IsProofValid reports whether the owner of a key has signed a payload that another site has stored with its proof. A
+// failure is not recorded against the owner, because the other site may have changed the message.
+func IsProofValid(v *identity.Verifier, key string, p Proof, payload []byte) bool {
+	var msg nats.Msg
+	setProof(&msg, p)
+	return v.Verify(key, message{subject: p.Subject, data: payload}.statement(p.Site), signatureIn(msg.Header)) == nil
+}

@@ -387,5 +387,6 @@ func init() {
 		"ForwardEntries": {func(ctx context.Context, s *store.Store) error { return s.ForwardEntries(ctx, "site-b") }},
 	})
 	small = append(small, "AlertReaders", "AsReader", "AudienceStatement", "CompareGates", "HasNewErasures",
-		"MayForwardFile", "Presence", "ReadLogsAgain", "StateAudiences", "UnreadLogs")
+		"MayForwardFile", "Presence", "ReadLogsAgain", "StateAudiences", "UnreadLogs",
+		"EachSigned", "LimitSigned", "ReceiveBatch", "SignedMessages")
 }

@@ -71,7 +71,7 @@
 // RejectedAlerts, RejectingPeers, Resend, SaveDeliveryWatches, SaveDrill, SaveRejectedAlerts.
 //
 // [AudienceTables] is [audiencedb.Tables], for the work without the origin of an alert: AsReader, AudienceStatement,
-// CompareGates, Presence, StateAudiences.
+// CompareGates, EachSigned, LimitSigned, Presence, SignedMessages, StateAudiences.
 //
 // [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, DeleteNotifications,
 // FinishAttempt, FinishMessage, LastRecordOf, LastRecordUpTo, NextNotifications, NotificationTargets, ReportedLinks,
@@ -100,7 +100,7 @@
 // UpdateGate.
 //
 // [IntakeTables] is [intake.Tables], for raising, changing, receiving and recovering alerts: ApplyResult, RaiseAlert,
-// RaiseAlerts, ReceiveAlerts, RecoverAlerts, SaveAttempts, ShareDueAlerts, UpdateAlert.
+// RaiseAlerts, ReceiveAlerts, ReceiveBatch, RecoverAlerts, SaveAttempts, ShareDueAlerts, UpdateAlert.
 //
 // [LogSyncTables] is [logsync.Tables], for the exchange of the site log with peers: AlertReaders, DeleteStrayEntries,
 // DeriveAgain, EntriesFor, FileHolders, MayForwardFile, MayShareFile, OfferEntries, RestoreStatuses, StoreEntries.

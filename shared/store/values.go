@@ -7,6 +7,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/functiondb"
@@ -250,3 +251,9 @@ type StreamPosition = recoverydb.Position
 
 // ClockState is [recoverydb.Clock].
 type ClockState = recoverydb.Clock
+
+// ReceivedBatch is [intake.ReceivedBatch].
+type ReceivedBatch = intake.ReceivedBatch
+
+// SignedQuery is [audiencedb.SignedQuery].
+type SignedQuery = audiencedb.SignedQuery

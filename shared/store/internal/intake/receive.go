@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
@@ -42,6 +43,24 @@ type ReceivedAlert struct {
 func (s Tables) ReceiveAlerts(ctx context.Context, alerts []federation.Alert,
 	messages func([]ReceivedAlert) []outboxdb.Outgoing, rejected ...deliverydb.RejectedAlert) (arrivals []Arrival,
 	err error) {
+	return s.ReceiveBatch(ctx, ReceivedBatch{Alerts: alerts, Rejected: rejected, Messages: messages})
+}
+
+// ReceivedBatch has the parameters of [Tables.ReceiveAlerts], and those for the work without the origin.
+type ReceivedBatch struct {
+	Alerts   []federation.Alert
+	Rejected []deliverydb.RejectedAlert
+	Messages func([]ReceivedAlert) []outboxdb.Outgoing
+	// Signed are the messages about these alerts that this site stores for its peers.
+	Signed []audience.SignedAlert
+	// IsLate is set if the alerts come from another site while their origin, which is the same for all, is away. That
+	// site may have missed an erasure or a retraction. An alert that this site knows to be gone counts as Replayed.
+	IsLate bool
+}
+
+// ReceiveBatch is [Tables.ReceiveAlerts] with all parameters.
+func (s Tables) ReceiveBatch(ctx context.Context, b ReceivedBatch) (arrivals []Arrival, err error) {
+	alerts, rejected, messages := b.Alerts, b.Rejected, b.Messages
 	if len(alerts)+len(rejected) == 0 {
 		return []Arrival{}, nil
 	}
@@ -52,7 +71,15 @@ func (s Tables) ReceiveAlerts(ctx context.Context, alerts []federation.Alert,
 	} else {
 		at = rejected[0].At
 	}
-	receive := func(fresh storeNewFunc) error {
+	store := storeReceived
+	if b.IsLate {
+		store = storeLate
+	}
+	receive := func(copies bool) error {
+		fresh := alertdb.InsertNew
+		if copies {
+			fresh = alertdb.CopyNew
+		}
 		return s.db.Piped(ctx, doing, func(ctx context.Context, p *sqldb.Pipe) (err error) {
 			if len(rejected) > 0 {
 				tx, err := p.Flush(ctx)
@@ -64,7 +91,10 @@ func (s Tables) ReceiveAlerts(ctx context.Context, alerts []federation.Alert,
 				}
 			}
 			var arrived []ReceivedAlert
-			if arrivals, arrived, err = storeReceived(ctx, p, alerts, fresh); err != nil || messages == nil {
+			if arrivals, arrived, err = store(ctx, p, alerts, fresh); err != nil {
+				return err
+			}
+			if err := saveSigned(ctx, p, b, arrivals, copies, at); err != nil || messages == nil {
 				return err
 			}
 			out := messages(arrived)
@@ -80,16 +110,15 @@ func (s Tables) ReceiveAlerts(ctx context.Context, alerts []federation.Alert,
 	return arrivals, nil
 }
 
-// copyOrInsert calls receive with a function that stores new alerts. This function uses COPY if that is faster for n
-// alerts. If another transaction stores one of the alerts at the same time, copyOrInsert calls receive again with a
-// function that uses INSERT.
-func (s Tables) copyOrInsert(n int, receive func(storeNewFunc) error) error {
+// copyOrInsert lets receive use COPY if that is faster for n alerts. If another transaction stores one of the alerts at
+// the same time, it calls receive again for INSERT.
+func (s Tables) copyOrInsert(n int, receive func(copies bool) error) error {
 	if s.db.Dialect.SupportsCopy && n >= MinCopyRows {
-		if err := receive(alertdb.CopyNew); err == nil || !sqldb.IsConflict(err) {
+		if err := receive(true); err == nil || !sqldb.IsConflict(err) {
 			return err
 		}
 	}
-	return receive(alertdb.InsertNew)
+	return receive(false)
 }
 
 // storeReceived stores alerts for [Tables.ReceiveAlerts]. It stores new alerts with the function fresh. The result

@@ -11,6 +11,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/functiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
@@ -149,6 +150,9 @@ func (x *eraser) eraseAlert(ctx context.Context, e federation.Entry, target fede
 		if err := outboxdb.DeleteMatching(ctx, x.tx, id, e.IsErasedIn); err != nil {
 			return err
 		}
+	}
+	if err := audiencedb.EraseSigned(ctx, x.tx, e); err != nil {
+		return err
 	}
 	if target == federation.EraseAlert {
 		remaining, err := logdb.EraseTimeline(ctx, x.tx, logdb.RowOf(x.own, e))

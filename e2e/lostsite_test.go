@@ -1,0 +1,105 @@
+package e2e_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+)
+
+// awaitAudience waits until every site knows that the origin has all other sites as peers.
+func (m mesh) awaitAudience(t *testing.T, origin int) {
+	t.Helper()
+	m.awaitPeers(t)
+	for i := range m.Sites {
+		st := m.database(t, i)
+		natstest.Eventually(t, "the site has the statements of its peers", func() bool {
+			peers := must(st.AudienceStatement(t.Context(), demo.SiteID(origin)))(t).Peers
+			present := must(st.Presence(t.Context(), demo.SiteID(i)))(t).Present
+			return len(peers) == len(m.Sites)-1 && len(present) == len(peers)
+		})
+	}
+}
+
+// awaitTimeline waits until the alert with a title has n entries at the given sites.
+func (m mesh) awaitTimeline(t *testing.T, title string, n int, sites ...int) {
+	t.Helper()
+	for _, i := range sites {
+		id := m.arrives(t, i, title)[0].ID
+		natstest.Eventually(t, fmt.Sprintf("%s has %d entries about %q", demo.SiteID(i), n, title), func() bool {
+			return len(must(m.api[i].Timeline(t.Context(), id))(t).Items) == n
+		})
+	}
+}
+
+// lacking returns the sites that lack an entry of site i about an alert.
+func (m mesh) lacking(t *testing.T, i int, alertID string) (sites []federation.SiteID) {
+	t.Helper()
+	q := ask.LogReadersQuery{AlertID: alertID}
+	for _, r := range must(function.Ask(t.Context(), m.reader(t, i), demo.SiteID(i), ask.LogReaders, q))(t).Items {
+		if len(r.Unread) > 0 {
+			sites = append(sites, r.Site)
+		}
+	}
+	return sites
+}
+
+func TestSitesWorkOnLastAlertsOfAbsentOrigin(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	const hub, origin, late = 0, 1, 2
+	m := start(t, demo.Options{Sites: 3, Lines: true, Configure: comparing})
+	m.setGate(t, origin, "site-c", federation.Outbound, federation.GateSetting{ExceptSources: []string{"hr"}})
+	m.setGate(t, late, "site-b", federation.Inbound, federation.GateSetting{ExceptSources: []string{"noise"}})
+	m.awaitAudience(t, origin)
+	m.setLine(t, late, cutLine)
+
+	gated := m.raise(t, origin, from("hr", "gated", federation.Critical))
+	m.note(t, origin, gated.ID, "gated note")
+	m.raise(t, origin, from("noise", "unwanted", federation.Critical))
+	red := m.raise(t, origin, from("edr", "turns red", federation.Critical))
+	m.arrives(t, hub, red.Title)
+	m.change(t, origin, red.ID, federation.AlertPatch{TLP: federation.TLPRed})
+	attack := from("edr", "ransomware", federation.Critical)
+	attack.RawLog = "<script> & \u2028 \u00e4" // encoders differ in these characters, and the signature covers the bytes
+	m.note(t, origin, m.raise(t, origin, attack).ID, "last note")
+	m.awaitTimeline(t, attack.Title, 1, hub)
+	m.setLine(t, origin, cutLine)
+
+	atHub := m.arrives(t, hub, attack.Title)[0].ID
+	m.note(t, hub, m.arrives(t, hub, gated.Title)[0].ID, "gated note")
+	_, sum := m.attachText(t, hub, atHub, "memory dump", false)
+	if got, want := m.lacking(t, hub, atHub), []federation.SiteID{"site-b", "site-c"}; !slices.Equal(got, want) {
+		t.Errorf("the file is pending at %v, want %v", got, want)
+	}
+	m.setLine(t, late, healedLine)
+	m.awaitTimeline(t, attack.Title, 2, late)
+	m.note(t, late, m.arrives(t, late, attack.Title)[0].ID, "do not reboot")
+	m.awaitTimeline(t, attack.Title, 3, hub)
+	chunk := must(function.Ask(t.Context(), m.reader(t, late), "site-c", ask.FetchFileChunk, ask.FileChunkQuery{SHA256: sum}))(t)
+	if !strings.Contains(string(chunk.Data), "memory dump") {
+		t.Errorf("site-c has the file %q", chunk.Data)
+	}
+	if got, want := m.lacking(t, hub, atHub), []federation.SiteID{"site-b"}; !slices.Equal(got, want) {
+		t.Errorf("the file is pending at %v, want %v", got, want)
+	}
+	for _, text := range []string{"gated", "unwanted", "turns red"} {
+		if tables := m.tablesWith(t, late, text); len(tables) > 0 {
+			t.Errorf("site-c has %q in %v", text, tables)
+		}
+	}
+
+	m.setLine(t, origin, healedLine)
+	m.note(t, origin, m.arrives(t, origin, attack.Title)[0].ID, "back")
+	m.awaitTimeline(t, attack.Title, 4, hub, origin, late)
+	m.arrives(t, late, m.raise(t, origin, from("edr", "marker", federation.Critical)).Title)
+	if n := m.total(t, late, ""); n != 2 {
+		t.Errorf("site-c has %d alerts, want the attack and the marker", n)
+	}
+}

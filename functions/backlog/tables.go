@@ -1,0 +1,11 @@
+package backlog
+
+import "github.com/auroramesh/auroramesh/shared/store"
+
+// tables are the parts of the store that this function uses.
+type tables struct {
+	store.DeliveryTables
+	store.AudienceTables
+}
+
+func tablesOf(st *store.Store) tables { return tables{st.DeliveryTables, st.AudienceTables} }
