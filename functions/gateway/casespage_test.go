@@ -58,6 +58,9 @@ func newCabinet(t *testing.T, s *site) *cabinet {
 		for i, e := range c.entries { // one entry per page
 			if q.After == "" && i == 0 || i > 0 && c.entries[i-1].ID == q.After {
 				page.Items, page.More = []ask.TimelineEntry{{Entry: e, SignatureVerified: true}}, i < len(c.entries)-1
+				if e.Site == identity.ID && c.merged().Participates("site-c") {
+					page.Items[0].PendingAt = []federation.SiteID{"site-c"}
+				}
 			}
 		}
 		return page, nil
@@ -98,16 +101,8 @@ func newCabinet(t *testing.T, s *site) *cabinet {
 			{ID: "site-d", Name: "Site D"},
 		}}, nil
 	})
-	answers(t, s, ask.LogReaders, func(q ask.LogReadersQuery) (ask.List[federation.LogReader], error) {
-		c.Lock()
-		defer c.Unlock()
-		unread := []string{}
-		for _, e := range c.entries {
-			if q.CaseID == caseID && e.Site == identity.ID {
-				unread = append(unread, e.ID)
-			}
-		}
-		return ask.List[federation.LogReader]{Items: []federation.LogReader{{Site: "site-b"}, {Site: "site-c", Unread: unread}}}, nil
+	answers(t, s, ask.LogReaders, func(ask.LogReadersQuery) (ask.List[federation.LogReader], error) {
+		return ask.List[federation.LogReader]{Items: []federation.LogReader{{Site: "site-b"}, {Site: "site-c"}}}, nil
 	})
 	return c
 }

@@ -27,7 +27,8 @@ func (g *gateway) registerTimeline(api huma.API) {
 
 	op = operation(http.MethodPost, alertTimelinePath, "add-to-alert-timeline", tagAlerts,
 		"Write a note, attach a file or choose an owner",
-		"Adds an entry to the timeline of an alert. Every site that has the alert shows it. Entries about an alert whose "+
+		"Adds an entry to the timeline of an alert. It goes to the sites that have the alert, and the timeline says "+
+			"at which it is pending. Entries about an alert whose "+
 			"label forbids sharing stay at this site. Without authentication, the name in the header Aurora-Person counts as "+
 			"not verified.", http.StatusNotFound, http.StatusConflict)
 	op.Parameters = alertIDParam()
@@ -60,9 +61,19 @@ func timelineDocs() map[string]schemaDocs {
 	return map[string]schemaDocs{
 		"Owner": owner,
 		"File":  {"sha256": sha256Doc(), "size": doc("Size in bytes", upTo(federation.MaxFile))},
+		"AwayOrigin": {
+			"site_id": siteIDDoc(),
+			"link_status": doc("Status of the link to the origin. It is missing if the origin is no known site",
+				oneOf([]federation.LinkStatus{federation.LinkDegraded, federation.Down})),
+			"last_heartbeat_at": doc("When the last heartbeat of the origin arrived"),
+			"reached_site_ids":  doc("The sites that get new entries without the origin, and whose link is not down"),
+		},
 		"AlertTimeline": {
-			"items":     doc("The entries, oldest first"),
-			"truncated": doc("Whether the oldest entries are missing, because they do not fit in one response"),
+			"origin_away":      doc("The site that raised the alert, while this site has no healthy link to it"),
+			"delayed_site_ids": doc("The sites that lack an entry of this site, and to which it has no healthy link"),
+			"pending_unknown":  doc("Whether the lists of sites are missing, because the function sitelog did not answer"),
+			"items":            doc("The entries, oldest first"),
+			"truncated":        doc("Whether the oldest entries are missing, because they do not fit in one response"),
 			"owners": doc("The people who work on the alert. There is more than one if several sites chose an owner during an " +
 				"outage"),
 		},
@@ -94,6 +105,7 @@ func timelineDocs() map[string]schemaDocs {
 			"key":                doc("Public key of the site that signed the entry", length(0, 56)),
 			"signature":          doc("Signature of the entry", length(0, 100)),
 			"void":               doc("Whether the entry does not count, because another hand-over of the case has replaced that to its site"),
+			"pending_site_ids":   doc("In a timeline, for an entry of this site: the sites that have not read it yet"),
 			"file_missing":       doc("Whether the file of the evidence is still at another site"),
 			"signature_verified": doc("Whether the signature fits a known key of the site"),
 		},

@@ -82,7 +82,8 @@ func (t timeline) caseEntries(ctx context.Context, q ask.CaseTimelineQuery) (ask
 			}
 		}
 	}
-	return ask.CaseTimelinePage{Items: items, More: more}, nil
+	err = t.markPendingInCase(ctx, canonical(q.ID), items)
+	return ask.CaseTimelinePage{Items: items, More: more}, err
 }
 
 // canonical returns a UUID in the spelling that the database contains. It returns other texts unchanged.

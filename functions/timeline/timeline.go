@@ -73,7 +73,9 @@ func (t timeline) entries(ctx context.Context, of ask.AlertID) (ask.AlertTimelin
 			break
 		}
 	}
-	all.Items, err = t.verify(ctx, entries)
+	if all.Items, err = t.verify(ctx, entries); err == nil {
+		err = t.markPendingInAlert(ctx, alert, &all)
+	}
 	return all, err
 }
 

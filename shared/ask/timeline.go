@@ -78,6 +78,12 @@ type AlertTimeline struct {
 	Owners []federation.Owner `json:"owners"`
 	// Truncated is set if the oldest entries are missing, because they do not fit in one response.
 	Truncated bool `json:"truncated,omitempty"`
+	// OriginAway is set for an alert of a peer while this site has no healthy link to that peer.
+	OriginAway *federation.AwayOrigin `json:"origin_away,omitempty"`
+	// Delayed contains the sites that lack an entry of this site, and to which it has no healthy link.
+	Delayed []federation.SiteID `json:"delayed_site_ids,omitempty"`
+	// PendingUnknown is set if the function sitelog did not say which sites get the entries, and which lack one.
+	PendingUnknown bool `json:"pending_unknown,omitempty"`
 }
 
 // TimelineEntry is an entry with the result of checking its signature.
@@ -89,6 +95,8 @@ type TimelineEntry struct {
 	Void bool `json:"void,omitempty"`
 	// FileMissing is set for evidence whose file is not stored at this site yet.
 	FileMissing bool `json:"file_missing,omitempty"`
+	// PendingAt contains the sites that have not read an entry of this site yet. It is only set in a timeline.
+	PendingAt []federation.SiteID `json:"pending_site_ids,omitempty"`
 }
 
 // NewTimelineEntry is a request to add an entry to the timeline of an alert.

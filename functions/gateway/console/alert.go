@@ -51,6 +51,7 @@ type alertPage struct {
 	StatusAt       *time.Time // when the status changed at this site
 	OriginStatusAt *time.Time // when it changed at the origin
 	TimelineFailed string
+	Away           string // says that the origin is away, and which sites still get new entries
 
 	Deliveries     []sharedRow
 	DeliveriesLeft int // number of deliveries that are not shown
@@ -88,8 +89,8 @@ type entryRow struct {
 	What     string
 	File     *fileLink
 	Text     string
-	IsLocal  bool     // whether the author has kept the entry at this site
-	Pending  []string // names of the sites that have not received the entry yet
+	IsLocal  bool   // whether the author has kept the entry at this site
+	Pending  string // names of the sites that have not received the entry yet
 
 	Alerts []caseAlertRow        // that the entry adds to a case
 	Offer  *federation.OfferBody // of a case
@@ -267,6 +268,9 @@ func (k *Console) addTimeline(r *http.Request, p *alertPage, names map[federatio
 		p.TimelineFailed = k.errorText(r, err)
 		return
 	}
+	p.Away = entrytext.Away(timeline.OriginAway, timeline.PendingUnknown,
+		func(id federation.SiteID) string { return nameOf(names, id) },
+		func(at *time.Time) string { return momentInText(at) })
 	var texts entrytext.Timeline
 	for _, e := range timeline.Items {
 		row := k.newEntryRow(e, texts.Next(e.Entry), names)
@@ -294,6 +298,7 @@ func (k *Console) newEntryRow(e ask.TimelineEntry, text entrytext.Description,
 	if e.Site != k.Site.ID {
 		row.Site = nameOf(names, e.Site)
 	}
+	row.Pending = entrytext.Sites(e.PendingAt, func(id federation.SiteID) string { return nameOf(names, id) })
 	if e.Void {
 		row.What += " (" + entrytext.Void + ")"
 	}

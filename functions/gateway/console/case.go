@@ -129,7 +129,7 @@ func (k *Console) newCasePage(r *http.Request) (casePage, error) {
 	principal, _ := access.PrincipalOf(r.Context())
 	mayWrite := principal.May(access.AlertsWrite)
 	sites := k.siteBook(r)
-	k.addReaders(r, &sites, c.ID)
+	sites.addPending(c.Entries)
 	p := casePage{Case: c.Case, IsOwner: c.Owner == k.Site.ID, Others: enumerate(sites.others(c.Sites, c.Owner)),
 		Handover: k.newHandover(c.Case, sites, mayWrite), Me: principal.Person().Name,
 		NoteID: uuid.NewString(), TaskID: uuid.NewString()}
@@ -156,13 +156,6 @@ func (k *Console) newCasePage(r *http.Request) (casePage, error) {
 	p.Entries = k.caseEntries(c.Entries, slices.Concat(alerts, k.removedAlerts(r.Context(), c.Case, sites, mayWrite)),
 		shown, sites.names)
 	k.linkErasures(r, p.Entries, "/cases/"+c.ID)
-	for i, e := range p.Entries {
-		for _, site := range c.Sites {
-			if slices.Contains(sites.unread[site], e.ID) {
-				p.Entries[i].Pending = append(p.Entries[i].Pending, sites.name(site))
-			}
-		}
-	}
 	for _, e := range p.Entries {
 		if e.File != nil {
 			p.Evidence = append(p.Evidence, e)

@@ -99,7 +99,7 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 		return caseForm{}, err
 	}
 	sites := k.siteBook(r)
-	k.addReaders(r, &sites, "")
+	k.addReaders(r, &sites)
 	f := caseForm{Case: c.Case, Name: r.PathValue("form"), EntryID: cmp.Or(values.Get("entry"), uuid.NewString())}
 	text := func(name, label, hint, missing string) formField {
 		return formField{Name: name, Label: label, Value: values.Get(name), Hint: hint, Missing: missing,

@@ -47,7 +47,7 @@ func (k *Console) newHandover(c federation.Case, sites siteBook, mayWrite bool) 
 		h.Text = fmt.Sprintf("No answer. %s owns the case until %s accepts.", sites.subject(o.From), to)
 		if sites.isAway(o.To) {
 			h.Text = "No answer. " + sites.unreachable(o.To) + ". It may have the offer and may have accepted it."
-			if slices.Contains(sites.unread[o.To], o.ID) && len(c.Sites) == 2 { // a third site could have forwarded it
+			if slices.Contains(sites.pending[o.ID], o.To) && len(c.Sites) == 2 { // a third site could have forwarded it
 				h.Text = "No answer. " + sites.unreachable(o.To) + " and receives the offer when its link is up."
 			}
 		}

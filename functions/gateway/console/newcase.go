@@ -60,7 +60,7 @@ func (k *Console) readNewCase(r *http.Request, values url.Values) (newCasePage, 
 		p.Back = backPath(values.Get("back"))
 	}
 	sites := k.siteBook(r)
-	k.addReaders(r, &sites, "")
+	k.addReaders(r, &sites)
 	severity, label, title := federation.Medium, federation.TLPAmber, ""
 	if ids := selectedIDs(values); len(ids) > 0 {
 		request := ask.WorkRequest{IDs: ids}

@@ -49,7 +49,7 @@ func (k *Console) guideCases() []guideSection {
 	}
 	p := casePage{Case: c, IsOwner: true, Others: "Site 1 and Site 2", Done: 1, Me: "Ana", Alerts: alerts,
 		Entries: k.caseEntries(entries, alerts, "", sites.names)}
-	p.Entries[0].Pending = []string{"Site 2"}
+	p.Entries[0].Pending = "Site 2"
 	for _, t := range c.Tasks {
 		p.Tasks = append(p.Tasks, taskRow{t, c.ID, "Ana", true})
 	}

@@ -68,6 +68,9 @@ func (k *Console) guideWork(alerts []federation.Alert) []guideSection {
 
 func guideAlert(a federation.Alert) alertPage {
 	p := alertPage{alertRow: newAlertRow(a, true), Me: "Ana", Records: 3}
+	if a.Origin != nil {
+		p.Away = a.Origin.SiteName + ", which raised the alert, is unreachable. Notes, files and owners still reach Site 3."
+	}
 	p.Related = federation.Related{
 		Values: []federation.RelatedValue{{Kind: federation.Asset, Value: "ws-017", Alerts: 3, FalsePositive: 1}},
 		Cases:  []federation.RelatedCase{{ID: a.ID, Title: "Beacons from the finance network"}},

@@ -247,7 +247,9 @@ func (c *showCmd) Run(ctx context.Context, env *program.Env) error {
 	if c.JSON {
 		return output.WriteJSON(env.Out, a)
 	}
-	return alertSheet(env.Out, a)
+	err = alertSheet(env.Out, a)
+	warnOfDelays(ctx, env, client, c.ID)
+	return err
 }
 
 // alertSheet writes all fields of an alert, one per line.

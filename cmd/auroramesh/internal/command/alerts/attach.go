@@ -20,7 +20,7 @@ type attachCmd struct {
 }
 
 func (*attachCmd) Help() string {
-	return `Every site that has the alert shows the file and can download it: see "auroramesh files get".
+	return `The reachable sites that have the alert can download the file: see "auroramesh files get".
 Only "auroramesh erase" removes it.
 
 Example:

@@ -9,6 +9,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/timeline"
 	"github.com/auroramesh/auroramesh/internal/rules/entrytext"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -21,7 +22,8 @@ type timelineCmd struct {
 }
 
 func (*timelineCmd) Help() string {
-	return `The timeline contains the entries of all sites, in the same order at every site.
+	return `The timeline contains the entries of all sites, in the same order at every site. An entry of
+this site is "pending at" the sites that have not read it yet.
 
 Example:
   auroramesh alerts timeline 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f`
@@ -40,6 +42,7 @@ func (c *timelineCmd) Run(ctx context.Context, env *program.Env) error {
 	case c.JSON:
 		return output.WriteJSON(env.Out, t)
 	}
+	timeline.WriteAway(env.Err, t)
 	if len(t.Items) == 0 {
 		_, err := fmt.Fprintln(env.Out, "Nobody has written about this alert yet.")
 		return err
@@ -61,7 +64,8 @@ type noteCmd struct {
 }
 
 func (*noteCmd) Help() string {
-	return `Every site that has the alert shows the note. A note cannot be changed; auroramesh erase removes it.
+	return `The note goes to the sites that have the alert. The command warns if one is unreachable.
+A note cannot be changed; auroramesh erase removes it.
 
 Example:
   auroramesh alerts note 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f "the host is isolated"`
@@ -82,7 +86,8 @@ type assignCmd struct {
 }
 
 func (*assignCmd) Help() string {
-	return `Every site that has the alert shows who works on it.
+	return `The sites that have the alert learn who works on it. The command warns if one is unreachable:
+somebody there can take the alert too, and it then has both owners.
 
 Examples:
   auroramesh alerts assign 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f
@@ -132,5 +137,16 @@ func (s changeFlags) write(ctx context.Context, env *program.Env, id string, n a
 	}
 	_, err = fmt.Fprintf(env.Out, "%s, %s: %s\n", output.Plain(string(e.Site)), output.Person(e.Person, e.Verified),
 		output.Plain(entrytext.Line(e.Entry)))
+	if e.TLP.Shareable() {
+		warnOfDelays(ctx, env, client, id)
+	}
 	return err
+}
+
+// warnOfDelays says on standard error if the entries about an alert do not reach all sites. It ignores errors, because
+// the command has succeeded, and its API key may not permit reading.
+func warnOfDelays(ctx context.Context, env *program.Env, client *apiclient.Client, id string) {
+	if t, err := client.Timeline(ctx, id); err == nil {
+		timeline.WriteDelays(env.Err, t)
+	}
 }

@@ -1,0 +1,97 @@
+package timeline
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
+)
+
+// readersTimeout limits the wait for the function sitelog, so that timelines also work without it.
+const readersTimeout = 2 * time.Second
+
+// readers returns the peers with the entries that they have not read. ok is false if they are not available.
+func (t timeline) readers(ctx context.Context, q ask.LogReadersQuery) (_ []federation.LogReader, ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, readersTimeout)
+	defer cancel()
+	all, err := function.Ask(ctx, t.bus, t.bus.Site().ID, ask.LogReaders, q)
+	if err != nil {
+		t.log.WarnContext(ctx, "failed to read which sites lack entries", "error", err)
+	}
+	return all.Items, err == nil
+}
+
+// isOutgoing reports whether this site has written an entry for other sites.
+func (t timeline) isOutgoing(e ask.TimelineEntry) bool {
+	return e.Site == t.bus.Site().ID && e.TLP.Shareable()
+}
+
+// markPending adds to each entry the readers that lack it.
+func (t timeline) markPending(entries []ask.TimelineEntry, readers []federation.LogReader) {
+	lacking := map[string][]federation.SiteID{}
+	for _, r := range readers {
+		for _, id := range r.Unread {
+			lacking[id] = append(lacking[id], r.Site)
+		}
+	}
+	for i, e := range entries {
+		if t.isOutgoing(e) {
+			entries[i].PendingAt = lacking[e.ID]
+		}
+	}
+}
+
+// markPendingInCase adds to each entry of a case the participants that lack it.
+func (t timeline) markPendingInCase(ctx context.Context, id string, entries []ask.TimelineEntry) error {
+	if !slices.ContainsFunc(entries, t.isOutgoing) {
+		return nil
+	}
+	readers, _ := t.readers(ctx, ask.LogReadersQuery{CaseID: id})
+	if !slices.ContainsFunc(readers, func(r federation.LogReader) bool { return len(r.Unread) > 0 }) {
+		return nil
+	}
+	c, err := t.store.Case(ctx, id)
+	if err != nil {
+		return err
+	}
+	t.markPending(entries, slices.DeleteFunc(readers, func(r federation.LogReader) bool {
+		return !c.Participates(r.Site)
+	}))
+	return nil
+}
+
+// markPendingInAlert adds to the timeline of an alert which sites lack its entries, and whether its origin is away.
+func (t timeline) markPendingInAlert(ctx context.Context, a federation.Alert, all *ask.AlertTimeline) error {
+	if o := a.Origin; o != nil {
+		link, _, err := t.store.FindLink(ctx, federation.LinkID(t.bus.Site().ID, o.SiteID))
+		if err != nil {
+			return err
+		}
+		if link.Status != federation.Healthy {
+			all.OriginAway = &federation.AwayOrigin{Site: o.SiteID, Link: link.Status, LastHeartbeatAt: link.LastHeartbeatAt}
+		}
+	}
+	if all.OriginAway == nil && !slices.ContainsFunc(all.Items, t.isOutgoing) {
+		return nil
+	}
+	links, err := t.links(ctx)
+	if err != nil {
+		return err
+	}
+	readers, ok := t.readers(ctx, ask.LogReadersQuery{AlertID: a.ID})
+	all.PendingUnknown = !ok
+	t.markPending(all.Items, readers)
+	for _, r := range readers {
+		link, isKnown := links[r.Site]
+		if len(r.Unread) > 0 && link.Status != federation.Healthy {
+			all.Delayed = append(all.Delayed, r.Site)
+		}
+		if o := all.OriginAway; o != nil && r.Site != o.Site && isKnown && link.Status != federation.Down {
+			o.Reached = append(o.Reached, r.Site)
+		}
+	}
+	return nil
+}
