@@ -38,13 +38,16 @@ var firstAlerts = []detection{
 		"Credentials read from memory", "runs updater.exe, which has read the memory of lsass.exe."},
 }
 
+// uploadTitle is the title of the alert on which two sites work while its origin is cut off.
+const uploadTitle = "Large upload from a file server"
+
 var laterAlerts = []detection{
 	{london, federation.High, "siem", "lon-vpn-01", "T1078", addressIOC,
 		"VPN sign-in with a service account", "accepted the account svc-backup from " + attacker + "."},
 	{london, federation.High, "edr", "lon-app-07", "T1569.002", programIOC,
 		"Service created from a remote host", "runs updater.exe as a service, which svc-backup has created."},
 	{singapore, federation.High, "ndr", "sin-file-02", "T1041", addressIOC,
-		"Large upload from a file server", "sent 4 GB to " + attacker + "."},
+		uploadTitle, "sent 4 GB to " + attacker + "."},
 	{frankfurt, federation.Critical, "ndr", "fra-dc-01", "T1071.001", addressIOC,
 		"Beacon from a domain controller", "contacts " + attacker + " over HTTPS every 60 s."},
 }

@@ -20,6 +20,9 @@ func Names() []string { return []string{"Frankfurt", "London", "New York", "Sing
 // The positions of the sites in [Names].
 const frankfurt, london, newYork, singapore, osaka = 0, 1, 2, 3, 4
 
+// analysts contains the people who write at the sites.
+var analysts = map[int]string{frankfurt: "Jonas", london: "Priya"}
+
 // stepTimeout limits the wait for the result of a step, which takes a few seconds on an idle machine.
 const stepTimeout = time.Minute
 
@@ -49,8 +52,8 @@ func Run(ctx context.Context, lines *linkproxy.Control, show func(Step) error) (
 		return err
 	}
 	t := &tour{lines: lines}
-	for _, end := range all.Sites {
-		client, err := apiclient.New(end.API)
+	for i, end := range all.Sites {
+		client, err := apiclient.New(end.API, apiclient.Person(analysts[i]))
 		if err != nil {
 			return err
 		}
@@ -73,6 +76,7 @@ func Run(ctx context.Context, lines *linkproxy.Control, show func(Step) error) (
 		{t.search, frankfurt, "/search?sites=all&value=" + attacker},
 		{t.cutFirstLine, frankfurt, "/mesh"},
 		{t.cutSecondLine, frankfurt, "/mesh"},
+		{t.workWithoutOrigin, frankfurt, "/alerts?origin=" + string(t.sites[singapore].id)},
 		{t.raiseAlone, singapore, "/deliveries"},
 		{t.heal, frankfurt, "/alerts"},
 	}
@@ -134,6 +138,44 @@ func (t *tour) cutSecondLine(ctx context.Context) (text string, err error) {
 		}), err
 	})
 	return text, err
+}
+
+// workWithoutOrigin lets London and Frankfurt write about the alert that Singapore raised before it was cut off.
+func (t *tour) workWithoutOrigin(ctx context.Context) (string, error) {
+	work := map[int]ask.TimelineInput{
+		london:    {Kind: federation.EntryOwner, TakeOver: true},
+		frankfurt: {Kind: federation.EntryNote, Text: "Do not reboot sin-file-02: we need an image of its memory."},
+	}
+	filter := ask.AlertFilter{Source: federation.FederatedSource + string(t.sites[singapore].id)}
+	copies := map[int]string{}
+	var written []string
+	for i, input := range work {
+		page, err := t.sites[i].Alerts(ctx, filter)
+		if err != nil {
+			return "", err
+		}
+		n := slices.IndexFunc(page.Items, func(a federation.Alert) bool { return a.Title == uploadTitle })
+		if n < 0 {
+			return "", fmt.Errorf("%s lacks the alert %q", t.sites[i].id, uploadTitle)
+		}
+		copies[i] = page.Items[n].ID
+		e, err := t.sites[i].AppendTimeline(ctx, copies[i], input)
+		if err != nil {
+			return "", err
+		}
+		written = append(written, e.ID)
+	}
+	for i, id := range copies {
+		err := await(ctx, Names()[i]+" has the note and the owner", func() (bool, error) {
+			all, err := t.sites[i].Timeline(ctx, id)
+			found := slices.DeleteFunc(all.Items, func(e ask.TimelineEntry) bool { return !slices.Contains(written, e.ID) })
+			return len(found) == len(written), err
+		})
+		if err != nil {
+			return "", err
+		}
+	}
+	return "London and Frankfurt work together on an alert of Singapore.", nil
 }
 
 func (t *tour) raiseAlone(ctx context.Context) (_ string, err error) {

@@ -16,7 +16,7 @@ import (
 )
 
 // tourPause is the time for looking at one step of the tour.
-const tourPause = 8 * time.Second
+const tourPause = 7 * time.Second
 
 // checkTourFlags returns an error for each flag on the command line that conflicts with --tour.
 func (c Command) checkTourFlags(parsed *kong.Context) error {
