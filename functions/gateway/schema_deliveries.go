@@ -19,7 +19,7 @@ func deliveryDocs() map[string]schemaDocs {
 				"If present, the figures cover the alerts of the last reconciliation and all alerts raised since",
 				pattern(siteIDForm)),
 			"unreachable_since": doc("Last heartbeat of an unreachable peer, for an inbound delivery. Its last alerts " +
-				"are unknown here unless a hub received them, and the reconciliation holds only up to its time"),
+				"are unknown here unless a hub has forwarded them, and the reconciliation holds only up to its time"),
 			"proved_until": doc("Alerts that the origin raised before this time, by its clock, and that are not pending are " +
 				"confirmed as stored or rejected. Only if the primary forwards the alerts"),
 			"reachable": doc("Whether the JetStream of the origin responded or, for inbound alerts that the primary " +

@@ -136,7 +136,8 @@ func (k *Console) newCasePage(r *http.Request) (casePage, error) {
 	if !p.IsOwner {
 		p.OwnerName = sites.name(c.Owner)
 		p.IsOwnerDown = slices.Contains(sites.down, c.Owner)
-		p.MayTakeOver = mayWrite && (sites.isRemoved(c.Owner) || p.IsOwnerDown && !c.Closed)
+		mayAccept := p.Handover != nil && p.Handover.Action == "answer"
+		p.MayTakeOver = mayWrite && (sites.isRemoved(c.Owner) || p.IsOwnerDown && !c.Closed && !mayAccept)
 	}
 	for _, t := range c.Tasks {
 		p.Tasks = append(p.Tasks, taskRow{t, c.ID, p.Me, mayWrite && !c.Closed})

@@ -146,6 +146,7 @@ async function loadPanel() {
       panel.replaceChildren(...next.childNodes);
       panel.scrollTop = 0;
     }
+    if (panel.querySelector('.entries .end')) panelDue = Math.min(panelDue, Date.now() + 2_000); // a pending entry
     panel.querySelector('#place').textContent = `${at + 1} of ${rows().length}${$('bar').dataset.next ? ' shown' : ''}`;
   } catch (e) {
     if (e.name === 'AbortError') return;

@@ -104,7 +104,7 @@ func writeUnknown(w io.Writer, all []federation.Delivery) {
 	}
 	if peers.Len() > 0 {
 		fmt.Fprintf(w, "\n%sThe last alerts of an unreachable site are unknown here, unless the primary or the\n"+
-			"standby received them. RECONCILED holds only up to its time.\n", &peers)
+			"standby has forwarded them. RECONCILED holds only up to its time.\n", &peers)
 	}
 }
 
