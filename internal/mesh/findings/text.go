@@ -73,7 +73,7 @@ func (m *mesh) describe(f *federation.MeshFinding, p *peer) {
 	if p.Roster != nil {
 		expiry = p.Roster.ValidUntil
 	}
-	remove := "run auroramesh sites forget " + string(f.Subject)
+	remove := "run auroramesh sites forget " + string(f.Subject) + ", which also ends its indicators"
 	if f.Subject == m.primary.ID {
 		remove = "restore its backup, or run auroramesh promote at another site"
 	}
