@@ -17,6 +17,9 @@
 // log. The participants of a case forward each other's entries, so a case does not depend on a site that is away. Each
 // computes the state of the case with [federation.MergeCase].
 //
+// While the origin of an alert or an indicator is away, the other sites offer its entries at a second position, to the
+// sites that the origin has named. See forward.go, catchup.go and docs/design/lost-site.md.
+//
 // The clocks of the sites differ, so a timeline is sorted by a Lamport clock ([federation.Entry.Order]), and then by
 // site and ID.
 //
