@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -101,5 +102,36 @@ func TestSitesWorkOnLastAlertsOfAbsentOrigin(t *testing.T) {
 	m.arrives(t, late, m.raise(t, origin, from("edr", "marker", federation.Critical)).Title)
 	if n := m.total(t, late, ""); n != 2 {
 		t.Errorf("site-c has %d alerts, want the attack and the marker", n)
+	}
+}
+
+func TestHubCatchesUpBeforeItForwards(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	const hub, origin, late, witness = 0, 1, 2, 3
+	m := start(t, demo.Options{Sites: 4, Lines: true, Configure: comparing})
+	m.awaitAudience(t, origin)
+	m.setLine(t, late, cutLine)
+	var ids []string
+	for _, title := range []string{"erased " + password, "retracted " + password, "valid"} {
+		ids = append(ids, m.raise(t, origin, from("edr", title, federation.Critical)).ID)
+		m.arrives(t, hub, title)
+	}
+	leave(t, m.Sites[hub].Site) // its NATS server keeps running, so only site-d learns the following
+	m.change(t, origin, ids[1], federation.AlertPatch{Retraction: "a mistake"})
+	erasure := must(m.api[origin].Erase(t.Context(), ask.NewErasure{Target: federation.EraseAlert, ID: ids[0], Reason: "a secret"}))(t)
+	natstest.Eventually(t, "site-d has the erasure and the retraction", func() bool {
+		return m.isConfirmed(t, origin, erasure.ID, "site-b", "site-d") && len(m.tablesWith(t, witness, "a mistake")) > 0
+	})
+	m.setLine(t, origin, cutLine)
+	m.setLine(t, late, healedLine)
+	m.process(t, hub, functions.Names()...)
+
+	m.arrives(t, late, "valid")
+	if tables := m.tablesWith(t, late, password); len(tables) > 0 {
+		t.Errorf("site-c has erased or retracted content in %v", tables)
+	}
+	if tables := m.tablesWith(t, hub, "erased "+password); len(tables) > 0 {
+		t.Errorf("the hub has erased content in %v", tables)
 	}
 }

@@ -1,0 +1,118 @@
+package store_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
+)
+
+func TestLostOriginOnEveryDatabase(t *testing.T) {
+	dbtest.Run(t,
+		lostOriginLeaksNothingAndSitesAgree,
+		sitesForwardOnlyWhatReaderLacks,
+		staleHubReturnsNothingErasedOrRetracted,
+		stormDoesNotDisplaceSignedAlertsOfOthers,
+	)
+}
+
+func sitesForwardOnlyWhatReaderLacks(t *testing.T, f dbtest.Fixture) {
+	m, ctx := newLostMesh(t, f, 4), t.Context()
+	add := func(value string) []federation.Indicator {
+		i := dbtest.WatchedFor(value, "")
+		i.Site = lostOrigin
+		dbtest.Must(m.sites[lostOrigin].AddIndicators(ctx, lostOrigin, []federation.Indicator{i}, m.now()))(t)
+		return []federation.Indicator{i}
+	}
+	active := func(site federation.SiteID) (values []string) {
+		for _, i := range dbtest.Must(m.sites[site].ActiveIndicators(ctx, []string{"203.0.113.1", "203.0.113.2"}, m.now()))(t) {
+			values = append(values, i.Value)
+		}
+		return values
+	}
+	first := add("203.0.113.1")
+	m.eachPair(func(site, peer federation.SiteID) { m.read(site, peer, true) })
+	add("203.0.113.2")
+	dbtest.Must(m.sites[lostOrigin].WithdrawIndicators(ctx, lostOrigin, first, m.now()))(t)
+	m.read("frankfurt", lostOrigin, true)
+	m.loseOrigin()
+
+	dbtest.Equal(t, "entries before the hub has caught up", m.read("paris", "frankfurt", false), 0)
+	dbtest.Equal(t, "entries afterwards", m.read("paris", "frankfurt", true), 2)
+	dbtest.Equal(t, "indicators at paris", active("paris"), []string{"203.0.113.2"})
+
+	dbtest.Must(m.sites["london"].ForgetSite(ctx, "london", lostOrigin, m.now()))(t)
+	m.read("london", "frankfurt", true)
+	dbtest.Equal(t, "indicators at a site that has forgotten the origin", active("london"), []string(nil))
+
+	released := dbtest.Must(m.sites["frankfurt"].EntriesFor(ctx, "frankfurt", "rome", store.EntriesRequest{Forwarded: true, IsCaughtUp: true},
+		dbtest.EveryGate, m.now(), 4000, signEntry))(t)
+	dbtest.Equal(t, "items for a released version", len(released.Entries)+len(released.Statements), 0)
+
+	dbtest.Must(m.sites["oslo"].PinKey(ctx, "oslo", "frankfurt", "key", m.now()))(t)
+	dbtest.Equal(t, "entries for a new site without the key", m.read("oslo", "frankfurt", true), 0)
+	m.join("oslo")
+	m.read("oslo", "frankfurt", true) // the hub learns of the key
+	m.read("oslo", "frankfurt", true)
+	dbtest.Equal(t, "indicators after the key is pinned", active("oslo"), []string{"203.0.113.2"})
+}
+
+func staleHubReturnsNothingErasedOrRetracted(t *testing.T, f dbtest.Fixture) {
+	m, ctx := newLostMesh(t, f, 4), t.Context()
+	var ids []string
+	for _, title := range []string{"erased", "retracted", "valid"} {
+		ids = append(ids, m.raise(title, federation.High, "edr", federation.TLPAmber).ID)
+	}
+	m.pull("frankfurt")
+	m.read("frankfurt", lostOrigin, true)
+	clear(m.backlog)
+	origin := m.sites[lostOrigin]
+	dbtest.Must(origin.Erase(ctx, lostOrigin, store.NewErasure{Target: federation.EraseAlert, ID: ids[0]}, m.now()))(t)
+	m.share(dbtest.Must(origin.UpdateAlert(ctx, lostOrigin, ids[1], federation.AlertPatch{Retraction: "no"}, m.now(), nil))(t))
+	m.pull("paris")
+	m.read("paris", lostOrigin, true)
+	m.loseOrigin()
+
+	m.fetch("paris", "frankfurt", false)
+	dbtest.Equal(t, "alerts at a site that knows more than the hub", dbtest.Titles(t, m.sites["paris"]), []string{"valid"})
+	m.read("frankfurt", "paris", false)
+	m.fetch("frankfurt", "paris", true)
+	m.fetch("london", "frankfurt", false)
+	dbtest.Equal(t, "alerts from a hub that has caught up", dbtest.Titles(t, m.sites["london"]), []string{"valid"})
+}
+
+func stormDoesNotDisplaceSignedAlertsOfOthers(t *testing.T, f dbtest.Fixture) {
+	const hub = "frankfurt"
+	m := &lostMesh{t: t, sites: map[federation.SiteID]*store.Store{hub: f.Migrated(t)}, clock: dbtest.T0}
+	send := func(origin federation.SiteID, s federation.Severity, n int) {
+		var all []federation.SharedAlert
+		for i := range n {
+			all = append(all, federation.SharedAlert{
+				OriginSite: origin, OriginID: fmt.Sprint(s, i), RaisedAt: m.now(), Audience: &federation.AlertAudience{Rules: 1},
+				NewAlert: federation.NewAlert{Title: "alert", Severity: s, Source: "edr"},
+			})
+		}
+		m.receive(hub, all, false)
+	}
+	limit := func(b federation.BacklogBound, before time.Time) (ids []string) {
+		dbtest.Must(m.sites[hub].LimitSigned(t.Context(), b, before))(t)
+		for _, origin := range []federation.SiteID{"oslo", "rome"} {
+			for _, h := range m.signed(store.SignedQuery{Own: hub, Origin: origin, Peer: hub}) {
+				ids = append(ids, h.ID)
+			}
+		}
+		return ids
+	}
+	send("oslo", federation.Low, 1)
+	later := m.now()
+	send("rome", federation.Critical, 1)
+	send("rome", federation.High, 60) // PostgreSQL uses COPY for so many
+	dbtest.Equal(t, "within the limits", len(limit(federation.BacklogBound{Messages: 62, Bytes: 1 << 20}, time.Time{})), 62)
+	dbtest.Equal(t, "by number", limit(federation.BacklogBound{Messages: 4}, time.Time{}),
+		[]string{"low0", "critical0", "high58", "high59"})
+	dbtest.Equal(t, "by size", limit(federation.BacklogBound{Bytes: 2500}, time.Time{}), []string{"low0", "critical0"})
+	dbtest.Equal(t, "by age", limit(federation.BacklogBound{}, later), []string{"critical0"})
+}
