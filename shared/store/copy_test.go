@@ -2,6 +2,8 @@ package store_test
 
 import (
 	"crypto/rand"
+	"database/sql"
+	"errors"
 	"fmt"
 	"net/url"
 	"os/exec"
@@ -11,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -224,4 +227,23 @@ func TestCopyReplacesNewerDatabaseOrChangesNothing(t *testing.T) {
 	if tables := selectTexts(t, s, publicTables); slices.Contains(tables, "future") || len(dbtest.Titles(t, s)) > 0 {
 		t.Errorf("data of the newer version remains: tables %v, alerts %v", tables, dbtest.Titles(t, s))
 	}
+}
+
+func TestCopyOfRestoredDatabaseKeepsNextIDs(t *testing.T) {
+	plaintest.Long(t)
+	t.Parallel()
+	dsn := migrated.Postgres(t)
+	s := dbtest.Fixture{DSN: dsn}.Open(t)
+	fillEveryTable(t, s) // it deletes the third row of the outbox
+	next := func() []string { return selectTexts(t, s, "SELECT nextval(pg_get_serial_sequence('outbox', 'id'))") }
+	loadCopy(t, dsn, copyOf(t, dsn))
+	file := copyOf(t, dsn)
+	loadCopy(t, dsn, file)
+	dbtest.Equal(t, "next ID", next(), []string{"4"})
+
+	old := dbtest.Must(sql.Open("sqlite", (&url.URL{Scheme: "file", Path: file}).String()))(t)
+	_, err := old.ExecContext(t.Context(), "UPDATE sqlite_sequence SET seq = 0")
+	dbtest.Must(0, errors.Join(err, old.Close()))(t)
+	loadCopy(t, dsn, file)
+	dbtest.Equal(t, "next ID after a backup of 0.4.0", next(), []string{"3"})
 }

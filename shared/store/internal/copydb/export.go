@@ -63,7 +63,9 @@ func (t table) exportSequence(ctx context.Context, tx bun.Tx, out *sql.Tx) error
 		return nil
 	}
 	var last int64
-	if err := tx.NewRaw("SELECT coalesce(pg_sequence_last_value(?), 0)", t.sequence()).Scan(ctx, &last); err != nil {
+	// After a restore, the sequence has the next ID until it is used.
+	if err := tx.NewRaw("SELECT last_value - (NOT is_called)::int FROM ?", bun.Safe(t.sequence())).
+		Scan(ctx, &last); err != nil {
 		return err
 	}
 	_, err := out.ExecContext(ctx, "INSERT INTO sqlite_sequence (name, seq) VALUES (?, ?)", t.name, last)

@@ -128,7 +128,9 @@ func loadTable(ctx context.Context, conn bun.Conn, tx bun.Tx, from source, name 
 	}
 	last, err := from.lastID(ctx, name)
 	if err == nil {
-		_, err = tx.ExecContext(ctx, "SELECT setval(?, ?, false)", t.sequence(), last+1)
+		// A backup of version 0.4.0 has the value 0 if the table had no new row since a restore.
+		_, err = tx.ExecContext(ctx, "SELECT setval(?, greatest(?, max(id)) + 1, false) FROM ?", t.sequence(), last,
+			bun.Ident(name))
 	}
 	return err
 }
