@@ -203,7 +203,7 @@ func (s sharing) change(ctx context.Context, g ask.GateOf, save func() error) (a
 func (s sharing) compareGates(ctx context.Context) error {
 	gates, err := s.store.Gates(ctx, s.bus.Site().ID, federation.Outbound, s.gate)
 	if err == nil && gates.Rules > 0 {
-		_, err = s.store.CompareGates(ctx, gates, s.now())
+		_, err = s.store.CompareGates(ctx, s.bus.Site().ID, gates, s.now())
 	}
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
@@ -14,6 +15,7 @@ func TestLostOriginOnEveryDatabase(t *testing.T) {
 	dbtest.Run(t,
 		lostOriginLeaksNothingAndSitesAgree,
 		sitesForwardOnlyWhatReaderLacks,
+		alertAfterStricterGateHasValidAudience,
 		staleHubReturnsNothingErasedOrRetracted,
 		stormDoesNotDisplaceSignedAlertsOfOthers,
 	)
@@ -58,6 +60,23 @@ func sitesForwardOnlyWhatReaderLacks(t *testing.T, f dbtest.Fixture) {
 	m.read("oslo", "frankfurt", true) // the hub learns of the key
 	m.read("oslo", "frankfurt", true)
 	dbtest.Equal(t, "indicators after the key is pinned", active("oslo"), []string{"203.0.113.2"})
+}
+
+func alertAfterStricterGateHasValidAudience(t *testing.T, f dbtest.Fixture) {
+	s, ctx := f.Migrated(t), t.Context()
+	m := &lostMesh{t: t, sites: map[federation.SiteID]*store.Store{lostOrigin: s}, members: lostSites, clock: dbtest.T0}
+	m.hear(lostOrigin)
+	m.state()
+	alert, earlier := dbtest.AlertOf(t, "Ransomware", m.now()), m.gates(lostOrigin)
+	dbtest.Must(s.SetGate(ctx, "oslo", federation.Outbound, federation.GateSetting{ExceptSources: []string{"hr"}}, m.now()))(t)
+	dbtest.Must(s.CompareGates(ctx, lostOrigin, m.gates(lostOrigin), m.now()))(t)
+	later := m.gates(lostOrigin)
+	dbtest.Must(s.CompareGates(ctx, lostOrigin, earlier, m.now()))(t) // a slow heartbeat
+	m.state()
+
+	statement := dbtest.Must(s.AudienceStatement(ctx, lostOrigin))(t)
+	dbtest.Equal(t, "oslo is in the earlier audience", statement.Admits(audience.Of(earlier, alert, ""), "oslo"), false)
+	dbtest.Equal(t, "oslo is in the later audience", statement.Admits(audience.Of(later, alert, ""), "oslo"), true)
 }
 
 func staleHubReturnsNothingErasedOrRetracted(t *testing.T, f dbtest.Fixture) {

@@ -139,15 +139,20 @@ func (r *lostRun) revoke(site federation.SiteID) {
 	}
 }
 
-func (r *lostRun) live() {
+func (r *lostRun) heartbeat() {
+	dbtest.Must(r.sites[lostOrigin].SetHold(r.t.Context(), federation.HoldPolicy, r.holds, r.now()))(r.t)
+	r.state()
+}
+
+// live plays the history up to the loss of the origin.
+func (r *lostRun) live(endsInHold bool) {
 	for range 60 {
 		if r.random.IntN(3) == 0 {
 			r.stepAtOrigin()
 		} else {
 			r.stepAtSite()
 		}
-		dbtest.Must(r.sites[lostOrigin].SetHold(r.t.Context(), federation.HoldPolicy, r.holds, r.now()))(r.t)
-		r.state()
+		r.heartbeat()
 		for _, a := range r.alerts {
 			for _, site := range r.members {
 				if r.admits(a, site) {
@@ -156,6 +161,9 @@ func (r *lostRun) live() {
 			}
 		}
 	}
+	r.pull(pickOne[federation.SiteID](r.random, "frankfurt", "london"))
+	r.holds = r.holds || endsInHold
+	r.heartbeat()
 	r.witness = pickOne(r.random, r.members[1:]...)
 	r.read(r.witness, lostOrigin, true)
 	r.pull(r.witness)
@@ -249,7 +257,7 @@ func (r *lostRun) checkAgreement() (compared int) {
 	return compared
 }
 
-var lostSeeds = flag.Int("lostseeds", 6, "number of random histories with a lost origin on SQLite")
+var lostSeeds = flag.Int("lostseeds", 8, "number of random histories with a lost origin on SQLite")
 
 func lostOriginLeaksNothingAndSitesAgree(t *testing.T, f dbtest.Fixture) {
 	seeds, compared := *lostSeeds, 0
@@ -261,7 +269,7 @@ func lostOriginLeaksNothingAndSitesAgree(t *testing.T, f dbtest.Fixture) {
 			r := &lostRun{
 				lostMesh: newLostMesh(t, f, len(lostSites)-1), random: rand.New(rand.NewPCG(seed+1, 1)), gate: map[federation.SiteID]int{},
 			}
-			r.live()
+			r.live(seed%4 == 3)
 			for range r.random.IntN(40) {
 				r.stepAtSite()
 			}

@@ -60,3 +60,28 @@ func TestStricterRuleVoidsEarlierAudiencesForGood(t *testing.T) {
 		})
 	}
 }
+
+func TestAudienceHasOnlyPeersThatGetWholeAlert(t *testing.T) {
+	withIOC := alert
+	withIOC.IOCs = []federation.IOC{{Type: federation.IP, Value: "203.0.113.7"}}
+	strips := federation.GateSetting{StripIOCs: []federation.IOCType{federation.IP}}.Over(high)
+	rejects := federation.GateSetting{ExceptSources: []string{"edr"}}.Over(high)
+	for name, c := range map[string]struct {
+		others, oslo federation.Gate
+		alert        federation.Alert
+		to           federation.SiteID
+		want         string
+	}{
+		"gate rejects":         {high, rejects, alert, "", `{"rules":1,"except":["oslo"]}`},
+		"gate strips":          {high, strips, withIOC, "", `{"rules":1,"except":["oslo"]}`},
+		"stripped copy":        {high, strips, withIOC, "oslo", `null`},
+		"nothing to strip":     {high, strips, alert, "oslo", `{"rules":1}`},
+		"only one gate admits": {rejects, high, alert, "", `{"rules":1,"only":["oslo"]}`},
+		"no gate admits":       {rejects, rejects, alert, "", `null`},
+	} {
+		gates := federation.Gates{Default: c.others, Peers: map[federation.SiteID]federation.Gate{"oslo": c.oslo}, Rules: 1}
+		if got, err := json.Marshal(audience.Of(gates, c.alert, c.to)); err != nil || string(got) != c.want {
+			t.Errorf("%s: the audience is %s (%v), want %s", name, got, err, c.want)
+		}
+	}
+}

@@ -15,8 +15,9 @@ import (
 )
 
 // CompareGates compares the outbound gates of this site with those of the last call, and returns the present rules. It
-// writes only if a gate has changed.
-func (s Tables) CompareGates(ctx context.Context, gates federation.Gates, at time.Time) (audience.Rules, error) {
+// writes only if a gate has changed. New alerts then have the new number at once.
+func (s Tables) CompareGates(ctx context.Context, own federation.SiteID, gates federation.Gates,
+	at time.Time) (audience.Rules, error) {
 	const doing = "comparing the gates with the earlier ones"
 	var was, now audience.Rules
 	read := func(ctx context.Context, tx bun.IDB) (err error) {
@@ -32,6 +33,16 @@ func (s Tables) CompareGates(ctx context.Context, gates federation.Gates, at tim
 			return err
 		}
 		if err := read(ctx, tx); err != nil || now.Number == was.Number {
+			return err
+		}
+		var numbers []int64
+		err := tx.NewSelect().Model((*StatementRow)(nil)).Column("rules").Where("site = ?", own).Scan(ctx, &numbers)
+		if err != nil || len(numbers) > 0 && numbers[0] != gates.Rules { // another call has had newer gates
+			now = was
+			return err
+		}
+		if _, err := tx.NewUpdate().Model(&StatementRow{Site: own, Rules: now.Number}).Column("rules").WherePK().
+			Exec(ctx); err != nil {
 			return err
 		}
 		return restrictiondb.Record(ctx, tx, restrictiondb.KeyAudience, now, at)
@@ -50,9 +61,8 @@ func (s Tables) StateAudiences(ctx context.Context, own federation.SiteID, gates
 		return sqldb.Failed(doing, err)
 	}
 	was := audience.Read(stored)
-	gates.Rules = was.Rules
-	rules, err := s.CompareGates(ctx, gates, at)
-	if err != nil {
+	rules, err := s.CompareGates(ctx, own, gates, at)
+	if err != nil || rules.Number < was.Rules { // a peer has just returned a lost statement
 		return err
 	}
 	now := rules.Statement(sites, gates.Default.Hold != "")

@@ -20,7 +20,7 @@ type StatementRow struct {
 	bun.BaseModel `bun:"table:audience_statements,alias:st"`
 	Site          federation.SiteID                `bun:"site,pk"`
 	Number        int64                            `bun:"number"`
-	Rules         int64                            `bun:"rules"`
+	Rules         int64                            `bun:"rules"` // for this site, it can be ahead of the statement
 	Signed        sqldb.Document[federation.Entry] `bun:"signed"`
 	Forgotten     bool                             `bun:"forgotten"`
 }
@@ -60,7 +60,8 @@ func SaveStatement(ctx context.Context, tx bun.IDB, signed federation.Entry) err
 	row := StatementRow{Site: signed.Site, Number: s.Number, Rules: s.Rules}
 	row.Signed.V = signed
 	_, err := tx.NewInsert().Model(&row).On("CONFLICT (site) DO UPDATE").Set("number = EXCLUDED.number").
-		Set("rules = EXCLUDED.rules").Set("signed = EXCLUDED.signed").Where("st.number < EXCLUDED.number").Exec(ctx)
+		Set("rules = CASE WHEN st.rules > EXCLUDED.rules THEN st.rules ELSE EXCLUDED.rules END").
+		Set("signed = EXCLUDED.signed").Where("st.number < EXCLUDED.number").Exec(ctx)
 	return err
 }
 
