@@ -32,15 +32,10 @@ type Lister struct {
 }
 
 // New returns a lister for the site to which bus is connected. It expects invoke and the built-in functions with the
-// given names.
+// given names. It lists other built-in functions while they run.
 func New(bus *function.Bus, builtIn []string) *Lister {
-	names := slices.Concat(builtIn, []string{ask.Invoke}, ifRunning)
-	slices.Sort(names)
-	return &Lister{bus: bus, builtIn: slices.Compact(names)}
+	return &Lister{bus: bus, builtIn: slices.Concat(builtIn, []string{ask.Invoke})}
 }
-
-// ifRunning are the built-in functions that only some sites have.
-var ifRunning = []string{"authority", "renewal", "hubs", ask.Sources}
 
 // All returns the own functions of the site, followed by the built-in functions. If the own functions cannot be
 // listed, the problem of the function invoke says so.
@@ -69,12 +64,17 @@ func (l *Lister) All(ctx context.Context, now time.Time) (ask.FunctionList, erro
 			hideError(&all[i])
 		}
 	}
-	for _, name := range l.builtIn {
+	names := slices.Clone(l.builtIn)
+	for _, s := range stats {
+		if s.Metadata[function.MetadataReplica] != "" {
+			names = append(names, s.Name)
+		}
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
 		s := statusOf(name, stats, now)
 		if s.Replicas > 0 {
 			s.Description = l.describe(ctx, name)
-		} else if slices.Contains(ifRunning, name) {
-			continue
 		}
 		if name == ask.Invoke && ownErr != nil {
 			if s.State == federation.FunctionOK {

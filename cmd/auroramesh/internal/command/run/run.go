@@ -29,12 +29,16 @@ type Command struct {
 
 // Help returns the details for --help.
 func (Command) Help() string {
+	names := map[bool][]string{}
+	for _, f := range functions.BuiltIn() {
+		names[f.NeedsDirectory] = append(names[f.NeedsDirectory], f.Name)
+	}
 	return `Each function may run in several processes, which then share its work. The
 settings are environment variables: see ` + "`auroramesh config reference`" + `. The NATS
 server must run already; ` + "`auroramesh serve`" + ` runs it with all functions.
 
-Functions: ` + strings.Join(functions.Names(), ", ") + `. With the directory of the site
-also renewal, hubs and, at the primary, authority.`
+Functions: ` + strings.Join(names[false], ", ") + `. With the directory of the site
+also ` + strings.Join(names[true], ", ") + `. Only the primary has the authority.`
 }
 
 // Run runs the functions until ctx ends.
