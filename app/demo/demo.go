@@ -330,8 +330,7 @@ func (o Options) checkPorts() error {
 
 // reason returns the message of the failed system call, without the address.
 func reason(err error) string {
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		var sys *os.SyscallError
 		if errors.As(op.Err, &sys) {
 			return sys.Err.Error()

@@ -231,8 +231,7 @@ func decode[T validator](data []byte, schema *huma.Schema, v *T) error {
 		}
 	}
 	if err := fastjson.Unmarshal(data, v); err != nil {
-		var t *fastjson.UnmarshalTypeError
-		if errors.As(err, &t) {
+		if t, ok := errors.AsType[*fastjson.UnmarshalTypeError](err); ok {
 			wrong.Add(t.Field, t.Value, "a value of the type in the schema")
 			return wrong.Err(message)
 		}

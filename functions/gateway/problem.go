@@ -61,8 +61,7 @@ func init() {
 // faultOf converts an error of huma. An error that a handler returned is the only element of errs.
 func faultOf(status int, msg string, errs []error) *fault.Error {
 	for _, err := range errs {
-		var f *fault.Error
-		if errors.As(err, &f) {
+		if f, ok := errors.AsType[*fault.Error](err); ok {
 			return f
 		}
 		if errors.Is(err, context.DeadlineExceeded) {

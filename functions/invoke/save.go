@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/owncall"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -58,10 +59,7 @@ func (v invoker) saveBatch(ctx context.Context, attempts []store.Attempt) {
 		if tries == 3 {
 			v.log.WarnContext(ctx, "failed to store results, retrying", "name", name, "error", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(min(time.Duration(tries)*100*time.Millisecond, 2*time.Second)):
-		}
+		_ = backoff.Sleep(ctx, min(time.Duration(tries)*100*time.Millisecond, 2*time.Second))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -183,10 +184,7 @@ func (p prober) probeUntilNone(ctx context.Context, names []federation.SiteID,
 		if err != nil || !left {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(recheckPause):
-		}
+		_ = backoff.Sleep(ctx, recheckPause)
 	}
 	return nil
 }

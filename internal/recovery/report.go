@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/metric"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -80,11 +81,7 @@ func list[Name ~string](names []Name) string {
 	if len(names) == 0 {
 		return "none"
 	}
-	texts := make([]string, len(names))
-	for i, name := range names {
-		texts[i] = string(name)
-	}
-	return strings.Join(texts, ", ")
+	return strings.Join(textutil.Strings(names), ", ")
 }
 
 // Metrics returns a collector that reads the age of the last backup and of the last recovery at each scrape.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -76,9 +77,5 @@ func Sorted(scopes []Scope) []Scope {
 
 // Join returns the scopes as text, separated by spaces.
 func Join(scopes []Scope) string {
-	words := make([]string, len(scopes))
-	for i, s := range scopes {
-		words[i] = string(s)
-	}
-	return strings.Join(words, " ")
+	return strings.Join(textutil.Strings(scopes), " ")
 }

@@ -162,8 +162,7 @@ func (c *Client) unreachable(err error) *failure {
 
 // cause returns err without the method and URL that net/http adds.
 func cause(err error) error {
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		return u.Err
 	}
 	return err

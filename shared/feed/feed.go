@@ -22,6 +22,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -371,11 +372,7 @@ func (l *List) keep(values []value) {
 
 // shorten returns a reason of the permitted length.
 func shorten(reason string) string {
-	reason = strings.ReplaceAll(reason, "\x00", "")
-	if r := []rune(reason); len(r) > federation.MaxIndicatorReason {
-		return string(r[:federation.MaxIndicatorReason-1]) + "…"
-	}
-	return reason
+	return textutil.Shorten(strings.ReplaceAll(reason, "\x00", ""), federation.MaxIndicatorReason)
 }
 
 // timeOf reads seconds since 1970, or a text that begins with a day, such as "2026-01-05 10:00:00" or "20260105". A day

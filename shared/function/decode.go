@@ -21,8 +21,7 @@ func decode[T any](data []byte) (T, error) {
 		data = []byte("{}")
 	}
 	if err := json.Unmarshal(data, &v); err != nil {
-		var wrong *json.UnmarshalTypeError
-		if errors.As(err, &wrong) && wrong.Field != "" {
+		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
 			var fields fault.Fields
 			fields.Add(wrong.Field, wrong.Value, "a value of type "+jsonType(wrong.Type))
 			return v, fields.Err("the payload has a field of the wrong type")

@@ -177,8 +177,7 @@ func (r *Running) respondError(req micro.Request, id, endpoint string, err error
 
 // stack returns the stack trace of a panic, or "" for any other error.
 func stack(err error) string {
-	var p *panicError
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*panicError](err); ok {
 		return p.stack
 	}
 	return ""

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -40,10 +41,7 @@ func Formats() []Format {
 
 // FormatNames lists the formats for error messages, with those of the given mappings.
 func FormatNames(mappings ...*Mapping) string {
-	var names []string
-	for _, f := range Formats() {
-		names = append(names, string(f))
-	}
+	names := textutil.Strings(Formats())
 	for _, m := range mappings {
 		names = append(names, m.Format)
 	}

@@ -102,8 +102,7 @@ func (d *draft) decode(format Format, r *record, into any) bool {
 
 // decodeError returns the error for a record whose fields do not have the types of its format.
 func decodeError(format Format, err error) error {
-	var t *json.UnmarshalTypeError
-	if errors.As(err, &t) {
+	if t, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		var wrong fault.Fields
 		wrong.Add(t.Field, t.Value, "a value of the type that the format defines")
 		return wrong.Err("invalid " + string(format) + " record")

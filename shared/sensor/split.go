@@ -429,8 +429,7 @@ func (s *splitter) jsonValue() (value, error) {
 			return v, nil
 		}
 		err := syntaxError(s.buf)
-		var syntax *json.SyntaxError
-		if errors.As(err, &syntax) {
+		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 			at := min(int(syntax.Offset), len(s.buf))
 			s.line = v.line + bytes.Count(s.buf[:at], []byte("\n"))
 			s.offset = start + int64(at)

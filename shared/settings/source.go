@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -110,7 +111,7 @@ func Unknown(environ map[string]string) []UnknownVariable {
 		}
 		u, least := UnknownVariable{Name: name}, 3
 		for setting := range known {
-			if d := distance(name, setting); d < least || d == least && u.Meant != "" && setting < u.Meant {
+			if d := textutil.Distance(name, setting); d < least || d == least && u.Meant != "" && setting < u.Meant {
 				u.Meant, least = setting, d
 			}
 		}
@@ -135,24 +136,4 @@ func (u UnknownVariable) String() string {
 		text += "; did you mean " + u.Meant + "?"
 	}
 	return text
-}
-
-// distance returns the Levenshtein distance of a and b in bytes.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1) // row[j] is the distance of a[:i] and b[:j]
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		before := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			change := before
-			if a[i] != b[j] {
-				change++
-			}
-			before, row[j+1] = row[j+1], min(change, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }

@@ -178,11 +178,7 @@ func (d *deployment) close() error {
 		if s.bus != nil {
 			s.bus.Conn().Close()
 		}
-		for _, p := range []*process{s.functions, s.server} {
-			if p != nil {
-				failed = append(failed, p.stop())
-			}
-		}
+		failed = append(failed, s.functions.stop(), s.server.stop())
 		if s.proxy != nil {
 			failed = append(failed, s.proxy.Close())
 		}

@@ -218,11 +218,5 @@ func (g *gossipTest) close() error {
 	if g.bus != nil {
 		g.bus.Conn().Close()
 	}
-	var failed []error
-	for _, p := range []*process{g.functions, g.subscriber, g.server} {
-		if p != nil {
-			failed = append(failed, p.stop())
-		}
-	}
-	return errors.Join(append(failed, os.RemoveAll(g.dir))...)
+	return errors.Join(g.functions.stop(), g.subscriber.stop(), g.server.stop(), os.RemoveAll(g.dir))
 }

@@ -118,6 +118,9 @@ func (p *process) toggleProfile() error {
 
 // stop closes the input of the process and interrupts it. After stopTimeout it kills the process and returns an error.
 func (p *process) stop() error {
+	if p == nil { // it has not started
+		return nil
+	}
 	_ = p.in.Close()
 	_ = p.cmd.Process.Signal(os.Interrupt) // fails if the process has already ended
 	_ = p.resume()                         // a suspended process cannot end

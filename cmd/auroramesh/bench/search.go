@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -233,24 +232,6 @@ func copyFile(from, to string) error {
 	}
 	_, err = io.Copy(copied, source)
 	return errors.Join(err, copied.Sync(), copied.Close(), source.Close())
-}
-
-// cloneDatabase creates a copy of a database to which nobody is connected.
-func (b *testbed) cloneDatabase(ctx context.Context, from, name string) (dsn string, err error) {
-	err = withConnection(ctx, b.postgres.DSN(), func(admin *pgx.Conn) error {
-		_, err := admin.Exec(ctx, "CREATE DATABASE "+pgx.Identifier{name}.Sanitize()+" TEMPLATE "+
-			pgx.Identifier{from}.Sanitize())
-		return err
-	})
-	if err != nil {
-		return "", fmt.Errorf("copying a database: %w", err)
-	}
-	u, err := url.Parse(b.postgres.DSN())
-	if err != nil {
-		return "", err
-	}
-	u.Path = "/" + name
-	return u.String(), nil
 }
 
 func (s *searchedMesh) close() (err error) {

@@ -260,9 +260,7 @@ func (s *star) close() error {
 	}
 	var failed []error
 	for _, r := range s.regions {
-		if r.hub != nil {
-			failed = append(failed, r.hub.stop())
-		}
+		failed = append(failed, r.hub.stop())
 	}
 	return errors.Join(append(failed, os.RemoveAll(s.dir))...)
 }

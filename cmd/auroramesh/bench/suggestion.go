@@ -3,6 +3,8 @@ package bench
 import (
 	"slices"
 	"strings"
+
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 )
 
 // listNames returns the names and groups of the workloads as text for an error.
@@ -40,7 +42,7 @@ func mostSimilar(text string, names []string) []string {
 	var found []string
 	smallest := len(text)/3 + 1
 	for _, n := range names {
-		d := editDistance(text, n)
+		d := textutil.Distance(text, n)
 		if strings.HasPrefix(n, text) {
 			d = 0
 		}
@@ -52,24 +54,4 @@ func mostSimilar(text string, names []string) []string {
 		}
 	}
 	return found[:min(len(found), 3)]
-}
-
-// editDistance returns the Levenshtein distance of two strings in bytes.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1) // row[j] is the distance of a[:i] and b[:j]
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		previous := slices.Clone(row)
-		row[0] = i + 1
-		for j := range len(b) {
-			replaced := previous[j]
-			if a[i] != b[j] {
-				replaced++
-			}
-			row[j+1] = min(replaced, previous[j+1]+1, row[j]+1)
-		}
-	}
-	return row[len(b)]
 }

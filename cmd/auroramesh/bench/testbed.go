@@ -175,12 +175,20 @@ func (b *testbed) startPostgres(ctx context.Context) (err error) {
 
 // createDatabase creates an empty database with the tables of a site. It replaces a database of the same name.
 func (b *testbed) createDatabase(ctx context.Context, name string) (dsn string, err error) {
+	if dsn, err = b.cloneDatabase(ctx, "template1", name); err != nil {
+		return "", err
+	}
+	return dsn, migrate(ctx, dsn)
+}
+
+// cloneDatabase creates or replaces a copy of a database to which nobody is connected.
+func (b *testbed) cloneDatabase(ctx context.Context, from, name string) (dsn string, err error) {
 	quoted := pgx.Identifier{name}.Sanitize()
 	err = withConnection(ctx, b.postgres.DSN(), func(admin *pgx.Conn) error {
 		if _, err := admin.Exec(ctx, "DROP DATABASE IF EXISTS "+quoted+" WITH (FORCE)"); err != nil {
 			return err
 		}
-		_, err := admin.Exec(ctx, "CREATE DATABASE "+quoted)
+		_, err := admin.Exec(ctx, "CREATE DATABASE "+quoted+" TEMPLATE "+pgx.Identifier{from}.Sanitize())
 		return err
 	})
 	if err != nil {
@@ -191,7 +199,7 @@ func (b *testbed) createDatabase(ctx context.Context, name string) (dsn string, 
 		return "", err
 	}
 	u.Path = "/" + name
-	return u.String(), migrate(ctx, u.String())
+	return u.String(), nil
 }
 
 // migrate creates the tables of a site.

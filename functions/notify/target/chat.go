@@ -1,6 +1,10 @@
 package target
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
+)
 
 // object is a JSON object.
 type object map[string]any
@@ -20,12 +24,13 @@ var escapeSlack = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Re
 // is marked as code for the same effect.
 func slackBody(m Message) object {
 	markup := func(text string) object { return object{"type": "mrkdwn", "text": text, "verbatim": true} }
-	title := escapeSlack(shorten(m.title(), maxChatText))
+	title := escapeSlack(textutil.Shorten(m.title(), maxChatText))
 	lines, blocks := []string{title}, []object{{"type": "section", "text": markup("*" + title + "*")}}
 	for _, item := range m.Items {
-		plain := object{"type": "plain_text", "text": escapeSlack(shorten(item.Text, maxChatText)), "emoji": false}
+		plain := object{"type": "plain_text", "text": escapeSlack(textutil.Shorten(item.Text, maxChatText)), "emoji": false}
 		blocks = append(blocks, object{"type": "section", "text": plain})
-		line := "• `" + escapeSlack(shorten(strings.ReplaceAll(defangURLs(item.Text), "`", "'"), maxChatText)) + "`"
+		short := textutil.Shorten(strings.ReplaceAll(defangURLs(item.Text), "`", "'"), maxChatText)
+		line := "• `" + escapeSlack(short) + "`"
 		if link := "<" + item.URL + "|Open>"; item.URL != "" && len(link) <= maxSlackLink {
 			blocks = append(blocks, object{"type": "context", "elements": []object{markup(link)}})
 			line += " " + link
@@ -54,7 +59,7 @@ func teamsBody(m Message) object {
 		if item.URL != "" {
 			link["selectAction"] = object{"type": "Action.OpenUrl", "url": item.URL}
 		}
-		lines = append(lines, line(shorten(item.Text, maxChatText), link))
+		lines = append(lines, line(textutil.Shorten(item.Text, maxChatText), link))
 	}
 	if more := m.more(); more != "" {
 		lines = append(lines, line(more, object{"isSubtle": true}))
@@ -69,12 +74,4 @@ func teamsBody(m Message) object {
 	return object{"type": "message", "attachments": []object{{
 		"contentType": "application/vnd.microsoft.card.adaptive", "contentUrl": nil, "content": card,
 	}}}
-}
-
-// shorten shortens a text to a number of characters.
-func shorten(text string, most int) string {
-	if r := []rune(text); len(r) > most {
-		return string(r[:most-1]) + "…"
-	}
-	return text
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	gomail "github.com/wneessen/go-mail"
+
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 )
 
 // Values of [Target.TLS].
@@ -71,7 +73,7 @@ func (t *Target) newMail(m Message, now time.Time) (*gomail.Msg, error) {
 	from := msg.GetFrom()[0].Address
 	msg.SetMessageIDWithValue(m.ID + from[strings.LastIndex(from, "@"):])
 	msg.SetDateWithValue(now)
-	msg.Subject(shorten(oneLine(m.title()), 200))
+	msg.Subject(textutil.Shorten(oneLine(m.title()), 200))
 	msg.SetGenHeader("Auto-Submitted", "auto-generated")
 
 	lines := []string{m.title(), ""}

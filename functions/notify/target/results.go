@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -48,11 +49,11 @@ func (m *Message) AddResults(t *Target, alerts []federation.Alert) {
 func describeResults(fields map[string]string, verdicts []federation.Verdict) string {
 	var parts []string
 	for _, v := range verdicts[:min(len(verdicts), shownResults)] {
-		parts = append(parts, defang(shorten(v.Value, shownValue))+" is "+string(v.Level))
+		parts = append(parts, defang(textutil.Shorten(v.Value, shownValue))+" is "+string(v.Level))
 	}
 	names := slices.Sorted(maps.Keys(fields))
 	for _, name := range names[:min(len(names), shownResults)] {
-		parts = append(parts, name+": "+shorten(fields[name], shownValue))
+		parts = append(parts, name+": "+textutil.Shorten(fields[name], shownValue))
 	}
 	if more := len(fields) + len(verdicts) - len(parts); more > 0 {
 		parts = append(parts, "and "+strconv.Itoa(more)+" more")

@@ -14,6 +14,8 @@ import (
 
 	gomail "github.com/wneessen/go-mail"
 	"github.com/wneessen/go-mail/smtp"
+
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 )
 
 // sendMail sends a message by SMTP to the recipients that do not have it yet.
@@ -177,7 +179,7 @@ func writeData(c *smtp.Client, msg *gomail.Msg) error {
 }
 
 func mailError(step string, err error) *SendError {
-	return &SendError{Reason: step + ": " + shorten(oneLine(err.Error()), 300)}
+	return &SendError{Reason: step + ": " + textutil.Shorten(oneLine(err.Error()), 300)}
 }
 
 // isPermanent reports whether err is a reply of the server with a code from 500 to 599.

@@ -60,8 +60,7 @@ func (t *Target) post(ctx context.Context, m Message, now time.Time) error {
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		var u *url.Error
-		if errors.As(err, &u) { // its text contains the address
+		if u, ok := errors.AsType[*url.Error](err); ok { // its text contains the address
 			err = u.Err
 		}
 		return &SendError{Reason: err.Error()}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -45,11 +46,7 @@ const (
 
 // Types returns the types of lists.
 func Types() []string {
-	var types []string
-	for _, t := range federation.IOCTypes() {
-		types = append(types, string(t))
-	}
-	return append(types, ipv4, ipv6)
+	return append(textutil.Strings(federation.IOCTypes()), ipv4, ipv6)
 }
 
 // The formats of lists.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/internal/rules/match"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -59,21 +60,14 @@ type Spec struct {
 	isFixed   bool
 }
 
-func texts[T ~string](all []T) (list []string) {
-	for _, v := range all {
-		list = append(list, string(v))
-	}
-	return list
-}
-
 var specs = []Spec{
-	{Severity, texts(federation.Severities()), "<>=", true},
-	{Status, slices.Concat(texts(federation.WorkStates()), texts(federation.AlertStatuses()), []string{AnyStatus}), "=",
-		true},
+	{Severity, textutil.Strings(federation.Severities()), "<>=", true},
+	{Status, slices.Concat(textutil.Strings(federation.WorkStates()), textutil.Strings(federation.AlertStatuses()),
+		[]string{AnyStatus}), "=", true},
 	{Source, nil, "=", false},
 	{Origin, []string{federation.OriginLocal, federation.OriginPeers}, "", false},
 	{Owner, []string{Me, Nobody}, "", false},
-	{TLP, texts(federation.TLPs()), "", true},
+	{TLP, textutil.Strings(federation.TLPs()), "", true},
 	{Title, nil, "=", false},
 	{Value, nil, "=", false},
 	{IOC, nil, "=", false},
@@ -84,7 +78,7 @@ var specs = []Spec{
 	{Updated, ages, "<>", false},
 	{State, []string{Watched, Retracted}, "", true},
 	{ID, nil, "", false},
-	{Verdict, texts(federation.VerdictLevels()), "<>=", true},
+	{Verdict, textutil.Strings(federation.VerdictLevels()), "<>=", true},
 }
 
 var ages = []string{">1h", ">24h", ">7d", ">30d"}

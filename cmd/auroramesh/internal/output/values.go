@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/shared/ask"
 )
 
@@ -18,15 +19,6 @@ func Person(name string, verified bool) string {
 		return Plain(name) + " (not verified)"
 	}
 	return Plain(name)
-}
-
-// Words converts values to strings.
-func Words[T ~string](values []T) []string {
-	words := make([]string, len(values))
-	for i, v := range values {
-		words[i] = string(v)
-	}
-	return words
 }
 
 // Count returns a number, or "-" if it is unknown.
@@ -53,14 +45,10 @@ func DefaultGate(g ask.SharingGate) string {
 
 // WordList formats a list for one cell of a table: comma-separated, or "-" if it is empty.
 func WordList[T ~string](list []T) string {
-	words := make([]string, len(list))
-	for i, w := range list {
-		words[i] = string(w)
-	}
-	if len(words) == 0 {
+	if len(list) == 0 {
 		return "-"
 	}
-	return Short(strings.Join(words, ", "), 60)
+	return Short(strings.Join(textutil.Strings(list), ", "), 60)
 }
 
 // Decimal formats v with a fixed number of decimal digits.

@@ -58,6 +58,9 @@ func (s Flags) Client(env *program.Env, opts ...apiclient.Option) (*apiclient.Cl
 	return apiclient.New(to.url, append(standard, opts...)...)
 }
 
+// ProvideClient lets Kong pass the client to the method Run of a command that embeds the flags.
+func (s Flags) ProvideClient(env *program.Env) (*apiclient.Client, error) { return s.Client(env) }
+
 // reportRetry returns an option that prints the reason of the first retry, so that a command does not wait silently. It
 // prints nothing during the first two seconds after start.
 func reportRetry(w io.Writer, start time.Time) apiclient.Option {

@@ -95,8 +95,7 @@ func (h *Handlers) readSignInForm(w http.ResponseWriter, r *http.Request) bool {
 	r.Body = http.MaxBytesReader(w, r.Body, maxSignInForm)
 	if err := r.ParseForm(); err != nil {
 		f := fault.New(fault.Malformed, "invalid form data")
-		var over *http.MaxBytesError
-		if errors.As(err, &over) {
+		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 			f = fault.New(fault.TooLarge, "the form exceeds the limit of %d bytes", maxSignInForm)
 		}
 		h.Gateway.WriteProblem(w, r, f)

@@ -235,11 +235,7 @@ func (*showCmd) Help() string {
 }
 
 // Run shows one alert.
-func (c *showCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *showCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	a, err := client.Alert(ctx, c.ID)
 	if err != nil {
 		return err

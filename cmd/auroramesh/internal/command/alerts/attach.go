@@ -6,6 +6,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -28,11 +29,7 @@ Example:
 }
 
 // Run uploads a file and attaches it to an alert.
-func (c *attachCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *attachCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	if _, err := client.Timeline(ctx, c.ID); err != nil { // before a long upload
 		return err
 	}

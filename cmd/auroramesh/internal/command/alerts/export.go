@@ -10,6 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 )
 
 type exportCmd struct {
@@ -29,12 +30,8 @@ Examples:
 
 // Run writes the export to the file or to standard output. It replaces an existing file only after the export is
 // complete.
-func (c *exportCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *exportCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	filter, err := c.Filters.filter(env.Err)
-	if err != nil {
-		return err
-	}
-	client, err := c.Client(env)
 	if err != nil {
 		return err
 	}

@@ -136,15 +136,11 @@ Example:
 }
 
 // Run changes the status of all matching alerts.
-func (c *statusAllCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *statusAllCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	u := ask.MatchingUpdate{
 		Query: c.Query, Status: federation.AlertStatus(c.Status), Reason: c.Reason, Duplicate: c.Duplicate,
 	}
 	if err := u.Validate(); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	output.WriteHints(env.Err, query.HintsOf(c.Query))
@@ -211,11 +207,7 @@ func (*relatedCmd) Help() string {
 }
 
 // Run shows the alerts and cases that have the hosts and IOCs of an alert.
-func (c *relatedCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *relatedCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	r, err := client.Related(ctx, c.ID)
 	switch {
 	case err != nil:

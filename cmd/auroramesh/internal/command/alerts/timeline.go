@@ -30,11 +30,7 @@ Example:
 }
 
 // Run shows the timeline of one alert.
-func (c *timelineCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *timelineCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	t, err := client.Timeline(ctx, c.ID)
 	switch {
 	case err != nil:

@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/timeline"
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -77,7 +78,7 @@ type listCmd struct {
 func (*listCmd) Help() string { return casesExamples }
 
 // Run lists cases.
-func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	if err := flagvalue.CheckNotZero("limit", c.Limit, ask.MaxLimit); err != nil {
 		return err
 	}
@@ -87,10 +88,6 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 		Alert: c.Alert, Person: c.Person,
 	}
 	if err := q.Validate(); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	page, err := siteclient.ReadList(ctx, c.AllFlag, q.Page,
@@ -198,11 +195,7 @@ Example:
 }
 
 // Run shows a case.
-func (c *showCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *showCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	d, err := client.Case(ctx, c.ID)
 	if err != nil {
 		return err
@@ -305,7 +298,7 @@ func writeSection(w io.Writer, t *output.Table) error {
 	return t.Print(w)
 }
 
-func joinSites(sites []federation.SiteID) string { return strings.Join(output.Words(sites), ", ") }
+func joinSites(sites []federation.SiteID) string { return strings.Join(textutil.Strings(sites), ", ") }
 
 type openCmd struct {
 	siteclient.Flags
@@ -327,7 +320,7 @@ Examples:
 }
 
 // Run opens a case.
-func (c *openCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *openCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	n := ask.NewCase{
 		Title: c.Title, Severity: federation.ParseSeverity(c.Severity), TLP: federation.ParseTLP(c.TLP),
 		Follows: c.Follows, Alerts: c.Alerts,
@@ -336,10 +329,6 @@ func (c *openCmd) Run(ctx context.Context, env *program.Env) error {
 		n.Sites = append(n.Sites, federation.SiteID(site))
 	}
 	if err := n.Validate(); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	opened, err := client.OpenCase(ctx, n)

@@ -85,11 +85,7 @@ Example:
 }
 
 // Run adds alerts to a case.
-func (c *addAlertCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *addAlertCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	d, err := client.Case(ctx, c.ID)
 	if err != nil {
 		return err

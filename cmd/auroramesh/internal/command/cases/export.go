@@ -38,17 +38,13 @@ Examples:
 }
 
 // Run saves a case and its evidence in a folder or an archive.
-func (c *exportCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *exportCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	extension := strings.ToLower(filepath.Ext(c.Path))
 	if extension == ".json" {
 		var wrong fault.Fields
 		wrong.Add("path", c.Path,
 			"a folder, or a name that ends in .zip; \"auroramesh cases show ID --json\" writes a case without its files")
 		return wrong.Err("the arguments are not valid")
-	}
-	client, err := c.Client(env)
-	if err != nil {
-		return err
 	}
 	d, err := client.Case(ctx, c.ID)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
 	"github.com/auroramesh/auroramesh/internal/indicator/caseioc"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -76,11 +77,7 @@ func (*valuesCmd) Help() string {
 }
 
 // Run lists the values of a case and the related cases.
-func (c *valuesCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *valuesCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	values, err := client.CaseValues(ctx, c.ID)
 	if err != nil {
 		return err
@@ -125,11 +122,7 @@ Example:
 }
 
 // Run adds IOCs of a case as indicators.
-func (c *watchCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *watchCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	chosen := c.Values
 	if len(chosen) == 0 {
 		all, err := client.CaseValues(ctx, c.ID)

@@ -13,9 +13,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -162,15 +162,15 @@ func predict(ctx context.Context, env *program.Env, v *kong.Value, flags sitecli
 	}
 	switch v.Tag.Get("predict") {
 	case "severity":
-		return output.Words(federation.Severities())
+		return textutil.Strings(federation.Severities())
 	case "status":
-		return output.Words(federation.AlertStatuses())
+		return textutil.Strings(federation.AlertStatuses())
 	case "case-status":
-		return output.Words(ask.CaseStatuses())
+		return textutil.Strings(ask.CaseStatuses())
 	case "tlp":
-		return output.Words(federation.TLPs())
+		return textutil.Strings(federation.TLPs())
 	case "order":
-		return output.Words(federation.AlertOrders())
+		return textutil.Strings(federation.AlertOrders())
 	case "context":
 		all, err := siteclient.ReadContexts()
 		if err != nil {

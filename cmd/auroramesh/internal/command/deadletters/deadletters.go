@@ -60,16 +60,12 @@ type listCmd struct {
 func (*listCmd) Help() string { return lettersExamples }
 
 // Run lists dead letters.
-func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	if err := flagvalue.CheckNotZero("limit", c.Limit, ask.MaxLimit); err != nil {
 		return err
 	}
 	page := ask.Page{Skip: c.Skip, Limit: c.Limit}
 	if err := page.Validate(); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	list, err := siteclient.ReadList(ctx, c.AllFlag, page, client.DeadLetters)
@@ -102,12 +98,8 @@ func (*showCmd) Help() string {
 }
 
 // Run shows one dead letter.
-func (c *showCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *showCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	id, err := function.ParseDeadLetterID(c.ID)
-	if err != nil {
-		return err
-	}
-	client, err := c.Client(env)
 	if err != nil {
 		return err
 	}
@@ -153,15 +145,11 @@ Examples:
 }
 
 // Run retries dead letters.
-func (c *retryCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *retryCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	if c.All == (len(c.IDs) > 0) {
 		return fault.New(fault.Invalid, "use either the IDs of dead letters or --all")
 	}
 	ids, err := parseLetterIDs(c.IDs)
-	if err != nil {
-		return err
-	}
-	client, err := c.Client(env)
 	if err != nil {
 		return err
 	}
@@ -186,12 +174,8 @@ func (*dropCmd) Help() string {
 }
 
 // Run deletes dead letters.
-func (c *dropCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *dropCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	ids, err := parseLetterIDs(c.IDs)
-	if err != nil {
-		return err
-	}
-	client, err := c.Client(env)
 	if err != nil {
 		return err
 	}

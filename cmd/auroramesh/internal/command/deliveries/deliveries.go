@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -41,11 +42,7 @@ Examples:
 }
 
 // Run shows the deliveries of all alerts, or those of one alert.
-func (c *Command) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *Command) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	if c.ID != "" {
 		d, err := client.AlertDeliveries(ctx, c.ID)
 		switch {

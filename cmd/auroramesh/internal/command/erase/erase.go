@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/rules/entrytext"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -125,11 +126,7 @@ type statusCmd struct {
 }
 
 // Run shows the state of an erasure.
-func (c *statusCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *statusCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	e, err := client.Erasure(ctx, c.ID)
 	if err != nil {
 		return err
@@ -192,11 +189,7 @@ type listCmd struct {
 }
 
 // Run lists the entries that can be erased, and the erasures.
-func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	timeline, err := client.Timeline(ctx, c.ID)
 	entries := timeline.Items
 	if fault.Is(err, fault.NotFound) {

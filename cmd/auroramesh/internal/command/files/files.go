@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -36,16 +37,12 @@ Examples:
 }
 
 // Run downloads a file. It creates the file only if the content is complete and right.
-func (c *getCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *getCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	sum := strings.ToLower(c.SHA256)
 	if !federation.ValidSHA256(sum) {
 		var wrong fault.Fields
 		wrong.Add("sha256", c.SHA256, "64 hexadecimal digits, as in the timeline of the alert or case")
 		return wrong.Err("the file cannot be downloaded")
-	}
-	client, err := c.Client(env)
-	if err != nil {
-		return err
 	}
 	content, err := client.OpenFile(ctx, sum)
 	if err != nil {

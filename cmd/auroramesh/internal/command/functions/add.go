@@ -18,7 +18,9 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -136,7 +138,7 @@ func (c *addCmd) printNextSteps(w io.Writer, f federation.OwnFunction, credentia
 	s.Field("On", triggers(f))
 	s.Field("Query", f.Query)
 	s.Field("Sees", "labels up to "+string(f.MaxTLP))
-	s.Field("Rights", strings.Join(output.Words(f.Allow), ", "))
+	s.Field("Rights", strings.Join(textutil.Strings(f.Allow), ", "))
 	s.Field("Credentials", credentials)
 	fmt.Fprintf(&s, "\nTry your program, and then run it:\n  %s -- COMMAND\n  %s -- COMMAND\n",
 		commandLine(c.Flags, "try "+f.Name), commandLine(c.Flags, "run "+f.Name))
@@ -150,12 +152,8 @@ type removeCmd struct {
 }
 
 // Run removes a function and revokes its credentials.
-func (c *removeCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *removeCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	if err := federation.CheckFunctionName(c.Name); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	if err := c.Confirm(ctx, env, "Remove "+c.Name+" with its waiting events and its credentials?"); err != nil {
@@ -183,6 +181,6 @@ func (c *removeCmd) Run(ctx context.Context, env *program.Env) error {
 		fmt.Fprintf(env.Err, "The credentials were not revoked (%s).\nRepeat this command on the machine of the site, "+
 			"as a user who may write its directory.\n", withoutAdvice(at.unknown))
 	}
-	_, err = fmt.Fprintln(env.Out, done+". Its stored results stay.")
+	_, err := fmt.Fprintln(env.Out, done+". Its stored results stay.")
 	return err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -38,13 +39,9 @@ Example:
 }
 
 // Run calls a function and waits for its result.
-func (c *callCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *callCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	target := ask.FunctionTarget{Name: c.Name, AlertID: c.AlertID, IOC: c.IOC}
 	if err := target.Validate(); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	f, err := client.Function(ctx, c.Name)
@@ -126,13 +123,9 @@ Example:
 }
 
 // Run queues stored alerts for a function.
-func (c *replayCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *replayCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	r := ask.FunctionReplay{Name: c.Name, Query: c.Query}
 	if err := r.Validate(); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	var total ask.FunctionReplayed
@@ -156,7 +149,7 @@ func (c *replayCmd) Run(ctx context.Context, env *program.Env) error {
 	if c.JSON {
 		return output.WriteJSON(env.Out, total)
 	}
-	_, err = fmt.Fprintf(env.Out, "Alerts queued for %s: %d. To see how many still wait, run: %s\n", c.Name, total.Queued,
+	_, err := fmt.Fprintf(env.Out, "Alerts queued for %s: %d. To see how many still wait, run: %s\n", c.Name, total.Queued,
 		commandLine(c.Flags, "list"))
 	return err
 }

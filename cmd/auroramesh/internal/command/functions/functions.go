@@ -13,6 +13,8 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -45,11 +47,7 @@ type listCmd struct {
 }
 
 // Run lists the functions of a site.
-func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	all, err := client.Functions(ctx)
 	if err != nil {
 		return err
@@ -116,7 +114,7 @@ func problems(f federation.FunctionStatus) (all []string) {
 
 // triggers returns the triggers and the schedule of a function, for example "alert,every:5m0s".
 func triggers(f federation.OwnFunction) string {
-	words := output.Words(f.On)
+	words := textutil.Strings(f.On)
 	if f.EverySeconds > 0 {
 		words = append(words, "every:"+f.Every().String())
 	}

@@ -52,11 +52,7 @@ Example:
 }
 
 // Run lists the gates of a site.
-func (c *ListCommand) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *ListCommand) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	all, err := client.SharingGates(ctx)
 	if err != nil {
 		return err

@@ -36,12 +36,8 @@ Examples:
 }
 
 // Run writes the list to the file or to standard output, after it has received all of it.
-func (c *exportCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *exportCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	if err := (blocklist.List{Type: c.Type, Format: c.Format}).Validate(); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	var list bytes.Buffer
@@ -49,7 +45,7 @@ func (c *exportCmd) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	if c.File == "" {
-		_, err = list.WriteTo(env.Out)
+		_, err := list.WriteTo(env.Out)
 		return err
 	}
 	mode := fs.FileMode(0o644) // the program that loads the list usually runs as another user

@@ -17,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/indicator/indicatorimport"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/internal/source/headerlines"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -61,7 +62,7 @@ Examples:
 const readTimeout = 10 * time.Minute
 
 // Run imports a list of indicators.
-func (c *importCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *importCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	now := time.Now()
 	until, err := flagvalue.ParseUntil(c.Until, now)
 	if err != nil {
@@ -82,10 +83,6 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env) error {
 	}
 	header := c.header(&wrong)
 	if err := wrong.Err("the flags are not valid"); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	readCtx, cancel := context.WithTimeout(ctx, readTimeout)

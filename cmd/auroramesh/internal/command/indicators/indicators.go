@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -58,7 +59,7 @@ type listCmd struct {
 func (*listCmd) Help() string { return indicatorExamples }
 
 // Run lists indicators, those with the newest sightings first.
-func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	if err := flagvalue.CheckNotZero("limit", c.Limit, ask.MaxLimit); err != nil {
 		return err
 	}
@@ -67,10 +68,6 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 		Site: federation.SiteID(c.Site), List: c.Name, Types: c.Type,
 	}
 	if err := q.Validate(); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	page, err := readList(ctx, client, c.AllFlag, q)
@@ -150,7 +147,7 @@ func (*addCmd) Help() string {
 }
 
 // Run adds indicators.
-func (c *addCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *addCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	until, err := flagvalue.ParseUntil(c.Until, time.Now())
 	if err != nil {
 		return err
@@ -160,10 +157,6 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env) error {
 		n.Items = append(n.Items, ask.IndicatorInput{Value: v, Type: c.Type})
 	}
 	if err := n.Validate(); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	added, err := client.AddIndicators(ctx, n)
@@ -197,16 +190,12 @@ Example:
 }
 
 // Run withdraws indicators.
-func (c *withdrawCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *withdrawCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	var w ask.WithdrawnIndicators
 	for _, v := range c.Values {
 		w.Items = append(w.Items, ask.IndicatorInput{Value: v, Type: c.Type})
 	}
 	if err := w.Validate(); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	result, err := client.WithdrawIndicators(ctx, w)

@@ -39,11 +39,7 @@ type listCmd struct {
 func (*listCmd) Help() string { return linksExamples }
 
 // Run lists the links of a site.
-func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	return listLinks(ctx, client, env, c.JSON)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -39,11 +40,7 @@ type listCmd struct {
 }
 
 // Run lists the mute rules of a site.
-func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	all, err := client.MuteRules(ctx)
 	if err != nil {
 		return err
@@ -101,7 +98,7 @@ Examples:
 }
 
 // Run adds a mute rule.
-func (c *addCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *addCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	until, err := flagvalue.ParseUntil(c.Until, time.Now())
 	if err != nil {
 		return err
@@ -111,10 +108,6 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env) error {
 		n.Until = *until
 	}
 	if err := n.Validate(); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	r, err := client.AddMuteRule(ctx, n)
@@ -141,11 +134,7 @@ type deleteCmd struct {
 }
 
 // Run deletes a mute rule.
-func (c *deleteCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *deleteCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	r, err := client.DeleteMuteRule(ctx, c.ID)
 	if err != nil {
 		return err

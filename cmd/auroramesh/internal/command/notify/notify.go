@@ -17,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	notification "github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -53,11 +54,7 @@ until it has accepted a further message and no rejected one is pending.
 }
 
 // Run shows one row per target.
-func (c *statusCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *statusCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	list, err := client.NotificationTargets(ctx)
 	if err != nil {
 		return err

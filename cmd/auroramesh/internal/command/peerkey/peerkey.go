@@ -10,6 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -46,11 +47,7 @@ func (*listCmd) Help() string {
 }
 
 // Run lists the keys.
-func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	all, err := client.TrustedKeys(ctx)
 	if err != nil {
 		return err
@@ -101,13 +98,9 @@ Example:
 }
 
 // Run pins a key.
-func (c *pinCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *pinCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	of := ask.KeyOf{TrustOf: ask.TrustOf{Site: federation.SiteID(c.Site)}, KeySetting: ask.KeySetting{Key: c.Key}}
 	if err := of.Validate(); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	pinned, err := client.PinKey(ctx, of.Site, of.Key)
@@ -136,13 +129,9 @@ Example:
 }
 
 // Run unpins a key.
-func (c *unpinCmd) Run(ctx context.Context, env *program.Env) error {
+func (c *unpinCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	of := ask.TrustOf{Site: federation.SiteID(c.Site)}
 	if err := of.Validate(); err != nil {
-		return err
-	}
-	client, err := c.Client(env)
-	if err != nil {
 		return err
 	}
 	if err := c.Confirm(ctx, env, "Trust the next key that is received in the name of "+c.Site+"?"); err != nil {

@@ -228,11 +228,7 @@ func (*statusCmd) Help() string {
 }
 
 // Run shows which policy each site applies.
-func (c *statusCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *statusCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	all, err := client.Policy(ctx)
 	if err != nil {
 		return err
@@ -324,11 +320,7 @@ type fetchedFiles struct {
 }
 
 // Run writes the sensor files of the policy in force.
-func (c *fetchCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *fetchCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	all, err := client.Policy(ctx)
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -40,12 +41,8 @@ Examples:
 const shiftLength = 8 * time.Hour
 
 // Run shows the report.
-func (c *Command) Run(ctx context.Context, env *program.Env) error {
+func (c *Command) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	p, err := c.period(time.Now())
-	if err != nil {
-		return err
-	}
-	client, err := c.Client(env)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -45,12 +46,8 @@ Examples:
 }
 
 // Run searches the sites and shows one row per site.
-func (c *Command) Run(ctx context.Context, env *program.Env) error {
+func (c *Command) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	since, err := flagvalue.ParseAge(c.Since)
-	if err != nil {
-		return err
-	}
-	client, err := c.Client(env)
 	if err != nil {
 		return err
 	}

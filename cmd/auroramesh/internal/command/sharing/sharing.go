@@ -14,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -41,12 +42,8 @@ Examples:
 }
 
 // Run shows which peers would receive an alert.
-func (c *PreviewCommand) Run(ctx context.Context, env *program.Env) error {
+func (c *PreviewCommand) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	n, err := c.alert(env.In)
-	if err != nil {
-		return err
-	}
-	client, err := c.Client(env)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/scenario"
@@ -126,10 +127,7 @@ func (c *Command) Run(ctx context.Context, env *program.Env) error {
 func listScenarios(w io.Writer) error {
 	t := output.NewTable(w, "SCENARIO", "ALERTS", "STORY")
 	for _, s := range scenario.All() {
-		var severities []string
-		for _, sev := range s.Severities() {
-			severities = append(severities, string(sev))
-		}
+		severities := textutil.Strings(s.Severities())
 		t.Row(s.Name, strconv.Itoa(s.Len())+" ("+strings.Join(severities, ", ")+")", s.Summary)
 	}
 	return t.Print(w)

@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -62,11 +63,7 @@ change its state.
 }
 
 // Run shows one row per source.
-func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	list, err := client.Sources(ctx)
 	if err != nil {
 		return err
@@ -149,11 +146,7 @@ func (*rejectedCmd) Help() string {
 }
 
 // Run prints the rejected records, newest first.
-func (c *rejectedCmd) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *rejectedCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	list, err := client.RejectedRecords(ctx, c.Source)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -37,11 +38,7 @@ Examples:
 }
 
 // Run shows the sites and links as the selected site sees them.
-func (c *Command) Run(ctx context.Context, env *program.Env) error {
-	client, err := c.Client(env)
-	if err != nil {
-		return err
-	}
+func (c *Command) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	topology, err := client.Topology(ctx)
 	if err != nil {
 		return err
