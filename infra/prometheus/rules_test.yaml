@@ -14,7 +14,7 @@ tests:
           - exp_labels: {severity: 'page', site: 'site-a', peer: 'site-b'}
             exp_annotations:
               summary: 'The link from site-a to site-b is down.'
-              action: 'Run auroramesh topology for the cause. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget site-b.'
+              action: 'Run auroramesh topology for the cause. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget site-b, which also ends its indicators.'
   - name: AuroraLinkDegraded fires
     interval: 1m
     input_series:
@@ -572,7 +572,7 @@ tests:
           - exp_labels: {severity: page, site: rome, peer: rome, kind: cut_off}
             exp_annotations:
               summary: 'rome is cut off.'
-              action: 'Check that rome runs and that its line works, and run auroramesh doctor there. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget rome.'
+              action: 'Check that rome runs and that its line works, and run auroramesh doctor there. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget rome, which also ends its indicators.'
   - name: an expired certificate fires one alert
     interval: 1m
     input_series:
@@ -593,7 +593,7 @@ tests:
           - exp_labels: {severity: page, site: rome, peer: rome, kind: certificate_expired}
             exp_annotations:
               summary: 'The certificate of rome has expired.'
-              action: 'To connect it again, run auroramesh invite rome --again at the primary, and auroramesh join there. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget rome.'
+              action: 'To connect it again, run auroramesh invite rome --again at the primary, and auroramesh join there. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget rome, which also ends its indicators.'
   - name: a cut line of the primary fires one alert
     interval: 1m
     input_series:

@@ -87,7 +87,7 @@ spec:
               {{- else if match "expired|revoked" $labels.kind }}To connect it again, run auroramesh invite {{ $labels.site }} --again at the primary, and auroramesh join there.
               {{- else if eq $labels.kind "duplicate" }}Stop one of them.
               {{- else }}Check that {{ $labels.site }} runs and that its line works, and run auroramesh doctor there.{{ end }}
-              The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget {{ $labels.peer }}.
+              The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget {{ $labels.peer }}, which also ends its indicators.
         - alert: AuroraLinkDegraded
           expr: |
             max without (status) (auroramesh:cause{status="degraded", kind!="lossy"})

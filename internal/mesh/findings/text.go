@@ -25,7 +25,8 @@ var texts = map[federation.MeshFindingKind]text{
 		"Start it. If it runs, run auroramesh doctor there. If it is gone for good, REMOVE."},
 	federation.FindingExpired: {"The certificate of NAME has expired", "It was valid until EXPIRY.", "Run " + inviteAgain},
 	federation.FindingRevoked: {"NAME is revoked", "It gets no alerts and no answers.",
-		"If this was intended, run auroramesh sites forget ID. Otherwise, run " + inviteAgain},
+		"If this was intended, run auroramesh sites forget ID, which also ends its indicators. " +
+			"Otherwise, run " + inviteAgain},
 	federation.FindingRejected: {"NAME is rejected", "Its signing key is not the pinned one, or a permission is missing.",
 		"Run auroramesh doctor, whose checks keys and permissions name the change."},
 	federation.FindingDuplicate: {title: "NAME runs on two machines"},
@@ -55,7 +56,8 @@ var (
 	relayText = text{"The relay NAME is cut off", "None of its sites answers.",
 		"Check that its NATS server runs, and its routes or gateways to the other relays."}
 	rejectedByHubText = text{"NAME is rejected", "A hub rejects its certificate.",
-		"If it was revoked on purpose, run auroramesh sites forget ID. Otherwise, run " + inviteAgain}
+		"If it was revoked on purpose, run auroramesh sites forget ID, which also ends its indicators. " +
+			"Otherwise, run " + inviteAgain}
 )
 
 // describe sets the texts of a finding that the link to p shows.
