@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -70,7 +71,7 @@ func (t timeline) markPendingInAlert(ctx context.Context, a federation.Alert, al
 		if err != nil {
 			return err
 		}
-		if link.Status != federation.Healthy {
+		if audience.IsAway(link) {
 			all.OriginAway = &federation.AwayOrigin{Site: o.SiteID, Link: link.Status, LastHeartbeatAt: link.LastHeartbeatAt}
 		}
 	}
@@ -85,11 +86,11 @@ func (t timeline) markPendingInAlert(ctx context.Context, a federation.Alert, al
 	all.PendingUnknown = !ok
 	t.markPending(all.Items, readers)
 	for _, r := range readers {
-		link, isKnown := links[r.Site]
-		if len(r.Unread) > 0 && link.Status != federation.Healthy {
+		link := links[r.Site]
+		if len(r.Unread) > 0 && audience.IsAway(link) {
 			all.Delayed = append(all.Delayed, r.Site)
 		}
-		if o := all.OriginAway; o != nil && r.Site != o.Site && isKnown && link.Status != federation.Down {
+		if o := all.OriginAway; o != nil && r.Site != o.Site && !r.NeedsOrigin && !audience.IsAway(link) {
 			o.Reached = append(o.Reached, r.Site)
 		}
 	}

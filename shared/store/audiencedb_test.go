@@ -16,6 +16,7 @@ func TestLostOriginOnEveryDatabase(t *testing.T) {
 		lostOriginLeaksNothingAndSitesAgree,
 		sitesForwardOnlyWhatReaderLacks,
 		alertAfterStricterGateHasValidAudience,
+		noteStaysPendingAtReleasedVersion,
 		staleHubReturnsNothingErasedOrRetracted,
 		stormDoesNotDisplaceSignedAlertsOfOthers,
 	)
@@ -77,6 +78,22 @@ func alertAfterStricterGateHasValidAudience(t *testing.T, f dbtest.Fixture) {
 	statement := dbtest.Must(s.AudienceStatement(ctx, lostOrigin))(t)
 	dbtest.Equal(t, "oslo is in the earlier audience", statement.Admits(audience.Of(earlier, alert, ""), "oslo"), false)
 	dbtest.Equal(t, "oslo is in the later audience", statement.Admits(audience.Of(later, alert, ""), "oslo"), true)
+}
+
+func noteStaysPendingAtReleasedVersion(t *testing.T, f dbtest.Fixture) {
+	m, ctx := newLostMesh(t, f, 4), t.Context()
+	id, paris := m.raise("Ransomware", federation.High, "edr", federation.TLPAmber).ID, m.sites["paris"]
+	m.pull("paris")
+	m.eachPair(func(site, peer federation.SiteID) { m.read(site, peer, true) })
+	m.loseOrigin()
+	m.note("paris", id, false)
+	m.read("frankfurt", "paris", true)
+	dbtest.Must(paris.EntriesFor(ctx, "paris", "london", store.EntriesRequest{}, dbtest.EveryGate, m.now(), 4000, signEntry))(t)
+
+	note := []string{m.view("paris", id).notes[0].ID}
+	dbtest.Equal(t, "readers", dbtest.Must(paris.AlertReaders(ctx, "paris", id, m.gates("paris")))(t), []federation.LogReader{
+		{Site: "frankfurt", Unread: []string{}}, {Site: "london", Unread: note, NeedsOrigin: true}, {Site: lostOrigin, Unread: note},
+	})
 }
 
 func staleHubReturnsNothingErasedOrRetracted(t *testing.T, f dbtest.Fixture) {

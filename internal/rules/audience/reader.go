@@ -1,6 +1,10 @@
 package audience
 
-import "github.com/auroramesh/auroramesh/shared/federation"
+import (
+	"slices"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
 
 // Reader is the part of a request for the site log that asks for statements, and for the entries that a site forwards
 // in place of their origin. Version 0.4.0 and older send none.
@@ -38,3 +42,13 @@ func (r Reader) HasRead(origin federation.SiteID, position int64) bool {
 
 // Presence sorts the peers that have made a [Statement] by whether this site reaches them. Forgotten ones are away.
 type Presence struct{ Present, Away []federation.SiteID }
+
+// HarmlessCauses returns the causes for which a link is not healthy although the site log crosses it.
+func HarmlessCauses() []federation.Cause {
+	return []federation.Cause{federation.DeliveryStalled, federation.ClockSkew}
+}
+
+// IsAway reports whether the peer of a link is away. A forgotten peer has the zero link.
+func IsAway(l federation.Link) bool {
+	return l.Status != federation.Healthy && !slices.Contains(HarmlessCauses(), l.Cause)
+}

@@ -12,11 +12,11 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
-// reached selects the ends of the links whose peer answers. A wrong clock or a stalled delivery does not stop the log.
+// reached selects the peers for which [audience.IsAway] is false.
 func reached(tx bun.IDB, own federation.SiteID) *bun.SelectQuery {
 	return tx.NewSelect().Model((*meshdb.LinkRow)(nil)).
 		ColumnExpr("CASE WHEN site_a = ? THEN site_b ELSE site_a END", own).
-		Where("status = ? OR cause IN (?, ?)", federation.Healthy, federation.DeliveryStalled, federation.ClockSkew)
+		Where("status = ? OR cause IN ?", federation.Healthy, bun.Tuple(audience.HarmlessCauses()))
 }
 
 // ReadPresence is [Tables.Presence] within a transaction.

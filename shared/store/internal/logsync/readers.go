@@ -81,7 +81,7 @@ func readersAtPeer(ctx context.Context, tx bun.IDB, own federation.SiteID, alert
 			continue
 		}
 		since, isSilent := silentSince[p.Peer]
-		readers = append(readers, readerOf(p, rows, func(r logdb.Row) bool {
+		reader := readerOf(p, rows, func(r logdb.Row) bool {
 			if p.Peer == origin || r.Kind == federation.EntryErasure {
 				return r.Position <= p.Sent
 			}
@@ -89,7 +89,9 @@ func readersAtPeer(ctx context.Context, tx bun.IDB, own federation.SiteID, alert
 			isAtOrigin := r.OriginPosition > 0 || r.Position <= atOrigin
 			return isForwarded || p.Reader.V.HasRead(origin, r.OriginPosition) ||
 				isAtOrigin && (!isSilent || r.At.Before(since))
-		}))
+		})
+		reader.NeedsOrigin = p.Reader.V.Sites == nil
+		readers = append(readers, reader)
 	}
 	return readers, nil
 }
