@@ -204,7 +204,7 @@ func (r reconciler) recoverAlerts(ctx context.Context, q ask.ReturnedAlerts) (as
 	if err != nil {
 		return ask.None{}, err
 	}
-	if err := r.checkBeforeReturn(ctx, from.peer); err != nil {
+	if err := r.checkBeforeReturn(ctx, from.peer); err != nil || r.waitsForWholeCopies(from) {
 		return ask.None{}, err
 	}
 	var returned []federation.Record

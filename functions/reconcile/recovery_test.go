@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"encoding/json"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 // share returns an alert of the origin as it reaches the peer.
@@ -85,5 +87,31 @@ func TestOriginRejectsAlertsThatItHasNotShared(t *testing.T) {
 	}
 	if version := returned(func(*federation.SharedAlert) {}); version != 1 {
 		t.Error("the origin rejected the alert that it had shared")
+	}
+}
+
+func TestOriginWaitsForWholeCopyBeforeItAcceptsStrippedOne(t *testing.T) {
+	t.Parallel()
+	st := newStore(t, origin, peer)
+	storetest.AddPeer(t, st, origin, "site-c", time.Now())
+	strips := federation.GateSetting{StripIOCs: []federation.IOCType{federation.IP}}
+	if _, err := st.SetGate(t.Context(), peer, federation.Outbound, strips, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	var seconds atomic.Int64
+	began := time.Now()
+	now := func() time.Time { return began.Add(time.Duration(seconds.Load()) * time.Second) }
+	s := natstest.Start(t, origin)
+	bus := startAt(t, now, s, origin, st, rarely)
+	asker := newBus(t, natstest.Bus(t, s, peer, "peer"), natstest.Identity(peer), peer)
+	for _, isAccepted := range []bool{false, false, true} {
+		request := ask.ReturnedAlerts{Items: []federation.SharedAlert{share(t, bus, lostAlert("stripped"))}}
+		if _, err := function.Ask(t.Context(), asker, origin, ask.ReconcileReturn(peer), request); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := st.Alert(t.Context(), "stripped"); (err == nil) != isAccepted {
+			t.Errorf("after %d s, reading the alert returns %v; want it stored: %t", seconds.Load(), err, isAccepted)
+		}
+		seconds.Add(30)
 	}
 }
