@@ -90,6 +90,10 @@ func TestSitesWorkOnLastAlertsOfAbsentOrigin(t *testing.T) {
 	if got, want := m.lacking(t, hub, atHub), []federation.SiteID{"site-b"}; !slices.Equal(got, want) {
 		t.Errorf("the file is pending at %v, want %v", got, want)
 	}
+	natstest.Eventually(t, "the gated alert names site-c as excluded", func() bool {
+		away := must(m.api[hub].Timeline(t.Context(), m.arrives(t, hub, gated.Title)[0].ID))(t).OriginAway
+		return away != nil && len(away.Reached) == 0 && slices.Equal(away.Excluded, []federation.SiteID{"site-c"})
+	})
 	for _, text := range []string{"gated", "unwanted", "turns red"} {
 		if tables := m.tablesWith(t, late, text); len(tables) > 0 {
 			t.Errorf("site-c has %q in %v", text, tables)

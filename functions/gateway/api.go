@@ -302,7 +302,7 @@ func (g *gateway) registerMesh(api huma.API) {
 
 	op = operation(http.MethodDelete, "/api/v1/sites/{id}", "forget-site", tagMesh, "Delete a site",
 		"Deletes a site that was removed from the mesh, and the link to it, and returns the site as it was. Its alerts stay. "+
-			"Its indicators end at this site, and this site can take over its cases. A site that still sends heartbeats "+
+			"Its indicators end at this site. A site that still sends heartbeats "+
 			"appears again.", http.StatusNotFound, http.StatusConflict)
 	op.Parameters = []*huma.Param{{
 		Name: "id", In: "path", Required: true, Description: "ID of the site",

@@ -66,7 +66,8 @@ func timelineDocs() map[string]schemaDocs {
 			"link_status": doc("Status of the link to the origin. It is missing if the origin is no known site",
 				oneOf([]federation.LinkStatus{federation.LinkDegraded, federation.Down})),
 			"last_heartbeat_at": doc("When the last heartbeat of the origin arrived"),
-			"reached_site_ids":  doc("The sites that get new entries without the origin, and whose link is not down"),
+			"reached_site_ids":  doc("The reachable sites that get new entries without the origin"),
+			"excluded_site_ids": doc("The other reachable sites, with which entries cross only through the origin"),
 		},
 		"AlertTimeline": {
 			"origin_away":      doc("The site that raised the alert, while this site has no healthy link to it"),

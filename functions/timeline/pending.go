@@ -2,6 +2,7 @@ package timeline
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -85,13 +86,20 @@ func (t timeline) markPendingInAlert(ctx context.Context, a federation.Alert, al
 	readers, ok := t.readers(ctx, ask.LogReadersQuery{AlertID: a.ID})
 	all.PendingUnknown = !ok
 	t.markPending(all.Items, readers)
+	isDirect := map[federation.SiteID]bool{}
 	for _, r := range readers {
-		link := links[r.Site]
-		if len(r.Unread) > 0 && audience.IsAway(link) {
+		isDirect[r.Site] = !r.NeedsOrigin
+		if len(r.Unread) > 0 && audience.IsAway(links[r.Site]) {
 			all.Delayed = append(all.Delayed, r.Site)
 		}
-		if o := all.OriginAway; o != nil && r.Site != o.Site && !r.NeedsOrigin && !audience.IsAway(link) {
-			o.Reached = append(o.Reached, r.Site)
+	}
+	for _, site := range slices.Sorted(maps.Keys(links)) {
+		switch o := all.OriginAway; {
+		case o == nil, !ok, site == o.Site, audience.IsAway(links[site]):
+		case isDirect[site]:
+			o.Reached = append(o.Reached, site)
+		default:
+			o.Excluded = append(o.Excluded, site)
 		}
 	}
 	return nil

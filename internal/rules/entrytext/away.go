@@ -40,7 +40,7 @@ func Away(o *federation.AwayOrigin, isUnknown bool, name func(federation.SiteID)
 		}
 		return ""
 	}
-	state, reach := "is unreachable", "New notes, files and owners reach no other site at the moment."
+	state, reach := "is unreachable", "New notes, files and owners reach no other site."
 	switch {
 	case o.Link == "":
 		state = "is not in the mesh"
@@ -53,6 +53,10 @@ func Away(o *federation.AwayOrigin, isUnknown bool, name func(federation.SiteID)
 		reach = pendingUnknown
 	} else if len(o.Reached) > 0 {
 		reach = "Notes, files and owners still reach " + Sites(o.Reached, name) + "."
+	}
+	if !isUnknown && len(o.Excluded) > 0 {
+		reach += " Any work on this alert at " + Sites(o.Excluded, name) + " is not visible here, and yours is not " +
+			"visible there: use a case to agree on an owner."
 	}
 	return fmt.Sprintf("%s, which raised the alert, %s. %s", name(o.Site), state, reach)
 }

@@ -98,7 +98,7 @@ func (f *forgetCmd) Run(ctx context.Context, env *program.Env, c *Command) error
 	}
 	name := output.Plain(string(was.ID))
 	fmt.Fprintf(env.Out, "Deleted %s and the link to it. Its alerts stay.\n", name)
-	fmt.Fprintf(env.Out, "Its indicators have ended. This site can take over its cases: auroramesh cases --owner %s\n", name)
+	fmt.Fprintf(env.Out, "Its indicators have ended. To list its cases: auroramesh cases --owner %s\n", name)
 	if was.Status == federation.Offline {
 		_, err = fmt.Fprintln(env.Out, "If it sends a heartbeat, it appears again.")
 		return err
