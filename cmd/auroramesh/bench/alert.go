@@ -36,6 +36,8 @@ func newAlert(s federation.Severity) federation.NewAlert {
 func sharedAlert(origin federation.SiteID, at time.Time) federation.SharedAlert {
 	a := newAlert(federation.High).Alert(uuid.Must(uuid.NewV7()).String(), at)
 	s := federation.Share(a, federation.Identity{ID: origin, Name: string(origin)})
+	s.Audience = &federation.AlertAudience{Rules: at.UnixMicro()} // as with the default gates
+
 	if origin != primary { // permits the primary to forward the alert
 		s.Relay = &federation.Relay{}
 	}

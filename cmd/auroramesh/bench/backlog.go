@@ -51,7 +51,7 @@ func (b *testbed) prepareBacklog(ctx context.Context, mbit int) (sides, error) {
 		return p.Lines.LimitRate(federation.LinkID(primary, secondary), bytesPerSecond)
 	}
 	return sides{
-		own:      func(ctx context.Context) (Sample, error) { return b.ingest(ctx, p, n) },
+		own:      func(ctx context.Context) (Sample, error) { return b.ingest(ctx, p, primary, secondary, n) },
 		baseline: func(ctx context.Context) (Sample, error) { return p.sendBulk(ctx, payloads) },
 		end:      func() error { return limitRate(0) },
 	}, errors.Join(p.setRoundTrip(ctx, roundTrip), limitRate(mbit*1_000_000/8))

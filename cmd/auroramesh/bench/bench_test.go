@@ -100,7 +100,8 @@ func TestWorkloadsRunWithSQLite(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	b := newTestbed(t, Options{
-		Names: []string{"ingest", "publish", "endtoend"}, Rounds: 2, Scale: 0.01, SQLite: true, SyncAlways: true,
+		Names: []string{"ingest", "publish", "endtoend", "ingest-hub"}, Rounds: 2, Scale: 0.01,
+		SQLite: true, SyncAlways: true,
 		Version: "0.0.1", Log: slog.New(slog.DiscardHandler), Progress: func(line string) { t.Log(line) },
 	})
 	p, err := b.startPair(t.Context(), pairOptions{})
@@ -115,5 +116,10 @@ func TestWorkloadsRunWithSQLite(t *testing.T) {
 		if r, err := b.measure(t.Context(), w); err != nil || r.Own.Min <= 0 {
 			t.Errorf("%s: got %+v with the error %v", w.Name, r.Own, err)
 		}
+	}
+	var signed int
+	err = p.db[primary].QueryRow(t.Context(), "SELECT count(*) FROM signed_alerts").Scan(&signed)
+	if want := b.scaled(waitingAlerts); err != nil || signed != want {
+		t.Errorf("ingest-hub has left %d signed messages with the error %v, want %d", signed, err, want)
 	}
 }

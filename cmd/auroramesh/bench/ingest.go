@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -14,14 +15,25 @@ var ingest = Workload{
 	Does: "100,000 alerts of 1 KB that wait in the stream of the primary are stored at the secondary, " +
 		"each acknowledged after its commit",
 	Baseline: "the same rows by COPY into a temporary table and INSERT … SELECT … ON CONFLICT, on two connections",
-	prepare: func(ctx context.Context, b *testbed) (sides, error) {
+	prepare:  prepareIngest(primary, secondary),
+}
+
+var ingestHub = Workload{
+	Name: "ingest-hub", Unit: alerts, Goals: []Goal{atLeast(1000)},
+	Does:     "as ingest, from the secondary to the primary, which also stores each signed message",
+	Baseline: "as ingest",
+	prepare:  prepareIngest(secondary, primary),
+}
+
+func prepareIngest(from, to federation.SiteID) func(context.Context, *testbed) (sides, error) {
+	return func(ctx context.Context, b *testbed) (sides, error) {
 		p, err := b.startPair(ctx, pairOptions{})
 		n := b.scaled(waitingAlerts)
 		return sides{
-			own:      func(ctx context.Context) (Sample, error) { return b.ingest(ctx, p, n) },
+			own:      func(ctx context.Context) (Sample, error) { return b.ingest(ctx, p, from, to, n) },
 			baseline: func(ctx context.Context) (Sample, error) { return b.copyAlerts(ctx, n) },
 		}, err
-	},
+	}
 }
 
 const (
@@ -29,12 +41,16 @@ const (
 	copyBatchSize = 1000 // rows per transaction of the baseline
 )
 
-// ingest measures how fast the secondary stores n alerts from the stream of the primary.
-func (b *testbed) ingest(ctx context.Context, p *sitePair, n int) (Sample, error) {
-	if err := deleteAlerts(ctx, p.db[secondary]); err != nil {
+// ingest measures how fast one site of a pair stores n alerts from the stream of the other.
+func (b *testbed) ingest(ctx context.Context, p *sitePair, from, to federation.SiteID, n int) (Sample, error) {
+	if err := deleteAlerts(ctx, p.db[to]); err != nil {
 		return Sample{}, err
 	}
-	f, err := newFeed(ctx, primary, p.conn[primary], p.Sites[0].Settings.IdentityDir, subject.AlertConsumer(secondary))
+	origin := p.Sites[0]
+	if from == secondary {
+		origin = p.Sites[1]
+	}
+	f, err := newFeed(ctx, from, p.conn[from], origin.Settings.IdentityDir, subject.AlertConsumer(to))
 	if err != nil {
 		return Sample{}, err
 	}
@@ -42,7 +58,7 @@ func (b *testbed) ingest(ctx context.Context, p *sitePair, n int) (Sample, error
 	if err != nil {
 		return s, err
 	}
-	return s, checkStored(ctx, p.db[secondary], primary, n)
+	return s, checkStored(ctx, p.db[to], from, n)
 }
 
 // copyAlerts measures how fast PostgreSQL stores n rows. Creating the rows is not measured.

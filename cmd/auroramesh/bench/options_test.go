@@ -64,7 +64,7 @@ func TestErrorForUnknownWorkloadSuggestsSimilarNames(t *testing.T) {
 func TestInvalidOptionsAreRejected(t *testing.T) {
 	t.Parallel()
 	checkInvalid(t, Options{Names: []string{"fire"}, Rounds: 0, Scale: 0.0001},
-		`invalid name "fire": use one of ingest, ingest-processor, ingest-relayed, ingest-indexed, intake-1, `,
+		`invalid name "fire": use one of ingest, ingest-processor, ingest-relayed, ingest-indexed, ingest-hub, intake-1, `,
 		`invalid rounds "0": use a whole number from 1 to 100`, `invalid scale "0.0001": use a number from 0.001 to 100`)
 	checkInvalid(t, Options{Names: []string{""}, Rounds: 1, Scale: 1},
 		"name: is required: one of ingest, ingest-processor, ")

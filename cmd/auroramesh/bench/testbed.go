@@ -228,7 +228,7 @@ type database interface {
 }
 
 // alertTables contain the alerts of a site.
-var alertTables = []string{"alerts", "alert_marks"}
+var alertTables = []string{"alerts", "alert_marks", "signed_alerts"}
 
 // deleteAlerts deletes all alerts in a database.
 func deleteAlerts(ctx context.Context, db database) error {

@@ -49,9 +49,9 @@ type Sample struct {
 // Workloads returns all workloads in the order in which they run.
 func Workloads() []Workload {
 	return slices.Concat(
-		[]Workload{ingest, ingestProcessor, ingestRelayed, ingestIndexed}, intakes, []Workload{publish}, endToEnds,
-		queries, backlogs, queues, searches, []Workload{note, indicators, watched, evidence}, ownFunctions, pulls,
-		meshes, idleMeshes, []Workload{syslogIntake, gossip, start, idle, idleOutside}, detections,
+		[]Workload{ingest, ingestProcessor, ingestRelayed, ingestIndexed, ingestHub}, intakes, []Workload{publish},
+		endToEnds, queries, backlogs, queues, searches, []Workload{note, indicators, watched, evidence}, ownFunctions,
+		pulls, meshes, idleMeshes, []Workload{syslogIntake, gossip, start, idle, idleOutside}, detections,
 	)
 }
 
