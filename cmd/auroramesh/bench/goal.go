@@ -9,6 +9,7 @@ import (
 const (
 	goalValue  = "value"     // the value of the workload, in its unit
 	goalMemory = "memory_mb" // the peak memory of the measured process
+	goalP99    = "p99_ms"    // see [Sample.P99]
 )
 
 // Values of [Goal.At].
@@ -34,6 +35,8 @@ func atMost(value float64) Goal { return Goal{What: goalValue, At: most, Bound: 
 
 func memoryAtMost(megabytes float64) Goal { return Goal{What: goalMemory, At: most, Bound: megabytes} }
 
+func p99AtMost(ms float64) Goal { return Goal{What: goalP99, At: most, Bound: ms} }
+
 // evaluate sets Measured to the given value, and sets Reached.
 func (g *Goal) evaluate(measured float64) {
 	reached := measured >= g.Bound
@@ -47,8 +50,11 @@ func (g *Goal) evaluate(measured float64) {
 // least" or "≥".
 func (g Goal) text(unit, comparison string) string {
 	limit := comparison + " " + strconv.FormatFloat(g.Bound, 'f', -1, 64)
-	if g.What == goalMemory {
+	switch g.What {
+	case goalMemory:
 		return "memory " + limit + " MB"
+	case goalP99:
+		return "P99 " + limit + " ms"
 	}
 	return limit + " " + unit
 }

@@ -10,7 +10,7 @@ import (
 func newResult(unit string, s Sample, goals ...Goal) Result {
 	r := Result{Unit: unit, Goal: Workload{Unit: unit, Goals: goals}.Goal(), Goals: goals, NotRun: "no baseline"}
 	for _, n := range []float64{0.1, 1, 10} {
-		r.Own.Samples = append(r.Own.Samples, Sample{Value: n * s.Value, Memory: n * s.Memory})
+		r.Own.Samples = append(r.Own.Samples, Sample{Value: n * s.Value, P99: n * s.P99, Memory: n * s.Memory})
 	}
 	r.summarise()
 	return r
@@ -28,10 +28,11 @@ func TestGoalIsReachedIfValueIsWithinBound(t *testing.T) {
 		{atLeast(1000), 2, false, "at least 1000 ms"},
 		{atMost(2), 2, true, "at most 2 ms"},
 		{atMost(0.5), 2, false, "at most 0.5 ms"},
+		{p99AtMost(5), 7, false, "P99 at most 5 ms"},
 		{memoryAtMost(150), 100, true, "memory at most 150 MB"},
 		{memoryAtMost(50), 100, false, "memory at most 50 MB"},
 	} {
-		r := newResult(milliseconds, Sample{Value: 2, Memory: 100}, c.goal)
+		r := newResult(milliseconds, Sample{Value: 2, P99: 7, Memory: 100}, c.goal)
 		g := r.Goals[0]
 		if r.Goal != c.text || g.Measured == nil || *g.Measured != c.measured || *g.Reached != c.reached {
 			t.Errorf("got %q, %+v, want %q, measured %g, reached %t", r.Goal, g, c.text, c.measured, c.reached)

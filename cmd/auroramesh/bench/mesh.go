@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -53,19 +54,23 @@ func meshWorkload(name string, sites int, isDefault bool) Workload {
 		prepare: func(_ context.Context, b *testbed) (sides, error) {
 			n := min(max(b.scaled(sites), minMeshSites), sites)
 			m := servedMesh{isDefault: isDefault, hasStandby: true}
+			if !isDefault {
+				m.settings = largeMeshSettings
+			}
 			return sides{
 				own: func(ctx context.Context) (Sample, error) {
-					return b.runMesh(ctx, m, n, n, (*meshRun).measureDelivery, (*meshRun).cutLinks, (*meshRun).restartPrimary)
+					return b.runMesh(ctx, m, n, n,
+						(*meshRun).warmUp, (*meshRun).measureDelivery, (*meshRun).cutLinks, (*meshRun).restartPrimary)
 				},
 				baseline: func(ctx context.Context) (Sample, error) {
-					return b.runMesh(ctx, m, minMeshSites, n, (*meshRun).measureDelivery)
+					return b.runMesh(ctx, m, minMeshSites, n, (*meshRun).warmUp, (*meshRun).measureDelivery)
 				},
 			}, nil
 		},
 	}
 }
 
-// meshRun is one round of a [meshWorkload].
+// meshRun is one round of a [meshWorkload] or a [lostSite].
 type meshRun struct {
 	servedMesh
 	journal  *journal
@@ -74,6 +79,7 @@ type meshRun struct {
 	interval time.Duration // between two turns
 	idle     time.Duration // how long the idle mesh is measured
 	sample   Sample
+	isOver   atomic.Bool // ends the turns early
 
 	mu         sync.Mutex
 	searches   []time.Duration
@@ -91,9 +97,6 @@ func (b *testbed) runMesh(
 		progress: func(format string, args ...any) {
 			b.Progress(fmt.Sprintf("mesh: %3.0f s: ", time.Since(started).Seconds()) + fmt.Sprintf(format, args...))
 		},
-	}
-	if !m.isDefault {
-		r.settings = largeMeshSettings
 	}
 	if b.Scale < smallScale {
 		r.interval, r.idle = 100*time.Millisecond, 200*time.Millisecond
@@ -115,14 +118,14 @@ func (b *testbed) runMesh(
 	}
 	for _, s := range r.sites {
 		followers.Go(func() {
-			cancel(s.api.Events(ctx, "0", func(_ string, e federation.Event) error {
+			err := s.api.Events(ctx, "0", func(_ string, e federation.Event) error {
 				r.journal.observe(s.id, e)
 				return nil
-			}))
+			})
+			if !s.isLost.Load() {
+				cancel(err)
+			}
 		})
-	}
-	if err := r.warmUp(ctx); err != nil {
-		return Sample{}, err
 	}
 	for _, phase := range phases {
 		if err := phase(r, ctx); err != nil {
@@ -147,6 +150,11 @@ func (r *meshRun) warmUp(ctx context.Context) error {
 	if err := r.measureUsage(ctx, "idle", func() error { return backoff.Sleep(ctx, r.idle) }); err != nil {
 		return err
 	}
+	return r.raiseEverywhere(ctx)
+}
+
+// raiseEverywhere lets the sites take turns to raise an alert, and waits until all sites have these alerts.
+func (r *meshRun) raiseEverywhere(ctx context.Context) error {
 	for i := range r.turns {
 		if err := r.raise(ctx, r.sites[i%len(r.sites)], 1); err != nil {
 			return err
@@ -274,7 +282,7 @@ func (r *meshRun) work(ctx context.Context, sites []*servedSite, turns, batch in
 		case 3:
 			group.Go(func() error { return r.measureSearch(groupCtx, s) })
 		}
-		if backoff.Sleep(groupCtx, r.interval) != nil {
+		if backoff.Sleep(groupCtx, r.interval) != nil || r.isOver.Load() {
 			break
 		}
 	}

@@ -56,18 +56,34 @@ func (j *journal) addAlert(site federation.SiteID, title string) {
 	j.alerts[title] = newWritten(site)
 }
 
-// addNote records that a site is about to write a note. It chooses an alert of another site that all sites have, and
-// returns its title and its ID at the site. The origin of the alert must run, because it forwards the note.
+// addNote records that a site is about to write a note. It chooses an alert of another site that has arrived,
+// and returns its title and its ID at the site. It leaves the alerts of a stopped site to [lostSite].
 func (j *journal) addNote(site federation.SiteID) (title, alertID string, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for title, a := range j.alerts {
-		if a.origin != site && a.origin != j.stopped && len(a.arrivals) == j.sites && j.notes[title] == nil {
+		if a.origin != site && a.origin != j.stopped && j.missing(a) == 0 && j.notes[title] == nil {
 			j.notes[title] = newWritten(site)
 			return title, a.arrivals[site].alertID, nil
 		}
 	}
 	return "", "", errors.New("no alert is left for a note")
+}
+
+// missing returns the number of running sites that have not reported an alert or a note. The caller holds the lock.
+func (j *journal) missing(w *written) int {
+	n := j.sites - len(w.arrivals)
+	if j.stopped != "" && w.arrivals[j.stopped].at.IsZero() {
+		n--
+	}
+	return n
+}
+
+// alertID returns the ID with which a site has reported an alert of the journal, or "" if it has not.
+func (j *journal) alertID(site federation.SiteID, title string) string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.alerts[title].arrivals[site].alertID
 }
 
 // observe records an event of a site.
@@ -97,16 +113,12 @@ type arrivalSummary struct {
 func (j *journal) since(from time.Time) (alerts, notes arrivalSummary) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	running := j.sites
-	if j.stopped != "" {
-		running--
-	}
 	summarise := func(all map[string]*written) (s arrivalSummary) {
 		for _, w := range all {
 			if w.at.Before(from) {
 				continue
 			}
-			s.missing += running - len(w.arrivals)
+			s.missing += j.missing(w)
 			for site, a := range w.arrivals {
 				if site != w.origin {
 					s.delays = append(s.delays, a.at.Sub(w.at))

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -44,10 +45,11 @@ var (
 )
 
 // servedMesh is a mesh that was set up with the commands init, invite and join. Each site is one process
-// of "auroramesh serve" with SQLite.
+// of "auroramesh serve".
 type servedMesh struct {
 	dir       string
 	settings  []string         // environment variables of all sites
+	databases []string         // DSN of each site; empty: SQLite
 	sites     []*servedSite    // the first is the primary
 	proxy     *linkproxy.Proxy // connects the last sites to the primary
 	monitor   string           // address of the counters of the primary's NATS server
@@ -64,8 +66,9 @@ type servedSite struct {
 	id      federation.SiteID
 	env     []string
 	api     *apiclient.Client
-	yields  bool     // see crowdedSites
-	process *process // nil if the site does not run
+	yields  bool        // see crowdedSites
+	process *process    // nil if the site does not run
+	isLost  atomic.Bool // the site will not run again
 }
 
 // start sets up n sites and waits until they are connected. The last ones, as many as proxied, connect through the
@@ -180,6 +183,9 @@ func (m *servedMesh) create(ctx context.Context, command ...string) (*servedSite
 		apiclient.Backoff(100*time.Millisecond, time.Second))
 	if err != nil {
 		return nil, err
+	}
+	if len(m.databases) > 0 {
+		command = append(command, "--database-url", m.databases[len(m.sites)])
 	}
 	m.sites = append(m.sites, s)
 	_, err = s.run(ctx, append(command, "--listen", free[0], "--http-listen", free[1])...)

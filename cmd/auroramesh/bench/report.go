@@ -84,6 +84,8 @@ func (r *Result) summarise() {
 		switch g := &r.Goals[i]; {
 		case g.What == goalValue:
 			g.evaluate(r.Own.Median)
+		case g.What == goalP99:
+			g.evaluate(r.Own.P99)
 		case r.Own.Memory > 0:
 			g.evaluate(r.Own.Memory)
 		}
