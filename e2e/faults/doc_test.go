@@ -79,7 +79,7 @@
 //   - All sites agree on the state of an added or withdrawn indicator. No table of another site contains a red one.
 //   - A guest joins after two thirds of the faults. It gets the earlier alerts and entries, the indicators and the
 //     policy, and nothing that is excluded.
-//   - The guest leaves after the faults, and the others forget it. They still exchange their alerts.
+//   - The guest is lost after the faults, and the others forget it. They still exchange their alerts.
 //
 // Each site raises an alert with an excluded source every second, and with each such source after the faults. In relay
 // mode, only the primary changes gates and policies contain mute rules, because a secondary site whose gate excludes
@@ -88,6 +88,15 @@
 // The suite repeats a request until it is accepted, and a decision after a restore unless JetStream has a copy. It runs
 // "auroramesh sharing resume" only if a restored site has lost decisions; other holds must end by themselves. An alert
 // withdrawn between backup and restore is checked only at its own site, because the retraction can take 15 minutes.
+//
+// # A lost site
+//
+// After the faults, site-c is cut off. The guest raises alerts, takes one, writes notes and adds an indicator. When the
+// primary has these, the guest is killed for good, and the cut ends. All remaining sites must then have each once.
+// Each adds a note and a file to the alert, which the others must get.
+//
+// TestReturnOfLostSiteRepeatsNothing loses a secondary site or the primary in this way, and starts it again, also from
+// a backup. No site may store or notify anything twice.
 //
 // # Notifications and calls
 //

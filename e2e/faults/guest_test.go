@@ -4,7 +4,6 @@ package faults_test
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -42,11 +41,11 @@ func (m *mesh) joining(delay time.Duration) (joined func()) {
 	}
 }
 
-// leave kills the guest for good, and lets the other sites forget it.
+// leave loses the guest for good, and lets the other sites forget it.
 func (m *mesh) leave() {
 	m.t.Helper()
-	m.fatal(each(m.guest.everything(), (*program).kill))
-	m.sites = slices.DeleteFunc(slices.Clone(m.sites), func(n *node) bool { return n == m.guest })
+	m.lose(m.guest)
+	m.sites = m.without(m.guest)
 	m.load.forgetSite(m.guest.id)
 	natstest.Within(m.t, time.Minute, "all sites have forgotten "+m.guest.id, func() bool {
 		isForgotten := true
