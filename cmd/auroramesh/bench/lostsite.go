@@ -42,7 +42,7 @@ func lostSite(name string, origin int, isDirect bool, does string) Workload {
 				}
 				turns := min(max(b.scaled(lostTurns), lostMeshSites), lostTurns)
 				lose := func(r *meshRun, ctx context.Context) error { return r.lose(ctx, origin) }
-				return b.runMesh(ctx, m, lostMeshSites, turns, (*meshRun).raiseEverywhere, lose)
+				return b.runMesh(ctx, m, lostMeshSites, turns, (*meshRun).waitForStandby, (*meshRun).raiseEverywhere, lose)
 			}}, nil
 		},
 	}
@@ -58,6 +58,21 @@ func (b *testbed) createMeshDatabases(ctx context.Context, n int) (dsns []string
 		dsns[i], err = b.createDatabase(ctx, string(servedID(i)))
 	}
 	return dsns, err
+}
+
+// waitForStandby waits until each site has the roster that names the standby. Only then does the standby store signed
+// messages.
+func (r *meshRun) waitForStandby(ctx context.Context) error {
+	return forEachSite(ctx, r.sites, func(ctx context.Context, s *servedSite) error {
+		return waitFor(ctx, time.Second, func() error {
+			topology, err := s.api.Topology(ctx)
+			isStandby := func(s federation.Site) bool { return s.Role == federation.RoleStandby }
+			if err == nil && !slices.ContainsFunc(topology.Sites, isStandby) {
+				err = errors.New("no site is the standby")
+			}
+			return err
+		})
+	})
 }
 
 // loss is the phase of a [meshRun] in which a site is lost.
