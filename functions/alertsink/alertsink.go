@@ -18,8 +18,6 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
-	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -49,8 +47,7 @@ const (
 func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	s := sink{store: tablesOf(st), bus: bus, log: log, now: now, splitting: make(chan struct{}, maxSplitting),
-		routes:    routecache.New(st.Routes, st.Peers),
-		isStandby: new(atomic.Bool),
+		routes: routecache.New(st.Routes, st.Peers),
 		received: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_received_total",
 			Help: "Alerts received from a peer, by outcome: stored, updated (newer version of a stored alert), " +
 				"replay (already stored), refused (rejected by the inbound gate for this peer) or echo (raised at this site)."},
@@ -81,7 +78,6 @@ type sink struct {
 	log       *slog.Logger
 	received  *prometheus.CounterVec
 	now       func() time.Time
-	isStandby *atomic.Bool  // by the last list of the sources
 	splitting chan struct{} // holds one value for each batch that is being stored in halves
 }
 
@@ -91,7 +87,6 @@ func (s sink) sources(ctx context.Context) ([]function.Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.isStandby.Store(slices.ContainsFunc(routes.Sites, func(s federation.Site) bool { return s.Local && s.Standby }))
 	var sources []function.Source
 	for _, peer := range routes.PullsFrom() {
 		for _, lane := range subject.AlertConsumers(s.bus.Site().ID) {

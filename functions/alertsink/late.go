@@ -16,9 +16,16 @@ import (
 
 // forPeers returns the messages that this site stores for the time in which their origin is away. A hub also stores
 // those that its inbound gate rejects, because the gates of other sites may admit them.
-func (s sink) forPeers(batch []signedAlert) (all []audience.SignedAlert) {
+func (s sink) forPeers(ctx context.Context, batch []signedAlert) (all []audience.SignedAlert, err error) {
 	own := s.bus.Site()
-	isHub := lostsite.IsHub(federation.Site{Tier: own.Tier, Standby: s.isStandby.Load()})
+	isHub := own.Tier == federation.Primary
+	if !isHub { // not from the cached routes: a new standby would never get the messages that it has skipped
+		site, err := s.store.OwnSite(ctx, own.ID)
+		if err != nil {
+			return nil, err
+		}
+		isHub = site.Standby
+	}
 	for i := range batch {
 		signed := &batch[i]
 		alert, proof := &signed.Said, &signed.Proof
@@ -32,7 +39,7 @@ func (s sink) forPeers(batch []signedAlert) (all []audience.SignedAlert) {
 		message := audience.Message{Payload: signed.Payload, Proof: *proof}
 		all = append(all, audience.SignedAlert{Message: message, Alert: alert})
 	}
-	return all
+	return all, nil
 }
 
 // receiveLate stores alerts that another site has stored for an origin. This site trusts that site in nothing: the

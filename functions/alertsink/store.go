@@ -102,8 +102,12 @@ func (s sink) storeVerified(ctx context.Context, from federation.SiteID, batch [
 		}
 		return append(newEvents(own, now, arrived, state.Last), forwarded...)
 	}
+	signed, err := s.forPeers(ctx, batch)
+	if err != nil {
+		return err
+	}
 	arrivals, err := s.store.ReceiveBatch(ctx, store.ReceivedBatch{
-		Alerts: accepted, Rejected: rejected, Messages: messages, Signed: s.forPeers(batch), IsLate: isLate,
+		Alerts: accepted, Rejected: rejected, Messages: messages, Signed: signed, IsLate: isLate,
 	})
 	if err != nil {
 		return fmt.Errorf("storing %d alerts from %s: %w", len(accepted), from, err)

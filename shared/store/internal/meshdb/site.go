@@ -178,7 +178,7 @@ func ReadSites(ctx context.Context, tx bun.Tx, own federation.SiteID) ([]federat
 func (s Tables) OwnSite(ctx context.Context, own federation.SiteID) (federation.Site, error) {
 	var rows []SiteRow
 	err := s.db.Read(ctx, "reading the local site", func(ctx context.Context, tx bun.Tx) error {
-		return tx.NewSelect().Model(&rows).Where("id = ?", own).Scan(ctx)
+		return sitesInOrder(tx, own).Where("id = ?", own).Scan(ctx, &rows)
 	})
 	if err != nil || len(rows) == 0 {
 		return federation.Site{}, err
