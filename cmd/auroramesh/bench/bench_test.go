@@ -119,7 +119,7 @@ func TestWorkloadsRunWithSQLite(t *testing.T) {
 	}
 	var signed int
 	err = p.db[primary].QueryRow(t.Context(), "SELECT count(*) FROM signed_alerts").Scan(&signed)
-	if want := b.scaled(waitingAlerts); err != nil || signed != want {
-		t.Errorf("ingest-hub has left %d signed messages with the error %v, want %d", signed, err, want)
+	if want := b.scaled(waitingAlerts); err != nil || signed < want { // endtoend adds some
+		t.Errorf("ingest-hub has left %d signed messages with the error %v, want at least %d", signed, err, want)
 	}
 }
