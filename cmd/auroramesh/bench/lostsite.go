@@ -91,6 +91,7 @@ func (r *meshRun) lose(ctx context.Context, origin int) error {
 		meshRun: r, origin: r.sites[origin], others: slices.Delete(slices.Clone(r.sites), origin, origin+1),
 		want: map[string]*written{},
 	}
+	r.interval = time.Second // a small scale must not increase the load
 	r.journal.setStopped(l.origin.id)
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.Go(func() error { return r.work(groupCtx, l.others, math.MaxInt, outageBatch) })

@@ -304,6 +304,9 @@ func (r *meshRun) raise(ctx context.Context, s *servedSite, n int) error {
 
 func (r *meshRun) writeNote(ctx context.Context, s *servedSite) error {
 	title, id, err := r.journal.addNote(s.id)
+	if errors.Is(err, errNoAlertLeft) { // during a long cut, no new alert reaches all sites
+		return nil
+	}
 	if err != nil {
 		return err
 	}

@@ -56,6 +56,8 @@ func (j *journal) addAlert(site federation.SiteID, title string) {
 	j.alerts[title] = newWritten(site)
 }
 
+var errNoAlertLeft = errors.New("no alert is left for a note")
+
 // addNote records that a site is about to write a note. It chooses an alert of another site that has arrived,
 // and returns its title and its ID at the site. It leaves the alerts of a stopped site to [lostSite].
 func (j *journal) addNote(site federation.SiteID) (title, alertID string, err error) {
@@ -67,7 +69,7 @@ func (j *journal) addNote(site federation.SiteID) (title, alertID string, err er
 			return title, a.arrivals[site].alertID, nil
 		}
 	}
-	return "", "", errors.New("no alert is left for a note")
+	return "", "", errNoAlertLeft
 }
 
 // missing returns the number of running sites that have not reported an alert or a note. The caller holds the lock.
