@@ -24,7 +24,7 @@ func (s sink) forPeers(ctx context.Context, batch []signedAlert) (all []audience
 		if err != nil {
 			return nil, err
 		}
-		isHub = site.Standby
+		isHub = lostsite.IsHub(site)
 	}
 	for i := range batch {
 		signed := &batch[i]

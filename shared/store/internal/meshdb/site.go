@@ -177,17 +177,14 @@ func ReadSites(ctx context.Context, tx bun.Tx, own federation.SiteID) ([]federat
 // OwnSite returns this site as its last heartbeat recorded it, or the zero value if there was no heartbeat yet.
 func (s Tables) OwnSite(ctx context.Context, own federation.SiteID) (federation.Site, error) {
 	var rows []SiteRow
-	err := s.db.Read(ctx, "reading the local site", func(ctx context.Context, tx bun.Tx) error {
-		return sitesInOrder(tx, own).Where("id = ?", own).Scan(ctx, &rows)
-	})
-	if err != nil || len(rows) == 0 {
-		return federation.Site{}, err
+	if err := sitesInOrder(s.db.Reader, own).Where("id = ?", own).Scan(ctx, &rows); err != nil || len(rows) == 0 {
+		return federation.Site{}, sqldb.Failed("reading the local site", err)
 	}
 	return rows[0].site(own), nil
 }
 
 // sitesInOrder selects all sites: this one first, then the others by ID.
-func sitesInOrder(tx bun.Tx, own federation.SiteID) *bun.SelectQuery {
+func sitesInOrder(tx bun.IDB, own federation.SiteID) *bun.SelectQuery {
 	return tx.NewSelect().Model((*SiteRow)(nil)).ColumnExpr("?TableColumns").
 		ColumnExpr("id IN (SELECT standby FROM roster) AS is_standby, id IN (SELECT site FROM revoked_sites) AS is_revoked").
 		OrderExpr("CASE WHEN id = ? THEN 0 ELSE 1 END, id", own)
