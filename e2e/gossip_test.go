@@ -210,10 +210,11 @@ func (g *gossiping) taken(t *testing.T, heartbeat federation.Gossip) {
 	}
 }
 
-// round moves the clock forward by one heartbeat interval and calls [gossiping.beat].
+// round moves the clock forward by one heartbeat interval and calls [gossiping.beat]. The heartbeats are a little late,
+// because healthsink would keep punctual ones in its buffer for ten real seconds.
 func (g *gossiping) round(t *testing.T, ids ...federation.SiteID) map[federation.SiteID]federation.Gossip {
 	t.Helper()
-	g.pass(g.every)
+	g.pass(g.every + 5*time.Second)
 	return g.beat(t, ids...)
 }
 
