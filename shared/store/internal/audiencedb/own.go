@@ -77,7 +77,8 @@ func (s Tables) StateAudiences(ctx context.Context, own federation.SiteID, gates
 				return err
 			}
 			if len(now.Peers) > 0 {
-				head.Announced = head.NextPosition()
+				head.Advance(at)
+				head.Announced = head.Position
 			}
 			return SaveStatement(ctx, tx, signed)
 		})

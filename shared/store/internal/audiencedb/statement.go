@@ -84,7 +84,7 @@ func Receive(ctx context.Context, tx bun.IDB, head *logdb.Head, own federation.S
 	if err != nil || !now.Restricts(was) {
 		return err
 	}
-	head.NextPosition()
+	head.Advance(at)
 	return restrictiondb.Record(ctx, tx, restrictiondb.KeyStatement+string(signed.Site), signed, at)
 }
 

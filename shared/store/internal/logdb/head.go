@@ -54,6 +54,12 @@ func (h *Head) NextPosition() int64 {
 	return h.Position
 }
 
+// Advance moves the end of the log without an entry, so that the peers send a request.
+//
+// The step is large and varies. A restored site could otherwise reach exactly the position that its peers have read.
+// They would not ask, and it would not notice that it has lost entries.
+func (h *Head) Advance(at time.Time) { h.Position += 1000 + at.UnixMicro()%8999 }
+
 // SkipTo makes the following positions higher than the given one.
 func (h *Head) SkipTo(position int64) { h.Position = max(h.Position, position) }
 
