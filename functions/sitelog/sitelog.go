@@ -225,7 +225,7 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 			}
 		}
 		if !page.More {
-			if hasPolicy { // a site applies a policy after it has read the whole log
+			if hasPolicy || len(page.Statements) > 0 { // a site applies a policy only at the end of the log
 				err = l.bus.Wake(ask.Policy)
 			}
 			if hasNotes { // only now, because a later page can open a case again
