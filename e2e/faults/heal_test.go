@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -228,4 +229,26 @@ func TestServeOnNewMachineNeedsNoPersonForDecisionsOfPeer(t *testing.T) {
 	m.exchangeAlerts(a.node, b.node)
 	b.awaitHealthy(time.Now().Add(time.Minute))
 	a.awaitf("SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM alerts WHERE origin_source = 'hr')")
+}
+
+func TestSchedulesResumeAfterClockWasBehindWithoutFunctions(t *testing.T) {
+	t.Parallel()
+	p := wanted(t)
+	if !settableClock(nil) {
+		t.Skip("SKIPPED, NO CLOCK CAN BE SET on this architecture")
+	}
+	m := up(t, options{programs: p, seed: 1})
+	n := m.site("site-b")
+	m.fatal(each(n.functions(), (*program).kill))
+	m.fatal(n.nats.setClock(-time.Hour))
+	m.fatal(backoff.Sleep(t.Context(), 3*time.Second)) // the length of the fault, in which the server sets its timer
+	m.fatal(n.nats.setClock(0))
+	m.fatal(each(n.functions(), start))
+	seen := map[string]bool{}
+	natstest.Within(t, time.Minute, "the site sends more heartbeats than a start causes", func() bool {
+		if last, err := n.column(t.Context(), "SELECT last_heartbeat_at FROM sites WHERE id = 'site-b'"); err == nil {
+			seen[last[0]] = true
+		}
+		return len(seen) > 20
+	})
 }

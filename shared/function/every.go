@@ -63,6 +63,7 @@ func (t *everyTrigger) start(r *Running, m *meter) error {
 // keepSchedule publishes the schedule again if it is lost or the clock was set back, until ctx ends. Any other message
 // on its subject replaces a schedule, and a peer can direct an answer of the server there.
 func (t *everyTrigger) keepSchedule(ctx context.Context, r *Running, hasTicked *atomic.Bool) {
+	var stall tickStall
 	for checked := time.Now(); backoff.Sleep(ctx, tickWait) == nil; {
 		now := time.Now()
 		elapsed := now.Sub(checked) // by the monotonic clock, which Round removes
@@ -71,7 +72,11 @@ func (t *everyTrigger) keepSchedule(ctx context.Context, r *Running, hasTicked *
 			continue
 		}
 		if isSetBack || !hasTicked.Swap(false) {
-			if err := t.schedule(ctx, r); err != nil {
+			err := t.schedule(ctx, r)
+			if err == nil && t.interval == time.Second && r.bus.hasSingleServer() {
+				err = stall.check(ctx, r)
+			}
+			if err != nil {
 				r.log.Debug("failed to check a schedule", "trigger", t.name, "error", err) // the pull reports an outage
 				continue
 			}
