@@ -71,8 +71,9 @@ func SaveSigned(ctx context.Context, p *sqldb.Pipe, all []audience.SignedAlert, 
 	return err
 }
 
-var replaceOlder = sqldb.ReplaceOn("origin, raised_at, alert_id", "version", "rank", "size", "stored_at", "audience",
-	"proof", "payload") + " WHERE excluded.version > sa.version"
+const replaceOlder = "ON CONFLICT (origin, raised_at, alert_id) DO UPDATE SET version = excluded.version, " +
+	"rank = excluded.rank, size = excluded.size, stored_at = excluded.stored_at, audience = excluded.audience, " +
+	"proof = excluded.proof, payload = excluded.payload WHERE excluded.version > sa.version"
 
 // insertEach stores rows in SQLite with a prepared statement, which saves quoting and parsing the payloads.
 func insertEach(ctx context.Context, tx bun.Tx, rows []signedRow) error {
