@@ -22,6 +22,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -113,7 +114,10 @@ func killOneReplica(t *testing.T, dsn string) {
 			strings.Contains(survivor.text(), "functions ready") &&
 			peer.link(t, 0, "link-site-a-site-r") == federation.Healthy
 	})
-	// A new peer triggers an additional heartbeat. After the next two there is one heartbeat per interval.
+	// A new peer triggers an additional heartbeat. After the next two there is one heartbeat per interval, and
+	// one for each further piece of news, such as a missing pull request under load.
+	var extra atomic.Int64
+	must(bus.Conn().Subscribe(subject.Nudge(site, ask.Heartbeat), func(*natsgo.Msg) { extra.Add(1) }))(t)
 	calm := len(heart.all()) + 2
 	natstest.Eventually(t, "the heartbeats are regular", func() bool { return len(heart.all()) >= calm })
 
@@ -173,7 +177,7 @@ func killOneReplica(t *testing.T, dsn string) {
 	if n := failures.Load(); n > clients {
 		t.Errorf("%d requests failed, more than were in progress on the killed replica", n)
 	}
-	judgeBeats(t, heart.all()[calm-1:])
+	judgeBeats(t, heart.all()[calm-1:], int(extra.Load()))
 	everyTakenIsStored(t, dsn, &taken)
 
 	// The other replica receives the alerts that the killed one had not acknowledged.
@@ -222,8 +226,9 @@ func times(t *testing.T, c *apiclient.Client, source string) map[string]int {
 const gapsWithTwoReplicas = 6
 
 // judgeBeats checks that two replicas together send one heartbeat per second. A single short gap only follows a late
-// heartbeat. If each replica sent its own, at least every second gap would be short.
-func judgeBeats(t *testing.T, all []time.Time) {
+// heartbeat. If each replica sent its own, at least every second gap would be short. extra is the number of heartbeats
+// for which functions have asked.
+func judgeBeats(t *testing.T, all []time.Time, extra int) {
 	t.Helper()
 	var short []time.Duration
 	for i := range gapsWithTwoReplicas {
@@ -231,11 +236,11 @@ func judgeBeats(t *testing.T, all []time.Time) {
 			short = append(short, gap)
 		}
 	}
-	if len(short) >= gapsWithTwoReplicas/2 {
+	if len(short)-extra >= gapsWithTwoReplicas/2 {
 		t.Errorf("with two replicas, heartbeats came within %v", short)
 	}
-	if took := all[len(all)-1].Sub(all[0]); len(all) > 2+int(took/time.Second) {
-		t.Errorf("%d heartbeats came within %v", len(all), took)
+	if took := all[len(all)-1].Sub(all[0]); len(all)-extra > 2+int(took/time.Second) {
+		t.Errorf("%d heartbeats came within %v, of which %d were asked for", len(all), took, extra)
 	}
 }
 
