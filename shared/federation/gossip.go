@@ -56,7 +56,7 @@ type Gossip struct {
 	Roster *RosterState `json:"roster,omitempty"`
 	// Hub is the site or relay to which the sender is connected, or empty.
 	Hub SiteID `json:"hub,omitempty"`
-	// Pulls confirms the pull requests of the peers. It is nil if the sender has few peers or could not check them.
+	// Pulls confirms the pull requests of the peers. It is nil if the sender has not checked them.
 	Pulls *PullState `json:"pulls,omitempty"`
 	// ArrivedAt is set by a receiver that stores the gossip later than it has arrived.
 	ArrivedAt time.Time `json:"-"`

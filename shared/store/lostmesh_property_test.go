@@ -170,7 +170,7 @@ func (r *lostRun) live(endsInHold bool) {
 	r.loseOrigin()
 }
 
-// checkSafety checks what must hold at all times, also while sites forward without the last news of the origin.
+// checkSafety checks for leaks and erased content, also while sites forward without the last news of the origin.
 func (r *lostRun) checkSafety() {
 	for _, site := range lostSites[1:] {
 		for _, a := range r.alerts {

@@ -181,7 +181,7 @@ func (b *testbed) createDatabase(ctx context.Context, name string) (dsn string, 
 	return dsn, migrate(ctx, dsn)
 }
 
-// cloneDatabase creates or replaces a copy of a database to which nobody is connected.
+// cloneDatabase creates or replaces a copy of a database without connections.
 func (b *testbed) cloneDatabase(ctx context.Context, from, name string) (dsn string, err error) {
 	quoted := pgx.Identifier{name}.Sanitize()
 	err = withConnection(ctx, b.postgres.DSN(), func(admin *pgx.Conn) error {
