@@ -18,6 +18,20 @@ var errLost = errors.New("a message was lost while it was read")
 // pageSize messages at once. Without an error, either visit has ended the scan or no message is left.
 func Each(ctx context.Context, s jetstream.Stream, config jetstream.ConsumerConfig, pageSize int,
 	visit Visitor) error {
+	for {
+		err := scan(ctx, s, config, pageSize, func(msg jetstream.Msg, meta *jetstream.MsgMetadata) (bool, error) {
+			config.DeliverPolicy = jetstream.DeliverByStartSequencePolicy
+			config.OptStartSeq, config.OptStartTime = meta.Sequence.Stream+1, nil
+			return visit(msg, meta)
+		})
+		if !errors.Is(err, errLost) {
+			return err
+		}
+	}
+}
+
+// scan is [Each] with one consumer. It returns errLost if a busy server has answered a fetch too late.
+func scan(ctx context.Context, s jetstream.Stream, config jetstream.ConsumerConfig, pageSize int, visit Visitor) error {
 	config.AckPolicy, config.MemoryStorage, config.InactiveThreshold = jetstream.AckNonePolicy, true, time.Minute
 	c, err := s.CreateConsumer(ctx, config)
 	if err != nil {

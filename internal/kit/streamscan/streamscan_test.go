@@ -14,7 +14,7 @@ import (
 // lateStream creates consumers whose answer to one fetch comes too late.
 type lateStream struct {
 	jetstream.Stream
-	late int // the number of that fetch, from 1
+	late *int // the number of that fetch, from 1
 }
 
 func (s lateStream) CreateConsumer(ctx context.Context, config jetstream.ConsumerConfig) (jetstream.Consumer, error) {
@@ -24,19 +24,22 @@ func (s lateStream) CreateConsumer(ctx context.Context, config jetstream.Consume
 
 type lateConsumer struct {
 	jetstream.Consumer
-	late int
+	late *int
 }
 
 func (c *lateConsumer) FetchNoWait(n int) (jetstream.MessageBatch, error) {
+	if *c.late--; *c.late != 0 {
+		return c.Consumer.FetchNoWait(n)
+	}
 	batch, err := c.Consumer.Fetch(n, jetstream.FetchMaxWait(natstest.Limit)) // the test has only full pages
-	if c.late--; c.late == 0 && err == nil {
+	if err == nil {
 		for range batch.Messages() { // the messages are dropped
 		}
 	}
 	return batch, err
 }
 
-func TestEachReturnsAllMessagesOrAnError(t *testing.T) {
+func TestEachReturnsAllMessagesOnceAfterLateAnswer(t *testing.T) {
 	js := natstest.Bus(t, natstest.Start(t, "site-a"), "site-a", "test").JetStream()
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
 	defer cancel()
@@ -47,23 +50,15 @@ func TestEachReturnsAllMessagesOrAnError(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct {
-		late int
-		want []uint64
-		lost bool
-	}{
-		{0, []uint64{1, 2, 3, 4, 5, 6}, false},
-		{1, nil, true},
-		{3, []uint64{1, 2, 3, 4}, true},
-	} {
+	for late := range 4 {
 		var got []uint64
-		err := streamscan.Each(ctx, lateStream{s, c.late}, jetstream.ConsumerConfig{}, 2,
+		err := streamscan.Each(ctx, lateStream{s, new(late)}, jetstream.ConsumerConfig{}, 2,
 			func(_ jetstream.Msg, meta *jetstream.MsgMetadata) (bool, error) {
 				got = append(got, meta.Sequence.Stream)
 				return meta.NumPending > 0, nil
 			})
-		if (err != nil) != c.lost || !slices.Equal(got, c.want) {
-			t.Errorf("with the late fetch %d: got %v, %v", c.late, got, err)
+		if err != nil || !slices.Equal(got, []uint64{1, 2, 3, 4, 5, 6}) {
+			t.Errorf("with the late fetch %d: got %v, %v", late, got, err)
 		}
 	}
 	if info, err := s.Info(ctx); err != nil || info.State.Consumers != 0 {
