@@ -33,17 +33,25 @@ type catchUp struct {
 	present    []federation.SiteID
 	seenAt     time.Time // when present was read
 	unread     []federation.SiteID
-	returnedAt time.Time // of the last peer that has returned
-	askedAt    time.Time // of the last request or page; zero until the logs are requested
+	covered    []federation.SiteID // the peers that were present at returnedAt
+	returnedAt time.Time           // of the last peer that has returned
+	askedAt    time.Time           // of the last request or page; zero until the logs are requested
 }
 
-// observe begins to catch up again if a peer has returned.
+// observe begins to catch up again if a peer has returned. A link that flaps does not restart the running attempt.
 func (c *catchUp) observe(present []federation.SiteID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	hasReturned := slices.ContainsFunc(present, func(s federation.SiteID) bool { return !slices.Contains(c.present, s) })
-	if hasReturned || time.Since(c.seenAt) > maxBlindTime {
-		c.unread, c.returnedAt, c.askedAt = slices.Clone(present), time.Now(), time.Time{}
+	isRunning := len(c.unread) > 0 && time.Since(c.returnedAt) < catchUpTimeout
+	mustRestart := time.Since(c.seenAt) > maxBlindTime
+	for _, s := range present {
+		if !slices.Contains(c.present, s) {
+			c.unread = append(c.unread, s)
+			mustRestart = mustRestart || !isRunning || !slices.Contains(c.covered, s)
+		}
+	}
+	if mustRestart {
+		c.unread, c.covered, c.returnedAt, c.askedAt = slices.Clone(present), present, time.Now(), time.Time{}
 	}
 	c.present, c.seenAt = present, time.Now()
 	c.waitOnlyFor(present)
@@ -53,11 +61,11 @@ func (c *catchUp) waitOnlyFor(peers []federation.SiteID) {
 	c.unread = slices.DeleteFunc(c.unread, func(s federation.SiteID) bool { return !slices.Contains(peers, s) })
 }
 
-// progress restarts the timeout, because a long log is being read.
-func (c *catchUp) progress() {
+// progress restarts the timeout if the site waits for the long log of this peer.
+func (c *catchUp) progress(peer federation.SiteID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.askedAt.IsZero() {
+	if !c.askedAt.IsZero() && slices.Contains(c.unread, peer) {
 		c.askedAt = time.Now()
 	}
 }

@@ -8,7 +8,7 @@
 //     transaction locks the end of the log, so entries appear in the order of their positions, and a reader cannot miss
 //     one.
 //  2. Each heartbeat contains the last position (log_position). A new entry causes an extra heartbeat.
-//  3. A peer that lacks entries requests them in pages of at most maxPage bytes.
+//  3. A peer that lacks entries requests them in pages of at most pace.MaxPage bytes.
 //  4. The site returns the entries that the peer may read, each signed by its author. The console marks a changed one
 //     with "signature not verified".
 //  5. In one transaction, the peer stores the entries and its new position. It skips entries that it already has.

@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/mesh/peerclose"
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
+	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -24,9 +25,6 @@ import (
 )
 
 const (
-	// maxPage is the maximum size of a page in bytes. On a slow link, larger pages would delay the pings of the NATS
-	// servers until they close the connection.
-	maxPage = 60 << 10
 	// logsPerSecond is the highest number of peers whose logs this site reads per second, over all replicas.
 	logsPerSecond = 10
 	// maxPages is the highest number of pages that are read from one peer before the next peer has its turn.
@@ -119,7 +117,7 @@ func (l siteLog) answer(ctx context.Context, q ask.EntriesRequest) (ask.EntriesR
 	request := store.EntriesRequest{
 		After: q.After, Recovery: q.Recovery, Forwarded: q.Forwarded, Reader: q.Reader, IsCaughtUp: l.catchUp.isDone(),
 	}
-	page, err := l.store.EntriesFor(ctx, own, peer, request, gates.For(peer), l.now(), maxPage, sign)
+	page, err := l.store.EntriesFor(ctx, own, peer, request, gates.For(peer), l.now(), pace.MaxPage, sign)
 	for i, e := range page.Entries {
 		if l.hasOldKey(e) { // the peer may never have known that key, and could not forward the entry
 			sign(&page.Entries[i])
@@ -236,7 +234,7 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 			return err
 		}
 		r.After = page.Upto
-		l.catchUp.progress()
+		l.catchUp.progress(r.Peer)
 	}
 	return nil
 }

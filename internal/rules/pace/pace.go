@@ -68,3 +68,7 @@ func Rounds(now func() time.Time, round func(context.Context) (peers int, err er
 		return err
 	}
 }
+
+// MaxPage is the maximum size in bytes of a page that one site requests from another. On a slow link, larger pages
+// would delay the pings of the NATS servers until they close the connection.
+const MaxPage = 60 << 10
