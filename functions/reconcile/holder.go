@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
+	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -21,8 +22,6 @@ import (
 const (
 	// holderTimeout limits a step that reads all messages of an origin, or lets the site catch up.
 	holderTimeout = 30 * time.Second
-	// fetchBytes limits the messages in one answer, so that they do not delay the pings on a slow link.
-	fetchBytes = 120 << 10
 	// caughtUpFor is the time for which a hub relies on the retractions that it has got from its peers.
 	caughtUpFor = 5 * time.Second
 )
@@ -78,7 +77,7 @@ func (r reconciler) fetchSigned(ctx context.Context, q lostsite.Query) (lostsite
 	if err != nil {
 		return lostsite.Fetched{}, err
 	}
-	messages, handled, err := r.store.SignedMessages(ctx, selected, q.Alerts, fetchBytes)
+	messages, handled, err := r.store.SignedMessages(ctx, selected, q.Alerts, pace.MaxPage)
 	return lostsite.Fetched{Messages: messages, Handled: handled}, err
 }
 

@@ -28,6 +28,8 @@ const (
 	lostAttempts = 4
 	// fetchBatch is the number of alerts that one request names.
 	fetchBatch = 100
+	// warnAfter is the number of failed comparisons in a row after which the site logs a warning.
+	warnAfter = lostAttempts + 1
 )
 
 // errNotStored marks the failure of this site to store messages that it has fetched.
@@ -38,6 +40,8 @@ type lostState struct {
 	running sync.Mutex
 	// compared has the time at which the whole backfill period was last compared. running guards it.
 	compared map[holding]time.Time
+	// failures counts the comparisons that have failed in a row. running guards it.
+	failures map[holding]int
 
 	catchingUp sync.Mutex
 	caughtUp   atomic.Pointer[caughtUp]
@@ -76,8 +80,8 @@ func (r reconciler) compareLost(ctx context.Context) (isComplete bool, failed er
 		return false, nil
 	}
 	defer r.lost.running.Unlock()
-	own, before := r.bus.Site().ID, r.lost.compared
-	r.lost.compared = map[holding]time.Time{}
+	own, before, failures := r.bus.Site().ID, r.lost.compared, r.lost.failures
+	r.lost.compared, r.lost.failures = map[holding]time.Time{}, map[holding]int{}
 	p, err := r.store.Presence(ctx, own)
 	if err != nil || len(p.Away) == 0 || len(p.Present) == 0 {
 		return true, err
@@ -103,7 +107,10 @@ func (r reconciler) compareLost(ctx context.Context) (isComplete bool, failed er
 				r.lost.compared[key] = at
 			case isTemporary(err):
 				isComplete = false
-				r.log.DebugContext(ctx, "reconciliation not finished", "peer", holder, "origin", origin, "error", err)
+				if r.lost.failures[key] = failures[key] + 1; r.lost.failures[key] == warnAfter && isHub[holder] {
+					r.log.WarnContext(ctx, "hub does not return the alerts of an absent site", "peer", holder,
+						"origin", origin, "error", err)
+				}
 			default:
 				failed = errors.Join(failed, fmt.Errorf("reconciling the alerts of %s with %s: %w", origin, holder, err))
 			}
