@@ -185,3 +185,12 @@ func TestOfferCanBeRepeatedAfterSiteWasForgotten(t *testing.T) {
 		t.Errorf("got %+v", c)
 	}
 }
+
+func TestCaseEntriesHaveUnknownDeliveryWithoutSiteLog(t *testing.T) {
+	s := startTimeline(t)
+	c := s.open(ask.NewCase{Title: "Beacon", Alerts: []string{s.raise("1", federation.TLPAmber)}})
+	page, err := function.Ask(t.Context(), s.bus, own, ask.CaseTimeline, ask.CaseTimelineQuery{CaseID: ask.CaseID{ID: c.ID}})
+	if err != nil || !page.Items[0].PendingUnknown {
+		t.Errorf("got %+v, %v", page, err)
+	}
+}

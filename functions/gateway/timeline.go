@@ -106,6 +106,7 @@ func timelineDocs() map[string]schemaDocs {
 			"key":                doc("Public key of the site that signed the entry", length(0, 56)),
 			"signature":          doc("Signature of the entry", length(0, 100)),
 			"void":               doc("Whether the entry does not count, because another hand-over of the case has replaced that to its site"),
+			"pending_unknown":    doc("Whether pending_site_ids is missing, because the function sitelog did not answer"),
 			"pending_site_ids":   doc("In a timeline, for an entry of this site: the sites that have not read it yet"),
 			"file_missing":       doc("Whether the file of the evidence is still at another site"),
 			"signature_verified": doc("Whether the signature fits a known key of the site"),

@@ -31,8 +31,8 @@ func (t timeline) isOutgoing(e ask.TimelineEntry) bool {
 	return e.Site == t.bus.Site().ID && e.TLP.Shareable()
 }
 
-// markPending adds to each entry the readers that lack it.
-func (t timeline) markPending(entries []ask.TimelineEntry, readers []federation.LogReader) {
+// markPending adds to each entry the readers that lack it, or that they are not known.
+func (t timeline) markPending(entries []ask.TimelineEntry, readers []federation.LogReader, areKnown bool) {
 	lacking := map[string][]federation.SiteID{}
 	for _, r := range readers {
 		for _, id := range r.Unread {
@@ -41,7 +41,7 @@ func (t timeline) markPending(entries []ask.TimelineEntry, readers []federation.
 	}
 	for i, e := range entries {
 		if t.isOutgoing(e) {
-			entries[i].PendingAt = lacking[e.ID]
+			entries[i].PendingAt, entries[i].PendingUnknown = lacking[e.ID], !areKnown
 		}
 	}
 }
@@ -51,8 +51,8 @@ func (t timeline) markPendingInCase(ctx context.Context, id string, entries []as
 	if !slices.ContainsFunc(entries, t.isOutgoing) {
 		return nil
 	}
-	readers, _ := t.readers(ctx, ask.LogReadersQuery{CaseID: id})
-	if !slices.ContainsFunc(readers, func(r federation.LogReader) bool { return len(r.Unread) > 0 }) {
+	readers, ok := t.readers(ctx, ask.LogReadersQuery{CaseID: id})
+	if ok && !slices.ContainsFunc(readers, func(r federation.LogReader) bool { return len(r.Unread) > 0 }) {
 		return nil
 	}
 	c, err := t.store.Case(ctx, id)
@@ -61,7 +61,7 @@ func (t timeline) markPendingInCase(ctx context.Context, id string, entries []as
 	}
 	t.markPending(entries, slices.DeleteFunc(readers, func(r federation.LogReader) bool {
 		return !c.Participates(r.Site)
-	}))
+	}), ok)
 	return nil
 }
 
@@ -85,7 +85,7 @@ func (t timeline) markPendingInAlert(ctx context.Context, a federation.Alert, al
 	}
 	readers, ok := t.readers(ctx, ask.LogReadersQuery{AlertID: a.ID})
 	all.PendingUnknown = !ok
-	t.markPending(all.Items, readers)
+	t.markPending(all.Items, readers, ok)
 	isDirect := map[federation.SiteID]bool{}
 	for _, r := range readers {
 		isDirect[r.Site] = !r.NeedsOrigin

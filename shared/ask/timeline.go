@@ -97,6 +97,8 @@ type TimelineEntry struct {
 	FileMissing bool `json:"file_missing,omitempty"`
 	// PendingAt contains the sites that have not read an entry of this site yet. It is only set in a timeline.
 	PendingAt []federation.SiteID `json:"pending_site_ids,omitempty"`
+	// PendingUnknown is set instead of PendingAt if the function sitelog did not answer.
+	PendingUnknown bool `json:"pending_unknown,omitempty"`
 }
 
 // NewTimelineEntry is a request to add an entry to the timeline of an alert.

@@ -80,17 +80,18 @@ func (h hostRow) Href() string { return queueRequest{}.href(query.Equals(query.A
 
 // entryRow is an entry of a timeline.
 type entryRow struct {
-	ID       string
-	At       time.Time
-	Person   string
-	Verified bool
-	Unproven bool   // whether no known key of the site fits the signature
-	Site     string // empty: this site
-	What     string
-	File     *fileLink
-	Text     string
-	IsLocal  bool   // whether the author has kept the entry at this site
-	Pending  string // names of the sites that have not received the entry yet
+	ID             string
+	At             time.Time
+	Person         string
+	Verified       bool
+	Unproven       bool   // whether no known key of the site fits the signature
+	Site           string // empty: this site
+	What           string
+	File           *fileLink
+	Text           string
+	IsLocal        bool   // whether the author has kept the entry at this site
+	Pending        string // names of the sites that have not received the entry yet
+	PendingUnknown bool
 
 	Alerts []caseAlertRow        // that the entry adds to a case
 	Offer  *federation.OfferBody // of a case
@@ -298,6 +299,7 @@ func (k *Console) newEntryRow(e ask.TimelineEntry, text entrytext.Description,
 	if e.Site != k.Site.ID {
 		row.Site = nameOf(names, e.Site)
 	}
+	row.PendingUnknown = e.PendingUnknown
 	row.Pending = entrytext.Sites(e.PendingAt, func(id federation.SiteID) string { return nameOf(names, id) })
 	if e.Void {
 		row.What += " (" + entrytext.Void + ")"

@@ -28,6 +28,8 @@ func Table(w io.Writer, entries []ask.TimelineEntry) *output.Table {
 		}
 		if len(e.PendingAt) > 0 && !output.IsRowsOnly(w) { // scripts compare the text
 			text += " (pending at " + entrytext.Sites(e.PendingAt, siteName) + ")"
+		} else if e.PendingUnknown && !output.IsRowsOnly(w) {
+			text += " (delivery unknown)"
 		}
 		t.Row(output.Stamp(&e.At), output.Plain(string(e.Site)), output.Person(e.Person, e.Verified), output.Plain(text))
 	}
