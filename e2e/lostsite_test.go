@@ -1,17 +1,21 @@
 package e2e_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/functions"
+	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // awaitAudience waits until every site knows that the origin has all other sites as peers.
@@ -49,6 +53,40 @@ func (m mesh) lacking(t *testing.T, i int, alertID string) (sites []federation.S
 		}
 	}
 	return sites
+}
+
+// fetchedTitles lets a site ask a hub for all messages of an origin, also for those that the hub would not list. It
+// returns the titles of the alerts in the answer that are not retracted.
+func (m mesh) fetchedTitles(t *testing.T, site, hub, origin int) (titles []string) {
+	t.Helper()
+	q := lostsite.Query{Origin: demo.SiteID(origin)}
+	q.Span = federation.Span{After: federation.Mark{At: time.Now().Add(-time.Hour)}, Until: time.Now()}
+	all := store.SignedQuery{Own: demo.SiteID(hub), Peer: demo.SiteID(hub), Origin: q.Origin}
+	if err := m.database(t, hub).EachSigned(t.Context(), all, q.Span, func(h federation.Held) bool {
+		q.Alerts = append(q.Alerts, h)
+		return true
+	}); err != nil {
+		t.Fatal(err)
+	}
+	bus := m.speaker(t, site)
+	bus.SetKeys(m.key(t, site), trusting{})
+	var answer lostsite.Fetched
+	natstest.Eventually(t, "the hub has caught up", func() bool {
+		var err error
+		answer, err = function.Ask(t.Context(), bus, all.Own, lostsite.Fetch(demo.SiteID(site)), q)
+		return err == nil
+	})
+	for _, message := range answer.Messages {
+		var a federation.SharedAlert
+		if err := json.Unmarshal(message.Payload, &a); err != nil {
+			t.Fatal(err)
+		}
+		if a.Retraction == nil {
+			titles = append(titles, a.Title)
+		}
+	}
+	slices.Sort(titles)
+	return titles
 }
 
 func TestSitesWorkOnLastAlertsOfAbsentOrigin(t *testing.T) {
@@ -98,6 +136,10 @@ func TestSitesWorkOnLastAlertsOfAbsentOrigin(t *testing.T) {
 		if tables := m.tablesWith(t, late, text); len(tables) > 0 {
 			t.Errorf("site-c has %q in %v", text, tables)
 		}
+	}
+
+	if got := m.fetchedTitles(t, late, hub, origin); !slices.Equal(got, []string{"ransomware", "unwanted"}) {
+		t.Errorf("site-c asks the hub for each stored alert, and gets %q", got)
 	}
 
 	m.setLine(t, origin, healedLine)

@@ -230,6 +230,7 @@ const gapsWithTwoReplicas = 6
 // for which functions have asked.
 func judgeBeats(t *testing.T, all []time.Time, extra int) {
 	t.Helper()
+	extra = min(extra, len(all)/4) // a second schedule would add half of them
 	var short []time.Duration
 	for i := range gapsWithTwoReplicas {
 		if gap := all[i+1].Sub(all[i]); gap < 500*time.Millisecond {

@@ -43,7 +43,7 @@ var bigTables = map[string]string{
 	"alerts": "a", "outbox": "o", "published_alerts": "p", "transitions": "t", "refused_alerts": "r", "refusals": "r",
 	"resends": "r", "alert_marks": "m", "link_minutes": "lm", "audit": "au",
 	"findings": "f", "occurrences": "oc", "alert_assets": "aa", "site_log": "sl",
-	"alert_fields": "af", "function_results": "fr",
+	"alert_fields": "af", "function_results": "fr", "signed_alerts": "sa",
 }
 
 // grown returns, by table and column, the SQL expressions for the values that differ between the copies of a row. In
@@ -130,6 +130,8 @@ func grow(t *testing.T, s *store.Store) {
 	for _, results := range []string{ // one per alert; few are of finance or malicious
 		"INSERT INTO alert_fields SELECT id, 'owner', '', 'team', CASE severity WHEN 'high' THEN 'finance' ELSE id END FROM alerts",
 		"INSERT INTO function_results SELECT id, 'owner', '', created_at, CASE severity WHEN 'high' THEN 'malicious' ELSE 'safe' END, '{}', '' FROM alerts",
+		"INSERT INTO signed_alerts (origin, raised_at, alert_id, version, rank, size, stored_at, audience, proof, payload) " +
+			"SELECT 'site-b', created_at, id, 1, 3, 800, created_at, '{}', '{}', raw_log FROM alerts",
 	} {
 		dbtest.Must(dbtest.DB(s).Writer.ExecContext(t.Context(), results))(t)
 	}
@@ -705,6 +707,7 @@ func everyCallUsesIndexes(t *testing.T, f dbtest.Fixture) {
 
 	all := calls(alert, other)
 	maps.Copy(all, moreCalls)
+	maps.Copy(all, callsWithoutOrigin(alert, other))
 	var methods []string
 	for m := range reflect.TypeFor[*store.Store]().Methods() {
 		methods = append(methods, m.Name)

@@ -386,7 +386,31 @@ func init() {
 		}},
 		"ForwardEntries": {func(ctx context.Context, s *store.Store) error { return s.ForwardEntries(ctx, "site-b") }},
 	})
-	small = append(small, "AlertReaders", "AsReader", "AudienceStatement", "CompareGates", "HasNewErasures",
-		"MayForwardFile", "Presence", "ReadLogsAgain", "StateAudiences", "UnreadLogs",
-		"EachSigned", "LimitSigned", "ReceiveBatch", "SignedMessages")
+	small = append(small, "AsReader", "AudienceStatement", "CompareGates", "HasNewErasures",
+		"MayForwardFile", "Presence", "ReadLogsAgain", "StateAudiences", "UnreadLogs")
+	small = append(small, "LimitSigned") // it measures its whole table, and keeps it within the limits of the backlog
+}
+
+// callsWithoutOrigin returns the calls for the work on alerts whose origin is away.
+func callsWithoutOrigin(own, received federation.Alert) map[string][]func(context.Context, *store.Store) error {
+	q := store.SignedQuery{Own: dbtest.Own.ID, Origin: "site-b", Peer: "site-c"}
+	return map[string][]func(context.Context, *store.Store) error{
+		"AlertReaders": {func(ctx context.Context, s *store.Store) error {
+			_, errOwn := s.AlertReaders(ctx, q.Own, own.ID, federation.Gates{})
+			_, err := s.AlertReaders(ctx, q.Own, received.ID, federation.Gates{})
+			return errors.Join(errOwn, err)
+		}},
+		"EachSigned": {func(ctx context.Context, s *store.Store) error {
+			span := federation.Span{After: federation.Mark{At: dbtest.T0}, Until: dbtest.After(time.Minute)}
+			return s.EachSigned(ctx, q, span, func(federation.Held) bool { return true })
+		}},
+		"SignedMessages": {func(ctx context.Context, s *store.Store) error {
+			_, _, err := s.SignedMessages(ctx, q, []federation.Held{{ID: "1", RaisedAt: dbtest.T0}}, 1000)
+			return err
+		}},
+		"ReceiveBatch": {func(ctx context.Context, s *store.Store) error {
+			_, err := s.ReceiveBatch(ctx, store.ReceivedBatch{Alerts: []federation.Alert{received}, IsLate: true})
+			return err
+		}},
+	}
 }
