@@ -68,10 +68,11 @@ func (n notify) sendTo(ctx context.Context, file *target.File, t *target.Target)
 		defer cancel()
 	}
 	after := state
-	if err := n.store.FinishAttempt(ctx, t.Name, next.ID, n.now(),
+	now = n.now() // once: if the clock jumped between two readings, the pause would outlast its correction
+	if err := n.store.FinishAttempt(ctx, t.Name, next.ID, now,
 		func(s *federation.NotificationTarget) store.NotificationOutcome {
 			state = *s
-			outcome := conclude(t, s, next, sent, n.now())
+			outcome := conclude(t, s, next, sent, now)
 			after, outcome.Site = *s, n.bus.Site().ID
 			return outcome
 		}); err != nil {
@@ -93,8 +94,9 @@ func (n notify) sendTo(ctx context.Context, file *target.File, t *target.Target)
 func (n notify) endLease(ctx context.Context, t *target.Target, m federation.NotificationMessage) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
-	return n.store.FinishMessage(ctx, t.Name, m.ID, n.now(), func(s *federation.NotificationTarget) (done bool) {
-		s.NextAt = n.now()
+	now := n.now()
+	return n.store.FinishMessage(ctx, t.Name, m.ID, now, func(s *federation.NotificationTarget) (done bool) {
+		s.NextAt = now
 		return false
 	})
 }
