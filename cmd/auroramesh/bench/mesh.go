@@ -120,7 +120,7 @@ func (b *testbed) runMesh(
 		followers.Go(func() {
 			err := s.api.Events(ctx, "0", func(_ string, e federation.Event) error {
 				r.journal.observe(s.id, e)
-				return nil
+				return r.journal.observeEarlyNote(ctx, s, e)
 			})
 			if !s.isLost.Load() {
 				cancel(err)

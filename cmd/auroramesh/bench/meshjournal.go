@@ -104,6 +104,21 @@ func (j *journal) observe(site federation.SiteID, e federation.Event) {
 	}
 }
 
+// observeEarlyNote records a note that has reached a site before its alert, because no event announces such a note.
+func (j *journal) observeEarlyNote(ctx context.Context, s *servedSite, e federation.Event) error {
+	j.mu.Lock()
+	isPossible := e.Kind == federation.AlertStored && e.Alert != nil && j.notes[e.Alert.Title] != nil
+	j.mu.Unlock()
+	if !isPossible {
+		return nil
+	}
+	timeline, err := s.api.Timeline(ctx, e.Alert.ID)
+	if len(timeline.Items) > 0 {
+		j.observe(s.id, federation.Event{Kind: federation.AlertUpdated, Alert: e.Alert})
+	}
+	return err
+}
+
 // arrivalSummary describes the arrivals of several alerts or notes.
 type arrivalSummary struct {
 	missing int             // number of copies that have not arrived
