@@ -361,13 +361,18 @@ func TestUndeliverableNotificationIsDroppedAndCounted(t *testing.T) {
 	s.raise(t, federation.High, "rejected")
 	var state federation.NotificationTarget
 	natstest.Eventually(t, "the dropped notification", func() bool {
-		s.passed.Add(int64(time.Minute))
+		if s.passed.Add(int64(time.Minute)); r.failed.Load() > 3 {
+			s.passed.Add(int64(time.Hour))
+		}
 		list, err := function.Ask(t.Context(), bus, "site-a", ask.NotificationTargets, ask.None{})
 		if err == nil {
 			state = list.Items[0]
 		}
 		return state.Dropped == 1
 	})
+	if waited := time.Duration(s.passed.Load()); waited < 24*time.Hour {
+		t.Errorf("it was dropped after %s", waited)
+	}
 	if state.Pending != 0 || state.FailingSince == nil || !strings.Contains(state.Error, "400 Bad Request") {
 		t.Errorf("got %+v", state)
 	}

@@ -15,10 +15,9 @@ const (
 	minRetry, maxRetry = time.Second, time.Minute
 	// maxHold limits the time for which a rejected message is held back, which also doubles from minRetry.
 	maxHold = 10 * time.Minute
-	// giveUpAfter is the age at which notifications are dropped if no attempt has succeeded.
+	// giveUpAfter is the age of its newest notification at which a message is dropped. No answer drops it earlier:
+	// a paused workflow or a full mailbox answers as if the message were invalid.
 	giveUpAfter = 24 * time.Hour
-	// rejections is the number of rejections after which an invalid notification is dropped.
-	rejections = 3
 	// maxPause limits the pause between two messages to a person; see [pauseAfter].
 	maxPause = 2 * time.Minute
 )
@@ -53,10 +52,6 @@ func conclude(t *target.Target, s *federation.NotificationTarget, m federation.N
 		if len(partial.AcceptedBy) > len(m.AcceptedBy) {
 			startPause(t, s, now)
 		}
-		if partial.Permanent {
-			s.Sent += m.Count
-			return store.NotificationOutcome{Done: true}
-		}
 		outcome = hold
 		outcome.AcceptedBy = partial.AcceptedBy
 	case errors.As(result, &failure) && failure.Rejected:
@@ -68,7 +63,7 @@ func conclude(t *target.Target, s *federation.NotificationTarget, m federation.N
 	default:
 		s.NextAt = now.Add(max(backoff.Delay(s.Attempts-1, minRetry, maxRetry), failure.RetryAfter))
 	}
-	if isInvalid := failure.Permanent && m.Rejections+1 >= rejections; !isInvalid && now.Sub(m.At) < giveUpAfter {
+	if now.Sub(m.NewestAt) < giveUpAfter {
 		return outcome
 	}
 	s.Dropped += m.Count

@@ -24,7 +24,7 @@ func TestResultOfAttemptDecidesAboutMessageAndTarget(t *testing.T) {
 		}
 	)
 	now := time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
-	invalid, forbidden := &target.SendError{Rejected: true, Permanent: true}, &target.SendError{Rejected: true}
+	invalid := &target.SendError{Rejected: true}
 	done, ada := outcome{Done: true}, []string{"ada"}
 	for name, c := range map[string]struct {
 		m      message
@@ -35,21 +35,22 @@ func TestResultOfAttemptDecidesAboutMessageAndTarget(t *testing.T) {
 		"accepted while another is held": {message{Count: 2, OthersRejected: true}, nil, want{Outcome: done, Sent: 2}},
 		"accepted after a rejection": {message{Count: 1, Rejections: 1, OthersRejected: true}, nil,
 			want{Outcome: outcome{Done: true, Regroup: true}, Sent: 1, Recovered: true}},
-		"unreachable": {message{Count: 2, At: now}, errors.New("down"), want{Wait: 4 * time.Second}},
-		"busy": {message{Count: 2, At: now}, &target.SendError{RetryAfter: time.Hour},
+		"unreachable": {message{Count: 2, NewestAt: now}, errors.New("down"), want{Wait: 4 * time.Second}},
+		"busy": {message{Count: 2, NewestAt: now}, &target.SendError{RetryAfter: time.Hour},
 			want{Wait: time.Hour}},
 		"unreachable for a day": {message{Count: 2}, errors.New("down"),
 			want{Outcome: done, Dropped: 2, Wait: 4 * time.Second}},
 		"several are invalid": {message{Count: 2}, invalid, want{Outcome: outcome{Split: true}}},
-		"invalid once": {message{Count: 1, At: now}, invalid,
+		"invalid once": {message{Count: 1, NewestAt: now}, invalid,
 			want{Outcome: outcome{HoldUntil: now.Add(time.Second)}}},
-		"invalid three times": {message{Count: 1, At: now, Rejections: 2}, invalid, want{Outcome: done, Dropped: 1}},
-		"forbidden often": {message{Count: 1, At: now, Rejections: 99}, forbidden,
+		"invalid three times": {message{Count: 1, NewestAt: now, Rejections: 2}, invalid,
+			want{Outcome: outcome{HoldUntil: now.Add(4 * time.Second)}}},
+		"invalid often": {message{Count: 1, NewestAt: now, Rejections: 99}, invalid,
 			want{Outcome: outcome{HoldUntil: now.Add(maxHold)}}},
-		"forbidden for a day": {message{Count: 1}, forbidden, want{Outcome: done, Dropped: 1}},
-		"unknown recipient": {message{Count: 2, At: now}, &target.RecipientError{AcceptedBy: ada, Permanent: true},
-			want{Outcome: done, Sent: 2}},
-		"full mailbox": {message{Count: 2, At: now}, &target.RecipientError{AcceptedBy: ada},
+		"invalid for a day": {message{Count: 1}, invalid, want{Outcome: done, Dropped: 1}},
+		"only the oldest has waited for a day": {message{Count: 2, At: now.Add(-giveUpAfter), NewestAt: now},
+			errors.New("down"), want{Wait: 4 * time.Second}},
+		"full mailbox": {message{Count: 2, NewestAt: now}, &target.RecipientError{AcceptedBy: ada},
 			want{Outcome: outcome{HoldUntil: now.Add(time.Second), AcceptedBy: ada}}},
 	} {
 		s := federation.NotificationTarget{FailingSince: &now, Attempts: 2}

@@ -40,6 +40,8 @@ type NotificationMessage struct {
 	// First contains the notifications with the highest rank, oldest first. The message may have more.
 	First []Notification
 	At    time.Time // time of the oldest notification
+	// NewestAt is the time of the newest notification.
+	NewestAt time.Time
 	// Rejections counts how often the message was held back, and AcceptedBy lists the recipients that already have it.
 	Rejections int
 	AcceptedBy []string

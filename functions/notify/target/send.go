@@ -10,7 +10,9 @@ type SendError struct {
 	Reason string
 	// Rejected is set if the content of the message can be the cause, so that the receiver may accept other messages.
 	Rejected bool
-	// Permanent is set in addition if the message is invalid, so that further attempts are useless.
+	// Permanent is set in addition if the receiver calls the message invalid.
+	//
+	// Deprecated: use Rejected. Receivers that are only paused answer the same.
 	Permanent bool
 	// RetryAfter is the delay that the receiver requested, or 0.
 	RetryAfter time.Duration
@@ -24,7 +26,9 @@ type RecipientError struct {
 	Reason string
 	// AcceptedBy lists the recipients that have the message, from this attempt or an earlier one.
 	AcceptedBy []string
-	// Permanent is set if further attempts are useless for all other recipients.
+	// Permanent is set if the server has answered with 5xx for all other recipients.
+	//
+	// Deprecated: try again in any case. A full mailbox gets the same answer.
 	Permanent bool
 }
 

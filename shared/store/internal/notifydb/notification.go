@@ -133,6 +133,11 @@ func (s Tables) NextNotifications(ctx context.Context, target, id string, at tim
 			m.ID, row.State.V.Message = "", ""
 			return sqldb.Update(ctx, tx, row)
 		}
+		var newest sqldb.Timestamp
+		if err := within(tx.NewSelect().Model((*notificationRow)(nil))).ColumnExpr("max(at)").Scan(ctx, &newest); err != nil {
+			return err
+		}
+		m.NewestAt = newest.Time
 		var first []notificationRow
 		if err := within(tx.NewSelect().Model(&first)).OrderExpr("rank DESC, id").Limit(int64(limits.First)).
 			Scan(ctx); err != nil {
