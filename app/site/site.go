@@ -100,7 +100,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 				return s, err
 			}
 			s.cleanup.add("closing the database", func(context.Context) error { return st.Close() })
-			if err := st.Ready(ctx); err != nil {
+			if err := st.Readable(ctx); err != nil {
 				return s, err
 			}
 			labelled.MustRegister(poolMetrics(st))

@@ -387,8 +387,8 @@ func init() {
 		"ForwardEntries": {func(ctx context.Context, s *store.Store) error { return s.ForwardEntries(ctx, "site-b") }},
 	})
 	small = append(small, "AsReader", "AudienceStatement", "CompareGates", "HasNewErasures",
-		"MayForwardFile", "Presence", "ReadLogsAgain", "StateAudiences", "UnreadLogs")
-	small = append(small, "LimitSigned") // it measures its whole table, and keeps it within the limits of the backlog
+		"MayForwardFile", "Presence", "Readable", "ReadLogsAgain", "StateAudiences", "UnreadLogs",
+		"LimitSigned") // it measures its whole table, and keeps it within the limits of the backlog
 }
 
 // callsWithoutOrigin returns the calls for the work on alerts whose origin is away.

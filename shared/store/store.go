@@ -20,7 +20,7 @@
 //	go doc meshdb.Tables.Sites
 //	go doc outboxdb.Outgoing
 //
-// [Database] is [sqldb.Database], for migrations, readiness and closing: Close, Migrate, Migrations, Ready,
+// [Database] is [sqldb.Database], for migrations, readiness and closing: Close, Migrate, Migrations, Readable, Ready,
 // ServerConnections, Stats, SupportsConcurrentWrites.
 //
 // [RecoveryTables] is [recoverydb.Tables], for the state of recoveries and of the clock: ChangeRecoveryState,

@@ -33,6 +33,9 @@ func database(ctx context.Context, p *probe) []Finding {
 	case err != nil:
 		return found("the database does not answer: "+settings.Redact(err.Error()), solution)
 	}
+	if err := st.Ready(ctx); err != nil && st.Readable(ctx) == nil { // the check migrations reports the other errors
+		return found(fault.Of(err).Message, "Free space on its disk, or set DATABASE_URL to the primary server.")
+	}
 	return nil
 }
 
@@ -59,7 +62,7 @@ func connections(ctx context.Context, p *probe) []Finding {
 }
 
 func migrations(ctx context.Context, p *probe) []Finding {
-	if err := p.store.Ready(ctx); err != nil {
+	if err := p.store.Readable(ctx); err != nil {
 		return found(fault.Of(err).Message, "Run auroramesh migrate with the settings of this site.")
 	}
 	return nil

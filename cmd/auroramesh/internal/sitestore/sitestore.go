@@ -55,7 +55,7 @@ func WithSettings(ctx context.Context, s settings.Settings, do func(*store.Store
 		return err
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
-	if err := st.Ready(ctx); err != nil {
+	if err := st.Readable(ctx); err != nil {
 		return err
 	}
 	return do(st)

@@ -51,12 +51,25 @@ func (d Database) Stats() sql.DBStats {
 	return total
 }
 
-// Ready returns nil if the database answers and has all migrations of this program. Otherwise it returns an Unavailable
-// error whose message says what to do next.
+// Ready returns nil if the database answers, is not read-only and has all migrations of this program. Otherwise it
+// returns an Unavailable error whose message says what to do next.
 func (d Database) Ready(ctx context.Context) error {
 	if pool := d.Stats(); d.db.readyWhenBusy && pool.InUse >= pool.MaxOpenConnections {
 		return nil
 	}
+	if err := d.Readable(ctx); err != nil || !d.SupportsConcurrentWrites() { // SQLite has no such mode
+		return err
+	}
+	var isReadOnly bool
+	err := d.db.Reader.QueryRowContext(ctx, "SELECT current_setting('transaction_read_only')::bool").Scan(&isReadOnly)
+	if isReadOnly {
+		return fault.New(fault.Unavailable, readOnly)
+	}
+	return Failed("reading the mode of the database", err)
+}
+
+// Readable is like [Database.Ready], but accepts a database that is read-only.
+func (d Database) Readable(ctx context.Context) error {
 	states, err := d.Migrations(ctx)
 	if err != nil {
 		return err

@@ -37,6 +37,7 @@ func Failed(doing string, err error) error {
 const (
 	noAnswer     = "the database does not answer"
 	noConnection = "the database has no free connection"
+	readOnly     = "the database is read-only"
 	tooSlow      = "the database did not finish in time"
 	broken       = "the database needs disk space, or a repair by its operator"
 )
@@ -84,8 +85,9 @@ func kindOfSQLState(code string) (fault.Code, string) {
 	switch code {
 	case "57014", "25P04": // query_canceled: statement_timeout; transaction_timeout
 		return fault.Timeout, tooSlow
-	case "25006", // read_only_sql_transaction, after a failover
-		"25P03",          // idle_in_transaction_session_timeout
+	case "25006": // read_only_sql_transaction: a replica, or a managed server whose disk is nearly full
+		return fault.Unavailable, readOnly
+	case "25P03", // idle_in_transaction_session_timeout
 		"55006", "55P03": // object_in_use; lock_not_available
 		return fault.Unavailable, noAnswer
 	case "42501", // insufficient_privilege

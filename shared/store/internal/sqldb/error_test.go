@@ -22,14 +22,15 @@ func TestPostgresErrorCodesMapToFaultCodes(t *testing.T) {
 	t.Parallel()
 	s := dbtest.Fixture{DSN: postgrestest.Start(t)}.Open(t)
 	for message, codes := range map[string][]string{
-		sqldb.NoAnswer: {"08006", "25006", "25P03", "40001", "40P01", "55006", "55P03", "57P01", "57P03"},
+		sqldb.NoAnswer: {"08006", "25P03", "40001", "40P01", "55006", "55P03", "57P01", "57P03"},
 		sqldb.Broken: {
 			"28000", "3D000", "3F000", "42501", "42703", "42P01", "53100", "53200", "58000", "58030",
 			"58P01", "XX001", "XX002",
 		},
-		sqldb.NoConnection: {"53300"},
-		sqldb.TooSlow:      {"57014", "25P04"},
-		"":                 {"22001", "22P05", "23502", "23505", "23514", "42601", "54000", "XX000"},
+		sqldb.NoConnection:          {"53300"},
+		"the database is read-only": {"25006"},
+		sqldb.TooSlow:               {"57014", "25P04"},
+		"":                          {"22001", "22P05", "23502", "23505", "23514", "42601", "54000", "XX000"},
 	} {
 		for _, code := range codes {
 			_, err := dbtest.DB(s).Writer.ExecContext(t.Context(),
@@ -38,7 +39,7 @@ func TestPostgresErrorCodesMapToFaultCodes(t *testing.T) {
 				t.Fatalf("%s is no error", code)
 			}
 			want := map[string]fault.Code{"": fault.Internal, sqldb.TooSlow: fault.Timeout}[message]
-			if message == sqldb.NoAnswer || message == sqldb.Broken || message == sqldb.NoConnection {
+			if want == "" {
 				want = fault.Unavailable
 			}
 			err = sqldb.Failed("storing", err)

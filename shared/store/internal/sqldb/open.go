@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"strings"
 	"time"
 
@@ -21,6 +19,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/store/internal/pgserver"
 )
 
 // badDSN returns the error for an invalid DSN. The error contains only the scheme, because the rest may contain a
@@ -55,38 +54,12 @@ type Limits struct {
 	ReadyWhenBusy bool
 }
 
-const (
-	connectTimeout = 5 * time.Second
-	// idleInTransaction is the timeout after which the server ends a transaction of a hanging process and releases
-	// its locks.
-	idleInTransaction = 60 * time.Second
-)
-
-// milliseconds formats d for a PostgreSQL setting.
-func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) + "ms" }
-
 func openPostgres(dsn string, limits Limits) (*DB, error) {
 	config, err := pgx.ParseConfig(dsn)
 	if err != nil { // do not wrap err: its text may contain the DSN
 		return nil, badDSN(dsn, "postgres://USER:PASSWORD@HOST:PORT/DATABASE with options such as ?sslmode=verify-full, each in the form that PostgreSQL knows, special characters in %XX form")
 	}
-	// bun writes the values into the SQL, so cached prepared statements would never be used again. Only a pipe
-	// prepares its statements, and does so itself.
-	config.DefaultQueryExecMode = pgx.QueryExecModeExec
-	if config.ConnectTimeout == 0 {
-		config.ConnectTimeout = connectTimeout
-	}
-	for name, value := range map[string]string{
-		"application_name": "auroramesh", "TimeZone": "UTC", "statement_timeout": milliseconds(limits.Statement),
-		"lock_timeout": milliseconds(limits.Lock), "idle_in_transaction_session_timeout": milliseconds(idleInTransaction),
-	} { // the DSN can override each setting, for example with "?statement_timeout=60s"
-		if _, set := config.RuntimeParams[name]; !set {
-			config.RuntimeParams[name] = value
-		}
-	}
-	// The driver and the query builder depend on these defaults, which an administrator can change.
-	maps.Copy(config.RuntimeParams,
-		map[string]string{"DateStyle": "ISO", "standard_conforming_strings": "on", "bytea_output": "hex"})
+	pgserver.Configure(config, limits.Statement, limits.Lock)
 	return OverPostgres(config, limits), nil
 }
 
