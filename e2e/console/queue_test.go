@@ -297,6 +297,16 @@ func TestSearchShowsOneRowPerSite(t *testing.T) {
 	p.Await("the other site says how many alerts it does not share",
 		`document.querySelector('#site-site-b')?.cells[1].textContent === 'Complete' && document.querySelector('#site-site-b').cells[3].textContent === '1'`)
 	p.Accessible()
+	raise(t, s.b, "Only there", federation.Medium, federation.IOC{Type: federation.IP, Value: "198.51.100.7"})
+	for value, want := range map[string]string{
+		"203.0.113.99":  "1 alert at 1 site. 1 more alert at Site B, not shared with you",
+		"198.51.100.7":  "1 alert at Site B, not shared with you",
+		"198.51.0.0/16": "Nothing found, but Site B may have alerts that are not shared with you",
+		"192.0.2.1":     "No alerts",
+	} {
+		p.Do(chromedp.Navigate(s.Sites[0].API + "/search?sites=all&value=" + value))
+		p.Await("the heading is "+want, textOf("#verdict")+" === '"+want+"'")
+	}
 	p.Do(chromedp.Navigate(s.Sites[0].API + "/alerts?q=" + ask.OriginLocal + "-nothing"))
 	p.Await("an empty result says what was searched and offers the other sites",
 		`document.querySelector('.empty')?.textContent.includes('No alert matches') && document.querySelector('.empty a[href^="/search"]')`)

@@ -214,6 +214,7 @@ async function campaigns() {
     next.innerHTML = await response.text();
     const line = next.querySelector('[data-line]');
     line.id = 'campaign-line';
+    box.style.visibility = line.textContent ? '' : 'hidden'; // it keeps its room, so that the rows do not move
     $('campaign-line').replaceWith(line);
     morph($('campaign-list'), next);
   } catch { /* the banner reports that the site does not respond */ }

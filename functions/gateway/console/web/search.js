@@ -3,11 +3,28 @@
 const $ = (id) => document.getElementById(id);
 const answers = () => [...document.querySelectorAll('#answers tr')];
 
+const count = (k, noun) => `${k.toLocaleString('en')} ${noun}${k === 1 ? '' : 's'}`;
+const sum = (rows, figure) => rows.reduce((n, r) => n + Number(r.dataset[figure]), 0);
+const named = (rows) => rows.length === 1 ? rows[0].cells[0].textContent : count(rows.length, 'site');
+
+/** Returns the heading. It says "No alerts" only if every site has answered with a known zero in both columns. */
+function verdict(all) {
+  const n = sum(all, 'alerts'), notShared = sum(all, 'notShared');
+  const having = (figure) => all.filter((r) => Number(r.dataset[figure]) > 0);
+  if (all.some((r) => r.dataset.src)) return `${count(n + notShared, 'alert')} so far`;
+  const shown = `${count(n, 'alert')} at ${count(having('alerts').length, 'site')}`;
+  const hidden = `${count(notShared, n ? 'more alert' : 'alert')} at ${named(having('notShared'))}, not shared with you`;
+  if (notShared) return n ? `${shown}. ${hidden}` : hidden;
+  if (n) return shown;
+  if (all.some((r) => r.dataset.state !== 'complete')) return 'Nothing found, but not all sites were searched completely';
+  const unknown = all.filter((r) => r.dataset.notShared === '');
+  if (unknown.length) return `Nothing found, but ${named(unknown)} may have alerts that are not shared with you`;
+  return all.length === 1 ? 'Nothing found at this site' : 'No alerts';
+}
+
 function showVerdict() {
-  const all = answers(), open = all.filter((r) => r.dataset.src), searched = all.filter((r) => /^(complete|partial|exact_only)$/.test(r.dataset.state));
-  const n = all.reduce((sum, r) => sum + Number(r.dataset.alerts), 0), sites = all.filter((r) => Number(r.dataset.alerts) > 0).length;
-  const count = (k, noun) => `${k.toLocaleString('en')} ${noun}${k === 1 ? '' : 's'}`;
-  $('verdict').textContent = open.length ? `${count(n, 'alert')} so far` : n ? `${count(n, 'alert')} at ${count(sites, 'site')}` : all.every((r) => r.dataset.state === 'complete') ? 'No alerts' : 'No alerts found, but not all sites were searched completely';
+  const all = answers(), searched = all.filter((r) => /^(complete|partial|exact_only)$/.test(r.dataset.state));
+  $('verdict').textContent = verdict(all);
   $('complete').textContent = all.length === 1 ? 'Only this site was searched.' : `${searched.length} of ${all.length} sites searched.`;
   const found = [...$('found').rows].sort((a, b) => b.dataset.at.localeCompare(a.dataset.at));
   $('found').append(...found);
