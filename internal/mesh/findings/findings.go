@@ -169,7 +169,11 @@ func (m *mesh) findOwnFaults() {
 		if first := m.byID[m.ownHub()]; first != nil && first.isUnsteady() { // the site moves between the hubs
 			hub = first
 		}
-		m.add(federation.FindingLossy, m.own.ID, hub, same)
+		subject := m.own.ID
+		if m.own.Standby && m.isStandbyUsed() {
+			subject = hub.ID
+		}
+		m.add(federation.FindingLossy, subject, hub, same)
 	}
 	all := slices.DeleteFunc(slices.Clone(m.peers), func(p *peer) bool { return !p.answers() })
 	for _, kind := range []federation.MeshFindingKind{
@@ -208,7 +212,7 @@ func (m *mesh) findPeerFaults() {
 		switch {
 		case hub.ID == m.own.Hub && m.own.ID != m.standby.ID: // other peers answer through its server
 			m.add(hub.symptom, hub.ID, hub, nil)
-		case hub.symptom == federation.FindingLossy && m.standby.ID != "": // the line between the hubs
+		case hub.symptom == federation.FindingLossy && m.standby.ID != "" && !m.isStandbyUsed(): // between the hubs
 			m.add(hub.symptom, m.standby.ID, hub, behind)
 		default:
 			m.add(hub.symptom, hub.ID, hub, behind)
@@ -217,6 +221,13 @@ func (m *mesh) findPeerFaults() {
 	for _, p := range m.selected(func(p *peer) bool { return p.symptom != "" }) {
 		m.add(p.symptom, p.ID, p, nil)
 	}
+}
+
+// isStandbyUsed reports whether a site works well through the standby. It has then lost the primary too, so the line of
+// the standby is not the cause of losses between the hubs.
+func (m *mesh) isStandbyUsed() bool {
+	return m.own.Hub == m.standby.ID ||
+		slices.ContainsFunc(m.peers, func(p *peer) bool { return p.Hub == m.standby.ID && p.symptom == "" })
 }
 
 // rank sorts the findings: the own connection, hubs that are down, other sites that are down, degraded ones, and last

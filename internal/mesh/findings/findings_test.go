@@ -119,7 +119,10 @@ func TestOneFaultGivesOneFinding(t *testing.T) {
 		"paris@london berlin:lossy london:lossy":            "lossy paris [london]",
 		"paris berlin:almost rome:lossy":                    "lossy paris [rome]",
 		"berlin paris:lossy rome:lossy":                     "lossy berlin [rome]",
-		"paris@london berlin:lossy london rome:lossy":       "lossy london [rome]",
+		"paris@london berlin:lossy london rome:lossy":       "lossy berlin [rome]",
+		"london berlin:lossy paris@london rome:lossy":       "lossy berlin [rome]",
+		"london berlin:lossy paris:lossy":                   "lossy london [paris]",
+		"paris berlin london:lossy":                         "lossy london []",
 		"paris berlin rome:almost oslo:recovered":           "",
 		"paris berlin:clock_skew rome:clock_skew":           "clock_skew paris [rome]",
 		"paris berlin rome:clock_skew oslo:auth_refused":    "clock_skew rome []; rejected oslo []",
@@ -178,6 +181,18 @@ func TestSiteThatNamesNoHubIsAtPrimaryUnlessThereAreRelays(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%s: got %q, want %q", mesh, got, want)
+		}
+	}
+}
+
+func TestSitesBehindUnreachablePrimaryMayBeSplitOff(t *testing.T) {
+	for mesh, want := range map[string]bool{
+		"paris@london berlin:cut london rome:cut":    true,
+		"paris@london berlin:cut london rome@london": false,
+	} {
+		f := Explain(topology(mesh)).Findings[0]
+		if strings.Contains(f.Detail, "may be split") != want || strings.Contains(f.NextStep, "auroramesh promote") == want {
+			t.Errorf("%s: %s %s", mesh, f.Detail, f.NextStep)
 		}
 	}
 }

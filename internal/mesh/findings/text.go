@@ -86,7 +86,17 @@ func (m *mesh) describe(f *federation.MeshFinding, p *peer) {
 	if e := p.link.ConnectionError; e != nil && (isOwnAttempt || f.Kind == federation.FindingDuplicate) {
 		f.Detail, f.NextStep = "Cause: "+e.Problem+".", e.Solution
 	}
+	if m.mayBeSplit(*f) {
+		f.NextStep = "Check the line between the primary and the standby, and ask one of the missing sites whether it " +
+			"reaches the primary. Do not promote a site until you know that the primary is gone."
+	}
 	f.Detail += m.consequence(*f, p)
+}
+
+// mayBeSplit reports whether sites stay behind an unreachable primary, although they could use the standby.
+func (m *mesh) mayBeSplit(f federation.MeshFinding) bool {
+	return f.Kind == federation.FindingCutOff && f.Subject == m.primary.ID && m.standby.ID != "" && !f.Alone &&
+		len(f.Affected) > 0
 }
 
 // Mention reports whether one of the findings contains the error. That about a stopped hub does not.
@@ -124,6 +134,8 @@ func (m *mesh) consequence(f federation.MeshFinding, p *peer) (text string) {
 		text = fmt.Sprintf(" %d other sites are reached only through it.", len(f.Affected))
 	}
 	switch {
+	case m.mayBeSplit(f):
+		text += " The mesh may be split: the primary may still serve the missing sites."
 	case f.Subject == m.primary.ID && m.standby.ID != "":
 		text += " The mesh works through " + cmp.Or(m.standby.Name, string(m.standby.ID)) + ". No site can join meanwhile."
 	case f.Subject == m.standby.ID:
