@@ -1,5 +1,6 @@
 // Package hubs applies the roster to the NATS server of a secondary site. It keeps the addresses of the hubs up to
-// date, and at the standby also the accepted sites. It returns the site from the standby to the primary.
+// date, and at the standby also the accepted sites. It tests the hub that the site does not use, and returns the site
+// from the standby to the primary.
 package hubs
 
 import (
@@ -24,6 +25,8 @@ import (
 const (
 	// maxInterval limits the time between two rounds at a site with rare heartbeats.
 	maxInterval = 15 * time.Second
+	// standbyRounds is the number of rounds after which a standby that has answered is tested again.
+	standbyRounds = 8
 	// timeout suffices for several handshakes that get no answer.
 	timeout = time.Minute
 )
@@ -56,6 +59,7 @@ type follower struct {
 	mu        sync.Mutex // held during a round
 	hasFailed bool       // the NATS server may not use the files
 	timer     failback.Timer
+	testedAt  time.Time // of the last test of the standby
 }
 
 // round applies the newest roster, and reports the result to the peers.
@@ -72,22 +76,29 @@ func (f *follower) round(ctx context.Context) error {
 		return errors.Join(errStore, err)
 	}
 	plan, err := f.apply(ctx, site.ID, r)
-	isApplied, oldAddress, unreached := err == nil, state.OldAddress, state.StandbyUnreached
-	if isApplied {
-		err = f.returnToPrimary(ctx, plan, r.Standby.Site)
+	next := state
+	if next.Applied = err == nil; next.Applied {
+		next.PrimaryUnreached, err = f.returnToPrimary(ctx, plan, r.Standby.Site)
 		// A new address that has worked once is not tested again, so that a stopped hub does not count.
-		oldAddress = (!state.Applied || state.OldAddress) && plan.Unreached(ctx) != ""
-		unreached = (!state.Applied || unreached) && plan.MissesStandby(ctx)
+		next.OldAddress = (!state.Applied || state.OldAddress) && plan.Unreached(ctx) != ""
+		if !state.Applied || state.StandbyUnreached || time.Since(f.testedAt) >= standbyRounds*f.interval {
+			next.StandbyUnreached, f.testedAt = plan.MissesStandby(ctx), time.Now()
+		}
 	}
 	if errStore != nil || r.ID != state.ID {
 		return errors.Join(errStore, err) // trust gets the roster from a peer, and then wakes this function
 	}
-	if state.Applied == isApplied && state.OldAddress == oldAddress && state.StandbyUnreached == unreached {
+	if next == state {
 		return err
 	}
-	return errors.Join(err, f.store.ChangeRosterState(ctx, r.ID, func(s *federation.RosterState) {
-		s.Applied, s.OldAddress, s.StandbyUnreached = isApplied, oldAddress, unreached
-	}), f.bus.Wake(ask.Heartbeat))
+	err = errors.Join(err, f.store.ChangeRosterState(ctx, r.ID, func(s *federation.RosterState) {
+		s.Applied, s.OldAddress = next.Applied, next.OldAddress
+		s.StandbyUnreached, s.PrimaryUnreached = next.StandbyUnreached, next.PrimaryUnreached
+	}))
+	if next.Applied == state.Applied && next.OldAddress == state.OldAddress {
+		return err // after the failure of a hub, all sites would send a heartbeat at once
+	}
+	return errors.Join(err, f.bus.Wake(ask.Heartbeat))
 }
 
 func (f *follower) apply(ctx context.Context, site federation.SiteID, r roster.Roster) (enrol.Plan, error) {
@@ -108,19 +119,22 @@ func (f *follower) apply(ctx context.Context, site federation.SiteID, r roster.R
 }
 
 // returnToPrimary closes the link to the standby if the primary has answered for long enough.
-func (f *follower) returnToPrimary(ctx context.Context, plan enrol.Plan, standby federation.SiteID) error {
+// isUnreached is set if the site uses the standby, and the primary does not answer.
+func (f *follower) returnToPrimary(ctx context.Context, plan enrol.Plan,
+	standby federation.SiteID) (isUnreached bool, _ error) {
 	if standby == "" {
-		return nil
+		return false, nil
 	}
 	link, err := uplink.Read(ctx, f.bus.Conn())
-	if !f.timer.Due(link.Hub == standby && plan.PrimaryAnswers(ctx), f.now(), f.interval) {
-		return err
+	canReturn := link.Hub == standby && plan.PrimaryAnswers(ctx)
+	if !f.timer.Due(canReturn, f.now(), f.interval) {
+		return link.Hub == standby && !canReturn, err
 	}
 	if err := f.pause(ctx); err != nil {
-		return err
+		return false, err
 	}
 	f.log.InfoContext(ctx, "returning from the standby to the primary")
-	return plan.Disconnect(ctx, link.ID)
+	return false, plan.Disconnect(ctx, link.ID)
 }
 
 // pause waits for a random time, so that the sites do not all reconnect at once.

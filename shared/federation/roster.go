@@ -17,8 +17,10 @@ type RosterState struct {
 	Applied bool `json:"applied,omitempty"`
 	// OldAddress is set while the site depends on a former address of the primary.
 	OldAddress bool `json:"old_address,omitempty"`
-	// StandbyUnreached is set until the site has completed a handshake with the standby in this roster.
+	// StandbyUnreached is set while the site cannot complete a handshake with the standby in this roster.
 	StandbyUnreached bool `json:"standby_unreached,omitempty"`
+	// PrimaryUnreached is set while the site uses the standby, and cannot complete a handshake with the primary.
+	PrimaryUnreached bool `json:"primary_unreached,omitempty"`
 	// ValidUntil is the time at which the newest certificate of the site expires. It is zero for a primary without relays.
 	ValidUntil time.Time `json:"valid_until,omitzero"`
 }
