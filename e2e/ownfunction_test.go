@@ -215,9 +215,10 @@ func TestFailingOwnFunctionsGetDeadLettersAndHarmNothing(t *testing.T) {
 			t.Errorf("%s: after %d calls, the state is %+v", name, len(got), s)
 		}
 	}
-	natstest.Eventually(t, "the site is healthy", func() bool {
+	natstest.Eventually(t, "all components work, and the functions are problems", func() bool {
 		_, body := get(t, m.Sites[0].API+"/health")
-		return strings.HasPrefix(body, `{"status":"ok"`)
+		return strings.Count(body, `"status":"ok"`) == strings.Count(body, `"part":`) &&
+			strings.Contains(body, `"kind":"own_function","subject":"crashes"`)
 	})
 	letters := must(m.api[0].DeadLetters(t.Context(), ask.Page{}))(t).Items
 	i := slices.IndexFunc(letters, func(l ask.DeadLetter) bool { return strings.HasPrefix(l.Reason, "crashes: exit status 1") })

@@ -41,6 +41,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/heartbeat"
 	"github.com/auroramesh/auroramesh/functions/hubs"
 	"github.com/auroramesh/auroramesh/functions/indicators"
+	"github.com/auroramesh/auroramesh/functions/internal/problemlist"
 	"github.com/auroramesh/auroramesh/functions/invoke"
 	"github.com/auroramesh/auroramesh/functions/ledger"
 	"github.com/auroramesh/auroramesh/functions/linkprobe"
@@ -140,7 +141,9 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return alertquery.New(e.Store, b, e.Now)
 		}},
 		{Name: "topologyquery", New: func(e Env, b *function.Bus) function.Function {
-			return topologyquery.New(e.Settings.Thresholds(), e.Store, b, e.Registerer, e.Now)
+			f := topologyquery.New(e.Settings.Thresholds(), e.Store, b, e.Registerer, e.Now)
+			f.Triggers = append(f.Triggers, problemlist.Trigger(e.Settings, e.Store, b, e.Now))
+			return f
 		}},
 		{Name: "alertrelay", Signs: true, New: func(e Env, b *function.Bus) function.Function {
 			return alertrelay.NewWithGate(e.Settings.Gate(), limits(e.Settings), e.Store, b, e.Registerer, e.Now)

@@ -96,6 +96,7 @@ func (g *gateway) api(mux *routes, metrics prometheus.Gatherer) huma.API {
 	if g.Links != nil {
 		metrics = g.Links.Gatherer(g.bus, g.functions)
 	}
+	g.registerProblems(api)
 	g.registerState(api, promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
 	describeSchemas(registry)
 	for _, path := range api.OpenAPI().Paths {

@@ -73,7 +73,7 @@ func TestOpenAPIContainsExactlyExpectedRoutes(t *testing.T) {
 		"GET /api/v1/deadletters", "GET /api/v1/deadletters/{id}", "GET /api/v1/erasures/{id}", "GET /api/v1/events", "GET /api/v1/federation/deliveries",
 		"GET /api/v1/federation/drills", "GET /api/v1/federation/trust", "GET /api/v1/files/{sha256}", "GET /api/v1/indicators",
 		"GET /api/v1/indicators/values",
-		"GET /api/v1/links", "GET /api/v1/links/{id}", "GET /api/v1/links/{id}/history", "GET /api/v1/mutes", "GET /api/v1/notifications/targets", "GET /api/v1/policy", "GET /api/v1/policy/files/{path}", "GET /api/v1/reports/shift", "GET /api/v1/search", "GET /api/v1/sharing/gates",
+		"GET /api/v1/links", "GET /api/v1/links/{id}", "GET /api/v1/links/{id}/history", "GET /api/v1/mutes", "GET /api/v1/notifications/targets", "GET /api/v1/policy", "GET /api/v1/policy/files/{path}", "GET /api/v1/problems", "GET /api/v1/reports/shift", "GET /api/v1/search", "GET /api/v1/sharing/gates",
 		"GET /api/v1/sites", "GET /api/v1/sites/{id}", "GET /api/v1/system/topology",
 		"GET /health", "GET /health/live", "GET /health/ready", "GET /metrics", "PATCH /api/v1/alerts/{id}",
 		"PATCH /api/v1/sharing/gates/{peer}/{direction}", "POST /api/v1/access/keys", "POST /api/v1/alerts", "POST /api/v1/alerts/batch", "POST /api/v1/alerts/status", "POST /api/v1/alerts/{id}/timeline",

@@ -31,6 +31,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/gateway/internal/taxii"
 	"github.com/auroramesh/auroramesh/functions/internal/functionlist"
 	"github.com/auroramesh/auroramesh/internal/mesh/linkmetrics"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/source/mappingdir"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -130,6 +131,7 @@ func New(c Config) function.Function {
 		Triggers: []function.Trigger{
 			function.HTTP(c.Listen, g.handler(), function.TLS(c.CertFile, c.KeyFile)),
 			function.Background(g.senders.reports.run, function.Named("senders")),
+			function.Reply(problems.KnownTo(Name), g.ownProblems, function.Parallel(1)),
 		},
 		Streams: []jetstream.StreamConfig{stream.Events(c.Site.ID)},
 		OnStop:  g.senders.reports.sendLast,

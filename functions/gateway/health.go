@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -49,11 +50,12 @@ func (s healthStatus) worst(t healthStatus) healthStatus {
 // health is the response of /health. The type names "health" and "part" are also the names of the schemas in the
 // OpenAPI document.
 type health struct {
-	Status      healthStatus      `json:"status"`
-	SiteID      federation.SiteID `json:"site_id"`
-	Version     string            `json:"version"`
-	GeneratedAt time.Time         `json:"generated_at"`
-	Parts       []part            `json:"parts"`
+	Status      healthStatus       `json:"status"`
+	SiteID      federation.SiteID  `json:"site_id"`
+	Version     string             `json:"version"`
+	GeneratedAt time.Time          `json:"generated_at"`
+	Parts       []part             `json:"parts"`
+	Problems    []problems.Problem `json:"problems,omitzero"`
 }
 
 // part is the health of one component of the site.
@@ -75,13 +77,14 @@ type healthOutput struct {
 func (g *gateway) registerState(api huma.API, metrics http.Handler) {
 	op := operation(http.MethodGet, "/health", "get-health", tagState, "Get the health of the site",
 		"Checks NATS, JetStream, each function, the database, and the links to the peers. The status is 503 if a component "+
-			"is down that the site needs. A peer that is not reachable makes the site degraded, not down. The status is "+
-			"public; the components require the scope sites:read.")
+			"is down that the site needs. A problem or an unreachable peer makes the site degraded, not down. The status is "+
+			"public; the components and problems require the scope sites:read.")
 	op.Errors = []int{http.StatusUnprocessableEntity}
 	huma.Register(api, op, func(ctx context.Context, _ *struct{}) (*healthOutput, error) {
 		h := g.health(ctx)
+		h.Problems = problems.ForCaller(ctx, h.Problems)
 		if p, _ := access.PrincipalOf(ctx); !p.May(access.SitesRead) {
-			h.Parts = []part{} // they reveal which software runs here and the names of the peers
+			h.Parts, h.Problems = []part{}, nil // they reveal which software runs here and the names of the peers
 		}
 		out := &healthOutput{Status: http.StatusOK, Body: h}
 		if h.Status == down {
@@ -137,7 +140,7 @@ func (g *gateway) health(ctx context.Context) health {
 		jetStream part
 		schedules part
 		mesh      []part
-		holds     []part
+		found     []problems.Problem
 		checks    sync.WaitGroup
 	)
 	checks.Go(func() { jetStream = g.jetStreamHealth(ctx) })
@@ -147,13 +150,16 @@ func (g *gateway) health(ctx context.Context) health {
 	}
 	if slices.Contains(g.functions, ask.Topology.Function) {
 		checks.Go(func() { mesh = g.meshHealth(ctx) })
+		checks.Go(func() { found = problems.At(g.site.ID, problems.Read(ctx, g.bus, problems.Query{})) })
 	}
-	checks.Go(func() { holds = g.holdHealth(ctx) })
 	checks.Wait()
 
 	h := health{
 		Status: ok, SiteID: g.site.ID, Version: g.site.Version, GeneratedAt: g.now().UTC(),
-		Parts: []part{bus, jetStream, schedules},
+		Parts: []part{bus, jetStream, schedules}, Problems: found,
+	}
+	if len(found) > 0 {
+		h.Status = degraded
 	}
 	dependencies := map[string]string{} // the first error of each dependency, or "" if no function reports one
 	for _, f := range functions {
@@ -169,7 +175,7 @@ func (g *gateway) health(ctx context.Context) health {
 		}
 		h.Parts = append(h.Parts, p)
 	}
-	h.Parts = slices.Concat(h.Parts, mesh, holds)
+	h.Parts = slices.Concat(h.Parts, mesh, holdParts(found))
 	if len(g.Certificates) > 0 {
 		h.Parts = append(h.Parts, g.certificateHealth())
 	}
@@ -243,25 +249,6 @@ func (g *gateway) functionHealth(ctx context.Context, name string) functionHealt
 		}
 	}
 	return functionHealth{p, h.Checks}
-}
-
-// holdHealth returns a component if the site holds its alerts. The function sharing has its own, which reports errors.
-func (g *gateway) holdHealth(ctx context.Context) []part {
-	holds, err := function.Ask(ctx, g.bus, g.site.ID, ask.SharingHolds, ask.None{})
-	if err != nil || len(holds.Items) == 0 {
-		return nil
-	}
-	var reason federation.HoldReason
-	for _, h := range holds.Items {
-		if h.Reason != federation.HoldRestored {
-			reason = reason.Worse(h.Reason)
-		}
-	}
-	effect := "sends no alerts"
-	if reason == "" {
-		reason, effect = federation.HoldRestored, "suspends people and API keys"
-	}
-	return []part{{"hold", degraded, "this site " + effect + ", because " + reason.Cause() + ". " + reason.Solution()}}
 }
 
 func (g *gateway) certificateHealth() part {

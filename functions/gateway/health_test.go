@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -161,6 +162,7 @@ func TestHealthReportsProblemsByComponent(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newSite(t, ":8000", "gateway", "alertquery", "topologyquery")
+			answers(t, s, problems.List, func(problems.Query) (none federation.SiteProblems, _ error) { return none, nil })
 			tt.set(t, s)
 			r := s.promptHealth(t)
 			if r.status != tt.status {

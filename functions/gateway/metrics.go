@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -76,7 +77,15 @@ func (m *metrics) record(route, method string, status int, duration time.Duratio
 type healthCollector struct{ gateway *gateway }
 
 // Describe implements prometheus.Collector.
-func (c *healthCollector) Describe(descs chan<- *prometheus.Desc) { descs <- c.desc() }
+func (c *healthCollector) Describe(descs chan<- *prometheus.Desc) {
+	descs <- c.desc()
+	descs <- c.problemsDesc()
+}
+
+func (c *healthCollector) problemsDesc() *prometheus.Desc {
+	return prometheus.NewDesc("aurora_problems", "Problems of the site, by kind. /health returns their causes.",
+		[]string{"kind"}, prometheus.Labels{"site": string(c.gateway.site.ID)})
+}
 
 func (c *healthCollector) desc() *prometheus.Desc {
 	return prometheus.NewDesc("aurora_component_up",
@@ -86,7 +95,14 @@ func (c *healthCollector) desc() *prometheus.Desc {
 
 // Collect implements prometheus.Collector.
 func (c *healthCollector) Collect(metrics chan<- prometheus.Metric) {
-	for _, p := range c.gateway.health(context.Background()).Parts {
+	h, counts := c.gateway.health(context.Background()), map[federation.ProblemKind]float64{}
+	for _, p := range h.Problems {
+		counts[p.Kind]++
+	}
+	for _, kind := range problems.Kinds {
+		metrics <- prometheus.MustNewConstMetric(c.problemsDesc(), prometheus.GaugeValue, counts[kind], string(kind))
+	}
+	for _, p := range h.Parts {
 		up := 1.0
 		if p.Status == down {
 			up = 0

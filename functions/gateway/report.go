@@ -6,6 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -28,7 +29,11 @@ func (g *gateway) registerReports(api huma.API) {
 		if err := p.Validate(); err != nil {
 			return nil, err
 		}
-		return reply(call(ctx, g, ask.ShiftReport, p))
+		report, err := call(ctx, g, ask.ShiftReport, p)
+		if err == nil {
+			report.Problems = problems.ForCaller(ctx, problems.Read(ctx, g.bus, problems.Query{}))
+		}
+		return reply(report, err)
 	})
 }
 
@@ -50,6 +55,7 @@ func reportDocs() map[string]schemaDocs {
 			"link_failures": doc("Times in which a link was not healthy"),
 			"cases": doc("Cases that were open at some time in the period, as they were at its end, highest severity first",
 				maxItems(federation.MaxReportCases)),
+			"problems":   doc("The problems of this site and its peers at the time of the request"),
 			"more_cases": doc("Whether further cases are omitted"),
 			"partial":    doc("Whether the period has too many alerts to count. The figures then contain only the newest"),
 		},

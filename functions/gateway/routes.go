@@ -101,6 +101,7 @@ var routeRules = map[string]routeRule{
 	"GET /api/v1/sites":                               reads(access.SitesRead),
 	"GET /api/v1/sites/{id}":                          reads(access.SitesRead),
 	"DELETE /api/v1/sites/{id}":                       changes(access.Admin),
+	"GET /api/v1/problems":                            reads(access.SitesRead),
 	"GET /api/v1/system/topology":                     reads(access.SitesRead),
 	"PUT /api/v1/system/agents":                       changes(access.Admin),
 	"GET /api/v1/links":                               reads(access.SitesRead),

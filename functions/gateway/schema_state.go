@@ -24,7 +24,17 @@ func stateDocs() map[string]schemaDocs {
 		"Health": {
 			"status": doc("Worst status of all components", oneOf(healthStatuses)), "site_id": siteIDDoc(),
 			"version": doc("Software version"), "generated_at": doc("When the response was generated"),
-			"parts": doc("The components, in a fixed order"),
+			"parts":    doc("The components, in a fixed order"),
+			"problems": doc("The problems of this site, worst first. Each makes the status at least degraded"),
+		},
+		"SiteProblems": {"items": doc("The problems of this site, worst first, and then those of its peers")},
+		"SiteProblem": {
+			"site_id": doc("The site that has the problem"),
+			"kind":    doc("For example source, target or database. Newer versions may send other values"),
+			"subject": doc("Distinguishes the problems of one kind, such as the name of a source"),
+			"title":   doc("What is wrong"), "detail": doc("Why, and the effect"), "next_step": doc("What to do"),
+			"quote": doc("The text of an error, or the title of a rule. It requires the scope alerts:read"),
+			"since": doc("When it began; absent if unknown"),
 		},
 		"Part": {
 			"part": doc("Name of the component"), "status": doc("Status of the component", oneOf(healthStatuses)),

@@ -14,6 +14,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/functions/internal/uplink"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -37,7 +38,7 @@ const (
 // is its default outbound gate.
 func New(interval time.Duration, federated bool, functions []string, gate federation.Gate, t federation.Thresholds,
 	st *store.Store, bus *function.Bus, now func() time.Time) function.Function {
-	h := heartbeat{interval, federated, functions, gate, t, tablesOf(st), bus, now, new(sync.Mutex)}
+	h := heartbeat{interval, federated, functions, gate, t, tablesOf(st), bus, now, &sending{startedAt: time.Now()}}
 	triggers := []function.Trigger{
 		function.Every(interval, h.beat, function.Named("beat")),
 		function.OnWake(pace.Rounds(now, h.extraBeat), function.CancelOnStop()),
@@ -67,9 +68,16 @@ type heartbeat struct {
 	store      tables
 	bus        *function.Bus
 	now        func() time.Time
-	// sending keeps a scheduled and an extra heartbeat from overlapping. The one with the earlier time could get the
-	// higher number, and would replace the newer one at the peers.
-	sending *sync.Mutex
+	sending    *sending
+}
+
+// sending is the state of a replica. Its lock keeps a scheduled and an extra heartbeat from overlapping. The one with
+// the earlier time could get the higher number, and would replace the newer one at the peers.
+type sending struct {
+	sync.Mutex
+	startedAt time.Time
+	// announcedAfter is the number of the last heartbeat before [heartbeat.announceReadOnly].
+	announcedAfter int64
 }
 
 // onPeerChange asks for an extra heartbeat, except in a large mesh: all its sites would send one to all others at once.
@@ -101,33 +109,50 @@ func (h heartbeat) beat(ctx context.Context) error {
 	}
 	site, err := h.store.RecordOwnHeartbeat(ctx, own, now)
 	if err != nil {
-		return err
+		return errors.Join(err, h.announceReadOnly(ctx, before, now))
 	}
 	if !h.federated {
 		return nil
 	}
 	g := h.newGossip(site, now)
-	roster, err := h.store.RosterState(ctx)
-	if err != nil {
-		return err
-	}
-	g.Roster = &roster
-	routes, err := h.store.Routes(ctx, own)
+	g.Problems = h.problemKinds(ctx, problems.Query{IsRoutine: true})
+	routes, gates, err := h.routesAndGates(ctx)
 	if err != nil {
 		return err
 	}
 	if err := h.addViews(ctx, &g, before.HeartbeatSentAt, routes.To); err != nil {
 		return err
 	}
-	// Peers that are not listed continue to exchange alerts directly.
-	g.PassesFor = routes.ForwardsFor[:min(len(routes.ForwardsFor), federation.MaxPassesFor)]
-	gates, err := h.store.Gates(ctx, own.ID, federation.Outbound, h.gate)
-	if err != nil {
-		return err
-	}
 	if err := h.store.StateAudiences(ctx, own.ID, gates, routes.Sites, now, h.bus.SignEntry); err != nil {
 		return err
 	}
+	if err := h.addState(ctx, &g, routes, gates); err != nil {
+		return err
+	}
+	g.Pulls = h.pulls(ctx, routes)
+	if g.Roster.ID != "" { // only the hubs of an authority have their names in certificates
+		err = h.updateHub(ctx, &g)
+	}
+	return errors.Join(err, h.bus.Publish(ctx, subject.Health(own.ID), g))
+}
+
+func (h heartbeat) routesAndGates(ctx context.Context) (routes store.Routes, gates federation.Gates, err error) {
+	if routes, err = h.store.Routes(ctx, h.bus.Site()); err == nil {
+		gates, err = h.store.Gates(ctx, h.bus.Site().ID, federation.Outbound, h.gate)
+	}
+	return routes, gates, err
+}
+
+// addState adds the stored state of the site to its gossip. It does not write to the database.
+func (h heartbeat) addState(ctx context.Context, g *federation.Gossip, routes store.Routes,
+	gates federation.Gates) error {
+	roster, err := h.store.RosterState(ctx)
+	if err != nil {
+		return err
+	}
+	g.Roster = &roster
+	// Peers that are not listed continue to exchange alerts directly.
+	g.PassesFor = routes.ForwardsFor[:min(len(routes.ForwardsFor), federation.MaxPassesFor)]
 	position, err := h.store.LogPosition(ctx)
 	if err != nil {
 		return err
@@ -137,17 +162,10 @@ func (h heartbeat) beat(ctx context.Context) error {
 		return err
 	}
 	g.Sharing = &federation.SharingState{Hold: gates.Default.Hold}
-	if own.Exchange == federation.ExchangeHub {
-		g.SharedAt, err = h.store.NewestShared(ctx, now.Add(-newestSharedWindow), gates.Default.Severities())
-		if err != nil {
-			return err
-		}
+	if g.Exchange == federation.ExchangeHub {
+		g.SharedAt, err = h.store.NewestShared(ctx, g.SentAt.Add(-newestSharedWindow), gates.Default.Severities())
 	}
-	g.Pulls = h.pulls(ctx, routes)
-	if roster.ID != "" { // only the hubs of an authority have their names in certificates
-		err = h.updateHub(ctx, &g)
-	}
-	return errors.Join(err, h.bus.Publish(ctx, subject.Health(own.ID), g))
+	return err
 }
 
 // updateHub stores the hub of the site, and names it in the gossip. Without a connection, the last hub stays.

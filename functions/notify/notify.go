@@ -20,6 +20,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/recovery/clock"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
@@ -54,6 +55,7 @@ func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registe
 		Description: "Sends notifications about alerts, sources and links to chats, webhooks and mailboxes.",
 		Triggers: []function.Trigger{
 			function.Reply(ask.NotificationTargets, n.targets),
+			function.Reply(problems.KnownTo("notify"), n.ownProblems, function.Parallel(1)),
 			function.Reply(admin.TestTarget, n.testTarget, function.Parallel(1), function.Timeout(2*admin.TestTime)),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},

@@ -18,7 +18,7 @@ const storeParts = "shared/store/internal"
 var storeOrder = []string{
 	"pgserver", "sqldb", "recoverydb",
 	"restrictiondb", "accessdb", "outboxdb", "alertdb", "functiondb", "logdb", "meshdb", "deliverydb", "audiencedb",
-	"notifydb", "sourcedb", "casedb", "worddb", "relateddb", "querydb", "listdb", "indicatordb", "mutedb",
+	"notifydb", "sourcedb", "casedb", "worddb", "relateddb", "querydb", "ruledb", "listdb", "indicatordb", "mutedb",
 	"policydb", "intake", "logsync", "upkeep", "copydb",
 }
 

@@ -50,6 +50,8 @@ type Gossip struct {
 	Policy *PolicyState `json:"policy,omitempty"`
 	// Sharing says whether the sender holds its alerts. It is nil if the version of the sender cannot hold them.
 	Sharing *SharingState `json:"sharing,omitempty"`
+	// Problems lists the kinds of the problems that the sender has.
+	Problems []ProblemKind `json:"problems,omitempty"`
 	// Lacks lists the peers whose view of their link to the sender is unknown to the sender. They must send it again.
 	Lacks []SiteID `json:"lacks,omitempty"`
 	// Roster describes the roster of the sender. It is nil for version 0.3.0 and older.
@@ -137,6 +139,14 @@ func (g Gossip) Validate() error {
 	}
 	if s := g.Sharing; s != nil && s.Hold != "" && !causePattern.MatchString(string(s.Hold)) {
 		wrong.Add("sharing.hold", string(s.Hold), "1 to 40 of a-z and '_'")
+	}
+	if len(g.Problems) > maxProblemKinds {
+		wrong.Add("problems", itoa(len(g.Problems))+" entries", "at most "+itoa(maxProblemKinds)+" entries")
+	}
+	for i, kind := range first(g.Problems, maxProblemKinds) {
+		if !causePattern.MatchString(string(kind)) {
+			wrong.Add("problems["+itoa(i)+"]", string(kind), "1 to 40 of a-z and '_'")
+		}
 	}
 	if len(g.Lacks) > MaxLacks {
 		wrong.Add("lacks", itoa(len(g.Lacks))+" entries", "at most "+itoa(MaxLacks)+" entries")

@@ -61,6 +61,8 @@ type NotificationTarget struct {
 	Name string `json:"name"`
 	// Pending is the number of notifications that have not been delivered yet.
 	Pending int `json:"pending"`
+	// OldestPendingAt is the time of the oldest of them.
+	OldestPendingAt *time.Time `json:"oldest_pending_at,omitempty"`
 	// Sent and Dropped count notifications. Those that no attempt could deliver are dropped.
 	Sent       int        `json:"sent"`
 	Dropped    int        `json:"dropped"`

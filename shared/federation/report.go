@@ -61,6 +61,8 @@ type ShiftReport struct {
 	// some are omitted, because the limit is [MaxReportCases].
 	Cases     []ReportCase `json:"cases"`
 	MoreCases bool         `json:"more_cases,omitempty"`
+	// Problems are those at the time of the request, whatever the period is.
+	Problems []SiteProblem `json:"problems,omitzero"`
 	// Partial is set if the period has too many alerts or changes to count. The figures then contain only the newest.
 	Partial bool `json:"partial,omitempty"`
 }

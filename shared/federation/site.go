@@ -123,6 +123,8 @@ type Site struct {
 	Policy *PolicyState `json:"-"`
 	// Sharing says whether a peer holds its alerts. It is nil for this site, and for peers of version 0.2.0 or older.
 	Sharing *SharingState `json:"sharing,omitempty"`
+	// Problems lists the kinds of problems in the last heartbeat of a peer.
+	Problems []ProblemKind `json:"-"`
 	// Heartbeats is the highest heartbeat number that was received from the site.
 	Heartbeats int64 `json:"-"`
 	// Standby is set for the site that accepts the others while the primary is away.

@@ -83,6 +83,8 @@
 // [CaseTables] is [casedb.Tables], for cases: AlertsOfCase, Case, CaseEntries, Cases, CloseRequested,
 // DeleteClosedCases, FindCases, HasLostOffer, InRestrictedCases, RelatedCases, RequestClosing, VoidEntries, WriteCase.
 //
+// [RuleTables] is [ruledb.Tables], for the rules that raise alerts: CountRules.
+//
 // [QueryTables] is [querydb.Tables], for queries and related alerts: AlertSources, CaseOfAlerts, GroupAlerts,
 // IndexWords, MatchingIDs, People, QueryAlerts, RelatedAlerts, ResultColumns.
 //
@@ -133,6 +135,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/querydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/ruledb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sourcedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/upkeep"
@@ -157,6 +160,7 @@ type Store struct {
 	SourceTables
 	CaseTables
 	QueryTables
+	RuleTables
 	IndicatorTables
 	MuteTables
 	PolicyTables
@@ -230,6 +234,9 @@ type IndicatorTables = indicatordb.Tables
 // QueryTables is the part of a [Store] for queries and related alerts. For its methods, run go doc querydb.Tables.
 type QueryTables = querydb.Tables
 
+// RuleTables is the part of a [Store] for the rules that raise alerts. For its methods, run go doc ruledb.Tables.
+type RuleTables = ruledb.Tables
+
 // MuteTables is the part of a [Store] for mute rules. For its methods, run go doc mutedb.Tables.
 type MuteTables = mutedb.Tables
 
@@ -286,6 +293,7 @@ func OpenWithin(ctx context.Context, dsn string, limits Limits) (*Store, error) 
 		SourceTables:      sourcedb.New(db),
 		CaseTables:        casedb.New(db),
 		QueryTables:       querydb.New(db),
+		RuleTables:        ruledb.New(db),
 		IndicatorTables:   indicatordb.New(db),
 		MuteTables:        mutedb.New(db),
 		PolicyTables:      policydb.New(db, inForce),

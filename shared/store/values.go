@@ -23,6 +23,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/querydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/ruledb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sourcedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/upkeep"
@@ -257,3 +258,6 @@ type ReceivedBatch = intake.ReceivedBatch
 
 // SignedQuery is [audiencedb.SignedQuery].
 type SignedQuery = audiencedb.SignedQuery
+
+// RuleCount counts alerts with the same rule, severity and label.
+type RuleCount = ruledb.RuleCount

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/settings"
@@ -34,7 +35,7 @@ func database(ctx context.Context, p *probe) []Finding {
 		return found("the database does not answer: "+settings.Redact(err.Error()), solution)
 	}
 	if err := st.Ready(ctx); err != nil && st.Readable(ctx) == nil { // the check migrations reports the other errors
-		return found(fault.Of(err).Message, "Free space on its disk, or set DATABASE_URL to the primary server.")
+		return asFindings([]problems.Problem{problems.OfDatabase(err)})
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -56,7 +57,9 @@ type Report struct {
 	SiteID  string    `json:"site_id"`
 	At      time.Time `json:"at"`
 	Healthy bool      `json:"healthy"`
-	Checks  []Result  `json:"checks"`
+	// Problems are those that the running site reports about itself.
+	Problems []federation.SiteProblem `json:"problems,omitempty"`
+	Checks   []Result                 `json:"checks"`
 }
 
 // check is one check. It runs only if all checks that are named in needs have succeeded.
@@ -151,6 +154,8 @@ func Examine(ctx context.Context, c Config) Report {
 		p.passed[check.name] = r.Status == OK
 		report.Checks = append(report.Checks, r)
 	}
+	report.Problems = p.siteProblems(ctx)
+	report.Healthy = report.Healthy && len(report.Problems) == 0
 	return report
 }
 

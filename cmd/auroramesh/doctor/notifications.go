@@ -3,10 +3,10 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 )
 
 // droppedRecently is the time for which dropped notifications are reported.
@@ -35,13 +35,8 @@ func notifications(ctx context.Context, p *probe) []Finding {
 		findings = found(file.Ignored.Error(), "Only the first document is in force. Move all targets into it.")
 	}
 	for _, t := range states {
-		if t.FailingSince != nil {
-			findings = append(findings, Finding{
-				fmt.Sprintf("notifications for %s fail since %s: %s", t.Name, t.FailingSince.UTC().Format(time.DateTime), t.Error),
-				"Check the target with auroramesh notify test " + t.Name + " --file " + p.Settings.NotifyFile +
-					". Pending notifications are then sent: " + strconv.Itoa(t.Pending) + ".",
-			})
-		}
+		groupFor := time.Duration(file.Targets[t.Name].GroupFor)
+		findings = append(findings, asFindings(problems.OfTarget(t, groupFor, p.Now()))...)
 		if t.LastDroppedAt != nil && p.Now().Sub(*t.LastDroppedAt) < droppedRecently {
 			findings = append(findings, Finding{
 				fmt.Sprintf("notifications for %s were dropped, last at %s", t.Name, t.LastDroppedAt.UTC().Format(time.DateTime)),

@@ -7,6 +7,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/fncreds"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -55,27 +56,14 @@ func outdatedCredentials(p *probe, f federation.FunctionStatus) []Finding {
 }
 
 func ownFunctionFindings(f federation.FunctionStatus, now time.Time) (findings []Finding) {
-	add := func(solution, problem string, args ...any) {
-		findings = append(findings, Finding{"the own function " + f.Name + " " + fmt.Sprintf(problem, args...), solution})
-	}
-	switch f.State {
-	case federation.FunctionOK:
-	case federation.FunctionNoReplica:
-		add("Start it: auroramesh functions run "+f.Name+" -- COMMAND. If it is not needed any more, remove it: "+
-			"auroramesh functions remove "+f.Name+".", "has no replica; waiting events: %d", f.Waiting)
-	case federation.FunctionFailing:
-		add("Check its log, and test it: auroramesh functions try "+f.Name+" ALERT-ID -- COMMAND. Then retry its failed "+
-			"events, which auroramesh deadletters lists.", "has failed in its last call: %s", f.LastError)
-	case federation.FunctionBehind:
-		add("Start more replicas, or raise its limits for parallel calls and the rate.",
-			"is behind; waiting events: %d", f.Waiting)
-	default:
-		add("Check the list of auroramesh functions.", "has the state %s: %s", f.State, f.Problem)
-	}
+	findings = asFindings(problems.OfFunction(f))
 	if at := f.LastExpiredAt; at != nil && now.Sub(*at) < expiredFor {
-		add("Run it over the alerts that it has missed: auroramesh functions replay "+f.Name+" --query 'received:>3d'. "+
-			"This finding ends a day after the last event has expired.",
-			"has missed events that expired, the last one at %s; expired events: %d", at.UTC().Format(time.RFC3339), f.Expired)
+		findings = append(findings, Finding{
+			fmt.Sprintf("the own function %s has missed events that expired, the last one at %s; expired events: %d", f.Name,
+				at.UTC().Format(time.RFC3339), f.Expired),
+			"Run it over the alerts that it has missed: auroramesh functions replay " + f.Name + " --query 'received:>3d'. " +
+				"This finding ends a day after the last event has expired.",
+		})
 	}
 	return findings
 }

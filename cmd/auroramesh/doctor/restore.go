@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/archive"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -80,12 +81,7 @@ func holds(ctx context.Context, p *probe) []Finding {
 	if err != nil {
 		return unreadable("the sites", err)
 	}
-	var findings []Finding
-	for _, h := range own {
-		problem := fmt.Sprintf("this site %s since %s, because %s", people.HoldEffect(h.Reason),
-			h.Since.UTC().Format(time.DateTime+"Z"), h.Reason.Cause())
-		findings = append(findings, Finding{problem, h.Reason.Solution()})
-	}
+	findings := asFindings(problems.OfHolds(own))
 	if notice := people.HoldNotice(own); notice != "" {
 		p.notes = []string{notice}
 	}

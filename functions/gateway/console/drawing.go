@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/meshtree"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
@@ -41,6 +42,7 @@ type siteCard struct {
 	*meshtree.Node
 	Href, Caption, Detail string
 	Critical              string // number of open critical alerts, or empty
+	Trouble               string // the worst problem of the site, or empty
 	LineText              string
 	Traffic               string // the alerts from and to a hub; other sites have them in Detail
 	// Above and Below are the states of the lines to the neighbours of a hub. They are empty without a neighbour.
@@ -111,7 +113,7 @@ func (d *drawing) group(cards []*siteCard) {
 	reasons := []func(*siteCard) bool{ // the most important first
 		func(c *siteCard) bool { return c.Local || c.Role == federation.RolePrimary },
 		func(c *siteCard) bool { return c.State == federation.Down },
-		func(c *siteCard) bool { return c.State == federation.LinkDegraded || c.Hold() != "" },
+		func(c *siteCard) bool { return c.State == federation.LinkDegraded || c.Trouble != "" },
 		func(c *siteCard) bool { return c.Critical != "" },
 	}
 	isLarge := map[*siteCard]bool{}
@@ -124,7 +126,7 @@ func (d *drawing) group(cards []*siteCard) {
 	}
 	d.West = d.wingOf(slices.DeleteFunc(slices.Clone(cards), func(c *siteCard) bool { return !isLarge[c] }))
 	small := slices.DeleteFunc(cards, func(c *siteCard) bool { return isLarge[c] })
-	d.Small, d.Left = limitRows(small, func(c *siteCard) bool { return c.Problem != "" || c.Critical != "" })
+	d.Small, d.Left = limitRows(small, func(c *siteCard) bool { return c.Problem+c.Trouble+c.Critical != "" })
 
 	byState, lines := map[federation.LinkStatus]int{}, map[*meshtree.Node]federation.LinkStatus{}
 	for _, c := range small {
@@ -170,14 +172,17 @@ func (m mesh) card(n *meshtree.Node) *siteCard {
 	case ms != nil:
 		c.LineText = meshmap.Milliseconds(ms)
 	}
+	if found := problems.At(n.ID, m.Problems); len(found) > 0 {
+		c.Trouble = problems.Phrase(found[0].Kind)
+	}
 	waiting, _ := m.backlog(n.ID)
 	switch sent := m.Deliveries[n.ID].LastDay; {
 	case n.Problem != "" && waiting > 0:
 		c.Detail += " · backlog: " + count(waiting)
 	case n.Problem != "":
 		c.Detail += m.sinceText(n.Link.Since)
-	case n.Hold() != "":
-		c.Detail = "sends no alerts"
+	case c.Trouble != "":
+		c.Detail = c.Trouble
 	case sent != nil && m.Received != nil:
 		c.Detail = fmt.Sprintf("%s received, %s sent", count(m.Received[n.ID]), count(sent.Stored))
 	}
@@ -194,7 +199,7 @@ func (m mesh) hubCard(n *meshtree.Node) *siteCard {
 		}
 	}
 	switch {
-	case n.Problem != "" || n.Hold() != "":
+	case n.Problem != "" || c.Trouble != "":
 	case connected == 0 && n.Role == federation.RoleStandby:
 		c.Traffic, c.Detail = c.Detail, "ready to take over"
 	default:

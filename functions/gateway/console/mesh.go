@@ -3,10 +3,12 @@ package console
 import (
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -16,6 +18,7 @@ import (
 // mesh is everything that the pages of the mesh show: the links, the deliveries and the open alerts of every site.
 type mesh struct {
 	federation.Topology
+	Problems   []problems.Problem // of all sites
 	Own        federation.Site
 	Links      []meshmap.Link // worst first
 	Deliveries map[federation.SiteID]federation.Delivery
@@ -54,8 +57,15 @@ func (k *Console) readMesh(r *http.Request) (mesh, error) {
 		}
 	})
 	all.Go(func() { m.Open = k.openAlerts(r) })
+	all.Go(func() { m.Problems = k.problems(r.Context()) })
 	all.Wait()
+	m.Summary = problems.Summary(m.Topology, m.Problems)
 	return m, err
+}
+
+// problems returns the problems of all sites, as far as the client may see them.
+func (k *Console) problems(ctx context.Context) []problems.Problem {
+	return problems.ForCaller(ctx, problems.Read(ctx, k.Bus, problems.Query{}))
 }
 
 // topology returns the topology with its findings, which a function of an older version does not send.
@@ -151,19 +161,32 @@ func (m mesh) heard(l meshmap.Link) string {
 	return "last heartbeat " + shortTime(*at, m.now)
 }
 
-// trouble is a finding on a page.
+// trouble is a finding or a problem on a page.
 type trouble struct{ Class, Title, Text, NextStep string }
 
-// troubles returns the worst findings, and the number of the others.
+// troubles returns the worst findings and problems, and the number of the others.
 func (m mesh) troubles(limit int) (worst []trouble, left int) {
-	for _, f := range m.Findings[:min(len(m.Findings), limit)] {
-		t := trouble{stateClasses[f.Status], f.Title, f.Detail, f.NextStep}
-		if !f.Since.IsZero() {
-			t.Text = "Since " + shortTime(f.Since, m.now) + ". " + t.Text
+	since := func(at time.Time) string {
+		if at.IsZero() {
+			return ""
 		}
-		worst = append(worst, t)
+		return "Since " + shortTime(at, m.now) + ". "
 	}
-	return worst, len(m.Findings) - len(worst)
+	for _, f := range m.Findings {
+		worst = append(worst, trouble{stateClasses[f.Status], f.Title, since(f.Since) + f.Detail, f.NextStep})
+	}
+	for i, p := range m.Problems {
+		t := trouble{stateClasses[federation.LinkDegraded], p.Title, since(p.Since) + problems.Cause(p), p.NextStep}
+		if problems.IsUrgent(p.Kind) {
+			t.Class = stateClasses[federation.Down]
+		}
+		if i == 0 && problems.GoesFirst(p, m.Topology) {
+			worst = slices.Insert(worst, 0, t)
+		} else {
+			worst = append(worst, t)
+		}
+	}
+	return worst[:min(len(worst), limit)], max(len(worst)-limit, 0)
 }
 
 // sumOpen returns the open alerts of all sites.

@@ -29,6 +29,7 @@ type reportPage struct {
 	federation.ShiftReport
 	Names              map[federation.SiteID]string
 	FromValue, ToValue string
+	Trouble            []trouble
 	Shifts             []choice
 	ToOwner, ToClose   string
 	OpenTotal, Closed  int
@@ -54,6 +55,8 @@ func (k *Console) showReport(w http.ResponseWriter, r *http.Request) {
 		ToValue: p.To.Format(reportLayouts[0]), ToOwner: medianText(report.ToOwner), ToClose: medianText(report.ToClose),
 		Closed: sumCounts(report.Closed), OpenTotal: sumCounts(report.Open),
 	}
+	present := mesh{Problems: k.problems(r.Context()), now: k.Now()}
+	page.Trouble, _ = present.troubles(len(present.Problems))
 	now := endOfMinute(k.Now())
 	for _, hours := range shiftHours {
 		q := url.Values{

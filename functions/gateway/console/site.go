@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/discovery"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -20,6 +21,7 @@ type sitePage struct {
 	Status    string
 	Class     string // style of the status
 	Heard     string
+	Trouble   []trouble
 	Open      *federation.OpenAlerts
 	Oldest    string // age of the oldest open critical alert
 	Origin    string // filter of the queue
@@ -71,6 +73,7 @@ func (k *Console) showSite(w http.ResponseWriter, r *http.Request) {
 
 func newSitePage(m mesh, s federation.Site) sitePage {
 	p := sitePage{Site: s, Origin: ask.OriginLocal, Waited: discovery.Timeout, Status: "This site"}
+	p.Trouble, _ = mesh{Problems: problems.At(s.ID, m.Problems), now: m.now}.troubles(len(m.Problems))
 	if m.Open != nil {
 		open := m.Open.Of(s.ID)
 		p.Open = &open

@@ -74,7 +74,7 @@ func (k *Console) guide() guidePage {
 			part("two sites", "map", "live", newMapPage(guideMesh(2), linkFilter{})),
 			part("one site", "map", "live", newMapPage(guideMesh(1), linkFilter{})),
 			part("with a filter", "map", "live", newMapPage(guideMesh(14), linkFilter{})),
-			part("outage, at the top of every page", "map", "away", view{Data: newAwayNotice(guideMesh(8).Topology)}),
+			part("outage, at the top of every page", "map", "away", view{Data: newAwayNotice(guideMesh(8).Topology, nil)}),
 			part("no matching links", "map", "live", newMapPage(guideMesh(2), linkFilter{Site: "none"})),
 		}},
 		k.guideMaps(),

@@ -147,16 +147,23 @@ func (m *mesh) consequence(f federation.MeshFinding, p *peer) (text string) {
 // summary returns the state of the mesh in one line.
 func (m *mesh) summary() string {
 	switch n := len(m.found); {
-	case n == 1:
-		return m.found[0].Title
-	case n == 2:
-		return m.found[0].Title + ", and 1 more problem"
-	case n > 2:
-		return fmt.Sprintf("%s, and %d more problems", m.found[0].Title, n-1)
+	case n > 0:
+		return WithMore(m.found[0].Title, n-1)
 	case len(m.peers) == 0:
 		return "No other site is known yet"
 	case len(m.peers) == 1:
 		return "Both sites are connected"
 	}
 	return fmt.Sprintf("All %d sites are connected", len(m.peers)+1)
+}
+
+// WithMore returns the title of the worst problem, followed by the number of the others.
+func WithMore(title string, more int) string {
+	switch more {
+	case 0:
+		return title
+	case 1:
+		return title + ", and 1 more problem"
+	}
+	return fmt.Sprintf("%s, and %d more problems", title, more)
 }

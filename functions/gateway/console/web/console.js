@@ -53,10 +53,10 @@ async function update(id, path) {
     if (html !== received[id]) part.innerHTML = received[id] = html;
   } catch { /* the banner reports that this site does not respond */ }
 }
-const showAway = () => update('away', '/?part=away'); // names the cause of an outage
+const showAway = () => update('away', '/?part=away'); // names the worst outage or problem
 const showOffers = () => update('offered', '/cases?part=offered');
 showAway();
-setInterval(showAway, 30_000);
+setInterval(showAway, 15_000);
 setInterval(showOffers, 30_000);
 document.addEventListener('mesh', (e) => {
   if (e.detail.kind === 'link-transition') setTimeout(showAway, 100);

@@ -243,6 +243,7 @@ func (k *knownPeer) apply(g federation.Gossip, own federation.SiteID, at time.Ti
 		Sharing: sqldb.Document[*federation.SharingState]{V: g.Sharing},
 		Roster:  sqldb.Document[*federation.RosterState]{V: g.Roster},
 	}
+	row.Problems.V = g.Problems
 	var cause federation.Cause
 	if g.Leaving {
 		row.Status, row.Reason, cause = federation.Offline, federation.Leaving, federation.PeerLeaving

@@ -42,6 +42,8 @@ type SiteRow struct {
 	Roster  sqldb.Document[*federation.RosterState]  `bun:"roster"`
 	Hub     federation.SiteID                        `bun:"hub"`
 
+	Problems sqldb.Document[[]federation.ProblemKind] `bun:"problems"`
+
 	// Only sitesInOrder reads these, from the roster.
 	IsStandby bool `bun:"is_standby,scanonly"`
 	IsRevoked bool `bun:"is_revoked,scanonly"`
@@ -62,6 +64,7 @@ func (r SiteRow) site(own federation.SiteID) federation.Site {
 		LastHeartbeatAt: r.LastHeartbeatAt.Pointer(), FirstSeenAt: r.FirstSeenAt.Time,
 		HeartbeatSentAt: r.HeartbeatSentAt.Time, SharedAt: r.SharedAt.Time, Heartbeats: r.Heartbeats, Policy: r.Policy.V,
 		Sharing: r.Sharing.V, Roster: r.Roster.V, Standby: r.IsStandby, Revoked: r.IsRevoked, Hub: r.Hub,
+		Problems: r.Problems.V,
 	}
 	if len(r.PassesFor) > 0 {
 		s.PassesFor = r.PassesFor

@@ -248,11 +248,12 @@ func (s Tables) NotificationTargets(ctx context.Context, names []string) ([]fede
 				all[i] = rows[0].State.V.NotificationTarget
 			}
 			all[i].Name = name
-			n, err := tx.NewSelect().Model((*notificationRow)(nil)).Where("target = ?", name).Where("done_at IS NULL").Count(ctx)
-			if err != nil {
+			var oldest sqldb.Timestamp
+			if err := tx.NewSelect().Model((*notificationRow)(nil)).ColumnExpr("count(*), min(at)").Where("target = ?", name).
+				Where("done_at IS NULL").Scan(ctx, &all[i].Pending, &oldest); err != nil {
 				return err
 			}
-			all[i].Pending = int(n)
+			all[i].OldestPendingAt = oldest.Pointer()
 		}
 		return nil
 	})

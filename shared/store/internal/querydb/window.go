@@ -124,3 +124,14 @@ func (p *plan) total(n int, stop federation.Cursor) federation.QueryTotal {
 	}
 	return t
 }
+
+// EachWindow calls read with queries of the matching alerts a, newest first. isComplete is false if time has run out.
+func EachWindow(ctx context.Context, db *sqldb.DB, tx bun.IDB, of Selection,
+	read func(*bun.SelectQuery) (more bool, err error)) (isComplete bool, err error) {
+	p, err := New(db).plan(ctx, tx, of)
+	if err != nil {
+		return false, err
+	}
+	stop, err := p.eachWindow(ctx, window{}, func(w window) (bool, error) { return read(p.alerts(w)) })
+	return stop.IsZero(), err
+}

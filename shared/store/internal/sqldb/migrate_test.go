@@ -52,7 +52,7 @@ var migrationNames = []string{
 	"0050_held_notifications", "0051_log_rules", "0052_roster", "0053_findings", "0054_recovery",
 	"0055_needs_work", "0056_word_blocks", "0057_finding_changes", "0058_people",
 	"0059_watch_only",
-	"0060_suspended_access", "0061_audiences",
+	"0060_suspended_access", "0061_audiences", "0062_problems",
 }
 
 func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {

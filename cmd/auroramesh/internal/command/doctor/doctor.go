@@ -31,7 +31,8 @@ type Command struct {
 // Help returns the details for --help.
 func (Command) Help() string {
 	return `Run it on a machine of the site, as a user who may read its directory, or with --demo. It
-changes nothing. The exit code is 0 if all checks succeed. Checks: ` + strings.Join(doctor.Names(), ", ") + "."
+changes nothing. It begins with the problems that the running site reports. The exit code
+is 0 if there are none and all checks succeed. Checks: ` + strings.Join(doctor.Names(), ", ") + "."
 }
 
 // Run examines the site. It returns an error if a check fails.
@@ -65,8 +66,11 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	} else if err := printReport(env, report); err != nil {
 		return err
 	}
-	if failed == 0 {
+	if report.Healthy {
 		return nil
+	}
+	if failed == 0 {
+		return fault.New(fault.Unavailable, "the site has a problem: %s", output.Plain(report.Problems[0].Title))
 	}
 	var advice string
 	if _, err := demofile.Read(); err == nil && !c.Demo {
@@ -100,6 +104,7 @@ func (c Command) environ() (map[string]string, error) {
 }
 
 func printReport(env *program.Env, report doctor.Report) error {
+	output.WriteProblems(output.Remarks(env.Out), report.Problems)
 	t := output.NewTable(env.Out, "CHECK", "STATUS", "PROBLEM AND SOLUTION")
 	for _, r := range report.Checks {
 		var lines []string

@@ -116,6 +116,9 @@ func writeReport(w io.Writer, r federation.ShiftReport) error {
 	b.Field("Until closed", median(r.ToClose))
 	b.Field("Closed", counts(r.Closed))
 	b.Field("Cases", caseFigures(r))
+	for _, p := range r.Problems {
+		b.Field("Present problem", p.Title+". "+p.Detail)
+	}
 	if err := b.Print(w); err != nil {
 		return err
 	}

@@ -10,7 +10,9 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -46,9 +48,13 @@ func (c *Command) Run(ctx context.Context, env *program.Env, client *apiclient.C
 	if c.JSON {
 		return output.WriteJSON(env.Out, topology)
 	}
+	list, err := client.Problems(ctx)
+	if err != nil && !fault.Is(err, fault.NotFound) { // an older site has no such list
+		list.Items = append(list.Items, problems.OfFailedCheck("problems", err))
+	}
 	fmt.Fprintf(env.Out, "The mesh as %s sees it at %s\n\n", output.Plain(string(topology.SiteID)),
 		output.Stamp(&topology.GeneratedAt))
-	writeOverview(output.Remarks(env.Out), topology)
+	writeOverview(output.Remarks(env.Out), topology, list.Items...)
 	if err := output.WriteSites(env.Out, topology.Sites); err != nil {
 		return err
 	}

@@ -12,21 +12,18 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// writeOverview prints the summary, the findings, and each site below its hub.
-func writeOverview(w io.Writer, t federation.Topology) {
+// writeOverview prints the summary, the findings, the problems, and each site below its hub.
+func writeOverview(w io.Writer, t federation.Topology, problems ...federation.SiteProblem) {
 	t = findings.Explain(t)
 	fmt.Fprintln(w, output.Plain(t.Summary))
 	for _, f := range t.Findings {
 		if f.Title != t.Summary {
 			fmt.Fprintf(w, "\n%s\n", output.Plain(f.Title))
 		}
-		fmt.Fprintf(w, "  %s\n", output.Plain(f.Detail))
-		if !f.Since.IsZero() {
-			fmt.Fprintf(w, "  Since: %s\n", output.Stamp(&f.Since))
-		}
-		fmt.Fprintf(w, "  Next step: %s\n", output.Plain(f.NextStep))
+		output.WriteCause(w, f.Detail, f.Since, f.NextStep)
 	}
 	fmt.Fprintln(w)
+	output.WriteProblems(w, problems)
 	for _, hub := range meshtree.New(t).Hubs {
 		if hub.Parent == nil {
 			writeNode(w, hub, "")

@@ -1,0 +1,34 @@
+package doctor
+
+import (
+	"context"
+	"strings"
+
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/function"
+)
+
+// siteProblems returns the problems that the running site reports.
+func (p *probe) siteProblems(ctx context.Context) []problems.Problem {
+	if !p.passed["nats"] || !p.passed["permissions"] {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	list, err := function.Ask(ctx, p.bus, p.bus.Site().ID, problems.List, problems.Query{IsFresh: true})
+	if err != nil && !fault.Is(err, fault.Unavailable) { // a stopped or older site has no list, and the checks suffice
+		return []problems.Problem{problems.OfFailedCheck("problems", err)}
+	}
+	return problems.At(p.bus.Site().ID, list.Items)
+}
+
+// asFindings returns problems as the findings of a check, which scripts read and which also work at a stopped site.
+func asFindings(all []problems.Problem) (findings []Finding) {
+	lower := func(s string) string { return strings.ToLower(s[:min(len(s), 1)]) + s[min(len(s), 1):] }
+	for _, p := range all {
+		cause := strings.TrimSuffix(problems.Cause(p), ".")
+		findings = append(findings, Finding{lower(p.Title) + ": " + lower(cause), p.NextStep})
+	}
+	return findings
+}

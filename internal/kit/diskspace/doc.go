@@ -1,0 +1,2 @@
+// Package diskspace reads how much room a file system has.
+package diskspace

@@ -1,0 +1,101 @@
+// Package problems decides what makes a site blind or mute, and words it. Package findings does the same for links.
+//
+// The function topologyquery collects the problems of a site in one list. The console, the commands, /health, the
+// metric, the notifications and the heartbeats all report the result of [Read].
+package problems
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
+)
+
+// Problem is a problem of a site.
+type Problem = federation.SiteProblem
+
+// List returns the problems of a site and of its peers.
+var List = function.Endpoint[Query, federation.SiteProblems]{
+	Function: ask.Topology.Function, Name: "problems", Doc: "list what makes this site or a peer blind or mute",
+}
+
+// Query says how old the list may be. By default, it is a few seconds old, and slow checks do not delay it.
+type Query struct {
+	// IsRoutine accepts an empty list for longer, so that an idle site does little work.
+	IsRoutine bool `json:"routine,omitempty"`
+	// IsFresh runs all checks, and waits for them.
+	IsFresh bool `json:"fresh,omitempty"`
+}
+
+// KnownTo returns the endpoint for the problems that only one function can see, such as those with its files.
+func KnownTo(name string) function.Endpoint[ask.None, []Problem] {
+	return function.Endpoint[ask.None, []Problem]{
+		Function: name, Name: "problems", Doc: "list the problems that only this function can see",
+	}
+}
+
+// readTimeout is longer than the checks can take.
+const readTimeout = 4 * time.Second
+
+// Read requests the list. If it gets no answer, it returns that as a problem.
+func Read(ctx context.Context, bus *function.Bus, q Query) []Problem {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	list, err := function.Ask(ctx, bus, bus.Site().ID, List, q)
+	if err != nil {
+		p := OfFailedCheck("problems", err)
+		p.Site = bus.Site().ID
+		return []Problem{p}
+	}
+	return list.Items
+}
+
+// At returns the problems of one site.
+func At(site federation.SiteID, all []Problem) []Problem {
+	return slices.DeleteFunc(slices.Clone(all), func(p Problem) bool { return p.Site != site })
+}
+
+// Has reports whether a problem has the kind.
+func Has(all []Problem, kind federation.ProblemKind) bool {
+	return slices.ContainsFunc(all, func(p Problem) bool { return p.Kind == kind })
+}
+
+// WithoutQuotes returns the problems for a reader who may not see the content of alerts.
+func WithoutQuotes(all []Problem) []Problem {
+	all = slices.Clone(all)
+	for i := range all {
+		all[i].Quote = ""
+	}
+	return all
+}
+
+// ForCaller returns those parts of the problems that the principal of a request may see. Everybody who works with
+// alerts must know that some may be missing, so the titles always stay.
+func ForCaller(ctx context.Context, all []Problem) []Problem {
+	p, _ := access.PrincipalOf(ctx)
+	if p.May(access.SitesRead) && p.May(access.AlertsRead) {
+		return all
+	}
+	all = WithoutQuotes(all)
+	if !p.May(access.SitesRead) {
+		for i := range all {
+			all[i].Subject, all[i].Detail, all[i].NextStep = "", "", "Ask an administrator."
+		}
+	}
+	return all
+}
+
+// Cause returns the detail of a problem with its quote.
+func Cause(p Problem) string {
+	switch {
+	case p.Quote == "":
+		return p.Detail
+	case p.Kind == Storm:
+		return p.Detail + " Rule: " + p.Quote
+	}
+	return p.Detail + " Error: " + p.Quote
+}

@@ -1,0 +1,197 @@
+package problems
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/certificate"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/meshmap"
+)
+
+const (
+	// StormPeriod is the time within which a rule must raise more than stormAlerts alerts to be a storm.
+	StormPeriod, stormAlerts = 10 * time.Minute, 500
+	// maxDelay is the time for which a notification may wait after it is due.
+	maxDelay = 5 * time.Minute
+	// maxOutboxAge is the time for which a message may wait until it is published.
+	maxOutboxAge = time.Minute
+	// A disk is nearly full if less than minFreePercent and less than minFreeBytes are free.
+	minFreePercent, minFreeBytes = 5, 5e9
+)
+
+func sentence(text string) string {
+	if text == "" {
+		return ""
+	}
+	return strings.ToUpper(text[:1]) + strings.TrimSuffix(text[1:], ".") + "."
+}
+
+// OfFailedCheck returns the problem that the state of something is unknown.
+func OfFailedCheck(what string, err error) Problem {
+	return Problem{
+		Kind: Unchecked, Subject: what, Title: "This site cannot check its " + what,
+		Detail: sentence(fault.Of(err).Message), NextStep: "Run auroramesh doctor, which names the part that does not work.",
+	}
+}
+
+// OfDatabase returns the problem of a database that is not ready.
+func OfDatabase(err error) Problem {
+	return Problem{
+		Kind: Database, Title: "This site " + Phrase(Database), Detail: sentence(fault.Of(err).Message),
+		NextStep: "Check that the database runs and has free disk space, and that DATABASE_URL names its primary server.",
+	}
+}
+
+// OfHolds returns a problem for each hold.
+func OfHolds(holds []federation.Hold) (all []Problem) {
+	for _, h := range holds {
+		p := Problem{
+			Kind: Hold, Subject: string(h.Reason), Title: "This site " + Phrase(Hold), Detail: sentence(h.Reason.Cause()),
+			NextStep: h.Reason.Solution(), Since: h.Since,
+		}
+		if h.Reason == federation.HoldRestored {
+			p.Kind, p.Title = Suspended, "This site suspends people and API keys"
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+// OfOutbox returns a problem if the oldest message in the outbox, if any, has waited too long.
+func OfOutbox(oldest *time.Time, now time.Time) []Problem {
+	if oldest == nil || now.Sub(*oldest) <= maxOutboxAge {
+		return nil
+	}
+	return []Problem{{
+		Kind: Stalled, Title: "This site " + Phrase(Stalled), Since: *oldest,
+		Detail:   "Messages wait in its outbox, so peers and targets miss new alerts.",
+		NextStep: "Run auroramesh doctor: either alertrelay does not run, or NATS rejects messages.",
+	}}
+}
+
+// OfSource returns a problem if a source delivers no records. Single rejected or lost records are none.
+func OfSource(s federation.SourceStatus) []Problem {
+	p := Problem{
+		Kind: Source, Subject: s.Name, Title: "The source " + s.Name + " is " + string(s.State),
+		Detail: sentence(s.Problem), NextStep: strings.ReplaceAll(s.Solution, "`", ""),
+	}
+	switch {
+	case s.Kind == federation.SourceSettings:
+		p.Kind, p.Subject, p.Title = SourcesFile, "", "The file SOURCES_FILE is not valid"
+		p.Detail, p.Quote = "It is not in force.", s.Problem
+	case s.State == federation.SourceFailing:
+		p.Detail, p.Quote = "Its records do not arrive.", s.Problem
+	case s.State != federation.SourceSilent && s.State != federation.SourceStopped:
+		return nil
+	}
+	return []Problem{p}
+}
+
+// OfFunction returns a problem if an own function does not do its work.
+func OfFunction(f federation.FunctionStatus) []Problem {
+	p := Problem{
+		Kind: OwnFunction, Subject: f.Name, Title: "The own function " + f.Name,
+		Detail: fmt.Sprintf("Waiting events: %d.", f.Waiting),
+	}
+	switch f.State {
+	case federation.FunctionOK:
+		return nil
+	case federation.FunctionNoReplica:
+		p.Title += " has no replica"
+		p.NextStep = "Start it: auroramesh functions run " + f.Name + " -- COMMAND. If it is not needed any more, " +
+			"remove it: auroramesh functions remove " + f.Name + "."
+	case federation.FunctionFailing:
+		p.Title, p.Quote = p.Title+" has failed in its last call", f.LastError
+		p.NextStep = "Check its log, and test it: auroramesh functions try " + f.Name + " ALERT-ID -- COMMAND. Then " +
+			"retry its failed events, which auroramesh deadletters lists."
+	case federation.FunctionBehind:
+		p.Title += " is behind"
+		p.NextStep = "Start more replicas, or raise its limits for parallel calls and the rate."
+	default:
+		p.Title, p.Quote = p.Title+" has the state "+string(f.State), f.Problem
+		p.NextStep = "Check the list of auroramesh functions."
+	}
+	return []Problem{p}
+}
+
+// OfTarget returns a problem if a target fails or is behind. groupFor is the time for which it collects notifications.
+func OfTarget(t federation.NotificationTarget, groupFor time.Duration, now time.Time) []Problem {
+	p := Problem{
+		Subject: t.Name, Title: "Notifications for " + t.Name, Detail: "The target does not accept them.",
+		NextStep: "Check the target with auroramesh notify test " + t.Name + ". The site keeps trying.",
+	}
+	switch oldest := t.OldestPendingAt; {
+	case t.FailingSince != nil:
+		p.Kind, p.Title, p.Since, p.Quote = Target, p.Title+" fail", *t.FailingSince, t.Error
+	case oldest != nil && now.Sub(*oldest) > groupFor+maxDelay:
+		p.Kind, p.Title = TargetBehind, p.Title+" are late"
+		p.Detail = "The oldest has waited for " + meshmap.Duration(now.Sub(*oldest)) + "."
+		p.NextStep = "Check that the target answers quickly, or select fewer alerts for it."
+	default:
+		return nil
+	}
+	if t.Pending > 0 {
+		p.Detail += fmt.Sprintf(" Pending notifications: %d.", t.Pending)
+	}
+	return []Problem{p}
+}
+
+// OfTargetsFile returns the problem of an invalid file of targets. It omits the error, which can contain a secret URL.
+func OfTargetsFile(effect string) Problem {
+	return Problem{
+		Kind: TargetsFile, Title: "The file NOTIFY_FILE is not valid", Detail: effect,
+		NextStep: "Run auroramesh notify check for the details, and correct the file.",
+	}
+}
+
+// OfDeadLetters returns a problem if the site has dead letters.
+func OfDeadLetters(n uint64) []Problem {
+	if n == 0 {
+		return nil
+	}
+	return []Problem{{
+		Kind: DeadLetters, Title: "This site " + Phrase(DeadLetters),
+		Detail:   fmt.Sprintf("Messages that a function could not process: %d.", n),
+		NextStep: "Run auroramesh deadletters for the reasons, then retry or delete the dead letters.",
+	}}
+}
+
+// OfDisk returns a problem if the disk with a directory is nearly full. free and size are in bytes.
+func OfDisk(dir string, free, size uint64) []Problem {
+	if free >= minFreeBytes || free*100 >= size*minFreePercent {
+		return nil
+	}
+	return []Problem{{
+		Kind: Disk, Subject: dir, Title: "This site " + Phrase(Disk),
+		Detail:   fmt.Sprintf("The disk with %s has %d of %d MB free.", dir, free/1e6, size/1e6),
+		NextStep: "Free space or enlarge the disk. When it is full, the site cannot store or send alerts.",
+	}}
+}
+
+// OfCertificates returns a problem for each file with a warning.
+func OfCertificates(files certificate.Files, now time.Time) (all []Problem) {
+	for _, path := range files {
+		for _, warning := range (certificate.Files{path}).Warnings(now) {
+			all = append(all, Problem{
+				Kind: Certificate, Subject: path, Title: "This site " + Phrase(Certificate), Detail: warning + ".",
+				NextStep: "Renew it. If the mesh has issued it, the log of the function renewal says why that fails.",
+			})
+		}
+	}
+	return all
+}
+
+// OfStorm returns a problem if the rule with the most new alerts within [StormPeriod] has too many.
+func OfStorm(sensor, title string, alerts int) []Problem {
+	if alerts <= stormAlerts {
+		return nil
+	}
+	return []Problem{{
+		Kind: Storm, Title: "This site " + Phrase(Storm), Quote: title + " (" + sensor + ")",
+		Detail:   fmt.Sprintf("One rule has raised at least %d new alerts in ten minutes, which can hide others.", alerts),
+		NextStep: "Check whether an attack spreads. If not, close the alerts of the rule, or mute it.",
+	}}
+}
