@@ -1,5 +1,6 @@
 // Package notify sends notifications to chats, ticket systems and mailboxes: about new alerts, alerts without an owner,
-// sightings of indicators, hand-overs of cases, assignments, silent sources and links.
+// sightings of indicators, hand-overs of cases, assignments, silent sources, problems and links. An Alertmanager gets
+// the present state instead: see pages.go.
 //
 // The function reads the events of the site. It stores a notification for each target in the database before it
 // acknowledges an event. Another trigger then sends the stored notifications until the target has accepted them. So a
@@ -70,6 +71,7 @@ func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registe
 		return err
 	}})
 	n.senders = &senders{busy: map[string]bool{}, log: log}
+	n.problems, n.pagers = new(problemWatch), &pagers{byName: map[string]*pager{}}
 	n.links, n.startedAt = new(linkWatch), time.Now()
 	f.Triggers = append(f.Triggers,
 		function.Background(n.senders.run, function.Named("senders")),
@@ -92,8 +94,10 @@ type notify struct {
 	recovery  recovery.Site
 	clock     clock.Clock
 	startedAt time.Time
-	links     *linkWatch // nil without a file
-	senders   *senders   // nil without a file
+	links     *linkWatch    // nil without a file
+	problems  *problemWatch // nil without a file
+	pagers    *pagers       // nil without a file
+	senders   *senders      // nil without a file
 }
 
 // source returns the consumer of the events and creates it if it is missing. The first one starts with new events, and
@@ -190,6 +194,12 @@ func (n notify) collect(ctx context.Context, events []event) error {
 		wanted, err := n.wanted(ctx, t.Alerts, candidates)
 		if err != nil {
 			return err
+		}
+		if t.Kind == target.Alertmanager {
+			if len(wanted) > 0 {
+				n.pagers.of(t).hurry(time.Duration(t.GroupFor))
+			}
+			continue
 		}
 		for _, e := range events {
 			if e.Sighting == nil || !t.Sightings {

@@ -39,6 +39,9 @@ func (n notify) send(context.Context) error {
 func (n notify) sendTo(ctx context.Context, file *target.File, t *target.Target) error {
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout()+storeTimeout)
 	defer cancel()
+	if t.Kind == target.Alertmanager {
+		return n.page(ctx, file, t)
+	}
 	id, err := uuid.NewV7()
 	if err != nil {
 		return fmt.Errorf("creating the ID of a message: %w", err)

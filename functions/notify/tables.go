@@ -13,13 +13,14 @@ type tables struct {
 	store.MeshTables
 	store.NotifyTables
 	store.QueryTables
+	store.RuleTables
 
 	sightings sighting.Labeler
 }
 
 func tablesOf(st *store.Store) tables {
 	return tables{
-		st.FunctionTables, st.ListTables, st.LogTables, st.MeshTables, st.NotifyTables, st.QueryTables,
+		st.FunctionTables, st.ListTables, st.LogTables, st.MeshTables, st.NotifyTables, st.QueryTables, st.RuleTables,
 		sighting.NewLabeler(st),
 	}
 }

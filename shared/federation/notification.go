@@ -29,6 +29,7 @@ const (
 	NotifySighting   NotificationKind = "sighting"      // alerts match an indicator
 	NotifyOffer      NotificationKind = "offer"         // a case was offered, or the offer was answered or withdrawn
 	NotifyAssignment NotificationKind = "assignment"    // an alert, a case or a task was assigned to a person
+	NotifyProblem    NotificationKind = "problem"       // a problem of the site began or ended
 )
 
 // NotificationMessage is a message with all notifications that a target gets together.

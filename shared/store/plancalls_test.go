@@ -416,6 +416,7 @@ func callsWithoutOrigin(own, received federation.Alert) map[string][]func(contex
 }
 
 func init() {
+	small = append(small, "ChangeTarget", "ReportProblem", "ReportedProblems")
 	for _, text := range []string{"status:new -origin:peers received:>10m", "severity:high status:new owner:none"} {
 		moreCalls["CountRules"] = append(moreCalls["CountRules"], func(ctx context.Context, s *store.Store) error {
 			defer smallWindows(s)()

@@ -73,9 +73,9 @@
 // [AudienceTables] is [audiencedb.Tables], for the work without the origin of an alert: AsReader, AudienceStatement,
 // CompareGates, EachSigned, LimitSigned, Presence, SignedMessages, StateAudiences.
 //
-// [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, DeleteNotifications,
-// FinishAttempt, FinishMessage, LastRecordOf, LastRecordUpTo, NextNotifications, NotificationTargets, ReportedLinks,
-// SetReportedLink.
+// [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, ChangeTarget,
+// DeleteNotifications, FinishAttempt, FinishMessage, LastRecordOf, LastRecordUpTo, NextNotifications,
+// NotificationTargets, ReportProblem, ReportedLinks, ReportedProblems, SetReportedLink.
 //
 // [SourceTables] is [sourcedb.Tables], for sources of records and their rejected records: ClaimSource,
 // DeleteRejectedRecords, RejectedRecords, ReportSource, Sources.

@@ -42,6 +42,8 @@ const (
 	Slack Kind = "slack"
 	Teams Kind = "teams"
 	Mail  Kind = "mail"
+	// Alertmanager gets the present state again and again, and not a message per event.
+	Alertmanager Kind = "alertmanager"
 )
 
 // Target describes where messages are sent, and which.
@@ -53,6 +55,9 @@ type Target struct {
 	// Slack and Teams are secrets.
 	URL     string `yaml:"url"`
 	URLFile string `yaml:"url_file"`
+	// URLs replaces URL for a cluster of Alertmanagers. RepeatEvery is the time after which they get the state again.
+	URLs        []string `yaml:"urls"`
+	RepeatEvery Age      `yaml:"repeat_every"`
 	// SecretFile contains the key for the signature of webhooks.
 	SecretFile string `yaml:"secret_file"`
 	// AuthorizationFile contains the value of the header Authorization, such as "Bearer TOKEN".
@@ -91,6 +96,8 @@ type Target struct {
 	Offers Flag `yaml:"offers"`
 	// Assignments notifies when a task of a case is assigned to a person.
 	Assignments Flag `yaml:"assignments"`
+	// Problems notifies when a problem of this site begins and ends.
+	Problems Flag `yaml:"problems"`
 }
 
 // AlertRule selects new alerts. An empty field matches all alerts.
@@ -245,14 +252,22 @@ func (t *Target) checkAddress(add func(field, value, allowed string), dir string
 		} else if _, err := signingKey(t.SecretFile); err != nil {
 			add("secret_file", t.SecretFile, err.Error())
 		}
+	case Alertmanager:
+		t.checkAlertmanager(add)
+		foreign["secret_file"] = t.SecretFile
 	case Mail:
 		t.checkMail(add)
 		foreign = map[string]string{
 			"url": t.URL, "url_file": t.URLFile, "secret_file": t.SecretFile, "authorization_file": t.AuthorizationFile,
 		}
 	default:
-		add("kind", string(t.Kind), "json, slack, teams or mail")
+		add("kind", string(t.Kind), "json, slack, teams, mail or alertmanager")
 		return
+	}
+	if t.Kind != Alertmanager {
+		if foreign["urls"] = strings.Join(t.URLs, ", "); t.RepeatEvery != 0 {
+			foreign["repeat_every"] = time.Duration(t.RepeatEvery).String()
+		}
 	}
 	for _, field := range slices.Sorted(maps.Keys(foreign)) {
 		if foreign[field] != "" {
@@ -282,9 +297,9 @@ func (t *Target) checkRules(add func(field, value, allowed string)) {
 		add("group_for", time.Duration(t.GroupFor).String(), "a duration of at most 1h")
 	}
 	if t.Alerts == nil && t.Unowned == nil && len(t.SilentSources) == 0 && len(t.Links) == 0 &&
-		!t.Sightings && !t.Offers && !t.Assignments {
+		!t.Sightings && !t.Offers && !t.Assignments && !t.Problems {
 		add("alerts", "",
-			"at least one of alerts, unowned, sightings, offers, assignments, silent_sources and links is required")
+			"at least one of alerts, unowned, sightings, offers, assignments, problems, silent_sources and links is required")
 	}
 	severity := func(field string, s *federation.Severity, byDefault federation.Severity) {
 		if *s = cmp.Or(federation.ParseSeverity(string(*s)), byDefault); !s.Valid() {

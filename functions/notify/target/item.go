@@ -30,6 +30,9 @@ type Item struct {
 	Source   string                       `json:"source,omitempty"`
 	// Case is set for offers, and for assignments of cases and tasks.
 	Case *Case `json:"case,omitempty"`
+	// Problem is set for problems, and Ended if the problem is over.
+	Problem *federation.SiteProblem `json:"problem,omitempty"`
+	Ended   bool                    `json:"ended,omitempty"`
 	// Recovered is set if the target may have got this notification before the database of the site went back.
 	Recovered bool `json:"recovered,omitempty"`
 }
@@ -58,11 +61,8 @@ const maxValues = 10
 
 // Matches reports whether the rule selects an alert. No rule selects a muted one.
 func (r AlertRule) Matches(a federation.Alert) bool {
-	terms := slices.DeleteFunc(query.Query{
-		query.AtLeast(r.MinSeverity), {Field: query.Source, Values: r.Sources}, {Field: query.Origin, Values: r.Origins},
-	}, func(t query.Term) bool { return len(t.Values) == 0 })
 	a.Source = a.Sensor() // sources names only sensors, and origins names this site only as "local"
-	return !a.IsMuted() && terms.MatchesEvent("", a)
+	return !a.IsMuted() && query.OfSensors(r.MinSeverity, r.Sources, r.Origins).MatchesEvent("", a)
 }
 
 // WantsLink reports whether the target is notified of a new status of a link.

@@ -84,7 +84,7 @@ var kindTitles = map[federation.NotificationKind]string{
 	federation.NotifyAlert: "New alerts", federation.NotifyUnowned: "Alerts without an owner",
 	federation.NotifySilence: "Silent sources", federation.NotifyLink: "Links",
 	federation.NotifySighting: "Indicators seen", federation.NotifyOffer: "Hand-overs",
-	federation.NotifyAssignment: "Assignments",
+	federation.NotifyAssignment: "Assignments", federation.NotifyProblem: "Problems",
 }
 
 // summarise counts notifications by kind and label.
@@ -92,7 +92,7 @@ func summarise(groups []federation.NotificationGroup) string {
 	var kinds []string
 	for _, kind := range []federation.NotificationKind{
 		federation.NotifyAlert, federation.NotifyUnowned, federation.NotifySighting, federation.NotifyOffer,
-		federation.NotifyAssignment, federation.NotifyLink, federation.NotifySilence,
+		federation.NotifyAssignment, federation.NotifyLink, federation.NotifySilence, federation.NotifyProblem,
 	} {
 		var counts []string
 		for _, g := range groups {

@@ -47,8 +47,11 @@ func (t *Target) Timeout() time.Duration {
 // webhookTimeout limits an attempt for all kinds except mail. Tests change it.
 var webhookTimeout = 10 * time.Second
 
-// Send sends a message. The error never contains the URL or another secret.
+// Send sends a message, which an Alertmanager gets as a test. The error never contains the URL or another secret.
 func (t *Target) Send(ctx context.Context, m Message, now time.Time) error {
+	if t.Kind == Alertmanager {
+		return t.SendPages(ctx, m.Site, []Page{testPage(m)}, now)
+	}
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout())
 	defer cancel()
 	if t.Kind == Mail {

@@ -24,17 +24,30 @@ import (
 var client = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 
 func (t *Target) post(ctx context.Context, m Message, now time.Time) error {
-	address := t.URL
-	if t.URLFile != "" {
-		var err error
-		if address, err = readSecret(t.URLFile); err != nil {
-			return &SendError{Reason: "url_file cannot be read: " + err.Error()}
-		}
+	address, err := t.address()
+	if err != nil {
+		return err
 	}
 	body, err := json.Marshal(t.body(m))
 	if err != nil {
 		return fmt.Errorf("encoding a message: %w", err)
 	}
+	return t.postTo(ctx, address, body, m, now)
+}
+
+func (t *Target) address() (string, error) {
+	if t.URLFile == "" {
+		return t.URL, nil
+	}
+	address, err := readSecret(t.URLFile)
+	if err != nil {
+		return "", &SendError{Reason: "url_file cannot be read: " + err.Error()}
+	}
+	return address, nil
+}
+
+// postTo sends a body with the headers of the message m.
+func (t *Target) postTo(ctx context.Context, address string, body []byte, m Message, now time.Time) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
 	if err != nil {
 		return &SendError{Reason: "the address is not valid"}
@@ -68,7 +81,7 @@ func (t *Target) post(ctx context.Context, m Message, now time.Time) error {
 	defer resp.Body.Close()
 	answer := readAnswer(resp.Body, req.Header.Get("Authorization"))
 	if resp.StatusCode/100 == 2 {
-		return nil
+		return t.checkClock(resp.Header, now)
 	}
 	failed := &SendError{Reason: "the receiver answered " + resp.Status}
 	if text := oneLine(strings.TrimSpace(strings.ToValidUTF8(answer, ""))); text != "" {
@@ -134,7 +147,7 @@ func (t *Target) body(m Message) any {
 		return slackBody(m)
 	case Teams:
 		return teamsBody(m)
-	case JSON, Mail:
+	case JSON, Mail, Alertmanager:
 	}
 	return jsonBody{Type: "notifications", At: m.At, Data: jsonData{
 		SiteID: m.Site.ID, SiteName: m.Site.Name, Summary: m.Summary, Count: m.Count, Groups: m.Groups, Items: m.Items,

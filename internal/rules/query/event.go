@@ -44,3 +44,9 @@ func (t Term) holds(own federation.SiteID, a federation.Alert) bool {
 func AtLeast(lowest federation.Severity) Term {
 	return Term{Field: Severity, Values: severities(">=", lowest)}
 }
+
+// OfSensors returns the query for alerts from a severity on, of some sensors and origins. An empty list selects all.
+func OfSensors(lowest federation.Severity, sensors, origins []string) Query {
+	return slices.DeleteFunc(Query{AtLeast(lowest), {Field: Source, Values: sensors}, {Field: Origin, Values: origins}},
+		func(t Term) bool { return len(t.Values) == 0 })
+}

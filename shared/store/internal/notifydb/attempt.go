@@ -72,6 +72,18 @@ func (s Tables) FinishMessage(ctx context.Context, target, id string, at time.Ti
 	})
 }
 
+// ChangeTarget changes the state of a target that gets no stored notifications.
+func (s Tables) ChangeTarget(ctx context.Context, target string, change func(*federation.NotificationTarget)) error {
+	return s.db.Write(ctx, "storing the state of the target "+target, func(ctx context.Context, tx bun.Tx) error {
+		row, err := lockTarget(ctx, tx, target)
+		if err != nil {
+			return err
+		}
+		change(&row.State.V.NotificationTarget)
+		return sqldb.Update(ctx, tx, row)
+	})
+}
+
 func updatePending(tx bun.Tx, target string) *bun.UpdateQuery {
 	return tx.NewUpdate().Model((*notificationRow)(nil)).Where("target = ?", target).Where("done_at IS NULL")
 }

@@ -30,6 +30,13 @@ type notificationRow struct {
 	AcceptedBy    string                      `bun:"accepted_by"` // one recipient per line
 }
 
+func rowOf(n federation.Notification) notificationRow {
+	return notificationRow{
+		Target: n.Target, About: n.About, Kind: n.Kind, Label: n.Label, Rank: n.Rank, At: sqldb.Stamp(n.At),
+		Body: string(n.Body),
+	}
+}
+
 func (r notificationRow) notification() federation.Notification {
 	return federation.Notification{
 		Target: r.Target, About: r.About, Kind: r.Kind, Label: r.Label, Rank: r.Rank, At: r.At.Time,
@@ -74,10 +81,7 @@ func (s Tables) AddNotifications(ctx context.Context, all []federation.Notificat
 	}
 	rows := make([]notificationRow, len(all))
 	for i, n := range all {
-		rows[i] = notificationRow{
-			Target: n.Target, About: n.About, Kind: n.Kind, Label: n.Label, Rank: n.Rank, At: sqldb.Stamp(n.At),
-			Body: string(n.Body),
-		}
+		rows[i] = rowOf(n)
 	}
 	return s.db.Write(ctx, "storing notifications", func(ctx context.Context, tx bun.Tx) error {
 		if err := endRepeated(ctx, tx, rows); err != nil {

@@ -1,0 +1,168 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+const (
+	// untaken selects the alerts for which a person is paged.
+	untaken = "status:new owner:none -status:closed_at_origin -is:retracted"
+	// searchTime is the time after which the search for them omits the older alerts.
+	searchTime = 10 * time.Second
+	// maxPages limits the rules in one request. One further page stands for the others.
+	maxPages = 1000
+)
+
+// pagers has the pager of each Alertmanager. Replicas need not agree, because a repeated page changes nothing.
+type pagers struct {
+	mu     sync.Mutex
+	byName map[string]*pager
+}
+
+// of returns the pager of a target. After a change of the file, it is a new one, which is due at once.
+func (all *pagers) of(t *target.Target) *pager {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if p := all.byName[t.Name]; p == nil || p.target != t {
+		all.byName[t.Name] = &pager{target: t}
+	}
+	return all.byName[t.Name]
+}
+
+// pager decides when an Alertmanager gets the present state.
+type pager struct {
+	target *target.Target
+	// Only the goroutine that sends to the target uses these.
+	ofAlerts []target.Page
+	failures int
+
+	mu    sync.Mutex
+	dueAt time.Time
+}
+
+// hurry makes the pager due within the given time.
+func (p *pager) hurry(within time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if at := time.Now().Add(within); at.Before(p.dueAt) {
+		p.dueAt = at
+	}
+}
+
+// startIfDue reports whether the pager is due, and then sets the time of the repetition.
+func (p *pager) startIfDue() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	isDue := !time.Now().Before(p.dueAt)
+	if isDue {
+		p.dueAt = time.Now().Add(time.Duration(p.target.RepeatEvery))
+	}
+	return isDue
+}
+
+// page sends the present state to an Alertmanager if it is due. It also sends an empty state, so that a broken target
+// is a problem before it is needed.
+func (n notify) page(ctx context.Context, file *target.File, t *target.Target) error {
+	p := n.pagers.of(t)
+	if !p.startIfDue() {
+		return nil
+	}
+	found, errRead := n.alertPages(ctx, file, t)
+	if errRead == nil { // a failed database must not end the pages
+		p.ofAlerts = found
+	}
+	pages := slices.Clone(p.ofAlerts)
+	for _, problem := range n.problems.lasting() {
+		if bool(t.Problems) && !isAbout(t, problem) {
+			pages = append(pages, file.ProblemPage(problem))
+		}
+	}
+	now := n.now()
+	failure := t.SendPages(ctx, n.bus.Site(), pages, now)
+	if failure = cmp.Or(failure, errRead); failure == nil {
+		p.failures = 0
+	} else {
+		p.hurry(backoff.Delay(p.failures, minRetry, maxRetry))
+		if p.failures++; p.failures == 1 {
+			n.log.Warn("failed to send notifications, retrying", "target", t.Name, "error", failure)
+		}
+	}
+	return errors.Join(errRead, n.store.ChangeTarget(ctx, t.Name, func(s *federation.NotificationTarget) {
+		if failure != nil {
+			s.FailingSince, s.Error, s.Attempts = cmp.Or(s.FailingSince, &now), failure.Error(), s.Attempts+1
+			return
+		}
+		s.FailingSince, s.Error, s.Attempts, s.LastSentAt, s.Sent = nil, "", 0, &now, s.Sent+len(pages)
+	}))
+}
+
+// alertPages returns a page for each rule and severity with alerts that the target selects and nobody has taken.
+func (n notify) alertPages(ctx context.Context, file *target.File, t *target.Target) ([]target.Page, error) {
+	rule, own := t.Alerts, n.bus.Site().ID
+	if rule == nil {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*searchTime)
+	defer cancel()
+	state, errState := query.ParseStored(untaken, n.now())
+	terms, err := query.ParseStored(rule.Query, n.now())
+	if err := cmp.Or(err, errState); err != nil {
+		return nil, err
+	}
+	terms = slices.Concat(query.OfSensors(rule.MinSeverity, rule.Sources, rule.Origins), state, terms)
+	counts, isComplete, err := n.store.CountRules(ctx, store.Selection{Query: terms, Own: own, Time: searchTime})
+	if err != nil {
+		return nil, err
+	}
+	pages, omitted := pagesOf(file, t, counts)
+	if !isComplete {
+		omitted = federation.Critical // it is not known
+	}
+	if omitted != "" {
+		further := file.AlertPage(t, own, federation.Alert{
+			Title: "Too many alerts without an owner to page for each rule", Severity: omitted, TLP: federation.TLPGreen,
+		})
+		further.URL = file.Console
+		pages = append(pages, further)
+	}
+	return pages, nil
+}
+
+// pagesOf returns the pages of the worst and newest rules, and the highest severity of the others, if there are any.
+func pagesOf(file *target.File, t *target.Target,
+	counts []store.RuleCount) (pages []target.Page, omitted federation.Severity) {
+	slices.SortFunc(counts, func(a, b store.RuleCount) int {
+		return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), b.Since.Compare(a.Since))
+	})
+	places, alerts := map[string]int{}, map[string]int{} // by labels, which restricted alerts of several rules share
+	for _, c := range counts {
+		page := file.AlertPage(t, c.Origin, federation.Alert{
+			ID: c.AlertID, Title: c.Title, Source: c.Sensor, Severity: c.Severity, TLP: c.TLP, CreatedAt: c.Since,
+		})
+		key := fmt.Sprintf("%q", page.Labels)
+		alerts[key] += c.Alerts
+		page.Annotations["alerts"] = strconv.Itoa(alerts[key])
+		switch i, isKnown := places[key]; {
+		case isKnown:
+			pages[i] = page
+		case len(pages) < maxPages:
+			places[key], pages = len(pages), append(pages, page)
+		default:
+			omitted = cmp.Or(omitted, c.Severity)
+		}
+	}
+	return pages, omitted
+}

@@ -1,0 +1,98 @@
+package notify
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/storetest"
+)
+
+func TestOnlyMatchingAlertsThatNobodyHasTakenArePaged(t *testing.T) {
+	st, ctx, now := storetest.Open(t), t.Context(), time.Now()
+	n := notify{store: tablesOf(st), bus: natstest.Bus(t, natstest.Start(t, "site-a"), "site-a", "notify"), now: time.Now}
+	fromPeer := func(o federation.Origin) func(*federation.Alert) {
+		return func(a *federation.Alert) {
+			o.SiteID, o.SiteName, o.AlertID, o.Source, o.RaisedAt, o.ReceivedAt = "site-b", "B", a.ID, "edr", now, now
+			a.Origin, a.Source = &o, "federation:site-b"
+		}
+	}
+	for title, change := range map[string]func(*federation.Alert){
+		"new": func(*federation.Alert) {}, "owned": func(*federation.Alert) {}, "lab": func(*federation.Alert) {},
+		"secret 1":         func(a *federation.Alert) { a.TLP = federation.TLPRed },
+		"secret 2":         func(a *federation.Alert) { a.TLP = federation.TLPRed },
+		"high":             func(a *federation.Alert) { a.Severity = federation.High },
+		"other sensor":     func(a *federation.Alert) { a.Source = "ids" },
+		"closed":           func(a *federation.Alert) { a.Status = federation.Resolved },
+		"retracted":        func(a *federation.Alert) { a.Retraction = &federation.Retraction{At: now} },
+		"of a peer":        fromPeer(federation.Origin{Status: federation.New}),
+		"closed at origin": fromPeer(federation.Origin{Status: federation.Resolved}),
+		"muted at origin":  fromPeer(federation.Origin{Status: federation.New, Muted: true}),
+	} {
+		a := federation.NewAlert{Title: title, Source: "edr", Severity: federation.Critical}.Alert(title, now)
+		var err error
+		if change(&a); a.Origin == nil {
+			_, _, err = st.RaiseAlert(ctx, a, nil)
+		} else {
+			_, err = st.ReceiveAlerts(ctx, []federation.Alert{a}, nil)
+		}
+		if err != nil {
+			t.Fatal(title, err)
+		}
+	}
+	if _, err := st.AppendEntry(ctx, "site-a", "owned", now, func([]federation.Entry) (store.NewEntry, error) {
+		return store.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: "on-call"}}, nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	rule := &target.AlertRule{MinSeverity: federation.Critical, Sources: []string{"EDR"}, Query: "-title:lab"}
+	pages, err := n.alertPages(ctx, &target.File{}, &target.Target{Alerts: rule})
+	if err != nil || strings.Contains(fmt.Sprint(pages), "secret") {
+		t.Fatalf("got %v, %v", pages, err)
+	}
+	got := map[string]string{}
+	for _, p := range pages {
+		got[p.Labels["title"]] += p.Labels["site"] + "/" + p.Labels["sensor"] + "/" + p.Annotations["alerts"]
+	}
+	want := map[string]string{"new": "site-a/edr/1", "of a peer": "site-b/edr/1", "Alert with the label red": "site-a//2"}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestWorstRuleIsPagedIfThereAreTooMany(t *testing.T) {
+	var counts []store.RuleCount
+	for i := range maxPages + 1 {
+		counts = append(counts, store.RuleCount{Title: fmt.Sprint(i), Severity: federation.High, TLP: federation.TLPAmber})
+	}
+	counts[maxPages].Severity = federation.Critical
+	pages, omitted := pagesOf(&target.File{}, &target.Target{}, counts)
+	if len(pages) != maxPages || pages[0].Labels["severity"] != "critical" || omitted != federation.High {
+		t.Errorf("got %d pages, first %v, omitted %q", len(pages), pages[0], omitted)
+	}
+}
+
+func TestProblemBeginsAndEndsAfterTwoReadsThatAgree(t *testing.T) {
+	silent, unknown := []problems.Problem{{Kind: problems.Source}}, []problems.Problem{{Kind: problems.Unchecked}}
+	var w problemWatch
+	for i, step := range []struct {
+		found           []problems.Problem
+		lasts, hasEnded bool
+	}{
+		{}, {found: silent}, {found: silent, lasts: true}, {found: unknown}, {found: unknown}, {}, {hasEnded: true},
+	} {
+		w.observe(step.found)
+		lasts, hasEnded := contains(w.lasting(), silent[0]), w.hasEnded(silent[0])
+		if lasts != step.lasts || hasEnded != step.hasEnded {
+			t.Errorf("read %d: it lasts: %t, it has ended: %t", i+1, lasts, hasEnded)
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package notify
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/google/uuid"
+
+	"github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// problemWatch has the problems that this replica has read the last two times. A change counts when both agree, so that
+// a restart or a single failed attempt notifies nobody.
+type problemWatch struct {
+	mu          sync.Mutex
+	before, now []problems.Problem
+	reads       int
+	// unstored has, by target, the problem of the database of which it was notified without the database.
+	unstored sync.Map
+}
+
+func contains(all []problems.Problem, p problems.Problem) bool {
+	return slices.ContainsFunc(all, func(o problems.Problem) bool { return o.Kind == p.Kind && o.Subject == p.Subject })
+}
+
+// observe records a list, and reports whether a problem has begun to last.
+func (w *problemWatch) observe(found []problems.Problem) (hasBegun bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, p := range found {
+		hasBegun = hasBegun || contains(w.now, p) && !contains(w.before, p)
+	}
+	w.before, w.now, w.reads = w.now, found, w.reads+1
+	return hasBegun
+}
+
+func (w *problemWatch) lasting() []problems.Problem {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(w.now), func(p problems.Problem) bool { return !contains(w.before, p) })
+}
+
+// hasEnded reports whether a problem is known to be over. A check without an answer may only hide it.
+func (w *problemWatch) hasEnded(p problems.Problem) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	both := slices.Concat(w.before, w.now)
+	return w.reads > 1 && !contains(both, p) && !problems.Has(both, problems.Unchecked) &&
+		!problems.Has(both, problems.Database)
+}
+
+// watchProblems notifies the targets when a problem of this site begins and ends.
+func (n notify) watchProblems(ctx context.Context, file *target.File) (failed error) {
+	targets := slices.DeleteFunc(file.Sorted(), func(t *target.Target) bool { return !bool(t.Problems) })
+	if len(targets) == 0 {
+		return nil
+	}
+	found := problems.At(n.bus.Site().ID, problems.Read(ctx, n.bus, problems.Query{IsRoutine: true}))
+	hasBegun := n.problems.observe(problems.WithoutQuotes(found))
+	for _, t := range targets {
+		if t.Kind != target.Alertmanager {
+			failed = errors.Join(failed, n.reportProblems(ctx, file, t))
+		} else if hasBegun {
+			n.pagers.of(t).hurry(0)
+		}
+	}
+	return failed
+}
+
+func (n notify) reportProblems(ctx context.Context, file *target.File, t *target.Target) error {
+	lasting := n.problems.lasting()
+	if len(lasting) > 0 && lasting[0].Kind == problems.Database { // it is the worst kind
+		return n.sendUnstored(ctx, file, t, lasting[0])
+	}
+	if err := n.endUnstored(ctx, file, t); err != nil {
+		return err
+	}
+	reported, err := n.store.ReportedProblems(ctx, t.Name)
+	if err != nil {
+		return err
+	}
+	for _, p := range slices.Concat(lasting, reported) {
+		hasEnded := n.problems.hasEnded(p)
+		if !hasEnded && (contains(reported, p) || isAbout(t, p)) {
+			continue
+		}
+		one, err := file.ProblemNotification(t, p, hasEnded, n.now())
+		if err == nil {
+			err = n.store.ReportProblem(ctx, p, hasEnded, one)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isAbout reports whether a problem is the failure of the target itself, which would learn of it only afterwards.
+func isAbout(t *target.Target, p problems.Problem) bool {
+	return p.Kind == problems.Target && p.Subject == t.Name
+}
+
+// sendUnstored notifies a target that the database fails. Each replica does so once, because they cannot agree.
+func (n notify) sendUnstored(ctx context.Context, file *target.File, t *target.Target, p problems.Problem) error {
+	if _, isSent := n.problems.unstored.Load(t.Name); isSent {
+		return nil
+	}
+	one, err := file.ProblemNotification(t, p, false, n.now())
+	if err != nil {
+		return err
+	}
+	m, err := file.NewMessage(n.bus.Site(), federation.NotificationMessage{
+		ID: "msg_" + uuid.NewString(), Count: 1, At: one.At, First: []federation.Notification{one},
+		Groups: []federation.NotificationGroup{{Kind: one.Kind, Label: one.Label, Count: 1}},
+	})
+	if err == nil {
+		err = t.Send(ctx, m, n.now())
+	}
+	if err == nil {
+		n.problems.unstored.Store(t.Name, p)
+	}
+	return err
+}
+
+// endUnstored stores the notification that the database works again, if the target has got the one about its failure.
+func (n notify) endUnstored(ctx context.Context, file *target.File, t *target.Target) error {
+	sent, _ := n.problems.unstored.Load(t.Name)
+	p, isSent := sent.(problems.Problem)
+	if !isSent || !n.problems.hasEnded(p) {
+		return nil
+	}
+	one, err := file.ProblemNotification(t, p, true, n.now())
+	if err == nil {
+		err = n.store.AddNotifications(ctx, []federation.Notification{one})
+	}
+	if err == nil {
+		n.problems.unstored.Delete(t.Name)
+	}
+	return err
+}
