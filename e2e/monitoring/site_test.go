@@ -101,6 +101,15 @@ var siteFaults = []fault{
 		alerts: []alert{{"AuroraNotificationsFail", siteA}},
 	},
 	{
+		name: "the file of targets becomes invalid", cause: func(t *testing.T, p *pair) func() {
+			if err := os.WriteFile(p.Sites[0].Settings.NotifyFile, []byte("targets: ["), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			return nil
+		},
+		alerts: []alert{{"AuroraSiteProblem", siteA}},
+	},
+	{
 		name: "a sensor sends records without a known format", cause: func(t *testing.T, p *pair) func() {
 			response, err := http.Post(p.Sites[0].API+"/api/v1/ingest", "application/json", strings.NewReader(`{"door":7}`))
 			if err != nil {

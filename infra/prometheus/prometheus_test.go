@@ -67,5 +67,6 @@ func TestRulesUseExistingMetricsAndDescribeAction(t *testing.T) {
 
 func TestAlertRulesPassPromtoolTests(t *testing.T) {
 	promtest.Run(t, ".", "check", "config", "prometheus.yml")
+	promtest.Run(t, ".", "check", "rules", "--lint-fatal", "rules.yaml")
 	promtest.Run(t, ".", "test", "rules", "rules_test.yaml")
 }

@@ -34,6 +34,7 @@ groups:
             unless (auroramesh:reported{role="primary"} and on (site, status) auroramesh:blamed{role!="primary"})
             unless (auroramesh:reported{kind="lossy", role!="primary"} and on (kind) auroramesh:reported{role="primary"}))
       # One series per failed site or relay, with the most specific kind that any site reports.
+      # Sites of version 0.3.0 and older have no findings. Their links count if Prometheus scrapes no newer site.
       - record: auroramesh:cause
         expr: |
           max by (site, peer, kind, status) (label_replace(label_replace(auroramesh:finding{kind="revoked"}
@@ -49,16 +50,18 @@ groups:
             or on (subject) auroramesh:finding{kind="delivery_stalled"}
             or on (subject) auroramesh:finding,
             "site", "$1", "subject", "(.+)"), "peer", "$1", "subject", "(.+)"))
-      # Sites of version 0.3.0 and older have no findings. Their links count if Prometheus scrapes no newer site.
-      - record: auroramesh:cause
-        expr: |
-          max by (site, peer, status) (aurora_link_status{status!="healthy"}) == 1
+          or max by (site, peer, status) (aurora_link_status{status!="healthy"}) == 1
             unless on () last_over_time(aurora_link_follows[10m])
       # The link is down, and the alert for its cause has fired.
       - record: auroramesh:link_down
         expr: |
           max by (site, peer) (aurora_link_status{status="down"}) == 1
             and on () (auroramesh:site_down or ALERTS{alertname="AuroraLinkDown", alertstate="firing"})
+      # The site stores no alerts of its peers, and the alert for the cause has fired.
+      - record: auroramesh:sink_down
+        expr: |
+          label_replace(max by (site) (ALERTS{alertname="AuroraComponentDown", component="alertsink", alertstate="firing"}
+            or ALERTS{alertname="AuroraFunctionGone", function="alertsink", alertstate="firing"}), "peer", "$1", "site", "(.+)")
       # A site cannot renew its certificate while it is cut off.
       - record: auroramesh:needs_link
         expr: max by (site) (last_over_time(auroramesh:link_down[10m]))
@@ -90,6 +93,7 @@ groups:
         expr: |
           max without (status) (auroramesh:cause{status="degraded", kind!="lossy"})
             unless on (site, peer) auroramesh:cause{status="down"}
+            unless on (peer, kind) label_replace(last_over_time(auroramesh:sink_down[2m]), "kind", "delivery_stalled", "", "")
             unless on (site) last_over_time(auroramesh:site_down[2m])
             unless on (peer) last_over_time(auroramesh:site_down[2m])
         for: 10m
@@ -142,6 +146,7 @@ groups:
       - alert: AuroraDeliveriesOld
         expr: |
           max by (site, peer) (aurora_federation_delivery_oldest_pending_seconds) > 600
+            unless on (peer) last_over_time(auroramesh:sink_down[2m])
             unless on (site) last_over_time(auroramesh:site_down[2m])
             unless on (peer) last_over_time(auroramesh:site_down[2m])
             unless on (site, peer) auroramesh:link_down
@@ -153,8 +158,11 @@ groups:
       - alert: AuroraDeliveryStalls
         expr: |
           sum by (site, peer) (increase(aurora_delivery_stalls_total[1h])) > 2
-            unless on (site) last_over_time(auroramesh:site_down[2m])
-            unless on (peer) last_over_time(auroramesh:site_down[2m])
+            and sum by (site, peer) (increase(aurora_delivery_stalls_total[15m])) > 0
+            unless on (site) last_over_time(auroramesh:site_down[15m])
+            unless on (peer) last_over_time(auroramesh:site_down[15m])
+            unless on (peer) last_over_time(auroramesh:sink_down[15m])
+        for: 3m
         labels: {severity: ticket}
         annotations:
           summary: "Deliveries from {{ $labels.site }} to {{ $labels.peer }} stalled more than twice within an hour, although the link works."
@@ -332,6 +340,17 @@ groups:
         annotations:
           summary: "The source {{ $labels.name }} at {{ $labels.site }} is {{ $labels.state }}."
           action: "Run auroramesh sources for the cause and the next step."
+      # The other kinds of problems have rules of their own.
+      - alert: AuroraSiteProblem
+        expr: |
+          max by (site, kind) (aurora_problems{kind=~"disk|second_hub|storm|target_behind"}
+            or aurora_problems{kind="targets_file"} unless on (site) aurora_component_up{component="file NOTIFY_FILE"} == 0) > 0
+            unless on (site) last_over_time(auroramesh:site_down[2m])
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.site }} has a problem of the kind {{ $labels.kind }}."
+          action: "Run auroramesh doctor at {{ $labels.site }}, which begins with the cause and the next step."
       - alert: AuroraAPIFails
         expr: |
           sum by (site) (rate(aurora_http_requests_total{code=~"5.."}[5m])) / sum by (site) (rate(aurora_http_requests_total[5m])) > 0.05

@@ -90,6 +90,31 @@ tests:
             exp_annotations:
               summary: 'Deliveries from site-a to site-b stalled more than twice within an hour, although the link works.'
               action: 'Check the log of alertsink at the peer: it receives alerts but does not store them.'
+  - name: a stopped alertsink causes no ticket at its peers, also after its repair
+    interval: 1m
+    input_series:
+      - {series: 'aurora_delivery_stalls_total{site="site-a",peer="site-b"}', values: '0 0 3+1x18 21x40'}
+      - {series: 'aurora_component_up{site="site-b",component="alertsink"}', values: '1 0x19 1x40'}
+    promql_expr_test:
+      - expr: count by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 55m
+        exp_samples: [{labels: '{alertname="AuroraComponentDown"}', value: 1}]
+  - name: AuroraSiteProblem fires
+    interval: 1m
+    input_series:
+      - {series: 'aurora_problems{site="site-a",kind="second_hub"}', values: '1x20'}
+      - {series: 'aurora_problems{site="site-a",kind="disk"}', values: '0x20'}
+      - {series: 'aurora_problems{site="site-a",kind="source"}', values: '1x20'}
+      - {series: 'aurora_problems{site="site-a",kind="targets_file"}', values: '1x20'}
+      - {series: 'aurora_component_up{site="site-a",component="file NOTIFY_FILE"}', values: '0x20'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: AuroraSiteProblem
+        exp_alerts:
+          - exp_labels: {severity: 'ticket', site: 'site-a', kind: 'second_hub'}
+            exp_annotations:
+              summary: 'site-a has a problem of the kind second_hub.'
+              action: 'Run auroramesh doctor at site-a, which begins with the cause and the next step.'
   - name: AuroraAlertsLost fires
     interval: 1m
     input_series:
