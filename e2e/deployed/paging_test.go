@@ -1,0 +1,115 @@
+//go:build linux
+
+package deployed_test
+
+import (
+	"encoding/json"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/sitetest"
+)
+
+// incidents returns the last action by incident, for the events of PagerDuty that contain a text.
+func incidents(t *testing.T, pagerDuty *receiver, text string) map[string]string {
+	actions := map[string]string{}
+	for _, body := range pagerDuty.with(text) {
+		var event struct {
+			Key    string `json:"dedup_key"`
+			Action string `json:"event_action"`
+		}
+		if err := json.Unmarshal([]byte(body), &event); err != nil {
+			t.Fatal(err)
+		}
+		if actions[event.Key] == "resolve" {
+			t.Errorf("an incident has an event after its end: %s", body)
+		}
+		actions[event.Key] = event.Action
+	}
+	return actions
+}
+
+// The test uses the files of the manual, with other addresses and shorter times.
+func TestThreeSitesPageOnceUntilSomebodyTakesAlert(t *testing.T) {
+	t.Parallel()
+	berlin, paris, lisbon := newMachine(t, "berlin"), newMachine(t, "paris"), newMachine(t, "lisbon")
+	manual, err := os.ReadFile(root + "/docs/connect/paging.md")
+	berlin.check(err)
+	files := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(manual), 2)
+	sitetest.Command(t, nil, testprogram.Find(t, "amtool"), "check-config", berlin.write("manual.yml", files[0][1]))
+	pagerDuty, address := newReceiver(t), sitetest.FreeAddress(t)
+	local := strings.NewReplacer("https://events.pagerduty.com", pagerDuty.URL, "group_interval: 1m", "group_interval: 1s",
+		"alertmanager.example:9093", address+"\n    repeat_every: 5s").Replace
+	config := local(files[0][1])
+	if !strings.Contains(config, "url: "+pagerDuty.URL) {
+		t.Fatalf("Alertmanager would not use the stand-in: %s", config)
+	}
+	start := func(name string) *sitetest.Process {
+		return sitetest.Start(t, berlin.home, name, nil, testprogram.Find(t, "alertmanager", "prometheus-alertmanager"),
+			"--config.file="+berlin.write("alertmanager.yml", config), "--storage.path="+t.TempDir(),
+			"--web.listen-address="+address, "--cluster.listen-address=")
+	}
+	alertmanager := start("alertmanager")
+	berlin.init()
+	for _, m := range []*machine{berlin, paris, lisbon} {
+		if m != berlin {
+			m.run(append([]string{"join", berlin.invite(m.id)}, m.addresses()...)...)
+		}
+		m.env = append(m.env, "NOTIFY_FILE="+m.write("notify.yaml", local(files[1][1])))
+		m.serve()
+	}
+	exchange("before", 3, berlin, paris, lisbon)
+
+	const title = "Ransomware on the file server"
+	for _, a := range []federation.NewAlert{
+		{Title: title, Source: "edr"}, {Title: "secret title", Source: "secret-sensor", TLP: federation.TLPRed},
+	} {
+		a.Severity = federation.Critical
+		_, _, _, err := lisbon.api[0].Raise(t.Context(), a)
+		lisbon.check(err)
+	}
+	pagerDuty.gets(t, title)
+	pagerDuty.gets(t, "Alert with the label red")
+	paris.has(4)
+	berlin.has(4)
+	lisbon.serving.Kill(t)
+	isResolved := func(text string) bool {
+		all := incidents(t, pagerDuty, text)
+		if len(all) != 1 {
+			t.Fatalf("%s has the incidents %v, want one", text, all)
+		}
+		return slices.Contains(slices.Collect(maps.Values(all)), "resolve")
+	}
+	natstest.Within(t, time.Minute, "the page that only the origin has sent ends", func() bool { return isResolved("label red") })
+
+	events := len(pagerDuty.with(title))
+	alertmanager.Kill(t)
+	start("restarted")
+	natstest.Within(t, time.Minute, "Alertmanager has the page again", func() bool { return len(pagerDuty.with(title)) > events })
+	if isResolved(title) {
+		t.Fatal("the incident has ended without an owner")
+	}
+
+	var list struct{ Items []federation.Alert }
+	_, text := paris.page("/api/v1/alerts?limit=1")
+	paris.check(json.Unmarshal([]byte(text), &list))
+	_, err = paris.api[0].AppendTimeline(t.Context(), list.Items[0].ID, ask.TimelineInput{Kind: federation.EntryOwner, Owner: new("on-call")})
+	paris.check(err)
+	paris.write("notify.yaml", "targets: [")
+	natstest.Within(t, time.Minute, "the incident ends", func() bool { return isResolved(title) })
+	pagerDuty.gets(t, "The file NOTIFY_FILE is not valid (paris)")
+	berlin.run("notify", "test", "pager")
+	pagerDuty.gets(t, "AuroraTest")
+	if leaked := pagerDuty.with("secret"); len(leaked) > 0 {
+		t.Errorf("PagerDuty has got %q", leaked)
+	}
+}
