@@ -111,14 +111,17 @@ func (t *Target) checkClock(response http.Header, sentAt time.Time) error {
 
 // checkAlertmanager checks the fields of an Alertmanager, and sets the defaults.
 func (t *Target) checkAlertmanager(add func(field, value, allowed string)) {
-	if len(t.URLs) == 0 {
+	switch hasOne := t.URL+t.URLFile != ""; {
+	case len(t.URLs) == 0 && !hasOne:
+		add("url", "", "one of url, url_file and urls is required")
+	case len(t.URLs) == 0:
 		t.checkURL(add)
-	} else if t.URL+t.URLFile != "" {
+	case hasOne:
 		add("urls", strings.Join(t.URLs, ", "), "only one of url, url_file and urls")
 	}
 	for _, address := range t.URLs {
 		if !isURL(address) {
-			add("urls", address, "addresses that start with https:// or http://")
+			add("urls", address, "addresses that start with https:// or http://, without #")
 		}
 	}
 	t.RepeatEvery = cmp.Or(t.RepeatEvery, defaultRepeat)
@@ -131,7 +134,7 @@ func (t *Target) checkAlertmanager(add func(field, value, allowed string)) {
 	}
 	for _, field := range slices.Sorted(maps.Keys(events)) {
 		if events[field] {
-			add(field, "", "no value: a target of the kind alertmanager gets only alerts and problems")
+			add(field, "", "remove this field, because a target of the kind alertmanager gets only alerts and problems")
 		}
 	}
 }

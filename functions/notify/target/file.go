@@ -277,7 +277,7 @@ func (t *Target) checkAddress(add func(field, value, allowed string), dir string
 }
 
 func (t *Target) checkURL(add func(field, value, allowed string)) {
-	const form = "an address that starts with https:// or http://"
+	const form = "an address that starts with https:// or http://, without #"
 	switch {
 	case (t.URL == "") == (t.URLFile == ""):
 		add("url", t.URL, "either url or url_file, a file that contains the address")
@@ -298,8 +298,11 @@ func (t *Target) checkRules(add func(field, value, allowed string)) {
 	}
 	if t.Alerts == nil && t.Unowned == nil && len(t.SilentSources) == 0 && len(t.Links) == 0 &&
 		!t.Sightings && !t.Offers && !t.Assignments && !t.Problems {
-		add("alerts", "",
-			"at least one of alerts, unowned, sightings, offers, assignments, problems, silent_sources and links is required")
+		events := "alerts, unowned, sightings, offers, assignments, problems, silent_sources and links"
+		if t.Kind == Alertmanager {
+			events = "alerts and problems"
+		}
+		add("alerts", "", "at least one of "+events+" is required")
 	}
 	severity := func(field string, s *federation.Severity, byDefault federation.Severity) {
 		if *s = cmp.Or(federation.ParseSeverity(string(*s)), byDefault); !s.Valid() {
