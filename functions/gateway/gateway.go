@@ -129,9 +129,9 @@ func New(c Config) function.Function {
 		Name:        Name,
 		Description: "the HTTP API of the site: calls the functions and streams events",
 		Triggers: []function.Trigger{
+			function.Reply(problems.KnownTo(Name), g.ownProblems, function.Parallel(1)), // first, because /health needs it
 			function.HTTP(c.Listen, g.handler(), function.TLS(c.CertFile, c.KeyFile)),
 			function.Background(g.senders.reports.run, function.Named("senders")),
-			function.Reply(problems.KnownTo(Name), g.ownProblems, function.Parallel(1)),
 		},
 		Streams: []jetstream.StreamConfig{stream.Events(c.Site.ID)},
 		OnStop:  g.senders.reports.sendLast,

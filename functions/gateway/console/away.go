@@ -46,10 +46,10 @@ func newAwayNotice(t federation.Topology, found []problems.Problem) awayNotice {
 		}
 	}
 	if len(n.Outages)+len(found) > 0 {
-		n.Text = problems.Summary(t, found)
+		n.Text, _ = problems.Overview(t, found)
 	}
-	if len(found) > 0 && problems.GoesFirst(found[0], t) {
-		n.Title = found[0].Detail + " " + found[0].NextStep
+	if len(n.Outages) == 0 {
+		n.Title = "The map has the cause and the next step."
 	}
 	return n
 }

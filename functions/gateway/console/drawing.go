@@ -172,11 +172,14 @@ func (m mesh) card(n *meshtree.Node) *siteCard {
 	case ms != nil:
 		c.LineText = meshmap.Milliseconds(ms)
 	}
-	if found := problems.At(n.ID, m.Problems); len(found) > 0 {
+	found := problems.At(n.ID, m.Problems)
+	if len(found) > 0 {
 		c.Trouble = problems.Phrase(found[0].Kind)
 	}
 	waiting, _ := m.backlog(n.ID)
 	switch sent := m.Deliveries[n.ID].LastDay; {
+	case problems.Has(found, problems.Database): // the state of the link only follows
+		c.Detail = c.Trouble
 	case n.Problem != "" && waiting > 0:
 		c.Detail += " · backlog: " + count(waiting)
 	case n.Problem != "":

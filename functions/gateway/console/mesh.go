@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -59,7 +58,7 @@ func (k *Console) readMesh(r *http.Request) (mesh, error) {
 	all.Go(func() { m.Open = k.openAlerts(r) })
 	all.Go(func() { m.Problems = k.problems(r.Context()) })
 	all.Wait()
-	m.Summary = problems.Summary(m.Topology, m.Problems)
+	m.Summary, _ = problems.Overview(m.Topology, m.Problems)
 	return m, err
 }
 
@@ -166,27 +165,18 @@ type trouble struct{ Class, Title, Text, NextStep string }
 
 // troubles returns the worst findings and problems, and the number of the others.
 func (m mesh) troubles(limit int) (worst []trouble, left int) {
-	since := func(at time.Time) string {
-		if at.IsZero() {
-			return ""
-		}
-		return "Since " + shortTime(at, m.now) + ". "
-	}
-	for _, f := range m.Findings {
-		worst = append(worst, trouble{stateClasses[f.Status], f.Title, since(f.Since) + f.Detail, f.NextStep})
-	}
-	for i, p := range m.Problems {
-		t := trouble{stateClasses[federation.LinkDegraded], p.Title, since(p.Since) + problems.Cause(p), p.NextStep}
-		if problems.IsUrgent(p.Kind) {
+	_, lines := problems.Overview(m.Topology, m.Problems)
+	for _, l := range lines[:min(len(lines), limit)] {
+		t := trouble{stateClasses[federation.LinkDegraded], l.Title, l.Cause, l.NextStep}
+		if l.IsUrgent {
 			t.Class = stateClasses[federation.Down]
 		}
-		if i == 0 && problems.GoesFirst(p, m.Topology) {
-			worst = slices.Insert(worst, 0, t)
-		} else {
-			worst = append(worst, t)
+		if !l.Since.IsZero() {
+			t.Text = "Since " + shortTime(l.Since, m.now) + ". " + t.Text
 		}
+		worst = append(worst, t)
 	}
-	return worst[:min(len(worst), limit)], max(len(worst)-limit, 0)
+	return worst, len(lines) - len(worst)
 }
 
 // sumOpen returns the open alerts of all sites.

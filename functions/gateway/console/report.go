@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -56,7 +58,15 @@ func (k *Console) showReport(w http.ResponseWriter, r *http.Request) {
 		Closed: sumCounts(report.Closed), OpenTotal: sumCounts(report.Open),
 	}
 	present := mesh{Problems: k.problems(r.Context()), now: k.Now()}
-	page.Trouble, _ = present.troubles(len(present.Problems))
+	if present.Topology, err = k.topology(r.Context()); err != nil {
+		present.Problems = append(present.Problems, problems.OfFailedCheck("links", err))
+	}
+	if principal, _ := access.PrincipalOf(r.Context()); !principal.May(access.SitesRead) {
+		for i := range present.Findings { // as in the header, everybody sees the titles
+			present.Findings[i].Detail, present.Findings[i].NextStep = "", problems.AskAdministrator
+		}
+	}
+	page.Trouble, _ = present.troubles(len(present.Problems) + len(present.Findings))
 	now := endOfMinute(k.Now())
 	for _, hours := range shiftHours {
 		q := url.Values{

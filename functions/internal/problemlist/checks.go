@@ -74,16 +74,16 @@ func (s site) check(ctx context.Context) []problems.Problem {
 	running.Wait()
 
 	own, ofPeers := []problems.Problem{}, []problems.Problem{}
-	hasCause := problems.Has(problems.At("", all), problems.Database) // of the failed checks
 	problems.Sort(all)
 	for _, p := range all {
 		if p.Site != "" {
 			ofPeers = append(ofPeers, p)
-		} else if p.Site = s.bus.Site().ID; !hasCause || p.Kind != problems.Unchecked {
+		} else {
+			p.Site = s.bus.Site().ID
 			own = append(own, p)
 		}
 	}
-	own = append(own, ofPeers...)
+	own = append(problems.WithoutSymptoms(own), ofPeers...)
 	return own[:min(len(own), maxProblems)]
 }
 

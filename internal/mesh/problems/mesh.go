@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/auroramesh/auroramesh/internal/mesh/findings"
 	"github.com/auroramesh/auroramesh/internal/rules/entrytext"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -23,7 +22,7 @@ func OfPeers(sites []federation.Site) (all []Problem) {
 			}
 			all = append(all, Problem{
 				Site: s.ID, Kind: kind, Title: s.Name + " " + Phrase(kind), Detail: "Only that site has the details.",
-				NextStep: "Ask its team to open the map, or to run auroramesh doctor.",
+				NextStep: "Ask its team to run auroramesh doctor.",
 			})
 		}
 	}
@@ -70,21 +69,4 @@ func OfHubs(t federation.Topology, state federation.RosterState) (all []Problem)
 		}
 	}
 	return all
-}
-
-// Summary returns the state of the mesh in one line: the worst finding or problem, and the number of the others.
-func Summary(t federation.Topology, all []Problem) string {
-	if len(all) == 0 {
-		return t.Summary
-	}
-	title := all[0].Title
-	if !GoesFirst(all[0], t) {
-		title = t.Findings[0].Title
-	}
-	return findings.WithMore(title, len(all)+len(t.Findings)-1)
-}
-
-// GoesFirst reports whether a problem is shown before the findings. A database that fails also disturbs the links.
-func GoesFirst(p Problem, t federation.Topology) bool {
-	return len(t.Findings) == 0 || p.Kind == Database
 }

@@ -73,6 +73,9 @@ func WithoutQuotes(all []Problem) []Problem {
 	return all
 }
 
+// AskAdministrator is the next step for a person who may not see the state of the site.
+const AskAdministrator = "Ask an administrator."
+
 // ForCaller returns those parts of the problems that the principal of a request may see. Everybody who works with
 // alerts must know that some may be missing, so the titles always stay.
 func ForCaller(ctx context.Context, all []Problem) []Problem {
@@ -83,7 +86,7 @@ func ForCaller(ctx context.Context, all []Problem) []Problem {
 	all = WithoutQuotes(all)
 	if !p.May(access.SitesRead) {
 		for i := range all {
-			all[i].Subject, all[i].Detail, all[i].NextStep = "", "", "Ask an administrator."
+			all[i].Subject, all[i].Detail, all[i].NextStep = "", "", AskAdministrator
 		}
 	}
 	return all

@@ -81,7 +81,7 @@ func OfSource(s federation.SourceStatus) []Problem {
 	switch {
 	case s.Kind == federation.SourceSettings:
 		p.Kind, p.Subject, p.Title = SourcesFile, "", "The file SOURCES_FILE is not valid"
-		p.Detail, p.Quote = "It is not in force.", s.Problem
+		p.Detail, p.Quote = "Its present version is not in force.", s.Problem
 	case s.State == federation.SourceFailing:
 		p.Detail, p.Quote = "Its records do not arrive.", s.Problem
 	case s.State != federation.SourceSilent && s.State != federation.SourceStopped:

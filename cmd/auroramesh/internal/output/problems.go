@@ -3,7 +3,6 @@ package output
 import (
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 )
@@ -12,16 +11,16 @@ import (
 func WriteProblems(w io.Writer, all []problems.Problem) {
 	for _, p := range all {
 		fmt.Fprintln(w, Plain(p.Title))
-		WriteCause(w, problems.Cause(p), p.Since, p.NextStep)
+		WriteCause(w, problems.LineOf(p))
 		fmt.Fprintln(w)
 	}
 }
 
-// WriteCause prints the lines below the title of a problem or finding. since may be zero.
-func WriteCause(w io.Writer, cause string, since time.Time, nextStep string) {
-	fmt.Fprintf(w, "  %s\n", Plain(cause))
-	if !since.IsZero() {
-		fmt.Fprintf(w, "  Since: %s\n", Stamp(&since))
+// WriteCause prints the lines below the title of a problem or finding.
+func WriteCause(w io.Writer, l problems.Line) {
+	fmt.Fprintf(w, "  %s\n", Plain(l.Cause))
+	if !l.Since.IsZero() {
+		fmt.Fprintf(w, "  Since: %s\n", Stamp(&l.Since))
 	}
-	fmt.Fprintf(w, "  Next step: %s\n", Plain(nextStep))
+	fmt.Fprintf(w, "  Next step: %s\n", Plain(l.NextStep))
 }

@@ -9,21 +9,22 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
 	"github.com/auroramesh/auroramesh/internal/mesh/meshtree"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // writeOverview prints the summary, the findings, the problems, and each site below its hub.
-func writeOverview(w io.Writer, t federation.Topology, problems ...federation.SiteProblem) {
+func writeOverview(w io.Writer, t federation.Topology, found ...problems.Problem) {
 	t = findings.Explain(t)
-	fmt.Fprintln(w, output.Plain(t.Summary))
-	for _, f := range t.Findings {
-		if f.Title != t.Summary {
-			fmt.Fprintf(w, "\n%s\n", output.Plain(f.Title))
+	summary, lines := problems.Overview(t, found)
+	fmt.Fprintln(w, output.Plain(summary))
+	for _, l := range lines {
+		if l.Title != summary {
+			fmt.Fprintf(w, "\n%s\n", output.Plain(l.Title))
 		}
-		output.WriteCause(w, f.Detail, f.Since, f.NextStep)
+		output.WriteCause(w, l)
 	}
 	fmt.Fprintln(w)
-	output.WriteProblems(w, problems)
 	for _, hub := range meshtree.New(t).Hubs {
 		if hub.Parent == nil {
 			writeNode(w, hub, "")

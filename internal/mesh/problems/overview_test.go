@@ -1,0 +1,31 @@
+package problems
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+func TestOverviewBeginsWithFailedDatabaseAndOmitsItsSymptoms(t *testing.T) {
+	top := federation.Topology{SiteID: "berlin", Findings: []federation.MeshFinding{
+		{Title: "cut off", Kind: federation.FindingCutOff, Subject: "rome", Status: federation.Down},
+		{Title: "symptom", Kind: federation.FindingLate, Subject: "lisbon", Status: federation.Down},
+		{Title: "late", Kind: federation.FindingLate, Subject: "oslo", Status: federation.LinkDegraded},
+	}}
+	own := []Problem{{Title: "silent", Site: "berlin", Kind: Source}, {Title: "disk", Site: "berlin", Kind: Disk}}
+	atLisbon := KindsOf(WithoutSymptoms([]Problem{{Kind: Database}, {Kind: Source}, {Kind: Unchecked}}))
+	summary, lines := Overview(top, append(own, OfPeers([]federation.Site{
+		{ID: "lisbon", Name: "Lisbon", Problems: atLisbon},
+		{ID: "rome", Status: federation.Offline, Problems: []federation.ProblemKind{Storm}},
+		{ID: "paris", Name: "Paris", Sharing: &federation.SharingState{Hold: federation.HoldLost}}, // version 0.4.0
+	})...))
+	var got []string
+	for _, l := range lines {
+		got = append(got, l.Title)
+	}
+	want := []string{"Lisbon cannot store alerts", "cut off", "silent", "Paris sends no alerts", "late", "disk"}
+	if !slices.Equal(got, want) || summary != want[0]+", and 5 more problems" {
+		t.Errorf("got %q: %q", summary, got)
+	}
+}
