@@ -259,59 +259,6 @@ func (i intake) checkSize(alert federation.Alert) error {
 	return err
 }
 
-// update changes one alert.
-func (i intake) update(ctx context.Context, u ask.AlertUpdate) (federation.Alert, error) {
-	gates, err := i.store.Gates(ctx, i.bus.Site().ID, federation.Outbound, i.gate)
-	if err != nil {
-		return federation.Alert{}, err
-	}
-	u.Patch.Reason, u.Patch.Duplicate = u.Patch.StatusReason(), false
-	isChanged := false
-	alert, err := i.store.UpdateAlert(ctx, i.bus.Site().ID, u.ID, u.Patch, i.now(),
-		func(before, after federation.Alert) ([]store.Outgoing, error) {
-			if u.ReadAt != nil && before.UpdatedAt.After(*u.ReadAt) {
-				return nil, fault.New(fault.Conflict,
-					"the alert has changed since you opened it: look at it again before you change it")
-			}
-			isChanged = true
-			if err := i.checkSize(after); err != nil {
-				return nil, err
-			}
-			var messages []store.Outgoing
-			var err error
-			if after.Version != before.Version { // otherwise the change does not concern the peers
-				messages, err = i.newOutboxMessages(gates, after, "")
-			}
-			event := federation.Event{Kind: federation.AlertUpdated, At: after.UpdatedAt, Alert: &after}
-			return append(messages, store.EventMessage(i.bus.Site().ID, event, after.ID)), err
-		})
-	if err != nil {
-		return alert, err
-	}
-	if isChanged && alert.Origin == nil {
-		i.countDecisions(gates, alert)
-	}
-	outbox.Wake(ctx, i.bus, i.log)
-	return alert, nil
-}
-
-// updateAll changes the status of several alerts, each in its own transaction. If one change fails, the other changes
-// remain.
-func (i intake) updateAll(ctx context.Context, u ask.AlertsUpdate) (ask.AlertsUpdated, error) {
-	all := ask.AlertsUpdated{Items: make([]ask.AlertUpdated, len(u.IDs))}
-	for n, id := range u.IDs {
-		all.Items[n].ID = id
-		one := ask.AlertUpdate{ID: id, Patch: u.Patch()}
-		if read, ok := u.ReadAt[id]; ok {
-			one.ReadAt = &read
-		}
-		if _, err := i.update(ctx, one); err != nil {
-			all.Items[n].Problem = i.problem(ctx, err).Message
-		}
-	}
-	return all, nil
-}
-
 // newOutboxMessages returns the message for each route on which an alert leaves this site.
 func (i intake) newOutboxMessages(gates federation.Gates, alert federation.Alert,
 	trace string) (messages []store.Outgoing, err error) {

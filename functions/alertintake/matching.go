@@ -1,10 +1,10 @@
 package alertintake
 
 import (
-	"cmp"
 	"context"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/queueview"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -12,16 +12,10 @@ import (
 	"github.com/auroramesh/auroramesh/shared/function"
 )
 
-// matchingBatch is the number of alerts that one request changes.
-const matchingBatch = 100
-
 // updateMatching changes the status of the next alerts that match a query, oldest first.
 func (i intake) updateMatching(ctx context.Context, u ask.MatchingUpdate) (ask.MatchingUpdated, error) {
 	result := ask.MatchingUpdated{Failed: []ask.AlertUpdated{}}
-	r := ask.QueryRequest{
-		Query: u.Query, Me: access.PersonOf(ctx).Name, Sort: federation.OldestFirst, Limit: matchingBatch,
-		Uncounted: true, Brief: true,
-	}
+	r := ask.QueryRequest{Query: u.Query, Me: access.PersonOf(ctx).Name}
 	terms, err := query.Parse(r.Query, i.now(), r.Me)
 	if err != nil {
 		return result, err
@@ -32,8 +26,8 @@ func (i intake) updateMatching(ctx context.Context, u ask.MatchingUpdate) (ask.M
 	if u.SeenAt != nil {
 		r.Query = "updated:<=" + u.SeenAt.UTC().Format(time.RFC3339Nano) + " " + terms.String()
 	}
-	page, err := function.Ask(ctx, i.bus, i.bus.Site().ID, ask.QueryAlerts, r)
-	if err := cmp.Or(err, page.CheckExact()); err != nil {
+	page, err := function.Ask(ctx, i.bus, i.bus.Site().ID, queueview.NextBatch, r)
+	if err != nil {
 		return result, err
 	}
 	result.Next = page.Next.String()
@@ -43,7 +37,7 @@ func (i intake) updateMatching(ctx context.Context, u ask.MatchingUpdate) (ask.M
 			change.IDs, change.ReadAt[a.ID] = append(change.IDs, a.ID), a.UpdatedAt
 		}
 	}
-	if len(change.IDs) == 0 {
+	if result.Unchanged = len(page.Items) - len(change.IDs); len(change.IDs) == 0 {
 		return result, nil
 	}
 	done, err := i.updateAll(ctx, change)

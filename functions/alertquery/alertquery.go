@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/queueview"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -42,6 +43,7 @@ func New(st *store.Store, bus *function.Bus, now func() time.Time) function.Func
 			function.Reply(ask.ExportAlerts, q.export),
 			function.Reply(ask.ShiftReport, q.report),
 			function.Reply(ask.QueryAlerts, q.matching),
+			function.Reply(queueview.NextBatch, q.nextBatch, function.Parallel(2)),
 			function.Reply(ask.GroupAlerts, q.groups),
 			function.Reply(ask.AlertSources, q.sources),
 			function.Reply(ask.RelatedAlerts, q.related),

@@ -1,10 +1,12 @@
 package alertquery
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/queueview"
 	"github.com/auroramesh/auroramesh/internal/rules/match"
 	grammar "github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -59,6 +61,21 @@ func (q query) matching(ctx context.Context, r ask.QueryRequest) (federation.Que
 	}
 	page.Items = fitting
 	return page, err
+}
+
+func (q query) nextBatch(ctx context.Context, r ask.QueryRequest) (queueview.Batch, error) {
+	s, err := q.selection(ctx, r.Query, r.Me)
+	if err != nil {
+		return queueview.Batch{}, err
+	}
+	page, err := q.store.QueryAlerts(ctx, s, store.PageRequest{
+		Sort: federation.OldestFirst, After: r.After, Limit: queueview.BatchSize, Uncounted: true, OnlyState: true,
+	})
+	batch := queueview.Batch{Next: page.Next}
+	for _, a := range page.Items {
+		batch.Items = append(batch.Items, queueview.State{ID: a.ID, Status: a.Status, UpdatedAt: a.UpdatedAt})
+	}
+	return batch, cmp.Or(err, page.CheckExact())
 }
 
 func (q query) groups(ctx context.Context, r ask.GroupRequest) (federation.AlertGroups, error) {

@@ -138,11 +138,12 @@ func localID(origin federation.SiteID, originID string) string {
 	return id.String()
 }
 
-// newEvents returns the events for the console of this site: one for each updated alert, and events that list several
-// new alerts. A changed alert that returns after a recovery has both, because the site may have had an older version.
+// newEvents returns the events for the console of this site: those about updated alerts, and those about new
+// ones. A changed alert that returns after a recovery has both, because the site may have had an older version.
 func newEvents(own federation.SiteID, now time.Time, arrived []store.ReceivedAlert,
 	last store.Recovery) (events []store.Outgoing) {
 	created := make([]federation.Alert, 0, len(arrived))
+	var ofStatus []federation.Event
 	for i := range arrived {
 		a := &arrived[i]
 		if a.Arrival == store.Stored {
@@ -153,9 +154,13 @@ func newEvents(own federation.SiteID, now time.Time, arrived []store.ReceivedAle
 		}
 		updated := federation.Event{Kind: federation.AlertUpdated, At: now, Alert: &a.Alert}
 		updated.Change = fmt.Sprint("v", a.Alert.Version)
-		events = append(events, store.EventMessage(own, updated, a.Alert.ID))
+		if a.IsWorkedOn {
+			ofStatus = append(ofStatus, updated)
+		} else {
+			events = append(events, store.EventMessage(own, updated, a.Alert.ID))
+		}
 	}
-	return append(store.StoredMessages(own, now, created), events...)
+	return slices.Concat(store.StoredMessages(own, now, created), events, store.StatusMessages(own, ofStatus))
 }
 
 // decide returns the decision of the inbound gate for each alert. If another version of an alert is already stored, or

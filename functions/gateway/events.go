@@ -248,6 +248,7 @@ func (s *eventStream) send(
 // kindsPerAlert maps the kind of a message about several alerts to the kind of the events that clients receive.
 var kindsPerAlert = map[federation.EventKind]federation.EventKind{
 	federation.AlertsStored: federation.AlertStored, federation.ResultsStored: federation.AlertUpdated,
+	federation.AlertsUpdated: federation.AlertUpdated,
 }
 
 // writeEvents writes the events of one message. For a message about several alerts, it writes one event per alert and

@@ -67,7 +67,7 @@ func (g *gateway) registerQueries(api huma.API) {
 
 	change := withBody[ask.MatchingUpdate](api, operation(http.MethodPost, alertsPath+"/status", "change-matching-alerts",
 		tagAlerts, "Change the status of matching alerts",
-		"Changes the status of the alerts that match the query, up to 100 per request. While the response has next, send "+
+		"Changes the status of the alerts that match the query, up to 500 per request. While the response has next, send "+
 			"the same request again with after set to it.", http.StatusConflict))
 	huma.Register(api, change,
 		func(ctx context.Context, in *body[ask.MatchingUpdate]) (*answer[ask.MatchingUpdated], error) {
@@ -119,9 +119,10 @@ func queryDocs() map[string]schemaDocs {
 			"after":     doc("Continues a change: the next of the previous response", length(0, federation.MaxAlertID+20)),
 		},
 		"MatchingUpdated": {
-			"changed": doc("Number of alerts that this request has changed"),
-			"failed":  doc("The alerts that could not be changed"),
-			"next":    doc("Present if the change is not complete"),
+			"unchanged": doc("Number of alerts that had the status already", atLeast(0)),
+			"changed":   doc("Number of alerts that this request has changed"),
+			"failed":    doc("The alerts that could not be changed"),
+			"next":      doc("Present if the change is not complete"),
 		},
 		"AlertUpdated": {"id": doc("ID of the alert"), "problem": doc("Why it was not changed")},
 		"Related": {

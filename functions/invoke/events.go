@@ -57,7 +57,13 @@ func (v invoker) source(ctx context.Context) ([]function.Source, error) {
 		return nil, err
 	}
 	s := function.Source{Site: v.site, Stream: subject.EventStream(v.site), Consumer: subject.InvokeConsumer}
-	_, err = v.bus.JetStream().Consumer(ctx, s.Stream, s.Consumer)
+	existing, err := v.bus.JetStream().Consumer(ctx, s.Stream, s.Consumer)
+	newest := subject.Event(v.site, federation.AlertsUpdated)
+	if err == nil && !slices.Contains(existing.CachedInfo().Config.FilterSubjects, newest) { // of version 0.4.0 or older
+		c := existing.CachedInfo().Config
+		c.FilterSubjects = append(c.FilterSubjects, newest)
+		_, err = v.bus.JetStream().UpdateConsumer(ctx, s.Stream, c)
+	}
 	if errors.Is(err, jetstream.ErrConsumerNotFound) {
 		oldest := v.now()
 		for _, f := range all {
@@ -74,7 +80,7 @@ func (v invoker) source(ctx context.Context) ([]function.Source, error) {
 		}
 		for _, kind := range []federation.EventKind{
 			federation.AlertStored, federation.AlertsStored, federation.AlertUpdated, federation.IndicatorSighted,
-			federation.CaseUpdated, federation.LinkTransition,
+			federation.CaseUpdated, federation.LinkTransition, federation.AlertsUpdated,
 		} {
 			c.FilterSubjects = append(c.FilterSubjects, subject.Event(v.site, kind))
 		}
@@ -103,6 +109,10 @@ func callsOf(e event) (all []store.Call) {
 	case e.Kind == federation.AlertsStored:
 		for _, id := range e.IDs {
 			add(federation.EventAlertCreated, id, store.Call{AlertID: id})
+		}
+	case e.Kind == federation.AlertsUpdated:
+		for id, change := range e.Changes {
+			add(federation.EventAlertChanged, id+"/"+change, store.Call{AlertID: id})
 		}
 	case a != nil && e.Kind == federation.AlertStored:
 		add(federation.EventAlertCreated, a.ID, store.Call{AlertID: a.ID})

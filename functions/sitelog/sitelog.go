@@ -191,9 +191,12 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 			l.log.WarnContext(ctx, "site log does not advance", "peer", r.Peer, "after", r.After, "upto", page.Upto)
 			return nil
 		}
-		stored, err := l.storePage(ctx, r, reader, page)
+		stored, isOvertaken, err := l.storePage(ctx, r, reader, page)
 		if err != nil {
 			return fmt.Errorf("storing the site log of %s: %w", r.Peer, err)
+		}
+		if isOvertaken && page.More && !hasNotes && !hasPolicy { // the other reader continues
+			return nil
 		}
 		if len(stored) > 0 {
 			l.received.Add(float64(len(stored)))
@@ -236,22 +239,22 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 		r.After = page.Upto
 		l.catchUp.progress(r.Peer)
 	}
-	return nil
+	return l.bus.Wake(ask.SiteLog) // a note must not wait for a tick per thousand entries of a closed storm
 }
 
 // storePage stores the valid statements and entries of a page, and returns the new entries.
 func (l siteLog) storePage(ctx context.Context, r store.LogRead, reader audience.Reader,
-	page ask.EntriesReply) ([]federation.Entry, error) {
+	page ask.EntriesReply) (_ []federation.Entry, isOvertaken bool, _ error) {
 	l.reportUnpinned(ctx, r.Peer, page.Unpinned)
 	statements, err := l.verifiedStatements(ctx, r.Peer, page.Statements)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	accept, err := l.accept(ctx, r.Peer, reader, page.Entries)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	return l.store.StoreEntries(ctx, l.bus.Site().ID, r.Peer, r.After,
+	return l.store.StorePage(ctx, l.bus.Site().ID, r.Peer, r.After,
 		store.EntriesPage{Entries: page.Entries, Upto: page.Upto, More: page.More, Statements: statements}, l.now(), accept)
 }
 

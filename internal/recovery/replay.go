@@ -14,7 +14,8 @@ import (
 // Event is a [federation.Event] or a [federation.StoredTogether].
 type Event struct {
 	federation.Event
-	IDs []string `json:"ids"`
+	IDs     []string          `json:"ids"`
+	Changes map[string]string `json:"changes"`
 }
 
 func (e Event) alertIDs() []string {

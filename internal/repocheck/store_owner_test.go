@@ -51,7 +51,7 @@ func TestOnlyOwnerWritesTable(t *testing.T) {
 		for at, table := range writesOf(p) {
 			written[table] = true
 			switch owner := owners[table]; {
-			case table == "" && p.Name != "sqldb": // its helpers write the rows of their callers
+			case table == "" && p.Name != "sqldb" && p.Name != "pgcopy": // they write the rows of their callers
 				t.Errorf("%s: the written table is not evident: use a row type, or name it in the SQL", p.Fset.Position(at))
 			case table != "" && owner != p.Name:
 				t.Errorf("%s writes the table %s: call a step of its owner %s", p.Fset.Position(at), table, owner)

@@ -111,6 +111,8 @@ func (u MatchingUpdate) Validate() error {
 // MatchingUpdated is the result of [UpdateMatching].
 type MatchingUpdated struct {
 	Changed int `json:"changed"`
+	// Unchanged counts the alerts that had the status already.
+	Unchanged int `json:"unchanged,omitempty"`
 	// Failed lists the alerts that could not be changed.
 	Failed []AlertUpdated `json:"failed"`
 	// Next is set if the change is not complete. To continue, send the same request with After set to Next.

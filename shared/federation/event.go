@@ -66,11 +66,18 @@ type SightedIndicator struct {
 // [AlertStored] event per alert instead.
 const AlertsStored EventKind = "alerts-stored"
 
+// AlertsUpdated is like [AlertsStored], for many alerts that have a new status other than [New] at any site, and no
+// other change. Clients receive one [AlertUpdated] event per alert instead.
+const AlertsUpdated EventKind = "alerts-updated"
+
 // StoredTogether is the event that reports several alerts that were stored in one transaction.
 type StoredTogether struct {
 	Kind EventKind `json:"kind"`
 	At   time.Time `json:"at"`
 	IDs  []string  `json:"ids"`
+	// Changes is for [AlertsUpdated]. It identifies the change of each alert, by its ID. It omits muted alerts, and those
+	// of which only the timeline has changed.
+	Changes map[string]string `json:"changes,omitempty"`
 }
 
 // Transition is a status change of a link or site. If From equals To, only the cause changed.

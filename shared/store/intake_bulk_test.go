@@ -121,10 +121,11 @@ func batchStoresSameRowsAsSingleAlerts(t *testing.T, f dbtest.Fixture) {
 			return err
 		}
 		dbtest.Equal(t, "returned hashes", len(hashes), len(as))
-		if err := sqldb.InsertRows(ctx, tx, batch.Marks, "", "", nil); err != nil {
+		var returned []string // a statement that returns rows always comes from the query builder
+		if err := sqldb.InsertRows(ctx, tx, batch.Marks, "", "kind", sqldb.AppendTo(&returned)); err != nil {
 			return err
 		}
-		return sqldb.InsertRows(ctx, tx, batch.Outbox, "", "", nil)
+		return sqldb.InsertRows(ctx, tx, batch.Outbox, "", "msg_id", sqldb.AppendTo(&returned))
 	})
 	if err != nil {
 		t.Fatal(err)

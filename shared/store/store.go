@@ -102,10 +102,11 @@
 // UpdateGate.
 //
 // [IntakeTables] is [intake.Tables], for raising, changing, receiving and recovering alerts: ApplyResult, RaiseAlert,
-// RaiseAlerts, ReceiveAlerts, ReceiveBatch, RecoverAlerts, SaveAttempts, ShareDueAlerts, UpdateAlert.
+// RaiseAlerts, ReceiveAlerts, ReceiveBatch, RecoverAlerts, SaveAttempts, ShareDueAlerts, UpdateAlert, UpdateAlerts.
 //
 // [LogSyncTables] is [logsync.Tables], for the exchange of the site log with peers: AlertReaders, DeleteStrayEntries,
-// DeriveAgain, EntriesFor, FileHolders, MayForwardFile, MayShareFile, OfferEntries, RestoreStatuses, StoreEntries.
+// DeriveAgain, EntriesFor, FileHolders, MayForwardFile, MayShareFile, OfferEntries, RestoreStatuses, StoreEntries,
+// StorePage.
 //
 // [UpkeepTables] is [upkeep.Tables], for deleting sites and old alerts, lost restrictions and the shift report:
 // CountRows, DeleteAlertsClosedAtOrigin, DeleteClosedAlerts, DeleteMutedAlerts, Erase, EraseDue, Erasure,

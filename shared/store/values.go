@@ -261,3 +261,16 @@ type SignedQuery = audiencedb.SignedQuery
 
 // RuleCount counts alerts with the same rule, severity and label.
 type RuleCount = ruledb.RuleCount
+
+// StatusMessages returns the messages for events that report nothing but a new status of their alerts, other than new.
+func StatusMessages(own federation.SiteID, events []federation.Event) []Outgoing {
+	return outboxdb.StatusMessages(own, events)
+}
+
+// Types of the method UpdateAlerts.
+type (
+	// AlertChanges is one change of several alerts.
+	AlertChanges = intake.AlertChanges
+	// ChangedAlert is its result for one of them.
+	ChangedAlert = intake.ChangedAlert
+)

@@ -12,7 +12,7 @@ import (
 )
 
 // matchingTime is the time after which a request begins no further batch of changes.
-const matchingTime = 2 * time.Second
+const matchingTime = time.Second
 
 // matchingPage is the form that changes the status of all alerts that match a query, or the progress of this change.
 type matchingPage struct {
@@ -25,6 +25,7 @@ type matchingPage struct {
 
 	IsStarted       bool
 	Changed, Failed int
+	Done, Of        int    // for the progress bar; Of is 0 if it is unknown
 	After           string // the position at which the change continues; empty at its end
 }
 
@@ -46,6 +47,8 @@ func (k *Console) showMatchingForm(w http.ResponseWriter, r *http.Request, statu
 		}
 		if p.Total, p.Severities = plural(groups.Total, "alert"), groups.Items; groups.More {
 			p.Total = "At least " + p.Total
+		} else {
+			p.Of = groups.Total
 		}
 		p.Statuses = append(statusChoices(federation.AlertStatus(p.Status)),
 			choice{statusDuplicate, "Duplicate", p.Status == statusDuplicate})
@@ -63,6 +66,8 @@ func (k *Console) changeMatching(w http.ResponseWriter, r *http.Request) {
 	}
 	p.Changed, _ = strconv.Atoi(r.PostFormValue("changed")) // missing in the first request
 	p.Failed, _ = strconv.Atoi(r.PostFormValue("failed"))
+	p.Done, _ = strconv.Atoi(r.PostFormValue("done"))
+	p.Of, _ = strconv.Atoi(r.PostFormValue("of"))
 	u := ask.MatchingUpdate{Query: p.Query, Status: federation.AlertStatus(p.Status), Reason: p.Reason, After: p.After}
 	if p.Status == statusDuplicate {
 		u.Status, u.Duplicate = federation.Resolved, true
@@ -87,6 +92,7 @@ func (k *Console) changeMatching(w http.ResponseWriter, r *http.Request) {
 			break
 		}
 		p.Changed, p.Failed, p.After = p.Changed+done.Changed, p.Failed+len(done.Failed), done.Next
+		p.Done += done.Changed + done.Unchanged + len(done.Failed)
 	}
 	k.showMatchingForm(w, r, http.StatusOK, p)
 }

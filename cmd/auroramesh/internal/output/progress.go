@@ -24,6 +24,9 @@ func NewProgress(w io.Writer, doing string) *Progress {
 // Begin starts the bar for a file. The size is in bytes, or -1 if it is unknown.
 func (p *Progress) Begin(size int64) { p.begin(size, progressbar.OptionShowBytes(true)) }
 
+// BeginCount starts the bar for a number of items, or -1 if it is unknown.
+func (p *Progress) BeginCount(items int64) { p.begin(items, progressbar.OptionShowCount()) }
+
 // BeginRows starts the bar for an unknown number of rows, and returns the function that counts further ones.
 func (p *Progress) BeginRows() (add func(rows int64)) {
 	p.begin(-1, progressbar.OptionShowCount(), progressbar.OptionShowIts(), progressbar.OptionSetItsString("rows"))
@@ -45,7 +48,7 @@ func (p *Progress) begin(size int64, unit ...progressbar.Option) {
 		progressbar.OptionClearOnFinish())...)
 }
 
-// Set moves the bar to an offset in bytes.
+// Set moves the bar to an offset in bytes, or to a number of items.
 func (p *Progress) Set(offset int64) {
 	if p.bar != nil {
 		_ = p.bar.Set64(offset) // an error of the bar does not matter

@@ -1,11 +1,14 @@
 package alertdb
 
 import (
+	"cmp"
 	"context"
+	"reflect"
 	"slices"
 	"time"
 
 	"github.com/uptrace/bun"
+	"github.com/uptrace/bun/dialect"
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -19,17 +22,55 @@ func Lock(ctx context.Context, tx bun.IDB, id string) (Row, error) {
 	return row, NameIfMissing(err, id)
 }
 
-// Replace writes a new state of a locked alert, and queues the statements that update its search marks and assets.
-// The parameter tx is the result of the last flush of p.
-func Replace(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, was Row, now federation.Alert, at time.Time) error {
-	row := RowOf(now)
-	if err := sqldb.Update(ctx, tx, &row); err != nil {
-		return err
+// LockRows locks and returns the alerts that have one of the values in a unique column.
+func LockRows(ctx context.Context, tx bun.IDB, column string, values []string) (rows []Row, err error) {
+	q := tx.NewSelect().Model(&rows).Where("?", sqldb.In(column, values))
+	if tx.Dialect().Name() == dialect.PG {
+		q = q.Order("id") // one order of the locks prevents deadlocks
 	}
-	if err := remark(p, was, row, nil); err != nil {
-		return err
+	err = sqldb.ForUpdate(q).Scan(ctx)
+	return rows, err
+}
+
+// Change is a locked alert and its new state.
+type Change struct {
+	Was Row
+	Now federation.Alert
+}
+
+// stateColumns are the columns that a new status changes, at the origin or at a peer. SQLite rewrites each index with
+// a column that a statement sets, even if the value is the same.
+var stateColumns = []string{
+	"version", "status", "updated_at", "closed_at", "tracking", "share_at", "attention_at", "origin_status",
+	"origin_updated_at",
+}
+
+// withStateOf returns r with the [stateColumns] of o.
+func (r Row) withStateOf(o Row) Row {
+	r.Version, r.Status, r.UpdatedAt, r.ClosedAt, r.Tracking = o.Version, o.Status, o.UpdatedAt, o.ClosedAt, o.Tracking
+	r.ShareAt, r.AttentionAt, r.OriginStatus = o.ShareAt, o.AttentionAt, o.OriginStatus
+	r.OriginUpdatedAt = o.OriginUpdatedAt
+	return r
+}
+
+// Replace writes new states of alerts with their search marks and assets. Some statements wait for the next flush of p.
+// The parameter tx is the result of the last one.
+func Replace(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, at time.Time, changes ...Change) error {
+	var withSameContent []Row
+	for _, c := range changes {
+		row := RowOf(c.Now)
+		if len(changes) > 1 && reflect.DeepEqual(c.Was.withStateOf(row), row) {
+			withSameContent = append(withSameContent, row)
+			continue
+		}
+		if err := sqldb.Update(ctx, tx, &row); err != nil {
+			return err
+		}
+		if err := cmp.Or(remark(p, c.Was, row, nil), updateAssets(p, c.Was.Alert(), c.Now, at)); err != nil {
+			return err
+		}
 	}
-	return updateAssets(p, was.Alert(), now, at)
+	return sqldb.AddUpdate(p, withSameContent, stateColumns...)
 }
 
 // SaveStatus writes the columns that a change of the status changes at a locked alert.

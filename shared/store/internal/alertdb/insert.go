@@ -4,14 +4,16 @@ import (
 	"context"
 	"slices"
 
+	"github.com/auroramesh/auroramesh/shared/store/internal/pgcopy"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
 // InsertNew stores those of the given alerts from peers that are not stored yet, with their search marks, and returns
 // them. It overwrites rows.
 func InsertNew(ctx context.Context, p *sqldb.Pipe, rows []Row) ([]Row, error) {
-	if len(rows) == 0 {
-		return nil, nil
+	rows, err := withoutKnownVersions(ctx, p, rows)
+	if err != nil || len(rows) == 0 {
+		return nil, err
 	}
 	var inserted []string
 	alerts, err := sqldb.InsertStatement(p, rows, sqldb.SkipExisting, "dedup_hash", sqldb.AppendTo(&inserted))
@@ -24,6 +26,25 @@ func InsertNew(ctx context.Context, p *sqldb.Pipe, rows []Row) ([]Row, error) {
 	}
 	stored := filterByHash(rows, inserted, true)
 	return stored, mark(p, stored...)
+}
+
+// withoutKnownVersions removes the later versions of stored alerts. Looking them up costs less than a skipped insert.
+func withoutKnownVersions(ctx context.Context, p *sqldb.Pipe, rows []Row) ([]Row, error) {
+	var hashes, known []string
+	for _, r := range rows {
+		if r.Version > 1 {
+			hashes = append(hashes, r.DedupHash)
+		}
+	}
+	if len(hashes) < 2 {
+		return rows, nil
+	}
+	tx, err := p.Flush(ctx)
+	if err == nil {
+		err = tx.NewSelect().Model((*Row)(nil)).Column("dedup_hash").Where("?", sqldb.In("dedup_hash", hashes)).
+			Scan(ctx, &known)
+	}
+	return filterByHash(rows, known, false), err
 }
 
 // CopyNew does the same as InsertNew, but with COPY. Because COPY cannot skip existing rows, CopyNew first reads which
@@ -44,10 +65,10 @@ func CopyNew(ctx context.Context, p *sqldb.Pipe, rows []Row) ([]Row, error) {
 		return nil, err
 	}
 	stored := filterByHash(rows, existing, false)
-	if err := sqldb.CopyAll(ctx, p.Conn, stored); err != nil {
+	if err := pgcopy.All(ctx, p.Conn, stored); err != nil {
 		return nil, err
 	}
-	return stored, sqldb.CopyAll(ctx, p.Conn, AllMarksOf(stored))
+	return stored, pgcopy.All(ctx, p.Conn, AllMarksOf(stored))
 }
 
 // filterByHash returns the rows whose dedup hash is in hashes. If include is false, it returns the other rows instead.

@@ -26,3 +26,8 @@ func InRange(q *bun.SelectQuery, of federation.AlertQuery) *bun.SelectQuery {
 	}
 	return q
 }
+
+// IsAmong selects the alerts a with one of the IDs or hashes. No list is empty, or SQLite would read the whole table.
+func IsAmong(ids, hashes []string) sqldb.Condition {
+	return sqldb.Or(sqldb.In("a.id", append(ids, "-")), sqldb.In("a.dedup_hash", append(hashes, "-")))
+}

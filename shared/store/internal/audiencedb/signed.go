@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/pgcopy"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -63,41 +64,14 @@ func SaveSigned(ctx context.Context, p *sqldb.Pipe, all []audience.SignedAlert, 
 	slices.SortFunc(rows, func(a, b signedRow) int { return cmp.Or(byAlert(a, b), b.Version-a.Version) })
 	rows = slices.CompactFunc(rows, func(a, b signedRow) bool { return byAlert(a, b) == 0 })
 	if areNew || len(rows) == 0 {
-		return sqldb.CopyAll(ctx, p.Conn, rows)
+		return pgcopy.All(ctx, p.Conn, rows)
 	}
-	insert, err := sqldb.InsertStatement(p, rows, replaceOlder, "", nil)
-	insert.Alone = func(ctx context.Context, tx bun.Tx) error { return insertEach(ctx, tx, rows) }
-	p.Add(insert)
-	return err
+	return sqldb.AddInsert(p, rows, replaceOlder)
 }
 
 const replaceOlder = "ON CONFLICT (origin, raised_at, alert_id) DO UPDATE SET version = excluded.version, " +
 	"rank = excluded.rank, size = excluded.size, stored_at = excluded.stored_at, audience = excluded.audience, " +
 	"proof = excluded.proof, payload = excluded.payload WHERE excluded.version > sa.version"
-
-// insertEach stores rows in SQLite with a prepared statement, which saves quoting and parsing the payloads.
-func insertEach(ctx context.Context, tx bun.Tx, rows []signedRow) error {
-	insert, err := tx.Tx.PrepareContext(ctx, "INSERT INTO signed_alerts AS sa (origin, raised_at, alert_id, version, "+
-		"rank, size, stored_at, audience, proof, payload) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?) "+replaceOlder)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = insert.Close() }() // the commit reports a failed write
-	// The driver would start a goroutine per row to watch ctx. The transaction ends with it anyway.
-	ctx = context.WithoutCancel(ctx)
-	for _, r := range rows {
-		admitted, audienceErr := json.Marshal(r.Audience.V)
-		proof, err := json.Marshal(r.Proof.V)
-		if err = cmp.Or(err, audienceErr); err == nil {
-			_, err = insert.ExecContext(ctx, string(r.Origin), r.RaisedAt.UnixMicro(), r.AlertID, r.Version, r.Rank, r.Size,
-				r.StoredAt.UnixMicro(), string(admitted), string(proof), r.Payload)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 // SignedQuery selects the messages of an origin that this site may give to a peer.
 type SignedQuery struct {

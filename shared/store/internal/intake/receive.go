@@ -3,8 +3,7 @@ package intake
 import (
 	"cmp"
 	"context"
-	"database/sql"
-	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -31,6 +30,8 @@ const (
 type ReceivedAlert struct {
 	Alert   federation.Alert
 	Arrival Arrival // Stored or Updated
+	// IsWorkedOn is set if the origin has set a status other than new, and the severity is the same.
+	IsWorkedOn bool
 }
 
 // ReceiveAlerts stores alerts from peers in one transaction. It inserts new alerts together and applies newer versions
@@ -157,27 +158,26 @@ func storeReceived(ctx context.Context, p *sqldb.Pipe, alerts []federation.Alert
 	for _, r := range stored {
 		arrivals[newest[r.DedupHash]] = Stored
 	}
-	updates := map[int]federation.Alert{} // updated alerts as they are stored, by index in alerts
+	next := map[string]federation.Alert{}
 	for _, i := range later {
-		if arrivals[i] == Stored {
-			continue
+		if arrivals[i] != Stored {
+			next[alerts[i].DedupHash] = alerts[i]
 		}
-		a := alerts[i]
-		updated, err := supersede(ctx, p, &a)
-		if err != nil {
-			return nil, nil, err
-		}
-		if updated {
-			arrivals[i], updates[i] = Updated, a
-		}
+	}
+	updates, err := supersede(ctx, p, next)
+	if err != nil {
+		return nil, nil, err
+	}
+	for hash := range updates {
+		arrivals[newest[hash]] = Updated
 	}
 	arrived = make([]ReceivedAlert, 0, len(alerts))
 	for i, arrival := range arrivals {
 		switch arrival {
 		case Stored:
-			arrived = append(arrived, ReceivedAlert{alerts[i], arrival})
+			arrived = append(arrived, ReceivedAlert{Alert: alerts[i], Arrival: arrival})
 		case Updated:
-			arrived = append(arrived, ReceivedAlert{updates[i], arrival})
+			arrived = append(arrived, updates[alerts[i].DedupHash])
 		case Replayed:
 		}
 	}
@@ -199,24 +199,34 @@ type storeNewFunc func(ctx context.Context, p *sqldb.Pipe, rows []alertdb.Row) (
 // MinCopyRows is the smallest number of alerts for which COPY is faster than INSERT.
 const MinCopyRows = 50
 
-// supersede replaces a stored alert by a version from its origin if that version is newer, and reports whether it did.
-// If so, it also overwrites next with the alert as it is stored.
-func supersede(ctx context.Context, p *sqldb.Pipe, next *federation.Alert) (bool, error) {
+// supersede replaces stored alerts by the versions from their origins that are newer, and returns these as they are
+// stored. The keys of both maps are dedup hashes.
+func supersede(ctx context.Context, p *sqldb.Pipe,
+	next map[string]federation.Alert) (updates map[string]ReceivedAlert, err error) {
+	if updates = make(map[string]ReceivedAlert, len(next)); len(next) == 0 {
+		return updates, nil
+	}
 	tx, err := p.Flush(ctx)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	var row alertdb.Row
-	if err := sqldb.ForUpdate(tx.NewSelect().Model(&row).Where("dedup_hash = ?", next.DedupHash)).
-		Scan(ctx); errors.Is(err, sql.ErrNoRows) {
-		return false, nil
-	} else if err != nil {
-		return false, err
+	rows, err := alertdb.LockRows(ctx, tx, "dedup_hash", slices.Collect(maps.Keys(next)))
+	if err != nil {
+		return nil, err
 	}
-	a, newer := row.Alert().Supersede(*next)
-	if !newer {
-		return false, nil
+	changes := make([]alertdb.Change, 0, len(rows))
+	var at time.Time
+	for _, row := range rows {
+		a, isNewer := row.Alert().Supersede(next[row.DedupHash])
+		if !isNewer {
+			continue
+		}
+		changes, at = append(changes, alertdb.Change{Was: row, Now: a}), a.UpdatedAt
+		status := a.Origin.Status
+		updates[row.DedupHash] = ReceivedAlert{
+			Alert: a, Arrival: Updated,
+			IsWorkedOn: status != *row.OriginStatus && status != federation.New && a.Severity == row.Severity,
+		}
 	}
-	*next = a
-	return true, alertdb.Replace(ctx, tx, p, row, a, a.UpdatedAt)
+	return updates, alertdb.Replace(ctx, tx, p, at, changes...)
 }

@@ -100,7 +100,7 @@ func updateRecovered(ctx context.Context, p *sqldb.Pipe, before alertdb.Row, aft
 	if err != nil {
 		return err
 	}
-	if err := alertdb.Replace(ctx, tx, p, before, after, at); err != nil {
+	if err := alertdb.Replace(ctx, tx, p, at, alertdb.Change{Was: before, Now: after}); err != nil {
 		return err
 	}
 	if after.Withheld() {
@@ -131,5 +131,5 @@ func RestoreAlert(ctx context.Context, p *sqldb.Pipe, id string, r federation.Al
 			return err
 		}
 	}
-	return alertdb.Replace(ctx, tx, p, row, a, at)
+	return alertdb.Replace(ctx, tx, p, at, alertdb.Change{Was: row, Now: a})
 }

@@ -180,7 +180,14 @@ func (t triage) apply(ctx context.Context, p *sqldb.Pipe) (skipped []string, err
 		if err != nil {
 			return nil, err
 		}
-		if alert, err = replace(ctx, p, t.own, row, after, federation.AlertPatch{}, t.at, t.messages); err != nil {
+		u, err := newUpdate(ctx, p, AlertChanges{Own: t.own, At: t.at, Messages: t.messages})
+		if err != nil {
+			return nil, err
+		}
+		if alert, err = u.add(row, after); err != nil {
+			return nil, err
+		}
+		if err := u.save(ctx); err != nil {
 			return nil, err
 		}
 		if tx, err = p.Flush(ctx); err != nil {

@@ -2,6 +2,8 @@ package intake
 
 import (
 	"context"
+	"database/sql"
+	"errors"
 	"reflect"
 	"slices"
 	"strings"
@@ -29,121 +31,215 @@ import (
 func (s Tables) UpdateAlert(ctx context.Context, own federation.SiteID, id string,
 	patch federation.AlertPatch, at time.Time,
 	out func(before, after federation.Alert) ([]outboxdb.Outgoing, error)) (federation.Alert, error) {
-	var after federation.Alert
-	err := s.db.Piped(ctx, "changing the alert "+id, func(ctx context.Context, p *sqldb.Pipe) error {
-		tx, err := p.Flush(ctx)
-		if err != nil {
-			return err
-		}
-		row, err := alertdb.Lock(ctx, tx, id)
-		if err != nil {
-			return err
-		}
-		before := row.Alert()
-		if after, err = before.Apply(patch, at); err != nil {
-			return err
-		}
-		if reflect.DeepEqual(after, before) {
-			return confirmStatus(ctx, tx, own, after, patch, at)
-		}
-		after, err = replace(ctx, p, own, row, after, patch, at, out)
-		return err
-	})
+	results, err := s.UpdateAlerts(ctx, AlertChanges{Own: own, IDs: []string{id}, Patch: patch, At: at, Messages: out})
 	if err != nil {
 		return federation.Alert{}, err
 	}
-	return alertdb.RowOf(after).Alert(), nil // with the times as they are stored
+	if err := results[0].Err; err != nil {
+		return federation.Alert{}, sqldb.Failed("changing the alert "+id, err)
+	}
+	return results[0].Alert, nil
 }
 
-// replace stores the new state of a locked alert with its entries and messages, and returns it. The patch has the
-// reason for a new status. The other parameters are those of [Tables.UpdateAlert].
-func replace(ctx context.Context, p *sqldb.Pipe, own federation.SiteID, row alertdb.Row, after federation.Alert,
-	patch federation.AlertPatch, at time.Time,
-	out func(before, after federation.Alert) ([]outboxdb.Outgoing, error)) (federation.Alert, error) {
+// AlertChanges is one change of several alerts. [Tables.UpdateAlert] describes the fields.
+type AlertChanges struct {
+	Own   federation.SiteID
+	IDs   []string
+	Patch federation.AlertPatch
+	At    time.Time
+	// Messages is the parameter out. If it returns an error, only that alert stays unchanged.
+	Messages func(before, after federation.Alert) ([]outboxdb.Outgoing, error)
+	// WithEvents adds the events about the changed alerts to the outbox.
+	WithEvents bool
+}
+
+// ChangedAlert is an alert after [Tables.UpdateAlerts], or the reason why its change was rejected.
+type ChangedAlert struct {
+	Alert     federation.Alert
+	IsChanged bool
+	Err       error
+}
+
+// UpdateAlerts is [Tables.UpdateAlert] for several alerts in one transaction. It returns one result per ID.
+func (s Tables) UpdateAlerts(ctx context.Context, c AlertChanges) ([]ChangedAlert, error) {
+	byID := make(map[string]ChangedAlert, len(c.IDs))
+	err := s.db.Piped(ctx, "changing "+countAlerts(len(c.IDs)), func(ctx context.Context, p *sqldb.Pipe) error {
+		if len(c.IDs) > 1 {
+			p.LockNewRecords() // records lock their alerts in another order
+		}
+		u, err := newUpdate(ctx, p, c)
+		if err != nil {
+			return err
+		}
+		rows, err := alertdb.LockRows(ctx, u.tx, "id", c.IDs)
+		if err != nil {
+			return err
+		}
+		isAnyAccepted := false
+		for _, row := range rows {
+			if byID[row.ID], err = u.apply(ctx, row); err != nil {
+				return err
+			}
+			isAnyAccepted = isAnyAccepted || byID[row.ID].Err == nil
+		}
+		if !isAnyAccepted {
+			return errAllRejected
+		}
+		return u.save(ctx)
+	})
+	if err != nil && !errors.Is(err, errAllRejected) {
+		return nil, err
+	}
+	results := make([]ChangedAlert, len(c.IDs))
+	for i, id := range c.IDs {
+		var isStored bool
+		if results[i], isStored = byID[id]; !isStored {
+			results[i].Err = alertdb.NameIfMissing(sql.ErrNoRows, id)
+		}
+	}
+	return results, nil
+}
+
+// errAllRejected rolls a transaction back, so that the audit log does not record its request as successful.
+var errAllRejected = errors.New("all changes were rejected")
+
+// update collects the writes for changed alerts.
+type update struct {
+	AlertChanges
+	p         *sqldb.Pipe
+	tx        bun.IDB
+	isHolding bool
+
+	changes  []alertdb.Change
+	statuses []logdb.StatusChange
+	out      []outboxdb.Outgoing
+}
+
+func newUpdate(ctx context.Context, p *sqldb.Pipe, c AlertChanges) (u *update, err error) {
+	u = &update{AlertChanges: c, p: p}
+	if u.tx, err = p.Flush(ctx); err == nil {
+		u.isHolding, err = restrictiondb.IsHolding(ctx, u.tx)
+	}
+	return u, err
+}
+
+// apply applies the patch to a locked alert. It returns an error only if the database fails.
+func (u *update) apply(ctx context.Context, row alertdb.Row) (r ChangedAlert, err error) {
 	before := row.Alert()
-	tx, err := p.Flush(ctx)
-	if err != nil {
-		return after, err
-	}
-	if after, err = postponeIfHolding(ctx, tx, before, after, at); err != nil {
-		return after, err
-	}
-	if err := alertdb.Replace(ctx, tx, p, row, after, at); err != nil {
-		return after, err
-	}
-	if tx, err = p.Flush(ctx); err != nil {
-		return after, err
-	}
-	if err := logdb.ShareEntries(ctx, tx, before, after); err != nil {
-		return after, err
-	}
-	if own != "" && (after.Status != before.Status || hasReason(patch)) {
-		if _, err := logdb.AppendAboutAlert(ctx, tx, own, after, statusEntry(before, after, patch), at); err != nil {
-			return after, err
+	switch r.Alert, r.Err = before.Apply(u.Patch, u.At); {
+	case r.Err != nil:
+	case reflect.DeepEqual(r.Alert, before):
+		err = u.confirmStatus(ctx, before)
+	default:
+		r.Alert, r.Err = u.add(row, r.Alert)
+		if r.IsChanged = r.Err == nil; r.IsChanged {
+			r.Alert = alertdb.RowOf(r.Alert).Alert() // with the times as they are stored
 		}
 	}
-	if r := after.Restriction(); after.Origin == nil && !reflect.DeepEqual(r, before.Restriction()) {
-		if err := restrictiondb.Record(ctx, tx, restrictiondb.KeyAlert+after.ID, r, at); err != nil {
-			return after, err
-		}
-	}
-	if out == nil {
-		return after, nil
-	}
-	if after.Origin == nil && after.Withheld() {
-		if err := outboxdb.DeleteUnpublished(ctx, tx, after.ID, after.Version); err != nil {
-			return after, err
-		}
-	}
-	messages, err := out(before, after)
-	if err != nil {
-		return after, err
-	}
-	return after, outboxdb.Add(p, outboxdb.Rows(ctx, at, messages))
+	return r, err
 }
 
-// confirmStatus writes an entry for a patch with the status that the alert already has, if the person adds a reason or
-// confirms the status that an own function has set.
-func confirmStatus(ctx context.Context, tx bun.IDB, own federation.SiteID, a federation.Alert,
-	patch federation.AlertPatch, at time.Time) error {
-	if own == "" || patch.Status == "" {
+// add collects the new state of a locked alert with its entry and messages, and returns it as it will be stored.
+func (u *update) add(row alertdb.Row, after federation.Alert) (federation.Alert, error) {
+	before := row.Alert()
+	// While the site holds its alerts, it creates no version. A peer can then still return one that this site has lost.
+	if u.isHolding && after.Version != before.Version && !after.Withheld() {
+		after.Version = before.Version
+		after = after.Postpone(u.At)
+	}
+	if u.Messages != nil {
+		messages, err := u.Messages(before, after)
+		if err != nil {
+			return federation.Alert{}, err
+		}
+		u.out = append(u.out, messages...)
+	}
+	u.changes = append(u.changes, alertdb.Change{Was: row, Now: after})
+	if u.Own != "" && (after.Status != before.Status || hasReason(u.Patch)) {
+		u.addStatus(before.Status, after)
+	}
+	return after, nil
+}
+
+// save writes the collected changes.
+func (u *update) save(ctx context.Context) error {
+	if err := alertdb.Replace(ctx, u.tx, u.p, u.At, u.changes...); err != nil {
+		return err
+	}
+	for _, c := range u.changes {
+		if err := logdb.ShareEntries(ctx, u.tx, c.Was.Alert(), c.Now); err != nil {
+			return err
+		}
+	}
+	if err := logdb.AppendStatuses(ctx, u.p, u.Own, u.statuses, u.At); err != nil {
+		return err
+	}
+	for _, c := range u.changes {
+		if err := u.restrict(ctx, c.Was.Alert(), c.Now); err != nil {
+			return err
+		}
+	}
+	return outboxdb.Add(u.p, outboxdb.Rows(ctx, u.At, append(u.out, u.events()...)))
+}
+
+// restrict records a new restriction of a local alert, and deletes the versions that must not leave any more.
+func (u *update) restrict(ctx context.Context, before, after federation.Alert) error {
+	if after.Origin != nil {
 		return nil
 	}
-	if !hasReason(patch) {
-		entries, err := logdb.EntriesAbout(ctx, tx, federation.AboutOf(own, a))
+	if r := after.Restriction(); !reflect.DeepEqual(r, before.Restriction()) {
+		if err := restrictiondb.Record(ctx, u.tx, restrictiondb.KeyAlert+after.ID, r, u.At); err != nil {
+			return err
+		}
+	}
+	if u.Messages == nil || !after.Withheld() {
+		return nil
+	}
+	return outboxdb.DeleteUnpublished(ctx, u.tx, after.ID, after.Version)
+}
+
+func (u *update) events() (out []outboxdb.Outgoing) {
+	if !u.WithEvents {
+		return nil
+	}
+	var ofStatus []federation.Event
+	for i := range u.changes {
+		a := &u.changes[i].Now
+		e := federation.Event{Kind: federation.AlertUpdated, At: a.UpdatedAt, Alert: a}
+		if u.Patch.Edits() || a.Status == federation.New {
+			out = append(out, outboxdb.EventMessage(u.Own, e, a.ID))
+		} else {
+			ofStatus = append(ofStatus, e)
+		}
+	}
+	return append(out, outboxdb.StatusMessages(u.Own, ofStatus)...)
+}
+
+// confirmStatus adds an entry for a patch with the status that the alert already has, if the person adds a reason or
+// confirms the status that an own function has set.
+func (u *update) confirmStatus(ctx context.Context, a federation.Alert) error {
+	if u.Own == "" || u.Patch.Status == "" {
+		return nil
+	}
+	if !hasReason(u.Patch) {
+		entries, err := logdb.EntriesAbout(ctx, u.tx, federation.AboutOf(u.Own, a))
 		entries = slices.DeleteFunc(entries, func(e federation.Entry) bool {
-			return e.Kind != federation.EntryStatus || e.Site != own
+			return e.Kind != federation.EntryStatus || e.Site != u.Own
 		})
 		if err != nil || len(entries) == 0 || !entries[len(entries)-1].IsByFunction() {
 			return err
 		}
 	}
-	_, err := logdb.AppendAboutAlert(ctx, tx, own, a, statusEntry(a, a, patch), at)
-	return err
+	u.addStatus(a.Status, a)
+	return nil
 }
 
 func hasReason(patch federation.AlertPatch) bool {
 	return patch.Status != "" && strings.TrimSpace(patch.Reason) != ""
 }
 
-// postponeIfHolding returns a changed alert without its new version while the site holds its alerts. A peer can then
-// still return a version that this site has lost.
-func postponeIfHolding(ctx context.Context, tx bun.IDB, before, after federation.Alert,
-	at time.Time) (federation.Alert, error) {
-	if after.Version == before.Version || after.Withheld() {
-		return after, nil
-	}
-	isHolding, err := restrictiondb.IsHolding(ctx, tx)
-	if isHolding {
-		after.Version = before.Version
-		after = after.Postpone(at)
-	}
-	return after, err
-}
-
-// statusEntry returns the entry about a change of the status.
-func statusEntry(before, after federation.Alert, patch federation.AlertPatch) logdb.NewEntry {
-	return logdb.NewEntry{Kind: federation.EntryStatus, Body: federation.StatusBody{
-		From: before.Status, To: after.Status, Reason: strings.TrimSpace(patch.Reason),
-	}}
+func (u *update) addStatus(from federation.AlertStatus, a federation.Alert) {
+	u.statuses = append(u.statuses, logdb.StatusChange{Alert: a, Body: federation.StatusBody{
+		From: from, To: a.Status, Reason: strings.TrimSpace(u.Patch.Reason),
+	}})
 }

@@ -3,16 +3,12 @@ package logdb
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/rules/logrules"
-	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
@@ -120,66 +116,6 @@ func (s Tables) AppendEntry(ctx context.Context, own federation.SiteID, alertID 
 	return e, err
 }
 
-// AppendAboutAlert adds an entry about an alert within a transaction that has locked the alert.
-func AppendAboutAlert(ctx context.Context, tx bun.IDB, own federation.SiteID, a federation.Alert, n NewEntry,
-	at time.Time) (federation.Entry, error) {
-	body, err := federation.Marshal(n.Body)
-	if err != nil {
-		return federation.Entry{}, fmt.Errorf("encoding an entry: %w", err)
-	}
-	e := federation.Entry{
-		ID: strings.ToLower(n.ID), Kind: n.Kind, About: federation.AboutOf(own, a), TLP: a.TLP.OrDefault(), Body: body,
-	}
-	if n.ThisSiteOnly && e.TLP.Shareable() {
-		e.TLP = federation.TLPAmberStrict
-	}
-	err = WithHead(ctx, tx, func(head *Head) (err error) {
-		e, err = Append(ctx, tx, head, own, e, at)
-		return err
-	})
-	return e, err
-}
-
-// Append stores an entry that a person or a function at this site writes, and sets the fields that identify and sort
-// it. The head comes from [WithHead].
-func Append(ctx context.Context, tx bun.IDB, head *Head, own federation.SiteID, e federation.Entry,
-	at time.Time) (federation.Entry, error) {
-	if e.ID == "" {
-		id, err := uuid.NewV7()
-		if err != nil {
-			return federation.Entry{}, fmt.Errorf("creating the ID of an entry: %w", err)
-		}
-		e.ID = id.String()
-	}
-	person := access.PersonOf(ctx)
-	e.Site, e.At, e.Person, e.Verified = own, sqldb.Stamp(at).Time, person.Name, person.Verified
-	row := RowOf(own, e)
-	if err := tx.NewSelect().Model((*Row)(nil)).ColumnExpr("COALESCE(MAX(ord), 0) + 1").Where("about_id = ?", row.AboutID).
-		Where("about = ?", row.About).Scan(ctx, &row.Order); err != nil {
-		return federation.Entry{}, err
-	}
-	e.Order = row.Order
-	if err := e.Validate(); err != nil {
-		return federation.Entry{}, err
-	}
-	if e.TLP.Shareable() {
-		row.Position = head.NextPosition()
-	}
-	if _, isIndicator := e.IndicatorAuthor(); isIndicator {
-		row.StrayAt = StrayTime(e, at)
-	}
-	if err := useFiles(ctx, tx, e, at); err != nil {
-		return federation.Entry{}, err
-	}
-	if _, err := tx.NewInsert().Model(&row).Exec(ctx); err != nil {
-		return federation.Entry{}, err
-	}
-	if err := noteErasures(ctx, tx, e); err != nil {
-		return federation.Entry{}, err
-	}
-	return e, nameFiles(ctx, tx, e)
-}
-
 // EntriesAbout returns the entries of a timeline in their order.
 func EntriesAbout(ctx context.Context, tx bun.IDB, about string) ([]federation.Entry, error) {
 	_, id, isAlert := federation.Entry{About: about}.Alert()
@@ -252,14 +188,35 @@ func Insert(ctx context.Context, tx bun.Tx, rows []Row) error {
 	return nameFiles(ctx, tx, entries...)
 }
 
-// SaveSignature stores the key and the signature of an existing entry.
-func SaveSignature(ctx context.Context, tx bun.Tx, e federation.Entry) error {
-	row := Row{ID: e.ID, Key: e.Key, Signature: e.Signature}
-	_, err := tx.NewUpdate().Model(&row).Column("key", "signature").WherePK().Exec(ctx)
-	return err
+// SaveSignatures stores the keys and the signatures of existing entries.
+func SaveSignatures(ctx context.Context, tx bun.Tx, entries []federation.Entry) error {
+	rows, ids := make([]Row, len(entries)), make([]string, len(entries))
+	for i, e := range entries {
+		rows[i], ids[i] = Row{ID: e.ID, Key: e.Key, Signature: e.Signature}, e.ID
+	}
+	if len(rows) > 1 { // peers read the same entries in different orders, and one order of the locks prevents deadlocks
+		q := tx.NewSelect().Model((*Row)(nil)).Column("id").Where("?", sqldb.In("id", ids)).Order("id")
+		if _, err := sqldb.ForUpdate(q).Exec(ctx); err != nil {
+			return err
+		}
+	}
+	return sqldb.UpdateAll(ctx, tx, rows, "key", "signature")
 }
 
 // AboutCase adds the condition that entries are about a case.
 func AboutCase(q *bun.SelectQuery, id string) *bun.SelectQuery {
 	return q.Where("about_id = ?", federation.AboutCase(id)).Where("about = ?", federation.AboutCase(id))
+}
+
+// AreAbout selects the alerts a that the entries are about.
+func AreAbout(entries []Row) sqldb.Condition {
+	var ids, hashes []string
+	for _, r := range entries {
+		if r.AboutSite == "" {
+			ids = append(ids, r.AboutID)
+		} else {
+			hashes = append(hashes, federation.ReplayHash(r.AboutSite, r.AboutID))
+		}
+	}
+	return alertdb.IsAmong(ids, hashes)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/uptrace/bun"
 
@@ -74,14 +73,7 @@ func signNew(ctx context.Context, tx bun.Tx, own federation.SiteID, entries []fe
 			signed = append(signed, entries[i])
 		}
 	}
-	// Peers read the same entries in different orders. One order of the locks prevents deadlocks.
-	slices.SortFunc(signed, func(a, b federation.Entry) int { return strings.Compare(a.ID, b.ID) })
-	for _, e := range signed {
-		if err := logdb.SaveSignature(ctx, tx, e); err != nil {
-			return err
-		}
-	}
-	return nil
+	return logdb.SaveSignatures(ctx, tx, signed)
 }
 
 // rowsAfter returns up to logPageRows entries whose position in a column is in the given range, in this order.

@@ -2,7 +2,6 @@ package logsync
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -11,12 +10,10 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/indicatordb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
-	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -178,9 +175,16 @@ func offerAdmitted(ctx context.Context, tx bun.Tx, head *logdb.Head, before, now
 func (s Tables) StoreEntries(ctx context.Context, own, peer federation.SiteID, after int64,
 	page EntriesPage, at time.Time,
 	accept func(e federation.Entry, highestOrder int64) error) (stored []federation.Entry, err error) {
+	stored, _, err = s.StorePage(ctx, own, peer, after, page, at, accept)
+	return stored, err
+}
+
+// StorePage is [Tables.StoreEntries], and also reports whether another reader has stored the page first.
+func (s Tables) StorePage(ctx context.Context, own, peer federation.SiteID, after int64, page EntriesPage, at time.Time,
+	accept func(e federation.Entry, highestOrder int64) error) (stored []federation.Entry, isOvertaken bool, err error) {
 	err = s.db.Write(ctx, "storing the site log of "+string(peer), func(ctx context.Context, tx bun.Tx) error {
 		row, err := logdb.LockPeer(ctx, tx, peer)
-		if err != nil || row.Read != after {
+		if isOvertaken = err == nil && row.Read != after; err != nil || isOvertaken {
 			return err
 		}
 		if len(page.Entries)+len(page.Statements) > 0 {
@@ -207,9 +211,9 @@ func (s Tables) StoreEntries(ctx context.Context, own, peer federation.SiteID, a
 		return enqueueTimelineEvents(ctx, tx, own, stored, at)
 	})
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	return stored, nil
+	return stored, isOvertaken, nil
 }
 
 // StoreLost stores an entry that this site had accepted before its database was restored, unless it exists.
@@ -244,7 +248,7 @@ func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own, peer fe
 	if err := logdb.SaveOriginPosition(ctx, tx, peer, known, page.Upto); err != nil {
 		return nil, err
 	}
-	orders, err := highestOrders(ctx, tx, sqldb.Distinct(aboutIDs))
+	orders, err := logdb.HighestOrders(ctx, tx, sqldb.Distinct(aboutIDs))
 	if err != nil {
 		return nil, err
 	}
@@ -302,52 +306,6 @@ func place(head *logdb.Head, own federation.SiteID, r *logdb.Row) {
 	case r.Kind == federation.EntryErasure:
 		r.ForwardPosition = head.NextPosition()
 	}
-}
-
-// highestOrders returns the highest order of the existing entries, by [federation.Entry.About].
-func highestOrders(ctx context.Context, tx bun.IDB, aboutIDs []string) (map[string]int64, error) {
-	var rows []logdb.Row
-	err := tx.NewSelect().Model(&rows).Column("about").ColumnExpr("MAX(ord) AS ord").
-		Where("about_id IN ?", bun.Tuple(aboutIDs)).Group("about").Scan(ctx)
-	orders := map[string]int64{}
-	for _, r := range rows {
-		orders[r.About] = r.Order
-	}
-	return orders, err
-}
-
-// enqueueTimelineEvents adds an event to the outbox for each stored alert whose timeline has new entries.
-func enqueueTimelineEvents(ctx context.Context, tx bun.Tx, own federation.SiteID, entries []federation.Entry,
-	at time.Time) error {
-	last := map[string]string{} // ID of the last entry by the dedup hash of the alert, or by its ID
-	for _, e := range entries {
-		switch origin, id, isAlert := e.Alert(); {
-		case !isAlert:
-		case origin == own:
-			last[id] = e.ID
-		default:
-			last[federation.ReplayHash(origin, id)] = e.ID
-		}
-	}
-	if len(last) == 0 {
-		return nil
-	}
-	keys := bun.Tuple(slices.Sorted(maps.Keys(last)))
-	var rows []alertdb.Row
-	if err := tx.NewSelect().Model(&rows).Where("id IN ?", keys).WhereOr("dedup_hash IN ?", keys).Scan(ctx); err != nil {
-		return err
-	}
-	var out []outboxdb.Outgoing
-	for _, r := range rows {
-		a := r.Alert()
-		entry := last[a.ID]
-		if a.Origin != nil {
-			entry = last[a.DedupHash]
-		}
-		event := federation.Event{Kind: federation.AlertUpdated, At: sqldb.Stamp(at).Time, Alert: &a}
-		out = append(out, outboxdb.EventMessage(own, event, a.ID, entry))
-	}
-	return outboxdb.Enqueue(ctx, tx, at, out...)
 }
 
 // OfferEntries gives new positions to the entries that a changed gate admits, so that the peer reads them.

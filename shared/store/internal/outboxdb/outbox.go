@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/uptrace/bun"
@@ -15,7 +14,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/traceparent"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
-	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // Outgoing is a message to publish.
@@ -40,55 +38,6 @@ type Outgoing struct {
 	// Trace is the trace context of the request that caused the message; see package tracing. If it is empty, the
 	// outbox uses the trace context of ctx.
 	Trace string `json:"trace,omitempty"`
-}
-
-// EventMessage returns the message that publishes an event at its own site. The parameter about identifies the thing
-// that changed, for example by an alert ID. The message ID consists of the kind, this identification and the time, so
-// that the stream recognises a second attempt to publish the event.
-func EventMessage(own federation.SiteID, e federation.Event, about ...string) Outgoing {
-	return eventMessage(own, e.Kind, e.At, e, about...)
-}
-
-func eventMessage(own federation.SiteID, kind federation.EventKind, at time.Time, event any, about ...string) Outgoing {
-	payload, err := federation.Marshal(event)
-	if err != nil { // only a time after the year 9999 fails, and validation rejects that
-		panic(fmt.Sprintf("encoding the event %s of %s: %v", kind, about, err))
-	}
-	return Outgoing{
-		Subject: subject.Event(own, kind),
-		MsgID:   fmt.Sprintf("%s.%s.%d", kind, strings.Join(about, "."), at.UnixMicro()),
-		Payload: payload,
-	}
-}
-
-// maxEventAlerts is the highest number of alert IDs in one event about stored alerts.
-const maxEventAlerts = 200
-
-// StoredMessages returns the messages with the events about new alerts. An event about a single alert contains the
-// alert. An event about several alerts contains only their IDs.
-func StoredMessages(own federation.SiteID, at time.Time, alerts []federation.Alert) (out []Outgoing) {
-	if len(alerts) == 1 {
-		return []Outgoing{EventMessage(own, federation.Event{Kind: federation.AlertStored, At: at, Alert: &alerts[0]},
-			alerts[0].ID)}
-	}
-	for several := range slices.Chunk(alerts, maxEventAlerts) {
-		together := federation.StoredTogether{Kind: federation.AlertsStored, At: at, IDs: make([]string, len(several))}
-		for i, a := range several {
-			together.IDs[i] = a.ID
-		}
-		out = append(out, eventMessage(own, together.Kind, at, together, together.IDs[0]))
-	}
-	return out
-}
-
-// ResultMessages returns the messages with the events about alerts that have new results of own functions. The
-// parameter batch is unique for the transaction.
-func ResultMessages(own federation.SiteID, at time.Time, alertIDs []string, batch string) (out []Outgoing) {
-	for ids := range slices.Chunk(alertIDs, maxEventAlerts) {
-		together := federation.StoredTogether{Kind: federation.ResultsStored, At: at, IDs: ids}
-		out = append(out, eventMessage(own, together.Kind, at, together, batch, ids[0]))
-	}
-	return out
 }
 
 // Queued is a message in the outbox.

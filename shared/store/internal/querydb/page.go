@@ -23,8 +23,8 @@ type PageRequest struct {
 	// CountTo and Skip need Uncounted and the order [federation.NewestFirst]. With CountTo, the total is counted up to
 	// this number. Skip omits the first matches, but counts them.
 	CountTo, Skip int
-	// WithRawLog reads the largest column too.
-	WithRawLog bool
+	// WithRawLog reads the largest column too, and OnlyState only the ID, the status and the times.
+	WithRawLog, OnlyState bool
 }
 
 // pager collects the first matches of all windows.
@@ -251,7 +251,9 @@ func (p *pager) page(ctx context.Context, stop federation.Cursor) (federation.Qu
 	}
 	var rows []alertdb.Row
 	q := p.tx.NewSelect().Model(&rows).Where("?", sqldb.In("id", ids))
-	if !p.WithRawLog {
+	if p.OnlyState {
+		q = q.Column("id", "status", "created_at", "updated_at")
+	} else if !p.WithRawLog {
 		q = q.ExcludeColumn("raw_log")
 	}
 	if len(ids) > 0 {

@@ -348,12 +348,7 @@ func (p *plan) hasID(ctx context.Context, t query.Term, ids []string) (condition
 			hashes = append(hashes, federation.ReplayHash(site, id))
 		}
 	}
-	return isAmong(local, hashes), nil
-}
-
-// isAmong selects the alerts with one of the IDs or hashes. No list is empty, or SQLite would read the whole table.
-func isAmong(ids, hashes []string) condition {
-	return fixed(sqldb.Or(sqldb.In("a.id", append(ids, "-")), sqldb.In("a.dedup_hash", append(hashes, "-"))))
+	return fixed(alertdb.IsAmong(local, hashes)), nil
 }
 
 // hasOwner selects as [federation.Owners] does: an entry counts until another one lists its ID as replaced.
@@ -401,15 +396,7 @@ func (p *plan) hasEntry(ctx context.Context, entry sqldb.Condition) (condition, 
 	if err != nil || len(rows) > p.limits.Rows {
 		return where("EXISTS (?)", p.entriesOfAlert(entry)), scanned, err
 	}
-	var ids, hashes []string
-	for _, r := range rows {
-		if r.AboutSite == "" {
-			ids = append(ids, r.AboutID)
-		} else {
-			hashes = append(hashes, federation.ReplayHash(r.AboutSite, r.AboutID))
-		}
-	}
-	return isAmong(ids, hashes), few, nil
+	return fixed(logdb.AreAbout(rows)), few, nil
 }
 
 func (p *plan) entriesOfAlert(entry sqldb.Condition) *bun.SelectQuery {

@@ -2,19 +2,14 @@ package sqldb
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/hex"
 	"fmt"
-	"io"
-	"math"
 	"reflect"
 	"strconv"
 	"strings"
 	"sync"
 
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
-	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/uptrace/bun"
 	bundialect "github.com/uptrace/bun/dialect"
 	"github.com/uptrace/bun/schema"
@@ -121,11 +116,15 @@ func unnest(types []string) string {
 	return "unnest(" + strings.Join(arrays, ", ") + ")"
 }
 
-// InsertRows does the same as [InsertAll], but uses the query builder of bun. It works with both databases.
+// InsertRows does the same as [InsertAll] in SQLite.
 func InsertRows[R any](ctx context.Context, tx bun.Tx, rows []R, conflict, column string,
 	row func(scan func(...any) error) error) error {
+	fields := tx.Dialect().Tables().Get(reflect.TypeFor[R]()).Fields
+	if row == nil && len(rows) >= minPrepared && len(fields) <= maxPreparedColumns {
+		return insertEach(ctx, tx, rows, conflict)
+	}
 	q := tx.NewInsert().Model(&rows)
-	for _, f := range tx.Dialect().Tables().Get(reflect.TypeFor[R]()).Fields {
+	for _, f := range fields {
 		if f.AutoIncrement {
 			q = q.ExcludeColumn(f.Name)
 		}
@@ -138,122 +137,6 @@ func InsertRows[R any](ctx context.Context, tx bun.Tx, rows []R, conflict, colum
 		return err
 	}
 	return ReadRows(tx.Tx.QueryContext(ctx, q.Returning(column).String()))(row)
-}
-
-// CopyAll writes rows to their table with COPY, in their order and on the connection of a transaction. It supports only
-// PostgreSQL and takes a third of the time of [InsertAll]. If the key of a row exists, the transaction fails.
-//
-// CopyAll encodes the rows itself, because pgx.Conn.CopyFrom needs about 20 % more processor time per alert.
-func CopyAll[R any](ctx context.Context, conn bun.Conn, rows []R) error {
-	if len(rows) == 0 {
-		return nil
-	}
-	table := conn.Dialect().Tables().Get(reflect.TypeFor[R]())
-	c := copying[R]{rows: rows, made: []byte(copyHeader)}
-	var names []string
-	for _, f := range table.Fields {
-		if !f.AutoIncrement {
-			names, c.fields = append(names, string(f.SQLName)), append(c.fields, f)
-		}
-	}
-	columns := strings.Join(names, ", ")
-	return conn.Raw(func(driver any) error {
-		pg, ok := driver.(*stdlib.Conn)
-		if !ok {
-			return fmt.Errorf("COPY needs a PostgreSQL connection, got %T", driver)
-		}
-		// The description contains the types of the columns. It is cached per connection.
-		query := fmt.Sprintf("SELECT %s FROM %s", columns, table.SQLName)
-		described, err := pg.Conn().Prepare(ctx, query, query)
-		if err != nil {
-			return err
-		}
-		c.types = described.Fields
-		_, err = pg.Conn().PgConn().CopyFrom(ctx, &c, fmt.Sprintf("COPY %s (%s) FROM STDIN BINARY", table.SQLName, columns))
-		return err
-	})
-}
-
-// Header and trailer of the binary COPY format.
-const (
-	copyHeader  = "PGCOPY\n\xff\r\n\x00" + "\x00\x00\x00\x00" + "\x00\x00\x00\x00" // no flags, no header extension
-	copyTrailer = "\xff\xff"
-)
-
-// copying is an [io.Reader] that encodes rows in the binary COPY format while they are read.
-type copying[R any] struct {
-	rows   []R // rows that are not encoded yet
-	fields []*schema.Field
-	types  []pgconn.FieldDescription // column types of the fields
-	made   []byte                    // encoded bytes that are not read yet
-}
-
-// Read implements [io.Reader].
-func (c *copying[R]) Read(p []byte) (int, error) {
-	for len(c.made) < len(p) && len(c.rows) > 0 {
-		c.made = binary.BigEndian.AppendUint16(c.made, uint16(len(c.fields)))
-		row := reflect.ValueOf(&c.rows[0]).Elem()
-		for i, f := range c.fields {
-			var err error
-			if c.made, err = appendCopied(c.made, c.types[i].DataTypeOID, f.Value(row)); err != nil {
-				return 0, fmt.Errorf("column %s: %w", f.Name, err)
-			}
-		}
-		if c.rows = c.rows[1:]; len(c.rows) == 0 {
-			c.made = append(c.made, copyTrailer...)
-		}
-	}
-	if len(c.made) == 0 {
-		return 0, io.EOF
-	}
-	n := copy(p, c.made)
-	c.made = append(c.made[:0], c.made[n:]...)
-	return n, nil
-}
-
-// year2000 is the time from which PostgreSQL counts timestamps, in microseconds since 1970.
-const year2000 = 946_684_800_000_000
-
-// appendCopied appends a value in the binary format of its column type, preceded by its length.
-func appendCopied(b []byte, oid uint32, v reflect.Value) ([]byte, error) {
-	const null = math.MaxUint32 // in place of the length
-	if v.Kind() == reflect.Pointer {
-		if v.IsNil() {
-			return binary.BigEndian.AppendUint32(b, null), nil
-		}
-		v = v.Elem()
-	}
-	begin := len(b)
-	b = binary.BigEndian.AppendUint32(b, null)
-	switch {
-	case v.Kind() == reflect.String:
-		b = append(b, v.String()...)
-	case v.CanInt() && oid == pgtype.Int8OID:
-		b = binary.BigEndian.AppendUint64(b, uint64(v.Int()))
-	case v.CanInt() && oid == pgtype.Int4OID && v.Int() == int64(int32(v.Int())):
-		b = binary.BigEndian.AppendUint32(b, uint32(v.Int()))
-	default:
-		switch v := v.Addr().Interface().(type) {
-		case *Timestamp:
-			if v.IsZero() {
-				return b, nil
-			}
-			b = binary.BigEndian.AppendUint64(b, uint64(v.UnixMicro()-year2000))
-		case texter:
-			_, text, _, err := v.Text()
-			if err != nil {
-				return nil, err
-			}
-			if oid == pgtype.JSONBOID {
-				b = append(b, 1) // version of the format
-			}
-			b = append(b, text...)
-		default:
-			return nil, fmt.Errorf("cannot copy %T to a column of type %d", v, oid)
-		}
-	}
-	binary.BigEndian.PutUint32(b[begin:], uint32(len(b)-begin-4))
-	return b, nil
 }
 
 // columnValues returns the SQL type of a column, and the value of the column in each row as text or NULL.
@@ -269,8 +152,8 @@ func columnValues[R any](f *schema.Field, rows []R) (sql string, array pgtype.Fl
 	return sql, array, nil
 }
 
-// texter is implemented by types that define their own text format for the database.
-type texter interface {
+// Texter is implemented by types that define their own text format for the database.
+type Texter interface {
 	// Text returns the column type in PostgreSQL and the value as text.
 	Text() (sql, text string, null bool, err error)
 }
@@ -297,7 +180,7 @@ func textOf(v reflect.Value) (sql, text string, null bool, err error) {
 	if v.CanAddr() {
 		v = v.Addr() // Interface would allocate a copy
 	}
-	if t, ok := v.Interface().(texter); ok {
+	if t, ok := v.Interface().(Texter); ok {
 		return t.Text()
 	}
 	return "", "", false, fmt.Errorf("cannot write values of type %s to the database", v.Type())

@@ -45,7 +45,7 @@ func (t Timestamp) AppendQuery(gen schema.QueryGen, b []byte) ([]byte, error) {
 	return gen.Dialect().AppendTime(b, t.Time), nil
 }
 
-// Text implements [texter].
+// Text implements [Texter].
 func (t Timestamp) Text() (sql, text string, null bool, err error) {
 	if t.IsZero() {
 		return "timestamptz", "", true, nil
@@ -80,7 +80,7 @@ func (d Document[T]) AppendQuery(gen schema.QueryGen, b []byte) ([]byte, error) 
 	return gen.Dialect().AppendString(b, string(data)), nil
 }
 
-// Text implements [texter].
+// Text implements [Texter].
 func (d Document[T]) Text() (sql, text string, null bool, err error) {
 	data, err := json.Marshal(d.V)
 	return "text", string(data), false, err
@@ -114,7 +114,7 @@ func (l List[T]) AppendQuery(gen schema.QueryGen, b []byte) ([]byte, error) {
 	return gen.Dialect().AppendString(b, string(data)), nil
 }
 
-// Text implements [texter].
+// Text implements [Texter].
 func (l List[T]) Text() (sql, text string, null bool, err error) {
 	if l == nil {
 		l = List[T]{}

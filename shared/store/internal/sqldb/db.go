@@ -3,7 +3,6 @@ package sqldb
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"sync"
 
 	"github.com/uptrace/bun"
@@ -75,9 +74,8 @@ var DefaultSearchLimits = SearchLimits{
 	Titles: 30_000, Rows: 2_000, Common: 60_000, Counted: federation.MaxCountedAlerts, Tried: 10_000,
 }
 
-// Rebuild writes a SQLite database again. Its temporary copy is in memory, because a container may have no /tmp.
+// Rebuild writes a SQLite database again. Its temporary copy is in memory: see [writerSettings].
 func (db *DB) Rebuild(ctx context.Context) error {
-	_, err := db.Writer.ExecContext(ctx, "PRAGMA temp_store = MEMORY; VACUUM")
-	_, reset := db.Writer.ExecContext(ctx, "PRAGMA temp_store = DEFAULT")
-	return errors.Join(err, reset)
+	_, err := db.Writer.ExecContext(ctx, "VACUUM")
+	return err
 }

@@ -20,7 +20,7 @@ type Dialect struct {
 	// rowLocks is set if a transaction must lock the rows that it reads before it changes them. A write transaction
 	// of SQLite locks the whole database.
 	rowLocks bool
-	// SupportsCopy is set if [CopyAll] works.
+	// SupportsCopy is set if package pgcopy works.
 	SupportsCopy bool
 	// SupportsPipelining is set if a [Pipe] sends several statements in one message.
 	SupportsPipelining bool

@@ -9,7 +9,4 @@ const (
 	TooSlow      = tooSlow
 )
 
-var (
-	AppendCopied = appendCopied
-	KindOfSQLite = kindOfSQLite
-)
+var KindOfSQLite = kindOfSQLite

@@ -83,6 +83,11 @@ func OverPostgres(config *pgx.ConnConfig, limits Limits) *DB {
 const sqliteSettings = "?_txlock=immediate&_pragma=busy_timeout(5000)&_pragma=foreign_keys(1)" +
 	"&_pragma=synchronous(FULL)&_pragma=secure_delete(FAST)"
 
+// writerSettings are further settings of the connection that writes. Its cache of 8 MB holds most pages that a batch of
+// alerts changes. Its temporary data is in memory, because a container may have no /tmp, and files are slow.
+const writerSettings = "&_pragma=journal_mode(WAL)&_pragma=journal_size_limit(67108864)&_pragma=cache_size(-8000)" +
+	"&_pragma=temp_store(MEMORY)"
+
 func openSQLite(ctx context.Context, path string) (*DB, error) {
 	if path == ":memory:" {
 		// The database exists only as long as its connection, so the pool has exactly one.
@@ -104,7 +109,7 @@ func openSQLite(ctx context.Context, path string) (*DB, error) {
 	}
 	name := "file://" + (&url.URL{Path: path}).EscapedPath() + sqliteSettings
 	// The writer sets the journal mode before the first reader connects.
-	writers, err := sql.Open("sqlite", name+"&_pragma=journal_mode(WAL)&_pragma=journal_size_limit(67108864)")
+	writers, err := sql.Open("sqlite", name+writerSettings)
 	if err != nil {
 		return nil, fmt.Errorf("opening the database %s: %w", path, err)
 	}

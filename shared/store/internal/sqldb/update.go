@@ -44,6 +44,13 @@ func AddUpdate[R any](p *Pipe, rows []R, columns ...string) error {
 
 // UpdateEach is like [UpdateAll], but sends one statement per row.
 func UpdateEach[R any](ctx context.Context, tx bun.IDB, rows []R, columns ...string) error {
+	if tx, ok := tx.(bun.Tx); ok && tx.Dialect().Name() == bundialect.SQLite && len(rows) >= minPrepared {
+		table := tx.Dialect().Tables().Get(reflect.TypeFor[R]())
+		written := dataFields(table, columns)
+		query := fmt.Sprintf("UPDATE OR FAIL %s SET %s WHERE %s", table.SQLName, listColumns(written, " = ?", ", "),
+			listColumns(table.PKs, " = ?", " AND "))
+		return execEach(ctx, tx, query, slices.Concat(written, table.PKs), rows)
+	}
 	for i := range rows {
 		if _, err := tx.NewUpdate().Model(&rows[i]).Column(columns...).WherePK().Exec(ctx); err != nil {
 			return err
@@ -55,10 +62,7 @@ func UpdateEach[R any](ctx context.Context, tx bun.IDB, rows []R, columns ...str
 // updateQuery returns the PostgreSQL statement that updates all rows. It has one array per column; see [InsertAll].
 func updateQuery[R any](d schema.Dialect, rows []R, columns ...string) (query string, arrays []any, err error) {
 	table := d.Tables().Get(reflect.TypeFor[R]())
-	written := slices.Clone(table.DataFields)
-	if len(columns) > 0 {
-		written = slices.DeleteFunc(written, func(f *schema.Field) bool { return !slices.Contains(columns, f.Name) })
-	}
+	written := dataFields(table, columns)
 	var names, types []string
 	for _, f := range slices.Concat(table.PKs, written) {
 		sql, array, err := columnValues(f, rows)
@@ -76,4 +80,11 @@ func updateQuery[R any](d schema.Dialect, rows []R, columns ...string) (query st
 	return fmt.Sprintf("UPDATE %s AS was SET %s FROM %s AS now (%s) WHERE %s", table.SQLName,
 		strings.Join(equal("", written), ", "), unnest(types), strings.Join(names, ", "),
 		strings.Join(equal("was.", table.PKs), " AND ")), arrays, nil
+}
+
+// dataFields returns the fields with the given names, or all but the key if there are none.
+func dataFields(table *schema.Table, columns []string) []*schema.Field {
+	return slices.DeleteFunc(slices.Clone(table.DataFields), func(f *schema.Field) bool {
+		return len(columns) > 0 && !slices.Contains(columns, f.Name)
+	})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -129,7 +128,7 @@ type statusAllCmd struct {
 
 func (*statusAllCmd) Help() string {
 	return `The command shows how many alerts match, and asks before it changes them. Alerts that
-arrive or change in the meantime keep their status.
+arrive or change in the meantime keep their status. If it is interrupted, repeat it.
 
 Example:
   auroramesh alerts set-status-all 'status:open ioc:192.0.2.0/28' false_positive --reason "our scanner"`
@@ -161,8 +160,13 @@ func (c *statusAllCmd) Run(ctx context.Context, env *program.Env, client *apicli
 		if err := c.Confirm(ctx, env, "Set the status of "+count+" to "+c.Status+"?"); err != nil {
 			return err
 		}
-		if all, err = changeAll(ctx, client, u, env.Err); err != nil {
-			return fmt.Errorf("%w; %d alerts were changed before", err, all.Changed)
+		bar, total := output.NewProgress(env.Err, "changing"), int64(page.Total)
+		if page.More {
+			total = -1
+		}
+		bar.BeginCount(total)
+		if all, err = changeAll(ctx, client, u, bar); err != nil {
+			return fmt.Errorf("%w; %d alerts were changed before: repeat the command to change the rest", err, all.Changed)
 		}
 	}
 	if c.JSON {
@@ -177,21 +181,19 @@ func (c *statusAllCmd) Run(ctx context.Context, env *program.Env, client *apicli
 	return err
 }
 
-// changeAll repeats a change until it is complete. On a terminal, it shows its progress.
+// changeAll repeats a change until it is complete.
 func changeAll(ctx context.Context, client *apiclient.Client, u ask.MatchingUpdate,
-	progress io.Writer) (ask.MatchingUpdated, error) {
+	bar *output.Progress) (ask.MatchingUpdated, error) {
 	all := ask.MatchingUpdated{Failed: []ask.AlertUpdated{}}
-	if !output.IsTerminal(progress) {
-		progress = io.Discard
-	}
-	defer fmt.Fprint(progress, "\r\x1b[K")
+	defer bar.End()
 	for {
 		done, err := client.UpdateMatching(ctx, u)
 		all.Changed, all.Failed = all.Changed+done.Changed, append(all.Failed, done.Failed...)
+		all.Unchanged += done.Unchanged
 		if u.After = done.Next; err != nil || done.Next == "" {
 			return all, err
 		}
-		fmt.Fprintf(progress, "\r%d alerts changed ...", all.Changed)
+		bar.Set(int64(all.Changed + all.Unchanged + len(all.Failed)))
 	}
 }
 

@@ -1,12 +1,10 @@
-package sqldb_test
+package pgcopy
 
 import (
 	"reflect"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgtype"
-
-	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
 func TestBulkCopyRejectsValueThatDoesNotFitColumn(t *testing.T) {
@@ -22,7 +20,7 @@ func TestBulkCopyRejectsValueThatDoesNotFitColumn(t *testing.T) {
 		"too large": {pgtype.Int4OID, v.Field(0)}, "a number for a text column": {pgtype.TextOID, v.Field(0)},
 		"another type": {pgtype.Float8OID, v.Field(1)},
 	} {
-		if b, err := sqldb.AppendCopied(nil, c.oid, c.v); err == nil {
+		if b, err := appendCopied(nil, c.oid, c.v); err == nil {
 			t.Errorf("%s: copied as % x", name, b)
 		}
 	}

@@ -1,0 +1,70 @@
+package alertintake
+
+import (
+	"context"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/outbox"
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+// update changes one alert.
+func (i intake) update(ctx context.Context, u ask.AlertUpdate) (federation.Alert, error) {
+	readAt := map[string]time.Time{}
+	if u.ReadAt != nil {
+		readAt[u.ID] = *u.ReadAt
+	}
+	results, err := i.change(ctx, []string{u.ID}, u.Patch, readAt)
+	if err != nil {
+		return federation.Alert{}, err
+	}
+	return results[0].Alert, results[0].Err
+}
+
+// updateAll changes the status of several alerts. If it rejects the change of one, it still changes the others.
+func (i intake) updateAll(ctx context.Context, u ask.AlertsUpdate) (ask.AlertsUpdated, error) {
+	results, err := i.change(ctx, u.IDs, u.Patch(), u.ReadAt)
+	all := ask.AlertsUpdated{Items: make([]ask.AlertUpdated, len(results))}
+	for n, r := range results {
+		if all.Items[n].ID = u.IDs[n]; r.Err != nil {
+			all.Items[n].Problem = i.problem(ctx, r.Err).Message
+		}
+	}
+	return all, err
+}
+
+// change applies a patch to alerts in one transaction. It rejects those that have changed since their time in readAt.
+func (i intake) change(ctx context.Context, ids []string, patch federation.AlertPatch,
+	readAt map[string]time.Time) ([]store.ChangedAlert, error) {
+	gates, err := i.store.Gates(ctx, i.bus.Site().ID, federation.Outbound, i.gate)
+	if err != nil {
+		return nil, err
+	}
+	patch.Reason, patch.Duplicate = patch.StatusReason(), false
+	results, err := i.store.UpdateAlerts(ctx, store.AlertChanges{
+		Own: i.bus.Site().ID, IDs: ids, Patch: patch, At: i.now(), WithEvents: true,
+		Messages: func(before, after federation.Alert) ([]store.Outgoing, error) {
+			if read, ok := readAt[before.ID]; ok && before.UpdatedAt.After(read) {
+				return nil, fault.New(fault.Conflict,
+					"the alert has changed since you opened it: look at it again before you change it")
+			}
+			if err := i.checkSize(after); err != nil || after.Version == before.Version { // the peers need no message
+				return nil, err
+			}
+			return i.newOutboxMessages(gates, after, "")
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range results {
+		if r.IsChanged && r.Alert.Origin == nil {
+			i.countDecisions(gates, r.Alert)
+		}
+	}
+	outbox.Wake(ctx, i.bus, i.log)
+	return results, nil
+}

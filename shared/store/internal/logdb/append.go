@@ -1,0 +1,161 @@
+package logdb
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// about returns the entry about an alert, without the fields that [Append] sets.
+func (n NewEntry) about(own federation.SiteID, a federation.Alert) (federation.Entry, error) {
+	body, err := federation.Marshal(n.Body)
+	if err != nil {
+		return federation.Entry{}, fmt.Errorf("encoding an entry: %w", err)
+	}
+	e := federation.Entry{
+		ID: strings.ToLower(n.ID), Kind: n.Kind, About: federation.AboutOf(own, a), TLP: a.TLP.OrDefault(), Body: body,
+	}
+	if n.ThisSiteOnly && e.TLP.Shareable() {
+		e.TLP = federation.TLPAmberStrict
+	}
+	return e, nil
+}
+
+// AppendAboutAlert adds an entry about an alert within a transaction that has locked the alert.
+func AppendAboutAlert(ctx context.Context, tx bun.IDB, own federation.SiteID, a federation.Alert, n NewEntry,
+	at time.Time) (federation.Entry, error) {
+	e, err := n.about(own, a)
+	if err != nil {
+		return e, err
+	}
+	err = WithHead(ctx, tx, func(head *Head) (err error) {
+		e, err = Append(ctx, tx, head, own, e, at)
+		return err
+	})
+	return e, err
+}
+
+// StatusChange is a change of the status of a locked alert.
+type StatusChange struct {
+	Alert federation.Alert
+	Body  federation.StatusBody
+}
+
+// AppendStatuses queues the statement that adds an entry for each change. The alerts must differ.
+func AppendStatuses(ctx context.Context, p *sqldb.Pipe, own federation.SiteID, changes []StatusChange,
+	at time.Time) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	tx, err := p.Flush(ctx)
+	if err != nil {
+		return err
+	}
+	entries := make([]federation.Entry, len(changes))
+	for i, c := range changes {
+		if entries[i], err = (NewEntry{Kind: federation.EntryStatus, Body: c.Body}).about(own, c.Alert); err != nil {
+			return err
+		}
+	}
+	return WithHead(ctx, tx, func(head *Head) error {
+		rows, err := newRows(ctx, tx, head, own, at, entries...)
+		if err != nil {
+			return err
+		}
+		return sqldb.AddInsert(p, rows, "")
+	})
+}
+
+// Append stores an entry that a person or a function at this site writes, and sets the fields that identify and sort
+// it. The head comes from [WithHead].
+func Append(ctx context.Context, tx bun.IDB, head *Head, own federation.SiteID, e federation.Entry,
+	at time.Time) (federation.Entry, error) {
+	rows, err := newRows(ctx, tx, head, own, at, e)
+	if err != nil {
+		return federation.Entry{}, err
+	}
+	e = rows[0].Entry()
+	if err := useFiles(ctx, tx, e, at); err != nil {
+		return federation.Entry{}, err
+	}
+	if _, err := tx.NewInsert().Model(&rows).Exec(ctx); err != nil {
+		return federation.Entry{}, err
+	}
+	if err := noteErasures(ctx, tx, e); err != nil {
+		return federation.Entry{}, err
+	}
+	return e, nameFiles(ctx, tx, e)
+}
+
+// newRows returns the rows of new entries in different timelines, with their IDs, author, orders and positions.
+func newRows(ctx context.Context, tx bun.IDB, head *Head, own federation.SiteID, at time.Time,
+	entries ...federation.Entry) ([]Row, error) {
+	person := access.PersonOf(ctx)
+	rows := make([]Row, len(entries))
+	for i, e := range entries {
+		if e.ID == "" {
+			id, err := uuid.NewV7()
+			if err != nil {
+				return nil, fmt.Errorf("creating the ID of an entry: %w", err)
+			}
+			e.ID = id.String()
+		}
+		e.Site, e.At, e.Person, e.Verified = own, at, person.Name, person.Verified
+		rows[i] = RowOf(own, e)
+	}
+	orders, err := ordersOf(ctx, tx, rows)
+	if err != nil {
+		return nil, err
+	}
+	for i := range rows {
+		row := &rows[i]
+		row.Order = orders[row.About] + 1
+		e := row.Entry()
+		if err := e.Validate(); err != nil {
+			return nil, err
+		}
+		if e.TLP.Shareable() {
+			row.Position = head.NextPosition()
+		}
+		if _, isIndicator := e.IndicatorAuthor(); isIndicator {
+			row.StrayAt = StrayTime(e, at)
+		}
+	}
+	return rows, nil
+}
+
+// ordersOf returns the [HighestOrders] for new rows. For a single one, it reads only the end of its timeline, which can
+// be long.
+func ordersOf(ctx context.Context, tx bun.IDB, rows []Row) (map[string]int64, error) {
+	if len(rows) == 1 {
+		var order int64
+		err := tx.NewSelect().Model((*Row)(nil)).ColumnExpr("COALESCE(MAX(ord), 0)").Where("about_id = ?", rows[0].AboutID).
+			Where("about = ?", rows[0].About).Scan(ctx, &order)
+		return map[string]int64{rows[0].About: order}, err
+	}
+	aboutIDs := make([]string, len(rows))
+	for i, r := range rows {
+		aboutIDs[i] = r.AboutID
+	}
+	return HighestOrders(ctx, tx, aboutIDs)
+}
+
+// HighestOrders returns the highest order of the existing entries, by [federation.Entry.About].
+func HighestOrders(ctx context.Context, tx bun.IDB, aboutIDs []string) (map[string]int64, error) {
+	var rows []Row
+	err := tx.NewSelect().Model(&rows).Column("about").ColumnExpr("MAX(ord) AS ord").
+		Where("about_id IN ?", bun.Tuple(aboutIDs)).Group("about").Scan(ctx)
+	orders := map[string]int64{}
+	for _, r := range rows {
+		orders[r.About] = r.Order
+	}
+	return orders, err
+}
