@@ -44,6 +44,7 @@ func New(st *store.Store, bus *function.Bus, now func() time.Time) function.Func
 			function.Reply(ask.ShiftReport, q.report),
 			function.Reply(ask.QueryAlerts, q.matching),
 			function.Reply(queueview.NextBatch, q.nextBatch, function.Parallel(2)),
+			function.Reply(queueview.Folded, q.folded),
 			function.Reply(ask.GroupAlerts, q.groups),
 			function.Reply(ask.AlertSources, q.sources),
 			function.Reply(ask.RelatedAlerts, q.related),

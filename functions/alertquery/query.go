@@ -24,6 +24,11 @@ func (q query) selection(ctx context.Context, text, me string) (s store.Selectio
 	if s.Query, err = grammar.Parse(text, q.now(), me); err != nil || !s.Query.Mentions(grammar.State, grammar.Watched) {
 		return s, err
 	}
+	return q.withWatched(ctx, s)
+}
+
+// withWatched adds the indicators that match any alert to a selection.
+func (q query) withWatched(ctx context.Context, s store.Selection) (store.Selection, error) {
 	matched, err := function.Ask(ctx, q.bus, s.Own, ask.MatchedIndicators, ask.None{})
 	if err != nil {
 		return s, fmt.Errorf("reading the indicators for is:watched: %w", err)

@@ -12,10 +12,11 @@ type tables struct {
 	store.ListTables
 	store.LogTables
 	store.QueryTables
+	store.RuleTables
 	store.UpkeepTables
 }
 
 func tablesOf(st *store.Store, own federation.SiteID) tables {
 	lists := st.ListsOf(store.Selection{Own: own, Time: queryTime})
-	return tables{st.AlertTables, st.FunctionTables, lists, st.LogTables, st.QueryTables, st.UpkeepTables}
+	return tables{st.AlertTables, st.FunctionTables, lists, st.LogTables, st.QueryTables, st.RuleTables, st.UpkeepTables}
 }

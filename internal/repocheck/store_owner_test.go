@@ -136,7 +136,8 @@ func writesOf(p *packages.Package) map[token.Pos]string {
 	}
 	for name, instance := range p.TypesInfo.Instances {
 		f, isFunc := p.TypesInfo.Uses[name].(*types.Func)
-		if isFunc && f.Pkg().Name() == "sqldb" && f.Name() != "EachRow" && f.Name() != "In" {
+		isHelper := isFunc && (f.Pkg().Name() == "sqldb" || f.Pkg().Name() == "pgcopy")
+		if isHelper && f.Name() != "EachRow" && f.Name() != "In" {
 			writes[name.Pos()] = tableOf(instance.TypeArgs.At(0))
 		}
 	}

@@ -26,6 +26,8 @@ type alertRow struct {
 	IsSettled bool
 	// Time is the time of the last record, unless the list is in the order of receipt.
 	Time time.Time
+	// Fold is set if the row stands for many alerts, of which this one is an example.
+	Fold *foldRow
 }
 
 func newAlertRow(a federation.Alert, mayWrite bool) alertRow {

@@ -1,6 +1,10 @@
 package console
 
-import "strconv"
+import (
+	"strconv"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
 
 // count formats a number with separators, for example "1,204".
 func count(n int) string {
@@ -17,4 +21,12 @@ func plural(n int, noun string) string {
 		return "1 " + noun
 	}
 	return count(n) + " " + noun + "s"
+}
+
+// plusIfLimited returns a plus sign if a site has so many open alerts of one severity that its counters stop early.
+func plusIfLimited(alerts int) string {
+	if alerts >= federation.MaxCountedAlerts {
+		return "+"
+	}
+	return ""
 }

@@ -159,10 +159,8 @@ func (m mesh) card(n *meshtree.Node) *siteCard {
 		c.Href = "/links/" + n.Link.ID
 	}
 	if m.Open != nil {
-		if open := m.Open.Of(n.ID).Critical; open > 0 {
-			if c.Critical = count(open); m.Open.More {
-				c.Critical += "+"
-			}
+		if open, mark := m.Open.Of(n.ID).Critical, marksOf(*m.Open).Critical; open > 0 || mark != "" {
+			c.Critical = count(open) + mark
 		}
 	}
 	switch ms := n.RoundTrip(); {

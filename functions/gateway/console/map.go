@@ -146,7 +146,7 @@ func (m mesh) row(l meshmap.Link) linkRow {
 		r.Backlog, r.Waiting = count(n), n > 0
 	}
 	if m.Open != nil {
-		r.Critical = count(m.Open.Of(l.Peer.ID).Critical)
+		r.Critical = count(m.Open.Of(l.Peer.ID).Critical) + marksOf(*m.Open).Critical
 	}
 	r.Reconciled = reconciled(d.Reconciliation, m.now)
 	if l.Status() == federation.Down && d.Reconciliation != nil {

@@ -190,3 +190,11 @@ func sumOpen(l federation.OpenAlertsList) federation.OpenAlerts {
 	}
 	return sum
 }
+
+// openMarks are the signs after the numbers of open alerts: see [plusIfLimited]. They hold for each origin.
+type openMarks struct{ Critical, High string }
+
+func marksOf(l federation.OpenAlertsList) openMarks {
+	sum := sumOpen(l)
+	return openMarks{plusIfLimited(sum.Critical), plusIfLimited(sum.High)}
+}

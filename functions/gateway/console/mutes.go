@@ -19,6 +19,9 @@ import (
 // defaultMuteDays is the number of days for which a mute rule applies unless the person chooses another end.
 const defaultMuteDays = 30
 
+// untilTomorrow is a value of the parameter until in a link to the form.
+const untilTomorrow = "tomorrow"
+
 // muteRow is a mute rule of this site.
 type muteRow struct {
 	federation.MuteRule
@@ -177,7 +180,10 @@ func (k *Console) showMuteForm(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 	}
-	if f.Until == "" {
+	switch f.Until {
+	case untilTomorrow:
+		f.Until = k.Now().UTC().AddDate(0, 0, 1).Format(time.DateOnly)
+	case "":
 		f.Until = k.Now().UTC().AddDate(0, 0, defaultMuteDays).Format(time.DateOnly)
 	}
 	k.renderMuteForm(w, r, http.StatusOK, f)

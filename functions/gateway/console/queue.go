@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -59,6 +60,10 @@ type queuePage struct {
 	// there. They are unset if the search is complete.
 	SearchedTo *time.Time
 	OlderHref  string
+	// MuteHref is the path of the form that mutes the rule, if the query selects one.
+	MuteHref string
+
+	counted map[federation.Severity]int // all alerts that need work, if the page has counted them
 }
 
 // Rows returns the number of alerts on the page.
@@ -111,6 +116,11 @@ func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 		k.showError(w, r, "queue", title, err)
 		return
 	}
+	for i, c := range counts.Items {
+		if p.counted != nil { // one screen must not show two numbers for the same alerts
+			counts.Items[i].Open, counts.Items[i].More = p.counted[c.Severity], false
+		}
+	}
 	if critical := counts.Items[0]; critical.Open > 0 {
 		v.Title = countText(critical) + " critical"
 	}
@@ -159,15 +169,26 @@ func (k *Console) addMatches(r *http.Request, request queueRequest, p *queuePage
 		}
 		p.Case = &c
 	}
-	page, err := call(ctx, k, ask.QueryAlerts, request.page())
+	seenAt := k.Now()
+	folded, err := k.readPage(ctx, request.page(), request.sort == sortSeverity)
 	if err != nil {
 		return err
 	}
+	page := folded.QueryPage
+	if len(request.terms) == 0 && request.after.IsZero() && !page.More {
+		p.counted = page.Severities
+	}
+	var singles []federation.Alert
 	rows := make([]alertRow, len(page.Items))
 	for i, a := range page.Items {
 		rows[i] = newAlertRow(a, mayWrite)
+		if f, ok := folded.Folds[a.ID]; ok {
+			rows[i].Fold = newFoldRow(f, request, seenAt)
+		} else {
+			singles = append(singles, a)
+		}
 	}
-	if p.Shown, err = k.stillShown(r, page.Items, mayWrite); err != nil {
+	if p.Shown, err = k.stillShown(r, singles, mayWrite); err != nil {
 		return err
 	}
 	for _, list := range [][]alertRow{rows, p.Shown} {
@@ -200,6 +221,9 @@ func (k *Console) addMatches(r *http.Request, request queueRequest, p *queuePage
 		p.Groups = groupBySeverity(rows, page, request)
 	}
 	p.describe(page, request, mayWrite)
+	if rule, ok := alertrule.Selected(request.terms, k.Site.ID); ok && p.ChangeHref != "" {
+		p.MuteHref = muteHref(rule)
+	}
 	return nil
 }
 
@@ -334,9 +358,9 @@ func workFigures(counts ask.WorkSummary, watched, settled string, r queueRequest
 		return f
 	}
 	figures := []figure{of(federation.Critical, "critical"), of(federation.High, "")}
-	if oldest := counts.Items[0].Oldest; oldest != nil {
+	if oldest := counts.Items[0].Oldest; oldest != nil && counts.Items[0].Open > 0 {
 		figures = append(figures, figure{
-			Value: meshmap.Duration(max(now.Sub(*oldest), 0)), Name: "oldest critical",
+			Value: meshmap.Duration(max(now.Sub(*oldest), 0)) + plusIfLimited(counts.Items[0].Open), Name: "oldest critical",
 			Href: "/alerts/" + url.PathEscape(counts.Items[0].OldestID),
 		})
 	}

@@ -30,10 +30,10 @@ func groupBySeverity(rows []alertRow, page federation.QueryPage, r queueRequest)
 		n := page.Severities[s]
 		g := queueGroup{Severity: s, Name: capitalise(string(s)), Count: atLeast(n, page.More),
 			Rows: slices.DeleteFunc(slices.Clone(rows), func(row alertRow) bool { return row.Severity != s })}
-		if n > len(g.Rows) && len(page.Severities) > 1 {
+		if n > alertsIn(g.Rows) && len(page.Severities) > 1 {
 			g.Href = r.narrowed(query.Severity, query.Is(query.Severity, string(s)))
 		}
-		if n > 0 {
+		if n+len(g.Rows) > 0 {
 			groups = append(groups, g)
 		}
 	}

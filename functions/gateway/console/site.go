@@ -9,6 +9,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/mesh/discovery"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
+	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -23,6 +24,7 @@ type sitePage struct {
 	Heard     string
 	Trouble   []trouble
 	Open      *federation.OpenAlerts
+	Marks     openMarks
 	Oldest    string // age of the oldest open critical alert
 	Origin    string // filter of the queue
 	Alerts    []wallAlert
@@ -59,7 +61,7 @@ func (k *Console) showSite(w http.ResponseWriter, r *http.Request) {
 	s := m.Sites[i]
 	p := newSitePage(m, s)
 	if m.Open != nil {
-		found, err := k.listOpenAlerts(r, federation.WorkQuery{Origin: p.Origin})
+		found, err := k.listOpenAlerts(r, query.Is(query.Origin, p.Origin))
 		if err != nil {
 			p.NoAlerts = k.errorText(r, err)
 		}
@@ -76,9 +78,9 @@ func newSitePage(m mesh, s federation.Site) sitePage {
 	p.Trouble, _ = mesh{Problems: problems.At(s.ID, m.Problems), now: m.now}.troubles(len(m.Problems))
 	if m.Open != nil {
 		open := m.Open.Of(s.ID)
-		p.Open = &open
+		p.Open, p.Marks = &open, marksOf(*m.Open)
 		if open.OldestCritical != nil {
-			p.Oldest = meshmap.Duration(max(m.now.Sub(*open.OldestCritical), 0))
+			p.Oldest = meshmap.Duration(max(m.now.Sub(*open.OldestCritical), 0)) + p.Marks.Critical
 		}
 	}
 	if s.Local {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
@@ -246,7 +247,8 @@ func guideSite(n, i int) sitePage {
 	m := guideMesh(n)
 	p := newSitePage(m, m.Sites[i])
 	if p.Class != "bad" {
-		p.Alerts = openAlertRows(guideAlerts(), guideTime, maxSiteAlerts)
+		open := alertrule.Page{QueryPage: federation.QueryPage{Items: guideAlerts()}}
+		p.Alerts = openAlertRows(open, guideTime, maxSiteAlerts)
 		p.Functions = []functionRow{
 			{Name: "alertsink", Version: "1.2.0", Processes: 2, Mean: "–"},
 			{

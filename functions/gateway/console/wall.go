@@ -3,8 +3,11 @@ package console
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
+	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -21,7 +24,8 @@ const (
 type wallPage struct {
 	Now              time.Time
 	Open             *federation.OpenAlerts // of all sites
-	Oldest           fact                   // number and unit of the age of the oldest critical alert
+	Marks            openMarks
+	Oldest           fact // number and unit of the age of the oldest critical alert
 	Summary, Backlog string
 	Drawing          drawing
 	Alerts           []wallAlert
@@ -40,6 +44,15 @@ type wallOffer struct{ CaseID, Heading, Title, Age string }
 type wallAlert struct {
 	federation.Alert
 	Assets, Status, Age string
+	Fold                *foldRow // set if the row stands for many alerts
+}
+
+// Href returns the path of the alert, or of all alerts of the fold.
+func (a wallAlert) Href() string {
+	if a.Fold != nil {
+		return a.Fold.Href
+	}
+	return "/alerts/" + url.PathEscape(a.ID)
 }
 
 func (k *Console) showWall(w http.ResponseWriter, r *http.Request) {
@@ -50,7 +63,7 @@ func (k *Console) showWall(w http.ResponseWriter, r *http.Request) {
 	}
 	p := newWallPage(m)
 	if principal, _ := access.PrincipalOf(r.Context()); principal.May(access.AlertsRead) {
-		found, err := k.listOpenAlerts(r, federation.WorkQuery{Severity: federation.Critical})
+		found, err := k.listOpenAlerts(r, query.Is(query.Severity, string(federation.Critical)))
 		if err != nil {
 			p.Failed = k.errorText(r, err)
 		}
@@ -61,7 +74,7 @@ func (k *Console) showWall(w http.ResponseWriter, r *http.Request) {
 	}
 	title := "Wall view"
 	if p.Open != nil {
-		title = fmt.Sprintf("%s critical, wall view", count(p.Open.Critical))
+		title = fmt.Sprintf("%s critical, wall view", count(p.Open.Critical)+p.Marks.Critical)
 	}
 	k.show(w, r, http.StatusOK, "wall", k.view(r, "wall", title, p))
 }
@@ -71,7 +84,7 @@ func newWallPage(m mesh) wallPage {
 	p.Trouble, p.Left = m.troubles(wallTrouble)
 	if m.Open != nil {
 		sum := sumOpen(*m.Open)
-		p.Open = &sum
+		p.Open, p.Marks = &sum, marksOf(*m.Open)
 		if sum.OldestCritical != nil {
 			p.Oldest = ageFigure(m.now.Sub(*sum.OldestCritical))
 		}
@@ -119,21 +132,25 @@ func ageFigure(age time.Duration) fact {
 }
 
 // listOpenAlerts returns the first alerts that need work, highest severity first.
-func (k *Console) listOpenAlerts(r *http.Request, q federation.WorkQuery) ([]federation.Alert, error) {
-	q.State, q.BySeverity, q.Limit = federation.WorkNeeded, true, max(maxWallAlerts, maxSiteAlerts)
-	found, err := call(r.Context(), k, ask.PageWork, ask.WorkRequest{WorkQuery: q})
-	return found.Items, err
+func (k *Console) listOpenAlerts(r *http.Request, term string) (alertrule.Page, error) {
+	return k.readPage(r.Context(), ask.QueryRequest{
+		Query: defaultStatus + " " + term, Sort: federation.HighestSeverityFirst, Brief: true,
+		Limit: max(maxWallAlerts, maxSiteAlerts),
+	}, true)
 }
 
 // openAlertRows returns at most limit open alerts.
-func openAlertRows(found []federation.Alert, now time.Time, limit int) []wallAlert {
+func openAlertRows(found alertrule.Page, now time.Time, limit int) []wallAlert {
 	var all []wallAlert
-	for _, a := range found[:min(len(found), limit)] {
+	for _, a := range found.Items[:min(len(found.Items), limit)] {
 		row := wallAlert{
 			Alert: a, Assets: summarise(a.AffectedAssets, a.AssetsTotal), Age: "now", Status: capitalise(string(a.Status)),
 		}
 		if age := now.Sub(a.CreatedAt); age >= time.Minute {
 			row.Age = meshmap.Duration(age)
+		}
+		if f, ok := found.Folds[a.ID]; ok {
+			row.Fold = newFoldRow(f, queueRequest{}, now)
 		}
 		all = append(all, row)
 	}

@@ -24,6 +24,8 @@ let lastResponse = Date.now();
 let error = '';
 let fetching = false;
 let pending = false; // whether to fetch again after the current request
+let hasEvents = false; // since the last request
+let outdated = false; // whether to ignore the response to the current request
 let lastRequest = 0;
 let timer = 0;
 
@@ -60,9 +62,15 @@ export function refresh(wait = 0) {
   timer = setTimeout(fetchLive, Math.max(wait, lastRequest + minInterval - Date.now(), 0));
 }
 
+/** Fetches the live part, and ignores the response to a running request, which may show only half of a change. */
+export function reload() {
+  outdated = fetching;
+  refresh();
+}
+
 async function fetchLive() {
   fetching = true;
-  pending = false;
+  pending = hasEvents = outdated = false;
   lastRequest = Date.now();
   const url = new URL(address, location.origin);
   url.searchParams.set('part', 'live');
@@ -78,7 +86,7 @@ async function fetchLive() {
     if (live) {
       const next = live.cloneNode(false);
       next.innerHTML = html;
-      update(live, next);
+      if (!outdated) update(live, next);
     } else {
       location.reload(); // the page showed an error, which is resolved
       return;
@@ -104,8 +112,8 @@ function showState() {
   const age = Date.now() - lastResponse;
   const stale = error !== '' || age > maxAge;
   document.body.classList.toggle('stale', stale);
-  document.body.classList.toggle('live', !stale && (!events || source?.readyState === EventSource.OPEN));
-  const word = stale ? 'Not live' : events && source?.readyState !== EventSource.OPEN ? 'Reconnecting' : 'Live';
+  document.body.classList.toggle('live', !stale && isListening());
+  const word = stale ? 'Not live' : isListening() ? 'Live' : 'Reconnecting';
   const shown = state.querySelector('.word');
   if (shown.textContent !== word) shown.textContent = word;
   banner.hidden = !stale;
@@ -122,6 +130,21 @@ function showState() {
 const kinds = ['alert-stored', 'alert-updated', 'case-updated', 'link-transition', 'site-transition', 'site-seen', 'backlog-dropped', 'delivery-repaired', 'indicator-sighted', 'gap'];
 let source = null;
 
+// In a storm, the events cost the site and the browser far more than the page, which is then fetched every few seconds.
+const maxEvents = 300; // per second
+const eventPause = 3_000;
+let recentEvents = 0;
+let paused = false;
+
+function pauseEvents() {
+  source.close();
+  source = null;
+  paused = true;
+  setTimeout(() => { if (!document.hidden) listen(); }, eventPause);
+}
+
+const isListening = () => !events || paused || source?.readyState === EventSource.OPEN;
+
 // Browsers open at most six connections to a site, so hidden pages close theirs.
 function listen() {
   if (!events || source) return;
@@ -131,11 +154,14 @@ function listen() {
       let event = {};
       try { event = JSON.parse(e.data); } catch { /* the page is still refreshed */ }
       document.dispatchEvent(new CustomEvent('mesh', { detail: { kind, event } }));
-      refresh(50);
+      if (!hasEvents) refresh(50); // each further call would postpone the request
+      hasEvents = true;
+      if (++recentEvents > maxEvents) pauseEvents();
     });
   }
-  source.addEventListener('open', () => { showState(); refresh(); }); // events before the stream was open are missing
+  source.addEventListener('open', () => { paused = false; showState(); refresh(); }); // events before the stream was open are missing
   source.addEventListener('error', () => {
+    paused = false;
     if (source?.readyState === EventSource.CLOSED) { // the browser does not reconnect by itself
       source = null;
       setTimeout(() => { if (!document.hidden) listen(); }, 10_000);
@@ -148,7 +174,7 @@ function listen() {
 export function start() {
   if (!address) return;
   listen();
-  setInterval(showState, 1_000);
+  setInterval(() => { recentEvents = 0; showState(); }, 1_000);
   document.addEventListener('visibilitychange', () => {
     if (document.hidden) {
       source?.close();

@@ -14,7 +14,7 @@ function drop(node) {
 }
 
 export function morph(from, to) {
-  if (from.nodeType !== to.nodeType || from.nodeName !== to.nodeName) {
+  if (from.nodeType !== to.nodeType || from.nodeName !== to.nodeName || from.nodeName === 'TEMPLATE') {
     from.replaceWith(to);
     return;
   }

@@ -12,20 +12,22 @@ let news = [];
 let timer = 0;
 
 function show() {
-  const first = news[0];
+  const equal = Map.groupBy(news, (n) => n.title + n.body);
+  const rank = ([{ urgent }]) => (urgent ? 0 : 1);
+  const [[first]] = [...equal.values()].sort((a, b) => rank(a) - rank(b) || a.length - b.length);
   const more = news.length - 1;
   const note = new Notification(more ? `${news.length} notifications` : first.title, {
     body: more ? `${first.title}: ${first.body}\nand ${more} more` : first.body, tag: 'auroramesh',
   });
   note.onclick = () => { window.focus(); location.assign(more && first.href.startsWith('/alerts') ? '/alerts' : first.href); note.close(); };
   news = [];
+  timer = 0;
 }
 
 function add(title, body, href, urgent) {
-  const item = { title, body, href };
+  const item = { title, body, href, urgent };
   if (urgent) news.unshift(item); else news.push(item);
-  clearTimeout(timer);
-  timer = setTimeout(show, wait);
+  timer ||= setTimeout(show, wait); // a storm must not postpone it
 }
 
 /** Adds a notification if a changed case has a new offer to this site. */

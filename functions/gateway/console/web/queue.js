@@ -2,22 +2,56 @@
 // moves it. Rows are updated in their places; new alerts wait behind a button.
 
 import { morph } from '/assets/morph.js';
-import { needsSignIn, setAddress, onLive, painted, refresh } from '/assets/live.js';
+import { needsSignIn, setAddress, onLive, painted, refresh, reload } from '/assets/live.js';
 import { Changes, closeMenu, openMenu, remember } from '/assets/change.js';
 import { complete } from '/assets/complete.js';
 import { showDrafts } from '/assets/drafts.js';
+import { alertsIn, changeFolds, isFold, maxListed, number, unfold } from '/assets/fold.js';
 import { isField, keysAreOn, leave, listen } from '/assets/keys.js';
 
 const $ = (id) => document.getElementById(id);
 const rows = () => [...document.querySelectorAll('#live .queue tr[data-id]')];
 const selected = () => rows().filter((r) => r.querySelector('input')?.checked);
+const alertIDs = () => rows().filter((r) => !isFold(r)).map((r) => r.dataset.id);
 const wide = () => $('panel').offsetParent !== null;
 const inPanel = () => $('panel').querySelector('#alert')?.dataset.id; // ID of the alert that the panel shows
 
 let at = 0;       // index of the cursor in the list, kept if its row goes
 let here = null;  // ID of the alert at the cursor
 let waiting = false; // whether the analyst has asked for the new alerts
-const changes = new Changes({ rowsOf: (ids) => rows().filter((r) => ids.includes(r.dataset.id)), done: (ids) => { clear(ids); refresh(); loadPanel(); } });
+
+/** Changes alerts, including those of folded rows. */
+class QueueChanges extends Changes {
+  async status(status, reason, some) {
+    if (!some.some(isFold)) return super.status(status, reason, some);
+    if (alertsIn(some) <= maxListed) return this.withAlerts(some, (all) => super.status(status, reason, all));
+    const { changed, problem } = await changeFolds(status, reason, some);
+    const singles = some.filter((r) => !isFold(r));
+    if (changed) { some.filter(isFold).forEach(endFold); showNew(); }
+    if (!problem && singles.length && !await super.status(status, reason, singles)) return false;
+    const all = problem ? changed : changed + singles.length;
+    this.say(`${all ? `${number(all)} alerts marked as ${status.replace('_', ' ')}.` : 'Nothing changed.'} ${problem}`, problem !== '');
+    if (!problem) clear(some.map((r) => r.dataset.id));
+    return !problem;
+  }
+
+  assign(some, fields) { return some.some(isFold) ? this.withAlerts(some, (all) => super.assign(all, fields)) : super.assign(some, fields); }
+
+  /** Runs a function with a row for each single alert, and then shows what has become of the folds. */
+  async withAlerts(some, run) {
+    try {
+      if (alertsIn(some) > maxListed) throw new Error(`This works for up to ${maxListed} alerts. Open the row and choose some, or mark all as triaged.`);
+      const result = await run(await unfold(some));
+      clear(some.map((r) => r.dataset.id));
+      showNew();
+      return result;
+    } catch (e) {
+      this.say(`Nothing changed. ${e.message}`, true);
+      return false;
+    }
+  }
+}
+const changes = new QueueChanges({ rowsOf: (ids) => rows().filter((r) => ids.includes(r.dataset.id)), done: (ids) => { clear(ids); refresh(); loadPanel(); } });
 
 // ---------- Live updates ----------
 
@@ -46,7 +80,8 @@ function update(live, next) {
     next.querySelector('#shown')?.closest('table').remove();
     const before = [...known.keys()].slice(0, at);
     morph(live, next);
-    setFresh(0);
+    setFresh([]);
+    if (!rows().length) { here = null; $('panel').querySelector('.mute')?.closest('#alert').remove(); } // a fold has no page
     found(before);
     return;
   }
@@ -55,25 +90,51 @@ function update(live, next) {
   const matching = sent.filter((r) => !r.closest('#shown'));
   const end = $('bar').dataset.next ? matching.findLastIndex((r) => known.has(r.dataset.id)) : matching.length;
   const isRecent = (row) => Number(row.dataset.received) >= since - 1e6;
-  const fresh = matching.filter((row, i) => !known.has(row.dataset.id) && (i < end || isRecent(row))).length;
+  const fresh = matching.filter((row, i) => !known.has(row.dataset.id) && (i < end || isRecent(row)));
+  const ids = new Set(sent.map((r) => r.dataset.id));
+  for (const [id, row] of known) if (isFold(row) && !ids.has(id)) endFold(row);
   for (const row of sent) if (known.has(row.dataset.id)) updateRow(known.get(row.dataset.id), row);
   for (const group of next.querySelectorAll('.group[id]')) if ($(group.id)) morph($(group.id), group);
-  setFresh(fresh);
+  setFresh(fresh.filter((row) => !isFold(row) || !foldIn(row)));
   showSelection();
+}
+
+/**
+ * Puts a new fold in the place of the shown alerts of its rule, and reports whether there are any. The rows on which the
+ * analyst works stay, so that the next key does not change more alerts than expected.
+ */
+function foldIn(fold) {
+  const singles = rows().filter((r) => r.dataset.rule === fold.dataset.id), kept = selected();
+  if (!singles.length) return false;
+  singles[0].before(fold);
+  for (const r of singles) if (r.dataset.id !== here && !kept.includes(r)) r.remove();
+  at = rows().findIndex((r) => r.dataset.id === here);
+  return true;
+}
+
+/** Removes the number from a fold that the list does not have any more. */
+function endFold(row) {
+  row.classList.add('done');
+  row.querySelector('.number').textContent = 'outdated';
+  row.querySelector('template').content.querySelector('.facts b').textContent = 'Outdated: press . to load the list again';
+  if (row.dataset.id === here) loadPanelSoon();
 }
 
 function updateRow(from, to) {
   const box = to.querySelector('input');
   if (box && from.querySelector('input')?.checked) box.setAttribute('checked', '');
   if (from.classList.contains('here')) { to.classList.add('here'); to.setAttribute('aria-current', 'true'); }
-  const changed = from.querySelector('input')?.value !== box?.value || from.dataset.owner !== to.dataset.owner;
+  const changed = isFold(from) || from.querySelector('input')?.value !== box?.value || from.dataset.owner !== to.dataset.owner;
   morph(from, to);
   if (changed && from.dataset.id === here) loadPanelSoon();
 }
 
-function setFresh(n) {
-  const button = $('fresh');
-  button.textContent = n === 1 ? '1 new alert' : `${n} new alerts`;
+function setFresh(fresh) {
+  const button = $('fresh'), n = alertsIn(fresh);
+  const critical = fresh.filter((r) => !isFold(r) && r.dataset.severity === 'critical').length;
+  button.textContent = n === 1 ? '1 new alert' : `${number(n)} new alerts`;
+  if (critical && fresh.some(isFold)) button.textContent = `${critical} critical, ${number(n - critical)} other new alerts`;
+  button.classList.toggle('urgent', fresh.some((r) => r.dataset.severity === 'critical'));
   button.hidden = n === 0;
 }
 
@@ -81,13 +142,13 @@ function setFresh(n) {
 function showNew() {
   waiting = true;
   setAddress(addressOf([]));
-  refresh();
+  reload();
 }
 
 /** Finds the alert at the cursor in a new list. If it is gone, the cursor stays after the alerts that were before it. */
 function found(before = []) {
   const all = rows();
-  setAddress(addressOf(all.map((r) => r.dataset.id)));
+  setAddress(addressOf(alertIDs()));
   if (all.length) {
     const i = all.findIndex((r) => r.dataset.id === here);
     mark(i >= 0 ? i : all.findLastIndex((r) => before.includes(r.dataset.id)) + 1)?.scrollIntoView({ block: 'nearest' });
@@ -134,11 +195,15 @@ async function loadPanel() {
   request = new AbortController();
   const { signal } = request, id = here;
   try {
-    const response = await fetch(`/alerts/${encodeURIComponent(id)}?part=panel`, { signal });
-    if (needsSignIn(response.url)) return;
-    if (!response.ok) throw new Error(response.statusText);
-    const next = panel.cloneNode(false);
-    next.innerHTML = await response.text();
+    const next = panel.cloneNode(false), ofFold = $(`f-${id}`)?.querySelector('template');
+    if (ofFold) {
+      next.innerHTML = ofFold.innerHTML;
+    } else {
+      const response = await fetch(`/alerts/${encodeURIComponent(id)}?part=panel`, { signal });
+      if (needsSignIn(response.url)) return;
+      if (!response.ok) throw new Error(response.statusText);
+      next.innerHTML = await response.text();
+    }
     if (signal.aborted) return;
     if (inPanel() === id) {
       morph(panel, next);
@@ -170,9 +235,9 @@ function loadPanelSoon() {
 // ---------- Selection ----------
 
 function showSelection() {
-  const n = selected().length, bar = $('bulk');
+  const n = alertsIn(selected()), bar = $('bulk');
   if (!bar) return;
-  $('selected').textContent = n === 0 ? 'None selected' : `${n} selected`;
+  $('selected').textContent = n === 0 ? 'None selected' : `${number(n)} selected`;
   for (const b of bar.querySelectorAll(':scope > button')) b.disabled = n === 0;
   const take = bar.querySelector('[data-do=assign]');
   if (take) take.disabled = selected().every((r) => r.dataset.owner === bar.dataset.me);
@@ -265,7 +330,7 @@ function showViews() {
 function rememberList() {
   const status = document.querySelector('#filters [name=status]')?.selectedOptions[0]?.textContent ?? '';
   const query = document.querySelector('#filters [name=query]').value.trim();
-  const ids = rows().map((r) => r.dataset.id), total = $('bar')?.dataset.total;
+  const ids = alertIDs(), total = $('bar')?.dataset.total;
   remember({ href: location.pathname + location.search, name: query || status, ids, total });
 }
 
@@ -282,7 +347,7 @@ function actions(e) {
     X: may && (() => { rows()[at].parentNode.querySelector('[data-of]')?.click(); }),
     a: may && (() => changes.assign(chosen())), A: may && (() => openOf('.assigning')), c: may && (() => openOf('.closing')), '+': may && addToCase,
     t: may && (() => changes.status('triaged', '', chosen())), r: may && (() => changes.status('resolved', '', chosen())),
-    n: may && openNote, u: may && (() => changes.undo()),
+    n: may && openNote, m: may && openMute, u: $('bulk') && (() => changes.undo()),
     '/': () => { const field = document.querySelector('#filters input[type=search]'); field.focus(); field.select(); },
     '?': () => $('help').showModal(), '.': showNew,
   };
@@ -290,12 +355,31 @@ function actions(e) {
 
 function openAlert() {
   leave();
-  location.href = `/alerts/${encodeURIComponent(here)}`;
+  location.href = rows()[at].querySelector('.title a').href;
+}
+
+function openMute() {
+  leave();
+  const ofFold = rows()[at].querySelector('template')?.content.querySelector('.mute').getAttribute('href');
+  location.href = ofFold ?? `/mutes/new?alert=${encodeURIComponent(here)}`;
+}
+
+/** Sends the form of the selection with the alerts of its folded rows. */
+function submitUnfolded(button) {
+  changes.withAlerts(selected(), (all) => {
+    clear();
+    const fields = all.map((r) => Object.assign(r.querySelector('input').cloneNode(), { type: 'hidden' }));
+    $('bulk').append(...fields);
+    leave();
+    button.disabled = false;
+    $('bulk').requestSubmit(button);
+    for (const field of fields) field.remove();
+  });
 }
 
 function addToCase() {
   if (!selected().length) rows()[at].querySelector('input').click();
-  leave();
+  if (!selected().some(isFold)) leave();
   $('to-case').click();
 }
 
@@ -307,6 +391,7 @@ const openOf = (selector) => openMenu(!selected().length && ofPanel(selector) ||
 
 /** Focuses the note field of the panel, or else that of a dialog. */
 function openNote() {
+  if (isFold(rows()[at])) { changes.say('A note belongs to one alert. Press Enter to choose it.', true); return; }
   let field = ofPanel('textarea');
   if (!field) {
     const row = rows()[at];
@@ -322,7 +407,7 @@ function openNote() {
 export function start() {
   onLive(update);
   changes.start(chosen);
-  listen(actions, ['n', 'c', 'A', '+'], changes.say);
+  listen(actions, ['n', 'c', 'A', '+', 'm'], changes.say);
   document.addEventListener('mesh', ({ detail: { kind, event } }) => { // entries and results do not change the time of their alert
     if (kind === 'alert-updated' && event.alert?.id === here || kind === 'case-updated' || kind === 'gap') loadPanelSoon();
   });
@@ -340,13 +425,14 @@ export function start() {
     const row = e.target.closest('#live tr[data-id]'), step = e.target.closest('[data-move]');
     if (e.target.closest('#fresh')) showNew();
     if (e.target.matches('#panel [data-key=edit]')) e.target.search = new URLSearchParams({ back: location.pathname + location.search });
+    if (e.target.matches('#bulk [data-leave]') && selected().some(isFold)) { e.preventDefault(); submitUnfolded(e.target); }
     if (e.target.closest('[data-clear]')) clear();
     if (e.target.closest('[data-close]')) e.target.closest('dialog').close();
     if (e.target.closest('[data-help]')) $('help').showModal();
     if (step) move(Number(step.dataset.move));
     if (e.target.closest('.take')) { changes.assign([row]); return; }
     if (e.target.matches('.tick')) { e.target.querySelector('input')?.click(); return; } // the whole cell is the target
-    if (!row || e.target.closest('input') || e.ctrlKey || e.metaKey || e.shiftKey) return;
+    if (!row || e.target.closest('input, .unfold') || e.ctrlKey || e.metaKey || e.shiftKey) return;
     if (e.target.closest('a') && (e.detail === 0 || !wide())) return; // Enter, or no panel: open the page
     e.preventDefault();
     mark(rows().indexOf(row));

@@ -208,7 +208,7 @@ func (p *plan) term(ctx context.Context, t query.Term) (condition, cost, error) 
 	case query.Source:
 		return p.hasSource(ctx, t)
 	case query.Title:
-		return fixed(p.hasTitle(t)), scanned, nil
+		return p.hasTitleInWork(ctx, t)
 	case query.Received, query.Seen, query.Updated:
 		return p.isWithin(t), scanned, nil
 	case query.ID:

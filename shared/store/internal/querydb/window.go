@@ -135,3 +135,14 @@ func EachWindow(ctx context.Context, db *sqldb.DB, tx bun.IDB, of Selection,
 	stop, err := p.eachWindow(ctx, window{}, func(w window) (bool, error) { return read(p.alerts(w)) })
 	return stop.IsZero(), err
 }
+
+// Filter returns a function that limits a query of the alerts a to the matches, without changing its index.
+func Filter(ctx context.Context, db *sqldb.DB, tx bun.IDB,
+	of Selection) (func(*bun.SelectQuery) *bun.SelectQuery, error) {
+	p, err := New(db).plan(ctx, tx, of)
+	if err != nil {
+		return nil, err
+	}
+	p.cost = few
+	return func(q *bun.SelectQuery) *bun.SelectQuery { return p.filtered(q, window{}) }, nil
+}

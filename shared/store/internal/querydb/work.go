@@ -15,10 +15,13 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
-// These conditions are those of the partial indexes in the migration 0055, word for word.
+// These conditions are those of the partial indexes in the migrations 0055 and 0063, word for word.
 const (
 	// hasEnded holds for a new alert that its origin has closed or retracted.
 	hasEnded = "(a.status = 'new' AND (a.origin_status IN ('resolved', 'false_positive') OR a.retracted_at IS NOT NULL))"
+	// IsPending holds for the alerts that need work and have not ended.
+	IsPending = "(a.status NOT IN ('resolved', 'false_positive') AND a.muted_by = '' AND " + hasEnded +
+		" IS NOT TRUE) IS TRUE"
 	// isTouch holds for an entry of a person about a copy. Of the changes of the status, only a return to new matters.
 	isTouch = `(sl.about_site <> '' AND sl.about_site <> sl.site AND
 		NOT (sl.verified AND substr(sl.person, 1, 9) = 'function:') AND
@@ -68,7 +71,8 @@ func isInWorkIndex() sqldb.Condition {
 	return bun.SafeQuery("? AND "+hasEnded+" IS NOT TRUE", isOpen())
 }
 
-func isEndedButTouched(own federation.SiteID) sqldb.Condition {
+// IsEndedButTouched selects the alerts a that need work although their origin has ended them.
+func IsEndedButTouched(own federation.SiteID) sqldb.Condition {
 	const ended = " CROSS JOIN alerts AS a WHERE " + hasEnded + " IS TRUE AND a.muted_by = '' AND "
 	return bun.SafeQuery("a.id IN (SELECT a.id FROM site_log AS sl"+ended+"? UNION ALL SELECT a.id FROM case_alerts AS ca"+
 		ended+isInOpenCase+")", touches(own))
@@ -88,9 +92,29 @@ func Work(tx bun.IDB, own federation.SiteID, severity federation.Severity, limit
 	columns ...string) *bun.SelectQuery {
 	of := bun.SafeQuery("a.severity = ?", severity)
 	return tx.NewSelect().TableExpr("(? UNION ALL SELECT * FROM (?) AS i) AS w",
-		tx.NewSelect().Model((*alertdb.Row)(nil)).Column(columns...).Where("? AND ?", isEndedButTouched(own), unindexed(of)),
+		tx.NewSelect().Model((*alertdb.Row)(nil)).Column(columns...).Where("? AND ?", IsEndedButTouched(own), unindexed(of)),
 		fromIndex(tx, "alerts_work").Column(columns...).Where("? AND ?", isInWorkIndex(), of).OrderExpr(inIndexOrder).
 			Limit(limit)).Limit(limit)
+}
+
+// ByRule starts a query of the alerts a with some severities that need work and have not ended. Its index is in the
+// order of their titles, sources and times.
+func ByRule(tx bun.IDB, severities ...federation.Severity) *bun.SelectQuery {
+	return fromIndex(tx, "alerts_rules").Where(IsPending).Where("?", sqldb.In("a.severity", severities))
+}
+
+// hasTitleInWork returns the condition of a term about the title. It uses [ByRule] for the query of a folded row.
+func (p *plan) hasTitleInWork(ctx context.Context, t query.Term) (condition, cost, error) {
+	title, isNeeded := p.hasTitle(t), func(t query.Term) bool { return isOnly(t, federation.WorkNeeded) }
+	if t.Not || !t.Exact || !slices.ContainsFunc(p.Query, isNeeded) {
+		return fixed(title), scanned, nil
+	}
+	pending := func() *bun.SelectQuery { return ByRule(p.tx, federation.Severities()...).Where("?", title) }
+	if n, err := p.countTo(ctx, pending(), p.limits.Rows+1); err != nil || n > p.limits.Rows {
+		return fixed(title), scanned, err
+	}
+	return where("a.id IN (? UNION ALL SELECT a.id FROM alerts AS a WHERE ? AND ?)", pending().Column("id"),
+		IsEndedButTouched(p.Own), title), few, nil
 }
 
 // isOnly reports whether a term asks for exactly one state.
@@ -111,7 +135,7 @@ func (p *plan) parts() []*plan {
 		touched.filters = append(touched.filters, filter{holds: f.holds})
 	}
 	indexed.filters[i].holds = fixed(isInWorkIndex())
-	touched.filters[i] = filter{holds: fixed(isEndedButTouched(p.Own)), leads: true}
+	touched.filters[i] = filter{holds: fixed(IsEndedButTouched(p.Own)), leads: true}
 	return []*plan{&indexed, &touched}
 }
 

@@ -1,4 +1,4 @@
-// Package ruledb counts alerts by their rule, which is their origin, sensor and title. It owns no table.
+// Package ruledb counts and folds alerts by their rule, which is their origin, sensor and title. It owns no table.
 package ruledb
 
 import (

@@ -53,6 +53,7 @@ var migrationNames = []string{
 	"0055_needs_work", "0056_word_blocks", "0057_finding_changes", "0058_people",
 	"0059_watch_only",
 	"0060_suspended_access", "0061_audiences", "0062_problems",
+	"0063_alerts_by_rule",
 }
 
 func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {

@@ -1,0 +1,56 @@
+package alertquery
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// watchedTime limits how long the queue waits for the indicators.
+const watchedTime = 2 * time.Second
+
+// folded returns a page of the queue with folds.
+func (q query) folded(ctx context.Context, r ask.QueryRequest) (page alertrule.Page, err error) {
+	s, err := q.selection(ctx, r.Query, r.Me)
+	if err != nil {
+		return page, err
+	}
+	if alertrule.CanFold(s.Query) {
+		short, cancel := context.WithTimeout(ctx, watchedTime)
+		defer cancel()
+		if s, err = q.withWatched(short, s); err != nil {
+			s.HasMoreWatched = true // the queue must work without the indicators
+		}
+	}
+	if page, err = q.store.FoldAlerts(ctx, s, r.After, cmp.Or(r.Limit, federation.DefaultPageLimit)); err != nil {
+		return page, err
+	}
+	room := maxResponse
+	for id, f := range page.Folds {
+		share := maxResponse / 2 / len(page.Folds)
+		for i, a := range f.Examples {
+			f.Examples[i] = a.Brief()
+		}
+		if f.Examples, err = fit(f.Examples, share); err != nil {
+			return page, err
+		}
+		page.Folds[id], room = f, room-share
+	}
+	for i, a := range page.Items {
+		page.Items[i] = a.Brief()
+	}
+	if err := q.addOwnersAndResults(ctx, page.Items); err != nil {
+		return page, err
+	}
+	fitting, err := fit(page.Items, room)
+	if n := len(fitting); n > 0 && n < len(page.Items) {
+		r.Limit = n // only the store knows the position of a fold
+		return q.folded(ctx, r)
+	}
+	page.Items = fitting
+	return page, err
+}

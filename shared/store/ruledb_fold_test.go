@@ -1,0 +1,162 @@
+package store_test
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
+	"github.com/auroramesh/auroramesh/internal/rules/match"
+	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
+)
+
+func TestFoldsOnEveryDatabase(t *testing.T) {
+	dbtest.Run(t, foldedPagesHaveEachAlertOnce, foldWithUnknownIndicatorsIsMixed)
+}
+
+func init() {
+	small = append(small, "FoldAlerts") // it groups a whole index; the benchmark storm-million measures this
+}
+
+// noise returns an alert of a rule with its own address, at this site or from a peer.
+func noise(t *testing.T, r alertrule.Rule, s federation.Severity, address string, at time.Time) federation.Alert {
+	t.Helper()
+	a := federation.NewAlert{
+		Title: r.Title, Source: r.Sensor, Severity: s,
+		IOCs: federation.IOCInput{Items: []federation.IOC{{Type: federation.IP, Value: address}}},
+	}.Alert(dbtest.NewID(t), at)
+	if r.Origin == "" {
+		return a
+	}
+	return federation.Share(a, federation.Identity{ID: r.Origin, Name: "Peer"}).Received(dbtest.NewID(t), at)
+}
+
+func storeNoise(t *testing.T, s *store.Store, all ...federation.Alert) {
+	t.Helper()
+	var local []store.NewRecord
+	var received []federation.Alert
+	for _, a := range all {
+		if a.Origin == nil {
+			local = append(local, store.NewRecord{Record: federation.Record{Alert: a}})
+		} else {
+			received = append(received, a)
+		}
+	}
+	dbtest.Raise(t, s, local...)
+	must(s.ReceiveAlerts(t.Context(), received, nil))(t)
+}
+
+func watching(t *testing.T, text string) store.Selection {
+	t.Helper()
+	return store.Selection{
+		Query: must(query.Parse(text, dbtest.T0, ""))(t), Own: dbtest.Own.ID, Time: time.Minute,
+		Watched: []match.Question{match.Search(must(federation.ParseSearchTerm("2001:db8:bad::/48"))(t), false)},
+	}
+}
+
+func idsMatching(t *testing.T, s *store.Store, text string) (ids []string) {
+	t.Helper()
+	for _, a := range must(s.QueryAlerts(t.Context(), watching(t, text), store.PageRequest{Limit: 1000}))(t).Items {
+		ids = append(ids, a.ID)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// storeMixedQueue stores large and small rules with equal titles and times. Some alerts have an owner or an indicator,
+// and some are closed here or at their origin.
+func storeMixedQueue(t *testing.T, s *store.Store) {
+	t.Helper()
+	random := rand.New(rand.NewPCG(1, 73))
+	var all []federation.Alert
+	for i := range 500 {
+		r := alertrule.Rule{
+			Origin: []federation.SiteID{"", "site-b", "site-b"}[random.IntN(3)], Sensor: "ids", Title: `a "storm", *`,
+		}
+		if random.IntN(3) == 0 {
+			r.Title = fmt.Sprint("rule ", random.IntN(1+random.IntN(25)))
+		}
+		if random.IntN(30) == 0 {
+			r.Sensor = "other sensor"
+		}
+		address := fmt.Sprintf("2001:db8:%s::%x", []string{"bad", "a", "b"}[random.IntN(3)], i+1)
+		a := noise(t, r, federation.Severities()[random.IntN(2)], address, dbtest.After(time.Duration(i/12)*time.Second))
+		if a.Origin != nil && random.IntN(8) == 0 {
+			a.Origin.Status = federation.Resolved
+		}
+		all = append(all, a)
+	}
+	storeNoise(t, s, all...)
+	for _, a := range all {
+		switch random.IntN(16) {
+		case 0:
+			must(s.AppendEntry(t.Context(), dbtest.Own.ID, a.ID, dbtest.T0, func([]federation.Entry) (store.NewEntry, error) {
+				return store.NewEntry{Kind: federation.EntryOwner, Body: federation.OwnerBody{Owner: "ana"}}, nil
+			}))(t)
+		case 1:
+			must(s.UpdateAlert(t.Context(), "", a.ID, federation.AlertPatch{Status: federation.Resolved}, dbtest.T0, nil))(t)
+		}
+	}
+}
+
+func foldedPagesHaveEachAlertOnce(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	storeMixedQueue(t, s)
+	dbtest.DB(s).SearchLimits.Rows = 10 // so that a page needs more than the first groups
+	plain := idsMatching(t, s, "status:needs_work owner:none -is:watched -status:closed_at_origin")
+	for _, filter := range []string{"", "owner:none", "origin:site-b severity:high"} {
+		text := "status:needs_work " + filter
+		var shown []string
+		singles, folds := map[string]int{}, map[bool]int{}
+		for after, isFirst := (federation.Cursor{}), true; isFirst || !after.IsZero(); isFirst = false {
+			page := must(s.FoldAlerts(t.Context(), watching(t, text), after, 17))(t)
+			if after = page.Next; !after.IsZero() && len(page.Items) != 17 {
+				t.Errorf("%s: a page before the last has %d rows", text, len(page.Items))
+			}
+			for _, a := range page.Items {
+				fold, ok := page.Folds[a.ID]
+				if !ok {
+					if shown = append(shown, a.ID); slices.Contains(plain, a.ID) {
+						singles[alertrule.Of(a).Key(a.Severity)]++
+					}
+					continue
+				}
+				ids := idsMatching(t, s, fold.Query)
+				if len(ids) != fold.Alerts || fold.Alerts <= alertrule.MaxUnfolded || !slices.Contains(ids, a.ID) {
+					t.Errorf("%s selects %d alerts, but its fold has %d and the example %s", fold.Query, len(ids), fold.Alerts, a.ID)
+				}
+				shown = append(shown, ids...)
+				folds[fold.IsWatched]++
+			}
+		}
+		slices.Sort(shown)
+		dbtest.Equal(t, "alerts on the pages of "+text, shown, idsMatching(t, s, text))
+		if most := slices.Max(slices.Collect(maps.Values(singles))); most > alertrule.MaxUnfolded || len(folds) != 2 {
+			t.Errorf("%s: a rule has %d rows, and the folds with and without an indicator are %v", text, most, folds)
+		}
+	}
+}
+
+func foldWithUnknownIndicatorsIsMixed(t *testing.T, f dbtest.Fixture) {
+	s, rule := f.Migrated(t), alertrule.Rule{Sensor: "ids", Title: "scan"}
+	for i := range 8 {
+		storeNoise(t, s, noise(t, rule, federation.High, fmt.Sprint("192.0.2.", i+1), dbtest.T0))
+	}
+	watched := noise(t, rule, federation.High, "2001:db8:bad::1", dbtest.After(time.Second))
+	storeNoise(t, s, watched)
+	of := watching(t, "status:needs_work")
+	of.HasMoreWatched = true
+	page := must(s.FoldAlerts(t.Context(), of, federation.Cursor{}, 10))(t)
+	if len(page.Items) != 2 || page.Items[0].ID != watched.ID || page.More {
+		t.Fatalf("the page is %+v", page)
+	}
+	if fold := page.Folds[page.Items[1].ID]; !fold.IsMixed || fold.Alerts != 9 || len(idsMatching(t, s, fold.Query)) != 9 {
+		t.Errorf("the fold is %+v", fold)
+	}
+}
