@@ -147,6 +147,9 @@ func newEvents(own federation.SiteID, now time.Time, arrived []store.ReceivedAle
 	for i := range arrived {
 		a := &arrived[i]
 		if a.Arrival == store.Stored {
+			if a.Alert.IsMuted() { // it has its event when it returns to the queue
+				continue
+			}
 			created = append(created, a.Alert)
 			if a.Alert.Version == 1 || !recovery.MayRepeat(last, a.Alert.Origin.RaisedAt, now) {
 				continue

@@ -7,6 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/auroramesh/auroramesh/functions/internal/peermute"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -25,14 +26,15 @@ func (g *gateway) registerMutes(api huma.API) {
 		operation(http.MethodPost, mutesPath, "add-mute-rule", tagAlerts, "Mute alerts",
 			"Hides the alerts that match all given fields from the queue, and does not share them. It applies to the open and "+
 				"the new alerts of this site. In a field, * stands for any text, and upper and lower case are equal. Alerts that "+
-				"peers already have stay there.", http.StatusConflict))
+				"peers already have stay there. With origin, it hides the alerts of that peer instead, at this site only.",
+			http.StatusConflict))
 	op.DefaultStatus = http.StatusCreated
 	huma.Register(api, op,
 		func(ctx context.Context, in *body[federation.NewMuteRule]) (*answer[federation.MuteRule], error) {
 			if err := in.Value.Validate(); err != nil {
 				return nil, err
 			}
-			return reply(call(ctx, g, ask.AddMuteRule, in.Value))
+			return reply(call(ctx, g, peermute.AddEndpoint(in.Value), in.Value))
 		})
 	documentBody(api, op.Method, op.Path, map[string]*huma.Example{
 		"scanner": {Summary: "Mute the alerts of a scanner", Value: federation.NewMuteRule{
@@ -66,6 +68,7 @@ func muteDocs() map[string]schemaDocs {
 			"title":  doc("Title of the alerts", length(0, federation.MaxTitle)),
 			"asset":  doc("An affected asset of the alerts", length(0, federation.MaxAsset)),
 			"ioc":    doc("An IOC of the alerts", length(0, federation.MaxIOCValue)),
+			"origin": doc("ID of the peer whose alerts the rule hides; absent for the alerts of this site"),
 			"reason": doc("Why the alerts need no attention", length(1, federation.MaxReason)),
 			"until":  doc("When the rule stops hiding new alerts, at most 90 days ahead"),
 		}
@@ -78,6 +81,7 @@ func muteDocs() map[string]schemaDocs {
 	rule["hidden"] = doc("Number of alerts that the rule has hidden", atLeast(0))
 	rule["policy"] = doc("Number of the policy that contains the rule; absent if a person at this site added it",
 		atLeast(1))
+	rule["hint"] = doc("Set if a rule that was just added has no origin, but matches only alerts of peers")
 	rule["applying"] = doc("Whether the site still compares older open alerts with the rule")
 	return map[string]schemaDocs{
 		"NewMuteRule": fields(), "MuteRule": rule, "MuteRuleList": {"items": doc("The rules, newest first")},

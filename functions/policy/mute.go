@@ -1,13 +1,18 @@
 package policy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/outbox"
 )
@@ -29,7 +34,7 @@ func (p policy) list(ctx context.Context, _ ask.None) (ask.MuteRuleList, error) 
 // add stores a mute rule and returns it with the number of open alerts that it has hidden.
 func (p policy) add(ctx context.Context, n federation.NewMuteRule) (federation.MuteRule, error) {
 	n = n.Canonical()
-	if err := n.ValidateUntil(p.now()); err != nil {
+	if err := cmp.Or(n.ValidateUntil(p.now()), p.checkOrigin(ctx, n.Origin)); err != nil {
 		return federation.MuteRule{}, err
 	}
 	id, err := uuid.NewV7()
@@ -47,10 +52,37 @@ func (p policy) add(ctx context.Context, n federation.NewMuteRule) (federation.M
 	}
 	for _, r := range rules {
 		if r.ID == rule.ID {
-			return r, nil
+			rule = r
+		}
+	}
+	if rule.Hidden == 0 && rule.Origin == "" {
+		preview, err := p.preview(ctx, ask.MutePattern{Rule: n})
+		if err != nil {
+			p.log.WarnContext(ctx, "comparing a new mute rule with the alerts of peers failed", "error", err)
+		} else if len(preview.OnlyAt) > 0 {
+			rule.Hint = "Only alerts of other sites match, and this rule does not hide them. Add it with the origin " +
+				strings.Join(textutil.Strings(preview.OnlyAt), " or ")
 		}
 	}
 	return rule, nil
+}
+
+// checkOrigin returns an error if the origin of a rule is set, and is no known peer.
+func (p policy) checkOrigin(ctx context.Context, origin federation.SiteID) error {
+	if origin == "" {
+		return nil
+	}
+	peers, err := p.store.Peers(ctx, p.bus.Site().ID)
+	if err != nil || slices.Contains(peers, origin) {
+		return err
+	}
+	allowed := "no origin, for the alerts of this site"
+	if len(peers) > 0 {
+		allowed = "one of the peers " + strings.Join(textutil.Strings(peers), ", ") + "; or " + allowed
+	}
+	var wrong fault.Fields
+	wrong.Add("origin", string(origin), allowed)
+	return wrong.Err("the mute rule is not valid")
 }
 
 func (p policy) remove(ctx context.Context, r ask.MuteRuleID) (federation.MuteRule, error) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/functions/internal/peermute"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -38,6 +39,7 @@ func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Regist
 	triggers := []function.Trigger{
 		function.Reply(ask.MuteRules, p.list),
 		function.Reply(ask.AddMuteRule, p.add),
+		function.Reply(peermute.Add, p.add, function.Parallel(1)),
 		function.Reply(ask.DeleteMuteRule, p.remove),
 		function.Reply(ask.PreviewMuteRule, p.preview),
 		function.Reply(ask.PolicyStatus, p.status),

@@ -281,5 +281,19 @@ func (a Alert) Supersede(next Alert) (Alert, bool) {
 		origin.Source = was.Origin.Source
 	}
 	a.Origin = &origin
+	if was.IsMuted() && was.isAlike(a) { // its rule may have ended, or may not be the first that matches
+		a.MutedBy, a.Tracking.MutedSince = was.MutedBy, was.Tracking.MutedSince
+	} else if !was.IsMuted() { // a new version must not hide an alert that an analyst may have seen
+		a.MutedBy, a.Tracking.MutedSince = "", time.Time{}
+	}
+	if a.IsMuted() {
+		a.Attention = nil
+	}
 	return a, true
+}
+
+// isAlike reports whether two versions of an alert have the same severity, and the same fields for mute rules.
+func (a Alert) isAlike(b Alert) bool {
+	return a.Title == b.Title && a.Severity == b.Severity && a.AssetsTotal == b.AssetsTotal &&
+		slices.Equal(a.AffectedAssets, b.AffectedAssets) && slices.Equal(a.IOCs, b.IOCs)
 }

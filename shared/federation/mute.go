@@ -32,6 +32,8 @@ type NewMuteRule struct {
 	IOC    string    `json:"ioc,omitempty"`
 	Reason string    `json:"reason"`
 	Until  time.Time `json:"until"` // the rule hides alerts that arrive before this time
+	// Origin makes the rule hide the alerts of that peer instead, at this site only. Source is then their sensor.
+	Origin SiteID `json:"origin,omitempty"`
 }
 
 // MuteRule is a stored mute rule.
@@ -48,12 +50,14 @@ type MuteRule struct {
 	Applying bool `json:"applying,omitempty"`
 	// Policy is the number of the policy that contains the rule, or 0 if a person at this site added it.
 	Policy int64 `json:"policy,omitempty"`
+	// Hint says why a rule that was just added probably does not do what was meant: see [MutePreview.OnlyAt].
+	Hint string `json:"hint,omitempty"`
 }
 
 // Fields returns the fields of the rule that an alert must match, in a fixed order.
 func (n NewMuteRule) Fields() []MuteField {
 	all := []MuteField{{"source", n.Source, MaxSource}, {"title", n.Title, MaxTitle}, {"asset", n.Asset, MaxAsset},
-		{"ioc", n.IOC, MaxIOCValue}}
+		{"ioc", n.IOC, MaxIOCValue}, {"origin", string(n.Origin), MaxSource}}
 	return slices.DeleteFunc(all, func(f MuteField) bool { return f.Pattern == "" })
 }
 
@@ -97,8 +101,12 @@ func (n NewMuteRule) ValidatePattern() error {
 
 func (n NewMuteRule) checkPattern(wrong *fault.Fields) {
 	if strings.HasPrefix(strings.ToLower(n.Source), "federation:") {
-		wrong.Add("source", n.Source, "a source of this site; mute the alerts of another site there")
+		wrong.Add("source", n.Source, "the name of a sensor; to mute the alerts of another site, set origin")
 	}
+	if n.Origin != "" && !n.Origin.Valid() {
+		wrong.Add("origin", string(n.Origin), "the ID of a peer, without *")
+	}
+	n.Origin = "" // alone, it would hide a whole site
 	isSpecific := false
 	for _, f := range n.Fields() {
 		checkText(wrong, f.Name, f.Pattern, 1, f.limit)
@@ -142,6 +150,7 @@ type MuteRules []muteMatcher
 type muteMatcher struct {
 	id                        string
 	source, title, asset, ioc string // in lower case
+	origin                    SiteID
 }
 
 // NewMuteRules returns the given rules in a form that is fast to compare with alerts.
@@ -150,12 +159,13 @@ func NewMuteRules(rules []MuteRule) MuteRules {
 	for i, r := range rules {
 		all[i] = muteMatcher{
 			r.ID, strings.ToLower(r.Source), strings.ToLower(r.Title), strings.ToLower(r.Asset), strings.ToLower(r.IOC),
+			r.Origin,
 		}
 	}
 	return all
 }
 
-// Match returns the ID of the first rule that matches a local alert, or an empty string.
+// Match returns the ID of the first rule that matches an alert, or an empty string.
 //
 // If other assets have joined the alert through further records, an asset must match all of them. Otherwise the rule
 // for a scanner would hide the other hosts that contact the same address.
@@ -166,12 +176,16 @@ func (m MuteRules) Match(a Alert) string {
 	return ""
 }
 
-// index returns the index of the first rule that matches a local alert, or -1.
+// index returns the index of the first rule that matches an alert, or -1.
 func (m MuteRules) index(a Alert) int {
-	if len(m) == 0 || a.Origin != nil {
+	var origin SiteID
+	if a.Origin != nil {
+		origin = a.Origin.SiteID
+	}
+	if !slices.ContainsFunc(m, func(r muteMatcher) bool { return r.origin == origin }) {
 		return -1
 	}
-	source, title := strings.ToLower(a.Source), strings.ToLower(a.Title)
+	source, title := strings.ToLower(a.Sensor()), strings.ToLower(a.Title)
 	formerTitle := strings.ToLower(a.Tracking.FormerTitle)
 	var assets, iocs []string
 	for _, asset := range slices.Concat(a.AffectedAssets, a.Tracking.FormerAssets) {
@@ -181,12 +195,13 @@ func (m MuteRules) index(a Alert) int {
 		iocs = append(iocs, strings.ToLower(i.Value))
 	}
 	present := assets[:len(a.AffectedAssets)]
-	hasJoined := a.Occurrences > 1 && a.Tracking.IsIOC
+	hasJoined := a.Occurrences > 1 && (a.Tracking.IsIOC || a.Origin != nil)
 	for i, r := range m {
 		isAsset := func(asset string) bool { return matchesPattern(r.asset, asset) }
 		isOther := func(asset string) bool { return !isAsset(asset) }
 		switch {
-		case r.source != "" && !matchesPattern(r.source, source),
+		case r.origin != origin,
+			r.source != "" && !matchesPattern(r.source, source),
 			r.title != "" && !matchesPattern(r.title, title) && !matchesPattern(r.title, formerTitle),
 			r.asset != "" && !slices.ContainsFunc(assets, isAsset),
 			r.asset != "" && hasJoined && (slices.ContainsFunc(present, isOther) || a.AssetsTotal > len(present)),
@@ -234,14 +249,14 @@ func (a Alert) Mute(rule string, wasShared bool) Alert {
 	if a.MatchKey != "" {
 		a.MatchKey = mutedKey + a.MatchKey
 	}
-	if !wasShared {
+	if !wasShared && a.Origin == nil {
 		a.SharedSeverity, a.ShareAt = MutedSeverity, nil
 	}
 	return a
 }
 
-// Unmute returns the alert after its mute rule was deleted. An open alert gets a new version at once, on which the
-// gates decide again. A closed alert is shared only when it changes.
+// Unmute returns the alert after its mute rule was deleted. An open local alert gets a new version at once, on which
+// the gates decide again. A closed alert is shared only when it changes.
 func (a Alert) Unmute(at time.Time) Alert {
 	if !a.IsMuted() {
 		return a
@@ -255,7 +270,9 @@ func (a Alert) Unmute(at time.Time) Alert {
 		a.SharedSeverity = ""
 	}
 	at = at.UTC().Truncate(time.Microsecond)
-	a.UpdatedAt, a.ShareAt = at, &at
+	if a.UpdatedAt = at; a.Origin == nil {
+		a.ShareAt = &at
+	}
 	return a
 }
 
@@ -274,4 +291,7 @@ type MutePreview struct {
 	Examples []Alert `json:"examples"`
 	// ExaminedTo is set if there are too many alerts to examine. The preview then ignores alerts from before this time.
 	ExaminedTo *time.Time `json:"examined_to,omitempty"`
+	// OnlyAt is set if a rule without an origin matches no open alert of this site. It lists the peers whose open alerts
+	// it would hide if it named them.
+	OnlyAt []SiteID `json:"only_at,omitempty"`
 }

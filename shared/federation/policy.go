@@ -100,6 +100,10 @@ func (p Policy) Validate() error {
 	}
 	for i, r := range first(p.Mute, MaxPolicyRules) {
 		add("mute["+itoa(i)+"]", r.Validate())
+		if r.Origin != "" { // a site of version 0.4.0 or older would mute its own alerts
+			wrong.Add("mute["+itoa(i)+"].origin", string(r.Origin),
+				"no origin in a policy: run auroramesh mutes add --origin at each site that needs the rule")
+		}
 	}
 	p.checkPaths(&wrong)
 	return wrong.Err("the policy is not valid")

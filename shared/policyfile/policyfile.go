@@ -55,6 +55,8 @@ type muteRule struct {
 	IOC    string `yaml:"ioc"`
 	Reason string `yaml:"reason"`
 	Until  end    `yaml:"until"`
+	// Origin is read only so that the error can say what to do instead.
+	Origin federation.SiteID `yaml:"origin"`
 }
 
 // end is a time, or a day, which is included.
@@ -107,6 +109,7 @@ func ReadRules(data []byte) (federation.Policy, error) {
 	for _, r := range f.Mute {
 		p.Mute = append(p.Mute, federation.NewMuteRule{
 			Source: r.Source, Title: r.Title, Asset: r.Asset, IOC: r.IOC, Reason: r.Reason, Until: time.Time(r.Until),
+			Origin: r.Origin,
 		})
 	}
 	p = p.Canonical()

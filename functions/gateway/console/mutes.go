@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/peermute"
+	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -34,6 +36,15 @@ func newMuteRow(r federation.MuteRule, now time.Time) muteRow {
 	return muteRow{MuteRule: r, Fields: r.Fields(), Ended: !r.Until.After(now), Soon: r.Until.Sub(now) < 24*time.Hour}
 }
 
+// AddedQuery returns the query for the muted alerts of this site, with the title of the new rule if it names one.
+func (p policyPage) AddedQuery() string {
+	const muted = "status:muted origin:local owner:none"
+	if title := p.Added.Title; title != "" && !strings.Contains(title, "*") {
+		return muted + " " + query.Is(query.Title, title)
+	}
+	return muted
+}
+
 // muteForm is the form that adds a mute rule, with its preview.
 type muteForm struct {
 	Alert, Title string // the alert from which the person opened the form
@@ -55,7 +66,9 @@ type muteInput struct {
 }
 
 // muteLabels are the names and the labels of the fields of a mute rule.
-var muteLabels = [][2]string{{"source", "Source"}, {"title", "Title"}, {"asset", "Asset"}, {"ioc", "IOC"}}
+var muteLabels = [][2]string{
+	{"source", "Source"}, {"title", "Title"}, {"asset", "Asset"}, {"ioc", "IOC"}, {"origin", "Origin"},
+}
 
 // readMuteForm returns the form that the browser sent.
 func readMuteForm(values url.Values) muteForm {
@@ -72,7 +85,10 @@ func readMuteForm(values url.Values) muteForm {
 
 // fill sets the form to the narrowest rule that hides an alert, with the given one of its IOCs.
 func (f *muteForm) fill(a federation.Alert, ioc federation.IOC) {
-	values := map[string][]string{"source": {a.Source}, "title": {a.Title}, "asset": a.AffectedAssets}
+	values := map[string][]string{"source": {a.Sensor()}, "title": {a.Title}, "asset": a.AffectedAssets}
+	if a.Origin != nil {
+		values["origin"] = []string{string(a.Origin.SiteID)}
+	}
 	if ioc.Value != "" {
 		values["ioc"] = []string{ioc.Value}
 	}
@@ -125,6 +141,18 @@ func (f muteForm) IsWide() bool {
 	return strings.Trim(rule.Asset+rule.IOC, "* ") == ""
 }
 
+// Origin returns the peer whose alerts the rule hides, if any.
+func (f muteForm) Origin() federation.SiteID { return f.rule().Origin }
+
+// HrefWith returns the path of the same form for the alerts of a peer.
+func (f muteForm) HrefWith(origin federation.SiteID) string {
+	rule := f.rule()
+	rule.Origin = origin
+	values := muteValues(rule)
+	values.Set("until", f.Until)
+	return "/mutes/new?" + values.Encode()
+}
+
 // Severities returns the numbers of open alerts that the rule would hide, by severity, highest first.
 func (f muteForm) Severities() (all []federation.AlertGroup) {
 	for _, s := range federation.Severities() {
@@ -138,7 +166,9 @@ func (f muteForm) Severities() (all []federation.AlertGroup) {
 // rule returns the mute rule that the form describes. It ends at the end of the chosen day.
 func (f muteForm) rule() federation.NewMuteRule {
 	n := federation.NewMuteRule{Reason: f.Reason}
-	to := map[string]*string{"source": &n.Source, "title": &n.Title, "asset": &n.Asset, "ioc": &n.IOC}
+	to := map[string]*string{
+		"source": &n.Source, "title": &n.Title, "asset": &n.Asset, "ioc": &n.IOC, "origin": (*string)(&n.Origin),
+	}
 	for _, field := range f.Fields {
 		if field.Used {
 			*to[field.Name] = field.Value
@@ -166,9 +196,6 @@ func (k *Console) showMuteForm(w http.ResponseWriter, r *http.Request) {
 	f := readMuteForm(values)
 	if f.Alert != "" {
 		a, err := call(r.Context(), k, ask.GetAlert, ask.AlertID{ID: f.Alert})
-		if err == nil && a.Origin != nil {
-			err = fault.New(fault.Conflict, "the alert was raised at %s: mute it there", a.Origin.SiteName)
-		}
 		if err != nil {
 			k.showError(w, r, "mute", "Mute alerts", err)
 			return
@@ -212,8 +239,8 @@ func (k *Console) addMute(w http.ResponseWriter, r *http.Request) {
 	err := rule.Validate()
 	if err == nil {
 		var added federation.MuteRule
-		if added, err = call(r.Context(), k, ask.AddMuteRule, rule); err == nil {
-			http.Redirect(w, r, "/policy?added="+url.QueryEscape(added.ID), http.StatusSeeOther)
+		if added, err = call(r.Context(), k, peermute.AddEndpoint(rule), rule); err == nil {
+			http.Redirect(w, r, "/policy?added="+url.QueryEscape(added.ID)+"#mutes", http.StatusSeeOther)
 			return
 		}
 	}
@@ -224,7 +251,7 @@ func (k *Console) addMute(w http.ResponseWriter, r *http.Request) {
 	}
 	for _, field := range problem.Fields {
 		name := field.Name
-		if strings.Contains(name, ",") {
+		if name != "reason" && name != "until" {
 			name = "fields"
 		}
 		f.Errors[name] = capitalise(strings.TrimPrefix(field.Allowed, "is ")) + "."

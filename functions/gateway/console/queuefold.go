@@ -45,7 +45,7 @@ func (f *foldRow) IsAssignable() bool { return f.Alerts <= ask.MaxUpdates }
 // muteHref returns the path of the form that mutes a rule. It suggests the end of tomorrow, because the mute rule also
 // hides an attack that this rule detects.
 func muteHref(r alertrule.Rule) string {
-	values := muteValues(federation.NewMuteRule{Source: r.Sensor, Title: r.Title})
+	values := muteValues(federation.NewMuteRule{Origin: r.Origin, Source: r.Sensor, Title: r.Title})
 	values.Del("reason")
 	values.Set("until", untilTomorrow)
 	return "/mutes/new?" + values.Encode()

@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/deliverydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/mutedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -82,6 +83,10 @@ func (s Tables) ReceiveBatch(ctx context.Context, b ReceivedBatch) (arrivals []A
 			fresh = alertdb.CopyNew
 		}
 		return s.db.Piped(ctx, doing, func(ctx context.Context, p *sqldb.Pipe) (err error) {
+			alerts, err := mutedb.MuteReceived(ctx, p, alerts, at)
+			if err != nil {
+				return err
+			}
 			if len(rejected) > 0 {
 				tx, err := p.Flush(ctx)
 				if err == nil {
@@ -93,6 +98,9 @@ func (s Tables) ReceiveBatch(ctx context.Context, b ReceivedBatch) (arrivals []A
 			}
 			var arrived []ReceivedAlert
 			if arrivals, arrived, err = store(ctx, p, alerts, fresh); err != nil {
+				return err
+			}
+			if err := mutedb.CountReceived(ctx, p, newlyMuted(arrived)); err != nil {
 				return err
 			}
 			if err := saveSigned(ctx, p, b, arrivals, copies, at); err != nil || messages == nil {
@@ -109,6 +117,17 @@ func (s Tables) ReceiveBatch(ctx context.Context, b ReceivedBatch) (arrivals []A
 		return nil, err
 	}
 	return arrivals, nil
+}
+
+// newlyMuted counts the new alerts that are muted, by the ID of their mute rule.
+func newlyMuted(arrived []ReceivedAlert) map[string]int {
+	hidden := map[string]int{}
+	for i := range arrived {
+		if a := &arrived[i]; a.Arrival == Stored && a.Alert.IsMuted() {
+			hidden[a.Alert.MutedBy]++
+		}
+	}
+	return hidden
 }
 
 // copyOrInsert lets receive use COPY if that is faster for n alerts. If another transaction stores one of the alerts at
@@ -225,7 +244,8 @@ func supersede(ctx context.Context, p *sqldb.Pipe,
 		status := a.Origin.Status
 		updates[row.DedupHash] = ReceivedAlert{
 			Alert: a, Arrival: Updated,
-			IsWorkedOn: status != *row.OriginStatus && status != federation.New && a.Severity == row.Severity,
+			IsWorkedOn: status != *row.OriginStatus && status != federation.New && a.Severity == row.Severity &&
+				a.MutedBy == row.MutedBy,
 		}
 	}
 	return updates, alertdb.Replace(ctx, tx, p, at, changes...)

@@ -15,9 +15,23 @@ import (
 // The alerts have only the fields that a rule or a gate compares, and those that a list of alerts shows.
 func EachLocal(ctx context.Context, db *sqldb.DB, from federation.Cursor, limit int, condition string,
 	f func(federation.Alert)) (end federation.Cursor, err error) {
+	return Each(ctx, db, OfOrigin(""), from, limit, condition, f)
+}
+
+// OfOrigin selects the alerts of a peer, or the local ones if peer is empty.
+func OfOrigin(peer federation.SiteID) sqldb.Condition {
+	if peer == "" {
+		return bun.SafeQuery("origin_site IS NULL")
+	}
+	return bun.SafeQuery("source = ?", federation.FederatedSource+string(peer))
+}
+
+// Each is [EachLocal] for the alerts that an index selects in the order of time.
+func Each(ctx context.Context, db *sqldb.DB, indexed sqldb.Condition, from federation.Cursor, limit int,
+	condition string, f func(federation.Alert)) (end federation.Cursor, err error) {
 	err = db.Read(ctx, "comparing alerts with rules", func(ctx context.Context, tx bun.Tx) error {
 		next := func(q *bun.SelectQuery) *bun.SelectQuery {
-			return alertdb.NewestFirst(alertdb.InRange(q, federation.AlertQuery{After: from})).Where("origin_site IS NULL")
+			return alertdb.NewestFirst(alertdb.InRange(q, federation.AlertQuery{After: from})).Where("?", indexed)
 		}
 		var last []alertdb.Row
 		if err := next(tx.NewSelect().Model(&last).Column("id", "created_at")).Offset(int64(limit - 1)).Limit(1).
@@ -27,7 +41,8 @@ func EachLocal(ctx context.Context, db *sqldb.DB, from federation.Cursor, limit 
 		var rows []alertdb.Row
 		q := next(tx.NewSelect().Model(&rows).
 			Column("id", "source", "title", "affected_assets", "iocs", "occurrences", "assets_total", "tracking",
-				"created_at", "severity", "status", "retracted_at", "retraction", "tlp", "muted_by", "shared_severity")).
+				"created_at", "severity", "status", "retracted_at", "retraction", "tlp", "muted_by", "shared_severity",
+				"origin_site", "origin_name", "origin_alert_id", "origin_status", "origin_source")).
 			Where(condition)
 		if len(last) > 0 {
 			end = federation.Cursor{At: last[0].CreatedAt.Time, ID: last[0].ID}

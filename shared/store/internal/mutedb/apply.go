@@ -21,6 +21,8 @@ const (
 	MuteBatch = 1000
 	// unmuteBatch is the number of alerts that one call of ApplyMuteRules returns to the queue.
 	unmuteBatch = 200
+	// isVisible selects the alerts that a new rule can hide.
+	isVisible = "NOT (" + alertdb.WhereClosed + ") AND muted_by = ''"
 )
 
 // ApplyMuteRules continues to hide the open alerts that match new rules, newest first, and to return the alerts of
@@ -28,8 +30,8 @@ const (
 // Several replicas may call it at the same time.
 func (s Tables) ApplyMuteRules(ctx context.Context, own federation.SiteID, at time.Time) (more bool, err error) {
 	var rows []muteRow
-	if err := s.db.Reader.NewSelect().Model(&rows).Where("next IS NOT NULL OR deleted_at IS NOT NULL").Order("id").
-		Limit(1).Scan(ctx); err != nil {
+	if err := allRules(s.db.Reader).Where("next IS NOT NULL OR deleted_at IS NOT NULL").Order("id").
+		Limit(1).Scan(ctx, &rows); err != nil {
 		return false, sqldb.Failed("reading the mute rules", err)
 	}
 	switch {
@@ -49,7 +51,7 @@ func (s Tables) hideOpen(ctx context.Context, r muteRow, at time.Time) error {
 	}
 	var matching []string
 	rule := federation.NewMuteRules([]federation.MuteRule{r.rule()})
-	end, err := listdb.EachLocal(ctx, s.db, from, MuteBatch, "NOT ("+alertdb.WhereClosed+") AND muted_by = ''",
+	end, err := listdb.Each(ctx, s.db, listdb.OfOrigin(r.Origin), from, MuteBatch, isVisible,
 		func(a federation.Alert) {
 			if a.CreatedAt.Before(r.Until.Time) && rule.Match(a) != "" {
 				matching = append(matching, a.ID)
@@ -64,8 +66,8 @@ func (s Tables) hideOpen(ctx context.Context, r muteRow, at time.Time) error {
 		if err != nil {
 			return err
 		}
-		now := muteRow{ID: r.ID}
-		err = tx.NewSelect().Model(&now).WherePK().Scan(ctx)
+		var now muteRow
+		err = allRules(tx).Where("id = ?", r.ID).Scan(ctx, &now)
 		isSame := now.Next != nil && *now.Next == *r.Next && now.Until.Equal(r.Until.Time)
 		if errors.Is(err, sql.ErrNoRows) || err == nil && !isSame {
 			return nil // another replica did this, or the rule was changed or deleted
@@ -81,8 +83,7 @@ func (s Tables) hideOpen(ctx context.Context, r muteRow, at time.Time) error {
 		if err != nil {
 			return err
 		}
-		now.Hidden += len(muted)
-		if _, err := tx.NewUpdate().Model(&now).Column("next", "hidden").WherePK().Exec(ctx); err != nil {
+		if err := cmp.Or(now.update(p, "next"), now.countHidden(ctx, p, map[string]int{r.ID: len(muted)})); err != nil {
 			return err
 		}
 		return alertdb.SaveMuted(p, muted)
@@ -120,7 +121,7 @@ func muteAll(ctx context.Context, tx bun.IDB, ids []string, rule federation.Mute
 func (s Tables) returnMuted(ctx context.Context, own federation.SiteID, r muteRow, at time.Time) error {
 	return s.db.Piped(ctx, "returning muted alerts to the queue", func(ctx context.Context, p *sqldb.Pipe) error {
 		p.LockNewRecords()
-		active := AddActiveQuery(p, at)
+		active, ofPeers := AddActiveQuery(p, at), addActiveQuery(p, "peer_mutes", at)
 		tx, err := p.Flush(ctx)
 		if err != nil {
 			return err
@@ -131,7 +132,7 @@ func (s Tables) returnMuted(ctx context.Context, own federation.SiteID, r muteRo
 			return err
 		}
 		var arrived []federation.Alert
-		others, hidden := federation.NewMuteRules(*active), map[string]int{}
+		others, hidden := federation.NewMuteRules(append(*active, *ofPeers...)), map[string]int{}
 		for i, row := range rows {
 			a := row.Alert()
 			since := cmp.Or(a.Tracking.MutedSince, r.AddedAt.Time)
@@ -143,9 +144,11 @@ func (s Tables) returnMuted(ctx context.Context, own federation.SiteID, r muteRo
 			}
 			rows[i] = alertdb.RowOf(a)
 		}
-		AddHidden(p, hidden)
+		if err := r.countHidden(ctx, p, hidden); err != nil {
+			return err
+		}
 		if len(rows) < unmuteBatch {
-			if _, err := tx.NewDelete().Model(&r).WherePK().Exec(ctx); err != nil {
+			if err := r.remove(ctx, tx); err != nil {
 				return err
 			}
 		}

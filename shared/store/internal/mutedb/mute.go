@@ -19,26 +19,29 @@ import (
 
 type muteRow struct {
 	bun.BaseModel `bun:"table:mutes,alias:mu"`
-	ID            string          `bun:"id,pk"`
-	Source        string          `bun:"source"`
-	Title         string          `bun:"title"`
-	Asset         string          `bun:"asset"`
-	IOC           string          `bun:"ioc"`
-	Reason        string          `bun:"reason"`
-	Until         sqldb.Timestamp `bun:"until"`
-	AddedAt       sqldb.Timestamp `bun:"added_at"`
-	Person        string          `bun:"person"`
-	Verified      bool            `bun:"verified"`
-	Hidden        int             `bun:"hidden"`
-	Next          *string         `bun:"next"`
-	DeletedAt     sqldb.Timestamp `bun:"deleted_at"`
-	Policy        int64           `bun:"policy"`
+	ID            string            `bun:"id,pk"`
+	Source        string            `bun:"source"`
+	Title         string            `bun:"title"`
+	Asset         string            `bun:"asset"`
+	IOC           string            `bun:"ioc"`
+	Reason        string            `bun:"reason"`
+	Until         sqldb.Timestamp   `bun:"until"`
+	AddedAt       sqldb.Timestamp   `bun:"added_at"`
+	Person        string            `bun:"person"`
+	Verified      bool              `bun:"verified"`
+	Hidden        int               `bun:"hidden"`
+	Next          *string           `bun:"next"`
+	DeletedAt     sqldb.Timestamp   `bun:"deleted_at"`
+	Policy        int64             `bun:"policy"`
+	Origin        federation.SiteID `bun:"origin"`
 }
 
 // newMuteRow returns the row of a new rule. Unless it has ended, [Tables.ApplyMuteRules] compares the open alerts with
 // it.
 func newMuteRow(id string, n federation.NewMuteRule, at time.Time) muteRow {
-	r := muteRow{ID: id, Source: n.Source, Title: n.Title, Asset: n.Asset, IOC: n.IOC, AddedAt: sqldb.Stamp(at)}
+	r := muteRow{
+		ID: id, Origin: n.Origin, Source: n.Source, Title: n.Title, Asset: n.Asset, IOC: n.IOC, AddedAt: sqldb.Stamp(at),
+	}
 	r.renew(n, at)
 	return r
 }
@@ -55,6 +58,7 @@ func (r muteRow) rule() federation.MuteRule {
 	return federation.MuteRule{
 		ID: r.ID, NewMuteRule: federation.NewMuteRule{
 			Source: r.Source, Title: r.Title, Asset: r.Asset, IOC: r.IOC, Reason: r.Reason, Until: r.Until.Time,
+			Origin: r.Origin,
 		},
 		AddedAt: r.AddedAt.Time, Person: r.Person, Verified: r.Verified, Hidden: r.Hidden,
 		Applying: r.Next != nil, Policy: r.Policy,
@@ -70,7 +74,7 @@ func (s Tables) MuteRules(ctx context.Context) ([]federation.MuteRule, error) {
 // Rules returns the mute rules that are not deleted, newest first.
 func Rules(ctx context.Context, tx bun.IDB) ([]federation.MuteRule, error) {
 	var rows []muteRow
-	if err := tx.NewSelect().Model(&rows).Where("deleted_at IS NULL").OrderExpr("id DESC").Scan(ctx); err != nil {
+	if err := allRules(tx).Where("deleted_at IS NULL").OrderExpr("id DESC").Scan(ctx, &rows); err != nil {
 		return nil, sqldb.Failed("listing the mute rules", err)
 	}
 	rules := make([]federation.MuteRule, len(rows))
@@ -89,20 +93,19 @@ func (s Tables) AddMuteRule(ctx context.Context, id string, n federation.NewMute
 	row.Person, row.Verified = person.Name, person.Verified
 	err := s.db.Piped(ctx, "adding a mute rule", func(ctx context.Context, p *sqldb.Pipe) error {
 		// After the lock, each alert is either visible to ApplyMuteRules or compared with the rule when it arrives.
-		p.LockNewRecords()
+		lockArrivals(p)
 		tx, err := p.Flush(ctx)
 		if err != nil {
 			return err
 		}
-		rules, err := tx.NewSelect().Model((*muteRow)(nil)).Where("policy = 0").Count(ctx)
+		rules, err := allRules(tx).Where("policy = 0").Count(ctx)
 		switch {
 		case err != nil:
 			return err
 		case rules >= federation.MaxMuteRules:
 			return fault.New(fault.Conflict, "this site has %d mute rules, the highest number: delete one first", rules)
 		}
-		_, err = tx.NewInsert().Model(&row).Exec(ctx)
-		return err
+		return row.insert(p)
 	})
 	return row.rule(), err
 }
@@ -111,12 +114,12 @@ func (s Tables) AddMuteRule(ctx context.Context, id string, n federation.NewMute
 func (s Tables) DeleteMuteRule(ctx context.Context, id string, at time.Time) (federation.MuteRule, error) {
 	row := muteRow{ID: id}
 	err := s.db.Piped(ctx, "deleting the mute rule "+id, func(ctx context.Context, p *sqldb.Pipe) error {
-		p.LockNewRecords() // a new alert must not be muted after its rule was deleted
+		lockArrivals(p) // a new alert must not be muted after its rule was deleted
 		tx, err := p.Flush(ctx)
 		if err != nil {
 			return err
 		}
-		err = tx.NewSelect().Model(&row).WherePK().Where("deleted_at IS NULL").Scan(ctx)
+		err = allRules(tx).Where("id = ?", id).Where("deleted_at IS NULL").Scan(ctx, &row)
 		if errors.Is(err, sql.ErrNoRows) {
 			return fault.New(fault.NotFound, "mute rule %q not found at this site", id)
 		}
@@ -127,27 +130,31 @@ func (s Tables) DeleteMuteRule(ctx context.Context, id string, at time.Time) (fe
 			return fault.New(fault.Conflict, "the mute rule belongs to policy %d: publish a policy without it", row.Policy)
 		}
 		row.Next, row.DeletedAt = nil, sqldb.Stamp(at)
-		return sqldb.Update(ctx, tx, &row)
+		return row.update(p, "next", "deleted_at")
 	})
 	return row.rule(), err
 }
 
-// AddActiveQuery adds the query of the mute rules that hide alerts at the given time to a pipe. The rules are available
-// after [sqldb.Pipe.Flush].
+// AddActiveQuery adds the query of the mute rules that hide local alerts at the given time to a pipe. The rules are
+// available after [sqldb.Pipe.Flush].
 func AddActiveQuery(p *sqldb.Pipe, at time.Time) *[]federation.MuteRule {
+	return addActiveQuery(p, "mutes", at)
+}
+
+func addActiveQuery(p *sqldb.Pipe, table string, at time.Time) *[]federation.MuteRule {
 	rules := new([]federation.MuteRule)
-	const columns = "id, source, title, asset, ioc"
+	const columns = "id, source, title, asset, ioc, origin"
 	read := func(scan func(...any) error) error {
 		var r federation.MuteRule
-		err := scan(&r.ID, &r.Source, &r.Title, &r.Asset, &r.IOC)
+		err := scan(&r.ID, &r.Source, &r.Title, &r.Asset, &r.IOC, &r.Origin)
 		*rules = append(*rules, r)
 		return err
 	}
 	p.Add(sqldb.Statement{
-		Query: "SELECT " + columns + " FROM mutes WHERE until > $1 AND deleted_at IS NULL ORDER BY id",
+		Query: "SELECT " + columns + " FROM " + table + " WHERE until > $1 AND deleted_at IS NULL ORDER BY id",
 		Args:  []any{sqldb.Stamp(at).Time}, Row: read,
 		Alone: func(ctx context.Context, tx bun.Tx) error {
-			q := tx.NewSelect().Model((*muteRow)(nil)).ColumnExpr(columns).Where("until > ?", sqldb.Stamp(at)).
+			q := tx.NewSelect().Table(table).ColumnExpr(columns).Where("until > ?", sqldb.Stamp(at)).
 				Where("deleted_at IS NULL").Order("id")
 			return sqldb.ReadRows(q.Rows(ctx))(read)
 		},
@@ -169,15 +176,15 @@ func AddHidden(p *sqldb.Pipe, hidden map[string]int) {
 }
 
 // PreviewMuteRule returns which alerts a mute rule would hide. It examines the newest
-// [federation.MaxCountedAlerts] alerts that this site raised. The parameter since is the start of the period whose
+// [federation.MaxCountedAlerts] alerts of its origin. The parameter since is the start of the period whose
 // alerts are counted whether or not they are open.
 func (s Tables) PreviewMuteRule(ctx context.Context, n federation.NewMuteRule,
 	since time.Time) (federation.MutePreview, error) {
 	preview := federation.MutePreview{Examples: []federation.Alert{}, Severities: map[federation.Severity]int{}}
 	rule := federation.NewMuteRules([]federation.MuteRule{{ID: "preview", NewMuteRule: n}})
 	var open []string
-	end, err := listdb.EachLocal(ctx, s.db, federation.Cursor{}, s.db.SearchLimits.Counted, "muted_by = ''",
-		func(a federation.Alert) {
+	end, err := listdb.Each(ctx, s.db, listdb.OfOrigin(n.Origin), federation.Cursor{}, s.db.SearchLimits.Counted,
+		"muted_by = ''", func(a federation.Alert) {
 			isOpen, isRecent := !a.IsClosed(), !a.CreatedAt.Before(since)
 			if !isOpen && !isRecent || rule.Match(a) == "" {
 				return
@@ -198,6 +205,13 @@ func (s Tables) PreviewMuteRule(ctx context.Context, n federation.NewMuteRule,
 	}
 	if preview.Open = len(open); !end.IsZero() {
 		preview.ExaminedTo = &end.At
+	}
+	if n.Origin != "" {
+		return preview, nil
+	}
+	if len(open) == 0 {
+		preview.OnlyAt, err = s.peersWithMatches(ctx, n)
+		return preview, err
 	}
 	for ids := range slices.Chunk(open, MuteBatch) {
 		shared, err := outboxdb.SharedAmong(ctx, s.db.Reader, ids)

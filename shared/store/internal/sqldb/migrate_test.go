@@ -54,6 +54,7 @@ var migrationNames = []string{
 	"0059_watch_only",
 	"0060_suspended_access", "0061_audiences", "0062_problems",
 	"0063_alerts_by_rule",
+	"0064_peer_mutes",
 }
 
 func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {

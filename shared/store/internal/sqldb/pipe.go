@@ -150,6 +150,15 @@ func (p *Pipe) LockNewRecords() {
 	}
 }
 
+// LockPeerMutes queues the lock of the mute rules with an origin. Transactions that store alerts of peers share it.
+func (p *Pipe) LockPeerMutes(toChange bool) {
+	if p.pipes && toChange {
+		p.Add(Statement{Query: "SELECT pg_advisory_xact_lock(4707111440)"})
+	} else if p.pipes {
+		p.Add(Statement{Query: "SELECT pg_advisory_xact_lock_shared(4707111440)"})
+	}
+}
+
 // AsyncCommit disables synchronous commit for the transaction, which may then be lost in a crash. SQLite always commits
 // synchronously.
 func (p *Pipe) AsyncCommit() {

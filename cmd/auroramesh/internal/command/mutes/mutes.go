@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -84,17 +85,19 @@ type addCmd struct {
 	Title  string `placeholder:"TEXT" help:"Title of the alerts."`
 	Asset  string `placeholder:"TEXT" help:"Affected asset of the alerts."`
 	IOC    string `name:"ioc" placeholder:"TEXT" help:"IOC of the alerts."`
+	Origin string `placeholder:"SITE" help:"Hide the alerts of this peer, at this site only. Default: the alerts of this site."`
 	Reason string `placeholder:"TEXT" help:"Why the alerts need no attention (required)."`
 	Until  string `default:"30d" placeholder:"END" help:"Last day, such as 2027-01-23, or a period of at most 90 days, such as 12h or 30d (default ${default})."`
 }
 
 func (*addCmd) Help() string {
 	return `The rule hides the alerts of this site that match all given fields. In a field, * stands for any text, and upper and lower case
-are equal.
+are equal. With --origin, it hides those of a peer instead.
 
 Examples:
   auroramesh mutes add --source suricata --asset scan-02 --reason "weekly scan"
-  auroramesh mutes add --title "Agent restarted*" --reason "agents are updated" --until 2027-01-23`
+  auroramesh mutes add --title "Agent restarted*" --reason "agents are updated" --until 2027-01-23
+  auroramesh mutes add --origin lisbon --title "LOCAL Possible*" --reason "broken rule" --until 1d`
 }
 
 // Run adds a mute rule.
@@ -104,7 +107,7 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 		return err
 	}
 	n := federation.NewMuteRule{Source: c.Source, Title: c.Title, Asset: c.Asset, IOC: c.IOC, Reason: c.Reason}
-	if until != nil {
+	if n.Origin = federation.SiteID(c.Origin); until != nil {
 		n.Until = *until
 	}
 	if err := n.Validate(); err != nil {
@@ -113,6 +116,13 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 	r, err := client.AddMuteRule(ctx, n)
 	if err != nil {
 		return err
+	}
+	if r.Origin == "" && r.Hidden > alertrule.MaxUnfolded {
+		fmt.Fprintln(env.Err, "Sites that have these alerts keep them in their queues until you close them: "+
+			"use auroramesh alerts set-status-all with status:muted in the query.")
+	}
+	if r.Hint != "" {
+		fmt.Fprintf(env.Err, "%s (--origin).\n", output.Plain(r.Hint))
 	}
 	if c.JSON {
 		return output.WriteJSON(env.Out, r)
