@@ -7,6 +7,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -42,7 +43,11 @@ func TestTitleOfStormNeedsBothScopes(t *testing.T) {
 	both := []access.Scope{access.SitesRead, access.AlertsRead}
 	for _, scopes := range [][]access.Scope{nil, both[:1], both[1:], both} {
 		ctx := access.WithPrincipal(t.Context(), access.Principal{Scopes: scopes})
-		p := problems.ForCaller(ctx, problems.OfStorm("ids", "secret", 501))[0]
+		storm := alertrule.Storm{Rule: alertrule.Rule{Sensor: "ids", Title: "secret"}, Alerts: 501}
+		p := problems.ForCaller(ctx, problems.OfStorms([]alertrule.Storm{storm}))[0]
+		if (p.Quote == "") != (p.Query == "") {
+			t.Errorf("the problem has the quote %q, but the query %q", p.Quote, p.Query)
+		}
 		if strings.Contains(fmt.Sprint(p), "secret") != (len(scopes) == 2) || p.Title == "" {
 			t.Errorf("with %v: %+v", scopes, p)
 		}

@@ -33,6 +33,7 @@ func stateDocs() map[string]schemaDocs {
 			"kind":    doc("For example source, target or database. Newer versions may send other values"),
 			"subject": doc("Distinguishes the problems of one kind, such as the name of a source"),
 			"title":   doc("What is wrong"), "detail": doc("Why, and the effect"), "next_step": doc("What to do"),
+			"query": doc("The query for the alerts of a storm. It requires the scope alerts:read"),
 			"quote": doc("The text of an error, or the title of a rule. It requires the scope alerts:read"),
 			"since": doc("When it began; absent if unknown"),
 		},

@@ -21,6 +21,8 @@ type SiteProblem struct {
 	NextStep string `json:"next_step"`
 	// Quote is the text of an error, or the title of a rule. It can have restricted content.
 	Quote string `json:"quote,omitempty"`
+	// Query selects the alerts of a storm. It can have restricted content too.
+	Query string `json:"query,omitempty"`
 	// Since is when the problem began. It is zero if unknown.
 	Since time.Time `json:"since,omitzero"`
 }

@@ -83,7 +83,7 @@
 // [CaseTables] is [casedb.Tables], for cases: AlertsOfCase, Case, CaseEntries, Cases, CloseRequested,
 // DeleteClosedCases, FindCases, HasLostOffer, InRestrictedCases, RelatedCases, RequestClosing, VoidEntries, WriteCase.
 //
-// [RuleTables] is [ruledb.Tables], for the rules that raise alerts: CountRules, FoldAlerts.
+// [RuleTables] is [ruledb.Tables], for the rules that raise alerts: CountRules, FoldAlerts, Storms.
 //
 // [QueryTables] is [querydb.Tables], for queries and related alerts: AlertSources, CaseOfAlerts, GroupAlerts,
 // IndexWords, MatchingIDs, People, QueryAlerts, RelatedAlerts, ResultColumns.

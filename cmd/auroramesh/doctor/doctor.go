@@ -5,6 +5,7 @@ package doctor
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,7 +58,8 @@ type Report struct {
 	SiteID  string    `json:"site_id"`
 	At      time.Time `json:"at"`
 	Healthy bool      `json:"healthy"`
-	// Problems are those that the running site reports about itself.
+	// Problems are those that the running site reports about itself. The storms of peers in its queue follow, but do not
+	// make it unhealthy.
 	Problems []federation.SiteProblem `json:"problems,omitempty"`
 	Checks   []Result                 `json:"checks"`
 }
@@ -154,8 +156,8 @@ func Examine(ctx context.Context, c Config) Report {
 		p.passed[check.name] = r.Status == OK
 		report.Checks = append(report.Checks, r)
 	}
-	report.Problems = p.siteProblems(ctx)
-	report.Healthy = report.Healthy && len(report.Problems) == 0
+	own, storms := p.siteProblems(ctx)
+	report.Problems, report.Healthy = slices.Concat(own, storms), report.Healthy && len(own) == 0
 	return report
 }
 

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
@@ -9,18 +10,20 @@ import (
 	"github.com/auroramesh/auroramesh/shared/function"
 )
 
-// siteProblems returns the problems that the running site reports.
-func (p *probe) siteProblems(ctx context.Context) []problems.Problem {
+// siteProblems returns the problems that the running site reports about itself, and the storms of peers in its queue.
+func (p *probe) siteProblems(ctx context.Context) (own, storms []problems.Problem) {
 	if !p.passed["nats"] || !p.passed["permissions"] {
-		return nil
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	list, err := function.Ask(ctx, p.bus, p.bus.Site().ID, problems.List, problems.Query{IsFresh: true})
 	if err != nil && !fault.Is(err, fault.Unavailable) { // a stopped or older site has no list, and the checks suffice
-		return []problems.Problem{problems.OfFailedCheck("problems", err)}
+		return []problems.Problem{problems.OfFailedCheck("problems", err)}, nil
 	}
-	return problems.At(p.bus.Site().ID, list.Items)
+	site := p.bus.Site().ID
+	own = problems.At(site, list.Items)
+	return own, slices.DeleteFunc(list.Items, func(o problems.Problem) bool { return o.Site == site || o.Query == "" })
 }
 
 // asFindings returns problems as the findings of a check, which scripts read and which also work at a stopped site.

@@ -161,13 +161,13 @@ func (m mesh) heard(l meshmap.Link) string {
 }
 
 // trouble is a finding or a problem on a page.
-type trouble struct{ Class, Title, Text, NextStep string }
+type trouble struct{ Class, Title, Text, NextStep, Query string }
 
 // troubles returns the worst findings and problems, and the number of the others.
 func (m mesh) troubles(limit int) (worst []trouble, left int) {
 	_, lines := problems.Overview(m.Topology, m.Problems)
 	for _, l := range lines[:min(len(lines), limit)] {
-		t := trouble{stateClasses[federation.LinkDegraded], l.Title, l.Cause, l.NextStep}
+		t := trouble{stateClasses[federation.LinkDegraded], l.Title, l.Cause, l.NextStep, l.Query}
 		if l.IsUrgent {
 			t.Class = stateClasses[federation.Down]
 		}

@@ -16,21 +16,15 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/diskspace"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
-	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/settings"
-	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-const (
-	// stormTime is the time after which the search for a storm omits the older alerts.
-	stormTime = 100 * time.Millisecond
-	// maxProblems limits the list, so that it fits into a message.
-	maxProblems = 300
-)
+// maxProblems limits the list, so that it fits into a message.
+const maxProblems = 300
 
 // site has the checks of a site.
 type site struct {
@@ -74,6 +68,7 @@ func (s site) check(ctx context.Context) []problems.Problem {
 	running.Wait()
 
 	own, ofPeers := []problems.Problem{}, []problems.Problem{}
+	all = problems.WithoutRepeatedStorms(all)
 	problems.Sort(all)
 	for _, p := range all {
 		if p.Site != "" {
@@ -184,22 +179,8 @@ func (s site) mesh(ctx context.Context) ([]problems.Problem, error) {
 	return slices.Concat(problems.OfRejections(t), problems.OfHubs(t, roster), problems.OfPeers(t.Sites)), err
 }
 
-// storm checks the alerts of this site. The peers learn of its storm from its heartbeats.
+// storm checks the alerts of all origins, because a peer may be too old to report its storm, or may have gone offline.
 func (s site) storm(ctx context.Context) ([]problems.Problem, error) {
-	terms, err := query.ParseStored("status:new -origin:peers", s.now())
-	if err != nil {
-		return nil, err
-	}
-	recent := query.Term{Field: query.Received, Spans: []query.Span{{From: s.now().Add(-problems.StormPeriod)}}}
-	of := store.Selection{Query: append(terms, recent), Own: s.bus.Site().ID, Time: stormTime}
-	counts, _, err := s.store.CountRules(ctx, of)
-	type rule struct{ sensor, title string }
-	alerts, worst := map[rule]int{}, rule{}
-	for _, c := range counts {
-		r := rule{c.Sensor, c.Title}
-		if alerts[r] += c.Alerts; alerts[r] > alerts[worst] {
-			worst = r
-		}
-	}
-	return problems.OfStorm(worst.sensor, worst.title, alerts[worst]), err
+	storms, err := s.store.Storms(ctx, s.now().Add(-problems.StormPeriod), problems.StormAlerts)
+	return problems.OfStorms(storms), err
 }

@@ -14,7 +14,7 @@ const problemRank = 11
 // ProblemNotification returns the notification about the start or the end of a problem.
 func (f *File) ProblemNotification(t *Target, p federation.SiteProblem, hasEnded bool,
 	at time.Time) (federation.Notification, error) {
-	p.Quote = ""
+	p = problems.WithoutQuotes([]federation.SiteProblem{p})[0]
 	item := Item{Kind: federation.NotifyProblem, At: at, URL: f.page("/mesh"), Problem: &p, Ended: hasEnded}
 	label := "new"
 	if item.Text = p.Title + ". " + p.Detail + " " + p.NextStep; hasEnded {

@@ -24,6 +24,9 @@ func OfPeers(sites []federation.Site) (all []Problem) {
 				Site: s.ID, Kind: kind, Title: s.Name + " " + Phrase(kind), Detail: "Only that site has the details.",
 				NextStep: "Ask its team to run auroramesh doctor.",
 			})
+			if kind == Storm { // see [WithoutRepeatedStorms]
+				all[len(all)-1].Detail = "Its alerts have not reached this site, or are muted or handled here."
+			}
 		}
 	}
 	Sort(all)

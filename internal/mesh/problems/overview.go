@@ -13,10 +13,13 @@ type Line struct {
 	Title, Cause, NextStep string
 	Since                  time.Time // zero if unknown
 	IsUrgent               bool
+	Query                  string // selects the alerts of a storm
 }
 
 // LineOf returns the line of a problem.
-func LineOf(p Problem) Line { return Line{p.Title, Cause(p), p.NextStep, p.Since, IsUrgent(p.Kind)} }
+func LineOf(p Problem) Line {
+	return Line{p.Title, Cause(p), p.NextStep, p.Since, IsUrgent(p.Kind), p.Query}
+}
 
 // Overview returns the state of the mesh in one line, and its findings and problems in one list, worst first. It omits
 // the findings that only follow from a failed database.
@@ -34,7 +37,7 @@ func Overview(t federation.Topology, all []Problem) (summary string, lines []Lin
 		if !isSymptom || !Has(At(f.Subject, all), Database) && !Has(At(t.SiteID, all), Database) {
 			isDown := f.Status == federation.Down
 			isIntended := f.Kind == federation.FindingRevoked && !f.Alone
-			add(Line{f.Title, f.Detail, f.NextStep, f.Since, isDown}, isDown && !isIntended)
+			add(Line{f.Title, f.Detail, f.NextStep, f.Since, isDown, ""}, isDown && !isIntended)
 		}
 	}
 	for _, p := range all {

@@ -68,7 +68,7 @@ func Has(all []Problem, kind federation.ProblemKind) bool {
 func WithoutQuotes(all []Problem) []Problem {
 	all = slices.Clone(all)
 	for i := range all {
-		all[i].Quote = ""
+		all[i].Quote, all[i].Query = "", ""
 	}
 	return all
 }

@@ -12,8 +12,6 @@ import (
 )
 
 const (
-	// StormPeriod is the time within which a rule must raise more than stormAlerts alerts to be a storm.
-	StormPeriod, stormAlerts = 10 * time.Minute, 500
 	// maxDelay is the time for which a notification may wait after it is due.
 	maxDelay = 5 * time.Minute
 	// maxOutboxAge is the time for which a message may wait until it is published.
@@ -182,16 +180,4 @@ func OfCertificates(files certificate.Files, now time.Time) (all []Problem) {
 		}
 	}
 	return all
-}
-
-// OfStorm returns a problem if the rule with the most new alerts within [StormPeriod] has too many.
-func OfStorm(sensor, title string, alerts int) []Problem {
-	if alerts <= stormAlerts {
-		return nil
-	}
-	return []Problem{{
-		Kind: Storm, Title: "This site " + Phrase(Storm), Quote: title + " (" + sensor + ")",
-		Detail:   fmt.Sprintf("One rule has raised at least %d new alerts in ten minutes, which can hide others.", alerts),
-		NextStep: "Check whether an attack spreads. If not, close the alerts of the rule, or mute it.",
-	}}
 }

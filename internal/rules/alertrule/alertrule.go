@@ -68,3 +68,15 @@ func Selected(q query.Query, own federation.SiteID) (r Rule, ok bool) {
 func isSingle(q query.Query) bool {
 	return len(q) == 1 && !q[0].Not && len(q[0].Values) == 1 && len(q[0].Patterns) == 0
 }
+
+// Storm is a rule with many new alerts.
+type Storm struct {
+	Rule
+	OriginName string // empty: this site
+	Alerts     int    // those since the start of the period that need work
+}
+
+// Query is [Rule.Query] with the muted alerts. The peers keep those in their queues until the origin closes them.
+func (s Storm) Query() string {
+	return s.inStates(string(federation.WorkNeeded + "," + federation.WorkMuted))
+}

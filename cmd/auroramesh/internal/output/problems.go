@@ -23,4 +23,7 @@ func WriteCause(w io.Writer, l problems.Line) {
 		fmt.Fprintf(w, "  Since: %s\n", Stamp(&l.Since))
 	}
 	fmt.Fprintf(w, "  Next step: %s\n", Plain(l.NextStep))
+	if l.Query != "" {
+		fmt.Fprintf(w, "  Query: %s\n", Plain(l.Query))
+	}
 }

@@ -1,6 +1,8 @@
 package sqldb
 
 import (
+	"context"
+
 	"github.com/uptrace/bun"
 	"github.com/uptrace/bun/schema"
 )
@@ -30,4 +32,13 @@ func In[T any](column string, values []T) Condition {
 		return Or()
 	}
 	return bun.SafeQuery("? IN ?", bun.Ident(column), bun.Tuple(values))
+}
+
+// AvoidSorting makes PostgreSQL read rows in the order of an index until the transaction ends. After a burst, its
+// statistics still expect a few rows, and it would sort thousands to find the first.
+func AvoidSorting(ctx context.Context, tx bun.IDB) (err error) {
+	if dialectOf(tx.NewSelect()).Name == postgres.Name { // a sort that is needed would look costly enough to compile
+		_, err = tx.ExecContext(ctx, "SELECT set_config('enable_sort', 'off', true), set_config('jit', 'off', true)")
+	}
+	return err
 }
