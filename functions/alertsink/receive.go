@@ -17,6 +17,8 @@ const (
 	// maxSplitting is the maximum number of batches, of all peers, that are stored in halves at the same time. Each of
 	// them needs an additional database connection.
 	maxSplitting = 2
+	// maxExclusive is the number of alerts per transaction in SQLite, where an urgent notification waits for each one.
+	maxExclusive = 500
 )
 
 // receive stores a batch of alerts from one peer.
@@ -25,7 +27,10 @@ const (
 // transaction waits for the disk, the other uses the processor. This raises the peak rate by more than 10 %. If one
 // half fails, the peer delivers the whole batch again, and the alerts of the stored half are dropped as replays.
 func (s sink) receive(ctx context.Context, batch []signedAlert) error {
-	if len(batch) < minSplit || !s.store.SupportsConcurrentWrites() {
+	if !s.store.SupportsConcurrentWrites() {
+		return s.storeInParts(ctx, batch)
+	}
+	if len(batch) < minSplit {
 		return s.storeBatch(ctx, batch)
 	}
 	select {
@@ -42,6 +47,25 @@ func (s sink) receive(ctx context.Context, batch []signedAlert) error {
 	}
 	stored.Wait()
 	return joinResults(halves, errs)
+}
+
+// storeInParts stores a batch in several transactions, one after the other.
+func (s sink) storeInParts(ctx context.Context, batch []signedAlert) error {
+	all := function.Rejected{}
+	for start := 0; start < len(batch); start += maxExclusive {
+		var reasons function.Rejected
+		err := s.storeBatch(ctx, batch[start:min(start+maxExclusive, len(batch))])
+		if err != nil && !errors.As(err, &reasons) {
+			return err
+		}
+		for index, reason := range reasons {
+			all[start+index] = reason
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return all
 }
 
 // half is one half of a batch, with the index in the whole batch for each alert.

@@ -35,7 +35,7 @@ func TestClockThatJumpsDuringAttemptLeavesNoPauseAfterCorrection(t *testing.T) {
 			if err := st.AddNotifications(t.Context(), []federation.Notification{one}); err != nil {
 				t.Fatal(err)
 			}
-			if err := n.sendTo(t.Context(), &target.File{}, to); err != nil {
+			if _, err := n.sendTo(t.Context(), &target.File{}, to); err != nil {
 				t.Fatal(err)
 			}
 		}

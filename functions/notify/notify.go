@@ -36,6 +36,8 @@ import (
 const (
 	sendInterval  = time.Second
 	watchInterval = 15 * time.Second // between two searches for alerts without an owner and silent sources
+	// alertsAtOnce is about the number of alerts whose notifications are stored in one transaction.
+	alertsAtOnce = 2000
 	// sameTime is the highest difference between the time of an event and that of the change of its alert.
 	sameTime = 5 * time.Second
 	// storedFor is the time for which delivered notifications are stored, so that they are not sent again.
@@ -149,8 +151,22 @@ func (n notify) source(ctx context.Context) ([]function.Source, error) {
 
 type event = recovery.Event
 
-// collect stores the notifications about events.
+// collect stores the notifications about events. One event can name 200 alerts, so it limits the memory by working in
+// parts.
 func (n notify) collect(ctx context.Context, events []event) error {
+	start, alerts := 0, 0
+	for i, e := range events {
+		if alerts += len(e.IDs); alerts >= alertsAtOnce || i == len(events)-1 {
+			if err := n.collectPart(ctx, events[start:i+1]); err != nil {
+				return err
+			}
+			start, alerts = i+1, 0
+		}
+	}
+	return nil
+}
+
+func (n notify) collectPart(ctx context.Context, events []event) error {
 	file, err := n.file.read()
 	if err != nil {
 		return err
@@ -219,7 +235,7 @@ func (n notify) collect(ctx context.Context, events []event) error {
 			all = append(all, one)
 		}
 	}
-	return n.store.AddNotifications(ctx, all)
+	return n.store.QueueNotifications(ctx, n.bus.Site().ID, all)
 }
 
 // wanted returns the alerts that a rule selects. It overwrites alerts.

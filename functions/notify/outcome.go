@@ -56,7 +56,7 @@ func conclude(t *target.Target, s *federation.NotificationTarget, m federation.N
 		outcome.AcceptedBy = partial.AcceptedBy
 	case errors.As(result, &failure) && failure.Rejected:
 		s.NextAt = now.Add(failure.RetryAfter)
-		if m.Count > 1 {
+		if m.Count > 1 && len(m.First) != 1 { // one notification can stand for many
 			return store.NotificationOutcome{Split: true}
 		}
 		outcome = hold

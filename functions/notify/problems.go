@@ -19,7 +19,7 @@ type problemWatch struct {
 	mu          sync.Mutex
 	before, now []problems.Problem
 	reads       int
-	// unstored has, by target, the problem of the database of which it was notified without the database.
+	// unstored maps the name of a target to the failure of the database that [notify.sendUnstored] has sent to it.
 	unstored sync.Map
 }
 

@@ -30,41 +30,50 @@ func (n notify) send(context.Context) error {
 		return err
 	}
 	for _, t := range file.Sorted() {
-		n.senders.start(t.Name, func(ctx context.Context) error { return n.sendTo(ctx, file, t) })
+		n.senders.start(t.Name, func(ctx context.Context) (bool, error) {
+			isFull, err := n.sendTo(ctx, file, t)
+			if err != nil || !isFull {
+				return false, err
+			}
+			present, err := n.file.read()
+			return present == file, err
+		})
 	}
 	return n.senders.takeErrors()
 }
 
 // sendTo sends one message if one is due. A failed attempt is no error: it is stored in the state of the target.
-func (n notify) sendTo(ctx context.Context, file *target.File, t *target.Target) error {
+// isFull is set if the target has accepted a full message, so that the next one can follow at once.
+func (n notify) sendTo(ctx context.Context, file *target.File, t *target.Target) (isFull bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout()+storeTimeout)
 	defer cancel()
 	if t.Kind == target.Alertmanager {
-		return n.page(ctx, file, t)
+		return false, n.page(ctx, file, t)
 	}
 	id, err := uuid.NewV7()
 	if err != nil {
-		return fmt.Errorf("creating the ID of a message: %w", err)
+		return false, fmt.Errorf("creating the ID of a message: %w", err)
 	}
 	now := n.now()
 	most, shown := t.Limits()
 	next, state, err := n.store.NextNotifications(ctx, t.Name, "msg_"+id.String(), now, store.NotificationLimits{
 		Before: now.Add(-time.Duration(t.GroupFor)), Most: most, First: shown, Lease: t.Timeout() + leaseMargin,
+		Urgent: 2 * federation.Critical.Rank(),
 	})
 	if err != nil || next.ID == "" {
-		return err
+		return false, err
 	}
 	message, err := file.NewMessage(n.bus.Site(), next)
 	if err == nil {
 		err = n.update(ctx, file, t, &message)
 	}
 	if err != nil {
-		return errors.Join(err, n.endLease(ctx, t, next))
+		return false, errors.Join(err, n.endLease(ctx, t, next))
 	}
 	sent := t.Send(ctx, message, now)
 	if ctx.Err() != nil {
 		if failed := new(target.SendError); errors.As(sent, &failed) {
-			return errors.Join(ctx.Err(), n.endLease(ctx, t, next))
+			return false, errors.Join(ctx.Err(), n.endLease(ctx, t, next))
 		}
 		// A recipient has the message, and would get it again if the result were not stored.
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
@@ -79,7 +88,7 @@ func (n notify) sendTo(ctx context.Context, file *target.File, t *target.Target)
 			after, outcome.Site = *s, n.bus.Site().ID
 			return outcome
 		}); err != nil {
-		return err
+		return false, err
 	}
 	outbox.Wake(ctx, n.bus, n.log) // for the receipt
 	switch {
@@ -90,7 +99,7 @@ func (n notify) sendTo(ctx context.Context, file *target.File, t *target.Target)
 	case after.FailingSince == nil && state.FailingSince != nil:
 		n.log.Info("notifications can be sent again", "target", t.Name, "attempts", state.Attempts+1)
 	}
-	return nil
+	return sent == nil && next.Count == most, nil
 }
 
 // endLease lets any replica send the message again at once. It also works if ctx has ended because the function stops.

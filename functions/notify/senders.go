@@ -46,8 +46,9 @@ func (s *senders) run(ctx context.Context) error {
 	return nil
 }
 
-// start calls send in a goroutine, unless one is running for the target.
-func (s *senders) start(target string, send func(context.Context) error) {
+// start calls send in a goroutine, unless one is running for the target. It repeats the call while send reports
+// more work and the function runs.
+func (s *senders) start(target string, send func(context.Context) (more bool, err error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ctx := s.ctx
@@ -56,7 +57,13 @@ func (s *senders) start(target string, send func(context.Context) error) {
 	}
 	s.busy[target] = true
 	s.running.Go(func() {
-		err := function.CatchPanic(func() error { return send(ctx) })
+		err := function.CatchPanic(func() error {
+			for {
+				if more, err := send(ctx); err != nil || !more || s.isStopping() {
+					return err
+				}
+			}
+		})
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.busy, target)
@@ -64,6 +71,12 @@ func (s *senders) start(target string, send func(context.Context) error) {
 			s.failed = append(s.failed, err)
 		}
 	})
+}
+
+func (s *senders) isStopping() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ctx == nil
 }
 
 // takeErrors returns the errors of the goroutines that have ended since the last call.

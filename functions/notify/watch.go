@@ -3,10 +3,13 @@ package notify
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
+	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -51,7 +54,8 @@ func (n notify) watchOwners(ctx context.Context, file *target.File, t *target.Ta
 			State: federation.WorkOpen, Severity: severity, Since: now.Add(-unownedFor), Limit: federation.MaxPageLimit,
 			After: federation.Cursor{At: now.Add(-time.Duration(t.Unowned.After)), ID: "0"}, // older than that
 		}
-		for examined := 0; examined < watchedAlerts; {
+		examined := 0
+		for examined < watchedAlerts {
 			page, err := n.store.PageWork(ctx, q)
 			if err != nil {
 				return err
@@ -67,8 +71,28 @@ func (n notify) watchOwners(ctx context.Context, file *target.File, t *target.Ta
 				q.After = federation.CursorOf(page.Items[len(page.Items)-1])
 			}
 		}
+		if examined >= watchedAlerts {
+			if err := n.watchBehindStorm(ctx, file, t, q); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
+}
+
+// watchBehindStorm continues a search that has reached its limit, with one alert for each large rule.
+func (n notify) watchBehindStorm(ctx context.Context, file *target.File, t *target.Target,
+	q federation.WorkQuery) error {
+	terms, err := query.ParseStored(fmt.Sprintf("status:needs_work severity:%s received:>=%s received:<=%s", q.Severity,
+		q.Since.UTC().Format(time.RFC3339Nano), q.After.At.UTC().Format(time.RFC3339Nano)), n.now())
+	if err != nil {
+		return err
+	}
+	page, err := n.store.FoldAlerts(ctx, store.Selection{Query: terms, Own: n.bus.Site().ID}, federation.Cursor{}, q.Limit)
+	if err != nil {
+		return err
+	}
+	return n.addUnowned(ctx, file, t, page.Items)
 }
 
 func (n notify) addUnowned(ctx context.Context, file *target.File, t *target.Target, alerts []federation.Alert) error {
@@ -87,7 +111,7 @@ func (n notify) addUnowned(ctx context.Context, file *target.File, t *target.Tar
 		}
 		all = append(all, one)
 	}
-	return n.store.AddNotifications(ctx, all)
+	return n.store.QueueNotifications(ctx, n.bus.Site().ID, all)
 }
 
 // watchSources stores notifications about sources that have sent nothing for the time that the target sets.

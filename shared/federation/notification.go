@@ -12,9 +12,15 @@ type Notification struct {
 	About string
 	Kind  NotificationKind
 	Label string // the severity of an alert, the status of a link, or the step of a hand-over
-	Rank  int    // a message that cannot contain all notifications contains those with the highest rank
+	Rank  int    // notifications with the highest rank go first
 	At    time.Time
 	Body  json.RawMessage
+	// Rule is the same for similar notifications. Within a rank, the rules take turns.
+	Rule string
+	// Thread is the same for the notifications about one alert, case, link or problem, which keep their order.
+	Thread string
+	// IsSummed is set if the target gets only the first notifications of a message, and the number of the others.
+	IsSummed bool
 }
 
 // NotificationKind is the kind of a notification.
@@ -38,7 +44,7 @@ type NotificationMessage struct {
 	ID     string
 	Count  int
 	Groups []NotificationGroup
-	// First contains the notifications with the highest rank, oldest first. The message may have more.
+	// First contains the notifications that go first, in that order. The message may have more.
 	First []Notification
 	At    time.Time // time of the oldest notification
 	// NewestAt is the time of the newest notification.

@@ -75,7 +75,7 @@
 //
 // [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, ChangeTarget,
 // DeleteNotifications, FinishAttempt, FinishMessage, LastRecordOf, LastRecordUpTo, NextNotifications,
-// NotificationTargets, ReportProblem, ReportedLinks, ReportedProblems, SetReportedLink.
+// NotificationTargets, QueueNotifications, ReportProblem, ReportedLinks, ReportedProblems, SetReportedLink.
 //
 // [SourceTables] is [sourcedb.Tables], for sources of records and their rejected records: ClaimSource,
 // DeleteRejectedRecords, RejectedRecords, ReportSource, Sources.

@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -73,12 +74,13 @@ func (t *Target) WantsLink(change federation.Transition) bool {
 // AlertNotification returns the notification about an alert. The site own sends it.
 func (f *File) AlertNotification(t *Target, own federation.SiteID, kind federation.NotificationKind, a federation.Alert,
 	at time.Time) (federation.Notification, error) {
-	item, rank := f.alertItem(t, own, kind, a, at), a.Severity.Rank()*2
+	item := f.alertItem(t, own, kind, a, at)
 	if kind == federation.NotifyUnowned {
 		item.Text += ", received " + a.CreatedAt.UTC().Format("15:04") + " UTC"
-		rank++
 	}
-	return newNotification(t, item, string(kind)+"/"+a.ID, string(a.Severity), rank)
+	n, err := newNotification(t, item, string(kind)+"/"+a.ID, string(a.Severity), 2*a.Severity.Rank())
+	n.Rule = alertrule.Of(a).Key(a.Severity)
+	return n, err
 }
 
 // alertItem returns an item with those parts of an alert that the target may see.
@@ -124,7 +126,10 @@ func (f *File) FindingNotification(t *Target, change federation.Transition, text
 		Kind: federation.NotifyLink, At: change.At, Text: text, URL: f.page("/links/" + url.PathEscape(change.ID)),
 		Link: &change, Finding: finding,
 	}
-	rank := map[string]int{string(federation.Down): 11, string(federation.LinkDegraded): 7}[change.To]
+	rank := problemRank
+	if t.Kind != JSON { // no notification waits for a later summary, and its few lines are for the worst ones
+		rank = map[string]int{string(federation.Down): problemRank, string(federation.LinkDegraded): 7}[change.To]
+	}
 	return newNotification(t, item, fmt.Sprintf("link/%s/%d", change.ID, change.At.UnixMicro()), change.To, rank)
 }
 
@@ -136,7 +141,8 @@ func (f *File) SilenceNotification(t *Target, source string, last, now time.Time
 		text = "Source " + source + " has sent nothing since " + last.UTC().Format("2006-01-02 15:04") + " UTC"
 		about += fmt.Sprintf("/%d", last.UnixMicro())
 	}
-	return newNotification(t, Item{Kind: federation.NotifySilence, At: now, Text: text, Source: source}, about, "", 8)
+	item := Item{Kind: federation.NotifySilence, At: now, Text: text, Source: source}
+	return newNotification(t, item, about, "", problemRank)
 }
 
 func newNotification(t *Target, item Item, about, label string, rank int) (federation.Notification, error) {
@@ -147,7 +153,23 @@ func newNotification(t *Target, item Item, about, label string, rank int) (feder
 	}
 	return federation.Notification{
 		Target: t.Name, About: about, Kind: item.Kind, Label: label, Rank: rank, At: item.At, Body: body,
+		Thread: item.thread(), Rule: string(item.Kind) + "/" + label + "/" + item.thread(), IsSummed: t.Kind != JSON,
 	}, nil
+}
+
+// thread returns [federation.Notification.Thread].
+func (item Item) thread() string {
+	switch {
+	case item.Alert != nil:
+		return item.Alert.ID
+	case item.Case != nil:
+		return item.Case.ID
+	case item.Link != nil:
+		return item.Link.ID
+	case item.Problem != nil:
+		return string(item.Problem.Kind) + "/" + item.Problem.Subject
+	}
+	return item.Source
 }
 
 func (f *File) page(path string) string {

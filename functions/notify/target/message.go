@@ -55,7 +55,9 @@ func (f *File) NewMessage(site federation.Identity, n federation.NotificationMes
 		}
 		m.Items = append(m.Items, item)
 	}
-	sortLinks(m.Items)
+	if sortLinks(m.Items); m.Count > len(m.Items) { // a summary gains nothing from the same line again
+		m.Items = slices.CompactFunc(m.Items, func(a, b Item) bool { return a.Alert != nil && a.Text == b.Text })
+	}
 	return m, nil
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // problemRank puts a problem before critical alerts, like a link that is down.
-const problemRank = 11
+const problemRank = 12
 
 // ProblemNotification returns the notification about the start or the end of a problem.
 func (f *File) ProblemNotification(t *Target, p federation.SiteProblem, hasEnded bool,

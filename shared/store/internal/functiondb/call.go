@@ -45,6 +45,9 @@ type callRow struct {
 	State         federation.FunctionCallState `bun:"state"`
 	Outcome       sqldb.Document[outcome]      `bun:"outcome"`
 	DoneAt        sqldb.Timestamp              `bun:"done_at"`
+	Rule          string                       `bun:"rule"`
+	Turn          int                          `bun:"turn"`
+	Urgency       int                          `bun:"urgency"`
 }
 
 type storedEvent struct {
@@ -64,6 +67,7 @@ func callRowOf(c Call, at time.Time) callRow {
 	r := callRow{
 		ID: c.ID, Function: c.Function, AlertID: c.AlertID, Rank: rankEvent, At: sqldb.Stamp(at), DueAt: sqldb.Stamp(at),
 		Event: sqldb.Document[storedEvent]{V: storedEvent{c.Event, c.CaseID}}, State: federation.CallWaiting,
+		Urgency: aboveAlerts,
 	}
 	if c.Event.Type == federation.EventDemand {
 		r.Rank = rankDemand
@@ -110,6 +114,9 @@ func (s Tables) AddCalls(ctx context.Context, calls []Call, at time.Time) (int, 
 				rows = append(rows, callRowOf(c, at))
 			}
 		}
+		if err := place(ctx, tx, rows, at); err != nil {
+			return err
+		}
 		return sqldb.InsertAll(ctx, tx, rows, true, "id", &added)
 	})
 	return len(added), err
@@ -133,9 +140,12 @@ func (s Tables) RepeatCall(ctx context.Context, c Call, at time.Time) error {
 			Where("state = ?", federation.CallFailed).Exec(ctx); err != nil {
 			return err
 		}
-		row := callRowOf(c, at)
-		row.Revision = c.Revision + 1
-		_, err := sqldb.Insert(ctx, tx, &row)
+		rows := []callRow{callRowOf(c, at)}
+		rows[0].Revision = c.Revision + 1
+		if err := place(ctx, tx, rows, at); err != nil {
+			return err
+		}
+		_, err := sqldb.Insert(ctx, tx, &rows)
 		return err
 	})
 }
@@ -174,12 +184,12 @@ func hasScheduledCall(ctx context.Context, tx bun.IDB, name string) (bool, error
 // maxRetryDelay limits the effect of [Attempt.RetryAt].
 const maxRetryDelay = 5 * time.Minute
 
-// DueCalls returns the next calls of a function, except those with the given IDs.
+// DueCalls returns the next calls of a function, the worst first, except those with the given IDs.
 func (s Tables) DueCalls(ctx context.Context, name string, at time.Time, except []string, limit int) ([]Call, error) {
 	var rows []callRow
 	q := s.db.Reader.NewSelect().Model(&rows).ExcludeColumn("outcome").Where("function = ?", name).
 		Where("done_at IS NULL").Where("(due_at <= ? OR due_at > ?)", sqldb.Stamp(at), sqldb.Horizon(at, maxRetryDelay)).
-		Order("rank", "due_at").Limit(int64(limit))
+		OrderExpr("rank, urgency DESC, turn, due_at").Limit(int64(limit))
 	if len(except) > 0 {
 		q = q.Where("id NOT IN ?", bun.Tuple(except))
 	}

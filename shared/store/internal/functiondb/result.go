@@ -193,7 +193,7 @@ func DeleteAbout(ctx context.Context, tx bun.IDB, alertIDs ...string) error {
 // EraseResults deletes what own functions have returned for a locked alert, because it can quote the erased raw log. A
 // call that is running is made again.
 func EraseResults(ctx context.Context, tx bun.IDB, alertID string) error {
-	if _, err := tx.NewUpdate().Model((*callRow)(nil)).Set("revision = revision + 1").Set("outcome = '{}'").
+	if _, err := tx.NewUpdate().Model((*callRow)(nil)).Set("revision = revision + 1").Set("outcome = '{}', rule = ''").
 		Where("alert_id = ?", alertID).Exec(ctx); err != nil {
 		return err
 	}

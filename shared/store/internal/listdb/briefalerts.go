@@ -17,8 +17,9 @@ func (s Tables) BriefAlerts(ctx context.Context, ids []string,
 		return nil, nil
 	}
 	var rows []alertdb.Row
+	// IS TRUE keeps SQLite from reading all alerts of the severities through their index.
 	if err := s.db.Reader.NewSelect().Model(&rows).ExcludeColumn("raw_log").Where("id IN ?", bun.Tuple(ids)).
-		Where("severity IN ?", bun.Tuple(severities)).Order("created_at", "id").Scan(ctx); err != nil {
+		Where("(severity IN ?) IS TRUE", bun.Tuple(severities)).Order("created_at", "id").Scan(ctx); err != nil {
 		return nil, sqldb.Failed("reading alerts", err)
 	}
 	alerts := make([]federation.Alert, len(rows))

@@ -11,6 +11,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/turndb"
 )
 
 type notificationRow struct {
@@ -28,12 +29,21 @@ type notificationRow struct {
 	RetryAt       sqldb.Timestamp             `bun:"retry_at"` // set if its message is held back
 	Rejections    int                         `bun:"rejections"`
 	AcceptedBy    string                      `bun:"accepted_by"` // one recipient per line
+	Rule          string                      `bun:"rule"`
+	Turn          int                         `bun:"turn"`
+	Thread        string                      `bun:"thread"`
+	Further       int                         `bun:"further"` // see [sumUp]
+
+	isSummed bool
 }
+
+// worstFirst is the order of waiting notifications.
+const worstFirst = "rank DESC, turn, id"
 
 func rowOf(n federation.Notification) notificationRow {
 	return notificationRow{
 		Target: n.Target, About: n.About, Kind: n.Kind, Label: n.Label, Rank: n.Rank, At: sqldb.Stamp(n.At),
-		Body: string(n.Body),
+		Body: string(n.Body), Rule: n.Target + "/" + n.Rule, Thread: n.Thread, isSummed: n.IsSummed,
 	}
 }
 
@@ -73,24 +83,6 @@ func (s notificationState) isPaused(at time.Time) bool {
 	return s.NextAt.After(at) && (setAt.Before(soon) || s.NextAt.Before(soon))
 }
 
-// AddNotifications stores notifications until they are delivered. It skips those about something of which the target
-// has already been notified.
-func (s Tables) AddNotifications(ctx context.Context, all []federation.Notification) error {
-	if len(all) == 0 {
-		return nil
-	}
-	rows := make([]notificationRow, len(all))
-	for i, n := range all {
-		rows[i] = rowOf(n)
-	}
-	return s.db.Write(ctx, "storing notifications", func(ctx context.Context, tx bun.Tx) error {
-		if err := endRepeated(ctx, tx, rows); err != nil {
-			return err
-		}
-		return sqldb.InsertAll(ctx, tx, rows, true, "", nil)
-	})
-}
-
 // NotificationLimits say when a message is complete.
 type NotificationLimits struct {
 	// Before is the time at which the oldest notification of a message must have been stored. A later one waits for
@@ -101,6 +93,8 @@ type NotificationLimits struct {
 	Most, First int
 	// Lease is the time for which no other caller gets the message, unless the attempt is finished earlier.
 	Lease time.Duration
+	// Urgent is the rank from which the first notification of a rule ends the pause after a message; 0: none does.
+	Urgent int
 }
 
 // NextNotifications returns the next message for a target and the state of the target. The message has no ID if there
@@ -110,11 +104,16 @@ func (s Tables) NextNotifications(ctx context.Context, target, id string, at tim
 	limits NotificationLimits) (m federation.NotificationMessage, state federation.NotificationTarget, err error) {
 	err = s.db.Write(ctx, "reading the notifications for "+target, func(ctx context.Context, tx bun.Tx) error {
 		row, err := lockTarget(ctx, tx, target)
-		if state = row.State.V.NotificationTarget; err != nil || row.State.V.isPaused(at) {
+		if state = row.State.V.NotificationTarget; err != nil {
 			return err
 		}
 		pending := func(q *bun.SelectQuery) *bun.SelectQuery {
 			return q.Where("target = ?", target).Where("done_at IS NULL")
+		}
+		if row.State.V.isPaused(at) {
+			if ends, err := endsPause(ctx, tx, row.State.V, pending, limits); err != nil || !ends {
+				return err
+			}
 		}
 		if row.State.V.Message == "" {
 			if err := chooseMessage(ctx, tx, &row.State.V, pending, id, at, limits); err != nil {
@@ -126,7 +125,7 @@ func (s Tables) NextNotifications(ctx context.Context, target, id string, at tim
 		}
 		within := func(q *bun.SelectQuery) *bun.SelectQuery { return pending(q).Where("message = ?", m.ID) }
 		if err := within(tx.NewSelect().Model((*notificationRow)(nil)).Column("kind", "label").
-			ColumnExpr("count(*) AS count")).
+			ColumnExpr("CAST(sum(1 + further) AS bigint) AS count")).
 			Group("kind", "label").OrderExpr("max(rank) DESC, kind, label").Scan(ctx, &m.Groups); err != nil {
 			return err
 		}
@@ -143,8 +142,13 @@ func (s Tables) NextNotifications(ctx context.Context, target, id string, at tim
 		}
 		m.NewestAt = newest.Time
 		var first []notificationRow
-		if err := within(tx.NewSelect().Model(&first)).OrderExpr("rank DESC, id").Limit(int64(limits.First)).
-			Scan(ctx); err != nil {
+		shown := within(tx.NewSelect().Model(&first))
+		if m.Count > limits.First { // one of each rule comes before a second one of any
+			shown = shown.Where("id IN (?)", within(tx.NewSelect().Model((*notificationRow)(nil))).Column("id").
+				OrderExpr("row_number() OVER (PARTITION BY rule ORDER BY "+worstFirst+") > 1, "+worstFirst).
+				Limit(int64(limits.First)))
+		}
+		if err := shown.OrderExpr(worstFirst).Limit(int64(limits.First)).Scan(ctx); err != nil {
 			return err
 		}
 		for _, r := range first {
@@ -176,6 +180,17 @@ func (s Tables) NextNotifications(ctx context.Context, target, id string, at tim
 	return m, state, err
 }
 
+// endsPause reports whether an urgent notification ends the pause after an accepted message. It never ends the wait
+// for a running or a failed attempt.
+func endsPause(ctx context.Context, tx bun.Tx, s notificationState, pending func(*bun.SelectQuery) *bun.SelectQuery,
+	limits NotificationLimits) (bool, error) {
+	if limits.Urgent == 0 || s.Message != "" || s.Attempts > 0 {
+		return false, nil
+	}
+	return pending(tx.NewSelect().Model((*notificationRow)(nil))).Where("rank >= ?", limits.Urgent).
+		Where("turn = ?", turndb.First).Where("retry_at IS NULL").Where("at <= ?", sqldb.Stamp(limits.Before)).Exists(ctx)
+}
+
 // chooseMessage sets the next message in the state of a target, if one is due. New messages and those that were held
 // back take turns, so that neither kind blocks the other.
 func chooseMessage(ctx context.Context, tx bun.Tx, state *notificationState,
@@ -183,7 +198,7 @@ func chooseMessage(ctx context.Context, tx bun.Tx, state *notificationState,
 	var held []string
 	if err := pending(tx.NewSelect().Model((*notificationRow)(nil)).Column("message")).
 		Where("(retry_at <= ? OR retry_at > ?)", sqldb.Stamp(at), sqldb.Horizon(at, maxHold)).
-		Order("rejections", "id").Limit(1).Scan(ctx, &held); err != nil {
+		Where("retry_at IS NOT NULL").OrderExpr("rejections, "+worstFirst).Limit(1).Scan(ctx, &held); err != nil {
 		return err
 	}
 	if len(held) == 0 || state.WasHeld {
@@ -207,6 +222,9 @@ func chooseMessage(ctx context.Context, tx bun.Tx, state *notificationState,
 // if the message is to wait for more.
 func assignMessage(ctx context.Context, tx bun.Tx, pending func(*bun.SelectQuery) *bun.SelectQuery, id string,
 	at time.Time, limits NotificationLimits) (bool, error) {
+	if err := sqldb.AvoidSorting(ctx, tx); err != nil {
+		return false, err
+	}
 	var oldest, last []notificationRow
 	if err := pending(tx.NewSelect().Model(&oldest).Column("id", "at")).Order("id").Limit(1).Scan(ctx); err != nil ||
 		len(oldest) == 0 {
@@ -223,7 +241,7 @@ func assignMessage(ctx context.Context, tx bun.Tx, pending func(*bun.SelectQuery
 	}
 	chosen := pending(tx.NewSelect().Model((*notificationRow)(nil)).Column("id"))
 	if len(last) > 0 {
-		chosen = chosen.Where("id <= ?", last[0].ID)
+		chosen = chosen.OrderExpr(worstFirst).Limit(int64(limits.Most))
 	}
 	_, err := tx.NewUpdate().Model((*notificationRow)(nil)).Set("message = ?", id).Where("id IN (?)", chosen).Exec(ctx)
 	return err == nil, err
@@ -253,7 +271,8 @@ func (s Tables) NotificationTargets(ctx context.Context, names []string) ([]fede
 			}
 			all[i].Name = name
 			var oldest sqldb.Timestamp
-			if err := tx.NewSelect().Model((*notificationRow)(nil)).ColumnExpr("count(*), min(at)").Where("target = ?", name).
+			if err := tx.NewSelect().Model((*notificationRow)(nil)).Where("target = ?", name).
+				ColumnExpr("CAST(COALESCE(sum(1 + further), 0) AS bigint), min(at)").
 				Where("done_at IS NULL").Scan(ctx, &all[i].Pending, &oldest); err != nil {
 				return err
 			}
@@ -279,7 +298,7 @@ func (s Tables) DeleteNotifications(ctx context.Context, before time.Time, limit
 
 // Erase drops the waiting notifications about an alert, and deletes the content of all of them.
 func Erase(ctx context.Context, tx bun.IDB, alertID string, at time.Time) error {
-	_, err := tx.NewUpdate().Model((*notificationRow)(nil)).Set("body = '{}'").
+	_, err := tx.NewUpdate().Model((*notificationRow)(nil)).Set("body = '{}', rule = ''").
 		Set("done_at = COALESCE(done_at, ?)", sqldb.Stamp(at)).Where("about LIKE ?", "%/"+alertID+"%").
 		Where("body <> '{}'").Exec(ctx)
 	return err

@@ -43,6 +43,6 @@ func (s Tables) ReportProblem(ctx context.Context, p federation.SiteProblem, has
 		if err != nil || !isNews {
 			return err
 		}
-		return sqldb.InsertAll(ctx, tx, []notificationRow{rowOf(n)}, true, "", nil)
+		return add(ctx, tx, "", []federation.Notification{n})
 	})
 }

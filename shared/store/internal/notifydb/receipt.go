@@ -20,8 +20,16 @@ import (
 func finish(ctx context.Context, tx bun.Tx, own federation.SiteID, target, id string, at time.Time) error {
 	var abouts []string
 	if err := updatePending(tx, target).Where("message = ?", id).Set("done_at = ?", sqldb.Stamp(at)).Returning("about").
-		Scan(ctx, &abouts); err != nil || own == "" {
+		Scan(ctx, &abouts); err != nil {
 		return err
+	}
+	return addReceipt(ctx, tx, own, target, abouts, at)
+}
+
+func addReceipt(ctx context.Context, tx bun.Tx, own federation.SiteID, target string, abouts []string,
+	at time.Time) error {
+	if own == "" {
+		return nil
 	}
 	aliases, err := aliasesOf(ctx, tx, abouts)
 	if err != nil {

@@ -37,19 +37,29 @@ const maxEventAlerts = 200
 // StoredMessages returns the messages with the events about new alerts. An event about a single alert contains the
 // alert. An event about several alerts contains only their IDs.
 func StoredMessages(own federation.SiteID, at time.Time, alerts []federation.Alert) (out []Outgoing) {
-	if len(alerts) == 1 {
-		return []Outgoing{EventMessage(own, federation.Event{Kind: federation.AlertStored, At: at, Alert: &alerts[0]},
-			alerts[0].ID)}
-	}
 	for several := range slices.Chunk(alerts, maxEventAlerts) {
 		together := federation.StoredTogether{Kind: federation.AlertsStored, At: at, IDs: make([]string, len(several))}
-		for i, a := range several {
-			together.IDs[i] = a.ID
+		priority := 0
+		for i := range several {
+			if together.IDs[i] = several[i].ID; several[i].Severity == federation.Critical {
+				priority = urgentEvent
+			}
 		}
-		out = append(out, eventMessage(own, together.Kind, at, together, together.IDs[0]))
+		var m Outgoing
+		if len(alerts) == 1 {
+			m = EventMessage(own, federation.Event{Kind: federation.AlertStored, At: at, Alert: &alerts[0]}, alerts[0].ID)
+		} else {
+			m = eventMessage(own, together.Kind, at, together, together.IDs[0])
+		}
+		m.Priority = priority
+		out = append(out, m)
 	}
 	return out
 }
+
+// urgentEvent is the priority of an event about a new critical alert. It is above all severities, so that its
+// notifications do not wait until a storm is published. Within one read of the outbox, events still keep their order.
+const urgentEvent = 100
 
 // ResultMessages returns the messages with the events about alerts that have new results of own functions. The
 // parameter batch is unique for the transaction.

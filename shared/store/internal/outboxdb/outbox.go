@@ -154,13 +154,16 @@ func DeleteUnpublished(ctx context.Context, tx bun.IDB, alertID string, before i
 func (s Tables) Outbox(ctx context.Context, limit int) ([]Queued, error) {
 	const columns = "id, subject, msg_id, priority, alert_id, version, peer, withdraws, payload, queued_at, " +
 		"traceparent, proof"
-	queued := []Queued{}
+	queued, hasUrgent := []Queued{}, false
 	var r Row
 	into := []any{&r.ID, &r.Subject, &r.MsgID, &r.Priority, &r.AlertID, &r.Version, &r.Peer, &r.Withdraws, &r.Payload,
 		&r.QueuedAt, &r.Traceparent, &r.Proof}
 	read := func(scan func(...any) error) error {
 		r = Row{}
 		err := scan(into...)
+		if r.Priority == urgentEvent {
+			r.Priority, hasUrgent = 0, true
+		}
 		queued = append(queued, r.queued())
 		return err
 	}
@@ -172,6 +175,9 @@ func (s Tables) Outbox(ctx context.Context, limit int) ([]Queued, error) {
 		}})
 	}); err != nil {
 		return nil, err
+	}
+	if hasUrgent {
+		slices.SortFunc(queued, func(a, b Queued) int { return cmp.Or(b.Priority-a.Priority, cmp.Compare(a.ID, b.ID)) })
 	}
 	return queued, nil
 }

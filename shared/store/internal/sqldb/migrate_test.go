@@ -55,6 +55,7 @@ var migrationNames = []string{
 	"0060_suspended_access", "0061_audiences", "0062_problems",
 	"0063_alerts_by_rule",
 	"0064_peer_mutes",
+	"0065_worst_first",
 }
 
 func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {
