@@ -3,7 +3,7 @@
 // ranges for documentation, and hashes are random.
 //
 // The same scenario and seed always produce the same alerts, so a second run produces duplicates. After its last alert,
-// a scenario starts again with other hosts, names and files.
+// a scenario starts again with other hosts, names and files. The storm continues with its noise.
 package scenario
 
 import (
@@ -20,6 +20,9 @@ type Scenario struct {
 	Name    string
 	Summary string // one sentence
 	alerts  func(*actors) []alert
+	// A long scenario has these instead of alerts.
+	length int
+	nth    func(seed uint64, i int) alert
 }
 
 // alert is one alert of a scenario.
@@ -37,7 +40,7 @@ type alert struct {
 
 // All returns every scenario.
 func All() []Scenario {
-	return []Scenario{c2Beacon, ransomware, lateralMovement, phishing, dataExfiltration, bruteForce}
+	return []Scenario{c2Beacon, ransomware, lateralMovement, phishing, dataExfiltration, bruteForce, storm}
 }
 
 // Names returns the name of every scenario.
@@ -50,13 +53,26 @@ func Names() []string {
 }
 
 // Len returns the number of alerts.
-func (s Scenario) Len() int { return len(s.alerts(&actors{})) }
+func (s Scenario) Len() int {
+	if s.nth != nil {
+		return s.length
+	}
+	return len(s.alerts(&actors{}))
+}
+
+func (s Scenario) alertAt(seed uint64, i int) alert {
+	if s.nth != nil {
+		return s.nth(seed, i)
+	}
+	n := s.Len()
+	return s.alerts(newActors(rand.New(rand.NewPCG(seed, uint64(i/n)))))[i%n]
+}
 
 // Severities returns the severity of each alert, in order.
 func (s Scenario) Severities() []federation.Severity {
 	var all []federation.Severity
-	for _, a := range s.alerts(&actors{}) {
-		all = append(all, a.severity)
+	for i := range s.Len() {
+		all = append(all, s.alertAt(0, i).severity)
 	}
 	return all
 }
@@ -81,8 +97,7 @@ func New(name string, seed uint64) (Run, error) {
 
 // Alert returns the alert with the index i, without a time.
 func (r Run) Alert(i int) federation.NewAlert {
-	n := r.Len()
-	a := r.alerts(newActors(rand.New(rand.NewPCG(r.Seed, uint64(i/n)))))[i%n]
+	a := r.alertAt(r.Seed, i)
 	return federation.NewAlert{
 		Title: a.title, Description: a.description, Severity: a.severity, Source: a.source, AssetType: a.assetType,
 		AffectedAssets: a.assets, IOCs: federation.IOCInput{Items: federation.CanonicalIOCs(a.iocs)},

@@ -26,19 +26,20 @@ func TestAllScenariosProduceValidAlerts(t *testing.T) {
 	}
 	for _, s := range scenario.All() {
 		t.Run(s.Name, func(t *testing.T) {
-			if s.Len() < 3 || s.Len() > 6 {
+			isStory := s.Name != "storm"
+			if isStory && (s.Len() < 3 || s.Len() > 6) {
 				t.Errorf("%d alerts, want 3 to 6", s.Len())
 			}
 			severities := slices.Clone(s.Severities())
 			slices.Sort(severities)
-			if len(slices.Compact(severities)) < 3 {
+			if isStory && len(slices.Compact(severities)) < 3 {
 				t.Errorf("fewer than 3 severities: %v", s.Severities())
 			}
 			r, err := scenario.New(s.Name, 7)
 			if err != nil {
 				t.Fatal(err)
 			}
-			for i := range 20 * s.Len() {
+			for i := range min(20*s.Len(), s.Len()+200) {
 				n := r.Alert(i)
 				if err := n.Validate(); err != nil {
 					t.Fatalf("alert %d: %v", i, err)
@@ -114,7 +115,7 @@ func TestLongScenarioHasNoDuplicateAlerts(t *testing.T) {
 
 func TestUnknownScenarioIsRejected(t *testing.T) {
 	_, err := scenario.New("zombie", 1)
-	want := `unknown scenario: invalid scenario "zombie": use c2-beacon, ransomware, lateral-movement, phishing, data-exfiltration, brute-force`
+	want := `unknown scenario: invalid scenario "zombie": use c2-beacon, ransomware, lateral-movement, phishing, data-exfiltration, brute-force, storm`
 	if err == nil || err.Error() != want {
 		t.Errorf("got %v", err)
 	}

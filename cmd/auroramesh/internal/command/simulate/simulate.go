@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
+	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/scenario"
@@ -42,6 +44,7 @@ Examples:
   auroramesh simulate --list
   auroramesh simulate --api-base http://localhost:8002 --scenario c2-beacon
   auroramesh simulate --scenario ransomware --seed 7
+  auroramesh simulate --scenario storm --count 30000
   auroramesh simulate --scenario brute-force --count 10000 --rate 200 --concurrency 8`
 }
 
@@ -89,6 +92,9 @@ func (c *Command) Run(ctx context.Context, env *program.Env) error {
 		count = attack.Len()
 	}
 
+	if attack.Len() > maxStory {
+		return c.flood(ctx, env, client, attack, count)
+	}
 	widths := []int{8, 10, 36, 0}
 	colour := output.WantsColour(env.Out)
 	started := time.Now()
@@ -117,10 +123,14 @@ func (c *Command) Run(ctx context.Context, env *program.Env) error {
 		return err
 	})
 	if created+occurrences > 0 {
-		fmt.Fprintf(env.Out, "\n%s with seed %d at %s: %d new alerts, %d further records in %s\n",
-			attack.Name, seed, client.Base(), created, occurrences, time.Since(started).Round(time.Millisecond))
+		writeSummary(env.Out, attack, client, created, occurrences, started)
 	}
 	return err
+}
+
+func writeSummary(w io.Writer, attack scenario.Run, client *apiclient.Client, created, further int, started time.Time) {
+	fmt.Fprintf(w, "\n%s with seed %d at %s: %d new alerts, %d further records in %s\n",
+		attack.Name, attack.Seed, client.Base(), created, further, time.Since(started).Round(time.Millisecond))
 }
 
 // listScenarios writes all scenarios as a table.
@@ -128,6 +138,9 @@ func listScenarios(w io.Writer) error {
 	t := output.NewTable(w, "SCENARIO", "ALERTS", "STORY")
 	for _, s := range scenario.All() {
 		severities := textutil.Strings(s.Severities())
+		if s.Len() > maxStory {
+			severities = slices.Compact(severities)
+		}
 		t.Row(s.Name, strconv.Itoa(s.Len())+" ("+strings.Join(severities, ", ")+")", s.Summary)
 	}
 	return t.Print(w)
