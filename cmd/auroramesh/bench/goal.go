@@ -56,7 +56,7 @@ func (g Goal) text(unit, comparison string) string {
 	case goalP99:
 		return "P99 " + limit + " ms"
 	}
-	return limit + " " + unit
+	return strings.TrimSpace(limit + " " + unit)
 }
 
 // Goal returns the goals as text. If there are none, it returns "none" and the reason.

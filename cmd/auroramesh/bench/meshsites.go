@@ -47,15 +47,16 @@ var (
 // servedMesh is a mesh that was set up with the commands init, invite and join. Each site is one process
 // of "auroramesh serve".
 type servedMesh struct {
-	dir       string
-	settings  []string         // environment variables of all sites
-	databases []string         // DSN of each site; empty: SQLite
-	sites     []*servedSite    // the first is the primary
-	proxy     *linkproxy.Proxy // connects the last sites to the primary
-	monitor   string           // address of the counters of the primary's NATS server
-	nextPort  int
-	isDefault bool // the sites keep the settings of init and join, and so use direct mode
-	crowded   bool // see crowdedSites
+	dir        string
+	settings   []string         // environment variables of all sites
+	settingsOf map[int][]string // further ones, by the index of their site
+	databases  []string         // DSN of each site; empty: SQLite
+	sites      []*servedSite    // the first is the primary
+	proxy      *linkproxy.Proxy // connects the last sites to the primary
+	monitor    string           // address of the counters of the primary's NATS server
+	nextPort   int
+	isDefault  bool // the sites keep the settings of init and join, and so use direct mode
+	crowded    bool // see crowdedSites
 
 	pingsRarely  bool             // see maxSitesPerCore
 	hasStandby   bool             // the second site is the standby
@@ -175,7 +176,7 @@ func (m *servedMesh) create(ctx context.Context, command ...string) (*servedSite
 	s := &servedSite{id: servedID(len(m.sites))}
 	s.env = append([]string{
 		"AURORAMESH_DIR=" + filepath.Join(m.dir, string(s.id)), "LOG_LEVEL=warn",
-	}, m.settings...)
+	}, slices.Concat(m.settings, m.settingsOf[len(m.sites)])...)
 	if !m.isDefault {
 		s.env = append(s.env, "FEDERATION_EXCHANGE=hub")
 	}

@@ -57,7 +57,7 @@ func TestErrorForUnknownWorkloadSuggestsSimilarNames(t *testing.T) {
 			want = fmt.Sprintf("invalid name %q: use %s, or another of ingest, ingest-processor, ", name, similar)
 		}
 		checkInvalid(t, Options{Names: []string{name}, Rounds: 1, Scale: 1}, want,
-			"or for several at once: intake, query, queue, function, pull, regions, relay, lost, quiet, detect")
+			"or for several at once: intake, query, queue, function, pull, regions, relay, lost, storm, quiet, detect")
 	}
 }
 

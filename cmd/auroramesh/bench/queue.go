@@ -105,11 +105,12 @@ func queueRequest(
 // queueSite is a site with many alerts.
 type queueSite struct {
 	*deployment
-	url     string // base URL of the API
-	db      siteDB
-	dsn     string
-	client  *http.Client
-	origins []federation.Identity // sites from which the alerts come
+	url      string // base URL of the API
+	db       siteDB
+	dsn      string
+	client   *http.Client
+	origins  []federation.Identity // sites from which the alerts come
+	hasStorm bool                  // see [stormMillion]
 }
 
 // search requests the alerts that contain a rare word. There are fewer such alerts than fit on a page.
@@ -121,33 +122,42 @@ func (s *queueSite) search(ctx context.Context, from federation.Cursor) (ask.Ale
 // startQueueSite returns the site with n alerts. It starts the site on the first call.
 func (b *testbed) startQueueSite(ctx context.Context, n int) (*queueSite, error) {
 	if b.queueSite == nil {
-		if err := b.startPostgres(ctx); err != nil {
-			return nil, err
-		}
-		dsn, err := b.createSiteDatabase(ctx, "full")
-		if err != nil {
-			return nil, err
-		}
-		s := &queueSite{dsn: dsn, client: newClient(1)}
-		for i := range 4 {
-			id := numberedSite(i)
-			s.origins = append(s.origins, federation.Identity{ID: id, Name: string(id), Tier: federation.Secondary})
-		}
-		if s.db, err = openSiteDB(dsn); err != nil {
-			return nil, err
-		}
-		b.queueSite = s // from here on, close stops the site
-		listen, err := freeAddress()
-		if err != nil {
-			return nil, err
-		}
-		s.url = "http://" + listen
-		if s.deployment, err = b.deploy(ctx, 1, map[federation.SiteID]string{primary: dsn},
-			"HTTP_LISTEN="+listen, "HTTP_RATE_LIMIT_PER_SECOND=0"); err != nil {
+		b.queueSite = new(queueSite) // from here on, close stops the site
+		if err := b.queueSite.start(ctx, b, "full"); err != nil {
 			return nil, err
 		}
 	}
 	return b.queueSite, b.queueSite.resize(ctx, n, b.Progress)
+}
+
+// start starts the site with an empty database. Even after an error, the caller must close it.
+func (s *queueSite) start(ctx context.Context, b *testbed, database string) error {
+	if err := b.startPostgres(ctx); err != nil {
+		return err
+	}
+	dsn, err := b.createSiteDatabase(ctx, database)
+	if err != nil {
+		return err
+	}
+	s.dsn = dsn
+	for i := range 4 {
+		id := numberedSite(i)
+		s.origins = append(s.origins, federation.Identity{ID: id, Name: string(id), Tier: federation.Secondary})
+	}
+	if s.db, err = openSiteDB(dsn); err != nil {
+		return err
+	}
+	s.client = newClient(1)
+	listen, err := freeAddress()
+	if err != nil {
+		return err
+	}
+	s.url = "http://" + listen
+	if s.deployment, err = b.deploy(ctx, 1, map[federation.SiteID]string{primary: dsn},
+		"HTTP_LISTEN="+listen, "HTTP_RATE_LIMIT_PER_SECOND=0"); err != nil {
+		return err
+	}
+	return nil
 }
 
 // resize adds alerts until the site has n. If the site has more than n, resize first deletes all alerts.
@@ -223,11 +233,18 @@ func (s *queueSite) oldAlert(now time.Time, i, n int) federation.Alert {
 	}
 	at := now.Add(-time.Duration(float64(i) / float64(n) * storedDays * 24 * float64(time.Hour))).UTC()
 	a := newAlert(severity).Alert(uuid.Must(uuid.NewV7()).String(), at)
-	return federation.Share(a, s.origins[i%len(s.origins)]).Received(uuid.Must(uuid.NewV7()).String(), at)
+	origin := s.origins[i%len(s.origins)]
+	if s.hasStorm {
+		a.Severity, a.Title = federation.High, fmt.Sprint("Finding of rule ", i%oldRules)
+		if i < n/10 {
+			a.Title, origin = "Possible exploit of the web shop", s.origins[0]
+		}
+	}
+	return federation.Share(a, origin).Received(uuid.Must(uuid.NewV7()).String(), at)
 }
 
 func (s *queueSite) close() error {
-	if s == nil {
+	if s == nil || s.client == nil {
 		return nil
 	}
 	s.client.CloseIdleConnections()

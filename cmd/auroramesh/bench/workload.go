@@ -51,7 +51,8 @@ func Workloads() []Workload {
 	return slices.Concat(
 		[]Workload{ingest, ingestProcessor, ingestRelayed, ingestIndexed, ingestHub}, intakes, []Workload{publish},
 		endToEnds, queries, backlogs, queues, searches, []Workload{note, indicators, watched, evidence}, ownFunctions,
-		pulls, meshes, lostSites, idleMeshes, []Workload{syslogIntake, gossip, start, idle, idleOutside}, detections,
+		pulls, meshes, lostSites, storms, idleMeshes, []Workload{syslogIntake, gossip, start, idle, idleOutside},
+		detections,
 	)
 }
 

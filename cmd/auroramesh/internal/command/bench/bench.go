@@ -25,7 +25,7 @@ type Command struct {
 	Rounds     int      `default:"5" placeholder:"N" help:"Number of measurements of each side, in turns, 1 to 100 (default ${default})."`
 	Scale      float64  `default:"1" placeholder:"N" help:"The size of each workload, 0.001 to 100 (with --growth 0.01 to 10), where 1 is the size in the list (default ${default})."`
 	SyncAlways bool     `name:"sync-always" help:"Make the NATS servers of the sites sync each write before they confirm it, as in the configuration of deployed sites. publish, mesh and lost always do so; gossip, pull, relay, start and idle never."`
-	SQLite     bool     `name:"sqlite" help:"Store the data of the sites in SQLite instead of PostgreSQL. Applies to ingest, ingest-hub, intake, publish, endtoend, query, backlog, queue, watched, evidence, function, lost and syslog. ingest-processor, ingest-indexed, ingest-relayed and baselines without a site still use PostgreSQL."`
+	SQLite     bool     `name:"sqlite" help:"Store the data of the sites in SQLite instead of PostgreSQL. Applies to ingest, ingest-hub, intake, publish, endtoend, query, backlog, queue, watched, evidence, function, lost, storm and syslog. ingest-processor, ingest-indexed, ingest-relayed and baselines without a site still use PostgreSQL."`
 	Growth     bool     `help:"Measure each workload at 0.1, 1 and 10 times the scale, and print the exponents of its costs."`
 	JSON       bool     `name:"json" help:"Print the report as JSON instead of a table."`
 	Profiles   string   `type:"path" placeholder:"DIR" help:"Write a CPU and an allocation profile of each workload to a directory, for go tool pprof."`
