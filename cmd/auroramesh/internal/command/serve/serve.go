@@ -54,6 +54,7 @@ key once. "auroramesh people add" lets people sign in with a password.`
 
 // Run runs the site until ctx ends.
 func (c Command) Run(ctx context.Context, env *program.Env) error {
+	adaptCollector()
 	dir, s, err := c.directory(env)
 	if err != nil {
 		return err
