@@ -2,7 +2,6 @@ package e2e_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -21,9 +20,11 @@ import (
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/mesh/discovery"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
@@ -59,28 +60,6 @@ func TestReplicaTakesOverWhenOneIsKilled(t *testing.T) {
 	}
 }
 
-// beats records the times at which heartbeats were sent. On a busy machine, several can arrive at the same time.
-type beats struct {
-	mu sync.Mutex
-	at []time.Time
-}
-
-func (b *beats) note(msg *natsgo.Msg) {
-	var g federation.Gossip
-	if json.Unmarshal(msg.Data, &g) != nil {
-		return // the test fails, because it waits for heartbeats
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.at = append(b.at, g.SentAt)
-}
-
-func (b *beats) all() []time.Time {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return slices.Clone(b.at)
-}
-
 func killOneReplica(t *testing.T, dsn string) {
 	const site = "site-r"
 	peer := start(t, demo.Options{Sites: 1})
@@ -98,11 +77,9 @@ func killOneReplica(t *testing.T, dsn string) {
 	victim, survivor := run(t, env, replica...), run(t, env, replica...)
 	run(t, env, "run", "gateway")
 
-	var heart beats
+	var heartbeats atomic.Int64
 	bus := natstest.Bus(t, srv, site, "listener")
-	if _, err := bus.Conn().Subscribe(subject.Health(site), heart.note); err != nil {
-		t.Fatal(err)
-	}
+	must(bus.Conn().Subscribe(subject.Health(site), func(*natsgo.Msg) { heartbeats.Add(1) }))(t)
 	natstest.Eventually(t, "the site is healthy with two replicas, and the peer knows it", func() bool {
 		resp, err := http.Get("http://" + api + "/health/live")
 		if err != nil {
@@ -114,12 +91,7 @@ func killOneReplica(t *testing.T, dsn string) {
 			strings.Contains(survivor.text(), "functions ready") &&
 			peer.link(t, 0, "link-site-a-site-r") == federation.Healthy
 	})
-	// A new peer triggers an additional heartbeat. After the next two there is one heartbeat per interval, and
-	// one for each further piece of news, such as a missing pull request under load.
-	var extra atomic.Int64
-	must(bus.Conn().Subscribe(subject.Nudge(site, ask.Heartbeat), func(*natsgo.Msg) { extra.Add(1) }))(t)
-	calm := len(heart.all()) + 2
-	natstest.Eventually(t, "the heartbeats are regular", func() bool { return len(heart.all()) >= calm })
+	checkOneSchedule(t, bus)
 
 	const clients = 8
 	c := client(t, "http://"+api, apiclient.Attempts(1)) // do not retry, so that failures are visible
@@ -164,20 +136,20 @@ func killOneReplica(t *testing.T, dsn string) {
 	})
 	end := sync.OnceFunc(func() { close(stop); load.Wait() })
 	defer end()
+	beaten := heartbeats.Load()
 	natstest.Eventually(t, "the load has run for a few heartbeats", func() bool {
-		return count.Load() > 100 && len(heart.all()) >= calm+gapsWithTwoReplicas
+		return count.Load() > 100 && heartbeats.Load() >= beaten+3
 	})
 	if err := victim.Process.Signal(syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	at, beaten := count.Load(), len(heart.all())
+	at, beaten := count.Load(), heartbeats.Load()
 	natstest.Eventually(t, "the load continues with one replica", func() bool { return count.Load() > at+200 })
-	natstest.Eventually(t, "the heartbeats continue", func() bool { return len(heart.all()) >= beaten+3 })
+	natstest.Eventually(t, "the heartbeats continue", func() bool { return heartbeats.Load() >= beaten+3 })
 	end()
 	if n := failures.Load(); n > clients {
 		t.Errorf("%d requests failed, more than were in progress on the killed replica", n)
 	}
-	judgeBeats(t, heart.all()[calm-1:], int(extra.Load()))
 	everyTakenIsStored(t, dsn, &taken)
 
 	// The other replica receives the alerts that the killed one had not acknowledged.
@@ -222,27 +194,35 @@ func times(t *testing.T, c *apiclient.Client, source string) map[string]int {
 	return n
 }
 
-// gapsWithTwoReplicas is the number of intervals between heartbeats for which both replicas run.
-const gapsWithTwoReplicas = 6
-
-// judgeBeats checks that two replicas together send one heartbeat per second. A single short gap only follows a late
-// heartbeat. If each replica sent its own, at least every second gap would be short. extra is the number of heartbeats
-// for which functions have asked.
-func judgeBeats(t *testing.T, all []time.Time, extra int) {
+// checkOneSchedule checks that two replicas together send one scheduled heartbeat per second. The times of the
+// heartbeats cannot show this, because the start and each change of a link cause extra ones.
+func checkOneSchedule(t *testing.T, bus *function.Bus) {
 	t.Helper()
-	extra = min(extra, len(all)/4) // a second schedule would add half of them
-	var short []time.Duration
-	for i := range gapsWithTwoReplicas {
-		if gap := all[i+1].Sub(all[i]); gap < 500*time.Millisecond {
-			short = append(short, gap)
+	const counted, early = 10, 3 // at the start, one tick can be running, one waiting and one due
+	started := time.Now()
+	before := awaitScheduledBeats(t, bus, 0)
+	beats := awaitScheduledBeats(t, bus, before+counted) - before
+	if took := time.Since(started); beats > early+int(took/time.Second) {
+		t.Errorf("two replicas sent %d scheduled heartbeats within %v", beats, took)
+	}
+}
+
+// awaitScheduledBeats returns the number of scheduled heartbeats of both replicas, when it has reached a minimum.
+func awaitScheduledBeats(t *testing.T, bus *function.Bus, minimum int) (beats int) {
+	t.Helper()
+	natstest.Eventually(t, fmt.Sprintf("the two replicas have sent %d scheduled heartbeats", minimum), func() bool {
+		replicas := 0
+		beats = 0
+		for _, s := range must(discovery.Services(t.Context(), bus.Conn(), bus.Site().ID, ask.Heartbeat))(t) {
+			for _, e := range s.Endpoints {
+				if e.Name == "beat" {
+					replicas, beats = replicas+1, beats+e.NumRequests
+				}
+			}
 		}
-	}
-	if len(short)-extra >= gapsWithTwoReplicas/2 {
-		t.Errorf("with two replicas, heartbeats came within %v", short)
-	}
-	if took := all[len(all)-1].Sub(all[0]); len(all)-extra > 2+int(took/time.Second) {
-		t.Errorf("%d heartbeats came within %v, of which %d were asked for", len(all), took, extra)
-	}
+		return replicas == 2 && beats >= minimum
+	})
+	return beats
 }
 
 // everyTakenIsStored checks that the database contains all alerts that the API has confirmed.
