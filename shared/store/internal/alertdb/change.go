@@ -45,13 +45,16 @@ var stateColumns = []string{
 	"origin_updated_at",
 }
 
-// withStateOf returns r with the [stateColumns] of o.
-func (r Row) withStateOf(o Row) Row {
+// hasContentOf reports whether r and o differ only in the [stateColumns].
+func (r Row) hasContentOf(o Row) bool {
 	r.Version, r.Status, r.UpdatedAt, r.ClosedAt, r.Tracking = o.Version, o.Status, o.UpdatedAt, o.ClosedAt, o.Tracking
 	r.ShareAt, r.AttentionAt, r.OriginStatus = o.ShareAt, o.AttentionAt, o.OriginStatus
 	r.OriginUpdatedAt = o.OriginUpdatedAt
-	return r
+	return reflect.DeepEqual(r, o)
 }
+
+// KeepsContent reports whether the change is only one of the status, here or at the origin.
+func (c Change) KeepsContent() bool { return c.Was.hasContentOf(RowOf(c.Now)) }
 
 // Replace writes new states of alerts with their search marks and assets. Some statements wait for the next flush of p.
 // The parameter tx is the result of the last one.
@@ -59,7 +62,7 @@ func Replace(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, at time.Time, chang
 	var withSameContent []Row
 	for _, c := range changes {
 		row := RowOf(c.Now)
-		if len(changes) > 1 && reflect.DeepEqual(c.Was.withStateOf(row), row) {
+		if len(changes) > 1 && c.Was.hasContentOf(row) {
 			withSameContent = append(withSameContent, row)
 			continue
 		}

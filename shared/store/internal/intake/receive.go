@@ -31,7 +31,7 @@ const (
 type ReceivedAlert struct {
 	Alert   federation.Alert
 	Arrival Arrival // Stored or Updated
-	// IsWorkedOn is set if the origin has set a status other than new, and the severity is the same.
+	// IsWorkedOn is set if the origin has set a status other than new, and has changed nothing else.
 	IsWorkedOn bool
 }
 
@@ -240,12 +240,11 @@ func supersede(ctx context.Context, p *sqldb.Pipe,
 		if !isNewer {
 			continue
 		}
-		changes, at = append(changes, alertdb.Change{Was: row, Now: a}), a.UpdatedAt
-		status := a.Origin.Status
+		change, status := alertdb.Change{Was: row, Now: a}, a.Origin.Status
+		changes, at = append(changes, change), a.UpdatedAt
 		updates[row.DedupHash] = ReceivedAlert{
 			Alert: a, Arrival: Updated,
-			IsWorkedOn: status != *row.OriginStatus && status != federation.New && a.Severity == row.Severity &&
-				a.MutedBy == row.MutedBy,
+			IsWorkedOn: status != *row.OriginStatus && status != federation.New && change.KeepsContent(),
 		}
 	}
 	return updates, alertdb.Replace(ctx, tx, p, at, changes...)
