@@ -24,7 +24,6 @@ func init() {
 
 func stormIsCountedExactlyAndCatchUpIsNone(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
-	dbtest.DB(s).SearchLimits.Counted = 20
 	storm, late := alertrule.Rule{Origin: "site-b", Sensor: "ids", Title: "scan"}, alertrule.Rule{Origin: "site-c", Sensor: "ids", Title: "scan"}
 	for i := range 30 {
 		address, at := fmt.Sprint("192.0.2.", i+1), dbtest.After(time.Duration(i-2)*time.Second)
@@ -32,6 +31,13 @@ func stormIsCountedExactlyAndCatchUpIsNone(t *testing.T, f dbtest.Fixture) {
 		old.Origin.RaisedAt = dbtest.After(-time.Hour)
 		storeNoise(t, s, old, noise(t, storm, federation.Severities()[i%2], address, at))
 	}
-	dbtest.Equal(t, "storms", must(s.Storms(t.Context(), dbtest.T0, 5))(t),
-		[]alertrule.Storm{{Rule: storm, OriginName: "Peer", Alerts: 28}})
+	earlier := alertrule.Rule{Sensor: "edr", Title: "worm"}
+	for i := range 6 {
+		storeNoise(t, s, noise(t, earlier, federation.Severities()[i%2], fmt.Sprint("192.0.2.", i+1), dbtest.T0))
+	}
+	for _, window := range []int{20, 100} { // the smaller one has none of the earlier alerts
+		dbtest.DB(s).SearchLimits.Counted = window
+		dbtest.Equal(t, "storms", must(s.Storms(t.Context(), dbtest.T0, 5))(t),
+			[]alertrule.Storm{{Rule: storm, OriginName: "Peer", Alerts: 28}, {Rule: earlier, Alerts: 6}})
+	}
 }

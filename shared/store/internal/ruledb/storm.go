@@ -17,32 +17,36 @@ import (
 )
 
 // Storms returns the rules that have raised more than limit alerts since a time, the largest first. Only alerts that
-// are still new and need work make a storm. It finds the rules among the newest [sqldb.SearchLimits.Counted] alerts.
+// are still new and need work make a storm.
 func (s Tables) Storms(ctx context.Context, since time.Time, limit int) (all []alertrule.Storm, err error) {
 	err = s.db.Read(ctx, "looking for storms", func(ctx context.Context, tx bun.Tx) error {
 		if err := sqldb.AvoidSorting(ctx, tx); err != nil {
 			return err
 		}
 		isRecent := bun.SafeQuery("a.created_at >= ?", sqldb.Stamp(since))
-		// The alerts of a peer that catches up after an outage arrive together, but were not raised together.
-		newest := tx.NewSelect().Model((*alertdb.Row)(nil)).ColumnExpr(ruleColumns).Column("origin_name").
-			ColumnExpr(isPending+" AND COALESCE(a.raised_at, a.created_at) >= ? AS counts", sqldb.Stamp(since)).
-			Where("a.status = ? AND ?", federation.New, isRecent)
-		var rules []struct {
-			ruleKey
-			Name string `bun:"name"`
-		}
-		if err := tx.NewSelect().TableExpr("(?) AS a", alertdb.NewestFirst(newest).Limit(int64(s.db.SearchLimits.Counted))).
-			ColumnExpr(ruleColumns+", max(a.origin_name) AS name").Where("counts").GroupExpr(ruleColumns).
-			Having("count(*) > ?", limit).Scan(ctx, &rules); err != nil {
+		rules, err := s.frequentRules(ctx, tx, isRecent, limit)
+		if err != nil {
 			return err
 		}
 		for _, k := range rules {
-			n, err := querydb.ByRule(tx, federation.Severities()...).Where("? AND ?", k.matches(), isRecent).Count(ctx)
+			recent := func() *bun.SelectQuery {
+				return querydb.ByRule(tx, federation.Severities()...).Where("? AND ?", k.matches(), isRecent)
+			}
+			// The alerts of a peer that catches up after an outage arrive together, but were not raised together.
+			var names []string // of the origin, from the first alert beyond the limit
+			if err := recent().ColumnExpr("COALESCE(a.origin_name, '')").
+				Where("(a.status = ? AND COALESCE(a.raised_at, a.created_at) >= ?) IS TRUE", federation.New, sqldb.Stamp(since)).
+				Limit(1).Offset(int64(limit)).Scan(ctx, &names); err != nil {
+				return err
+			}
+			if len(names) == 0 {
+				continue
+			}
+			n, err := recent().Count(ctx)
 			if err != nil {
 				return err
 			}
-			all = append(all, alertrule.Storm{Rule: k.rule(), OriginName: k.Name, Alerts: int(n)})
+			all = append(all, alertrule.Storm{Rule: k.rule(), OriginName: names[0], Alerts: int(n)})
 		}
 		return nil
 	})
@@ -50,4 +54,28 @@ func (s Tables) Storms(ctx context.Context, since time.Time, limit int) (all []a
 		return cmp.Or(b.Alerts-a.Alerts, strings.Compare(a.Title, b.Title))
 	})
 	return all, err
+}
+
+// frequentRules returns the rules that may have more than limit recent alerts. It reads the recent alerts if they are
+// few. Otherwise it reads the index of the rules, so that a large or muted storm cannot hide a smaller one.
+func (s Tables) frequentRules(ctx context.Context, tx bun.IDB, isRecent sqldb.Condition,
+	limit int) (rules []ruleKey, err error) {
+	window := int64(s.db.SearchLimits.Counted)
+	newest := func(columns string) *bun.SelectQuery {
+		q := tx.NewSelect().Model((*alertdb.Row)(nil)).ColumnExpr(columns).
+			Where("a.status = ? AND ?", federation.New, isRecent)
+		return tx.NewSelect().TableExpr("(?) AS a", alertdb.NewestFirst(q).Limit(window))
+	}
+	n, err := newest("1").Count(ctx)
+	if err != nil || n <= int64(limit) {
+		return nil, err
+	}
+	counted := newest(ruleColumns).GroupExpr(ruleColumns)
+	if n == window {
+		counted = querydb.ByRule(tx, federation.Severities()...).Where("(?) IS TRUE", isRecent).
+			GroupExpr("a.severity, " + ruleColumns)
+	}
+	err = tx.NewSelect().TableExpr("(?) AS a", counted.ColumnExpr(ruleColumns+", count(*) AS alerts")).
+		ColumnExpr(ruleColumns).GroupExpr(ruleColumns).Having("sum(alerts) > ?", limit).Scan(ctx, &rules)
+	return rules, err
 }

@@ -37,7 +37,8 @@ func In[T any](column string, values []T) Condition {
 // AvoidSorting makes PostgreSQL read rows in the order of an index until the transaction ends. After a burst, its
 // statistics still expect a few rows, and it would sort thousands to find the first.
 func AvoidSorting(ctx context.Context, tx bun.IDB) (err error) {
-	if dialectOf(tx.NewSelect()).Name == postgres.Name { // a sort that is needed would look costly enough to compile
+	if dialectOf(tx.NewSelect()).Name == postgres.Name {
+		// A query that must sort gets a huge estimated cost, for which PostgreSQL would start its slow JIT compiler.
 		_, err = tx.ExecContext(ctx, "SELECT set_config('enable_sort', 'off', true), set_config('jit', 'off', true)")
 	}
 	return err
