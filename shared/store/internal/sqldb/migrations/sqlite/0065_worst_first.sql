@@ -13,7 +13,7 @@ CREATE UNIQUE INDEX notifications_about ON notifications (about, target);
 
 ALTER TABLE function_calls ADD COLUMN rule TEXT NOT NULL DEFAULT '';
 ALTER TABLE function_calls ADD COLUMN turn INTEGER NOT NULL DEFAULT 0;
-ALTER TABLE function_calls ADD COLUMN urgency INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE function_calls ADD COLUMN urgency INTEGER NOT NULL DEFAULT 4; -- an older call counts as high
 CREATE INDEX function_calls_rule ON function_calls (rule, at, turn);
 DROP INDEX function_calls_waiting;
 CREATE INDEX function_calls_waiting ON function_calls (function, rank, urgency DESC, turn, due_at)
