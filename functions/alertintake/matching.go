@@ -9,7 +9,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // updateMatching changes the status of the next alerts that match a query, oldest first.
@@ -26,7 +25,7 @@ func (i intake) updateMatching(ctx context.Context, u ask.MatchingUpdate) (ask.M
 	if u.SeenAt != nil {
 		r.Query = "updated:<=" + u.SeenAt.UTC().Format(time.RFC3339Nano) + " " + terms.String()
 	}
-	page, err := function.Ask(ctx, i.bus, i.bus.Site().ID, queueview.NextBatch, r)
+	page, err := queueview.ReadBatch(ctx, i.bus, r)
 	if err != nil {
 		return result, err
 	}

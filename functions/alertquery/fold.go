@@ -23,7 +23,7 @@ func (q query) folded(ctx context.Context, r ask.QueryRequest) (page alertrule.P
 		short, cancel := context.WithTimeout(ctx, watchedTime)
 		defer cancel()
 		if s, err = q.withWatched(short, s); err != nil {
-			s.HasMoreWatched = true // the queue must work without the indicators
+			s.HasMoreWatched = true // the queue works on, and each fold says that the check has failed
 		}
 	}
 	if page, err = q.store.FoldAlerts(ctx, s, r.After, cmp.Or(r.Limit, federation.DefaultPageLimit)); err != nil {

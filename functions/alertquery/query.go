@@ -1,7 +1,6 @@
 package alertquery
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -76,11 +75,10 @@ func (q query) nextBatch(ctx context.Context, r ask.QueryRequest) (queueview.Bat
 	page, err := q.store.QueryAlerts(ctx, s, store.PageRequest{
 		Sort: federation.OldestFirst, After: r.After, Limit: queueview.BatchSize, Uncounted: true, OnlyState: true,
 	})
-	batch := queueview.Batch{Next: page.Next}
-	for _, a := range page.Items {
-		batch.Items = append(batch.Items, queueview.State{ID: a.ID, Status: a.Status, UpdatedAt: a.UpdatedAt})
+	if err != nil {
+		return queueview.Batch{}, err
 	}
-	return batch, cmp.Or(err, page.CheckExact())
+	return queueview.BatchOf(page)
 }
 
 func (q query) groups(ctx context.Context, r ask.GroupRequest) (federation.AlertGroups, error) {
