@@ -2,6 +2,8 @@ package e2e_test
 
 import (
 	"fmt"
+	"html"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -67,6 +69,52 @@ func TestStormIsNamedMutedAndClosedAcrossSites(t *testing.T) {
 	for _, f := range functions {
 		if calls := f.hasMade(t, alerts).Calls; calls != alerts {
 			t.Errorf("a function has got %d changes, want %d", calls, alerts)
+		}
+	}
+}
+
+// follow returns the page behind the link with a text.
+func follow(t *testing.T, base, page, text string) string {
+	t.Helper()
+	link := regexp.MustCompile(`href="([^"]+)">` + text + `<`).FindStringSubmatch(page)
+	if link == nil {
+		t.Fatalf("no link %q in %s", text, page)
+	}
+	_, next := get(t, base+html.UnescapeString(link[1]))
+	return next
+}
+
+func TestLinksForClosingManyAlertsLeaveOutOthers(t *testing.T) {
+	t.Parallel()
+	m := start(t, demo.Options{Sites: 1})
+	api, base := m.api[0], m.Sites[0].API
+	for i, title := range []string{"Port scan, fast", "Worm", "Beacon"} {
+		n := alert(title, federation.High)
+		n.IOCs.Items = []federation.IOC{{Type: federation.IP, Value: fmt.Sprint("203.0.113.", i+1)}}
+		must(api.RaiseRecord(t.Context(), n))(t)
+	}
+	must(api.AddIndicators(t.Context(), ask.NewIndicators{Reason: "advisory", Items: []ask.IndicatorInput{{Value: "203.0.113.3"}}}))(t)
+	var page string
+	natstest.Eventually(t, "the form counts the alert with an indicator", func() bool {
+		_, page = get(t, base+"/alerts/matching?query=status:open")
+		return strings.Contains(page, "With an indicator: 1.")
+	})
+	if page = follow(t, base, page, "Leave them out"); !strings.Contains(page, `id="total">2 alerts`) {
+		t.Errorf("the form without that alert is %s", page)
+	}
+
+	ids := map[string]string{}
+	for title, rule := range map[string]federation.NewMuteRule{"Port scan": {Title: "port scan, *"}, "Worm": {IOC: "203.0.113.2"}} {
+		rule.Reason, rule.Until = "noise", time.Now().Add(time.Hour)
+		ids[title] = must(api.AddMuteRule(t.Context(), rule))(t).ID
+	}
+	for title, id := range ids {
+		_, page = get(t, base+"/policy?added="+id)
+		page = follow(t, base, page, "close them")
+		for other := range ids {
+			if isListed := strings.Contains(page, `aria-label="Select `+other); isListed != (other == title) {
+				t.Errorf("after muting %q, the alerts to close include %q: %t", title, other, isListed)
+			}
 		}
 	}
 }

@@ -47,6 +47,8 @@ func TestStormFoldsWhileItArrivesAndIsClosedByKeys(t *testing.T) {
 	raiseNoise(t, s.b, 401, 700)
 	p.Await("one row replaces them", foldSize+` === '700 alerts' && `+
 		titles+` === 'Ransomware,Possible exploit of the web shop,Before the storm'`)
+	p.Keys("t")
+	p.Await("an earlier change has an undo", outcome+`.includes('Undo')`)
 	p.Keys("jx")
 	p.Await("the panel and the selection count the alerts", `document.querySelector('#selected').textContent === '700 selected' &&
 		document.querySelector('#panel .facts').textContent.includes('700 alerts')`)
@@ -59,6 +61,8 @@ func TestStormFoldsWhileItArrivesAndIsClosedByKeys(t *testing.T) {
 	p.Await("the storm goes on", foldSize+` === '707 alerts'`)
 	p.Keys("\r")
 	p.Await("only the confirmed alerts are closed", outcome+`.startsWith('700 alerts marked as resolved.') && `+foldSize+` === '7 alerts'`)
+	p.Keys("u")
+	p.Await("the earlier change stays", outcome+` === 'Nothing to undo.'`)
 	p.Keys("\r")
 	p.Await("the row opens to its alerts", rows+`.length === 7 && document.querySelector('#rule')`)
 	picture(t, p, "storm-opened")

@@ -50,7 +50,7 @@ type MuteRule struct {
 	Applying bool `json:"applying,omitempty"`
 	// Policy is the number of the policy that contains the rule, or 0 if a person at this site added it.
 	Policy int64 `json:"policy,omitempty"`
-	// Hint says why a rule that was just added probably does not do what was meant: see [MutePreview.OnlyAt].
+	// Hint warns that a new rule without an origin matches only alerts of peers. It is not stored.
 	Hint string `json:"hint,omitempty"`
 }
 

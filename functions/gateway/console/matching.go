@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -22,6 +23,9 @@ type matchingPage struct {
 	Statuses            []choice
 	Status, Reason      string
 	Invalid             string
+	// Watched is the number of matches with an indicator, and Unwatched is the query for the others.
+	Watched   federation.QueryTotal
+	Unwatched string
 
 	IsStarted       bool
 	Changed, Failed int
@@ -50,12 +54,26 @@ func (k *Console) showMatchingForm(w http.ResponseWriter, r *http.Request, statu
 		} else {
 			p.Of = groups.Total
 		}
+		k.countWatched(r, &p)
 		p.Statuses = append(statusChoices(federation.AlertStatus(p.Status)),
 			choice{statusDuplicate, "Duplicate", p.Status == statusDuplicate})
 	}
 	v := k.view(r, "matching", title, p)
 	v.Live = false
 	k.show(w, r, status, "matching", v)
+}
+
+// countWatched counts the matches with an indicator, which are easy to miss among those of a storm. If this fails, the
+// number is a lower limit, so that the form still works.
+func (k *Console) countWatched(r *http.Request, p *matchingPage) {
+	watched := query.Is(query.State, query.Watched)
+	groups, err := call(r.Context(), k, ask.GroupAlerts,
+		ask.GroupRequest{Query: watched + " " + p.Query, Me: readerName(r), By: "severity"})
+	if p.Watched = groups.QueryTotal; err != nil || groups.CheckExact() != nil {
+		p.Watched.More = true
+	} else if groups.Total > 0 && groups.Total != p.Of {
+		p.Unwatched = "-" + watched + " " + p.Query
+	}
 }
 
 // changeMatching changes matching alerts for a limited time. The page that it shows continues the change.

@@ -36,13 +36,15 @@ func newMuteRow(r federation.MuteRule, now time.Time) muteRow {
 	return muteRow{MuteRule: r, Fields: r.Fields(), Ended: !r.Until.After(now), Soon: r.Until.Sub(now) < 24*time.Hour}
 }
 
-// AddedQuery returns the query for the muted alerts of this site, with the title of the new rule if it names one.
+// AddedQuery returns the query for the muted alerts of this site that have the fields of the new rule.
 func (p policyPage) AddedQuery() string {
-	const muted = "status:muted origin:local owner:none"
-	if title := p.Added.Title; title != "" && !strings.Contains(title, "*") {
-		return muted + " " + query.Is(query.Title, title)
+	terms := []string{"status:muted origin:local owner:none"}
+	for _, f := range p.Added.NewMuteRule.Fields() {
+		if strings.Trim(f.Pattern, "*") != "" {
+			terms = append(terms, query.Like(query.Field(f.Name), f.Pattern))
+		}
 	}
-	return muted
+	return strings.Join(terms, " ")
 }
 
 // muteForm is the form that adds a mute rule, with its preview.

@@ -127,7 +127,7 @@ func (f *File) FindingNotification(t *Target, change federation.Transition, text
 		Link: &change, Finding: finding,
 	}
 	rank := problemRank
-	if t.Kind != JSON { // no notification waits for a later summary, and its few lines are for the worst ones
+	if t.Kind != JSON { // a summary has few lines, so a link that works again must not displace an alert
 		rank = map[string]int{string(federation.Down): problemRank, string(federation.LinkDegraded): 7}[change.To]
 	}
 	return newNotification(t, item, fmt.Sprintf("link/%s/%d", change.ID, change.At.UnixMicro()), change.To, rank)

@@ -33,6 +33,20 @@ func (p Pattern) Matches(text string) bool {
 	return ok && strings.HasSuffix(rest, strings.ToLower(p[len(p)-1]))
 }
 
+// Like is [Is] for a text in which * is a wildcard. A pattern cannot have quotes, so each character that would need
+// them becomes a wildcard too.
+func Like(field Field, pattern string) string {
+	if !strings.Contains(pattern, wildcard) {
+		return Is(field, pattern)
+	}
+	return string(field) + ":" + strings.Map(func(r rune) rune {
+		if endsWord(r) || isQuote(r) || strings.ContainsRune("=<>", r) {
+			return '*'
+		}
+		return r
+	}, pattern)
+}
+
 func (w word) hasWildcard() bool {
 	return !w.isQuoted && w.operator == "" && strings.Contains(w.text, wildcard)
 }

@@ -174,6 +174,9 @@ export class Changes {
     });
   }
 
+  /** Forgets the earlier changes after one that has no undo. The analyst would not expect the key to undo those. */
+  endUndo() { return this.#inTurn(() => { this.#past = []; }); }
+
   /** Undoes the last change that was not undone yet, except at the alerts that somebody else has changed since. */
   undo() {
     return this.#inTurn(async () => {

@@ -28,7 +28,9 @@ class QueueChanges extends Changes {
     const { changed, problem } = await changeFolds(status, reason, some);
     const singles = some.filter((r) => !isFold(r));
     if (changed) { some.filter(isFold).forEach(endFold); showNew(); }
-    if (!problem && singles.length && !await super.status(status, reason, singles)) return false;
+    const hasFailed = !problem && singles.length && !await super.status(status, reason, singles);
+    if (changed) await this.endUndo();
+    if (hasFailed) return false;
     const all = problem ? changed : changed + singles.length;
     this.say(`${all ? `${number(all)} alerts marked as ${status.replace('_', ' ')}.` : 'Nothing changed.'} ${problem}`, problem !== '');
     if (!problem) clear(some.map((r) => r.dataset.id));
