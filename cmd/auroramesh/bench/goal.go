@@ -10,6 +10,7 @@ const (
 	goalValue  = "value"     // the value of the workload, in its unit
 	goalMemory = "memory_mb" // the peak memory of the measured process
 	goalP99    = "p99_ms"    // see [Sample.P99]
+	goalPage   = "page_ms"   // see [pageFigure]
 )
 
 // Values of [Goal.At].
@@ -37,6 +38,8 @@ func memoryAtMost(megabytes float64) Goal { return Goal{What: goalMemory, At: mo
 
 func p99AtMost(ms float64) Goal { return Goal{What: goalP99, At: most, Bound: ms} }
 
+func pageAtMost(ms float64) Goal { return Goal{What: goalPage, At: most, Bound: ms} }
+
 // evaluate sets Measured to the given value, and sets Reached.
 func (g *Goal) evaluate(measured float64) {
 	reached := measured >= g.Bound
@@ -53,6 +56,8 @@ func (g Goal) text(unit, comparison string) string {
 	switch g.What {
 	case goalMemory:
 		return "memory " + limit + " MB"
+	case goalPage:
+		return "page " + limit + " ms"
 	case goalP99:
 		return "P99 " + limit + " ms"
 	}

@@ -86,6 +86,8 @@ func (r *Result) summarise() {
 			g.evaluate(r.Own.Median)
 		case g.What == goalP99:
 			g.evaluate(r.Own.P99)
+		case g.What == goalPage:
+			g.evaluate(r.Own.spreadOf(func(s Sample) float64 { return s.More[pageFigure] }).Median)
 		case r.Own.Memory > 0:
 			g.evaluate(r.Own.Memory)
 		}
@@ -112,15 +114,16 @@ func cpuOf(s Sample) float64    { return s.CPU }
 func memoryOf(s Sample) float64 { return s.Memory }
 
 func (s *Series) summarise() {
-	spread := func(figure func(Sample) float64) Spread {
-		var all []float64
-		for _, sample := range s.Samples {
-			all = append(all, figure(sample))
-		}
-		return SpreadOf(all)
+	s.Spread = s.spreadOf(valueOf)
+	s.P99, s.CPU, s.Memory = s.spreadOf(p99Of).Median, s.spreadOf(cpuOf).Median, s.spreadOf(memoryOf).Median
+}
+
+func (s *Series) spreadOf(figure func(Sample) float64) Spread {
+	var all []float64
+	for _, sample := range s.Samples {
+		all = append(all, figure(sample))
 	}
-	s.Spread = spread(valueOf)
-	s.P99, s.CPU, s.Memory = spread(p99Of).Median, spread(cpuOf).Median, spread(memoryOf).Median
+	return SpreadOf(all)
 }
 
 // SpreadOf returns the spread of at least one value. The median of an even number of values is the mean of the middle

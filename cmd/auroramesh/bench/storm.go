@@ -25,6 +25,8 @@ const (
 	probeInterval = 4 * time.Second
 	// oldRules is the number of rules behind the storm of [stormMillion].
 	oldRules = 5000
+	// pageFigure is a key of [Sample.More].
+	pageFigure = "first page of the queue, median at the slowest site (ms)"
 )
 
 var storms = []Workload{
@@ -57,7 +59,7 @@ var stormMillion = Workload{
 func storm(name string, severity federation.Severity, notifier int, does string) Workload {
 	return Workload{
 		Name: name, Does: does, Baseline: "nothing", Unit: NoUnit, fixed: true,
-		Goals: []Goal{atMost(1.5), p99AtMost(3000), memoryAtMost(400)},
+		Goals: []Goal{atMost(1.5), p99AtMost(3000), pageAtMost(300), memoryAtMost(400)},
 		prepare: func(_ context.Context, b *testbed) (sides, error) {
 			return sides{missing: "there is nothing to compare with", own: func(ctx context.Context) (Sample, error) {
 				r := &stormRun{b: b, severity: severity, alerts: min(b.scaled(stormAlerts), stormAlerts)}
@@ -219,7 +221,6 @@ func (r *stormRun) awaitNotifications(ctx context.Context) error {
 
 // readQueues measures the first page of each queue, which must show the storm and the high alerts of other rules.
 func (r *stormRun) readQueues(ctx context.Context) error {
-	const figure = "first page of the queue, median at the slowest site (ms)"
 	client := newClient(1)
 	defer client.CloseIdleConnections()
 	for _, s := range r.sites {
@@ -244,7 +245,7 @@ func (r *stormRun) readQueues(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		r.sample.More[figure] = max(r.sample.More[figure], page.Value)
+		r.sample.More[pageFigure] = max(r.sample.More[pageFigure], page.Value)
 	}
 	return nil
 }
