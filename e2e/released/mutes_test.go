@@ -6,6 +6,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 // A released version that ignored the origin would mute its own alerts.
@@ -19,5 +21,30 @@ func TestOlderSiteRejectsMuteRuleWithOrigin(t *testing.T) {
 		if rules := must(s.api.MuteRules(t.Context()))(t); !fault.Is(err, fault.Invalid) || len(rules.Items) > 0 {
 			t.Errorf("the site answers %v, and has the rules %+v", err, rules.Items)
 		}
+	})
+}
+
+func TestUpgradeIsUndoneWithMuteRuleOfPeer(t *testing.T) {
+	t.Parallel()
+	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
+		a := serveSite(t, released, initSite(t, r, released))
+		b := serveSite(t, released, joinSite(t, r, released, a.run(t, released, "invite", "site-b", "--token-only")))
+		a = a.restart(t, current)
+		hidden := a.waitForCopy(t, b.raiseFor(t, "Scan before"))
+		rule := must(a.api.AddMuteRule(t.Context(), federation.NewMuteRule{
+			Origin: "site-b", Title: "Scan*", Reason: "noise", Until: time.Now().Add(time.Hour),
+		}))(t)
+		isMuted := func(id string) bool { return must(a.api.Alert(t.Context(), id))(t).IsMuted() }
+		natstest.Within(t, sitetest.Timeout, "the rule hides the alert", func() bool { return isMuted(hidden) })
+
+		a = a.restart(t, released)
+		own, ofPeer := a.raiseFor(t, "Scan here", b).ID, a.waitForCopy(t, b.raiseFor(t, "Scan afterwards"))
+		if isMuted(own) || isMuted(ofPeer) {
+			t.Errorf("the released version mutes its own alert: %t, and that of the peer: %t", isMuted(own), isMuted(ofPeer))
+		}
+
+		a = a.restart(t, current)
+		must(a.api.DeleteMuteRule(t.Context(), rule.ID))(t)
+		natstest.Within(t, sitetest.Timeout, "the alert is back in the queue", func() bool { return !isMuted(hidden) })
 	})
 }
