@@ -39,7 +39,7 @@ func TestSplitKeepsVersionsOfAnAlertInOneHalf(t *testing.T) {
 }
 
 func TestJoinResultsUsesIndexesOfTheWholeBatch(t *testing.T) {
-	halves := [2]half{{indexes: []int{0, 3, 4}}, {indexes: []int{1, 2}}}
+	halves := []part{{indexes: []int{0, 3, 4}}, {indexes: []int{1, 2}}}
 	failed := errors.New("database unavailable")
 	for name, c := range map[string]struct {
 		errs [2]error
@@ -56,7 +56,7 @@ func TestJoinResultsUsesIndexesOfTheWholeBatch(t *testing.T) {
 		"second fails, first stores all": {[2]error{nil, failed}, failed},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := joinResults(halves, c.errs)
+			got := joinResults(halves, func(i int) error { return c.errs[i] })
 			var reasons, want function.Rejected
 			if errors.As(c.want, &want) {
 				if !errors.As(got, &reasons) || !maps.Equal(reasons, want) {

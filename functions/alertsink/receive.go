@@ -46,60 +46,56 @@ func (s sink) receive(ctx context.Context, batch []signedAlert) error {
 		stored.Go(func() { errs[i] = function.CatchPanic(func() error { return s.storeBatch(ctx, h.alerts) }) })
 	}
 	stored.Wait()
-	return joinResults(halves, errs)
+	return joinResults(halves[:], func(i int) error { return errs[i] })
 }
 
 // storeInParts stores a batch in several transactions, one after the other.
 func (s sink) storeInParts(ctx context.Context, batch []signedAlert) error {
-	all := function.Rejected{}
-	for start := 0; start < len(batch); start += maxExclusive {
-		var reasons function.Rejected
-		err := s.storeBatch(ctx, batch[start:min(start+maxExclusive, len(batch))])
-		if err != nil && !errors.As(err, &reasons) {
-			return err
-		}
-		for index, reason := range reasons {
-			all[start+index] = reason
-		}
+	if len(batch) <= maxExclusive {
+		return s.storeBatch(ctx, batch)
 	}
-	if len(all) == 0 {
-		return nil
+	parts := make([]part, (len(batch)+maxExclusive-1)/maxExclusive)
+	for i, signed := range batch {
+		parts[i/maxExclusive].add(i, signed)
 	}
-	return all
+	return joinResults(parts, func(i int) error { return s.storeBatch(ctx, parts[i].alerts) })
 }
 
-// half is one half of a batch, with the index in the whole batch for each alert.
-type half struct {
+// part is a part of a batch, with the index in the whole batch for each alert.
+type part struct {
 	alerts  []signedAlert
 	indexes []int
+}
+
+func (p *part) add(index int, a signedAlert) {
+	p.alerts, p.indexes = append(p.alerts, a), append(p.indexes, index)
 }
 
 var hashSeed = maphash.MakeSeed()
 
 // split distributes the alerts of a batch by the hash of their ID. All versions of an alert are in the same half,
 // because they must be stored in order.
-func split(batch []signedAlert) (halves [2]half) {
+func split(batch []signedAlert) (halves [2]part) {
 	for i := range halves {
 		halves[i].alerts = make([]signedAlert, 0, len(batch)*11/20) // the halves differ a little
 	}
 	for i, signed := range batch {
-		h := &halves[maphash.String(hashSeed, signed.Said.OriginID)%2]
-		h.alerts, h.indexes = append(h.alerts, signed), append(h.indexes, i)
+		halves[maphash.String(hashSeed, signed.Said.OriginID)%2].add(i, signed)
 	}
 	return halves
 }
 
-// joinResults returns the result for the whole batch: the error of a half that failed or, if both are stored, the
+// joinResults returns the result for the whole batch: the error of the first part that fails or, if all are stored, the
 // reasons of all rejected alerts by their index in the batch.
-func joinResults(halves [2]half, errs [2]error) error {
+func joinResults(parts []part, resultOf func(part int) error) error {
 	all := function.Rejected{}
-	for i, err := range errs {
+	for i, p := range parts {
 		var reasons function.Rejected
-		if err != nil && !errors.As(err, &reasons) {
+		if err := resultOf(i); err != nil && !errors.As(err, &reasons) {
 			return err
 		}
 		for index, reason := range reasons {
-			all[halves[i].indexes[index]] = reason
+			all[p.indexes[index]] = reason
 		}
 	}
 	if len(all) == 0 {
