@@ -144,9 +144,12 @@ func (s Tables) NextNotifications(ctx context.Context, target, id string, at tim
 		var first []notificationRow
 		shown := within(tx.NewSelect().Model(&first))
 		if m.Count > limits.First { // one of each rule comes before a second one of any
-			shown = shown.Where("id IN (?)", within(tx.NewSelect().Model((*notificationRow)(nil))).Column("id").
-				OrderExpr("row_number() OVER (PARTITION BY rule ORDER BY "+worstFirst+") > 1, "+worstFirst).
-				Limit(int64(limits.First)))
+			isShown, err := hasIDOf(ctx, within(tx.NewSelect()).Limit(int64(limits.First)).
+				OrderExpr("row_number() OVER (PARTITION BY rule ORDER BY "+worstFirst+") > 1, "+worstFirst))
+			if err != nil {
+				return err
+			}
+			shown = tx.NewSelect().Model(&first).Where("?", isShown)
 		}
 		if err := shown.OrderExpr(worstFirst).Limit(int64(limits.First)).Scan(ctx); err != nil {
 			return err
@@ -239,12 +242,23 @@ func assignMessage(ctx context.Context, tx bun.Tx, pending func(*bun.SelectQuery
 	if len(last) == 0 && oldest[0].At.After(limits.Before) && !oldest[0].At.After(sqldb.Horizon(at, 0).Time) {
 		return false, nil
 	}
-	chosen := pending(tx.NewSelect().Model((*notificationRow)(nil)).Column("id"))
+	chosen := pending(tx.NewSelect())
 	if len(last) > 0 {
 		chosen = chosen.OrderExpr(worstFirst).Limit(int64(limits.Most))
 	}
-	_, err := tx.NewUpdate().Model((*notificationRow)(nil)).Set("message = ?", id).Where("id IN (?)", chosen).Exec(ctx)
+	isChosen, err := hasIDOf(ctx, chosen)
+	if err == nil {
+		_, err = tx.NewUpdate().Model((*notificationRow)(nil)).Set("message = ?", id).Where("?", isChosen).Exec(ctx)
+	}
 	return err == nil, err
+}
+
+// hasIDOf runs a query of notifications, and returns a condition with their IDs. After a burst, the statistics of
+// PostgreSQL still expect one waiting row, and it could repeat a subquery for each of thousands.
+func hasIDOf(ctx context.Context, q *bun.SelectQuery) (sqldb.Condition, error) {
+	var ids []int64
+	err := q.Model((*notificationRow)(nil)).Column("id").Scan(ctx, &ids)
+	return sqldb.In("id", ids), err
 }
 
 // lockTarget returns the state of a target, and creates it if necessary. Other transactions wait until this one ends.
