@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -175,7 +174,7 @@ func measureMap(t *testing.T, browser *browsertest.Browser, site *demo.Site) {
 			`Math.max(0, ...window.long)`), browsertest.Eval[int](p, `window.long.length`))
 }
 
-// measureMemory creates alerts while a page of the queue is open and receives an event for each.
+// measureMemory creates alerts while a page of the queue is open and receives their events.
 func measureMemory(t *testing.T, browser *browsertest.Browser, site *demo.Site) {
 	p := browser.Open(t, site.API+"/alerts", browsertest.Desk)
 	p.Await("the page is live", `document.body.classList.contains('live')`)
@@ -187,28 +186,17 @@ func measureMemory(t *testing.T, browser *browsertest.Browser, site *demo.Site) 
 	raised := 0
 	more := func(n int) {
 		t.Helper()
-		var wg sync.WaitGroup
-		slots := make(chan struct{}, 8)
-		for range n {
-			i := raised
-			raised++
-			slots <- struct{}{}
-			wg.Go(func() {
-				defer func() { <-slots }()
-				if _, _, _, err := api.Raise(t.Context(),
-					federation.NewAlert{Title: fmt.Sprintf("Live %d", i), Severity: federation.Low, Source: "edr"}); err != nil {
-					t.Error(err)
-				}
-			})
-		}
-		wg.Wait()
-		for want := raised; ; { // wait until the page has received all events
-			if browsertest.Eval[int](p, `window.heard`) >= want {
-				break
+		// The page stops listening for a while above 300 events per second, which a busy machine can also cause.
+		pace := time.Tick(5 * time.Millisecond)
+		want := browsertest.Eval[int](p, `window.heard`) + n
+		natstest.Within(t, 2*time.Minute, "the page has received more events", func() bool {
+			for range 100 {
+				<-pace
+				raised++
+				raise(t, api, fmt.Sprint("Live ", raised), federation.Low)
 			}
-			p.Await("the page has received more events",
-				fmt.Sprintf(`window.heard >= %d`, min(want, browsertest.Eval[int](p, `window.heard`)+1)))
-		}
+			return browsertest.Eval[int](p, `window.heard`) >= want
+		})
 	}
 	more(loadedUpdates / 10) // until everything is loaded
 	start := p.Cost()
