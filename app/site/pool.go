@@ -31,5 +31,9 @@ func limitsFor(s settings.Settings, chosen []functions.Entry) store.Limits {
 	if !s.DatabaseMaxOpenSet && limits.MaxOpen == store.DefaultLimits.MaxOpen && needed < limits.MaxOpen {
 		limits.MaxOpen, limits.ReadyWhenBusy = needed, true
 	}
+	// In a storm, a whole site would otherwise open several connections per second, each a new process of the server.
+	if d := store.DefaultLimits; !s.DatabaseMaxIdleSet && limits.MaxIdle == d.MaxIdle && needed >= d.MaxOpen {
+		limits.MaxIdle = d.MaxOpen
+	}
 	return limits
 }

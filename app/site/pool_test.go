@@ -34,8 +34,12 @@ func TestTwoReplicasOfEachFunctionFitDefaultPostgreSQL(t *testing.T) {
 }
 
 func TestPoolKeepsItsSizeForAllFunctionsAndIfItIsSet(t *testing.T) {
-	if got := limitsFor(loadSettings(t, map[string]string{}), functions.All()); got != store.DefaultLimits {
-		t.Errorf("all functions have the limits %+v", got)
+	for idle, environ := range map[int]map[string]string{10: {}, 5: {"DATABASE_MAX_IDLE_CONNS": "5"}} {
+		want := store.DefaultLimits
+		want.MaxIdle = idle
+		if got := limitsFor(loadSettings(t, environ), functions.All()); got != want {
+			t.Errorf("with %v, all functions have the limits %+v, want %+v", environ, got, want)
+		}
 	}
 	for value, want := range map[string]int{"10": 10, "30": 30} {
 		s := loadSettings(t, map[string]string{"DATABASE_MAX_OPEN_CONNS": value})

@@ -57,7 +57,7 @@ type Settings struct {
 	DatabaseURL string `env:"DATABASE_URL" envDefault:"sqlite:data/auroramesh.db" example:"postgres://aurora@db/aurora?sslmode=verify-full" allowed:"sqlite:PATH or postgres://USER:PASSWORD@HOST/DATABASE" help:"Database of this site."`
 
 	DatabaseMaxOpen          int `env:"DATABASE_MAX_OPEN_CONNS" envDefault:"10" allowed:"a whole number from 2 to 1000" help:"Maximum number of open connections of each process to PostgreSQL. If it is not set, a process that runs only some functions opens fewer: 1 to 4 per function. This and the following settings have no effect with SQLite."`
-	DatabaseMaxIdle          int `env:"DATABASE_MAX_IDLE_CONNS" envDefault:"5" allowed:"a whole number from 0 to 1000" help:"Maximum number of idle connections of each process."`
+	DatabaseMaxIdle          int `env:"DATABASE_MAX_IDLE_CONNS" envDefault:"5" allowed:"a whole number from 0 to 1000" help:"Maximum number of idle connections of each process. If it is not set, a process that runs a whole site keeps up to 10."`
 	DatabaseLifetimeSeconds  int `env:"DATABASE_CONN_MAX_LIFETIME_SECONDS" envDefault:"1800" allowed:"a whole number from 1 to 86400" help:"Time after which a process replaces a connection, in seconds, so that it notices a failover."`
 	DatabaseIdleSeconds      int `env:"DATABASE_CONN_MAX_IDLE_SECONDS" envDefault:"300" allowed:"a whole number from 1 to 86400" help:"Time after which an idle connection is closed, in seconds."`
 	DatabaseStatementSeconds int `env:"DATABASE_STATEMENT_TIMEOUT_SECONDS" envDefault:"30" allowed:"a whole number from 1 to 3600" help:"Timeout of a statement, in seconds. It does not apply to migrations."`
@@ -65,6 +65,8 @@ type Settings struct {
 
 	// DatabaseMaxOpenSet reports whether the environment contains DATABASE_MAX_OPEN_CONNS.
 	DatabaseMaxOpenSet bool
+	// DatabaseMaxIdleSet is the same for DATABASE_MAX_IDLE_CONNS.
+	DatabaseMaxIdleSet bool
 
 	RetentionAlertsDays  int `env:"RETENTION_CLOSED_ALERTS_DAYS" envDefault:"0" example:"365" allowed:"0, or a whole number from 1 to 36500 that exceeds FEDERATION_BACKFILL_HOURS by at least a day" help:"The site deletes closed alerts, muted alerts and closed cases this many days after their last change. 0: never."`
 	RetentionPeerDays    int `env:"RETENTION_PEER_ALERTS_DAYS" envDefault:"0" example:"365" allowed:"0, or a whole number from 1 to 36500 that exceeds FEDERATION_BACKFILL_HOURS by at least a day" help:"The site deletes alerts of peers that their origin has closed and that nobody here has worked on, this many days after their last change. 0: never."`
@@ -128,6 +130,7 @@ func Load(environ map[string]string) (Settings, error) {
 		s.Exchange = string(federation.ExchangeHub)
 	}
 	s.DatabaseMaxOpenSet = environ["DATABASE_MAX_OPEN_CONNS"] != ""
+	s.DatabaseMaxIdleSet = environ["DATABASE_MAX_IDLE_CONNS"] != ""
 	s.PeersMayCloseSet = environ["FEDERATION_PEERS_MAY_CLOSE"] != ""
 	s.check(&wrong)
 	return s, wrong.Err("the settings are not valid")
