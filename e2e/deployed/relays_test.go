@@ -132,6 +132,7 @@ func TestRevokeUpdatesRelaysOfEveryRegion(t *testing.T) {
 	a, b := whole(t, p, filepath.Join(dir, "site-a"), nats.LeafFile), whole(t, p, filepath.Join(dir, "site-b"),
 		nats.LeafFile)
 	a.sees(t, 0)
+	b.sees(t, 0)
 	crosses(t, b, a, 0, "to the north")
 	crosses(t, a, b, 0, "to the south")
 
