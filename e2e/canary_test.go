@@ -247,7 +247,7 @@ func (c *canaries) readIndicators(t *testing.T) {
 
 // asPeer sends a request of site-c to site-b.
 func asPeer[Req, Res any](t *testing.T, bus *function.Bus, e func(federation.SiteID) function.Endpoint[Req, Res], q Req) (Res, error) {
-	return function.Ask(t.Context(), bus, demo.SiteID(holder), e(demo.SiteID(asker)), q)
+	return askWithinLimit(t, bus, demo.SiteID(holder), e(demo.SiteID(asker)), q)
 }
 
 func (c *canaries) peer(t *testing.T) *function.Bus {

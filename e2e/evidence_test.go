@@ -16,7 +16,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/settings"
@@ -118,7 +117,7 @@ func TestEvidenceTravelsToTheSitesThatMayHaveIt(t *testing.T) {
 	q := ask.PeerFileQuery{FileChunkQuery: ask.FileChunkQuery{SHA256: secret}, Length: 1000}
 	for sha256, want := range map[string]fault.Code{sum: "", secret: fault.NotFound} {
 		q.SHA256 = sha256
-		if got, err := function.Ask(t.Context(), speaker, "site-a", ask.PeerFile("site-b"), q); (err == nil) != (want == "") || err != nil && !fault.Is(err, want) {
+		if got, err := askWithinLimit(t, speaker, "site-a", ask.PeerFile("site-b"), q); (err == nil) != (want == "") || err != nil && !fault.Is(err, want) {
 			t.Errorf("site-a gave %d bytes to site-b, %v; want the error %q", len(got.Data), err, want)
 		}
 	}

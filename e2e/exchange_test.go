@@ -288,7 +288,7 @@ func (m mesh) away(t *testing.T) {
 // admits makes site i update its consumers immediately instead of at the next scheduled time.
 func (m mesh) admits(t *testing.T, i int) {
 	t.Helper()
-	if _, err := function.Ask(t.Context(), m.reader(t, i), m.Sites[i].ID().ID, ask.AdmitPeers, ask.None{}); err != nil {
+	if _, err := askWithinLimit(t, m.reader(t, i), m.Sites[i].ID().ID, ask.AdmitPeers, ask.None{}); err != nil {
 		t.Fatal(err)
 	}
 }

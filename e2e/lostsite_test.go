@@ -47,7 +47,7 @@ func (m mesh) awaitTimeline(t *testing.T, title string, n int, sites ...int) {
 func (m mesh) lacking(t *testing.T, i int, alertID string) (sites []federation.SiteID) {
 	t.Helper()
 	q := ask.LogReadersQuery{AlertID: alertID}
-	for _, r := range must(function.Ask(t.Context(), m.reader(t, i), demo.SiteID(i), ask.LogReaders, q))(t).Items {
+	for _, r := range must(askWithinLimit(t, m.reader(t, i), demo.SiteID(i), ask.LogReaders, q))(t).Items {
 		if len(r.Unread) > 0 {
 			sites = append(sites, r.Site)
 		}
@@ -121,7 +121,7 @@ func TestSitesWorkOnLastAlertsOfAbsentOrigin(t *testing.T) {
 	m.awaitTimeline(t, attack.Title, 2, late)
 	m.note(t, late, m.arrives(t, late, attack.Title)[0].ID, "do not reboot")
 	m.awaitTimeline(t, attack.Title, 3, hub)
-	chunk := must(function.Ask(t.Context(), m.reader(t, late), "site-c", ask.FetchFileChunk, ask.FileChunkQuery{SHA256: sum}))(t)
+	chunk := must(askWithinLimit(t, m.reader(t, late), "site-c", ask.FetchFileChunk, ask.FileChunkQuery{SHA256: sum}))(t)
 	if !strings.Contains(string(chunk.Data), "memory dump") {
 		t.Errorf("site-c has the file %q", chunk.Data)
 	}

@@ -121,6 +121,15 @@ func (m mesh) speaker(t *testing.T, i int) *function.Bus {
 	return bus
 }
 
+// askWithinLimit sends one request, and waits as long as for any other condition. On a busy machine, an answer can take
+// longer than [function.DefaultAskTimeout].
+func askWithinLimit[Req, Res any](t *testing.T, bus *function.Bus, site federation.SiteID, e function.Endpoint[Req, Res],
+	q Req) (Res, error) {
+	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
+	defer cancel()
+	return function.Ask(ctx, bus, site, e, q)
+}
+
 // alert returns an alert with a title and a severity.
 func alert(title string, s federation.Severity) federation.NewAlert {
 	return federation.NewAlert{

@@ -8,7 +8,6 @@ import (
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -60,7 +59,7 @@ func TestRedirectedAnswersChangeNothing(t *testing.T) {
 			return err == nil && (last.Header.Get("Nats-Schedule") != "") == isSchedule
 		})
 	}
-	if _, err := function.Ask(t.Context(), hostile, victim, ask.Echo, ask.None{}); err != nil {
+	if _, err := askWithinLimit(t, hostile, victim, ask.Echo, ask.None{}); err != nil {
 		t.Errorf("an echo with a proper reply subject: %v", err)
 	}
 	if n, _, err := answers.Pending(); err != nil || n > 0 {
