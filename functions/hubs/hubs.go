@@ -103,7 +103,7 @@ func (f *follower) round(ctx context.Context) error {
 
 func (f *follower) apply(ctx context.Context, site federation.SiteID, r roster.Roster) (enrol.Plan, error) {
 	plan, err := f.dir.Plan(ctx, site, r, f.now())
-	if err == nil && plan.Reconnects() && !plan.DropsStandby() {
+	if err == nil && plan.Reconnects() && !plan.DropsStandby() && !plan.LeavesPrimary {
 		if err = f.pause(ctx); err == nil {
 			plan, err = f.dir.Plan(ctx, site, r, f.now()) // a command may have changed the files
 		}
@@ -122,7 +122,7 @@ func (f *follower) apply(ctx context.Context, site federation.SiteID, r roster.R
 // isUnreached is set if the site uses the standby, and the primary does not answer.
 func (f *follower) returnToPrimary(ctx context.Context, plan enrol.Plan,
 	standby federation.SiteID) (isUnreached bool, _ error) {
-	if standby == "" {
+	if standby == "" || plan.LeavesPrimary {
 		return false, nil
 	}
 	link, err := uplink.Read(ctx, f.bus.Conn())

@@ -1,5 +1,7 @@
 // Package renewal renews the certificate of the site over its link, and reloads the NATS server. The key of the
 // certificate stays the same and never leaves the site.
+//
+// Before a change of the primary, it also gets the next certificate of the site. At the standby, it issues these.
 package renewal
 
 import (
@@ -13,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
+	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // New returns the renewal function for the site to which bus is connected. dir is the directory of the site.
@@ -25,7 +28,11 @@ func New(dir string, primary federation.SiteID, bus *function.Bus, log *slog.Log
 	return function.Function{
 		Name:        "renewal",
 		Description: "Renews the certificate of the site after two thirds of its lifetime.",
-		Triggers:    []function.Trigger{function.Every(min(r.pause, time.Minute), r.tick, function.CancelOnStop())},
+		Triggers: []function.Trigger{
+			function.Every(min(r.pause, time.Minute), r.tick, function.CancelOnStop()),
+			function.Reply(enrol.FollowEndpoint, r.follow, function.Parallel(1), function.Timeout(2*adoptTimeout)),
+			function.Reply(enrol.AdoptEndpoint(subject.AnySite), r.adopt, function.Parallel(1)),
+		},
 	}
 }
 

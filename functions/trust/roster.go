@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -94,6 +95,13 @@ func (t trust) updateRoster(ctx context.Context) error {
 	own, err := t.readRoster(ctx)
 	if err != nil {
 		return err
+	}
+	next, err := enrol.Dir(filepath.Dir(t.caFile)).Successor()
+	if err != nil {
+		return err
+	}
+	if next != nil { // the old authority may be hostile
+		return t.adopt(ctx, roster.Roster{})
 	}
 	peers, err := t.peers(ctx)
 	if err != nil {

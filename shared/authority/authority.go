@@ -2,6 +2,7 @@ package authority
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -284,18 +285,6 @@ func (a *Authority) checkSite(site federation.SiteID, hosts []string, now time.T
 	return &wrong
 }
 
-// InheritHosts records the host names of the sites of the predecessor, except for revoked sites. They are the default
-// when such a site is invited.
-func (a *Authority) InheritHosts(sites map[string]Enrolee) error {
-	a.register.InheritedHosts = map[string][]string{}
-	for id, e := range sites {
-		if e.RevokedAt == nil && len(e.Hosts) > 0 {
-			a.register.InheritedHosts[id] = e.Hosts
-		}
-	}
-	return a.save()
-}
-
 // hostsOf returns the given host names of a site or, if there are none, its previous ones.
 func (a *Authority) hostsOf(site federation.SiteID, given []string, now time.Time) []string {
 	if len(given) > 0 {
@@ -340,6 +329,9 @@ func (a *Authority) Rotate(site federation.SiteID, now time.Time, valid, grace t
 // Revoke invalidates all certificates of a site, and withdraws its invitation.
 func (a *Authority) Revoke(site federation.SiteID, now time.Time) error {
 	_, invited := a.register.Invitations[string(site)]
+	if !invited && slices.Contains(a.Missing(), site) {
+		return a.Exclude(now, site)
+	}
 	delete(a.register.Invitations, string(site))
 	e, err := a.enrolled(site)
 	if err != nil && invited {
@@ -348,17 +340,23 @@ func (a *Authority) Revoke(site federation.SiteID, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	at := now.UTC()
-	e.RevokedAt, e.Certificates = &at, endBy(e.Certificates, at)
+	a.revoke(site, e, now)
+	return a.save()
+}
+
+func (a *Authority) revoke(site federation.SiteID, e Enrolee, now time.Time) {
+	e.RevokedAt, e.Certificates = cmp.Or(e.RevokedAt, new(now.UTC())), endBy(e.Certificates, now)
 	a.endStandby(site, now)
 	a.register.Sites[string(site)] = e
-	return a.save()
 }
 
 // enrolled returns the register entry of a site. It returns an error if the site is not enrolled or was revoked.
 func (a *Authority) enrolled(site federation.SiteID) (Enrolee, error) {
 	e, known := a.register.Sites[string(site)]
 	switch {
+	case !known && site == a.register.Primary:
+		return e, fault.New(fault.NotFound, "site_id: %q is not enrolled, because it is the primary: to replace it, run "+
+			"`auroramesh promote` at another site", string(site))
 	case !known:
 		return e, fault.New(fault.NotFound,
 			"site_id: %q is not enrolled: `auroramesh authority list` lists all sites", string(site))

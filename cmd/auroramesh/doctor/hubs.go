@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
@@ -21,6 +22,9 @@ func dialHubs(ctx context.Context, p *probe) []Finding {
 	if !site.IsLeafnode() {
 		return nil
 	}
+	if due := dueChangeOver(ctx, p, dir, site); due != nil {
+		return due
+	}
 	remote, err := dir.Remote()
 	if err != nil {
 		return found(err.Error(), solution)
@@ -32,4 +36,25 @@ func dialHubs(ctx context.Context, p *probe) []Finding {
 		}
 	}
 	return findings
+}
+
+// dueChangeOver reports a prepared site whose next primary has taken over.
+func dueChangeOver(ctx context.Context, p *probe, dir enrol.Dir, site enrol.Site) []Finding {
+	next, err := dir.Successor()
+	isDue := next != nil && dir.HasBegunChangeOver(site, *next)
+	if next != nil && !isDue {
+		isDue, err = dir.IsPromoted(ctx, *next)
+	}
+	switch {
+	case err != nil:
+		return found("the next primary cannot be checked: "+err.Error(), "Correct this file.")
+	case isDue:
+		return found(fmt.Sprintf("%s has become the primary, but this site has not changed over", next.Site),
+			fmt.Sprintf("serve does this within seconds. Otherwise, run auroramesh join --follow %s %s, and restart all "+
+				"processes of the site, including its NATS server.", next.Site, next.Fingerprint))
+	case next != nil:
+		p.notes = append(p.notes, fmt.Sprintf("This site waits for %s to become the primary, and uses no other hub", next.Site),
+			"  To undo this: auroramesh promote --cancel")
+	}
+	return nil
 }

@@ -15,7 +15,7 @@ type Certificate struct {
 	Roster roster.Signed `json:"roster,omitzero"`
 }
 
-// Both endpoints use the subjects for requests between sites, which the hubs of all versions permit.
+// The endpoints for peers use the subjects for requests between sites, which the hubs of all versions permit.
 
 // JoinEndpoint returns the endpoint at which an invited site gets its first certificate. The function uses the site *.
 func JoinEndpoint(site federation.SiteID) function.Endpoint[authority.JoinRequest, Certificate] {
@@ -31,6 +31,39 @@ func RenewEndpoint(site federation.SiteID) function.Endpoint[Certificate, Certif
 	return function.Endpoint[Certificate, Certificate]{
 		Function: "authority", Name: "renew", Doc: "renew the certificate of a site after two thirds of its lifetime",
 		Subject: func(primary federation.SiteID) string { return subject.Reconcile(primary, site, "renew") },
+		Asker:   subject.ReconcilePeer,
+	}
+}
+
+// Choice names the next primary, and the fingerprint of its authority.
+type Choice struct {
+	Site        federation.SiteID `json:"site_id"`
+	Fingerprint string            `json:"fingerprint"`
+}
+
+// FollowEndpoint is the endpoint at which a command lets its own site call [Dir.Follow].
+var FollowEndpoint = function.Endpoint[Choice, struct{}]{
+	Function: "renewal", Name: "follow", Doc: "get a certificate from the next primary, and keep it ready",
+}
+
+// AdoptionRequest asks the next primary for a certificate.
+type AdoptionRequest struct {
+	Fingerprint string `json:"fingerprint"`
+	PublicKey   []byte `json:"public_key"` // in PKIX form
+}
+
+// Adoption contains the certificates of the next authority and of a site, in PEM.
+type Adoption struct {
+	CA   []byte `json:"ca"`
+	Cert []byte `json:"certificate"`
+}
+
+// AdoptEndpoint returns the endpoint at which a site gets a certificate from the next primary. The function uses the
+// site *.
+func AdoptEndpoint(site federation.SiteID) function.Endpoint[AdoptionRequest, Adoption] {
+	return function.Endpoint[AdoptionRequest, Adoption]{
+		Function: "renewal", Name: "adopt", Doc: "issue a certificate of the authority that promote --prepare has created",
+		Subject: func(standby federation.SiteID) string { return subject.Reconcile(standby, site, "adopt") },
 		Asker:   subject.ReconcilePeer,
 	}
 }

@@ -29,6 +29,8 @@ type Plan struct {
 	roster roster.Roster
 	// Has and Wants are the addresses of the hubs before and after the change.
 	Has, Wants []string
+	// LeavesPrimary is set if the site waits for its [Successor].
+	LeavesPrimary bool
 	// leafBefore and leaf are the configuration of the NATS server before and after the change.
 	leafBefore, leaf string
 	// access contains the users of a present or former standby. It is nil for other sites.
@@ -44,7 +46,14 @@ func (d Dir) Plan(ctx context.Context, site federation.SiteID, r roster.Roster, 
 	if p.Has, err = d.dialled(); err != nil {
 		return p, err
 	}
-	p.Wants = r.Addresses(site, p.Has, func(address string) bool { return p.isPrimaryAt(ctx, address) })
+	switch next, err := d.Successor(); {
+	case err != nil:
+		return p, err
+	case next != nil: // the old primary may be hostile
+		p.Wants, p.LeavesPrimary = []string{next.Address}, true
+	default:
+		p.Wants = r.Addresses(site, p.Has, func(address string) bool { return p.isPrimaryAt(ctx, address) })
+	}
 	text, err := os.ReadFile(d.File(nats.LeafFile))
 	if err != nil {
 		return p, fmt.Errorf("reading the configuration of the NATS server: %w", err)
@@ -131,10 +140,10 @@ func (p Plan) Unreached(ctx context.Context) string {
 	return ""
 }
 
-// hubsLine returns the line of site.conf with the wanted addresses.
-func (p Plan) hubsLine() string {
+// hubsLine returns the line of site.conf with the addresses of the hubs.
+func hubsLine(addresses []string) string {
 	var urls []string
-	for _, address := range p.Wants {
+	for _, address := range addresses {
 		if !strings.Contains(address, "://") {
 			address = "tls://" + address
 		}
@@ -145,7 +154,8 @@ func (p Plan) hubsLine() string {
 
 // Steps describes the changes of the addresses for a person.
 func (p Plan) Steps() string {
-	steps := fmt.Sprintf("in %s, set %s", p.dir.File(nats.SiteFile), strings.Join(strings.Fields(p.hubsLine()), " "))
+	steps := fmt.Sprintf("in %s, set %s", p.dir.File(nats.SiteFile),
+		strings.Join(strings.Fields(hubsLine(p.Wants)), " "))
 	after := ""
 	for line := range strings.Lines(p.leaf) {
 		switch line = strings.TrimSpace(line); {
@@ -182,8 +192,12 @@ func (p Plan) write() error {
 	if err := authority.Write(p.dir.File(nats.LeafFile), []byte(p.leaf), 0o600); err != nil {
 		return err
 	}
-	return rewrite(p.dir.File(nats.SiteFile), func(text string) string {
-		text, _ = merge(text, "", p.hubsLine(), confVariable)
+	return p.dir.setHubs(p.Wants...)
+}
+
+func (d Dir) setHubs(addresses ...string) error {
+	return rewrite(d.File(nats.SiteFile), func(text string) string {
+		text, _ = merge(text, "", hubsLine(addresses), confVariable)
 		return text
 	})
 }

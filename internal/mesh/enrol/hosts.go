@@ -31,3 +31,6 @@ func HostsWithout(hosts, omitted []string) []string {
 		return slices.ContainsFunc(omitted, func(other string) bool { return strings.EqualFold(host, other) })
 	})
 }
+
+// withHosts returns the hosts, followed by those of more that they lack.
+func withHosts(hosts, more []string) []string { return slices.Concat(hosts, HostsWithout(more, hosts)) }

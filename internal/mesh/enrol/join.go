@@ -76,6 +76,9 @@ func (d Dir) Join(ctx context.Context, t Token, o JoinOptions, now time.Time) (j
 		return false, err
 	}
 	m := member{dir: string(d), id: t.Site, primary: t.Primary, ca: encodePEM("CERTIFICATE", t.ca.Raw)}
+	if err := d.dropPreparation(); err != nil {
+		return false, err
+	}
 	if err := writeSite(m, previous, l, got.pair); err != nil {
 		return false, err
 	}
@@ -155,26 +158,37 @@ func (d Dir) requestPair(ctx context.Context, hub *invitationLink, t Token, iden
 	if err != nil {
 		return admission{}, err
 	}
-	cert, err := ParseCertificate([]byte(answer.PEM))
-	if err != nil || cert.CheckSignatureFrom(t.ca) != nil || !key.PublicKey.Equal(cert.PublicKey) {
-		return admission{}, errors.New("the answer is not a certificate of the authority for the key of this site")
+	cert := []byte(answer.PEM)
+	return admission{authority.Pair{Cert: cert, Key: keyPEM}, answer.Roster}, checkIssued(cert, t.ca, key)
+}
+
+// checkIssued returns an error unless a certificate in PEM is from the given authority and for the given key.
+func checkIssued(text []byte, ca *x509.Certificate, key *ecdsa.PrivateKey) error {
+	cert, err := ParseCertificate(text)
+	if err != nil || cert.CheckSignatureFrom(ca) != nil || !key.PublicKey.Equal(cert.PublicKey) {
+		return errors.New("the answer is not a certificate of the authority for the key of this site")
 	}
-	return admission{authority.Pair{Cert: []byte(answer.PEM), Key: keyPEM}, answer.Roster}, nil
+	return nil
+}
+
+// newKey returns a new key for a certificate, and the same key in PEM.
+func newKey() (*ecdsa.PrivateKey, []byte, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, nil, fmt.Errorf("generating a key: %w", err)
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	return key, encodePEM("PRIVATE KEY", der), wrap(err, "encoding a key")
 }
 
 // joinKey returns the key for the certificate, and the same key in PEM. It creates the key if none exists.
 func (d Dir) joinKey() (*ecdsa.PrivateKey, []byte, error) {
 	text, err := os.ReadFile(d.File(joinKey))
 	if errors.Is(err, fs.ErrNotExist) {
-		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		key, text, err := newKey()
 		if err != nil {
-			return nil, nil, fmt.Errorf("generating a key: %w", err)
+			return nil, nil, err
 		}
-		der, err := x509.MarshalPKCS8PrivateKey(key)
-		if err != nil {
-			return nil, nil, fmt.Errorf("encoding a key: %w", err)
-		}
-		text = encodePEM("PRIVATE KEY", der)
 		return key, text, authority.Write(d.File(joinKey), text, 0o600)
 	}
 	if err != nil {

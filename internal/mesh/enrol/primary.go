@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/auroramesh/auroramesh/shared/authority"
@@ -22,7 +21,7 @@ func (d Dir) CreateSingle(id federation.SiteID, l Layout, now time.Time) error {
 		return fault.New(fault.Conflict, "`auroramesh join` has not finished in %s: run it again", d)
 	}
 	l.LeafnodeListen = singleListen
-	return d.makePrimary(id, Site{}, l, now)
+	return d.makePrimary(id, l, now)
 }
 
 // Init makes the directory that of the primary of a new mesh. It may be empty, or contain a single site with this ID.
@@ -40,55 +39,11 @@ func (d Dir) Init(id federation.SiteID, l Layout, now time.Time) error {
 		return fault.New(fault.Conflict, "%s is a secondary site. If its primary is lost, run `auroramesh promote`", id)
 	}
 	l.LeafnodeListen = cmp.Or(l.LeafnodeListen, defaultLeafnodeListen)
-	return d.makePrimary(id, s, l, now)
+	return d.makePrimary(id, l, now)
 }
 
-// Promote makes a secondary site the primary of a new authority, which replaces that of a lost primary. The site
-// keeps its host names, after those in l. stored is the roster in its database, which has the names of the other sites.
-func (d Dir) Promote(l Layout, stored string, now time.Time) error {
-	s, err := d.Read()
-	if err != nil {
-		return err
-	}
-	if s.Single {
-		return fault.New(fault.Conflict, "%s is not part of a mesh: run `auroramesh init %s --host NAME`", s.ID, s.ID)
-	}
-	conflict := fault.New(fault.Conflict, "%s is already the primary", s.ID)
-	if s.Hub {
-		return conflict
-	}
-	if dir := d.Authority(); dir != "" { // a primary behind relays, or a call that was interrupted
-		if err := WithAuthority(dir, func(a *authority.Authority) error {
-			if len(a.Enrolled()) > 0 {
-				return conflict
-			}
-			return nil
-		}); err != nil {
-			return err
-		}
-	}
-	asStandby, err := d.StandbyListen()
-	if err != nil {
-		return err
-	}
-	had, err := s.Hosts()
-	if err != nil {
-		return err
-	}
-	l.Hosts = slices.Concat(l.Hosts, HostsWithout(had, l.Hosts))
-	l.LeafnodeListen = cmp.Or(l.LeafnodeListen, asStandby, defaultLeafnodeListen)
-	last, err := d.Roster(stored)
-	if err == nil && last.ID != "" {
-		err = d.writeRoster(last) // for [Dir.inherit]
-	}
-	if err != nil {
-		return err
-	}
-	return d.makePrimary(s.ID, s, l, now)
-}
-
-// makePrimary writes the authority and the files of its primary. was is the site in the directory before the call.
-func (d Dir) makePrimary(id federation.SiteID, was Site, l Layout, now time.Time) (err error) {
+// makePrimary writes the authority and the files of its primary.
+func (d Dir) makePrimary(id federation.SiteID, l Layout, now time.Time) (err error) {
 	var wrong fault.Fields
 	if !id.Valid() {
 		wrong.Add("site_id", string(id), federation.SiteIDForm)
@@ -104,12 +59,7 @@ func (d Dir) makePrimary(id federation.SiteID, was Site, l Layout, now time.Time
 	if _, _, err := createKeys(string(d)); err != nil {
 		return err
 	}
-	var a *authority.Authority
-	if dir := d.File(AuthorityDir); authority.Exists(dir) {
-		a, err = authority.Open(dir)
-	} else {
-		a, err = authority.Create(dir, id, l.Hosts, now)
-	}
+	a, err := openOrCreate(d.File(AuthorityDir), id, l.Hosts, now)
 	if err != nil {
 		return err
 	}
@@ -119,11 +69,6 @@ func (d Dir) makePrimary(id federation.SiteID, was Site, l Layout, now time.Time
 	}
 	if _, err := a.SetServerHosts(l.Hosts); err != nil {
 		return err
-	}
-	if was.ID != "" && !was.Single && a.Predecessor() == "" {
-		if err := d.inherit(a, was); err != nil {
-			return err
-		}
 	}
 	pair, err := a.ServerPair(now, l.valid())
 	if err != nil {
@@ -135,16 +80,11 @@ func (d Dir) makePrimary(id federation.SiteID, was Site, l Layout, now time.Time
 	return d.remove("site.key", "site.crt")
 }
 
-// inherit records the former authority of the site in the new one, with the host names in its last roster.
-func (d Dir) inherit(a *authority.Authority, was Site) error {
-	last, _, err := d.readRoster()
-	if err != nil {
-		return err
+func openOrCreate(dir string, primary federation.SiteID, hosts []string, now time.Time) (*authority.Authority, error) {
+	if authority.Exists(dir) {
+		return authority.Open(dir)
 	}
-	if err := a.InheritHosts(last.Sites); err != nil {
-		return err
-	}
-	return a.SetPredecessor(was.Mesh)
+	return authority.Create(dir, primary, hosts, now)
 }
 
 // otherSite returns the error for a directory that belongs to another site than the wanted one.

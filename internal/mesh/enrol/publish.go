@@ -121,11 +121,16 @@ func (p Publisher) connect(a *authority.Authority) (*function.Bus, error) {
 	if !isHub(a, a.Primary()) { // the URL is that of a relay
 		p.URL = ""
 	}
-	nc, err := connectWith(functionsKey, siteDir(a, a.Primary()), string(a.Primary()), p.URL)
+	return connectFunctions(siteDir(a, a.Primary()), a.Primary(), p.URL)
+}
+
+// connectFunctions is [connectSystem] for requests to the functions of a site.
+func connectFunctions(dir string, site federation.SiteID, url string) (*function.Bus, error) {
+	nc, err := connectWith(functionsKey, dir, string(site), url)
 	if err != nil {
 		return nil, err
 	}
-	bus, err := function.NewBus(nc, federation.Identity{ID: a.Primary()})
+	bus, err := function.NewBus(nc, federation.Identity{ID: site})
 	if err != nil {
 		nc.Close()
 	}

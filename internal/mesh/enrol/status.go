@@ -46,6 +46,9 @@ func SiteStatuses(enrolled map[string]authority.Enrolee, now time.Time) (all []S
 	for _, id := range slices.Sorted(maps.Keys(enrolled)) {
 		e := enrolled[id]
 		if len(e.Certificates) == 0 {
+			if e.RevokedAt != nil { // a site of the former authority
+				all = append(all, Status{Site: federation.SiteID(id), Status: "revoked", Expires: *e.RevokedAt})
+			}
 			continue
 		}
 		state := "enrolled"

@@ -72,8 +72,8 @@ func newMesh(t federation.Topology) *mesh {
 // setRoles sets the role of each site. A site that names no hub is at the primary, unless the mesh has relays.
 func (m *mesh) setRoles(sites []federation.Site) {
 	for _, s := range sites { // after `promote`, the lost primary stays until it is forgotten
-		isLost := m.primary.Status == federation.Offline && !m.primary.Local
-		if s.Tier == federation.Primary && (m.primary.ID == "" || isLost) {
+		isLost := (m.primary.Status == federation.Offline || m.primary.Revoked) && !m.primary.Local
+		if s.Tier == federation.Primary && (m.primary.ID == "" || isLost && !s.Revoked) {
 			m.primary = s
 		}
 	}

@@ -78,6 +78,9 @@ func (m *mesh) describe(f *federation.MeshFinding, p *peer) {
 	remove := "run auroramesh sites forget " + string(f.Subject) + ", which also ends its indicators"
 	if f.Subject == m.primary.ID {
 		remove = "restore its backup, or run auroramesh promote at another site"
+		if m.standby.ID != "" {
+			remove = "restore its backup, or run auroramesh promote --prepare at " + string(m.standby.ID)
+		}
 	}
 	fill := strings.NewReplacer("NAME", m.name(f.Subject), "ID", string(f.Subject), "REMOVE", remove,
 		"LOSS", fmt.Sprintf("%.0f %%", 100*p.loss()), "EXPIRY", expiry.UTC().Format("2006-01-02 15:04 UTC")).Replace

@@ -68,7 +68,8 @@ func (f authorityFlag) find() (string, error) {
 			return "", err
 		}
 		if err == nil && site.Authority() == "" && s.IsLeafnode() {
-			return "", fault.New(fault.NotFound, "%s contains no authority: run this command at the primary", site)
+			return "", fault.New(fault.NotFound, "%s contains no authority: run this command at the primary. To "+
+				"replace the primary, see `auroramesh promote --help`", site)
 		}
 		if err == nil {
 			return cmp.Or(site.Authority(), site.File(enrol.AuthorityDir)), nil
@@ -227,6 +228,9 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 		all, rows := enrol.Statuses(a, time.Now()), []listed{}
 		for _, s := range all {
 			rows = append(rows, withRoster(s, done))
+		}
+		for _, site := range a.Missing() {
+			fmt.Fprintf(env.Err, "warning: %s has not followed from the former primary; run: auroramesh invite %[1]s\n", site)
 		}
 		if c.JSON {
 			return output.WriteJSON(env.Out, rows)

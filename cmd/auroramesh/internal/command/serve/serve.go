@@ -77,7 +77,10 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	for disk := (&diskWatch{log: config.Log}); ; {
-		if err := run(ctx, env, dir, s, config, secured, disk); !needsRestart(err) {
+		if err := changeOver(dir, &config, errors.Is(err, errNewPrimary)); err != nil {
+			return err
+		}
+		if err = run(ctx, env, dir, s, config, secured, disk); !needsRestart(err) {
 			return err
 		}
 		if ctx.Err() != nil {
@@ -86,7 +89,9 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	}
 }
 
-func needsRestart(err error) bool { return errors.Is(err, errStuck) || errors.Is(err, errWrites) }
+func needsRestart(err error) bool {
+	return errors.Is(err, errStuck) || errors.Is(err, errWrites) || errors.Is(err, errNewPrimary)
+}
 
 // run runs the NATS server and the functions until ctx ends, or until they need a restart.
 func run(ctx context.Context, env *program.Env, dir enrol.Dir, s enrol.Site, config site.Config, secured bool,
@@ -116,10 +121,6 @@ func run(ctx context.Context, env *program.Env, dir enrol.Dir, s enrol.Site, con
 		fail(nil)
 		watching.Wait()
 	}()
-	watching.Go(func() { fail(disk.watch(ctx, server, storeDir)) })
-	if s.IsLeafnode() {
-		watching.Go(func() { fail(link.watch(ctx, server)) })
-	}
 	if secured {
 		if err := printFirstKey(ctx, env); err != nil {
 			return err
@@ -129,6 +130,10 @@ func run(ctx context.Context, env *program.Env, dir enrol.Dir, s enrol.Site, con
 		if err := printFirstAdmin(ctx, env); err != nil {
 			return err
 		}
+	}
+	watching.Go(func() { fail(disk.watch(ctx, server, storeDir)) })
+	if s.IsLeafnode() {
+		watching.Go(func() { fail(link.watch(ctx, server)) })
 	}
 	err = siteprocess.Run(ctx, config, func(running *site.Site) { printStart(env, config.Settings, s, running.Addr()) })
 	switch cause := context.Cause(ctx); {

@@ -69,7 +69,7 @@ func (u *uplink) onError(line string) {
 	}
 }
 
-// watch runs until ctx ends, or returns errStuck.
+// watch runs until ctx ends, or returns errStuck or errNewPrimary.
 func (u *uplink) watch(ctx context.Context, srv *server.Server) error {
 	for u.accepted < stuckAfter {
 		var err error
@@ -79,7 +79,9 @@ func (u *uplink) watch(ctx context.Context, srv *server.Server) error {
 		case <-u.replaced:
 			err = u.onReplaced(srv)
 		case <-time.After(watchEvery):
-			err = u.check(ctx, srv)
+			if err = errors.Join(u.check(ctx, srv), u.checkSuccessor(ctx)); errors.Is(err, errNewPrimary) {
+				return err
+			}
 		}
 		if err != nil && ctx.Err() == nil {
 			u.log.WarnContext(ctx, "failed to check the connection to the hub", "error", err)
@@ -142,6 +144,10 @@ func (u *uplink) check(ctx context.Context, srv *server.Server) error {
 		return u.record(ctx, nil)
 	}
 	u.accepted = 0
+	// A standby with another authority explains more than the lost primary.
+	if last := len(results) - 1; results[last].Reason == federation.ConnectionOtherMesh {
+		results[0], results[last] = results[last], results[0]
+	}
 	first := results[0]
 	for _, other := range results[1:] {
 		first.Problem += "; " + other.Address + " fails too"

@@ -3,14 +3,12 @@ package setup
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net"
 	"os"
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -33,7 +31,7 @@ const minValid = 10 * time.Second
 
 // primaryFlags describe the server of a primary.
 type primaryFlags struct {
-	Host           []string `placeholder:"NAME" help:"Name or address at which the other sites reach this machine. Repeat the flag for several; invitations use the first. Without it, init allows only sites on this machine, and promote fails."`
+	Host           []string `placeholder:"NAME" help:"Name or address at which the other sites reach this machine. Repeat the flag for several; invitations use the first. Without it, init allows only sites on this machine, and promote needs --prepare first."`
 	LeafnodeListen string   `placeholder:"HOST:PORT" help:"Address at which it accepts the other sites. Default: 0.0.0.0:7422."`
 	Valid          string   `default:"365d" placeholder:"PERIOD" help:"Validity of the certificate, which is renewed automatically (default ${default})."`
 }
@@ -123,62 +121,6 @@ func printStart(env *program.Env, dir enrol.Dir, was enrol.Site) {
 	default:
 		fmt.Fprintf(env.Out, "Stop it if it runs, and start it with:\n  %s\n", sitedir.Command("serve"))
 	}
-}
-
-// PromoteCommand contains the flags of "auroramesh promote".
-type PromoteCommand struct {
-	primaryFlags
-	prompt.YesFlag
-}
-
-// Help returns the details for --help.
-func (PromoteCommand) Help() string {
-	return `Use it if the primary is lost together with its backups. This site leaves its mesh, and
-becomes the primary of a new one. Each other site then joins with a new invitation.
-All sites keep their data and their signing keys. See docs/operate/restore.md.
-
-  auroramesh promote --host hub2.example.org`
-}
-
-// Run makes this site the primary.
-func (c PromoteCommand) Run(ctx context.Context, env *program.Env) error {
-	dir, was, err := sitedir.Open()
-	if err != nil {
-		return err
-	}
-	l, err := c.addTo(enrol.Layout{})
-	if err != nil {
-		return err
-	}
-	if len(c.Host) == 0 {
-		var wrong fault.Fields
-		wrong.Add("--host", "", "this flag is required, with the name at which the other sites reach this machine")
-		return wrong.Err("the flags are not valid")
-	}
-	variables, _, err := sitedir.Read(dir)
-	if err != nil {
-		return err
-	}
-	lost := variables["FEDERATION_PRIMARY"]
-	if !c.CanConfirm(env) {
-		return fault.New(fault.Conflict, "nothing was changed: to leave the mesh of %s, use --yes", lost)
-	}
-	question := fmt.Sprintf("Leave the mesh of %s, and make %s the primary of a new one?", lost, was.ID)
-	if err := c.Confirm(ctx, env, question); err != nil {
-		return err
-	}
-	stored, err := storedRoster(ctx, dir)
-	if err != nil {
-		fmt.Fprintf(env.Err, "warning: the host names of the other sites cannot be read (%v). Invite them with --host\n", err)
-	}
-	if err := dir.Promote(l, stored, time.Now()); err != nil {
-		return err
-	}
-	fmt.Fprintf(env.Out, "%s is the primary of a new mesh.\n", was.ID)
-	printStart(env, dir, was)
-	fmt.Fprintf(env.Out, "Then invite each other site:\n  %s\nIf %s will not return, run this at each site:\n"+
-		"  auroramesh sites forget %s\n", sitedir.Command("invite SITE_ID"), lost, lost)
-	return updateFunctions(env, dir, was)
 }
 
 // exists reports whether a file exists.

@@ -26,7 +26,8 @@ const maxTokenFile = 1 << 20
 
 // JoinCommand contains the flags of "auroramesh join".
 type JoinCommand struct {
-	Token string `arg:"" help:"Token that auroramesh invite has printed, a file that contains it, or - for standard input."`
+	Token  string            `arg:"" help:"Token that auroramesh invite has printed, a file that contains it, or - for standard input. With --follow, the fingerprint."`
+	Follow federation.SiteID `placeholder:"SITE_ID" help:"Prepare this site for the standby as its next primary. auroramesh promote --prepare prints the whole command."`
 	sitedir.AddressFlags
 	LeaveMesh bool   `help:"Join although the site is part of another mesh."`
 	Proxy     string `placeholder:"URL" help:"HTTP proxy for the link, such as http://USER:PASSWORD@proxy:3128. Default: HTTPS_PROXY, unless NO_PROXY names the hubs."`
@@ -45,6 +46,9 @@ site with the same ID keeps its data. If the command is interrupted, run it agai
 
 // Run makes this site a secondary.
 func (c JoinCommand) Run(ctx context.Context, env *program.Env) error {
+	if c.Follow != "" {
+		return c.follow(ctx, env)
+	}
 	token, err := c.readToken(ctx, env)
 	if err != nil {
 		return err

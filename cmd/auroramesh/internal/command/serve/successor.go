@@ -1,0 +1,58 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"os"
+
+	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/fncreds"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+)
+
+// errNewPrimary says that the site must change its files for the next primary, and restart.
+var errNewPrimary = errors.New("the confirmed site has become the primary")
+
+// successorEvery is the number of checks with a connection after which a prepared site dials the next primary. The
+// restart of that site usually ends the connection.
+const successorEvery = 30
+
+// checkSuccessor returns errNewPrimary if the site that an administrator has confirmed has taken over.
+func (u *uplink) checkSuccessor(ctx context.Context) error {
+	if u.up%successorEvery != 0 {
+		return nil
+	}
+	next, err := u.dir.Successor()
+	if next == nil {
+		return err
+	}
+	isPromoted, err := u.dir.IsPromoted(ctx, *next)
+	if isPromoted {
+		return errNewPrimary
+	}
+	return err
+}
+
+// changeOver rewrites the files and the settings for the next primary, if that is due or was interrupted.
+func changeOver(dir enrol.Dir, config *site.Config, isDue bool) error {
+	s, err := dir.Read()
+	if err != nil {
+		return err
+	}
+	next, err := dir.Successor()
+	if next == nil || !isDue && !dir.HasBegunChangeOver(s, *next) {
+		return err
+	}
+	return dir.ChangeOver(s, *next, func() error {
+		config.Settings.Primary = string(next.Site)
+		config.Log.Warn("following the new primary", "primary", next.Site, "fingerprint", next.Fingerprint)
+		notices, err := fncreds.Update(dir, true)
+		for _, notice := range notices {
+			config.Log.Warn("credentials of an own function need the new authority", "solution", notice)
+		}
+		if err != nil { // doctor reports it, and the site works without its own functions
+			config.Log.Error("failed to update the credentials of own functions", "error", err)
+		}
+		return os.Setenv("FEDERATION_PRIMARY", config.Settings.Primary)
+	})
+}
