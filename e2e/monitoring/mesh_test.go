@@ -245,6 +245,38 @@ func (m *mesh) notifies(t *testing.T, want string) {
 	})
 }
 
+func TestRetiredSitesFireNothingAndKeepTheirIndicators(t *testing.T) {
+	alone(t)
+	m := startMesh(t)
+	const value = "c2.bad.example"
+	isBlocked := func() bool {
+		return strings.Contains(m.run("paris", "indicators", "export", "--type", "domain"), value)
+	}
+	m.run("oslo", "indicators", "add", value, "--reason", "test")
+	natstest.Within(t, sitetest.Timeout, "paris blocks the indicator of oslo", isBlocked)
+	m.fires(t)
+	m.sites["oslo"].process.Kill(t)
+	m.run("paris", "simulate", "--scenario", "c2-beacon")
+	natstest.Within(t, sitetest.Timeout, "an old alert waits for oslo, which pages", func() bool {
+		return m.holds(t, `aurora_federation_delivery_oldest_pending_seconds{peer="oslo"} > 15
+			and on () ALERTS{site="oslo", alertstate="firing"}`)
+	})
+	m.run("berlin", "authority", "retire", "oslo")
+	m.run("berlin", "authority", "retire", "tokyo") // which still runs
+	await(t, func() string {
+		if all := m.query(t, `last_over_time(ALERTS{alertstate="firing"}[45s])`); len(all) > 0 {
+			return fmt.Sprintf("the alerts are %v, want none", all)
+		}
+		return ""
+	})
+	if stale := m.query(t, `{__name__=~"aurora_federation_deliver.*", site="paris", peer="oslo"} > 0`); len(stale) > 0 {
+		t.Errorf("paris still has the gauges %v", stale)
+	}
+	if !isBlocked() {
+		t.Error("the indicator of the retired site has left the block list")
+	}
+}
+
 func TestSixSitesNameOneCauseAndFireOneAlert(t *testing.T) {
 	alone(t)
 	m := startMesh(t)

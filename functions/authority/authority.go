@@ -6,14 +6,17 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/formersite"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
 	"github.com/auroramesh/auroramesh/internal/recovery/clock"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -34,7 +37,7 @@ type Config struct {
 
 // NewWith is like [New] with all settings.
 func NewWith(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
-	f := issuer{c.Dir, c.MayInvite, st.AccessTables, st.MeshTables, bus, log, now, clock.New(st, now)}
+	f := issuer{c.Dir, c.MayInvite, st.AccessTables, st.MeshTables, st.UpkeepTables, bus, log, now, clock.New(st, now)}
 	return function.Function{
 		Name:        "authority",
 		Description: "Issues certificates to invited sites, renews them, disconnects expired ones, and signs the roster.",
@@ -56,6 +59,7 @@ type issuer struct {
 	mayInvite bool
 	sessions  store.AccessTables
 	store     store.MeshTables
+	upkeep    store.UpkeepTables
 	bus       *function.Bus
 	log       *slog.Logger
 	now       func() time.Time
@@ -72,6 +76,9 @@ func (f issuer) join(ctx context.Context, r authority.JoinRequest) (answer enrol
 	pinned := false
 	err = enrol.WithAuthority(f.dir, func(a *authority.Authority) error {
 		cert, err := a.Join(r, f.now(), func() error {
+			if err := f.acceptRebuilt(ctx, a, r); err != nil {
+				return err
+			}
 			_, err := f.store.PinKey(ctx, f.bus.Site().ID, r.Site, r.SigningKey, f.now())
 			pinned = err == nil
 			return err
@@ -88,6 +95,22 @@ func (f issuer) join(ctx context.Context, r authority.JoinRequest) (answer enrol
 		err = f.bus.Wake(roster.Signer)
 	}
 	return answer, err
+}
+
+// acceptRebuilt informs this site and its peers if a known site joins without its data and with a new key.
+func (f issuer) acceptRebuilt(ctx context.Context, a *authority.Authority, r authority.JoinRequest) error {
+	keys, err := f.store.KeysOf(ctx, []federation.SiteID{r.Site})
+	known := keys[r.Site]
+	if err != nil || !enrol.HasNoHistory(r) || known == nil || slices.Contains(known, r.SigningKey) {
+		return err
+	}
+	if err := enrol.AnnounceRebuild(a, r.Site, roster.Rebuild{At: f.now().UTC(), Key: r.SigningKey}); err != nil {
+		return err
+	}
+	if _, err := f.upkeep.AcceptRebuilt(ctx, f.bus.Site().ID, r.Site, r.SigningKey, f.now()); err != nil {
+		return err
+	}
+	return formersite.DeleteBacklog(ctx, f.bus, r.Site)
 }
 
 // renew returns a new certificate for the site that has signed the request, if the renewal is due.

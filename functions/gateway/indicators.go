@@ -81,7 +81,8 @@ func (g *gateway) registerIndicators(api huma.API) {
 
 	op = withBody[ask.WithdrawnIndicators](api,
 		operation(http.MethodPost, indicatorsPath+"/withdraw", "withdraw-indicators", tagIndicators, "Withdraw indicators",
-			"Withdraws indicators that this site added. No site watches for them any more."))
+			"Withdraws indicators that this site added. No site watches for them any more. With site_id, ends "+
+				"indicators of a peer at this site only."))
 	huma.Register(api, op,
 		func(ctx context.Context, in *body[ask.WithdrawnIndicators]) (*answer[ask.IndicatorsWithdrawn], error) {
 			return reply(call(ctx, g, ask.WithdrawIndicators, in.Value))
@@ -151,11 +152,12 @@ func indicatorDocs() map[string]schemaDocs {
 			"watch_only": doc("Number of private and reserved addresses that stay out of block lists without confirm", atLeast(0)),
 		},
 		"WithdrawnIndicators": {
-			"items": doc("The indicators. Only their types and values count", maxItems(ask.MaxIndicators)),
+			"items":   doc("The indicators. Only their types and values count", maxItems(ask.MaxIndicators)),
+			"site_id": doc("The site that has added them. Default: this site", pattern(siteIDForm)),
 		},
 		"IndicatorsWithdrawn": {
 			"withdrawn": doc("Number of withdrawn indicators", atLeast(0)),
-			"missing":   doc("Values that are no active indicators of this site"),
+			"missing":   doc("Values that are no active indicators of this site, or of the one in site_id"),
 		},
 	}
 }

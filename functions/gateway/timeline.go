@@ -62,6 +62,7 @@ func timelineDocs() map[string]schemaDocs {
 		"Owner": owner,
 		"File":  {"sha256": sha256Doc(), "size": doc("Size in bytes", upTo(federation.MaxFile))},
 		"AwayOrigin": {
+			"rebuilt": doc("Whether the origin was rebuilt after it had raised the alert, and so does not have it"),
 			"site_id": siteIDDoc(),
 			"link_status": doc("Status of the link to the origin. It is missing if the origin is no known site",
 				oneOf([]federation.LinkStatus{federation.LinkDegraded, federation.Down})),
@@ -105,6 +106,7 @@ func timelineDocs() map[string]schemaDocs {
 				anyValue),
 			"key":                doc("Public key of the site that signed the entry", length(0, 56)),
 			"signature":          doc("Signature of the entry", length(0, 100)),
+			"before_rebuild":     doc("Whether the site of the entry was rebuilt since. It then does not have this timeline"),
 			"void":               doc("Whether the entry does not count, because another hand-over of the case has replaced that to its site"),
 			"pending_unknown":    doc("Whether pending_site_ids is missing, because the function sitelog did not answer"),
 			"pending_site_ids":   doc("In a timeline, for an entry of this site: the sites that have not read it yet"),

@@ -43,6 +43,13 @@ func (b *buffer) keep(own federation.SiteID, g federation.Gossip, t federation.T
 	return true
 }
 
+// drop deletes the heartbeats of revoked sites, which would store a retired one again.
+func (b *buffer) drop(revoked []federation.SiteID) {
+	b.Lock()
+	defer b.Unlock()
+	b.kept = slices.DeleteFunc(b.kept, func(g federation.Gossip) bool { return slices.Contains(revoked, g.SiteID) })
+}
+
 // state returns a heartbeat without the fields that differ each time.
 func state(g federation.Gossip) federation.Gossip {
 	g.Number, g.Links, g.SentAt, g.LinksSince, g.ArrivedAt = 0, nil, time.Time{}, time.Time{}, time.Time{}

@@ -59,7 +59,11 @@ type sink struct {
 func (s sink) storeKept(ctx context.Context) error {
 	for backoff.Sleep(ctx, storeInterval(s.thresholds)) == nil {
 		limited, cancel := context.WithTimeout(ctx, maxStoreInterval)
-		err := s.save(limited, nil, nil)
+		revoked, err := s.store.RevokedSites(limited)
+		if err == nil {
+			s.buffer.drop(revoked)
+			err = s.save(limited, nil, nil)
+		}
 		cancel()
 		if err != nil && ctx.Err() == nil {
 			return err
@@ -75,6 +79,7 @@ func (s sink) record(ctx context.Context, batch []function.Received[federation.G
 	if err != nil {
 		return err
 	}
+	s.buffer.drop(revoked)
 	rejected := function.MessageErrors{}
 	var gossips []federation.Gossip
 	var indexes []int // of the gossips in the batch

@@ -18,7 +18,11 @@ const maxInvalidItems = 20
 // a value that an older version has stored: version 0.2.0 stores *.bad.example as an asset, and not as a domain.
 func (w watcher) withdraw(ctx context.Context, q ask.WithdrawnIndicators) (ask.IndicatorsWithdrawn, error) {
 	result := ask.IndicatorsWithdrawn{Missing: []string{}}
-	named, err := w.namedBy(ctx, q.Items)
+	author, end := w.bus.Site().ID, w.store.WithdrawIndicators
+	if q.Site != "" && q.Site != author {
+		author, end = q.Site, w.store.EndPeerIndicators
+	}
+	named, err := w.namedBy(ctx, author, q.Items)
 	if err != nil {
 		return result, err
 	}
@@ -28,7 +32,7 @@ func (w watcher) withdraw(ctx context.Context, q ask.WithdrawnIndicators) (ask.I
 			all = append(all, i)
 		}
 	}
-	withdrawn, err := w.store.WithdrawIndicators(ctx, w.bus.Site().ID, all, w.now())
+	withdrawn, err := end(ctx, author, all, w.now())
 	if err != nil {
 		return result, err
 	}
@@ -46,8 +50,9 @@ func (w watcher) withdraw(ctx context.Context, q ask.WithdrawnIndicators) (ask.I
 }
 
 // namedBy returns at least one indicator per item. The error is Invalid if an item cannot be read, and equals no active
-// indicator of this site.
-func (w watcher) namedBy(ctx context.Context, items []ask.IndicatorInput) ([][]federation.Indicator, error) {
+// indicator of the author.
+func (w watcher) namedBy(ctx context.Context, author federation.SiteID,
+	items []ask.IndicatorInput) ([][]federation.Indicator, error) {
 	var values []string
 	for _, item := range items {
 		values = append(values, strings.TrimSpace(item.Value))
@@ -63,7 +68,7 @@ func (w watcher) namedBy(ctx context.Context, items []ask.IndicatorInput) ([][]f
 	var wrong fault.Fields
 	for n, item := range items {
 		equal := slices.DeleteFunc(slices.Clone(active), func(i federation.Indicator) bool {
-			return i.Site != w.bus.Site().ID || i.Value != strings.TrimSpace(item.Value) ||
+			return i.Site != author || i.Value != strings.TrimSpace(item.Value) ||
 				item.Type != "" && !strings.EqualFold(item.Type, i.Type)
 		})
 		kind, value, err := item.Read()

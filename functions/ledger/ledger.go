@@ -252,6 +252,7 @@ func (l ledger) measure(ctx context.Context) error {
 	if s.alerts.isDelivered() {
 		l.idle.Store(&s.alerts)
 	}
+	l.metrics.keepOnly(s.peers)
 	l.metrics.setReconciliations(s.reconciliations, s.peers, l.now())
 	for _, p := range s.peers {
 		d, err := l.outbound(ctx, s, p)

@@ -1,7 +1,9 @@
 package ledger
 
 import (
+	"cmp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -15,6 +17,8 @@ type metrics struct {
 	pending, oldest, stored, rejected, unproved *prometheus.GaugeVec
 
 	lost, duplicated, extra, compared, age *prometheus.GaugeVec
+
+	peers *atomic.Pointer[[]federation.SiteID] // that may have gauges
 }
 
 func newMetrics(reg prometheus.Registerer) metrics {
@@ -24,6 +28,7 @@ func newMetrics(reg prometheus.Registerer) metrics {
 		return g
 	}
 	return metrics{
+		peers: new(atomic.Pointer[[]federation.SiteID]),
 		pending: gauge("deliveries_pending", "Messages that a peer has not acknowledged yet. Each change of an alert "+
 			"is one message. In relay mode: alerts whose delivery is not proved yet.", "peer"),
 		oldest: gauge("delivery_oldest_pending_seconds", "Age of the oldest alert that a peer has not acknowledged, or 0. "+
@@ -46,8 +51,24 @@ func newMetrics(reg prometheus.Registerer) metrics {
 	}
 }
 
-// setDelivery sets the gauges of an outbound delivery. It skips peers that are not admitted yet, because their figures
-// are unknown.
+// keepOnly deletes the gauges of all peers but the given ones, which must be sorted.
+func (m metrics) keepOnly(peers []federation.SiteID) {
+	for _, peer := range *cmp.Or(m.peers.Swap(&peers), &peers) {
+		if _, known := slices.BinarySearch(peers, peer); !known {
+			deletePeer(peer, m.pending, m.oldest, m.stored, m.rejected, m.unproved, m.lost, m.duplicated, m.extra,
+				m.compared, m.age)
+		}
+	}
+}
+
+func deletePeer(peer federation.SiteID, gauges ...*prometheus.GaugeVec) {
+	for _, g := range gauges {
+		g.DeletePartialMatch(prometheus.Labels{"peer": string(peer)})
+	}
+}
+
+// setDelivery sets the gauges of an outbound delivery. A peer that is revoked or not admitted yet has none, because its
+// figures are unknown.
 func (m metrics) setDelivery(d federation.Delivery, now time.Time) {
 	peer := string(d.Peer)
 	if d.ProvedUntil != nil {
@@ -56,6 +77,7 @@ func (m metrics) setDelivery(d federation.Delivery, now time.Time) {
 		m.unproved.DeleteLabelValues(peer)
 	}
 	if d.Pending == nil {
+		deletePeer(d.Peer, m.pending, m.oldest, m.stored, m.rejected)
 		return
 	}
 	m.pending.WithLabelValues(peer).Set(float64(*d.Pending))

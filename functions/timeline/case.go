@@ -233,12 +233,16 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 	if err != nil {
 		return federation.Case{}, err
 	}
+	rebuilt, err := t.rebuiltIn(ctx, request.Case)
+	if err != nil {
+		return federation.Case{}, err
+	}
 	c, err := t.store.WriteCase(ctx, t.bus.Site().ID, request, t.now(),
 		func(c *federation.Case, alerts []federation.Alert) ([]store.NewEntry, error) {
 			if c == nil {
 				return nil, fault.New(fault.NotFound, "there is no case %q at this site", n.CaseID)
 			}
-			all, err := caseChange{t.bus.Site().ID, *c, in, alerts, links}.entries()
+			all, err := caseChange{t.bus.Site().ID, *c, in, alerts, links, rebuilt}.entries()
 			if err == nil && len(all) > 0 {
 				all[0].ID, all[0].Body = request.ID, names.marked(all[0].Body)
 			}

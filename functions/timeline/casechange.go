@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -12,11 +13,12 @@ import (
 
 // caseChange is the request of a person at the site own to change a case.
 type caseChange struct {
-	own    federation.SiteID
-	c      federation.Case
-	in     ask.CaseInput
-	alerts []federation.Alert                    // those in the input
-	links  map[federation.SiteID]federation.Link // to the known peers; only set for a takeover
+	own     federation.SiteID
+	c       federation.Case
+	in      ask.CaseInput
+	alerts  []federation.Alert                    // those in the input
+	links   map[federation.SiteID]federation.Link // to the known peers; only set for a takeover
+	rebuilt []federation.SiteID                   // see [timeline.rebuiltIn]
 }
 
 // entries returns the new entries, or a Conflict error if the present state of the case does not permit them. There are
@@ -28,7 +30,7 @@ func (w caseChange) entries() ([]store.NewEntry, error) {
 		}
 		return []store.NewEntry{{Kind: w.in.Kind, Body: body}}, nil
 	}
-	if err := w.check(); err != nil {
+	if err := cmp.Or(w.check(), w.checkRebuilt()); err != nil {
 		return nil, err
 	}
 	if w.in.CloseAlerts && w.c.Closed {
@@ -142,6 +144,7 @@ func (w caseChange) takeOver() (any, error) {
 	switch link, isKnown := w.links[w.c.Owner]; {
 	case w.c.Owner == w.own:
 		return nil, fault.New(fault.Conflict, "%s owns the case already", w.own)
+	case slices.Contains(w.rebuilt, w.c.Owner):
 	case isKnown && link.Status != federation.Down:
 		return nil, fault.New(fault.Conflict,
 			"%s owns the case, and the link to it is %s, not down: ask it for an offer", w.c.Owner, link.Status)

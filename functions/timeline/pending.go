@@ -72,7 +72,13 @@ func (t timeline) markPendingInAlert(ctx context.Context, a federation.Alert, al
 		if err != nil {
 			return err
 		}
-		if audience.IsAway(link) {
+		rebuilt, err := t.store.Rebuilds(ctx)
+		if err != nil {
+			return err
+		}
+		if rebuilt.IsFormerAlert(o.SiteID, a.CreatedAt) {
+			all.OriginAway = &federation.AwayOrigin{Site: o.SiteID, Rebuilt: true}
+		} else if audience.IsAway(link) {
 			all.OriginAway = &federation.AwayOrigin{Site: o.SiteID, Link: link.Status, LastHeartbeatAt: link.LastHeartbeatAt}
 		}
 	}

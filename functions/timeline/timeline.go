@@ -93,10 +93,14 @@ func (t timeline) verify(ctx context.Context, entries []federation.Entry) ([]ask
 	if err != nil {
 		return nil, err
 	}
+	rebuilt, err := t.store.Rebuilds(ctx)
+	if err != nil {
+		return nil, err
+	}
 	items := make([]ask.TimelineEntry, len(entries))
 	for i, e := range entries {
 		isVerified := e.IsErased() || e.Site == t.bus.Site().ID && e.Signature == "" || function.IsSignedBy(e, keys[e.Site])
-		items[i] = ask.TimelineEntry{Entry: e, SignatureVerified: isVerified}
+		items[i] = ask.TimelineEntry{Entry: e, SignatureVerified: isVerified, BeforeRebuild: rebuilt.IsFormerEntry(e)}
 		for _, sum := range e.Files() {
 			if _, err := t.store.FileSize(ctx, sum); fault.Is(err, fault.NotFound) {
 				items[i].FileMissing = true

@@ -51,6 +51,13 @@ func (q query) metrics() prometheus.Collector {
 				put("aurora_link_finding", 1, key[0], cmp.Or(roles[f.Subject], "relay"), key[1], string(f.Status))
 			}
 		}
+		retired, err := q.store.RetiredSites(ctx)
+		if err != nil {
+			return err
+		}
+		for _, site := range retired {
+			put("aurora_site_retired", 1, string(site))
+		}
 		violations, err := q.store.Violations(ctx, time.Time{})
 		for _, v := range violations {
 			put("aurora_site_violation_timestamp_seconds", float64(v.At.UnixMicro())/1e6, string(v.Site), string(v.Kind))
@@ -59,6 +66,8 @@ func (q query) metrics() prometheus.Collector {
 	},
 		metric.Figure{Name: "aurora_site_status", Labels: []string{"id", "status"},
 			Help: "1 for the current status of a site as this site sees it, 0 for the others."},
+		metric.Figure{Name: "aurora_site_retired", Labels: []string{"id"},
+			Help: "1 for each site that the primary has retired."},
 		metric.Figure{Name: "aurora_link_status", Labels: []string{"peer", "status"},
 			Help: "1 for the current status of the link to a peer, 0 for the others."},
 		metric.Figure{Name: "aurora_link_finding", Labels: []string{"subject", "role", "kind", "status"},

@@ -7,13 +7,12 @@ package topologyquery
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
-	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/functions/internal/formersite"
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -94,13 +93,7 @@ func (q query) forget(ctx context.Context, of ask.SiteQuery) (federation.Site, e
 	if err != nil {
 		return federation.Site{}, err
 	}
-	for _, lane := range subject.AlertConsumers(of.Site) {
-		err := q.bus.JetStream().DeleteConsumer(ctx, subject.AlertStream(own), lane.Consumer)
-		if err != nil && !errors.Is(err, jetstream.ErrConsumerNotFound) && !errors.Is(err, jetstream.ErrStreamNotFound) {
-			return federation.Site{}, fmt.Errorf("deleting the consumer %s: %w", lane.Consumer, err)
-		}
-	}
-	return site.At(q.now(), q.thresholds), nil
+	return site.At(q.now(), q.thresholds), formersite.DeleteBacklog(ctx, q.bus, of.Site)
 }
 
 // history returns the status history of a link. If the requested period has too many transitions, the result contains

@@ -159,7 +159,7 @@ func (t trust) adopt(ctx context.Context, r roster.Roster) error {
 		return err
 	}
 	if !r.Replaces(own.Roster) && own.ID == own.state.ID {
-		return t.enforce(ctx, own.state)
+		return t.enforce(ctx, own)
 	}
 	revoked := slices.DeleteFunc(slices.Clone(r.Revoked), func(id federation.SiteID) bool { return id == t.bus.Site().ID })
 	row := store.Roster{ID: r.ID, Number: r.Number(), Signed: r.Signed.Encode(), Standby: r.Standby.Site, Revoked: revoked}
@@ -175,12 +175,17 @@ func (t trust) adopt(ctx context.Context, r roster.Roster) error {
 	return errors.Join(t.bus.Wake(roster.Follower), t.adopt(ctx, r))
 }
 
-// enforce lets peeradmit delete the consumers of the revoked sites, and then confirms the roster to the peers.
-func (t trust) enforce(ctx context.Context, state federation.RosterState) error {
-	if state.ID == "" || state.Enforced {
-		return nil
+// enforce lets peeradmit delete the consumers of the revoked sites, deletes the retired and rebuilt ones, and then
+// confirms the roster to the peers.
+func (t trust) enforce(ctx context.Context, own stored) error {
+	state := own.state
+	if state.ID == "" || state.Enforced { // an older version may have enforced it
+		return t.deleteFormerSites(ctx, own)
 	}
 	if _, err := function.Ask(ctx, t.bus, t.bus.Site().ID, ask.AdmitPeers, ask.None{}); err != nil {
+		return err
+	}
+	if err := t.deleteFormerSites(ctx, own); err != nil {
 		return err
 	}
 	err := t.store.ChangeRosterState(ctx, state.ID, func(s *federation.RosterState) { s.Enforced = true })

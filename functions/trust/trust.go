@@ -1,7 +1,7 @@
 // Package trust manages the pinned public keys of the sites: it lists them with the last rejected message of each site,
 // and pins and unpins them. The function runtime verifies the signatures of messages.
 //
-// It also exchanges the roster with the peers, and enforces the revocations in it.
+// It also exchanges the roster with the peers, and enforces the revocations, retirements and rebuilds in it.
 package trust
 
 import (
@@ -25,7 +25,7 @@ func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.T
 // NewWithRoster is [New] for a site that verifies rosters with the certificate in caFile, unless the path is empty.
 func NewWithRoster(caFile string, st *store.Store, bus *function.Bus, log *slog.Logger,
 	now func() time.Time) function.Function {
-	t := trust{caFile, st.MeshTables, bus, log, now}
+	t := trust{caFile, st.MeshTables, st.UpkeepTables, bus, log, now}
 	f := function.Function{
 		Name:        "trust",
 		Description: "Lists, pins and unpins the public keys of the sites, and exchanges the roster.",
@@ -46,6 +46,7 @@ func NewWithRoster(caFile string, st *store.Store, bus *function.Bus, log *slog.
 type trust struct {
 	caFile string
 	store  store.MeshTables
+	upkeep store.UpkeepTables
 	bus    *function.Bus
 	log    *slog.Logger
 	now    func() time.Time
@@ -69,6 +70,9 @@ func (t trust) list(ctx context.Context, _ ask.None) (ask.TrustOverview, error) 
 }
 
 func (t trust) pin(ctx context.Context, k ask.KeyOf) (federation.TrustedKey, error) {
+	if err := t.acceptIfRebuilt(ctx, k.Site, k.Key); err != nil {
+		return federation.TrustedKey{}, err
+	}
 	pinned, err := t.store.PinKey(ctx, t.bus.Site().ID, k.Site, k.Key, t.now())
 	if err == nil {
 		t.log.WarnContext(ctx, "administrator pinned the key of a site", "peer", k.Site, "key", k.Key)

@@ -6,6 +6,11 @@ groups:
   # A stopped site, NATS server or database fires one alert. The other rules use these series to leave out its symptoms.
   - name: causes
     rules:
+      # Most sites that Prometheus scrapes report the retirement, so that one hostile site cannot silence another.
+      - record: auroramesh:site_retired
+        expr: |
+          max by (site) (label_replace(count by (id) (max by (site, id) (last_over_time(aurora_site_retired[5m])))
+            >= scalar(count(count by (site) (aurora_site_status))) / 2, "site", "$1", "id", "(.+)"))
       # No process of the site can be scraped.
       - record: auroramesh:site_stopped
         expr: |
@@ -15,11 +20,14 @@ groups:
       # The site cannot work at this moment. The label peer repeats the site, for the rules about the links to it.
       - record: auroramesh:site_failing
         expr: |
-          label_replace(auroramesh:site_stopped or min by (site) (aurora_component_up{component=~"nats|jetstream|database"}) == 0,
+          label_replace(auroramesh:site_stopped or auroramesh:site_retired
+            or min by (site) (aurora_component_up{component=~"nats|jetstream|database"}) == 0,
             "peer", "$1", "site", "(.+)")
       # The same, but only after the cause has fired its alert, so that short failures cannot hide other alerts.
       - record: auroramesh:site_down
-        expr: auroramesh:site_failing and on (site) ALERTS{alertname=~"AuroraComponentDown|AuroraMetricsMissing", alertstate="firing"}
+        expr: |
+          auroramesh:site_failing and on (site)
+            (ALERTS{alertname=~"AuroraComponentDown|AuroraMetricsMissing", alertstate="firing"} or auroramesh:site_retired)
       # The findings of all sites that work.
       - record: auroramesh:reported
         expr: max by (site, subject, role, kind, status) (aurora_link_finding) unless on (site) auroramesh:site_failing
@@ -56,7 +64,8 @@ groups:
       - record: auroramesh:link_down
         expr: |
           max by (site, peer) (aurora_link_status{status="down"}) == 1
-            and on () (auroramesh:site_down or ALERTS{alertname="AuroraLinkDown", alertstate="firing"})
+            and on () (auroramesh:site_down unless on (site) auroramesh:site_retired
+              or ALERTS{alertname="AuroraLinkDown", alertstate="firing"})
       # The site stores no alerts of its peers, and the alert for the cause has fired.
       - record: auroramesh:sink_down
         expr: |
@@ -88,7 +97,7 @@ groups:
             {{- else if match "expired|revoked" $labels.kind }}To connect it again, run auroramesh invite {{ $labels.site }} --again at the primary, and auroramesh join there.
             {{- else if eq $labels.kind "duplicate" }}Stop one of them.
             {{- else }}Check that {{ $labels.site }} runs and that its line works, and run auroramesh doctor there.{{ end }}
-            The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget {{ $labels.peer }}, which also ends its indicators.
+            The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh authority retire {{ $labels.peer }} at the primary.
       - alert: AuroraLinkDegraded
         expr: |
           max without (status) (auroramesh:cause{status="degraded", kind!="lossy"})
@@ -264,11 +273,12 @@ groups:
           action: "Start it with auroramesh run {{ $labels.function }}, and check its log for the reason."
       - alert: AuroraMetricsMissing
         expr: |
-          auroramesh:site_stopped
+          (auroramesh:site_stopped
           or count by (site) (last_over_time(aurora_component_up[1h])) unless count by (site) (aurora_component_up)
             unless sum by (site) (up{job="auroramesh", function="gateway"}) == 0
           or max by (site) (label_replace(up{job="auroramesh", site=""} == 0
-            unless on (instance) last_over_time(aurora_component_up[1h]), "site", "$1", "instance", "(.+)"))
+            unless on (instance) last_over_time(aurora_component_up[1h]), "site", "$1", "instance", "(.+)")))
+          unless on (site) auroramesh:site_retired
         for: 2m
         labels: {severity: page}
         annotations:
@@ -343,7 +353,7 @@ groups:
       # The other kinds of problems have rules of their own.
       - alert: AuroraSiteProblem
         expr: |
-          max by (site, kind) (aurora_problems{kind=~"disk|second_hub|storm|target_behind"}
+          max by (site, kind) (aurora_problems{kind=~"disk|publisher|rebuilt_peer|second_hub|storm|target_behind"}
             or aurora_problems{kind="targets_file"} unless on (site) aurora_component_up{component="file NOTIFY_FILE"} == 0) > 0
             unless on (site) last_over_time(auroramesh:site_down[2m])
         for: 5m

@@ -14,7 +14,7 @@ tests:
           - exp_labels: {severity: 'page', site: 'site-a', peer: 'site-b'}
             exp_annotations:
               summary: 'The link from site-a to site-b is down.'
-              action: 'Run auroramesh topology for the cause. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget site-b, which also ends its indicators.'
+              action: 'Run auroramesh topology for the cause. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh authority retire site-b at the primary.'
   - name: AuroraLinkDegraded fires
     interval: 1m
     input_series:
@@ -597,7 +597,7 @@ tests:
           - exp_labels: {severity: page, site: rome, peer: rome, kind: cut_off}
             exp_annotations:
               summary: 'rome is cut off.'
-              action: 'Check that rome runs and that its line works, and run auroramesh doctor there. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget rome, which also ends its indicators.'
+              action: 'Check that rome runs and that its line works, and run auroramesh doctor there. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh authority retire rome at the primary.'
   - name: an expired certificate fires one alert
     interval: 1m
     input_series:
@@ -618,7 +618,7 @@ tests:
           - exp_labels: {severity: page, site: rome, peer: rome, kind: certificate_expired}
             exp_annotations:
               summary: 'The certificate of rome has expired.'
-              action: 'To connect it again, run auroramesh invite rome --again at the primary, and auroramesh join there. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh sites forget rome, which also ends its indicators.'
+              action: 'To connect it again, run auroramesh invite rome --again at the primary, and auroramesh join there. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh authority retire rome at the primary.'
   - name: a cut line of the primary fires one alert
     interval: 1m
     input_series:
@@ -721,3 +721,19 @@ tests:
         eval_time: 55m
         exp_samples: [{labels: '{alertname="AuroraDeadLetters", site="rome"}', value: 1}]
       - {expr: ALERTS, eval_time: 55m, exp_samples: []}
+  - name: a stopped site pages unless most sites report its retirement
+    interval: 1m
+    input_series:
+      - {series: 'up{job="auroramesh",site="rome"}', values: '0x30'}
+      - {series: 'aurora_site_status{site="berlin",id="berlin",status="online"}', values: '1x30'}
+      - {series: 'aurora_site_status{site="paris",id="paris",status="online"}', values: '1x30'}
+      - {series: 'aurora_site_status{site="oslo",id="oslo",status="online"}', values: '1x30'}
+      - {series: 'aurora_site_retired{site="berlin",id="rome"}', values: '1x30'}
+      - {series: 'aurora_site_retired{site="paris",id="rome"}', values: '_x15 1x15'}
+    promql_expr_test:
+      - eval_time: 10m
+        expr: count(ALERTS{alertname="AuroraMetricsMissing", alertstate="firing"})
+        exp_samples: [{value: 1}]
+      - eval_time: 20m
+        expr: ALERTS
+        exp_samples: []

@@ -67,6 +67,8 @@ type IndicatorsAdded struct {
 // WithdrawnIndicators is a request to withdraw indicators. Only the type and the value of each item count.
 type WithdrawnIndicators struct {
 	Items []IndicatorInput `json:"items"`
+	// Site is the site that has added them. Default: this one. Those of a peer end only at this site.
+	Site federation.SiteID `json:"site_id,omitempty"`
 }
 
 // IndicatorsWithdrawn is the result of [WithdrawIndicators].
@@ -124,6 +126,9 @@ func checkWatch(wrong *fault.Fields, at string, until *time.Time, tlp federation
 // because older versions accept more than [NewIndicators] does.
 func (w WithdrawnIndicators) Validate() error {
 	var wrong fault.Fields
+	if w.Site != "" && !w.Site.Valid() {
+		wrong.Add("site_id", string(w.Site), federation.SiteIDForm)
+	}
 	items := slices.Clone(w.Items)
 	for n, item := range items {
 		if _, _, isText := federation.ReadIndicator(federation.Asset, item.Value); isText {

@@ -93,6 +93,8 @@ type TimelineEntry struct {
 	SignatureVerified bool `json:"signature_verified"`
 	// Void is set for an entry about a case that does not count: see [federation.VoidEntries].
 	Void bool `json:"void,omitempty"`
+	// BeforeRebuild is set if the site of the entry was rebuilt since, and so does not have it.
+	BeforeRebuild bool `json:"before_rebuild,omitempty"`
 	// FileMissing is set for evidence whose file is not stored at this site yet.
 	FileMissing bool `json:"file_missing,omitempty"`
 	// PendingAt contains the sites that have not read an entry of this site yet. It is only set in a timeline.

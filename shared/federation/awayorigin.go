@@ -12,4 +12,6 @@ type AwayOrigin struct {
 	// sites. They may have the alert, but exchange its entries with this site only through the origin.
 	Reached  []SiteID `json:"reached_site_ids,omitempty"`
 	Excluded []SiteID `json:"excluded_site_ids,omitempty"`
+	// Rebuilt is set if the origin has started again without the alert. Link is then empty.
+	Rebuilt bool `json:"rebuilt,omitempty"`
 }

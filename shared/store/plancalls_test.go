@@ -66,7 +66,10 @@ func init() {
 	})
 	small = append(small, "Cases", "FindCases", "InRestrictedCases", "RelatedCases", "PeersWithLog",
 		"ChangeRosterState", "ReplaceRoster", "RevokedSites", "RosterState", "SignedRoster",
-		"ReportedLinks", "SetHub", "SetReportedLink", "Topology")
+		"ReportedLinks", "SetHub", "SetReportedLink", "Topology",
+		"AwaitRebuilt", "Rebuilds", "RetireSite", "RetiredSites", "UnconfirmedKeys",
+		"AcceptRebuilt", // once per rebuild, it reads all indicators and the signed alerts of the peer
+	)
 }
 
 func init() {
@@ -130,7 +133,7 @@ func init() {
 	// These read only indicators and sightings.
 	small = append(small, "WithStoredLabels",
 		"ActiveIndicators", "DeleteEndedIndicators", "DueIndicators", "Indicators", "StoreSightings",
-		"RenewArrivals", "WithdrawIndicators", "ListedIndicators", "RemoveFromList")
+		"RenewArrivals", "WithdrawIndicators", "EndPeerIndicators", "ListedIndicators", "RemoveFromList")
 }
 
 func init() {

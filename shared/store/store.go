@@ -41,10 +41,10 @@
 //
 // [MeshTables] is [meshdb.Tables], for sites, links, pinned keys, routes and the roster: ChangeRosterState,
 // DeleteHistory, DowngradeSilent, FindLink, FinishDirect, KeysOf, LastSentViews, LinkHistory, LinkMinutes, Links,
-// LinksTo, OwnSite, Peers, PinFirstSeen, PinKey, RecordEchoes, RecordGossips, RecordKeyRejection, RecordOwnHeartbeat,
-// RecordViolations, ReplaceRoster, RevokedSites, RosterState, Routes, SaveSentViews, SetAgents, SetConnectionError,
-// SetForwarding, SetHub, SignedRoster, Sites, SkipHeartbeats, StartRelaying, StopRelaying, Topology, TrustedKey,
-// TrustedKeys, TrustedKeysOf, UnpinKey, Violations.
+// LinksTo, OwnSite, Peers, PinFirstSeen, PinKey, Rebuilds, RecordEchoes, RecordGossips, RecordKeyRejection,
+// RecordOwnHeartbeat, RecordViolations, ReplaceRoster, RetiredSites, RevokedSites, RosterState, Routes, SaveSentViews,
+// SetAgents, SetConnectionError, SetForwarding, SetHub, SignedRoster, Sites, SkipHeartbeats, StartRelaying,
+// StopRelaying, Topology, TrustedKey, TrustedKeys, TrustedKeysOf, UnconfirmedKeys, UnpinKey, Violations.
 //
 // [AlertTables] is [alertdb.Tables], for single alerts with their records and assets: AddMarkKeys, Alert, AlertAssets,
 // AlertByOrigin, AlertsByOrigin, AlertsOf, CountAlertsOf, DeleteFindings, FindStored, IDsWithSource, LocalVersions,
@@ -89,9 +89,9 @@
 // IndexWords, MatchingIDs, People, QueryAlerts, RelatedAlerts, ResultColumns.
 //
 // [IndicatorTables] is [indicatordb.Tables], for indicators and sightings: ActiveIndicators, AddIndicators,
-// CompareNewAlerts, DeleteEndedIndicators, DueIndicators, ImportIndicators, Indicators, IndicatorsInAlerts,
-// ListedIndicators, MatchedIndicators, PreviewImport, PreviewRemoval, RemoveFromList, RenewArrivals,
-// SearchIndicatorsAgain, StoreSightings, WithStoredLabels, WithdrawIndicators.
+// CompareNewAlerts, DeleteEndedIndicators, DueIndicators, EndPeerIndicators, ImportIndicators, Indicators,
+// IndicatorsInAlerts, ListedIndicators, MatchedIndicators, PreviewImport, PreviewRemoval, RemoveFromList,
+// RenewArrivals, SearchIndicatorsAgain, StoreSightings, WithStoredLabels, WithdrawIndicators.
 //
 // [MuteTables] is [mutedb.Tables], for mute rules: AddMuteRule, ApplyMuteRules, DeleteMuteRule, MuteRules,
 // PreviewMuteRule.
@@ -109,8 +109,9 @@
 // StorePage.
 //
 // [UpkeepTables] is [upkeep.Tables], for deleting sites and old alerts, lost restrictions and the shift report:
-// CountRows, DeleteAlertsClosedAtOrigin, DeleteClosedAlerts, DeleteMutedAlerts, Erase, EraseDue, Erasure,
-// FinishErasure, ForgetSite, ImportReceipts, ImportRestriction, ShiftReport, StartRestrictions.
+// AcceptRebuilt, AwaitRebuilt, CountRows, DeleteAlertsClosedAtOrigin, DeleteClosedAlerts, DeleteMutedAlerts, Erase,
+// EraseDue, Erasure, FinishErasure, ForgetSite, ImportReceipts, ImportRestriction, RetireSite, ShiftReport,
+// StartRestrictions.
 package store
 
 import (

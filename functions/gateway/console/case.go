@@ -27,14 +27,16 @@ type casePage struct {
 	OwnerName string // empty: this site
 	// MayTakeOver is whether the owner is down or was removed, and the person can make this site the owner.
 	MayTakeOver bool
-	IsOwnerDown bool
-	Others      string // names of the other sites
-	Handover    *handover
-	Entries     []entryRow
-	Older       int // number of entries that are not shown
-	Tasks       []taskRow
-	Done        int // number of finished tasks
-	Evidence    []entryRow
+	// IsOwnerRebuilt is whether the owner has lost the case in a rebuild.
+	IsOwnerRebuilt bool
+	IsOwnerDown    bool
+	Others         string // names of the other sites
+	Handover       *handover
+	Entries        []entryRow
+	Older          int // number of entries that are not shown
+	Tasks          []taskRow
+	Done           int // number of finished tasks
+	Evidence       []entryRow
 
 	Alerts, FoldedAlerts []caseAlertRow
 	IOCs, Assets         valueList
@@ -135,9 +137,12 @@ func (k *Console) newCasePage(r *http.Request) (casePage, error) {
 		NoteID: uuid.NewString(), TaskID: uuid.NewString()}
 	if !p.IsOwner {
 		p.OwnerName = sites.name(c.Owner)
-		p.IsOwnerDown = slices.Contains(sites.down, c.Owner)
+		p.IsOwnerRebuilt = slices.ContainsFunc(c.Entries, func(e ask.TimelineEntry) bool {
+			return e.Site == c.Owner && e.BeforeRebuild
+		})
+		p.IsOwnerDown = slices.Contains(sites.down, c.Owner) && !p.IsOwnerRebuilt
 		mayAccept := p.Handover != nil && p.Handover.Action == "answer"
-		p.MayTakeOver = mayWrite && (sites.isRemoved(c.Owner) || p.IsOwnerDown && !c.Closed && !mayAccept)
+		p.MayTakeOver = mayWrite && (p.IsOwnerRebuilt || sites.isRemoved(c.Owner) || p.IsOwnerDown && !c.Closed && !mayAccept)
 	}
 	for _, t := range c.Tasks {
 		p.Tasks = append(p.Tasks, taskRow{t, c.ID, p.Me, mayWrite && !c.Closed})

@@ -18,6 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -64,6 +65,7 @@ func (s site) check(ctx context.Context) []problems.Problem {
 	run("holds", s.holds)
 	run("outbox", s.outbox)
 	run("peers", s.mesh)
+	run("former peers", s.formerPeers)
 	run("new alerts", s.storm)
 	running.Wait()
 
@@ -177,6 +179,16 @@ func (s site) mesh(ctx context.Context) ([]problems.Problem, error) {
 	}
 	roster, err := s.store.RosterState(ctx)
 	return slices.Concat(problems.OfRejections(t), problems.OfHubs(t, roster), problems.OfPeers(t.Sites)), err
+}
+
+func (s site) formerPeers(ctx context.Context) ([]problems.Problem, error) {
+	keys, err := s.store.UnconfirmedKeys(ctx)
+	publisher := federation.SiteID(s.settings.PolicyPublisher)
+	if err != nil || len(keys) == 0 && publisher == "" {
+		return nil, err
+	}
+	revoked, err := s.store.RevokedSites(ctx)
+	return slices.Concat(problems.OfRebuilt(keys, revoked), problems.OfPublisher(publisher, revoked)), err
 }
 
 // storm checks the alerts of all origins, because a peer may be too old to report its storm, or may have gone offline.

@@ -36,6 +36,8 @@ type JoinOptions struct {
 	StandbyListen string
 	// LeaveMesh lets a site join although it is part of another mesh.
 	LeaveMesh bool
+	// HasNoHistory is set if the database of the site knows no peer. If the mesh knows its ID, the site was rebuilt.
+	HasNoHistory bool
 	// IdentityDir is the directory of the signing key of an existing site. Default: the directory of the site.
 	IdentityDir string
 	// Proxies are the HTTP proxies to try, in order; nil stands for a direct connection, which is the default. The
@@ -71,7 +73,7 @@ func (d Dir) Join(ctx context.Context, t Token, o JoinOptions, now time.Time) (j
 		return false, err
 	}
 	defer hub.close()
-	got, err := d.requestPair(ctx, hub, t, cmp.Or(o.IdentityDir, string(d)), portOf(listen))
+	got, err := d.requestPair(ctx, hub, t, o, portOf(listen))
 	if err != nil {
 		return false, err
 	}
@@ -118,6 +120,16 @@ func (d Dir) mayJoin(t Token, s Site, leaveMesh bool, now time.Time) error {
 	return nil
 }
 
+// noHistory is the name in the certificate request of a site with [JoinOptions.HasNoHistory]. In this place it is
+// signed, and a primary of an older version ignores it.
+const noHistory = "no history"
+
+// HasNoHistory returns [JoinOptions.HasNoHistory] of the site that has sent a request.
+func HasNoHistory(r authority.JoinRequest) bool {
+	csr, err := x509.ParseCertificateRequest(r.CertificateRequest)
+	return err == nil && csr.Subject.CommonName == noHistory
+}
+
 // admission is the answer of the authority to a site that joins, with the key of its certificate.
 type admission struct {
 	pair   authority.Pair
@@ -126,7 +138,7 @@ type admission struct {
 
 // requestPair creates the missing keys of the site, and asks the authority for a certificate. If the authority rejects
 // the request, requestPair deletes what it has created.
-func (d Dir) requestPair(ctx context.Context, hub *invitationLink, t Token, identityDir string,
+func (d Dir) requestPair(ctx context.Context, hub *invitationLink, t Token, o JoinOptions,
 	standbyPort uint16) (admission, error) {
 	created := slices.DeleteFunc([]string{joinKey, functionsKey, systemKey, identity.File, ""}, func(name string) bool {
 		_, err := os.Stat(d.File(name))
@@ -135,7 +147,7 @@ func (d Dir) requestPair(ctx context.Context, hub *invitationLink, t Token, iden
 	if _, _, err := createKeys(string(d)); err != nil {
 		return admission{}, err
 	}
-	own, err := identity.Open(identityDir)
+	own, err := identity.Open(cmp.Or(o.IdentityDir, string(d)))
 	if err != nil {
 		return admission{}, err
 	}
@@ -144,7 +156,11 @@ func (d Dir) requestPair(ctx context.Context, hub *invitationLink, t Token, iden
 		return admission{}, err
 	}
 	r := authority.JoinRequest{Site: t.Site, Serial: t.serial(), SigningKey: own.Key(), StandbyPort: standbyPort}
-	r.CertificateRequest, err = x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
+	var template x509.CertificateRequest
+	if o.HasNoHistory {
+		template.Subject.CommonName = noHistory
+	}
+	r.CertificateRequest, err = x509.CreateCertificateRequest(rand.Reader, &template, key)
 	if err != nil {
 		return admission{}, fmt.Errorf("creating the certificate request: %w", err)
 	}

@@ -190,6 +190,17 @@ func inherit(a *authority.Authority, s Site, last roster.Roster, excluded []fede
 	if err := a.Exclude(now, revoked...); err != nil {
 		return err
 	}
+	// No site gets this roster. It only carries the retirements and rebuilds to the next one.
+	first := roster.Content{Primary: s.ID, Sites: a.Enrolled()}
+	if first.Include(last.Content); len(first.Retired)+len(first.Rebuilt) > 0 {
+		signed, err := first.Sign(a)
+		if err == nil {
+			err = Dir(a.Dir()).writeRoster(signed)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	if a.Predecessor() != "" {
 		return nil
 	}

@@ -89,7 +89,7 @@ func (p Publisher) offer(ctx context.Context, a *authority.Authority, done *Publ
 		switch waiting := done.Waiting(); {
 		case len(done.Other.Content) > 0:
 			isMerged = true
-			done.Roster, err = signRoster(a, done.Other, nil)
+			done.Roster, err = signRoster(a, done.Other, roster.Content{}, nil)
 		case len(waiting) > 0 && p.hubsConfirm(ctx, a, *done):
 			done.Roster, err = SignRoster(a, waiting...)
 		case isMerged:

@@ -61,11 +61,41 @@ func (d Dir) Roster(stored string) (roster.Roster, error) {
 // SignRoster returns the roster for the present register, and signs a new one if that has changed. admitted are sites
 // that were revoked and enrolled again, and that the other sites may now accept.
 func SignRoster(a *authority.Authority, admitted ...federation.SiteID) (roster.Roster, error) {
-	return signRoster(a, roster.Signed{}, admitted)
+	return signRoster(a, roster.Signed{}, roster.Content{}, admitted)
+}
+
+// addToRoster signs a roster that also has the retirements and rebuilds of added. The register does not contain them,
+// because older versions cannot open a register with further fields.
+func addToRoster(a *authority.Authority, added roster.Content) error {
+	_, err := signRoster(a, roster.Signed{}, added, nil)
+	return err
+}
+
+// Retire revokes a site, unless it is revoked already, and signs a roster that lets all others delete it. Call [Apply]
+// afterwards to disconnect it.
+func Retire(a *authority.Authority, site federation.SiteID, r roster.Retirement) error {
+	if _, isKnown := a.Enrolled()[string(site)]; site == a.Primary() || !isKnown && !slices.Contains(a.Missing(), site) {
+		var wrong fault.Fields
+		wrong.Add("site_id", string(site), "a site that has joined and is not the primary: see `auroramesh authority list`")
+		return wrong.Err("the site cannot be retired")
+	}
+	if err := errors.Join(a.Exclude(r.At, site), writeAccess(a, r.At)); err != nil {
+		return err
+	}
+	if joined := a.Enrolled()[string(site)].EnrolledAt; joined.After(r.At) { // the clock was set back
+		r.At = joined
+	}
+	return addToRoster(a, roster.Content{Retired: map[federation.SiteID]roster.Retirement{site: r}})
+}
+
+// AnnounceRebuild signs a roster that asks the other sites to confirm the new key of a rebuilt site.
+func AnnounceRebuild(a *authority.Authority, site federation.SiteID, r roster.Rebuild) error {
+	return addToRoster(a, roster.Content{Rebuilt: map[federation.SiteID]roster.Rebuild{site: r}})
 }
 
 // signRoster is [SignRoster] after it has merged another roster of this authority into the register.
-func signRoster(a *authority.Authority, signed roster.Signed, admitted []federation.SiteID) (roster.Roster, error) {
+func signRoster(a *authority.Authority, signed roster.Signed, added roster.Content,
+	admitted []federation.SiteID) (roster.Roster, error) {
 	last, ca, err := Dir(a.Dir()).readRoster()
 	if err != nil {
 		return last, err
@@ -83,6 +113,9 @@ func signRoster(a *authority.Authority, signed roster.Signed, admitted []federat
 	c, err := nextContent(a, last.Content, other.Content, admitted)
 	if err != nil {
 		return last, err
+	}
+	for _, earlier := range []roster.Content{last.Content, other.Content, added} {
+		c.Include(earlier)
 	}
 	before, errBefore := json.Marshal(last.Content)
 	after, errAfter := json.Marshal(c)

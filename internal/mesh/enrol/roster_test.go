@@ -78,7 +78,7 @@ func TestRosterOfRestoredAuthorityCountsOnlyAfterMerge(t *testing.T) {
 	if unmerged.Number() <= atSites.Number() || unmerged.Replaces(atSites) {
 		t.Errorf("roster %d must have a higher number than %d, and not replace it", unmerged.Number(), atSites.Number())
 	}
-	merged, err := signRoster(restored, atSites.Signed, nil)
+	merged, err := signRoster(restored, atSites.Signed, roster.Content{}, nil)
 	noError(t, err)
 	if !merged.Replaces(atSites) || !merged.Replaces(unmerged) || fmt.Sprint(merged.Revoked) != "[paris rome]" {
 		t.Errorf("the merged roster includes %v and revokes %v", merged.Includes, merged.Revoked)

@@ -25,8 +25,8 @@ var texts = map[federation.MeshFindingKind]text{
 		"Start it. If it runs, run auroramesh doctor there. If it is gone for good, REMOVE."},
 	federation.FindingExpired: {"The certificate of NAME has expired", "It was valid until EXPIRY.", "Run " + inviteAgain},
 	federation.FindingRevoked: {"NAME is revoked", "It gets no alerts and no answers.",
-		"If this was intended, run auroramesh sites forget ID, which also ends its indicators. " +
-			"Otherwise, run " + inviteAgain},
+		"If it is gone for good, run auroramesh authority retire ID at the primary. " +
+			"To connect it again, run " + inviteAgain},
 	federation.FindingRejected: {"NAME is rejected", "Its signing key is not the pinned one, or a permission is missing.",
 		"Run auroramesh doctor, whose checks keys and permissions name the change."},
 	federation.FindingDuplicate: {title: "NAME runs on two machines"},
@@ -56,8 +56,7 @@ var (
 	relayText = text{"The relay NAME is cut off", "None of its sites answers.",
 		"Check that its NATS server runs, and its routes or gateways to the other relays."}
 	rejectedByHubText = text{"NAME is rejected", "A hub rejects its certificate.",
-		"If it was revoked on purpose, run auroramesh sites forget ID, which also ends its indicators. " +
-			"Otherwise, run " + inviteAgain}
+		"If it was revoked on purpose, REMOVE. Otherwise, run " + inviteAgain}
 )
 
 // describe sets the texts of a finding that the link to p shows.
@@ -76,6 +75,9 @@ func (m *mesh) describe(f *federation.MeshFinding, p *peer) {
 		expiry = p.Roster.ValidUntil
 	}
 	remove := "run auroramesh sites forget " + string(f.Subject) + ", which also ends its indicators"
+	if p.Roster != nil && p.Roster.ID != "" { // the mesh has an authority
+		remove = "run auroramesh authority retire " + string(f.Subject) + " at the primary"
+	}
 	if f.Subject == m.primary.ID {
 		remove = "restore its backup, or run auroramesh promote at another site"
 		if m.standby.ID != "" {

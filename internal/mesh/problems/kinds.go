@@ -14,6 +14,7 @@ const (
 	Hold         federation.ProblemKind = "hold"
 	Stalled      federation.ProblemKind = "stalled"
 	Rejected     federation.ProblemKind = "rejected"
+	Rebuilt      federation.ProblemKind = "rebuilt_peer"
 	Source       federation.ProblemKind = "source"
 	SourcesFile  federation.ProblemKind = "sources_file"
 	TargetsFile  federation.ProblemKind = "targets_file"
@@ -25,14 +26,15 @@ const (
 	DeadLetters  federation.ProblemKind = "dead_letters"
 	Suspended    federation.ProblemKind = "access_suspended"
 	SecondHub    federation.ProblemKind = "second_hub"
+	Publisher    federation.ProblemKind = "publisher"
 	Certificate  federation.ProblemKind = "certificate"
 	Unchecked    federation.ProblemKind = "unchecked"
 )
 
 // Kinds lists all kinds, worst first.
 var Kinds = []federation.ProblemKind{
-	Database, Hold, Stalled, Rejected, Source, SourcesFile, TargetsFile, Target, TargetBehind,
-	Storm, Disk, OwnFunction, DeadLetters, Suspended, SecondHub, Certificate, Unchecked,
+	Database, Hold, Stalled, Rejected, Rebuilt, Source, SourcesFile, TargetsFile, Target, TargetBehind,
+	Storm, Disk, OwnFunction, DeadLetters, Suspended, SecondHub, Publisher, Certificate, Unchecked,
 }
 
 var phrases = map[federation.ProblemKind]string{
@@ -42,6 +44,7 @@ var phrases = map[federation.ProblemKind]string{
 	Storm: "has a storm of alerts", Disk: "is low on disk space", OwnFunction: "has a failing function",
 	DeadLetters: "has dead letters", Suspended: "has suspended access", SecondHub: "reaches only one hub",
 	Certificate: "needs a new certificate", Unchecked: "cannot check itself",
+	Rebuilt: "has not confirmed a rebuilt site", Publisher: "has lost the publisher of its policy",
 }
 
 // Phrase returns the words that follow the name of a site with a problem of this kind.

@@ -36,8 +36,14 @@ func OfPeers(sites []federation.Site) (all []Problem) {
 // OfRejections returns a problem if peers report that they reject the signatures of this site.
 func OfRejections(t federation.Topology) []Problem {
 	var peers []federation.SiteID
+	awaitsKey := map[federation.SiteID]bool{}
+	for _, s := range t.Sites {
+		awaitsKey[s.ID] = slices.Contains(s.Problems, Rebuilt)
+	}
 	for _, l := range t.Links {
-		if v := l.PeerView; v != nil && v.Cause == federation.AuthRefused && l.Status != federation.Down {
+		// A peer has no link to a rebuilt site until it has pinned the new key.
+		isUnknown := l.PeerView == nil && awaitsKey[l.Peer(t.SiteID)]
+		if v := l.PeerView; (isUnknown || v != nil && v.Cause == federation.AuthRefused) && l.Status != federation.Down {
 			peers = append(peers, l.Peer(t.SiteID))
 		}
 	}
@@ -48,7 +54,35 @@ func OfRejections(t federation.Topology) []Problem {
 	return []Problem{{
 		Kind: Rejected, Title: "This site is rejected by " + names,
 		Detail:   "Its alerts do not arrive there. Its signing key is not the pinned one, or a permission is missing.",
-		NextStep: "Run auroramesh doctor there, whose check keys names the command that pins a new key.",
+		NextStep: "Run auroramesh doctor there, which names the command that pins a new key.",
+	}}
+}
+
+// OfRebuilt returns a problem for each new key of a rebuilt peer that waits for an administrator.
+func OfRebuilt(keys map[federation.SiteID]string, revoked []federation.SiteID) (all []Problem) {
+	for site, key := range keys {
+		if !slices.Contains(revoked, site) {
+			all = append(all, Problem{
+				Kind: Rebuilt, Subject: string(site), Title: string(site) + " was rebuilt, and has a new key",
+				Detail: "This site accepts nothing from it until an administrator confirms the key.",
+				NextStep: fmt.Sprintf("Ask its team whether auroramesh identity there prints this key. If so, run "+
+					"auroramesh peer-key pin %s %s", site, key),
+			})
+		}
+	}
+	return all
+}
+
+// OfPublisher returns a problem if the site that publishes the policy for this one is revoked.
+func OfPublisher(publisher federation.SiteID, revoked []federation.SiteID) []Problem {
+	if !slices.Contains(revoked, publisher) {
+		return nil
+	}
+	return []Problem{{
+		Kind: Publisher, Subject: string(publisher), Title: "This site " + Phrase(Publisher),
+		Detail: fmt.Sprintf("%s is revoked. Its last policy stays in force, and nobody can change it.", publisher),
+		NextStep: "Set FEDERATION_POLICY_PUBLISHER to another site at each site, and restart them. Then run " +
+			"auroramesh policy publish at the new publisher.",
 	}}
 }
 

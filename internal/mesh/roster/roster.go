@@ -39,6 +39,44 @@ type Content struct {
 	// Revoked lists the sites that all others must reject. A site that is enrolled again stays in this list until no hub
 	// accepts its old certificate.
 	Revoked []federation.SiteID `json:"revoked,omitempty"`
+	// Retired contains the revoked sites that all others delete.
+	Retired map[federation.SiteID]Retirement `json:"retired,omitempty"`
+	// Rebuilt contains the sites that have joined again without their data and with a new signing key.
+	Rebuilt map[federation.SiteID]Rebuild `json:"rebuilt,omitempty"`
+}
+
+// Retirement describes the end of a site.
+type Retirement struct {
+	At             time.Time `json:"at"`
+	EndsIndicators bool      `json:"ends_indicators,omitempty"`
+}
+
+// Rebuild describes the last new start of a site. It pins no key: only an administrator of each peer can do that.
+type Rebuild struct {
+	At  time.Time `json:"at"`
+	Key string    `json:"key"`
+}
+
+// Include adds the retirements and rebuilds of another roster, unless c has later ones. A retirement ends when its site
+// is enrolled again.
+func (c *Content) Include(other Content) {
+	if c.Retired == nil {
+		c.Retired = map[federation.SiteID]Retirement{}
+	}
+	if c.Rebuilt == nil {
+		c.Rebuilt = map[federation.SiteID]Rebuild{}
+	}
+	for site, r := range other.Retired {
+		if e := c.Sites[string(site)]; e.RevokedAt != nil && !r.At.Before(e.EnrolledAt) {
+			r.EndsIndicators = r.EndsIndicators || c.Retired[site].EndsIndicators
+			c.Retired[site] = r
+		}
+	}
+	for site, r := range other.Rebuilt {
+		if r.At.After(c.Rebuilt[site].At) {
+			c.Rebuilt[site] = r
+		}
+	}
 }
 
 // Signed is a roster as it is sent and stored. The zero value stands for no roster.

@@ -42,6 +42,8 @@ func Away(o *federation.AwayOrigin, isUnknown bool, name func(federation.SiteID)
 	}
 	state, reach := "is unreachable", "New notes, files and owners reach no other site."
 	switch {
+	case o.Rebuilt:
+		state = "was rebuilt without it"
 	case o.Link == "":
 		state = "is not in the mesh"
 	case o.Link != federation.Down:

@@ -56,7 +56,7 @@ func (s Tables) StateAudiences(ctx context.Context, own federation.SiteID, gates
 	sites []federation.Site, at time.Time, sign func(*federation.Entry) error) error {
 	const doing = "stating the audiences"
 	// The statement comes first. If a newer one is stored afterwards, the rules may be outdated.
-	stored, err := signedStatement(ctx, s.db.Reader, own)
+	stored, err := SignedStatement(ctx, s.db.Reader, own)
 	if err != nil {
 		return sqldb.Failed(doing, err)
 	}
@@ -73,7 +73,7 @@ func (s Tables) StateAudiences(ctx context.Context, own federation.SiteID, gates
 	}
 	return s.db.Write(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
 		return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
-			if last, err := signedStatement(ctx, tx, own); err != nil || last.Signature != stored.Signature {
+			if last, err := SignedStatement(ctx, tx, own); err != nil || last.Signature != stored.Signature {
 				return err
 			}
 			if len(now.Peers) > 0 {

@@ -45,13 +45,14 @@ func (s Tables) Presence(ctx context.Context, own federation.SiteID) (audience.P
 
 // AsReader returns what this site has of the sites whose keys it has pinned.
 //
-// A site with a pinned key is unknown for one of two reasons. It was forgotten, or it was lost before this site joined,
+// A site with a pinned key is unknown if it was forgotten, retired or rebuilt. Or it was lost before this site joined,
 // and an administrator has pinned its key.
 func (s Tables) AsReader(ctx context.Context) (audience.Reader, error) {
 	r := audience.Reader{Sites: map[federation.SiteID]audience.Progress{}}
 	q := s.db.Reader.NewSelect().TableExpr("trusted_keys AS k").
 		ColumnExpr("k.site, COALESCE(lp.read_upto, 0), COALESCE(st.number, 0)").
-		ColumnExpr("s.id IS NULL AND (k.pinned_by = ? OR COALESCE(st.forgotten, FALSE))", federation.FirstSeen).
+		ColumnExpr("s.id IS NULL AND (COALESCE(st.forgotten, FALSE) OR k.pinned_by = ? AND k.site NOT IN "+
+			"(SELECT site FROM revoked_sites WHERE retired AND st.site IS NOT NULL))", federation.FirstSeen).
 		Join("LEFT JOIN log_peers AS lp ON lp.peer = k.site").Join("LEFT JOIN sites AS s ON s.id = k.site").
 		Join("LEFT JOIN audience_statements AS st ON st.site = k.site")
 	err := sqldb.ReadRows(q.Rows(ctx))(func(scan func(...any) error) error {

@@ -25,8 +25,8 @@ type StatementRow struct {
 	Forgotten     bool                             `bun:"forgotten"`
 }
 
-// signedStatement returns the statement of a site, or an empty entry.
-func signedStatement(ctx context.Context, tx bun.IDB, site federation.SiteID) (federation.Entry, error) {
+// SignedStatement returns the statement of a site, or an empty entry.
+func SignedStatement(ctx context.Context, tx bun.IDB, site federation.SiteID) (federation.Entry, error) {
 	var rows []StatementRow
 	if err := tx.NewSelect().Model(&rows).Where("site = ?", site).Scan(ctx); err != nil || len(rows) == 0 {
 		return federation.Entry{}, err
@@ -36,10 +36,15 @@ func signedStatement(ctx context.Context, tx bun.IDB, site federation.SiteID) (f
 
 // Statement returns the statement of an origin without the revoked sites, or the zero value.
 func Statement(ctx context.Context, tx bun.IDB, origin federation.SiteID) (audience.Statement, error) {
-	signed, err := signedStatement(ctx, tx, origin)
+	signed, err := SignedStatement(ctx, tx, origin)
 	if err != nil {
 		return audience.Statement{}, err
 	}
+	return WithoutRevoked(ctx, tx, signed)
+}
+
+// WithoutRevoked returns the content of a signed statement without the revoked sites.
+func WithoutRevoked(ctx context.Context, tx bun.IDB, signed federation.Entry) (audience.Statement, error) {
 	s := audience.Read(signed)
 	revoked, err := meshdb.ReadRevoked(ctx, tx)
 	for _, site := range revoked {
@@ -69,7 +74,7 @@ func SaveStatement(ctx context.Context, tx bun.IDB, signed federation.Entry) err
 // are asked to read it.
 func Receive(ctx context.Context, tx bun.IDB, head *logdb.Head, own federation.SiteID, signed federation.Entry,
 	at time.Time) error {
-	stored, err := signedStatement(ctx, tx, signed.Site)
+	stored, err := SignedStatement(ctx, tx, signed.Site)
 	was, now := audience.Read(stored), audience.Read(signed)
 	if err != nil || now.Number <= was.Number {
 		return err
@@ -108,7 +113,7 @@ func StatementsFor(ctx context.Context, tx bun.IDB, own federation.SiteID,
 				unpinned = append(unpinned, row.Site)
 			}
 		case row.Number > r.Sites[row.Site].Statement && size < maxStatementBytes:
-			signed, err := signedStatement(ctx, tx, row.Site)
+			signed, err := SignedStatement(ctx, tx, row.Site)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -125,5 +130,14 @@ func StatementsFor(ctx context.Context, tx bun.IDB, own federation.SiteID,
 // Forget stores that a person has deleted a peer. Its statement stays, because its alerts do.
 func Forget(ctx context.Context, tx bun.IDB, peer federation.SiteID) error {
 	_, err := tx.NewUpdate().Model(&StatementRow{Site: peer, Forgotten: true}).Column("forgotten").WherePK().Exec(ctx)
+	return err
+}
+
+// DeleteOrigin deletes the statement and the signed alerts of a peer whose key no site accepts any more.
+func DeleteOrigin(ctx context.Context, tx bun.IDB, peer federation.SiteID) error {
+	_, err := sqldb.DeleteInOrder(ctx,
+		tx.NewDelete().Model((*StatementRow)(nil)).Where("site = ?", peer),
+		tx.NewDelete().Model((*signedRow)(nil)).Where("origin = ?", peer),
+	)
 	return err
 }

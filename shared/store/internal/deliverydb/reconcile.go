@@ -8,6 +8,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -34,11 +35,21 @@ func SharedIn(q *bun.SelectQuery, span federation.Span, limit int) *bun.SelectQu
 
 // EachReceived calls f, in order, for each alert of an origin in a span that this site has stored or permanently
 // rejected. Reconciliation regards these alerts as present at this site. A limit of 0 means no limit.
+//
+// It omits the alerts from before a rebuild of the origin.
 func (s Tables) EachReceived(ctx context.Context, origin federation.SiteID, span federation.Span, limit int,
 	f func(federation.Held)) error {
 	var rejected []RejectedRow // usually few, because many rejections indicate a problem
 	q := inSpan(s.db.Reader.NewSelect().Model(&rejected).Where("origin_site = ?", origin), "raised_at",
 		"origin_alert_id", span, limit)
+	received := ReceivedIn(s.db.Reader.NewSelect(), origin, span, limit)
+	rebuilt, err := meshdb.New(s.db).Rebuilds(ctx)
+	if err != nil {
+		return err
+	}
+	if r, ok := rebuilt[origin]; ok {
+		q, received = q.Where("at >= ?", sqldb.Stamp(r.At)), received.Where("created_at >= ?", sqldb.Stamp(r.At))
+	}
 	if err := q.Scan(ctx); err != nil {
 		return sqldb.Failed("reading rejected alerts", err)
 	}
@@ -62,7 +73,7 @@ func (s Tables) EachReceived(ctx context.Context, origin federation.SiteID, span
 		}
 		return RejectedRow{}
 	}
-	err := sqldb.EachRow(ctx, s.db, "reading received alerts", ReceivedIn(s.db.Reader.NewSelect(), origin, span, limit),
+	err = sqldb.EachRow(ctx, s.db, "reading received alerts", received,
 		func(r alertdb.ReceivedRow) {
 			h := federation.Held{ID: r.ID, Version: r.Version, RaisedAt: r.RaisedAt.Time, Withheld: !r.RetractedAt.IsZero()}
 			if r := reportBefore(h.Mark()); r.appliesTo(h.Version) {

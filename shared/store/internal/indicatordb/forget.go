@@ -28,10 +28,7 @@ func EndOfSite(ctx context.Context, tx bun.Tx, site federation.SiteID, after str
 			return err
 		}
 		for i := range rows {
-			r := &rows[i]
-			r.Withdrawn, r.EntryID, r.SearchAt, r.AddedAt = true, "", sqldb.Timestamp{}, head.NextArrival(at)
-			// A TAXII client accepts the revocation only if it is newer, in milliseconds, than what the client has.
-			r.UpdatedAt = sqldb.Stamp(sqldb.Latest(at, r.UpdatedAt.Add(time.Millisecond)))
+			rows[i].end(head, "", at)
 		}
 		last = rows[len(rows)-1].ID
 		return replaceIndicators(ctx, tx, rows)
@@ -41,3 +38,47 @@ func EndOfSite(ctx context.Context, tx bun.Tx, site federation.SiteID, after str
 
 // isForgotten reports whether [EndOfSite] has ended the indicator.
 func (r indicatorRow) isForgotten() bool { return r.Withdrawn && r.EntryID == "" }
+
+func (r *indicatorRow) end(head *logdb.Head, entryID string, at time.Time) {
+	r.Withdrawn, r.EntryID, r.SearchAt, r.AddedAt = true, entryID, sqldb.Timestamp{}, head.NextArrival(at)
+	// A TAXII client accepts the revocation only if it is newer, in milliseconds, than what the client has.
+	r.UpdatedAt = sqldb.Stamp(sqldb.Latest(at, r.UpdatedAt.Add(time.Millisecond)))
+}
+
+// endedHere replaces the ID of the entry in an indicator that [Tables.EndPeerIndicators] has ended. It sorts after all
+// IDs, so the same entry does not apply again.
+const endedHere = "~ended"
+
+// EndPeerIndicators ends active indicators of a peer at this site only, and returns them. Only Type and Value of the
+// parameter all are used. They stay ended if the peer extends them, as each import of a list does.
+func (s Tables) EndPeerIndicators(ctx context.Context, peer federation.SiteID, all []federation.Indicator,
+	at time.Time) (ended []federation.Indicator, err error) {
+	err = s.db.Write(ctx, "ending indicators of "+string(peer), func(ctx context.Context, tx bun.Tx) error {
+		return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
+			stored, err := readIndicators(ctx, tx, peer, all)
+			if err != nil {
+				return err
+			}
+			var rows []indicatorRow
+			ended = nil
+			for _, r := range stored {
+				if r.isActive(at) {
+					r.end(head, endedHere, at)
+					rows, ended = append(rows, r), append(ended, r.indicator())
+				}
+			}
+			return replaceIndicators(ctx, tx, rows)
+		})
+	})
+	return ended, err
+}
+
+// RestartOrders lets each further entry of a peer replace its stored indicators and sightings. A rebuilt site counts
+// its entries from 1.
+func RestartOrders(ctx context.Context, tx bun.Tx, peer federation.SiteID) error {
+	_, err := tx.NewUpdate().Model((*indicatorRow)(nil)).Set("ord = 0").Where("site = ?", peer).Exec(ctx)
+	if err == nil {
+		_, err = tx.NewUpdate().Model((*sightingRow)(nil)).Set("ord = 0").Where("site = ?", peer).Exec(ctx)
+	}
+	return err
+}

@@ -207,12 +207,15 @@ func applyChanges(ctx context.Context, tx bun.Tx, head *logdb.Head, entries []fe
 				continue // a later entry has arrived before
 			}
 			r.Order, r.EntryID = e.Order, e.ID
+			if was.EntryID == endedHere && was.Until.After(at) && !r.Withdrawn {
+				r.Withdrawn, r.EntryID = true, endedHere
+			}
 			if exists {
 				r.ReportedAt, r.SeenAt = was.ReportedAt, was.SeenAt
 				// TAXII shows a value that is only watched as revoked, with the ID that its clients know.
 				if r.Withdrawn || r.WatchOnly || !was.Withdrawn && !was.WatchOnly {
 					r.CreatedAt = was.CreatedAt
-				} else if was.isForgotten() { // STIX revokes for ever, so the indicator needs a new ID
+				} else if was.isForgotten() || was.EntryID == endedHere { // STIX revokes for ever, so the indicator needs a new ID
 					r.CreatedAt = sqldb.Stamp(at)
 				}
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -20,11 +21,15 @@ import (
 type audiences struct {
 	statements map[federation.SiteID]audience.Statement
 	ofAlerts   map[string]*federation.AlertAudience // by dedup hash
+	// former contains the statement of each alert from before a rebuild of its origin, by dedup hash.
+	former map[string]audience.Statement
 }
 
 // audiencesOf reads the statements and audiences for the given entries.
 func audiencesOf(ctx context.Context, tx bun.IDB, rows []logdb.Row) (a audiences, err error) {
-	a = audiences{map[federation.SiteID]audience.Statement{}, map[string]*federation.AlertAudience{}}
+	a = audiences{
+		map[federation.SiteID]audience.Statement{}, map[string]*federation.AlertAudience{}, map[string]audience.Statement{},
+	}
 	var hashes []string
 	for _, r := range rows {
 		hashes = append(hashes, federation.ReplayHash(r.AboutSite, r.AboutID))
@@ -37,18 +42,40 @@ func audiencesOf(ctx context.Context, tx bun.IDB, rows []logdb.Row) (a audiences
 	if len(hashes) == 0 {
 		return a, nil
 	}
+	rebuilt, err := meshdb.ReadRebuilds(ctx, tx)
+	if err != nil {
+		return a, err
+	}
+	former := map[federation.SiteID]audience.Statement{}
+	for site, r := range rebuilt {
+		if former[site], err = audiencedb.WithoutRevoked(ctx, tx, r.Statement); err != nil {
+			return a, err
+		}
+	}
 	var alerts []alertdb.Row
-	err = tx.NewSelect().Model(&alerts).Column("dedup_hash", "tracking").
+	err = tx.NewSelect().Model(&alerts).Column("dedup_hash", "tracking", "origin_site", "created_at").
 		Where("dedup_hash IN ?", bun.Tuple(sqldb.Distinct(hashes))).Scan(ctx)
 	for _, r := range alerts {
 		a.ofAlerts[r.DedupHash] = r.Tracking.V.Audience
+		if origin := r.OriginSite; origin != nil && rebuilt.IsFormerAlert(*origin, r.CreatedAt.Time) {
+			a.former[r.DedupHash] = former[*origin]
+		}
 	}
 	return a, err
 }
 
+// isFormer reports whether an entry is about an alert from before a rebuild of its origin.
+func (a audiences) isFormer(r logdb.Row) bool {
+	_, ok := a.former[federation.ReplayHash(r.AboutSite, r.AboutID)]
+	return ok
+}
+
 func (a audiences) forward(r logdb.Row, from, to federation.SiteID) bool {
-	ofAlert := a.ofAlerts[federation.ReplayHash(r.AboutSite, r.AboutID)]
-	return a.statements[r.AboutSite].ForwardsEntry(r.Entry(), ofAlert, from, to)
+	hash := federation.ReplayHash(r.AboutSite, r.AboutID)
+	if former, ok := a.former[hash]; ok {
+		return to != r.AboutSite && former.ForwardsEntry(r.Entry(), a.ofAlerts[hash], from, to)
+	}
+	return a.statements[r.AboutSite].ForwardsEntry(r.Entry(), a.ofAlerts[hash], from, to)
 }
 
 // forwardedOffers returns the next entries that this site offers in place of their origin. A peer gets only those that
@@ -91,11 +118,13 @@ func updateReader(ctx context.Context, tx bun.IDB, row *logdb.PeerRow, r *audien
 }
 
 // forwardsFile returns a function that reports whether a site may give the file of the entries to another one, because
-// the origin of its alert is away.
+// the origin of its alert is away or was rebuilt.
 func forwardsFile(ctx context.Context, tx bun.IDB, p audience.Presence,
 	rows []logdb.Row) (func(from, to federation.SiteID) bool, error) {
-	rows = slices.DeleteFunc(slices.Clone(rows), func(r logdb.Row) bool { return !slices.Contains(p.Away, r.AboutSite) })
 	all, err := audiencesOf(ctx, tx, rows)
+	rows = slices.DeleteFunc(slices.Clone(rows), func(r logdb.Row) bool {
+		return !slices.Contains(p.Away, r.AboutSite) && !all.isFormer(r)
+	})
 	return func(from, to federation.SiteID) bool {
 		return slices.ContainsFunc(rows, func(r logdb.Row) bool { return all.forward(r, from, to) })
 	}, err

@@ -103,7 +103,11 @@ func nextOffers(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, q E
 		offers = append(offers, offer{Row: r, position: r.Position, isForPeer: isForPeer})
 	}
 	slices.SortFunc(offers, func(a, b offer) int { return cmp.Compare(a.position, b.position) })
-	return offers[:min(len(offers), logPageRows)], err
+	offers = offers[:min(len(offers), logPageRows)]
+	if err != nil || len(offers) == 0 {
+		return nil, err
+	}
+	return offers, applyRebuilds(ctx, tx, own, peer, q.Reader, offers)
 }
 
 // conditions returns the functions that [federation.Entry.MayReceive] needs to decide about the given entries.

@@ -10,6 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 )
 
 // AlertReaders returns the peers that get the entries about an alert, each with the entries of this site that it lacks.
@@ -64,6 +65,19 @@ func readerOf(p logdb.PeerRow, rows []logdb.Row, has func(logdb.Row) bool) feder
 func readersAtPeer(ctx context.Context, tx bun.IDB, own federation.SiteID, alert federation.Alert,
 	peers []logdb.PeerRow, rows []logdb.Row) (readers []federation.LogReader, err error) {
 	origin := alert.Origin.SiteID
+	rebuilt, err := meshdb.ReadRebuilds(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+	if rebuilt.IsFormerAlert(origin, alert.CreatedAt) { // see [applyRebuilds]
+		former, err := audiencedb.WithoutRevoked(ctx, tx, rebuilt[origin].Statement)
+		for _, p := range peers {
+			if p.Peer != origin && p.Reader.V.Sites != nil && former.Admits(alert.Audience, own, p.Peer) {
+				readers = append(readers, readerOf(p, rows, func(r logdb.Row) bool { return r.Position <= p.Sent }))
+			}
+		}
+		return readers, err
+	}
 	statement, err := audiencedb.Statement(ctx, tx, origin)
 	if err != nil {
 		return nil, err

@@ -34,6 +34,7 @@ type rosterRow struct {
 type revokedRow struct {
 	bun.BaseModel `bun:"table:revoked_sites,alias:rv"`
 	Site          federation.SiteID `bun:"site,pk"`
+	Retired       bool              `bun:"retired"`
 }
 
 // SignedRoster returns [Roster.Signed] of the stored roster, and its state.
@@ -63,6 +64,17 @@ func ReadRevoked(ctx context.Context, tx bun.IDB) (all []federation.SiteID, err 
 	return all, err
 }
 
+// RetiredSites returns the revoked sites that this site has deleted because the roster retires them.
+func (s Tables) RetiredSites(ctx context.Context) (all []federation.SiteID, err error) {
+	err = s.db.Reader.NewSelect().Model((*revokedRow)(nil)).Column("site").Where("retired").Scan(ctx, &all)
+	return all, sqldb.Failed("reading the retired sites", err)
+}
+
+// MarkRetired adds a revoked site to [Tables.RetiredSites].
+func MarkRetired(ctx context.Context, tx bun.IDB, site federation.SiteID) error {
+	return sqldb.Update(ctx, tx, &revokedRow{Site: site, Retired: true})
+}
+
 // ReplaceRoster stores a roster, unless the stored one has another ID than old. A change of the revoked sites and the
 // removal of a standby are restrictions. Other changes are not, so that their loss in a restore needs no person.
 func (s Tables) ReplaceRoster(ctx context.Context, old string, r Roster, at time.Time) error {
@@ -88,11 +100,12 @@ func SetRoster(ctx context.Context, tx bun.IDB, r Roster) error {
 	if err := sqldb.Update(ctx, tx, &row); err != nil {
 		return err
 	}
-	if _, err := tx.NewDelete().Model((*revokedRow)(nil)).Where("site <> ''").Exec(ctx); err != nil {
+	kept := bun.Tuple(append([]federation.SiteID{""}, r.Revoked...)) // they stay retired
+	if _, err := tx.NewDelete().Model((*revokedRow)(nil)).Where("site NOT IN ?", kept).Exec(ctx); err != nil {
 		return err
 	}
 	for _, site := range r.Revoked {
-		if _, err := tx.NewInsert().Model(&revokedRow{Site: site}).Exec(ctx); err != nil {
+		if _, err := tx.NewInsert().Model(&revokedRow{Site: site}).On("CONFLICT DO NOTHING").Exec(ctx); err != nil {
 			return err
 		}
 	}

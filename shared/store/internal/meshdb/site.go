@@ -8,7 +8,6 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -259,13 +258,13 @@ func insertSite(ctx context.Context, tx bun.Tx, row *SiteRow) (prev *SiteRow, er
 	return prev, sqldb.ForUpdate(tx.NewSelect().Model(prev).WherePK()).Scan(ctx)
 }
 
-// DeleteSite deletes a peer with its link, its violations and its routes, and returns it. The error is NotFound if the
-// peer is unknown.
+// DeleteSite deletes a peer with its link, its violations and its routes, and returns it. It returns the zero value if
+// the peer is unknown.
 func DeleteSite(ctx context.Context, tx bun.Tx, own, peer federation.SiteID) (federation.Site, error) {
 	var row SiteRow
 	err := tx.NewDelete().Model(&row).Where("id = ?", peer).Returning("*").Scan(ctx)
 	if errors.Is(err, sql.ErrNoRows) {
-		return federation.Site{}, fault.New(fault.NotFound, "this site does not know the site %q", string(peer))
+		return federation.Site{}, nil
 	}
 	if err != nil {
 		return federation.Site{}, err

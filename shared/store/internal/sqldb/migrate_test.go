@@ -56,6 +56,7 @@ var migrationNames = []string{
 	"0063_alerts_by_rule",
 	"0064_peer_mutes",
 	"0065_worst_first",
+	"0066_former_sites",
 }
 
 func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {

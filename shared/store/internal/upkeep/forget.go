@@ -30,34 +30,51 @@ func (s Tables) ForgetSite(ctx context.Context, own, peer federation.SiteID, at 
 	}
 	var deleted federation.Site
 	err := s.db.Write(ctx, "deleting the site "+string(peer), func(ctx context.Context, tx bun.Tx) (err error) {
-		if deleted, err = meshdb.DeleteSite(ctx, tx, own, peer); err != nil {
-			return err
-		}
-		if err := deliverydb.DeletePeer(ctx, tx, peer); err != nil {
-			return err
-		}
-		if err := logdb.DeletePeer(ctx, tx, peer); err != nil {
-			return err
-		}
-		if err := casedb.EndOffers(ctx, tx, own, peer, at); err != nil {
+		if deleted, err = deletePeer(ctx, tx, own, peer, at); err != nil {
 			return err
 		}
 		return audiencedb.Forget(ctx, tx, peer)
 	})
-	if err != nil && !fault.Is(err, fault.NotFound) {
+	if err != nil {
 		return federation.Site{}, err
 	}
-	hadIndicators, endErr := s.endIndicators(ctx, peer, at)
-	switch {
-	case endErr != nil:
-		return federation.Site{}, endErr
-	case err != nil && hadIndicators:
+	switch hadIndicators, err := s.endIndicators(ctx, peer, at); {
+	case err != nil:
+		return federation.Site{}, err
+	case deleted.ID != "":
+		return deleted, nil
+	case hadIndicators:
 		return federation.Site{
 			ID: peer, Name: string(peer), Tier: federation.Secondary, Status: federation.Offline,
 			Exchange: federation.ExchangeDirect, FirstSeenAt: at.UTC(),
 		}, nil
 	}
-	return deleted, err
+	return federation.Site{}, fault.New(fault.NotFound, "this site does not know the site %q", string(peer))
+}
+
+// deletePeer deletes a peer with the state of the exchange with it. It returns the zero value if the peer is unknown.
+func deletePeer(ctx context.Context, tx bun.Tx, own, peer federation.SiteID, at time.Time) (federation.Site, error) {
+	deleted, err := meshdb.DeleteSite(ctx, tx, own, peer)
+	if err != nil {
+		return deleted, err
+	}
+	if err := deliverydb.DeletePeer(ctx, tx, peer); err != nil {
+		return deleted, err
+	}
+	if err := logdb.DeletePeer(ctx, tx, peer); err != nil {
+		return deleted, err
+	}
+	return deleted, casedb.EndOffers(ctx, tx, own, peer, at)
+}
+
+// RetireSite is [Tables.ForgetSite] for a revoked peer, but its indicators stay active. It can be repeated.
+func (s Tables) RetireSite(ctx context.Context, own, peer federation.SiteID, at time.Time) error {
+	return s.db.Write(ctx, "retiring the site "+string(peer), func(ctx context.Context, tx bun.Tx) error {
+		if _, err := deletePeer(ctx, tx, own, peer, at); err != nil {
+			return err
+		}
+		return meshdb.MarkRetired(ctx, tx, peer)
+	})
 }
 
 // endIndicators ends all active indicators of a peer, and reports whether there were any.

@@ -17,7 +17,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
@@ -34,6 +33,7 @@ type Command struct {
 	List   listCmd   `cmd:"" help:"List the sites and their certificates."`
 	Rotate rotateCmd `cmd:"" help:"Issue a new certificate for a site. The old one stays valid for a while."`
 	Revoke revokeCmd `cmd:"" help:"Revoke the certificates of a site and disconnect it."`
+	Retire retireCmd `cmd:"" help:"Revoke a site, and remove it from all other sites. Its alerts and indicators stay."`
 	Relay  relayCmd  `cmd:"" help:"Write the directory of a relay. Sites connect to two or more relays, so that one may fail."`
 	Apply  applyCmd  `cmd:"" help:"Update the NATS server of the primary: accept enrolled sites and disconnect all others."`
 
@@ -238,6 +238,9 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 		t := output.NewTable(env.Out, "SITE", "STATUS", "EXPIRES", "DAYS", "SERIAL", "ROSTER")
 		for i, s := range all {
 			status := s.Status
+			if rows[i].Retired {
+				status += ", retired"
+			}
 			if s.Until != nil {
 				status += ", the old certificate until " + s.Until.Format(time.DateTime) + "Z"
 			}
@@ -321,46 +324,6 @@ func (c *rotateCmd) Run(ctx context.Context, env *program.Env) error {
 // copy and not from the directory in the authority.
 type copyFlag struct {
 	At string `placeholder:"DIR" help:"Directory on this machine from which the NATS server of the primary runs. Default: the one in its site.conf, if it is on this machine."`
-}
-
-type revokeCmd struct {
-	authorityFlag
-	natsFlag
-	copyFlag
-	prompt.YesFlag
-	SiteID string `arg:"" name:"site_id" help:"ID of the site."`
-}
-
-// Run revokes a site. It fails if a hub cannot be updated, because the site may then still be connected.
-func (c *revokeCmd) Run(ctx context.Context, env *program.Env) error {
-	if err := c.Confirm(ctx, env, "Disconnect "+c.SiteID+" and reject its certificates?"); err != nil {
-		return err
-	}
-	var errHubs error
-	err := c.open(func(a *authority.Authority) error {
-		if err := enrol.Revoke(a, federation.SiteID(c.SiteID), time.Now()); err != nil {
-			return err
-		}
-		if errHubs = apply(ctx, a, c.NATS, c.At, env); errHubs != nil {
-			errHubs = fmt.Errorf("%s may still be connected, until `auroramesh authority apply` succeeds: %w", c.SiteID, errHubs)
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	done, err := c.confirm(ctx, env, c.NATS)
-	if standby := done.Standby.Site; standby != "" && !done.Peer(standby).Confirms(done.Roster) {
-		errHubs = errors.Join(errHubs, fault.New(fault.Unavailable, "the standby %s has not confirmed the revocation, so it "+
-			"may accept %s until it gets the roster. Only the sites that have confirmed send it nothing: keep one of them "+
-			"running until the others have connected", standby, c.SiteID))
-	}
-	if err := errors.Join(errHubs, err); err != nil {
-		fmt.Fprintf(env.Out, "%s is revoked.\n", c.SiteID)
-		return err
-	}
-	fmt.Fprintf(env.Out, "%s is revoked and cannot connect any more.\n", c.SiteID)
-	return nil
 }
 
 type applyCmd struct {

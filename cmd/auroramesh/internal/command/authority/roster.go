@@ -115,11 +115,13 @@ type listed struct {
 	Roster           string `json:"roster,omitempty"`
 	AtStandby        bool   `json:"at_standby,omitempty"`
 	StandbyUnreached bool   `json:"standby_unreached,omitempty"`
+	Retired          bool   `json:"retired,omitempty"`
 }
 
 // withRoster adds what the primary knows about the roster of a site.
 func withRoster(s enrol.Status, done enrol.Published) listed {
-	l := listed{Status: s}
+	_, isRetired := done.Retired[s.Site]
+	l := listed{Status: s, Retired: isRetired && s.Status == "revoked"}
 	if _, isSite := done.Sites[string(s.Site)]; !isSite || s.Site == done.Primary || s.Status == "invited" ||
 		s.Status == "revoked" {
 		return l

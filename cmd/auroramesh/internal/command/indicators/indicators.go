@@ -178,20 +178,23 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 type withdrawCmd struct {
 	siteclient.Flags
 	output.JSONFlag
-	Values []string `arg:"" name:"value" help:"Value of an indicator that this site added."`
-	Type   string   `placeholder:"WORD" help:"Type of the values, if it cannot be inferred."`
+	Values []string          `arg:"" name:"value" help:"Value of an indicator."`
+	Site   federation.SiteID `predict:"site" placeholder:"SITE_ID" help:"Peer that has added the indicators. They then end only at this site."`
+	Type   string            `placeholder:"WORD" help:"Type of the values, if it cannot be inferred."`
 }
 
 func (*withdrawCmd) Help() string {
 	return `No site watches for a withdrawn value any more. Only the site that added an indicator can withdraw it.
+With --site, an indicator of a peer ends at this site, also if that peer is gone. To undo this, add it here.
 
-Example:
-  auroramesh indicators withdraw 203.0.113.7`
+Examples:
+  auroramesh indicators withdraw 203.0.113.7
+  auroramesh indicators withdraw 203.0.113.7 --site madrid`
 }
 
 // Run withdraws indicators.
 func (c *withdrawCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
-	var w ask.WithdrawnIndicators
+	w := ask.WithdrawnIndicators{Site: c.Site}
 	for _, v := range c.Values {
 		w.Items = append(w.Items, ask.IndicatorInput{Value: v, Type: c.Type})
 	}
@@ -202,15 +205,19 @@ func (c *withdrawCmd) Run(ctx context.Context, env *program.Env, client *apiclie
 	switch {
 	case err != nil:
 		return err
+	case result.Withdrawn == 0 && c.Site != "":
+		return fault.New(fault.NotFound, "%s is no active indicator of %s: `auroramesh indicators --site %[2]s` lists them",
+			strings.Join(result.Missing, ", "), c.Site)
 	case result.Withdrawn == 0:
 		return fault.New(fault.NotFound,
-			"%s is no active indicator of this site; only the site that added an indicator can withdraw it",
+			"%s is no active indicator of this site; only the site that added an indicator can withdraw it. "+
+				"To end that of a peer here, add --site SITE_ID",
 			strings.Join(result.Missing, ", "))
 	case c.JSON:
 		return output.WriteJSON(env.Out, result)
 	}
 	if _, err = fmt.Fprintf(env.Out, "%d withdrawn.\n", result.Withdrawn); err == nil && len(result.Missing) > 0 {
-		_, err = fmt.Fprintf(env.Out, "No active indicators of this site: %s\n",
+		_, err = fmt.Fprintf(env.Out, "No active indicators of %s: %s\n", cmp.Or(c.Site, "this site"),
 			output.Plain(strings.Join(result.Missing, ", ")))
 	}
 	return err

@@ -76,6 +76,10 @@ func (c InviteCommand) Run(ctx context.Context, env *program.Env) error {
 			fmt.Fprintf(env.Out, "Run this at %s before %sZ. With the package, put sudo before it. Keep it secret.\n\n"+
 				"auroramesh join %s\n", site, now.Add(lifetime).UTC().Format(time.DateTime), token)
 		}
+		if _, isKnown := a.Enrolled()[c.SiteID]; isKnown && !c.TokenOnly {
+			fmt.Fprintf(env.Err, "If %s joins without its data, it has a new signing key. join then prints the command "+
+				"with which each other site confirms it.\n", site)
+		}
 		if copied := filepath.Join(dir, c.SiteID); exists(filepath.Join(copied, identity.File)) {
 			fmt.Fprintf(env.Err, "warning: %s contains private keys of %s. Unless the site runs from this directory, "+
 				"delete it when the site has joined\n", copied, site)

@@ -75,6 +75,9 @@ func (c JoinCommand) Run(ctx context.Context, env *program.Env) error {
 		}
 		o.IdentityDir = s.IdentityDir
 	}
+	if o.HasNoHistory, err = hasNoHistory(ctx, dir, was, token.Site, o.Layout.Database); err != nil {
+		return err
+	}
 	hosts, err := was.Hosts()
 	if err != nil {
 		return err
@@ -97,6 +100,11 @@ func (c JoinCommand) Run(ctx context.Context, env *program.Env) error {
 	warnOfUsedPorts(env, was, o.Layout)
 	if err := printStandby(env, dir); err != nil {
 		return err
+	}
+	if o.HasNoHistory {
+		if err := printRebuild(env, dir, token); err != nil {
+			return err
+		}
 	}
 	printStart(env, dir, was)
 	return errors.Join(warnOfLostHosts(env, dir, hosts), updateFunctions(env, dir, was))

@@ -61,7 +61,8 @@ func (c PromoteCommand) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	if p.Roster, err = storedRoster(ctx, dir); err != nil {
-		fmt.Fprintf(env.Err, "warning: the host names of the other sites cannot be read (%v). Invite them with --host\n", err)
+		fmt.Fprintf(env.Err, "warning: the host names of the other sites cannot be read (%v). Invite them with --host, "+
+			"and check their revocations\n", err)
 	}
 	if c.Prepare {
 		return prepare(env, dir, was, p)
@@ -126,7 +127,8 @@ func (c PromoteCommand) promote(ctx context.Context, env *program.Env, dir enrol
 	} else if len(missing) > 0 {
 		fmt.Fprintf(env.Out, "Then invite %s:\n  %s\n", names(missing), sitedir.Command("invite SITE_ID"))
 	}
-	fmt.Fprintf(env.Out, "If %s will not return, run this at each site:\n  auroramesh sites forget %[1]s\n", lost)
+	fmt.Fprintf(env.Out, "To remove %s from the maps and the metrics of all sites:\n  %s\n", lost,
+		sitedir.Command("authority retire "+lost))
 	return updateFunctions(env, dir, was)
 }
 

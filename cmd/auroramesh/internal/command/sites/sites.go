@@ -63,8 +63,8 @@ The indicators of the site end here, and leave the block lists. The command firs
 number on standard error. "auroramesh cases take-over" continues the cases of a site that is
 down, and does not need this command.
 
-A site that still sends heartbeats appears again. Revoke its certificate first:
-auroramesh authority revoke.
+A site that still sends heartbeats appears again. "auroramesh authority retire" at the
+primary disconnects it, removes it from all sites at once, and keeps its indicators.
 
 Examples:
   auroramesh sites forget site-b --dry-run

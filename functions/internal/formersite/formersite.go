@@ -1,0 +1,25 @@
+// Package formersite ends the exchange with a peer that was forgotten, retired or rebuilt.
+package formersite
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
+	"github.com/auroramesh/auroramesh/shared/subject"
+)
+
+// DeleteBacklog deletes the consumers from which a peer pulls the alerts of this site.
+func DeleteBacklog(ctx context.Context, bus *function.Bus, peer federation.SiteID) error {
+	for _, lane := range subject.AlertConsumers(peer) {
+		err := bus.JetStream().DeleteConsumer(ctx, subject.AlertStream(bus.Site().ID), lane.Consumer)
+		if err != nil && !errors.Is(err, jetstream.ErrConsumerNotFound) && !errors.Is(err, jetstream.ErrStreamNotFound) {
+			return fmt.Errorf("deleting the consumer %s: %w", lane.Consumer, err)
+		}
+	}
+	return nil
+}
