@@ -69,6 +69,9 @@ func (k *Console) countWatched(r *http.Request, p *matchingPage) {
 	watched := query.Is(query.State, query.Watched)
 	groups, err := call(r.Context(), k, ask.GroupAlerts,
 		ask.GroupRequest{Query: watched + " " + p.Query, Me: readerName(r), By: "severity"})
+	if err != nil {
+		k.Log.WarnContext(r.Context(), "failed to count the alerts with an indicator", "error", err)
+	}
 	if p.Watched = groups.QueryTotal; err != nil || groups.CheckExact() != nil {
 		p.Watched.More = true
 	} else if groups.Total > 0 && groups.Total != p.Of {
