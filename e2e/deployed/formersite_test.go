@@ -1,0 +1,159 @@
+//go:build linux
+
+package deployed_test
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/sitetest"
+)
+
+// blocks waits until the block list of the site has exactly these domains below bad.example.
+func (m *machine) blocks(labels ...string) {
+	m.t.Helper()
+	natstest.Within(m.t, sitetest.Timeout, fmt.Sprint(m.id, " blocks ", labels), func() bool {
+		var got []string
+		list := m.run("indicators", "export", "--type", "domain")
+		for _, match := range regexp.MustCompile(`(\w+)\.bad\.example`).FindAllStringSubmatch(list, -1) {
+			got = append(got, match[1])
+		}
+		slices.Sort(got)
+		return slices.Equal(got, labels)
+	})
+}
+
+// alertID returns the ID at this site of the alert with a title.
+func (m *machine) alertID(title string) string {
+	m.t.Helper()
+	page, err := m.api[0].Alerts(m.t.Context(), ask.AlertFilter{})
+	m.check(err)
+	i := slices.IndexFunc(page.Items, func(a federation.Alert) bool { return a.Title == title })
+	if i < 0 {
+		m.t.Fatalf("%s lacks the alert %q", m.id, title)
+	}
+	return page.Items[i].ID
+}
+
+func TestRetirementReachesEverySiteAndKeepsIndicators(t *testing.T) {
+	t.Parallel()
+	berlin, london, paris := meshWithStandby(t)
+	madrid := berlin.add("madrid")
+	madrid.run("indicators", "add", "a.bad.example", "--reason", "test")
+	exchange("before", 4, berlin, london, paris, madrid)
+	paris.blocks("a")
+	paris.stop()
+	madrid.run("indicators", "add", "b.bad.example", "--reason", "test")
+	london.blocks("a", "b")
+	berlin.fails("a site that has joined", "authority", "retire", "madird")
+	berlin.fails("is not the primary", "authority", "retire", "berlin")
+	berlin.says([]string{"authority", "retire", "madrid"}, "Confirmed by: berlin, london.", "Not confirmed yet by: paris.")
+	paris.serve()
+	for _, m := range []*machine{berlin, london, paris} {
+		m.prints("All 3 sites are connected", "topology")
+		m.isHealthy()
+		m.has(4)
+		m.blocks("a", "b")
+	}
+
+	paris.fails("add --site", "indicators", "withdraw", "a.bad.example")
+	paris.run("indicators", "withdraw", "a.bad.example", "--site", "madrid")
+	paris.blocks("b")
+	london.blocks("a", "b")
+	berlin.run("authority", "retire", "madrid", "--end-indicators")
+	paris.blocks()
+	london.blocks()
+
+	madrid.stop()
+	madrid.run("join", berlin.invite("madrid"))
+	madrid.serve()
+	exchange("after its return", 8, berlin, london, paris, madrid)
+	london.blocks("a", "b")
+	madrid.run("indicators", "add", "a.bad.example", "c.bad.example", "--reason", "seen again")
+	paris.blocks("b", "c")
+}
+
+func TestRebuiltSiteNeedsOneCommandAtEachPeer(t *testing.T) {
+	t.Parallel()
+	for _, step := range []string{"revoke", "retire"} {
+		t.Run(step, func(t *testing.T) {
+			t.Parallel()
+			testRebuild(t, step)
+		})
+	}
+}
+
+func testRebuild(t *testing.T, step string) {
+	berlin, paris := newMachine(t, "berlin"), newMachine(t, "paris")
+	berlin.init("--database-url", sitetest.Database(t))
+	berlin.serve()
+	paris.run(append([]string{"join", berlin.invite("paris")}, paris.addresses()...)...)
+	paris.env = append(paris.env, "FEDERATION_POLICY_PUBLISHER=madrid")
+	paris.serve()
+	old := berlin.add("madrid")
+	exchange("before", 3, berlin, paris, old)
+	for _, value := range []string{"a", "b", "c"} {
+		old.run("indicators", "add", value+".bad.example", "--reason", "test")
+	}
+	opened, err := old.api[0].OpenCase(t.Context(), ask.NewCase{Title: "Ransomware", Sites: []federation.SiteID{"paris"}})
+	old.check(err)
+	paris.prints("Ransomware", "cases")
+	paris.run("cases", "note", opened.ID, "checked")
+	berlin.blocks("a", "b", "c")
+	old.destroy()
+	berlin.run("authority", step, "madrid")
+	paris.prints("has lost the publisher .* Set FEDERATION_POLICY_PUBLISHER", "doctor")
+
+	madrid := newMachine(t, "madrid")
+	out := madrid.run(append([]string{"join", berlin.invite("madrid")}, madrid.addresses()...)...)
+	pin := regexp.MustCompile(`peer-key pin madrid \w+`).FindString(out)
+	madrid.serve()
+	berlin.gets("of the rebuilt site", madrid)
+	madrid.prints("This site is rejected by paris", "doctor")
+	paris.prints("madrid was rebuilt.* run auroramesh "+pin, "doctor")
+	paris.has(3)
+	paris.run(strings.Fields(pin)...)
+	paris.has(4)
+	madrid.has(3)
+	paris.prints("All 3 sites are connected", "topology")
+
+	if _, page := paris.page("/cases/" + opened.ID); !strings.Contains(page, "was rebuilt without this case") {
+		t.Errorf("the page of the case offers no takeover:\n%s", page)
+	}
+	paris.run("cases", "take-over", opened.ID)
+	paris.fails("madrid was rebuilt", "cases", "invite", opened.ID, "madrid")
+	paris.run("cases", "close", opened.ID)
+	paris.run("alerts", "note", paris.alertID("before at madrid"), "entry point found")
+	berlin.says([]string{"alerts", "timeline", berlin.alertID("before at madrid")}, "was rebuilt without it")
+	berlin.prints("entry point found", "alerts", "timeline", berlin.alertID("before at madrid"))
+	paris.blocks("a", "b", "c")
+	madrid.run("indicators", "add", "c.bad.example", "--reason", "test")
+	madrid.run("indicators", "withdraw", "c.bad.example")
+	paris.blocks("a", "b")
+
+	st, since := madrid.store(), time.Now()
+	for _, peer := range []federation.SiteID{"berlin", "paris"} {
+		var last federation.Reconciliation
+		madrid.raise("for " + string(peer)) // an unchanged result would keep its period
+		natstest.Within(t, sitetest.Timeout, string(peer)+" has reconciled the period of the old alert", func() bool {
+			last, err = st.LastReconciliation(t.Context(), peer, federation.Outbound)
+			return err == nil && last.Until.After(since)
+		})
+		if last.Extra != 0 {
+			t.Errorf("%s wants to return %d alerts", peer, last.Extra)
+		}
+	}
+	for _, m := range []*machine{berlin, paris, madrid} {
+		m.isHealthy()
+	}
+	if log := madrid.log(); regexp.MustCompile(`(alert|site log) rejected`).MatchString(log) {
+		t.Errorf("the rebuilt site has got data of the former one:\n%s", log)
+	}
+}
