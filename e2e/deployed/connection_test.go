@@ -191,29 +191,3 @@ func TestSiteExplainsWhyItCannotConnect(t *testing.T) {
 	a.run("authority", "revoke", "site-b")
 	b.explains(federation.ConnectionRevoked, "rejects the certificate of this site")
 }
-
-func TestCopyOfRunningSiteLeavesLinkToFirstMachine(t *testing.T) {
-	t.Parallel()
-	a := newMachine(t, "site-a")
-	a.init()
-	a.serve()
-	b, copied := a.add("site-b"), newMachine(t, "site-b")
-	b.awaitLink("is established", func(l federation.Link) bool { return l.Latency != nil && l.Latency.Echoes > 15 })
-	backup := filepath.Join(b.home, "backup")
-	b.run("backup", backup)
-	copied.run("restore", backup)
-	copied.replaceIn("site.conf", b.nats, copied.nats)
-	copied.replaceIn("site.env", b.nats, copied.nats, b.http, copied.http)
-	copied.serve()
-	copied.explains(federation.ConnectionDuplicateSite, "machine runs this site")
-	a.explains(federation.ConnectionDuplicatePeer, "machines have connected as site-b")
-	for i := range 20 {
-		a.raise(fmt.Sprint("alert ", i))
-	}
-	b.has(20)
-	copied.has(0)
-
-	b.stop()
-	copied.serving.Signal(t, syscall.SIGHUP)
-	copied.awaitLink("works", func(l federation.Link) bool { return l.Status == federation.Healthy })
-}

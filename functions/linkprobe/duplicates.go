@@ -3,8 +3,10 @@ package linkprobe
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/duplicate"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -18,12 +20,15 @@ const (
 	minStaleAge = 4 * time.Second
 )
 
-// recordDuplicates records the peers of which two machines take the connection from each other.
+// recordDuplicates records the peers of which two machines take the connection from each other, and those of which a
+// copy has reported itself.
 func (p prober) recordDuplicates(ctx context.Context, reports []function.Received[report]) error {
 	for _, r := range reports {
 		c := r.Value.Client
 		site := authority.SiteOf(c.User)
-		if r.Value.Reason != replacedConnection || string(site) != c.Name || c.Stop.Sub(c.Start) >= minStaleAge {
+		isReplaced := r.Value.Reason == replacedConnection && string(site) == c.Name && c.Stop.Sub(c.Start) < minStaleAge
+		isReport := site != "" && strings.HasPrefix(c.Name, duplicate.ReportPrefix) && !c.Stop.IsZero()
+		if !isReplaced && !isReport {
 			continue
 		}
 		p.log.WarnContext(ctx, "two machines have connected as one site", "peer", site, "host", c.Host)

@@ -37,3 +37,6 @@ func (d Dir) Remote() (*server.RemoteLeafOpts, error) {
 
 // IsLeafnode reports whether the site connects to a hub.
 func (s Site) IsLeafnode() bool { return filepath.Base(s.NATSFile) == nats.LeafFile }
+
+// FunctionsKey returns the path of the key with which the functions connect to the NATS server of the site.
+func (d Dir) FunctionsKey() string { return d.File(functionsKey) }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"sync"
 	"syscall"
 	"time"
 
@@ -25,19 +24,11 @@ func Check(ctx context.Context, remote *server.RemoteLeafOpts, now time.Time) []
 		}
 	}
 	results := make([]*federation.ConnectionError, len(remote.URLs))
-	var attempts sync.WaitGroup
-	for i, u := range remote.URLs {
-		address := u.Host
-		if u.Port() == "" {
-			address = fmt.Sprintf("%s:%d", u.Host, server.DEFAULT_LEAFNODE_PORT)
+	for i, err := range signInAll(ctx, remote, probePrefix) {
+		if err != nil {
+			results[i] = Explain(addressOf(remote.URLs[i]), err, now)
 		}
-		attempts.Go(func() {
-			if err := connect(ctx, remote, address, signIn); err != nil {
-				results[i] = Explain(address, err, now)
-			}
-		})
 	}
-	attempts.Wait()
 	return results
 }
 

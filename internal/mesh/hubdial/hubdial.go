@@ -13,7 +13,10 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/url"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -40,23 +43,70 @@ func Handshake(ctx context.Context, remote *server.RemoteLeafOpts, address strin
 	return hub, err
 }
 
-// signIn returns an error unless the hub accepts the certificate of the connection. The server name that it sends is
-// not that of a site, so the hub keeps the real connection of the site.
-func signIn(conn *tls.Conn) error {
-	if _, err := fmt.Fprintf(conn, "CONNECT {\"name\":\"Probe_%s\"}\r\n", rand.Text()); err != nil {
+// probePrefix starts the server name of a connection that only tests a hub.
+const probePrefix = "Probe_"
+
+// SignIn signs in at all hubs with a server name that has the prefix. It returns an error if none accepts the site.
+func SignIn(ctx context.Context, remote *server.RemoteLeafOpts, prefix string) error {
+	if results := signInAll(ctx, remote, prefix); !slices.Contains(results, nil) {
+		return errors.Join(results...)
+	}
+	return nil
+}
+
+func signInAll(ctx context.Context, remote *server.RemoteLeafOpts, prefix string) []error {
+	return connectAll(ctx, remote, func(conn *tls.Conn) error {
+		defer hangUp(conn)
+		_, err := signIn(conn, prefix)
 		return err
+	})
+}
+
+// grace limits the wait for a hub after the result is known.
+const grace = 500 * time.Millisecond
+
+// hangUp lets the hub close the connection first, because it would otherwise log a failed write.
+func hangUp(conn *tls.Conn) {
+	if conn.CloseWrite() == nil && conn.SetReadDeadline(time.Now().Add(grace)) == nil {
+		_, _ = io.Copy(io.Discard, conn) // the caller closes the connection in any case
+	}
+}
+
+// connectAll calls [connect] for all addresses of a remote at the same time, and returns one result per address.
+func connectAll(ctx context.Context, remote *server.RemoteLeafOpts, use func(*tls.Conn) error) []error {
+	results := make([]error, len(remote.URLs))
+	var attempts sync.WaitGroup
+	for i, u := range remote.URLs {
+		attempts.Go(func() { results[i] = connect(ctx, remote, addressOf(u), use) })
+	}
+	attempts.Wait()
+	return results
+}
+
+func addressOf(u *url.URL) string {
+	if u.Port() == "" {
+		return fmt.Sprintf("%s:%d", u.Host, server.DEFAULT_LEAFNODE_PORT)
+	}
+	return u.Host
+}
+
+// signIn returns the next lines from the hub if it accepts the certificate of the connection. The server name that it
+// sends is not that of a site, so the hub keeps the real connection of the site.
+func signIn(conn *tls.Conn, prefix string) (*bufio.Scanner, error) {
+	if _, err := fmt.Fprintf(conn, "CONNECT {\"name\":%q}\r\n", prefix+rand.Text()); err != nil {
+		return nil, err
 	}
 	lines := bufio.NewScanner(conn)
 	lines.Buffer(nil, maxLine)
 	for lines.Scan() {
 		switch line := lines.Text(); {
 		case strings.HasPrefix(line, "INFO "):
-			return nil
+			return lines, nil
 		case IsRejection(line):
-			return errRejected
+			return nil, errRejected
 		}
 	}
-	return cmp.Or(lines.Err(), io.EOF)
+	return nil, cmp.Or(lines.Err(), io.EOF)
 }
 
 // IsRejection reports whether a line of the NATS protocol or log says that a hub does not accept this leafnode.

@@ -27,9 +27,9 @@ import (
 var errNATS = errors.New("the NATS server failed")
 
 // startNATS starts the NATS server of a site with the files in its directory. The signal SIGHUP reloads them. If the
-// server fails later, it calls fail with an error that wraps errNATS. onError receives the errors in its log.
+// server fails later, it calls fail with an error that wraps errNATS. link receives the errors in its log.
 func startNATS(s enrol.Site, log *slog.Logger, fail func(error),
-	onError func(line string)) (srv *server.Server, stop func(), err error) {
+	link *uplink) (srv *server.Server, stop func(), err error) {
 	sitesFile := filepath.Join(filepath.Dir(s.NATSFile), nats.AccessFile)
 	sites, err := os.ReadFile(sitesFile)
 	if err != nil {
@@ -44,6 +44,9 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error),
 		return nil, nil, err
 	}
 	opts.NoSigs = true
+	if link.gaveUp {
+		disableRemotes(opts)
+	}
 	// The server would not open existing streams whose limits exceed the free space, which is usual after a full disk.
 	isUnlimited := opts.JetStreamMaxStore <= 0 && hasStreams(opts.StoreDir)
 	if isUnlimited {
@@ -59,7 +62,7 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error),
 		fail(err)
 	}
 	logger := natslog.Logger{Log: log, Warnings: slog.LevelInfo, Skip: repeatedRejection(), OnFatal: onFatal,
-		OnError: onError}
+		OnError: link.onError}
 	srv.SetLoggerV2(logger, false, false, false)
 	srv.Start()
 	if isUnlimited {

@@ -98,8 +98,14 @@ func run(ctx context.Context, env *program.Env, dir enrol.Dir, s enrol.Site, con
 	disk *diskWatch) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	link := &uplink{dir: dir, settings: config.Settings, log: config.Log, replaced: make(chan struct{}, 1)}
-	server, stop, err := startNATS(s, config.Log, fail, link.onError)
+	link := &uplink{dir: dir, settings: config.Settings, log: config.Log,
+		replaced: make(chan struct{}, 1), older: make(chan struct{}, 1)}
+	if s.IsLeafnode() {
+		if err := link.askBeforeStart(ctx, s.ID); err != nil {
+			return err
+		}
+	}
+	server, stop, err := startNATS(s, config.Log, fail, link)
 	if err != nil {
 		return err
 	}

@@ -11,9 +11,10 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+	natsgo "github.com/nats-io/nats.go"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
-	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/mesh/duplicate"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -39,14 +40,14 @@ const (
 var errStuck = errors.New("the NATS server has stopped dialling its hubs")
 
 // uplink watches the connection of a site to its hub, and stores why it fails.
-//
-// If two machines connect as one site, the hub closes the older connection, so they would take it from each other for
-// ever. Therefore a machine gives up if it loses the connection in this way before it is established.
 type uplink struct {
 	dir      enrol.Dir
 	settings settings.Settings
 	log      *slog.Logger
 	replaced chan struct{} // the hub has given the connection to another machine
+	older    chan struct{} // another machine has been connected for longer
+	machine  *duplicate.Machine
+	conn     *natsgo.Conn // to the own server, for the machine
 
 	up, down            int // consecutive intervals with and without a connection
 	established, gaveUp bool
@@ -62,22 +63,25 @@ func (u *uplink) onError(line string) {
 		u.writeFailed.Store(true)
 	}
 	if strings.Contains(line, "Leafnode Error '"+server.DuplicateRemoteLeafnodeConnection.String()) {
-		select {
-		case u.replaced <- struct{}{}:
-		default:
-		}
+		notify(u.replaced)
 	}
 }
 
-// watch runs until ctx ends, or returns errStuck or errNewPrimary.
+// watch runs until ctx ends, or until the site must stop or restart.
 func (u *uplink) watch(ctx context.Context, srv *server.Server) error {
+	defer func() { u.conn.Close() }()
+	if err := u.listen(srv); err != nil {
+		return fmt.Errorf("%w: %w", errNATS, err)
+	}
 	for u.accepted < stuckAfter {
 		var err error
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-u.replaced:
-			err = u.onReplaced(srv)
+			err = u.onReplaced(ctx, srv)
+		case <-u.older:
+			err = u.giveUp(ctx, srv)
 		case <-time.After(watchEvery):
 			if err = errors.Join(u.check(ctx, srv), u.checkSuccessor(ctx)); errors.Is(err, errNewPrimary) {
 				return err
@@ -90,26 +94,6 @@ func (u *uplink) watch(ctx context.Context, srv *server.Server) error {
 	return errStuck
 }
 
-// onReplaced disables the leafnode until the next reload or start, unless this machine is established.
-func (u *uplink) onReplaced(srv *server.Server) error {
-	u.log.Warn("another machine has connected as this site", "keeping_link", u.established)
-	if u.established {
-		return nil
-	}
-	opts, err := server.ProcessConfigFile(u.dir.File(nats.LeafFile))
-	if err != nil {
-		return fmt.Errorf("reading the configuration of the NATS server: %w", err)
-	}
-	for _, remote := range opts.LeafNode.Remotes {
-		remote.Disabled = true
-	}
-	if err := srv.ReloadOptions(opts); err != nil {
-		return fmt.Errorf("disabling the leafnode: %w", err)
-	}
-	u.up, u.gaveUp = 0, true
-	return nil
-}
-
 // check stores why the site has no connection, or deletes this error if it has one.
 func (u *uplink) check(ctx context.Context, srv *server.Server) error {
 	leafnodes, err := srv.Leafz(nil)
@@ -120,7 +104,7 @@ func (u *uplink) check(ctx context.Context, srv *server.Server) error {
 		u.up, u.down, u.accepted, u.gaveUp = u.up+1, 0, 0, false
 		u.writeFailed.Store(false)
 		u.established = u.established || u.up >= establishedAfter
-		return u.record(ctx, nil)
+		return errors.Join(u.machine.Connected(u.conn, time.Now()), u.record(ctx, nil))
 	}
 	if u.up, u.down = 0, u.down+1; u.down%explainEvery != 0 {
 		return nil
