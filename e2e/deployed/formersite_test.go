@@ -157,3 +157,17 @@ func testRebuild(t *testing.T, step string) {
 		t.Errorf("the rebuilt site has got data of the former one:\n%s", log)
 	}
 }
+
+func TestOfflineSiteEndsDistrustedIndicatorsAfterRebuild(t *testing.T) {
+	t.Parallel()
+	berlin, lisbon := pairWith(t, func(*machine) []string { return nil })
+	old := berlin.add("rome")
+	old.run("indicators", "add", "planted.bad.example", "--reason", "test")
+	lisbon.blocks("planted")
+	lisbon.stop()
+	old.destroy()
+	berlin.run("authority", "retire", "rome", "--end-indicators")
+	berlin.listsAs("current", berlin.add("rome"))
+	lisbon.serve()
+	lisbon.blocks()
+}

@@ -42,7 +42,7 @@ func (t trust) retireAll(ctx context.Context, own stored) error {
 func (t trust) retire(ctx context.Context, site federation.SiteID, r roster.Retirement) error {
 	own := t.bus.Site().ID
 	if r.EndsIndicators {
-		if _, err := t.upkeep.ForgetSite(ctx, own, site, t.now()); err != nil && !fault.Is(err, fault.NotFound) {
+		if err := t.endIndicators(ctx, site); err != nil {
 			return err
 		}
 	}
@@ -64,17 +64,39 @@ func (t trust) awaitRebuilt(ctx context.Context, all map[federation.SiteID]roste
 	}
 	var failed []error
 	for _, pin := range pins {
-		switch r, ok := all[pin.Site]; {
-		case !ok, pin.Local, accepted[pin.Site].Key == r.Key, waiting[pin.Site] == r.Key:
-		case pin.Key == r.Key: // it was pinned before the roster arrived
-			failed = append(failed, t.acceptRebuilt(ctx, pin.Site, r.Key, pin.PinnedAt))
-		case pin.PinnedAt.Before(r.At):
-			t.log.WarnContext(ctx, "site was rebuilt, and its key needs a confirmation", "peer", pin.Site, "key", r.Key)
-			failed = append(failed, t.upkeep.AwaitRebuilt(ctx, own, pin.Site, r.Key, t.now()),
-				formersite.DeleteBacklog(ctx, t.bus, pin.Site))
+		if r, ok := all[pin.Site]; ok && !pin.Local && accepted[pin.Site].Key != r.Key && waiting[pin.Site] != r.Key {
+			failed = append(failed, t.applyRebuild(ctx, pin, r))
 		}
 	}
 	return errors.Join(failed...)
+}
+
+// applyRebuild ends the exchange with the former site, if this site has known it.
+func (t trust) applyRebuild(ctx context.Context, pin federation.TrustedKey, r roster.Rebuild) error {
+	keys, err := t.store.KeysOf(ctx, []federation.SiteID{pin.Site})
+	isPinned := pin.Key == r.Key // before the roster arrived
+	hasFormerKey := slices.ContainsFunc(keys[pin.Site], func(key string) bool { return key != r.Key })
+	if err != nil || !hasFormerKey || !isPinned && pin.PinnedAt.After(r.At) {
+		return err
+	}
+	if r.EndsIndicators {
+		if err := t.endIndicators(ctx, pin.Site); err != nil {
+			return err
+		}
+	}
+	if isPinned {
+		return t.acceptRebuilt(ctx, pin.Site, r.Key, pin.PinnedAt)
+	}
+	t.log.WarnContext(ctx, "site was rebuilt, and its key needs a confirmation", "peer", pin.Site, "key", r.Key)
+	return errors.Join(t.upkeep.AwaitRebuilt(ctx, t.bus.Site().ID, pin.Site, r.Key, t.now()),
+		formersite.DeleteBacklog(ctx, t.bus, pin.Site))
+}
+
+func (t trust) endIndicators(ctx context.Context, site federation.SiteID) error {
+	if _, err := t.upkeep.ForgetSite(ctx, t.bus.Site().ID, site, t.now()); !fault.Is(err, fault.NotFound) {
+		return err
+	}
+	return nil
 }
 
 // acceptIfRebuilt prepares this site for a key that the roster names as that of a rebuilt peer. It runs before the key

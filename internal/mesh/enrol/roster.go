@@ -90,6 +90,11 @@ func Retire(a *authority.Authority, site federation.SiteID, r roster.Retirement)
 
 // AnnounceRebuild signs a roster that asks the other sites to confirm the new key of a rebuilt site.
 func AnnounceRebuild(a *authority.Authority, site federation.SiteID, r roster.Rebuild) error {
+	last, _, err := Dir(a.Dir()).readRoster()
+	if err != nil {
+		return err
+	}
+	r.EndsIndicators = last.Retired[site].EndsIndicators
 	return addToRoster(a, roster.Content{Rebuilt: map[federation.SiteID]roster.Rebuild{site: r}})
 }
 

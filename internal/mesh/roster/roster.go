@@ -55,6 +55,8 @@ type Retirement struct {
 type Rebuild struct {
 	At  time.Time `json:"at"`
 	Key string    `json:"key"`
+	// EndsIndicators is from the retirement before, for the sites that have missed it.
+	EndsIndicators bool `json:"ends_indicators,omitempty"`
 }
 
 // Include adds the retirements and rebuilds of another roster, unless c has later ones. A retirement ends when its site
