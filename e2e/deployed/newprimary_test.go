@@ -162,6 +162,7 @@ func TestOldPrimaryAndItsKeyGetNowhere(t *testing.T) {
 	paris.run(follow...)
 	paris.dials(london.leafnodes)
 	paris.run("promote", "--cancel")
+	london.prints(`paris joined \S+ \S+ not ready`, "promote", "--prepare")
 	paris.dials(berlin.leafnodes, london.leafnodes)
 	paris.run(follow...)
 

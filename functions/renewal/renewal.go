@@ -31,6 +31,7 @@ func New(dir string, primary federation.SiteID, bus *function.Bus, log *slog.Log
 		Triggers: []function.Trigger{
 			function.Every(min(r.pause, time.Minute), r.tick, function.CancelOnStop()),
 			function.Reply(enrol.FollowEndpoint, r.follow, function.Parallel(1), function.Timeout(2*adoptTimeout)),
+			function.Reply(enrol.UnfollowEndpoint, r.unfollow, function.Parallel(1), function.Timeout(2*adoptTimeout)),
 			function.Reply(enrol.AdoptEndpoint(subject.AnySite), r.adopt, function.Parallel(1)),
 		},
 	}

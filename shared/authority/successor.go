@@ -62,8 +62,7 @@ func (a *Authority) Adopt(site federation.SiteID, publicKey []byte, now time.Tim
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "the public key is not valid: %v", err)
 	}
-	sum, hosts := sha256.Sum256(publicKey), a.hostsOf(site, nil, now)
-	serial := hex.EncodeToString(sum[:16]) // so a repeated request gets the same NATS user
+	serial, hosts := serialOf(publicKey), a.hostsOf(site, nil, now)
 	user := func(string) string { return User(site, serial) }
 	pair, err := a.ca.sign(holder{string(site), key, slices.Concat(loopback, hosts), user}, now, valid)
 	if err != nil {
@@ -74,4 +73,18 @@ func (a *Authority) Adopt(site federation.SiteID, publicKey []byte, now time.Tim
 		Hosts: hosts, EnrolledAt: now.UTC(), Joined: true, Certificates: []Certificate{issued(pair, now)},
 	}
 	return pair.Cert, a.save()
+}
+
+// serialOf returns the serial number of an adopted site, so that a repeated request gets the same NATS user.
+func serialOf(publicKey []byte) string {
+	sum := sha256.Sum256(publicKey)
+	return hex.EncodeToString(sum[:16])
+}
+
+// CancelAdoption undoes [Authority.Adopt], unless the site has got a certificate for another key since, or is revoked.
+func (a *Authority) CancelAdoption(site federation.SiteID, publicKey []byte) error {
+	if e := a.register.Sites[string(site)]; e.RevokedAt == nil && e.certificate(serialOf(publicKey)) >= 0 {
+		delete(a.register.Sites, string(site))
+	}
+	return a.save()
 }

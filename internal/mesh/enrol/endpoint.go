@@ -46,10 +46,17 @@ var FollowEndpoint = function.Endpoint[Choice, struct{}]{
 	Function: "renewal", Name: "follow", Doc: "get a certificate from the next primary, and keep it ready",
 }
 
+// UnfollowEndpoint is the endpoint at which a command lets its site inform the next primary that it will not follow.
+var UnfollowEndpoint = function.Endpoint[struct{}, struct{}]{
+	Function: "renewal", Name: "unfollow", Doc: "give up the certificate from the next primary",
+}
+
 // AdoptionRequest asks the next primary for a certificate.
 type AdoptionRequest struct {
 	Fingerprint string `json:"fingerprint"`
 	PublicKey   []byte `json:"public_key"` // in PKIX form
+	// Cancels is set if the site gives up its certificate for this key.
+	Cancels bool `json:"cancels,omitempty"`
 }
 
 // Adoption contains the certificates of the next authority and of a site, in PEM.

@@ -218,6 +218,9 @@ func (d Dir) Adopt(site federation.SiteID, r AdoptionRequest, now time.Time) (an
 		return answer, err
 	}
 	switch prepared, err := d.Prepared(s); {
+	case s.Hub:
+		return answer, fault.New(fault.Conflict, "%s is already the primary: restart it, run `auroramesh invite %s --again` "+
+			"there, and join with the token", s.ID, site)
 	case err != nil:
 		return answer, err
 	case prepared.Fingerprint == "":
@@ -235,6 +238,9 @@ func (d Dir) Adopt(site federation.SiteID, r AdoptionRequest, now time.Time) (an
 		valid = certs[len(certs)-1].NotAfter.Sub(certs[len(certs)-1].IssuedAt.Truncate(time.Second))
 	}
 	err = WithAuthority(d.File(nextAuthorityDir), func(a *authority.Authority) (err error) {
+		if r.Cancels {
+			return a.CancelAdoption(site, r.PublicKey)
+		}
 		if answer.CA, err = a.Cert(); err == nil {
 			answer.Cert, err = a.Adopt(site, r.PublicKey, now, valid)
 		}

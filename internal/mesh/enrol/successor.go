@@ -54,16 +54,16 @@ func (d Dir) Successor() (*Successor, error) {
 	return &next, nil
 }
 
-// RequestFollow lets the running site call [Dir.Follow], because only a function can sign its request.
-func (d Dir) RequestFollow(ctx context.Context, s Site, url string, c Choice) error {
+// AskSite sends a request to the running site in a directory. url is the address of its NATS server.
+func AskSite[Req any](ctx context.Context, d Dir, s Site, url string, e function.Endpoint[Req, struct{}], r Req) error {
 	bus, err := connectFunctions(string(d), s.ID, url)
 	if err != nil {
-		return fmt.Errorf("%w. Start the site, and run this command again", err)
+		return fmt.Errorf("this step needs the running site: %w", err)
 	}
 	defer bus.Conn().Close()
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	_, err = function.Ask(ctx, bus, s.ID, FollowEndpoint, c)
+	_, err = function.Ask(ctx, bus, s.ID, e, r)
 	return err
 }
 
@@ -113,7 +113,7 @@ func (s *Successor) request(ask func(AdoptionRequest) (Adoption, error)) error {
 	if err != nil {
 		return fmt.Errorf("encoding a key: %w", err)
 	}
-	if s.Adoption, err = ask(AdoptionRequest{s.Fingerprint, public}); err != nil {
+	if s.Adoption, err = ask(AdoptionRequest{Fingerprint: s.Fingerprint, PublicKey: public}); err != nil {
 		return err
 	}
 	ca, err := ParseCertificate(s.CA)

@@ -55,7 +55,7 @@ func (c JoinCommand) follow(ctx context.Context, env *program.Env) error {
 		fmt.Fprintf(env.Out, "%s already follows %s. Nothing was changed.\n", was.ID, set.Primary)
 		return nil
 	default:
-		err = dir.RequestFollow(ctx, was, set.NATSURL, chosen)
+		err = enrol.AskSite(ctx, dir, was, set.NATSURL, enrol.FollowEndpoint, chosen)
 	}
 	if err != nil {
 		return err

@@ -185,6 +185,17 @@ func cancelChange(ctx context.Context, env *program.Env, dir enrol.Dir, s enrol.
 	if err != nil {
 		return err
 	}
+	next, err := dir.Successor()
+	if err != nil {
+		return err
+	}
+	if next != nil {
+		// With a conflict, the standby has no preparation any more.
+		err := enrol.AskSite(ctx, dir, s, set.NATSURL, enrol.UnfollowEndpoint, struct{}{})
+		if err != nil && !fault.Is(err, fault.Conflict) {
+			fmt.Fprintf(env.Err, "warning: %s may still list this site as ready: %v\n", next.Site, err)
+		}
+	}
 	if err := dir.CancelChange(s); err != nil {
 		return err
 	}
