@@ -129,6 +129,7 @@ func testRebuild(t *testing.T, step string) {
 	}
 	paris.run("cases", "take-over", opened.ID)
 	paris.fails("madrid was rebuilt", "cases", "invite", opened.ID, "madrid")
+	paris.says([]string{"cases", "note", opened.ID, "continued"}, "Sites that see it: paris.")
 	paris.run("cases", "close", opened.ID)
 	paris.run("alerts", "note", paris.alertID("before at madrid"), "entry point found")
 	berlin.says([]string{"alerts", "timeline", berlin.alertID("before at madrid")}, "was rebuilt without it")

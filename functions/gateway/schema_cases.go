@@ -39,8 +39,9 @@ func caseDocs() map[string]schemaDocs {
 		"verdict":    doc("The conclusion, if the owner has reached one", oneOf(federation.CaseVerdicts())),
 		"assignee":   assignee,
 
-		"values":         doc("The IOCs and assets that people have added. Lists of cases omit them"),
-		"removed_alerts": doc("The alerts that were removed from the case. Lists of cases omit them"),
+		"values":           doc("The IOCs and assets that people have added. Lists of cases omit them"),
+		"rebuilt_site_ids": doc("Participants that have lost the case in a rebuild. Only in the response to a change"),
+		"removed_alerts":   doc("The alerts that were removed from the case. Lists of cases omit them"),
 	}
 	document := maps.Clone(c)
 	document["entries"] = doc("The timeline, which is the same at every site. The other fields are computed from it")

@@ -251,6 +251,7 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 	if err != nil {
 		return c, err
 	}
+	c.Rebuilt = rebuilt
 	t.announce(ctx)
 	if in.CloseAlerts && c.Closed {
 		if err := t.closeAlerts(ctx, c); err != nil {

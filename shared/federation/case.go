@@ -165,6 +165,8 @@ type Case struct {
 	RemovedAlerts []CaseAlert `json:"removed_alerts,omitempty"`
 	// Values are the IOCs and assets that people have added. Two sites can add the same one during an outage.
 	Values []CaseValue `json:"values,omitempty"`
+	// Rebuilt contains those of Sites that have lost the case in a rebuild. It is set only in the result of a change.
+	Rebuilt []SiteID `json:"rebuilt_site_ids,omitempty"`
 }
 
 // IsLocal reports whether the label of the case keeps it at the site that opened it.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/rules/entrytext"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -132,14 +133,13 @@ func (k *Console) newCasePage(r *http.Request) (casePage, error) {
 	mayWrite := principal.May(access.AlertsWrite)
 	sites := k.siteBook(r)
 	sites.addPending(c.Entries)
-	p := casePage{Case: c.Case, IsOwner: c.Owner == k.Site.ID, Others: enumerate(sites.others(c.Sites, c.Owner)),
+	readers := lostsite.CaseReaders(c.Case, c.Entries)
+	p := casePage{Case: c.Case, IsOwner: c.Owner == k.Site.ID, Others: enumerate(sites.others(readers, c.Owner)),
 		Handover: k.newHandover(c.Case, sites, mayWrite), Me: principal.Person().Name,
 		NoteID: uuid.NewString(), TaskID: uuid.NewString()}
 	if !p.IsOwner {
 		p.OwnerName = sites.name(c.Owner)
-		p.IsOwnerRebuilt = slices.ContainsFunc(c.Entries, func(e ask.TimelineEntry) bool {
-			return e.Site == c.Owner && e.BeforeRebuild
-		})
+		p.IsOwnerRebuilt = !slices.Contains(readers, c.Owner)
 		p.IsOwnerDown = slices.Contains(sites.down, c.Owner) && !p.IsOwnerRebuilt
 		mayAccept := p.Handover != nil && p.Handover.Action == "answer"
 		p.MayTakeOver = mayWrite && (p.IsOwnerRebuilt || sites.isRemoved(c.Owner) || p.IsOwnerDown && !c.Closed && !mayAccept)

@@ -38,6 +38,6 @@ func (c *attachCmd) Run(ctx context.Context, env *program.Env, client *apiclient
 	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryEvidence, File: &file},
 		func(changed federation.Case) string {
 			return fmt.Sprintf("Attached %s to the case %q. Sites that can download it: %s.", file.Name, changed.Title,
-				joinSites(changed.Sites))
+				readers(changed))
 		})
 }

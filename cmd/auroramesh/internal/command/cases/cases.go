@@ -14,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/timeline"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
+	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -235,7 +236,7 @@ func caseSheet(w io.Writer, d ask.CaseDocument) error {
 	b.Field("Verdict", d.Verdict.Words())
 	b.Field("Owner", string(d.Owner))
 	b.Field("Assignee", d.Assignee)
-	b.Field("Sites", joinSites(d.Sites))
+	b.Field("Sites", readers(d.Case, d.Entries...))
 	b.Field("TLP", string(d.TLP))
 	b.Field("Follows", d.Follows)
 	b.Field("ID", d.ID)
@@ -351,4 +352,9 @@ func count(n int, one, many string) string {
 		return "1 " + one
 	}
 	return strconv.Itoa(n) + " " + many
+}
+
+// readers lists the sites that see a case.
+func readers(c federation.Case, entries ...ask.TimelineEntry) string {
+	return joinSites(lostsite.CaseReaders(c, entries))
 }

@@ -65,7 +65,7 @@ Example:
 func (c *noteCmd) Run(ctx context.Context, env *program.Env) error {
 	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryNote, Text: c.Text},
 		func(changed federation.Case) string {
-			return fmt.Sprintf("Added the note to the case %q. Sites that see it: %s.", changed.Title, joinSites(changed.Sites))
+			return fmt.Sprintf("Added the note to the case %q. Sites that see it: %s.", changed.Title, readers(changed))
 		})
 }
 
@@ -92,7 +92,8 @@ func (c *addAlertCmd) Run(ctx context.Context, env *program.Env, client *apiclie
 	}
 	if len(d.Sites) > 1 {
 		if err := c.Confirm(ctx, env,
-			"These sites will see "+count(len(c.Alerts), "alert", "alerts")+": "+output.Plain(joinSites(d.Sites))+
+			"These sites will see "+count(len(c.Alerts), "alert", "alerts")+": "+
+				output.Plain(readers(d.Case, d.Entries...))+
 				". Continue?"); err != nil {
 			return err
 		}
@@ -100,7 +101,7 @@ func (c *addAlertCmd) Run(ctx context.Context, env *program.Env, client *apiclie
 	return c.change(ctx, env, ask.CaseInput{Kind: federation.EntryCaseAlert, Alerts: c.Alerts},
 		func(changed federation.Case) string {
 			return fmt.Sprintf("The case %q has %s. Sites that see it: %s.", changed.Title,
-				count(len(changed.Alerts), "alert", "alerts"), joinSites(changed.Sites))
+				count(len(changed.Alerts), "alert", "alerts"), readers(changed))
 		})
 }
 

@@ -32,7 +32,7 @@ func (c *inviteCmd) Run(ctx context.Context, env *program.Env) error {
 		ask.CaseInput{Kind: federation.EntryInvited, Site: federation.SiteID(c.Site), Confirm: c.Yes},
 		func(changed federation.Case) string {
 			return fmt.Sprintf("Invited %s to the case %q. Sites that see it: %s.", c.Site, changed.Title,
-				joinSites(changed.Sites))
+				readers(changed))
 		})
 }
 

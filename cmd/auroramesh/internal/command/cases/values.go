@@ -33,7 +33,7 @@ func (f valueFlags) values() (all []federation.CaseValue) {
 
 func countValues(c federation.Case) string {
 	return fmt.Sprintf("The case %q has %s. Sites that see it: %s.", c.Title,
-		count(len(c.AllValues(nil)), "own value", "own values"), joinSites(c.Sites))
+		count(len(c.AllValues(nil)), "own value", "own values"), readers(c))
 }
 
 type addValueCmd struct {
