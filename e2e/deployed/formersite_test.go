@@ -63,6 +63,7 @@ func TestRetirementReachesEverySiteAndKeepsIndicators(t *testing.T) {
 		m.blocks("a", "b")
 	}
 
+	paris.says([]string{"indicators", "--site", "madird"}, "does not know the site")
 	paris.fails("add --site", "indicators", "withdraw", "a.bad.example")
 	paris.run("indicators", "withdraw", "a.bad.example", "--site", "madrid")
 	paris.blocks("b")
@@ -119,6 +120,7 @@ func testRebuild(t *testing.T, step string) {
 	madrid.prints("This site is rejected by paris", "doctor")
 	paris.prints("madrid was rebuilt.* run auroramesh "+pin, "doctor")
 	paris.has(3)
+	paris.says([]string{"peer-key", "pin", "madird", strings.Fields(pin)[3]}, "reports that madrid was rebuilt")
 	paris.run(strings.Fields(pin)...)
 	paris.has(4)
 	madrid.has(3)

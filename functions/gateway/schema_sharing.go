@@ -64,8 +64,9 @@ func sharingDocs() map[string]schemaDocs {
 			"site_id": siteIDDoc(), "local": doc("Whether this is the site that responds"), "key": publicKey,
 			"pinned_by": doc("first_seen: the key of the first message from the site; administrator: pinned by a person",
 				oneOf([]federation.PinnedBy{federation.FirstSeen, federation.Administrator})),
-			"pinned_at":   doc("When the key was pinned"),
-			"former_keys": doc("Keys that this one has replaced. They prove who wrote older entries of timelines"),
+			"pinned_at":       doc("When the key was pinned"),
+			"unconfirmed_key": doc("New key of a rebuilt site according to the primary, until an administrator pins a key"),
+			"former_keys":     doc("Keys that this one has replaced. They prove who wrote older entries of timelines"),
 			"refused": doc("The latest rejected message in the name of the site; absent if there is none since the key was " +
 				"pinned"),
 		},

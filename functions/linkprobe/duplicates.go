@@ -34,8 +34,10 @@ func (p prober) recordDuplicates(ctx context.Context, reports []function.Receive
 		p.log.WarnContext(ctx, "two machines have connected as one site", "peer", site, "host", c.Host)
 		err := p.store.SetConnectionError(ctx, p.bus.Site().ID, []federation.SiteID{site}, &federation.ConnectionError{
 			Reason: federation.ConnectionDuplicatePeer, At: p.now().UTC(),
-			Problem:  fmt.Sprintf("two machines have connected as %s, one of them from %s", site, c.Host),
-			Solution: fmt.Sprintf("Stop the copy. If you cannot find it, run auroramesh authority revoke %s.", site),
+			Problem: fmt.Sprintf("two machines have connected as %s, one of them from %s at %s", site, c.Host,
+				p.now().UTC().Format("15:04 UTC")),
+			Solution: fmt.Sprintf("Stop the copy; this finding ends after 15 minutes. If you cannot find it, run "+
+				"auroramesh authority revoke %s.", site),
 		})
 		if err != nil {
 			return err

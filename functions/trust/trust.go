@@ -62,8 +62,13 @@ func (t trust) list(ctx context.Context, _ ask.None) (ask.TrustOverview, error) 
 	for i, k := range keys {
 		sites[i] = k.Site
 	}
+	waiting, err := t.store.UnconfirmedKeys(ctx)
+	if err != nil {
+		return ask.TrustOverview{}, err
+	}
 	all, err := t.store.KeysOf(ctx, sites)
 	for i, k := range keys {
+		keys[i].UnconfirmedKey = waiting[k.Site]
 		keys[i].FormerKeys = slices.DeleteFunc(all[k.Site], func(key string) bool { return key == k.Key })
 	}
 	return ask.TrustOverview{SiteID: own, Keys: keys}, err

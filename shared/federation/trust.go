@@ -21,6 +21,8 @@ type TrustedKey struct {
 	PinnedAt time.Time `json:"pinned_at"`
 	// FormerKeys are the keys that Key has replaced. They prove who wrote older entries of the site log.
 	FormerKeys []string `json:"former_keys,omitempty"`
+	// UnconfirmedKey is the new key of a rebuilt site, according to the primary.
+	UnconfirmedKey string `json:"unconfirmed_key,omitempty"`
 	// Refused describes the last message in the site's name that was rejected since the key was pinned, or is nil.
 	Refused *KeyRefusal `json:"refused,omitempty"`
 }

@@ -50,6 +50,9 @@ func connect(ctx context.Context, p *probe) []Finding {
 	case err != nil && strings.Contains(err.Error(), "x509: certificate has expired or is not yet valid"):
 		return found("the certificate of the NATS server at "+url+" is not valid: "+settings.Redact(err.Error()),
 			"Check the clock of this machine. If it is right, replace the certificate: see the checks certificates and hubs.")
+	case err != nil && strings.Contains(err.Error(), "signed by unknown authority") && p.Settings.Dir != "":
+		return found("the NATS server at "+url+" has another authority than the directory of the site",
+			"After auroramesh promote or join, restart the site. Otherwise, check whether another site uses this port.")
 	case err != nil && strings.Contains(err.Error(), "x509: "): // the error of nats.go has no type for this
 		return found("the certificate of the NATS server at "+url+" is not valid: "+settings.Redact(err.Error()),
 			"Load the settings of the site first: set -a; . site.env; set +a. NATS_CA must name its certificate authority.")

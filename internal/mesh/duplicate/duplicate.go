@@ -76,6 +76,7 @@ func (m *Machine) Listen(nc *nats.Conn, log *slog.Logger, onOlder func()) error 
 	_, err := nc.Subscribe(m.subject, func(msg *nats.Msg) {
 		isQuestion := len(msg.Data) == len(m.id) && !bytes.Equal(msg.Data, m.question())
 		if since := m.since.Load(); isQuestion && since != 0 {
+			log.Warn("a copy of this site is running", "first_connected", time.Unix(0, since))
 			if err := nc.Publish(m.subject, m.answer(msg.Data, since)); err != nil {
 				log.Warn("failed to answer another machine of this site", "error", err)
 			}

@@ -197,6 +197,9 @@ func connectWith(key, dir, name, url string) (*natsgo.Conn, error) {
 		return nil, fmt.Errorf("reading the key for the NATS server: %w", err)
 	}
 	nc, err := Dir(dir).Connect(url, credentials)
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		err = fmt.Errorf("%w (after promote or join, restart the site)", err)
+	}
 	if err != nil {
 		unavailable := fault.New(fault.Unavailable, "the NATS server of %s does not answer at %s: %v", name, url, err)
 		if errors.Is(err, natsgo.ErrNoServers) {

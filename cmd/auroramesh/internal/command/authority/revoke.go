@@ -37,8 +37,12 @@ func (c *revokeCmd) disconnect(ctx context.Context, env *program.Env, state stri
 	revoke func(*authority.Authority, federation.SiteID, time.Time) error) error {
 	var errHubs error
 	err := c.open(func(a *authority.Authority) error {
+		isStandby := a.Standby().Site == federation.SiteID(c.SiteID)
 		if err := revoke(a, federation.SiteID(c.SiteID), time.Now()); err != nil {
 			return err
+		}
+		if isStandby {
+			fmt.Fprintln(env.Err, "warning: the mesh has no standby any more; add one with `auroramesh invite --standby`")
 		}
 		if errHubs = apply(ctx, a, c.NATS, c.At, env); errHubs != nil {
 			errHubs = fmt.Errorf("%s may still be connected, until `auroramesh authority apply` succeeds: %w", c.SiteID, errHubs)

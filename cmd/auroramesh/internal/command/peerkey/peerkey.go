@@ -103,6 +103,9 @@ func (c *pinCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 	if err := of.Validate(); err != nil {
 		return err
 	}
+	if known, err := client.TrustedKeys(ctx); err == nil { // an API key may permit the change but not the list
+		warnOfMistake(env.Err, of, known.Keys)
+	}
 	pinned, err := client.PinKey(ctx, of.Site, of.Key)
 	if err != nil {
 		return err
@@ -111,6 +114,16 @@ func (c *pinCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 		return output.WriteJSON(env.Out, pinned)
 	}
 	return keysTable(env.Out, []federation.TrustedKey{pinned})
+}
+
+// warnOfMistake warns of a key that a rebuilt site does not have, or that is pinned under another ID than its own.
+func warnOfMistake(w io.Writer, of ask.KeyOf, known []federation.TrustedKey) {
+	for _, k := range known {
+		if k.UnconfirmedKey != "" && (k.Site == of.Site) != (k.UnconfirmedKey == of.Key) {
+			fmt.Fprintf(w, "warning: the primary reports that %s was rebuilt with the key %s. Check the ID and the key "+
+				"that you have typed\n", output.Plain(string(k.Site)), output.Plain(k.UnconfirmedKey))
+		}
+	}
 }
 
 type unpinCmd struct {

@@ -105,6 +105,8 @@ func (c JoinCommand) Run(ctx context.Context, env *program.Env) error {
 		if err := printRebuild(env, dir, token); err != nil {
 			return err
 		}
+	} else if was.ID != "" {
+		fmt.Fprintln(env.Out, "It keeps its data and its signing key. After an attack, rebuild it on a clean machine instead.")
 	}
 	printStart(env, dir, was)
 	return errors.Join(warnOfLostHosts(env, dir, hosts), updateFunctions(env, dir, was))
@@ -135,6 +137,8 @@ func (c JoinCommand) readToken(ctx context.Context, env *program.Env) (enrol.Tok
 		}
 		return enrol.ParseToken(line)
 	case c.Token == "-":
+	case fingerprintForm.MatchString(c.Token) && !exists(c.Token):
+		return enrol.Token{}, fault.New(fault.Invalid, "this is a fingerprint, not a token: add --follow SITE_ID")
 	case !exists(c.Token) && strings.ContainsAny(c.Token, "./") && !strings.Contains(c.Token, enrol.TokenPrefix):
 		return enrol.Token{}, fault.New(fault.NotFound, "the file %s with the token does not exist", c.Token)
 	case !exists(c.Token):
