@@ -175,14 +175,19 @@ func isLoaded(ctx context.Context, dir, hub, url string, acc nats.Access) bool {
 }
 
 // connectSystem connects to the system account of the server whose directory is dir. If url is empty, it uses the
-// address in site.env.
+// address in site.env. If nothing listens there, a process of the same site uses its own NATS_URL: with Compose,
+// site.env has the address for the host, and the server runs in another container.
 func connectSystem(dir, name, url string) (*natsgo.Conn, error) {
 	return connectWith(systemKey, dir, name, url)
 }
 
 // connectWith is [connectSystem] for the user with the given key file.
 func connectWith(key, dir, name, url string) (*natsgo.Conn, error) {
+	fallback := ""
 	if url == "" {
+		if os.Getenv("FEDERATION_SITE_ID") == name {
+			fallback = os.Getenv("NATS_URL")
+		}
 		env, err := values(filepath.Join(dir, EnvFile), envVariable)
 		if err != nil {
 			return nil, err
@@ -199,6 +204,9 @@ func connectWith(key, dir, name, url string) (*natsgo.Conn, error) {
 	nc, err := Dir(dir).Connect(url, credentials)
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		err = fmt.Errorf("%w (after promote or join, restart the site)", err)
+	}
+	if errors.Is(err, natsgo.ErrNoServers) && fallback != "" && fallback != url {
+		return connectWith(key, dir, name, fallback)
 	}
 	if err != nil {
 		unavailable := fault.New(fault.Unavailable, "the NATS server of %s does not answer at %s: %v", name, url, err)
