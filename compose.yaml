@@ -430,6 +430,39 @@ services:
     depends_on:
       nats: {condition: service_healthy}
 
+  authority:
+    <<: *function
+    command: [run, authority]
+    environment: {<<: *site-a, AURORAMESH_DIR: /sites/site-a}
+    env_file: *site-a-files
+    volumes: ["./sites/site-a:/etc/auroramesh:ro", "./sites:/sites"] # no other container sees sites/ca.key
+    networks: [site-a]
+    depends_on:
+      nats: {condition: service_healthy}
+      migrate: {condition: service_completed_successfully}
+
+  renewal:
+    <<: *function
+    command: [run, renewal]
+    environment: {<<: *site-a, AURORAMESH_DIR: /etc/auroramesh}
+    env_file: *site-a-files
+    volumes: ["./sites/site-a:/etc/auroramesh"]
+    networks: [site-a]
+    depends_on:
+      nats: {condition: service_healthy}
+      migrate: {condition: service_completed_successfully}
+
+  hubs:
+    <<: *function
+    command: [run, hubs]
+    environment: {<<: *site-a, AURORAMESH_DIR: /etc/auroramesh}
+    env_file: *site-a-files
+    volumes: ["./sites/site-a:/etc/auroramesh"]
+    networks: [site-a]
+    depends_on:
+      nats: {condition: service_healthy}
+      migrate: {condition: service_completed_successfully}
+
   # Site B
   nats-b:
     <<: *nats
@@ -803,6 +836,30 @@ services:
     networks: [site-b]
     depends_on:
       nats-b: {condition: service_healthy}
+
+  renewal-b:
+    <<: *function
+    profiles: [site-b]
+    command: [run, renewal]
+    environment: {<<: *site-b, AURORAMESH_DIR: /etc/auroramesh}
+    env_file: *site-b-files
+    volumes: ["./sites/site-b:/etc/auroramesh"]
+    networks: [site-b]
+    depends_on:
+      nats-b: {condition: service_healthy}
+      migrate-b: {condition: service_completed_successfully}
+
+  hubs-b:
+    <<: *function
+    profiles: [site-b]
+    command: [run, hubs]
+    environment: {<<: *site-b, AURORAMESH_DIR: /etc/auroramesh}
+    env_file: *site-b-files
+    volumes: ["./sites/site-b:/etc/auroramesh"]
+    networks: [site-b, between] # it tests the addresses that the NATS server dials
+    depends_on:
+      nats-b: {condition: service_healthy}
+      migrate-b: {condition: service_completed_successfully}
 
 networks:
   site-a:

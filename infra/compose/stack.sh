@@ -131,8 +131,12 @@ show() {
 }
 
 # scale prints the flags for "docker compose up" that leave out the functions that cannot run because their site has
-# FEDERATION_ENABLED=false.
+# FEDERATION_ENABLED=false, or because the key of the authority is kept offline.
 scale() {
+	if [ ! -e sites/ca.key ]; then
+		echo "warning: sites/ca.key is missing, so no site can join or renew its certificate" >&2
+		printf -- '--scale authority=0 '
+	fi
 	config=$(docker compose config)
 	echo "$config" | awk '
 		/^ ? ?[^ ]/ { service = $1; sub(/:$/, "", service); alone = 0 }

@@ -22,7 +22,7 @@ type Function struct {
 	Signs bool
 	// Mesh is set if the function cannot run with FEDERATION_ENABLED=false.
 	Mesh bool
-	// NeedsDirectory is set if the function writes to the directory of the site, which is read-only in containers.
+	// NeedsDirectory is set if the function writes to the directory of the site.
 	NeedsDirectory bool
 }
 
@@ -67,6 +67,7 @@ const each = "FUNCTION"
 
 // data contains the values for a template.
 type data struct {
+	All        []Function // the Functions and the Writers
 	Functions  []Function // without the Writers
 	Writers    []Function // those that need the directory of the site
 	Function   Function   // set only for files that exist once per function
@@ -86,6 +87,9 @@ type siteData struct {
 	NATSPort       int // on loopback, for auroramesh authority and the nats command
 	LeafPort       int // port for leafnodes; 0 if the server does not accept them
 }
+
+// Runs reports whether the site has a container for a function. Only the primary has the authority.
+func (s siteData) Runs(f Function) bool { return f.Name != "authority" || s.Tier == "primary" }
 
 var sites = []siteData{
 	{
@@ -126,6 +130,7 @@ func Files(functions []Function) (map[string]string, error) {
 	}
 	for path, name := range generated {
 		d := data{Functions: functions, Writers: writers, NATS: NATS, PostgreSQL: PostgreSQL, Sites: sites}
+		d.All = slices.Concat(functions, writers)
 		if !strings.Contains(path, each) {
 			if err := render(path, name, d); err != nil {
 				return nil, err

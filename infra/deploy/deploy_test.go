@@ -118,12 +118,12 @@ func TestComposeDefinesServiceForEachFunction(t *testing.T) {
 		t.Fatal(err)
 	}
 	var built []string
-	want := map[string]string{}
+	want := map[string]string{"authority": "[]"}
 	for suffix, profile := range map[string]string{"": "[]", "-b": "[site-b]"} {
 		for _, name := range functions.Names() {
 			want[name+suffix] = profile
 		}
-		for _, name := range []string{"nats", "postgres", "migrate"} {
+		for _, name := range []string{"nats", "postgres", "migrate", "renewal", "hubs"} {
 			want[name+suffix] = profile
 		}
 	}
@@ -131,7 +131,7 @@ func TestComposeDefinesServiceForEachFunction(t *testing.T) {
 	for name, s := range c.Services {
 		got[name] = fmt.Sprint(s.Profiles)
 		function := strings.TrimSuffix(name, "-b")
-		if slices.Contains(functions.Names(), function) && !slices.Equal(s.Command, []string{"run", function}) {
+		if isFunction(function) && !slices.Equal(s.Command, []string{"run", function}) {
 			t.Errorf("%s runs %v", name, s.Command)
 		}
 		if s.Healthcheck == nil || s.Image == "" {
@@ -178,6 +178,33 @@ func TestComposeDefinesServiceForEachFunction(t *testing.T) {
 	}
 }
 
+func isFunction(name string) bool {
+	return slices.ContainsFunc(list(), func(f deploy.Function) bool { return f.Name == name })
+}
+
+// The key of the authority is sites/ca.key. All mounts that are not listed are read-only and of the own site.
+func TestComposeLimitsAccessToSiteDirectories(t *testing.T) {
+	var c compose
+	if err := yaml.Load([]byte(read(t, "compose.yaml")), &c); err != nil {
+		t.Fatal(err)
+	}
+	got := map[string][]string{}
+	for name, s := range c.Services {
+		for _, v := range s.Volumes {
+			if from, _, _ := strings.Cut(v, ":"); from[0] == '.' && v != "./sites/"+s.Networks[0]+":/etc/auroramesh:ro" {
+				got[name] = append(got[name], from)
+			}
+		}
+	}
+	want := map[string][]string{
+		"authority": {"./sites"}, "renewal": {"./sites/site-a"}, "hubs": {"./sites/site-a"},
+		"renewal-b": {"./sites/site-b"}, "hubs-b": {"./sites/site-b"},
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("the mounts (-want +got):\n%s", diff)
+	}
+}
+
 // checkSetting reports an error if no setting has the given name.
 func checkSetting(t *testing.T, where, variable string) {
 	t.Helper()
@@ -194,7 +221,7 @@ func TestComposeUsesValidSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, s := range c.Services {
-		if !slices.Contains(functions.Names(), strings.TrimSuffix(name, "-b")) {
+		if !isFunction(strings.TrimSuffix(name, "-b")) {
 			continue
 		}
 		env := map[string]string{}
@@ -353,9 +380,12 @@ func toAny(labels map[string]string) map[string]any {
 
 func TestManifestsAreValidAndUsedByKustomization(t *testing.T) {
 	named := map[string]bool{}
-	for _, dir := range []string{"base", "site-a", "site-b"} {
-		dir = "infra/kubernetes/" + dir
-		for _, d := range documents(t, dir+"/kustomization.yaml") {
+	for _, path := range filesIn(t, "infra/kubernetes") {
+		dir, ok := strings.CutSuffix(path, "/kustomization.yaml")
+		if !ok {
+			continue
+		}
+		for _, d := range documents(t, path) {
 			for _, r := range d.Resources {
 				named[filepath.ToSlash(filepath.Join(dir, r))] = true
 			}

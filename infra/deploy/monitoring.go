@@ -18,7 +18,7 @@ func Monitoring(functions []Function) (map[string]string, error) {
 	var lines []string
 	for _, s := range sites {
 		for _, f := range functions {
-			if f.NeedsDirectory {
+			if !s.Runs(f) {
 				continue
 			}
 			line, err := json.Marshal(target{
