@@ -17,7 +17,7 @@ x-function: &function
   stop_grace_period: 15s # running calls finish within 10 s
   healthcheck:
     test: ["CMD", "/auroramesh", "probe", "http://127.0.0.1:9100/health/ready"]
-    interval: 15s # each check starts a process, and a site has many containers
+    interval: 30s # each check starts a process, and a site has many containers
     timeout: 30s
     start_period: 3m # a slow machine needs this time to start all containers
 
