@@ -29,6 +29,7 @@ type JoinCommand struct {
 	Token  string            `arg:"" help:"Token that auroramesh invite has printed, a file that contains it, or - for standard input. With --follow, the fingerprint."`
 	Follow federation.SiteID `placeholder:"SITE_ID" help:"Prepare this site for the standby as its next primary. auroramesh promote --prepare prints the whole command."`
 	sitedir.AddressFlags
+	Once      bool   `help:"Do nothing, and read no token, if the site is already part of a mesh. For a step before each start, as on Kubernetes."`
 	LeaveMesh bool   `help:"Join although the site is part of another mesh."`
 	Proxy     string `placeholder:"URL" help:"HTTP proxy for the link, such as http://USER:PASSWORD@proxy:3128. Default: HTTPS_PROXY, unless NO_PROXY names the hubs."`
 
@@ -48,6 +49,9 @@ site with the same ID keeps its data. If the command is interrupted, run it agai
 func (c JoinCommand) Run(ctx context.Context, env *program.Env) error {
 	if c.Follow != "" {
 		return c.follow(ctx, env)
+	}
+	if skip, err := c.isSkipped(env); err != nil || skip {
+		return err
 	}
 	token, err := c.readToken(ctx, env)
 	if err != nil {
@@ -124,6 +128,22 @@ func printStandby(env *program.Env, dir enrol.Dir) error {
 			r.Standby.Address)
 	}
 	return err
+}
+
+// isSkipped reports whether --once leaves the site as it is, and prints a notice if so.
+func (c JoinCommand) isSkipped(env *program.Env) (bool, error) {
+	if !c.Once {
+		return false, nil
+	}
+	dir, err := sitedir.Find()
+	if err != nil {
+		return false, err
+	}
+	isInMesh, err := dir.IsInMesh()
+	if isInMesh {
+		fmt.Fprintf(env.Out, "The site in %s is already part of a mesh. Nothing was changed.\n", dir)
+	}
+	return isInMesh, err
 }
 
 // readToken returns the token in the argument, in the file that it names, or on standard input.
