@@ -2765,7 +2765,7 @@ spec:
       labels: {app.kubernetes.io/name: auroramesh, app.kubernetes.io/component: gateway}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9100"}
     spec:
-      terminationGracePeriodSeconds: 15 # running calls finish within 10 s
+      terminationGracePeriodSeconds: 25 # after preStop, running calls finish within 10 s
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true
@@ -2792,6 +2792,9 @@ spec:
           ports:
             - {name: metrics, containerPort: 9100}
             - {name: http, containerPort: 8000}
+          lifecycle:
+            preStop: # an Ingress sends requests until it learns that the pod stops
+              sleep: {seconds: 10}
           startupProbe:
             httpGet: {path: /health/live, port: metrics}
             periodSeconds: 2

@@ -6,3 +6,6 @@ resources:
   - podmonitor.yaml
   - rules.yaml
   - ../../grafana
+labels:
+  # By default, kube-prometheus-stack reads only monitors and rules with the name of its Helm release in this label.
+  - pairs: {release: kube-prometheus-stack}
