@@ -4,6 +4,7 @@ package kubernetes_test
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -80,6 +81,11 @@ func TestManifestsOfSitesAreValid(t *testing.T) {
 					t.Errorf("%s has the replicas %v: only KEDA may set those of alertsink", name, d.Spec.Replicas)
 				}
 			}
+			gateway := all["Deployment gateway"].(apps.Deployment).Spec.Template.Spec
+			if l := gateway.Containers[0].Lifecycle; l == nil || l.PreStop == nil || l.PreStop.Sleep == nil ||
+				*gateway.TerminationGracePeriodSeconds <= l.PreStop.Sleep.Seconds+10 {
+				t.Errorf("the gateway must wait for the Ingress, and then have 10 s for running calls: %v", l)
+			}
 			scaler, ok := all["ScaledObject alertsink"].(map[string]any)
 			if !ok {
 				t.Fatal("alertsink is not scaled")
@@ -91,14 +97,67 @@ func TestManifestsOfSitesAreValid(t *testing.T) {
 	}
 }
 
+func TestManifestsOfSitesInOnePodAreValid(t *testing.T) {
+	for _, role := range []string{"primary", "standby", "secondary"} {
+		t.Run(role, func(t *testing.T) {
+			all := build(t, "infra/kubernetes/small/"+role)
+			set := all["StatefulSet auroramesh"].(apps.StatefulSet)
+			pod := set.Spec.Template
+			if joins := len(pod.Spec.InitContainers) > 0; joins != (role != "primary") {
+				t.Errorf("the pod joins a mesh: %t", joins)
+			}
+			if _, isHub := all["Service leafnodes"]; isHub != (role != "secondary") {
+				t.Errorf("other sites can connect: %t", isHub)
+			}
+			for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+				id := all["ConfigMap "+c.EnvFrom[0].ConfigMapRef.Name].(core.ConfigMap).Data["FEDERATION_SITE_ID"]
+				if id != set.Namespace || id != pod.Labels["app.kubernetes.io/instance"] {
+					t.Errorf("%s runs the site %q in the namespace %s with the labels %v", c.Name, id, set.Namespace, pod.Labels)
+				}
+				if !strings.Contains(c.Image, "/") {
+					t.Errorf("%s has the image %s without a registry", c.Name, c.Image)
+				}
+			}
+			for _, object := range all {
+				if service, ok := object.(core.Service); ok {
+					checkService(t, service, pod)
+				}
+			}
+		})
+	}
+}
+
+// checkService checks that a service leads to the ports of a pod.
+func checkService(t *testing.T, service core.Service, pod core.PodTemplateSpec) {
+	t.Helper()
+	for label, value := range service.Spec.Selector {
+		if pod.Labels[label] != value {
+			t.Errorf("the service %s selects %s=%s, which the pod lacks", service.Name, label, value)
+		}
+	}
+	for _, port := range service.Spec.Ports {
+		isTarget := func(p core.ContainerPort) bool { return p.Name == port.TargetPort.StrVal }
+		if !slices.ContainsFunc(pod.Spec.Containers[0].Ports, isTarget) {
+			t.Errorf("the service %s uses the port %s, which the pod lacks", service.Name, port.TargetPort.StrVal)
+		}
+	}
+}
+
 func TestManifestsOfMonitoringAreValid(t *testing.T) {
 	all := build(t, "infra/prometheus/kubernetes")
 	rules, ok := all["PrometheusRule auroramesh"].(monitoring.PrometheusRule)
 	if !ok || len(rules.Spec.Groups) == 0 || len(rules.Spec.Groups[0].Rules) == 0 {
 		t.Errorf("the rules are %+v", rules.Spec)
 	}
-	if _, ok := all["PodMonitor auroramesh"].(monitoring.PodMonitor); !ok {
+	monitor, ok := all["PodMonitor auroramesh"].(monitoring.PodMonitor)
+	if !ok {
 		t.Error("the functions are not scraped")
+	}
+	if rules.Labels["release"] == "" || monitor.Labels["release"] == "" {
+		t.Error("kube-prometheus-stack ignores rules and monitors without the label release")
+	}
+	if _, ok := monitor.Spec.Selector.MatchLabels["release"]; ok {
+		t.Error("the monitor selects the label release, which no pod has")
 	}
 	if _, ok := all["ConfigMap auroramesh-dashboard-mesh"]; !ok {
 		t.Error("the dashboard of the mesh is missing")

@@ -46,7 +46,8 @@ func (Command) Help() string {
 "auroramesh init" creates it, and "auroramesh invite" adds sites. See docs/setup/deployment.md.
 
 The subcommands init and enrol are for sites that cannot write their own directory,
-such as those on Kubernetes. They write one directory per site, which you copy there.
+such as those with pods per function on Kubernetes. They write one directory per site,
+which you copy there.
 
   auroramesh authority init --primary site-a --dir sites --host hub.example.org
   auroramesh authority enrol site-b --dir sites`
