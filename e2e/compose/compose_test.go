@@ -1,11 +1,11 @@
 //go:build linux
 
 // Package compose_test runs the commands of docs/setup/containers.md: two sites in containers, as compose.yaml and
-// compose.small.yaml define them.
+// compose.small.yaml define them. It also runs the pods of infra/kubernetes/small in Docker.
 //
-// It needs Docker with Compose, root and debootstrap, but no image registry: images/build.sh builds the images that
-// compose.yaml and the Dockerfile name. They stay on the machine for the next run. Everything else is removed. The
-// tests run only if AURORAMESH_COMPOSE is set.
+// It needs Docker with Compose, kustomize, root and debootstrap, but no image registry: images/build.sh builds the
+// images that compose.yaml and the Dockerfile name. They stay on the machine for the next run. Everything else is
+// removed. The tests run only if AURORAMESH_COMPOSE is set.
 package compose_test
 
 import (
@@ -125,8 +125,11 @@ func TestDocumentedCommandsRunSitesInContainers(t *testing.T) {
 		b.raise(t, "after the upgrade").arrives(t, a)
 	})
 
-	t.Run("a site runs without federation", func(t *testing.T) {
-		s.run(t, "echo FEDERATION_ENABLED=false >>.env; just stack-up")
+	t.Run("a pod is the primary of another pod", s.primaryPod)
+	t.Run("a pod is the standby, and all sites renew", func(t *testing.T) { s.standbyPod(t, a, b) })
+
+	t.Run("a site runs without federation and without the key of the authority", func(t *testing.T) {
+		s.run(t, "rm sites/ca.key; echo FEDERATION_ENABLED=false >>.env; just stack-up")
 		a.raise(t, "alone")
 		if id := s.container(t, "alertsink"); id != "" {
 			t.Errorf("the container %s receives alerts", id)
