@@ -721,6 +721,19 @@ tests:
         eval_time: 55m
         exp_samples: [{labels: '{alertname="AuroraDeadLetters", site="rome"}', value: 1}]
       - {expr: ALERTS, eval_time: 55m, exp_samples: []}
+  - name: a target without a site stays quiet for hours if its site is retired
+    interval: 1m
+    input_series:
+      - {series: 'up{job="auroramesh",instance="1"}', values: '1x5 0x200'}
+      - {series: 'up{job="auroramesh",instance="2"}', values: '1x5 0x200'}
+      - {series: 'aurora_component_up{site="rome",instance="1"}', values: '1x5'}
+      - {series: 'aurora_component_up{site="oslo",instance="2"}', values: '1x5'}
+      - {series: 'aurora_site_status{site="berlin",id="berlin",status="online"}', values: '1x200'}
+      - {series: 'aurora_site_retired{site="berlin",id="rome"}', values: '_x100 1x100'}
+    promql_expr_test:
+      - eval_time: 3h
+        expr: count by (site) (ALERTS)
+        exp_samples: [{labels: '{site="2"}', value: 1}]
   - name: a stopped site pages unless most sites report its retirement
     interval: 1m
     input_series:

@@ -8,11 +8,16 @@ spec:
     # A stopped site, NATS server or database fires one alert. The other rules use these series to leave out its symptoms.
     - name: causes
       rules:
-        # Most sites that Prometheus scrapes report the retirement, so that one hostile site cannot silence another.
+        # Half of the scraped sites report the retirement, so that one hostile site cannot silence another.
         - record: auroramesh:site_retired
           expr: |
             max by (site) (label_replace(count by (id) (max by (site, id) (last_over_time(aurora_site_retired[5m])))
               >= scalar(count(count by (site) (aurora_site_status))) / 2, "site", "$1", "id", "(.+)"))
+        # The site of each target without that label. It stays while the target is down.
+        - record: auroramesh:target_site
+          expr: |
+            (group by (instance, site) (aurora_component_up) or on (instance) last_over_time(auroramesh:target_site[1h]))
+              and on (instance) up{job="auroramesh", site=""}
         # No process of the site can be scraped.
         - record: auroramesh:site_stopped
           expr: |
@@ -279,6 +284,7 @@ spec:
             or count by (site) (last_over_time(aurora_component_up[1h])) unless count by (site) (aurora_component_up)
               unless sum by (site) (up{job="auroramesh", function="gateway"}) == 0
             or max by (site) (label_replace(up{job="auroramesh", site=""} == 0
+              unless on (instance) (auroramesh:target_site and on (site) auroramesh:site_retired)
               unless on (instance) last_over_time(aurora_component_up[1h]), "site", "$1", "instance", "(.+)")))
             unless on (site) auroramesh:site_retired
           for: 2m
