@@ -42,6 +42,17 @@ func (m *machine) alertID(title string) string {
 	return page.Items[i].ID
 }
 
+// erasesNote erases a note about an alert or a case, and waits until all sites that get the erasure have confirmed it.
+func (m *machine) erasesNote(about, text string) {
+	m.t.Helper()
+	id := regexp.MustCompile(`[0-9a-f-]{36}`).FindString
+	entry := id(regexp.MustCompile(".*" + text + ".*").FindString(m.run("erase", "list", about)))
+	erasure := id(m.run("erase", "entry", entry, "--reason", "test"))
+	natstest.Within(m.t, sitetest.Timeout, "all sites confirm the erasure of "+text, func() bool {
+		return !strings.Contains(m.run("erase", "status", erasure), "waiting")
+	})
+}
+
 func TestRetirementReachesEverySiteAndKeepsIndicators(t *testing.T) {
 	t.Parallel()
 	berlin, london, paris := meshWithStandby(t)
@@ -110,7 +121,7 @@ func testRebuild(t *testing.T, step string) {
 	berlin.blocks("a", "b", "c")
 	old.destroy()
 	berlin.run("authority", step, "madrid")
-	paris.prints("has lost the publisher .* Set FEDERATION_POLICY_PUBLISHER", "doctor")
+	paris.prints("has no policy publisher .* Set FEDERATION_POLICY_PUBLISHER", "doctor")
 
 	madrid := newMachine(t, "madrid")
 	out := madrid.run(append([]string{"join", berlin.invite("madrid")}, madrid.addresses()...)...)
@@ -136,6 +147,8 @@ func testRebuild(t *testing.T, step string) {
 	paris.run("alerts", "note", paris.alertID("before at madrid"), "entry point found")
 	berlin.says([]string{"alerts", "timeline", berlin.alertID("before at madrid")}, "was rebuilt without it")
 	berlin.prints("entry point found", "alerts", "timeline", berlin.alertID("before at madrid"))
+	paris.erasesNote(paris.alertID("before at madrid"), "entry point found")
+	paris.erasesNote(opened.ID, "continued")
 	paris.blocks("a", "b", "c")
 	madrid.run("indicators", "add", "c.bad.example", "--reason", "test")
 	madrid.run("indicators", "withdraw", "c.bad.example")

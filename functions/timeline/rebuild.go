@@ -10,18 +10,13 @@ import (
 
 // rebuiltIn returns the participants of a case that do not have it, because they were rebuilt after they had written
 // to it.
-func (t timeline) rebuiltIn(ctx context.Context, caseID string) (sites []federation.SiteID, err error) {
+func (t timeline) rebuiltIn(ctx context.Context, caseID string) ([]federation.SiteID, error) {
 	rebuilt, err := t.store.Rebuilds(ctx)
 	if err != nil || len(rebuilt) == 0 {
 		return nil, err
 	}
 	entries, err := t.store.EntriesAbout(ctx, federation.AboutCase(caseID))
-	for _, e := range entries {
-		if rebuilt.IsFormerEntry(e) && !slices.Contains(sites, e.Site) {
-			sites = append(sites, e.Site)
-		}
-	}
-	return sites, err
+	return rebuilt.LackingCase(entries), err
 }
 
 // checkRebuilt returns an error for an invitation or an offer to a site that cannot get the case.

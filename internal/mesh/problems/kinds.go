@@ -44,7 +44,7 @@ var phrases = map[federation.ProblemKind]string{
 	Storm: "has a storm of alerts", Disk: "is low on disk space", OwnFunction: "has a failing function",
 	DeadLetters: "has dead letters", Suspended: "has suspended access", SecondHub: "reaches only one hub",
 	Certificate: "needs a new certificate", Unchecked: "cannot check itself",
-	Rebuilt: "has not confirmed a rebuilt site", Publisher: "has lost the publisher of its policy",
+	Rebuilt: "must confirm a new key", Publisher: "has no policy publisher",
 }
 
 // Phrase returns the words that follow the name of a site with a problem of this kind.

@@ -34,3 +34,13 @@ func (s Sites) IsFormerAlert(origin federation.SiteID, storedAt time.Time) bool 
 func (s Sites) IsFormerEntry(e federation.Entry) bool {
 	return slices.Contains(s[e.Site].FormerKeys, e.Key)
 }
+
+// LackingCase returns the sites that do not get a case, because their former site has written some of its entries.
+func (s Sites) LackingCase(entries []federation.Entry) (sites []federation.SiteID) {
+	for _, e := range entries {
+		if s.IsFormerEntry(e) && !slices.Contains(sites, e.Site) {
+			sites = append(sites, e.Site)
+		}
+	}
+	return sites
+}

@@ -44,7 +44,7 @@ func applyRebuilds(ctx context.Context, tx bun.IDB, own, peer federation.SiteID,
 		o := &offers[i]
 		switch e := o.Entry(); {
 		case o.Site == peer && rebuilt.IsFormerEntry(e), slices.Contains(formerCases, o.AboutID),
-			o.AboutSite == peer && all.isFormer(o.Row):
+			o.AboutSite == peer && all.isFormer(o.Row) && e.Kind != federation.EntryErasure: // every site confirms those
 			o.isForPeer, o.isDeferred = false, false
 		case o.Site == own && reader != nil && all.isFormer(o.Row):
 			o.isForPeer = o.isForPeer || all.forward(o.Row, own, peer)

@@ -224,6 +224,16 @@ func statesAtPeers(ctx context.Context, tx bun.Tx, e federation.Entry) (states [
 	}
 	caseID, _ := e.Case()
 	participants, err := casedb.SitesOf(ctx, tx, []string{caseID})
+	if err != nil {
+		return nil, err
+	}
+	rebuilt, err := meshdb.ReadRebuilds(ctx, tx)
+	if len(rebuilt) > 0 && len(participants[caseID]) > 0 {
+		var entries []federation.Entry
+		entries, err = casedb.CaseEntries(ctx, tx, caseID)
+		lacking := rebuilt.LackingCase(entries)
+		sites = slices.DeleteFunc(sites, func(s federation.Site) bool { return slices.Contains(lacking, s.ID) })
+	}
 	for _, peer := range sites {
 		participates := func(id string) bool { return slices.Contains(participants[id], peer.ID) }
 		if peer.ID != e.Site && e.MayReceive(e.Site, peer.ID, nil, participates) {
