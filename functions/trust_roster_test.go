@@ -93,4 +93,20 @@ func TestRevocationIsEnforcedAndSurvivesOldAndForgedRosters(t *testing.T) {
 	offer("of another authority", sign(newAuthority(), admitting.Content).Signed, true, false)
 	offer("changed", roster.Signed{Content: admitting.Signed.Content, Signature: first.Signed.Signature}, true, false)
 	offer("admitting", admitting.Signed, false, true)
+
+	last, key := admitting, natstest.Key(t, "site-z").Key()
+	for i, r := range []roster.Rebuild{
+		{At: time.Now(), Key: "KEY; another command"}, {At: time.Now().Add(time.Hour), Key: key}, {At: time.Now(), Key: key},
+	} {
+		last = sign(a, roster.Content{
+			Includes: append(last.Includes, last.ID), Rebuilt: map[federation.SiteID]roster.Rebuild{peer: r},
+		})
+		_, err := function.Ask(ctx, here, own, roster.Offer, last.Signed)
+		check(err)
+		waiting, err := st.UnconfirmedKeys(ctx)
+		check(err)
+		if isValid := i == 2; (waiting[peer] != "") != isValid {
+			t.Errorf("after the rebuild %+v, the unconfirmed keys are %v", r, waiting)
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/identity"
 )
 
 // deleteFormerSites applies the retirements and rebuilds in the roster. It writes nothing if this was done before.
@@ -71,8 +72,15 @@ func (t trust) awaitRebuilt(ctx context.Context, all map[federation.SiteID]roste
 	return errors.Join(failed...)
 }
 
+// maxClockLead is the time by which the clock of the primary may be ahead. A later rebuild applies when it is due.
+const maxClockLead = 5 * time.Minute
+
 // applyRebuild ends the exchange with the former site, if this site has known it.
 func (t trust) applyRebuild(ctx context.Context, pin federation.TrustedKey, r roster.Rebuild) error {
+	// The key becomes part of a command that a person copies. With a time in the future, no pin could end the wait.
+	if !identity.ValidKey(r.Key) || r.At.After(t.now().Add(maxClockLead)) {
+		return nil
+	}
 	keys, err := t.store.KeysOf(ctx, []federation.SiteID{pin.Site})
 	isPinned := pin.Key == r.Key // before the roster arrived
 	hasFormerKey := slices.ContainsFunc(keys[pin.Site], func(key string) bool { return key != r.Key })

@@ -122,6 +122,7 @@ func signRoster(a *authority.Authority, signed roster.Signed, added roster.Conte
 	for _, earlier := range []roster.Content{last.Content, other.Content, added} {
 		c.Include(earlier)
 	}
+	maps.Copy(c.Rebuilt, added.Rebuilt) // an earlier one may have a wrong time
 	before, errBefore := json.Marshal(last.Content)
 	after, errAfter := json.Marshal(c)
 	if err := errors.Join(errBefore, errAfter); err != nil || other.ID == "" && bytes.Equal(before, after) {
