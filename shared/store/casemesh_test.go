@@ -26,6 +26,7 @@ func TestCasemeshOnEveryDatabase(t *testing.T) {
 		crossingAnswersLeaveOneOwner,
 		sitesAgreeOnCasesAfterFailures,
 		invitedSiteGetsWholeCase,
+		rebuiltSiteGetsNoFileOfFormerCase,
 		reopenedCaseReturnsToSiteThatDeletedIt,
 	)
 }
@@ -373,6 +374,25 @@ func invitedSiteGetsWholeCase(t *testing.T, f dbtest.Fixture) {
 	for _, site := range m.ids {
 		dbtest.Equal(t, "entries at site "+string(site), len(m.entryIDs(site, id)), 5)
 	}
+}
+
+func rebuiltSiteGetsNoFileOfFormerCase(t *testing.T, f dbtest.Fixture) {
+	m, ctx := newCaseMesh(t, f, 2), t.Context()
+	s, id := m.sites["a"].Store, m.open("b")
+	dbtest.Must(s.PinKey(ctx, "a", "b", "key", m.now))(t)
+	m.act("b", "invite", "a", id)
+	m.heal()
+	data, sum := dbtest.FileContent(1, 9)
+	if err := dbtest.Upload(t, s, dbtest.NewID(t), data, sum, dbtest.T0); err != nil {
+		t.Fatal(err)
+	}
+	dbtest.Must(dbtest.WriteCase(ctx, s, "a", id, "", store.NewEntry{
+		Kind: federation.EntryEvidence, Body: federation.EvidenceBody{Name: "memory.dmp", SHA256: sum, Size: 9},
+	}))(t)
+	may := func() bool { return dbtest.Must(s.MayShareFile(ctx, "a", "b", federation.Gate{}, sum))(t) }
+	dbtest.Equal(t, "the former site may have the file", may(), true)
+	dbtest.Must(s.AcceptRebuilt(ctx, "a", "b", "new key", m.now))(t)
+	dbtest.Equal(t, "the rebuilt site may have the file", may(), false)
 }
 
 func reopenedCaseReturnsToSiteThatDeletedIt(t *testing.T, f dbtest.Fixture) {

@@ -20,7 +20,7 @@ const maxFileEntries = 1000
 // entriesNaming returns the entries that name a file, without their bodies and signatures, newest first.
 func entriesNaming(ctx context.Context, db bun.IDB, sum string) ([]logdb.Row, error) {
 	var rows []logdb.Row
-	err := db.NewSelect().Model(&rows).ExcludeColumn("body", "key", "signature").
+	err := db.NewSelect().Model(&rows).ExcludeColumn("body", "signature").
 		Where("id IN (?)", db.NewSelect().Model((*logdb.EntryFileRow)(nil)).Column("entry_id").Where("sha256 = ?", sum)).
 		Order("id DESC").Limit(maxFileEntries).Scan(ctx)
 	return rows, err
@@ -36,9 +36,15 @@ func (s Tables) MayShareFile(ctx context.Context, own, peer federation.SiteID, g
 			return err
 		}
 		admits, participates, err := conditions(ctx, tx, peer, gate, rows)
-		may = slices.ContainsFunc(rows, func(r logdb.Row) bool {
-			return r.Entry().MayShareFiles(own, peer, admits, participates)
-		})
+		if err != nil {
+			return err
+		}
+		offers := make([]offer, len(rows))
+		for i, r := range rows {
+			offers[i] = offer{Row: r, isForPeer: r.Entry().MayShareFiles(own, peer, admits, participates)}
+		}
+		err = applyRebuilds(ctx, tx, own, peer, nil, offers)
+		may = err == nil && slices.ContainsFunc(offers, func(o offer) bool { return o.isForPeer })
 		return err
 	})
 	return may, err

@@ -15,7 +15,8 @@ import (
 
 // applyRebuilds corrects the offers that concern the former site of a rebuilt peer. The rebuilt site gets neither its
 // entries, nor those about its alerts and cases. No origin forwards the entries about these alerts, so their author
-// gives them to the audience.
+// gives them to the audience. Like all own entries, they do not wait until this site has caught up: the statement of
+// the former site is final, and a receiver that knows an erasure does not store them.
 func applyRebuilds(ctx context.Context, tx bun.IDB, own, peer federation.SiteID, reader *audience.Reader,
 	offers []offer) error {
 	rebuilt, err := meshdb.ReadRebuilds(ctx, tx)
