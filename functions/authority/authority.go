@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/functions/internal/formersite"
+	"github.com/auroramesh/auroramesh/functions/internal/backlog"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
@@ -110,7 +110,7 @@ func (f issuer) acceptRebuilt(ctx context.Context, a *authority.Authority, r aut
 	if _, err := f.upkeep.AcceptRebuilt(ctx, f.bus.Site().ID, r.Site, r.SigningKey, f.now()); err != nil {
 		return err
 	}
-	return formersite.DeleteBacklog(ctx, f.bus, r.Site)
+	return backlog.Delete(ctx, f.bus, r.Site)
 }
 
 // renew returns a new certificate for the site that has signed the request, if the renewal is due.

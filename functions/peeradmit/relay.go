@@ -2,11 +2,9 @@ package peeradmit
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"github.com/nats-io/nats.go/jetstream"
-
+	"github.com/auroramesh/auroramesh/functions/internal/backlog"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -30,7 +28,7 @@ func (a admitter) applyRoute(ctx context.Context, peer federation.SiteID, p peer
 	isChanged := p.forwards != p.wasForwarded // so that the gossip must announce it
 	switch {
 	case p.isRevoked && p.hasConsumers:
-		return a.deleteConsumers(ctx, peer)
+		return backlog.Delete(ctx, a.bus, peer)
 	case p.isRevoked:
 		return nil
 	case p.isRelayed && !p.hasRelay:
@@ -42,7 +40,7 @@ func (a admitter) applyRoute(ctx context.Context, peer federation.SiteID, p peer
 		finished, err = a.finishRelay(ctx, p.relay, p.route, existing)
 		isChanged = isChanged || finished
 	case p.isRelayed && p.hasConsumers: // of direct mode, or another replica has just created them
-		err = a.deleteConsumers(ctx, peer)
+		err = backlog.Delete(ctx, a.bus, peer)
 	case p.isRelayed:
 	case p.hasRelay:
 		isChanged, err = true, a.endRelay(ctx, p.relay, p.route, existing)
@@ -95,20 +93,10 @@ func (a admitter) finishRelay(ctx context.Context, relay store.RelayedPeer, r ro
 			return false, nil
 		}
 	}
-	if err := a.deleteConsumers(ctx, relay.Peer); err != nil {
+	if err := backlog.Delete(ctx, a.bus, relay.Peer); err != nil {
 		return false, err
 	}
 	return true, a.store.FinishDirect(ctx, relay.Peer)
-}
-
-func (a admitter) deleteConsumers(ctx context.Context, peer federation.SiteID) error {
-	for _, lane := range subject.AlertConsumers(peer) {
-		err := a.bus.JetStream().DeleteConsumer(ctx, subject.AlertStream(a.bus.Site().ID), lane.Consumer)
-		if err != nil && !errors.Is(err, jetstream.ErrConsumerNotFound) {
-			return err
-		}
-	}
-	return nil
 }
 
 // endRelay returns a peer to direct mode: it creates the consumers of the peer and deletes its relay record.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/auroramesh/auroramesh/functions/internal/formersite"
+	"github.com/auroramesh/auroramesh/functions/internal/backlog"
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -93,7 +93,7 @@ func (q query) forget(ctx context.Context, of ask.SiteQuery) (federation.Site, e
 	if err != nil {
 		return federation.Site{}, err
 	}
-	return site.At(q.now(), q.thresholds), formersite.DeleteBacklog(ctx, q.bus, of.Site)
+	return site.At(q.now(), q.thresholds), backlog.Delete(ctx, q.bus, of.Site)
 }
 
 // history returns the status history of a link. If the requested period has too many transitions, the result contains

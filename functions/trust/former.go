@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/auroramesh/auroramesh/functions/internal/formersite"
+	"github.com/auroramesh/auroramesh/functions/internal/backlog"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -97,7 +97,7 @@ func (t trust) applyRebuild(ctx context.Context, pin federation.TrustedKey, r ro
 	}
 	t.log.WarnContext(ctx, "site was rebuilt, and its key needs a confirmation", "peer", pin.Site, "key", r.Key)
 	return errors.Join(t.upkeep.AwaitRebuilt(ctx, t.bus.Site().ID, pin.Site, r.Key, t.now()),
-		formersite.DeleteBacklog(ctx, t.bus, pin.Site))
+		backlog.Delete(ctx, t.bus, pin.Site))
 }
 
 func (t trust) endIndicators(ctx context.Context, site federation.SiteID) error {
@@ -122,5 +122,5 @@ func (t trust) acceptRebuilt(ctx context.Context, site federation.SiteID, key st
 	if err != nil || !isNew {
 		return err
 	}
-	return formersite.DeleteBacklog(ctx, t.bus, site)
+	return backlog.Delete(ctx, t.bus, site)
 }

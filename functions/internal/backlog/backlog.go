@@ -1,5 +1,5 @@
-// Package formersite ends the exchange with a peer that was forgotten, retired or rebuilt.
-package formersite
+// Package backlog ends the delivery of alerts to a peer.
+package backlog
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-// DeleteBacklog deletes the consumers from which a peer pulls the alerts of this site.
-func DeleteBacklog(ctx context.Context, bus *function.Bus, peer federation.SiteID) error {
+// Delete deletes the consumers from which a peer pulls the alerts of this site.
+func Delete(ctx context.Context, bus *function.Bus, peer federation.SiteID) error {
 	for _, lane := range subject.AlertConsumers(peer) {
 		err := bus.JetStream().DeleteConsumer(ctx, subject.AlertStream(bus.Site().ID), lane.Consumer)
 		if err != nil && !errors.Is(err, jetstream.ErrConsumerNotFound) && !errors.Is(err, jetstream.ErrStreamNotFound) {
