@@ -109,4 +109,19 @@ func TestRevocationIsEnforcedAndSurvivesOldAndForgedRosters(t *testing.T) {
 			t.Errorf("after the rebuild %+v, the unconfirmed keys are %v", r, waiting)
 		}
 	}
+
+	isWaiting := func() bool {
+		_, err := function.Ask(ctx, here, own, roster.Offer, last.Signed)
+		check(err)
+		waiting, err := st.UnconfirmedKeys(ctx)
+		check(err)
+		return waiting[peer] != ""
+	}
+	_, err = st.PinKey(ctx, own, peer, natstest.Key(t, "site-y").Key(), time.Now())
+	check(err)
+	if !isWaiting() {
+		t.Error("a wrong key has ended the wait for the rebuilt site")
+	}
+	storetest.AddPeer(t, st, own, peer, time.Now())
+	natstest.Eventually(t, "a heartbeat with the pinned key ends the wait", func() bool { return !isWaiting() })
 }

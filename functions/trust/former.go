@@ -65,11 +65,25 @@ func (t trust) awaitRebuilt(ctx context.Context, all map[federation.SiteID]roste
 	}
 	var failed []error
 	for _, pin := range pins {
-		if r, ok := all[pin.Site]; ok && !pin.Local && accepted[pin.Site].Key != r.Key && waiting[pin.Site] != r.Key {
+		switch r, ok := all[pin.Site]; {
+		case !ok || pin.Local || accepted[pin.Site].Key == r.Key:
+		case waiting[pin.Site] != r.Key:
 			failed = append(failed, t.applyRebuild(ctx, pin, r))
+		case pin.PinnedAt.After(r.At):
+			failed = append(failed, t.acceptOtherKey(ctx, pin.Site))
 		}
 	}
 	return errors.Join(failed...)
+}
+
+// acceptOtherKey ends the wait if an administrator has pinned another key than the roster names, and a heartbeat has
+// proved it right. After a mistake, the problem therefore stays.
+func (t trust) acceptOtherKey(ctx context.Context, site federation.SiteID) error {
+	peers, err := t.store.Peers(ctx, t.bus.Site().ID)
+	if err != nil || !slices.Contains(peers, site) {
+		return err
+	}
+	return t.store.DeleteUnconfirmed(ctx, site)
 }
 
 // maxClockLead is the time by which the clock of the primary may be ahead. A later rebuild applies when it is due.

@@ -67,7 +67,7 @@ func init() {
 	small = append(small, "Cases", "FindCases", "InRestrictedCases", "RelatedCases", "PeersWithLog",
 		"ChangeRosterState", "ReplaceRoster", "RevokedSites", "RosterState", "SignedRoster",
 		"ReportedLinks", "SetHub", "SetReportedLink", "Topology",
-		"AwaitRebuilt", "Rebuilds", "RetireSite", "RetiredSites", "UnconfirmedKeys",
+		"AwaitRebuilt", "DeleteUnconfirmed", "Rebuilds", "RetireSite", "RetiredSites", "UnconfirmedKeys",
 		"AcceptRebuilt", // once per rebuild, it reads all indicators and the signed alerts of the peer
 	)
 }

@@ -27,15 +27,21 @@ func (s Tables) UnconfirmedKeys(ctx context.Context) (map[federation.SiteID]stri
 	return keys, sqldb.Failed("reading the keys of rebuilt sites", err)
 }
 
-// SaveUnconfirmed adds a key to [Tables.UnconfirmedKeys], until a key of the site is pinned or unpinned.
+// SaveUnconfirmed adds a key to [Tables.UnconfirmedKeys], until it is pinned, or the site is unpinned.
 func SaveUnconfirmed(ctx context.Context, tx bun.IDB, site federation.SiteID, key string) error {
 	_, err := tx.NewInsert().Model(&unconfirmedRow{Site: site, Key: key}).On("CONFLICT (site) DO UPDATE").
 		Set("key = EXCLUDED.key").Exec(ctx)
 	return err
 }
 
-func deleteUnconfirmed(ctx context.Context, tx bun.IDB, site federation.SiteID) error {
-	_, err := tx.NewDelete().Model(&unconfirmedRow{Site: site}).WherePK().Exec(ctx)
+// DeleteUnconfirmed removes the key of a site from [Tables.UnconfirmedKeys] without pinning it.
+func (s Tables) DeleteUnconfirmed(ctx context.Context, site federation.SiteID) error {
+	return sqldb.Failed("deleting the unconfirmed key of "+string(site), deleteUnconfirmed(ctx, s.db.Writer, site, ""))
+}
+
+// deleteUnconfirmed deletes the unconfirmed key of a site if it is the given one, or if that is empty.
+func deleteUnconfirmed(ctx context.Context, tx bun.IDB, site federation.SiteID, key string) error {
+	_, err := tx.NewDelete().Model(&unconfirmedRow{Site: site}).WherePK().Where("? IN ('', key)", key).Exec(ctx)
 	return err
 }
 

@@ -116,7 +116,7 @@ func (s Tables) PinKey(ctx context.Context, own, site federation.SiteID, key str
 
 // SetPin replaces the pinned key of a site for an administrator. With an empty key, it deletes the pinned one.
 func SetPin(ctx context.Context, tx bun.IDB, site federation.SiteID, key string, at time.Time) error {
-	if err := errors.Join(keepFormerKey(ctx, tx, site, key), deleteUnconfirmed(ctx, tx, site)); err != nil {
+	if err := errors.Join(keepFormerKey(ctx, tx, site, key), deleteUnconfirmed(ctx, tx, site, key)); err != nil {
 		return err
 	}
 	row := trustRow{Site: site, Key: key, PinnedBy: federation.Administrator, PinnedAt: sqldb.Stamp(at)}
@@ -182,7 +182,7 @@ func (s Tables) KeysOf(ctx context.Context, sites []federation.SiteID) (map[fede
 func (s Tables) UnpinKey(ctx context.Context, own, site federation.SiteID) (federation.TrustedKey, error) {
 	var row trustRow
 	err := s.db.Write(ctx, "unpinning the key of "+string(site), func(ctx context.Context, tx bun.Tx) error {
-		if err := errors.Join(keepFormerKey(ctx, tx, site, ""), deleteUnconfirmed(ctx, tx, site)); err != nil {
+		if err := errors.Join(keepFormerKey(ctx, tx, site, ""), deleteUnconfirmed(ctx, tx, site, "")); err != nil {
 			return err
 		}
 		err := tx.NewDelete().Model(&row).Where("site = ?", site).Returning("*").Scan(ctx)
