@@ -104,6 +104,7 @@ tests:
     input_series:
       - {series: 'aurora_problems{site="site-a",kind="second_hub"}', values: '1x20'}
       - {series: 'aurora_problems{site="site-a",kind="disk"}', values: '0x20'}
+      - {series: 'aurora_problems{site="site-a",kind="rebuilt_peer"}', values: '1x20'}
       - {series: 'aurora_problems{site="site-a",kind="source"}', values: '1x20'}
       - {series: 'aurora_problems{site="site-a",kind="targets_file"}', values: '1x20'}
       - {series: 'aurora_component_up{site="site-a",component="file NOTIFY_FILE"}', values: '0x20'}
@@ -115,6 +116,10 @@ tests:
             exp_annotations:
               summary: 'site-a has a problem of the kind second_hub.'
               action: 'Run auroramesh doctor at site-a, which begins with the cause and the next step.'
+          - exp_labels: {severity: 'page', site: 'site-a', kind: 'rebuilt_peer'}
+            exp_annotations:
+              summary: 'site-a rejects the alerts of a rebuilt site.'
+              action: 'Run auroramesh doctor at site-a, which names the key to confirm.'
   - name: AuroraAlertsLost fires
     interval: 1m
     input_series:

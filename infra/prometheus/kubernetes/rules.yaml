@@ -361,7 +361,7 @@ spec:
         # The other kinds of problems have rules of their own.
         - alert: AuroraSiteProblem
           expr: |
-            max by (site, kind) (aurora_problems{kind=~"disk|publisher|rebuilt_peer|second_hub|storm|target_behind"}
+            max by (site, kind) (aurora_problems{kind=~"disk|publisher|second_hub|storm|target_behind"}
               or aurora_problems{kind="targets_file"} unless on (site) aurora_component_up{component="file NOTIFY_FILE"} == 0) > 0
               unless on (site) last_over_time(auroramesh:site_down[2m])
           for: 5m
@@ -369,6 +369,16 @@ spec:
           annotations:
             summary: "{{ $labels.site }} has a problem of the kind {{ $labels.kind }}."
             action: "Run auroramesh doctor at {{ $labels.site }}, which begins with the cause and the next step."
+        # This site has no link to the rebuilt one, so AuroraLinkDown cannot report that its alerts are missing.
+        - alert: AuroraSiteProblem
+          expr: |
+            max by (site, kind) (aurora_problems{kind="rebuilt_peer"}) > 0
+              unless on (site) last_over_time(auroramesh:site_down[2m])
+          for: 5m
+          labels: {severity: page}
+          annotations:
+            summary: "{{ $labels.site }} rejects the alerts of a rebuilt site."
+            action: "Run auroramesh doctor at {{ $labels.site }}, which names the key to confirm."
         - alert: AuroraAPIFails
           expr: |
             sum by (site) (rate(aurora_http_requests_total{code=~"5.."}[5m])) / sum by (site) (rate(aurora_http_requests_total[5m])) > 0.05
