@@ -89,12 +89,14 @@ func awaitRoster(t *testing.T, list func() string) {
 }
 
 // interruptJoin lets the first join fail after it has written the certificate, and before it has made the site the
-// standby. A directory in place of the database causes this.
+// standby. For this, the database is a link into a missing directory.
 func (p *pod) interruptJoin(t *testing.T) {
 	t.Helper()
 	p.resetVolumes(t)
 	database := p.file("auroramesh.db")
-	if err := errors.Join(os.MkdirAll(database, 0o700), os.Chown(p.file(""), p.spec.Security.User, -1)); err != nil {
+	err := errors.Join(os.MkdirAll(p.file(""), 0o700), os.Symlink("missing/database", database),
+		os.Chown(p.file(""), p.spec.Security.User, -1))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if out := p.stack.run(t, "! "+p.dockerRun("--rm", p.spec.Init[0])); !strings.Contains(out, "preparing the database") {

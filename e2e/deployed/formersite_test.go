@@ -124,7 +124,9 @@ func testRebuild(t *testing.T, step string) {
 	paris.prints("has no policy publisher .* Set FEDERATION_POLICY_PUBLISHER", "doctor")
 
 	madrid := newMachine(t, "madrid")
-	out := madrid.run(append([]string{"join", berlin.invite("madrid")}, madrid.addresses()...)...)
+	join := append([]string{"join", berlin.invite("madrid")}, madrid.addresses()...)
+	madrid.fails("reading the database", append(slices.Clone(join), "--database-url", "sqlite:"+t.TempDir())...)
+	out := madrid.run(join...)
 	pin := regexp.MustCompile(`peer-key pin madrid \w+`).FindString(out)
 	madrid.serve()
 	berlin.gets("of the rebuilt site", madrid)

@@ -3,12 +3,16 @@ package setup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"strings"
 
+	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/settings"
@@ -26,19 +30,35 @@ func hasNoHistory(ctx context.Context, dir enrol.Dir, was enrol.Site, id federat
 	} else if variables["DATABASE_URL"+settings.FileSuffix] == "" {
 		variables["DATABASE_URL"] = cmp.Or(variables["DATABASE_URL"], url, "sqlite:"+dir.File("auroramesh.db"))
 	}
+	// The other settings are incomplete until the site has joined.
+	maps.DeleteFunc(variables, func(name, _ string) bool { return !strings.HasPrefix(name, "DATABASE_") })
 	variables["FEDERATION_SITE_ID"] = string(id)
-	var peers []federation.SiteID
 	s, err := settings.Load(variables)
-	if err == nil {
-		err = sitestore.WithSettings(ctx, s, func(st *store.Store) (err error) {
-			peers, err = st.Peers(ctx, id)
-			return err
-		})
+	if err != nil {
+		return false, err
 	}
-	if err != nil { // the database of a new site has no tables yet; the migration reports any other cause
-		return was.ID == "" || was.Single, nil
+	peers, err := knownPeers(ctx, s)
+	if err != nil {
+		return false, fmt.Errorf("reading the database: %w. Correct this, and run the same command again", err)
 	}
 	return len(peers) == 0, nil
+}
+
+// knownPeers returns the peers in a database, which may not exist yet, or may be of an older version.
+func knownPeers(ctx context.Context, s settings.Settings) (_ []federation.SiteID, err error) {
+	if fault.Is(store.CheckExists(s.DatabaseURL), fault.NotFound) {
+		return nil, nil
+	}
+	st, err := site.OpenStore(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, st.Close()) }()
+	migrations, err := st.Migrations(ctx)
+	if err != nil || migrations[0].AppliedAt == nil {
+		return nil, err
+	}
+	return st.Peers(ctx, federation.SiteID(s.SiteID))
 }
 
 // printRebuild prints the step for the other sites, if this join has rebuilt a site.
