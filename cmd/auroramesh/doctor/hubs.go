@@ -41,9 +41,9 @@ func dialHubs(ctx context.Context, p *probe) []Finding {
 // dueChangeOver reports a prepared site whose next primary has taken over.
 func dueChangeOver(ctx context.Context, p *probe, dir enrol.Dir, site enrol.Site) []Finding {
 	next, err := dir.Successor()
-	isDue := next != nil && dir.HasBegunChangeOver(site, *next)
-	if next != nil && !isDue {
-		isDue, err = dir.IsPromoted(ctx, *next)
+	isDue := false
+	if next != nil {
+		isDue, err = dir.IsChangeOverDue(ctx, site, *next)
 	}
 	switch {
 	case err != nil:

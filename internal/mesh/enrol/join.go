@@ -1,8 +1,10 @@
 package enrol
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -175,13 +177,15 @@ func (d Dir) requestPair(ctx context.Context, hub *invitationLink, t Token, o Jo
 		return admission{}, err
 	}
 	cert := []byte(answer.PEM)
-	return admission{authority.Pair{Cert: cert, Key: keyPEM}, answer.Roster}, checkIssued(cert, t.ca, key)
+	return admission{authority.Pair{Cert: cert, Key: keyPEM}, answer.Roster}, checkIssued(cert, t.ca, key.Public())
 }
 
 // checkIssued returns an error unless a certificate in PEM is from the given authority and for the given key.
-func checkIssued(text []byte, ca *x509.Certificate, key *ecdsa.PrivateKey) error {
-	cert, err := ParseCertificate(text)
-	if err != nil || cert.CheckSignatureFrom(ca) != nil || !key.PublicKey.Equal(cert.PublicKey) {
+func checkIssued(text []byte, ca *x509.Certificate, key crypto.PublicKey) error {
+	cert, errCert := ParseCertificate(text)
+	want, errKey := x509.MarshalPKIXPublicKey(key)
+	if errCert != nil || errKey != nil || cert.CheckSignatureFrom(ca) != nil ||
+		!bytes.Equal(cert.RawSubjectPublicKeyInfo, want) {
 		return errors.New("the answer is not a certificate of the authority for the key of this site")
 	}
 	return nil

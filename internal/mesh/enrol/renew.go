@@ -1,7 +1,6 @@
 package enrol
 
 import (
-	"bytes"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -43,15 +42,13 @@ func (d Dir) replaceCertificate(s Site, ask func(Certificate) (Certificate, erro
 	if err != nil {
 		return nil, err
 	}
-	renewed, err := ParseCertificate([]byte(answer.PEM))
-	if err != nil || renewed.CheckSignatureFrom(ca) != nil ||
-		!bytes.Equal(renewed.RawSubjectPublicKeyInfo, current.RawSubjectPublicKeyInfo) {
-		return nil, errors.New("the answer is not a certificate of the authority for the key of this site")
+	if err := checkIssued([]byte(answer.PEM), ca, current.PublicKey); err != nil {
+		return nil, err
 	}
 	if err := authority.Write(s.CertFile, []byte(answer.PEM), 0o600); err != nil {
 		return nil, err
 	}
-	return renewed, nil
+	return ParseCertificate([]byte(answer.PEM))
 }
 
 // loadCertificate reloads the NATS server of the site if it uses another certificate than the one in the file. A reload

@@ -121,13 +121,21 @@ func (s *Successor) request(ask func(AdoptionRequest) (Adoption, error)) error {
 		return wrongFingerprint(s.Site, s.Fingerprint)
 	}
 	s.Key = keyPEM
-	return checkIssued(s.Cert, ca, key)
+	return checkIssued(s.Cert, ca, key.Public())
 }
 
 // HasBegunChangeOver reports whether [Dir.ChangeOver] was interrupted. The NATS server may then be unable to start.
 func (d Dir) HasBegunChangeOver(s Site, next Successor) bool {
 	key, err := os.ReadFile(s.KeyFile)
 	return s.Mesh == next.Fingerprint || err == nil && bytes.Equal(key, next.Key)
+}
+
+// IsChangeOverDue reports whether [Dir.ChangeOver] was interrupted, or the successor has become the primary.
+func (d Dir) IsChangeOverDue(ctx context.Context, s Site, next Successor) (bool, error) {
+	if d.HasBegunChangeOver(s, next) {
+		return true, nil
+	}
+	return d.IsPromoted(ctx, next)
 }
 
 // IsPromoted reports whether the address of the successor shows its certificate from the confirmed authority.

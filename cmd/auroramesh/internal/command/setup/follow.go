@@ -48,9 +48,7 @@ func (c JoinCommand) follow(ctx context.Context, env *program.Env) error {
 	isDue := false
 	switch {
 	case next != nil && next.Choice == chosen:
-		if isDue = dir.HasBegunChangeOver(was, *next); !isDue {
-			isDue, err = dir.IsPromoted(ctx, *next)
-		}
+		isDue, err = dir.IsChangeOverDue(ctx, was, *next)
 	case was.Mesh == chosen.Fingerprint:
 		fmt.Fprintf(env.Out, "%s already follows %s. Nothing was changed.\n", was.ID, set.Primary)
 		return nil
@@ -61,7 +59,7 @@ func (c JoinCommand) follow(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	if !isDue {
-		fmt.Fprintf(env.Out, "%s is ready for the next primary %s, and has stopped using %s as its hub.\nWith serve, it "+
+		fmt.Fprintf(env.Out, "%s is ready for the next primary %s, and will stop using %s as its hub.\nWith serve, it "+
 			"follows by itself. Otherwise, repeat this command when %[2]s is the primary.\n", was.ID, chosen.Site, set.Primary)
 		return nil
 	}
