@@ -18,6 +18,7 @@ func TestIndicatorsAreListedAndExportedByType(t *testing.T) {
 	s.expect(0, "1 to 250 of 250\n", "", "indicators", "list", "--type", "domain", "--all")
 	s.expect(0, "1 to 1 of 1\n", "", "indicators", "list", "--type", "ip,url")
 	s.expect(0, "203.0.113.7/32,1,127\n", "", "indicators", "export", "--type", "ip", "--format", "iprep")
+	s.expect(0, "203.0.113.7\n", "", "indicators", "export", "--type", "ipv4", "-")
 
 	path := filepath.Join(t.TempDir(), "domains.txt")
 	s.expect(0, "", "", "indicators", "export", "--type", "domain", path)

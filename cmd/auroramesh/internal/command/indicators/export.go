@@ -21,7 +21,7 @@ import (
 
 type exportCmd struct {
 	siteclient.Flags
-	File   string `arg:"" optional:"" help:"File to write (default: standard output)."`
+	File   string `arg:"" optional:"" help:"File to write, or - for standard output (the default)."`
 	Type   string `required:"" placeholder:"WORD" help:"Type of the values, for example ip, ipv4, ipv6, domain, url or hash_sha256."`
 	Format string `default:"plain" placeholder:"WORD" help:"Format: plain (the default), base64 or iprep for Suricata, rpz for DNS resolvers, or noscheme for the URL lists of PAN-OS."`
 }
@@ -44,7 +44,7 @@ func (c *exportCmd) Run(ctx context.Context, env *program.Env, client *apiclient
 	if err := client.ExportIndicators(ctx, c.Type, c.Format, &list); err != nil {
 		return err
 	}
-	if c.File == "" {
+	if c.File == "" || c.File == "-" {
 		_, err := list.WriteTo(env.Out)
 		return err
 	}
