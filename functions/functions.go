@@ -165,7 +165,10 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return policy.NewWith(c, e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "indicators", New: func(e Env, b *function.Bus) function.Function {
-			return indicators.New(e.Settings.Gate(), e.Settings.ReportNotShared, e.Store, b, e.Log, e.Now)
+			c := indicators.Config{
+				Gate: e.Settings.Gate(), ReportNotShared: e.Settings.ReportNotShared, Home: e.Settings.IngestHome,
+			}
+			return indicators.NewWith(c, e.Store, b, e.Log, e.Now)
 		}},
 		{Name: "sitelog", Signs: true, New: func(e Env, b *function.Bus) function.Function {
 			c := sitelog.Config{Gate: e.Settings.Gate(), MaxFileBytes: int64(e.Settings.FilesMaxMB) << 20}

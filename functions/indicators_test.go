@@ -52,7 +52,8 @@ func startIndicatorsWithPolicy(t *testing.T, publisher federation.SiteID) twoSit
 			}
 		}
 		bus := natstest.Bus(t, server, site, "indicators")
-		natstest.Run(t, bus, indicators.New(gate, true, st, bus, log, time.Now))
+		c := indicators.Config{Gate: gate, ReportNotShared: true, Home: string(site) + ".example"}
+		natstest.Run(t, bus, indicators.NewWith(c, st, bus, log, time.Now))
 		bus = natstest.Bus(t, server, site, "sitelog")
 		natstest.Run(t, bus, sitelog.New(gate, st, bus, prometheus.NewRegistry(), log, time.Now))
 	}

@@ -5,10 +5,34 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/browsertest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
+
+func TestResolverOfPeerIsBlockedOnlyWhileConfirmed(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	s := start(t)
+	list := ask.IndicatorImport{List: "feed", Items: []ask.IndicatorInput{{Value: "8.8.8.8"}}}
+	if _, err := s.b.ImportIndicators(t.Context(), list); err != nil {
+		t.Fatal(err)
+	}
+	p := s.browser.Open(t, s.Sites[0].API+"/indicators", browsertest.Desk)
+	const states = `[...document.querySelectorAll('.block-state')].map(e => e.textContent).join()`
+	const leftOut = "Not in block lists: public resolver"
+	p.Await("the row says why", states+` === '`+leftOut+`'`)
+	p.Accessible()
+	browsertest.Eval[bool](p, `(document.querySelector('[aria-label^="Block anyway"]').form.submit(), true)`)
+	p.Await("the value is confirmed", states+` === 'Confirmed for block lists'`)
+	p.Click(`[aria-label^="Stop blocking"]`)
+	p.Await("both indicators are left out", states+` === '`+leftOut+`,`+leftOut+`'`)
+	p.Click(`form[action="/indicators/withdraw"] button`)
+	p.Await("the own indicator is withdrawn", states+` === '`+leftOut+`'`)
+	p.Click(".said-page button")
+	p.Await("Undo does not confirm it", states+` === '`+leftOut+`,`+leftOut+`'`)
+}
 
 // A person searches for an address, keeps searching for it, sees where it occurs, and withdraws it.
 func TestSearchedValueBecomesAnIndicator(t *testing.T) {

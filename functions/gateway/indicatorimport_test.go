@@ -129,6 +129,7 @@ func TestDryRunPredictsImportAndChangesNothing(t *testing.T) {
 	n := ask.IndicatorImport{List: "a", Items: indicatorItems("same.example new.example no.example 10.0.0.0/8"), DryRun: true}
 	want := ask.IndicatorsImported{
 		Values: 3, Added: 1, Withdrawn: 1, Excluded: 1, Next: 4, Private: 1,
+		LeftOut: &[]ask.LeftOutValues{{Risk: federation.RiskPrivateRange, Count: 1, Values: []string{"10.0.0.0/8"}}},
 		Preview: &ask.ImportPreview{Added: []string{"new.example"}, Withdrawn: []string{"gone.example"}},
 	}
 	if diff := cmp.Diff(want, run(client, n)); diff != "" {
@@ -151,7 +152,7 @@ func TestDryRunPredictsImportAndChangesNothing(t *testing.T) {
 	}
 }
 
-func TestPrivateAddressIsWatchedButBlockedOnlyIfConfirmed(t *testing.T) {
+func TestRiskyValueIsWatchedButBlockedOnlyIfConfirmed(t *testing.T) {
 	s := startRealSite(t)
 	client := s.clientWith(t, s.url, access.AlertsWrite, access.AlertsRead)
 	key := s.key(t, access.IndicatorsRead)
@@ -198,7 +199,7 @@ func TestPrivateAddressIsWatchedButBlockedOnlyIfConfirmed(t *testing.T) {
 	load(ask.IndicatorImport{List: "b", Private: true}, "10.1.1.1", 0)
 	load(ask.IndicatorImport{List: "a"}, "10.1.1.1", 1)
 	expect("one of two lists confirmed", 3, "10.1.1.1")
-	load(ask.IndicatorImport{List: "b"}, "10.1.1.1", 1)
+	load(ask.IndicatorImport{List: "b"}, "10.1.1.1", 0) // it stays blocked until the next import of a
 	load(ask.IndicatorImport{List: "a", Empty: true}, "", 0)
 	expect("unconfirmed successor", 3, "")
 
@@ -207,4 +208,16 @@ func TestPrivateAddressIsWatchedButBlockedOnlyIfConfirmed(t *testing.T) {
 	add("10.1.2.6", true, 0)
 	add("10.1.2.6", false, 0)
 	expect("confirmed before", 6, "10.1.2.6 203.0.113.99")
+
+	load(ask.IndicatorImport{List: "c", Private: true, Confirm: true}, "45.0.0.77/3 8.8.8.8 own.example", 3)
+	expect("a list confirms no other risk", 9, "10.1.2.6 203.0.113.99")
+	add("8.8.8.8", true, 0)
+	add("8.8.8.8", false, 0)
+	load(ask.IndicatorImport{List: "c"}, "45.0.0.77/3 8.8.8.8 own.example", 2)
+	expect("confirmed value of a list", 9, "10.1.2.6 203.0.113.99 8.8.8.8")
+	undo := ask.NewIndicators{Items: indicatorItems("8.8.8.8 10.1.2.6"), Reason: "scan", Confirm: true, Unconfirm: true}
+	if _, err := client.AddIndicators(t.Context(), undo); err != nil {
+		t.Fatal(err)
+	}
+	expect("confirmations ended", 9, "203.0.113.99")
 }

@@ -100,6 +100,7 @@ const tagIndicators = "Indicators"
 // indicatorDocs documents the schemas of indicators.
 func indicatorDocs() map[string]schemaDocs {
 	const until = "When sites stop watching for the value"
+	const risks = "large_network, resolver, private, own (in INGEST_HOME) or allowed (in an allow list)"
 	value := doc("The value. It may be defanged", length(1, federation.MaxIOCValue))
 	reason := doc("Why sites watch for the value", length(0, federation.MaxIndicatorReason))
 	tlp := doc("Label. With amber+strict or red, the indicator stays at this site", oneOf(federation.TLPs()))
@@ -119,7 +120,9 @@ func indicatorDocs() map[string]schemaDocs {
 			"added_at":   doc("When the last change arrived at this site. No two indicators have the same time"),
 			"allow_list": doc("Allow list of the policy that contains the value; this site does not search for it. It is missing if there is none",
 				length(1, federation.MaxPolicyPath)),
-			"watch_only": doc("Set for a private or reserved address that nobody has confirmed. It stays out of block lists"),
+			"watch_only": doc("Set if the indicator lacks a confirmation for block lists. To give it, add the value with confirm"),
+			"confirmed":  doc("The risk that a person at its site has confirmed for block lists", length(1, 40)),
+			"left_out":   doc("Why the block lists of this site lack the value, or a part of its network: "+risks, length(1, 40)),
 			"sightings":  doc("The sites that have reported alerts with the value"),
 		},
 		"ListIndicator": listDocs("The indicators of this page"),
@@ -140,7 +143,9 @@ func indicatorDocs() map[string]schemaDocs {
 			"list": doc(
 				"Name of the import that maintains the indicators. It changes none that a person or another import maintains",
 				length(0, federation.MaxIndicatorList)),
-			"confirm": doc("Put private and reserved addresses into block lists too. Also add values that occur here only " +
+			"unconfirm": doc("End the confirmation for block lists, also if confirm is set. The sites keep watching"),
+			"confirm": doc("Put very large networks, public resolvers, own networks and domains, and private addresses into " +
+				"block lists too; with list, only private addresses. Also add values that occur here only " +
 				"in alerts that must not leave this site; otherwise the response to them has the status 409"),
 		},
 		"IndicatorImport": indicatorImportDocs(), "IndicatorsImported": indicatorsImportedDocs(),
@@ -149,7 +154,13 @@ func indicatorDocs() map[string]schemaDocs {
 		"IndicatorsAdded": {
 			"added":      doc("Number of new or changed indicators", atLeast(0)),
 			"unchanged":  doc("Number of indicators that were active already, or that another import maintains", atLeast(0)),
-			"watch_only": doc("Number of private and reserved addresses that stay out of block lists without confirm", atLeast(0)),
+			"watch_only": doc("Number of values that stay out of block lists until they are confirmed", atLeast(0)),
+			"left_out":   doc("The values that stay out of the block lists of this site, by their risk"),
+		},
+		"LeftOutValues": {
+			"risk":   doc("Why they are left out: "+risks+". An import does not add values with private_range", length(1, 40)),
+			"count":  doc("Number of values", atLeast(1)),
+			"values": doc("The first 20 values"),
 		},
 		"WithdrawnIndicators": {
 			"items":   doc("The indicators. Only their types and values count", maxItems(ask.MaxIndicators)),

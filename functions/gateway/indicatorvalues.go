@@ -46,8 +46,9 @@ func (g *gateway) taxiiIndicators(ctx context.Context,
 func (g *gateway) registerIndicatorValues(api huma.API) {
 	op := operation(http.MethodGet, indicatorValuesPath, "export-indicators", tagIndicators, "Export indicators as a list",
 		"Returns all active values of one type, one per line, for firewalls, sensors and DNS resolvers. The list contains "+
-			"nothing that covers a value of the allow lists of the policy. Neither does it contain values with the label "+
-			"amber+strict or red. The API key may be the password of HTTP basic "+
+			"nothing that covers a value of the allow lists of the policy. Neither does it contain very large networks, "+
+			"public resolvers, private addresses, or own networks and domains without a confirmation, or values with the "+
+			"label amber+strict or red. The API key may be the password of HTTP basic "+
 			"authentication.")
 	text := &huma.Schema{Type: huma.TypeString}
 	op.Parameters = []*huma.Param{

@@ -40,7 +40,8 @@ func (w watcher) addFromCase(ctx context.Context, q ask.CaseWatch) (added ask.In
 	n := ask.NewIndicators{Reason: cmp.Or(q.Input.Reason, "Case "+shortid.Of(c.ID)), Confirm: q.Input.Confirm}
 	for _, v := range iocs {
 		if !slices.ContainsFunc(active, func(i federation.Indicator) bool {
-			return i.Site == w.bus.Site().ID && i.Type == v.Type && i.Value == v.Value && (!i.WatchOnly || !n.Confirm)
+			return i.Site == w.bus.Site().ID && i.Type == v.Type && i.Value == v.Value &&
+				(!n.Confirm || w.outlet.base.Unconfirmed(i) == "")
 		}) {
 			n.Items = append(n.Items, ask.IndicatorInput{Type: v.Type, Value: v.Value, TLP: labelOf(v, c, alerts)})
 		}
@@ -51,11 +52,11 @@ func (w watcher) addFromCase(ctx context.Context, q ask.CaseWatch) (added ask.In
 	if err := n.Validate(); err != nil {
 		return added, err
 	}
-	all, err := w.read(n, n.Confirm || !slices.ContainsFunc(values, federation.IsNetwork))
+	all, err := w.read(n, !n.Confirm && !slices.ContainsFunc(values, federation.IsNetwork))
 	if err != nil {
 		return added, err
 	}
-	added, err = w.addChecked(ctx, all, n.Confirm)
+	added, err = w.addChecked(ctx, n, all)
 	added.Unchanged = len(iocs) - added.Added
 	return added, err
 }

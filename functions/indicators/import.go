@@ -30,7 +30,12 @@ func (w watcher) importList(ctx context.Context, n ask.IndicatorImport) (ask.Ind
 				return plan, err
 			}
 		}
-		return indicatorimport.Compare(ctx, site, n, w.now())
+		if plan, err = indicatorimport.Compare(ctx, site, n, w.now()); err != nil {
+			return plan, err
+		}
+		leftOut, err := w.report(ctx, plan.Indicators())
+		plan.AddReport(leftOut)
+		return plan, err
 	}
 	return w.imports.Continue(n, compare, func(plan *indicatorimport.Plan) (result ask.IndicatorsImported, err error) {
 		if n.DryRun {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
 	"github.com/auroramesh/auroramesh/internal/indicator/indicatorimport"
+	"github.com/auroramesh/auroramesh/internal/rules/home"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/internal/rules/match"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -34,12 +35,28 @@ const (
 	maxBatches = 50
 )
 
-// New returns the indicators function for the site to which bus is connected. gate is the outbound gate for peers
-// without a gate of their own. If reportNotShared is set, sightings contain the number of alerts that this site does
-// not share.
+// Config contains the settings of the function.
+type Config struct {
+	// Gate is the outbound gate for peers without a gate of their own.
+	Gate federation.Gate
+	// ReportNotShared adds the number of alerts that this site does not share to its sightings.
+	ReportNotShared bool
+	// Home lists the networks and the domains of the site, separated by commas. They stay out of its block lists.
+	Home string
+}
+
+// New is [NewWith] for a site without own networks and domains.
 func New(gate federation.Gate, reportNotShared bool, st *store.Store, bus *function.Bus, log *slog.Logger,
 	now func() time.Time) function.Function {
-	w := watcher{gate, reportNotShared, tablesOf(st), bus, log, now, &allowCache{}, &indicatorimport.Runs{}}
+	return NewWith(Config{Gate: gate, ReportNotShared: reportNotShared}, st, bus, log, now)
+}
+
+// NewWith returns the indicators function for the site to which bus is connected.
+func NewWith(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
+	o := &outlet{
+		store: tablesOf(st), bus: bus, now: now, started: now(), base: blocklist.NewCheck(bus.Site().ID, home.Parse(c.Home)),
+	}
+	w := watcher{c.Gate, c.ReportNotShared, tablesOf(st), bus, log, now, &allowCache{}, &indicatorimport.Runs{}, o}
 	return function.Function{
 		Name:        ask.Indicators,
 		Description: "Watches for the values that people at any site have added as indicators.",
@@ -59,7 +76,7 @@ func New(gate federation.Gate, reportNotShared bool, st *store.Store, bus *funct
 			function.OnWake(w.search, function.CancelOnStop()),
 			function.Every(watchInterval, w.watch, function.Named("watch"), function.CancelOnStop()),
 			function.Every(searchAgainAfter, w.searchAgain, function.Named("again"), function.CancelOnStop()),
-		}, (&outlet{store: tablesOf(st), bus: bus, now: now}).triggers()...),
+		}, o.triggers()...),
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}
 }
@@ -73,6 +90,7 @@ type watcher struct {
 	now             func() time.Time
 	allowed         *allowCache
 	imports         *indicatorimport.Runs
+	outlet          *outlet
 }
 
 func (w watcher) list(ctx context.Context, q federation.IndicatorQuery) (ask.List[federation.Indicator], error) {
@@ -88,7 +106,7 @@ func (w watcher) list(ctx context.Context, q federation.IndicatorQuery) (ask.Lis
 		w.log.WarnContext(ctx, "reading the allow lists of the policy failed", "error", err)
 	}
 	notSearched(page.Items, lists)
-	return page, nil
+	return page, w.explain(ctx, w.explainingCheck(ctx), page.Items)
 }
 
 func (w watcher) watched(ctx context.Context, q ask.ValuesQuery) (ask.IndicatorsFound, error) {
@@ -104,48 +122,42 @@ func (w watcher) watched(ctx context.Context, q ask.ValuesQuery) (ask.Indicators
 }
 
 func (w watcher) add(ctx context.Context, n ask.NewIndicators) (ask.IndicatorsAdded, error) {
-	all, err := w.read(n, n.Confirm)
+	all, err := w.read(n, false)
 	if err != nil {
 		return ask.IndicatorsAdded{}, err
 	}
-	return w.addChecked(ctx, all, n.Confirm)
+	return w.addChecked(ctx, n, all)
 }
 
-// addChecked adds indicators if they are confirmed or may leave the site.
-func (w watcher) addChecked(ctx context.Context, all []federation.Indicator,
-	isConfirmed bool) (ask.IndicatorsAdded, error) {
-	var private []string
-	for _, i := range all {
-		if i.WatchOnly {
-			private = append(private, i.Value)
-		}
+// addChecked adds the indicators of a request if they are confirmed or may leave the site.
+func (w watcher) addChecked(ctx context.Context, n ask.NewIndicators,
+	all []federation.Indicator) (ask.IndicatorsAdded, error) {
+	if err := w.confirm(ctx, n, all); err != nil {
+		return ask.IndicatorsAdded{}, err
 	}
-	if !isConfirmed {
-		err := w.checkMayLeave(ctx, all)
-		if fault.Is(err, fault.Conflict) && len(private) > 0 {
-			err = fault.New(fault.Conflict, "a confirmation puts these private or reserved addresses into the block "+
-				"lists of all sites: %s. Also, %s", strings.Join(private, ", "), fault.Of(err).Message)
-		}
-		if err != nil {
-			return ask.IndicatorsAdded{}, err
-		}
+	labelled, err := w.store.WithStoredLabels(ctx, w.bus.Site().ID, all)
+	if err != nil {
+		return ask.IndicatorsAdded{}, err
+	}
+	leftOut, err := w.report(ctx, slices.Values(labelled))
+	if err == nil && !n.Confirm {
+		err = w.checkMayLeave(ctx, labelled)
+	}
+	if risky := w.unconfirmed(all); fault.Is(err, fault.Conflict) && len(risky) > 0 && !n.Unconfirm {
+		err = fault.New(fault.Conflict, "a confirmation puts these values into block lists, although a site may need "+
+			"them: %s. Also, %s", strings.Join(risky, ", "), fault.Of(err).Message)
+	}
+	if err != nil {
+		return ask.IndicatorsAdded{}, err
 	}
 	added, err := w.store.AddIndicators(ctx, w.bus.Site().ID, all, w.now())
 	if err == nil && added > 0 {
 		w.wake(ctx, ask.SiteLog)
 		w.wake(ctx, ask.Indicators)
 	}
-	result := ask.IndicatorsAdded{Added: added, Unchanged: len(all) - added}
-	if err != nil || len(private) == 0 {
-		return result, err
-	}
-	stored, err := w.store.ActiveIndicators(ctx, private, w.now()) // a stored label or confirmation counts too
-	for _, i := range stored {
-		if i.WatchOnly && i.Site == w.bus.Site().ID && slices.Contains(private, i.Value) {
-			result.WatchOnly++
-		}
-	}
-	return result, err
+	return ask.IndicatorsAdded{
+		Added: added, Unchanged: len(all) - added, WatchOnly: leftOut.Unconfirmed(), LeftOut: leftOut.Field(),
+	}, err
 }
 
 // read returns the indicators of a request without duplicates. If a value occurs twice, the last one counts, with
@@ -162,7 +174,7 @@ func (w watcher) read(n ask.NewIndicators, blockPrivate bool) ([]federation.Indi
 		}
 		i := federation.Indicator{
 			Type: kind, Value: value, Reason: strings.TrimSpace(item.Reason), List: n.List, TLP: item.TLP,
-			Until: at.Add(federation.IndicatorPeriod(kind)).Truncate(time.Second),
+			Until: at.Add(federation.IndicatorPeriod(kind)).Truncate(time.Second), Site: w.bus.Site().ID,
 		}
 		if i.Reason == "" {
 			i.Reason = strings.TrimSpace(n.Reason)
@@ -183,7 +195,7 @@ func (w watcher) read(n ask.NewIndicators, blockPrivate bool) ([]federation.Indi
 			i.TLP = label.Strictest(all[earlier].TLP, i.TLP)
 			all = slices.Delete(all, earlier, earlier+1)
 		}
-		i.WatchOnly = !blockPrivate && blocklist.NeedsConfirmation(i.Type, i.Value, i.TLP)
+		i.WatchOnly = !blockPrivate && blocklist.IsPrivate(i.Type, i.Value, i.TLP)
 		all = append(all, i)
 	}
 	return all, nil
@@ -192,10 +204,6 @@ func (w watcher) read(n ask.NewIndicators, blockPrivate bool) ([]federation.Indi
 // checkMayLeave returns a Conflict error if a value occurs at this site, but only in alerts whose label forbids
 // sharing, or if an indicator or a case with such a label has it.
 func (w watcher) checkMayLeave(ctx context.Context, all []federation.Indicator) error {
-	all, err := w.store.WithStoredLabels(ctx, w.bus.Site().ID, all)
-	if err != nil {
-		return err
-	}
 	var terms []federation.SearchTerm
 	var shared []string
 	for _, i := range all {

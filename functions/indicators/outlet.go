@@ -26,12 +26,14 @@ const (
 	revokeTimeout = 5 * time.Minute
 )
 
-// outlet gives indicators to other products, which may block them. It keeps back those that cover an allowed value,
-// and those that are only watched.
+// outlet gives indicators to other products, which may block them. It keeps back those with a risk.
 type outlet struct {
 	store tables
 	bus   *function.Bus
 	now   func() time.Time
+	base  blocklist.Check // without the allow lists
+	// started is when this replica started. Before, the site may have had other settings or an older version.
+	started time.Time
 	// announced is the time of the policy, in microseconds, whose revocations this replica has last announced.
 	announced atomic.Int64
 
@@ -40,17 +42,17 @@ type outlet struct {
 	cached *blocklist.Allowed
 }
 
-// allowedValues are the values of the allow lists of a policy.
-type allowedValues struct {
-	*blocklist.Allowed
+// policyCheck is the check with the allow lists of a policy.
+type policyCheck struct {
+	blocklist.Check
 	since time.Time // when the site applied the policy
 }
 
-// allowed returns the allowed values of the policy in force.
-func (o *outlet) allowed(ctx context.Context) (allowedValues, error) {
+// check returns the check for the policy in force.
+func (o *outlet) check(ctx context.Context) (policyCheck, error) {
 	p, err := o.store.Policy(ctx)
 	if err != nil {
-		return allowedValues{}, err
+		return policyCheck{}, err
 	}
 	var files []federation.PolicyFile
 	var sums []string
@@ -60,12 +62,12 @@ func (o *outlet) allowed(ctx context.Context) (allowedValues, error) {
 		}
 	}
 	if len(files) != len(p.Rules.AllowLists) {
-		return allowedValues{}, fault.New(fault.Unavailable, "the policy lacks the file of an allow list")
+		return policyCheck{}, fault.New(fault.Unavailable, "the policy lacks the file of an allow list")
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.cached != nil && slices.Equal(o.sums, sums) {
-		return allowedValues{o.cached, p.AppliedAt}, nil
+		return policyCheck{o.base.WithAllowed(o.cached), p.AppliedAt}, nil
 	}
 	var lists policyfile.AllowLists
 	for _, f := range files {
@@ -74,24 +76,22 @@ func (o *outlet) allowed(ctx context.Context) (allowedValues, error) {
 			err = lists.Add(f.Path, data)
 		}
 		if err != nil { // not the code of err, because a client could treat NotFound as an empty list
-			return allowedValues{}, fault.New(fault.Unavailable, "reading the allow list %s failed: %v", f.Path, err)
+			return policyCheck{}, fault.New(fault.Unavailable, "reading the allow list %s failed: %v", f.Path, err)
 		}
 	}
 	o.cached, o.sums = blocklist.NewAllowed(lists.All()), sums
-	return allowedValues{o.cached, p.AppliedAt}, nil
+	return policyCheck{o.base.WithAllowed(o.cached), p.AppliedAt}, nil
 }
 
 func (o *outlet) values(ctx context.Context, q blocklist.Query) (blocklist.Page, error) {
-	allowed, err := o.allowed(ctx)
+	check, err := o.check(ctx)
 	if err != nil {
 		return blocklist.Page{}, err
 	}
 	found, next, err := o.active(ctx, []string{string(q.Type)}, federation.OutsideAudience(false), q.After)
 	page := blocklist.Page{Next: next}
 	for _, i := range found {
-		if !i.WatchOnly {
-			page.Values = allowed.AppendBlockable(page.Values, i.Type, i.Value)
-		}
+		page.Values = check.AppendBlockable(page.Values, i)
 	}
 	return page, err
 }
@@ -114,7 +114,7 @@ func (o *outlet) active(ctx context.Context, types []string, audience federation
 // collection returns a page of indicators for TAXII. An indicator that the outlet keeps back is withdrawn in it, so
 // that a client that already has the indicator deletes it.
 func (o *outlet) collection(ctx context.Context, q federation.IndicatorQuery) (ask.List[federation.Indicator], error) {
-	allowed, err := o.allowed(ctx)
+	check, err := o.check(ctx)
 	if err != nil {
 		return ask.List[federation.Indicator]{}, err
 	}
@@ -122,9 +122,9 @@ func (o *outlet) collection(ctx context.Context, q federation.IndicatorQuery) (a
 	for n := range page.Items {
 		if i := &page.Items[n]; i.WatchOnly {
 			i.Withdrawn = true
-		} else if !i.Withdrawn && allowed.IsCoveredBy(i.Type, i.Value) {
-			// A client may have a version from before the policy, and accepts only a newer one, in milliseconds.
-			if i.Withdrawn = true; i.Updated.Before(allowed.since) {
+		} else if risk := check.Risk(*i); !i.Withdrawn && risk != "" {
+			// A client may have a version from before the risk, and accepts only a newer one, in milliseconds.
+			if i.Withdrawn = true; risk != federation.RiskAllowed || i.Updated.Before(check.since) {
 				i.Updated = i.Updated.Add(time.Millisecond)
 			}
 		}
@@ -132,31 +132,35 @@ func (o *outlet) collection(ctx context.Context, q federation.IndicatorQuery) (a
 	return page, err
 }
 
-// revoke moves the indicators that cover an allowed value to the end of the TAXII collection, where the clients that
-// read only the changes find them. It skips those that are newer than the policy: no client has them as valid.
+// revoke moves the indicators with a risk to the end of the TAXII collection, where the clients that read only the
+// changes find them. It skips those that are newer than their risk: no client has them as valid.
 func (o *outlet) revoke(ctx context.Context) error {
-	allowed, err := o.allowed(ctx)
-	if err != nil || allowed.IsEmpty() || allowed.since.UnixMicro() == o.announced.Load() {
+	check, err := o.check(ctx)
+	if err != nil || check.since.UnixMicro() == o.announced.Load() {
 		return err
 	}
-	var covering []federation.Indicator
+	var risky []federation.Indicator
 	for after := time.UnixMicro(0); !after.IsZero(); {
 		var found []federation.Indicator
 		if found, after, err = o.active(ctx, stix.Types(), federation.OutsideAudience(true), after); err != nil {
 			return err
 		}
 		for _, i := range found {
-			if i.Added.Before(allowed.since) && allowed.IsCoveredBy(i.Type, i.Value) {
-				covering = append(covering, i)
+			risk, since := check.Risk(i), o.started
+			if risk == federation.RiskAllowed {
+				since = check.since
+			}
+			if risk != "" && !i.WatchOnly && i.Added.Before(since) {
+				risky = append(risky, i)
 			}
 		}
 	}
-	for some := range slices.Chunk(covering, outletPage) {
+	for some := range slices.Chunk(risky, outletPage) {
 		if err := o.store.RenewArrivals(ctx, some, o.now()); err != nil {
 			return err
 		}
 	}
-	o.announced.Store(allowed.since.UnixMicro())
+	o.announced.Store(check.since.UnixMicro())
 	return nil
 }
 

@@ -91,7 +91,7 @@ var flagsAsSettings = strings.NewReplacer("--keep-allowed", "keep_allowed: true"
 
 // listNote says which values an import has left out or kept out of block lists, and which setting changes that.
 func listNote(d source.Download, result ask.IndicatorsImported) string {
-	parts := indicatorimport.PrivateNotes(result, "private: true")
+	parts := indicatorimport.Notes(result, "private: true")
 	for _, o := range d.Omitted {
 		parts = append(parts, fmt.Sprintf("left out: %s: %d", flagsAsSettings.Replace(o.What), o.Count))
 	}

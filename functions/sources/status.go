@@ -59,6 +59,9 @@ func (s *sources) list(ctx context.Context, q ask.SourcesQuery) (ask.SourceList,
 	}
 	if q.HideErrors {
 		for i := range all {
+			if all[i].Note != "" { // it names indicators
+				all[i].Note = "values were left out, and reading them requires the scope alerts:read"
+			}
 			if all[i].LastError = ""; all[i].State == federation.SourceFailing {
 				all[i].Problem = "it has an error, and reading it requires the scope alerts:read"
 			}

@@ -56,8 +56,10 @@ type IndicatorsImported struct {
 	Next int  `json:"next"`
 	// Private is the number of whole private and reserved ranges that were left out. Values does not count them.
 	Private int `json:"private,omitempty"`
-	// WatchOnly is the number of private and reserved addresses that the list does not put into block lists.
+	// WatchOnly is the number of values that stay out of block lists until they are confirmed.
 	WatchOnly int `json:"watch_only,omitempty"`
+	// LeftOut names the values that stay out of the block lists of this site. The pointer keeps the type comparable.
+	LeftOut *[]LeftOutValues `json:"left_out,omitempty"`
 	// Preview is set after a dry run.
 	Preview *ImportPreview `json:"preview,omitempty"`
 }

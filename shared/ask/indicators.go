@@ -41,8 +41,10 @@ type NewIndicators struct {
 	// List is the name of the import that maintains the indicators.
 	List string `json:"list,omitempty"`
 	// Confirm permits telling a value to the other sites although it occurs here only in alerts that must not leave this
-	// site. It also lets private and reserved addresses into block lists.
+	// site. It also confirms values with a [federation.BlockRisk] for block lists; with List, only private addresses.
 	Confirm bool `json:"confirm,omitempty"`
+	// Unconfirm ends an earlier confirmation for block lists, and keeps Confirm from giving one.
+	Unconfirm bool `json:"unconfirm,omitempty"`
 }
 
 // IndicatorInput is one value that sites are to watch for.
@@ -62,6 +64,15 @@ type IndicatorsAdded struct {
 	Unchanged int `json:"unchanged"` // indicators that the site had already, or that another import maintains
 	// WatchOnly is the number of values that stay out of block lists; see [federation.Indicator.WatchOnly].
 	WatchOnly int `json:"watch_only,omitempty"`
+	// LeftOut names the values that stay out of the block lists of this site. The pointer keeps the type comparable.
+	LeftOut *[]LeftOutValues `json:"left_out,omitempty"`
+}
+
+// LeftOutValues are the values of a request that stay out of block lists for the same reason.
+type LeftOutValues struct {
+	Risk   federation.BlockRisk `json:"risk"`
+	Count  int                  `json:"count"`
+	Values []string             `json:"values"` // the first 20
 }
 
 // WithdrawnIndicators is a request to withdraw indicators. Only the type and the value of each item count.

@@ -24,7 +24,7 @@ var (
 
 // SourcesQuery is the request of [ListSources].
 type SourcesQuery struct {
-	// HideErrors omits the texts of errors, which can quote a record.
+	// HideErrors omits the texts of errors and notes, which can quote a record.
 	HideErrors bool `json:"hide_errors,omitempty"`
 }
 

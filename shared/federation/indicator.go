@@ -38,8 +38,13 @@ type Indicator struct {
 	Sightings []Sighting `json:"sightings"`
 	// AllowList is the allow list of the policy that contains the value, or empty. The site then does not search for it.
 	AllowList string `json:"allow_list,omitempty"`
-	// WatchOnly is set for an unconfirmed private or reserved address. It stays out of all block lists.
+	// WatchOnly is set if the indicator lacks a confirmation for block lists. The site log and the store have it only for
+	// private and reserved addresses, because each site finds the other risks itself.
 	WatchOnly bool `json:"watch_only,omitempty"`
+	// Confirmed is the risk that a person at its site has accepted for block lists, or empty.
+	Confirmed BlockRisk `json:"confirmed,omitempty"`
+	// LeftOut is why the block lists of this site lack the value or a part of its network. It is not stored.
+	LeftOut BlockRisk `json:"left_out,omitempty"`
 }
 
 // Sighting is the report of a site that its alerts contain an indicator. It has the rules of a search by a peer: see
@@ -99,6 +104,8 @@ type IndicatorBody struct {
 	// WatchOnly has the indicators with [Indicator.WatchOnly]. They are not in Groups, because versions up to 0.4.0
 	// would put them into their block lists.
 	WatchOnly []IndicatorGroup `json:"watch_only,omitempty"`
+	// Confirmed is [Indicator.Confirmed] of all indicators.
+	Confirmed BlockRisk `json:"confirmed,omitempty"`
 }
 
 // IndicatorGroup contains indicators with the same type and end date.
@@ -187,17 +194,18 @@ func (e Entry) IndicatorAuthor() (author SiteID, ok bool) {
 }
 
 // PackIndicators distributes indicators over as few entries as possible. The indicators of one entry have the same
-// reason, list and label.
+// reason, list, label and confirmation.
 func PackIndicators(all []Indicator) (bodies []IndicatorBody, labels []TLP) {
 	type shared struct {
 		reason, list string
 		tlp          TLP
 		watchOnly    bool
+		confirmed    BlockRisk
 	}
 	byShared := map[shared][]Indicator{}
 	var order []shared
 	for _, i := range all {
-		key := shared{i.Reason, i.List, i.TLP, i.WatchOnly}
+		key := shared{i.Reason, i.List, i.TLP, i.WatchOnly, i.Confirmed}
 		if _, ok := byShared[key]; !ok {
 			order = append(order, key)
 		}
@@ -213,6 +221,7 @@ func PackIndicators(all []Indicator) (bodies []IndicatorBody, labels []TLP) {
 		})
 		body, count, size := IndicatorBody{Reason: key.reason, List: key.list}, 0, 0
 		flush := func() {
+			body.Confirmed = key.confirmed
 			if key.watchOnly {
 				body.Groups, body.WatchOnly = []IndicatorGroup{}, body.Groups
 			}
@@ -254,7 +263,7 @@ func (e Entry) Indicators() []Indicator {
 			all = append(all, Indicator{
 				Site: e.Site, Type: g.Type, Value: value, Reason: body.Reason, List: body.List, TLP: e.TLP, Person: e.Person,
 				Verified: e.Verified, Until: g.Until.UTC(), Withdrawn: e.Kind == EntryIndicatorWithdrawn,
-				Created: e.At, Updated: e.At, WatchOnly: n >= len(body.Groups),
+				Created: e.At, Updated: e.At, WatchOnly: n >= len(body.Groups), Confirmed: body.Confirmed,
 			})
 		}
 	}
@@ -308,6 +317,9 @@ func (e Entry) checkIndicators(wrong *fault.Fields) {
 	}
 	checkText(wrong, "reason", body.Reason, 0, MaxIndicatorReason)
 	checkText(wrong, "list", body.List, 0, MaxIndicatorList)
+	if body.Confirmed != "" && !indicatorTypePattern.MatchString(string(body.Confirmed)) {
+		wrong.Add("confirmed", string(body.Confirmed), "1 to 40 of a-z, 0-9 and '_'")
+	}
 	count := 0
 	for _, g := range slices.Concat(body.Groups, body.WatchOnly) {
 		if !validTime(g.Until) {

@@ -35,7 +35,7 @@ var rulesDigests = map[int]string{
 	2: "d94d941d5c1180a0",
 	3: "d6cafc24d47f34ec",
 	4: "9791822372e1cba7",
-	5: "bd2e2d4ed32064b7",
+	5: "a989a667c6cffa88",
 }
 
 func TestChangedRulesHaveNewNumber(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -57,6 +58,12 @@ type seenRow struct {
 
 // Day returns the day on which sites stop watching for the value.
 func (r indicatorRow) Day() string { return r.Until.UTC().Format("2 Jan 2006") }
+
+// BlockState returns why the value is not in block lists, or that it is confirmed.
+func (r indicatorRow) BlockState() string { return capitalise(blocklist.State(r.Indicator)) }
+
+// AwaitsConfirmation reports whether a person can put the value into block lists.
+func (r indicatorRow) AwaitsConfirmation() bool { return blocklist.AwaitsConfirmation(r.Indicator) }
 
 func (k *Console) newIndicatorRow(i federation.Indicator, names map[federation.SiteID]string) indicatorRow {
 	isPast := !i.Until.After(k.Now())
@@ -153,7 +160,7 @@ func (k *Console) showIndicators(w http.ResponseWriter, r *http.Request) {
 	p, err := k.listIndicators(r, values)
 	if id := values.Get("withdrawn"); id != "" && err == nil {
 		var i federation.Indicator
-		if i, err = k.ownIndicator(r, id); fault.Is(err, fault.NotFound) {
+		if i, err = k.findIndicator(r, federation.OriginLocal, id); fault.Is(err, fault.NotFound) {
 			err = nil // it has been added again
 		} else if row := k.newIndicatorRow(i, nil); row.Withdrawn {
 			p.Withdrawn = &row
@@ -213,10 +220,10 @@ func (k *Console) addIndicators(w http.ResponseWriter, r *http.Request) {
 	k.renderIndicators(w, r, problem.Code.HTTPStatus(), p)
 }
 
-// ownIndicator returns the indicator of this site with the given ID, which can have ended.
-func (k *Console) ownIndicator(r *http.Request, id string) (federation.Indicator, error) {
+// findIndicator returns the indicator with the given ID, which can have ended. An empty site is any site.
+func (k *Console) findIndicator(r *http.Request, site federation.SiteID, id string) (federation.Indicator, error) {
 	found, err := call(r.Context(), k, ask.ListIndicators,
-		federation.IndicatorQuery{State: federation.IndicatorsAll, Site: federation.OriginLocal, IDs: []string{id}})
+		federation.IndicatorQuery{State: federation.IndicatorsAll, Site: site, IDs: []string{id}})
 	if err != nil {
 		return federation.Indicator{}, err
 	}
@@ -229,7 +236,7 @@ func (k *Console) ownIndicator(r *http.Request, id string) (federation.Indicator
 
 func (k *Console) withdrawIndicator(w http.ResponseWriter, r *http.Request) {
 	id := r.PostFormValue("id")
-	i, err := k.ownIndicator(r, id)
+	i, err := k.findIndicator(r, federation.OriginLocal, id)
 	if err == nil {
 		_, err = call(r.Context(), k, ask.WithdrawIndicators, ask.WithdrawnIndicators{
 			Items: []ask.IndicatorInput{{Type: i.Type, Value: i.Value}},
@@ -242,15 +249,27 @@ func (k *Console) withdrawIndicator(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, "/indicators?"+url.Values{"withdrawn": {id}}.Encode(), http.StatusSeeOther)
 }
 
-// restoreIndicator adds a withdrawn indicator again as it was. The sites that receive it know the value already, so
-// this needs no confirmation. With the field block, it confirms a private address for block lists.
+// restoreIndicator adds a withdrawn indicator again as it was. With the field block, it confirms the value of any site
+// for block lists (1), or ends the confirmation (0).
 func (k *Console) restoreIndicator(w http.ResponseWriter, r *http.Request) {
-	i, err := k.ownIndicator(r, r.PostFormValue("id"))
+	site, block := federation.SiteID(federation.OriginLocal), r.PostFormValue("block")
+	if block == "1" {
+		site = ""
+	}
+	i, err := k.findIndicator(r, site, r.PostFormValue("id"))
 	if err == nil {
-		_, err = call(r.Context(), k, ask.AddIndicators, ask.NewIndicators{
+		n := ask.NewIndicators{
 			Items: []ask.IndicatorInput{{Type: i.Type, Value: i.Value}}, Reason: i.Reason, Until: &i.Until, TLP: i.TLP,
-			List: i.List, Confirm: !i.WatchOnly || r.PostForm.Has("block"),
-		})
+			List: i.List, Unconfirm: i.WatchOnly || block == "0",
+			Confirm: true, // the value has been shared before
+		}
+		if block == "1" {
+			// The reason of a peer may not be meant for all peers of this site.
+			if n.List, n.Unconfirm = "", false; i.Site != k.Site.ID || i.Reason == "" {
+				n.Reason = "Reviewed in the console"
+			}
+		}
+		_, err = call(r.Context(), k, ask.AddIndicators, n)
 	}
 	if err != nil {
 		k.showError(w, r, "indicators", "Indicators", err)

@@ -41,13 +41,10 @@ func NewAllowed(values iter.Seq[string]) *Allowed {
 	return &a
 }
 
-// IsEmpty reports whether the set contains no value.
-func (a *Allowed) IsEmpty() bool { return len(a.keys)+len(a.networks) == 0 }
-
 // IsCoveredBy reports whether a product that blocks an indicator would also block an allowed value. A public suffix
 // covers the names below it too, because resolvers block them with it.
 func (a *Allowed) IsCoveredBy(kind, value string) bool {
-	if a.IsEmpty() {
+	if len(a.keys)+len(a.networks) == 0 {
 		return false
 	}
 	if network, ok := networkOf(kind, value); ok && a.overlapping(network).IsValid() {
@@ -60,26 +57,10 @@ func (a *Allowed) IsCoveredBy(kind, value string) bool {
 	})
 }
 
-// AppendBlockable appends the value of an indicator unless it covers an allowed value. If a network covers one,
-// AppendBlockable appends the smaller networks that contain its other addresses.
-func (a *Allowed) AppendBlockable(values []string, kind, value string) []string {
-	if !a.IsCoveredBy(kind, value) {
-		return append(values, value)
-	}
-	network, ok := networkOf(kind, value)
-	if !ok || network.IsSingleIP() {
-		return values
-	}
-	if allowed := a.overlapping(network); allowed.IsValid() && allowed.Bits() <= network.Bits() {
-		return values
-	}
-	bits, upper := network.Bits(), network.Addr().AsSlice()
-	upper[bits/8] |= 0x80 >> (bits % 8)
-	middle, _ := netip.AddrFromSlice(upper) // has the right length
-	for _, start := range []netip.Addr{network.Addr(), middle} {
-		values = a.AppendBlockable(values, kind, networkText(netip.PrefixFrom(start, bits+1)))
-	}
-	return values
+// contains reports whether one allowed network contains all addresses of the given one.
+func (a *Allowed) contains(network netip.Prefix) bool {
+	allowed := a.overlapping(network)
+	return allowed.IsValid() && allowed.Bits() <= network.Bits()
 }
 
 // overlapping returns an allowed network that has an address in common with the given one, or an invalid network.

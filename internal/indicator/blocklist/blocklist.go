@@ -1,5 +1,5 @@
 // Package blocklist prepares indicators for other products, such as firewalls, sensors and DNS resolvers. They may
-// block what they get, so [Allowed] keeps the values of the allow lists away from them.
+// block what they get, so [Check] keeps values away from them that would harm the site.
 package blocklist
 
 import (
@@ -21,7 +21,7 @@ var (
 	}
 	Collection = function.Endpoint[federation.IndicatorQuery, ask.List[federation.Indicator]]{
 		Function: ask.Indicators, Name: "collection",
-		Doc: "list a page of indicators, in which those that cover an allowed value are withdrawn",
+		Doc: "list a page of indicators, in which those that must not be blocked are withdrawn",
 	}
 )
 

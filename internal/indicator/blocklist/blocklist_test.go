@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
+	"github.com/auroramesh/auroramesh/internal/rules/home"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 func TestOnlyValuesThatCoverNothingAllowedAreBlockable(t *testing.T) {
@@ -14,6 +16,7 @@ func TestOnlyValuesThatCoverNothingAllowedAreBlockable(t *testing.T) {
 		"192.0.2.53", "10.0.0.0/8", "10.1.0.0/16", "198.51.100.128/25", "2001:db8::1", "www.good.example",
 		"https://portal.example/a?id=1", "soc@mail.example", "team.github.io", "http://203.0.113.9/update",
 	}))
+	check := blocklist.NewCheck("site-a", home.Site{}).WithAllowed(allowed)
 	for _, c := range []struct{ kind, value, want string }{
 		{"ip", "192.0.2.53", ""}, {"ip", "192.0.2.54", "192.0.2.54"}, {"ip", "203.0.113.9", ""},
 		{"ip", "10.200.0.1", ""}, {"ip", "10.2.0.0/16", ""}, {"ip", "10.0.0.0/8", ""}, {"ip", "11.0.0.0/8", "11.0.0.0/8"},
@@ -26,7 +29,8 @@ func TestOnlyValuesThatCoverNothingAllowedAreBlockable(t *testing.T) {
 		{"url", "https://portal.example/a", ""}, {"url", "https://portal.example/b", "https://portal.example/b"},
 		{"email", "soc@mail.example", ""}, {"email", "eve@mail.example", "eve@mail.example"},
 	} {
-		got := strings.Join(allowed.AppendBlockable(nil, c.kind, c.value), " ")
+		i := federation.Indicator{Type: c.kind, Value: c.value, Confirmed: federation.RiskLargeNetwork}
+		got := strings.Join(check.AppendBlockable(nil, i), " ")
 		if got != c.want || allowed.IsCoveredBy(c.kind, c.value) != (c.want != c.value) {
 			t.Errorf("%s: got %q, want %q", c.value, got, c.want)
 		}

@@ -6,6 +6,7 @@ package indicatorimport
 import (
 	"cmp"
 	"context"
+	"iter"
 	"maps"
 	"slices"
 	"strconv"
@@ -47,9 +48,11 @@ type Plan struct {
 	items        []ask.IndicatorInput // the distinct values of the list
 	add          []int                // ascending indexes of the items to add
 	gone         []key
-	private      int  // number of values that were left out
-	watchOnly    int  // number of values that stay out of block lists
+	private      int // number of values that were left out
+	leftOut      blocklist.Report
 	needsConfirm bool // only in a dry run
+	// confirmsPrivate is [ask.IndicatorImport.Private].
+	confirmsPrivate bool
 }
 
 type key struct{ kind, value string }
@@ -82,18 +85,14 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 		}
 		isKept[key{kind, value}] = true
 	}
-	isWatchOnly := func(i ask.IndicatorInput) bool {
-		return !n.Private && blocklist.NeedsConfirmation(i.Type, i.Value, i.TLP)
-	}
-	// Public lists name whole private ranges, which would match nearly every alert of every site.
-	isLeftOut := func(i ask.IndicatorInput) bool { return isWatchOnly(i) && reserved.ContainsRange(i.Value) }
+	p := Plan{list: n.List, items: items, confirmsPrivate: n.Private}
 	before := 0
 	compare := func(was federation.Indicator) {
 		before++
 		if i, ok := index[key{was.Type, was.Value}]; ok {
 			items[i].TLP = cmp.Or(items[i].TLP, was.TLP) // a site of version 0.2.0 would set amber
-			isCurrent[i] = !isOutdated(was, items[i], n.Until, now) && was.WatchOnly == isWatchOnly(items[i])
-			if isLeftOut(items[i]) {
+			isCurrent[i] = !isOutdated(was, items[i], n.Until, now) && was.WatchOnly == p.isWatchOnly(items[i])
+			if p.isLeftOut(items[i]) {
 				gone[key{was.Type, was.Value}] = true
 			}
 		} else if !isKept[key{was.Type, was.Value}] {
@@ -114,15 +113,13 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 			"the import would withdraw %d of the %d values of the list; nothing was changed. If that is right, %s",
 			len(gone), before, HowToConfirm)
 	}
-	p := Plan{list: n.List, items: items, needsConfirm: needsConfirm}
+	p.needsConfirm = needsConfirm
 	p.gone = slices.SortedFunc(maps.Keys(gone), func(a, b key) int { return strings.Compare(a.value, b.value) })
 	for i := range items {
-		if isLeftOut(items[i]) {
+		if p.isLeftOut(items[i]) {
 			p.private++
+			p.leftOut.Add(federation.RiskPrivateRange, items[i].Value)
 			continue
-		}
-		if isWatchOnly(items[i]) {
-			p.watchOnly++
 		}
 		if i < n.Skip || isCurrent[i] {
 			continue
@@ -137,6 +134,32 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 	}
 	return p, nil
 }
+
+func (p *Plan) isWatchOnly(i ask.IndicatorInput) bool {
+	return !p.confirmsPrivate && blocklist.IsPrivate(i.Type, i.Value, i.TLP)
+}
+
+// isLeftOut reports whether an item does not become an indicator. Public lists name whole private ranges, which would
+// match nearly every alert of every site.
+func (p *Plan) isLeftOut(i ask.IndicatorInput) bool {
+	return p.isWatchOnly(i) && reserved.ContainsRange(i.Value)
+}
+
+// Indicators returns the values of the list that are or become indicators, without a site, a reason or times.
+func (p *Plan) Indicators() iter.Seq[federation.Indicator] {
+	return func(yield func(federation.Indicator) bool) {
+		for _, i := range p.items {
+			if !p.isLeftOut(i) && !yield(federation.Indicator{
+				Type: i.Type, Value: i.Value, List: p.list, TLP: i.TLP, WatchOnly: p.isWatchOnly(i),
+			}) {
+				return
+			}
+		}
+	}
+}
+
+// AddReport adds the values that the site leaves out of its block lists to the results of the plan.
+func (p *Plan) AddReport(r blocklist.Report) { p.leftOut = append(p.leftOut, r...) }
 
 // distinct converts the types and values of the items, in place, to the form in which a site stores them. It returns
 // one item per value, and the index of each. If a value occurs twice, the last item counts, with the strictest label.
@@ -206,7 +229,8 @@ func (p *Plan) NeedsConfirm() bool { return p.needsConfirm }
 // them also if it returns an error.
 func (p *Plan) Apply(ctx context.Context, site Site, pause func() bool) (ask.IndicatorsImported, error) {
 	result := ask.IndicatorsImported{
-		Values: len(p.items) - p.private, Next: len(p.items), Private: p.private, WatchOnly: p.watchOnly,
+		Values: len(p.items) - p.private, Next: len(p.items), Private: p.private,
+		WatchOnly: p.leftOut.Unconfirmed(), LeftOut: p.leftOut.Field(),
 	}
 	hasStarted := false
 	for indexes := range slices.Chunk(p.add, ask.MaxIndicators) {

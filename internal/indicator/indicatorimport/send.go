@@ -106,15 +106,11 @@ func fitsInRequest(n ask.IndicatorImport) bool {
 	return err == nil && len(body) <= maxInline
 }
 
-// PrivateNotes returns lines that say what an import has done with private addresses. The parameter confirmation is the
-// flag or setting that confirms them.
-func PrivateNotes(r ask.IndicatorsImported, confirmation string) (lines []string) {
-	if r.Private > 0 {
-		lines = append(lines,
-			fmt.Sprintf("left out: whole private and reserved ranges (%s imports them): %d", confirmation, r.Private))
+// Notes returns lines that say which values the site has left out, and why. The parameter private is the flag or
+// setting that confirms private addresses.
+func Notes(r ask.IndicatorsImported, private string) []string {
+	if r.Private > 0 && r.LeftOut == nil { // an older site only counts them
+		r.LeftOut = &[]ask.LeftOutValues{{Risk: federation.RiskPrivateRange, Count: r.Private}}
 	}
-	if r.WatchOnly > 0 {
-		lines = append(lines, blocklist.WatchOnlyNote(r.WatchOnly, confirmation))
-	}
-	return lines
+	return blocklist.Notes(r.LeftOut, private)
 }

@@ -30,6 +30,13 @@ func Overlaps(text string) bool {
 	return err == nil && slices.ContainsFunc(networks, network.Overlaps)
 }
 
+// Contains reports whether a network is within one private or reserved range.
+func Contains(network netip.Prefix) bool {
+	return slices.ContainsFunc(networks, func(n netip.Prefix) bool {
+		return n.Bits() <= network.Bits() && n.Overlaps(network)
+	})
+}
+
 // ContainsRange reports whether a text is a network with a whole private or reserved range, such as 10.0.0.0/8.
 func ContainsRange(text string) bool {
 	network, err := netip.ParsePrefix(text)

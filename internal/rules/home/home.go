@@ -17,6 +17,15 @@ type Site struct {
 	Domains  []string // in lower case
 }
 
+// Parse returns the site with the networks and domains of a validated setting, in which commas separate them.
+func Parse(setting string) Site {
+	var s Site
+	for text := range strings.SplitSeq(setting, ",") {
+		s.Add(text)
+	}
+	return s
+}
+
 // Add adds a network or a domain, and reports whether the text is one of them. It changes no copy of the site.
 func (s *Site) Add(text string) bool {
 	text = strings.TrimSpace(text)

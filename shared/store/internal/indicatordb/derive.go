@@ -39,9 +39,10 @@ func deriveIndicators(ctx context.Context, tx bun.Tx, head *logdb.Head, e federa
 		r := stored[id]
 		delete(stored, id) // as in applyChanges, the first of two equal values counts
 		if until := sqldb.Stamp(i.Until); r.EntryID == e.ID && (r.Reason != i.Reason || r.List != i.List ||
-			r.TLP != i.TLP || r.Withdrawn != i.Withdrawn || r.WatchOnly != i.WatchOnly || !r.Until.Equal(until.Time)) {
+			r.TLP != i.TLP || r.Withdrawn != i.Withdrawn || r.WatchOnly != i.WatchOnly || r.Confirmed != i.Confirmed ||
+			!r.Until.Equal(until.Time)) {
 			r.Reason, r.List, r.TLP, r.Withdrawn, r.Until = i.Reason, i.List, i.TLP, i.Withdrawn, until
-			r.WatchOnly, r.AddedAt = i.WatchOnly, head.NextArrival(at)
+			r.WatchOnly, r.Confirmed, r.AddedAt = i.WatchOnly, i.Confirmed, head.NextArrival(at)
 			changed = append(changed, r)
 		}
 	}

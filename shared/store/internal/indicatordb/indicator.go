@@ -21,29 +21,30 @@ import (
 // indicatorRow is the last state of an indicator.
 type indicatorRow struct {
 	bun.BaseModel `bun:"table:indicators,alias:i"`
-	ID            string            `bun:"id,pk"`
-	STIXID        string            `bun:"stix_id"` // see [stix.ID]
-	Site          federation.SiteID `bun:"site"`
-	Type          string            `bun:"type"`
-	Value         string            `bun:"value"`
-	Head          string            `bun:"head"`
-	Reason        string            `bun:"reason"`
-	List          string            `bun:"list"`
-	TLP           federation.TLP    `bun:"tlp"`
-	Person        string            `bun:"person"`
-	Verified      bool              `bun:"verified"`
-	Until         sqldb.Timestamp   `bun:"until"`
-	Withdrawn     bool              `bun:"withdrawn"`
-	WatchOnly     bool              `bun:"watch_only"`
-	CreatedAt     sqldb.Timestamp   `bun:"created_at"`
-	UpdatedAt     sqldb.Timestamp   `bun:"updated_at"`
-	AddedAt       sqldb.Timestamp   `bun:"added_at"`
-	Order         int64             `bun:"ord"`
-	EntryID       string            `bun:"entry_id"`
-	SearchAt      sqldb.Timestamp   `bun:"search_at"`
-	ReportedAt    sqldb.Timestamp   `bun:"reported_at"`
-	SeenAt        sqldb.Timestamp   `bun:"seen_at"`
-	Matched       bool              `bun:"matched"` // whether a stored alert of any site matches
+	ID            string               `bun:"id,pk"`
+	STIXID        string               `bun:"stix_id"` // see [stix.ID]
+	Site          federation.SiteID    `bun:"site"`
+	Type          string               `bun:"type"`
+	Value         string               `bun:"value"`
+	Head          string               `bun:"head"`
+	Reason        string               `bun:"reason"`
+	List          string               `bun:"list"`
+	TLP           federation.TLP       `bun:"tlp"`
+	Person        string               `bun:"person"`
+	Verified      bool                 `bun:"verified"`
+	Until         sqldb.Timestamp      `bun:"until"`
+	Withdrawn     bool                 `bun:"withdrawn"`
+	WatchOnly     bool                 `bun:"watch_only"`
+	Confirmed     federation.BlockRisk `bun:"confirmed"`
+	CreatedAt     sqldb.Timestamp      `bun:"created_at"`
+	UpdatedAt     sqldb.Timestamp      `bun:"updated_at"`
+	AddedAt       sqldb.Timestamp      `bun:"added_at"`
+	Order         int64                `bun:"ord"`
+	EntryID       string               `bun:"entry_id"`
+	SearchAt      sqldb.Timestamp      `bun:"search_at"`
+	ReportedAt    sqldb.Timestamp      `bun:"reported_at"`
+	SeenAt        sqldb.Timestamp      `bun:"seen_at"`
+	Matched       bool                 `bun:"matched"` // whether a stored alert of any site matches
 }
 
 // indicatorID returns the key of an indicator. Values are too long for an index.
@@ -57,7 +58,7 @@ func indicatorRowOf(i federation.Indicator) indicatorRow {
 		Head:   alertdb.IndexedPart(i.Value),
 		Reason: i.Reason, List: i.List, TLP: i.TLP, Person: i.Person, Verified: i.Verified, Until: sqldb.Stamp(i.Until),
 		Withdrawn: i.Withdrawn, CreatedAt: sqldb.Stamp(i.Created), UpdatedAt: sqldb.Stamp(i.Updated),
-		WatchOnly: i.WatchOnly,
+		WatchOnly: i.WatchOnly, Confirmed: i.Confirmed,
 	}
 }
 
@@ -66,6 +67,7 @@ func (r indicatorRow) indicator() federation.Indicator {
 		Site: r.Site, Type: r.Type, Value: r.Value, Reason: r.Reason, List: r.List, TLP: r.TLP, Person: r.Person,
 		Verified: r.Verified, Until: r.Until.Time, Withdrawn: r.Withdrawn, Created: r.CreatedAt.Time,
 		Updated: r.UpdatedAt.Time, Added: r.AddedAt.Time, Sightings: []federation.Sighting{}, WatchOnly: r.WatchOnly,
+		Confirmed: r.Confirmed,
 	}
 }
 
@@ -75,6 +77,13 @@ func (r indicatorRow) isActive(at time.Time) bool { return !r.Withdrawn && r.Unt
 // isBlockable reports whether the value may be in block lists at the given time.
 func (r indicatorRow) isBlockable(at time.Time) bool {
 	return r.isActive(at) && r.TLP.Shareable() && !r.WatchOnly
+}
+
+// liftsRiskOf reports whether the row confirms a risk for which the given site has left out its earlier version. For
+// private addresses, WatchOnly shows this.
+func (r indicatorRow) liftsRiskOf(was indicatorRow, own federation.SiteID) bool {
+	return was.Confirmed == "" && r.Confirmed != "" && r.Confirmed != federation.RiskPrivate &&
+		(r.Confirmed != federation.RiskOwn || r.Site == own)
 }
 
 // AddIndicators adds indicators of this site to the site log and returns how many are new or changed. An indicator with
@@ -185,15 +194,15 @@ func Apply(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.Site
 		}
 	}
 	if len(ids) > 0 {
-		if err := applyChanges(ctx, tx, head, entries, ids, at); err != nil {
+		if err := applyChanges(ctx, tx, head, own, entries, ids, at); err != nil {
 			return err
 		}
 	}
 	return applySightings(ctx, tx, own, entries, at)
 }
 
-func applyChanges(ctx context.Context, tx bun.Tx, head *logdb.Head, entries []federation.Entry, ids []string,
-	at time.Time) error {
+func applyChanges(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, entries []federation.Entry,
+	ids []string, at time.Time) error {
 	state, err := indicatorsByID(ctx, tx, ids)
 	if err != nil {
 		return err
@@ -213,7 +222,7 @@ func applyChanges(ctx context.Context, tx bun.Tx, head *logdb.Head, entries []fe
 			if exists {
 				r.ReportedAt, r.SeenAt = was.ReportedAt, was.SeenAt
 				// TAXII shows a value that is only watched as revoked, with the ID that its clients know.
-				if r.Withdrawn || r.WatchOnly || !was.Withdrawn && !was.WatchOnly {
+				if r.Withdrawn || r.WatchOnly || !was.Withdrawn && !was.WatchOnly && !r.liftsRiskOf(was, own) {
 					r.CreatedAt = was.CreatedAt
 				} else if was.isForgotten() || was.EntryID == endedHere { // STIX revokes for ever, so the indicator needs a new ID
 					r.CreatedAt = sqldb.Stamp(at)
@@ -250,7 +259,7 @@ func applyChanges(ctx context.Context, tx bun.Tx, head *logdb.Head, entries []fe
 func replaceIndicators(ctx context.Context, tx bun.Tx, rows []indicatorRow) error {
 	return sqldb.ReplaceAll(ctx, tx, rows, sqldb.ReplaceOn("id", "stix_id", "reason", "list", "tlp", "person",
 		"verified", "until", "withdrawn", "created_at", "updated_at", "added_at", "ord", "entry_id", "search_at",
-		"matched", "watch_only"))
+		"matched", "watch_only", "confirmed"))
 }
 
 // DeleteEndedIndicators deletes up to limit indicators that ended or were withdrawn before the given time. It

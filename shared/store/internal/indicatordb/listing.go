@@ -103,8 +103,7 @@ func additions(own federation.SiteID, all []federation.Indicator, stored map[str
 		i.Site, i.TLP = own, cmp.Or(i.TLP, label.Strictest(was.TLP, r.TLP)).OrDefault()
 		i.WatchOnly = i.WatchOnly && i.TLP.Shareable()
 		switch {
-		case i.List == "":
-			i.WatchOnly = i.WatchOnly && !r.isBlockable(at) // an earlier confirmation stays valid
+		case i.List == "": // a person replaces the indicator
 		case r.isActive(at) && r.List != i.List:
 			listed = append(listed, listingRow{
 				List: i.List, IndicatorID: r.ID, Reason: i.Reason, TLP: i.TLP, Until: sqldb.Stamp(i.Until),
@@ -127,7 +126,7 @@ func additions(own federation.SiteID, all []federation.Indicator, stored map[str
 			}
 		}
 		isSame := r.Reason == i.Reason && r.List == i.List && r.TLP == i.TLP && r.Until.Equal(sqldb.Stamp(i.Until).Time)
-		if !isSame || r.WatchOnly != i.WatchOnly || !r.isActive(at) {
+		if !isSame || r.WatchOnly != i.WatchOnly || r.Confirmed != i.Confirmed || !r.isActive(at) {
 			changed = append(changed, i)
 		}
 	}

@@ -57,6 +57,7 @@ var migrationNames = []string{
 	"0064_peer_mutes",
 	"0065_worst_first",
 	"0066_former_sites",
+	"0067_confirmed_indicators",
 }
 
 func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {

@@ -110,7 +110,7 @@ type watchCmd struct {
 	caseFlags
 	Values []string `arg:"" optional:"" name:"ioc" sep:"none" help:"IOCs of the case (default: all but assets, user agents, and internal addresses and names)."`
 	Reason string   `placeholder:"TEXT" help:"Why the sites are to watch for them (default: the end of the ID of the case)."`
-	Yes    bool     `short:"y" help:"Add a value even if it is in another alert or case that must not leave this site."`
+	Yes    bool     `short:"y" help:"Add a value even if it is in another alert or case that must not leave this site, and confirm it for block lists."`
 }
 
 func (*watchCmd) Help() string {
@@ -141,8 +141,8 @@ func (c *watchCmd) Run(ctx context.Context, env *program.Env, client *apiclient.
 	if c.JSON {
 		return output.WriteJSON(env.Out, added)
 	}
-	if added.WatchOnly > 0 {
-		fmt.Fprintln(env.Err, blocklist.WatchOnlyNote(added.WatchOnly, "--yes"))
+	for _, line := range blocklist.Notes(added.LeftOut, "") {
+		fmt.Fprintln(env.Err, output.Plain(line))
 	}
 	for _, value := range chosen {
 		fmt.Fprintln(env.Out, "Indicator:", output.Plain(value))

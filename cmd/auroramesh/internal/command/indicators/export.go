@@ -27,8 +27,8 @@ type exportCmd struct {
 }
 
 func (*exportCmd) Help() string {
-	return `The list has one active value per line, and nothing that covers a value of the allow lists of the policy. If the
-export fails, the command writes nothing.
+	return `The list has one active value per line. It lacks the values that "auroramesh indicators" marks as not in block
+lists, and those of the allow lists. If the export fails, the command writes nothing.
 
 Examples:
   auroramesh indicators export --type ipv4

@@ -118,8 +118,8 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env, client *apiclient
 		fmt.Fprintf(env.Err, "left out: values that a person has withdrawn (indicators add restores them): %d\n",
 			result.Excluded)
 	}
-	for _, line := range indicatorimport.PrivateNotes(result, "--private") {
-		fmt.Fprintln(env.Err, line)
+	for _, line := range indicatorimport.Notes(result, "--private") {
+		fmt.Fprintln(env.Err, output.Plain(line))
 	}
 	if result.Preview != nil {
 		writePreview(env.Out, result)

@@ -85,7 +85,11 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.C
 			fmt.Fprintf(env.Err, "warning: this site does not know the site %q; `auroramesh peer-key` lists all\n", q.Site)
 		}
 	}
-	return indicatorTable(env.Out, page)
+	err = indicatorTable(env.Out, page)
+	if !output.IsRowsOnly(env.Out) && slices.ContainsFunc(page.Items, blocklist.AwaitsConfirmation) {
+		fmt.Fprintln(env.Err, blocklist.HowToConfirm)
+	}
+	return err
 }
 
 // indicatorTable writes one row per indicator.
@@ -103,8 +107,8 @@ func indicatorTable(w io.Writer, page ask.List[federation.Indicator]) error {
 		if i.AllowList != "" {
 			seen = "not searched: in allow list " + output.Plain(i.AllowList)
 		}
-		if i.WatchOnly && !i.Withdrawn && !output.IsRowsOnly(w) {
-			seen += " (not in block lists)"
+		if state := blocklist.State(i); state != "" && !output.IsRowsOnly(w) {
+			seen += " (" + output.Plain(state) + ")"
 		}
 		t.Row(output.Short(i.Value, 80), output.Plain(string(i.Site)), output.Short(reason, 60), until, seen)
 	}
@@ -140,16 +144,20 @@ func seenAt(sightings []federation.Sighting) string {
 type addCmd struct {
 	siteclient.Flags
 	output.JSONFlag
-	Values []string `arg:"" name:"value" help:"IP address, domain, URL, hash, e-mail address, technique or asset. It may be defanged."`
-	Reason string   `required:"" placeholder:"TEXT" help:"Why the sites watch for it, for example the number of an advisory."`
-	Until  string   `placeholder:"TIME" help:"End, for example 30d or 2027-01-31 (default: 30 days for an IP address, 365 for a hash, 90 for others)."`
-	TLP    string   `name:"tlp" placeholder:"WORD" help:"Label: clear, green, amber, amber+strict or red (default: the stored label, or amber). With the last two, only this site watches."`
-	Type   string   `placeholder:"WORD" help:"Type of the values, if it cannot be inferred, for example asset or file_path."`
-	Yes    bool     `short:"y" help:"Put private and reserved addresses into block lists too, and add values that occur here only in alerts that must not leave this site."`
+	Values    []string `arg:"" name:"value" help:"IP address, domain, URL, hash, e-mail address, technique or asset. It may be defanged."`
+	Reason    string   `required:"" placeholder:"TEXT" help:"Why the sites watch for it, for example the number of an advisory."`
+	Until     string   `placeholder:"TIME" help:"End, for example 30d or 2027-01-31 (default: 30 days for an IP address, 365 for a hash, 90 for others)."`
+	TLP       string   `name:"tlp" placeholder:"WORD" help:"Label: clear, green, amber, amber+strict or red (default: the stored label, or amber). With the last two, only this site watches."`
+	Type      string   `placeholder:"WORD" help:"Type of the values, if it cannot be inferred, for example asset or file_path."`
+	Yes       bool     `short:"y" help:"Confirm the values for block lists, and add values that occur here only in alerts that must not leave this site."`
+	Unconfirm bool     `help:"End the confirmation for block lists, also with --yes. The sites keep watching."`
 }
 
 func (*addCmd) Help() string {
-	return `Examples:
+	return `Very large networks, public resolvers, private addresses, and the networks and domains in INGEST_HOME are watched,
+but stay out of block lists until you confirm them.
+
+Examples:
   auroramesh indicators add 203.0.113.7 --reason "advisory 2026-41"
   auroramesh indicators add 'hxxp://evil[.]example/a' srv-dc-01 --reason "phishing" --until 14d`
 }
@@ -160,7 +168,9 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 	if err != nil {
 		return err
 	}
-	n := ask.NewIndicators{Reason: c.Reason, Until: until, TLP: federation.ParseTLP(c.TLP), Confirm: c.Yes}
+	n := ask.NewIndicators{
+		Reason: c.Reason, Until: until, TLP: federation.ParseTLP(c.TLP), Confirm: c.Yes, Unconfirm: c.Unconfirm,
+	}
 	for _, v := range c.Values {
 		n.Items = append(n.Items, ask.IndicatorInput{Value: v, Type: c.Type})
 	}
@@ -176,8 +186,8 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 	case c.JSON:
 		return output.WriteJSON(env.Out, added)
 	}
-	if added.WatchOnly > 0 {
-		fmt.Fprintln(env.Err, blocklist.WatchOnlyNote(added.WatchOnly, "--yes"))
+	for _, line := range blocklist.Notes(added.LeftOut, "") {
+		fmt.Fprintln(env.Err, output.Plain(line))
 	}
 	_, err = fmt.Fprintf(env.Out, "%d added, %d unchanged.\n", added.Added, added.Unchanged)
 	return err

@@ -1,0 +1,122 @@
+package blocklist
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/auroramesh/auroramesh/internal/kit/reserved"
+	"github.com/auroramesh/auroramesh/internal/rules/home"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// The shortest prefixes that need no confirmation. The DROP lists of Spamhaus have had a /10 and, for IPv6, many /29. A
+// line that has lost its last digit has at most /3 or, for IPv6, /12.
+const (
+	minBitsIPv4 = 10
+	minBitsIPv6 = 20
+)
+
+var resolvers = NewAllowed(func(yield func(string) bool) {
+	for a := range home.Resolvers() {
+		if !yield(a.String()) {
+			return
+		}
+	}
+})
+
+// Check decides what a site gives to products that block. docs/adr/0043-each-site-checks-its-block-lists.md describes
+// the design.
+type Check struct {
+	site    federation.SiteID
+	home    home.Site
+	own     *Allowed // the networks and domains of home
+	allowed *Allowed
+}
+
+// NewCheck returns the check of a site without allow lists.
+func NewCheck(site federation.SiteID, h home.Site) Check {
+	own := slices.Clone(h.Domains)
+	for _, n := range h.Networks {
+		own = append(own, n.String())
+	}
+	return Check{site: site, home: h, own: NewAllowed(slices.Values(own)), allowed: &Allowed{}}
+}
+
+// WithAllowed returns the check with the values of the allow lists.
+func (c Check) WithAllowed(a *Allowed) Check {
+	c.allowed = a
+	return c
+}
+
+// IsPrivate reports whether a new indicator gets [federation.Indicator.WatchOnly] unless it is confirmed. A label that
+// forbids sharing keeps a value out of the lists anyway.
+func IsPrivate(kind, value string, tlp federation.TLP) bool {
+	return kind == string(federation.IP) && tlp.OrDefault().Shareable() && reserved.Overlaps(value)
+}
+
+// Risk returns why the site leaves out an indicator or a part of its network. It is empty if the site does not.
+func (c Check) Risk(i federation.Indicator) federation.BlockRisk {
+	risk := c.Unconfirmed(i)
+	if risk == "" && c.allowed.IsCoveredBy(i.Type, i.Value) {
+		return federation.RiskAllowed
+	}
+	return risk
+}
+
+// Unconfirmed is [Check.Risk] for the risks that a person at this site can confirm.
+func (c Check) Unconfirmed(i federation.Indicator) federation.BlockRisk {
+	network, isNetwork := networkOf(i.Type, i.Value)
+	// A list, or a version up to 0.4.0, confirms private addresses only by the absence of WatchOnly.
+	isReserved := isNetwork && reserved.Contains(network)
+	isConfirmed := i.Confirmed != "" || isReserved && !i.WatchOnly
+	host := home.Host(federation.IOC{Type: federation.IOCType(i.Type), Value: i.Value})
+	covers := func(a *Allowed) bool {
+		if _, isAddress := networkOf(string(federation.IP), host); isAddress {
+			return a.IsCoveredBy(string(federation.IP), host)
+		}
+		return (isNetwork || i.Type == string(federation.Domain)) && a.IsCoveredBy(i.Type, i.Value)
+	}
+	switch {
+	case !isConfirmed && isNetwork && !isReserved && isLarge(network):
+		return federation.RiskLargeNetwork
+	case i.WatchOnly:
+		return federation.RiskPrivate
+	case !isConfirmed && covers(resolvers):
+		return federation.RiskResolver
+	case (!isConfirmed || i.Site != c.site) && (covers(c.own) || c.home.HasName(strings.TrimSuffix(host, "."))):
+		return federation.RiskOwn
+	}
+	return ""
+}
+
+func isLarge(network netip.Prefix) bool {
+	return network.Bits() < minBitsIPv4 || network.Addr().Is6() && network.Bits() < minBitsIPv6
+}
+
+// isOfAddresses reports whether a risk applies to single addresses of a network, and not to the network as a whole.
+func isOfAddresses(risk federation.BlockRisk) bool {
+	return risk == federation.RiskResolver || risk == federation.RiskOwn || risk == federation.RiskAllowed
+}
+
+// AppendBlockable appends the value of an indicator unless it has a risk. If only some addresses of a network are
+// resolvers, own or allowed, it appends the smaller networks that contain the other addresses.
+func (c Check) AppendBlockable(values []string, i federation.Indicator) []string {
+	risk := c.Risk(i)
+	if risk == "" {
+		return append(values, i.Value)
+	}
+	network, ok := networkOf(i.Type, i.Value)
+	if !ok || network.IsSingleIP() || !isOfAddresses(risk) ||
+		risk == federation.RiskOwn && c.own.contains(network) || c.allowed.contains(network) {
+		return values
+	}
+	bits, upper := network.Bits(), network.Addr().AsSlice()
+	upper[bits/8] |= 0x80 >> (bits % 8)
+	middle, _ := netip.AddrFromSlice(upper) // has the right length
+	for _, start := range []netip.Addr{network.Addr(), middle} {
+		i.Value = networkText(netip.PrefixFrom(start, bits+1))
+		values = c.AppendBlockable(values, i)
+	}
+	return values
+}

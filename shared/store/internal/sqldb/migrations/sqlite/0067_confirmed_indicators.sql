@@ -1,0 +1,2 @@
+-- The risk for block lists that a person has confirmed, or empty.
+ALTER TABLE indicators ADD COLUMN confirmed TEXT NOT NULL DEFAULT '';
