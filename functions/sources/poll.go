@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/httpfetch"
 	"github.com/auroramesh/auroramesh/internal/source/poll"
 	"github.com/auroramesh/auroramesh/shared/sensor"
 )
@@ -49,7 +50,7 @@ func (w *worker) poll(ctx context.Context, c cursor) error {
 		}
 		next, err := w.PollOnce(ctx, o, c.Position, &memory, w.site.now, store)
 		c.Position = next
-		if status, ok := errors.AsType[*poll.StatusError](err); ok {
+		if status, ok := errors.AsType[*httpfetch.StatusError](err); ok {
 			return c, status.Pause, err
 		}
 		return c, 0, err

@@ -1,7 +1,6 @@
 package feed
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,16 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/kit/backoff"
-	"github.com/auroramesh/auroramesh/internal/kit/retryafter"
+	"github.com/auroramesh/auroramesh/internal/kit/httpfetch"
 	"github.com/auroramesh/auroramesh/shared/fault"
-)
-
-// Limits of the requests for one file.
-const (
-	maxRetries   = 5
-	maxRetryWait = 2 * time.Minute
-	maxRedirects = 10
 )
 
 var (
@@ -51,39 +42,31 @@ func (s Source) Name() string {
 	return u.Scheme + "://" + u.Host + keyInPath.ReplaceAllString(u.EscapedPath(), "xxxxx")
 }
 
-// minSecret is the length from which a value in a request is hidden. Shorter ones would match ordinary text.
-const minSecret = 6
-
-// secretHider returns a replacer that removes the credentials of the source from a text that a server has sent.
-func (s Source) secretHider() *strings.Replacer {
-	secrets := []string{s.Password}
+// client returns the client for the requests of the source. Publishers often redirect to the server with their files.
+func (s Source) client() httpfetch.Client {
+	c := httpfetch.Client{
+		HTTP: s.Client, Name: s.Name(), Credentials: http.Header{}, LeavesOrigin: true, MaxBody: maxFile, Now: time.Now,
+	}
+	if s.User != "" || s.Password != "" {
+		(&http.Request{Header: c.Credentials}).SetBasicAuth(s.User, s.Password)
+	}
+	if s.header != nil {
+		for name, values := range *s.header {
+			c.Credentials[http.CanonicalHeaderKey(name)] = values
+		}
+	}
 	if u, err := url.Parse(s.Location); err == nil && s.isURL() {
 		password, _ := u.User.Password()
-		secrets = append(append(secrets, password, u.RawQuery), keyInPath.FindAllString(u.Path, -1)...)
+		c.Secrets = append(keyInPath.FindAllString(u.Path, -1), s.Password, password, u.RawQuery)
 		for _, values := range u.Query() {
-			secrets = append(secrets, values...)
+			c.Secrets = append(c.Secrets, values...)
 		}
 	}
-	for _, values := range s.headers() {
-		for _, v := range values {
-			secrets = append(secrets, v, v[strings.LastIndex(v, " ")+1:])
-		}
-	}
-	var pairs []string
-	for _, secret := range secrets {
-		if len(secret) >= minSecret {
-			pairs = append(pairs, secret, "xxxxx")
-		}
-	}
-	return strings.NewReplacer(pairs...)
+	return c
 }
 
-func (s Source) headers() http.Header {
-	if s.header == nil {
-		return nil
-	}
-	return *s.header
-}
+// secretHider returns a replacer that removes the credentials of the source from a text that a server has sent.
+func (s Source) secretHider() *strings.Replacer { return s.client().Hider() }
 
 // path returns the path of the file or of the URL.
 func (s Source) path() string {
@@ -117,7 +100,9 @@ func (s Source) load(ctx context.Context) (data []byte, name string, err error) 
 	case s.Location == "-":
 		data, err = readAll(s.Stdin, s.Name())
 	case s.isURL():
-		data, _, err = s.get(ctx, s.Location, "*/*")
+		var response httpfetch.Response
+		response, err = s.get(ctx, s.Location, "*/*")
+		data = response.Body
 	default:
 		data, err = s.readLocal()
 	}
@@ -142,83 +127,25 @@ func (s Source) readLocal() ([]byte, error) {
 	return readAll(f, s.Name())
 }
 
-// get requests a URL and returns the body and the header of a successful response. If the server asks for a pause, it
-// waits and repeats the request.
-func (s Source) get(ctx context.Context, location, accept string) ([]byte, http.Header, error) {
-	for retries := 0; ; retries++ {
-		response, err := s.request(ctx, location, accept)
-		if err != nil {
-			return nil, nil, err
-		}
-		var data []byte
-		if response.StatusCode == http.StatusOK {
-			data, err = readAll(response.Body, s.Name())
-		}
-		_ = response.Body.Close() // nothing more is needed
-		if response.StatusCode == http.StatusOK {
-			return data, response.Header, err
-		}
-		if wait, ok := retryWait(response, retries); ok && backoff.Sleep(ctx, wait) == nil {
-			continue
-		}
-		return nil, nil, fault.New(fault.Unavailable, "%s returned the status %d %s", s.Name(), response.StatusCode,
-			http.StatusText(response.StatusCode))
+// get requests a URL. Its errors do not quote the response, which is usually a web page.
+func (s Source) get(ctx context.Context, location, accept string) (httpfetch.Response, error) {
+	response, err := s.client().Do(ctx, httpfetch.Request{
+		Method: http.MethodGet, URL: location, Header: http.Header{"Accept": {accept}},
+	})
+	switch status, isStatus := errors.AsType[*httpfetch.StatusError](err); {
+	case isStatus:
+		err = fault.New(fault.Unavailable, "%s returned the status %d %s", s.Name(), status.Code,
+			http.StatusText(status.Code))
+	case errors.Is(err, httpfetch.ErrTooLarge):
+		err = fileTooLarge(s.Name())
+	case err != nil:
+		err = fmt.Errorf("reading the list: %w", err)
 	}
+	return response, err
 }
 
-// retryWait returns the time to wait after a response. ok is false if the request is not to be repeated.
-func retryWait(response *http.Response, retries int) (wait time.Duration, ok bool) {
-	wait, isNamed := retryafter.Of(response.Header, time.Now())
-	if !isNamed {
-		wait = time.Second << retries
-	}
-	isBusy := response.StatusCode == http.StatusTooManyRequests ||
-		response.StatusCode == http.StatusServiceUnavailable && isNamed
-	return wait, isBusy && retries < maxRetries && wait <= maxRetryWait
-}
-
-// request sends one request. Its errors do not contain the URL.
-func (s Source) request(ctx context.Context, location, accept string) (*http.Response, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, location, nil)
-	if err != nil {
-		return nil, fmt.Errorf("reading the list: %s is not a valid URL", s.Name())
-	}
-	r.Header.Set("Accept", accept)
-	if s.User != "" || s.Password != "" {
-		r.SetBasicAuth(s.User, s.Password)
-	}
-	for name, values := range s.headers() {
-		r.Header[http.CanonicalHeaderKey(name)] = values
-	}
-	client := *cmp.Or(s.Client, http.DefaultClient)
-	check := client.CheckRedirect
-	client.CheckRedirect = func(next *http.Request, earlier []*http.Request) error {
-		next.Header.Del("Referer") // it contains the query
-		if next.URL.Host != r.URL.Host || next.URL.Scheme != r.URL.Scheme && next.URL.Scheme != "https" {
-			next.Header.Del("Authorization")
-			for name := range s.headers() {
-				next.Header.Del(name)
-			}
-		}
-		if check != nil {
-			return check(next, earlier)
-		}
-		if len(earlier) >= maxRedirects {
-			return errors.New("too many redirects")
-		}
-		return nil
-	}
-	response, err := client.Do(r)
-	if failed, ok := errors.AsType[*url.Error](err); ok {
-		failed.URL = s.Name()
-		if text := s.secretHider().Replace(failed.Err.Error()); text != failed.Err.Error() {
-			failed.Err = errors.New(text)
-		}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("reading the list: %w", err)
-	}
-	return response, nil
+func fileTooLarge(name string) error {
+	return fault.New(fault.TooLarge, "%s has more than %d bytes", name, maxFile)
 }
 
 func readAll(r io.Reader, name string) ([]byte, error) {
@@ -227,7 +154,7 @@ func readAll(r io.Reader, name string) ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("reading %s: %w", name, err)
 	case len(data) > maxFile:
-		return nil, fault.New(fault.TooLarge, "%s has more than %d bytes", name, maxFile)
+		return nil, fileTooLarge(name)
 	}
 	return data, nil
 }

@@ -51,6 +51,26 @@ func TestTAXIIPagesWithOneCursorOrWithDates(t *testing.T) {
 	}
 }
 
+func TestTAXIIServerThatAdvancesWithEachRequestLosesNoPage(t *testing.T) {
+	for failures, want := range map[int32]int{1: 3, 100: 0} {
+		var position, failed atomic.Int32
+		base := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if !r.URL.Query().Has("next") {
+				position.Store(0)
+			}
+			n := position.Add(1)
+			if n == 2 && failed.Add(1) <= failures {
+				w.WriteHeader(http.StatusGatewayTimeout)
+			}
+			fmt.Fprint(w, page(int(n), "same"))
+		})
+		list, err := feed.Source{Location: base + "/collections/x/"}.Read(t.Context())
+		if len(list.Items) != want || (err != nil) != (want == 0) {
+			t.Errorf("with %d failures, got %v, %v", failures, list.Items, err)
+		}
+	}
+}
+
 func TestContentDecidesFormatOfURL(t *testing.T) {
 	base := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "manifest.json") {

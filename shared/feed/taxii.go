@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"net/url"
 	"regexp"
 	"strings"
@@ -22,8 +23,36 @@ var collectionPath = regexp.MustCompile(`/collections/([^/.]+|[^/]+/|[^/]+/objec
 // isCollection reports whether the location is the URL of a TAXII collection.
 func (s Source) isCollection() bool { return s.isURL() && collectionPath.MatchString(s.path()) }
 
-// readTAXII reads all indicators of a TAXII 2.1 collection.
+// maxReadings is the number of times that a collection is read from its first page.
+const maxReadings = 3
+
+var errLostPage = errors.New("a page has failed, and the server may have skipped it")
+
+// readTAXII reads all indicators of a TAXII 2.1 collection. It always reads the whole collection, because a request
+// for changes does not show the objects that were deleted from it.
 func (s Source) readTAXII(ctx context.Context) (List, error) {
+	for range maxReadings {
+		if list, err := s.readPages(ctx); !errors.Is(err, errLostPage) {
+			return list, err
+		}
+	}
+	return List{}, fault.New(fault.Unavailable, "%s was read %d times, but each time %v", s.Name(), maxReadings,
+		errLostPage)
+}
+
+// envelope is a page of a collection.
+type envelope struct {
+	More    bool              `json:"more"`
+	Next    string            `json:"next"`
+	Objects []json.RawMessage `json:"objects"`
+}
+
+// readPages reads a collection from its first page.
+//
+// Some servers use one value of next for all pages, and advance with each request. After a lost response, they answer
+// the repeated request with the following page. So the error is errLostPage if a request with next was repeated, unless
+// the server is known to give each page its own value.
+func (s Source) readPages(ctx context.Context) (List, error) {
 	base, err := url.Parse(s.Location)
 	if err != nil || !s.isURL() {
 		return List{}, fault.New(fault.Invalid, "%s is not a valid URL", s.Name())
@@ -36,28 +65,32 @@ func (s Source) readTAXII(ctx context.Context) (List, error) {
 	query.Set("limit", "1000")
 	var all []json.RawMessage
 	seen, size := map[[sha256.Size]byte]bool{}, 0
+	namesPages := false
 	for pages := 0; pages < maxPages && size < maxCollection; pages++ {
 		base.RawQuery = query.Encode()
-		data, header, err := s.get(ctx, base.String(), "application/taxii+json;version=2.1")
+		response, err := s.get(ctx, base.String(), "application/taxii+json;version=2.1")
 		if err != nil {
 			return List{}, err
 		}
-		if data, err = toText(data, s.Name()); err != nil {
+		data, err := toText(response.Body, s.Name())
+		if err != nil {
 			return List{}, err
 		}
-		var page struct {
-			More    bool              `json:"more"`
-			Next    string            `json:"next"`
-			Objects []json.RawMessage `json:"objects"`
-		}
+		var page envelope
 		if err := decode(data, s.Name(), &page); err != nil {
 			return List{}, err
+		}
+		if sent := query.Get("next"); sent != "" {
+			namesPages = namesPages || page.Next != "" && page.Next != sent
+			if response.FollowsFault && !namesPages {
+				return List{}, errLostPage
+			}
 		}
 		if all, size = append(all, page.Objects...), size+len(data); !page.More {
 			return s.readSTIX(all, nil)
 		}
-		// A server may use one value of next for all pages, so only a repeated page shows that it makes no progress.
-		last := header.Get("X-TAXII-Date-Added-Last")
+		// The value of next may stay the same, so only a repeated page shows that the server makes no progress.
+		last := response.Header.Get("X-TAXII-Date-Added-Last")
 		sum := sha256.Sum256(append(data, last...))
 		switch {
 		case seen[sum]:

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/httpfetch"
 	"github.com/auroramesh/auroramesh/internal/kit/timetext"
 )
 
@@ -54,8 +55,8 @@ func (p *poll) readQuery(ctx context.Context, from time.Time, byTime bool) (next
 	for r, offset := first, 0; !requested[r.hash()]; {
 		requested[r.hash()] = true
 		page, err := p.send(ctx, r, true)
-		if status, ok := errors.AsType[*StatusError](err); ok && status.Code == http.StatusBadRequest && offset > 0 &&
-			canRestartAt(afterTie) {
+		if status, ok := errors.AsType[*httpfetch.StatusError](err); ok && status.Code == http.StatusBadRequest &&
+			offset > 0 && canRestartAt(afterTie) {
 			p.incomplete = cmp.Or(p.incomplete, fmt.Errorf("only %d of the records with the time %s can be read: %w",
 				offset, from.UTC().Format(time.RFC3339Nano), err))
 			return afterTie, true, nil

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/oauth2"
+
+	"github.com/auroramesh/auroramesh/internal/kit/httpfetch"
 )
 
 // Client polls one installation of a product.
@@ -110,7 +112,7 @@ func (p *poll) recordsOf(page json.RawMessage) (records []json.RawMessage, err e
 	if p.API.Errors != "" {
 		if problem := fieldAt(page, p.API.Errors); !isEmpty(problem) {
 			return nil, fmt.Errorf("%s has returned an incomplete page with %s: %s", p.api.Host, p.API.Errors,
-				p.quote(problem))
+				p.client(p.api).Quote(problem))
 		}
 	}
 	if json.Unmarshal(fieldAt(page, p.API.Records), &records) != nil {
@@ -132,10 +134,10 @@ func (p *poll) handleNew(ctx context.Context, records []json.RawMessage, resume 
 			continue
 		}
 		complete, err := p.withDetails(ctx, record)
-		switch status, isStatus := errors.AsType[*StatusError](err); {
+		switch status, isStatus := errors.AsType[*httpfetch.StatusError](err); {
 		case err == nil:
 			record, hashes = complete, append(hashes, hash)
-		case isStatus && status.Code != http.StatusTooManyRequests && !status.hasPause:
+		case isStatus && !status.IsBusy() && ctx.Err() == nil:
 			p.incomplete = cmp.Or(p.incomplete, err)
 		default:
 			return err
@@ -172,7 +174,7 @@ func (p *poll) withDetails(ctx context.Context, record json.RawMessage) (json.Ra
 		return nil, err
 	}
 	response, err := p.send(ctx, r, p.incomplete == nil) // a broken route must not delay each record
-	if status, ok := errors.AsType[*StatusError](err); ok && status.Code == http.StatusNotFound {
+	if status, ok := errors.AsType[*httpfetch.StatusError](err); ok && status.Code == http.StatusNotFound {
 		return record, nil // it was deleted meanwhile
 	}
 	if err != nil {

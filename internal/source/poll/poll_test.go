@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/httpfetch"
 	"github.com/auroramesh/auroramesh/internal/source/poll"
 )
 
@@ -152,7 +153,7 @@ func TestLongPauseEndsPollAndIsReported(t *testing.T) {
 		w.Header().Set("Retry-After", "3600")
 		w.WriteHeader(http.StatusTooManyRequests)
 	})
-	if status, ok := errors.AsType[*poll.StatusError](err); !ok || status.Pause != time.Hour {
+	if status, ok := errors.AsType[*httpfetch.StatusError](err); !ok || status.Pause != time.Hour {
 		t.Errorf("got %#v", err)
 	}
 }
