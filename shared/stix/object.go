@@ -31,8 +31,11 @@ func ObjectOf(i federation.Indicator) Object {
 		Revoked: i.Withdrawn, Name: i.Value, Description: i.Reason, Pattern: patternOf(i.Type, i.Value), PatternType: "stix",
 		ValidFrom: milliseconds(i.Created),
 	}
-	// STIX requires an end after the start. Without one, the indicator would be valid for ever.
 	until := milliseconds(i.Until)
+	if i.Withdrawn && o.Modified.Before(until) { // some products, such as Elastic, read the end and ignore revoked
+		until = o.Modified
+	}
+	// STIX requires an end after the start. Without one, the indicator would be valid for ever.
 	if !until.After(o.ValidFrom) {
 		until = o.ValidFrom.Add(time.Millisecond)
 	}

@@ -25,6 +25,20 @@ func TestObjectHasThreeDecimalsAndAlwaysEnds(t *testing.T) {
 	}
 }
 
+func TestWithdrawnIndicatorEndsAtWithdrawal(t *testing.T) {
+	at := time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
+	for withdrawal, want := range map[time.Duration]time.Duration{
+		0: time.Millisecond, time.Minute: time.Minute, 2 * time.Hour: time.Hour,
+	} {
+		o := stix.ObjectOf(federation.Indicator{
+			Type: "ip", Value: "203.0.113.7", Created: at, Updated: at.Add(withdrawal), Until: at.Add(time.Hour), Withdrawn: true,
+		})
+		if got := o.ValidUntil.Sub(at); got != want {
+			t.Errorf("withdrawn after %s, it ends after %s, want %s", withdrawal, got, want)
+		}
+	}
+}
+
 func TestPatternsOfNetworksAndRegistryKeysFollowStandard(t *testing.T) {
 	for _, c := range []struct{ kind, value, want string }{
 		{"ip", "203.0.113.0/24", "[ipv4-addr:value ISSUBSET '203.0.113.0/24']"},
