@@ -98,7 +98,7 @@ func withFiles(environ map[string]string, wrong *fault.Fields) map[string]string
 }
 
 // Unknown returns the variables that look like settings but are none, sorted by name. They start with FEDERATION_ or
-// RETENTION_, or their name differs from a setting in at most two characters.
+// RETENTION_, or their name differs from a setting in at most two characters. Letter case is ignored for this.
 func Unknown(environ map[string]string) []UnknownVariable {
 	known := map[string]bool{}
 	for _, v := range Variables() {
@@ -109,13 +109,14 @@ func Unknown(environ map[string]string) []UnknownVariable {
 		if known[name] {
 			continue
 		}
+		upper := strings.ToUpper(name)
 		u, least := UnknownVariable{Name: name}, 3
 		for setting := range known {
-			if d := textutil.Distance(name, setting); d < least || d == least && u.Meant != "" && setting < u.Meant {
+			if d := textutil.Distance(upper, setting); d < least || d == least && u.Meant != "" && setting < u.Meant {
 				u.Meant, least = setting, d
 			}
 		}
-		if u.Meant != "" || strings.HasPrefix(name, "FEDERATION_") || strings.HasPrefix(name, "RETENTION_") {
+		if u.Meant != "" || strings.HasPrefix(upper, "FEDERATION_") || strings.HasPrefix(upper, "RETENTION_") {
 			unknown = append(unknown, u)
 		}
 	}

@@ -74,16 +74,17 @@ func TestExplainReportsInvalidSettingFromFile(t *testing.T) {
 func TestUnknownListsUnsupportedVariablesAndSuggestions(t *testing.T) {
 	env := map[string]string{
 		"FEDERATION_SITE_IDD": "berlin", "HTTP_AUHT": "required", "DATABASE_URL_FLIE": "/run/secrets/url",
-		"FEDERATION_REGION":  "eu",
+		"FEDERATION_REGION": "eu", "http_auth": "required", "retention_of_all": "1",
 		"FEDERATION_SITE_ID": "berlin", "DATABASE_URL_FILE": "/run/secrets/url",
 		// Variables of the machine, of Kubernetes and of a proxy.
 		"PATH": "/bin", "LANG": "C", "HTTP_PROXY": "http://proxy:3128", "NATS_PORT": "tcp://10.0.0.1:4222",
 		"NATS_SERVICE_HOST": "10.0.0.1", "POSTGRES_PASSWORD": "x",
-		"OTEL_TRACES_SAMPLER": "always_on", "LOGNAME": "soc",
+		"OTEL_TRACES_SAMPLER": "always_on", "LOGNAME": "soc", "http_proxy": "http://proxy:3128",
 	}
 	want := []settings.UnknownVariable{
 		{Name: "DATABASE_URL_FLIE", Meant: "DATABASE_URL_FILE"}, {Name: "FEDERATION_REGION"},
 		{Name: "FEDERATION_SITE_IDD", Meant: "FEDERATION_SITE_ID"}, {Name: "HTTP_AUHT", Meant: "HTTP_AUTH"},
+		{Name: "http_auth", Meant: "HTTP_AUTH"}, {Name: "retention_of_all"},
 	}
 	if diff := cmp.Diff(want, settings.Unknown(env)); diff != "" {
 		t.Error(diff)
