@@ -189,7 +189,7 @@ func (s Source) Read(ctx context.Context) (List, error) {
 		}
 		last[[2]string{item.Type, item.Value}] = i
 	}
-	var distinct []Item
+	distinct := list.Items[:0]
 	for i, item := range list.Items {
 		if last[[2]string{item.Type, item.Value}] == i {
 			distinct = append(distinct, item)

@@ -1,7 +1,6 @@
 package feed
 
 import (
-	"cmp"
 	"encoding/json"
 	"regexp"
 	"slices"
@@ -29,8 +28,7 @@ type object struct {
 	Definition json.RawMessage `json:"definition"`
 	Extensions json.RawMessage `json:"extensions"`
 
-	data   json.RawMessage // the whole object
-	bundle label.Found     // the labels of the bundle around it
+	data json.RawMessage // the whole object
 }
 
 // definition returns the marking that the object defines.
@@ -48,68 +46,6 @@ func (o object) definition() label.Definition {
 		d.Texts = append(d.Texts, e.TLP)
 	}
 	return d
-}
-
-// labels returns the labels of an indicator.
-func (o object) labels(m label.Markings) label.Found {
-	found := o.bundle
-	for _, ref := range o.Markings {
-		found.AddValue(ref, m)
-	}
-	for _, part := range o.Granular {
-		found.AddValue(part.Marking, m)
-	}
-	for _, tag := range o.Labels {
-		found.AddTag(tag, m)
-	}
-	return restrict(found, o.data, m)
-}
-
-// readSTIX reads the indicators among STIX objects. The last version of an object counts. bundle is the document
-// that contains them in its field objects, or nil.
-func (s Source) readSTIX(all []json.RawMessage, bundle []byte) (List, error) {
-	var list List
-	markings := s.knownMarkings().Clone()
-	last := map[string]object{}
-	var order []string
-	for _, data := range all {
-		var head struct{ Type, ID string }
-		if err := decode(data, s.Name(), &head); err != nil {
-			return List{}, err
-		}
-		if strings.HasPrefix(head.ID, "indicator--") { // a misspelt type must not withdraw its values unnoticed
-			head.Type = "indicator"
-		}
-		o := object{data: data}
-		switch strings.ToLower(strings.TrimSpace(head.Type)) {
-		case "marking-definition":
-			if json.Unmarshal(data, &o) == nil { // otherwise the marking stays unresolved
-				markings.Define(o.definition())
-			}
-		case "indicator":
-			if json.Unmarshal(data, &o) != nil {
-				if err := decode(withRepairedTimes(data), s.Name()+": "+head.ID, &o); err != nil {
-					return List{}, err
-				}
-			}
-			known, ok := last[o.ID]
-			if !ok {
-				order = append(order, o.ID)
-			}
-			if !ok || o.Modified.After(known.Modified) || o.Revoked && o.Modified.Equal(known.Modified) {
-				last[o.ID] = o
-			}
-		case "ipv4-addr", "ipv6-addr", "domain-name", "url", "file", "email-addr":
-			list.omit(head.ID, "observed objects, which are no indicators")
-		}
-	}
-	outer := restrict(label.Found{}, bundle, markings, "objects")
-	for _, id := range order {
-		o := last[id]
-		o.bundle = outer
-		list.addIndicator(s, o, markings)
-	}
-	return list, nil
 }
 
 // withRepairedTimes returns an indicator with its times in RFC 3339. All times of STIX are in UTC.
@@ -133,39 +69,17 @@ func withRepairedTimes(data []byte) []byte {
 // clockTolerance is the time by which the clock of a publisher may be ahead.
 const clockTolerance = 5 * time.Minute
 
-func (l *List) addIndicator(s Source, o object, markings label.Markings) {
+// whyEnded returns why an indicator is not valid at a time, or an empty string if it is valid.
+func (o object) whyEnded(now time.Time) string {
 	switch {
 	case o.Revoked:
-		l.skipEnded(o.ID, "revoked indicators")
-	case o.ValidUntil != nil && !o.ValidUntil.After(s.Now):
-		l.skipEnded(o.ID, endedValues)
-	case !s.Now.IsZero() && o.ValidFrom.After(s.Now.Add(clockTolerance)):
-		l.skipEnded(o.ID, "indicators that are not valid yet")
+		return "revoked indicators"
+	case o.ValidUntil != nil && !o.ValidUntil.After(now):
+		return endedValues
+	case !now.IsZero() && o.ValidFrom.After(now.Add(clockTolerance)):
+		return "indicators that are not valid yet"
 	case slices.Contains(o.Types, "benign") || slices.Contains(o.Labels, "benign"): // STIX 2.0 uses labels
-		l.skipEnded(o.ID, "indicators of the type benign")
-	case o.PatternType != "" && o.PatternType != "stix":
-		l.reject(o.ID, o.Pattern, "a pattern in another language than STIX")
-	default:
-		l.addPattern(s, o, markings)
+		return "indicators of the type benign"
 	}
-}
-
-func (l *List) addPattern(s Source, o object, markings label.Markings) {
-	terms, ok := stix.ParsePattern(o.Pattern)
-	if !ok {
-		l.reject(o.ID, o.Pattern, "a pattern that is more than a list of values")
-		return
-	}
-	e := entry{where: o.ID, changed: cmp.Or(o.Modified, o.Created, o.ValidFrom)}
-	e.Reason, e.TLP = shorten(o.Reason()), l.labelOf(o.labels(markings))
-	if o.ValidUntil != nil {
-		e.Until = *o.ValidUntil
-	}
-	for _, t := range terms {
-		if t.Type == "" {
-			l.reject(o.ID, t.Value, unknownType)
-		} else {
-			l.addCell(s, e, string(t.Type), t.Value)
-		}
-	}
+	return ""
 }

@@ -63,7 +63,7 @@ func (s Source) readPages(ctx context.Context) (List, error) {
 	query := base.Query()
 	query.Set("match[type]", "indicator,marking-definition")
 	query.Set("limit", "1000")
-	var all []json.RawMessage
+	reader := s.newSTIXReader()
 	seen, size := map[[sha256.Size]byte]bool{}, 0
 	namesPages := false
 	for pages := 0; pages < maxPages && size < maxCollection; pages++ {
@@ -86,8 +86,11 @@ func (s Source) readPages(ctx context.Context) (List, error) {
 				return List{}, errLostPage
 			}
 		}
-		if all, size = append(all, page.Objects...), size+len(data); !page.More {
-			return s.readSTIX(all, nil)
+		if err := reader.add(page.Objects); err != nil {
+			return List{}, err
+		}
+		if size += len(data); !page.More {
+			return reader.finish(nil), nil
 		}
 		// The value of next may stay the same, so only a repeated page shows that the server makes no progress.
 		last := response.Header.Get("X-TAXII-Date-Added-Last")
