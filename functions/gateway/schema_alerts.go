@@ -46,9 +46,10 @@ func alertDocs() map[string]schemaDocs {
 	newAlert["former"] = doc("Set by auroramesh ingest: identifies the same record as a released version reads it, " +
 		"so that the site recognises records from before its upgrade. Other clients omit it")
 	newAlert["older"] = doc("Like former, for up to eight older versions")
-	newAlert["former_title"] = doc("Set by auroramesh ingest: the title that version 0.3.0 gives the same record. " +
+	newAlert["former_title"] = doc("Set by auroramesh ingest: the title that a released version gives the same record. " +
 		"Mute rules and severity rules match it too")
 	newAlert["former_assets"] = doc("Like former_title, for the assets that only that version finds")
+	newAlert["former_iocs"] = doc("Like former_title, for the values of the IOCs that only that version finds")
 	newAlert["raw_log"] = doc("Log line that led to the alert: text of at most 131072 characters, or any JSON value, "+
 		"which is stored as compact text", anyValue)
 

@@ -179,11 +179,11 @@ func (c *Client) RaiseRecords(ctx context.Context, records []federation.NewAlert
 }
 
 // compatible returns the records without the fields that the site would reject: incident and former up to
-// version 0.2.0, changed_at and older up to 0.3.0, and former_title and former_assets up to 0.4.0.
+// version 0.2.0, changed_at and older up to 0.3.0, and former_title, former_assets and former_iocs up to 0.4.0.
 func (c *Client) compatible(ctx context.Context, records []federation.NewAlert) ([]federation.NewAlert, error) {
 	if !slices.ContainsFunc(records, func(n federation.NewAlert) bool {
 		return n.Incident || n.ChangedAt != nil || n.Former != "" || n.Older != nil || n.FormerTitle != "" ||
-			n.FormerAssets != nil
+			n.FormerAssets != nil || n.FormerIOCs != nil
 	}) {
 		return records, nil
 	}
@@ -207,7 +207,7 @@ func (c *Client) compatible(ctx context.Context, records []federation.NewAlert) 
 			records[i].Older = nil
 		}
 		if fields["former_title"] == nil {
-			records[i].FormerTitle, records[i].FormerAssets = "", nil
+			records[i].FormerTitle, records[i].FormerAssets, records[i].FormerIOCs = "", nil, nil
 		}
 		if fields["changed_at"] == nil {
 			records[i].ChangedAt = nil

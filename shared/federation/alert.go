@@ -177,10 +177,11 @@ type NewAlert struct {
 	Former string `json:"former,omitempty"`
 	// Older has the fingerprints of up to eight versions before that of Former.
 	Older []string `json:"older,omitempty"`
-	// FormerTitle and FormerAssets are the title and the further assets that version 0.3.0 finds in the same sensor
-	// record, if they differ. Mute rules and severity rules match them too.
+	// FormerTitle, FormerAssets and FormerIOCs are the title and the further values that released versions find in the
+	// same sensor record, if they differ. Mute rules and severity rules match them too.
 	FormerTitle  string   `json:"former_title,omitempty"`
 	FormerAssets []string `json:"former_assets,omitempty"`
+	FormerIOCs   []string `json:"former_iocs,omitempty"`
 }
 
 var techniquePattern = regexp.MustCompile(`^T[0-9]{4}(\.[0-9]{3})?$`)
@@ -251,6 +252,12 @@ func (n NewAlert) check(wrong *fault.Fields) {
 	}
 	for i, a := range first(n.FormerAssets, MaxAssets) {
 		checkText(wrong, "former_assets["+itoa(i)+"]", a, 1, MaxAsset)
+	}
+	if len(n.FormerIOCs) > MaxIOCs {
+		wrong.Add("former_iocs", itoa(len(n.FormerIOCs))+" entries", "at most "+itoa(MaxIOCs)+" entries")
+	}
+	for i, value := range first(n.FormerIOCs, MaxIOCs) {
+		checkText(wrong, "former_iocs["+itoa(i)+"]", value, 1, MaxIOCValue)
 	}
 	if n.ObservedAt != nil && !validTime(*n.ObservedAt) {
 		wrong.Add("observed_at", n.ObservedAt.String(), timeForm)
@@ -355,7 +362,7 @@ func (n NewAlert) Alert(id string, at time.Time) Alert {
 	a.DedupHash = hash("alert", a.ID)
 	a.MatchKey, a.Tracking.IsIOC = matchKey(a)
 	a.Tracking.Open, a.Tracking.Reported = 1, a.Severity
-	a.Tracking.FormerTitle, a.Tracking.FormerAssets = n.FormerTitle, n.FormerAssets
+	a.Tracking.FormerTitle, a.Tracking.FormerAssets, a.Tracking.FormerIOCs = n.FormerTitle, n.FormerAssets, n.FormerIOCs
 	a.updateSharedSeverity()
 	a.noteShared(a.CreatedAt)
 	return a

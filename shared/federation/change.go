@@ -200,6 +200,9 @@ func (a *Alert) noteEdit(p AlertPatch, was Alert) {
 	if a.Title != was.Title {
 		t.FormerTitle = ""
 	}
+	if !slices.Equal(a.IOCs, was.IOCs) {
+		t.FormerIOCs = nil
+	}
 	if p.AffectedAssets == nil {
 		return
 	}

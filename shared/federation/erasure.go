@@ -191,7 +191,7 @@ func (a Alert) Erase(target ErasureTarget, at, shareAt time.Time) Alert {
 // without returns the alert without the content that an erasure removes. The target may be empty.
 func (a Alert) without(target ErasureTarget) Alert {
 	if target != "" {
-		a.RawLog, a.Tracking.FormerTitle, a.Tracking.FormerAssets = "", "", nil
+		a.RawLog, a.Tracking.FormerTitle, a.Tracking.FormerAssets, a.Tracking.FormerIOCs = "", "", nil, nil
 	}
 	if target == EraseAlert {
 		a.Title, a.Description, a.AssetType, a.ExternalID, a.AssetsTotal = erasedTitle, "", "", "", 0

@@ -194,6 +194,9 @@ func (m MuteRules) index(a Alert) int {
 	for _, i := range a.IOCs {
 		iocs = append(iocs, strings.ToLower(i.Value))
 	}
+	for _, value := range a.Tracking.FormerIOCs {
+		iocs = append(iocs, strings.ToLower(value))
+	}
 	present := assets[:len(a.AffectedAssets)]
 	hasJoined := a.Occurrences > 1 && (a.Tracking.IsIOC || a.Origin != nil)
 	for i, r := range m {

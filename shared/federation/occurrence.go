@@ -185,7 +185,7 @@ func (a *Alert) replaceContent(r Record) {
 		{"title", func() { a.Title, a.Tracking.FormerTitle = r.Title, r.Tracking.FormerTitle }},
 		{"description", func() { a.Description = r.Description }},
 		{"asset_type", func() { a.AssetType = r.AssetType }},
-		{"iocs", func() { a.IOCs = r.IOCs }},
+		{"iocs", func() { a.IOCs, a.Tracking.FormerIOCs = r.IOCs, r.Tracking.FormerIOCs }},
 	} {
 		if !a.isEdited(f.name) {
 			f.set()

@@ -140,9 +140,10 @@ type Tracking struct {
 	// MutedSince is the time since which mute rules have hidden the alert, or would have hidden it on arrival. Zero: the
 	// time at which its rule was added.
 	MutedSince time.Time `json:"muted_since,omitzero"`
-	// FormerTitle and FormerAssets are those of the record; see [NewAlert.FormerTitle].
+	// FormerTitle, FormerAssets and FormerIOCs are those of the record; see [NewAlert.FormerTitle].
 	FormerTitle  string   `json:"former_title,omitempty"`
 	FormerAssets []string `json:"former_assets,omitempty"`
+	FormerIOCs   []string `json:"former_iocs,omitempty"`
 }
 
 // Attention says when and why an alert changed after somebody had begun to work on it or had closed it.

@@ -33,7 +33,8 @@ func setID(n *federation.NewAlert, file string, r sensor.Record) error {
 		return nil
 	}
 	hashed := *n
-	hashed.FormerTitle, hashed.FormerAssets = "", nil // the ID must equal that of version 0.4.0, which lacks them
+	// The ID must equal that of version 0.4.0, which lacks these fields.
+	hashed.FormerTitle, hashed.FormerAssets, hashed.FormerIOCs = "", nil, nil
 	content, err := json.Marshal(hashed)
 	if err != nil {
 		return fmt.Errorf("encoding a record: %w", err)
