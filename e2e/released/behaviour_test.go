@@ -33,6 +33,35 @@ var deliberateDifferences = changes{
 
 	"cef.muted.log alert EICAR, muted": {correctsResult, "a mute rule for the title of version 0.3.0 did not match"},
 
+	"cef.log, skipped": {correctsResult, generalRules},
+	"cef.log alert Cobalt Strike Beacon(85001), severity":                       {correctsResult, generalRules},
+	"cef.log alert Cobalt Strike Beacon(85001), description":                    {correctsResult, generalRules},
+	"firewalls.log alert In CEF(1), severity":                                   {correctsResult, generalRules},
+	"firewalls.log alert In CEF(1), description":                                {correctsResult, generalRules},
+	"firewalls.log alert In CEF(1), affected_assets":                            {correctsResult, generalRules},
+	"firewalls.log alert In LEEF(2), severity":                                  {correctsResult, generalRules},
+	"firewalls.log alert In LEEF(2), description":                               {correctsResult, generalRules},
+	"firewalls.log alert In LEEF(2), affected_assets":                           {correctsResult, generalRules},
+	"firewalls.log alert In LEEF(2), iocs":                                      {correctsResult, generalRules},
+	"firewalls.log alert Without.Time, severity":                                {correctsResult, generalRules},
+	"firewalls.log alert Without.Time, description":                             {correctsResult, generalRules},
+	"firewalls.log alert Without.Time, external_id":                             {correctsResult, generalRules},
+	"firewalls.log alert Suspicious Domain(12000000), iocs":                     {correctsResult, wrongHost},
+	"firewalls.log alert Behind NAT(3), affected_assets":                        {correctsResult, wrongHost},
+	"firewalls.log alert Behind NAT(3), iocs":                                   {correctsResult, wrongHost},
+	"firewalls.log alert Behind proxy(4), affected_assets":                      {correctsResult, wrongHost},
+	"firewalls.log alert Behind proxy(4), iocs":                                 {correctsResult, wrongHost},
+	"firewalls.log alert Request to a malicious site, iocs":                     {correctsResult, "a URL in two fields was lost"},
+	"firewalls.log alert Local time(5), observed_at":                            {correctsResult, misreadHeader},
+	"firewalls.log alert Scanning attack, observed_at":                          {correctsResult, misreadHeader},
+	"firewalls.log alert Scanning attack, external_id":                          {correctsResult, misreadHeader},
+	"firewalls.log alert Tamper, observed_at":                                   {correctsResult, misreadHeader},
+	"firewalls.log alert Tamper, affected_assets":                               {correctsResult, misreadHeader},
+	"firewalls.log alert ET MALWARE Checkin, severity":                          {correctsResult, "it was lower than in EVE"},
+	"ioc:198.51.100.0/24 finds firewalls.log alert Behind NAT(3)":               {correctsResult, wrongHost},
+	"ioc:198.51.100.0/24 finds firewalls.log alert Suspicious Domain(12000000)": {correctsResult, wrongHost},
+	"asset:sandbox-* finds firewalls.log alert In LEEF(2)":                      {correctsResult, generalRules},
+
 	"firewall.csv watches 203.0.113.81": {correctsResult, omittedAllowed},
 	"firewall.csv blocks 203.0.113.81":  {correctsResult, omittedAllowed},
 
@@ -50,6 +79,9 @@ var deliberateDifferences = changes{
 // The reasons that several differences have.
 const (
 	skippedDetection = "a detection that was not blocked counted as routine traffic"
+	generalRules     = "a firewall's event in CEF or LEEF gave another alert than in its default format"
+	wrongHost        = "a resolver, a proxy or the address before NAT took the place of the attacker or the victim"
+	misreadHeader    = "the time or the zone in a syslog header was not recognised"
 	omittedAllowed   = "an address that a firewall had let through counted as harmless"
 	unwatchedPrivate = "a private address without a confirmation was rejected, although only block lists must omit it"
 )

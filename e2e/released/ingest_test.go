@@ -18,9 +18,13 @@ func TestLogOfReleasedVersionGivesNoDuplicatesAfterUpgrade(t *testing.T) {
 		}
 		released, current := r.binary(t), currentBinary(t)
 		logs := must(filepath.Abs("../../shared/sensor/testdata/former"))(t)
+		files := []string{filepath.Join(logs, "records.log"), filepath.Join(logs, "corrected.log")}
+		if r.atLeast("0.4.0") {
+			files = append(files, must(filepath.Abs("testdata/inputs/records/firewalls.log"))(t))
+		}
 		ingest := func(binary string, s *site) (summary struct{ Read, Known int }) {
-			out, errs, code := newProgram(t, binary).run(t, "ingest", "--json", "--api-base", s.api.Base(),
-				filepath.Join(logs, "records.log"), filepath.Join(logs, "corrected.log"))
+			args := append([]string{"ingest", "--json", "--api-base", s.api.Base()}, files...)
+			out, errs, code := newProgram(t, binary).run(t, args...)
 			if err := json.Unmarshal([]byte(out), &summary); err != nil || code != 0 {
 				t.Fatalf("exit code %d, %v: %s%s", code, err, out, errs)
 			}

@@ -6,20 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/rules/home"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
-
-// publicResolvers are the addresses of public DNS services. Sites use them, so they are neither IOCs nor assets.
-var publicResolvers = []netip.Addr{
-	netip.MustParseAddr("8.8.8.8"), netip.MustParseAddr("8.8.4.4"), // Google
-	netip.MustParseAddr("2001:4860:4860::8888"), netip.MustParseAddr("2001:4860:4860::8844"),
-	netip.MustParseAddr("1.1.1.1"), netip.MustParseAddr("1.0.0.1"), // Cloudflare
-	netip.MustParseAddr("2606:4700:4700::1111"), netip.MustParseAddr("2606:4700:4700::1001"),
-	netip.MustParseAddr("9.9.9.9"), netip.MustParseAddr("149.112.112.112"), // Quad9
-	netip.MustParseAddr("2620:fe::fe"), netip.MustParseAddr("2620:fe::9"),
-	netip.MustParseAddr("208.67.222.222"), netip.MustParseAddr("208.67.220.220"), // OpenDNS
-	netip.MustParseAddr("2620:119:35::35"), netip.MustParseAddr("2620:119:53::53"),
-}
 
 // parseAddress parses an IP address with or without a port.
 func parseAddress(s string) (netip.Addr, bool) {
@@ -38,7 +27,7 @@ func parseAddress(s string) (netip.Addr, bool) {
 func (d *draft) address(s string) {
 	a, ok := parseAddress(s)
 	if !ok || a.IsMulticast() || a.IsUnspecified() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}) ||
-		slices.Contains(publicResolvers, a) {
+		home.IsResolver(a) || slices.Contains(d.ignored, a) {
 		return
 	}
 	if d.isOwn(a) {
@@ -54,7 +43,7 @@ var carrierNetwork = netip.MustParsePrefix("100.64.0.0/10")
 // isOwn reports whether an address belongs to the site.
 func (d *draft) isOwn(a netip.Addr) bool {
 	return a.IsPrivate() || a.IsLoopback() || a.IsLinkLocalUnicast() || carrierNetwork.Contains(a) || d.own[a] ||
-		slices.ContainsFunc(d.home, func(p netip.Prefix) bool { return p.Contains(a) })
+		d.home.HasAddress(a)
 }
 
 func (d *draft) isOwnText(s string) bool {
@@ -75,6 +64,19 @@ func (d *draft) addHome(s string) {
 // internalSuffixes are the ends of names that only internal DNS servers resolve.
 var internalSuffixes = []string{".local", ".localdomain", ".internal", ".intranet", ".lan", ".home", ".corp"}
 
+func isInternalName(name string) bool {
+	return slices.ContainsFunc(internalSuffixes, func(end string) bool { return strings.HasSuffix(name, end) })
+}
+
+// hostName returns a name in lower case, without its port and its final dot.
+func hostName(s string) string {
+	name := strings.ToLower(strings.TrimSpace(s))
+	if before, _, ok := strings.Cut(name, ":"); ok && strings.Count(name, ":") == 1 {
+		name = before
+	}
+	return strings.TrimSuffix(name, ".")
+}
+
 // host adds the name or address of a host, with or without a port. Internal names are assets. Other names are assets if
 // own is true, which means that the host belongs to the site. Otherwise, they are IOCs. Names for reverse lookups are
 // ignored.
@@ -83,16 +85,9 @@ func (d *draft) host(s string, own bool) {
 		d.address(s)
 		return
 	}
-	name := strings.ToLower(strings.TrimSpace(s))
-	if before, _, ok := strings.Cut(name, ":"); ok && strings.Count(name, ":") == 1 {
-		name = before
-	}
-	name = strings.TrimSuffix(name, ".")
-	hasSuffix := func(suffix string) bool { return strings.HasSuffix(name, suffix) }
-	switch {
-	case name == "" || hasSuffix(".arpa"):
-	case own || !strings.Contains(name, ".") || slices.ContainsFunc(internalSuffixes, hasSuffix),
-		d.isOwnDomain(name) && d.corrects():
+	switch name := hostName(s); {
+	case name == "" || strings.HasSuffix(name, ".arpa"):
+	case own || !strings.Contains(name, ".") || isInternalName(name), d.home.HasName(name) && d.corrects():
 		d.asset(name)
 	default:
 		d.ioc(federation.Domain, name)
@@ -118,47 +113,21 @@ func (d *draft) ownHost(values []string) {
 // AddHome adds a public network or a domain of the site to [Options.Home] or [Options.Domains]. It reports whether the
 // text is one of them.
 func (o *Options) AddHome(text string) bool {
-	text = strings.TrimSpace(text)
-	if network, err := netip.ParsePrefix(text); err == nil {
-		o.Home = append(slices.Clip(o.Home), network.Masked())
-		return true
-	}
-	i, ok := federation.ReadIOC(string(federation.Domain), strings.TrimLeft(text, "*."))
-	if ok {
-		o.Domains = append(slices.Clip(o.Domains), i.Value)
-	}
+	site := o.site()
+	ok := site.Add(text)
+	o.Home, o.Domains = site.Networks, site.Domains
 	return ok
 }
+
+func (o *Options) site() home.Site { return home.Site{Networks: o.Home, Domains: o.Domains} }
 
 // IsHome reports whether an IOC belongs to the site: it is a private address or an internal name, is in one of the
 // site's networks or domains, or is a URL with such a host.
 func (o *Options) IsHome(i federation.IOC) bool {
-	d := &draft{home: o.Home, domains: o.Domains}
+	d := &draft{home: o.site()}
 	host := i.Value
 	if u, err := url.Parse(i.Value); err == nil && i.Type == federation.URL {
 		host = u.Hostname()
 	}
-	isInternal := slices.ContainsFunc(internalSuffixes, func(end string) bool { return strings.HasSuffix(host, end) })
-	return isInternal || d.isOwnText(host) || d.isOwnIOC(i)
-}
-
-// isOwnDomain reports whether a name in lower case is one of the site's domains or below one.
-func (d *draft) isOwnDomain(name string) bool {
-	return slices.ContainsFunc(d.domains, func(domain string) bool {
-		rest, ok := strings.CutSuffix(name, domain)
-		return ok && (rest == "" || strings.HasSuffix(rest, "."))
-	})
-}
-
-// isOwnIOC reports whether an IOC is a host, a URL or an email address in one of the site's domains.
-func (d *draft) isOwnIOC(i federation.IOC) bool {
-	switch {
-	case len(d.domains) == 0:
-	case i.Type == federation.Domain, i.Type == federation.Email:
-		return d.isOwnDomain(strings.ToLower(i.Value[strings.LastIndexByte(i.Value, '@')+1:]))
-	case i.Type == federation.URL:
-		u, err := url.Parse(i.Value)
-		return err == nil && d.isOwnDomain(strings.ToLower(u.Hostname()))
-	}
-	return false
+	return isInternalName(host) || d.isOwnText(host) || d.home.HasNameOf(i)
 }

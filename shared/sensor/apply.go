@@ -144,6 +144,7 @@ func (m *Mapping) mappings() []mapping[node] {
 			d.workload(g, record)
 		}
 	})
+	add(m.Connection.added(), "iocs or affected_assets", "see *Proxies, resolvers and NAT*", m.Connection.addTo)
 	add(m.OwnHosts, "iocs or affected_assets", "a name is an asset, unless its address is an IOC",
 		func(record node, d *draft) {
 			for _, g := range m.OwnHosts.From {
@@ -302,13 +303,17 @@ func (d *draft) addLabel(text string) {
 // endpoint adds the addresses, names and URLs of one host. If an address belongs to the site, its names are assets and
 // its URLs are no IOCs.
 func (d *draft) endpoint(values []string) {
-	own := slices.ContainsFunc(values, d.isOwnText)
+	own, host := slices.ContainsFunc(values, d.isOwnText), requestedHost(values)
 	for _, v := range values {
 		switch {
 		case isPlaceholder(v) && d.corrects():
 		case !strings.Contains(v, "/"):
 			d.host(v, own)
-		case own || strings.HasPrefix(v, "/"): // the path of a request does not name its server
+		case own:
+		case strings.HasPrefix(v, "/"):
+			if u := requestURL(host, v); u != "" && !isInternalName(hostName(host)) && d.corrects040() {
+				d.requested(u)
+			}
 		case !strings.Contains(v, "://"):
 			d.requested("http://" + v)
 		default:

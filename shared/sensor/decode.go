@@ -87,7 +87,7 @@ func utf16Order(head []byte) (order unicode.Endianness, ok bool) {
 // asUTF8 returns a text in which each byte that is no valid UTF-8 is read as Windows-1252, which includes the letters
 // of Latin-1. Released versions leave the text unchanged.
 func asUTF8(text []byte, v version) []byte {
-	if v != current || utf8.Valid(text) {
+	if v > version040 || utf8.Valid(text) {
 		return text
 	}
 	valid := make([]byte, 0, 2*len(text))

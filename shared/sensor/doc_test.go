@@ -31,7 +31,6 @@ func TestDocumentedMappingsMatchCode(t *testing.T) {
 		"{{ocsf severities}}\n", ocsfSeverityTable(),
 		"{{ocsf closed}}", closedStatusList(),
 		"{{ocsf observables}}\n", observableTable(),
-		"{{resolvers}}", resolverList(),
 		"{{format list}}\n", formatTable(),
 		"{{formats}}", formatSections(),
 	).Replace(string(text))
@@ -164,14 +163,4 @@ func observableTable() string {
 		rows = append(rows, []string{fmt.Sprint(o.id), o.caption, o.to})
 	}
 	return markdownTable([]string{"`type_id`", "Caption", "Field of the alert"}, rows)
-}
-
-func resolverList() string {
-	var list []string
-	for _, a := range publicResolvers {
-		if a.Is4() {
-			list = append(list, a.String())
-		}
-	}
-	return strings.Join(list, ", ")
 }

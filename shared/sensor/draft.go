@@ -16,6 +16,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/auroramesh/auroramesh/internal/rules/home"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -40,10 +41,10 @@ func applyAll[T any](mappings []mapping[T], record *T, d *draft) {
 // draft collects the fields of an alert.
 type draft struct {
 	federation.NewAlert
-	home        []netip.Prefix      // the site's own public networks
-	domains     []string            // the site's own domains
+	home        home.Site           // the public networks and the domains of the site
 	zone        *time.Location      // of times without one, or nil for UTC
 	own         map[netip.Addr]bool // the addresses of the site's hosts in the record
+	ignored     []netip.Addr        // of proxies, resolvers and NAT
 	candidates  int                 // the number of values that were read as IOCs, assets or techniques
 	details     []string            // texts that are added to the description
 	err         error               // the first invalid field
@@ -55,8 +56,8 @@ type draft struct {
 	isFormer    bool                // the record is read as in version 0.2.0
 	isCorrected bool                // version 0.2.0 reads the record in another way
 	version     version             // whose rules apply
-	// isCorrected030 is set if version 0.3.0 reads the record in another way.
-	isCorrected030 bool
+	// isCorrected030 and isCorrected040 are set if version 0.3.0 or 0.4.0 reads the record in another way.
+	isCorrected030, isCorrected040 bool
 	// trace is called after each [mapping] with the fields that it reads. It can be nil.
 	trace func(from string)
 }
@@ -109,7 +110,7 @@ func (d *draft) finish() federation.NewAlert {
 		isAsset[strings.ToLower(a)] = true
 	}
 	n.IOCs.Items = slices.DeleteFunc(n.IOCs.Items, func(i federation.IOC) bool { // the name of an asset is no IOC
-		return !d.isExport && (isAsset[strings.ToLower(i.Value)] || d.isOwnIOC(i) && d.corrects())
+		return !d.isExport && (isAsset[strings.ToLower(i.Value)] || d.home.HasNameOf(i) && d.corrects())
 	})
 	n.IOCs.Items = first(federation.CanonicalIOCs(n.IOCs.Items), federation.MaxIOCs)
 	slices.Sort(n.MitreTechniques)
@@ -228,6 +229,8 @@ func (d *draft) time(value timestamp, zone *time.Location) (at time.Time, ok boo
 	if at, ok = value.timeIn(zone); !ok {
 		at, ok = exportedTime(string(value), zone)
 		ok = ok && d.corrects030()
+	} else if isInNextYear(string(value)) && !d.corrects040() {
+		at = at.AddDate(-1, 0, 0)
 	}
 	return at, ok && at.Year() >= 1970 && at.Year() <= 9999
 }

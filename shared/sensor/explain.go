@@ -58,10 +58,10 @@ func Explain(r io.Reader, o Options, line, number int) (Explanation, error) {
 func (e *Explanation) begin(r *record, f format, mappings []*Mapping, d *draft) {
 	*e = Explanation{Format: f.name, draft: d}
 	if f.mapping != nil {
-		e.Unused = f.mapping.unused(r.root)
+		e.Unused = f.mapping.unused(r.root, f.encoding)
 	}
 	if slices.Contains(mappings, f.mapping) {
-		e.Missing = f.mapping.missing(r.root)
+		e.Missing = f.mapping.missing(f.mapping.view(r.root, f.encoding))
 	}
 	before := d.values()
 	d.trace = func(from string) {
@@ -105,12 +105,21 @@ func (d *draft) values() map[string][]string {
 	return values
 }
 
-// unused returns the fields of a record that the mapping does not read.
-func (m *Mapping) unused(record node) []string {
+// unused returns the fields of a record that the mapping does not read. e is its encoding, or nil.
+func (m *Mapping) unused(record node, e *encoding) []string {
 	used := map[string]bool{lineFormatField: m.Line != nil}
-	for _, p := range m.paths() {
+	paths, prefixes := m.paths(), []string{""}
+	if e != nil {
+		paths, prefixes = append(paths, e.Fields.paths()...), append(prefixes, e.Prefixes...)
+		for _, c := range e.when {
+			paths = append(paths, c.field)
+		}
+	}
+	for _, p := range paths {
 		for _, name := range p.fields() {
-			used[strings.ToLower(name)] = true
+			for _, prefix := range prefixes {
+				used[strings.ToLower(prefix+name)] = true
+			}
 		}
 	}
 	var unused []string
@@ -144,13 +153,13 @@ func (m *Mapping) paths() []path {
 	for _, r := range []rule{
 		m.Title, m.Severity, m.Source, m.Description, m.ObservedAt, m.ExternalID, m.Closed, m.TLP, m.AssetType,
 		m.AffectedAssets, m.Hosts, m.Sensor, m.IOCs, m.MitreTechniques, m.Accounts, m.Workloads, m.OwnHosts, m.ChangedAt,
-		m.MISPAttributes,
+		m.MISPAttributes, m.Connection.Client, m.Connection.Server, m.Connection.added(),
 	} {
 		for r := &r; r != nil; r = r.Otherwise {
 			all = slices.Concat(all, r.paths(), r.With, r.ZoneFrom)
 		}
 	}
-	all = append(all, m.Programs.paths()...)
+	all = slices.Concat(all, m.Programs.paths(), m.Fields.paths())
 	for _, d := range m.Details {
 		all = append(all, d.path)
 	}

@@ -2,6 +2,7 @@ package sensor
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -55,6 +56,10 @@ func (n node) text(name string) string {
 func (d *draft) mapRecord(r *record, f format) (skipped string) {
 	v, isExport := r.exportedValues(f.name)
 	switch {
+	case f.name == "fastlog" && slices.Contains(builtIn(), f.mapping):
+		skipped = f.apply(r, d)
+		d.rateFastLog(r.root)
+		return skipped
 	case !isExport:
 		return f.apply(r, d)
 	case f.name == cefFormat: // the conditions of the mapping would skip an alert whose title begins with "Traffic"

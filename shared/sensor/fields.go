@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/auroramesh/auroramesh/internal/rules/label"
@@ -45,10 +46,8 @@ func (f *lineFields) free() {
 // add adds a field. The first value of a name counts, because a later one can be part of a text from an attacker. All
 // labels are added, because the strictest counts.
 func (f *lineFields) add(name, value string) {
-	if f.names[name] && label.FieldOf(name) == label.Other {
-		return
-	}
-	if f.names[name] = true; value == "" {
+	before := len(f.names)
+	if f.names[name] = true; value == "" || len(f.names) == before && label.FieldOf(name) == label.Other {
 		return
 	}
 	f.data = appendString(append(f.data, ','), name)
@@ -78,10 +77,18 @@ func encodeFields(fields map[string]string, size int) []byte {
 	return append(data, '}')
 }
 
+// isPlain contains the bytes that [json.Marshal] never escapes.
+var isPlain = func() (all [256]bool) {
+	for c := ' '; c <= '~'; c++ {
+		all[c] = !strings.ContainsRune(`"\<>&`, c)
+	}
+	return all
+}()
+
 // appendString appends a text as [json.Marshal] encodes it.
 func appendString(data []byte, text string) []byte {
 	for i := range len(text) {
-		if c := text[i]; c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+		if !isPlain[text[i]] {
 			escaped, _ := json.Marshal(text) // any text can be encoded
 			return append(data, escaped...)
 		}

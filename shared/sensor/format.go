@@ -130,23 +130,26 @@ type format struct {
 	apply func(*record, *draft) (skipped string)
 	// mapping is nil for formats in Go.
 	mapping *Mapping
+	// encoding is nil unless the records have one of the further encodings of the mapping.
+	encoding *encoding
 }
 
-func (f format) readsLines() bool { return f.mapping != nil && f.mapping.Line != nil }
+func (f format) readsLines() bool {
+	return f.mapping != nil && f.mapping.Line != nil && f.encoding == nil
+}
 
 // goFormats are the formats that are implemented in Go, except the native one.
 var goFormats = []format{
-	{Suricata, isSuricata, mapSuricata, nil},
-	{OCSF, isOCSF, mapOCSF, nil},
-	{Wazuh, isWazuh, mapWazuh, nil},
+	{name: Suricata, fits: isSuricata, apply: mapSuricata},
+	{name: OCSF, fits: isOCSF, apply: mapOCSF},
+	{name: Wazuh, fits: isWazuh, apply: mapWazuh},
 }
 
 func (m *Mapping) format() format {
-	return format{Format(m.Format),
-		func(r *record) bool {
-			return (len(m.when) > 0 || m.Line != nil) && matches(r.root, m.when)
-		},
-		func(r *record, d *draft) string { return m.mapRecord(r.root, d) }, m,
+	return format{
+		name: Format(m.Format), mapping: m,
+		fits:  func(r *record) bool { return (len(m.when) > 0 || m.Line != nil) && matches(r.root, m.when) },
+		apply: func(r *record, d *draft) string { return m.mapRecord(m.view(r.root, nil), d) },
 	}
 }
 
@@ -156,7 +159,7 @@ var builtInFormats = sync.OnceValue(func() []format {
 	for _, m := range builtIn() {
 		all = append(all, m.format())
 	}
-	return append(all, format{Native, isNative, mapNative, nil})
+	return append(all, format{name: Native, fits: isNative, apply: mapNative})
 })
 
 // formats returns the formats of the options in the order in which they are tried.
@@ -198,7 +201,7 @@ func (o Options) recognise(data []byte) (*record, format, error) {
 	if err != nil {
 		return nil, format{}, err
 	}
-	innermost, f, err := o.search(outermost, all, maxEnvelopes)
+	innermost, f, err := o.searchEncoded(outermost, all)
 	if err != nil || f.apply != nil {
 		return innermost, f, err
 	}

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"embed"
+	"reflect"
 	"slices"
 	"sync"
 
+	"github.com/auroramesh/auroramesh/internal/rules/home"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -15,13 +17,14 @@ import (
 // the fingerprints of those results. ADR 34 says when the rules of a version are deleted.
 //
 // To correct a mapping, add the released value of each changed key to corrections.yaml. In Go, guard a correction with
-// [draft.corrects030]. The folder former has the mappings of version 0.2.0: never add or edit a file there.
+// [draft.corrects040]. The folder former has the mappings of version 0.2.0: never add or edit a file there.
 
-// version names the rules by which a record is read.
+// version names the rules by which a record is read. An older version has a higher number.
 type version int
 
 const (
 	current version = iota
+	version040
 	version030
 	version020
 )
@@ -74,7 +77,7 @@ func (o Options) alert020(data, raw []byte, r *record, f format, now *draft) *fe
 	} else if !isParsedAgain && !now.mayDiffer() {
 		return nil
 	}
-	d := &draft{home: o.Home, isFormer: true, version: version020}
+	d := &draft{home: home.Site{Networks: o.Home}, isFormer: true, version: version020}
 	if skipped := f.apply(r, d); skipped != "" || d.err != nil {
 		return nil
 	}
@@ -93,17 +96,21 @@ func (o Options) alert020(data, raw []byte, r *record, f format, now *draft) *fe
 // addFormer adds the alerts that released versions create from the record, if they may differ. For the parameters, see
 // [Options.alert020].
 func (o Options) addFormer(result *Record, data, raw []byte, r *record, f format, now *draft) error {
-	if o.version == current && differs030(data, raw, r, f, now) {
+	if o.version == current {
+		if released, ok := o.record040(data, raw, r, f, now); ok {
+			result.follow(released)
+			return result.setFingerprints()
+		}
+	}
+	switch {
+	case f.readsLines(): // version 0.3.0 has no mappings for lines
+	case o.version < version030 && differs030(data, raw, r, f, now):
 		if object, ok := parseLine(string(raw), version030); ok {
 			data = object
 		}
 		o.version = version030
-		released := o.convert(data, raw)
-		result.Former, result.older = released.Alert, released.Former
-		if released.Alert != nil {
-			addFormerValues(result.Alert, released.Alert)
-		}
-	} else if !o.skips020 {
+		result.setFormer(o.convert(data, raw))
+	case !o.skips020:
 		if result.Former = o.alert020(data, raw, r, f, now); result.Former != nil {
 			result.Former.RawLog = cmp.Or(result.Former.RawLog, result.Alert.RawLog)
 		}
@@ -111,23 +118,54 @@ func (o Options) addFormer(result *Record, data, raw []byte, r *record, f format
 	return result.setFingerprints()
 }
 
-// addFormerValues gives an alert the title and the assets that only its former version has. Rules may name them.
-func addFormerValues(n, former *federation.NewAlert) {
-	if former.Title != n.Title {
+// follow is like [Record.setFormer], but adds no version whose alert is the same.
+func (r *Record) follow(released Record) {
+	if released.Alert == nil {
+		return
+	}
+	n := *released.Alert
+	n.Former, n.Older, n.FormerTitle, n.FormerAssets, n.FormerIOCs = "", nil, "", nil, nil
+	if reflect.DeepEqual(&n, r.Alert) {
+		r.Alert, r.Former, r.older = released.Alert, released.Former, released.older
+	} else {
+		r.setFormer(released)
+	}
+}
+
+// setFormer adds the result of the previous version. The alert gets the title, the assets and the IOCs that only
+// released versions find, because rules may name them.
+func (r *Record) setFormer(released Record) {
+	n, former := r.Alert, released.Alert
+	if former == nil {
+		return
+	}
+	if r.Former = former; released.Former != nil {
+		r.older = append([]*federation.NewAlert{released.Former}, released.older...)
+	}
+	if n.FormerTitle = former.FormerTitle; former.Title != n.Title {
 		n.FormerTitle = former.Title
 	}
-	for _, asset := range former.AffectedAssets {
-		if !slices.Contains(n.AffectedAssets, asset) {
-			n.FormerAssets = append(n.FormerAssets, asset)
-		}
+	without := func(all, present []string) []string {
+		return slices.DeleteFunc(all, func(v string) bool { return slices.Contains(present, v) })
 	}
+	assets := without(slices.Concat(former.AffectedAssets, former.FormerAssets), n.AffectedAssets)
+	iocs := without(slices.Concat(iocValues(former), former.FormerIOCs), iocValues(n))
+	n.FormerAssets = append(n.FormerAssets, first(assets, federation.MaxAssets)...)
+	n.FormerIOCs = append(n.FormerIOCs, first(iocs, federation.MaxIOCs)...)
+}
+
+func iocValues(n *federation.NewAlert) (values []string) {
+	for _, i := range n.IOCs.Items {
+		values = append(values, i.Value)
+	}
+	return values
 }
 
 // Identify calls setID for the alert of the record, and for the alerts that released versions create from it. A caller
 // that gives IDs to records without ID and time must use it, so that a site recognises them after its upgrade.
 func (r Record) Identify(setID func(*federation.NewAlert) error) error {
 	isChanged := false
-	for _, n := range []*federation.NewAlert{r.Alert, r.Former, r.older} {
+	for _, n := range append([]*federation.NewAlert{r.Alert, r.Former}, r.older...) {
 		if n == nil {
 			continue
 		}
@@ -148,14 +186,20 @@ func (r Record) setFingerprints() (err error) {
 	if r.Former == nil {
 		return nil
 	}
-	if r.Alert.Former, err = r.Former.Fingerprint(); err != nil || r.older == nil {
+	if r.Alert.Former, err = r.Former.Fingerprint(); err != nil {
 		return err
 	}
-	older, err := r.older.Fingerprint()
-	if r.Alert.Older = nil; older != "" && older != r.Alert.Former {
-		r.Alert.Older = []string{older}
+	r.Alert.Older = nil
+	for _, n := range r.older {
+		older, err := n.Fingerprint()
+		if err != nil {
+			return err
+		}
+		if older != "" && older != r.Alert.Former {
+			r.Alert.Older = append(r.Alert.Older, older)
+		}
 	}
-	return err
+	return nil
 }
 
 // hasSameFields reports whether version 0.2.0 finds the same fields in a line of CEF or LEEF.

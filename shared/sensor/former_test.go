@@ -40,7 +40,7 @@ func TestRecordsAreRecognisedByHashesOfReleasedVersion(t *testing.T) {
 		}
 		known := record(r.Alert)
 		if r.older != nil && r.Alert.Older == nil {
-			known = record(r.older)
+			known = record(r.older[len(r.older)-1])
 		} else if r.Former != nil && r.Alert.Former == "" && r.older == nil { // it has neither ID nor time, so the caller identifies it
 			known = record(r.Former)
 		}
@@ -121,9 +121,30 @@ func TestCorrectedRecordsKeepFingerprintsOfVersion030(t *testing.T) {
 	}
 }
 
+// The code of version 0.4.0 has computed the fingerprints. Records without a time have none.
+func TestCorrectedRecordsKeepFingerprintsOfVersion040(t *testing.T) {
+	log, err := os.ReadFile("../../e2e/released/testdata/inputs/records/firewalls.log")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []string{
+		"1b7e25e56cff", "45dc16cfccb8", "", "274939d19419", "280648218b8a", "2bee6c9713e1",
+		"b5ffd76579bd", "60d38d7c64c9", "", "f7cfd14e56f7", "edee6061de3b",
+	}
+	var got []string
+	for line := range strings.Lines(string(log)) {
+		got = append(got, prefix(onlyRecord(t, line).Alert.Former, 12))
+	}
+	if diff := gocmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
 func TestMuteRuleMatchesFormerAndPresentValues(t *testing.T) {
 	const (
 		virus = "CEF:0|Acme|AV|1|100|Test file found|8|dhost=lab-1 MalwareName=EICAR"
+		nat   = "CEF:0|Palo Alto Networks|LF|2|THREAT|virus|5|PanOSThreatID=Worm(1) dvchost=pa1 dst=192.0.2.1 " +
+			"destinationTranslatedAddress=10.1.0.7"
 		logon = `{"composite_id":"c","severity":70,"name":"Logon","source_endpoint_address_ip4":"203.0.113.5"}`
 	)
 	for _, c := range []struct {
@@ -135,6 +156,8 @@ func TestMuteRuleMatchesFormerAndPresentValues(t *testing.T) {
 		{virus, federation.NewMuteRule{Title: "EICAR"}, true},
 		{virus, federation.NewMuteRule{Title: "Test file found", Asset: "lab-2"}, false},
 		{"LEEF:1.0|Acme|AV|1|Test file found|VirusName=EICAR", federation.NewMuteRule{Title: "test*"}, true},
+		{nat, federation.NewMuteRule{Source: "lf", Title: "virus", Asset: "pa1", IOC: "192.0.2.1"}, true},
+		{nat, federation.NewMuteRule{IOC: "192.0.2.2"}, false},
 		{logon, federation.NewMuteRule{Asset: "203.0.113.5"}, true},
 		{logon, federation.NewMuteRule{Title: "Test*"}, false},
 	} {

@@ -64,7 +64,8 @@ func hasSecondLEEF(event string) bool {
 		return false
 	}
 	before, all := map[string]string{}, map[string]string{}
-	if !parseLEEF(before, event[:headers[1][0]], current) || !parseLEEF(all, event, current) {
+	const lastCounts = version040 // in this version, a later value of a key always replaces the earlier one
+	if !parseLEEF(before, event[:headers[1][0]], lastCounts) || !parseLEEF(all, event, lastCounts) {
 		return false
 	}
 	for key, value := range before {

@@ -69,7 +69,7 @@ func (s *labelSearch) addTree(t *tree) {
 func (s *labelSearch) addSpans(n node) {
 	t := n.tree
 	for i := n.index; i < t.spans[n.index].next; i++ {
-		field := node{t, i}
+		field := node{tree: t, index: i}
 		name := bytes.Trim(field.rawName(), `"`)
 		if t.hasEscapedName && len(name) > 0 {
 			name = []byte(field.name())
@@ -91,7 +91,7 @@ func (s *labelSearch) addSpans(n node) {
 // addField adds the value of a field, or all values inside it.
 func (s *labelSearch) addField(field node, kind label.Field, name string) {
 	for i := field.index; i < field.tree.spans[field.index].next; i++ {
-		switch inner := (node{field.tree, i}); inner.raw()[0] {
+		switch inner := (node{tree: field.tree, index: i}); inner.raw()[0] {
 		case '{':
 			if kind == label.Tags {
 				s.addPair(inner)
@@ -212,7 +212,7 @@ func (r *record) defineMarking(markings label.Markings) {
 	}
 	d := label.Definition{ID: text("id"), Type: text("definition_type"), Texts: []string{text("name")}, JSON: r.data}
 	for i := range r.root.tree.spans {
-		if field := (node{r.root.tree, int32(i)}); bytes.HasPrefix(field.rawName(), []byte(`"tlp`)) {
+		if field := (node{tree: r.root.tree, index: int32(i)}); bytes.HasPrefix(field.rawName(), []byte(`"tlp`)) {
 			d.Texts = append(d.Texts, field.scalar())
 		}
 	}

@@ -123,6 +123,11 @@ func TestEachFormatReadsItsOwnSpellingsOfLabels(t *testing.T) {
 			"CEF:0|V|P|1|1|x|9|tlp=4":                                                   "red",
 			"CEF:0|V|P|1|1|x|9|cs1Label=TLP Level cs1=Red":                              "red",
 		},
+		"fortigate": {"CEF:0|Fortinet|Fortigate|1|1|x|7|FTNTFGTattack=x tlp=green": "green"},
+		"panos": {
+			"CEF:0|Palo Alto Networks|PAN-OS|1|virus|THREAT|5|tlp=green":          "green",
+			"LEEF:1.0|Palo Alto Networks|PAN-OS|1|x|cat=THREAT|tlp=green|tlp=red": "red",
+		},
 		"auroramesh": {
 			`{"assets_total":0,"title":"x","severity":"low","source":"edr","tlp":"red"}`: "red",
 		},

@@ -28,17 +28,24 @@ func (o Options) parse(text []byte) value {
 
 // parseByMapping returns the record in a line, as the first fitting mapping for lines reads it.
 func (o Options) parseByMapping(line []byte) (v value, ok bool) {
-	if len(line) == 0 || line[0] == '{' || len(line) > maxText || o.version != current {
+	if len(line) == 0 || line[0] == '{' || len(line) > maxText || o.version > version040 {
 		return v, false
 	}
-	text := splitMessage(string(asUTF8(line, current)))
+	text := splitMessage(string(asUTF8(line, current)), o.version)
+	isAuto := o.Format == "" || o.Format == Auto
 	for _, mappings := range [][]*Mapping{o.Mappings, builtInForLines()} {
 		for _, m := range mappings {
-			isAuto := o.Format == "" || o.Format == Auto
-			if m.Line == nil || o.Format != Format(m.Format) && (!isAuto || !m.detectsLines()) {
+			if !isAuto && o.Format != Format(m.Format) {
 				continue
 			}
-			if v, ok = m.readLine(text); ok {
+			m = m.in(o.version)
+			for i := 0; i < len(m.Encodings) && !ok; i++ {
+				v, ok = m.readLine(text, &m.Encodings[i])
+			}
+			if !ok && m.Line != nil && (!isAuto || m.detectsLines()) {
+				v, ok = m.readLine(text, nil)
+			}
+			if ok {
 				v.raw = line
 				return v, true
 			}
@@ -52,11 +59,15 @@ func (m *Mapping) detectsLines() bool {
 	return len(m.when) > 0 || m.Line.Pattern != nil || len(m.Line.Contains) > 0
 }
 
-// readLine returns the record in a line. ok is false if the line has another format.
-func (m *Mapping) readLine(text message) (v value, ok bool) {
-	l := m.Line
+// readLine returns the record in a line with the encoding e, which can be nil. ok is false if the line has another
+// format.
+func (m *Mapping) readLine(text message, e *encoding) (v value, ok bool) {
+	l, when, extractsFirst := m.Line, m.when, m.extractsFirst
+	if e != nil {
+		l, when, extractsFirst = e.Line, e.when, true
+	}
 	isInLine := func(s string) bool { return strings.Contains(text.line, s) }
-	if len(l.Contains) > 0 && !slices.ContainsFunc(l.Contains, isInLine) {
+	if l == nil || len(l.Contains) > 0 && !slices.ContainsFunc(l.Contains, isInLine) {
 		return v, false
 	}
 	fields := newLineFields(m.Format, text)
@@ -73,7 +84,7 @@ func (m *Mapping) readLine(text message) (v value, ok bool) {
 			p.addGroups(fields, text.text)
 		}
 	}
-	if m.extractsFirst {
+	if extractsFirst {
 		extract()
 	}
 	if fields.isFull() {
@@ -83,15 +94,15 @@ func (m *Mapping) readLine(text message) (v value, ok bool) {
 	if err != nil {
 		return value{err: err}, true
 	}
-	if !matches(record, m.when) {
+	if !matches(record, when) {
 		return v, false
 	}
 	if strings.ContainsAny(text.line, "\r\n") {
 		return value{err: errSeveralEvents}, true
 	}
-	if _, isSkipped := m.skips(record); isSkipped {
+	if _, isSkipped := m.skips(m.view(record, e)); isSkipped {
 		v.skipped = m.skippedKind()
-	} else if !m.extractsFirst { // patterns are slow, and most lines are skipped
+	} else if !extractsFirst { // patterns are slow, and most lines are skipped
 		extract()
 	}
 	v.data = bytes.Clone(fields.object())

@@ -121,7 +121,7 @@ func TestMessageIsFoundAfterHeadersOfDevicesAndRelays(t *testing.T) {
 		"Dec 28 10:00:00 filterlog: 5,,":                              "Dec 28 10:00:00||5,,",
 		at + ",denied":                                                "||" + at + ",denied",
 	} {
-		if m := splitMessage(line); m.time+"|"+m.host+"|"+m.text != want {
+		if m := splitMessage(line, current); m.time+"|"+m.host+"|"+m.text != want {
 			t.Errorf("got %+v, want %s", m, want)
 		}
 	}

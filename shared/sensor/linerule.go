@@ -26,7 +26,8 @@ type lineRule struct {
 	// Extract has patterns that may match the message. Their named groups are fields.
 	Extract []pattern `yaml:"extract"`
 
-	columns []string // the keys of Columns, by position
+	columns         []string  // the keys of Columns, by position
+	beginsSeparator [256]bool // by byte
 }
 
 // UnmarshalYAML implements yaml.Unmarshaler.
@@ -56,6 +57,9 @@ func (l *lineRule) UnmarshalYAML(node *yaml.Node) error {
 		l.Separators = []string{","}
 	default:
 		l.Separators = []string{" ", "\t"}
+	}
+	for _, s := range l.Separators {
+		l.beginsSeparator[s[0]] = true
 	}
 	return nil
 }
@@ -110,19 +114,31 @@ func (l *lineRule) separatorAt(text string) int {
 
 // addColumns adds the columns that the text has. As in CSV, a column in quotes can contain separators.
 func (l *lineRule) addColumns(to *lineFields, text string) {
-	for position, names := 1, l.columns; len(names) > 0 && text != ""; position++ {
-		value, end := l.quoted(text, '"')
-		if end == 0 {
-			for end < len(text) && l.separatorAt(text[end:]) == 0 {
-				end++
+	value, position := "", 0
+	for _, name := range l.columns {
+		for wanted := l.Columns[name]; position < wanted; position++ {
+			if text == "" {
+				return
 			}
-			value = text[:end]
+			var end int
+			if value, end = l.quoted(text, '"'); end == 0 {
+				end = l.nextSeparator(text)
+				value = text[:end]
+			}
+			text = text[end+l.separatorAt(text[end:]):]
 		}
-		for ; len(names) > 0 && l.Columns[names[0]] == position; names = names[1:] {
-			to.add(names[0], value)
-		}
-		text = text[end+l.separatorAt(text[end:]):]
+		to.add(name, value)
 	}
+}
+
+// nextSeparator returns the position of the first separator in a text, or the length of the text.
+func (l *lineRule) nextSeparator(text string) int {
+	for i := range len(text) {
+		if l.beginsSeparator[text[i]] && l.separatorAt(text[i:]) > 0 {
+			return i
+		}
+	}
+	return len(text)
 }
 
 // quoted returns the value in quotes with which a text begins, and its length with the quotes. The length is 0 unless a
@@ -163,11 +179,12 @@ func (l *lineRule) addPairs(to *lineFields, text string) {
 			end = size
 		}
 		for ; end < len(text); end++ {
-			if n := l.separatorAt(text[end:]); n > 0 {
-				rest = strings.TrimPrefix(text[end+n:], " ")
-				if next = l.keyAt(rest); next != "" {
-					break
-				}
+			if end += l.nextSeparator(text[end:]); end == len(text) {
+				break
+			}
+			rest = strings.TrimPrefix(text[end+l.separatorAt(text[end:]):], " ")
+			if next = l.keyAt(rest); next != "" {
+				break
 			}
 		}
 		if size == 0 || end < size {

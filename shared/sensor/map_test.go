@@ -154,7 +154,7 @@ func TestAddressesAreClassifiedAsAssetIOCOrIgnored(t *testing.T) {
 		"8.8.8.8": "", "2606:4700:4700::1111": "",
 	}
 	for in, want := range tests {
-		d := &draft{home: home}
+		d := &draft{home: (&Options{Home: home}).site()}
 		d.address(in)
 		got := ""
 		switch {

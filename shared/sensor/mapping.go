@@ -41,6 +41,10 @@ type Mapping struct {
 	Line *lineRule `yaml:"line"`
 	// When is the list of conditions for a record to have this format: "field" or "field=value". All must hold.
 	When []string `yaml:"when"`
+	// Encodings are further forms of the same records.
+	Encodings []encoding `yaml:"encodings"`
+	// Fields are derived from those of the record. All keys below can read them.
+	Fields fieldRules `yaml:"fields"`
 	// Only is the list of conditions for a record of this format to be an alert. Other records are skipped.
 	Only []string `yaml:"only"`
 	// Routine describes further records that are skipped.
@@ -72,7 +76,10 @@ type Mapping struct {
 	IOCs            rule     `yaml:"iocs"`            // the type follows from the value
 	MISPAttributes  rule     `yaml:"misp_attributes"` // objects in the form of MISP, which give IOCs
 	MitreTechniques rule     `yaml:"mitre_techniques"`
+	// Connection finds the hosts behind the addresses in Hosts and OwnHosts.
+	Connection connectionRule `yaml:"connection"`
 
+	encoded                     []format // of Encodings
 	when, only, routine, unless []condition
 	rows                        []mapping[node]
 	extractsFirst               bool // a condition needs a field of Line.Extract
@@ -128,6 +135,7 @@ type detail struct {
 
 // UnmarshalYAML implements yaml.Unmarshaler.
 func (d *details) UnmarshalYAML(node *yaml.Node) error {
+	*d = nil
 	step := 1
 	if node.Kind == yaml.MappingNode {
 		step = 2
@@ -236,7 +244,15 @@ func (m *Mapping) compile() error {
 	m.when, m.only = conditions("when", m.When), conditions("only", m.Only)
 	m.routine, m.unless = conditions("routine.if", m.Routine.If), conditions("routine.unless", m.Routine.Unless)
 	m.extractsFirst = m.Line != nil &&
-		slices.ContainsFunc(slices.Concat(m.when, m.only, m.routine, m.unless), m.Line.extracts)
+		(len(m.Fields) > 0 || slices.ContainsFunc(slices.Concat(m.when, m.only, m.routine, m.unless), m.Line.extracts))
+	m.encoded = nil
+	for i := range m.Encodings {
+		e := &m.Encodings[i]
+		if e.when = conditions("encodings.when", e.When); len(e.when) == 0 {
+			wrong.Add("encodings.when", "", "at least one condition, such as deviceVendor=Example")
+		}
+		m.encoded = append(m.encoded, m.encodedFormat(e))
+	}
 	if words := append(m.Severity.paths(), m.TLP.paths()...); len(words) > 0 {
 		for _, p := range words { // a frequent mistake
 			if federation.ParseSeverity(p.text).Valid() || federation.ParseTLP(p.text).Valid() {

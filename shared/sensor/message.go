@@ -12,12 +12,13 @@ type message struct {
 	line                            string
 	time, host, program, structured string
 	text                            string
+	version                         version // whose rules apply
 }
 
 // splitMessage divides a line. A relay can put its own header before that of the device, whose values then count.
-func splitMessage(line string) message {
+func splitMessage(line string, v version) message {
 	const maxHeaders = 3
-	m := message{line: line, text: line}
+	m := message{line: line, text: line, version: v}
 	for range maxHeaders {
 		hasPriority := m.cutPriority()
 		if !m.cutVersion1() && !m.cutTraditional(hasPriority) {
@@ -25,6 +26,37 @@ func splitMessage(line string) message {
 		}
 	}
 	return m
+}
+
+// splitHeader divides the text before an event of CEF, LEEF or fast.log. Its end is known, so anything can precede the
+// time, and a host needs no time. A time with a zone counts before one without.
+func splitHeader(header string) message {
+	var at []int
+	if strings.Count(header, "-") > 1 { // the pattern is slow
+		at = isoTime.FindStringIndex(header)
+	}
+	if at == nil {
+		at = traditionalTime.FindStringIndex(header)
+	}
+	var m message
+	if at != nil {
+		m.time, m.text = header[at[0]:at[1]], header[at[1]:]+" ="
+		if m.cutNames(true); m.host != "" || m.program != "" {
+			return m
+		}
+		header, _, _ = strings.Cut(strings.TrimSuffix(m.text, "="), " ")
+	}
+	for word := range strings.FieldsSeq(header) {
+		if !isTag(word) {
+			m.host = word
+		}
+	}
+	return m
+}
+
+// isTag reports whether a word of a syslog header is no host, such as "sshd[77]:" or "<134>".
+func isTag(word string) bool {
+	return strings.HasSuffix(word, ":") || strings.HasSuffix(word, "]") || strings.HasSuffix(word, ">")
 }
 
 // cutPriority removes a priority such as <134>, and the length that a capture of a connection has before it.
@@ -38,7 +70,11 @@ func (m *message) cutPriority() bool {
 }
 
 var (
-	leadingTime = regexp.MustCompile(`^(?:` + isoTime.String() + `|` + traditionalTime.String() + `)`)
+	// isoTime matches the time in a header of RFC 5424.
+	isoTime = regexp.MustCompile(`[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+(?:Z|[+-][0-9]{2}:?[0-9]{2})`)
+	// traditionalTime matches the time in a header of RFC 3164. It has no zone, and usually no year.
+	traditionalTime = regexp.MustCompile(`[A-Z][a-z]{2} +[0-9]{1,2} (?:[0-9]{4} )?[0-9]{2}:[0-9]{2}:[0-9.]{2,}`)
+	leadingTime     = regexp.MustCompile(`^(?:` + isoTime.String() + `|` + traditionalTime.String() + `)`)
 	// leadingData matches the structured data of RFC 5424.
 	leadingData = regexp.MustCompile(`^(?:-|(?:\[(?:[^\]\\]|\\.)*\])+)`)
 )
@@ -101,6 +137,9 @@ func beginsWithMinutes(text string) bool {
 
 // cutTraditional removes a header like that of RFC 3164: a time, a zone, a host and a program. Each can be missing.
 func (m *message) cutTraditional(hasPriority bool) bool {
+	if rest, ok := strings.CutPrefix(m.text, ":"); ok && m.version == current && timeAtStart(rest) != "" { // Cisco
+		m.text = rest
+	}
 	at := timeAtStart(m.text)
 	rest, hasTime := strings.CutPrefix(strings.TrimPrefix(m.text[len(at):], ":"), " ")
 	if hasTime = hasTime && at != ""; hasTime {
@@ -108,11 +147,17 @@ func (m *message) cutTraditional(hasPriority bool) bool {
 	} else if !hasPriority {
 		return false
 	}
-	for isHostDue := hasTime; ; {
+	return m.cutNames(hasTime)
+}
+
+// cutNames removes the zone, the host and the program, and reports whether the text had a header.
+func (m *message) cutNames(hasTime bool) bool {
+	for at, isHostDue := m.time, hasTime; ; {
 		word, rest, _ := strings.Cut(m.text, " ")
 		name, isLast := strings.CutSuffix(word, ":")
 		name, _, hasProcess := strings.Cut(name, "[")
 		_, isZone := zoneHours[name]
+		isZone = isZone || isHostDue && m.version == current && unknownZones[name] && !isoTime.MatchString(at)
 		switch {
 		case isLast && beginsWithMinutes(rest): // rsyslog adds a space after the first colon
 			m.text = word + rest

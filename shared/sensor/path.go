@@ -168,15 +168,20 @@ func (c condition) failure() string {
 // holds reports whether the record fulfils the condition.
 func (c condition) holds(record node) bool {
 	for _, sections := range c.field.alternatives {
-		for _, v := range find(record, sections) {
-			text := strings.ToLower(v.scalar())
-			if len(c.values) == 0 && (text != "" || !v.isEmpty()) ||
-				slices.ContainsFunc(c.values, func(w wildcard) bool { return w.matches(text) }) {
-				return !c.not
-			}
+		if slices.ContainsFunc(find(record, sections), c.accepts) {
+			return !c.not
 		}
 	}
 	return c.not
+}
+
+// accepts reports whether a field has one of the values of the condition.
+func (c condition) accepts(field node) bool {
+	if len(c.values) == 0 {
+		return !field.isEmpty()
+	}
+	text := strings.ToLower(field.scalar())
+	return slices.ContainsFunc(c.values, func(w wildcard) bool { return w.matches(text) })
 }
 
 // values returns the strings, numbers and booleans of the field as strings, without empty ones. If the path has
@@ -206,6 +211,12 @@ func (p path) value(record node) string {
 
 // find returns all values of a field. It looks into each element of a list.
 func find(v node, sections []section) []node {
+	for len(sections) > 0 && sections[0].names == nil && sections[0].only != nil && v.isObject() {
+		if !sections[0].only.holds(v) { // a condition for the record itself needs no list
+			return nil
+		}
+		sections = sections[1:]
+	}
 	if len(sections) == 1 && sections[0].only == nil { // most paths
 		return appendValues(nil, v, sections[0].names)
 	}

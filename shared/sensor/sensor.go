@@ -76,7 +76,7 @@ type Record struct {
 	// is its fingerprint. See also [Record.Identify].
 	Former *federation.NewAlert
 
-	older *federation.NewAlert // like Former, for the version before it
+	older []*federation.NewAlert // like Former, for the versions before it
 }
 
 // Read returns the records of r in order. It decompresses gzip, bzip2 and zstd, and converts UTF-16. An error ends the
@@ -207,11 +207,11 @@ func (o Options) convert(data, raw []byte) Record {
 	if err != nil {
 		return Record{Refused: err}
 	}
-	if m := mappings030()[f.mapping]; m != nil && o.version == version030 {
+	if m := f.mapping.in(o.version); m != f.mapping {
 		f = m.format()
 	}
 	rec.defineMarking(o.Markings)
-	d := &draft{home: o.Home, domains: o.Domains, zone: o.Zone, markings: o.Markings, version: o.version}
+	d := &draft{home: o.site(), zone: o.Zone, markings: o.Markings, version: o.version}
 	if o.explanation != nil {
 		o.explanation.begin(rec, f, o.Mappings, d)
 	}
@@ -228,7 +228,7 @@ func (o Options) convert(data, raw []byte) Record {
 		return Record{Refused: err}
 	}
 	result := Record{Alert: &n, Unresolved: truncate(d.unresolved, maxNames), Warning: strings.Join(d.warnings, "; ")}
-	if o.explanation == nil && !f.readsLines() { // no released version has mappings for lines
+	if o.explanation == nil {
 		if err := o.addFormer(&result, data, raw, rec, f, d); err != nil {
 			return Record{Refused: err}
 		}

@@ -1,6 +1,7 @@
 package sensor
 
 import (
+	"cmp"
 	"encoding/json"
 	"net"
 	"regexp"
@@ -157,28 +158,20 @@ var suricataMappings = append([]mapping[eve]{
 // suricataIndicators contains the mappings to IOCs and assets. They also apply to Suricata records that Wazuh has
 // collected.
 var suricataIndicators = []mapping[eve]{
-	{"src_ip, dest_ip", "iocs (ip) or affected_assets", "see *Addresses*; without the proxy if there is an `xff`, and " +
-		"without a public DNS server if a name was queried", func(e *eve, d *draft) {
-		if client, server := e.endpoints(); e.clientBehindProxy() != "" {
-			d.address(string(server))
-		} else {
-			d.address(string(client))
-			if !e.usesResolver(d) {
-				d.address(string(server))
-			}
-		}
-	}},
-	{"alert.xff, http.xff, xff", "iocs (ip) or affected_assets", "the client behind a proxy", func(e *eve, d *draft) {
-		for _, a := range strings.Split(e.clientBehindProxy(), ",") {
-			d.address(a)
-		}
-	}},
-	{"dns.rrname, dns.query[].rrname, dns.queries[].rrname", "iocs (domain)", "an internal name is an asset",
+	{"src_ip, dest_ip, alert.xff, http.xff, xff", "iocs (ip) or affected_assets", "see *Proxies, resolvers and NAT*",
 		func(e *eve, d *draft) {
-			for _, name := range e.queriedNames() {
-				d.host(name, false)
+			c := e.connection()
+			isProxy := c.addClients(d)
+			if !isProxy {
+				d.address(c.client)
+			}
+			// A signature can be about the DNS server, so it counts unless the query leaves the site.
+			if isProxy || !c.hasResolver(d) || d.isOwnText(c.client) == d.isOwnText(c.server) {
+				d.address(c.server)
 			}
 		}},
+	{"dns.rrname, dns.query[].rrname, dns.queries[].rrname", "iocs (domain)", "an internal name is an asset",
+		func(e *eve, d *draft) { e.connection().addQueries(d) }},
 	{"tls.sni, http.hostname", "iocs (domain)", "an asset if the server belongs to the site", func(e *eve, d *draft) {
 		d.host(string(e.TLS.SNI), e.serverIsOwn(d))
 		d.host(string(e.HTTP.Hostname), e.serverIsOwn(d))
@@ -299,6 +292,19 @@ func (e *eve) severity() federation.Severity {
 	return severity
 }
 
+// rateFastLog gives a successful attack in fast.log the severity that it has in EVE.
+func (d *draft) rateFastLog(record node) {
+	var e eve
+	e.Alert.Signature, e.Alert.Category = text(record.text("signature")), text(record.text("classification"))
+	e.Alert.Severity.value = 1
+	isBlocked := slices.Contains([]string{"drop", "reject", "block", "reset"}, strings.ToLower(record.text("action")))
+	if record.text("priority") == "1" && !isBlocked && e.severity() == federation.Critical && d.corrects040() {
+		if d.Severity = federation.Critical; d.trace != nil {
+			d.trace("classification")
+		}
+	}
+}
+
 func (e *eve) blocked() bool {
 	return e.Alert.Action == "blocked" || e.Verdict.Action == "drop" || e.Verdict.Action == "reject"
 }
@@ -329,26 +335,14 @@ func (e *eve) serverIsOwn(d *draft) bool {
 	return d.isOwnText(string(server))
 }
 
-// clientBehindProxy returns the address that a proxy has forwarded in the header X-Forwarded-For, or an empty string.
-func (e *eve) clientBehindProxy() string {
-	for _, xff := range []text{e.Alert.XFF, e.HTTP.XFF, e.XFF} {
-		if xff != "" {
-			return string(xff)
-		}
-	}
-	return ""
-}
-
-func (e *eve) queriedNames() []string {
-	names := slices.Concat([]string{string(e.DNS.RRName)}, e.DNS.Query, e.DNS.Queries)
-	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
-}
-
-// usesResolver reports whether a host of the site asks a public DNS server for a name. The name is then the IOC, and
-// the server is a service that the site uses.
-func (e *eve) usesResolver(d *draft) bool {
+func (e *eve) connection() connection {
 	client, server := e.endpoints()
-	return len(e.queriedNames()) > 0 && d.isOwnText(string(client)) && !d.isOwnText(string(server))
+	names := slices.Concat([]string{string(e.DNS.RRName)}, e.DNS.Query, e.DNS.Queries)
+	return connection{
+		client: string(client), server: string(server),
+		forwardedFor: string(cmp.Or(e.Alert.XFF, e.HTTP.XFF, e.XFF)), trustsProxy: true,
+		queries: slices.DeleteFunc(names, func(name string) bool { return name == "" }),
+	}
 }
 
 // url returns the complete URL of the HTTP request, or an empty string.
@@ -359,13 +353,10 @@ func (e *eve) url() string {
 		return ""
 	case strings.Contains(u, "://"):
 		return u
-	case !strings.HasPrefix(u, "/"):
-		return ""
 	case e.HTTP.Port.known && e.HTTP.Port.value != 80 && !strings.Contains(host, ":"):
-		return "http://" + host + ":" + e.HTTP.Port.String() + u
-	default:
-		return "http://" + host + u
+		host += ":" + e.HTTP.Port.String()
 	}
+	return requestURL(host, u)
 }
 
 func endpoint(ip text, port number) string {

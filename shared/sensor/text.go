@@ -60,8 +60,12 @@ func parseLine(line string, v version) (object []byte, ok bool) {
 	if !ok {
 		return nil, false
 	}
-	addSyslogHeader(fields, line[:start], v)
 	header := line[:start]
+	if v == current {
+		addHeader(fields, splitHeader(header))
+	} else {
+		addFormerHeader(fields, header, v)
+	}
 	if line != original { // line has lost the structured data
 		header = relayedEvent.FindString(original)
 	}
@@ -69,6 +73,16 @@ func parseLine(line string, v version) (object []byte, ok bool) {
 		fields["tlp"] = label.StricterValue("tlp", tlp, fields["tlp"])
 	}
 	return encodeFields(fields, 2*len(line)), true
+}
+
+// addHeader adds the time and the host of a syslog header.
+func addHeader(fields map[string]string, header message) {
+	if header.time != "" {
+		fields["syslog_time"] = header.time
+	}
+	if header.host != "" {
+		fields["syslog_host"] = header.host
+	}
 }
 
 // eventFormat matches the start of an event in CEF or LEEF. rsyslog adds the space.
@@ -113,45 +127,6 @@ func withEventPrefix(line string) string {
 	return relayedEvent.ReplaceAllString(line, "$1$2:$3")
 }
 
-var (
-	// isoTime matches the time in a header of RFC 5424, and syslogTime also the word after it.
-	isoTime    = regexp.MustCompile(`[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+(?:Z|[+-][0-9]{2}:?[0-9]{2})`)
-	syslogTime = regexp.MustCompile(`(` + isoTime.String() + `) +(\S+)`)
-	// traditionalTime matches the time in a header of RFC 3164. It has no zone, and usually no year.
-	traditionalTime = regexp.MustCompile(`[A-Z][a-z]{2} +[0-9]{1,2} (?:[0-9]{4} )?[0-9]{2}:[0-9]{2}:[0-9.]{2,}`)
-)
-
-// addSyslogHeader adds the time and the host in the text before an event.
-func addSyslogHeader(fields map[string]string, header string, v version) {
-	if m := syslogTime.FindStringSubmatch(header); m != nil {
-		if fields["syslog_time"] = m[1]; v != current || !isTag(m[2]) {
-			fields["syslog_host"] = m[2]
-		}
-		return
-	}
-	words := strings.Fields(header)
-	if v != version020 {
-		if at := traditionalTime.FindStringIndex(header); at != nil {
-			fields["syslog_time"], words = header[at[0]:at[1]], first(strings.Fields(header[at[1]:]), 1)
-		}
-		words = slices.DeleteFunc(words, isTag)
-	}
-	if len(words) == 0 {
-		return
-	}
-	last := words[len(words)-1]
-	if at := isoTime.FindString(last); at != "" && v == current {
-		fields["syslog_time"] = at
-	} else {
-		fields["syslog_host"] = last
-	}
-}
-
-// isTag reports whether a word of a syslog header is no host, such as "sshd[77]:" or "<134>".
-func isTag(word string) bool {
-	return strings.HasSuffix(word, ":") || strings.HasSuffix(word, "]") || strings.HasSuffix(word, ">")
-}
-
 // headerFields returns the first n fields of a header, which are separated by vertical bars, and the rest of the text.
 // A backslash escapes a bar that belongs to a value.
 func headerFields(text string, n int) (values []string, rest string) {
@@ -185,7 +160,7 @@ const extensionPrefix = "extension."
 
 // setExtension sets a field that follows the header of an event. It replaces no value of the header.
 func setExtension(fields map[string]string, header []string, key, value string, v version) {
-	if v == current && slices.Contains(header, key) && fields[key] != "" && !isPlaceholder(fields[key]) {
+	if v <= version040 && slices.Contains(header, key) && fields[key] != "" && !isPlaceholder(fields[key]) {
 		key = extensionPrefix + key
 	}
 	setField(fields, key, strings.TrimSpace(value))
@@ -265,8 +240,10 @@ func parseLEEF(fields map[string]string, text string, v version) bool {
 			separator = leefSeparator(delimiter)
 		}
 	}
-	const escapedTab = "#011" // as rsyslog writes it
 	switch {
+	case v == current && (separator == "|" || !strings.Contains(attributes, separator) && hasBars(attributes)):
+		addBarred(fields, attributes)
+		return true
 	case v == version020 || strings.Contains(attributes, separator):
 	case strings.Contains(attributes, escapedTab):
 		separator = escapedTab
@@ -282,6 +259,38 @@ func parseLEEF(fields map[string]string, text string, v version) bool {
 		}
 	}
 	return true
+}
+
+// escapedTab is a tab as rsyslog writes it.
+const escapedTab = "#011"
+
+// hasBars reports whether vertical bars separate the first attributes of an event in LEEF, as in that of PAN-OS.
+func hasBars(attributes string) bool {
+	parts := strings.SplitN(attributes, "|", 3)
+	isAttribute := func(text string) bool {
+		key, value, ok := strings.Cut(text, "=")
+		return ok && !strings.ContainsAny(key, " #") && !strings.Contains(value, "=")
+	}
+	return len(parts) > 1 && isAttribute(parts[0]) && isAttribute(parts[1])
+}
+
+// addBarred adds attributes that vertical bars separate. A URL from an attacker can contain bars, so they do not end a
+// value in quotes, and the first value of a key counts.
+func addBarred(fields map[string]string, attributes string) {
+	lastQuote := strings.LastIndex(attributes+"|", `"|`)
+	for rest := attributes + "|"; rest != ""; {
+		end := strings.IndexByte(rest, '|')
+		if key, value, ok := strings.Cut(rest[:end], "="); ok {
+			if inside := len(key) + len(`="`); strings.HasPrefix(value, `"`) && inside <= lastQuote {
+				end = inside + strings.Index(rest[inside:], `"|`) + 1
+			}
+			key, value = strings.TrimSpace(key), rest[len(key)+1:end]
+			if _, isSet := fields[key]; !isSet || slices.Contains(leefHeader, key) || label.FieldOf(key) != label.Other {
+				setExtension(fields, leefHeader, key, value, current)
+			}
+		}
+		rest, lastQuote = rest[end+1:], lastQuote-end-1
+	}
 }
 
 // leefSeparator parses a character, or its code such as x09 or 0x09.

@@ -22,7 +22,7 @@ func (r rule) time(record node, d *draft, key, consequence string) *time.Time {
 			if one.With != nil && d.corrects030() {
 				text = strings.Join(append([]string{text}, one.With.values(record)...), " ")
 			}
-			if at, ok := d.timeInZoneOf(record, *one, text); ok {
+			if at, ok := d.timeInZoneOf(record, *one, name, text); ok {
 				return &at
 			}
 			if unreadable == "" {
@@ -53,21 +53,43 @@ func (r rule) timeTexts(record node, key string) iter.Seq2[string, string] {
 	}
 }
 
-// timeInZoneOf is [draft.timeByRule] with the zone that the record names. It warns if the time needs this zone, the
-// zone is unknown, and the user has set none.
-func (d *draft) timeInZoneOf(record node, r rule, text string) (at time.Time, ok bool) {
-	names := r.ZoneFrom.values(record)
-	if len(names) == 0 {
-		return d.timeByRule(r, text)
+// timeInZoneOf is [draft.timeByRule] for the text of a field, with the zone that the record names. It warns if the time
+// needs this zone, the zone is unknown, and the user has set none.
+func (d *draft) timeInZoneOf(record node, r rule, field, text string) (at time.Time, ok bool) {
+	name := ""
+	if i := strings.LastIndexByte(text, ' '); field == "syslog_time" && i > 0 && unknownZones[text[i+1:]] {
+		text, name = text[:i], text[i+1:]
 	}
-	r.Zone = cmp.Or(zoneByName(names[0]), r.Zone)
-	if at, ok = d.timeByRule(r, text); ok && r.Zone == nil && d.zone == nil {
+	if names := r.ZoneFrom.values(record); len(names) > 0 {
+		field, name = r.ZoneFrom[0].name(), names[0]
+		r.Zone = cmp.Or(zoneByName(name), r.Zone)
+	}
+	if at, ok = d.timeByRule(r, text); !ok || r.Zone != nil || d.zone != nil {
+		return at, ok
+	}
+	if local, ok := d.timeInZoneOfHeader(record, r, text); ok && !local.Equal(at) && d.corrects040() {
+		return local, true
+	}
+	if name != "" {
 		r.Zone = time.FixedZone("", 1)
 		if other, ok := d.timeByRule(r, text); ok && !other.Equal(at) {
-			d.warn(r.ZoneFrom[0].name(), names[0], "the time counts as UTC, unless you set a time zone")
+			d.warn(field, name, "the time counts as UTC, unless you set a time zone")
 		}
 	}
-	return at, ok
+	return at, true
+}
+
+// timeInZoneOfHeader reads a time with the offset in the syslog header. ok is false unless both have the same local
+// time, because the header can be that of a relay in another zone.
+func (d *draft) timeInZoneOfHeader(record node, r rule, text string) (at time.Time, ok bool) {
+	const maxDelay = 7 * time.Minute // zones differ by at least 15 minutes
+	sent, err := time.Parse(time.RFC3339, record.text("syslog_time"))
+	if err != nil {
+		return at, false
+	}
+	r.Zone = time.FixedZone(sent.Zone())
+	at, ok = d.timeByRule(r, text)
+	return at, ok && sent.Sub(at).Abs() <= maxDelay
 }
 
 var (

@@ -13,6 +13,8 @@ type tree struct {
 	data           []byte
 	spans          []span // in the order of the text
 	hasEscapedName bool   // the name of a field contains a backslash
+	// lengths has a bit for the length of each name, by its first letter. It shows quickly that a field is missing.
+	lengths [32]uint32
 	// embedded caches the trees of strings that contain JSON, by index. Their texts have embeddedSize bytes.
 	embedded     map[int32]*tree
 	embeddedSize int
@@ -29,6 +31,7 @@ type span struct {
 type node struct {
 	tree  *tree
 	index int32
+	view  *view // further fields of an object, or nil
 }
 
 // parseTree returns the outermost value of data, which must be valid JSON. It returns an error if data exceeds a limit.
@@ -85,6 +88,7 @@ func (t *tree) addChildren(start int32, depth int) (end int32, err error) {
 			}
 			child.name, child.nameEnd = child.start, t.stringEnd(child.start)
 			child.start = t.skipSeparators(child.nameEnd)
+			t.lengths[t.data[child.name+1]%32] |= 1 << ((child.nameEnd - child.name - int32(len(`""`))) % 32)
 			t.hasEscapedName = t.hasEscapedName || bytes.IndexByte(t.data[child.name:child.nameEnd], '\\') >= 0
 		}
 		end, err = t.add(child, depth)
@@ -133,7 +137,7 @@ func (n node) children() iter.Seq[node] {
 	return func(yield func(node) bool) {
 		spans := n.tree.spans
 		for i := n.index + 1; i < spans[n.index].next; i = spans[i].next {
-			if !yield(node{n.tree, i}) {
+			if !yield(node{tree: n.tree, index: i}) {
 				return
 			}
 		}
@@ -142,17 +146,22 @@ func (n node) children() iter.Seq[node] {
 
 // member returns the last field of an object with the given name. If no name is equal, it ignores letter case.
 func (n node) member(name string) (found node, ok bool) {
+	if n.view != nil {
+		return n.view.member(name)
+	}
 	const longestEscape = len(`\u0061`)
 	t, isExact, longest := n.tree, false, len(name)
 	if t.hasEscapedName {
 		longest *= longestEscape
+	} else if name != "" && name[0] < utf8.RuneSelf && t.lengths[name[0]%32]&(1<<(len(name)%32)) == 0 {
+		return found, false
 	}
 	for i := n.index + 1; i < t.spans[n.index].next; i = t.spans[i].next {
 		s := &t.spans[i]
 		if size := int(s.nameEnd-s.name) - len(`""`); size < len(name) || size > longest {
 			continue
 		}
-		child, key := node{t, i}, t.data[s.name+1:s.nameEnd-1]
+		child, key := node{tree: t, index: i}, t.data[s.name+1:s.nameEnd-1]
 		if t.hasEscapedName && bytes.IndexByte(key, '\\') >= 0 {
 			key = []byte(child.name())
 		}

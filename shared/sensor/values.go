@@ -198,6 +198,13 @@ var zoneHours = map[string]float64{
 	"PST": -8, "PDT": -7, "AKST": -9, "AKDT": -8, "HST": -10,
 }
 
+// unknownZones contains further abbreviations that devices write after the time of a syslog header. Most of them have
+// several meanings.
+var unknownZones = map[string]bool{
+	"CST": true, "IST": true, "AST": true, "ADT": true, "GST": true, "IDT": true, "NST": true, "NDT": true, "CEDT": true,
+	"EEDT": true, "WIB": true, "ICT": true, "MYT": true, "PHT": true, "PKT": true, "TRT": true, "BRST": true,
+}
+
 // parseZone parses a time zone such as CET, +0100 or GMT+01:00.
 func parseZone(text string) (zone *time.Location, ok bool) {
 	if hours, ok := zoneHours[text]; ok {
@@ -238,9 +245,12 @@ func parseNumber(s string) (n float64, ok bool) {
 	return n, err == nil && !math.IsNaN(n)
 }
 
-// withYear adds a year to a time that was parsed without one: this year, or the previous one if the time would be more
-// than a day in the future.
+// withYear adds a year to a time that was parsed without one: the latest in which the time is at most a day in the
+// future. That is the next year for a sender whose year has already begun.
 func withYear(at, now time.Time) time.Time {
+	if next := at.AddDate(now.Year()+1, 0, 0); !next.After(now.AddDate(0, 0, 1)) {
+		return next
+	}
 	if at = at.AddDate(now.Year(), 0, 0); at.After(now.AddDate(0, 0, 1)) {
 		return at.AddDate(-1, 0, 0)
 	}

@@ -33,20 +33,24 @@ routine:
     - >-
       [*MalwareName|*VirusName|*ThreatName|*malware_name|*virus_name|*threat_name][*MalwareName|*VirusName|
       *ThreatName|*malware_name|*virus_name|*threat_name!=none|n/a|-|unknown]
-    - Protection Name|FTNTFGTattack|FortinetFortiGateattack
+    - Protection Name
 title:
   from:
     - "*MalwareName|*VirusName|*ThreatName|*malware_name|*virus_name|*threat_name"
-    - "[deviceProduct=PAN-OS].cat|FTNTFGTattack|FortinetFortiGateattack|FTNTFGTvirus|FortinetFortiGatevirus|Protection Name|name"
+    - Protection Name|name
     - signatureId
     - cat|msg
   note: the first that is more than a number. Some products have the name of the attack in a field of their own
 source: {from: deviceProduct, note: "in lower case, or `cef`"}
 severity: {from: severity, note: "0 to 3 low, 4 to 6 medium, 7 and 8 high, 9 and 10 critical, or a word"}
-observed_at: {from: rt|end|start|FTNTFGTeventtime|FortinetFortiGateeventtime|syslog_time, zone_from: dtz}
+observed_at: {from: rt|end|start|syslog_time|*eventtime, zone_from: dtz}
 tlp: {from: tlp, note: an own field with this name}
 description: msg|reason
 details: {vendor: deviceVendor, product: deviceProduct, signature: signatureId, category: cat, action: act, protocol: proto, port: dpt, file: filePath|fname}
+connection:
+  client: src|c6a2|sourceAddress|src_ip
+  server: dst|c6a3|destinationAddress|dst_ip
+  translated_server: destinationTranslatedAddress
 own_hosts:
   - [src|c6a2|sourceAddress|src_ip, shost|sourceHostName]
   - [dst|c6a3|destinationAddress|dst_ip, "[src|sourceAddress|src_ip|request!].dhost"]

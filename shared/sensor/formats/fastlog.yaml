@@ -6,6 +6,7 @@ title: signature
 severity:
   from: priority
   values: {1: high, 2: medium, 3: low, 4: info}
+  note: as for Suricata (EVE), so a successful attack is critical
 observed_at: time|syslog_time
 details: [classification, signature_id, protocol, action]
 hosts: [source, destination]

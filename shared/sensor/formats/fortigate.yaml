@@ -2,9 +2,10 @@
 format: fortigate
 product: Fortinet FortiGate
 note: |-
-  The site reads the syslog formats default, csv and rfc5424. Intrusions, floods, viruses, botnets, attacks on web
-  applications, and requests to malicious or phishing sites are alerts. It skips traffic, system events, and what
-  other filters have blocked.
+  The site reads the syslog formats default, csv, rfc5424, cef and json. The table has the names of the default format.
+  Intrusions, floods, viruses, botnets, attacks on web applications, requests to malicious or phishing sites, what a
+  threat feed has blocked, and security logs of an unknown subtype are alerts. It skips other traffic, system events, and
+  what other filters have blocked.
 line:
   contains: [logid=, log_id=]
   pattern: '^[^=|{,%]*='
@@ -12,27 +13,72 @@ line:
   separators: [" ", ","]
 # Other products of Fortinet have further types, whose threats this mapping would skip.
 when: [logid|log_id, type=traffic|event|utm|anomaly|ips|dns|gtp]
-only:
-  - type!=traffic|event
-  - >-
-    attack|attack_name|virus|botnetdomain|botnetip|[type=ips]|[subtype=ips|waf]|[subtype=webfilter|dns*][cat=26|61]|
-    [fsaverdict=malicious|high*]|[eventtype=infected|malware-list|outbreak-prevention]
+encodings:
+  - when: # CEF of FortiGate and of FortiAnalyzer
+      - deviceVendor=Fortinet
+      - >-
+        FTNTFGTlogid|FortinetFortiGatelogid|FTNTFGTattack|FortinetFortiGateattack|FTNTFGTvirus|FortinetFortiGatevirus|
+        FTNTFGTeventtime|FortinetFortiGateeventtime|[deviceProduct=FortiGate*].ad.logid
+    prefixes: [FTNTFGT, FortinetFortiGate, ad.]
+    fields:
+      type: {from: cat|name, pattern: '^\w+'}
+      cat: FTNTFGTcat|FortinetFortiGatecat|ad.cat
+      catdesc: requestContext|*catdesc
+      severity: FTNTFGTseverity|FortinetFortiGateseverity|ad.severity
+      pri: deviceSeverity|severity
+      date: rt|end|start
+      devname: dvchost|dvc
+      srcip: src|c6a2
+      dstip: dst|c6a3
+      tranip: destinationTranslatedAddress
+      dstport: dpt
+      action: act
+      service: app
+      hostname: dhost
+      url: request
+      filename: fname
+      user: duser|suser
+  - when: ["deviceVendor|[vendor][product].eventID!", logid, type=traffic|event|utm|anomaly|ips|dns|gtp] # JSON
+only: ["[type!=traffic|event]|[srcthreatfeed|dstthreatfeed][action=deny]"]
+routine:
+  if:
+    - type=dns|gtp
+    - >-
+      subtype=webfilter|dns*|app-ctrl|virus|emailfilter|spam*|dlp|voip|ssl|ssh|file-filter|cifs|icap|casb|videofilter|
+      sctp*|gtp*|pfcp*|forti-switch|debug
+  unless:
+    - attack|attack_name|virus|botnetdomain|botnetip
+    - fsaverdict=malicious|high*
+    - eventtype=infected|malware-list|outbreak-prevention
+    - "[subtype=webfilter|dns*].cat=26|61"
+    # Threat feeds have the categories 192 to 221.
+    - >-
+      [action=block*|redirect].cat=192|193|194|195|196|197|198|199|200|201|202|203|204|205|206|207|208|209|210|211|212|
+      213|214|215|216|217|218|219|220|221
+    - "[action=block*|redirect].domainfilterlist"
 title:
   from:
     - attack|attack_name|virus
-    - "[cat=26|61].cat"
-    - msg|constraint|eventtype|subtype
-  values: {26: Request to a malicious site, 61: Request to a phishing site}
-severity: severity|crlevel|level|pri
+    - "[cat=26|61].cat|[type=traffic].type"
+    - msg|constraint|eventtype|subtype|name|type
+  values: {26: Request to a malicious site, 61: Request to a phishing site, traffic: Connection with a host on a block list}
+source: {from: "[deviceVendor].deviceProduct", note: "`fortigate`, or the product in the header of CEF in lower case"}
+severity: "[type=traffic].level|severity|crlevel|level|pri" # crlevel is high for each denied connection
 observed_at:
   from: eventtime
-  otherwise: {from: date, with: time, zone_from: tz, otherwise: syslog_time}
+  otherwise: {from: date, with: time, zone_from: tz|dtz, otherwise: syslog_time}
+tlp: "[deviceVendor].tlp"
 description: msg
-details: {firewall: devname, type: subtype, action: action|status, service: service, port: dstport|dst_port, request: url, file: filename, reference: ref}
+details: {firewall: devname, type: subtype, action: action|status, service: service, port: dstport|dst_port, request: url, file: filename, reference: ref, list: "srcthreatfeed|dstthreatfeed|domainfilterlist|[cat!=26|61].catdesc"}
+connection:
+  client: srcip|src
+  server: dstip|dst
+  translated_server: tranip
+  forwarded_for: [forwardedfor, trueclntip]
+  query: botnetdomain|qname
 hosts:
   - srcip|src
-  - ["[qname!].dstip|dst", hostname, url]
-  - botnetdomain|qname
+  - [dstip|dst, hostname, url]
   - botnetip
 iocs: [analyticscksum, filehash]
 sensor: devname|syslog_host

@@ -39,6 +39,7 @@ severity: {from: sev|severity, note: "1 to 3 low, 4 to 6 medium, 7 and 8 high, 9
 observed_at: devTime|syslog_time
 description: msg|reason|description
 details: [vendor, product, eventID, cat, proto, dstPort]
+connection: {client: src, server: dst, translated_server: dstPostNAT}
 own_hosts:
   - [src, srcHostName|shost]
 hosts:

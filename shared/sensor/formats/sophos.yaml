@@ -4,6 +4,7 @@ product: Sophos Firewall (SFOS)
 note: |-
   Intrusions, floods, viruses, advanced threats, files that the sandbox has denied, attacks on web applications, and
   requests to malicious sites are alerts. The site skips traffic, spam, system events, and what other filters have blocked.
+  A log of an unknown type is an alert.
 line:
   contains: [log_component=]
   pattern: '^[^=|{,%]*='
@@ -13,7 +14,10 @@ only:
   - >-
     [log_type=IDP|IPS|ATP]|[log_type=Anti-Virus][log_subtype=Virus|PUA]|[log_type=Sandbox|Zero*][log_subtype=Denied]|
     [log_type=WAF][reason][reason!=-]|[log_component=DoS Attack]|
-    [category|http_category=*malware*|phishing*|command*control]
+    [category|http_category=malware|spyware*malware|phishing|phishing*fraud|command*control]|
+    [log_subtype!=Allowed][category|http_category=*malware*|phishing*]|
+    [log_type!=Firewall|Content Filtering|Event|Anti-Spam|Anti-Virus|WAF|Sandbox|Zero*|System Health|Wireless*|SD-WAN|SSL*|
+    *Heartbeat]
 title:
   from:
     - signature_msg|[log_type=IDP|IPS].message|threatname|virus|malware
@@ -28,9 +32,14 @@ observed_at:
 details: {firewall: device_id|device_serial_id, type: log_type, action: log_subtype, classification: classification, category: category|http_category, signature: signature_id, protocol: protocol, port: dst_port, file: filename|file_name, reason: extra|reason}
 affected_assets: "[log_type=WAF].localip|[log_type=WAF].dst_ip"
 own_hosts: "[log_type=WAF].server"
+connection:
+  client: src_ip|sourceip
+  server: dst_ip|destinationip
+  translated_server: tran_dst_ip|dst_trans_ip
+  query: "[log_component=DNS].url|[log_component=DNS].domainname|[log_component=DNS].domain"
 hosts:
   - src_ip|sourceip
-  - ["[log_component!=DNS].dst_ip|[log_component!=DNS].destinationip", domainname|domain, "[log_type!=ATP].url"]
+  - [dst_ip|destinationip, "[log_component!=DNS].domainname|[log_component!=DNS].domain", "[log_type!=ATP].url"]
   - "[log_type=ATP].url"
 iocs: [sha1sum, sha256sum|file_hash]
 sensor: device_id|device_serial_id|syslog_host
