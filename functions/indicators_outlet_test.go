@@ -58,7 +58,7 @@ func TestPeerConfirmsResolverButNotOwnDomain(t *testing.T) {
 	add := func(site federation.SiteID, n ask.NewIndicators) (ids map[string]string, valid string) {
 		t.Helper()
 		n.Items = []ask.IndicatorInput{
-			{Value: "8.8.8.8"}, {Type: "domain", Value: "site-a.example"}, {Type: "domain", Value: "site-b.example"},
+			{Value: "8.8.8.8"}, {Type: "domain", Value: "site-a.example"}, {Type: "domain", Value: "both.example"},
 		}
 		if _, err := function.Ask(t.Context(), s.clients[site], site, ask.AddIndicators, n); err != nil {
 			t.Fatal(err)
@@ -95,7 +95,7 @@ func TestPeerConfirmsResolverButNotOwnDomain(t *testing.T) {
 		t.Errorf("after the end of the confirmation: %s", valid)
 	}
 	_, valid = add("site-b", ask.NewIndicators{Reason: "here", Confirm: true})
-	if valid != "8.8.8.8 site-a.example site-b.example" {
+	if valid != "8.8.8.8 both.example site-a.example" {
 		t.Errorf("confirmed by the site: %s", valid)
 	}
 	for _, i := range s.list("site-b") {

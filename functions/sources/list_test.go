@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
@@ -96,8 +98,13 @@ func TestListNamesSettingsForValuesThatItOmitsOrOnlyWatches(t *testing.T) {
 	write(t, s.path("decoys.txt"), "10.9.9.1\n192.168.0.0/16\n192.0.2.1 allowed\n")
 	s.start("indicators", "sitelog", "sources")
 	s.await("decoys", "its note names the settings", func(o federation.SourceStatus) bool {
-		return strings.Count(o.Note, "private: true") == 2 && strings.Contains(o.Note, "keep_allowed: true")
+		return strings.Count(o.Note, "private: true") == 2 && strings.Contains(o.Note, "keep_allowed: true") &&
+			strings.Contains(o.Note, "10.9.9.1")
 	})
+	hidden, err := function.Ask(t.Context(), s.bus, "site-a", ask.ListSources, ask.SourcesQuery{HideErrors: true})
+	if err != nil || strings.Contains(hidden.Items[0].Note, "10.9.9.1") {
+		t.Errorf("without the right to read: %+v, %v", hidden, err)
+	}
 	if n, first := s.indicators(); n != 1 || !first.WatchOnly {
 		t.Errorf("got %d indicators, such as %+v", n, first)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// The shortest prefixes that need no confirmation. The DROP lists of Spamhaus have had a /10 and, for IPv6, many /29. A
+// The shortest prefixes that need no confirmation. The DROP lists of Spamhaus have had a /10 and, for IPv6, a /28. A
 // line that has lost its last digit has at most /3 or, for IPv6, /12.
 const (
 	minBitsIPv4 = 10
