@@ -63,6 +63,7 @@ const readTimeout = 10 * time.Minute
 
 // Run imports a list of indicators.
 func (c *importCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
+	program.LimitGarbage(program.ListGarbage)
 	now := time.Now()
 	until, err := flagvalue.ParseUntil(c.Until, now)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/functions/gateway"
+	"github.com/auroramesh/auroramesh/shared/ask"
 )
 
 // gatewayMemory is the default of GOMEMLIMIT in bytes for a process that runs only the gateway. Without it, the garbage
@@ -54,6 +55,9 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	config.Functions = c.Functions
 	if slices.Equal(c.Functions, []string{gateway.Name}) && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(gatewayMemory)
+	}
+	if slices.Equal(c.Functions, []string{ask.Sources}) {
+		program.LimitGarbage(program.ListGarbage)
 	}
 	if c.Migrate {
 		if _, err := sitestore.Migrate(ctx, config.Settings); err != nil {

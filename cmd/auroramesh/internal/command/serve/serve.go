@@ -54,7 +54,7 @@ key once. "auroramesh people add" lets people sign in with a password.`
 
 // Run runs the site until ctx ends.
 func (c Command) Run(ctx context.Context, env *program.Env) error {
-	adaptCollector()
+	program.LimitGarbage(program.SiteGarbage)
 	dir, s, err := c.directory(env)
 	if err != nil {
 		return err
