@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
@@ -70,11 +71,8 @@ func (c InviteCommand) Run(ctx context.Context, env *program.Env) error {
 		if err != nil {
 			return err
 		}
-		if c.TokenOnly {
-			fmt.Fprintln(env.Out, token)
-		} else {
-			fmt.Fprintf(env.Out, "Run this at %s before %sZ. With the package, put sudo before it. Keep it secret.\n\n"+
-				"auroramesh join %s\n", site, now.Add(lifetime).UTC().Format(time.DateTime), token)
+		if err := c.printToken(env, token, now.Add(lifetime)); err != nil {
+			return err
 		}
 		if _, isKnown := a.Enrolled()[c.SiteID]; isKnown && !c.TokenOnly {
 			fmt.Fprintf(env.Err, "If %s joins without its data, it has a new signing key. join then prints the command "+
@@ -86,6 +84,22 @@ func (c InviteCommand) Run(ctx context.Context, env *program.Env) error {
 		}
 		return updateHubs(ctx, env, a, now)
 	})
+}
+
+// printToken prints the token, and the addresses that it contains.
+func (c InviteCommand) printToken(env *program.Env, token string, expires time.Time) error {
+	if c.TokenOnly {
+		_, err := fmt.Fprintln(env.Out, token)
+		return err
+	}
+	t, err := enrol.ParseToken(token)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(env.Err, "%s must be able to reach %s.\n", t.Site, strings.Join(t.Hubs, " or "))
+	_, err = fmt.Fprintf(env.Out, "Run this at %s before %sZ. With the package, put sudo before it. Keep it secret.\n\n"+
+		"auroramesh join %s\n", t.Site, expires.UTC().Format(time.DateTime), token)
+	return err
 }
 
 // findAuthority returns the directory of the authority, and the public signing key of the primary.

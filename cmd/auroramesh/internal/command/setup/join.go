@@ -57,6 +57,11 @@ func (c JoinCommand) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
+	// serve would reject the directory, and --once would then ignore the right token.
+	if id := os.Getenv("FEDERATION_SITE_ID"); c.Once && id != "" && id != string(token.Site) {
+		return fault.New(fault.Conflict, "the token is for the site %s, but FEDERATION_SITE_ID is %q: correct this "+
+			"setting, or use a token from `auroramesh invite %[2]s`", token.Site, id)
+	}
 	dir, err := sitedir.Find()
 	if err != nil {
 		return err
