@@ -349,7 +349,7 @@ func Rename(a *authority.Authority, site federation.SiteID, hosts []string, days
 	if previous, err = a.SetServerHosts(hosts); err != nil {
 		return nil, nil, err
 	}
-	previous = append(previous, HostsWithout(older, slices.Concat(previous, hosts))...)
+	previous = HostsWithout(withHosts(previous, older), hosts)
 	pair, err := a.ServerPair(now, l.valid(), previous...)
 	if err != nil {
 		return nil, nil, err

@@ -291,7 +291,9 @@ func (c *rotateCmd) Run(ctx context.Context, env *program.Env) error {
 	if err := wrong.Err("the certificate cannot be rotated"); err != nil {
 		return err
 	}
+	var hosts []string
 	done, err := c.change(ctx, env, c.NATS, func(a *authority.Authority) error {
+		hosts = a.Hosts()
 		var files, previous []string
 		var err error
 		if len(c.Host) > 0 {
@@ -316,7 +318,7 @@ func (c *rotateCmd) Run(ctx context.Context, env *program.Env) error {
 		return applyIfRunning(ctx, a, c.NATS, env)
 	})
 	if err == nil && len(c.Host) == 0 && c.SiteID == string(done.Primary) {
-		warnOfOldAddress(env, done)
+		warnOfOldAddress(env, done, hosts)
 	}
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -94,14 +95,19 @@ func sitesWith(done enrol.Published, selected func(roster.Peer) bool) (ids []str
 }
 
 // warnOfOldAddress names the sites that may still dial a name that the certificate of the primary has lost.
-func warnOfOldAddress(env *program.Env, done enrol.Published) {
+// hosts are the names that it has.
+func warnOfOldAddress(env *program.Env, done enrol.Published, hosts []string) {
+	lost := slices.DeleteFunc(slices.Clone(done.FormerAddresses), func(address string) bool {
+		host, _, err := net.SplitHostPort(address)
+		return err == nil && slices.Contains(hosts, host)
+	})
 	sites := sitesWith(done, func(p roster.Peer) bool {
 		return !p.Confirms(done.Roster) || !p.State.Applied || p.State.OldAddress
 	})
-	if len(done.FormerAddresses) > 0 && done.Address != "" && sites != nil {
+	if len(lost) > 0 && done.Address != "" && sites != nil {
 		fmt.Fprintf(env.Err, "warning: these sites have not confirmed that they reach the primary at %s: %s. The new "+
 			"certificate is not valid for former names (%s). To keep one, rotate again with --host NEW --host OLD\n",
-			done.Address, strings.Join(sites, ", "), strings.Join(done.FormerAddresses, ", "))
+			done.Address, strings.Join(sites, ", "), strings.Join(lost, ", "))
 	}
 }
 
