@@ -61,7 +61,7 @@ func (k KeySetting) check(wrong *fault.Fields) {
 	case len(k.Key) > 1 && k.Key[0] == 'S': // a secret sent by mistake must not appear in responses or logs
 		wrong.Add("key", "", identity.KeyForm+"; this is a seed, which must stay secret")
 	case !identity.ValidKey(k.Key):
-		wrong.Add("key", k.Key, identity.KeyForm)
+		wrong.Add("key", k.Key, identity.KeyForm+"; it has a checksum, so copy it again if it has this form")
 	}
 }
 

@@ -85,6 +85,7 @@ func keysTable(w io.Writer, keys []federation.TrustedKey) error {
 type pinCmd struct {
 	siteclient.Flags
 	output.JSONFlag
+	prompt.YesFlag
 	Site string `arg:"" predict:"site" help:"ID of the site. It may be unknown."`
 	Key  string `arg:"" help:"Public key of the site, as auroramesh identity prints it there."`
 }
@@ -103,8 +104,11 @@ func (c *pinCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 	if err := of.Validate(); err != nil {
 		return err
 	}
-	if known, err := client.TrustedKeys(ctx); err == nil { // an API key may permit the change but not the list
-		warnOfMistake(env.Err, of, known.Keys)
+	// An API key may permit the change but not the list.
+	if known, err := client.TrustedKeys(ctx); err == nil && warnOfMistake(env.Err, of, known.Keys) {
+		if err := c.Confirm(ctx, env, "Pin this key for "+c.Site+" anyway?"); err != nil {
+			return err
+		}
 	}
 	pinned, err := client.PinKey(ctx, of.Site, of.Key)
 	if err != nil {
@@ -117,13 +121,15 @@ func (c *pinCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 }
 
 // warnOfMistake warns of a key that a rebuilt site does not have, or that is pinned under another ID than its own.
-func warnOfMistake(w io.Writer, of ask.KeyOf, known []federation.TrustedKey) {
+func warnOfMistake(w io.Writer, of ask.KeyOf, known []federation.TrustedKey) (hasWarned bool) {
 	for _, k := range known {
 		if k.UnconfirmedKey != "" && (k.Site == of.Site) != (k.UnconfirmedKey == of.Key) {
 			fmt.Fprintf(w, "warning: the primary reports that %s was rebuilt with the key %s. Check the ID and the key "+
 				"that you have typed\n", output.Plain(string(k.Site)), output.Plain(k.UnconfirmedKey))
+			hasWarned = true
 		}
 	}
+	return hasWarned
 }
 
 type unpinCmd struct {
