@@ -75,6 +75,7 @@ func TestRetirementReachesEverySiteAndKeepsIndicators(t *testing.T) {
 	}
 
 	paris.says([]string{"indicators", "--site", "madird"}, "does not know the site")
+	paris.says([]string{"cases", "--owner", "madird"}, "does not know the site")
 	paris.fails("add --site", "indicators", "withdraw", "a.bad.example")
 	paris.run("indicators", "withdraw", "a.bad.example", "--site", "madrid")
 	paris.blocks("b")

@@ -103,6 +103,10 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.C
 	if c.JSON {
 		return output.WriteJSON(env.Out, page)
 	}
+	if page.Total == 0 {
+		siteclient.WarnOfUnknownSite(ctx, env.Err, client, q.Owner)
+		siteclient.WarnOfUnknownSite(ctx, env.Err, client, q.Site)
+	}
 	if q.Text != "" && q.Status == ask.CasesOpen {
 		q.Status, q.Page = ask.CasesClosed, ask.Page{Limit: 1}
 		closed, err := client.Cases(ctx, q)

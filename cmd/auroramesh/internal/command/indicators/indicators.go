@@ -78,12 +78,8 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.C
 	if c.JSON {
 		return output.WriteJSON(env.Out, page)
 	}
-	if page.Total == 0 && q.Site != "" {
-		// The pinned keys include those of retired sites. An API key may lack the scope for them.
-		known, err := client.TrustedKeys(ctx)
-		if err == nil && !slices.ContainsFunc(known.Keys, func(k federation.TrustedKey) bool { return k.Site == q.Site }) {
-			fmt.Fprintf(env.Err, "warning: this site does not know the site %q; `auroramesh peer-key` lists all\n", q.Site)
-		}
+	if page.Total == 0 {
+		siteclient.WarnOfUnknownSite(ctx, env.Err, client, q.Site)
 	}
 	err = indicatorTable(env.Out, page)
 	if !output.IsRowsOnly(env.Out) && slices.ContainsFunc(page.Items, blocklist.AwaitsConfirmation) {
