@@ -303,7 +303,11 @@ func (d *draft) addLabel(text string) {
 // endpoint adds the addresses, names and URLs of one host. If an address belongs to the site, its names are assets and
 // its URLs are no IOCs.
 func (d *draft) endpoint(values []string) {
-	own, host := slices.ContainsFunc(values, d.isOwnText), requestedHost(values)
+	host := requestedHost(values)
+	if d.webProxy != "" {
+		values = slices.DeleteFunc(slices.Clone(values), func(v string) bool { return v == d.webProxy })
+	}
+	own := slices.ContainsFunc(values, d.isOwnText)
 	for _, v := range values {
 		switch {
 		case isPlaceholder(v) && d.corrects():

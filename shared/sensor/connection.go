@@ -14,6 +14,7 @@ type connection struct {
 	translatedServer string   // the address of the server after NAT
 	forwardedFor     string   // as in the header X-Forwarded-For
 	queries          []string // the names for which the client has asked the server
+	rated            string   // the host or URL that the firewall has found on a list or in a malicious category
 	// trustsProxy is set if the client is a proxy whenever the record has forwarded addresses.
 	trustsProxy bool
 }
@@ -50,8 +51,22 @@ func (c connection) isPublished(d *draft) bool {
 	return d.isOwnText(c.translatedServer) && !d.isOwnText(c.client)
 }
 
+// hasWebProxy reports whether an own client has asked an own server for a foreign site. Only the rating shows this: any
+// other name in a request can be that of the server itself.
+func (c connection) hasWebProxy(d *draft) bool {
+	if c.rated == "" || !d.isOwnText(c.client) || !d.isOwnText(c.server) {
+		return false
+	}
+	host, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(c.rated, "http://"), "https://"), "/")
+	name := hostName(host)
+	return strings.Contains(name, ".") && !isInternalName(name) && !d.isOwnText(host) && !d.home.HasName(name)
+}
+
 // addTo adds the hosts behind the two addresses, and makes the draft ignore an address that only stands for them.
 func (c connection) addTo(d *draft) {
+	if c.hasWebProxy(d) && d.corrects040() {
+		d.webProxy = c.server
+	}
 	if c.forwardedFor == "" && len(c.queries) == 0 && !c.isPublished(d) || !d.corrects040() {
 		return
 	}
@@ -103,11 +118,12 @@ type connectionRule struct {
 	TranslatedServer rule `yaml:"translated_server"`
 	ForwardedFor     rule `yaml:"forwarded_for"`
 	Query            rule `yaml:"query"`
+	Rated            rule `yaml:"rated"`
 }
 
 // UnmarshalYAML implements yaml.Unmarshaler.
 func (r *connectionRule) UnmarshalYAML(node *yaml.Node) error {
-	if err := checkKeys(node, "client", "server", "translated_server", "forwarded_for", "query"); err != nil {
+	if err := checkKeys(node, "client", "server", "translated_server", "forwarded_for", "query", "rated"); err != nil {
 		return err
 	}
 	type plain connectionRule
@@ -124,5 +140,6 @@ func (r *connectionRule) addTo(record node, d *draft) {
 	connection{
 		client: r.Client.value(record), server: r.Server.value(record), queries: r.Query.values(record),
 		translatedServer: r.TranslatedServer.value(record), forwardedFor: strings.Join(r.ForwardedFor.values(record), ","),
+		rated: r.Rated.value(record),
 	}.addTo(d)
 }

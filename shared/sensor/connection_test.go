@@ -36,3 +36,21 @@ func TestFirewallsAgreeOnAttackerAndVictim(t *testing.T) {
 		}
 	}
 }
+
+func TestHitOnBlockListBehindWebProxyKeepsItsURL(t *testing.T) {
+	t.Parallel()
+	for _, form := range []string{
+		"logid=1 type=utm subtype=webfilter cat=192 action=blocked srcip=10.1.0.7 dstip=10.0.0.80 hostname=$host url=/a",
+		"%FTD-1-430002: SrcIP: 10.1.0.7, DstIP: 10.0.0.80, URL: http://$host/a, URLSICategory: mesh",
+		"log_type=ATP log_component=Web src_ip=10.1.0.7 dst_ip=10.0.0.80 url=http://$host/a",
+		"CEF:0|Palo Alto Networks|PAN-OS|11|url|THREAT|1|src=10.1.0.7 dst=10.0.0.80 act=block-url cs2=mesh request=$host/a",
+	} {
+		got := essence(strings.ReplaceAll(form, "$host", "bad.example"), Options{})
+		if !strings.Contains(got, "[10.1.0.7]") || !strings.HasSuffix(got, "http://bad.example/a]") {
+			t.Errorf("%s: got %s, want the client as the only asset, and the URL as an IOC", form, got)
+		}
+		if got := essence(strings.ReplaceAll(form, "$host", "wiki.corp"), Options{}); !strings.Contains(got, "10.0.0.80") {
+			t.Errorf("%s: got %s, want the internal server as an asset", form, got)
+		}
+	}
+}

@@ -45,6 +45,7 @@ type draft struct {
 	zone        *time.Location      // of times without one, or nil for UTC
 	own         map[netip.Addr]bool // the addresses of the site's hosts in the record
 	ignored     []netip.Addr        // of proxies, resolvers and NAT
+	webProxy    string              // the address of an own server that only stands for the requested site
 	candidates  int                 // the number of values that were read as IOCs, assets or techniques
 	details     []string            // texts that are added to the description
 	err         error               // the first invalid field

@@ -113,6 +113,7 @@ func TestEachEncodingOfPaloAltoGivesSameAlert(t *testing.T) {
 		outbound("file", "alert", "a.png", "Image(52001)", "any", 2):                                  "skipped",
 
 		request("alert", "malware"):                   withURL,
+		request("alert", "compromised-website"):       withURL,
 		request("block-url", "mesh-urls"):             withURL,
 		request("block-url", "gambling"):              "skipped",
 		request("alert", "Allow-Antimalware-Updates"): "skipped",
@@ -144,6 +145,8 @@ func TestEachEncodingOfFortiGateGivesSameAlert(t *testing.T) {
 		"type=utm subtype=dns cat=221 action=redirect qname=bad.example":                "medium 10:00:00 [10.1.0.8] [bad.example]",
 		"type=utm subtype=app-ctrl action=pass":                                         "skipped",
 		"type=utm subtype=novel":                                                        "medium" + both,
+		"type=utm subtype=dlp action=block":                                             "medium" + both,
+		"type=utm subtype=dlp action=log-only":                                          "skipped",
 		"type=event subtype=vpn":                                                        "skipped",
 		"type=traffic subtype=forward action=deny":                                      "skipped",
 		"type=traffic subtype=forward action=deny dstthreatfeed=mesh crlevel=high":      "medium" + both,
@@ -164,6 +167,23 @@ func TestEachEncodingOfFortiGateGivesSameAlert(t *testing.T) {
 			if got := essence(text, Options{Format: format}); got != want {
 				t.Errorf("%s: got %s, want %s", text, got, want)
 			}
+		}
+	}
+}
+
+func TestVerdictOfFirewallDecidesWhetherRecordIsAlert(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		`CEF:0|Palo Alto Networks|PAN-OS|11|url|THREAT|1|cs2=high-risk PanOSURLCatList="high-risk,malware"`: "medium",
+		"CEF:0|Fortinet|Fortigate|v7|32002|login failed|7|FTNTFGTlogid=0100032002 cat=event:system":         "medium",
+		"logid=0100032002 type=event subtype=system level=alert":                                            "medium",
+		"logid=0100032001 type=event subtype=system level=information":                                      "skipped",
+		"%FTD-1-430002: SrcIP: 10.1.0.7, URLCategory: Spyware and Adware":                                   "medium",
+		"%FTD-1-430005: SHA_Disposition: Unknown, ThreatName: Invalid ID":                                   "skipped",
+		"%FTD-1-430005: SHA_Disposition: Malware, ThreatName: Invalid ID":                                   "high",
+	} {
+		if got := essence(line, Options{}); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %s, want %s", line, got, want)
 		}
 	}
 }

@@ -12,8 +12,8 @@ line:
 when: [id]
 only:
   - >-
-    [id=430001]|[SHA_Disposition=malware|custom*]|[ThreatName][ThreatName!=unknown]|*SICategory|
-    [URLCategory=Malware Sites|Malicious Sites|Phishing|Phishing and Other Frauds|Botnets|Bot Nets|Exploits]
+    [id=430001]|[SHA_Disposition=malware|custom*]|[ThreatName][ThreatName!=unknown|Invalid ID]|*SICategory|
+    [URLCategory=Malware Sites|Malicious Sites|Phishing|Phishing and Other Frauds|Botnets|Bot Nets|Exploits|Spyware and Adware]
 title:
   from: ["[id=430001].Message", ThreatName, "[*SICategory!][id=430002|430003].URLCategory", id]
   values:
@@ -27,6 +27,7 @@ title:
     Botnets: Request to a malicious site
     Bot Nets: Request to a malicious site
     Exploits: Request to a malicious site
+    Spyware and Adware: Request to a malicious site
     Phishing: Request to a phishing site
     Phishing and Other Frauds: Request to a phishing site
 severity:
@@ -41,6 +42,7 @@ connection:
   translated_server: NAT_ResponderIP
   forwarded_for: originalClientSrcIP
   query: "[DNSSICategory].DNSQuery|[URLCategory][IPReputationSICategory!].DNSQuery"
+  rated: "[id=430002|430003][URLSICategory].URL|[id=430002|430003][*SICategory!].URL"
 hosts: [SrcIP, [DstIP, URL|URI]]
 iocs: FileSHA256
 sensor: syslog_host

@@ -4,8 +4,8 @@ product: Fortinet FortiGate
 note: |-
   The site reads the syslog formats default, csv, rfc5424, cef and json. The table has the names of the default format.
   Intrusions, floods, viruses, botnets, attacks on web applications, requests to malicious or phishing sites, what a
-  threat feed has blocked, and security logs of an unknown subtype are alerts. It skips other traffic, system events, and
-  what other filters have blocked.
+  threat feed or data loss prevention has blocked, failed logins of administrators, and security logs of an unknown
+  subtype are alerts. It skips other traffic, other system events, and what other filters have blocked.
 line:
   contains: [logid=, log_id=]
   pattern: '^[^=|{,%]*='
@@ -39,7 +39,7 @@ encodings:
       filename: fname
       user: duser|suser
   - when: ["deviceVendor|[vendor][product].eventID!", logid, type=traffic|event|utm|anomaly|ips|dns|gtp] # JSON
-only: ["[type!=traffic|event]|[srcthreatfeed|dstthreatfeed][action=deny]"]
+only: ["[type!=traffic|event]|[srcthreatfeed|dstthreatfeed][action=deny]|[type=event][logid=0100032002|0100032021]"]
 routine:
   if:
     - type=dns|gtp
@@ -48,6 +48,7 @@ routine:
       sctp*|gtp*|pfcp*|forti-switch|debug
   unless:
     - attack|attack_name|virus|botnetdomain|botnetip
+    - "[subtype=dlp].action=block*"
     - fsaverdict=malicious|high*
     - eventtype=infected|malware-list|outbreak-prevention
     - "[subtype=webfilter|dns*].cat=26|61"
@@ -59,11 +60,14 @@ routine:
 title:
   from:
     - attack|attack_name|virus
-    - "[cat=26|61].cat|[type=traffic].type"
+    - "[cat=26|61].cat|[type=traffic].type|[type=event].logdesc"
     - msg|constraint|eventtype|subtype|name|type
   values: {26: Request to a malicious site, 61: Request to a phishing site, traffic: Connection with a host on a block list}
 source: {from: "[deviceVendor].deviceProduct", note: "`fortigate`, or the product in the header of CEF in lower case"}
-severity: "[type=traffic].level|severity|crlevel|level|pri" # crlevel is high for each denied connection
+severity:
+  from: "[type=event].type|[type=traffic].level|severity|crlevel|level|pri" # crlevel is high for each denied connection
+  values: {event: medium}
+  note: a failed login is medium, because each scanner causes one
 observed_at:
   from: eventtime
   otherwise: {from: date, with: time, zone_from: tz|dtz, otherwise: syslog_time}
@@ -76,6 +80,7 @@ connection:
   translated_server: tranip
   forwarded_for: [forwardedfor, trueclntip]
   query: botnetdomain|qname
+  rated: "[subtype=webfilter].hostname|[subtype=webfilter].url"
 hosts:
   - srcip|src
   - [dstip|dst, hostname, url]

@@ -6,9 +6,9 @@ note: |-
   The site reads the default syslog format, CEF and LEEF, and also the CSV and JSON of the cloud log service (Prisma
   Access). Threat logs, correlated events, connections that an external dynamic list has blocked, and logs of an unknown
   type are alerts. It skips all other logs and benign files. A URL is an alert if its category is malware, phishing,
-  ransomware or command-and-control, or if a category of your own has blocked it. The logs of file blocking and data
-  filtering are alerts from the severity medium on. The [mapping](../../shared/sensor/formats/panos.yaml) defines the
-  names in the table for each encoding.
+  ransomware, command-and-control or compromised-website, or if a category of your own has blocked it. The logs of file
+  blocking and data filtering are alerts from the severity medium on. The
+  [mapping](../../shared/sensor/formats/panos.yaml) defines the names in the table for each encoding.
 line:
   contains: [",THREAT,", ",TRAFFIC,", ",SYSTEM,", ",CONFIG,", ",CORRELATION,", ",USERID,", ",GLOBALPROTECT,", ",HIP", ",DECRYPTION,", ",AUTH", ",IPTAG,", ",GTP,", ",SCTP,", ",START,", ",END,", ",AUDIT,"]
   pattern: '^[^=|{,%]*,[0-9]'
@@ -127,7 +127,7 @@ encodings:
 fields:
   malicious:
     from: [category, url_categories]
-    pattern: '(?i)(?:^|,) *(malware|malware-sites|phishing|phishing-and-other-frauds|ransomware|command-and-control)(?:,|$)'
+    pattern: '(?i)(?:^|[,"]) *(compromised-website|malware|malware-sites|phishing|phishing-and-other-frauds|ransomware|command-and-control)(?:[,"]|$)'
   # The name of a DNS signature contains the domain. For a list, only misc has it.
   domain: {from: "[subtype=spyware].threat", pattern: '(?:^|Query \()[\w.-]+:([\w.-]+\.[a-z]{2,})\)?\([0-9]+\)$'}
   queried:
@@ -194,6 +194,7 @@ connection:
   translated_server: natdst
   forwarded_for: ["[list!].xff", "[list!].xff_ip", forwarded_user]
   query: [domain, queried]
+  rated: "[subtype=url].misc|[app=http-proxy][misc=*.*/*].misc"
 hosts:
   - src
   - ["[type!=CORRELATION].dst", "[misc=*.*/*].misc|[subtype=url][misc=*.*].misc"]

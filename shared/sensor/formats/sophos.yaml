@@ -37,6 +37,7 @@ connection:
   server: dst_ip|destinationip
   translated_server: tran_dst_ip|dst_trans_ip
   query: "[log_component=DNS].url|[log_component=DNS].domainname|[log_component=DNS].domain"
+  rated: "[log_type=ATP|Content Filtering].url"
 hosts:
   - src_ip|sourceip
   - [dst_ip|destinationip, "[log_component!=DNS].domainname|[log_component!=DNS].domain", "[log_type!=ATP].url"]
