@@ -70,6 +70,8 @@ func (c Check) Unconfirmed(i federation.Indicator) federation.BlockRisk {
 	// A list, or a version up to 0.4.0, confirms private addresses only by the absence of WatchOnly.
 	isReserved := isNetwork && reserved.Contains(network)
 	isConfirmed := i.Confirmed != "" || isReserved && !i.WatchOnly
+	// A person who accepts the size of a network has not been asked about the addresses in it.
+	acceptsHosts := isConfirmed && i.Confirmed != federation.RiskLargeNetwork
 	host := home.Host(federation.IOC{Type: federation.IOCType(i.Type), Value: i.Value})
 	covers := func(a *Allowed) bool {
 		if _, isAddress := networkOf(string(federation.IP), host); isAddress {
@@ -82,9 +84,9 @@ func (c Check) Unconfirmed(i federation.Indicator) federation.BlockRisk {
 		return federation.RiskLargeNetwork
 	case i.WatchOnly:
 		return federation.RiskPrivate
-	case !isConfirmed && covers(resolvers):
+	case !acceptsHosts && covers(resolvers):
 		return federation.RiskResolver
-	case (!isConfirmed || i.Site != c.site) && (covers(c.own) || c.home.HasName(strings.TrimSuffix(host, "."))):
+	case (!acceptsHosts || i.Site != c.site) && (covers(c.own) || c.home.HasName(strings.TrimSuffix(host, "."))):
 		return federation.RiskOwn
 	}
 	return ""

@@ -2,6 +2,7 @@ package blocklist_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,7 +22,7 @@ func TestRiskyValueIsBlockableOnlyWithItsConfirmation(t *testing.T) {
 		{"ip", "32.0.0.0/3", large, ""}, {"ip", "45.0.0.0/9", large, ""}, {"ip", "2a00::/19", large, ""},
 		{"ip", "10.0.0.1", "", ""}, {"ip", "45.0.0.0/10", "", ""}, {"ip", "3fff::/20", "", ""},
 		{"ip", "224.0.0.0/3", "", ""}, {"ip", "96.0.0.0/3", large, ""},
-		{"ip", "8.8.8.8", resolver, ""}, {"ip", "2620:fe::fe", resolver, ""},
+		{"ip", "8.8.8.8", resolver, ""}, {"ip", "1.1.1.3", resolver, ""}, {"ip", "2620:fe::fe", resolver, ""},
 		{"ip", "8.8.8.8/30", resolver, "8.8.8.9 8.8.8.10/31"}, {"url", "https://[2620:fe::fe]:443/", resolver, ""},
 		{"ip", "192.0.2.5", own, ""}, {"ip", "192.0.2.0/26", own, "192.0.2.16/28 192.0.2.32/27"},
 		{"ip", "2001:db8::/47", own, "2001:db8::/48"}, {"ip", "10.7.0.1", own, ""}, {"ip", "192.0.2.16", "", ""},
@@ -47,6 +48,17 @@ func TestRiskyValueIsBlockableOnlyWithItsConfirmation(t *testing.T) {
 			expect("peer", c.risk, own)
 		} else {
 			expect("peer", c.risk, "")
+		}
+	}
+}
+
+func TestConfirmedLargeNetworkStillOmitsResolversAndOwnAddresses(t *testing.T) {
+	check := blocklist.NewCheck("here", home.Parse("9.1.0.0/16"))
+	i := federation.Indicator{Site: "here", Type: "ip", Value: "8.0.0.0/7", Confirmed: federation.RiskLargeNetwork}
+	listed := blocklist.NewAllowed(slices.Values(check.AppendBlockable(nil, i)))
+	for address, want := range map[string]bool{"8.8.8.8": false, "9.1.2.3": false, "8.8.8.9": true, "9.200.0.1": true} {
+		if got := listed.IsCoveredBy("ip", address); got != want {
+			t.Errorf("%s is blocked: %t, want %t", address, got, want)
 		}
 	}
 }

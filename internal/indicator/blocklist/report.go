@@ -112,13 +112,15 @@ func describe(risk federation.BlockRisk, values ...string) string {
 // AwaitsConfirmation reports whether a confirmation would change the block lists for an indicator of the API.
 func AwaitsConfirmation(i federation.Indicator) bool {
 	return i.LeftOut != "" && i.LeftOut != federation.RiskAllowed && !i.Withdrawn && i.TLP.Shareable() &&
-		i.AllowList == ""
+		i.AllowList == "" && i.Confirmed != federation.RiskLargeNetwork
 }
 
 // State returns why an indicator is left out or that it is confirmed, or an empty string.
 func State(i federation.Indicator) string {
 	switch {
 	case i.Withdrawn || !i.TLP.Shareable() || i.AllowList != "":
+	case isOfAddresses(i.LeftOut) && federation.IsNetwork(i.Value):
+		return "blocked, except for any " + describe(i.LeftOut)
 	case i.LeftOut != "":
 		return "not in block lists: " + describe(i.LeftOut, i.Value)
 	case i.Confirmed != "":

@@ -18,8 +18,17 @@ var resolvers = []netip.Addr{
 	netip.MustParseAddr("2620:119:35::35"), netip.MustParseAddr("2620:119:53::53"),
 }
 
-// IsResolver reports whether an address belongs to a public DNS service.
+// variants are the addresses of the same services with other filters. In records they are IOCs, as in released versions.
+var variants = []netip.Addr{
+	netip.MustParseAddr("1.1.1.2"), netip.MustParseAddr("1.0.0.2"), // Cloudflare
+	netip.MustParseAddr("1.1.1.3"), netip.MustParseAddr("1.0.0.3"),
+	netip.MustParseAddr("9.9.9.10"), netip.MustParseAddr("149.112.112.10"), // Quad9
+	netip.MustParseAddr("9.9.9.11"), netip.MustParseAddr("149.112.112.11"),
+	netip.MustParseAddr("208.67.222.123"), netip.MustParseAddr("208.67.220.123"), // OpenDNS
+}
+
+// IsResolver reports whether an address is a main address of a public DNS service.
 func IsResolver(a netip.Addr) bool { return slices.Contains(resolvers, a) }
 
-// Resolvers returns the addresses of the public DNS services.
-func Resolvers() iter.Seq[netip.Addr] { return slices.Values(resolvers) }
+// Resolvers returns all known addresses of the public DNS services.
+func Resolvers() iter.Seq[netip.Addr] { return slices.Values(slices.Concat(resolvers, variants)) }

@@ -185,6 +185,10 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 	for _, line := range blocklist.Notes(added.LeftOut, "") {
 		fmt.Fprintln(env.Err, output.Plain(line))
 	}
+	if c.Unconfirm && added.LeftOut == nil {
+		fmt.Fprintln(env.Err, "warning: no value has left the block lists. Either it needs no confirmation, or a list or a "+
+			"peer has confirmed it too. To overrule a peer, run: auroramesh indicators withdraw VALUE --site SITE_ID")
+	}
 	_, err = fmt.Fprintf(env.Out, "%d added, %d unchanged.\n", added.Added, added.Unchanged)
 	return err
 }
