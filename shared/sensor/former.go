@@ -139,9 +139,8 @@ func (r *Record) setFormer(released Record) {
 	if former == nil {
 		return
 	}
-	if r.Former = former; released.Former != nil {
-		r.older = append([]*federation.NewAlert{released.Former}, released.older...)
-	}
+	r.Former, r.older[0] = former, released.Former
+	copy(r.older[1:], released.older[:])
 	if n.FormerTitle = former.FormerTitle; former.Title != n.Title {
 		n.FormerTitle = former.Title
 	}
@@ -165,7 +164,7 @@ func iocValues(n *federation.NewAlert) (values []string) {
 // that gives IDs to records without ID and time must use it, so that a site recognises them after its upgrade.
 func (r Record) Identify(setID func(*federation.NewAlert) error) error {
 	isChanged := false
-	for _, n := range append([]*federation.NewAlert{r.Alert, r.Former}, r.older...) {
+	for _, n := range append([]*federation.NewAlert{r.Alert, r.Former}, r.older[:]...) {
 		if n == nil {
 			continue
 		}
@@ -191,6 +190,9 @@ func (r Record) setFingerprints() (err error) {
 	}
 	r.Alert.Older = nil
 	for _, n := range r.older {
+		if n == nil {
+			break
+		}
 		older, err := n.Fingerprint()
 		if err != nil {
 			return err

@@ -1,6 +1,7 @@
 package sensor
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -39,9 +40,9 @@ func TestRecordsAreRecognisedByHashesOfReleasedVersion(t *testing.T) {
 			t.Fatalf("line %d: %v, %v", r.Line, err, r.Refused)
 		}
 		known := record(r.Alert)
-		if r.older != nil && r.Alert.Older == nil {
-			known = record(r.older[len(r.older)-1])
-		} else if r.Former != nil && r.Alert.Former == "" && r.older == nil { // it has neither ID nor time, so the caller identifies it
+		if r.older[0] != nil && r.Alert.Older == nil {
+			known = record(cmp.Or(r.older[1], r.older[0]))
+		} else if r.Former != nil && r.Alert.Former == "" && r.older[0] == nil { // it has neither ID nor time, so the caller identifies it
 			known = record(r.Former)
 		}
 		for known.Former != nil {

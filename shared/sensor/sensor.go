@@ -76,7 +76,8 @@ type Record struct {
 	// is its fingerprint. See also [Record.Identify].
 	Former *federation.NewAlert
 
-	older []*federation.NewAlert // like Former, for the versions before it
+	// older is like Former, for the versions before it. An array keeps the type comparable.
+	older [version020 - 1]*federation.NewAlert
 }
 
 // Read returns the records of r in order. It decompresses gzip, bzip2 and zstd, and converts UTF-16. An error ends the
