@@ -18,7 +18,7 @@ var resolvers = []netip.Addr{
 	netip.MustParseAddr("2620:119:35::35"), netip.MustParseAddr("2620:119:53::53"),
 }
 
-// variants are the addresses of the same services with other filters. In records they are IOCs, as in released versions.
+// variants are the addresses of the same services with other filters. In records, they are IOCs.
 var variants = []netip.Addr{
 	netip.MustParseAddr("1.1.1.2"), netip.MustParseAddr("1.0.0.2"), // Cloudflare
 	netip.MustParseAddr("1.1.1.3"), netip.MustParseAddr("1.0.0.3"),
