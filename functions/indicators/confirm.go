@@ -12,7 +12,7 @@ import (
 )
 
 // confirm gives the indicators of a request their confirmation for block lists: a new one, or the one that they have.
-// Only a person confirms other risks than private addresses, because nobody knows what a list will contain.
+// A list can confirm only private addresses. Other risks need a person, because the content of a list changes.
 func (w watcher) confirm(ctx context.Context, n ask.NewIndicators, all []federation.Indicator) error {
 	risky := w.unconfirmed(all)
 	if n.Unconfirm || len(risky) == 0 {

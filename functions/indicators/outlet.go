@@ -32,7 +32,7 @@ type outlet struct {
 	bus   *function.Bus
 	now   func() time.Time
 	base  blocklist.Check // without the allow lists
-	// started is when this replica started. Before, the site may have had other settings or an older version.
+	// started is the start time of this replica. Older indicators may have been checked with other settings.
 	started time.Time
 	// announced is the time of the policy, in microseconds, whose revocations this replica has last announced.
 	announced atomic.Int64
