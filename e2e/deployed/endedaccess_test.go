@@ -58,6 +58,11 @@ func TestRestoreKeepsChangesMadeWhileSiteWasStopped(t *testing.T) {
 			m.says([]string{"restore", backup}, "stays ended")
 			m.serve()
 			m.rejectsKey("revoked")
+			m.says([]string{"audit"}, "restore site site-a: backup=20", "; replaced_head=", "add person ben: role=admin")
+			m.backUp()
+			m.run("invite", "site-b")
+			m.says([]string{"audit"}, "back up site site-a", "invite site site-b")
+			m.run("audit", "verify")
 			m.prints("SIGN-IN ben admin link not used yet", "people")
 		})
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -114,6 +115,7 @@ func (a access) createKey(ctx context.Context, r ask.KeyRequest) (sharedaccess.M
 	if err != nil {
 		return sharedaccess.MadeKey{}, err
 	}
+	sharedaccess.ChangeRecordOf(ctx).SetObjectIDs(activity.APIKey, made.ID)
 	if err := a.store.CreateKey(ctx, made.Key, sharedaccess.Hash(made.Secret)); err != nil {
 		return sharedaccess.MadeKey{}, err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -89,7 +90,7 @@ func (a access) reject(ctx context.Context, t admin.Attempt, account people.Acco
 	if _, err := a.store.AppendAudit(ctx, []sharedaccess.Entry{{
 		ID: uuid.NewString(), At: a.now(), Kind: sharedaccess.KindSession, Who: cmp.Or(account.ID, "unknown"),
 		Name: cmp.Or(account.Name, "(unknown name)"), From: t.Address, Action: "POST /sign-in", Target: "/sign-in",
-		Result: fault.Unauthorized.HTTPStatus(), RequestID: function.RequestID(ctx),
+		Result: fault.Unauthorized.HTTPStatus(), RequestID: function.RequestID(ctx), Activity: activity.SignIn,
 	}}); err != nil {
 		return err
 	}

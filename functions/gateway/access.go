@@ -78,15 +78,16 @@ func (g *gateway) registerAccess(api huma.API) {
 
 func (g *gateway) registerAudit(api huma.API) {
 	op := operation(http.MethodGet, auditPath, "list-audit", tagAccess, "List audit records",
-		"Returns the changes, and the attempts without the required scope: who, from where, and with what result; newest "+
-			"first. To get the next page, set before to the value of next.")
+		"Returns the changes, exports and rejected attempts: who did what to which object, from where, and with what "+
+			"result; newest first. To get the next page, set before to the value of next.")
 	op.Parameters = []*huma.Param{
 		{
 			Name: "before", In: "query", Description: "Return only records with a lower seq",
 			Schema: &huma.Schema{Type: huma.TypeInteger, Minimum: ptr(1.0)},
 		},
 		pageParams()[1],
-		inQuery("q", "Return only records with this text in who, name, from, action or target", textOf(200)),
+		inQuery("q", "Return only records with this text in who, name, from, action, target, verb, object, "+
+			"object_ids or details, or with exactly this verb and object, such as close alert", textOf(200)),
 		inQuery("result", "failed: return only records with a result from 400",
 			&huma.Schema{Type: huma.TypeString, Enum: enumOf([]string{"failed"})}),
 	}

@@ -6,8 +6,10 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"path"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/audittrail"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -29,13 +31,13 @@ func (g *gateway) audited(next http.Handler) http.Handler {
 		}
 		e := g.newAuditEntry(r, p)
 		e.Result = cmp.Or(routeRules[r.Pattern].status, http.StatusOK)
-		change := access.NewChangeRecord(e)
-		r = r.WithContext(access.WithChangeRecord(r.Context(), change))
+		ctx, trail := audittrail.Start(r.Context(), e)
+		r = r.WithContext(ctx)
 		before := w.Header().Clone()
 		response := &bufferedResponse{header: w.Header()}
 		defer func() {
 			if p := recover(); p != nil { // the handler may have changed something before it panicked
-				if err := g.recordAudit(r, change, http.StatusInternalServerError, ""); err != nil {
+				if err := g.recordAudit(r, trail, http.StatusInternalServerError, ""); err != nil {
 					g.log.ErrorContext(r.Context(), "failed to write the audit record of a panicked request", "error", err)
 				}
 				panic(p)
@@ -43,7 +45,7 @@ func (g *gateway) audited(next http.Handler) http.Handler {
 		}()
 		next.ServeHTTP(response, r)
 		status := response.statusOrOK()
-		if err := g.recordAudit(r, change, status, w.Header().Get("Location")); err != nil {
+		if err := g.recordAudit(r, trail, status, w.Header().Get("Location")); err != nil {
 			g.log.ErrorContext(r.Context(), "failed to write the audit record",
 				"route", r.Pattern, "status", status, "error", err)
 			if status < http.StatusBadRequest {
@@ -91,38 +93,53 @@ func (b *bufferedResponse) statusOrOK() int {
 	return b.status
 }
 
-// recordAudit writes the audit record of a request with its status and, if the request created something, the location
-// of the new resource. It skips requests without a principal, because anyone could fill the audit log with them; these
-// requests are only counted and logged. It also skips successful requests for which a function has stored the record
-// together with the change.
-func (g *gateway) recordAudit(r *http.Request, change *access.ChangeRecord, status int, location string) error {
+// recordAudit writes those audit records of a request that no function has stored together with its change. The
+// location is that of a new resource. It skips requests without a principal, because anyone could fill the audit log
+// with them; these requests are only counted and logged.
+func (g *gateway) recordAudit(r *http.Request, trail *audittrail.Trail, status int, location string) error {
 	s, ok := r.Context().Value(requestStateKey{}).(*requestState)
-	if !ok || s.principal.ID == "" || s.audited || change.Stored() && status < http.StatusBadRequest {
+	if !ok || s.principal.ID == "" || s.audited {
 		return nil
 	}
-	e := g.newAuditEntry(r, s.principal)
-	e.Result = status
-	if !change.Stored() {
-		e.ID = change.Entry().ID // if the function has stored the record and its response was lost, it is not added again
+	entries := trail.Missing(status)
+	for i := range entries {
+		e := &entries[i]
+		e.Kind, e.Who, e.Name = s.principal.Kind, s.principal.ID, s.principal.Name // a sign-in has set it meanwhile
+		if location != "" && status == http.StatusCreated {
+			e.Target, e.ObjectIDs = location, path.Base(location)
+		}
+		if routeRules[r.Pattern].page && status < http.StatusBadRequest && !trail.HasChanges() {
+			e.Activity = e.With("changed", "nothing") // the form has asked a question, or had nothing to do
+		}
 	}
-	if location != "" && status == http.StatusCreated {
-		e.Target = location
-	}
+	return g.appendAudit(r, entries...)
+}
+
+// appendAudit writes audit records for a request.
+func (g *gateway) appendAudit(r *http.Request, entries ...access.Entry) error {
 	deadline := time.Now().Add(auditTimeout)
-	if s.callDeadline.After(deadline) {
+	if s, ok := r.Context().Value(requestStateKey{}).(*requestState); ok && s.callDeadline.After(deadline) {
 		deadline = s.callDeadline
 	}
 	ctx, cancel := context.WithDeadline(context.WithoutCancel(r.Context()), deadline) // even if the client has gone
 	defer cancel()
-	_, err := g.audit.do(ctx, e)
-	return err
+	for _, e := range entries {
+		if _, err := g.audit.do(ctx, e); err != nil {
+			return err
+		}
+	}
+	return nil
 }
+
+// auditSize returns an upper limit for the bytes that the activity of an entry adds to its JSON.
+func auditSize(e access.Entry) int { return len(`\u0000`) * (len(e.ObjectIDs) + len(e.Details)) }
 
 // newAuditEntry returns the audit record of a request. Its result is not set yet.
 func (g *gateway) newAuditEntry(r *http.Request, p access.Principal) access.Entry {
 	return access.Entry{
-		ID: newRequestID(), At: g.now(), Kind: p.Kind, Who: p.ID, Name: p.Name, From: connOf(r).address,
+		ID: audittrail.NewID(), At: g.now(), Kind: p.Kind, Who: p.ID, Name: p.Name, From: connOf(r).address,
 		Action: r.Pattern, Target: r.URL.EscapedPath(), RequestID: function.RequestID(r.Context()),
+		Activity: routeActivities[r.Pattern].Of(objectInPath(r)),
 	}
 }
 

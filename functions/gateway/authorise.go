@@ -46,7 +46,7 @@ func (g *gateway) authorise(rule routeRule, next http.Handler) http.Handler {
 			return
 		}
 		if reject := g.rejectionOf(r, rule, p); reject != nil {
-			if rule.audited { // the audit log shows attempts without permission
+			if _, isRecorded := routeActivities[r.Pattern]; isRecorded || rule.audited { // also without permission
 				setPrincipal(r.Context(), p)
 				reject = g.audited(reject)
 			}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/casefile"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -42,7 +43,7 @@ func (g *gateway) prepareExport(r *http.Request) (ask.CaseDocument, error) {
 			return d, err
 		}
 	}
-	return d, g.recordDownload(r)
+	return d, g.recordExport(r.Context(), activity.ExportCase.Of(d.ID).With("format", "zip"))
 }
 
 // writeArchive writes a case and its files as a ZIP archive.

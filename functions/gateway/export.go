@@ -16,6 +16,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/alertcsv"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -154,6 +155,10 @@ func (g *gateway) registerExport(api huma.API) {
 		format := exportFormats[max(slices.IndexFunc(exportFormats, func(f exportFormat) bool {
 			return f.name == in.format
 		}), 0)]
+		export := activity.ExportAlerts.With("format", format.name).With("by_query", activity.Flag(request.Query != ""))
+		if err := g.recordExport(ctx, export); err != nil { // a site with a full disk must still export its alerts
+			g.logUnrecorded(ctx, export, err)
+		}
 		return &huma.StreamResponse{Body: func(ctx huma.Context) {
 			r, w := humago.Unwrap(ctx)
 			g.serveExport(w, r, format, request, first)

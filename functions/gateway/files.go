@@ -14,7 +14,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -164,19 +164,7 @@ func (g *gateway) openFile(r *http.Request, sum, name string) (*filetransfer.Rea
 	if err != nil {
 		return nil, err
 	}
-	return file, g.recordDownload(r)
-}
-
-// recordDownload adds a request to the audit log, unless it asks only for the headers.
-func (g *gateway) recordDownload(r *http.Request) error {
-	if r.Method == http.MethodHead {
-		return nil
-	}
-	p, _ := access.PrincipalOf(r.Context())
-	if err := g.recordAudit(r, access.NewChangeRecord(g.newAuditEntry(r, p)), http.StatusOK, ""); err != nil {
-		return auditFailure(http.StatusServiceUnavailable, err)
-	}
-	return nil
+	return file, g.recordExport(r.Context(), activity.DownloadFile.Of(sum))
 }
 
 // serveFile sends a file as a download, which browsers never show.

@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/audittrail"
 	"github.com/auroramesh/auroramesh/functions/gateway/internal/signin"
 	"github.com/auroramesh/auroramesh/functions/gateway/internal/taxii"
 	"github.com/auroramesh/auroramesh/functions/internal/functionlist"
@@ -155,7 +156,7 @@ func newGateway(c Config) *gateway {
 	}
 	g.audit = &batcher[access.Entry, struct{}]{
 		timeoutError: g.timeoutError(ask.AppendAudit.Function), send: g.writeAudit,
-		maxItems: maxAuditBatch, maxBytes: MaxBody, size: func(access.Entry) int { return 0 }, timeout: batchTimeout,
+		maxItems: maxAuditBatch, maxBytes: MaxBody, size: auditSize, timeout: batchTimeout,
 	}
 	g.newAlerts = &batcher[[]byte, ask.RaiseResult]{
 		timeoutError: g.timeoutError(ask.RaiseAlerts.Function), send: g.raiseAll,
@@ -239,7 +240,7 @@ func (g *gateway) timeoutError(name string) func() error {
 func call[Req, Res any](ctx context.Context, g *gateway, e function.Endpoint[Req, Res], req Req) (Res, error) {
 	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
-	return function.Ask(ctx, g.bus, g.site.ID, e, req)
+	return audittrail.Ask(ctx, g.bus, g.site.ID, e, req)
 }
 
 // baseURL returns the URL under which a client on the same machine reaches a gateway with this listen address.

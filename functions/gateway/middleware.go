@@ -233,7 +233,11 @@ func (g *gateway) route(mux *routes) http.Handler {
 		h, pattern := mux.Handler(r)
 		if pattern != "" {
 			r.Pattern = pattern // for the log and the metrics, even if the request is rejected
-			g.authorise(routeRules[pattern], g.reserveBody(routeRules[pattern], mux)).ServeHTTP(w, r)
+			next := g.reserveBody(routeRules[pattern], mux)
+			if export, isPolled := polledExports[pattern]; isPolled {
+				next = g.auditedHourly(export, next)
+			}
+			g.authorise(routeRules[pattern], next).ServeHTTP(w, r)
 			return
 		}
 		response := &headerRecorder{header: http.Header{}}

@@ -16,6 +16,11 @@ import (
 // Patterns returns the patterns of all routes, for the tests in the package gateway_test.
 func Patterns() []string { return slices.Sorted(maps.Keys(routeRules)) }
 
+// AuditOf reports whether each request to a route gets an audit record, and whether the route has words for it.
+func AuditOf(pattern string) (isAudited, hasWords bool) {
+	return routeRules[pattern].audited, routeActivities[pattern].Verb != "" || polledExports[pattern].Verb != ""
+}
+
 func TestEveryRouteHasARuleAndEveryRuleARoute(t *testing.T) {
 	g := newGateway(Config{Site: federation.Identity{ID: "site-a"}, Listen: "127.0.0.1:0",
 		Registry: prometheus.NewRegistry()})

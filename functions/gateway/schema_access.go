@@ -46,9 +46,15 @@ func accessDocs() map[string]schemaDocs {
 			"who":  doc("ID of the key, subject of the token, or user of the command"),
 			"name": doc("Name of the key, or of the person or client of the token"),
 			"from": doc("Address of the client, or host of the command"), "action": doc("Route or command"),
-			"target": doc("Path or object that the action applied to"), "result": doc("HTTP status of the response"),
+			"target":     doc("Path or object that the action applied to"),
+			"result":     doc("HTTP status of the response, or of the error that has rejected this change"),
 			"request_id": doc("ID of the request in the log of the site"), "prev": doc("Hash of the previous record"),
-			"hash": doc("SHA-256 of this record as JSON with an empty hash"),
+			"hash": doc("SHA-256 of this record as JSON with an empty hash, and without verb, object, object_ids and " +
+				"details. The end of id is a digest of these four"),
+			"verb":       doc("What was done or attempted, such as close; absent in records of version 0.4.0 and older"),
+			"object":     doc("Kind of the objects, such as alert"),
+			"object_ids": doc("IDs or names of the objects, separated by a comma and a space"),
+			"details":    doc("Values of the change as NAME=VALUE, separated by a semicolon and a space"),
 		},
 		"Verification": {
 			"records": doc("Number of valid records from the start of the log"), "head": doc("Last valid record"),

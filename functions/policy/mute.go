@@ -11,6 +11,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -41,6 +43,7 @@ func (p policy) add(ctx context.Context, n federation.NewMuteRule) (federation.M
 	if err != nil {
 		return federation.MuteRule{}, fmt.Errorf("creating the ID of a mute rule: %w", err)
 	}
+	access.ChangeRecordOf(ctx).SetObjectIDs(activity.MuteRule, id.String())
 	rule, err := p.store.AddMuteRule(ctx, id.String(), n, p.now())
 	if err != nil {
 		return rule, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -142,7 +143,7 @@ func (p policy) answerTry(ctx context.Context, q ask.PolicyRules) (federation.Po
 	if _, err := p.store.AppendAudit(ctx, []access.Entry{{
 		ID: id.String(), At: p.now(), Kind: access.KindPeer, Who: string(peer), Name: "somebody at " + string(peer),
 		From: string(peer), Action: "policy try", Target: q.Rules.Name, Result: http.StatusOK,
-		RequestID: function.RequestID(ctx),
+		RequestID: function.RequestID(ctx), Activity: activity.TryPolicy.Of(q.Rules.Name),
 	}}); err != nil {
 		return federation.PolicyEffect{}, err
 	}
@@ -155,6 +156,7 @@ func (p policy) publish(ctx context.Context, files ask.PolicyFiles) (ask.PolicyO
 	if err != nil {
 		return ask.PolicyOverview{}, err
 	}
+	access.ChangeRecordOf(ctx).SetObjectIDs(activity.Policy, rules.Name)
 	if _, err := p.store.PublishPolicy(ctx, p.bus.Site().ID, rules.Name, named, p.now()); err != nil {
 		return ask.PolicyOverview{}, err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/match"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -280,6 +281,7 @@ func (s search) record(ctx context.Context, by access.Principal, term federation
 	_, err = s.store.AppendAudit(ctx, []access.Entry{{
 		ID: id.String(), At: s.now(), Kind: by.Kind, Who: by.ID, Name: by.Name, From: by.ID,
 		Action: action, Target: term.Value, Result: http.StatusOK, RequestID: function.RequestID(ctx),
+		Activity: activity.SearchAlerts,
 	}})
 	return err
 }

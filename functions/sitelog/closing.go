@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -33,6 +34,7 @@ func (l siteLog) closeRequested(ctx context.Context) error {
 			record := access.NewChangeRecord(access.Entry{
 				ID: uuid.NewString(), At: l.now(), Kind: access.KindPeer, Who: peer, Name: peer, From: peer,
 				Action: "close with its case", Target: a.ID, Result: http.StatusOK, RequestID: function.RequestID(ctx),
+				Activity: activity.OfPatch(federation.AlertPatch{Status: to}).Of(a.ID),
 			})
 			_, err = function.Ask(access.WithChangeRecord(ctx, record), l.bus, own, ask.UpdateAlert, ask.AlertUpdate{
 				ID: a.ID, ReadAt: &a.UpdatedAt,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -126,6 +127,7 @@ func (t timeline) openCase(ctx context.Context, n ask.NewCase) (federation.Case,
 		}
 	}
 	access.ChangeRecordOf(ctx).AddToTarget(id)
+	access.ChangeRecordOf(ctx).SetObjectIDs(activity.Case, id)
 	request := store.CaseRequest{Case: id, ID: id, Alerts: distinct(n.Alerts)}
 	c, err := t.store.WriteCase(ctx, own, request, t.now(),
 		func(_ *federation.Case, alerts []federation.Alert) ([]store.NewEntry, error) {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -54,7 +55,7 @@ func (t timeline) closeAlerts(ctx context.Context, c federation.Case) error {
 		update.Reason += ": " + c.Verdict.Words()
 	}
 	for update.IDs = range slices.Chunk(open, ask.MaxUpdates) {
-		audited, err := withNextRecord(ctx)
+		audited, err := withNextRecord(ctx, activity.OfPatch(update.Patch()).With("case", c.ID))
 		if err != nil {
 			return err
 		}
@@ -105,14 +106,14 @@ func (t timeline) storedAlerts(ctx context.Context, origin federation.SiteID,
 
 // withNextRecord returns ctx with an audit record for a further change by the same request. The record also tells the
 // next function who the person is, and one that is stored already is not sent again.
-func withNextRecord(ctx context.Context) (context.Context, error) {
+func withNextRecord(ctx context.Context, a access.Activity) (context.Context, error) {
 	record := access.ChangeRecordOf(ctx)
 	if record == nil {
 		return ctx, nil
 	}
 	id, err := newID()
 	e := record.Entry()
-	e.ID, e.Target = id, e.Target+"#alerts"
+	e.ID, e.Target, e.Activity = id, e.Target+"#alerts", a
 	return access.WithChangeRecord(ctx, access.NewChangeRecord(e)), err
 }
 

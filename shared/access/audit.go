@@ -31,27 +31,31 @@ type Entry struct {
 	// Result is the HTTP status of the response.
 	Result    int    `json:"result"`
 	RequestID string `json:"request_id"`
+	Activity
 }
 
 // Clean returns the entry in the form that databases store. It truncates the time to microseconds and each text to
-// maxEntryText characters, and replaces control characters.
+// its limit, and replaces control characters.
 func (e Entry) Clean() Entry {
 	e.At = e.At.UTC().Truncate(time.Microsecond)
 	for _, text := range []*string{&e.ID, &e.Who, &e.Name, &e.From, &e.Action, &e.Target, &e.RequestID} {
-		*text = oneLine(*text)
+		*text = oneLine(*text, maxEntryText)
+	}
+	for _, text := range []*string{&e.Verb, &e.Object, &e.ObjectIDs, &e.Details} {
+		*text = oneLine(*text, maxActivityText)
 	}
 	return e
 }
 
-func oneLine(s string) string {
+func oneLine(s string, limit int) string {
 	s = strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
 			return '\uFFFD'
 		}
 		return r
 	}, strings.ToValidUTF8(s, "\uFFFD"))
-	if r := []rune(s); len(r) > maxEntryText {
-		return string(r[:maxEntryText-1]) + "…"
+	if r := []rune(s); len(r) > limit {
+		return string(r[:limit-1]) + "…"
 	}
 	return s
 }
@@ -75,6 +79,7 @@ type Head struct {
 // After returns the record that appends the entry e to a log that ends at h.
 func (h Head) After(e Entry) Record {
 	r := Record{Seq: h.Seq + 1, Entry: e.Clean(), Prev: h.Hash}
+	r.ID += r.idSuffix()
 	r.Hash = r.sum()
 	return r
 }
@@ -82,9 +87,9 @@ func (h Head) After(e Entry) Record {
 // Head returns the head of a log that ends with r.
 func (r Record) Head() Head { return Head{r.Seq, r.Hash} }
 
-// sum returns the SHA-256 of the record as JSON with an empty hash.
+// sum returns the SHA-256 of the record as JSON with an empty hash, and without its activity.
 func (r Record) sum() string {
-	r.Hash = ""
+	r.Hash, r.Activity = "", Activity{}
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
@@ -102,7 +107,7 @@ func (r Record) Follows(h Head) string {
 		return "the previous record is missing"
 	case r.Prev != h.Hash:
 		return "the hash of the previous record does not match"
-	case r.Hash != r.sum():
+	case r.Hash != r.sum(), r.ID != r.EntryID()+r.idSuffix():
 		return "the content does not match its hash"
 	}
 	return ""

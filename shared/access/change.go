@@ -38,6 +38,19 @@ func (c *ChangeRecord) AddToTarget(id string) {
 	c.entry.Target += "/" + id
 }
 
+// SetObjectIDs names objects that the request does not name, such as a new item or the matches of a query. It does
+// nothing if the record is about another kind of object. Call it before the transaction ends.
+func (c *ChangeRecord) SetObjectIDs(object string, ids ...string) {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.entry.Object == object {
+		c.entry.Activity = c.entry.Of(ids...)
+	}
+}
+
 // SetPrincipal sets the principal. A request that signs in has no principal until the sign-in has succeeded.
 func (c *ChangeRecord) SetPrincipal(p Principal) {
 	if c == nil {

@@ -132,7 +132,7 @@ type AuditFilter struct {
 	// Before limits the page to records with a lower sequence number. 0: start with the newest record.
 	Before int64 `json:"before"`
 	Limit  int   `json:"limit"`
-	// Text selects the records whose principal, address, action or target contains it, in any case.
+	// Text selects the records whose principal, address, action, target or activity contains it, in any case.
 	Text string `json:"q,omitempty"`
 	// Failed selects the requests that were rejected or have failed.
 	Failed bool `json:"failed,omitempty"`

@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"testing"
@@ -8,12 +9,14 @@ import (
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
 func TestAuditLogOnEveryDatabase(t *testing.T) {
 	dbtest.Run(t,
 		auditLogIsSearchedInPages,
 		auditLogIsOneChain,
+		activityIsStoredOnceAndVerified,
 		changedAuditLogIsDetected,
 		rewrittenAuditLogIsDetected,
 		concurrentAuditEntriesFormOneChain,
@@ -38,6 +41,43 @@ func auditLogIsOneChain(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "the head", dbtest.Must(s.AuditHead(t.Context()))(t), records[0].Head())
 	dbtest.Equal(t, "checked", dbtest.Must(s.VerifyAudit(t.Context(), &noted))(t),
 		access.Verification{Records: 4, Head: head})
+}
+
+func activityIsStoredOnceAndVerified(t *testing.T, f dbtest.Fixture) {
+	s, e := f.Migrated(t), dbtest.AuditEntry("b")
+	e.Activity = access.Activity{Verb: "close", Object: "alert"}.With("status", "resolved")
+	dbtest.AppendAudit(t, s, "a") // without an activity, as by an older function
+	for _, id := range []string{"first", "repeated"} {
+		record := access.NewChangeRecord(e)
+		if err := dbtest.DB(s).Piped(access.WithChangeRecord(t.Context(), record), "changing", func(context.Context, *sqldb.Pipe) error {
+			record.SetObjectIDs("alert", id)
+			record.SetObjectIDs("case", "other")
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	dbtest.Must(s.AppendAudit(t.Context(), []access.Entry{e}))(t) // as by a gateway that got no response
+	head := dbtest.AppendAudit(t, s, "c")
+	dbtest.Equal(t, "checked", dbtest.Must(s.VerifyAudit(t.Context(), nil))(t), access.Verification{Records: 3, Head: head})
+	found, _, err := s.FindAudit(t.Context(), store.AuditQuery{Text: "close alert"})
+	if err != nil || len(found) != 1 || found[0].Activity != e.Of("first") {
+		t.Fatalf("found %+v, %v", found, err)
+	}
+	older := found[0].Entry
+	older.Activity = access.Activity{}
+	dbtest.Equal(t, "the hash for an older version", access.Head{Seq: 1, Hash: found[0].Prev}.After(older).Hash, found[0].Hash)
+
+	const undo = "UPDATE audit SET verb = 'close', object = 'alert', object_ids = 'first', details = 'status=resolved' WHERE seq = 2"
+	for _, change := range []string{
+		"verb = 'reopen' WHERE seq = 2", "object = 'case' WHERE seq = 2", "object_ids = 'x' WHERE seq = 2",
+		"details = '' WHERE seq = 2", "verb = '', object = '', object_ids = '', details = ''", "verb = 'close' WHERE seq = 1",
+	} {
+		dbtest.Must(dbtest.DB(s).Writer.ExecContext(t.Context(), undo+"; UPDATE audit SET "+change))(t)
+		if dbtest.Must(s.VerifyAudit(t.Context(), nil))(t).Broken == nil {
+			t.Errorf("not detected: %s", change)
+		}
+	}
 }
 
 func changedAuditLogIsDetected(t *testing.T, f dbtest.Fixture) {

@@ -5,9 +5,13 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
@@ -16,6 +20,37 @@ import (
 type auditPage struct {
 	ask.AuditFilter
 	ask.AuditPage
+}
+
+// shownObjects is the number of objects that a record shows before it is unfolded.
+const shownObjects = 3
+
+// auditObject is an object of an audit record, with the path of its page if it has one.
+type auditObject struct{ ID, Href string }
+
+// auditObjects contains the objects of a record.
+type auditObjects struct{ Shown, Folded []auditObject }
+
+// Objects returns the objects of a record. Those that the reader has searched for come first.
+func (p auditPage) Objects(r access.Record) auditObjects {
+	if r.ObjectIDs == "" {
+		return auditObjects{}
+	}
+	pages, hasPages := map[string]string{activity.Alert: "/alerts/", activity.Case: "/cases/"}[r.Object]
+	if !hasPages {
+		return auditObjects{Shown: []auditObject{{ID: r.ObjectIDs}}}
+	}
+	var found, others []auditObject
+	for id := range strings.SplitSeq(r.ObjectIDs, ", ") {
+		if o := (auditObject{id, pages + url.PathEscape(id)}); strings.Contains(id, strings.ToLower(p.Text)) {
+			found = append(found, o)
+		} else {
+			others = append(others, o)
+		}
+	}
+	all := slices.Concat(found, others)
+	n := min(len(all), shownObjects)
+	return auditObjects{all[:n], all[n:]}
 }
 
 func (k *Console) showAudit(w http.ResponseWriter, r *http.Request) {

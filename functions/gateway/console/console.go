@@ -26,6 +26,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/audittrail"
 	"github.com/auroramesh/auroramesh/functions/internal/functionlist"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -402,5 +403,5 @@ func callFor[Req, Res any](ctx context.Context, k *Console, limit time.Duration,
 	req Req) (Res, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	return function.Ask(ctx, k.Bus, k.Site.ID, e, req)
+	return audittrail.Ask(ctx, k.Bus, k.Site.ID, e, req)
 }

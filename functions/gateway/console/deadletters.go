@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/audittrail"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -33,10 +34,10 @@ func (k *Console) handleDeadLetter(w http.ResponseWriter, r *http.Request) {
 	p := outcomePage{Back: "/deliveries"}
 	switch action := r.PostForm.Get("do"); action {
 	case "retry":
-		_, err = function.Ask(ctx, k.Bus, k.Site.ID, ask.RetryDeadLetter, id)
+		_, err = audittrail.Ask(ctx, k.Bus, k.Site.ID, ask.RetryDeadLetter, id)
 		p.Text = fmt.Sprintf("Dead letter %d was processed.", id.ID)
 	case "drop":
-		_, err = function.Ask(ctx, k.Bus, k.Site.ID, ask.DropDeadLetter, id)
+		_, err = audittrail.Ask(ctx, k.Bus, k.Site.ID, ask.DropDeadLetter, id)
 		p.Text = fmt.Sprintf("Dead letter %d was deleted.", id.ID)
 	default:
 		var wrong fault.Fields

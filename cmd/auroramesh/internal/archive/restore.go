@@ -27,6 +27,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // Restored is the result of a restore.
@@ -167,8 +168,12 @@ func (p *Plan) Restore(ctx context.Context, now time.Time, bar *output.Progress)
 	if p.Database != "" {
 		return done, nil
 	}
-	_, err = sitestore.Migrate(ctx, p.settings)
-	return done, err
+	if _, err := sitestore.Migrate(ctx, p.settings); err != nil {
+		return done, err
+	}
+	return done, sitestore.WithSettings(ctx, p.settings, func(st *store.Store) error {
+		return p.record(ctx, st, old.audit)
+	})
 }
 
 // loadSettings returns the settings of a site.env that a restore needs. Others may name files that are still missing.

@@ -16,20 +16,21 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/internal/kit/owner"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // AuditEntry returns the audit record for a command that changes the database directly.
-func AuditEntry(action, target string, at time.Time) (access.Entry, error) {
+func AuditEntry(action, target string, a access.Activity, at time.Time) (access.Entry, error) {
 	id, err := uuid.NewV7()
 	if err != nil {
 		return access.Entry{}, fmt.Errorf("creating an ID: %w", err)
 	}
 	by := Operator()
 	return access.Entry{ID: id.String(), At: at, Kind: by.Kind, Who: by.ID, Name: by.Name, From: "the database",
-		Action: action, Target: target, Result: 200}, nil
+		Action: action, Target: target, Result: 200, Activity: a}, nil
 }
 
 // With opens the database at DATABASE_URL and calls do with it.
@@ -68,7 +69,7 @@ func CreateKey(ctx context.Context, st *store.Store, n access.NewKey, now time.T
 	if err != nil {
 		return created, err
 	}
-	entry, err := AuditEntry("key create", created.ID, now)
+	entry, err := AuditEntry("key create", created.ID, activity.OfNewKey(n).Of(created.ID), now)
 	if err != nil {
 		return created, err
 	}

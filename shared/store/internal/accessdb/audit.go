@@ -7,6 +7,7 @@ import (
 	"errors"
 	"math"
 	"strconv"
+	"strings"
 
 	"github.com/uptrace/bun"
 
@@ -41,7 +42,7 @@ const auditSearched = 200_000
 type AuditQuery struct {
 	Before int64 // 0: from the newest record
 	Limit  int
-	Text   string // in the principal, the address, the action or the target
+	Text   string // in the principal, the address, the action, the target or the activity
 	Failed bool
 }
 
@@ -64,9 +65,11 @@ func (s Tables) FindAudit(ctx context.Context, f AuditQuery) (records []access.R
 	}
 	if f.Text != "" {
 		var found []sqldb.Condition
-		for _, column := range []string{"who", "name", "source", "action", "target"} {
+		for _, column := range []string{"who", "name", "source", "action", "target", "verb", "object", "object_ids",
+			"details"} {
 			found = append(found, sqldb.ContainsWord(q, column, f.Text))
 		}
+		found = append(found, bun.SafeQuery("verb || ' ' || object = ?", strings.ToLower(f.Text)))
 		q = q.Where("?", sqldb.Or(found...))
 	}
 	if f.Failed {

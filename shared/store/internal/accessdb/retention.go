@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -52,6 +53,7 @@ func (s Tables) DeleteAudit(ctx context.Context, before, at time.Time, limit int
 		_, err = sqldb.AppendAudit(ctx, tx, []access.Entry{{
 			ID: uuid.NewString(), At: at, Kind: access.KindCommand, Who: "retention", Name: "retention",
 			Action: deleteAction, Target: headText(last), Result: 200,
+			Activity: activity.DeleteAuditRecords.Of(fmt.Sprintf("%d to %d", rows[0].Seq, last.Seq)),
 		}})
 		return err
 	})

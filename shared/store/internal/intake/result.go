@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -72,6 +73,7 @@ func saveAttempts(ctx context.Context, p *sqldb.Pipe, own federation.SiteID, f *
 		e := functionEntry(a.Call.Function)
 		e.ID, e.At, e.Who, e.Result, e.RequestID = uuid.NewString(), at, a.Call.Function, http.StatusOK, a.Call.ID
 		e.Action, e.Target = "result for "+string(a.Call.Event.Type), "/api/v1/functions/"+a.Call.Function
+		e.Activity = activity.StoreResult.Of(a.Call.Function).With("alert", a.Call.AlertID)
 		if a.Call.AlertID != "" {
 			e.Target, alertIDs = "/api/v1/alerts/"+a.Call.AlertID, append(alertIDs, a.Call.AlertID)
 		}

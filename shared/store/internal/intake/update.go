@@ -11,6 +11,8 @@ import (
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
@@ -75,16 +77,19 @@ func (s Tables) UpdateAlerts(ctx context.Context, c AlertChanges) ([]ChangedAler
 		if err != nil {
 			return err
 		}
-		isAnyAccepted := false
+		var accepted []string
 		for _, row := range rows {
 			if byID[row.ID], err = u.apply(ctx, row); err != nil {
 				return err
 			}
-			isAnyAccepted = isAnyAccepted || byID[row.ID].Err == nil
+			if byID[row.ID].Err == nil {
+				accepted = append(accepted, row.ID)
+			}
 		}
-		if !isAnyAccepted {
+		if len(accepted) == 0 {
 			return errAllRejected
 		}
+		access.ChangeRecordOf(ctx).SetObjectIDs(activity.Alert, accepted...)
 		return u.save(ctx)
 	})
 	if err != nil && !errors.Is(err, errAllRejected) {

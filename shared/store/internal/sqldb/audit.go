@@ -24,12 +24,17 @@ type AuditRow struct {
 	RequestID     string      `bun:"request_id"`
 	Prev          string      `bun:"prev"`
 	Hash          string      `bun:"hash"`
+	Verb          string      `bun:"verb"`
+	Object        string      `bun:"object"`
+	ObjectIDs     string      `bun:"object_ids"`
+	Details       string      `bun:"details"`
 }
 
 func auditRowOf(r access.Record) AuditRow {
 	return AuditRow{
 		Seq: r.Seq, ID: r.ID, At: Stamp(r.At), Kind: r.Kind, Who: r.Who, Name: r.Name, From: r.From, Action: r.Action,
 		Target: r.Target, Result: r.Result, RequestID: r.RequestID, Prev: r.Prev, Hash: r.Hash,
+		Verb: r.Verb, Object: r.Object, ObjectIDs: r.ObjectIDs, Details: r.Details,
 	}
 }
 
@@ -38,6 +43,7 @@ func (r AuditRow) Record() access.Record {
 	return access.Record{Seq: r.Seq, Prev: r.Prev, Hash: r.Hash, Entry: access.Entry{
 		ID: r.ID, At: r.At.Time, Kind: r.Kind, Who: r.Who, Name: r.Name, From: r.From, Action: r.Action,
 		Target: r.Target, Result: r.Result, RequestID: r.RequestID,
+		Activity: access.Activity{Verb: r.Verb, Object: r.Object, ObjectIDs: r.ObjectIDs, Details: r.Details},
 	}}
 }
 
@@ -64,18 +70,17 @@ func AppendAudit(ctx context.Context, tx bun.Tx, entries []access.Entry) (access
 	if len(entries) == 0 {
 		return head, nil
 	}
-	ids := make([]string, len(entries))
+	ids := make([]Condition, len(entries))
 	for i, e := range entries {
-		ids[i] = e.ID
+		ids[i] = bun.SafeQuery("id >= ? AND id < ?", e.ID, recordIDLimit(e.ID))
 	}
-	var there []string
-	if err := tx.NewSelect().Model((*AuditRow)(nil)).Column("id").Where("id IN ?", bun.Tuple(ids)).
-		Scan(ctx, &there); err != nil {
+	var there []AuditRow
+	if err := tx.NewSelect().Model(&there).Column("id").Where("?", Or(ids...)).Scan(ctx); err != nil {
 		return head, err
 	}
 	known := map[string]bool{}
-	for _, id := range there {
-		known[id] = true
+	for _, row := range there {
+		known[row.Record().EntryID()] = true
 	}
 	next, rows := chainRecords(head, entries, known)
 	if len(rows) == 0 {
@@ -87,6 +92,10 @@ func AppendAudit(ctx context.Context, tx bun.Tx, entries []access.Entry) (access
 	_, err := tx.NewUpdate().Model(headRowOf(next)).WherePK().Exec(ctx)
 	return next, err
 }
+
+// recordIDLimit returns a text that sorts directly after each ID that the record of an entry can have: the ID of the
+// entry, or that ID with a full stop and a digest.
+func recordIDLimit(entryID string) string { return entryID + "/" }
 
 // chainRecords converts entries to the audit records that continue the log after the given head. It also returns the
 // new head. It skips entries whose ID is in known.

@@ -32,10 +32,14 @@ func (db *DB) Write(ctx context.Context, doing string, f func(context.Context, b
 	}
 	err := db.inTx(ctx, db.Writer, nil, func(ctx context.Context, tx bun.Tx) error {
 		// The log is locked first, as by [intake.Tables.RaiseAlerts], so that two transactions never wait for each other.
-		if _, err := AppendAudit(ctx, tx, []access.Entry{record.Entry()}); err != nil {
+		if _, err := AppendAudit(ctx, tx, nil); err != nil {
 			return err
 		}
-		return f(ctx, tx)
+		if err := f(ctx, tx); err != nil {
+			return err
+		}
+		_, err := AppendAudit(ctx, tx, []access.Entry{record.Entry()}) // with the objects that f has named
+		return err
 	})
 	if err == nil {
 		record.SetStored()

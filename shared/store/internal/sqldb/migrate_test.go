@@ -58,6 +58,7 @@ var migrationNames = []string{
 	"0065_worst_first",
 	"0066_former_sites",
 	"0067_confirmed_indicators",
+	"0068_audit_activities",
 }
 
 func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {

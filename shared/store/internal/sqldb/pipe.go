@@ -68,8 +68,9 @@ func (db *DB) Piped(ctx context.Context, doing string, f func(context.Context, *
 		p.LockNewRecords() // the same order as in RaiseAlerts, so that two transactions never wait for each other
 		head, isStored := LockAudit(p), false
 		p.Add(Statement{
-			Query: "SELECT EXISTS (SELECT 1 FROM audit WHERE id = $1)", Args: []any{record.Entry().ID},
-			Row: func(scan func(...any) error) error { return scan(&isStored) },
+			Query: "SELECT EXISTS (SELECT 1 FROM audit WHERE id >= $1 AND id < $2)",
+			Args:  []any{record.Entry().ID, recordIDLimit(record.Entry().ID)},
+			Row:   func(scan func(...any) error) error { return scan(&isStored) },
 		})
 		if err := f(ctx, p); err != nil {
 			return err

@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -222,7 +223,7 @@ func (c *revokeCmd) revoke(ctx context.Context, env *program.Env) (k access.Key,
 		return client.RevokeKey(ctx, c.ID)
 	}
 	err = sitestore.With(ctx, func(st *store.Store) error {
-		entry, err := sitestore.AuditEntry("key revoke", c.ID, time.Now())
+		entry, err := sitestore.AuditEntry("key revoke", c.ID, activity.RevokeKey.Of(c.ID), time.Now())
 		if err != nil {
 			return err
 		}

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/flagvalue"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -27,8 +29,8 @@ type Command struct {
 // Help returns the details for --help.
 func (*Command) Help() string { return auditHelp }
 
-const auditHelp = `The audit log records each change at a site: who made it, from where, and the result.
-It contains changes over the API and by commands that write to the database.
+const auditHelp = `The audit log records who did what to which object, from where, and the result. It
+contains the changes and exports of the console, the API and the commands.
 
 Each record contains the hash of the previous one. Somebody with write access to the
 database could still replace the whole chain. To detect this, save the head that
@@ -36,6 +38,7 @@ database could still replace the whole chain. To detect this, save the head that
 
 Examples:
   auroramesh audit
+  auroramesh audit --text 'close alert'
   auroramesh audit --limit 200 --json
   auroramesh audit verify
   auroramesh audit verify --noted 812:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08
@@ -46,7 +49,7 @@ type listCmd struct {
 	output.JSONFlag
 	Limit  int    `default:"50" help:"How many records to list: 1 to 200 (default ${default})."`
 	Before int64  `placeholder:"SEQ" help:"List only records before this one."`
-	Text   string `help:"List only records with this text in the name, address, action or target."`
+	Text   string `help:"List only records with this text in them, such as a name, a verb or the ID of an alert."`
 	Failed bool   `help:"List only requests that were rejected or have failed."`
 }
 
@@ -68,11 +71,12 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 	if c.JSON {
 		return output.WriteJSON(env.Out, page)
 	}
-	t := output.NewTable(env.Out, "SEQ", "AT", "WHO", "NAME", "FROM", "RESULT", "ACTION", "TARGET")
+	t := output.NewTable(env.Out, "SEQ", "AT", "WHO", "NAME", "FROM", "RESULT", "ACTION", "TARGET", "ACTIVITY")
 	for _, r := range page.Items {
 		t.Row(strconv.FormatInt(r.Seq, 10), output.Stamp(&r.At), output.Short(string(r.Kind)+" "+r.Who, 40),
 			output.Short(r.Name, 24),
-			output.Short(r.From, 40), strconv.Itoa(r.Result), output.Short(r.Action, 48), output.Short(r.Target, 80))
+			output.Short(r.From, 40), strconv.Itoa(r.Result), output.Short(r.Action, 48), output.Short(r.Target, 80),
+			output.Plain(describe(r.Activity)))
 	}
 	if err := t.Print(env.Out); err != nil {
 		return err
@@ -82,6 +86,19 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 		fmt.Fprintf(env.Err, "To search older records, add --before %d.\n", page.Next)
 	}
 	return err
+}
+
+// describe returns an activity as one line. Of several alerts, it names the first.
+func describe(a access.Activity) string {
+	ids := a.ObjectIDs
+	if all := strings.Split(ids, ", "); a.Object == activity.Alert && len(all) > 1 {
+		ids = fmt.Sprintf("%s and %d more", all[0], len(all)-1)
+	}
+	text := strings.TrimSpace(a.Verb + " " + a.Object + " " + ids)
+	if a.Details != "" {
+		text += ": " + output.Short(a.Details, 200)
+	}
+	return text
 }
 
 func (c *listCmd) page(ctx context.Context, env *program.Env, f ask.AuditFilter) (page ask.AuditPage, err error) {

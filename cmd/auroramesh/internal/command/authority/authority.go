@@ -18,8 +18,10 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -169,6 +171,7 @@ func (c *enrolCmd) Run(ctx context.Context, env *program.Env) error {
 		if err != nil {
 			return err
 		}
+		sitestore.Record(ctx, env, "authority enrol", activity.EnrolSite.Of(c.SiteID))
 		if filepath.Dir(a.Dir()) == dir { // the directory of a primary from `auroramesh init`
 			fmt.Fprintf(env.Out, "%s is enrolled, and connects to the relays after its next start. A separate NATS server "+
 				"needs nats-leaf.conf, with your changes of nats-server.conf.\n", c.SiteID)
@@ -304,6 +307,7 @@ func (c *rotateCmd) Run(ctx context.Context, env *program.Env) error {
 		if err != nil {
 			return err
 		}
+		sitestore.Record(ctx, env, "authority rotate", activity.RotateCertificate.Of(c.SiteID))
 		if len(previous) > 0 {
 			fmt.Fprintf(env.Out,
 				"The certificate is also valid for %s until it is rotated again without --host. The sites learn the new "+

@@ -8,8 +8,11 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -28,12 +31,12 @@ func (c *revokeCmd) Run(ctx context.Context, env *program.Env) error {
 	if err := c.Confirm(ctx, env, "Disconnect "+c.SiteID+" and reject its certificates?"); err != nil {
 		return err
 	}
-	return c.disconnect(ctx, env, "revoked", enrol.Revoke)
+	return c.disconnect(ctx, env, "revoked", activity.RevokeSite, enrol.Revoke)
 }
 
 // disconnect calls revoke, and informs the hubs and the sites. It fails if a hub cannot be updated, because the site
 // may then still be connected.
-func (c *revokeCmd) disconnect(ctx context.Context, env *program.Env, state string,
+func (c *revokeCmd) disconnect(ctx context.Context, env *program.Env, state string, words access.Activity,
 	revoke func(*authority.Authority, federation.SiteID, time.Time) error) error {
 	var errHubs error
 	err := c.open(func(a *authority.Authority) error {
@@ -41,6 +44,7 @@ func (c *revokeCmd) disconnect(ctx context.Context, env *program.Env, state stri
 		if err := revoke(a, federation.SiteID(c.SiteID), time.Now()); err != nil {
 			return err
 		}
+		sitestore.Record(ctx, env, "authority "+words.Verb, words.Of(c.SiteID))
 		if isStandby {
 			fmt.Fprintln(env.Err, "warning: the mesh has no standby any more; add one with `auroramesh invite --standby`")
 		}
@@ -91,9 +95,11 @@ func (c *retireCmd) Run(ctx context.Context, env *program.Env) error {
 	if err := c.Confirm(ctx, env, "Remove "+c.SiteID+" from all sites? "+indicators+"."); err != nil {
 		return err
 	}
-	err := c.disconnect(ctx, env, "retired", func(a *authority.Authority, site federation.SiteID, now time.Time) error {
+	words := activity.RetireSite.With("end_indicators", activity.Flag(c.EndIndicators))
+	retire := func(a *authority.Authority, site federation.SiteID, now time.Time) error {
 		return enrol.Retire(a, site, roster.Retirement{At: now.UTC(), EndsIndicators: c.EndIndicators})
-	})
+	}
+	err := c.disconnect(ctx, env, "retired", words, retire)
 	if err == nil {
 		fmt.Fprintf(env.Out, "%s. To list its cases at a site: auroramesh cases --owner %s\n", indicators, c.SiteID)
 	}

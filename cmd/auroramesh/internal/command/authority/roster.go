@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -209,6 +211,7 @@ func (c *removeStandbyCmd) Run(ctx context.Context, env *program.Env) error {
 		if err != nil {
 			return err
 		}
+		sitestore.Record(ctx, env, "authority remove-standby", activity.RemoveStandby.Of(string(site)))
 		fmt.Fprintf(env.Out, "%s is not the standby any more. If it has opened a port for sites, this closes at "+
 			"its next start.\n", site)
 		return applyIfRunning(ctx, a, c.NATS, env)

@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -44,6 +45,7 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	note(ctx, env, dir, func(s *store.RecoveryState) { s.BackupAt = time.Now().UTC() })
+	sitestore.Record(ctx, env, "backup", activity.BackUpSite.Of(string(s.ID)))
 	for _, text := range omitted {
 		fmt.Fprintf(env.Err, "warning: not in the backup: %s\n", text)
 	}

@@ -8,6 +8,8 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/identity"
 )
 
@@ -38,6 +40,7 @@ func (f *replaceCmd) Run(ctx context.Context, env *program.Env, c *Command) erro
 	if err != nil {
 		return err
 	}
+	sitestore.Record(ctx, env, "identity replace", activity.ReplaceSigningKey.With("public_key", i.Key()))
 	if f.JSON {
 		return printIdentity(env, i, true)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
@@ -79,6 +80,7 @@ type personFlags struct {
 // change is a change of a person, with its two ways to a site.
 type change[Result any] struct {
 	action string // for the audit log
+	words  access.Activity
 	remote func(*apiclient.Client) (Result, error)
 	local  func(context.Context, *store.Store) (Result, error)
 	print  func(*program.Env, Result) error
@@ -103,7 +105,7 @@ func (c change[Result]) apply(ctx context.Context, env *program.Env, f personFla
 		}
 		return c.remote(client)
 	}
-	entry, err := sitestore.AuditEntry("people "+c.action, f.Name, time.Now())
+	entry, err := sitestore.AuditEntry("people "+c.action, f.Name, c.words.Of(f.Name), time.Now())
 	if err != nil {
 		return result, err
 	}
@@ -122,7 +124,7 @@ type addCmd struct {
 // Run adds a person.
 func (c *addCmd) Run(ctx context.Context, env *program.Env) error {
 	return change[apiclient.AccountLink]{
-		action: "add " + string(c.Role), print: c.printLink,
+		action: "add " + string(c.Role), words: activity.AddPerson.With("role", string(c.Role)), print: c.printLink,
 		remote: func(site *apiclient.Client) (apiclient.AccountLink, error) {
 			return site.AddPerson(ctx, c.Name, c.Role)
 		},
@@ -137,7 +139,7 @@ type resetCmd struct{ personFlags }
 // Run resets a person.
 func (c *resetCmd) Run(ctx context.Context, env *program.Env) error {
 	return change[apiclient.AccountLink]{
-		action: "reset", print: c.printLink,
+		action: "reset", words: activity.ResetPerson, print: c.printLink,
 		remote: func(site *apiclient.Client) (apiclient.AccountLink, error) { return site.ResetPerson(ctx, c.Name) },
 		local: func(ctx context.Context, st *store.Store) (apiclient.AccountLink, error) {
 			return st.ResetPerson(ctx, c.Name, time.Now())
@@ -153,7 +155,7 @@ type roleCmd struct {
 // Run changes the role of a person.
 func (c *roleCmd) Run(ctx context.Context, env *program.Env) error {
 	return change[apiclient.Account]{
-		action: "role " + string(c.Role),
+		action: "role " + string(c.Role), words: activity.ChangePerson.With("role", string(c.Role)),
 		remote: func(site *apiclient.Client) (apiclient.Account, error) { return site.SetRole(ctx, c.Name, c.Role) },
 		local: func(ctx context.Context, st *store.Store) (apiclient.Account, error) {
 			return st.SetRole(ctx, c.Name, c.Role, false, time.Now())
@@ -176,7 +178,7 @@ func (c *removeCmd) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	return change[apiclient.Account]{
-		action: "remove",
+		action: "remove", words: activity.RemovePerson,
 		remote: func(site *apiclient.Client) (apiclient.Account, error) { return site.RemovePerson(ctx, c.Name) },
 		local: func(ctx context.Context, st *store.Store) (apiclient.Account, error) {
 			return st.RemovePerson(ctx, c.Name, false, time.Now())

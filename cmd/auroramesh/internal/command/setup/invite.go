@@ -10,7 +10,9 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -71,6 +73,7 @@ func (c InviteCommand) Run(ctx context.Context, env *program.Env) error {
 		if err != nil {
 			return err
 		}
+		sitestore.Record(ctx, env, "invite", activity.InviteSite.Of(c.SiteID).With("standby", activity.Flag(c.Standby)))
 		if err := c.printToken(env, token, now.Add(lifetime)); err != nil {
 			return err
 		}

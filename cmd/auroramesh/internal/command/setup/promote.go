@@ -13,7 +13,9 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -120,6 +122,7 @@ func (c PromoteCommand) promote(ctx context.Context, env *program.Env, dir enrol
 	if err := dir.Promote(was, p, time.Now()); err != nil {
 		return err
 	}
+	sitestore.Record(ctx, env, "promote", activity.PromoteSite.Of(string(was.ID)))
 	fmt.Fprintf(env.Out, "%s is the primary of a new mesh.\n", was.ID)
 	printStart(env, dir, was)
 	if len(ready) == 0 {

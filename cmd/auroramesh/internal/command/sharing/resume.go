@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -83,7 +84,7 @@ func (c *ResumeCommand) Run(ctx context.Context, env *program.Env) error {
 		if err := c.Confirm(ctx, env, question); err != nil {
 			return err
 		}
-		entry, err := sitestore.AuditEntry("sharing resume", s.SiteID, time.Now())
+		entry, err := sitestore.AuditEntry("sharing resume", s.SiteID, activity.ResumeSharing.Of(s.SiteID), time.Now())
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,117 @@
+// Package activity contains the verbs and objects of the audit log, for the console, the API and the commands alike.
+//
+// An activity must not contain secrets, or text that a label can protect or an erasure can remove: titles, notes,
+// reasons, queries, file names, and the values of IOCs and indicators.
+package activity
+
+import "github.com/auroramesh/auroramesh/shared/access"
+
+// The objects whose IDs can be unknown until the change is made; see [access.ChangeRecord.SetObjectIDs].
+const (
+	Alert    = "alert"
+	APIKey   = "api key"
+	Case     = "case"
+	File     = "file"
+	MuteRule = "mute rule"
+	Policy   = "policy"
+)
+
+func words(verb, object string) access.Activity { return access.Activity{Verb: verb, Object: object} }
+
+// The activities for alerts.
+var (
+	RaiseAlert     = words("raise", Alert)
+	ChangeAlert    = words("change", Alert)
+	CloseAlert     = words("close", Alert)
+	ReopenAlert    = words("reopen", Alert)
+	RetractAlert   = words("retract", Alert)
+	AssignAlert    = words("assign", Alert)
+	UnassignAlert  = words("unassign", Alert)
+	AddAlertNote   = words("add note to", Alert)
+	AddAlertFile   = words("attach file to", Alert)
+	ExportAlerts   = words("export", "alerts")
+	SearchAlerts   = words("search", "alerts")
+	Erase          = words("erase", "content")
+	UploadFile     = words("upload", File)
+	DownloadFile   = words("download", File)
+	AddMuteRule    = words("add", MuteRule)
+	DeleteMuteRule = words("delete", MuteRule)
+)
+
+// The activities for cases.
+var (
+	OpenCase     = words("open", Case)
+	ChangeCase   = words("change", Case)
+	CloseCase    = words("close", Case)
+	ReopenCase   = words("reopen", Case)
+	AssignCase   = words("assign", Case)
+	UnassignCase = words("unassign", Case)
+	ExportCase   = words("export", Case)
+)
+
+// The activities for indicators.
+var (
+	AddIndicators      = words("add", "indicators")
+	ImportIndicators   = words("import", "indicators")
+	PreviewIndicators  = words("preview", "indicators")
+	WithdrawIndicators = words("withdraw", "indicators")
+	ExportIndicators   = words("export", "indicators")
+)
+
+// The activities for sharing.
+var (
+	SetGate       = words("set", "gate")
+	ChangeGate    = words("change", "gate")
+	ResetGate     = words("reset", "gate")
+	PublishPolicy = words("publish", Policy)
+	TryPolicy     = words("try", Policy)
+	ResumeSharing = words("resume", "sharing")
+)
+
+// The activities for access.
+var (
+	SignIn             = words("open", "session")
+	SignOut            = words("close", "session")
+	SetPassword        = words("set", "password")
+	AddPerson          = words("add", "person")
+	ChangePerson       = words("change", "person")
+	ResetPerson        = words("reset", "person")
+	RemovePerson       = words("remove", "person")
+	CreateKey          = words("create", APIKey)
+	RevokeKey          = words("revoke", APIKey)
+	ExportAuditRecords = words("export", "audit records")
+	DeleteAuditRecords = words("delete", "audit records")
+)
+
+// The activities for sites.
+var (
+	InviteSite        = words("invite", "site")
+	EnrolSite         = words("enrol", "site")
+	RevokeSite        = words("revoke", "site")
+	RetireSite        = words("retire", "site")
+	ForgetSite        = words("forget", "site")
+	PromoteSite       = words("promote", "site")
+	BackUpSite        = words("back up", "site")
+	RestoreSite       = words("restore", "site")
+	RemoveStandby     = words("remove", "standby")
+	RotateCertificate = words("rotate", "certificate")
+	ReplaceSigningKey = words("replace", "signing key")
+	PinKey            = words("pin", "signing key")
+	UnpinKey          = words("unpin", "signing key")
+	SetAgents         = words("set", "agents")
+	SaveDrill         = words("save", "drill")
+	RetryDeadLetter   = words("retry", "dead letter")
+	DeleteDeadLetter  = words("delete", "dead letter")
+	ChangeDeadLetter  = words("change", "dead letter")
+	TestSource        = words("test", "source")
+	TestTarget        = words("test", "target")
+)
+
+// The activities for own functions.
+var (
+	SaveFunction   = words("save", "function")
+	RemoveFunction = words("remove", "function")
+	CallFunction   = words("call", "function")
+	ReplayFunction = words("replay", "function")
+	StoreResult    = words("store result of", "function")
+)
