@@ -9,7 +9,22 @@ import (
 )
 
 func TestAuditRetentionOnEveryDatabase(t *testing.T) {
-	dbtest.Run(t, chainStaysVerifiableAfterDeletion)
+	dbtest.Run(t, chainStaysVerifiableAfterDeletion, chainIsValidWithDeletedRecordsRestored)
+}
+
+func chainIsValidWithDeletedRecordsRestored(t *testing.T, f dbtest.Fixture) {
+	s, now, row := f.Migrated(t), dbtest.After(time.Hour), sqldb.AuditRow{Seq: 2}
+	dbtest.AppendAudit(t, s, "a", "b", "c")
+	if err := dbtest.DB(s).Reader.NewSelect().Model(&row).WherePK().Scan(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		dbtest.Must(s.DeleteAudit(t.Context(), now, now, 1))(t)
+	}
+	dbtest.Must(dbtest.DB(s).Writer.NewInsert().Model(&row).Exec(t.Context()))(t)
+	if v := dbtest.Must(s.VerifyAudit(t.Context(), nil))(t); v.Broken != nil || v.Deleted != 1 {
+		t.Errorf("got %+v, broken %+v", v, v.Broken)
+	}
 }
 
 func chainStaysVerifiableAfterDeletion(t *testing.T, f dbtest.Fixture) {

@@ -27,7 +27,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/settings"
-	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // Restored is the result of a restore.
@@ -128,10 +127,14 @@ func (p *Plan) checkUnused(ctx context.Context) error {
 func (p *Plan) Restore(ctx context.Context, now time.Time, bar *output.Progress) (done Restored, err error) {
 	b, dir, stamp := p.backup, p.dir, replacedMark+now.UTC().Format("20060102T150405Z")
 	var old replaced
+	var log replacedLog
 	if p.Database != "" {
 		if old, err = p.readReplaced(ctx); err != nil { // a damaged database is a reason for a restore
 			done.Warnings = append(done.Warnings, "the replaced database cannot be read, so repeat the changes of "+
 				"people and keys that were made while the site was stopped: "+err.Error())
+		}
+		if log, err = p.readReplacedLog(ctx); err != nil {
+			done.Warnings = append(done.Warnings, "the audit records since the backup cannot be read: "+err.Error())
 		}
 	}
 	if p.displace {
@@ -150,6 +153,7 @@ func (p *Plan) Restore(ctx context.Context, now time.Time, bar *output.Progress)
 		if done.Access, err = p.prepareDatabase(ctx, old, now); err != nil {
 			return done, fmt.Errorf("preparing the restored database, which may let removed people and keys in: %w", err)
 		}
+		p.record(ctx, log, &done)
 	}
 	if p.sameMesh || p.displace {
 		hadAuthority := dir.Authority() != ""
@@ -171,9 +175,8 @@ func (p *Plan) Restore(ctx context.Context, now time.Time, bar *output.Progress)
 	if _, err := sitestore.Migrate(ctx, p.settings); err != nil {
 		return done, err
 	}
-	return done, sitestore.WithSettings(ctx, p.settings, func(st *store.Store) error {
-		return p.record(ctx, st, old.audit)
-	})
+	p.record(ctx, log, &done)
+	return done, nil
 }
 
 // loadSettings returns the settings of a site.env that a restore needs. Others may name files that are still missing.

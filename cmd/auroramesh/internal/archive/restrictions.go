@@ -3,14 +3,11 @@ package archive
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
-	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -33,11 +30,10 @@ const (
 	AccessOfBackup                // later changes are unknown, but a backup up to version 0.4.0 must work at once
 )
 
-// replaced describes the database that a restore replaces.
+// replaced contains the restrictions of the database that a restore replaces.
 type replaced struct {
 	restrictions []store.Restriction
 	isSuspended  bool // so it may lack changes itself
-	audit        access.Head
 }
 
 // readReplaced reads the present database without migrating it. The result is empty if none exists.
@@ -62,9 +58,7 @@ func (p *Plan) readReplaced(ctx context.Context) (r replaced, err error) {
 	if err != nil {
 		return r, err
 	}
-	r = replaced{restrictions: all, isSuspended: !people.SuspendedSince(holds).IsZero()}
-	r.audit, err = st.AuditHead(ctx)
-	return r, err
+	return replaced{all, !people.SuspendedSince(holds).IsZero()}, nil
 }
 
 // prepareDatabase migrates the restored database, and keeps the old restrictions. It ignores an interruption,
@@ -75,23 +69,10 @@ func (p *Plan) prepareDatabase(ctx context.Context, old replaced, now time.Time)
 		return a, err
 	}
 	err = sitestore.WithSettings(ctx, p.settings, func(st *store.Store) (err error) {
-		if a, err = p.keepRestrictions(ctx, st, old, now); err != nil {
-			return err
-		}
-		return p.record(ctx, st, old.audit)
+		a, err = p.keepRestrictions(ctx, st, old, now)
+		return err
 	})
 	return a, err
-}
-
-// record adds the restore to the audit log. It names the head of the replaced log, if that is known, because the
-// records since the backup are only there.
-func (p *Plan) record(ctx context.Context, st *store.Store, replaced access.Head) error {
-	a := activity.RestoreSite.Of(string(p.backup.Site)).With("backup", activity.Time(&p.backup.CreatedAt)).
-		With("keep_database", activity.Flag(p.Database == ""))
-	if replaced.Seq > 0 {
-		a = a.With("replaced_head", fmt.Sprintf("%d:%s", replaced.Seq, replaced.Hash))
-	}
-	return sitestore.Append(ctx, st, "restore", a)
 }
 
 // keepRestrictions applies the restrictions of the replaced database to the restored one. It suspends access unless the

@@ -73,8 +73,10 @@ func auditStart(ctx context.Context, tx bun.IDB) (access.Head, error) {
 		return access.Head{}, err
 	}
 	start := access.Head{Seq: first[0].Seq - 1, Hash: first[0].Prev}
-	err := tx.NewSelect().Model(&proof).Where("action = ?", deleteAction).Order("seq DESC").Limit(1).Scan(ctx)
-	if err != nil || len(proof) == 0 || proof[0].Target != headText(start) {
+	// After a restore, which brings deleted records back, the proof need not be the newest one.
+	err := tx.NewSelect().Model(&proof).Where("action = ? AND target = ?", deleteAction, headText(start)).
+		Order("seq DESC").Limit(1).Scan(ctx)
+	if err != nil || len(proof) == 0 {
 		return access.Head{}, err
 	}
 	return start, nil
