@@ -2,20 +2,15 @@ package access
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // verifyTimeout limits the verification of the whole audit log.
 const verifyTimeout = 2 * time.Minute
-
-// maxAuditPage limits the bytes of a page, which must fit into one NATS message. A record can name hundreds of alerts.
-const maxAuditPage = 768 << 10
 
 func (a access) appendAudit(ctx context.Context, e ask.AuditEntries) (sharedaccess.Head, error) {
 	return a.store.AppendAudit(ctx, e.Entries)
@@ -30,21 +25,7 @@ func (a access) listAudit(ctx context.Context, f ask.AuditFilter) (ask.AuditPage
 		return ask.AuditPage{}, err
 	}
 	records, next, err := a.store.FindAudit(ctx, store.AuditQuery(f))
-	if err != nil {
-		return ask.AuditPage{}, err
-	}
-	size := 0
-	for i, r := range records {
-		data, err := federation.Marshal(r)
-		if err != nil {
-			return ask.AuditPage{}, fmt.Errorf("encoding the audit record %d: %w", r.Seq, err)
-		}
-		if size += len(data); size > maxAuditPage && i > 0 {
-			records, next = records[:i], records[i-1].Seq
-			break
-		}
-	}
-	return ask.AuditPage{Items: records, Head: head, Next: next}, nil
+	return ask.AuditPage{Items: records, Head: head, Next: next}, err
 }
 
 func (a access) verifyAudit(ctx context.Context, c ask.AuditCheck) (sharedaccess.Verification, error) {

@@ -12,10 +12,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/functions/internal/queueview"
-	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
-	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
@@ -309,23 +307,6 @@ func TestSearchForIDFindsEachAlertOfBulkChange(t *testing.T) {
 	w.step("POST /api/v1/alerts/status", `{"query":"source:edr","status":"resolved"}`, "close alert $ALL: status=resolved; by_query=true")
 	w.get(t, w.session, "/settings/audit?q="+w.ids["LAST"]).is(t, 200, "raise alert", "close alert", "497 more")
 	w.get(t, w.session, "/api/v1/access/audit?q=Close+alert").is(t, 200, w.ids["LAST"])
-}
-
-func TestRecordsOfManyBulkChangesAreListedInPages(t *testing.T) {
-	w := startAuditWalk(t)
-	entries := make([]access.Entry, 60)
-	for i := range entries {
-		entries[i] = access.Entry{ID: fmt.Sprint(i), At: noon, Activity: activity.CloseAlert.Of(strings.Repeat("a", 20_000))}
-	}
-	if _, err := w.store.AppendAudit(t.Context(), entries); err != nil {
-		t.Fatal(err)
-	}
-	const path = "/api/v1/access/audit?q=close&limit=200"
-	first := decode[ask.AuditPage](t, w.get(t, w.session, path).is(t, 200))
-	second := decode[ask.AuditPage](t, w.get(t, w.session, fmt.Sprint(path, "&before=", first.Next)).is(t, 200))
-	if len(first.Items)+len(second.Items) != len(entries) {
-		t.Errorf("the pages have %d and %d records", len(first.Items), len(second.Items))
-	}
 }
 
 func TestPolledExportIsRecordedOncePerHour(t *testing.T) {
