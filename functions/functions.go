@@ -131,9 +131,10 @@ func init() { // the gateway entry refers to list, which would be an initializat
 		{Name: "hubs", NeedsDirectory: true, New: func(e Env, b *function.Bus) function.Function {
 			return hubs.New(e.Settings.Dir, e.Settings.Heartbeat(), e.Store, b, e.Log, e.Now)
 		}},
-		{Name: "access", New: func(e Env, _ *function.Bus) function.Function {
+		{Name: "access", New: func(e Env, b *function.Bus) function.Function {
 			c := access.Config{
 				SessionLifetime: e.Settings.Session(), NeedsFactor: e.Settings.SecondFactor, MayInvite: e.Settings.MayInvite,
+				Site: b.Site().ID,
 			}
 			return access.NewWith(c, e.Store, e.Log, e.Now)
 		}},

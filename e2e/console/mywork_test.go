@@ -140,6 +140,7 @@ func TestMyWorkOmitsNamesakeAndGainsAcceptedCase(t *testing.T) {
 	p.Do(chromedp.Navigate(s.Sites[1].API + "/cases/" + c.ID))
 	p.Click(`form:has([value=accepted]) button`)
 	p.Await("the case is accepted", `!document.querySelector('[value=accepted]')`)
+	p.Await("the assignment has its author", textOf("main")+`.includes('assigned the case') && !`+textOf("main")+`.includes('Anonymous')`)
 	p.Do(chromedp.Navigate(s.Sites[1].API + "/work"))
 	p.Await("the case is mine", textOf("#my-cases")+`.includes('Intrusion')`)
 	p = s.browser.Open(t, s.Sites[0].API+"/person?next=/work", browsertest.Desk)

@@ -15,6 +15,7 @@ import (
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
@@ -35,11 +36,13 @@ type Config struct {
 	NeedsFactor bool
 	// MayInvite is set if administrators may invite sites. Only one who has just signed in can then make another.
 	MayInvite bool
+	// Site is the ID of this site, in whose name the function frees the work of a removed person.
+	Site federation.SiteID
 }
 
 // NewWith is like [New] with all settings.
 func NewWith(c Config, st *store.Store, log *slog.Logger, now func() time.Time) function.Function {
-	a := access{c, st.AccessTables, log, now}
+	a := access{c, tablesOf(st), log, now}
 	return function.Function{
 		Name:        "access",
 		Description: "Manages people, API keys, sessions and the audit log, and authenticates requests.",
@@ -62,6 +65,9 @@ func NewWith(c Config, st *store.Store, log *slog.Logger, now func() time.Time) 
 			// One request at a time limits the memory and the processors that the hashes of passwords take.
 			function.Reply(admin.UseLink, a.useLink, function.Parallel(1)),
 			function.Reply(admin.SignIn, a.signIn, function.Parallel(1)),
+			function.Reply(admin.ChangeCredentials, a.changeCredentials, function.Parallel(1)),
+			function.Reply(admin.GetOwnAccount, a.ownAccount, function.Parallel(1)),
+			function.Reply(admin.OpenLastingSession, a.openLastingSession, function.Parallel(1)),
 			function.Reply(ask.AppendAudit, a.appendAudit),
 			function.Reply(ask.ListAudit, a.listAudit),
 			function.Reply(ask.VerifyAudit, a.verifyAudit, function.Timeout(verifyTimeout)),
@@ -73,7 +79,7 @@ func NewWith(c Config, st *store.Store, log *slog.Logger, now func() time.Time) 
 
 type access struct {
 	Config
-	store store.AccessTables
+	store tables
 	log   *slog.Logger
 	now   func() time.Time
 }
@@ -112,6 +118,7 @@ func (a access) recordUse(ctx context.Context, key sharedaccess.Key) {
 
 func (a access) createKey(ctx context.Context, r ask.KeyRequest) (sharedaccess.MadeKey, error) {
 	made, err := sharedaccess.Make(r.NewKey, r.By, a.now())
+	made.CreatedByName = sharedaccess.PersonOf(ctx).Name
 	if err != nil {
 		return sharedaccess.MadeKey{}, err
 	}

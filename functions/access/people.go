@@ -9,6 +9,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 func (a access) listPeople(ctx context.Context, _ ask.None) (people.AccountList, error) {
@@ -41,7 +42,7 @@ func (a access) setRole(ctx context.Context, c admin.PersonChange) (people.Accou
 		return people.Account{}, err
 	}
 	sharedaccess.ChangeRecordOf(ctx).AddToTarget(string(c.Role))
-	return a.store.SetRole(ctx, c.Name, c.Role, true, a.now())
+	return a.store.ChangePerson(ctx, a.Site, store.RoleChange{Name: c.Name, To: c.Role, KeepAdmin: true}, a.now())
 }
 
 func (a access) resetPerson(ctx context.Context, c admin.PersonChange) (people.AccountLink, error) {
@@ -56,5 +57,5 @@ func (a access) resetPerson(ctx context.Context, c admin.PersonChange) (people.A
 }
 
 func (a access) removePerson(ctx context.Context, c admin.PersonChange) (people.Account, error) {
-	return a.store.RemovePerson(ctx, c.Name, true, a.now())
+	return a.store.ChangePerson(ctx, a.Site, store.RoleChange{Name: c.Name, Remove: true, KeepAdmin: true}, a.now())
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/role"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -14,7 +15,28 @@ func (a access) openSession(ctx context.Context, p ask.KeyProof) (ask.Session, e
 	if err != nil {
 		return ask.Session{}, err
 	}
+	return a.openKeySession(ctx, key, a.SessionLifetime)
+}
+
+// unlimited is the lifetime of a session that ends only with its key.
+const unlimited = 100 * 365 * 24 * time.Hour
+
+// openLastingSession opens a session for a screen that nobody attends.
+func (a access) openLastingSession(ctx context.Context, p ask.KeyProof) (ask.Session, error) {
+	key, err := a.authenticate(ctx, p)
+	if err != nil {
+		return ask.Session{}, err
+	}
+	if !role.OnlyReads(key.Scopes) {
+		return ask.Session{}, fault.New(fault.Unauthorized, "only a key that can only read may stay signed in, and this "+
+			"one has the scopes %s: use a key with the role viewer", sharedaccess.Join(key.Scopes))
+	}
+	return a.openKeySession(ctx, key, unlimited)
+}
+
+func (a access) openKeySession(ctx context.Context, key sharedaccess.Key, lifetime time.Duration) (ask.Session, error) {
 	s := a.newSession(ctx, key.Principal())
+	s.Until = a.now().Add(lifetime)
 	if key.ExpiresAt != nil && key.ExpiresAt.Before(s.Until) {
 		s.Until = *key.ExpiresAt
 	}

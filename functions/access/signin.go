@@ -32,18 +32,39 @@ func (a access) useLink(ctx context.Context, u admin.LinkUse) (ask.Session, erro
 	}
 	var c people.Credentials
 	if u.Code != "" || a.NeedsFactor {
-		step, ok := people.CodeStep(u.Factor, u.Code, a.now())
-		if !ok {
-			var wrong fault.Fields
-			wrong.Add("code", u.Code, "the 6 digits that the app shows now; the clock of this site says "+
-				a.now().UTC().Format("15:04")+" UTC")
-			return ask.Session{}, wrong.Err("the code is not valid")
+		if c, err = a.newFactor(u.Factor, u.Code); err != nil {
+			return ask.Session{}, err
 		}
-		c.Factor, c.Step = u.Factor, step
 	}
 	c.PasswordHash = people.HashPassword(u.Password)
 	s := a.newSession(ctx, account.Principal())
 	return s, a.store.UseLink(ctx, u.Hash, c, a.stored(s))
+}
+
+// newFactor returns credentials with a second factor, if the code proves that the app of the person has it.
+func (a access) newFactor(factor, code string) (people.Credentials, error) {
+	var wrong fault.Fields
+	step, ok := people.CodeStep(factor, code, a.now())
+	if !ok {
+		wrong.Add("code", code, "the 6 digits that the app shows now; the clock of this site says "+
+			a.now().UTC().Format("15:04")+" UTC")
+	}
+	return people.Credentials{Factor: factor, Step: step}, wrong.Err("the code is not valid")
+}
+
+// checkAttempt counts an attempt, and reports whether its password and code are right. The credentials have the step of
+// the code.
+func (a access) checkAttempt(ctx context.Context,
+	t admin.Attempt) (account people.Account, c people.Credentials, ok bool, err error) {
+	unaudited := sharedaccess.WithChangeRecord(ctx, nil) // the record of the request reports a success
+	if err := a.store.CountAttempt(unaudited, t.Name, t.Address, a.now()); err != nil {
+		return account, c, false, err
+	}
+	if account, c, err = a.store.Credentials(ctx, t.Name); err != nil && !fault.Is(err, fault.NotFound) {
+		return account, c, false, err
+	}
+	c.Step, ok = people.CodeStep(c.Factor, t.Code, a.now())
+	return account, c, people.MatchesPassword(c.PasswordHash, t.Password) && (ok || !account.HasSecondFactor), nil
 }
 
 func (a access) stored(s ask.Session) store.NewSession {
@@ -53,22 +74,17 @@ func (a access) stored(s ask.Session) store.NewSession {
 // signIn does the same work, and returns the same error, whether the name, the password or the code is wrong.
 func (a access) signIn(ctx context.Context, t admin.Attempt) (ask.Session, error) {
 	unaudited := sharedaccess.WithChangeRecord(ctx, nil) // the record of the request reports a success
-	if err := a.store.CountAttempt(unaudited, t.Name, t.Address, a.now()); err != nil {
+	account, c, ok, err := a.checkAttempt(ctx, t)
+	if err != nil {
 		return ask.Session{}, err
 	}
-	account, c, err := a.store.Credentials(ctx, t.Name)
-	if err != nil && !fault.Is(err, fault.NotFound) {
-		return ask.Session{}, err
-	}
-	step, hasCode := people.CodeStep(c.Factor, t.Code, a.now())
-	if !people.MatchesPassword(c.PasswordHash, t.Password) || account.HasSecondFactor && !hasCode {
+	if !ok {
 		return ask.Session{}, a.reject(unaudited, t, account, wrongCredentials)
 	}
 	if a.lacksFactor(account) {
 		return ask.Session{}, a.reject(unaudited, t, account,
 			"this site requires a second factor: ask an administrator for a new link")
 	}
-	c.Step = step
 	s := a.newSession(ctx, account.Principal())
 	err = a.store.OpenPersonSession(ctx, t.Name, t.Address, c, a.stored(s))
 	if fault.Is(err, fault.NotFound) {

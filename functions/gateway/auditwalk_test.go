@@ -269,6 +269,10 @@ func (w *auditWalk) access() {
 	w.step("POST /sign-in/link", token+"&password="+password+"&repeated="+password, "set password")
 	w.step("POST /sign-in", "name=classified&password=classified", "open session (401)")
 	w.session = w.step("POST /sign-in", "name=late&password="+password, "open session").session(w.t)
+	w.step("POST /account/factor", "current=classified", "set second factor (422)")
+	w.session = w.step("POST /account/no-factor", "current="+password, "remove second factor").session(w.t)
+	w.session = w.step("POST /account/password", "current="+password+"&password=classified+words&repeated=classified+words",
+		"set password").session(w.t)
 }
 
 func TestSignInAtIssuerIsAudited(t *testing.T) {

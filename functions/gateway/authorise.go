@@ -58,9 +58,10 @@ func (g *gateway) authorise(rule routeRule, next http.Handler) http.Handler {
 			setCallDeadline(r.Context(), time.Time{})
 		}
 		ctx := access.WithPrincipal(r.Context(), p)
-		if rule.scope == access.Admin {
+		if rule.scope == access.Admin || rule.page {
 			if c, err := credentialOf(r); err == nil && c.kind == access.KindSession {
 				ctx = admin.WithSession(ctx, c.hash)
+				signin.RenewCookie(w, r, connOf(r).secure, g.credentials.timeLeft(c.hash))
 			}
 		}
 		if rule.streaming && g.Auth == access.Required {

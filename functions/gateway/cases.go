@@ -68,7 +68,7 @@ func (g *gateway) registerCases(api huma.API) {
 			"alerts, tasks and invitations. Only the owner changes the case and offers it to another site, which accepts or "+
 			"rejects it.", http.StatusNotFound, http.StatusConflict)
 	op.Parameters = caseInPath.params()
-	registerCreate(g, api, op, ask.AppendToCase,
+	registerCreateFunc(api, op, g.appendToCase,
 		func(in *body[ask.CaseInput]) ask.NewCaseEntry {
 			return ask.NewCaseEntry{CaseID: caseInPath.read(in.params).ID, Input: in.Value}
 		},

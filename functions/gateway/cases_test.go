@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -53,6 +54,7 @@ func answerCases(t *testing.T, s *site) {
 	})
 	answers(t, s, ask.WatchCase, func(ask.CaseWatch) (ask.IndicatorsAdded, error) { return ask.IndicatorsAdded{}, nil })
 	answers(t, s, ask.OpenCase, func(n ask.NewCase) (federation.Case, error) { return merged.Case, n.Validate() })
+	answers(t, s, admin.CheckOwner, acceptOwner)
 	answers(t, s, ask.AppendToCase, func(n ask.NewCaseEntry) (federation.Case, error) { return merged.Case, n.Validate() })
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -80,6 +81,7 @@ func newCabinet(t *testing.T, s *site) *cabinet {
 		}
 		return found, q.Validate()
 	})
+	answers(t, s, admin.CheckOwner, acceptOwner)
 	answers(t, s, ask.AppendToCase, func(n ask.NewCaseEntry) (federation.Case, error) {
 		c.Lock()
 		defer c.Unlock()

@@ -14,6 +14,13 @@ import (
 func registerCreate[In, Req validator, Res any](g *gateway, api huma.API, op huma.Operation,
 	e function.Endpoint[Req, Res],
 	request func(*body[In]) Req, examples map[string]*huma.Example) {
+	create := func(ctx context.Context, r Req) (Res, error) { return call(ctx, g, e, r) }
+	registerCreateFunc(api, op, create, request, examples)
+}
+
+// registerCreateFunc is [registerCreate] with a function in place of the endpoint.
+func registerCreateFunc[In, Req validator, Res any](api huma.API, op huma.Operation,
+	create func(context.Context, Req) (Res, error), request func(*body[In]) Req, examples map[string]*huma.Example) {
 	op = withBody[In](api, op)
 	op.DefaultStatus = http.StatusCreated
 	huma.Register(api, op, func(ctx context.Context, in *body[In]) (*answer[Res], error) {
@@ -21,7 +28,7 @@ func registerCreate[In, Req validator, Res any](g *gateway, api huma.API, op hum
 		if err := r.Validate(); err != nil {
 			return nil, err
 		}
-		return reply(call(ctx, g, e, r))
+		return reply(create(ctx, r))
 	})
 	documentBody(api, op.Method, op.Path, examples)
 }

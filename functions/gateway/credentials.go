@@ -80,6 +80,16 @@ func (c *credentialCache) store(hash string, r checkedCredential, now time.Time)
 	c.results[hash] = r
 }
 
+// timeLeft returns for how long the secret with this hash stays valid, or 0 if that is not known.
+func (c *credentialCache) timeLeft(hash string) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if until := c.results[hash].Until; until != nil {
+		return until.Sub(c.now())
+	}
+	return 0
+}
+
 // forget deletes the cached result for the secret with this hash.
 func (c *credentialCache) forget(hash string) {
 	c.mu.Lock()

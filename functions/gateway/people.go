@@ -43,7 +43,8 @@ func (g *gateway) registerPeople(api huma.API) {
 	input := bindings[admin.PersonChange](personInput)
 	op = withBody[admin.RoleChange](api, operation(http.MethodPatch, accountPath, "set-role", tagAccess,
 		"Change the role of a person", "A lower role ends the sessions of the person within "+
-			CredentialCacheTime.String()+". The last administrator keeps their role.", http.StatusNotFound, http.StatusConflict))
+			CredentialCacheTime.String()+". A viewer loses their open work. The last administrator keeps their role.",
+		http.StatusNotFound, http.StatusConflict))
 	op.Parameters = input.params()
 	huma.Register(api, op, func(ctx context.Context, in *body[admin.RoleChange]) (*answer[people.Account], error) {
 		c := input.read(in.params)
@@ -66,8 +67,9 @@ func (g *gateway) registerPeople(api huma.API) {
 	})
 
 	op = operation(http.MethodDelete, accountPath, "remove-person", tagAccess, "Remove a person",
-		"Ends the sessions of a person within "+CredentialCacheTime.String()+". Their notes and the API keys that they "+
-			"have created stay. The last administrator cannot be removed.", http.StatusNotFound, http.StatusConflict)
+		"Ends the sessions of a person within "+CredentialCacheTime.String()+", and frees their open alerts, cases and "+
+			"tasks. The response names the API keys that they have created, which stay valid. The last administrator "+
+			"cannot be removed.", http.StatusNotFound, http.StatusConflict)
 	registerTyped(api, op, input, func(ctx context.Context, c admin.PersonChange) (*answer[people.Account], error) {
 		account, err := call(ctx, g, admin.RemovePerson, c)
 		g.credentials.forgetPrincipal(account.ID)

@@ -29,6 +29,8 @@ var (
 	// form is the rule of a form on a console page.
 	form      = routeRule{scope: access.AlertsWrite, page: true, audited: true}
 	adminForm = routeRule{scope: access.Admin, page: true, audited: true}
+	// accountForm is the rule of a form with which a person of any role changes their own account.
+	accountForm = routeRule{page: true, audited: true, status: http.StatusSeeOther}
 )
 
 func reads(s access.Scope) routeRule   { return routeRule{scope: s} }
@@ -202,6 +204,11 @@ var routeRules = map[string]routeRule{
 
 	"GET /taxii2/mesh/collections/{id}/objects/{object}/{$}":          reads(access.IndicatorsRead),
 	"GET /taxii2/mesh/collections/{id}/objects/{object}/versions/{$}": reads(access.IndicatorsRead),
+
+	"GET /account":            page(""),
+	"POST /account/password":  accountForm,
+	"POST /account/factor":    accountForm,
+	"POST /account/no-factor": accountForm,
 
 	"GET /sign-in":            public,
 	"POST /sign-in":           {public: true, audited: true, status: http.StatusSeeOther},

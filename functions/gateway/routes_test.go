@@ -46,7 +46,7 @@ func TestRoutesThatChangeDataRequireWriteScopes(t *testing.T) {
 		if raises != (rule.scope == access.AlertsRaise) {
 			t.Errorf("%s requires the scope %q", pattern, rule.scope)
 		}
-		if rule.audited && !rule.public && !raises &&
+		if rule.audited && !rule.public && !raises && !strings.HasPrefix(path, "/account/") && // these need the password
 			!slices.Contains([]access.Scope{access.AlertsWrite, access.SharingWrite, access.Admin}, rule.scope) {
 			t.Errorf("%s changes data, but requires only the scope %q", pattern, rule.scope)
 		}

@@ -18,6 +18,8 @@ func accessDocs() map[string]schemaDocs {
 		"revoked_at":   doc("When the key was revoked; null if it was not"),
 		"suspended":    doc("Whether a hold after a restore blocks the key"),
 		"last_used_at": doc("When the key was last used, to the minute; null if it never was"),
+
+		"created_by_name": doc("Name of the person or key that created the key, if it is known"),
 	}
 	created := schemaDocs{"secret": doc("The secret that clients send. It is shown only once")}
 	maps.Copy(created, key)

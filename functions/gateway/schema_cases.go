@@ -40,6 +40,7 @@ func caseDocs() map[string]schemaDocs {
 		"assignee":   assignee,
 
 		"values":           doc("The IOCs and assets that people have added. Lists of cases omit them"),
+		"warnings":         doc("Why the assigned person cannot act. Only in the response to an assignment"),
 		"rebuilt_site_ids": doc("Participants that have lost the case in a rebuild. Only in the response to a change"),
 		"removed_alerts":   doc("The alerts that were removed from the case. Lists of cases omit them"),
 	}

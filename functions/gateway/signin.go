@@ -38,6 +38,8 @@ func (s signInGateway) CountAttempt(r *http.Request) int {
 	return 0
 }
 
+func (s signInGateway) ForgetSessions(p access.Principal) { s.g.credentials.forgetPrincipal(p.ID) }
+
 func (s signInGateway) CloseSession(r *http.Request) error {
 	if c, err := credentialOf(r); err == nil && c.kind == access.KindSession {
 		defer s.g.credentials.forget(c.hash)

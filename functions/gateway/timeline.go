@@ -32,7 +32,7 @@ func (g *gateway) registerTimeline(api huma.API) {
 			"label forbids sharing stay at this site. Without authentication, the name in the header Aurora-Person counts as "+
 			"not verified.", http.StatusNotFound, http.StatusConflict)
 	op.Parameters = alertIDParam()
-	registerCreate(g, api, op, ask.AppendTimeline,
+	registerCreateFunc(api, op, g.appendTimeline,
 		func(in *body[ask.TimelineInput]) ask.NewTimelineEntry {
 			return ask.NewTimelineEntry{AlertID: in.text("id"), Input: in.Value}
 		},
@@ -57,6 +57,8 @@ func timelineDocs() map[string]schemaDocs {
 		"verified": doc("Whether the person who chose the owner had signed in"),
 		"since":    doc("When the owner was chosen, by the clock of that site"),
 		"entry_id": doc("ID of the entry that chose the owner", length(36, 36)),
+
+		"closed_at_site_id": doc("The site of the owner, if the alert is closed there", length(0, 63)),
 	}
 	return map[string]schemaDocs{
 		"Owner": owner,
@@ -110,6 +112,7 @@ func timelineDocs() map[string]schemaDocs {
 			"void":               doc("Whether the entry does not count, because another hand-over of the case has replaced that to its site"),
 			"pending_unknown":    doc("Whether pending_site_ids is missing, because the function sitelog did not answer"),
 			"pending_site_ids":   doc("In a timeline, for an entry of this site: the sites that have not read it yet"),
+			"warnings":           doc("Why the new owner cannot act. Only in the response to an assignment"),
 			"file_missing":       doc("Whether the file of the evidence is still at another site"),
 			"signature_verified": doc("Whether the signature fits a known key of the site"),
 		},

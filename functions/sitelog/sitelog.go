@@ -46,10 +46,11 @@ type Config struct {
 	// MaxFileBytes is the size of all files above which the site rejects uploads, and fetches a file only when
 	// somebody opens it; 0: no limit.
 	MaxFileBytes int64
-	// PeersMayClose lets a peer close the untouched alerts of this site together with their case.
+	// PeersMayClose lets a peer close the untouched alerts of this site together with their case, and
+	// those that this site has assigned to its people.
 	PeersMayClose bool
-	// PeersMayCloseIsDefault means that the operator has not chosen PeersMayClose. It then does not apply to a site that
-	// was upgraded from version 0.3.0 or older without running 0.4.0.
+	// PeersMayCloseIsDefault means that the operator has not chosen PeersMayClose. Cases then close nothing at a site
+	// that was upgraded from version 0.3.0 or older without running 0.4.0.
 	PeersMayCloseIsDefault bool
 }
 
@@ -176,7 +177,7 @@ func (l siteLog) readAll(ctx context.Context) error {
 // read reads the next pages of the log of a peer. It is no error if the peer does not answer: it is asked again.
 func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 	hasPolicy := r.After == 0 // a site that waits for a policy also needs to know that there is none
-	hasNotes := false
+	hasRequests := false
 	for range maxPages {
 		reader, err := l.store.AsReader(ctx)
 		if err != nil {
@@ -195,7 +196,7 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 		if err != nil {
 			return fmt.Errorf("storing the site log of %s: %w", r.Peer, err)
 		}
-		if isOvertaken && page.More && !hasNotes && !hasPolicy { // the other reader continues
+		if isOvertaken && page.More && !hasRequests && !hasPolicy { // the other reader continues
 			return nil
 		}
 		if len(stored) > 0 {
@@ -212,7 +213,8 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 			if err := l.requestFiles(casesOf(stored)); err != nil {
 				return err
 			}
-			hasNotes = hasNotes || slices.ContainsFunc(stored, isOf(federation.EntryNote))
+			hasRequests = hasRequests || slices.ContainsFunc(stored, isOf(federation.EntryNote)) ||
+				slices.ContainsFunc(stored, isOf(federation.EntryStatus))
 			hasPolicy = hasPolicy || slices.ContainsFunc(stored, isOf(federation.EntryPolicy))
 			if slices.ContainsFunc(stored, isOf(federation.EntryErasure)) {
 				if err := l.bus.Wake(ask.Erasures); err != nil {
@@ -229,9 +231,9 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 			if hasPolicy || len(page.Statements) > 0 { // a site applies a policy only at the end of the log
 				err = l.bus.Wake(ask.Policy)
 			}
-			if hasNotes { // only now, because a later page can open a case again
+			if hasRequests { // only now, because a later page can open a case again
 				if err := l.closeRequested(ctx); err != nil { // sweep tries again
-					l.log.WarnContext(ctx, "failed to close the alerts of a closed case", "peer", r.Peer, "error", err)
+					l.log.WarnContext(ctx, "failed to close alerts for a peer", "peer", r.Peer, "error", err)
 				}
 			}
 			return err

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -29,6 +31,8 @@ func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.T
 		Triggers: []function.Trigger{
 			function.Reply(ask.Timeline, t.entries),
 			function.Reply(ask.AppendTimeline, t.append),
+			function.Reply(admin.CheckOwner, t.checkOwner),
+			function.Reply(admin.CheckPeerOwner(ask.AnyPeer), t.answerOwner, function.Parallel(1)),
 			function.Reply(ask.Cases, t.cases),
 			function.Reply(ask.GetCase, t.getCase),
 			function.Reply(ask.CaseTimeline, t.caseEntries),
@@ -128,7 +132,8 @@ func (t timeline) append(ctx context.Context, request ask.NewTimelineEntry) (ask
 		}
 	}
 	if n.Kind == federation.EntryOwner {
-		owner, self := access.PersonOf(ctx).Name, access.PersonOf(ctx).Name
+		self := assignment.Person{Name: access.PersonOf(ctx).Name, Site: t.bus.Site().ID}
+		owner := self.Name
 		if n.Owner != nil {
 			owner = strings.TrimSpace(*n.Owner)
 		}
@@ -180,11 +185,12 @@ func (t timeline) announce(ctx context.Context) {
 // newOwner returns the entry that makes a person the owner. It returns a Conflict error if the owner is neither this
 // person nor self, who sends the request, and the request does not permit replacing them, or if it expects other
 // owners.
-func newOwner(owner, self string, request ask.NewTimelineEntry, existing []federation.Entry) (store.NewEntry, error) {
+func newOwner(owner string, self assignment.Person, request ask.NewTimelineEntry,
+	existing []federation.Entry) (store.NewEntry, error) {
 	n := request.Input
 	var present []string
 	for _, o := range federation.Owners(existing) {
-		if o.Person != owner && o.Person != self && !n.TakeOver {
+		if o.Person != owner && o.Person != self.Name && !self.Is(o) && !n.TakeOver {
 			return store.NewEntry{}, fault.New(fault.Conflict,
 				"%s (%s) has been working on this alert since %s: to replace them, confirm it",
 				o.Person, o.Site, o.Since.UTC().Format("2006-01-02 15:04Z"))

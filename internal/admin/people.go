@@ -38,6 +38,16 @@ var (
 	SignIn = function.Endpoint[Attempt, ask.Session]{
 		Function: "access", Name: "signin", Doc: "check a password and a code, and open a session",
 	}
+	OpenLastingSession = function.Endpoint[ask.KeyProof, ask.Session]{
+		Function: "access", Name: "openlastingsession", Doc: "open a session that lasts as long as a key that only reads",
+	}
+	GetOwnAccount = function.Endpoint[ask.SessionProof, OwnAccount]{
+		Function: "access", Name: "ownaccount", Doc: "return the person of the session with this hash",
+	}
+	ChangeCredentials = function.Endpoint[CredentialChange, ask.Session]{
+		Function: "access", Name: "changecredentials",
+		Doc: "change the password or second factor of a person who proves the present ones, and replace their sessions",
+	}
 )
 
 // PersonChange names a person and, for [AddPerson] and [SetRole], their role.
@@ -78,6 +88,21 @@ type Attempt struct {
 	Password string `json:"password"`
 	Code     string `json:"code"`
 	Address  string `json:"address"` // of the client
+}
+
+// OwnAccount is the account of the person who has signed in.
+type OwnAccount struct {
+	people.Account
+	NeedsFactor bool `json:"needs_factor"`
+}
+
+// CredentialChange is a change that the person of a session makes to their own account. Nil fields stay as they are.
+type CredentialChange struct {
+	Session  string  `json:"session"` // see [SessionOf]
+	Proof    Attempt `json:"proof"`   // the present password and code, without a name
+	Password *string `json:"password,omitempty"`
+	Factor   *string `json:"factor,omitempty"` // empty: none
+	Code     string  `json:"code,omitempty"`   // of the new factor
 }
 
 type sessionKey struct{}

@@ -31,8 +31,10 @@ type Key struct {
 	Name   string  `json:"name"`
 	Scopes []Scope `json:"scopes"`
 	// CreatedBy identifies the principal that created the key.
-	CreatedBy string    `json:"created_by"`
-	CreatedAt time.Time `json:"created_at"`
+	CreatedBy string `json:"created_by"`
+	// CreatedByName is the name of this principal, if it is known.
+	CreatedByName string    `json:"created_by_name,omitempty"`
+	CreatedAt     time.Time `json:"created_at"`
 	// ExpiresAt is nil if the key does not expire. RevokedAt is nil if the key was not revoked.
 	ExpiresAt *time.Time `json:"expires_at"`
 	RevokedAt *time.Time `json:"revoked_at"`

@@ -101,6 +101,8 @@ type TimelineEntry struct {
 	PendingAt []federation.SiteID `json:"pending_site_ids,omitempty"`
 	// PendingUnknown is set instead of PendingAt if the function sitelog did not answer.
 	PendingUnknown bool `json:"pending_unknown,omitempty"`
+	// Warnings say why a new owner cannot act. They are set only in the response of the API to an assignment.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // NewTimelineEntry is a request to add an entry to the timeline of an alert.

@@ -167,6 +167,8 @@ type Case struct {
 	Values []CaseValue `json:"values,omitempty"`
 	// Rebuilt contains those of Sites that have lost the case in a rebuild. It is set only in the result of a change.
 	Rebuilt []SiteID `json:"rebuilt_site_ids,omitempty"`
+	// Warnings say why the person in an assignment cannot act. They are set only in the result of a change.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // IsLocal reports whether the label of the case keeps it at the site that opened it.

@@ -178,6 +178,22 @@ type Owner struct {
 	Verified bool      `json:"verified"`
 	Since    time.Time `json:"since"`
 	EntryID  string    `json:"entry_id"`
+	// ClosedAtSite is the site of the person, if the alert is closed there.
+	ClosedAtSite SiteID `json:"closed_at_site_id,omitempty"`
+}
+
+// noteStatus updates ClosedAtSite with a change of the status.
+func (o *Owner) noteStatus(e Entry) {
+	var body StatusBody
+	isOwn := e.Site == o.Site && strings.EqualFold(e.Person, o.Person) ||
+		strings.HasSuffix(strings.ToLower(o.Person), "@"+string(e.Site))
+	switch {
+	case e.Kind != EntryStatus || json.Unmarshal(e.Body, &body) != nil:
+	case body.To.closes() && isOwn && o.ClosedAtSite == "":
+		o.ClosedAtSite = e.Site
+	case !body.To.closes() && e.Site == o.ClosedAtSite:
+		o.ClosedAtSite = ""
+	}
 }
 
 // Owners returns the present owners of an alert from the entries about it. There is more than one if several sites
@@ -202,7 +218,13 @@ func Owners(entries []Entry) []Owner {
 		owners = append(owners,
 			Owner{Person: body.Owner, Site: siteOf[body.Owner], Verified: e.Verified, Since: e.At, EntryID: e.ID})
 	}
-	return slices.DeleteFunc(owners, func(o Owner) bool { return o.Person == "" || replaced[o.EntryID] })
+	owners = slices.DeleteFunc(owners, func(o Owner) bool { return o.Person == "" || replaced[o.EntryID] })
+	for i := range owners {
+		for _, e := range entries {
+			owners[i].noteStatus(e)
+		}
+	}
+	return owners
 }
 
 // ReplacedOwners returns the IDs of all entries that a new owner entry replaces.

@@ -36,7 +36,7 @@ type Settings struct {
 	PolicyMayWiden  bool   `env:"FEDERATION_POLICY_MAY_WIDEN" envDefault:"false" example:"true" allowed:"true or false" help:"Let the policy share more alerts than the settings of this site do. Its minimum severity then replaces FEDERATION_FEDERATE_MIN_SEVERITY, and its severity rules can raise a severity. The gates for single peers still apply."`
 
 	ReportNotShared bool `env:"FEDERATION_REPORT_NOT_SHARED" envDefault:"true" example:"false" allowed:"true or false" help:"When another site searches for a value, report how many matching alerts this site does not share with it. Alerts with the label amber+strict or red never count."`
-	PeersMayClose   bool `env:"FEDERATION_PEERS_MAY_CLOSE" envDefault:"true" example:"false" allowed:"true or false" help:"Close the untouched alerts of this site when another site closes their case and asks for it. The default is false at a site that was upgraded from version 0.3.0 or older without running 0.4.0. auroramesh doctor shows which applies."`
+	PeersMayClose   bool `env:"FEDERATION_PEERS_MAY_CLOSE" envDefault:"true" example:"false" allowed:"true or false" help:"Close the untouched alerts of this site when another site closes their case and asks for it, and an alert when the person of another site closes it to whom this site has assigned it. For cases, the default is false at a site that was upgraded from version 0.3.0 or older without running 0.4.0. auroramesh doctor shows which applies."`
 
 	// PeersMayCloseSet reports whether the environment contains FEDERATION_PEERS_MAY_CLOSE.
 	PeersMayCloseSet bool

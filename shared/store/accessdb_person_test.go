@@ -84,12 +84,14 @@ func restoreUndoesNoChangeOfPerson(t *testing.T, f dbtest.Fixture) {
 			dbtest.Must(dbtest.DB(s).Writer.ExecContext(ctx, strings.ReplaceAll(statement, "NAME", table)))(t)
 		}
 	}
-	for _, name := range []string{"lowered", "removed", "reset", "signed out", "unchanged"} {
+	for _, name := range []string{"changed", "lowered", "removed", "reset", "signed out", "unchanged"} {
 		use(aLink(t, s, name), name)
 	}
 	link := aLink(t, s, "invited")
 	execute("CREATE TABLE old_NAME AS SELECT * FROM NAME")
 	use(link, "invited")
+	dbtest.Equal(t, "changing a password", s.ChangeCredentials(ctx, "changed", "10.0.0.1",
+		people.Credentials{PasswordHash: "secret hash", Step: 1}, people.Credentials{PasswordHash: "new secret"}, aSession("new")), nil)
 	dbtest.Must(s.SetRole(ctx, "lowered", role.Viewer, true, dbtest.T0))(t)
 	dbtest.Must(s.RemovePerson(ctx, "removed", true, dbtest.T0))(t)
 	dbtest.Must(s.ResetPerson(ctx, "reset", dbtest.T0))(t)
@@ -108,6 +110,7 @@ func restoreUndoesNoChangeOfPerson(t *testing.T, f dbtest.Fixture) {
 		got = append(got, fmt.Sprintf("%s: %s, %s, session %t", a.Name, a.Role, a.State(dbtest.T0), err == nil))
 	}
 	dbtest.Equal(t, "people", got, []string{
+		"changed: analyst, needs a new link, session false",
 		"invited: analyst, needs a new link, session false", "lowered: viewer, password and code, session false",
 		"reset: analyst, needs a new link, session false", "signed out: analyst, password and code, session false",
 		"unchanged: analyst, password and code, session true",
@@ -121,7 +124,10 @@ func colleaguesIncludeKeysAndIssuer(t *testing.T, f dbtest.Fixture) {
 	for _, name := range []string{"ana", "ben"} {
 		dbtest.Equal(t, "using a key", s.UseKey(ctx, aKey(t, s, name, dbtest.T0, nil), dbtest.T0), nil)
 	}
-	dbtest.Equal(t, "signing in", s.OpenIssuerSession(ctx, "h", access.Principal{ID: "1", Name: "Cy"}, dbtest.T0, dbtest.T0), nil)
+	for name, r := range map[string]role.Role{"Cy": role.Analyst, "reader": role.Viewer} {
+		p := access.Principal{ID: name, Name: name, Scopes: r.Scopes()}
+		dbtest.Equal(t, "signing in", s.OpenIssuerSession(ctx, name, p, dbtest.T0, dbtest.T0), nil)
+	}
 	dbtest.Must(s.DeleteSessions(ctx, dbtest.Days(1)))(t)
 	dbtest.Equal(t, "names", dbtest.Must(s.Colleagues(ctx, dbtest.Days(1)))(t).Names, []string{"Ana", "ben", "Cy"})
 }

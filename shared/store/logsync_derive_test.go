@@ -35,7 +35,7 @@ var rulesDigests = map[int]string{
 	2: "d94d941d5c1180a0",
 	3: "d6cafc24d47f34ec",
 	4: "9791822372e1cba7",
-	5: "a989a667c6cffa88",
+	5: "64e3b6f3188ff43d",
 }
 
 func TestChangedRulesHaveNewNumber(t *testing.T) {

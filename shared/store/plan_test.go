@@ -651,7 +651,7 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 // small lists the methods that use no big table except the outbox, to which they only add rows.
 var small = []string{
 	"Accounts", "AddPerson", "ResetPerson", "SetRole", "RemovePerson", "AccountOfLink", "UseLink", "Credentials",
-	"OpenPersonSession", "PersonSession", "CheckRecentSignIn", "CountAttempt", "Colleagues",
+	"OpenPersonSession", "PersonSession", "CheckRecentSignIn", "CountAttempt", "Colleagues", "ChangeCredentials",
 	"Key", "Keys", "CreateKey", "UseKey", "RevokeKey", "OpenSession", "OpenIssuerSession", "SaveDrill", "Drills",
 	"IssuerSession", "Session", "CloseSession", "DeleteSessions", "AuditHead",
 	"TrustedKey", "TrustedKeys", "TrustedKeysOf", "PinFirstSeen", "PinKey", "UnpinKey", "RecordKeyRejection",
@@ -663,6 +663,7 @@ var small = []string{
 	"RecordViolations", "Violations", "ForgetSite", "KeysOf", "LogPosition", "AnnounceLog", "RecordLogPositions",
 	"ClaimLog", "GatesSeen", "ListsOf",
 	"OfferEntries", // reads the whole log after a gate was changed
+	"ChangePerson", // reads all assignments, and the log of this test has nothing else
 }
 
 func everyCallUsesIndexes(t *testing.T, f dbtest.Fixture) {

@@ -31,10 +31,10 @@
 // SetHold, TokenRestrictions, Uncopied.
 //
 // [AccessTables] is [accessdb.Tables], for people, API keys, sessions and the audit log: AccountOfLink, Accounts,
-// AddPerson, AppendAudit, Audit, AuditHead, AuditStart, CheckKeySuspension, CheckRecentSignIn, CloseSession,
-// Colleagues, CountAttempt, CreateKey, Credentials, DeleteAudit, DeleteSessions, FindAudit, IssuerSession, Key, Keys,
-// OpenIssuerSession, OpenPersonSession, OpenSession, PersonSession, RemovePerson, ResetPerson, RevokeKey, Session,
-// SetRole, UseKey, UseLink, VerifyAudit.
+// AddPerson, AppendAudit, Audit, AuditHead, AuditStart, ChangeCredentials, CheckKeySuspension, CheckRecentSignIn,
+// CloseSession, Colleagues, CountAttempt, CreateKey, Credentials, DeleteAudit, DeleteSessions, FindAudit,
+// IssuerSession, Key, Keys, OpenIssuerSession, OpenPersonSession, OpenSession, PersonSession, RemovePerson,
+// ResetPerson, RevokeKey, Session, SetRole, UseKey, UseLink, VerifyAudit.
 //
 // [OutboxTables] is [outboxdb.Tables], for messages to publish, and where alerts were published: DeleteForwardRecords,
 // OldestQueuedAlert, Outbox, OutboxDepth, OwnSharing, Places, Published, QueuedAlerts, Sharing, Sharings.
@@ -109,9 +109,9 @@
 // StorePage.
 //
 // [UpkeepTables] is [upkeep.Tables], for deleting sites and old alerts, lost restrictions and the shift report:
-// AcceptRebuilt, AwaitRebuilt, CountRows, DeleteAlertsClosedAtOrigin, DeleteClosedAlerts, DeleteMutedAlerts, Erase,
-// EraseDue, Erasure, FinishErasure, ForgetSite, ImportReceipts, ImportRestriction, RetireSite, ShiftReport,
-// StartRestrictions.
+// AcceptRebuilt, AwaitRebuilt, ChangePerson, CountRows, DeleteAlertsClosedAtOrigin, DeleteClosedAlerts,
+// DeleteMutedAlerts, Erase, EraseDue, Erasure, FinishErasure, ForgetSite, ImportReceipts, ImportRestriction,
+// RetireSite, ShiftReport, StartRestrictions.
 package store
 
 import (

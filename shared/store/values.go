@@ -47,6 +47,12 @@ type AccountLink = people.AccountLink
 // AccountList lists the people of this site.
 type AccountList = people.AccountList
 
+// RoleChange gives a person another role, or removes them.
+type RoleChange = accessdb.RoleChange
+
+// Release says what a person has left behind at their removal, or when they got a lower role.
+type Release = people.Release
+
 // Colleagues lists the names to which work can be assigned.
 type Colleagues = people.Colleagues
 

@@ -20,6 +20,7 @@ func closing(ctx context.Context, p *probe) []Finding {
 		p.notes = []string{
 			"Peers may not close alerts of this site, because it was upgraded from version 0.3.0 or older.",
 			"FEDERATION_PEERS_MAY_CLOSE=true permits it.",
+			"A person at a peer may close an alert that this site has assigned to them, unless the setting is false.",
 		}
 	default:
 		p.notes = []string{"Peers may not close alerts of this site, because FEDERATION_PEERS_MAY_CLOSE is false."}

@@ -69,10 +69,18 @@ func (k *Console) newLink(e function.Endpoint[admin.PersonChange, people.Account
 
 func (k *Console) setRole(r *http.Request) result {
 	a, err := call(r.Context(), k, admin.SetRole, personChange(r))
-	return result{Text: a.Name + " has the role " + string(a.Role) + ".", err: err}
+	return personResult(a, "has the role "+string(a.Role), err)
 }
 
 func (k *Console) removePerson(r *http.Request) result {
 	a, err := call(r.Context(), k, admin.RemovePerson, personChange(r))
-	return result{Text: a.Name + " was removed. API keys that they have created stay valid.", err: err}
+	return personResult(a, "was removed", err)
+}
+
+// personResult says what has happened to a person, and to their work and keys.
+func personResult(a people.Account, done string, err error) result {
+	return result{
+		Text:    strings.TrimSpace(a.Name + " " + done + ". " + a.Released.Freed()),
+		Warning: strings.Join(a.Released.Remaining(), " "), err: err,
+	}
 }

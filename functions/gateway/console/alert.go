@@ -24,8 +24,10 @@ type alertPage struct {
 	alertRow
 	IsMine bool // the reader is the only owner
 	Me     string
-	IOCs   []iocRow
-	Hosts  []hostRow
+	// Closure says what it means for the origin if an owner at another site closes the alert. It can be empty.
+	Closure string
+	IOCs    []iocRow
+	Hosts   []hostRow
 	// Records is the number of records from which Hosts was made. The site keeps only the newest records.
 	Records      int
 	NewestRawLog string // empty if it is that of the alert
@@ -272,6 +274,7 @@ func (k *Console) addTimeline(r *http.Request, p *alertPage, names map[federatio
 	p.Away = entrytext.Away(timeline.OriginAway, timeline.PendingUnknown,
 		func(id federation.SiteID) string { return nameOf(names, id) },
 		func(at *time.Time) string { return momentInText(at) })
+	p.Closure = k.closureText(p.Alert, p.Me, timeline.Items)
 	var texts entrytext.Timeline
 	for _, e := range timeline.Items {
 		row := k.newEntryRow(e, texts.Next(e.Entry), names)

@@ -147,7 +147,7 @@ func (k *Console) task(r *http.Request) (*federation.TaskBody, error) {
 		t.Person = me
 	case "assign":
 		t.Person = strings.TrimSpace(r.PostForm.Get("person"))
-		return &t, k.checkColleague(r, "person", &t.Person)
+		return &t, k.checkInCase(r, &t.Person)
 	default:
 		return nil, fault.New(fault.Invalid, "invalid do %q: use done, open, mine or assign", do)
 	}

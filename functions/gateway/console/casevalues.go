@@ -135,7 +135,7 @@ func (f *caseForm) setIndicatorFields(all []federation.CaseValue, values url.Val
 // saveCaseForm sends the request that one of the forms describes.
 func (k *Console) saveCaseForm(r *http.Request, input ask.CaseInput) error {
 	if input.Change != nil {
-		if err := k.checkColleague(r, "assignee", input.Change.Assignee); err != nil {
+		if err := k.checkInCase(r, input.Change.Assignee); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -227,8 +228,9 @@ func (k *Console) changeTimeline(w http.ResponseWriter, r *http.Request) {
 	}
 	me := readerName(r)
 	input, err := readTimelineInput(r.PostForm)
+	var owner admin.OwnerAnswer
 	if err == nil && !r.PostForm.Has("undo") {
-		err = k.checkColleague(r, "owner", input.Owner)
+		owner, err = k.checkOwner(r, input.Owner, admin.OwnerQuestion{AlertIDs: ids})
 	}
 	if err == nil && input.Kind == federation.EntryOwner && input.Owner == nil {
 		if input.Owner = &me; me == "" {
@@ -240,6 +242,9 @@ func (k *Console) changeTimeline(w http.ResponseWriter, r *http.Request) {
 		err = k.changeEach(r, &p, ids, func(a federation.Alert) error {
 			if input.Kind == federation.EntryOwner && r.PostForm.Has("undo") {
 				return k.restoreOwners(r, a.ID)
+			}
+			if problem := owner.Alerts[a.ID]; problem != "" {
+				return fault.New(fault.Conflict, "%s", problem)
 			}
 			if input.Kind == federation.EntryOwner {
 				return k.setOwner(r, &p, a, input)
@@ -262,6 +267,9 @@ func (k *Console) changeTimeline(w http.ResponseWriter, r *http.Request) {
 		p.describe(r, len(ids), "assigned to you")
 	default:
 		p.describe(r, len(ids), "assigned to "+*input.Owner)
+		if owner.Doubt != "" && len(p.Failed) == 0 {
+			p.Text += " " + upperFirst(owner.Doubt) + "."
+		}
 	}
 	k.showOutcome(w, r, title, p)
 }

@@ -3,9 +3,9 @@ package console
 import (
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -20,6 +20,12 @@ func (k *Console) colleagues(r *http.Request) (c people.Colleagues, err error) {
 		return c, err
 	}
 	seen, err := call(r.Context(), k, ask.People, ask.None{})
+	sites := k.siteNames(r)
+	seen.Items = slices.DeleteFunc(seen.Items, func(name string) bool { // another site may not get the work
+		_, site := assignment.Split(name)
+		_, isSite := sites[federation.SiteID(name)]
+		return site != "" || isSite || slices.Contains(c.Viewers, name)
+	})
 	c.Names = slices.Compact(slices.Sorted(slices.Values(append(c.Names, seen.Items...))))
 	return c, err
 }
@@ -31,39 +37,44 @@ func (k *Console) signedInColleagues(r *http.Request) (people.Colleagues, error)
 	return call(r.Context(), k, admin.Colleagues, ask.None{})
 }
 
-// checkColleague replaces the name in a field by its spelling in the list. At a site with accounts, another name is an
-// error, because nobody would see the work. Only its own site could check a name of the form NAME@SITE.
-func (k *Console) checkColleague(r *http.Request, field string, name *string) error {
-	if name == nil || strings.TrimSpace(*name) == "" || *name == readerName(r) {
-		return nil
+// checkOwner asks whether the person with a name can act on the work in q, and corrects the spelling of the name. It
+// returns an error if they can act on none of it.
+func (k *Console) checkOwner(r *http.Request, name *string, q admin.OwnerQuestion) (admin.OwnerAnswer, error) {
+	if name == nil {
+		return admin.OwnerAnswer{}, nil
 	}
-	c, err := k.signedInColleagues(r)
-	if i := slices.IndexFunc(c.Names, func(n string) bool { return people.Fold(n) == people.Fold(*name) }); i >= 0 {
-		*name = c.Names[i]
-	} else if c.HasAccounts && !k.endsWithSite(r, *name) {
-		var wrong fault.Fields
-		wrong.Add(field, *name, "NAME@SITE with the ID of a site, or a person of this site: "+
-			shorten(200, strings.Join(c.Names, ", ")))
-		return wrong.Err("the name is unknown")
+	q.Name = *name
+	q.Sender, _ = access.PrincipalOf(r.Context())
+	answer, err := call(r.Context(), k, admin.CheckOwner, q)
+	if err != nil {
+		return answer, err
 	}
+	if answer.Problem != "" {
+		return answer, fault.New(fault.Invalid, "%s", answer.Problem)
+	}
+	*name = answer.Name
+	return answer, nil
+}
+
+// checkInCase is [Console.checkOwner] for the case in the path of a request.
+func (k *Console) checkInCase(r *http.Request, name *string) error {
+	_, err := k.checkOwner(r, name, admin.OwnerQuestion{CaseID: r.PathValue("id")})
 	return err
 }
 
-// endsWithSite reports whether a name has the form NAME@SITE, with a site of the mesh.
-func (k *Console) endsWithSite(r *http.Request, name string) bool {
-	at := strings.LastIndex(name, "@")
-	_, isKnown := k.siteNames(r)[federation.SiteID(strings.ToLower(strings.TrimSpace(name[at+1:])))]
-	return at > 0 && isKnown
+// person returns the person of this site with a name.
+func (k *Console) person(name string) assignment.Person {
+	return assignment.Person{Name: name, Site: k.Site.ID}
 }
 
 // isPerson reports whether the name in an assignment fits a person of this site.
 func (k *Console) isPerson(assigned, name string) bool {
-	return strings.EqualFold(assigned, name) || strings.EqualFold(assigned, people.AtSite(name, string(k.Site.ID)))
+	return k.person(name).IsNamed(assigned, k.Site.ID)
 }
 
 // isOnlyOwner reports whether the only owner of an alert is the person of this site with the name.
 func (k *Console) isOnlyOwner(a federation.Alert, name string) bool {
-	return len(a.Owners) == 1 && a.Owners[0].Site == k.Site.ID && strings.EqualFold(a.Owners[0].Person, name)
+	return len(a.Owners) == 1 && k.person(name).Is(a.Owners[0])
 }
 
 // assignAccepted assigns a case to the person who has just accepted it, so that it is in somebody's work.

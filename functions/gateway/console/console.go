@@ -79,7 +79,7 @@ func New(c Config) *Console {
 		"map", "matrix", "queue", "campaigns", "outcome", "problem", "alert", "link", "site", "deliveries", "search",
 		"drill", "policy", "mute", "sign-in", "person", "wall", "erasure", "matching", "alertedit",
 		"continue", "styleguide", "report", "indicators", "cases", "case", "caseform", "newcase", "functions", "call",
-		"sources", "rejected", "mywork", "casereport", "password",
+		"sources", "rejected", "mywork", "casereport", "password", "account",
 		"certificates", "accounts", "apikeys", "gates", "gate", "targets", "audit",
 	} {
 		k.pages[name] = sync.OnceValue(func() *template.Template {

@@ -2,7 +2,9 @@ package console
 
 import (
 	"net/http"
+	"slices"
 
+	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -22,6 +24,8 @@ type myWorkPage struct {
 	AlertsTotal  int
 	AlertsHref   string
 	AlertsFailed string
+	// StillOpen are alerts that another site has assigned to the reader, and that are closed only here.
+	StillOpen []federation.Alert
 
 	Offers      []handover // to this site: anybody may answer them
 	Cases       []caseRow
@@ -57,7 +61,13 @@ func (k *Console) addMyAlerts(r *http.Request, p *myWorkPage) error {
 	for _, a := range found.Items {
 		p.Alerts = append(p.Alerts, newAlertRow(a, false))
 	}
-	p.AlertsTotal = found.Total
+	if p.AlertsTotal = found.Total; err != nil {
+		return err
+	}
+	closed, err := call(r.Context(), k, ask.QueryAlerts, ask.QueryRequest{
+		Query: query.Is(query.Owner, k.person(p.Me).String()) + " status:closed", Limit: maxMyAlerts, Brief: true,
+	})
+	p.StillOpen = slices.DeleteFunc(closed.Items, func(a federation.Alert) bool { return !isOpenAtOrigin(a) })
 	return err
 }
 

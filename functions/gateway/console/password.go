@@ -26,14 +26,11 @@ type passwordPage struct {
 
 // ChoosePassword shows the page of the link in a parsed request. rejected is the error of its form, or nil.
 func (k *Console) ChoosePassword(w http.ResponseWriter, r *http.Request, rejected error) {
-	p := passwordPage{Token: r.Form.Get("token"), Factor: r.PostForm.Get("factor"), Fields: []formField{
+	p := passwordPage{Token: r.Form.Get("token"), Factor: offeredFactor(r), Fields: []formField{
 		{Name: "password", Label: "Password", Hint: "At least 12 characters."},
 		{Name: "repeated", Label: "Password again"},
 		{Name: "code", Missing: "This site demands a second factor."},
 	}}
-	if !people.IsFactor(p.Factor) { // each visit gets its own, so that the sender of the link cannot know it
-		p.Factor = people.NewFactor()
-	}
 	var err error
 	if p.OpenLink, err = call(r.Context(), k, admin.CheckLink, ask.SessionProof{Hash: access.Hash(p.Token)}); err == nil {
 		p.QR, err = newQRCode(people.FactorURL(string(k.Site.ID), p.Name, p.Factor))
@@ -44,6 +41,15 @@ func (k *Console) ChoosePassword(w http.ResponseWriter, r *http.Request, rejecte
 	}
 	p.Fields[2].Value = r.PostForm.Get("code") // otherwise the next attempt would silently omit the second factor
 	k.write(w, r, status, "password", "page", view{Page: "password", Title: "Choose a password", Site: k.Site, Data: p})
+}
+
+// offeredFactor returns the second factor of a rejected form, which the person may have scanned. Otherwise each visit
+// gets a new one, so that nobody else can know it.
+func offeredFactor(r *http.Request) string {
+	if factor := r.PostForm.Get("factor"); people.IsFactor(factor) {
+		return factor
+	}
+	return people.NewFactor()
 }
 
 // qrCode is a QR code as an SVG path, because the content security policy forbids images in data URLs.

@@ -1,6 +1,8 @@
 package console
 
-import "net/http"
+import (
+	"net/http"
+)
 
 // SignIn is the data of the sign-in page.
 type SignIn struct {
@@ -13,11 +15,14 @@ type SignIn struct {
 	// Name is the name in the last attempt, and WithKey whether that attempt used an API key.
 	Name    string
 	WithKey bool
+	// Stay is whether that attempt asked to stay signed in.
+	Stay bool
 }
 
 // SignIn shows the sign-in page.
 func (k *Console) SignIn(w http.ResponseWriter, r *http.Request, status int, p SignIn) {
 	p.Focus, p.Name, p.WithKey = p.Issuer == "", r.PostForm.Get("name"), r.PostForm.Has("key")
+	p.Stay = r.PostForm.Get("stay") != ""
 	v := k.view(r, "sign-in", "Sign in", p)
 	v.Live, v.Authenticated = false, false
 	k.show(w, r, status, "sign-in", v)

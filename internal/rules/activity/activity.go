@@ -4,7 +4,9 @@
 // reasons, queries, file names, and the values of IOCs and indicators.
 package activity
 
-import "github.com/auroramesh/auroramesh/shared/access"
+import (
+	"github.com/auroramesh/auroramesh/shared/access"
+)
 
 // The objects whose IDs can be unknown until the change is made; see [access.ChangeRecord.SetObjectIDs].
 const (
@@ -73,6 +75,8 @@ var (
 	SignIn             = words("open", "session")
 	SignOut            = words("close", "session")
 	SetPassword        = words("set", "password")
+	SetFactor          = words("set", "second factor")
+	RemoveFactor       = words("remove", "second factor")
 	AddPerson          = words("add", "person")
 	ChangePerson       = words("change", "person")
 	ResetPerson        = words("reset", "person")

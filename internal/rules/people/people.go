@@ -35,6 +35,8 @@ type Account struct {
 	LinkExpiresAt   *time.Time `json:"link_expires_at" doc:"When the unused link expires; null if there is none"`
 	SignedInAt      *time.Time `json:"signed_in_at" doc:"Time of the last sign-in; null if there was none"`
 	Suspended       bool       `json:"suspended,omitempty" doc:"Whether a hold after a restore blocks the password or link"`
+
+	Released *Release `json:"released,omitempty" doc:"Only in the response to a removal or a lower role"`
 }
 
 // Principal returns the principal of the sessions of a person.
@@ -106,6 +108,8 @@ func AtSite(name, site string) string { return name + "@" + site }
 // Colleagues are the names to which work can be assigned.
 type Colleagues struct {
 	Names []string `json:"names"`
+	// Viewers are the other people of the site, who can only read.
+	Viewers []string `json:"viewers,omitempty"`
 	// HasAccounts is false for a site without people, at which any name is accepted.
 	HasAccounts bool `json:"has_accounts"`
 }

@@ -47,3 +47,8 @@ func (r Role) Scopes() []access.Scope {
 	}
 	return nil
 }
+
+// OnlyReads reports whether scopes permit no more than those of a [Viewer].
+func OnlyReads(scopes []access.Scope) bool {
+	return !slices.ContainsFunc(scopes, func(s access.Scope) bool { return !slices.Contains(Viewer.Scopes(), s) })
+}

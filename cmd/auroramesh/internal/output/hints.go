@@ -14,3 +14,12 @@ func WriteHints(w io.Writer, hints []string, written ...string) {
 		}
 	}
 }
+
+// WriteWarnings writes a line for each warning of a site that is not empty.
+func WriteWarnings(w io.Writer, warnings ...string) {
+	for _, warning := range warnings {
+		if warning != "" {
+			fmt.Fprintln(w, "Warning:", Plain(warning))
+		}
+	}
+}

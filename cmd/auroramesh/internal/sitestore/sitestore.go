@@ -33,13 +33,18 @@ func AuditEntry(action, target string, a access.Activity, at time.Time) (access.
 		Action: action, Target: target, Result: 200, Activity: a}, nil
 }
 
-// With opens the database at DATABASE_URL and calls do with it.
-func With(ctx context.Context, do func(*store.Store) error) error {
+// Settings returns the settings of the site whose database [With] opens.
+func Settings() (settings.Settings, error) {
 	all, err := environ()
 	if err != nil {
-		return err
+		return settings.Settings{}, err
 	}
-	s, err := settings.Load(all)
+	return settings.Load(all)
+}
+
+// With opens the database at DATABASE_URL and calls do with it.
+func With(ctx context.Context, do func(*store.Store) error) error {
+	s, err := Settings()
 	if err != nil {
 		return err
 	}

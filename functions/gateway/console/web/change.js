@@ -158,7 +158,7 @@ export class Changes {
     });
   }
 
-  /** Makes the person the owner of alerts, unless the fields name another one. Resolves to whether the site has answered. */
+  /** Makes the person the owner of alerts, unless the fields name another one. Resolves to whether the site accepts the name. */
   async assign(rows, fields = {}) { return rows.length > 0 && this.#assign(rows.map((r) => r.dataset.id), fields); }
 
   #assign(ids, fields) {
@@ -170,7 +170,7 @@ export class Changes {
       }
       this.#offerUndo(result.changes, (was, some) => ['/alerts/timeline', some.map((c) => c.id), { kind: 'owner', owner: was.length ? was : '', seen_owner: some[0].to }]);
       this.#done(result.saved);
-      return true;
+      return result.saved.length + result.owned.length > 0;
     });
   }
 
@@ -208,15 +208,15 @@ export class Changes {
     });
   }
 
-  /** Sends the menu that assigns alerts. Its field keeps the name until the site has answered. */
+  /** Sends the menu that assigns alerts. Its field keeps the name until the site has accepted it. */
   async #submitOwner(menu, button, rows) {
     const field = menu.querySelector('input'), owner = button.name === 'assign' ? field.value.trim() : '';
     if (button.name === 'assign' && !owner) { field.focus(); this.say('Enter the name of a colleague.', true); return; }
     menu.open = false;
     field.blur();
     const key = draftKey(field.form), typed = field.value;
-    const isAnswered = await this.assign(rows, button.value === 'owner' ? {} : { owner });
-    if (isAnswered && !menu.open) removeFromDraft(key, field.name, typed);
+    const isAccepted = await this.assign(rows, button.value === 'owner' ? {} : { owner });
+    if (isAccepted && !menu.open) removeFromDraft(key, field.name, typed);
   }
 
   /** Sends a new status with the reason next to its button. If it is not saved, the reason returns to its field. */

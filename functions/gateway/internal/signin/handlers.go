@@ -26,6 +26,8 @@ type Gateway interface {
 	CountAttempt(*http.Request) int
 	// CloseSession ends the session of a request, if it has one.
 	CloseSession(*http.Request) error
+	// ForgetSessions makes the gateway check the sessions of a principal again.
+	ForgetSessions(access.Principal)
 	// SetPrincipal and SetCause add the principal and the cause of an internal error to the records of a request.
 	SetPrincipal(context.Context, access.Principal)
 	SetCause(context.Context, error)

@@ -3,12 +3,14 @@ package signin
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 const (
@@ -18,18 +20,32 @@ const (
 	maxSignInForm = 64 << 10
 )
 
+// checkPassword calls an endpoint that checks a password, unless too many requests wait for that.
+func checkPassword[Req any](r *http.Request, h *Handlers, e function.Endpoint[Req, ask.Session],
+	req Req) (ask.Session, error) {
+	if !h.passwords.TryAcquire(1) {
+		return ask.Session{}, fault.New(fault.TooMany, "too many people are signing in: try again in a moment")
+	}
+	defer h.passwords.Release(1)
+	// The attempt keeps its place even if the client leaves, because the function still checks it.
+	return call(context.WithoutCancel(r.Context()), h, e, req)
+}
+
+// checkRepeated returns an error unless a form has the same new password twice.
+func checkRepeated(form url.Values) error {
+	var wrong fault.Fields
+	if form.Get("password") != form.Get("repeated") {
+		wrong.Add("repeated", "(hidden)", "the same password in both fields")
+	}
+	return wrong.Err("the passwords differ")
+}
+
 // signInWithPassword opens a session for a person of this site.
 func (h *Handlers) signInWithPassword(w http.ResponseWriter, r *http.Request) {
-	var s ask.Session
-	var err error = fault.New(fault.TooMany, "too many people are signing in: try again in a moment")
-	if h.passwords.TryAcquire(1) {
-		defer h.passwords.Release(1)
-		// The attempt keeps its place even if the client leaves, because the function still checks it.
-		s, err = call(context.WithoutCancel(r.Context()), h, admin.SignIn, admin.Attempt{
-			Name: strings.TrimSpace(r.PostForm.Get("name")), Password: r.PostForm.Get("password"),
-			Code: r.PostForm.Get("code"), Address: h.Gateway.Address(r),
-		})
-	}
+	s, err := checkPassword(r, h, admin.SignIn, admin.Attempt{
+		Name: strings.TrimSpace(r.PostForm.Get("name")), Password: r.PostForm.Get("password"),
+		Code: r.PostForm.Get("code"), Address: h.Gateway.Address(r),
+	})
 	next := r.PostForm.Get("next")
 	if f := fault.Of(err); f != nil {
 		if f.Code == fault.Internal {
@@ -58,10 +74,8 @@ func (h *Handlers) useLink(w http.ResponseWriter, r *http.Request) {
 		Hash: access.Hash(r.PostForm.Get("token")), Password: r.PostForm.Get("password"),
 		Factor: r.PostForm.Get("factor"), Code: strings.TrimSpace(r.PostForm.Get("code")),
 	}
-	if u.Password != r.PostForm.Get("repeated") {
-		var wrong fault.Fields
-		wrong.Add("repeated", "(hidden)", "the same password in both fields")
-		h.Console.ChoosePassword(w, r, wrong.Err("the passwords differ"))
+	if err := checkRepeated(r.PostForm); err != nil {
+		h.Console.ChoosePassword(w, r, err)
 		return
 	}
 	s, err := call(r.Context(), h, admin.UseLink, u)

@@ -6,8 +6,10 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -23,6 +25,7 @@ const (
 // Register calls handle with each route.
 func (h *Handlers) Register(handle func(string, func(http.ResponseWriter, *http.Request))) {
 	h.registerPerson(handle)
+	h.registerAccount(handle)
 	handle("GET "+signInPath, func(w http.ResponseWriter, r *http.Request) {
 		if _, ok := access.PrincipalOf(r.Context()); ok && (!r.URL.Query().Has("again") || h.Auth != access.Required) {
 			next := localPath(r.URL.Query().Get("next"))
@@ -68,7 +71,11 @@ func (h *Handlers) signIn(w http.ResponseWriter, r *http.Request) {
 		h.showSignIn(w, r, http.StatusUnauthorized, next, "Invalid API key: a key starts with "+access.KeyPrefix+".")
 		return
 	}
-	s, err := call(r.Context(), h, ask.OpenSession, ask.KeyProof{ID: id, Hash: access.Hash(key)})
+	open := ask.OpenSession
+	if r.PostForm.Get("stay") != "" {
+		open = admin.OpenLastingSession
+	}
+	s, err := call(r.Context(), h, open, ask.KeyProof{ID: id, Hash: access.Hash(key)})
 	switch f := fault.Of(err); {
 	case f == nil:
 	case f.Code == fault.Unauthorized:
@@ -144,7 +151,22 @@ func (h *Handlers) signOut(w http.ResponseWriter, r *http.Request) {
 // cookie returns the session cookie. A browser sends it only with requests from pages of this site, and only over TLS
 // if the client used TLS to sign in.
 func (h *Handlers) cookie(r *http.Request, secret string) *http.Cookie {
-	tls := h.Gateway.IsSecure(r)
+	return newCookie(secret, h.Gateway.IsSecure(r))
+}
+
+// maxCookieAge is the time after which browsers delete a cookie, even if it expires later.
+const maxCookieAge = 400 * 24 * time.Hour
+
+// RenewCookie sends the cookie of a request again if its session has more time left than browsers keep a cookie.
+func RenewCookie(w http.ResponseWriter, r *http.Request, tls bool, left time.Duration) {
+	if old, err := r.Cookie(SessionCookie(tls)); err == nil && left > maxCookieAge {
+		c := newCookie(old.Value, tls) //nolint:gosec // Secure is set for TLS
+		c.MaxAge = int(maxCookieAge.Seconds())
+		http.SetCookie(w, c)
+	}
+}
+
+func newCookie(secret string, tls bool) *http.Cookie {
 	return &http.Cookie{ //nolint:gosec // Secure is set for TLS
 		Name: SessionCookie(tls), Value: secret, Path: "/", HttpOnly: true, Secure: tls, SameSite: http.SameSiteStrictMode,
 	}

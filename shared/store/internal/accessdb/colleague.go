@@ -23,24 +23,49 @@ type issuerPersonRow struct {
 	Subject       string          `bun:"subject,pk"`
 	Name          string          `bun:"name"`
 	SignedInAt    sqldb.Timestamp `bun:"signed_in_at"`
+	IsViewer      bool            `bun:"is_viewer"`
+}
+
+// canWork reports whether scopes permit work on alerts and cases.
+func canWork(scopes []access.Scope) bool {
+	p := access.Principal{Scopes: scopes}
+	return p.May(access.AlertsRead) && p.May(access.AlertsWrite)
 }
 
 // Colleagues returns the names of the people, of those whom the identity provider has signed in, and of the valid API
 // keys with which somebody works on alerts.
 func (s Tables) Colleagues(ctx context.Context, at time.Time) (c people.Colleagues, err error) {
 	var keys []keyRow
-	var ofIssuer, ofSessions []string // version 0.3.0 stored only sessions
+	var accounts []personRow
+	var ofIssuer []issuerPersonRow
+	var sessions []issuerSessionRow // version 0.3.0 stored only these
 	err = errors.Join(
-		s.db.Reader.NewSelect().Model((*personRow)(nil)).Column("name").Scan(ctx, &c.Names),
-		s.db.Reader.NewSelect().Model((*issuerPersonRow)(nil)).Column("name").Scan(ctx, &ofIssuer),
-		s.db.Reader.NewSelect().Model((*issuerSessionRow)(nil)).Column("name").Scan(ctx, &ofSessions),
+		s.db.Reader.NewSelect().Model(&accounts).Column("name", "role").Scan(ctx),
+		s.db.Reader.NewSelect().Model(&ofIssuer).Scan(ctx),
+		s.db.Reader.NewSelect().Model(&sessions).Column("name", "scopes").Scan(ctx),
 		s.db.Reader.NewSelect().Model(&keys).Scan(ctx),
 	)
-	c.HasAccounts, c.Names = len(c.Names) > 0, slices.Concat(c.Names, ofIssuer, ofSessions)
+	c.HasAccounts = len(accounts) > 0
+	add := func(name string, isViewer bool) {
+		if isViewer {
+			c.Viewers = append(c.Viewers, name)
+		} else {
+			c.Names = append(c.Names, name)
+		}
+	}
+	for _, r := range accounts {
+		add(r.Name, !canWork(r.Role.Scopes()))
+	}
+	for _, r := range ofIssuer {
+		add(r.Name, r.IsViewer)
+	}
+	for _, r := range sessions {
+		add(r.Name, !canWork(r.Scopes))
+	}
 	for _, row := range keys {
 		key, p := row.key(), row.key().Principal()
 		isSpare := p.May(access.Admin) && key.LastUsedAt == nil // such as the first key of a site
-		if key.Good(at) == nil && p.May(access.AlertsRead) && p.May(access.AlertsWrite) && !isSpare {
+		if key.Good(at) == nil && canWork(key.Scopes) && !isSpare {
 			c.Names = append(c.Names, key.Name)
 		}
 	}

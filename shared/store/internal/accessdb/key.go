@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/uptrace/bun"
@@ -26,6 +27,7 @@ type keyRow struct {
 	Name          string                   `bun:"name"`
 	Scopes        sqldb.List[access.Scope] `bun:"scopes"`
 	CreatedBy     string                   `bun:"created_by"`
+	CreatedByName string                   `bun:"created_by_name"`
 	CreatedAt     sqldb.Timestamp          `bun:"created_at"`
 	ExpiresAt     sqldb.Timestamp          `bun:"expires_at"`
 	RevokedAt     sqldb.Timestamp          `bun:"revoked_at"`
@@ -37,13 +39,14 @@ func (r keyRow) key() access.Key {
 	return access.Key{
 		ID: r.ID, Name: r.Name, Scopes: r.Scopes, CreatedBy: r.CreatedBy, CreatedAt: r.CreatedAt.Time,
 		ExpiresAt: r.ExpiresAt.Pointer(), RevokedAt: r.RevokedAt.Pointer(), LastUsedAt: r.LastUsedAt.Pointer(),
+		CreatedByName: r.CreatedByName,
 	}
 }
 
 // CreateKey stores a key with the hash of its secret.
 func (s Tables) CreateKey(ctx context.Context, k access.Key, hash string) error {
 	row := keyRow{
-		ID: k.ID, Hash: hash, Name: k.Name, Scopes: k.Scopes, CreatedBy: k.CreatedBy,
+		ID: k.ID, Hash: hash, Name: k.Name, Scopes: k.Scopes, CreatedBy: k.CreatedBy, CreatedByName: k.CreatedByName,
 		CreatedAt: sqldb.Stamp(k.CreatedAt), ExpiresAt: sqldb.StampOf(k.ExpiresAt),
 	}
 	return s.db.Write(ctx, "storing the key "+k.ID, func(ctx context.Context, tx bun.Tx) (err error) {
@@ -91,6 +94,20 @@ func (s Tables) Keys(ctx context.Context, p federation.Page) (federation.List[ac
 			return before
 		})
 	return page, sqldb.Failed("listing the keys", err)
+}
+
+// KeysCreatedBy returns the valid keys that a person has created, also by means of another of their keys.
+func KeysCreatedBy(ctx context.Context, tx bun.IDB, personID string, at time.Time) (keys []access.Key, err error) {
+	var rows []keyRow
+	err = tx.NewSelect().Model(&rows).Order("created_at", "id").Scan(ctx)
+	creators := map[string]bool{personID: true}
+	for _, r := range rows {
+		_, by, _ := strings.Cut(r.CreatedBy, " ")
+		if creators[r.ID] = creators[by]; creators[by] && r.key().Good(at) == nil {
+			keys = append(keys, r.key())
+		}
+	}
+	return keys, err
 }
 
 // UseKey records that a key was used, at most once per minute.
@@ -208,8 +225,9 @@ func (s Tables) OpenIssuerSession(ctx context.Context, hash string, p access.Pri
 		if row.IssuedIn, err = currentSuspension(ctx, tx); err != nil {
 			return err
 		}
-		if _, err := tx.NewInsert().Model(&issuerPersonRow{Subject: p.ID, Name: p.Name, SignedInAt: row.CreatedAt}).
-			On("CONFLICT (subject) DO UPDATE").Set("name = EXCLUDED.name, signed_in_at = EXCLUDED.signed_in_at").
+		person := issuerPersonRow{Subject: p.ID, Name: p.Name, SignedInAt: row.CreatedAt, IsViewer: !canWork(p.Scopes)}
+		if _, err := tx.NewInsert().Model(&person).On("CONFLICT (subject) DO UPDATE").
+			Set("name = EXCLUDED.name, signed_in_at = EXCLUDED.signed_in_at, is_viewer = EXCLUDED.is_viewer").
 			Exec(ctx); err != nil {
 			return err
 		}

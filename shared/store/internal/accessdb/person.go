@@ -1,6 +1,7 @@
 package accessdb
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -79,8 +80,8 @@ func (r *personRow) record(ctx context.Context, tx bun.IDB, at time.Time) error 
 	return restrictiondb.Record(ctx, tx, restrictiondb.KeyPerson+r.ID, PersonState{r.Role, r.Generation}, at)
 }
 
-// RestorePerson applies a change that the database has lost. If that was a reset or the use of a link, the person needs
-// a new link.
+// RestorePerson applies a change that the database has lost. If that has changed the credentials, the person needs a
+// new link.
 func RestorePerson(ctx context.Context, tx bun.IDB, id string, state PersonState) error {
 	row := personRow{ID: id}
 	if err := sqldb.ForUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx); errors.Is(err, sql.ErrNoRows) {
@@ -164,33 +165,43 @@ func (s Tables) ResetPerson(ctx context.Context, name string, at time.Time) (lin
 // administrator with a password would remain.
 func (s Tables) SetRole(ctx context.Context, name string, to role.Role, keepAdmin bool,
 	at time.Time) (people.Account, error) {
-	to, err := role.Parse(string(to))
-	if err != nil {
-		return people.Account{}, err
-	}
-	a, err := s.changeRole(ctx, name, to, keepAdmin, at)
-	a.Role = to
-	return a, err
+	return ChangeRole(ctx, s.db, RoleChange{Name: name, To: to, KeepAdmin: keepAdmin}, at, nil)
 }
 
-// RemovePerson deletes a person and their sessions. For keepAdmin, see [Tables.SetRole].
+// RemovePerson deletes a person and their sessions. Their work stays assigned. For keepAdmin, see [Tables.SetRole].
 func (s Tables) RemovePerson(ctx context.Context, name string, keepAdmin bool, at time.Time) (people.Account, error) {
-	return s.changeRole(ctx, name, "", keepAdmin, at)
+	return ChangeRole(ctx, s.db, RoleChange{Name: name, Remove: true, KeepAdmin: keepAdmin}, at, nil)
 }
 
-func (s Tables) changeRole(ctx context.Context, name string, to role.Role, keepAdmin bool,
-	at time.Time) (before people.Account, err error) {
-	err = s.db.Write(ctx, "changing a person", func(ctx context.Context, tx bun.Tx) error {
+// RoleChange gives a person another role, or removes them.
+type RoleChange struct {
+	Name      string
+	To        role.Role
+	Remove    bool
+	KeepAdmin bool // see [Tables.SetRole]
+}
+
+// ChangeRole makes a change and returns the account, in which a removed person has their last role. If the person
+// loses rights, the transaction also calls lowered with the new role, unless lowered is nil.
+func ChangeRole(ctx context.Context, db *sqldb.DB, c RoleChange, at time.Time,
+	lowered func(context.Context, bun.Tx, *people.Account, role.Role) error) (a people.Account, err error) {
+	var to role.Role
+	if !c.Remove {
+		if to, err = role.Parse(string(c.To)); err != nil {
+			return a, err
+		}
+	}
+	err = db.Write(ctx, "changing a person", func(ctx context.Context, tx bun.Tx) error {
 		var admins []personRow // locked, so that two of them cannot remove each other
 		if err := sqldb.ForUpdate(tx.NewSelect().Model(&admins).Where("role = ?", role.Admin).
 			Where("password_hash <> ''").Order("id")).Scan(ctx); err != nil {
 			return err
 		}
-		row, err := findPerson(ctx, sqldb.ForUpdate(tx.NewSelect()), name)
-		if before = row.account(); err != nil || row.Role == to {
+		row, err := findPerson(ctx, sqldb.ForUpdate(tx.NewSelect()), c.Name)
+		if a = row.account(); err != nil || row.Role == to {
 			return err
 		}
-		if keepAdmin && len(admins) == 1 && admins[0].ID == row.ID {
+		if c.KeepAdmin && len(admins) == 1 && admins[0].ID == row.ID {
 			return fault.New(fault.Conflict, "the last administrator who can sign in is %s: add another one first, or "+
 				"run `auroramesh people` on the machine of the site", row.Name)
 		}
@@ -198,9 +209,14 @@ func (s Tables) changeRole(ctx context.Context, name string, to role.Role, keepA
 			if err := row.endSessions(ctx, tx); err != nil {
 				return err
 			}
+			if lowered != nil {
+				if err := lowered(ctx, tx, &a, to); err != nil {
+					return err
+				}
+			}
 		}
-		row.Role = to
+		row.Role, a.Role = to, cmp.Or(to, a.Role)
 		return row.record(ctx, tx, at)
 	})
-	return before, err
+	return a, err
 }

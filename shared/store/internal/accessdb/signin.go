@@ -95,18 +95,8 @@ func (s Tables) Credentials(ctx context.Context, name string) (people.Account, p
 func (s Tables) OpenPersonSession(ctx context.Context, name, address string, checked people.Credentials,
 	n NewSession) error {
 	return s.db.Write(ctx, "opening a session", func(ctx context.Context, tx bun.Tx) error {
-		row, err := findPerson(ctx, sqldb.ForUpdate(tx.NewSelect()), name)
+		row, err := acceptAttempt(ctx, tx, name, address, checked)
 		if err != nil {
-			return err
-		}
-		if row.PasswordHash != checked.PasswordHash || row.Factor != "" && checked.Step <= row.Step {
-			return fault.New(fault.NotFound, "the credentials are outdated")
-		}
-		if err := checkSuspension(ctx, tx, row.IssuedIn); err != nil {
-			return err
-		}
-		if _, err := tx.NewUpdate().Model(&attemptRow{Hash: addressHash(address)}).WherePK().
-			Set("attempts = attempts - 1").Exec(ctx); err != nil {
 			return err
 		}
 		if err := row.openSession(ctx, tx, n); err != nil {
@@ -115,6 +105,44 @@ func (s Tables) OpenPersonSession(ctx context.Context, name, address string, che
 		row.Step = checked.Step
 		return row.store(ctx, tx)
 	})
+}
+
+// ChangeCredentials is [Tables.OpenPersonSession] that also ends the other sessions of the person, and replaces their
+// credentials by next. A restore does not bring the old ones back.
+func (s Tables) ChangeCredentials(ctx context.Context, name, address string, checked, next people.Credentials,
+	n NewSession) error {
+	return s.db.Write(ctx, "changing credentials", func(ctx context.Context, tx bun.Tx) error {
+		row, err := acceptAttempt(ctx, tx, name, address, checked)
+		if err != nil {
+			return err
+		}
+		if err := row.endSessions(ctx, tx); err != nil {
+			return err
+		}
+		if err := row.openSession(ctx, tx, n); err != nil {
+			return err
+		}
+		row.setCredentials(uuid.NewString(), next)
+		return row.record(ctx, tx, n.At)
+	})
+}
+
+// acceptAttempt locks a person whose checked credentials still work, and takes back the attempt of the address.
+func acceptAttempt(ctx context.Context, tx bun.Tx, name, address string,
+	checked people.Credentials) (personRow, error) {
+	row, err := findPerson(ctx, sqldb.ForUpdate(tx.NewSelect()), name)
+	if err != nil {
+		return row, err
+	}
+	if row.PasswordHash != checked.PasswordHash || row.Factor != "" && checked.Step <= row.Step {
+		return row, fault.New(fault.NotFound, "the credentials are outdated")
+	}
+	if err := checkSuspension(ctx, tx, row.IssuedIn); err != nil {
+		return row, err
+	}
+	_, err = tx.NewUpdate().Model(&attemptRow{Hash: addressHash(address)}).WherePK().Set("attempts = attempts - 1").
+		Exec(ctx)
+	return row, err
 }
 
 // PersonSession returns the person of a session and its end, or a NotFound error. The error is Unauthorized if the

@@ -125,27 +125,33 @@ func (s Tables) WriteCase(ctx context.Context, own federation.SiteID, q CaseRequ
 			if !isKnown {
 				label = added[0].TLP
 			}
-			for _, n := range added {
-				body, err := federation.Marshal(n.Body)
-				if err != nil {
-					return fmt.Errorf("encoding an entry: %w", err)
-				}
-				e := federation.Entry{ID: n.ID, Kind: n.Kind, About: federation.AboutCase(q.Case), TLP: label, Body: body}
-				if e, err = logdb.Append(ctx, tx, head, own, e, at); err != nil {
-					return err
-				}
-				if e.Kind == federation.EntryOffered {
-					if err := restrictiondb.Record(ctx, tx, restrictiondb.KeyOffer+q.Case, e.ID, at); err != nil {
-						return err
-					}
-				}
-				entries = append(entries, e)
-			}
-			c, err = saveCase(ctx, tx, head, own, entries, at)
+			c, err = appendAll(ctx, tx, head, own, q.Case, label, entries, added, at)
 			return err
 		})
 	})
 	return c, err
+}
+
+// appendAll adds entries to the existing ones of a case, and returns the changed case.
+func appendAll(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, id string, label federation.TLP,
+	entries []federation.Entry, added []logdb.NewEntry, at time.Time) (federation.Case, error) {
+	for _, n := range added {
+		body, err := federation.Marshal(n.Body)
+		if err != nil {
+			return federation.Case{}, fmt.Errorf("encoding an entry: %w", err)
+		}
+		e := federation.Entry{ID: n.ID, Kind: n.Kind, About: federation.AboutCase(id), TLP: label, Body: body}
+		if e, err = logdb.Append(ctx, tx, head, own, e, at); err != nil {
+			return federation.Case{}, err
+		}
+		if e.Kind == federation.EntryOffered {
+			if err := restrictiondb.Record(ctx, tx, restrictiondb.KeyOffer+id, e.ID, at); err != nil {
+				return federation.Case{}, err
+			}
+		}
+		entries = append(entries, e)
+	}
+	return saveCase(ctx, tx, head, own, entries, at)
 }
 
 // HasLostOffer reports whether this site has offered a case, and has lost this offer in a restore.

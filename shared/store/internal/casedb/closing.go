@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
@@ -28,11 +30,42 @@ type closeRequest struct {
 
 const closePrefix = `{"close":`
 
-// IsCloseRequest reports whether an entry asks the origin of an alert to close it. At the origin, the entry counts as
-// stray until [Tables.CloseRequested] has decided about it.
-func IsCloseRequest(e federation.Entry) bool {
+// isCloseRequest reports whether a note asks the origin of an alert to close it.
+func isCloseRequest(e federation.Entry) bool {
 	_, _, isAlert := e.Alert()
 	return isAlert && e.Kind == federation.EntryNote && strings.HasPrefix(string(e.Body), closePrefix)
+}
+
+// CloseRequests returns the IDs of those received entries about which [Tables.CloseRequested] has to decide. They count
+// as stray until then. A change of the status is among them only if this site has assigned the alert, so that a peer
+// that closes a storm causes no work.
+func CloseRequests(ctx context.Context, tx bun.IDB, own federation.SiteID, rows []logdb.Row) (map[string]bool, error) {
+	requests, changes := map[string]bool{}, map[string][]string{}
+	var assigned []string
+	for _, r := range rows {
+		switch {
+		case r.AboutSite != "" || r.About == r.AboutID:
+		case r.Kind == federation.EntryStatus && r.Site != own:
+			changes[r.AboutID] = append(changes[r.AboutID], r.ID)
+		case r.Kind == federation.EntryOwner && r.Site == own: // it returns after a restore
+			assigned = append(assigned, r.AboutID)
+		default:
+			requests[r.ID] = isCloseRequest(r.Entry())
+		}
+	}
+	if len(changes) == 0 {
+		return requests, nil
+	}
+	var stored []string
+	err := tx.NewSelect().Model((*logdb.Row)(nil)).Column("about_id").
+		Where("about_id IN ?", bun.Tuple(slices.Collect(maps.Keys(changes)))).Where("kind = ?", federation.EntryOwner).
+		Where("site = ?", own).Scan(ctx, &stored)
+	for _, alert := range slices.Concat(assigned, stored) {
+		for _, id := range changes[alert] {
+			requests[id] = true
+		}
+	}
+	return requests, err
 }
 
 // RequestClosing asks the other sites that raised the alerts of a closed case to close them. It does nothing unless the
@@ -72,7 +105,7 @@ func requestClosing(ctx context.Context, tx bun.Tx, head *logdb.Head, own federa
 	}
 	entries, err := logdb.EntriesAbout(ctx, tx, e.About)
 	if err != nil || slices.ContainsFunc(entries, func(e federation.Entry) bool {
-		return e.Site == own && IsCloseRequest(e) && !e.At.Before(c.UpdatedAt)
+		return e.Site == own && isCloseRequest(e) && !e.At.Before(c.UpdatedAt)
 	}) {
 		return err
 	}
@@ -94,13 +127,18 @@ func requestClosing(ctx context.Context, tx bun.Tx, head *logdb.Head, own federa
 // CloseRequested decides once about each request of a peer to close an alert of this site. It calls closeAlert for
 // those that this site obeys. A request waits if closeAlert fails, and after a restore until its alert has returned and
 // the site shares alerts again. The gates are the outbound ones.
+//
+// A request is the note of [Tables.RequestClosing], or a change of the status by the person to whom this site has
+// assigned the alert. The latter can also undo its closure.
 func (s Tables) CloseRequested(ctx context.Context, own federation.SiteID, gates federation.Gates,
 	closeAlert func(request federation.Entry, a federation.Alert, to federation.AlertStatus) error) error {
-	const doing = "closing the alerts of closed cases"
+	const doing = "closing alerts for peers"
 	var rows []logdb.Row
 	if err := s.db.Reader.NewSelect().Model(&rows).Where("stray_at > ?", sqldb.Stamp(time.Unix(0, 0))).
-		Where("kind = ?", federation.EntryNote).Where("about = ? || about_id", federation.AboutAlert(own, "")).
-		Where("body LIKE ?", closePrefix+"%").Scan(ctx); err != nil {
+		Where("about = ? || about_id", federation.AboutAlert(own, "")).
+		Where("kind = ? AND body LIKE ? OR kind = ? AND site <> ?", federation.EntryNote, closePrefix+"%",
+			federation.EntryStatus, own).
+		Where("EXISTS (SELECT 1 FROM alerts WHERE alerts.id = sl.about_id)").Scan(ctx); err != nil {
 		return sqldb.Failed(doing, err)
 	}
 	var failed error
@@ -131,8 +169,15 @@ func (s Tables) CloseRequested(ctx context.Context, own federation.SiteID, gates
 // requestedStatus returns the status that a request asks for, or nothing if the alert is to stay as it is.
 func requestedStatus(ctx context.Context, tx bun.IDB, own federation.SiteID, gate federation.Gate, e federation.Entry,
 	a federation.Alert) (federation.AlertStatus, error) {
+	if e.Kind == federation.EntryStatus {
+		timeline, err := logdb.EntriesAbout(ctx, tx, e.About)
+		if err != nil || a.Origin != nil || !federation.PeerAudience(gate).Sees(a) {
+			return "", err
+		}
+		return assignment.StatusAtOrigin(own, a, timeline, e), nil
+	}
 	var r closeRequest
-	isValid := json.Unmarshal(e.Body, &r) == nil && (r.Close == federation.Resolved || r.Close == federation.FalsePositive)
+	isValid := json.Unmarshal(e.Body, &r) == nil && assignment.Closes(r.Close)
 	hasFiredAgain := a.Occurrences > 1 && a.LastSeenAt != nil && a.LastSeenAt.After(e.At)
 	if !isValid || a.Origin != nil || a.Status != federation.New || hasFiredAgain {
 		return "", nil

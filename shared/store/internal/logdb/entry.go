@@ -156,7 +156,8 @@ func (s Tables) OwnersOf(ctx context.Context, own federation.SiteID,
 	}
 	var rows []Row
 	if err := s.db.Reader.NewSelect().Model(&rows).Where("about_id IN ?", bun.Tuple(ids)).
-		Where("kind = ?", federation.EntryOwner).Order("ord", "site", "id").Scan(ctx); err != nil {
+		Where("kind IN (?, ?)", federation.EntryOwner, federation.EntryStatus).
+		Order("ord", "site", "id").Scan(ctx); err != nil {
 		return nil, sqldb.Failed("reading the owners of alerts", err)
 	}
 	entries := map[string][]federation.Entry{}

@@ -276,8 +276,12 @@ func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own, peer fe
 	if err != nil {
 		return nil, err
 	}
+	requests, err := casedb.CloseRequests(ctx, tx, own, rows)
+	if err != nil {
+		return nil, err
+	}
 	for i, r := range rows {
-		if !present[r.About] || isReturnedStatus(own, r) || r.AboutSite == "" && casedb.IsCloseRequest(stored[i]) {
+		if !present[r.About] || isReturnedStatus(own, r) || requests[r.ID] {
 			rows[i].StrayAt = logdb.StrayTime(stored[i], at)
 		}
 		if r.AboutSite == peer {

@@ -59,6 +59,7 @@ var migrationNames = []string{
 	"0066_former_sites",
 	"0067_confirmed_indicators",
 	"0068_audit_activities",
+	"0069_key_creators_and_viewers",
 }
 
 func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {

@@ -77,13 +77,14 @@ type assignCmd struct {
 	changeFlags
 	output.JSONFlag
 	ID       string  `arg:"" name:"id" idof:"alert" help:"ID of the alert, or its end."`
-	To       *string `placeholder:"NAME" help:"Name of the new owner (default: you)."`
+	To       *string `placeholder:"NAME" help:"Name of the new owner, or NAME@SITE for a person of another site (default: you)."`
 	TakeOver bool    `help:"Replace another owner."`
 }
 
 func (*assignCmd) Help() string {
 	return `The sites that have the alert learn who works on it. The command warns if one is unreachable:
-somebody there can take the alert too, and it then has both owners.
+somebody there can take the alert too, and it then has both owners. It also warns if the
+owner cannot act: they are unknown or a viewer, or their site does not get the alert.
 
 Examples:
   auroramesh alerts assign 0192f3a0-7c1e-7d5a-9b1e-3f6c2a1d4e5f
@@ -128,6 +129,7 @@ func (s changeFlags) write(ctx context.Context, env *program.Env, id string, n a
 	if err != nil {
 		return err
 	}
+	output.WriteWarnings(env.Err, e.Warnings...)
 	if asJSON {
 		return output.WriteJSON(env.Out, e)
 	}

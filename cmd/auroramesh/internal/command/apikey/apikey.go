@@ -153,7 +153,7 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 	t := output.NewTable(env.Out, "ID", "STATE", "NAME", "SCOPES", "CREATED", "EXPIRES", "LAST USED", "BY")
 	for _, k := range list.Items {
 		t.Row(k.ID, keyState(k, time.Now()), output.Plain(k.Name), access.Join(k.Scopes), output.Stamp(&k.CreatedAt),
-			output.Stamp(k.ExpiresAt), output.Stamp(k.LastUsedAt), output.Plain(k.CreatedBy))
+			output.Stamp(k.ExpiresAt), output.Stamp(k.LastUsedAt), output.Plain(creator(k)))
 	}
 	if err := t.Print(env.Out); err != nil {
 		return err
@@ -171,6 +171,14 @@ func (c *listCmd) list(ctx context.Context, env *program.Env, p ask.Page) (list 
 		return err
 	})
 	return list, err
+}
+
+// creator returns the principal that has created a key, with its name if that is known.
+func creator(k access.Key) string {
+	if k.CreatedByName == "" {
+		return k.CreatedBy
+	}
+	return k.CreatedByName + " (" + k.CreatedBy + ")"
 }
 
 // keyState returns the state of a key: "good", "suspended", "expired" or "revoked".

@@ -42,6 +42,7 @@ func (c caseFlags) change(ctx context.Context, env *program.Env, n ask.CaseInput
 	if err != nil {
 		return err
 	}
+	output.WriteWarnings(env.Err, changed.Warnings...)
 	if c.JSON {
 		return output.WriteJSON(env.Out, changed)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
@@ -23,7 +24,7 @@ type Command struct {
 	Add    addCmd    `cmd:"" help:"Add a person, and print the link with which they set a password."`
 	Role   roleCmd   `cmd:"" help:"Change the role of a person."`
 	Reset  resetCmd  `cmd:"" help:"Delete the password and second factor of a person, and print a new link."`
-	Remove removeCmd `cmd:"" help:"Remove a person and end their sessions."`
+	Remove removeCmd `cmd:"" help:"Remove a person, end their sessions and unassign their open work."`
 }
 
 // Help returns the details for --help.
@@ -158,11 +159,10 @@ func (c *roleCmd) Run(ctx context.Context, env *program.Env) error {
 		action: "role " + string(c.Role), words: activity.ChangePerson.With("role", string(c.Role)),
 		remote: func(site *apiclient.Client) (apiclient.Account, error) { return site.SetRole(ctx, c.Name, c.Role) },
 		local: func(ctx context.Context, st *store.Store) (apiclient.Account, error) {
-			return st.SetRole(ctx, c.Name, c.Role, false, time.Now())
+			return changePerson(ctx, st, store.RoleChange{Name: c.Name, To: c.Role})
 		},
 		print: func(env *program.Env, a apiclient.Account) error {
-			_, err := fmt.Fprintln(env.Out, output.Plain(a.Name+" has the role "+string(a.Role)+"."))
-			return err
+			return printChange(env, a, "has the role "+string(a.Role)+".")
 		},
 	}.run(ctx, env, c.personFlags)
 }
@@ -181,11 +181,31 @@ func (c *removeCmd) Run(ctx context.Context, env *program.Env) error {
 		action: "remove", words: activity.RemovePerson,
 		remote: func(site *apiclient.Client) (apiclient.Account, error) { return site.RemovePerson(ctx, c.Name) },
 		local: func(ctx context.Context, st *store.Store) (apiclient.Account, error) {
-			return st.RemovePerson(ctx, c.Name, false, time.Now())
+			return changePerson(ctx, st, store.RoleChange{Name: c.Name, Remove: true})
 		},
 		print: func(env *program.Env, a apiclient.Account) error {
-			_, err := fmt.Fprintf(env.Out, "%s was removed. Their sessions end within 5 s.\n", output.Plain(a.Name))
-			return err
+			return printChange(env, a, "was removed. Their sessions end within 5 s.")
 		},
 	}.run(ctx, env, c.personFlags)
+}
+
+func changePerson(ctx context.Context, st *store.Store, c store.RoleChange) (apiclient.Account, error) {
+	s, err := sitestore.Settings()
+	if err != nil {
+		return apiclient.Account{}, err
+	}
+	return st.ChangePerson(ctx, federation.SiteID(s.SiteID), c, time.Now())
+}
+
+// printChange says what has happened to a person, and to their work and keys.
+func printChange(env *program.Env, a apiclient.Account, done string) error {
+	for _, line := range append([]string{a.Name + " " + done, a.Released.Freed()}, a.Released.Remaining()...) {
+		if line == "" {
+			continue
+		}
+		if _, err := fmt.Fprintln(env.Out, output.Plain(line)); err != nil {
+			return err
+		}
+	}
+	return nil
 }

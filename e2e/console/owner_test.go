@@ -1,0 +1,49 @@
+package console_test
+
+import (
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/auroramesh/auroramesh/shared/browsertest"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/settings"
+)
+
+func TestAnalystsSeeRejectedOwnerAndClosureThatDoesNotCount(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	s := startWith(t, func(_ int, s *settings.Settings) { s.PeersMayClose = false })
+	raise(t, s.b, "Scan", federation.Medium)
+	raise(t, s.b, "Beacon", federation.Critical)
+	s.awaitFromPeer(t, "Beacon")
+	lead := queueOf(t, s.browser, "lead", s.Sites[1].API, "Scan", laptop)
+	lead.Await("the panel shows the alert", panelTitle+` === 'Scan'`)
+	lead.Keys("Aanalyst@site-a\r")
+	lead.Await("the owner is rejected, and stays in the field", outcome+`.includes('not shared with site-a: open a case') &&
+		[...document.querySelectorAll('[name=colleague]')].some(f => f.value === 'analyst@site-a')`)
+	picture(t, lead, "owner-rejected")
+	lead.Expect("422")
+	lead.Click("#panel [data-note] textarea")
+	browsertest.Eval[bool](lead, `document.execCommand('insertText', false, 'x'.repeat(19210)) &&
+		(document.activeElement.form.requestSubmit() ?? true)`)
+	lead.Await("a long note is rejected, and stays", `/10,?000/.test(document.body.innerText) && `+typed+`.length === 19210`)
+	picture(t, lead, "note-too-long")
+
+	lead = queueOf(t, s.browser, "lead", s.Sites[1].API, "Beacon", laptop)
+	lead.Await("the panel shows the alert", panelTitle+` === 'Beacon'`)
+	lead.Keys("Aanalyst@site-a\r")
+	analyst := queueOf(t, browsertest.Start(t), "analyst", s.Sites[0].API, "Beacon", laptop)
+	analyst.Await("the alert is theirs", panelText+`.includes('to close it too') && !document.querySelector('#panel [data-do=assign]')`)
+	analyst.Keys("r")
+	lead.Await("the origin sees the closure", markedRow+`.textContent.includes('closed only at site-a') && `+
+		panelText+`.includes('Close it here too')`)
+	picture(t, lead, "owner-closed")
+	analyst.Do(chromedp.Navigate(s.Sites[0].API + "/work"))
+	analyst.Await("the alert is listed", textOf("#still-open")+`.includes('Beacon')`)
+	fits(t, analyst)
+	picture(t, analyst, "owner-still-open")
+	analyst.Click("#still-open a")
+	analyst.Await("the page says why", textOf("main")+`.includes('has not counted')`)
+}

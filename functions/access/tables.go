@@ -1,0 +1,13 @@
+package access
+
+import (
+	"github.com/auroramesh/auroramesh/shared/store"
+)
+
+// tables are the parts of the store that this function uses.
+type tables struct {
+	store.AccessTables
+	store.UpkeepTables
+}
+
+func tablesOf(st *store.Store) tables { return tables{st.AccessTables, st.UpkeepTables} }

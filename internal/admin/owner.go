@@ -1,0 +1,66 @@
+package admin
+
+import (
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
+	"github.com/auroramesh/auroramesh/shared/subject"
+)
+
+// CheckOwner is the endpoint that decides whether a person can act on the work that somebody wants to assign to them.
+var CheckOwner = function.Endpoint[OwnerQuestion, OwnerAnswer]{
+	Function: "timeline", Name: "checkowner", Doc: "check whether a person can work on alerts or on a case",
+}
+
+// OwnerQuestion names a person, and alerts or a case.
+type OwnerQuestion struct {
+	Name     string   `json:"name"`
+	AlertIDs []string `json:"alert_ids,omitempty"`
+	CaseID   string   `json:"case_id,omitempty"`
+	// ThisSiteOnly is set if the assignment stays at this site.
+	ThisSiteOnly bool `json:"this_site_only,omitempty"`
+	// Sender is the principal who assigns the work.
+	Sender access.Principal `json:"sender"`
+}
+
+// OwnerAnswer says why a person cannot act, and what to do instead. Its texts begin in lower case or with a name.
+type OwnerAnswer struct {
+	Name string `json:"name"` // as the site of the person spells it
+	// Problem concerns all the work, and Alerts has the problems of single alerts by their IDs.
+	Problem string            `json:"problem,omitempty"`
+	Alerts  map[string]string `json:"alerts,omitempty"`
+	// Doubt says that the site of the person did not answer. This is no reason to reject them.
+	Doubt string `json:"doubt,omitempty"`
+}
+
+// CheckPeerOwner returns the endpoint with which the site asker checks one name at a peer.
+func CheckPeerOwner(asker federation.SiteID) function.Endpoint[PeerOwnerQuestion, PeerOwnerAnswer] {
+	return function.Endpoint[PeerOwnerQuestion, PeerOwnerAnswer]{
+		Function: "timeline", Name: "peerowner", Doc: "tell a peer whether a person of this site can work on alerts",
+		Subject: func(asked federation.SiteID) string { return subject.Reconcile(asked, asker, "owner") },
+		Asker:   subject.ReconcilePeer,
+	}
+}
+
+// PeerOwnerQuestion names a person of the asked site, and alerts as in [federation.Entry.About].
+type PeerOwnerQuestion struct {
+	Name   string   `json:"name"`
+	Alerts []string `json:"alerts,omitempty"`
+}
+
+// Validate returns an error for too many alerts.
+func (q PeerOwnerQuestion) Validate() error {
+	if len(q.Alerts) > ask.MaxUpdates {
+		return fault.New(fault.Invalid, "the request has %d alerts: the limit is %d", len(q.Alerts), ask.MaxUpdates)
+	}
+	return nil
+}
+
+// PeerOwnerAnswer reveals no other names, and does not tell a viewer from an unknown name.
+type PeerOwnerAnswer struct {
+	Name    string   `json:"name"`              // empty if nobody with this name can act
+	Missing []string `json:"missing,omitempty"` // the alerts of other sites that this site lacks
+	Closed  []string `json:"closed,omitempty"`  // and those that it has closed
+}

@@ -1,0 +1,70 @@
+package casedb
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
+	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+)
+
+// Release takes the open cases and their open tasks from a person of this site, and counts them in r. It returns
+// the IDs of the changed cases.
+func Release(ctx context.Context, tx bun.Tx, head *logdb.Head, p assignment.Person, r *people.Release,
+	at time.Time) (changed []string, err error) {
+	var ids []string
+	f := CaseFilter{Closed: new(false), Person: p.Name, Alias: p.String()}
+	if err := selectCases(tx.NewSelect().Model((*Row)(nil)).Column("id"), f).Order("id").Scan(ctx, &ids); err != nil {
+		return nil, err
+	}
+	for _, id := range ids {
+		entries, err := CaseEntries(ctx, tx, id)
+		if err != nil {
+			return nil, err
+		}
+		c, _ := federation.MergeCase(entries)
+		if added := releases(c, entries, p, r); len(added) > 0 {
+			changed = append(changed, id)
+			if _, err := appendAll(ctx, tx, head, p.Site, id, c.TLP, entries, added, at); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return changed, nil
+}
+
+// releases returns the entries that take one case and its open tasks from a person.
+func releases(c federation.Case, entries []federation.Entry, p assignment.Person,
+	r *people.Release) (added []logdb.NewEntry) {
+	switch {
+	case !p.IsNamed(c.Assignee, c.Owner):
+	case c.Owner == p.Site:
+		r.Cases++
+		added = append(added, logdb.NewEntry{Kind: federation.EntryChanged, Body: federation.ChangedBody{
+			Term: c.Term, Assignee: new(""), Severity: &c.Severity, // version 0.2.0 needs a field that it knows
+		}})
+	default:
+		r.Warnings = append(r.Warnings, fmt.Sprintf("Ask %s to assign its case %s to somebody else.", c.Owner, c.ID))
+	}
+	names, chosenBy := map[string]string{}, map[string]federation.SiteID{}
+	for _, e := range entries {
+		var t federation.TaskBody
+		if e.Kind == federation.EntryTask && json.Unmarshal(e.Body, &t) == nil && t.Person != names[t.Task] {
+			names[t.Task], chosenBy[t.Task] = t.Person, e.Site
+		}
+	}
+	for _, t := range c.Tasks {
+		if !t.Done && p.IsNamed(t.Person, chosenBy[t.Task]) {
+			r.Tasks++
+			t.Person = ""
+			added = append(added, logdb.NewEntry{Kind: federation.EntryTask, Body: t.TaskBody})
+		}
+	}
+	return added
+}

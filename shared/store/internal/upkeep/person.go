@@ -1,0 +1,88 @@
+package upkeep
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
+	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/rules/role"
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// ChangePerson changes the role of a person of the site own, or removes them. If they cannot work any more, the same
+// transaction frees their open alerts, cases and tasks. If they lose rights, the account has the field Released.
+func (s Tables) ChangePerson(ctx context.Context, own federation.SiteID, c accessdb.RoleChange,
+	at time.Time) (people.Account, error) {
+	return accessdb.ChangeRole(ctx, s.db, c, at,
+		func(ctx context.Context, tx bun.Tx, a *people.Account, to role.Role) (err error) {
+			a.Released = new(people.Release)
+			if a.Released.Keys, err = accessdb.KeysCreatedBy(ctx, tx, a.ID, at); err != nil || !role.OnlyReads(to.Scopes()) {
+				return err
+			}
+			return releaseWork(ctx, tx, assignment.Person{Name: a.Name, Site: own}, a.Released, at)
+		})
+}
+
+func releaseWork(ctx context.Context, tx bun.Tx, p assignment.Person, r *people.Release, at time.Time) error {
+	// A command that has only DATABASE_URL assumes the default ID. It must not write entries in the name of that site.
+	var candidates []federation.SiteID
+	if err := tx.NewSelect().Model((*meshdb.SiteRow)(nil)).Column("id").
+		Where("id NOT IN (?)", tx.NewSelect().Model((*logdb.PeerRow)(nil)).Column("peer")).
+		Scan(ctx, &candidates); err != nil {
+		return err
+	}
+	switch {
+	case len(candidates) == 0, slices.Contains(candidates, p.Site):
+	case len(candidates) == 1:
+		p.Site = candidates[0]
+	default:
+		r.Warnings = append(r.Warnings, fmt.Sprintf("Their work stays assigned, because FEDERATION_SITE_ID %q does not "+
+			"fit the database. The query owner:%q finds their alerts.", p.Site, p.Name))
+		return nil
+	}
+	return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
+		alerts, err := logdb.ReleaseAlerts(ctx, tx, head, p, at)
+		if r.Alerts = len(alerts); err != nil {
+			return err
+		}
+		cases, err := casedb.Release(ctx, tx, head, p, r, at)
+		if err != nil {
+			return err
+		}
+		return errors.Join(auditAlso(ctx, tx, activity.UnassignAlert, alerts),
+			auditAlso(ctx, tx, activity.UnassignCase, cases))
+	})
+}
+
+// idsPerRecord is the number of objects that one audit record names.
+const idsPerRecord = 1000
+
+// auditAlso records a further effect of the request that ctx serves, if its transaction is audited.
+func auditAlso(ctx context.Context, tx bun.Tx, a access.Activity, ids []string) error {
+	record := access.ChangeRecordOf(ctx)
+	if !record.Pending() {
+		return nil
+	}
+	var entries []access.Entry
+	for some := range slices.Chunk(ids, idsPerRecord) {
+		e := record.Entry()
+		e.ID, e.Activity = uuid.NewString(), a.Of(some...)
+		entries = append(entries, e)
+	}
+	_, err := sqldb.AppendAudit(ctx, tx, entries)
+	return err
+}
