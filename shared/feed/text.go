@@ -9,13 +9,13 @@ import (
 	"unicode"
 
 	"github.com/auroramesh/auroramesh/internal/rules/label"
+	"github.com/auroramesh/auroramesh/internal/rules/valuelist"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 var (
 	commentStart = regexp.MustCompile(`^(#|;|//|!)`)
 	commentEnd   = regexp.MustCompile(`\s#.*`)
-	bullet       = regexp.MustCompile(`^(?:(?:[-*+•·▪◦–>]+|\d{1,3}[.)])\s+|[•·▪◦]\s*|-+\b)+`)
 	// referenceHeading matches the heading above the links to further reading.
 	referenceHeading = regexp.MustCompile(
 		`(?i)^[#=* ]*(\w+ )?(references?|sources?|further reading|see also|more information)[:* ]*$`)
@@ -102,7 +102,7 @@ func (r *textReader) omitFiles() {
 // isWrapped reports whether the query of a URL continues on the next line.
 func isWrapped(line, next string) bool {
 	return strings.ContainsAny(line[len(line)-1:], "?&") && strings.Contains(line, "//") &&
-		strings.HasPrefix(next, " ") && strings.Contains(next, "=") && !bullet.MatchString(strings.TrimSpace(next))
+		strings.HasPrefix(next, " ") && strings.Contains(next, "=") && valuelist.Bullet(strings.TrimSpace(next)) == ""
 }
 
 func (r *textReader) readLine(where, line string) {
@@ -125,7 +125,7 @@ func (r *textReader) readLine(where, line string) {
 		}
 		return
 	}
-	marker := bullet.FindString(line)
+	marker := valuelist.Bullet(line)
 	text := strings.TrimFunc(line[len(marker):], func(r rune) bool { return r == '|' || unicode.IsSpace(r) })
 	if strings.Trim(text, "-=*_~+|:`. ") == "" {
 		return // a rule, or the border of a table

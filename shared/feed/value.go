@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/auroramesh/auroramesh/internal/rules/valuelist"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -43,8 +44,6 @@ func (v value) hasFixedForm() bool {
 
 var (
 	defanging = regexp.MustCompile(`(?i)[\[({](\.|dot|@|at|:|://)[\])}]|\bhxxps?\b`)
-	// spacedSign matches a defanged sign with the spaces around it.
-	spacedSign = regexp.MustCompile(`(?i) ?([\[({]) ?(\.|dot|@|at) ?([\])}]) ?`)
 	// fieldSeparator matches what separates a value from its note, or the cells of a table in a text.
 	fieldSeparator = regexp.MustCompile(`\t|\s{2,}|\s(?:[-–—=|;]+|<-+|[-=]+>|//)\s|[,;:|]\s|\s[(|]`)
 	fileExtension  = regexp.MustCompile(`\.[A-Za-z][A-Za-z0-9]{1,4}$`)
@@ -106,7 +105,7 @@ func scanText(text string) (s scan) {
 	}
 	fields := []string{text}
 	if strings.ContainsFunc(text, unicode.IsSpace) {
-		fields = fieldSeparator.Split(spacedSign.ReplaceAllString(text, "$1$2$3"), -1)
+		fields = fieldSeparator.Split(valuelist.JoinSigns(text), -1)
 	}
 	isSeries := true // only values so far
 	for _, field := range fields {
