@@ -46,6 +46,8 @@ func searchBindings(in *searchInput) []binding {
 			"on; exact finds only equal values",
 			&huma.Schema{Type: huma.TypeString, Enum: enumOf(matchModes), Default: string(federation.MatchWide)})),
 		bind(&in.Site, inQuery("site", "The site to search, or * for all sites. Default: this site only", textOf(63))),
+		bind(&in.Skip, inQuery("skip", "IDs of peers that are not asked, separated by commas. In a series of searches, "+
+			"name those that did not answer. Their items have the state not_searched", textOf(64*ask.MaxLimit))),
 		bindTime(&in.Since, "since", "Ignore alerts without a record since this time"),
 		bind(&in.confirm, inQuery("confirm", "With true, other sites are searched even if the value occurs here only "+
 			"in alerts that must not leave this site, or in such a case. Otherwise the response has the status 409",

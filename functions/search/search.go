@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -185,7 +186,8 @@ func (s search) checkMayLeave(ctx context.Context, term federation.SearchTerm) e
 // learn the value from a search either, unless the person has confirmed it.
 func (s search) ask(ctx context.Context, peer federation.Site, gate federation.Gate, question match.Question,
 	q ask.SearchQuery) (federation.Found, error) {
-	if !federation.PeerAudience(gate).SeesType(question.Type) && !q.Confirmed {
+	isSkipped := slices.Contains(strings.Split(q.Skip, ","), string(peer.ID))
+	if isSkipped || !federation.PeerAudience(gate).SeesType(question.Type) && !q.Confirmed {
 		return s.countShared(ctx, peer.ID, federation.SearchNotSearched, question, q)
 	}
 	peerCtx, cancel := context.WithTimeout(ctx, peerTimeout)

@@ -22,6 +22,9 @@ func (c *Client) Search(ctx context.Context, q ask.SearchQuery) (ask.SearchResul
 	if q.Match != "" {
 		query.Set("match", string(q.Match))
 	}
+	if q.Skip != "" {
+		query.Set("skip", q.Skip)
+	}
 	if q.Confirmed {
 		query.Set("confirm", "true")
 	}

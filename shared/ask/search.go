@@ -1,6 +1,7 @@
 package ask
 
 import (
+	"strings"
 	"time"
 
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -41,6 +42,8 @@ type SearchQuery struct {
 	// another site.
 	Person    access.Person    `json:"person"`
 	Principal access.Principal `json:"principal,omitzero"`
+	// Skip lists peers that are not asked, separated by commas. Their items count the alerts that they have shared before.
+	Skip string `json:"skip,omitempty"`
 }
 
 // AllSites is the value of [SearchQuery.Site] that selects all known sites.
@@ -58,6 +61,12 @@ func (q SearchQuery) Validate() error {
 	}
 	if q.Site != "" && q.Site != AllSites && !federation.SiteID(q.Site).Valid() {
 		wrong.Add("site", q.Site, "the ID of a site, or * for all sites")
+	}
+	for site := range strings.SplitSeq(q.Skip, ",") {
+		if q.Skip != "" && !federation.SiteID(site).Valid() {
+			wrong.Add("skip", q.Skip, "IDs of sites, separated by commas")
+			break
+		}
 	}
 	if !q.Since.IsZero() && !sound(q.Since) {
 		wrong.Add("since", q.Since.String(), "a time from 1970 to 9999")

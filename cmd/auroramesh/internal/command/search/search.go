@@ -25,7 +25,7 @@ import (
 type Command struct {
 	siteclient.Flags
 	output.JSONFlag
-	Value string `arg:"" help:"IP address, network, domain, URL, hash or other IOC, technique or asset. It may be defanged."`
+	Value string `arg:"" help:"IP address, network, domain, URL, hash or other IOC, technique or asset. It may be defanged. With -, read a list of up to 100 values from standard input."`
 	Exact bool   `help:"Find only equal values, and no subdomains, URLs on a host, full names and so on."`
 	Since string `placeholder:"AGE" help:"Ignore older alerts, for example 12h or 30d."`
 	Site  string `default:"*" placeholder:"SITE" help:"Search only this site (default: all sites)."`
@@ -42,7 +42,8 @@ Examples:
   auroramesh search 203.0.113.7
   auroramesh search 203.0.113.0/24
   auroramesh search 'hxxp://evil[.]example/a' --since 30d
-  auroramesh search srv-dc-01 --site site-b --json`
+  auroramesh search srv-dc-01 --site site-b --json
+  auroramesh search - < iocs.txt`
 }
 
 // Run searches the sites and shows one row per site.
@@ -60,6 +61,9 @@ func (c *Command) Run(ctx context.Context, env *program.Env, client *apiclient.C
 	}
 	if err := q.Validate(); err != nil {
 		return err
+	}
+	if c.Value == "-" {
+		return c.searchList(ctx, env, q, client.Search)
 	}
 	found, err := client.Search(ctx, q)
 	if fault.Is(err, fault.Conflict) {

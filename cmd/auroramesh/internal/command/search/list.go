@@ -1,0 +1,98 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/internal/mesh/listsearch"
+	"github.com/auroramesh/auroramesh/internal/rules/valuelist"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// searchList searches for the values in standard input, and shows one row per value.
+func (c *Command) searchList(ctx context.Context, env *program.Env, q ask.SearchQuery, find listsearch.Find) error {
+	text, err := io.ReadAll(env.In)
+	if err != nil {
+		return fmt.Errorf("reading the list: %w", err)
+	}
+	list := valuelist.Read(string(text))
+	for _, ignored := range list.Ignored {
+		fmt.Fprintf(env.Err, "auroramesh: text not searched: %s\n", output.Plain(ignored))
+	}
+	var wrong fault.Fields
+	for _, entry := range list.Invalid {
+		wrong.Add(fmt.Sprint("value in line ", entry.Line), entry.Text, entry.Allowed)
+	}
+	invalid := wrong.Err("some entries were not searched")
+	if invalid != nil && len(list.Values) == 0 {
+		return invalid
+	}
+	results, err := listsearch.Run(ctx, list, q, find, func(int) {})
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		err = output.WriteJSON(env.Out, map[string][]listsearch.Result{"items": results})
+	} else {
+		err = listTable(env.Out, results)
+	}
+	return cmp.Or(err, invalid, incompleteList(results))
+}
+
+// incompleteList returns an error for the first value for which not all sites have searched all their alerts.
+func incompleteList(results []listsearch.Result) error {
+	for _, r := range results {
+		if r.Withheld {
+			return fault.New(fault.Conflict, "%q must not leave this site: to search anyway, confirm it with --yes", r.Value)
+		}
+		if err := incomplete(r.SearchResult); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func listTable(w io.Writer, results []listsearch.Result) error {
+	t := output.NewTable(w, "VALUE", "SEEN AT", "UNKNOWN AT")
+	for _, r := range results {
+		var seen, unknown []string
+		for _, f := range r.Seen() {
+			seen = append(seen, fmt.Sprintf("%s (%s)", f.Site, countsOf(f, r.Type)))
+		}
+		for _, f := range r.Unknown() {
+			why := searchAnswer(f, r.Type)
+			if f.State == federation.SearchComplete && !f.ExactOnly {
+				why = "may have alerts that are not shared"
+			}
+			unknown = append(unknown, fmt.Sprintf("%s (%s)", f.Site, why))
+		}
+		if r.Withheld {
+			unknown = append(unknown, "other sites (the value must not leave this site)")
+		}
+		t.Row(output.Plain(r.Value), cmp.Or(output.Plain(strings.Join(seen, ", ")), "-"),
+			cmp.Or(output.Plain(strings.Join(unknown, ", ")), "-"))
+	}
+	return t.Print(w)
+}
+
+// countsOf returns the numbers of alerts in the answer of a site, and why they may be too low.
+func countsOf(f federation.Found, kind federation.IOCType) string {
+	var parts []string
+	if f.Alerts > 0 {
+		parts = append(parts, fmt.Sprint(f.Alerts))
+	}
+	if f.NotShared != nil && *f.NotShared > 0 {
+		parts = append(parts, fmt.Sprint(*f.NotShared, " not shared"))
+	}
+	if f.State != federation.SearchComplete {
+		parts = append(parts, searchAnswer(f, kind))
+	}
+	return strings.Join(parts, ", ")
+}
