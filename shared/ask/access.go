@@ -142,7 +142,7 @@ type AuditFilter struct {
 func (f AuditFilter) Validate() error {
 	var wrong fault.Fields
 	if !validText(f.Text, 200) {
-		wrong.Add("q", f.Text, "at most 200 characters")
+		wrong.Add("q", f.Text, "at most 200 characters"+lengthOf(f.Text))
 	}
 	if f.Before < 0 {
 		wrong.Add("before", strconv.FormatInt(f.Before, 10), "a sequence number from 1, or 0 for the newest")

@@ -154,7 +154,7 @@ func (q CaseQuery) Validate() error {
 		wrong = append(wrong, fault.Of(err).Fields...)
 	}
 	if !validText(q.Text, federation.MaxCaseTitle) {
-		wrong.Add("text", q.Text, "at most "+itoa(federation.MaxCaseTitle)+" characters")
+		wrong.Add("text", q.Text, "at most "+itoa(federation.MaxCaseTitle)+" characters"+lengthOf(q.Text))
 	}
 	if q.IDEnd != "" && !shortid.IsEnd(q.IDEnd) {
 		wrong.Add("id_end", q.IDEnd, "the last 6 or more characters of an ID")
@@ -171,7 +171,7 @@ func (q CaseQuery) Validate() error {
 		wrong.Add("severity", string(q.Severity), federation.SeverityForm)
 	}
 	if !validText(q.Person, MaxOwner) {
-		wrong.Add("person", q.Person, "at most "+itoa(MaxOwner)+" characters")
+		wrong.Add("person", q.Person, "at most "+itoa(MaxOwner)+" characters"+lengthOf(q.Person))
 	}
 	return wrong.Err("the query is not valid")
 }
@@ -224,7 +224,7 @@ func (n CaseInput) Validate() error {
 	switch n.Kind {
 	case federation.EntryNote:
 		if strings.TrimSpace(n.Text) == "" && !hasValues || !validText(n.Text, federation.MaxNote) {
-			wrong.Add("text", n.Text, "1 to "+itoa(federation.MaxNote)+" characters")
+			wrong.Add("text", n.Text, "1 to "+itoa(federation.MaxNote)+" characters"+lengthOf(n.Text))
 		}
 	case federation.EntryEvidence:
 		check("file", n.File != nil, func() error { return n.File.Validate() })
@@ -247,7 +247,7 @@ func (n CaseInput) Validate() error {
 		check("change", n.Change != nil, func() error { return n.Change.Validate() })
 	case federation.EntryWithdrawn, federation.EntryAccepted, federation.EntryRejected, federation.EntryTakenOver:
 		if !validText(n.Reason, federation.MaxReason) {
-			wrong.Add("reason", n.Reason, "at most "+itoa(federation.MaxReason)+" characters")
+			wrong.Add("reason", n.Reason, "at most "+itoa(federation.MaxReason)+" characters"+lengthOf(n.Reason))
 		}
 	default:
 		wrong.Add("kind", string(n.Kind),

@@ -40,7 +40,7 @@ func (n CaseIndicators) Validate() error {
 		wrong.Add("values", itoa(len(n.Values))+" values", "at most "+itoa(MaxIndicators)+" values")
 	}
 	if !validText(n.Reason, federation.MaxIndicatorReason) {
-		wrong.Add("reason", n.Reason, "at most "+itoa(federation.MaxIndicatorReason)+" characters")
+		wrong.Add("reason", n.Reason, "at most "+itoa(federation.MaxIndicatorReason)+" characters"+lengthOf(n.Reason))
 	}
 	return wrong.Err("the indicators are not valid")
 }

@@ -39,7 +39,7 @@ func (n NewErasure) Validate() error {
 		wrong.Add("id", n.ID, "the ID of an entry or an alert")
 	}
 	if strings.TrimSpace(n.Reason) == "" || !validText(n.Reason, federation.MaxReason) {
-		wrong.Add("reason", n.Reason, "1 to "+itoa(federation.MaxReason)+" characters")
+		wrong.Add("reason", n.Reason, "1 to "+itoa(federation.MaxReason)+" characters"+lengthOf(n.Reason))
 	}
 	return wrong.Err("the erasure is not valid")
 }

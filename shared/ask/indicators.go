@@ -103,10 +103,10 @@ type IndicatorsFound struct {
 func (n NewIndicators) Validate() error {
 	var wrong fault.Fields
 	if !validText(n.Reason, federation.MaxIndicatorReason) {
-		wrong.Add("reason", n.Reason, "at most "+itoa(federation.MaxIndicatorReason)+" characters")
+		wrong.Add("reason", n.Reason, "at most "+itoa(federation.MaxIndicatorReason)+" characters"+lengthOf(n.Reason))
 	}
 	if !validText(n.List, federation.MaxIndicatorList) {
-		wrong.Add("list", n.List, "at most "+itoa(federation.MaxIndicatorList)+" characters")
+		wrong.Add("list", n.List, "at most "+itoa(federation.MaxIndicatorList)+" characters"+lengthOf(n.List))
 	}
 	checkWatch(&wrong, "", n.Until, n.TLP)
 	checkItems(&wrong, n.Items)
@@ -117,7 +117,8 @@ func (n NewIndicators) Validate() error {
 			break
 		}
 		if !validText(item.Reason, federation.MaxIndicatorReason) {
-			wrong.Add(at+"reason", item.Reason, "at most "+itoa(federation.MaxIndicatorReason)+" characters")
+			wrong.Add(at+"reason", item.Reason,
+				"at most "+itoa(federation.MaxIndicatorReason)+" characters"+lengthOf(item.Reason))
 		}
 		checkWatch(&wrong, at, item.Until, item.TLP)
 	}

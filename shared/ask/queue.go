@@ -64,7 +64,7 @@ func (u AlertsUpdate) Validate() error {
 		wrong.Add("status", string(u.Status), federation.AlertStatusForm)
 	}
 	if !validText(u.Reason, federation.MaxReason) {
-		wrong.Add("reason", u.Reason, "at most "+itoa(federation.MaxReason)+" characters")
+		wrong.Add("reason", u.Reason, "at most "+itoa(federation.MaxReason)+" characters"+lengthOf(u.Reason))
 	}
 	if len(wrong) == 0 && u.Duplicate {
 		return u.Patch().Validate()

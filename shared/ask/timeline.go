@@ -152,14 +152,14 @@ func (n TimelineInput) Validate() error {
 	switch n.Kind {
 	case federation.EntryNote:
 		if strings.TrimSpace(n.Text) == "" || !validText(n.Text, federation.MaxNote) {
-			wrong.Add("text", n.Text, "1 to "+itoa(federation.MaxNote)+" characters")
+			wrong.Add("text", n.Text, "1 to "+itoa(federation.MaxNote)+" characters"+lengthOf(n.Text))
 		}
 		if n.Owner != nil || n.TakeOver {
 			wrong.Add("owner", "", "only together with the kind owner")
 		}
 	case federation.EntryOwner:
 		if n.Owner != nil && !validText(*n.Owner, MaxOwner) {
-			wrong.Add("owner", *n.Owner, "at most "+itoa(MaxOwner)+" characters")
+			wrong.Add("owner", *n.Owner, "at most "+itoa(MaxOwner)+" characters"+lengthOf(*n.Owner))
 		}
 		if n.Text != "" {
 			wrong.Add("text", n.Text, "only together with the kind note")
