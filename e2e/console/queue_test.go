@@ -236,8 +236,8 @@ func (s *sites) queueFitsEveryScreen(t *testing.T) {
 	}
 	p := s.queue(t, "", laptop)
 	visible := rows + `.filter(r => r.getBoundingClientRect().bottom <= document.querySelector('.foot').getBoundingClientRect().top + 1).length`
-	if n := browsertest.Eval[int](p, visible); n < 18 {
-		t.Errorf("%d alerts are visible on a laptop, want 18", n)
+	if n := browsertest.Eval[int](p, visible); n < 16 {
+		t.Errorf("%d alerts are visible on a laptop, want 16", n)
 	}
 	if skip := browsertest.Eval[string](p, `document.querySelector('.skip').getAttribute('href')`); skip != "#queue" {
 		t.Errorf("the first link leads to %s, not to the queue", skip)

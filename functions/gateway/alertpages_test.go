@@ -128,7 +128,7 @@ func (s analyst) searchesPeriod(t *testing.T) {
 	_, link, _ := strings.Cut(string(s.page(t, search).body), `id="to-queue" href="`)
 	link, _, _ = strings.Cut(link, `"`)
 	contains(t, s.page(t, link), http.StatusOK, `aria-label="Select Old"`)
-	contains(t, s.page(t, search+"&within=soon"), http.StatusOK, "24h, 7d, 30d, 90d or 365d", `value="192.0.2.0/24"`)
+	contains(t, s.page(t, search+"&within=soon"), http.StatusOK, "24h, 7d, 30d, 90d or 365d", `>192.0.2.0/24</textarea>`)
 }
 
 func (s analyst) marksCase(t *testing.T) {

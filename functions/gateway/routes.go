@@ -240,6 +240,7 @@ var routeRules = map[string]routeRule{
 	"GET /assets/change.js":   public,
 	"GET /assets/complete.js": public,
 	"GET /assets/drafts.js":   public,
+	"GET /assets/limit.js":    public,
 	"GET /assets/keys.js":     public,
 	"GET /assets/notify.js":   public,
 	"GET /assets/report.css":  public,
@@ -285,6 +286,9 @@ var routeRules = map[string]routeRule{
 	"POST /indicators":          form,
 	"POST /indicators/withdraw": form,
 	"POST /indicators/restore":  form,
+
+	"POST /search":              page(access.AlertsRead), // nothing is changed
+	"GET /assets/searchlist.js": public,
 
 	"GET /assets/functions.js":         public,
 	"GET /functions":                   page(access.SitesRead),

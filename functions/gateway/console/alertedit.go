@@ -113,10 +113,6 @@ func (k *Console) renderAlertForm(w http.ResponseWriter, r *http.Request, status
 
 // editAlert edits or retracts an alert. After an error, it shows the form with the text that the person has entered.
 func (k *Console) editAlert(w http.ResponseWriter, r *http.Request) {
-	if err := r.ParseForm(); err != nil {
-		k.showError(w, r, "alertedit", "Edit alert", fault.New(fault.Invalid, "invalid form data"))
-		return
-	}
 	a, f, err := k.readAlertForm(r)
 	if f.ID == "" {
 		k.showError(w, r, "alertedit", "Edit alert", err)

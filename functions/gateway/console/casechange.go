@@ -17,10 +17,6 @@ import (
 // changeCase adds the entry that a button or a short form on the page of a case describes. If that fails, it shows the
 // page again with the error and the text of the person.
 func (k *Console) changeCase(w http.ResponseWriter, r *http.Request) {
-	if err := r.ParseForm(); err != nil {
-		k.showError(w, r, "case", "Case", fault.New(fault.Malformed, "invalid form data"))
-		return
-	}
 	input, done, err := k.caseInput(r)
 	if err == nil {
 		err = k.appendCase(r.Context(), r.PathValue("id"), input)
@@ -175,10 +171,6 @@ func (k *Console) renderCaseForm(w http.ResponseWriter, r *http.Request, status 
 // submitCaseForm makes the change that one of the forms describes. If that fails, it shows the form again with
 // everything that the person has entered.
 func (k *Console) submitCaseForm(w http.ResponseWriter, r *http.Request) {
-	if err := r.ParseForm(); err != nil {
-		k.showError(w, r, "caseform", "Case", fault.New(fault.Malformed, "invalid form data"))
-		return
-	}
 	name := r.PathValue("form")
 	input := formInput(name, r.PostForm)
 	if changesNothing(input) {

@@ -75,10 +75,6 @@ func attentionText(reason string) string {
 // and the reasons.
 func (k *Console) changeStatus(w http.ResponseWriter, r *http.Request) {
 	const title = "Change status"
-	if err := r.ParseForm(); err != nil {
-		k.showError(w, r, "outcome", title, fault.New(fault.Invalid, "invalid form data"))
-		return
-	}
 	u := ask.AlertsUpdate{Status: federation.AlertStatus(r.PostForm.Get("status")), ReadAt: map[string]time.Time{},
 		Reason: strings.TrimSpace(r.PostForm.Get("reason"))}
 	word := strings.ReplaceAll(string(u.Status), "_", " ")
@@ -212,10 +208,6 @@ func (k *Console) showOutcome(w http.ResponseWriter, r *http.Request, title stri
 // changeTimeline adds a note to an alert, or sets the owner of the selected alerts.
 func (k *Console) changeTimeline(w http.ResponseWriter, r *http.Request) {
 	const title = "Change alert"
-	if err := r.ParseForm(); err != nil {
-		k.showError(w, r, "outcome", title, fault.New(fault.Invalid, "invalid form data"))
-		return
-	}
 	p := outcomePage{Back: backPath(r.PostForm.Get("back"))}
 	var ids []string
 	for _, value := range r.PostForm["id"] {

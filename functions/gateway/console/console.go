@@ -93,7 +93,7 @@ func New(c Config) *Console {
 
 // Routes returns the handlers of all pages, forms and assets by mux pattern.
 func (k *Console) Routes() map[string]http.HandlerFunc {
-	return map[string]http.HandlerFunc{
+	return k.withForms(map[string]http.HandlerFunc{
 		"GET /{$}":                 k.showStart,
 		"GET /mesh":                k.showMap,
 		"GET /matrix":              k.showMatrix,
@@ -161,6 +161,9 @@ func (k *Console) Routes() map[string]http.HandlerFunc {
 		"GET /assets/record.js":  asset("record.js", "text/javascript; charset=utf-8"),
 		"GET /assets/zone.js":    asset("zone.js", "text/javascript; charset=utf-8"),
 
+		"POST /search":              k.streamSearch,
+		"GET /assets/searchlist.js": asset("searchlist.js", "text/javascript; charset=utf-8"),
+
 		"GET /sources":          withoutResult(k.showSources),
 		"GET /sources/rejected": k.showRejected,
 
@@ -195,7 +198,9 @@ func (k *Console) Routes() map[string]http.HandlerFunc {
 		"POST /cases/{id}/{form}": k.submitCaseForm,
 		"GET /assets/case.js":     asset("case.js", "text/javascript; charset=utf-8"),
 		"GET /assets/upload.js":   asset("upload.js", "text/javascript; charset=utf-8"),
-	}
+
+		"GET /assets/limit.js": asset("limit.js", "text/javascript; charset=utf-8"),
+	})
 }
 
 // content returns a handler that sends data, compressed if the client accepts that.

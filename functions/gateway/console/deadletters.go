@@ -20,10 +20,6 @@ const retryTimeout = 14 * time.Second
 // is not deleted.
 func (k *Console) handleDeadLetter(w http.ResponseWriter, r *http.Request) {
 	const title = "Dead letter"
-	if err := r.ParseForm(); err != nil {
-		k.showError(w, r, "outcome", title, fault.New(fault.Invalid, "invalid form data"))
-		return
-	}
 	id, err := function.ParseDeadLetterID(r.PostForm.Get("id"))
 	if err != nil {
 		k.showError(w, r, "outcome", title, err)

@@ -67,10 +67,6 @@ func (k *Console) showErasurePage(w http.ResponseWriter, r *http.Request, status
 }
 
 func (k *Console) erase(w http.ResponseWriter, r *http.Request) {
-	if err := r.ParseForm(); err != nil {
-		k.showError(w, r, "erasure", "Erase", fault.New(fault.Invalid, "invalid form data"))
-		return
-	}
 	p := newErasurePage(r.PostForm)
 	var e federation.Erasure
 	err := p.Validate()

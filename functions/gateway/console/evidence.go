@@ -79,19 +79,23 @@ func (k *Console) attachFile(w http.ResponseWriter, r *http.Request) {
 // that a large file needs little memory.
 func (k *Console) readFileForm(r *http.Request) (fields url.Values, file federation.EvidenceBody, err error) {
 	fields = url.Values{}
-	count := 0
+	read := 0
 	err = eachPart(r, func(part *multipart.Part) error {
 		if part.FormName() == "file" && part.FileName() != "" {
 			stored, err := filetransfer.Write(r.Context(), k.Bus, part)
 			file.Name, file.SHA256, file.Size = fileName(part), stored.SHA256, stored.Size
 			return err
 		}
-		if count++; count > maxFormFields {
+		if read++; read > maxFormFields {
 			return fault.New(fault.TooLarge, "the form has more than %d fields", maxFormFields)
 		}
-		value, err := io.ReadAll(io.LimitReader(part, maxFormField))
+		value, err := io.ReadAll(io.LimitReader(part, maxFormField+1))
 		if err != nil {
 			return damagedForm(err)
+		}
+		if len(value) > maxFormField {
+			return fault.New(fault.TooLarge, "the field %q has more than %s: use at most %s characters", part.FormName(),
+				byteSize(maxFormField), count(federation.MaxNote))
 		}
 		fields.Add(part.FormName(), string(value))
 		return nil

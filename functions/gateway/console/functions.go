@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/meshmap"
 )
@@ -125,10 +124,6 @@ func (p callPage) Text() string {
 // script asks the person itself; without it, this handler does.
 func (k *Console) callFunction(w http.ResponseWriter, r *http.Request) {
 	const title = "Run a function"
-	if err := r.ParseForm(); err != nil {
-		k.showError(w, r, "call", title, fault.New(fault.Invalid, "invalid form data"))
-		return
-	}
 	form := r.PostForm
 	p := callPage{Back: backPath(form.Get("back")), Target: ask.FunctionTarget{
 		Name: cmp.Or(form.Get("name"), form.Get("ask")), AlertID: form.Get("id"), IOC: form.Get("ioc"),

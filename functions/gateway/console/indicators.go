@@ -187,10 +187,6 @@ func (k *Console) renderIndicators(w http.ResponseWriter, r *http.Request, statu
 // addIndicators adds the values of the form. If that fails, it shows the form again with everything that the person has
 // entered.
 func (k *Console) addIndicators(w http.ResponseWriter, r *http.Request) {
-	if err := r.ParseForm(); err != nil {
-		k.showError(w, r, "indicators", "Indicators", fault.New(fault.Invalid, "invalid form data"))
-		return
-	}
 	f := readIndicatorForm(r.PostForm)
 	n, err := f.indicators()
 	if err == nil {

@@ -232,10 +232,6 @@ func (k *Console) renderMuteForm(w http.ResponseWriter, r *http.Request, status 
 }
 
 func (k *Console) addMute(w http.ResponseWriter, r *http.Request) {
-	if err := r.ParseForm(); err != nil {
-		k.showError(w, r, "mute", "Mute alerts", fault.New(fault.Invalid, "invalid form data"))
-		return
-	}
 	f := readMuteForm(r.PostForm)
 	rule := f.rule()
 	err := rule.Validate()
@@ -262,10 +258,6 @@ func (k *Console) addMute(w http.ResponseWriter, r *http.Request) {
 }
 
 func (k *Console) deleteMute(w http.ResponseWriter, r *http.Request) {
-	if err := r.ParseForm(); err != nil {
-		k.showError(w, r, "policy", "Mute rules", fault.New(fault.Invalid, "invalid form data"))
-		return
-	}
 	id := ask.MuteRuleID{ID: r.PostForm.Get("id")}
 	err := id.Validate()
 	var deleted federation.MuteRule

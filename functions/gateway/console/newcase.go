@@ -123,10 +123,6 @@ func (k *Console) readNewCase(r *http.Request, values url.Values) (newCasePage, 
 // person has entered.
 func (k *Console) openCase(w http.ResponseWriter, r *http.Request) {
 	const title = "Open a case"
-	if err := r.ParseForm(); err != nil {
-		k.showError(w, r, "newcase", title, fault.New(fault.Malformed, "invalid form data"))
-		return
-	}
 	n := ask.NewCase{ID: r.PostForm.Get("case"), Title: r.PostForm.Get("title"), Alerts: selectedIDs(r.PostForm),
 		Follows:  r.PostForm.Get("follows"),
 		Severity: federation.Severity(r.PostForm.Get("severity")), TLP: federation.TLP(r.PostForm.Get("tlp"))}

@@ -291,9 +291,6 @@ func (k *Console) publishPolicy(w http.ResponseWriter, r *http.Request) {
 }
 
 func readPolicyFiles(r *http.Request) (files ask.PolicyFiles, err error) {
-	if err := r.ParseForm(); err != nil {
-		return files, fault.New(fault.Invalid, "invalid form data")
-	}
 	paths, sums, sizes := r.PostForm["path"], r.PostForm["sha256"], r.PostForm["size"]
 	if len(sums) != len(paths) || len(sizes) != len(paths) {
 		return files, fault.New(fault.Invalid, "the form is incomplete")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/rules/valuelist"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -59,7 +60,7 @@ func (p searchPeriod) Scope() string {
 type searchPage struct {
 	Value, Kind string
 	All         bool // whether other sites are searched too
-	Exact       bool
+	match       federation.MatchMode
 	Period      searchPeriod
 	Periods     []choice
 	AllHref     string
@@ -67,12 +68,38 @@ type searchPage struct {
 	Answers     []answerRow
 	Cases       *federation.FoundCases
 	Failed      string
+	List        *listResult // set if Value is a list
+}
+
+// readSearch returns the page for the fields of the form, without results.
+func readSearch(values url.Values) (p searchPage, err error) {
+	p = searchPage{Value: strings.TrimSpace(values.Get("value")), All: values.Get("sites") == "all",
+		match: federation.MatchMode(values.Get("match"))}
+	p.Period, p.Periods, err = readSearchPeriod(values.Get("within"))
+	return p, err
+}
+
+// Exact reports whether only equal values match.
+func (p searchPage) Exact() bool { return p.match == federation.MatchExact }
+
+// href returns the path of the search for the one value of the page, with further pairs of a parameter and its value.
+func (p searchPage) href(pairs ...string) string {
+	next := url.Values{"value": {p.Value}}
+	if !valuelist.Read(p.Value).IsSingle() {
+		next.Set("value", `"`+p.Value+`"`)
+	}
+	for pair := range slices.Chunk(append(pairs, "within", p.Period.value, "match", string(p.match)), 2) {
+		if pair[1] != "" {
+			next.Set(pair[0], pair[1])
+		}
+	}
+	return "/search?" + next.Encode()
 }
 
 // QueueHref returns the path of the queue with the stored alerts that match the value, where they can be assigned or
 // added to a case.
 func (p searchPage) QueueHref() string {
-	if p.Exact {
+	if p.Exact() {
 		return queueRequest{}.href(query.Equals(query.Value, p.Value))
 	}
 	return valueHref("", p.Value)
@@ -96,25 +123,13 @@ type answerRow struct {
 func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 	const title = "Search"
 	values := r.URL.Query()
-	p := searchPage{Value: strings.TrimSpace(values.Get("value")), All: values.Get("sites") == "all"}
-	p.Exact = values.Get("match") == string(federation.MatchExact)
-	var err error
-	if p.Period, p.Periods, err = readSearchPeriod(values.Get("within")); err != nil {
+	p, err := readSearch(values)
+	if err != nil {
 		p.Failed = k.errorText(r, err)
+	} else if list := valuelist.Read(p.Value); !list.IsSingle() && !values.Has("site") {
+		k.searchList(r, &p, list, func(int) {})
 	}
-	href := func(pairs ...string) string {
-		next := url.Values{"value": {p.Value}}
-		if p.Exact {
-			next.Set("match", string(federation.MatchExact))
-		}
-		for pair := range slices.Chunk(append(pairs, "within", p.Period.value), 2) {
-			if pair[1] != "" {
-				next.Set(pair[0], pair[1])
-			}
-		}
-		return "/search?" + next.Encode()
-	}
-	if p.Value == "" || err != nil {
+	if p.Value == "" || err != nil || p.List != nil {
 		v := k.view(r, "search", title, p)
 		v.Live = false
 		k.show(w, r, http.StatusOK, "search", v)
@@ -122,7 +137,9 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 	}
 	names := k.siteNames(r)
 	site := values.Get("site")
-	result, err := k.find(r, p, site, values.Get("confirmed") != "")
+	q := k.searchQuery(r, p)
+	q.Site, q.Confirmed = site, values.Get("confirmed") != ""
+	result, err := call(r.Context(), k, ask.FindValue, q)
 	if site != "" {
 		row := answerRow{Found: federation.Found{Site: federation.SiteID(site)}, Name: nameOf(names, federation.SiteID(site))}
 		switch {
@@ -135,7 +152,7 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 			if strings.Contains(fault.Of(err).Message, " is in a case ") {
 				row.Text = "Not searched: the value is in a case that must not leave this site"
 			}
-			row.Confirm = href("sites", "all", "confirmed", "1")
+			row.Confirm = p.href("sites", "all", "confirmed", "1")
 		case err != nil || len(result.Items) == 0:
 			row.Icon, row.Class, row.Text = "cut", "bad", "Failed"
 		default:
@@ -147,13 +164,7 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		p.Failed = k.errorText(r, err)
 	} else {
-		p.Value, p.Kind, p.Cases = result.Value, "Asset or technique", result.Cases
-		if result.Type != "" {
-			p.Kind = iocName(result.Type)
-		}
-		if result.Type == federation.IP && strings.Contains(result.Value, "/") {
-			p.Kind = "Network"
-		}
+		p.Value, p.Kind, p.Cases = result.Value, kindName(result.SearchTerm), result.Cases
 		for _, f := range result.Items {
 			p.Answers = append(p.Answers, k.newAnswer(f, names, p.Period))
 		}
@@ -161,7 +172,7 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 	if watched, err := k.watched(r.Context(), []string{p.Value}); err == nil { // otherwise, the person can add it again
 		p.Watched = len(watched) > 0
 	}
-	p.AllHref = href("sites", "all")
+	p.AllHref = p.href("sites", "all")
 	if p.All && p.Failed == "" {
 		var others []answerRow
 		for id, name := range names {
@@ -169,7 +180,7 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 				continue
 			}
 			others = append(others, answerRow{Found: federation.Found{Site: id}, Name: name,
-				Src:  href("site", string(id), "confirmed", values.Get("confirmed")),
+				Src:  p.href("site", string(id), "confirmed", values.Get("confirmed")),
 				Icon: "clock", Class: "soft", Text: "Searching …"})
 		}
 		slices.SortFunc(others, func(a, b answerRow) int { return cmp.Compare(a.Name, b.Name) })
@@ -180,15 +191,24 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 	k.show(w, r, http.StatusOK, "search", v)
 }
 
-// find searches the alerts of one site, or of this site if site is empty.
-func (k *Console) find(r *http.Request, p searchPage, site string, confirmed bool) (ask.SearchResult, error) {
+// searchQuery returns the request that searches this site.
+func (k *Console) searchQuery(r *http.Request, p searchPage) ask.SearchQuery {
 	principal, _ := access.PrincipalOf(r.Context())
-	q := ask.SearchQuery{Value: p.Value, Site: site, Match: federation.MatchMode(r.URL.Query().Get("match")),
-		Confirmed: confirmed, Principal: principal}
+	q := ask.SearchQuery{Value: p.Value, Match: p.match, Principal: principal}
 	if p.Period.value != "" {
 		q.Since = k.Now().Add(-p.Period.length)
 	}
-	return call(r.Context(), k, ask.FindValue, q)
+	return q
+}
+
+func kindName(term federation.SearchTerm) string {
+	switch {
+	case term.Type == "":
+		return "Asset or technique"
+	case term.Type == federation.IP && federation.IsNetwork(term.Value):
+		return "Network"
+	}
+	return iocName(term.Type)
 }
 
 func (k *Console) newAnswer(f federation.Found, names map[federation.SiteID]string, period searchPeriod) answerRow {

@@ -92,10 +92,7 @@ func showSettings[Data any](k *Console, w http.ResponseWriter, r *http.Request, 
 func settingsForm(change func(*http.Request) result,
 	show func(http.ResponseWriter, *http.Request, result)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		done := result{err: fault.New(fault.Malformed, "invalid form data")}
-		if r.ParseForm() == nil {
-			done = change(r)
-		}
+		done := change(r)
 		if done.err == nil || r.PathValue("name") != "" { // only a rejected form for a new item keeps its values
 			clear(r.PostForm)
 		}

@@ -61,11 +61,9 @@ func (k *Console) showSite(w http.ResponseWriter, r *http.Request) {
 	s := m.Sites[i]
 	p := newSitePage(m, s)
 	if m.Open != nil {
-		found, err := k.listOpenAlerts(r, query.Is(query.Origin, p.Origin))
-		if err != nil {
+		if p.Alerts, err = k.listOpenAlerts(r, query.Is(query.Origin, p.Origin), m.now, maxSiteAlerts); err != nil {
 			p.NoAlerts = k.errorText(r, err)
 		}
-		p.Alerts = openAlertRows(found, m.now, maxSiteAlerts)
 	}
 	if p.Functions, err = k.functionsAt(r.Context(), s); err != nil {
 		p.Failed = k.errorText(r, err)

@@ -42,9 +42,21 @@ type wallPage struct {
 type wallOffer struct{ CaseID, Heading, Title, Age string }
 
 type wallAlert struct {
-	federation.Alert
-	Assets, Status, Age string
-	Fold                *foldRow // set if the row stands for many alerts
+	alertRow
+	Age string
+}
+
+// Progress returns who works on the alert, or else its status.
+func (a wallAlert) Progress() string {
+	switch {
+	case len(a.Owners) > 0:
+		return a.OwnerNames()
+	case a.Case != nil && a.Case.Closed:
+		return "Case closed"
+	case a.Case != nil:
+		return "In a case"
+	}
+	return capitalise(string(a.Status))
 }
 
 // Href returns the path of the alert, or of all alerts of the fold.
@@ -63,11 +75,10 @@ func (k *Console) showWall(w http.ResponseWriter, r *http.Request) {
 	}
 	p := newWallPage(m)
 	if principal, _ := access.PrincipalOf(r.Context()); principal.May(access.AlertsRead) {
-		found, err := k.listOpenAlerts(r, query.Is(query.Severity, string(federation.Critical)))
-		if err != nil {
+		critical := query.Is(query.Severity, string(federation.Critical))
+		if p.Alerts, err = k.listOpenAlerts(r, critical, m.now, maxWallAlerts); err != nil {
 			p.Failed = k.errorText(r, err)
 		}
-		p.Alerts = openAlertRows(found, m.now, maxWallAlerts)
 		if err := k.addWallOffers(r, &p, m); err != nil {
 			p.OffersFailed = k.errorText(r, err)
 		}
@@ -132,20 +143,35 @@ func ageFigure(age time.Duration) fact {
 }
 
 // listOpenAlerts returns the first alerts that need work, highest severity first.
-func (k *Console) listOpenAlerts(r *http.Request, term string) (alertrule.Page, error) {
-	return k.readPage(r.Context(), ask.QueryRequest{
+func (k *Console) listOpenAlerts(r *http.Request, term string, now time.Time, limit int) ([]wallAlert, error) {
+	found, err := k.readPage(r.Context(), ask.QueryRequest{
 		Query: defaultStatus + " " + term, Sort: federation.HighestSeverityFirst, Brief: true,
 		Limit: max(maxWallAlerts, maxSiteAlerts),
 	}, true)
+	if err != nil {
+		return nil, err
+	}
+	alerts := openAlertRows(found, now, limit)
+	rows := make([]alertRow, len(alerts))
+	for i, a := range alerts {
+		rows[i] = a.alertRow
+	}
+	if err := k.markCases(r.Context(), rows); err != nil { // the alerts matter more than their cases
+		k.OnInternalError(r.Context(), err)
+	}
+	for i, row := range rows {
+		if row.Fold == nil { // the case of an example says nothing about the other alerts
+			alerts[i].alertRow = row
+		}
+	}
+	return alerts, nil
 }
 
 // openAlertRows returns at most limit open alerts.
 func openAlertRows(found alertrule.Page, now time.Time, limit int) []wallAlert {
 	var all []wallAlert
 	for _, a := range found.Items[:min(len(found.Items), limit)] {
-		row := wallAlert{
-			Alert: a, Assets: summarise(a.AffectedAssets, a.AssetsTotal), Age: "now", Status: capitalise(string(a.Status)),
-		}
+		row := wallAlert{alertRow: newAlertRow(a, false), Age: "now"}
 		if age := now.Sub(a.CreatedAt); age >= time.Minute {
 			row.Age = meshmap.Duration(age)
 		}

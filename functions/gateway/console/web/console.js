@@ -4,6 +4,7 @@ import * as alert from '/assets/alert.js';
 import * as cases from '/assets/case.js';
 import * as drafts from '/assets/drafts.js';
 import * as functions from '/assets/functions.js';
+import * as limit from '/assets/limit.js';
 import * as live from '/assets/live.js';
 import * as map from '/assets/map.js';
 import * as mute from '/assets/mute.js';
@@ -24,12 +25,13 @@ document.addEventListener('click', (e) => { // confirm actions that cannot be un
 
 const { page } = document.body.dataset;
 drafts.start();
+limit.start();
 zone.start();
 record.start();
 settings.start();
 if (page === 'map' || page === 'wall') map.start();
 if (page === 'queue' && document.getElementById('queue')) queue.start();
-if (page === 'search') search.start();
+if (page === 'search' && document.querySelector('.ask')) search.start();
 document.querySelector('#matching[data-continue]')?.submit(); // each request changes some alerts, and its page sends the next
 if (page === 'mute' && document.getElementById('mute')) mute.start();
 if (page === 'alert' && document.getElementById('alert')) alert.start();

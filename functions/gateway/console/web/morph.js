@@ -6,10 +6,10 @@ const local = new Set(['open', 'hidden']); // attributes that updates do not cha
 // The property id is no use here: for a form with a field named "id", it returns that field.
 const idOf = (node) => node.getAttribute?.('id') ?? node.getAttribute?.('data-key');
 
-/** Removes a node and returns the next one. An open menu stays, because somebody may be typing in it. */
+/** Removes a node and returns the next one. An open menu and the error of a field stay, because somebody may be typing. */
 function drop(node) {
   const next = node.nextSibling;
-  if (!node.matches?.('.menu[open]')) node.remove();
+  if (!node.matches?.('.menu[open], #too-long')) node.remove();
   return next;
 }
 

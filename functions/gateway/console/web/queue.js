@@ -8,6 +8,7 @@ import { complete } from '/assets/complete.js';
 import { showDrafts } from '/assets/drafts.js';
 import { alertsIn, changeFolds, isFold, maxListed, number, unfold } from '/assets/fold.js';
 import { isField, keysAreOn, leave, listen } from '/assets/keys.js';
+import { checkLength } from '/assets/limit.js';
 
 const $ = (id) => document.getElementById(id);
 const rows = () => [...document.querySelectorAll('#live .queue tr[data-id]')];
@@ -311,12 +312,12 @@ function showViews() {
   const save = document.createElement('li'), label = document.createElement('label'), input = document.createElement('input'), button = document.createElement('button');
   save.className = 'field';
   label.textContent = 'Name of this view ';
-  input.maxLength = 40;
+  input.dataset.max = 40;
   button.type = 'button';
   button.textContent = 'Save this view';
   const store = () => {
     const name = input.value.trim();
-    if (!name) { input.focus(); return; }
+    if (!name || !checkLength(input)) { input.focus(); return; }
     localStorage.setItem(viewsKey, JSON.stringify([...readViews().filter((v) => v.name !== name), { name, href: address }]));
     showViews();
   };

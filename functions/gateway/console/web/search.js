@@ -1,5 +1,7 @@
 // The search over all sites: fetches the answer of each site in its own request, so that a slow site delays only its row.
 
+import * as list from '/assets/searchlist.js';
+
 const $ = (id) => document.getElementById(id);
 const answers = () => [...document.querySelectorAll('#answers tr')];
 
@@ -42,6 +44,7 @@ async function load(row) {
     next = state.rows[0];
     $('found').append(...found.rows);
   } catch { /* the row says it */ }
+  if (!row.isConnected) return; // the result of a list has replaced it
   if (next) {
     row.replaceWith(next);
   } else {
@@ -52,6 +55,7 @@ async function load(row) {
 }
 
 export function start() {
+  list.start();
   for (const row of answers()) if (row.dataset.src) load(row);
-  if ($('answers')) showVerdict(); else document.querySelector('.ask input').focus();
+  if ($('answers')) showVerdict(); else if (!$('list')) document.querySelector('.ask textarea').focus();
 }
