@@ -81,6 +81,9 @@ func TestGatesAreSetListedAndReset(t *testing.T) {
 	want := unset(outboundC, false)
 	want.ExceptSources, want.StripIOCs = []string{"edr", "ids"}, []federation.IOCType{"ip", "url"}
 	want.Set, want.UpdatedAt = []string{"except_sources", "strip_iocs"}, &noon
+	want.Warnings = []string{
+		`"edr" matches no sensor that this site knows.`, `"ids" matches no sensor that this site knows.`,
+	}
 	got, err := request(s, ask.SetGate, ask.GateChange{GateOf: outboundC, Gate: federation.GateSetting{
 		ExceptSources: []string{"ids", "edr", "ids"}, StripIOCs: []federation.IOCType{"url", "ip"},
 	}})

@@ -66,6 +66,7 @@ sensor_files: [suricata/local.rules]`,
 	p.Await("both sites have tested it", `[...document.querySelectorAll('#try tbody tr')].map(r => r.innerText.replace(/\s+/g, ' ')).join() ===
 		'This site 1 1 1 0 0 0,Site B 1 1 0 0 1 0'`)
 	p.Accessible()
+	p.Await("an unknown sensor gets a warning", hasText("#try", `"lab" in gate.except_sources matches no sensor`))
 	picture(t, p, "policy-trial")
 	p.Click("#try .primary")
 	p.Await("both sites apply it", `document.querySelector('h1').textContent === 'Policy 1 is in force at 2 of 2 sites' &&

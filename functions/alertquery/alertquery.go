@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/queueview"
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -47,6 +48,7 @@ func New(st *store.Store, bus *function.Bus, now func() time.Time) function.Func
 			function.Reply(queueview.Folded, q.folded),
 			function.Reply(ask.GroupAlerts, q.groups),
 			function.Reply(ask.AlertSources, q.sources),
+			function.Reply(admin.KnownSensors, q.sensors, function.Parallel(1)),
 			function.Reply(ask.RelatedAlerts, q.related),
 			function.Reply(ask.AlertResults, q.results),
 			function.Reply(ask.ResultColumns, q.resultColumns),

@@ -8,6 +8,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/internal/queueview"
 	"github.com/auroramesh/auroramesh/internal/rules/match"
 	grammar "github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -92,6 +93,10 @@ func (q query) groups(ctx context.Context, r ask.GroupRequest) (federation.Alert
 func (q query) sources(ctx context.Context, _ ask.None) (ask.List[string], error) {
 	all, err := q.store.AlertSources(ctx)
 	return ask.List[string]{Items: all, Total: len(all)}, err
+}
+
+func (q query) sensors(ctx context.Context, _ ask.None) (sensorname.Known, error) {
+	return q.store.KnownSensors(ctx)
 }
 
 func (q query) related(ctx context.Context, a ask.AlertID) (federation.Related, error) {

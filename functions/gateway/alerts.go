@@ -215,6 +215,9 @@ func (g *gateway) raise(ctx context.Context, n federation.NewAlert) (*raiseOutpu
 		state.audited = request.Audit != nil
 	}
 	countRecord(ctx, result.Outcome, 1)
+	if inRequest {
+		state.records.kept.Activity.LastSensor = n.Source
+	}
 	if result.ID == "" {
 		return &raiseOutput{Status: http.StatusNoContent}, nil
 	}

@@ -317,7 +317,7 @@ type recordBatch struct {
 type resultList struct {
 	results []ask.IngestResult
 	details int // the size of all reasons and warnings in bytes
-	// kept has the last rejected records, and the number of records with a warning.
+	// kept has the last rejected records, the number of records with a warning, and the sensor.
 	kept federation.SourceReport
 }
 
@@ -348,6 +348,9 @@ func (l *resultList) add(rec sensor.Record) {
 		if l.details > maxDetails {
 			result.Warnings = omittedWarnings
 		}
+	}
+	if rec.Alert != nil && rec.Refused == nil {
+		l.kept.Activity.LastSensor = rec.Alert.Source
 	}
 	l.results = append(l.results, result)
 }

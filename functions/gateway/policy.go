@@ -109,8 +109,9 @@ func policyDocs() map[string]schemaDocs {
 		},
 		"PolicyOverview": {
 			"site_id": thisSiteDoc(), "publisher": publisher, "policy": doc("The policy in force at this site, or null"),
-			"problem": doc("Why the newest policy is not in force; absent if it is"),
-			"sites":   doc("The policies of all known sites, this one first"),
+			"warnings": doc("The sources in a policy that was just published that match no known sensor"),
+			"problem":  doc("Why the newest policy is not in force; absent if it is"),
+			"sites":    doc("The policies of all known sites, this one first"),
 		},
 		"PolicyInForce": {
 			"number": number, "sha256": digest,
@@ -135,6 +136,7 @@ func policyDocs() map[string]schemaDocs {
 		"TriedPolicy": {
 			"number":   doc("Number that the policy gets if it is published now", atLeast(1)),
 			"rules":    doc("The content of policy.yaml"),
+			"warnings": doc("The sources in the rules that match no sensor that this site knows"),
 			"replaces": doc("Number of the policy in force; absent: none", atLeast(1)),
 			"changes":  doc("Differences from the policy in force"),
 			"sites":    doc("The effect at each known site, this one first"),

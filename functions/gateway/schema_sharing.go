@@ -13,8 +13,8 @@ func sharingDocs() map[string]schemaDocs {
 	iocTypes := maxItems(len(federation.IOCTypes()), oneOf(federation.IOCTypes()))
 	setting := schemaDocs{
 		"min_severity":   doc("Lowest severity that passes", oneOf(federation.Severities())),
-		"sources":        doc("Sources that pass. If the list is empty, all sources pass", sources),
-		"except_sources": doc("Sources that do not pass", sources),
+		"sources":        doc("Sensors that pass, as in the field source of an alert. If empty, all pass", sources),
+		"except_sources": doc("Sensors that do not pass", sources),
 		"strip_iocs": doc("Types of IOCs that are removed from the field iocs of each alert that passes. Other fields are "+
 			"not changed", iocTypes),
 	}
@@ -27,6 +27,7 @@ func sharingDocs() map[string]schemaDocs {
 		"known":      doc("Whether this site knows the peer"),
 		"set":        doc("Fields that are set for this peer. The others have the value of the default gate"),
 		"updated_at": doc("When the gate was set; null for the default gate"),
+		"warnings":   doc("The names in sources and except_sources that match no known sensor, with the probable ones"),
 	}
 	maps.Copy(peerGate, setting)
 	policyGate := schemaDocs{"number": doc("Number of the policy", atLeast(1))}

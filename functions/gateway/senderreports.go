@@ -54,7 +54,7 @@ func (s *senderReports) add(from sender, records requestRecords, state *requestS
 	a, c := &r.Activity, records.counts
 	a.New, a.Occurrences, a.Known, a.Skipped, a.Rejected = int64(c[0]), int64(c[1]), int64(c[2]), int64(c[3]), int64(c[4])
 	if a.Warnings = records.kept.Activity.Warnings; c != (recordCounts{}) {
-		a.LastRecordAt = now
+		a.LastRecordAt, a.LastSensor = now, records.kept.Activity.LastSensor
 	}
 	for _, rejected := range records.kept.Rejections {
 		rejected.At, rejected.Where = now, "from "+state.address+", "+rejected.Where

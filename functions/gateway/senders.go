@@ -28,7 +28,7 @@ type recordCounts [len(outcomes)]int
 type requestRecords struct {
 	counts       recordCounts
 	rejectedLine int // of the first rejected record, or 0
-	// kept has the last rejected records without their time, and the number of records with a warning.
+	// kept has the last rejected records without their time, the number of records with a warning, and the sensor.
 	kept federation.SourceReport
 }
 

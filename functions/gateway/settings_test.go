@@ -13,9 +13,11 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
@@ -73,7 +75,7 @@ func TestGatePreviewChangesNothingUntilItIsSaved(t *testing.T) {
 	s.do(t, "POST", "/api/v1/sharing/gates/site-b/inbound/preview", `{}`, "Cookie", root).is(t, 200, `"compared":0`)
 	s.get(t, root, "/settings/sharing").is(t, 200, "No peers yet")
 	s.post(t, root, gate, "min_severity", "", "except_sources", "edr\r\nmy ids").is(t, 303)
-	s.get(t, root, gate).is(t, 200, "edr\nmy ids")
+	s.get(t, root, gate).is(t, 200, `name="except_sources" value="edr" checked`, "my ids\n</textarea>")
 	s.get(t, root, gate+"?preview=1").is(t, 200, "admits 0, and the new one 1")
 }
 
@@ -109,4 +111,17 @@ func TestSettingsTestSourcesAndTargets(t *testing.T) {
 	if received.Load() != 1 || strings.Contains(string(failed.body), "classified") {
 		t.Errorf("got %d messages, want 1 and no URL in %s", received.Load(), failed.body)
 	}
+}
+
+func TestNotificationsPageExplainsInvalidFile(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "127.0.0.1:0")
+	answers(t, s, ask.NotificationTargets, func(ask.None) (ask.TargetList, error) {
+		return ask.TargetList{}, fault.New(fault.Unavailable, "invalid targets.chat.kind")
+	})
+	s.do(t, "GET", "/settings/notifications", "").is(t, 503)
+	answers(t, s, problems.KnownTo("notify"), func(ask.None) ([]problems.Problem, error) {
+		return []problems.Problem{problems.OfTargetsFile("Nobody is notified.")}, nil
+	})
+	s.do(t, "GET", "/settings/notifications", "").is(t, 200, "Nobody is notified. Invalid targets.chat.kind.")
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
@@ -276,6 +277,7 @@ func newWholeSite(t *testing.T) *site {
 	answers(t, s, ask.ResultColumns, func(ask.None) (federation.ResultColumns, error) {
 		return federation.ResultColumns{}, nil
 	})
+	answers(t, s, admin.KnownSensors, func(ask.None) (sensorname.Known, error) { return sensorname.Known{}, nil })
 	answers(t, s, ask.AlertSources, func(ask.None) (ask.List[string], error) { return ask.List[string]{}, nil })
 	answers(t, s, ask.RelatedAlerts, func(ask.AlertID) (federation.Related, error) { return federation.Related{}, nil })
 	answers(t, s, ask.IndicatorsInAlerts, func(ask.AlertsByID) (ask.List[federation.IndicatorMatch], error) {

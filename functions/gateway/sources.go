@@ -78,6 +78,7 @@ func sourceDocs() map[string]schemaDocs {
 			"last_record_at":   doc("When the last record arrived, or an import last changed the list"),
 			"last_poll_at":     doc("When the last complete poll or download ended"),
 			"last_rejected_at": doc("When a record or a request was rejected last"),
+			"last_sensor":      doc("Field source of the last alert, by which gates and rules select. Needs alerts:read"),
 			"last_loss_at":     doc("When the last message was dropped, or the last gap was found"),
 			"last_error_at":    doc("Time of the last error"),
 			"note":             doc("Which values the last import of a list has left out or kept out of block lists"),

@@ -55,7 +55,7 @@ func (w *watchedFile) readWithProblem() (valid *target.File, problem string, err
 		w.targets.Invalidate() // the cause can be in another file, such as a missing secret
 	}
 	if valid == nil {
-		return nil, "", fault.New(fault.Unavailable, "%v", err)
+		return nil, "", fault.New(fault.Unavailable, "%s", problem)
 	}
 	if w.logged.Swap(details) != details && err != nil {
 		w.log.Error("invalid notification targets, the last valid ones stay in force", "file", w.path, "error", err)

@@ -301,7 +301,11 @@ func (n notify) targets(ctx context.Context, _ ask.None) (ask.TargetList, error)
 	if err != nil {
 		return list, err
 	}
-	list.Warnings = append(list.Warnings, file.UnknownOrigins(peers)...)
+	sensors, err := n.unknownSensors(ctx, file)
+	if err != nil {
+		return list, err
+	}
+	list.Warnings = slices.Concat(list.Warnings, file.UnknownOrigins(peers), sensors)
 	var names []string
 	for _, t := range file.Sorted() {
 		names = append(names, t.Name)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -39,6 +40,10 @@ func (p policy) add(ctx context.Context, n federation.NewMuteRule) (federation.M
 	if err := cmp.Or(n.ValidateUntil(p.now()), p.checkOrigin(ctx, n.Origin)); err != nil {
 		return federation.MuteRule{}, err
 	}
+	sensors, err := p.store.KnownSensors(ctx)
+	if err != nil {
+		return federation.MuteRule{}, err
+	}
 	id, err := uuid.NewV7()
 	if err != nil {
 		return federation.MuteRule{}, fmt.Errorf("creating the ID of a mute rule: %w", err)
@@ -58,6 +63,7 @@ func (p policy) add(ctx context.Context, n federation.NewMuteRule) (federation.M
 			rule = r
 		}
 	}
+	rule.Warning = sensorname.Check{Known: sensors}.Mute(n)
 	if rule.Hidden == 0 && rule.Origin == "" {
 		preview, err := p.preview(ctx, ask.MutePattern{Rule: n})
 		if err != nil {
@@ -98,7 +104,14 @@ func (p policy) remove(ctx context.Context, r ask.MuteRuleID) (federation.MuteRu
 }
 
 func (p policy) preview(ctx context.Context, m ask.MutePattern) (federation.MutePreview, error) {
-	return p.store.PreviewMuteRule(ctx, m.Rule.Canonical(), p.now().Add(-previewPeriod))
+	sensors, err := p.store.KnownSensors(ctx)
+	if err != nil {
+		return federation.MutePreview{}, err
+	}
+	rule := m.Rule.Canonical()
+	preview, err := p.store.PreviewMuteRule(ctx, rule, p.now().Add(-previewPeriod))
+	preview.Warning = sensorname.Check{Known: sensors}.Mute(rule)
+	return preview, err
 }
 
 // applySoon applies a changed rule to the open alerts for a limited time. The schedule does the rest. A failure is only

@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -75,10 +76,14 @@ func (p policy) try(ctx context.Context, files ask.PolicyFiles) (ask.TriedPolicy
 	if err != nil {
 		return ask.TriedPolicy{}, err
 	}
+	sensors, err := p.store.KnownSensors(ctx)
+	if err != nil {
+		return ask.TriedPolicy{}, err
+	}
 	tried := ask.TriedPolicy{
 		Number: highest + 1, Rules: rules, Replaces: inForce.Number, Files: named,
 		Changes: append(rules.ChangesFrom(inForce.Rules, p.now()), rules.ChangedFiles(inForce.Files, named)...),
-		Sites:   make([]ask.TriedSite, len(sites)),
+		Sites:   make([]ask.TriedSite, len(sites)), Warnings: sensorname.Check{Known: sensors}.Policy(rules),
 	}
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
@@ -157,6 +162,10 @@ func (p policy) publish(ctx context.Context, files ask.PolicyFiles) (ask.PolicyO
 		return ask.PolicyOverview{}, err
 	}
 	access.ChangeRecordOf(ctx).SetObjectIDs(activity.Policy, rules.Name)
+	sensors, err := p.store.KnownSensors(ctx)
+	if err != nil {
+		return ask.PolicyOverview{}, err
+	}
 	if _, err := p.store.PublishPolicy(ctx, p.bus.Site().ID, rules.Name, named, p.now()); err != nil {
 		return ask.PolicyOverview{}, err
 	}
@@ -164,7 +173,9 @@ func (p policy) publish(ctx context.Context, files ask.PolicyFiles) (ask.PolicyO
 		p.log.WarnContext(ctx, "applying a new policy failed, trying again later", "error", err)
 	}
 	p.announce(ctx)
-	return p.status(ctx, ask.None{})
+	published, err := p.status(ctx, ask.None{})
+	published.Warnings = sensorname.Check{Known: sensors}.Policy(rules)
+	return published, err
 }
 
 // status returns the policy in force and which policy each site applies.

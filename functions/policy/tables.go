@@ -9,8 +9,9 @@ type tables struct {
 	store.LogTables
 	store.MuteTables
 	store.PolicyTables
+	store.ListTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.AccessTables, st.MeshTables, st.LogTables, st.MuteTables, st.PolicyTables}
+	return tables{st.AccessTables, st.MeshTables, st.LogTables, st.MuteTables, st.PolicyTables, st.ListTables}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -19,9 +20,14 @@ func (s sharing) previewGate(ctx context.Context, c ask.GateChange) (admin.GateP
 	if err != nil {
 		return admin.GatePreview{}, err
 	}
+	sensors, err := s.store.KnownSensors(ctx)
+	if err != nil {
+		return admin.GatePreview{}, err
+	}
 	alerts, err := s.store.ListAlerts(ctx, filter)
 	next := c.Gate.Canonical().Over(gates.Default.WithoutPolicy()).Under(gates.Default.Policy())
 	p := admin.GatePreview{Compared: len(alerts.Items), Changes: []admin.GateEffect{}}
+	p.Warnings = sensorname.Check{Known: sensors}.Gate(c.Direction, c.Gate.Canonical())
 	for _, a := range alerts.Items {
 		before, was := decisionOn(a, gates.For(c.Peer))
 		after, is := decisionOn(a, next)

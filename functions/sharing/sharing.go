@@ -13,6 +13,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
+	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -139,6 +140,14 @@ func (s sharing) gates(ctx context.Context, _ ask.None) (ask.SharingOverview, er
 		return all, err
 	}
 	all.Gates = append(all.Gates, peerGates(gates.Default.WithoutPolicy(), known, set)...)
+	sensors, err := s.store.KnownSensors(ctx)
+	if err != nil {
+		return all, err
+	}
+	check := sensorname.Check{Known: sensors, HideOthers: true}
+	for i, g := range all.Gates {
+		all.Gates[i].Warnings = check.Gate(g.Direction, admin.GateSetting(g))
+	}
 	return all, nil
 }
 

@@ -130,6 +130,9 @@ func (w *worker) count(r *record, outcome federation.Outcome, reason error) {
 		} else if r.Warning != "" || r.Unresolved != "" || r.Alert != nil && len(r.Alert.IOCs.Unreadable) > 0 {
 			report.Activity.Warnings++
 		}
+		if reason == nil && r.Alert != nil {
+			report.Activity.LastSensor = r.Alert.Source
+		}
 		last := report.Activity.LastRecordAt
 		if report.Activity.Count(outcome, now); r.isStranger {
 			report.Activity.LastRecordAt = last

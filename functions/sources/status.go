@@ -62,7 +62,7 @@ func (s *sources) list(ctx context.Context, q ask.SourcesQuery) (ask.SourceList,
 			if all[i].Note != "" { // it names indicators
 				all[i].Note = "values were left out, and reading them requires the scope alerts:read"
 			}
-			if all[i].LastError = ""; all[i].State == federation.SourceFailing {
+			if all[i].LastError, all[i].LastSensor = "", ""; all[i].State == federation.SourceFailing {
 				all[i].Problem = "it has an error, and reading it requires the scope alerts:read"
 			}
 		}

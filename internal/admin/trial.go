@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -26,6 +27,11 @@ var (
 		Function: ask.Sharing, Name: "previewgate", Doc: "compare a new gate with the present one on the newest alerts",
 	}
 )
+
+// KnownSensors returns the names that forms offer.
+var KnownSensors = function.Endpoint[ask.None, sensorname.Known]{
+	Function: "alertquery", Name: "sensors", Doc: "list the sensors of this site, of its sources and of its peers",
+}
 
 // Named selects a source or a target in its file. A request never contains an address or a path.
 type Named struct {
@@ -54,6 +60,7 @@ type GatePreview struct {
 	Before   int          `json:"before" doc:"How many of them the present gate admits"`
 	After    int          `json:"after" doc:"How many of them the new gate admits"`
 	Changes  []GateEffect `json:"changes" doc:"The alerts that the gates treat differently, newest first"`
+	Warnings []string     `json:"warnings,omitempty" doc:"The names in the new gate that match no known sensor"`
 }
 
 // GateEffect is what a new gate changes for one alert.

@@ -13,6 +13,6 @@ var NotificationTargets = function.Endpoint[None, TargetList]{
 // TargetList lists the targets of notifications.
 type TargetList struct {
 	Items []federation.NotificationTarget `json:"items"`
-	// Warnings name problems of the file with the targets: content that is not in force, or an unknown site.
+	// Warnings name problems of the file of targets: content that is not in force, or an unknown site or sensor.
 	Warnings []string `json:"warnings,omitempty"`
 }

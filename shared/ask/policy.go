@@ -78,6 +78,8 @@ type PolicyOverview struct {
 	Problem string `json:"problem,omitempty"`
 	// Sites has an item for each known site, this one first.
 	Sites []federation.SitePolicy `json:"sites"`
+	// Warnings are those of [TriedPolicy]. They are set only in the answer to [PublishPolicy].
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // PolicyInForce is the policy that a site applies.
@@ -108,6 +110,8 @@ type TriedPolicy struct {
 	Sites []TriedSite `json:"sites"`
 	// Files are those files of the request that belong to the policy. [PublishPolicy] accepts them.
 	Files []federation.PolicyFile `json:"files"`
+	// Warnings name the sources in the rules that match no sensor that this site knows.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // TriedSite says what a policy would do at one site.

@@ -88,6 +88,8 @@ type PeerGate struct {
 	Set []string `json:"set"`
 	// UpdatedAt is the time of the last change, or nil if the peer uses the default gate.
 	UpdatedAt *time.Time `json:"updated_at"`
+	// Warnings name the entries of Sources and ExceptSources that match no known sensor.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // GateOf identifies the gate of a peer in one direction.

@@ -52,6 +52,8 @@ type MuteRule struct {
 	Policy int64 `json:"policy,omitempty"`
 	// Hint warns that a new rule without an origin matches only alerts of peers. It is not stored.
 	Hint string `json:"hint,omitempty"`
+	// Warning says that the source of a new rule matches no known sensor. It is not stored.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Fields returns the fields of the rule that an alert must match, in a fixed order.
@@ -297,4 +299,6 @@ type MutePreview struct {
 	// OnlyAt is set if a rule without an origin matches no open alert of this site. It lists the peers whose open alerts
 	// it would hide if it named them.
 	OnlyAt []SiteID `json:"only_at,omitempty"`
+	// Warning says that the source of the rule matches no known sensor.
+	Warning string `json:"warning,omitempty"`
 }

@@ -58,6 +58,8 @@ type SourceActivity struct {
 	LastLossAt     time.Time `json:"last_loss_at,omitzero"`
 	LastErrorAt    time.Time `json:"last_error_at,omitzero"`
 	LastError      string    `json:"last_error,omitempty"`
+	// LastSensor is the field source of the last alert. Gates and rules use this name, not that of the source.
+	LastSensor string `json:"last_sensor,omitempty"`
 }
 
 // Count counts a record that has arrived at the given time.
@@ -90,6 +92,9 @@ func (a *SourceActivity) Add(b SourceActivity) {
 	a.Dropped, a.Gaps = a.Dropped+b.Dropped, a.Gaps+b.Gaps
 	if b.LastError != "" && !b.LastErrorAt.Before(a.LastErrorAt) {
 		a.LastError = b.LastError
+	}
+	if b.LastSensor != "" {
+		a.LastSensor = b.LastSensor
 	}
 	keepLater := func(to *time.Time, other time.Time) {
 		if other.After(*to) {

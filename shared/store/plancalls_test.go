@@ -331,6 +331,7 @@ func init() {
 		return errors.Join(err, matchErr)
 	})
 	add("ResultColumns", func(ctx context.Context, s *store.Store) error { _, err := s.ResultColumns(ctx); return err })
+	add("KnownSensors", func(ctx context.Context, s *store.Store) error { _, err := s.KnownSensors(ctx); return err })
 	add("AlertSources", func(ctx context.Context, s *store.Store) error { _, err := s.AlertSources(ctx); return err })
 	add("IndexWords", func(ctx context.Context, s *store.Store) error { _, err := s.IndexWords(ctx, 2); return err })
 	add("AddMarkKeys", func(ctx context.Context, s *store.Store) error { _, err := s.AddMarkKeys(ctx, 100); return err })

@@ -55,8 +55,8 @@
 // OwnFunction, OwnFunctions, RemoveFunction, RepeatCall, ResultsOf, SaveFunction.
 //
 // [ListTables] is [listdb.Tables], for lists, searches and counts of alerts: BriefAlerts, Campaigns, CountWork,
-// ExportAlerts, FindAlerts, FindForPeer, FindMatches, ListAlerts, ListsOf, OnlyInRestrictedAlerts, OpenAlerts,
-// PageAlerts, PageWork.
+// ExportAlerts, FindAlerts, FindForPeer, FindMatches, KnownSensors, ListAlerts, ListsOf, OnlyInRestrictedAlerts,
+// OpenAlerts, PageAlerts, PageWork.
 //
 // [LogTables] is [logdb.Tables], for timelines, evidence files and positions in the site log: AnnounceLog, AppendEntry,
 // ClaimLog, DeleteIncompleteFile, DeleteUnusedFiles, EntriesAbout, FileBytes, FileChunk, FileSize, FinishFile,

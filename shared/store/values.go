@@ -5,6 +5,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/internal/rules/role"
+	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
@@ -182,6 +183,9 @@ type PageRequest = querydb.PageRequest
 
 // Selection is a query with all that is needed to answer it.
 type Selection = querydb.Selection
+
+// SensorNames contains the names of the sensors that a site knows.
+type SensorNames = sensorname.Known
 
 // SearchedIndicator is an indicator with the result of the search for it.
 type SearchedIndicator = indicatordb.SearchedIndicator

@@ -29,6 +29,7 @@ type sight struct {
 // sightRow is an alert that the site will see. State is empty if this site does not know whether the other site has it.
 type sightRow struct {
 	federation.Alert
+	Site             string // name of its origin, if that is another site
 	State            string
 	IsNew, IsRemoved bool
 }
@@ -68,7 +69,7 @@ func (k *Console) newSight(r *http.Request, c ask.CaseDocument, site federation.
 			continue
 		}
 		row := &s.Alerts[i]
-		row.Alert, row.IsRemoved = a.Shown(), a.IsRemoved
+		row.Alert, row.Site, row.IsRemoved = a.Shown(), a.Site, a.IsRemoved
 		switch {
 		case a.Origin == site:
 			row.State = "has it"

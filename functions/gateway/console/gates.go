@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -28,14 +29,31 @@ func (k *Console) showGates(w http.ResponseWriter, r *http.Request, done result)
 // gatePage is the form for one gate. Only its preview has the button that saves it.
 type gatePage struct {
 	ask.GateChange
+	Sensors  []sensorList
 	IOCTypes []choice
 	Preview  *admin.GatePreview
+}
+
+// sensorList is a list of sensors in a gate: a box for each known name, and a field for other names.
+type sensorList struct {
+	Name, Label, Hint string
+	Known             []choice
+	Others            []string
+}
+
+func newSensorList(name, label, hint string, chosen, known []string) sensorList {
+	l := sensorList{Name: name, Label: label, Hint: hint}
+	for _, sensor := range known {
+		l.Known = append(l.Known, choice{Value: sensor, Selected: slices.Contains(chosen, sensor)})
+	}
+	l.Others = slices.DeleteFunc(slices.Clone(chosen), func(sensor string) bool { return slices.Contains(known, sensor) })
+	return l
 }
 
 // readGate returns the gate that a parsed form describes.
 func readGate(r *http.Request) ask.GateChange {
 	lines := func(name string) (all []string) {
-		for line := range strings.Lines(r.Form.Get(name)) {
+		for line := range strings.Lines(strings.Join(r.Form[name], "\n")) {
 			if line = strings.TrimSpace(line); line != "" {
 				all = append(all, line)
 			}
@@ -74,6 +92,11 @@ func (k *Console) showGate(w http.ResponseWriter, r *http.Request) {
 	for _, t := range federation.IOCTypes() {
 		p.IOCTypes = append(p.IOCTypes, choice{Value: string(t), Selected: slices.Contains(p.Gate.StripIOCs, t)})
 	}
+	known := sensorname.OfDirection(k.knownSensors(r), p.Direction)
+	p.Sensors = []sensorList{
+		newSensorList("sources", "Only these sensors", "Without any name, all sensors pass.", p.Gate.Sources, known),
+		newSensorList("except_sources", "Never these sensors", "", p.Gate.ExceptSources, known),
+	}
 	page.fields = gateFields(p.Gate)
 	showSettings(k, w, r, page, p, err)
 }
@@ -83,21 +106,15 @@ func gateFields(g federation.GateSetting) []formField {
 	for _, s := range federation.Severities() {
 		severities = append(severities, choice{Value: string(s), Name: capitalise(string(s))})
 	}
-	sources := func(name, label, hint string, all []string) formField {
-		return formField{Name: name, Label: label, Hint: hint, Value: strings.Join(all, "\n"), Rows: 3, Max: 20_000,
-			Optional: true}
-	}
 	return []formField{
 		{Name: "min_severity", Label: "Lowest severity", Place: "alone",
 			Options: optionsOf(string(g.MinSeverity), severities...)},
-		sources("sources", "Only these sources", "One per line. Leave it empty for all.", g.Sources),
-		sources("except_sources", "Never these sources", "One per line.", g.ExceptSources),
 	}
 }
 
 func (k *Console) saveGate(w http.ResponseWriter, r *http.Request) {
 	var err error = fault.New(fault.Malformed, "invalid form data")
-	if r.ParseForm() == nil && r.PostForm.Has("min_severity") { // an empty request must not reset the gate
+	if r.PostForm.Has("min_severity") { // an empty request must not reset the gate
 		_, err = callFor(r.Context(), k, trialTimeout, ask.SetGate, readGate(r))
 	}
 	if err != nil {

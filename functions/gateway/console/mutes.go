@@ -11,6 +11,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/internal/peermute"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -64,12 +65,12 @@ type muteForm struct {
 type muteInput struct {
 	Name, Label, Value string
 	Used               bool
-	Choices            []string // further values in the alert
+	Choices            []string // further values in the alert, or the known sensors
 }
 
 // muteLabels are the names and the labels of the fields of a mute rule.
 var muteLabels = [][2]string{
-	{"source", "Source"}, {"title", "Title"}, {"asset", "Asset"}, {"ioc", "IOC"}, {"origin", "Origin"},
+	{"source", "Sensor"}, {"title", "Title"}, {"asset", "Asset"}, {"ioc", "IOC"}, {"origin", "Origin"},
 }
 
 // readMuteForm returns the form that the browser sent.
@@ -220,6 +221,9 @@ func (k *Console) showMuteForm(w http.ResponseWriter, r *http.Request) {
 
 func (k *Console) renderMuteForm(w http.ResponseWriter, r *http.Request, status int, f muteForm) {
 	f.Last = k.Now().UTC().AddDate(0, 0, federation.MaxMuteDays).Format(time.DateOnly)
+	sensor := &f.Fields[slices.IndexFunc(f.Fields, func(i muteInput) bool { return i.Name == "source" })]
+	sensor.Choices = slices.DeleteFunc(sensorname.OfOrigin(k.knownSensors(r), f.Origin()),
+		func(name string) bool { return name == sensor.Value })
 	if pattern := (ask.MutePattern{Rule: f.rule()}); pattern.Validate() == nil {
 		preview, err := call(r.Context(), k, ask.PreviewMuteRule, pattern)
 		if err != nil {
@@ -248,11 +252,14 @@ func (k *Console) addMute(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	for _, field := range problem.Fields {
-		name := field.Name
+		name, text := field.Name, capitalise(strings.TrimPrefix(field.Allowed, "is "))+"."
+		if i := slices.IndexFunc(f.Fields, func(i muteInput) bool { return i.Name == name }); i >= 0 {
+			text = f.Fields[i].Label + ": " + text
+		}
 		if name != "reason" && name != "until" {
 			name = "fields"
 		}
-		f.Errors[name] = capitalise(strings.TrimPrefix(field.Allowed, "is ")) + "."
+		f.Errors[name] = text
 	}
 	k.renderMuteForm(w, r, http.StatusUnprocessableEntity, f)
 }

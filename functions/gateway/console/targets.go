@@ -4,13 +4,29 @@ import (
 	"net/http"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
 
+// targetsPage lists the targets of notifications.
+type targetsPage struct {
+	ask.TargetList
+	Sensors []string
+}
+
 func (k *Console) showTargets(w http.ResponseWriter, r *http.Request, done result) {
 	all, err := call(r.Context(), k, ask.NotificationTargets, ask.None{})
-	showSettings(k, w, r, settingsPage{name: "targets", title: "Notifications", result: done}, all, err)
+	if fault.Is(err, fault.Unavailable) { // the function may run, but have no valid file
+		known, errKnown := call(r.Context(), k, problems.KnownTo(ask.NotificationTargets.Function), ask.None{})
+		if errKnown == nil && len(known) > 0 && known[0].Kind == problems.TargetsFile {
+			all.Warnings = []string{known[0].Title + ". " + known[0].Detail + " " + upperFirst(err.Error()) + "."}
+			err = nil
+		}
+	}
+	page := settingsPage{name: "targets", title: "Notifications", result: done}
+	showSettings(k, w, r, page, targetsPage{all, k.knownSensors(r).All}, err)
 }
 
 // test returns the action that tests a source or a target.

@@ -30,16 +30,18 @@ func distinct(ctx context.Context, db bun.IDB, table, column string) (values []s
 
 // AlertSources returns the sorted names of the sensors that have raised the stored alerts, at any site.
 func (s Tables) AlertSources(ctx context.Context) ([]string, error) {
-	all := []string{}
-	for _, column := range sourceColumns {
-		names, err := distinct(ctx, s.db.Reader, "alerts", column)
-		if err != nil {
-			return nil, sqldb.Failed("listing the sources of alerts", err)
-		}
-		all = append(all, names...)
-	}
+	own, ofPeers, err := Sensors(ctx, s.db.Reader)
+	all := append([]string{}, slices.Concat(own, ofPeers)...)
 	slices.Sort(all)
-	return slices.DeleteFunc(slices.Compact(all), func(name string) bool {
-		return strings.HasPrefix(name, federation.FederatedSource)
-	}), nil
+	return slices.Compact(all), err
+}
+
+// Sensors returns the names of the sensors of the stored alerts of this site, and of those of its peers.
+func Sensors(ctx context.Context, db bun.IDB) (own, ofPeers []string, err error) {
+	if own, err = distinct(ctx, db, "alerts", sourceColumns[0]); err == nil {
+		ofPeers, err = distinct(ctx, db, "alerts", sourceColumns[1])
+	}
+	isSite := func(name string) bool { return strings.HasPrefix(name, federation.FederatedSource) }
+	return slices.DeleteFunc(own, isSite), slices.DeleteFunc(ofPeers, isSite),
+		sqldb.Failed("listing the sources of alerts", err)
 }

@@ -85,6 +85,7 @@ func (f gateFlags) show(ctx context.Context, env *program.Env) error {
 
 // print prints a gate as a table or as JSON.
 func (f gateFlags) print(env *program.Env, g ask.PeerGate) error {
+	output.WriteWarnings(env.Err, g.Warnings...)
 	if f.JSON {
 		return output.WriteJSON(env.Out, g)
 	}
@@ -127,6 +128,7 @@ func (f gateFlags) preview(ctx context.Context, env *program.Env, patch federati
 	if err != nil {
 		return err
 	}
+	output.WriteWarnings(env.Err, p.Warnings...)
 	if f.JSON {
 		return output.WriteJSON(env.Out, p)
 	}

@@ -65,7 +65,13 @@ func (c *ListCommand) Run(ctx context.Context, env *program.Env, client *apiclie
 		_, err := fmt.Fprintln(env.Out, "The site has no peers, and no gate is set.")
 		return err
 	}
-	return gatesTable(env.Out, all.Gates)
+	err = gatesTable(env.Out, all.Gates)
+	for _, g := range all.Gates {
+		for _, warning := range g.Warnings {
+			output.WriteWarnings(env.Err, fmt.Sprintf("%s gate of %s: %s", g.Direction, g.Peer, warning))
+		}
+	}
+	return err
 }
 
 // gateFlags select one gate.
@@ -84,8 +90,8 @@ func (f gateFlags) gate() ask.GateOf {
 // fieldFlags are the flags that set the fields of a gate. If a flag is not given, its value is nil.
 type fieldFlags struct {
 	MinSeverity   *federation.Severity `predict:"severity" placeholder:"WORD" help:"Lowest severity that passes: critical, high, medium, low or info."`
-	Sources       words                `placeholder:"A,B" help:"Sources that pass; no others do."`
-	ExceptSources words                `placeholder:"A,B" help:"Sources that do not pass."`
+	Sources       words                `placeholder:"A,B" help:"Sensors that pass, such as suricata; no others do."`
+	ExceptSources words                `placeholder:"A,B" help:"Sensors that do not pass."`
 	StripIOCs     words                `name:"strip-iocs" placeholder:"ip,domain" help:"Types of IOC to remove from the alerts."`
 }
 

@@ -81,7 +81,7 @@ func describeMute(n federation.NewMuteRule) string {
 type addCmd struct {
 	siteclient.Flags
 	output.JSONFlag
-	Source string `placeholder:"TEXT" help:"Source of the alerts."`
+	Source string `placeholder:"TEXT" help:"Sensor of the alerts, such as suricata."`
 	Title  string `placeholder:"TEXT" help:"Title of the alerts."`
 	Asset  string `placeholder:"TEXT" help:"Affected asset of the alerts."`
 	IOC    string `name:"ioc" placeholder:"TEXT" help:"IOC of the alerts."`
@@ -121,6 +121,7 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 		fmt.Fprintln(env.Err, "Sites that have these alerts keep them in their queues until you close them: "+
 			"use auroramesh alerts set-status-all with status:muted in the query.")
 	}
+	output.WriteWarnings(env.Err, r.Warning)
 	if r.Hint != "" {
 		fmt.Fprintf(env.Err, "%s (--origin).\n", output.Plain(r.Hint))
 	}

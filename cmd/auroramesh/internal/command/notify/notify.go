@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -75,9 +76,7 @@ func (c *statusCmd) Run(ctx context.Context, env *program.Env, client *apiclient
 	if err != nil {
 		return err
 	}
-	for _, warning := range list.Warnings {
-		fmt.Fprintln(env.Err, "Warning:", output.Plain(warning))
-	}
+	output.WriteWarnings(env.Err, list.Warnings...)
 	for _, n := range list.Items {
 		if n.FailingSince != nil {
 			return fault.New(fault.Unavailable, "notifications for %s fail since %s", n.Name, output.Stamp(n.FailingSince))
@@ -119,6 +118,11 @@ func (c *checkCmd) Run(env *program.Env) error {
 	if len(file.UnknownOrigins(nil)) > 0 {
 		fmt.Fprintln(env.Err, "Warning: origins contains IDs of sites, which this command cannot check. "+
 			"auroramesh notify status names the unknown ones.")
+	}
+	if slices.ContainsFunc(file.Sorted(), func(t *notification.Target) bool {
+		return len(t.SilentSources) > 0 || t.Alerts != nil && len(t.Alerts.Sources) > 0
+	}) {
+		fmt.Fprintln(env.Err, "This command cannot check names of sensors. auroramesh notify status names the unknown ones.")
 	}
 	_, err = fmt.Fprintln(env.Out, "The file is valid.")
 	return err

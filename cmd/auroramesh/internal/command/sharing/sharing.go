@@ -28,7 +28,7 @@ type PreviewCommand struct {
 	Severity string `predict:"severity" placeholder:"WORD" help:"Severity of an alert that flags describe: critical, high, medium, low or info. Required without a file."`
 	TLP      string `predict:"tlp" name:"tlp" placeholder:"WORD" help:"Label of the alert: clear, green, amber, amber+strict or red. Default: amber."`
 	Title    string `placeholder:"TEXT" help:"Title of the alert."`
-	Source   string `placeholder:"TEXT" help:"Source of the alert."`
+	Source   string `placeholder:"TEXT" help:"Sensor of the alert, such as suricata."`
 }
 
 // Help returns the details for --help.
