@@ -10,14 +10,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var update = flag.Bool("update", false, "write docs/connect/ingest.md")
+var update = flag.Bool("update", false, "write docs/reference/formats.md")
 
-const docPath = "../../docs/connect/ingest.md"
+const docPath = "../../docs/reference/formats.md"
 
-// TestDocumentedMappingsMatchCode compares docs/connect/ingest.md with the tables of this package.
+// TestDocumentedMappingsMatchCode compares docs/reference/formats.md with the tables of this package.
 // After a change: go test ./shared/sensor -run Documented -update
 func TestDocumentedMappingsMatchCode(t *testing.T) {
-	text, err := os.ReadFile("testdata/ingest.md.tmpl")
+	text, err := os.ReadFile("testdata/formats.md.tmpl")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func TestDocumentedMappingsMatchCode(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, string(got)); diff != "" {
-		t.Errorf("docs/connect/ingest.md differs from the code (-code +doc):\n%s", diff)
+		t.Errorf("docs/reference/formats.md differs from the code (-code +doc):\n%s", diff)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 // Mapping is a table from the fields of a format to the fields of an alert. It is written in YAML;
-// docs/connect/ingest.md explains it with examples. Each key names a field of the alert, and its value names fields of
+// docs/reference/mappings.md lists its keys. Each key names a field of the alert, and its value names fields of
 // the record:
 //
 //	a.b           the field b in the object a, or in each object of the list a

@@ -4,9 +4,9 @@
 // alert, the kind of a record that is not an alert (such as a flow), or an error that names the field, the value and
 // what is allowed. An invalid record does not affect the others.
 //
-// Each format has a table of mappings, from which docs/connect/ingest.md is generated. Most formats are a [Mapping] in
-// the folder formats. Formats that need more are written in Go: Suricata EVE, Wazuh alerts, OCSF Detection Findings and
-// the JSON of the site's own API.
+// Each format has a table of mappings, from which docs/reference/formats.md is generated. Most formats are a [Mapping]
+// in the folder formats. Formats that need more are written in Go: Suricata EVE, Wazuh alerts, OCSF Detection Findings
+// and the JSON of the site's own API.
 //
 // To add a built-in format, put a mapping in formats and a sample in testdata/formats, and run
 //

@@ -47,10 +47,12 @@ type Command struct {
 func (*Command) Help() string {
 	return `Turns what sensors write into alerts. Reads JSON, CSV, CEF, LEEF, Zeek logs, and the
 syslog of FortiGate, Palo Alto, Cisco and Sophos firewalls. Files can have any size, and can
-be compressed with gzip, bzip2 or zstd. docs/connect/ingest.md lists all formats and
-shows how to describe your own. It is safe to read a file again: the site recognises
-its records. If the site requires a key, the scope alerts:raise is enough. If the site
-becomes unreachable, the command waits; at the start, it waits only with --follow.
+be compressed with gzip, bzip2 or zstd. docs/reference/formats.md lists all formats, and
+docs/connect/ingest.md shows how to describe your own.
+
+It is safe to read a file again: the site recognises its records. If the site requires a key,
+the scope alerts:raise is enough. If the site becomes unreachable, the command waits; at the
+start, it waits only with --follow.
 
 The summary has the number of records per outcome, the gaps in a log, and the first 20
 rejected records with line and reason. With --follow, up to 20 are printed per minute.
