@@ -7,7 +7,7 @@
 //	}
 //
 // The program is a NATS micro service. Start it several times for several replicas. The package imports only the NATS
-// client and the standard library. docs/connect/functions.md describes events, results and their limits.
+// client and the standard library. docs/reference/functions.md describes events, results and their limits.
 package fn
 
 import (

@@ -23,7 +23,7 @@ type File struct {
 	Sources []Source `yaml:"sources"`
 }
 
-// Source is one entry of the file. docs/connect/sources.md describes the fields. The tag "for" lists the kinds that may
+// Source is one entry of the file. docs/reference/sources.md lists the fields. The tag "for" lists the kinds that may
 // have a field.
 type Source struct {
 	Name string `yaml:"name" for:"file syslog poll indicators"`

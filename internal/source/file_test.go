@@ -85,11 +85,15 @@ func TestReadSetsDefaultsAndResolvesPaths(t *testing.T) {
 }
 
 func TestExamplesInManualAreValid(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/connect/sources.md")
+	guide, err := os.ReadFile("../../docs/connect/sources.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(manual), -1)
+	reference, err := os.ReadFile("../../docs/reference/sources.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(guide)+string(reference), -1)
 	if len(examples) < 3 {
 		t.Fatalf("found only %d examples", len(examples))
 	}

@@ -22,7 +22,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/yamlfields"
 )
 
-// API describes how to poll a product. docs/connect/sources.md explains it.
+// API describes how to poll a product. docs/reference/sources.md explains it.
 type API struct {
 	// Parameters contains the default of each placeholder. A source must set those whose default is empty.
 	Parameters map[string]string `yaml:"parameters"`
