@@ -1,6 +1,7 @@
 // Package function is the runtime on which all functions of a site are built. A function is a small service on NATS: a
-// name and a list of triggers, each with a handler. Handlers keep no state between messages, so any number of replicas
-// share the work, and each of them can be killed at any moment.
+// name and a list of triggers, each with a handler. State that must last is in the database or in a stream. A replica
+// keeps in memory only what it can afford to lose, such as a cache or the heartbeats without news. So any number of
+// replicas share the work, and each of them can be killed at any moment.
 //
 // # Write a function
 //
@@ -24,6 +25,7 @@
 //   - [OnWake], [OnWork]: another function of the site that has stored new work in the database. It calls [Bus.Wake] or
 //     [Bus.SendWork]. Add an [Every] that looks for work, because these messages can be lost too.
 //   - [HTTP]: an HTTP request.
+//   - [Background]: the start of the replica. The work runs in each replica until the function stops.
 //
 // A handler gets a context and the decoded message. It publishes with [Bus.Publish], or with [Bus.Store] if a stream
 // must have the message. CONTRIBUTING.md shows how to add the function to the site.
