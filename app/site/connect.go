@@ -46,7 +46,8 @@ func (c Config) connection() (opts []nats.Option, url string, err error) {
 		return opts, c.Settings.NATSURL, err
 	}
 	opts, err = NATSOptions(settings.Settings{NATSNkey: c.Settings.NATSNkey})
-	return append(opts, nats.InProcessServer(c.Server)), nats.DefaultURL, err
+	// No network can lose such a connection, so frequent pings would only wake the process.
+	return append(opts, nats.InProcessServer(c.Server), nats.PingInterval(nats.DefaultPingInterval)), nats.DefaultURL, err
 }
 
 // unusableFile returns the error for a setting whose file cannot be used.

@@ -22,7 +22,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/auroramesh/auroramesh/functions/internal/routecache"
+	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -33,8 +33,8 @@ import (
 )
 
 const (
-	// rescanInterval is the time between two searches for consumers of new peers.
-	rescanInterval = time.Second
+	// rescanInterval is the time after which the routes are read even without a report of a change.
+	rescanInterval = 10 * time.Second
 	// maxBatch is the maximum number of alerts that are stored together.
 	maxBatch = 2 * maxHalf
 	// maxBatchWait is the maximum time that an incomplete batch waits for alerts that are still pending at the origin.
@@ -47,7 +47,6 @@ const (
 func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	s := sink{store: tablesOf(st), bus: bus, log: log, now: now, splitting: make(chan struct{}, maxSplitting),
-		routes: routecache.New(st.Routes, st.Peers),
 		received: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_alerts_received_total",
 			Help: "Alerts received from a peer, by outcome: stored, updated (newer version of a stored alert), " +
 				"replay (already stored), refused (rejected by the inbound gate for this peer) or echo (raised at this site)."},
@@ -64,7 +63,8 @@ func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slo
 				function.OnDeadLetter(s.recordDeadLetter),
 				function.Calm(calmAfter, isLinkChange, subject.Connected, subject.Disconnected,
 					subject.Event(site, federation.LinkTransition)),
-				function.ConfirmedByGossip(), function.Relisted(subject.Event(site, federation.SiteSeen))),
+				function.ConfirmedByGossip(),
+				function.Relisted(subject.Event(site, federation.SiteSeen), peerchange.RoutesSubject(site))),
 			function.Reply(lostsite.Receive, s.receiveLate),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
@@ -73,7 +73,6 @@ func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slo
 
 type sink struct {
 	store     tables
-	routes    routecache.Read
 	bus       *function.Bus
 	log       *slog.Logger
 	received  *prometheus.CounterVec
@@ -83,7 +82,7 @@ type sink struct {
 
 // sources lists the consumers that the peers have created for this site, one per lane and peer.
 func (s sink) sources(ctx context.Context) ([]function.Source, error) {
-	routes, err := s.routes(ctx, s.bus.Site())
+	routes, err := s.store.Routes(ctx, s.bus.Site())
 	if err != nil {
 		return nil, err
 	}

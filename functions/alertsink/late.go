@@ -19,7 +19,7 @@ import (
 func (s sink) forPeers(ctx context.Context, batch []signedAlert) (all []audience.SignedAlert, err error) {
 	own := s.bus.Site()
 	isHub := own.Tier == federation.Primary
-	if !isHub { // not from the cached routes: a new standby would never get the messages that it has skipped
+	if !isHub {
 		site, err := s.store.OwnSite(ctx, own.ID)
 		if err != nil {
 			return nil, err

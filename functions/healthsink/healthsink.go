@@ -133,7 +133,7 @@ func (s sink) save(ctx context.Context, arrived []federation.Gossip, onStale fun
 		return fmt.Errorf("recording the gossip of %d sites: %w", len(gossips), err)
 	}
 	var recorded []federation.Gossip
-	statusChanged, exchangeChanged := false, false
+	statusChanged, exchangeChanged, routesChanged := false, false, false
 	for i, r := range results {
 		if r.Stale {
 			if earlier := len(gossips) - len(arrived); i >= earlier {
@@ -145,11 +145,15 @@ func (s sink) save(ctx context.Context, arrived []federation.Gossip, onStale fun
 		recorded = append(recorded, gossips[i])
 		statusChanged = statusChanged || r.FirstSeen || len(r.Transitions) > 0
 		exchangeChanged = exchangeChanged || r.Exchanged
+		routesChanged = routesChanged || r.FirstSeen || r.Rerouted
 	}
 	// The gossip is committed, so it will not be handled again. If one of these steps fails, the others still follow.
 	var failed error
 	if exchangeChanged { // alerts may need another route
 		failed = s.bus.Wake(ask.PeerAdmit)
+	}
+	if routesChanged {
+		failed = errors.Join(failed, peerchange.ReportRoutes(s.bus))
 	}
 	if statusChanged {
 		// alertrelay publishes the events about the change. A peer that is new or back may not know this site.

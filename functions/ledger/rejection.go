@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	// sourceInterval is the interval at which the runtime checks that the consumer of the rejections exists.
-	sourceInterval = time.Second
+	// sourceInterval is the interval at which the runtime checks that the consumer of the rejections exists. It
+	// also checks this when a pull fails.
+	sourceInterval = time.Minute
 	// rejectionBatch is the maximum number of rejections per transaction. rejectionLinger is the time for which the first
 	// rejection of a batch waits for others.
 	rejectionBatch  = 100

@@ -7,12 +7,14 @@ package topologyquery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/internal/backlog"
+	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -93,7 +95,8 @@ func (q query) forget(ctx context.Context, of ask.SiteQuery) (federation.Site, e
 	if err != nil {
 		return federation.Site{}, err
 	}
-	return site.At(q.now(), q.thresholds), backlog.Delete(ctx, q.bus, of.Site)
+	err = errors.Join(backlog.Delete(ctx, q.bus, of.Site), peerchange.ReportRoutes(q.bus))
+	return site.At(q.now(), q.thresholds), err
 }
 
 // history returns the status history of a link. If the requested period has too many transitions, the result contains

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
@@ -172,7 +173,7 @@ func (t trust) adopt(ctx context.Context, r roster.Roster) error {
 	t.log.InfoContext(ctx, "roster stored", "number", row.Number, "standby", row.Standby, "revoked", revoked)
 	restriction.Wake(ctx, t.bus, t.log)
 	// Another replica may have stored an older roster first, so compare again.
-	return errors.Join(t.bus.Wake(roster.Follower), t.adopt(ctx, r))
+	return errors.Join(t.bus.Wake(roster.Follower), peerchange.ReportRoutes(t.bus), t.adopt(ctx, r))
 }
 
 // enforce lets peeradmit delete the consumers of the revoked sites, deletes the retired and rebuilt ones, and then

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -43,6 +44,8 @@ func SourceOf(ctx context.Context) Source {
 // arrive within that time. The handler gets up to [Batch] messages of one source. When it returns nil, all of them are
 // acknowledged.
 //
+// The sources are listed earlier after the start, after a failure, and with [Relisted]. So rescan can be long.
+//
 // If a batch fails, the handler gets its messages one by one, so that one bad message does not block the others:
 //
 //   - A message that cannot be decoded becomes a dead letter immediately.
@@ -57,7 +60,7 @@ func ConsumeEach[M any](sources func(context.Context) ([]Source, error), rescan 
 		"Calm", "ConfirmedByGossip", "Relisted")
 	return &consumeTrigger[M]{
 		options: o, sources: sources, rescan: rescan, handler: handler, relist: make(chan struct{}, 1),
-		firstRetry: minSourceRetry,
+		firstRetry: minSourceRetry, firstRescan: time.Second,
 	}
 }
 
@@ -88,6 +91,7 @@ type consumeTrigger[M any] struct {
 
 	confirmations confirmations
 	firstRetry    time.Duration // pause after the first failure of a source
+	firstRescan   time.Duration // pause while streams may still be missing; it doubles up to rescan
 }
 
 func (t *consumeTrigger[M]) describe(*Running) (name, kind, detail string) {
@@ -120,10 +124,11 @@ func (t *consumeTrigger[M]) pullAll(ctx context.Context, r *Running, m *meter) e
 			stop()
 		}
 	}()
-	listed := true // false after a logged failure to list the sources
-	for {
+	listed := true              // false after a logged failure to list the sources
+	for quiet := 0; ; quiet++ { // listings since the start, a failure or the loss of a source
 		sources, err := t.sources(ctx)
 		if err != nil && ctx.Err() == nil {
+			quiet = 0
 			m.setTrouble(fmt.Errorf("listing the sources: %w", err))
 			if down := isTemporary(err) && t.outage.begins(r, t.name, err); listed && !down {
 				r.log.Warn("failed to list sources, retrying", "trigger", t.name, "error", err)
@@ -150,13 +155,14 @@ func (t *consumeTrigger[M]) pullAll(ctx context.Context, r *Running, m *meter) e
 				if !wanted[s] {
 					stop()
 					delete(pulls, s)
+					quiet = 0
 				}
 			}
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(t.rescan):
+		case <-time.After(backoff.Delay(quiet, t.firstRescan, t.rescan)):
 		case <-t.relist:
 			if !t.collect(ctx) {
 				return nil
@@ -208,6 +214,9 @@ func (t *consumeTrigger[M]) pauseAfter(ctx context.Context, r *Running, m *meter
 	if err != nil {
 		m.metrics.restarts.WithLabelValues(m.function, m.trigger).Inc()
 		m.sources.note(r, t.name, s, err)
+		if s.Site == r.bus.site.ID { // the listing creates a lost consumer again
+			t.listSoon()
+		}
 	}
 	var doubted <-chan struct{}
 	if c := t.confirmations.of(s); c.inLargeMesh() {

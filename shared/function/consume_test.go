@@ -426,13 +426,14 @@ func TestAnnouncedSourceIsReadBeforeTheNextRescan(t *testing.T) {
 	var listed atomic.Int64
 	var got seen
 	r, _ := start(t, s, function.Function{Name: "reader", Triggers: []function.Trigger{
-		function.ConsumeEach(func(context.Context) ([]function.Source, error) {
+		function.WithoutEarlyRescans[number](function.ConsumeEach(func(context.Context) ([]function.Source, error) {
 			listed.Add(1)
 			if !known.Load() {
 				return nil, nil
 			}
 			return []function.Source{source}, nil
-		}, time.Hour, func(_ context.Context, ns []number) error { got.add(ns...); return nil }, function.Relisted("sources.new")),
+		}, time.Hour, func(_ context.Context, ns []number) error { got.add(ns...); return nil },
+			function.Relisted("sources.new"))),
 	}})
 	ready(t, r)
 	natstest.Eventually(t, "the sources were listed", func() bool { return listed.Load() == 1 })
@@ -446,6 +447,27 @@ func TestAnnouncedSourceIsReadBeforeTheNextRescan(t *testing.T) {
 	if n := listed.Load(); n > 50 {
 		t.Errorf("the sources were listed %d times", n)
 	}
+}
+
+func TestLostConsumerIsListedBeforeTheNextRescan(t *testing.T) {
+	t.Parallel()
+	s := natstest.Start(t, site)
+	b := natstest.Bus(t, s, site, "sender")
+	numbers(t, b)(`{"n":1}`)
+	own := function.Source{Site: site, Stream: source.Stream, Consumer: "own"}
+	var got seen
+	trigger := function.ConsumeEach(func(ctx context.Context) ([]function.Source, error) {
+		_, err := b.JetStream().CreateOrUpdateConsumer(ctx, own.Stream,
+			jetstream.ConsumerConfig{Durable: own.Consumer, AckPolicy: jetstream.AckExplicitPolicy})
+		return []function.Source{own}, err
+	}, time.Hour, func(_ context.Context, ns []number) error { got.add(ns...); return nil })
+	trigger = function.WithoutEarlyRescans[number](trigger)
+	start(t, s, function.Function{Name: "reader", Triggers: []function.Trigger{trigger}})
+	natstest.Eventually(t, "the message is read", func() bool { return len(got.sorted()) == 1 })
+	if err := b.JetStream().DeleteConsumer(ctx(t), own.Stream, own.Consumer); err != nil {
+		t.Fatal(err)
+	}
+	natstest.Eventually(t, "a new consumer delivers it again", func() bool { return len(got.sorted()) == 2 })
 }
 
 // The next batch collects the messages that arrive while one is handled. The handler still gets one batch at a time, in

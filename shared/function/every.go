@@ -64,7 +64,7 @@ func (t *everyTrigger) start(r *Running, m *meter) error {
 // on its subject replaces a schedule, and a peer can direct an answer of the server there.
 func (t *everyTrigger) keepSchedule(ctx context.Context, r *Running, hasTicked *atomic.Bool) {
 	var stall tickStall
-	for checked := time.Now(); backoff.Sleep(ctx, tickWait) == nil; {
+	for checked := time.Now(); backoff.Sleep(ctx, backoff.Aligned(tickWait)) == nil; {
 		now := time.Now()
 		elapsed := now.Sub(checked) // by the monotonic clock, which Round removes
 		isSetBack := now.Round(0).Sub(checked.Round(0)) < elapsed-tickWait

@@ -137,12 +137,7 @@ func (t *consumeTrigger[M]) listen(ctx context.Context, r *Running) (stop func()
 			return stop, err
 		}
 	}
-	err = on(t.listOn, func(*nats.Msg) {
-		select {
-		case t.relist <- struct{}{}:
-		default: // a request to list the sources is pending
-		}
-	})
+	err = on(t.listOn, func(*nats.Msg) { t.listSoon() })
 	if err != nil || len(t.listOn) == 0 {
 		return stop, err
 	}

@@ -16,6 +16,14 @@ func Relisted(subjects ...string) Option {
 	return option("Relisted", func(o *options) { o.listOn = subjects })
 }
 
+// listSoon makes the trigger list its sources before the next rescan.
+func (t *consumeTrigger[M]) listSoon() {
+	select {
+	case t.relist <- struct{}{}:
+	default: // a request is pending
+	}
+}
+
 // collect waits for further announcements, so that many new peers cause one listing. It returns false if ctx ends.
 func (t *consumeTrigger[M]) collect(ctx context.Context) bool {
 	if backoff.Sleep(ctx, relistAfter) != nil {

@@ -30,13 +30,13 @@ func exchangeModeOfSiteIsStored(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "exchange mode", site.Exchange, federation.ExchangeHub)
 	dbtest.Equal(t, "sites for which it forwards", site.PassesFor, g.PassesFor)
 	g.SentAt = dbtest.After(time.Second)
-	if r := dbtest.MustRecordGossip(t, s, g, dbtest.After(time.Second)); r.Exchanged {
+	if r := dbtest.MustRecordGossip(t, s, g, dbtest.After(time.Second)); r.Exchanged || r.Rerouted {
 		t.Error("the same exchange mode counts as a change")
 	}
 	older := dbtest.GossipOf("site-b", dbtest.After(2*time.Second))
 	older.Links = []federation.LinkView{{Peer: dbtest.Own.ID, Status: federation.Healthy, At: dbtest.T0, Relayed: true}}
-	if r := dbtest.MustRecordGossip(t, s, older, dbtest.After(2*time.Second)); !r.Exchanged {
-		t.Error("another exchange mode does not count as a change")
+	if r := dbtest.MustRecordGossip(t, s, older, dbtest.After(2*time.Second)); !r.Exchanged || !r.Rerouted {
+		t.Error("another exchange mode or route does not count as a change")
 	}
 	dbtest.Equal(t, "exchange mode of a site that sends none", dbtest.SiteNamed(t, s, "site-b").Exchange,
 		federation.ExchangeDirect)

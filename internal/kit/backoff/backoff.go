@@ -22,3 +22,9 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 	return ctx.Err()
 }
+
+// Aligned shortens an interval of whole seconds so that it ends at a full second. The NATS server sends its ticks
+// then, and waking an idle process costs more than a small check.
+func Aligned(interval time.Duration) time.Duration {
+	return interval - time.Duration(time.Now().Nanosecond())
+}

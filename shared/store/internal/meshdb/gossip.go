@@ -30,6 +30,8 @@ type GossipResult struct {
 	FirstSeen bool
 	// Exchanged is set if the peer switched between direct and relay mode.
 	Exchanged bool
+	// Rerouted is set if the peer began or stopped to send its alerts to this site through the primary.
+	Rerouted bool
 	// Transitions are the status changes of the site and of the link.
 	Transitions []Change
 }
@@ -270,8 +272,10 @@ func (k *knownPeer) apply(g federation.Gossip, own federation.SiteID, at time.Ti
 			result.Transitions = append(result.Transitions, c)
 		}
 	}
+	wasRelayed := k.link.link().RelayedHere()
 	k.link.LastHeartbeatAt, k.link.PeerView.V = sqldb.Stamp(at),
 		g.View(own, k.link.PeerView.V, k.site.HeartbeatSentAt.Time)
+	result.Rerouted = wasRelayed != k.link.link().RelayedHere()
 	if !g.Leaving {
 		k.link.PeerKeeps, k.needsView = !g.LinksSince.IsZero(), k.needsView || slices.Contains(g.Lacks, own)
 	}

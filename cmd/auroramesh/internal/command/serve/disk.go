@@ -41,8 +41,9 @@ type diskWatch struct {
 
 // watch runs until ctx ends, or returns errWrites. dir is the directory of JetStream.
 func (d *diskWatch) watch(ctx context.Context, srv *server.Server, dir string) error {
+	pause := func() time.Duration { return backoff.Aligned(backoff.Delay(d.restarts, diskInterval, maxRestartPause)) }
 	// One failed check can be a consumer that is being deleted.
-	for failed := 0; backoff.Sleep(ctx, backoff.Delay(d.restarts, diskInterval, maxRestartPause)) == nil; {
+	for failed := 0; backoff.Sleep(ctx, pause()) == nil; {
 		health := srv.Healthz(&server.HealthzOptions{})
 		if health.Error == "" && srv.JetStreamEnabled() {
 			failed, d.restarts = 0, 0

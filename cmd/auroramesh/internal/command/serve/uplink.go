@@ -14,6 +14,7 @@ import (
 	natsgo "github.com/nats-io/nats.go"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/duplicate"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
@@ -82,7 +83,7 @@ func (u *uplink) watch(ctx context.Context, srv *server.Server) error {
 			err = u.onReplaced(ctx, srv)
 		case <-u.older:
 			err = u.giveUp(ctx, srv)
-		case <-time.After(watchEvery):
+		case <-time.After(backoff.Aligned(watchEvery)):
 			if err = errors.Join(u.check(ctx, srv), u.checkSuccessor(ctx)); errors.Is(err, errNewPrimary) {
 				return err
 			}
