@@ -73,6 +73,7 @@ sensor_files: [suricata/local.rules]`,
 		document.querySelector('.said-page').textContent.includes('Published as policy 1') && document.querySelector('#mutes tbody').textContent.includes('policy 1') &&
 		document.querySelector('.changes').textContent.includes('source lab is excluded')`)
 	p.Accessible()
+	p.Await("the warning stays", hasText("main", `"lab" in gate.except_sources`))
 	picture(t, p, "policy")
 
 	p = s.browser.Open(t, s.Sites[1].API+"/mutes", browsertest.Desk)

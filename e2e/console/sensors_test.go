@@ -71,6 +71,15 @@ func TestNameOfSourceInRuleGetsWarningWithItsSensor(t *testing.T) {
 		t.Errorf("the mute rule is %+v, %v", rule, err)
 	}
 
+	p = s.browser.Open(t, base+"/policy", browsertest.Desk)
+	p.Await("the stored rule keeps the warning", hasText("#mutes", advice))
+	p.Close()
+	preview, err := s.a.PreviewSharing(t.Context(),
+		federation.NewAlert{Title: "Beacon", Severity: federation.High, Source: "ids"})
+	if err != nil || !slices.Equal(preview.Warnings, gate.Warnings) {
+		t.Errorf("the preview is %+v, %v", preview, err)
+	}
+
 	p = s.browser.Open(t, base+"/settings/notifications", browsertest.Desk)
 	p.Await("the targets have a warning", hasText("main", "targets.chat.alerts.sources "+advice))
 	p.Await("the page lists the sensors", hasText("#sensors", "edr"))

@@ -81,7 +81,7 @@ func muteDocs() map[string]schemaDocs {
 	rule["hidden"] = doc("Number of alerts that the rule has hidden", atLeast(0))
 	rule["policy"] = doc("Number of the policy that contains the rule; absent if a person at this site added it",
 		atLeast(1))
-	rule["warning"] = doc("Set if the source of a rule that was just added matches no known sensor")
+	rule["warning"] = doc("Set if the source of a rule of this site matches no known sensor")
 	rule["hint"] = doc("Set if a rule that was just added has no origin, but matches only alerts of peers")
 	rule["applying"] = doc("Whether the site still compares older open alerts with the rule")
 	return map[string]schemaDocs{

@@ -109,7 +109,7 @@ func policyDocs() map[string]schemaDocs {
 		},
 		"PolicyOverview": {
 			"site_id": thisSiteDoc(), "publisher": publisher, "policy": doc("The policy in force at this site, or null"),
-			"warnings": doc("The sources in a policy that was just published that match no known sensor"),
+			"warnings": doc("At the publisher, the sources in the policy that match no known sensor"),
 			"problem":  doc("Why the newest policy is not in force; absent if it is"),
 			"sites":    doc("The policies of all known sites, this one first"),
 		},

@@ -41,9 +41,10 @@ func sharingDocs() map[string]schemaDocs {
 		},
 		"SharingPreview": {
 			"site_id": thisSiteDoc(), "severity": doc("Severity of the alert", oneOf(federation.Severities())),
-			"tlp":   doc("TLP label that the alert would have", oneOf(federation.TLPs())),
-			"gate":  doc("The default gate, for peers without a gate of their own"),
-			"peers": doc("The result for each known peer, sorted by ID"),
+			"tlp":      doc("TLP label that the alert would have", oneOf(federation.TLPs())),
+			"gate":     doc("The default gate, for peers without a gate of their own"),
+			"warnings": doc("Set if the alert has the name of a source instead of a sensor"),
+			"peers":    doc("The result for each known peer, sorted by ID"),
 		},
 		"SharingGate": {
 			"federation":   doc("Whether this site shares alerts at all"),

@@ -31,6 +31,15 @@ const (
 
 func (p policy) list(ctx context.Context, _ ask.None) (ask.MuteRuleList, error) {
 	rules, err := p.store.MuteRules(ctx)
+	if err != nil {
+		return ask.MuteRuleList{}, err
+	}
+	sensors, err := p.store.KnownSensors(ctx)
+	for i, r := range rules {
+		if r.Policy == 0 {
+			rules[i].Warning = sensorname.Check{Known: sensors}.Mute(r.NewMuteRule)
+		}
+	}
 	return ask.MuteRuleList{Items: rules}, err
 }
 

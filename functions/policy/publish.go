@@ -162,10 +162,6 @@ func (p policy) publish(ctx context.Context, files ask.PolicyFiles) (ask.PolicyO
 		return ask.PolicyOverview{}, err
 	}
 	access.ChangeRecordOf(ctx).SetObjectIDs(activity.Policy, rules.Name)
-	sensors, err := p.store.KnownSensors(ctx)
-	if err != nil {
-		return ask.PolicyOverview{}, err
-	}
 	if _, err := p.store.PublishPolicy(ctx, p.bus.Site().ID, rules.Name, named, p.now()); err != nil {
 		return ask.PolicyOverview{}, err
 	}
@@ -173,9 +169,7 @@ func (p policy) publish(ctx context.Context, files ask.PolicyFiles) (ask.PolicyO
 		p.log.WarnContext(ctx, "applying a new policy failed, trying again later", "error", err)
 	}
 	p.announce(ctx)
-	published, err := p.status(ctx, ask.None{})
-	published.Warnings = sensorname.Check{Known: sensors}.Policy(rules)
-	return published, err
+	return p.status(ctx, ask.None{})
 }
 
 // status returns the policy in force and which policy each site applies.
@@ -199,6 +193,13 @@ func (p policy) status(ctx context.Context, _ ask.None) (ask.PolicyOverview, err
 		if all.Policy.Replaces, all.Policy.Changes, err = p.changes(ctx, inForce); err != nil {
 			return all, err
 		}
+	}
+	if all.Publisher == own { // the other sites cannot correct a name
+		sensors, err := p.store.KnownSensors(ctx)
+		if err != nil {
+			return all, err
+		}
+		all.Warnings = sensorname.Check{Known: sensors, HideOthers: true}.Policy(inForce.Rules)
 	}
 	if all.Publisher != "" {
 		all.Problem = inForce.Problem

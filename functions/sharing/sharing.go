@@ -80,7 +80,11 @@ func (s sharing) preview(ctx context.Context, n federation.NewAlert) (ask.Sharin
 		}
 		p.Peers = append(p.Peers, d)
 	}
-	return p, nil
+	sensors, err := s.store.KnownSensors(ctx)
+	if _, isSource := sensors.BySource[n.Source]; isSource { // any other name may be that of a new sensor
+		p.Warnings = sensorname.Check{Known: sensors, HideOthers: true}.Exact("", sensors.Own, []string{n.Source})
+	}
+	return p, err
 }
 
 // severity returns the severity with which the gates decide about an alert, and explains a change by the policy.

@@ -78,7 +78,7 @@ type PolicyOverview struct {
 	Problem string `json:"problem,omitempty"`
 	// Sites has an item for each known site, this one first.
 	Sites []federation.SitePolicy `json:"sites"`
-	// Warnings are those of [TriedPolicy]. They are set only in the answer to [PublishPolicy].
+	// Warnings are those of [TriedPolicy]. They are set only at the publisher.
 	Warnings []string `json:"warnings,omitempty"`
 }
 

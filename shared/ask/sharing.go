@@ -41,6 +41,8 @@ type SharingPreview struct {
 	TLP   federation.TLP `json:"tlp"`
 	Gate  SharingGate    `json:"gate"`
 	Peers []PeerDecision `json:"peers"`
+	// Warnings say that the alert has the name of a source instead of a sensor.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // SharingGate is the default gate of a site. It applies to every peer that has no gate of its own.

@@ -52,7 +52,7 @@ type MuteRule struct {
 	Policy int64 `json:"policy,omitempty"`
 	// Hint warns that a new rule without an origin matches only alerts of peers. It is not stored.
 	Hint string `json:"hint,omitempty"`
-	// Warning says that the source of a new rule matches no known sensor. It is not stored.
+	// Warning says that the source of the rule matches no known sensor. It is not stored.
 	Warning string `json:"warning,omitempty"`
 }
 

@@ -23,6 +23,7 @@ type policyPage struct {
 	Rules     *federation.Policy
 	Published string // who has published the policy, and when
 	Problem   string
+	Warnings  []string
 	Sites     []sitePolicyRow
 	Files     []*fileLink
 	Changes   *policyChanges // from the policy before, or nil without a policy
@@ -121,7 +122,7 @@ func (k *Console) addPolicy(p *policyPage, all ask.PolicyOverview) {
 	for _, s := range all.Sites {
 		names[s.Site] = nameOf(map[federation.SiteID]string{s.Site: s.Name}, s.Site)
 	}
-	p.Heading, p.Problem = "No policy is in force", upperFirst(all.Problem)
+	p.Heading, p.Problem, p.Warnings = "No policy is in force", upperFirst(all.Problem), all.Warnings
 	switch all.Publisher {
 	case "":
 		p.Text = "One site can publish rules for all sites. To apply them here, set FEDERATION_POLICY_PUBLISHER to its ID."

@@ -49,6 +49,9 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.C
 	if c.JSON {
 		return output.WriteJSON(env.Out, all)
 	}
+	for _, r := range all.Items {
+		output.WriteWarnings(env.Err, r.Warning)
+	}
 	return mutesTable(env.Out, all)
 }
 

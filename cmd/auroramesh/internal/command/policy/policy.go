@@ -237,6 +237,7 @@ func (c *statusCmd) Run(ctx context.Context, env *program.Env, client *apiclient
 	if c.JSON {
 		return output.WriteJSON(env.Out, all)
 	}
+	output.WriteWarnings(env.Err, all.Warnings...)
 	return policyTable(env.Out, all)
 }
 

@@ -54,6 +54,7 @@ func (c *PreviewCommand) Run(ctx context.Context, env *program.Env, client *apic
 	if c.JSON {
 		return output.WriteJSON(env.Out, p)
 	}
+	output.WriteWarnings(env.Err, p.Warnings...)
 	return sharingTable(env.Out, p)
 }
 
