@@ -327,6 +327,9 @@ func (in *ingestion) count(path string, t ingested) error {
 	s.Read++
 	if t.Alert != nil {
 		s.UnreadableIOCs += len(t.Alert.IOCs.Unreadable)
+		if isCut(t.Alert.Title, federation.MaxTitle) || isCut(t.Alert.Description, federation.MaxDescription) {
+			s.Shortened++
+		}
 	}
 	if m := t.Unresolved; m != "" && len(s.Unresolved) < maxRejections && !slices.Contains(s.Unresolved, m) {
 		s.Unresolved = append(s.Unresolved, m)

@@ -300,3 +300,17 @@ func TestIngestSummaryReportsStricterLabelOfDuplicate(t *testing.T) {
 		t.Errorf("the report says %s", out.String())
 	}
 }
+
+func TestIngestSummaryCountsCutTitles(t *testing.T) {
+	in := newFakeSite().ingestion(t, "")
+	for _, title := range []string{"short…", strings.Repeat("x", federation.MaxTitle+1)} {
+		n, _, err := sensor.Map([]byte(`{"event_type":"alert","alert":{"signature":"`+title+`","severity":1}}`), sensor.Options{})
+		check(t, err)
+		check(t, in.count("f.json", ingested{Record: sensor.Record{Alert: n}}))
+	}
+	var out strings.Builder
+	check(t, in.report(&program.Env{Out: &out}, false, "here"))
+	if in.summary.Shortened != 1 || !strings.Contains(out.String(), "title was cut") {
+		t.Errorf("the report says %s", out.String())
+	}
+}

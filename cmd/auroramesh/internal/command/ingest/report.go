@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // maxRejections is the maximum length of each list of records in the summary.
@@ -26,6 +29,7 @@ type summary struct {
 	Refusals       []rejection    `json:"refusals"` // the first rejected records
 	UnreadableIOCs int            `json:"unreadable_iocs"`
 	Incomplete     int            `json:"incomplete,omitempty"`          // records with a field that could not be read
+	Shortened      int            `json:"shortened,omitempty"`           // records whose title or description was too long
 	KeptLabels     int            `json:"kept_labels"`                   // duplicates with a stricter label
 	Kept           []rejection    `json:"kept"`                          // the first of these duplicates
 	Unresolved     []string       `json:"unresolved_markings,omitempty"` // the first markings that are no known labels
@@ -54,6 +58,11 @@ func (s *summary) keepLabel(file string, line int, w fault.Field) {
 	if len(s.Kept) < maxRejections {
 		s.Kept = append(s.Kept, rejection{file, line, w.Name + " " + w.Value + " was not applied: the label is " + w.Allowed})
 	}
+}
+
+// isCut reports whether package sensor has shortened a text to its limit.
+func isCut(text string, limit int) bool {
+	return strings.HasSuffix(text, "…") && utf8.RuneCountInString(text) == limit
 }
 
 // quota counts the lines of one kind in the current minute.
@@ -116,6 +125,10 @@ func (in *ingestion) report(env *program.Env, asJSON bool, base string) error {
 	}
 	if s.Incomplete > 0 {
 		fmt.Fprintf(env.Out, "records with a field that could not be read: %d\n", s.Incomplete)
+	}
+	if s.Shortened > 0 {
+		fmt.Fprintf(env.Out, "records whose title was cut to %d characters, or the description to %d: %d\n",
+			federation.MaxTitle, federation.MaxDescription, s.Shortened)
 	}
 	for _, gap := range s.Gaps {
 		fmt.Fprintf(env.Out, "gap: %s\n", output.Plain(gap))
