@@ -159,7 +159,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return search.New(e.Settings.Gate(), e.Settings.ReportNotShared, e.Store, b, e.Log, e.Now)
 		}},
 		{Name: "timeline", Signs: true, New: func(e Env, b *function.Bus) function.Function {
-			return timeline.New(e.Store, b, e.Log, e.Now)
+			return timeline.NewWith(timeline.Config{IgnoresPeerClosures: !e.Settings.PeersMayClose}, e.Store, b, e.Log, e.Now)
 		}},
 		{Name: "policy", Signs: true, New: func(e Env, b *function.Bus) function.Function {
 			c := policy.Config{Gate: e.Settings.Gate(), ReportNotShared: e.Settings.ReportNotShared}

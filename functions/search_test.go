@@ -93,7 +93,7 @@ func TestPeerReportsOnlyAlertsThatItShares(t *testing.T) {
 	if err != nil || len(records) != 1 {
 		t.Fatalf("got %d audit records, %v, want 1", len(records), err)
 	}
-	if r := records[0]; r.Kind != access.KindPeer || r.Who != "site-a" || r.Name != "ana (not verified)" || r.Target != address {
+	if r := records[0]; r.Kind != access.KindPeer || r.Who != "site-a" || r.Name != "ana (not verified)" {
 		t.Errorf("got the audit record %+v", r)
 	}
 }
@@ -218,6 +218,23 @@ func TestAssetThatNearlyIsHashIsFoundIfAlertHasIt(t *testing.T) {
 	for _, site := range []federation.SiteID{"site-a", "site-b"} {
 		if f := found[site]; f.State != federation.SearchComplete || f.Alerts != 1 {
 			t.Errorf("%s: got %+v, want 1 alert", site, f)
+		}
+	}
+}
+
+func TestAuditLogsOmitRestrictedValueOfSearch(t *testing.T) {
+	const omitted = "(not recorded)"
+	for redAt, want := range map[string][2]string{"no site": {address, address}, "a": {omitted, omitted}, "b": {address, omitted}} {
+		m := newMesh(t, true)
+		m.raise(m.b, federation.High, "")
+		if st := map[string]*store.Store{"a": m.a, "b": m.b}[redAt]; st != nil {
+			m.raise(st, federation.High, federation.TLPRed)
+		}
+		m.search(ask.SearchQuery{Value: address, Confirmed: true, Principal: access.Local()})
+		for i, st := range []*store.Store{m.a, m.b} {
+			if got, err := st.Audit(t.Context(), 0, 10); err != nil || len(got) != 1 || got[0].Target != want[i] {
+				t.Errorf("red at %s: site %d has %+v, %v, want %q", redAt, i, got, err, want[i])
+			}
 		}
 	}
 }

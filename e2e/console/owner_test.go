@@ -34,6 +34,7 @@ func TestAnalystsSeeRejectedOwnerAndClosureThatDoesNotCount(t *testing.T) {
 	lead = queueOf(t, s.browser, "lead", s.Sites[1].API, "Beacon", laptop)
 	lead.Await("the panel shows the alert", panelTitle+` === 'Beacon'`)
 	lead.Keys("Aanalyst@site-a\r")
+	lead.Await("the assignment warns", outcome+`.includes('closure will not count')`)
 	analyst := queueOf(t, browsertest.Start(t), "analyst", s.Sites[0].API, "Beacon", laptop)
 	analyst.Await("the alert is theirs", panelText+`.includes('to close it too') && !document.querySelector('#panel [data-do=assign]')`)
 	analyst.Keys("r")

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -28,8 +30,10 @@ func (a access) openLastingSession(ctx context.Context, p ask.KeyProof) (ask.Ses
 		return ask.Session{}, err
 	}
 	if !role.OnlyReads(key.Scopes) {
-		return ask.Session{}, fault.New(fault.Unauthorized, "only a key that can only read may stay signed in, and this "+
-			"one has the scopes %s: use a key with the role viewer", sharedaccess.Join(key.Scopes))
+		attempt := admin.Attempt{Address: sharedaccess.ChangeRecordOf(ctx).Entry().From}
+		return ask.Session{}, a.reject(ctx, attempt, people.Account{ID: key.ID, Name: key.Name},
+			"only a key that can only read may stay signed in, and this one has the scopes "+sharedaccess.Join(key.Scopes)+
+				": use a key with the role viewer")
 	}
 	return a.openKeySession(ctx, key, unlimited)
 }

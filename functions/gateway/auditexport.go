@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/ask"
 )
 
 // recordExport adds the request that ctx serves to the audit log, unless it asks only for the headers.
@@ -23,6 +26,39 @@ func (g *gateway) recordExport(ctx context.Context, a access.Activity) error {
 		return auditFailure(http.StatusServiceUnavailable, err)
 	}
 	return nil
+}
+
+// maxExportedIDs is the number of alerts that the record of an export names.
+const maxExportedIDs = 500
+
+// exported describes the alerts that an export has read so far.
+type exported struct {
+	ids                []string
+	alerts, restricted int
+	isPartial          bool
+}
+
+func (e exported) add(part ask.ExportPage) exported {
+	for _, a := range part.Items {
+		if e.alerts++; e.alerts <= maxExportedIDs {
+			e.ids = append(e.ids, a.ID)
+		}
+		if !a.TLP.OrDefault().Shareable() {
+			e.restricted++
+		}
+	}
+	e.isPartial = !part.Next.IsZero()
+	return e
+}
+
+// recordAlerts records an export of alerts. It only logs a failure, because a site with a full disk must still export.
+func (g *gateway) recordAlerts(ctx context.Context, f exportFormat, request ask.ExportRequest, e exported) {
+	a := activity.ExportAlerts.With("format", f.name).With("by_query", activity.Flag(request.Query != "")).
+		With("alerts", strconv.Itoa(e.alerts)).With("restricted", strconv.Itoa(e.restricted)).
+		With("partial", activity.Flag(e.isPartial))
+	if err := g.recordExport(ctx, a.Of(e.ids...)); err != nil {
+		g.logUnrecorded(ctx, a, err)
+	}
 }
 
 // logUnrecorded logs an export that takes place without its audit record.

@@ -57,7 +57,7 @@ var routeActivities = map[string]access.Activity{
 
 	"PUT /api/v1/sharing/gates/{peer}/{direction}":    activity.SetGate,
 	"POST /settings/sharing/{peer}/{direction}":       activity.SetGate,
-	"PATCH /api/v1/sharing/gates/{peer}/{direction}":  activity.ChangeGate,
+	"PATCH /api/v1/sharing/gates/{peer}/{direction}":  activity.SetGate,
 	"DELETE /api/v1/sharing/gates/{peer}/{direction}": activity.ResetGate,
 	"POST /api/v1/policy":                             activity.PublishPolicy,
 	"POST /policy":                                    activity.PublishPolicy,

@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/store"
+	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 // unchangingRoutes are the routes that store nothing, although their method is not GET.
@@ -66,6 +67,9 @@ func (w *auditWalk) step(request, body string, want ...string) response {
 		if len(got) < len(want) {
 			if name := walkVariable.FindString(expand(want[len(got)])); name != "" {
 				w.ids[name[1:]] = e.ObjectIDs
+				if strings.HasSuffix(want[len(got)], "="+name) { // the last detail
+					w.ids[name[1:]] = e.Details[strings.LastIndex(e.Details, "=")+1:]
+				}
 			}
 		}
 		got = append(got, recordText(e))
@@ -138,17 +142,18 @@ func (w *auditWalk) alerts() {
 	w.step("POST /alerts/status", "id=$B&status=resolved&reason=classified", "close alert $B: status=resolved")
 	w.step("POST /api/v1/alerts/status", `{"query":"classified","status":"new"}`, "reopen alert $A, $B: status=new; by_query=true")
 	w.step("POST /alerts/matching", "query=classified&status=triaged&seen_at=$UNTIL", "change alert $A, $B: status=triaged; by_query=true")
-	w.step("POST /api/v1/alerts/$A/timeline", `{"kind":"note","text":"classified"}`, "add note to alert $A")
+	w.step("POST /api/v1/alerts/$A/timeline", `{"kind":"note","text":"classified"}`, "add note to alert $A: entry=$NOTE")
 	w.step("POST /alerts/timeline", "id=$A&id=$B&kind=owner", "assign alert $A: owner=chief", "assign alert $B: owner=chief")
 	w.step("POST /alerts/timeline", "id=$A&unassign=1", "unassign alert $A")
 	w.step("POST /alerts/$B/edit", "title=classified+too&seen_title=classified+B", "change alert $B: fields=title")
+	w.step("GET /api/v1/alerts/$A/timeline", "").is(w.t, 200, `"id":"`+w.ids["NOTE"]+`"`)
 	w.step("POST /api/v1/files", "classified", "upload file $FILE")
 	w.step("POST /alerts/evidence", "--part\r\nContent-Disposition: form-data; name=id\r\n\r\n$A\r\n--part\r\n"+
-		"Content-Disposition: form-data; name=file; filename=classified\r\n\r\nclassified\r\n--part--\r\n", "attach file to alert $A")
+		"Content-Disposition: form-data; name=file; filename=classified\r\n\r\nclassified\r\n--part--\r\n", "attach file to alert $A: entry=$EVIDENCE")
 	w.step("GET /api/v1/files/$FILE?name=classified", "", "download file $FILE")
 	w.step("GET /files/$FILE", "", "download file $FILE")
-	w.step("GET /api/v1/alerts/export", "", "export alerts: format=csv")
-	w.step("GET /api/v1/alerts/export?format=cef&q=classified", "", "export alerts: format=cef; by_query=true")
+	w.step("GET /api/v1/alerts/export", "", "export alerts $B, $A: format=csv; alerts=2; restricted=1")
+	w.step("GET /api/v1/alerts/export?format=cef&q=classified", "", "export alerts $B, $A: format=cef; by_query=true; alerts=2; restricted=1")
 
 	const record = `{"title":"classified","severity":"low","source":"ids"}`
 	w.step("POST /api/v1/alerts/batch", "["+record+"]", "raise alert")
@@ -169,10 +174,10 @@ func (w *auditWalk) alerts() {
 func (w *auditWalk) cases() {
 	w.step("POST /api/v1/cases", `{"title":"classified","alert_ids":["$A"]}`, "open case $C: alerts=$A")
 	w.step("POST /cases", "title=classified&id=$B", "open case $D: alerts=$B")
-	w.step("POST /api/v1/cases/$C/timeline", `{"kind":"note","text":"classified"}`, "add note to case $C")
-	w.step("POST /cases/$C", "kind=note&text=classified", "add note to case $C")
+	w.step("POST /api/v1/cases/$C/timeline", `{"kind":"note","text":"classified"}`, "add note to case $C: entry=$FIRST")
+	w.step("POST /cases/$C", "kind=note&text=classified", "add note to case $C: entry=$SECOND")
 	w.step("POST /api/v1/cases/$C/indicators", `{"values":["classified.example.net"],"reason":"classified","confirm":true}`,
-		"add indicators: values=1; case=$C; confirm=true")
+		"add indicators $WATCHED: values=1; case=$C; confirm=true")
 	w.step("POST /cases/$D/close", "verdict=true_positive&reason=classified&close_alerts=1",
 		"close case $D: verdict=true_positive", "close alert $B: status=resolved; case=$D")
 	w.step("GET /cases/$C/export", "", "export case $C: format=zip")
@@ -181,13 +186,14 @@ func (w *auditWalk) cases() {
 
 func (w *auditWalk) indicators() {
 	const items = `"items":[{"value":"classified.example.org"}]`
-	w.step("POST /api/v1/indicators", `{"reason":"classified",`+items+`}`, "add indicators: values=1")
-	w.step("POST /api/v1/indicators/withdraw", `{`+items+`}`, "withdraw indicators: values=1")
+	w.step("POST /api/v1/indicators", `{"reason":"classified",`+items+`}`, "add indicators $ORG: values=1")
+	w.step("POST /api/v1/indicators/withdraw", `{`+items+`}`, "withdraw indicators $ORG: values=1")
 	w.step("POST /api/v1/indicators/import", `{"list":"feed",`+items+`}`, "import indicators feed: values=1")
-	w.step("POST /indicators", "values=classified.example.com&reason=classified&until=$DAY", "add indicators: values=1")
-	w.ids["I"] = string(regexp.MustCompile(`indicator--[0-9a-f-]+`).Find(w.step("GET /indicators?q=example.com", "").body))
-	w.step("POST /indicators/withdraw", "id=$I", "withdraw indicators: values=1")
-	w.step("POST /indicators/restore", "id=$I", "add indicators: values=1; confirm=true")
+	w.step("POST /indicators", "values=classified.example.com&reason=classified&until=$DAY", "add indicators $I: values=1")
+	w.step("GET /indicators?q=example.com", "").is(w.t, 200, "/settings/audit?q="+w.ids["I"])
+	w.step("POST /indicators/withdraw", "id=$I", "withdraw indicators $I: values=1")
+	w.step("POST /indicators/restore", "id=$I", "add indicators $AGAIN: values=1; confirm=true")
+	w.step("POST /api/v1/indicators", `{"reason":"classified","tlp":"red","items":[{"value":"red.example.org"}]}`, "add indicators: values=1")
 	w.step("GET /api/v1/indicators?q=classified", "", "export indicators: format=json")
 	w.step("GET /api/v1/indicators/values?type=domain", "", "export indicators: format=block list")
 	taxii := decode[struct{ Collections []struct{ ID string } }](w.t, w.step("GET /taxii2/mesh/collections/", ""))
@@ -200,7 +206,7 @@ func (w *auditWalk) sharing() {
 	const set = "set gate site-b/outbound: min_severity=low; sources=(not set); except_sources=edr; strip_iocs=(not set)"
 	w.step("PUT "+gate, `{"min_severity":"low","except_sources":["edr"]}`, set)
 	w.step("POST /settings/sharing/site-b/outbound", "min_severity=low&except_sources=edr", set)
-	w.step("PATCH "+gate, `{"sources":["ids"]}`, "change gate site-b/outbound: sources=ids")
+	w.step("PATCH "+gate, `{"sources":["ids"]}`, "set gate site-b/outbound: sources=ids")
 	w.step("DELETE "+gate, "", "reset gate site-b/outbound")
 	w.step("POST /api/v1/files", "name: one\n", "upload file $ONE")
 	w.step("POST /api/v1/policy", `{"files":[{"path":"policy.yaml","sha256":"$ONE","size":10}]}`, "publish policy one: files=1")
@@ -228,7 +234,7 @@ func (w *auditWalk) sites() {
 	w.step("POST /settings/sites", "site_id=site-c", "invite site site-c (503)")
 	w.step("DELETE /api/v1/federation/certificates/site-c", "", "revoke site site-c (503)")
 	w.step("POST /settings/sites/site-c/revoke", "", "revoke site site-c (503)")
-	w.step("DELETE /api/v1/sites/site-c", "", "forget site site-c", "forget site site-c (404)") // it first deletes any remains
+	w.step("DELETE /api/v1/sites/site-c", "", "forget site site-c (404)")
 	w.step("POST /api/v1/deadletters/7/retry", "", "retry dead letter 7 (404)")
 	w.step("DELETE /api/v1/deadletters/7", "", "delete dead letter 7 (404)")
 	w.step("POST /deliveries/letters", "id=7&do=drop", "delete dead letter 7 (404)")
@@ -267,6 +273,7 @@ func (w *auditWalk) access() {
 	w.session = ""
 	_, token, _ := strings.Cut(w.link(w.t, "late", role.Analyst), "?")
 	w.step("POST /sign-in/link", token+"&password="+password+"&repeated="+password, "set password")
+	w.step("POST /sign-in", "stay=on&key="+w.key(w.t, access.Admin), "open session (401)")
 	w.step("POST /sign-in", "name=classified&password=classified", "open session (401)")
 	w.session = w.step("POST /sign-in", "name=late&password="+password, "open session").session(w.t)
 	w.step("POST /account/factor", "current=classified", "set second factor (422)")
@@ -290,7 +297,15 @@ func TestAuditLogTellsAttemptsFromChanges(t *testing.T) {
 	w.raise("B", "red")
 	w.step("POST /alerts/status", "id=$A&id=$B@2020-01-01T00:00:00Z&status=resolved",
 		"close alert $A: status=resolved", "close alert $B: status=resolved (409)")
-	w.step("POST /alerts/status", "id=$B&status=false_positive", "change alert: changed=nothing")
+	w.step("POST /alerts/status", "id=$B&status=false_positive", "close alert $B: status=false_positive (422)")
+	w.step("POST /alerts/status", "id=$B&status=resolved&reason="+strings.Repeat("x", 501), "close alert $B: status=resolved (422)")
+	w.ids["UNKNOWN"] = "00000000-0000-7000-8000-000000000000"
+	w.step("POST /alerts/status", "id=$UNKNOWN&id=classified&status=resolved",
+		"close alert $UNKNOWN: status=resolved (404)", "close alert: status=resolved (404)")
+	w.step("POST /alerts/timeline", "id=$A&id=$B&assign=1&colleague=classified", "assign alert $A, $B (422)")
+	storetest.AddPeer(t, w.store, "site-a", "site-b", time.Now().Add(-time.Hour))
+	w.step("POST /alerts/timeline", "id=$B&assign=1&colleague=analyst@site-b", "assign alert $B (409)")
+	w.step("POST /settings/people", "name=classified!&role=classified", "add person (422)")
 	w.step("POST /settings/sharing/site-b/outbound", "min_severity=classified", "set gate site-b/outbound (422)")
 	w.session = w.person(t, "guest", role.Viewer)
 	w.step("PATCH /api/v1/alerts/$B", `{"status":"resolved"}`, "change alert $B (403)")
@@ -319,5 +334,45 @@ func TestPolledExportIsRecordedOncePerHour(t *testing.T) {
 		w.advance(w.now().Truncate(time.Hour).Add(time.Hour).Sub(w.now()))
 		w.step("GET /api/v1/indicators", "", "export indicators: format=json")
 		w.step("GET /api/v1/indicators", "")
+	}
+}
+
+func TestRecordNamesOnlyKnownOwners(t *testing.T) {
+	w := startAuditWalk(t)
+	w.link(t, "night", role.Analyst)
+	w.raise("A", "red")
+	w.step("POST /api/v1/cases", `{"title":"classified"}`, "open case $C")
+	const alert, inCase = "POST /api/v1/alerts/$A/timeline", "POST /api/v1/cases/$C/timeline"
+	w.step(alert, `{"kind":"owner","owner":"classified"}`, "assign alert $A: owner=(not recorded)")
+	w.step("POST /alerts/timeline", "id=$A&assign=1&colleague=Night&take_over=1", "assign alert $A: owner=night")
+	w.step(inCase, `{"kind":"changed","change":{"assignee":"classified"}}`, "assign case $C: owner=(not recorded)")
+	w.step(inCase, `{"kind":"task","task":{"text":"classified","person":"night"}}`, "set task of case $C: owner=night; task=$TASK").
+		is(t, 201, w.ids["TASK"])
+	w.step("DELETE /api/v1/access/people/night", "", "unassign alert $A", "unassign task of case $C", "remove person night")
+}
+
+func TestLargeExportRecordsItsTotalAtTheEnd(t *testing.T) {
+	w := startAuditWalk(t)
+	w.raise("A", "red")
+	for batch := range 3 {
+		var alerts []string
+		for i := range 400 {
+			alerts = append(alerts, fmt.Sprintf(`{"title":"scan %d %d","severity":"low","source":"edr"}`, batch, i))
+		}
+		w.step("POST /api/v1/ingest", strings.Join(alerts, "\n"), "raise alert")
+	}
+	w.get(t, w.session, "/api/v1/alerts/export").is(t, 200)
+	if got := w.find("export alerts"); len(got) != 2 || got[0].Details != "format=csv; alerts=1201; restricted=1" ||
+		!strings.HasSuffix(got[1].Details, "partial=true") {
+		t.Errorf("the records are %.100v", got)
+	}
+}
+
+func TestRecordOfSearchHasAddressOfClient(t *testing.T) {
+	w := startAuditWalk(t)
+	storetest.AddPeer(t, w.store, "site-a", "site-b", time.Now().Add(-time.Hour))
+	w.step("GET /api/v1/search?site=*&skip=site-b&value=192.0.2.1", "", "search alerts")
+	if got := w.find("")[0]; got.From != "127.0.0.1" {
+		t.Errorf("the record is %+v", got)
 	}
 }

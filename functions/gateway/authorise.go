@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/audittrail"
 	"github.com/auroramesh/auroramesh/functions/gateway/internal/signin"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -57,7 +58,7 @@ func (g *gateway) authorise(rule routeRule, next http.Handler) http.Handler {
 		if rule.streaming {
 			setCallDeadline(r.Context(), time.Time{})
 		}
-		ctx := access.WithPrincipal(r.Context(), p)
+		ctx := audittrail.WithAddress(access.WithPrincipal(r.Context(), p), connOf(r).address)
 		if rule.scope == access.Admin || rule.page {
 			if c, err := credentialOf(r); err == nil && c.kind == access.KindSession {
 				ctx = admin.WithSession(ctx, c.hash)

@@ -16,7 +16,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/alertcsv"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -155,10 +154,7 @@ func (g *gateway) registerExport(api huma.API) {
 		format := exportFormats[max(slices.IndexFunc(exportFormats, func(f exportFormat) bool {
 			return f.name == in.format
 		}), 0)]
-		export := activity.ExportAlerts.With("format", format.name).With("by_query", activity.Flag(request.Query != ""))
-		if err := g.recordExport(ctx, export); err != nil { // a site with a full disk must still export its alerts
-			g.logUnrecorded(ctx, export, err)
-		}
+		g.recordAlerts(ctx, format, request, exported{}.add(first))
 		return &huma.StreamResponse{Body: func(ctx huma.Context) {
 			r, w := humago.Unwrap(ctx)
 			g.serveExport(w, r, format, request, first)
@@ -194,6 +190,10 @@ func (g *gateway) writeExport(ctx context.Context, w io.Writer, f exportFormat, 
 	if err != nil {
 		return err
 	}
+	all := exported{}.add(part)
+	if all.isPartial { // the first record has only counted the first part
+		defer func() { g.recordAlerts(ctx, f, request, all) }()
+	}
 	for {
 		for _, a := range part.Items {
 			if err := file.Write(a); err != nil {
@@ -207,6 +207,7 @@ func (g *gateway) writeExport(ctx context.Context, w io.Writer, f exportFormat, 
 		if part, err = call(ctx, g, ask.ExportAlerts, request); err != nil {
 			return fmt.Errorf("reading the next alerts: %w", err)
 		}
+		all = all.add(part)
 	}
 	if err := file.Flush(); err != nil {
 		return err

@@ -3,9 +3,12 @@ package gateway_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/rules/role"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func TestLostRoleFreesWorkAndViewerIsNoOwner(t *testing.T) {
@@ -42,6 +45,37 @@ func TestLostRoleFreesWorkAndViewerIsNoOwner(t *testing.T) {
 	assign(true)
 	s.post(t, root, "/settings/people/leaver/remove").is(t, 200, "1 alert, 1 case, 1 task", "export job")
 	s.get(t, root, "/settings/keys").is(t, 200, "leaver")
+}
+
+func TestDoubtfulOwnerIsAcceptedWithWarning(t *testing.T) {
+	s := startPeopleSite(t)
+	root := s.person(t, "root", role.Admin)
+	storetest.AddPeer(t, s.store, "site-a", "site-b", time.Now().Add(-time.Hour))
+	if _, err := s.store.RecordLogPositions(t.Context(), map[federation.SiteID]int64{"site-b": 0}); err != nil {
+		t.Fatal(err)
+	}
+	post := func(path, body string) response {
+		return s.do(t, "POST", "/api/v1/"+path, body, "Cookie", root).is(t, 201)
+	}
+	post("access/keys", `{"name":"playbook","scopes":["alerts:read","alerts:write"]}`)
+	if offered := s.get(t, root, "/alerts/people").is(t, 200, "root").body; strings.Contains(string(offered), "playbook") {
+		t.Errorf("the console offers a key: %s", offered)
+	}
+	alert := "alerts/" + decode[struct{ ID string }](t, post("alerts", `{"title":"Beacon","severity":"high","source":"edr"}`)).ID
+	post(alert+"/timeline", `{"kind":"owner","owner":"playbook"}`).is(t, 201, "is an API key")
+	post(alert+"/timeline", `{"kind":"owner","owner":"leaver@site-a","take_over":true}`)
+	s.get(t, root, "/"+alert).is(t, 200, "The owner cannot act")
+
+	for name, warning := range map[string]string{"playbook": "name of an API key", "analyst@site-b": "has not confirmed"} {
+		c := "cases/" + decode[struct{ ID string }](t, post("cases", `{"title":"Intrusion","site_ids":["site-b"]}`)).ID
+		task := decode[federation.Case](t, post(c+"/timeline", `{"kind":"task","task":{"text":"Block it"}}`)).Tasks[0].Task
+		for _, r := range []response{
+			s.post(t, root, "/"+c+"/edit", "assignee", name, "was_assignee", ""),
+			s.post(t, root, "/"+c, "kind", "task", "task", task, "do", "assign", "person", name),
+		} {
+			s.get(t, root, r.is(t, 303).header.Get("Location")).is(t, 200, warning)
+		}
+	}
 }
 
 func acceptOwner(q admin.OwnerQuestion) (admin.OwnerAnswer, error) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/audittrail"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -22,7 +23,7 @@ func (g *gateway) registerSearch(api huma.API) {
 		q := in.SearchQuery
 		q.Confirmed = in.confirm == "true"
 		if p, ok := access.PrincipalOf(ctx); ok {
-			q.Principal = p
+			q.Principal, q.From = p, audittrail.AddressOf(ctx)
 		}
 		if err := q.Validate(); err != nil {
 			return nil, err

@@ -6,20 +6,15 @@ package search
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
-	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/match"
-	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -97,13 +92,13 @@ func (s search) find(ctx context.Context, q ask.SearchQuery) (ask.SearchResult, 
 	if len(peers) == 0 {
 		return result, nil
 	}
-	if !q.Confirmed {
-		if err := s.checkMayLeave(ctx, term); err != nil {
-			return result, err
-		}
+	err = s.checkMayLeave(ctx, term)
+	isRestricted := q.Confirmed && fault.Is(err, fault.Conflict)
+	if err != nil && !isRestricted {
+		return result, err
 	}
 	if q.Principal.ID != "" {
-		if err := s.record(ctx, q.Principal, term, "search of "+q.Site); err != nil {
+		if err := s.record(ctx, q.Principal, q.From, "search of "+q.Site, term, isRestricted); err != nil {
 			return result, err
 		}
 		q.Person = q.Principal.Person()
@@ -117,7 +112,7 @@ func (s search) find(ctx context.Context, q ask.SearchQuery) (ask.SearchResult, 
 	group.SetLimit(parallel)
 	for i, peer := range peers {
 		group.Go(func() (err error) {
-			found[i], err = s.ask(groupCtx, peer, gates.For(peer.ID), question, q)
+			found[i], err = s.ask(groupCtx, peer, gates.For(peer.ID), question, q, isRestricted)
 			return err
 		})
 	}
@@ -150,6 +145,19 @@ func (s search) peers(ctx context.Context, site string) ([]federation.Site, erro
 // checkMayLeave returns a Conflict error if the value is an indicator that must not leave this site, or occurs here
 // only in such alerts, or in such a case. A search of other sites would reveal it.
 func (s search) checkMayLeave(ctx context.Context, term federation.SearchTerm) error {
+	if err := s.checkIndicatorsAndCases(ctx, term); err != nil {
+		return err
+	}
+	restricted, err := s.store.OnlyInRestrictedAlerts(ctx, []federation.SearchTerm{term})
+	if err != nil || len(restricted) == 0 {
+		return err
+	}
+	return fault.New(fault.Conflict,
+		"%s occurs here only in alerts that must not leave this site, and a search tells it to the other sites: to search anyway, confirm it", term.Value)
+}
+
+// checkIndicatorsAndCases is [search.checkMayLeave] without the alerts.
+func (s search) checkIndicatorsAndCases(ctx context.Context, term federation.SearchTerm) error {
 	values := []string{term.Value}
 	if host, ok := term.Host(); ok {
 		values = append(values, host.Value)
@@ -173,26 +181,22 @@ func (s search) checkMayLeave(ctx context.Context, term federation.SearchTerm) e
 		return fault.New(fault.Conflict, "%s is in a case that must not leave this site, and a search tells it to the "+
 			"other sites: to search anyway, confirm it", term.Value)
 	}
-	restricted, err := s.store.OnlyInRestrictedAlerts(ctx, []federation.SearchTerm{term})
-	if err != nil || len(restricted) == 0 {
-		return err
-	}
-	return fault.New(fault.Conflict,
-		"%s occurs here only in alerts that must not leave this site, and a search tells it to the other sites: to search anyway, confirm it", term.Value)
+	return nil
 }
 
 // ask searches the alerts of one peer. If the peer does not answer, the result counts the alerts that it has shared
 // before. The parameter gate is the gate for the peer. If it removes this type of IOC from alerts, the peer must not
 // learn the value from a search either, unless the person has confirmed it.
 func (s search) ask(ctx context.Context, peer federation.Site, gate federation.Gate, question match.Question,
-	q ask.SearchQuery) (federation.Found, error) {
+	q ask.SearchQuery, isRestricted bool) (federation.Found, error) {
 	isSkipped := slices.Contains(strings.Split(q.Skip, ","), string(peer.ID))
 	if isSkipped || !federation.PeerAudience(gate).SeesType(question.Type) && !q.Confirmed {
 		return s.countShared(ctx, peer.ID, federation.SearchNotSearched, question, q)
 	}
 	peerCtx, cancel := context.WithTimeout(ctx, peerTimeout)
 	found, err := function.Ask(peerCtx, s.bus, peer.ID, ask.PeerSearch(s.bus.Site().ID),
-		ask.PeerSearchQuery{Value: question.Value, Match: q.Match, Since: q.Since, Person: q.Person})
+		ask.PeerSearchQuery{Value: question.Value, Match: q.Match, Since: q.Since, Person: q.Person,
+			Restricted: isRestricted})
 	cancel()
 	if err == nil && found.State.Searched() {
 		found.Site = peer.ID
@@ -256,34 +260,8 @@ func (s search) answerPeer(ctx context.Context, q ask.PeerSearchQuery) (federati
 	if err != nil {
 		return federation.Found{}, err
 	}
-	if err := s.record(ctx, peerPrincipal(peer, q.Person), question.SearchTerm, "search"); err != nil {
+	if err := s.recordForPeer(ctx, peer, q, question.SearchTerm); err != nil {
 		return federation.Found{}, err
 	}
 	return s.store.FindForPeer(ctx, own, gates.For(peer), s.reportNotShared, question, q.Since)
-}
-
-// peerPrincipal returns the principal for the audit record of a search that a person at a peer started.
-func peerPrincipal(peer federation.SiteID, p access.Person) access.Principal {
-	name := p.Name
-	switch {
-	case name == "":
-		name = "somebody at " + string(peer)
-	case !p.Verified:
-		name += " (not verified)"
-	}
-	return access.Principal{Kind: access.KindPeer, ID: string(peer), Name: name}
-}
-
-// record writes the audit record of a search that tells the value to another site.
-func (s search) record(ctx context.Context, by access.Principal, term federation.SearchTerm, action string) error {
-	id, err := uuid.NewV7()
-	if err != nil {
-		return fmt.Errorf("creating the ID of an audit record: %w", err)
-	}
-	_, err = s.store.AppendAudit(ctx, []access.Entry{{
-		ID: id.String(), At: s.now(), Kind: by.Kind, Who: by.ID, Name: by.Name, From: by.ID,
-		Action: action, Target: term.Value, Result: http.StatusOK, RequestID: function.RequestID(ctx),
-		Activity: activity.SearchAlerts,
-	}})
-	return err
 }

@@ -246,6 +246,9 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 			}
 			all, err := caseChange{t.bus.Site().ID, *c, in, alerts, links, rebuilt}.entries()
 			if err == nil && len(all) > 0 {
+				if task, isTask := all[0].Body.(federation.TaskBody); isTask {
+					access.ChangeRecordOf(ctx).AddDetail(activity.Case, "task", task.Task)
+				}
 				all[0].ID, all[0].Body = request.ID, names.marked(all[0].Body)
 			}
 			return all, err

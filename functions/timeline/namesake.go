@@ -40,7 +40,7 @@ func (t timeline) ownNamesFor(ctx context.Context, kind federation.EntryKind) (o
 		return nil, nil
 	}
 	c, err := t.store.Colleagues(ctx, t.now())
-	return slices.Concat(c.Names, c.Viewers, []string{access.PersonOf(ctx).Name}), err
+	return slices.Concat(c.Names, c.Viewers, c.Keys, []string{access.PersonOf(ctx).Name}), err
 }
 
 func (o ownNames) markOf(name string) mark {

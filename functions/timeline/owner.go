@@ -41,13 +41,17 @@ func (t timeline) checkOwner(ctx context.Context, q admin.OwnerQuestion) (admin.
 		}
 	}
 	name, site := assignment.Split(q.Name)
-	if spelling(slices.Concat(c.Names, c.Viewers), q.Name) != "" { // a name can contain @
+	if spelling(slices.Concat(c.Names, c.Viewers, c.Keys), q.Name) != "" { // a name can contain @
 		name, site = q.Name, ""
 	}
 	if site != "" && site != t.bus.Site().ID {
 		return t.checkAtPeer(ctx, q, assignment.Person{Name: name, Site: site})
 	}
-	switch able := ableName(c, name); {
+	able, kind := ableName(c, name)
+	if answer.OwnerKind = kind; kind.IsKey {
+		answer.Doubt = keyDoubt(able)
+	}
+	switch {
 	case able != "" && site != "":
 		answer.Name = people.AtSite(able, string(site))
 	case able != "":
@@ -73,12 +77,19 @@ func spelling(names []string, name string) string {
 }
 
 // ableName returns the spelling of a name if this person of the site can act, and otherwise an empty text.
-func ableName(c people.Colleagues, name string) string {
-	if listed := spelling(c.Names, name); listed != "" || c.HasAccounts || spelling(c.Viewers, name) != "" {
-		return listed
+func ableName(c people.Colleagues, name string) (string, admin.OwnerKind) {
+	switch person, key := spelling(c.Names, name), spelling(c.Keys, name); {
+	case person != "":
+		return person, admin.OwnerKind{IsKnown: true}
+	case spelling(c.Viewers, name) != "", key == "" && c.HasAccounts:
+		return "", admin.OwnerKind{}
+	case key != "": // somebody may work with it
+		return key, admin.OwnerKind{IsKnown: true, IsKey: true}
 	}
-	return name
+	return name, admin.OwnerKind{}
 }
+
+func keyDoubt(name string) string { return "the owner " + name + " is an API key, not a person" }
 
 // checkAtPeer is [timeline.checkOwner] for a person of another site.
 func (t timeline) checkAtPeer(ctx context.Context, q admin.OwnerQuestion,
@@ -115,7 +126,14 @@ func (t timeline) checkAtPeer(ctx context.Context, q admin.OwnerQuestion,
 		answer.Problem = fmt.Sprintf("the site %s has no analyst or administrator %.100q: ask it for the right name",
 			p.Site, p.Name)
 	default:
-		answer.Name = people.AtSite(reply.Name, string(p.Site))
+		answer.Name, answer.OwnerKind = people.AtSite(reply.Name, string(p.Site)), reply.OwnerKind
+		if reply.IsKey {
+			answer.Doubt = keyDoubt(answer.Name)
+		}
+	}
+	if t.IgnoresPeerClosures && slices.ContainsFunc(alerts, func(a federation.Alert) bool { return a.Origin == nil }) {
+		answer.Doubt = strings.TrimPrefix(answer.Doubt+"; their closure will not count at this site, which has set "+
+			"FEDERATION_PEERS_MAY_CLOSE=false", "; ")
 	}
 	for _, a := range alerts {
 		about := federation.AboutOf(own, a)
@@ -209,7 +227,8 @@ func (t timeline) answerOwner(ctx context.Context, q admin.PeerOwnerQuestion) (a
 	if err != nil {
 		return admin.PeerOwnerAnswer{}, err
 	}
-	answer := admin.PeerOwnerAnswer{Name: ableName(c, q.Name)}
+	var answer admin.PeerOwnerAnswer
+	answer.Name, answer.OwnerKind = ableName(c, q.Name)
 	for _, about := range q.Alerts {
 		origin, id, ok := federation.Entry{About: about}.Alert()
 		if !ok || origin == t.bus.Site().ID {

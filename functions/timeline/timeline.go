@@ -24,7 +24,18 @@ import (
 
 // New returns the timeline function for the site to which bus is connected.
 func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
-	t := timeline{tablesOf(st), bus, log, now}
+	return NewWith(Config{}, st, bus, log, now)
+}
+
+// Config contains the settings of the function.
+type Config struct {
+	// IgnoresPeerClosures is set if an owner at a peer cannot close the alerts of this site. An assignment then warns.
+	IgnoresPeerClosures bool
+}
+
+// NewWith is [New] with settings.
+func NewWith(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
+	t := timeline{c, tablesOf(st), bus, log, now}
 	return function.Function{
 		Name:        "timeline",
 		Description: "Returns the timelines of alerts and cases, adds entries to them, and erases content.",
@@ -50,6 +61,7 @@ func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.T
 }
 
 type timeline struct {
+	Config
 	store tables
 	bus   *function.Bus
 	log   *slog.Logger

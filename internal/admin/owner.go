@@ -25,14 +25,40 @@ type OwnerQuestion struct {
 	Sender access.Principal `json:"sender"`
 }
 
+// OwnerOfAlert returns the question for a new entry about an alert. Its name is empty if the entry names no owner.
+func OwnerOfAlert(n ask.NewTimelineEntry) OwnerQuestion {
+	if n.Input.Kind != federation.EntryOwner || n.Input.Owner == nil {
+		return OwnerQuestion{}
+	}
+	return OwnerQuestion{Name: *n.Input.Owner, AlertIDs: []string{n.AlertID}, ThisSiteOnly: n.Input.ThisSiteOnly}
+}
+
+// OwnerInCase is [OwnerOfAlert] for the assignee of a case, or the person of an open task.
+func OwnerInCase(n ask.NewCaseEntry) OwnerQuestion {
+	switch in := n.Input; {
+	case in.Kind == federation.EntryChanged && in.Change != nil && in.Change.Assignee != nil:
+		return OwnerQuestion{Name: *in.Change.Assignee, CaseID: n.CaseID}
+	case in.Kind == federation.EntryTask && in.Task != nil && !in.Task.Done:
+		return OwnerQuestion{Name: in.Task.Person, CaseID: n.CaseID}
+	}
+	return OwnerQuestion{}
+}
+
 // OwnerAnswer says why a person cannot act, and what to do instead. Its texts begin in lower case or with a name.
 type OwnerAnswer struct {
 	Name string `json:"name"` // as the site of the person spells it
 	// Problem concerns all the work, and Alerts has the problems of single alerts by their IDs.
 	Problem string            `json:"problem,omitempty"`
 	Alerts  map[string]string `json:"alerts,omitempty"`
-	// Doubt says that the site of the person did not answer. This is no reason to reject them.
+	// Doubt is a warning that is no reason to reject the person, for example that their site did not answer.
 	Doubt string `json:"doubt,omitempty"`
+	OwnerKind
+}
+
+// OwnerKind says what a site knows about a name that it accepts.
+type OwnerKind struct {
+	IsKnown bool `json:"is_known,omitempty"` // a person or a key has the name, so it is no free text
+	IsKey   bool `json:"is_key,omitempty"`   // only an API key has it, at a site with people
 }
 
 // CheckPeerOwner returns the endpoint with which the site asker checks one name at a peer.
@@ -63,4 +89,5 @@ type PeerOwnerAnswer struct {
 	Name    string   `json:"name"`              // empty if nobody with this name can act
 	Missing []string `json:"missing,omitempty"` // the alerts of other sites that this site lacks
 	Closed  []string `json:"closed,omitempty"`  // and those that it has closed
+	OwnerKind
 }

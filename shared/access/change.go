@@ -51,6 +51,18 @@ func (c *ChangeRecord) SetObjectIDs(object string, ids ...string) {
 	}
 }
 
+// AddDetail is [ChangeRecord.SetObjectIDs] for a detail, such as the ID of a new part of the object.
+func (c *ChangeRecord) AddDetail(object, name, value string) {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.entry.Object == object {
+		c.entry.Activity = c.entry.With(name, value)
+	}
+}
+
 // SetPrincipal sets the principal. A request that signs in has no principal until the sign-in has succeeded.
 func (c *ChangeRecord) SetPrincipal(p Principal) {
 	if c == nil {

@@ -42,6 +42,8 @@ type SearchQuery struct {
 	// another site.
 	Person    access.Person    `json:"person"`
 	Principal access.Principal `json:"principal,omitzero"`
+	// From is the address of the principal, for that record.
+	From string `json:"from,omitempty"`
 	// Skip lists peers that are not asked, separated by commas. Their items count the alerts that they have shared before.
 	Skip string `json:"skip,omitempty"`
 }
@@ -88,6 +90,8 @@ type PeerSearchQuery struct {
 	Since  time.Time            `json:"since,omitzero"`
 	Person access.Person        `json:"person"`
 	Match  federation.MatchMode `json:"match,omitempty"` // empty: wide
+	// Restricted asks the peer to keep the value out of its audit log. Version 0.4.0 ignores it.
+	Restricted bool `json:"restricted,omitempty"`
 }
 
 // Validate returns an error for an empty or too long value.

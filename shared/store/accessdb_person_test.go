@@ -22,7 +22,7 @@ import (
 
 func TestPeople(t *testing.T) {
 	dbtest.Run(t, replicasAcceptLinkAndCodeOnce, attemptsAreLimitedPerNameAndNetwork, restoreUndoesNoChangeOfPerson,
-		colleaguesIncludeKeysAndIssuer, holdSuspendsOnlyOlderCredentials)
+		keysAreColleaguesOnlyWithoutPeople, holdSuspendsOnlyOlderCredentials)
 }
 
 // aLink adds an analyst and returns the hash of their link.
@@ -117,19 +117,20 @@ func restoreUndoesNoChangeOfPerson(t *testing.T, f dbtest.Fixture) {
 	})
 }
 
-func colleaguesIncludeKeysAndIssuer(t *testing.T, f dbtest.Fixture) {
+func keysAreColleaguesOnlyWithoutPeople(t *testing.T, f dbtest.Fixture) {
 	s, ctx := f.Migrated(t), t.Context()
-	aLink(t, s, "Ana")
 	aKey(t, s, "first key", dbtest.T0, nil)
 	for _, name := range []string{"ana", "ben"} {
 		dbtest.Equal(t, "using a key", s.UseKey(ctx, aKey(t, s, name, dbtest.T0, nil), dbtest.T0), nil)
 	}
+	dbtest.Equal(t, "personal keys", dbtest.Must(s.Colleagues(ctx, dbtest.T0))(t).Names, []string{"ana", "ben"})
+	aLink(t, s, "Ana")
 	for name, r := range map[string]role.Role{"Cy": role.Analyst, "reader": role.Viewer} {
 		p := access.Principal{ID: name, Name: name, Scopes: r.Scopes()}
 		dbtest.Equal(t, "signing in", s.OpenIssuerSession(ctx, name, p, dbtest.T0, dbtest.T0), nil)
 	}
 	dbtest.Must(s.DeleteSessions(ctx, dbtest.Days(1)))(t)
-	dbtest.Equal(t, "names", dbtest.Must(s.Colleagues(ctx, dbtest.Days(1)))(t).Names, []string{"Ana", "ben", "Cy"})
+	dbtest.Equal(t, "names", dbtest.Must(s.Colleagues(ctx, dbtest.Days(1)))(t).Names, []string{"Ana", "Cy"})
 }
 
 func holdSuspendsOnlyOlderCredentials(t *testing.T, f dbtest.Fixture) {

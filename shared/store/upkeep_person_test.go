@@ -1,15 +1,18 @@
 package store_test
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
 )
 
 func TestWorkOfPeople(t *testing.T) {
-	dbtest.Run(t, removalFreesOnlyOpenWorkOfPerson, closureOfChosenOwnerIsRequest)
+	dbtest.Run(t, removalFreesOnlyOpenWorkOfPerson, closureOfChosenOwnerIsRequest, repeatedRemovalFreesWork,
+		removalFreesAlertThatIsOpenAtOrigin, closureByKeyWithNameOfPersonIsMarked)
 }
 
 // ownedAlert raises an alert that this site assigns to a name, and returns the entry.
@@ -72,4 +75,52 @@ func closureOfChosenOwnerIsRequest(t *testing.T, f dbtest.Fixture) {
 			}), nil)
 	}
 	dbtest.Equal(t, "closed", closed, []string{"analyst@site-b"})
+}
+
+func repeatedRemovalFreesWork(t *testing.T, f dbtest.Fixture) {
+	s, ctx := f.Migrated(t), t.Context()
+	aLink(t, s, "analyst")
+	about := ownedAlert(t, s, "open", "analyst", federation.New).About
+	r := store.Restriction{Number: dbtest.Days(1).UnixMicro(), Key: "person/" + dbtest.Must(s.Accounts(ctx))(t).Items[0].ID}
+	for i, state := range []string{`{"role":"analyst","generation":"reset"}`, `{}`} {
+		r.Number, r.Body = r.Number+1, []byte(state)
+		dbtest.Must(s.ImportRestriction(ctx, dbtest.Own.ID, r, dbtest.T0))(t)
+		dbtest.Equal(t, "owners", len(federation.Owners(dbtest.Must(s.EntriesAbout(ctx, about))(t))), 1-i)
+	}
+}
+
+// closeAlertOfPeer receives an open alert of site-b, closes it as a principal, and returns the entry.
+func closeAlertOfPeer(t *testing.T, s *store.Store, by access.Principal) federation.Entry {
+	t.Helper()
+	origin := federation.Identity{ID: "site-b", Name: "Site B"}
+	a := federation.Share(dbtest.AlertOf(t, "Beacon", dbtest.T0), origin).Received(dbtest.NewID(t), dbtest.T0)
+	dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{a}, nil))(t)
+	ctx := access.WithChangeRecord(t.Context(),
+		access.NewChangeRecord(access.Entry{ID: a.ID, At: dbtest.T0, Kind: by.Kind, Who: by.ID, Name: by.Name}))
+	dbtest.Must(s.UpdateAlert(ctx, dbtest.Own.ID, a.ID, federation.AlertPatch{Status: federation.Resolved}, dbtest.T0, nil))(t)
+	return dbtest.Must(s.EntriesAbout(ctx, federation.AboutOf(dbtest.Own.ID, a)))(t)[0]
+}
+
+func removalFreesAlertThatIsOpenAtOrigin(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	aLink(t, s, "analyst")
+	closure := closeAlertOfPeer(t, s, access.Local())
+	storeLog(t, s, []federation.Entry{entryOfPeer(t, closure, federation.EntryOwner, `{"owner":"analyst@`+string(dbtest.Own.ID)+`"}`)})
+	a := dbtest.Must(s.ChangePerson(t.Context(), dbtest.Own.ID, store.RoleChange{Name: "analyst", Remove: true}, dbtest.T0))(t)
+	dbtest.Equal(t, "freed", a.Released.Alerts, 1)
+}
+
+func closureByKeyWithNameOfPersonIsMarked(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	isMarked := func(by access.Principal) bool {
+		return strings.Contains(string(closeAlertOfPeer(t, s, by).Body), "by_key")
+	}
+	key := aKey(t, s, "Analyst", dbtest.T0, nil).Principal()
+	dbtest.Equal(t, "personal key", isMarked(key), false)
+	aLink(t, s, "analyst")
+	dbtest.Equal(t, "key", isMarked(key), true)
+	key.Kind = access.KindSession
+	dbtest.Equal(t, "session of the key", isMarked(key), true)
+	dbtest.Equal(t, "person", isMarked(dbtest.Must(s.Accounts(t.Context()))(t).Items[0].Principal()), false)
+	dbtest.Equal(t, "without sign-in", isMarked(access.LocalNamed("analyst")), false)
 }

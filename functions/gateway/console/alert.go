@@ -24,7 +24,8 @@ type alertPage struct {
 	alertRow
 	IsMine bool // the reader is the only owner
 	Me     string
-	// Closure says what it means for the origin if an owner at another site closes the alert. It can be empty.
+	// Closure says what it means for the origin if an owner at another site closes the alert, or why they cannot.
+	// It can be empty.
 	Closure string
 	IOCs    []iocRow
 	Hosts   []hostRow
@@ -274,7 +275,9 @@ func (k *Console) addTimeline(r *http.Request, p *alertPage, names map[federatio
 	p.Away = entrytext.Away(timeline.OriginAway, timeline.PendingUnknown,
 		func(id federation.SiteID) string { return nameOf(names, id) },
 		func(at *time.Time) string { return momentInText(at) })
-	p.Closure = k.closureText(p.Alert, p.Me, timeline.Items)
+	if p.Closure = k.closureText(p.Alert, p.Me, timeline.Items); p.Closure == "" {
+		p.Closure = k.lostOwnerText(r.Context(), p.Alert)
+	}
 	var texts entrytext.Timeline
 	for _, e := range timeline.Items {
 		row := k.newEntryRow(e, texts.Next(e.Entry), names)

@@ -36,13 +36,16 @@ func (p auditPage) Objects(r access.Record) auditObjects {
 	if r.ObjectIDs == "" {
 		return auditObjects{}
 	}
-	pages, hasPages := map[string]string{activity.Alert: "/alerts/", activity.Case: "/cases/"}[r.Object]
-	if !hasPages {
-		return auditObjects{Shown: []auditObject{{ID: r.ObjectIDs}}}
-	}
+	pages, hasPages := map[string]string{
+		activity.Alert: "/alerts/", activity.ExportAlerts.Object: "/alerts/", activity.Case: "/cases/",
+	}[r.Object]
 	var found, others []auditObject
-	for id := range strings.SplitSeq(r.ObjectIDs, ", ") {
-		if o := (auditObject{id, pages + url.PathEscape(id)}); strings.Contains(id, strings.ToLower(p.Text)) {
+	for _, id := range activity.IDs(r.Activity) {
+		o := auditObject{ID: id}
+		if hasPages {
+			o.Href = pages + url.PathEscape(id)
+		}
+		if strings.Contains(id, strings.ToLower(p.Text)) {
 			found = append(found, o)
 		} else {
 			others = append(others, o)

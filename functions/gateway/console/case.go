@@ -253,6 +253,9 @@ var caseResults = map[string]string{
 	"values": "The values are in the case.", "value_removed": "The value is removed.",
 	"indicators": "The chosen IOCs are indicators.",
 	"accepted":   "This site owns the case.", "taken_over": "This site owns the case.",
+	"owner_is_key": "Assigned, but this is the name of an API key, not of a person.",
+	"owner_unconfirmed": "Assigned, but the site of this person is unreachable or runs an older version, so it has not " +
+		"confirmed that they can work there.",
 }
 
 // fold divides a list into the rows that the page shows, and those that the reader must unfold.

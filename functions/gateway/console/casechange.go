@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -68,7 +69,9 @@ func (k *Console) caseInput(r *http.Request) (input ask.CaseInput, done string, 
 	case federation.EntryNote:
 		input.Text = strings.TrimSpace(r.PostForm.Get("text"))
 	case federation.EntryTask:
-		input.Task, err = k.task(r)
+		if input.Task, err = k.task(r); err == nil && r.PostForm.Get("do") == "assign" {
+			done, err = k.checkInCase(r, &input.Task.Person)
+		}
 	case federation.EntryCaseAlert:
 		input.Alerts, done = selectedIDs(r.PostForm), "alerts"
 	case federation.EntryAlertRemoved:
@@ -143,7 +146,6 @@ func (k *Console) task(r *http.Request) (*federation.TaskBody, error) {
 		t.Person = me
 	case "assign":
 		t.Person = strings.TrimSpace(r.PostForm.Get("person"))
-		return &t, k.checkInCase(r, &t.Person)
 	default:
 		return nil, fault.New(fault.Invalid, "invalid do %q: use done, open, mine or assign", do)
 	}
@@ -177,9 +179,16 @@ func (k *Console) submitCaseForm(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, casePath(r.PathValue("id"), ""), http.StatusSeeOther)
 		return
 	}
-	err := k.saveCaseForm(r, input)
+	var assignee *string
+	if input.Change != nil {
+		assignee = input.Change.Assignee
+	}
+	warning, err := k.checkInCase(r, assignee)
 	if err == nil {
-		http.Redirect(w, r, casePath(r.PathValue("id"), name), http.StatusSeeOther)
+		err = k.saveCaseForm(r, input)
+	}
+	if err == nil {
+		http.Redirect(w, r, casePath(r.PathValue("id"), cmp.Or(warning, name)), http.StatusSeeOther)
 		return
 	}
 	f, formErr := k.newCaseForm(r, r.PostForm)

@@ -134,11 +134,6 @@ func (f *caseForm) setIndicatorFields(all []federation.CaseValue, values url.Val
 
 // saveCaseForm sends the request that one of the forms describes.
 func (k *Console) saveCaseForm(r *http.Request, input ask.CaseInput) error {
-	if input.Change != nil {
-		if err := k.checkInCase(r, input.Change.Assignee); err != nil {
-			return err
-		}
-	}
 	switch name, iocs := r.PathValue("form"), r.PostForm["ioc"]; {
 	case name == "values" && len(input.AddValues) == 0:
 		return fault.New(fault.Invalid, "enter at least one IOC or asset")

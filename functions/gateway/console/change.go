@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/audittrail"
 	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -88,21 +90,28 @@ func (k *Console) changeStatus(w http.ResponseWriter, r *http.Request) {
 			u.ReadAt[id] = at
 		}
 	}
+	attempt := activity.ChangeAlert
+	if u.Status.Valid() {
+		attempt = activity.OfPatch(u.Patch())
+	}
 	if err := u.Validate(); err != nil {
 		if len(u.IDs) == 0 {
 			err = fault.New(fault.Invalid, "no alerts selected")
 		}
+		audittrail.Reject(r.Context(), attempt, err, u.IDs...)
 		k.showError(w, r, "outcome", title, err)
 		return
 	}
 	p := outcomePage{Back: backPath(r.PostForm.Get("back"))}
 	if u.Status == federation.FalsePositive && u.Reason == "" {
 		p.Text, p.Wrong = "Not changed: give a reason for a false positive.", true
+		audittrail.Reject(r.Context(), attempt, fault.New(fault.Invalid, "no reason"), u.IDs...)
 		k.showOutcome(w, r, title, p)
 		return
 	}
-	err := k.changeEach(r, &p, u.IDs, func(a federation.Alert) error { return k.setStatus(r, &p, a, u) })
+	err := k.changeEach(r, &p, attempt, u.IDs, func(a federation.Alert) error { return k.setStatus(r, &p, a, u) })
 	if err != nil {
+		audittrail.Reject(r.Context(), attempt, err, u.IDs...)
 		k.showError(w, r, "outcome", title, err)
 		return
 	}
@@ -115,7 +124,8 @@ func (k *Console) changeStatus(w http.ResponseWriter, r *http.Request) {
 
 // changeEach calls change for each of the alerts, and adds those that it rejects to the failures of p. If the site
 // stops responding, the remaining alerts fail too.
-func (k *Console) changeEach(r *http.Request, p *outcomePage, ids []string, change func(federation.Alert) error) error {
+func (k *Console) changeEach(r *http.Request, p *outcomePage, attempt access.Activity, ids []string,
+	change func(federation.Alert) error) error {
 	stored, err := call(r.Context(), k, ask.PageWork, ask.WorkRequest{IDs: ids})
 	if err != nil {
 		return err
@@ -129,6 +139,7 @@ func (k *Console) changeEach(r *http.Request, p *outcomePage, ids []string, chan
 			err = change(stored.Items[i])
 		}
 		if err != nil {
+			audittrail.Reject(r.Context(), attempt, err, id)
 			p.Failed = append(p.Failed, ask.AlertUpdated{ID: id, Problem: k.problemText(r, err)})
 		}
 	}
@@ -220,6 +231,7 @@ func (k *Console) changeTimeline(w http.ResponseWriter, r *http.Request) {
 	}
 	me := readerName(r)
 	input, err := readTimelineInput(r.PostForm)
+	attempt := audittrail.OfAlertEntry(ask.NewTimelineEntry{Input: input})
 	var owner admin.OwnerAnswer
 	if err == nil && !r.PostForm.Has("undo") {
 		owner, err = k.checkOwner(r, input.Owner, admin.OwnerQuestion{AlertIDs: ids})
@@ -231,7 +243,7 @@ func (k *Console) changeTimeline(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if err == nil {
-		err = k.changeEach(r, &p, ids, func(a federation.Alert) error {
+		err = k.changeEach(r, &p, attempt, ids, func(a federation.Alert) error {
 			if input.Kind == federation.EntryOwner && r.PostForm.Has("undo") {
 				return k.restoreOwners(r, a.ID)
 			}
@@ -247,6 +259,7 @@ func (k *Console) changeTimeline(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case err != nil:
+		audittrail.Reject(r.Context(), attempt, err, ids...)
 		k.showError(w, r, "outcome", title, err)
 		return
 	case input.Kind == federation.EntryNote:

@@ -21,15 +21,10 @@ func closedByOwnerAt(a federation.Alert) federation.SiteID {
 
 // ClosedOnlyAt returns the site at which an owner has closed an alert that is open here and at its origin, or nothing.
 func (r alertRow) ClosedOnlyAt() federation.SiteID {
-	if r.Origin != nil && !isOpenAtOrigin(r.Alert) {
+	if r.Origin != nil && !assignment.IsOpenAtOrigin(r.Alert) {
 		return ""
 	}
 	return closedByOwnerAt(r.Alert)
-}
-
-// isOpenAtOrigin reports whether an alert of a peer still needs work there.
-func isOpenAtOrigin(a federation.Alert) bool {
-	return a.Origin != nil && a.Retraction == nil && !assignment.Closes(a.Origin.Status)
 }
 
 // closureText returns [alertPage.Closure] for the reader with the name me.
@@ -46,7 +41,7 @@ func (k *Console) closureText(a federation.Alert, me string, items []ask.Timelin
 	}
 	origin := a.Origin.SiteName
 	switch {
-	case !isOpenAtOrigin(a):
+	case !assignment.IsOpenAtOrigin(a):
 		return origin + " has assigned the alert to you."
 	case assignment.Closes(a.Status):
 		return "The closure has not counted at " + origin + " so far. If the link works, ask there: the alert may have " +

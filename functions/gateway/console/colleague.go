@@ -1,9 +1,12 @@
 package console
 
 import (
+	"context"
 	"net/http"
 	"slices"
+	"time"
 
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/audittrail"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/rules/assignment"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
@@ -24,7 +27,7 @@ func (k *Console) colleagues(r *http.Request) (c people.Colleagues, err error) {
 	seen.Items = slices.DeleteFunc(seen.Items, func(name string) bool { // another site may not get the work
 		_, site := assignment.Split(name)
 		_, isSite := sites[federation.SiteID(name)]
-		return site != "" || isSite || slices.Contains(c.Viewers, name)
+		return site != "" || isSite || slices.Contains(c.Viewers, name) || slices.Contains(c.Keys, name)
 	})
 	c.Names = slices.Compact(slices.Sorted(slices.Values(append(c.Names, seen.Items...))))
 	return c, err
@@ -53,13 +56,40 @@ func (k *Console) checkOwner(r *http.Request, name *string, q admin.OwnerQuestio
 		return answer, fault.New(fault.Invalid, "%s", answer.Problem)
 	}
 	*name = answer.Name
+	audittrail.ConfirmOwner(r.Context(), answer)
 	return answer, nil
 }
 
-// checkInCase is [Console.checkOwner] for the case in the path of a request.
-func (k *Console) checkInCase(r *http.Request, name *string) error {
-	_, err := k.checkOwner(r, name, admin.OwnerQuestion{CaseID: r.PathValue("id")})
-	return err
+// checkInCase is [Console.checkOwner] for the case in the path of a request. It returns the key of a warning in
+// [caseResults], or an empty text.
+func (k *Console) checkInCase(r *http.Request, name *string) (warning string, err error) {
+	answer, err := k.checkOwner(r, name, admin.OwnerQuestion{CaseID: r.PathValue("id")})
+	if answer.IsKey {
+		warning = "owner_is_key"
+	} else if answer.Doubt != "" {
+		warning = "owner_unconfirmed"
+	}
+	return warning, err
+}
+
+// ownerCheckTimeout limits how long the page of an alert waits for the site of its owner.
+const ownerCheckTimeout = 500 * time.Millisecond
+
+// lostOwnerText warns if an open alert is assigned to a NAME@SITE who cannot act, as can happen during an outage.
+func (k *Console) lostOwnerText(ctx context.Context, a federation.Alert) string {
+	if len(a.Owners) != 1 || assignment.Closes(a.Status) {
+		return ""
+	}
+	q := admin.OwnerQuestion{Name: a.Owners[0].Person}
+	if _, site := assignment.Split(q.Name); site == "" {
+		return ""
+	}
+	q.Sender, _ = access.PrincipalOf(ctx)
+	answer, err := callFor(ctx, k, ownerCheckTimeout, admin.CheckOwner, q)
+	if err != nil || answer.Problem == "" { // the page must also work without an answer
+		return ""
+	}
+	return "The owner cannot act, because " + answer.Problem + "."
 }
 
 // person returns the person of this site with a name.

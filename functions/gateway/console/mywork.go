@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -67,7 +68,7 @@ func (k *Console) addMyAlerts(r *http.Request, p *myWorkPage) error {
 	closed, err := call(r.Context(), k, ask.QueryAlerts, ask.QueryRequest{
 		Query: query.Is(query.Owner, k.person(p.Me).String()) + " status:closed", Limit: maxMyAlerts, Brief: true,
 	})
-	p.StillOpen = slices.DeleteFunc(closed.Items, func(a federation.Alert) bool { return !isOpenAtOrigin(a) })
+	p.StillOpen = slices.DeleteFunc(closed.Items, func(a federation.Alert) bool { return !assignment.IsOpenAtOrigin(a) })
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/audittrail"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/internal/rules/valuelist"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -139,6 +140,7 @@ func (k *Console) showSearch(w http.ResponseWriter, r *http.Request) {
 	site := values.Get("site")
 	q := k.searchQuery(r, p)
 	q.Site, q.Confirmed = site, values.Get("confirmed") != ""
+	q.From = audittrail.AddressOf(r.Context())
 	result, err := call(r.Context(), k, ask.FindValue, q)
 	if site != "" {
 		row := answerRow{Found: federation.Found{Site: federation.SiteID(site)}, Name: nameOf(names, federation.SiteID(site))}

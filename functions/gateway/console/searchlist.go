@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/gateway/internal/audittrail"
 	"github.com/auroramesh/auroramesh/internal/mesh/listsearch"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/internal/rules/valuelist"
@@ -85,6 +86,7 @@ func (k *Console) searchList(r *http.Request, p *searchPage, list valuelist.List
 		q.Site = ask.AllSites
 	}
 	find := func(ctx context.Context, q ask.SearchQuery) (ask.SearchResult, error) {
+		q.From = audittrail.AddressOf(ctx)
 		return callFor(ctx, k, listValueTimeout, ask.FindValue, q)
 	}
 	p.List = &listResult{List: list, At: k.Now()}

@@ -10,13 +10,17 @@ import (
 
 // The objects whose IDs can be unknown until the change is made; see [access.ChangeRecord.SetObjectIDs].
 const (
-	Alert    = "alert"
-	APIKey   = "api key"
-	Case     = "case"
-	File     = "file"
-	MuteRule = "mute rule"
-	Policy   = "policy"
+	Alert      = "alert"
+	APIKey     = "api key"
+	Case       = "case"
+	File       = "file"
+	Indicators = "indicators"
+	MuteRule   = "mute rule"
+	Policy     = "policy"
 )
+
+// NotRecorded replaces a text that must stay out of the audit log.
+const NotRecorded = "(not recorded)"
 
 func words(verb, object string) access.Activity { return access.Activity{Verb: verb, Object: object} }
 
@@ -48,22 +52,22 @@ var (
 	ReopenCase   = words("reopen", Case)
 	AssignCase   = words("assign", Case)
 	UnassignCase = words("unassign", Case)
+	UnassignTask = words("unassign task of", Case)
 	ExportCase   = words("export", Case)
 )
 
 // The activities for indicators.
 var (
-	AddIndicators      = words("add", "indicators")
-	ImportIndicators   = words("import", "indicators")
-	PreviewIndicators  = words("preview", "indicators")
-	WithdrawIndicators = words("withdraw", "indicators")
-	ExportIndicators   = words("export", "indicators")
+	AddIndicators      = words("add", Indicators)
+	ImportIndicators   = words("import", Indicators)
+	PreviewIndicators  = words("preview", Indicators)
+	WithdrawIndicators = words("withdraw", Indicators)
+	ExportIndicators   = words("export", Indicators)
 )
 
 // The activities for sharing.
 var (
 	SetGate       = words("set", "gate")
-	ChangeGate    = words("change", "gate")
 	ResetGate     = words("reset", "gate")
 	PublishPolicy = words("publish", Policy)
 	TryPolicy     = words("try", Policy)

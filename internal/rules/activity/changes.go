@@ -58,7 +58,7 @@ func OfCaseEntry(kind federation.EntryKind, c *federation.ChangedBody) access.Ac
 	case c.Assignee != nil:
 		a = UnassignCase
 	}
-	return a.With("verdict", text(c.Verdict)).With("assignee", text(c.Assignee)).With("severity", text(c.Severity)).
+	return a.With("verdict", text(c.Verdict)).With("severity", text(c.Severity)).
 		With("fields", setFields(map[string]bool{"title": c.Title != nil, "summary": c.Summary != nil})...)
 }
 
@@ -78,6 +78,14 @@ func OfMuteRule(n federation.NewMuteRule) access.Activity {
 func OfNewKey(n access.NewKey) access.Activity {
 	return CreateKey.With("name", n.Name).With("scopes", textutil.Strings(n.Scopes)...).
 		With("expires_at", Time(n.ExpiresAt))
+}
+
+// IDs returns the objects of an activity. It does not divide a name, which may contain a comma.
+func IDs(a access.Activity) []string {
+	if slices.Contains([]string{Alert, ExportAlerts.Object, Case, Indicators}, a.Object) {
+		return strings.Split(a.ObjectIDs, ", ")
+	}
+	return []string{a.ObjectIDs}
 }
 
 // Flag returns the value of a detail that is left out unless it is set.

@@ -20,6 +20,23 @@ func StatusOf(e federation.Entry) (body federation.StatusBody) {
 	return body
 }
 
+// MarkedStatus is the body of a change of the status. Version 0.4.0 neither writes nor reads the mark.
+type MarkedStatus struct {
+	federation.StatusBody
+	// ByKey is set if the author is not the person with this name, but an API key.
+	ByKey bool `json:"by_key,omitempty"`
+}
+
+func isByKey(change federation.Entry) bool {
+	var body MarkedStatus
+	return json.Unmarshal(change.Body, &body) == nil && body.ByKey
+}
+
+// IsOpenAtOrigin reports whether an alert of a peer still needs work there.
+func IsOpenAtOrigin(a federation.Alert) bool {
+	return a.Origin != nil && a.Retraction == nil && !Closes(a.Origin.Status)
+}
+
 // lastStatus returns the last change of the status at a site, or an empty entry.
 func lastStatus(site federation.SiteID, timeline []federation.Entry) federation.Entry {
 	for _, e := range slices.Backward(timeline) {
@@ -36,7 +53,7 @@ func StatusAtOrigin(origin federation.SiteID, a federation.Alert, timeline []fed
 	change federation.Entry) federation.AlertStatus {
 	author, to := Person{change.Person, change.Site}, StatusOf(change).To
 	if !to.Valid() || to == a.Status || to != StatusOf(lastStatus(change.Site, timeline)).To ||
-		!author.IsChosenBy(origin, timeline) {
+		isByKey(change) || !author.IsChosenBy(origin, timeline) {
 		return ""
 	}
 	// The origin writes such a change in the name of the person or, if they had not signed in, of their site.

@@ -26,6 +26,8 @@ func TestOnlyPersonChosenByOriginChangesItsStatus(t *testing.T) {
 	}
 	chosen := owner(1, "origin", "Analyst@peer")
 	closure, undo := status(5, "peer", "analyst", open, closed), status(6, "peer", "analyst", closed, open)
+	byKey := closure
+	byKey.Body = []byte(`{"from":"new","to":"resolved","by_key":true}`)
 	for name, c := range map[string]struct {
 		timeline   entries // the last one is the change
 		from, want federation.AlertStatus
@@ -37,6 +39,7 @@ func TestOnlyPersonChosenByOriginChangesItsStatus(t *testing.T) {
 		"chosen by a third site":   {entries{owner(1, "third", "analyst@peer"), closure}, open, ""},
 		"namesake at the origin":   {entries{owner(1, "origin", "analyst"), closure}, open, ""},
 		"namesake at a third site": {entries{chosen, status(5, "third", "analyst", open, closed)}, open, ""},
+		"key with the same name":   {entries{chosen, byKey}, open, ""},
 		"colleague":                {entries{chosen, status(5, "peer", "lead", open, closed)}, open, ""},
 		"given away":               {entries{chosen, owner(2, "peer", "lead"), closure}, open, ""},
 		"withdrawn and taken":      {entries{chosen, owner(2, "origin", ""), owner(3, "peer", "analyst"), closure}, open, ""},

@@ -60,6 +60,7 @@ func (t *Timeline) task(b federation.TaskBody) Description {
 		d.Summary = "changed a task"
 	case b.Person == "":
 		d.Summary = "task unassigned"
+		d.Line = taskLine(d.Summary, b)
 	default:
 		d.Summary = "task assigned to " + b.Person
 	}

@@ -43,7 +43,7 @@ func TestTimelineDescribesEachEntryWithItsHistory(t *testing.T) {
 		{federation.EntryTask, task("ana", true), "task done", "Image", "task done: Image (ana)"},
 		{federation.EntryTask, task("ana", false), "task reopened", "Image", "task reopened: Image (ana)"},
 		{federation.EntryTask, task("ana", false), "changed a task", "Image", "task: Image (ana)"},
-		{federation.EntryTask, task("", false), "task unassigned", "Image", "task: Image"},
+		{federation.EntryTask, task("", false), "task unassigned", "Image", "task unassigned: Image"},
 		{federation.EntryTask, task("tom", false), "task assigned to tom", "Image", "task: Image (tom)"},
 		{federation.EntryTask, federation.TaskBody{Task: "u", Text: "Block"}, "added a task", "Block", "task: Block"},
 		{federation.EntryInvited, federation.InvitedBody{Site: "b"}, "invited B", "", "invited b"},

@@ -110,6 +110,8 @@ type Colleagues struct {
 	Names []string `json:"names"`
 	// Viewers are the other people of the site, who can only read.
 	Viewers []string `json:"viewers,omitempty"`
+	// Keys are the API keys that work on alerts. A team without accounts or single sign-on has them in Names instead.
+	Keys []string `json:"keys,omitempty"`
 	// HasAccounts is false for a site without people, at which any name is accepted.
 	HasAccounts bool `json:"has_accounts"`
 }

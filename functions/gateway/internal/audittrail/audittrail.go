@@ -5,6 +5,7 @@ package audittrail
 import (
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 
 	"github.com/google/uuid"
@@ -21,6 +22,7 @@ type Trail struct {
 
 	mu      sync.Mutex
 	changes []change
+	owner   string // see [ConfirmOwner]
 }
 
 // change is a finished call of an endpoint that changes something.
@@ -48,7 +50,7 @@ func Ask[Req, Res any](ctx context.Context, bus *function.Bus, site federation.S
 	entry := t.request.Entry()
 	entry.ID = NewID()
 	if v, ok := any(req).(interface{ Validate() error }); !ok || v.Validate() == nil { // or any field may have any text
-		entry.Activity = describe(req)
+		entry.Activity = t.withOwner(describe(req), req)
 	}
 	record := access.NewChangeRecord(entry.Clean())
 	res, err := function.Ask(access.WithChangeRecord(ctx, record), bus, site, e, req)
@@ -56,6 +58,37 @@ func Ask[Req, Res any](ctx context.Context, bus *function.Bus, site federation.S
 	defer t.mu.Unlock()
 	t.changes = append(t.changes, change{record, err})
 	return res, err
+}
+
+// Reject records an attempt that the gateway itself has rejected. It omits an ID that is no UUID, and so may be any
+// text. It does nothing if the last change of the request has failed for the same objects.
+func Reject(ctx context.Context, attempt access.Activity, reason error, ids ...string) {
+	t, isAudited := ctx.Value(trailKey{}).(*Trail)
+	if !isAudited {
+		return
+	}
+	entry := t.request.Entry()
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return uuid.Validate(id) != nil })
+	entry.ID, entry.Activity = NewID(), attempt.Of(ids...)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := len(t.changes) - 1
+	if n < 0 || t.changes[n].err == nil || t.changes[n].record.Entry().ObjectIDs != entry.ObjectIDs {
+		t.changes = append(t.changes, change{access.NewChangeRecord(entry.Clean()), reason})
+	}
+}
+
+type addressKey struct{}
+
+// WithAddress returns a context with the address of the client, for a function that writes its own record.
+func WithAddress(ctx context.Context, address string) context.Context {
+	return context.WithValue(ctx, addressKey{}, address)
+}
+
+// AddressOf returns the address from [WithAddress], or an empty text.
+func AddressOf(ctx context.Context) string {
+	address, _ := ctx.Value(addressKey{}).(string)
+	return address
 }
 
 // HasChanges reports whether the request has asked a function for a change.

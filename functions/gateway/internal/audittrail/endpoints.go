@@ -8,6 +8,8 @@ import (
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
@@ -17,7 +19,7 @@ import (
 
 // descriptions contains the description of each endpoint that changes something.
 var descriptions = byEndpoint(
-	on(ask.AppendTimeline, alertEntry),
+	on(ask.AppendTimeline, OfAlertEntry),
 	on(ask.AppendToCase, caseEntry),
 	on(ask.AddMuteRule, activity.OfMuteRule),
 	on(peermute.Add, activity.OfMuteRule),
@@ -58,7 +60,7 @@ var descriptions = byEndpoint(
 			MinSeverity: &g.MinSeverity, Sources: &g.Sources, ExceptSources: &g.ExceptSources, StripIOCs: &g.StripIOCs,
 		})
 	}),
-	on(ask.UpdateGate, func(r ask.GateUpdate) access.Activity { return gate(activity.ChangeGate, r.GateOf, r.Patch) }),
+	on(ask.UpdateGate, func(r ask.GateUpdate) access.Activity { return gate(activity.SetGate, r.GateOf, r.Patch) }),
 	on(ask.ResetGate, func(r ask.GateOf) access.Activity {
 		return gate(activity.ResetGate, r, federation.GatePatch{})
 	}),
@@ -67,12 +69,8 @@ var descriptions = byEndpoint(
 	}),
 	on(ask.CreateKey, func(r ask.KeyRequest) access.Activity { return activity.OfNewKey(r.NewKey) }),
 	on(ask.RevokeKey, func(r ask.KeyID) access.Activity { return activity.RevokeKey.Of(r.ID) }),
-	on(admin.AddPerson, func(r admin.PersonChange) access.Activity {
-		return activity.AddPerson.Of(r.Name).With("role", string(r.Role))
-	}),
-	on(admin.SetRole, func(r admin.PersonChange) access.Activity {
-		return activity.ChangePerson.Of(r.Name).With("role", string(r.Role))
-	}),
+	on(admin.AddPerson, func(r admin.PersonChange) access.Activity { return person(activity.AddPerson, r) }),
+	on(admin.SetRole, func(r admin.PersonChange) access.Activity { return person(activity.ChangePerson, r) }),
 	on(admin.ResetPerson, func(r admin.PersonChange) access.Activity { return activity.ResetPerson.Of(r.Name) }),
 	on(admin.RemovePerson, func(r admin.PersonChange) access.Activity { return activity.RemovePerson.Of(r.Name) }),
 	on(admin.InviteSite, func(r admin.SiteChange) access.Activity { return activity.InviteSite.Of(string(r.Site)) }),
@@ -127,7 +125,19 @@ func byEndpoint(all ...described) map[endpoint]any {
 	return m
 }
 
-func alertEntry(r ask.NewTimelineEntry) access.Activity {
+// person adds the name and the role of a person to an activity. An invalid one may be any text.
+func person(a access.Activity, c admin.PersonChange) access.Activity {
+	if people.IsName(c.Name) {
+		a = a.Of(c.Name)
+	}
+	if r, err := role.Parse(string(c.Role)); err == nil {
+		a = a.With("role", string(r))
+	}
+	return a
+}
+
+// OfAlertEntry returns the activity for a new entry about an alert.
+func OfAlertEntry(r ask.NewTimelineEntry) access.Activity {
 	a, in := activity.AssignAlert, r.Input
 	switch {
 	case in.Kind == federation.EntryNote:
@@ -137,8 +147,6 @@ func alertEntry(r ask.NewTimelineEntry) access.Activity {
 	case in.Owner == nil: // the principal
 	case *in.Owner == "":
 		a = activity.UnassignAlert
-	default:
-		a = a.With("owner", *in.Owner)
 	}
 	return a.Of(r.AlertID)
 }
@@ -149,6 +157,8 @@ func caseEntry(r ask.NewCaseEntry) access.Activity {
 	switch in.Kind { // only the fields of the kind are validated
 	case federation.EntryOffered:
 		return a.With("site", string(in.Offer.To))
+	case federation.EntryTask:
+		return a.With("done", activity.Flag(in.Task.Done))
 	case federation.EntryInvited:
 		return a.With("site", string(in.Site))
 	case federation.EntryCaseAlert, federation.EntryAlertRemoved:

@@ -66,10 +66,28 @@ func (s Tables) Colleagues(ctx context.Context, at time.Time) (c people.Colleagu
 		key, p := row.key(), row.key().Principal()
 		isSpare := p.May(access.Admin) && key.LastUsedAt == nil // such as the first key of a site
 		if key.Good(at) == nil && canWork(key.Scopes) && !isSpare {
-			c.Names = append(c.Names, key.Name)
+			c.Keys = append(c.Keys, key.Name)
 		}
+	}
+	if len(c.Names) == 0 { // nobody can work without a key, so the keys are personal
+		c.Names, c.Keys = c.Keys, nil
 	}
 	slices.SortStableFunc(c.Names, func(a, b string) int { return strings.Compare(people.Fold(a), people.Fold(b)) })
 	c.Names = slices.CompactFunc(c.Names, strings.EqualFold)
 	return c, sqldb.Failed("listing the colleagues", err)
+}
+
+// IsKeyWithNameOfPerson reports whether the request that ctx serves uses an API key, directly or through a session,
+// whose name also belongs to a person of this site.
+func IsKeyWithNameOfPerson(ctx context.Context, tx bun.IDB) (bool, error) {
+	by := access.ChangeRecordOf(ctx).Entry()
+	if by.Kind != access.KindKey && by.Kind != access.KindSession {
+		return false, nil
+	}
+	if isKey, err := tx.NewSelect().Model((*keyRow)(nil)).Where("id = ?", by.Who).Exists(ctx); err != nil || !isKey {
+		return false, err
+	}
+	var names []string
+	err := tx.NewRaw("SELECT name FROM people UNION ALL SELECT name FROM issuer_people").Scan(ctx, &names)
+	return slices.ContainsFunc(names, func(n string) bool { return people.Fold(n) == people.Fold(by.Name) }), err
 }

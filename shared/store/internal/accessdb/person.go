@@ -81,21 +81,22 @@ func (r *personRow) record(ctx context.Context, tx bun.IDB, at time.Time) error 
 }
 
 // RestorePerson applies a change that the database has lost. If that has changed the credentials, the person needs a
-// new link.
-func RestorePerson(ctx context.Context, tx bun.IDB, id string, state PersonState) error {
+// new link. It returns the account before the change, which is empty for an unknown person.
+func RestorePerson(ctx context.Context, tx bun.IDB, id string, state PersonState) (was people.Account, _ error) {
 	row := personRow{ID: id}
 	if err := sqldb.ForUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx); errors.Is(err, sql.ErrNoRows) {
-		return nil
+		return was, nil
 	} else if err != nil {
-		return err
+		return was, err
 	}
+	was = row.account()
 	if row.Role = state.Role; row.Generation != state.Generation {
 		row.setCredentials(state.Generation, people.Credentials{})
 	}
 	if err := row.store(ctx, tx); err != nil {
-		return err
+		return was, err
 	}
-	return row.endSessions(ctx, tx)
+	return was, row.endSessions(ctx, tx)
 }
 
 func findPerson(ctx context.Context, q *bun.SelectQuery, name string) (row personRow, err error) {

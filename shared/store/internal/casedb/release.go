@@ -15,31 +15,36 @@ import (
 )
 
 // Release takes the open cases and their open tasks from a person of this site, and counts them in r. It returns
-// the IDs of the changed cases.
+// the IDs of the cases that have lost their assignee, and of those in which a task has.
 func Release(ctx context.Context, tx bun.Tx, head *logdb.Head, p assignment.Person, r *people.Release,
-	at time.Time) (changed []string, err error) {
+	at time.Time) (cases, withTasks []string, err error) {
 	var ids []string
 	f := CaseFilter{Closed: new(false), Person: p.Name, Alias: p.String()}
 	if err := selectCases(tx.NewSelect().Model((*Row)(nil)).Column("id"), f).Order("id").Scan(ctx, &ids); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, id := range ids {
 		entries, err := CaseEntries(ctx, tx, id)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		c, _ := federation.MergeCase(entries)
 		if added := releases(c, entries, p, r); len(added) > 0 {
-			changed = append(changed, id)
+			if added[0].Kind == federation.EntryChanged {
+				cases = append(cases, id)
+			}
+			if added[len(added)-1].Kind == federation.EntryTask {
+				withTasks = append(withTasks, id)
+			}
 			if _, err := appendAll(ctx, tx, head, p.Site, id, c.TLP, entries, added, at); err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 		}
 	}
-	return changed, nil
+	return cases, withTasks, nil
 }
 
-// releases returns the entries that take one case and its open tasks from a person.
+// releases returns the entries that take one case, and then its open tasks, from a person.
 func releases(c federation.Case, entries []federation.Entry, p assignment.Person,
 	r *people.Release) (added []logdb.NewEntry) {
 	switch {

@@ -67,6 +67,9 @@ func (s Tables) EndPeerIndicators(ctx context.Context, peer federation.SiteID, a
 					rows, ended = append(rows, r), append(ended, r.indicator())
 				}
 			}
+			if err := nameInAudit(ctx, tx, peer, ended); err != nil {
+				return err
+			}
 			return replaceIndicators(ctx, tx, rows)
 		})
 	})

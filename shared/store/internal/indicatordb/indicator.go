@@ -11,6 +11,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/stix"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
@@ -96,8 +98,10 @@ func (s Tables) AddIndicators(ctx context.Context, own federation.SiteID, all []
 			if err := deleteExclusions(ctx, tx, idsOf(own, all)); err != nil {
 				return err
 			}
-			changed, err = addIndicators(ctx, tx, head, own, all, at)
-			return err
+			if changed, err = addIndicators(ctx, tx, head, own, all, at); err != nil {
+				return err
+			}
+			return nameInAudit(ctx, tx, own, all)
 		})
 	})
 	return changed, err
@@ -133,10 +137,32 @@ func (s Tables) WithdrawIndicators(ctx context.Context, own federation.SiteID, a
 			if err := excludeFromImports(ctx, tx, own, withdrawn, at); err != nil {
 				return err
 			}
+			if err := nameInAudit(ctx, tx, own, withdrawn); err != nil {
+				return err
+			}
 			return appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, withdrawn, at)
 		})
 	})
 	return withdrawn, err
+}
+
+// nameInAudit adds the STIX IDs of stored indicators to the audit record of a request, unless it names their list. It
+// omits those that must not leave this site, because an ID lets a reader test a guess of the value.
+func nameInAudit(ctx context.Context, tx bun.IDB, site federation.SiteID, all []federation.Indicator) error {
+	record := access.ChangeRecordOf(ctx)
+	if !record.Pending() || record.Entry().ObjectIDs != "" {
+		return nil
+	}
+	stored, err := readIndicators(ctx, tx, site, all)
+	var ids []string
+	for _, r := range stored {
+		if r.TLP.Shareable() {
+			ids = append(ids, r.STIXID)
+		}
+	}
+	slices.Sort(ids)
+	record.SetObjectIDs(activity.Indicators, ids...)
+	return err
 }
 
 // readIndicators returns the stored rows of the given indicators of a site, by their ID.

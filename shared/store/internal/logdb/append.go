@@ -3,14 +3,18 @@ package logdb
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -59,9 +63,16 @@ func AppendStatuses(ctx context.Context, p *sqldb.Pipe, own federation.SiteID, c
 	if err != nil {
 		return err
 	}
+	byKey := false // only the origin of an alert needs to know it
+	if slices.ContainsFunc(changes, func(c StatusChange) bool { return c.Alert.Origin != nil }) {
+		if byKey, err = accessdb.IsKeyWithNameOfPerson(ctx, tx); err != nil {
+			return err
+		}
+	}
 	entries := make([]federation.Entry, len(changes))
 	for i, c := range changes {
-		if entries[i], err = (NewEntry{Kind: federation.EntryStatus, Body: c.Body}).about(own, c.Alert); err != nil {
+		body := assignment.MarkedStatus{StatusBody: c.Body, ByKey: byKey}
+		if entries[i], err = (NewEntry{Kind: federation.EntryStatus, Body: body}).about(own, c.Alert); err != nil {
 			return err
 		}
 	}
@@ -83,6 +94,7 @@ func Append(ctx context.Context, tx bun.IDB, head *Head, own federation.SiteID, 
 		return federation.Entry{}, err
 	}
 	e = rows[0].Entry()
+	nameInAudit(ctx, e)
 	if err := useFiles(ctx, tx, e, at); err != nil {
 		return federation.Entry{}, err
 	}
@@ -93,6 +105,14 @@ func Append(ctx context.Context, tx bun.IDB, head *Head, own federation.SiteID, 
 		return federation.Entry{}, err
 	}
 	return e, nameFiles(ctx, tx, e)
+}
+
+// nameInAudit adds the ID of a new note or file to the audit record of its request. An erasure names the same ID.
+func nameInAudit(ctx context.Context, e federation.Entry) {
+	record := access.ChangeRecordOf(ctx)
+	if a := record.Entry(); a.Verb == activity.AddAlertNote.Verb || a.Verb == activity.AddAlertFile.Verb {
+		record.AddDetail(a.Object, "entry", e.ID)
+	}
 }
 
 // newRows returns the rows of new entries in different timelines, with their IDs, author, orders and positions.

@@ -17,7 +17,8 @@ import (
 // releaseBatch is the number of alerts that [ReleaseAlerts] reads at once.
 const releaseBatch = 200
 
-// ReleaseAlerts takes the open alerts from a person of this site, and returns their IDs. Other owners stay.
+// ReleaseAlerts takes the open alerts from a person of this site, and returns their IDs. Other owners stay. An alert
+// also counts as open while the origin that has assigned it to them has not closed it.
 func ReleaseAlerts(ctx context.Context, tx bun.Tx, head *Head, p assignment.Person,
 	at time.Time) (ids []string, err error) {
 	var entries []Row
@@ -44,11 +45,12 @@ func ReleaseAlerts(ctx context.Context, tx bun.Tx, head *Head, p assignment.Pers
 
 func releaseAlert(ctx context.Context, tx bun.Tx, head *Head, p assignment.Person, a federation.Alert,
 	at time.Time) (bool, error) {
-	if assignment.Closes(a.Status) || a.Erased == federation.EraseAlert {
+	isClosed := assignment.Closes(a.Status)
+	if isClosed && !assignment.IsOpenAtOrigin(a) || a.Erased == federation.EraseAlert {
 		return false, nil
 	}
 	timeline, err := EntriesAbout(ctx, tx, federation.AboutOf(p.Site, a))
-	if err != nil {
+	if err != nil || isClosed && !p.IsChosenBy(a.Origin.SiteID, timeline) {
 		return false, err
 	}
 	var body federation.OwnerBody

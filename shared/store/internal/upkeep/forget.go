@@ -6,6 +6,7 @@ import (
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
@@ -14,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/indicatordb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
 // ForgetSite deletes a peer and the link to it, and returns the deleted site. It does not delete the alerts, sharing
@@ -28,8 +30,15 @@ func (s Tables) ForgetSite(ctx context.Context, own, peer federation.SiteID, at 
 	if peer == own {
 		return federation.Site{}, fault.New(fault.Conflict, "%s is this site itself, which cannot be deleted", own)
 	}
+	isKnown, err := s.db.Reader.NewSelect().Model((*meshdb.SiteRow)(nil)).Where("id = ?", peer).Exists(ctx)
+	if err != nil {
+		return federation.Site{}, sqldb.Failed("reading the site "+string(peer), err)
+	}
+	if !isKnown { // the result is open until the remains are deleted, so the gateway records it
+		ctx = access.WithChangeRecord(ctx, nil)
+	}
 	var deleted federation.Site
-	err := s.db.Write(ctx, "deleting the site "+string(peer), func(ctx context.Context, tx bun.Tx) (err error) {
+	err = s.db.Write(ctx, "deleting the site "+string(peer), func(ctx context.Context, tx bun.Tx) (err error) {
 		if deleted, err = deletePeer(ctx, tx, own, peer, at); err != nil {
 			return err
 		}

@@ -37,6 +37,16 @@ func (s Tables) ChangePerson(ctx context.Context, own federation.SiteID, c acces
 		})
 }
 
+// restorePerson repeats a change of a person that the database has lost, and frees their work as that change did.
+func restorePerson(ctx context.Context, tx bun.Tx, own federation.SiteID, id string, state accessdb.PersonState,
+	at time.Time) error {
+	was, err := accessdb.RestorePerson(ctx, tx, id, state)
+	if err != nil || was.ID == "" || was.Role == state.Role || !role.OnlyReads(state.Role.Scopes()) {
+		return err
+	}
+	return releaseWork(ctx, tx, assignment.Person{Name: was.Name, Site: own}, new(people.Release), at)
+}
+
 func releaseWork(ctx context.Context, tx bun.Tx, p assignment.Person, r *people.Release, at time.Time) error {
 	// A command that has only DATABASE_URL assumes the default ID. It must not write entries in the name of that site.
 	var candidates []federation.SiteID
@@ -59,12 +69,12 @@ func releaseWork(ctx context.Context, tx bun.Tx, p assignment.Person, r *people.
 		if r.Alerts = len(alerts); err != nil {
 			return err
 		}
-		cases, err := casedb.Release(ctx, tx, head, p, r, at)
+		cases, withTasks, err := casedb.Release(ctx, tx, head, p, r, at)
 		if err != nil {
 			return err
 		}
 		return errors.Join(auditAlso(ctx, tx, activity.UnassignAlert, alerts),
-			auditAlso(ctx, tx, activity.UnassignCase, cases))
+			auditAlso(ctx, tx, activity.UnassignCase, cases), auditAlso(ctx, tx, activity.UnassignTask, withTasks))
 	})
 }
 

@@ -25,10 +25,14 @@ import (
 func (s Tables) ImportRestriction(ctx context.Context, own federation.SiteID, r restrictiondb.Restriction,
 	at time.Time) (isApplied bool, err error) {
 	doing := "applying the restriction " + r.Key
-	if strings.HasPrefix(r.Key, restrictiondb.KeyErasure) { // the steps of the site log need a transaction without a pipe
+	person, isPerson := strings.CutPrefix(r.Key, restrictiondb.KeyPerson)
+	if isPerson || strings.HasPrefix(r.Key, restrictiondb.KeyErasure) { // the site log needs a transaction without a pipe
 		err = s.db.Write(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
 			return restrictiondb.Import(ctx, tx, r, func() error {
 				isApplied = true
+				if isPerson {
+					return withState(r, func(p accessdb.PersonState) error { return restorePerson(ctx, tx, own, person, p, at) })
+				}
 				return withState(r, func(e recordedErasure) error { return restoreErasure(ctx, tx, own, e, at) })
 			})
 		})
@@ -59,8 +63,6 @@ func applyRestriction(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, r restrict
 	case restrictiondb.KeyAPIKey:
 		_, err := accessdb.Revoke(ctx, tx, of, r.At())
 		return err
-	case restrictiondb.KeyPerson:
-		return withState(r, func(s accessdb.PersonState) error { return accessdb.RestorePerson(ctx, tx, of, s) })
 	case restrictiondb.KeySession:
 		_, err := accessdb.DeleteSession(ctx, tx, of)
 		return err

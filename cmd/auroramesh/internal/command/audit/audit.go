@@ -4,6 +4,7 @@ package audit
 import (
 	"context"
 	"fmt"
+	"io"
 	"regexp"
 	"strconv"
 	"strings"
@@ -30,7 +31,8 @@ type Command struct {
 func (*Command) Help() string { return auditHelp }
 
 const auditHelp = `The audit log records who did what to which object, from where, and the result. It
-contains the changes and exports of the console, the API and the commands.
+contains the changes and exports of the console, the API and the commands. A terminal
+shows the main columns. A pipe and --json also get the address, the route and the path.
 
 Each record contains the hash of the previous one. Somebody with write access to the
 database could still replace the whole chain. To detect this, save the head that
@@ -71,14 +73,11 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 	if c.JSON {
 		return output.WriteJSON(env.Out, page)
 	}
-	t := output.NewTable(env.Out, "SEQ", "AT", "WHO", "NAME", "FROM", "RESULT", "ACTION", "TARGET", "ACTIVITY")
-	for _, r := range page.Items {
-		t.Row(strconv.FormatInt(r.Seq, 10), output.Stamp(&r.At), output.Short(string(r.Kind)+" "+r.Who, 40),
-			output.Short(r.Name, 24),
-			output.Short(r.From, 40), strconv.Itoa(r.Result), output.Short(r.Action, 48), output.Short(r.Target, 80),
-			output.Plain(describe(r.Activity)))
+	printTable := printAllColumns // for programs
+	if output.IsTerminal(env.Out) {
+		printTable = printMainColumns
 	}
-	if err := t.Print(env.Out); err != nil {
+	if err := printTable(env.Out, page.Items); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(env.Out, "\n%d of %d records\n", len(page.Items), page.Head.Seq)
@@ -88,10 +87,38 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 	return err
 }
 
-// describe returns an activity as one line. Of several alerts, it names the first.
+func printAllColumns(w io.Writer, records []access.Record) error {
+	t := output.NewTable(w, "SEQ", "AT", "WHO", "NAME", "FROM", "RESULT", "ACTION", "TARGET", "ACTIVITY")
+	for _, r := range records {
+		t.Row(strconv.FormatInt(r.Seq, 10), output.Stamp(&r.At), output.Short(string(r.Kind)+" "+r.Who, 40),
+			output.Short(r.Name, 24),
+			output.Short(r.From, 40), strconv.Itoa(r.Result), output.Short(r.Action, 48), output.Short(r.Target, 80),
+			output.Plain(describe(r.Activity)))
+	}
+	return t.Print(w)
+}
+
+// printMainColumns prints who did what. It shows the target only if the activity does not say it.
+func printMainColumns(w io.Writer, records []access.Record) error {
+	t := output.NewTable(w, "SEQ", "AT", "NAME", "RESULT", "ACTIVITY")
+	for _, r := range records {
+		name, text := r.Name, describe(r.Activity)
+		if r.Kind == access.KindKey || r.Kind == access.KindPeer {
+			name = fmt.Sprintf("%s (%s %s)", output.Short(name, 24), r.Kind, r.Who)
+		}
+		if text == "" || r.Activity == activity.SearchAlerts {
+			text = r.Action + " " + output.Short(r.Target, 80)
+		}
+		t.Row(strconv.FormatInt(r.Seq, 10), output.Stamp(&r.At), output.Short(name, 44), strconv.Itoa(r.Result),
+			output.Plain(text))
+	}
+	return t.Print(w)
+}
+
+// describe returns an activity as one line. Of several objects, it names the first.
 func describe(a access.Activity) string {
 	ids := a.ObjectIDs
-	if all := strings.Split(ids, ", "); a.Object == activity.Alert && len(all) > 1 {
+	if all := activity.IDs(a); len(all) > 1 {
 		ids = fmt.Sprintf("%s and %d more", all[0], len(all)-1)
 	}
 	text := strings.TrimSpace(a.Verb + " " + a.Object + " " + ids)

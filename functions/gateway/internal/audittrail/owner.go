@@ -1,0 +1,38 @@
+package audittrail
+
+import (
+	"context"
+
+	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/ask"
+)
+
+// ConfirmOwner lets the further records of a request name an owner, if their site knows them.
+func ConfirmOwner(ctx context.Context, a admin.OwnerAnswer) {
+	if t, isAudited := ctx.Value(trailKey{}).(*Trail); isAudited && a.IsKnown {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.owner = a.Name
+	}
+}
+
+// withOwner adds the person to whom a request assigns work. The API accepts any text as a name, so a record names only
+// the sender or a confirmed owner.
+func (t *Trail) withOwner(a access.Activity, request any) access.Activity {
+	var name string
+	switch r := request.(type) {
+	case ask.NewTimelineEntry:
+		name = admin.OwnerOfAlert(r).Name
+	case ask.NewCaseEntry:
+		name = admin.OwnerInCase(r).Name
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n := people.Fold(name); n != "" && n != people.Fold(t.owner) && n != people.Fold(t.request.Entry().Name) {
+		name = activity.NotRecorded
+	}
+	return a.With("owner", name)
+}
