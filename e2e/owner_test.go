@@ -69,7 +69,7 @@ func TestOwnerAtPeerIsCheckedClosesAtOriginAndIsFreed(t *testing.T) {
 	m.change(t, 1, here, federation.AlertPatch{Status: federation.New})
 	await(federation.New, 1)
 	m.hasEntries(t, "Beacon", 9)
-	if out := atPeer("people", "remove", "analyst", "--yes"); !strings.Contains(out, "unassigned: 1 alert.") {
+	if out := atPeer("people", "remove", "analyst", "--yes"); !strings.Contains(out, "unassigned: 2 alerts.") { // with "Closed there"
 		t.Errorf("the removal prints %q", out)
 	}
 	await(federation.New, 0)
