@@ -1,14 +1,19 @@
 package console_test
 
 import (
+	"errors"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/browsertest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 func TestAnalystsSeeRejectedOwnerAndClosureThatDoesNotCount(t *testing.T) {
@@ -47,4 +52,31 @@ func TestAnalystsSeeRejectedOwnerAndClosureThatDoesNotCount(t *testing.T) {
 	picture(t, analyst, "owner-still-open")
 	analyst.Click("#still-open a")
 	analyst.Await("the page says why", textOf("main")+`.includes('has not counted')`)
+}
+
+func TestAssignSuggestsRecentOwnerAtPeerWhoGetsTheAlert(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	s := start(t)
+	peer, err := store.Open(t.Context(), s.Sites[0].Settings.DatabaseURL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = peer.AddPerson(t.Context(), people.NewAccount{Name: "analyst", Role: role.Analyst}, time.Now())
+	if err := errors.Join(err, peer.Close()); err != nil {
+		t.Fatal(err)
+	}
+	raise(t, s.b, "Scan", federation.Medium)
+	raise(t, s.b, "Beacon", federation.Critical)
+	s.awaitFromPeer(t, "Beacon")
+	open := func(title, keys, condition string) {
+		p := queueOf(t, s.browser, "lead", s.Sites[1].API, title, laptop)
+		p.Await("the panel shows the alert", panelTitle+` === '`+title+`'`)
+		p.Keys(keys)
+		p.Await(title+": "+condition, condition)
+	}
+	const suggested = `[...document.querySelectorAll('#people option')].map(o => o.value).join()`
+	open("Beacon", "Aanalyst@site-a\r", outcome+`.includes('assigned to')`)
+	open("Beacon", "A", suggested+` === 'lead,analyst@site-a'`)
+	open("Scan", "A", suggested+` === 'lead'`)
 }

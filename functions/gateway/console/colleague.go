@@ -33,6 +33,31 @@ func (k *Console) colleagues(r *http.Request) (c people.Colleagues, err error) {
 	return c, err
 }
 
+// suggestionTimeout limits how long the suggestions wait for peers.
+const suggestionTimeout = 2 * time.Second
+
+// ownersAtPeers returns the people of other sites who have recently got work from this site, and can act on an alert.
+func (k *Console) ownersAtPeers(ctx context.Context, alertID string) (names []string, err error) {
+	seen, err := call(ctx, k, ask.People, ask.None{})
+	ctx, cancel := context.WithTimeout(ctx, suggestionTimeout)
+	defer cancel()
+	sender, _ := access.PrincipalOf(ctx)
+	for _, name := range seen.Items {
+		if _, site := assignment.Split(name); site == "" || site == k.Site.ID {
+			continue
+		}
+		a, failed := call(ctx, k, admin.CheckOwner,
+			admin.OwnerQuestion{Name: name, AlertIDs: []string{alertID}, Sender: sender})
+		if failed != nil { // the names so far are still useful
+			break
+		}
+		if a.IsKnown && !a.IsKey && a.Problem == "" && a.Alerts[alertID] == "" && !slices.Contains(names, a.Name) {
+			names = append(names, a.Name)
+		}
+	}
+	return names, err
+}
+
 func (k *Console) signedInColleagues(r *http.Request) (people.Colleagues, error) {
 	if p, _ := access.PrincipalOf(r.Context()); p.Kind == access.KindLocal {
 		return people.Colleagues{}, nil

@@ -274,11 +274,15 @@ func (k *Console) markCases(ctx context.Context, rows []alertRow) error {
 // showPeople sends the names that a form suggests as owners.
 func (k *Console) showPeople(w http.ResponseWriter, r *http.Request) {
 	known, err := k.colleagues(r)
+	var atPeers []string
+	if ids := selectedIDs(r.URL.Query()); err == nil && len(ids) == 1 {
+		atPeers, err = k.ownersAtPeers(r.Context(), ids[0])
+	}
 	if err != nil {
 		k.showError(w, r, "queue", "People", err)
 		return
 	}
-	k.write(w, r, http.StatusOK, "queue", "people", view{Data: known.Names})
+	k.write(w, r, http.StatusOK, "queue", "people", view{Data: append(known.Names, atPeers...)})
 }
 
 // describe sets the total and the links of a page.

@@ -23,10 +23,12 @@ export function openMenu(menu) {
   menu.querySelector('input').focus();
 }
 
-/** Loads the names that the field for a colleague suggests. */
-export async function showPeople() {
+/** Loads the names that the field for a colleague suggests. A form for one alert also gets people of peers. */
+export async function showPeople(form) {
+  const ids = form ? new FormData(form).getAll('id') : [];
+  const query = ids.length === 1 ? `?id=${encodeURIComponent(ids[0])}` : '';
   try {
-    const response = await fetch('/alerts/people', { signal: AbortSignal.timeout(8_000), redirect: 'manual' });
+    const response = await fetch(`/alerts/people${query}`, { signal: AbortSignal.timeout(8_000), redirect: 'manual' });
     if (response.ok) $('people').innerHTML = await response.text();
   } catch { /* the field works without suggestions */ }
 }
@@ -255,7 +257,7 @@ export class Changes {
       if (assigning) this.#submitOwner(assigning, button, rows);
       else if (button?.value) this.#submitStatus(button, rows);
     });
-    document.addEventListener('focusin', (e) => { if (e.target.name === 'colleague') showPeople(); });
+    document.addEventListener('focusin', (e) => { if (e.target.name === 'colleague') showPeople(e.target.form); });
     document.addEventListener('click', (e) => {
       if (e.target.closest('#bulk [data-do=assign]')) this.assign(chosen());
       const assigning = e.target.closest('summary')?.closest('.assigning:not([open])');
