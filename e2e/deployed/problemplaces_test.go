@@ -69,7 +69,8 @@ func (m *machine) hasProblem(peer *machine, kind federation.ProblemKind, title s
 	await := func(isNamed bool) {
 		m.t.Helper()
 		began, places := time.Now(), []place{
-			{m, "/?part=away", title}, {m, "/wall", title}, {m, "/report", title}, {m, "/health", title},
+			{m, "/?part=away", title}, {m, "/wall", title}, {m, "/health", title},
+			{m, "/report?to=2020-01-01T00:00", title}, // a report about today keeps the problem as an incident
 			{m, "/metrics", `aurora_problems{kind="` + string(kind) + `",site="` + m.id + `"} 1`},
 			{peer, "/mesh", m.id + " " + problems.Phrase(kind)}, {m, "", title},
 		}

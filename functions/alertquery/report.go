@@ -12,8 +12,15 @@ func (q query) report(ctx context.Context, p federation.ReportPeriod) (federatio
 	if err != nil {
 		return r, err
 	}
-	ids := make([]string, len(r.OpenAlerts))
-	for i, a := range r.OpenAlerts {
+	var open []*federation.ReportAlert
+	for i := range r.OpenAlerts {
+		open = append(open, &r.OpenAlerts[i])
+	}
+	for i := range r.OpenRows {
+		open = append(open, &r.OpenRows[i].Alert)
+	}
+	ids := make([]string, len(open))
+	for i, a := range open {
 		ids[i] = a.ID
 	}
 	alerts, err := q.store.BriefAlerts(ctx, ids, federation.Severities())
@@ -21,9 +28,9 @@ func (q query) report(ctx context.Context, p federation.ReportPeriod) (federatio
 		return r, err
 	}
 	owners, err := q.store.OwnersOf(ctx, q.bus.Site().ID, alerts)
-	for i, a := range r.OpenAlerts {
+	for _, a := range open {
 		for _, o := range owners[a.ID] {
-			r.OpenAlerts[i].Owners = append(r.OpenAlerts[i].Owners, o.Person)
+			a.Owners = append(a.Owners, o.Person)
 		}
 	}
 	return r, err

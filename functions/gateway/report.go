@@ -14,8 +14,8 @@ import (
 func (g *gateway) registerReports(api huma.API) {
 	op := operation(http.MethodGet, "/api/v1/reports/shift", "get-shift-report", tagAlerts, "Summarise a shift",
 		"Returns the alerts of a period by severity, source and site, the alerts that were open at its end, the median times "+
-			"until alerts had an owner and until they were closed, the closed alerts with reasons, the cases, and the link "+
-			"failures.")
+			"until alerts had an owner and until they were closed, the closed alerts with reasons, the cases, the "+
+			"incidents, the mute rules, and the link failures.")
 	for _, name := range []string{"from", "to"} {
 		op.Parameters = append(op.Parameters, &huma.Param{
 			Name: name, In: "query", Required: true, Description: map[string]string{
@@ -55,9 +55,34 @@ func reportDocs() map[string]schemaDocs {
 			"link_failures": doc("Times in which a link was not healthy"),
 			"cases": doc("Cases that were open at some time in the period, as they were at its end, highest severity first",
 				maxItems(federation.MaxReportCases)),
-			"problems":   doc("The problems of this site and its peers at the time of the request"),
-			"more_cases": doc("Whether further cases are omitted"),
-			"partial":    doc("Whether the period has too many alerts to count. The figures then contain only the newest"),
+			"problems":     doc("The problems of this site and its peers at the time of the request"),
+			"more_cases":   doc("Whether further cases are omitted"),
+			"partial":      doc("Whether the period has too many alerts to count. The figures then contain only the newest"),
+			"outcomes":     doc("The received alerts by their state at the end of the period. They add up to by_severity"),
+			"open_rows":    doc("Like open_alerts, but many alerts of one rule take one row"),
+			"closed_rows":  doc("Like closed_alerts, but many alerts of one rule take one row"),
+			"settled_rows": doc("The same for the received alerts that were settled at their origin"),
+			"incidents":    doc("The problems of this site and its peers in the period, oldest first"),
+			"mute_rules":   doc("The mute rules that were active in the period and are not deleted, newest first"),
+
+			"unlisted_incidents":  doc("Number of omitted incidents", atLeast(0)),
+			"unlisted_mute_rules": doc("Number of omitted mute rules", atLeast(0)),
+		},
+		"ReportOutcome": {
+			"severity": doc("Severity", oneOf(federation.Severities())),
+			"open":     doc("Alerts that needed work", atLeast(0)),
+			"closed":   doc("Alerts that were closed at this site", atLeast(0)),
+			"settled":  doc("Alerts that their origin had closed or retracted, and that needed no work here", atLeast(0)),
+			"muted":    doc("Alerts that a mute rule hides, and that were not closed", atLeast(0)),
+		},
+		"ReportRow": {
+			"alert": doc("The newest alert of the row"), "alerts": doc("Number of alerts", atLeast(1)),
+			"first_at": doc("When this site stored the oldest one"),
+		},
+		"ReportIncident": {
+			"site_id": siteIDDoc(), "kind": doc("Kind of the problem, or downtime"), "title": doc("What was wrong"),
+			"from": doc("When this site noticed the problem, or its last heartbeat before a downtime"),
+			"to":   doc("End of the problem. It is missing if the problem had not ended in the period"),
 		},
 		"ReportCount": {"name": doc("Severity, source, site or status"), "alerts": doc("Number of alerts", atLeast(0))},
 		"ReportMedian": {

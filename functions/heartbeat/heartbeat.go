@@ -1,5 +1,5 @@
 // Package heartbeat publishes the state of this site to its peers (gossip) once per interval, and updates the site's
-// own row in the database.
+// own row in the database. It records the problems and the downtime of the site for the shift report.
 //
 // Other functions report news to it, and it decides whether and when they cause an extra heartbeat. When the last
 // function of the site stops, heartbeat announces the shutdown. It also exchanges the lists of running functions with
@@ -34,7 +34,7 @@ const (
 )
 
 // New returns the heartbeat function for the site to which bus is connected. If federated is false, heartbeat publishes
-// nothing and only updates the site's own database row. functions are the names of all functions of the site, and gate
+// nothing and only writes to the database of the site. functions are the names of all functions of the site, and gate
 // is its default outbound gate.
 func New(interval time.Duration, federated bool, functions []string, gate federation.Gate, t federation.Thresholds,
 	st *store.Store, bus *function.Bus, now func() time.Time) function.Function {
@@ -111,11 +111,22 @@ func (h heartbeat) beat(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, h.announceReadOnly(ctx, before, now))
 	}
-	if !h.federated {
-		return nil
+	err = h.recordDowntime(ctx, before.LastHeartbeatAt, now)
+	found, isKnown := h.readProblems(ctx, problems.Query{IsRoutine: true})
+	if h.federated {
+		g := h.newGossip(site, now)
+		g.Problems = h.ownKinds(found)
+		err = errors.Join(err, h.publish(ctx, g, before))
 	}
-	g := h.newGossip(site, now)
-	g.Problems = h.problemKinds(ctx, problems.Query{IsRoutine: true})
+	if isKnown {
+		err = errors.Join(err, h.store.RecordProblems(ctx, found, now))
+	}
+	return err
+}
+
+// publish completes and publishes the gossip. before is the site at its previous heartbeat.
+func (h heartbeat) publish(ctx context.Context, g federation.Gossip, before federation.Site) error {
+	own, now := h.bus.Site(), g.SentAt
 	routes, gates, err := h.routesAndGates(ctx)
 	if err != nil {
 		return err

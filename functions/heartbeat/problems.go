@@ -17,14 +17,28 @@ const (
 	startTime = 5 * time.Second
 )
 
-// problemKinds returns the kinds of the problems of this site. Their names and texts stay here.
-func (h heartbeat) problemKinds(ctx context.Context, q problems.Query) []federation.ProblemKind {
+// readProblems returns the problems of this site and its peers. isKnown is false if the checks have not run.
+func (h heartbeat) readProblems(ctx context.Context, q problems.Query) (all []problems.Problem, isKnown bool) {
 	if time.Since(h.sending.startedAt) < startTime {
-		return nil
+		return nil, false
 	}
 	ctx, cancel := context.WithTimeout(ctx, problemsTimeout)
 	defer cancel()
-	return problems.KindsOf(problems.At(h.bus.Site().ID, problems.Read(ctx, h.bus, q)))
+	all = problems.Read(ctx, h.bus, q)
+	return all, !problems.IsUnanswered(all)
+}
+
+// ownKinds returns the kinds of the problems of this site. Their names and texts stay here.
+func (h heartbeat) ownKinds(all []problems.Problem) []federation.ProblemKind {
+	return problems.KindsOf(problems.At(h.bus.Site().ID, all))
+}
+
+// recordDowntime stores an incident if the previous heartbeat, if any, is so old that the peers have missed the site.
+func (h heartbeat) recordDowntime(ctx context.Context, previous *time.Time, now time.Time) error {
+	if previous == nil || now.Sub(*previous) <= h.thresholds.Degraded {
+		return nil
+	}
+	return h.store.RecordPastProblem(ctx, problems.OfDowntime(h.bus.Site().ID, *previous), now)
 }
 
 // announceReadOnly sends one last heartbeat if the database accepts no writes, so that the peers know why no further
@@ -34,7 +48,8 @@ func (h heartbeat) announceReadOnly(ctx context.Context, site federation.Site, n
 		return nil
 	}
 	g := h.newGossip(site, now)
-	if g.Problems = h.problemKinds(ctx, problems.Query{}); !slices.Contains(g.Problems, problems.Database) {
+	found, _ := h.readProblems(ctx, problems.Query{})
+	if g.Problems = h.ownKinds(found); !slices.Contains(g.Problems, problems.Database) {
 		return nil
 	}
 	routes, gates, err := h.routesAndGates(ctx)

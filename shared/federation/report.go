@@ -65,6 +65,45 @@ type ShiftReport struct {
 	Problems []SiteProblem `json:"problems,omitzero"`
 	// Partial is set if the period has too many alerts or changes to count. The figures then contain only the newest.
 	Partial bool `json:"partial,omitempty"`
+	// Outcomes divides BySeverity by the state of the alerts at the end of the period.
+	Outcomes []ReportOutcome `json:"outcomes,omitzero"`
+	// OpenRows and ClosedRows are like OpenAlerts and ClosedAlerts, but many alerts of one rule take one row. SettledRows
+	// has the same for the received alerts that were settled at their origin.
+	OpenRows    []ReportRow `json:"open_rows,omitzero"`
+	ClosedRows  []ReportRow `json:"closed_rows,omitzero"`
+	SettledRows []ReportRow `json:"settled_rows,omitzero"`
+	// Incidents contains the problems of the period, oldest first. UnlistedIncidents counts the omitted ones.
+	Incidents         []ReportIncident `json:"incidents,omitzero"`
+	UnlistedIncidents int              `json:"unlisted_incidents,omitempty"`
+	// MuteRules contains the rules that were active in the period and are not deleted, newest first. UnlistedMuteRules
+	// counts the omitted ones.
+	MuteRules         []MuteRule `json:"mute_rules,omitzero"`
+	UnlistedMuteRules int        `json:"unlisted_mute_rules,omitempty"`
+}
+
+// ReportOutcome counts the received alerts of one severity by their state. Each alert has one state.
+type ReportOutcome struct {
+	Severity Severity `json:"severity"`
+	Open     int      `json:"open"`
+	Closed   int      `json:"closed"`
+	Settled  int      `json:"settled"` // see [WorkSettled]
+	Muted    int      `json:"muted"`   // and not closed
+}
+
+// ReportRow stands for one alert, or for many of one rule.
+type ReportRow struct {
+	Alert   ReportAlert `json:"alert"` // the newest one
+	Alerts  int         `json:"alerts"`
+	FirstAt time.Time   `json:"first_at"` // when the site stored the oldest one
+}
+
+// ReportIncident is a time in which a site had a [SiteProblem], or in which this site was down.
+type ReportIncident struct {
+	Site  SiteID      `json:"site_id"`
+	Kind  ProblemKind `json:"kind"`
+	Title string      `json:"title"`
+	From  time.Time   `json:"from"`         // can be before the period
+	To    *time.Time  `json:"to,omitempty"` // nil if it had not ended in the period
 }
 
 // UnlistedOpen returns the number of open critical and high alerts that are not in OpenAlerts.

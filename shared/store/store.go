@@ -42,9 +42,10 @@
 // [MeshTables] is [meshdb.Tables], for sites, links, pinned keys, routes and the roster: ChangeRosterState,
 // DeleteHistory, DeleteUnconfirmed, DowngradeSilent, FindLink, FinishDirect, KeysOf, LastSentViews, LinkHistory,
 // LinkMinutes, Links, LinksTo, OwnSite, Peers, PinFirstSeen, PinKey, Rebuilds, RecordEchoes, RecordGossips,
-// RecordKeyRejection, RecordOwnHeartbeat, RecordViolations, ReplaceRoster, RetiredSites, RevokedSites, RosterState,
-// Routes, SaveSentViews, SetAgents, SetConnectionError, SetForwarding, SetHub, SignedRoster, Sites, SkipHeartbeats,
-// StartRelaying, StopRelaying, Topology, TrustedKey, TrustedKeys, TrustedKeysOf, UnconfirmedKeys, UnpinKey, Violations.
+// RecordKeyRejection, RecordOwnHeartbeat, RecordPastProblem, RecordProblems, RecordViolations, ReplaceRoster,
+// RetiredSites, RevokedSites, RosterState, Routes, SaveSentViews, SetAgents, SetConnectionError, SetForwarding, SetHub,
+// SignedRoster, Sites, SkipHeartbeats, StartRelaying, StopRelaying, Topology, TrustedKey, TrustedKeys, TrustedKeysOf,
+// UnconfirmedKeys, UnpinKey, Violations.
 //
 // [AlertTables] is [alertdb.Tables], for single alerts with their records and assets: AddMarkKeys, Alert, AlertAssets,
 // AlertByOrigin, AlertsByOrigin, AlertsOf, CountAlertsOf, DeleteFindings, FindStored, IDsWithSource, LocalVersions,

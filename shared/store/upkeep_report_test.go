@@ -1,9 +1,11 @@
 package store_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
@@ -12,6 +14,8 @@ import (
 func TestReportOnEveryDatabase(t *testing.T) {
 	dbtest.Run(t,
 		reportSummarisesShift,
+		reportFoldsStormAndAddsUp,
+		reportKeepsEndedIncidents,
 	)
 }
 
@@ -72,4 +76,99 @@ func reportSummarisesShift(t *testing.T, f dbtest.Fixture) {
 		r.LinkFailures[0].To != nil {
 		t.Errorf("the link failures are %+v", r.LinkFailures)
 	}
+}
+
+func init() { small = append(small, "RecordPastProblem", "RecordProblems") }
+
+func reportOfHour(t *testing.T, s *store.Store, hour time.Duration) federation.ShiftReport {
+	t.Helper()
+	return must(s.ShiftReport(t.Context(), dbtest.Own.ID,
+		federation.ReportPeriod{From: dbtest.After(hour * time.Hour), To: dbtest.After((hour + 1) * time.Hour)}))(t)
+}
+
+func reportFoldsStormAndAddsUp(t *testing.T, f dbtest.Fixture) {
+	s, ctx, now := f.Migrated(t), t.Context(), dbtest.T0
+	raise := func(origin federation.SiteID, title string, n int) (all []federation.Alert) {
+		for i := range n {
+			now = now.Add(time.Second)
+			a := noise(t, alertrule.Rule{Origin: origin, Sensor: "ids", Title: title}, federation.High, fmt.Sprint("192.0.2.", i+1), now)
+			if origin != "" {
+				a.Origin.Status = federation.Resolved
+			}
+			all = append(all, a)
+		}
+		storeNoise(t, s, all...)
+		return all
+	}
+	resolve := func(reason string, at time.Time, all ...federation.Alert) {
+		for _, a := range all {
+			must(s.UpdateAlert(ctx, dbtest.Own.ID, a.ID, federation.AlertPatch{Status: federation.Resolved, Reason: reason}, at, nil))(t)
+		}
+	}
+	must(s.AddMuteRule(ctx, dbtest.NewID(t), federation.NewMuteRule{Title: "muted", Reason: "a test", Until: dbtest.After(90 * time.Minute)}, now))(t)
+	raise("", "beacon", 2)
+	raise("site-b", "settled", 8)
+	storm, muted := raise("", "storm", 130), raise("", "muted", 3)
+	resolve("noise", now, storm[:7]...)
+	resolve("an attack", now, storm[7])
+	resolve("known", now, muted[0])
+	resolve("in the next shift", dbtest.After(time.Hour), muted[1])
+	for _, a := range storm[8:14] {
+		must(s.AppendEntry(ctx, dbtest.Own.ID, a.ID, now, func([]federation.Entry) (store.NewEntry, error) {
+			body := federation.OwnerBody{Owner: "analyst", Replaces: []string{dbtest.NewID(t)}}
+			return store.NewEntry{Kind: federation.EntryOwner, Body: body}, nil
+		}))(t)
+	}
+	texts := func(rows []federation.ReportRow) (all []string) {
+		for _, row := range rows {
+			all = append(all, fmt.Sprintf("%d %s/%s", row.Alerts, row.Alert.Title, row.Alert.Reason))
+		}
+		return all
+	}
+	r := reportOfHour(t, s, 0)
+	dbtest.Equal(t, "open", texts(r.OpenRows), []string{"116 storm/", "6 storm/", "1 beacon/", "1 beacon/"})
+	dbtest.Equal(t, "start of the row", r.OpenRows[0].FirstAt, storm[14].CreatedAt)
+	dbtest.Equal(t, "closed", texts(r.ClosedRows), []string{"7 storm/noise", "1 muted/known", "1 storm/an attack"})
+	dbtest.Equal(t, "settled", texts(r.SettledRows), []string{"8 settled/"})
+	dbtest.Equal(t, "outcome", r.Outcomes[1], federation.ReportOutcome{Severity: federation.High, Open: 124, Closed: 9, Settled: 8, Muted: 2})
+	dbtest.Equal(t, "received, open, closed, muted, single alerts",
+		[]int{r.Received, r.Open[1].Alerts, r.Closed[0].Alerts, r.Muted[1].Alerts, len(r.OpenAlerts)}, []int{143, 124, 9, 3, 100})
+	for hour, want := range map[time.Duration]int{-1: 0, 0: 1, 1: 1, 2: 0} {
+		dbtest.Equal(t, fmt.Sprintf("mute rules of hour %d", hour), len(reportOfHour(t, s, hour).MuteRules), want)
+	}
+}
+
+func reportKeepsEndedIncidents(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	record := func(at time.Duration, titles ...string) {
+		var all []federation.SiteProblem
+		for _, title := range titles {
+			all = append(all, federation.SiteProblem{Site: dbtest.Own.ID, Kind: "source", Title: title})
+		}
+		if err := s.RecordProblems(t.Context(), all, dbtest.After(at)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	incidents := func(hour time.Duration) (all []string) {
+		for _, i := range reportOfHour(t, s, hour).Incidents {
+			if i.To != nil {
+				i.Title += " for " + i.To.Sub(i.From).String()
+			}
+			all = append(all, i.Title)
+		}
+		return all
+	}
+	record(time.Minute, "silent")
+	record(2*time.Minute, "silent", "storm", "storm")
+	record(5*time.Minute, "storm")
+	record(61*time.Minute, "silent")
+	dbtest.Equal(t, "first hour", incidents(0), []string{"silent for 4m0s", "storm"})
+	dbtest.Equal(t, "second hour", incidents(1), []string{"storm for 59m0s", "silent"})
+	must(s.DeleteHistory(t.Context(), dbtest.After(2*time.Hour), 10))(t)
+	dbtest.Equal(t, "after retention", incidents(1), []string{"silent"})
+	for i := range 210 {
+		record(2*time.Hour+time.Duration(i)*time.Second, "silent", fmt.Sprint("flapping ", i%2))
+	}
+	dbtest.Equal(t, "first of many", incidents(2)[0], "silent")
+	dbtest.Equal(t, "omitted", reportOfHour(t, s, 2).UnlistedIncidents, 11)
 }

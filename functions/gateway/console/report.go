@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -9,6 +10,9 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
+	"github.com/auroramesh/auroramesh/internal/mesh/shiftreport"
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
+	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -34,7 +38,8 @@ type reportPage struct {
 	Trouble            []trouble
 	Shifts             []choice
 	ToOwner, ToClose   string
-	OpenTotal, Closed  int
+	OpenTotal          int
+	Summary            shiftreport.Summary
 }
 
 // showReport shows the report about a shift. Without parameters, it is about the last 8 hours.
@@ -55,7 +60,7 @@ func (k *Console) showReport(w http.ResponseWriter, r *http.Request) {
 	page := reportPage{
 		ShiftReport: report, Names: k.siteNames(r), FromValue: p.From.Format(reportLayouts[0]),
 		ToValue: p.To.Format(reportLayouts[0]), ToOwner: medianText(report.ToOwner), ToClose: medianText(report.ToClose),
-		Closed: sumCounts(report.Closed), OpenTotal: sumCounts(report.Open),
+		Summary: shiftreport.Summarise(report), OpenTotal: shiftreport.Sum(report.Open),
 	}
 	present := mesh{Problems: k.problems(r.Context()), now: k.Now()}
 	if present.Topology, err = k.topology(r.Context()); err != nil {
@@ -115,15 +120,25 @@ func medianText(m federation.ReportMedian) string {
 	return meshmap.Duration(time.Duration(*m.Seconds * float64(time.Second)))
 }
 
-func sumCounts(counts []federation.ReportCount) (n int) {
-	for _, c := range counts {
-		n += c.Alerts
+// Href returns the path of the alert of a row, or of all alerts of its rule in its time.
+func (p reportPage) Href(row federation.ReportRow) string {
+	a := row.Alert
+	if row.Alerts == 1 {
+		return "/alerts/" + url.PathEscape(a.ID)
 	}
-	return n
+	rule := alertrule.Rule{Sensor: a.Source, Title: a.Title}
+	if a.SiteID != p.SiteID {
+		rule.Origin = a.SiteID
+	}
+	return "/alerts?query=" + url.QueryEscape(fmt.Sprintf("%s %s %s received:>%s received:<%s", rule.Terms(),
+		query.Is(query.Severity, string(a.Severity)), query.Is(query.Status, query.AnyStatus),
+		row.FirstAt.Add(-time.Second).Format(time.RFC3339), a.CreatedAt.Add(time.Second).Format(time.RFC3339)))
 }
 
-// OpenSevere returns the number of open critical and high alerts.
-func (p reportPage) OpenSevere() int { return len(p.OpenAlerts) + p.UnlistedOpen() }
+// FollowsDowntime is [shiftreport.FollowsDowntime] for the template.
+func (p reportPage) FollowsDowntime(f federation.LinkFailure) bool {
+	return shiftreport.FollowsDowntime(p.ShiftReport, f)
+}
 
 // Name returns the name of a site, or its ID if the site is unknown here.
 func (p reportPage) Name(id federation.SiteID) string { return nameOf(p.Names, id) }
@@ -141,6 +156,6 @@ func (p reportPage) TopSources() []federation.ReportCount {
 	}
 	rest := p.BySource[reportSources-1:]
 	return append(slices.Clone(p.BySource[:reportSources-1]), federation.ReportCount{
-		Name: strconv.Itoa(len(rest)) + " others", Alerts: sumCounts(rest),
+		Name: strconv.Itoa(len(rest)) + " others", Alerts: shiftreport.Sum(rest),
 	})
 }

@@ -47,11 +47,16 @@ func Read(ctx context.Context, bus *function.Bus, q Query) []Problem {
 	defer cancel()
 	list, err := function.Ask(ctx, bus, bus.Site().ID, List, q)
 	if err != nil {
-		p := OfFailedCheck("problems", err)
+		p := OfFailedCheck(List.Name, err)
 		p.Site = bus.Site().ID
 		return []Problem{p}
 	}
 	return list.Items
+}
+
+// IsUnanswered reports whether [Read] has got no answer.
+func IsUnanswered(all []Problem) bool {
+	return len(all) == 1 && all[0].Kind == Unchecked && all[0].Subject == List.Name
 }
 
 // At returns the problems of one site.

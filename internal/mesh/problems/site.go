@@ -43,6 +43,14 @@ func OfDatabase(err error) Problem {
 	}
 }
 
+// Downtime is the kind of [OfDowntime]. It is not in [Kinds], because a site knows of it only afterwards.
+const Downtime federation.ProblemKind = "downtime"
+
+// OfDowntime returns the past problem that this site has stored no heartbeat after the given one.
+func OfDowntime(own federation.SiteID, lastHeartbeat time.Time) Problem {
+	return Problem{Site: own, Kind: Downtime, Title: "This site is down, or cannot store data", Since: lastHeartbeat}
+}
+
 // OfHolds returns a problem for each hold.
 func OfHolds(holds []federation.Hold) (all []Problem) {
 	for _, h := range holds {

@@ -38,13 +38,17 @@ func (r Rule) Key(s federation.Severity) string {
 func (r Rule) Query() string { return r.inStates(string(federation.WorkNeeded)) }
 
 func (r Rule) inStates(states string) string {
+	return r.Terms() + " " + query.Is(query.Owner, query.Nobody) + " " + string(query.Status) + ":" + states
+}
+
+// Terms returns the terms of a query that name the rule.
+func (r Rule) Terms() string {
 	origin := cmp.Or(string(r.Origin), federation.OriginLocal)
 	if r.Origin == federation.OriginLocal || r.Origin == federation.OriginPeers {
 		origin = federation.OriginSitePrefix + origin
 	}
 	return strings.Join([]string{
 		query.Equals(query.Title, r.Title), query.Is(query.Source, r.Sensor), query.Is(query.Origin, origin),
-		query.Is(query.Owner, query.Nobody), string(query.Status) + ":" + states,
 	}, " ")
 }
 

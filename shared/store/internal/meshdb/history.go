@@ -92,9 +92,14 @@ func (s Tables) LinkHistory(ctx context.Context, own federation.SiteID, id strin
 	return before, known, ts, err
 }
 
-// DeleteHistory deletes up to limit status changes of links and sites that are older than the given time.
+// DeleteHistory deletes up to limit status changes of links and sites that are older than the given time. It also
+// deletes the incidents that had ended by then.
 func (s Tables) DeleteHistory(ctx context.Context, before time.Time, limit int) (n int, err error) {
 	err = s.db.Write(ctx, "deleting old status changes", func(ctx context.Context, tx bun.Tx) error {
+		if _, err := tx.NewDelete().Model((*IncidentRow)(nil)).Where("began_at < ?0 AND ended_at < ?0", sqldb.Stamp(before)).
+			Exec(ctx); err != nil {
+			return err
+		}
 		oldest := sqldb.ForUpdateSkipping(tx.NewSelect().Model((*TransitionRow)(nil)).Column("id").
 			Where("at < ?", sqldb.Stamp(before)).Order("at").Limit(int64(limit)))
 		res, err := tx.NewDelete().Model((*TransitionRow)(nil)).Where("id IN (?)", oldest).Exec(ctx)

@@ -60,6 +60,7 @@ var migrationNames = []string{
 	"0067_confirmed_indicators",
 	"0068_audit_activities",
 	"0069_key_creators_and_viewers",
+	"0070_incidents",
 }
 
 func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {

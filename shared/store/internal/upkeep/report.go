@@ -31,7 +31,8 @@ func (s Tables) ShiftReport(ctx context.Context, own federation.SiteID,
 	limit := 5 * s.db.SearchLimits.Counted // newest alerts that each figure considers
 	err = s.db.Read(ctx, "reading a report", func(ctx context.Context, tx bun.Tx) error {
 		for _, part := range []func(context.Context, bun.Tx, *federation.ShiftReport, int) error{
-			countReceived, readOwnerTimes, readClosed, readOpen, readCases, readLinkFailures,
+			countReceived, readOwnerTimes, readClosed, readOpen, readOpenRows, readClosedRows, readSettledRows, readCases,
+			readLinkFailures, readIncidents, readMuteRules,
 		} {
 			if err := part(ctx, tx, &r, limit); err != nil {
 				return err
@@ -48,18 +49,46 @@ func ofPeriod(tx bun.Tx, p federation.ReportPeriod, limit int) *bun.SelectQuery 
 		federation.AlertQuery{Since: p.From, Until: p.To})).Limit(int64(limit))
 }
 
+// closedIn selects the alerts that were closed in a period. An alert can change after its close, but not before. This
+// finds it by the index of closed alerts.
+func closedIn(p federation.ReportPeriod) sqldb.Condition {
+	return bun.SafeQuery("? AND COALESCE(closed_at, updated_at) < ?", closedSince(p.From), sqldb.Stamp(p.To))
+}
+
+func closedSince(at time.Time) sqldb.Condition {
+	return bun.SafeQuery("("+alertdb.WhereClosed+") AND ? AND updated_at >= ? AND COALESCE(closed_at, updated_at) >= ?",
+		sqldb.In("status", federation.ClosedStatuses()), sqldb.Stamp(at), sqldb.Stamp(at))
+}
+
+// openAtEnd selects the alerts that needed work at the end of the period: those that are open, and those that were
+// closed later. Each condition has its own index.
+func openAtEnd(r *federation.ShiftReport) []sqldb.Condition {
+	return []sqldb.Condition{
+		bun.SafeQuery("(?) IS TRUE", querydb.NeededWork(r.SiteID, r.To)),
+		bun.SafeQuery("? AND retracted_at IS NULL AND muted_by = ''", closedSince(r.To)),
+	}
+}
+
+// outcome returns the expression for the [federation.WorkState] of a received alert at the end of the period.
+func outcome(r *federation.ShiftReport) sqldb.Condition {
+	return bun.SafeQuery("CASE WHEN ? THEN ? WHEN muted_by <> '' THEN ? WHEN ? THEN ? ELSE ? END",
+		closedIn(r.ReportPeriod), federation.WorkClosed, federation.WorkMuted, sqldb.Or(openAtEnd(r)...),
+		federation.WorkNeeded, federation.WorkSettled)
+}
+
 func countReceived(ctx context.Context, tx bun.Tx, r *federation.ShiftReport, limit int) error {
 	var rows []struct {
-		Severity federation.Severity `bun:"severity"`
-		Sensor   string              `bun:"sensor"`
-		Site     string              `bun:"site"`
-		Muted    bool                `bun:"muted"`
-		Alerts   int                 `bun:"alerts"`
+		Severity federation.Severity  `bun:"severity"`
+		Sensor   string               `bun:"sensor"`
+		Site     string               `bun:"site"`
+		Muted    bool                 `bun:"muted"`
+		Outcome  federation.WorkState `bun:"outcome"`
+		Alerts   int                  `bun:"alerts"`
 	}
 	err := tx.NewSelect().TableExpr("(?) AS c", ofPeriod(tx, r.ReportPeriod, limit).
-		Column("severity", "source", "origin_source", "origin_site", "muted_by")).
-		ColumnExpr("severity, COALESCE(origin_source, source) AS sensor, COALESCE(origin_site, ?) AS site, muted_by <> '' AS muted, count(*) AS alerts", r.SiteID).
-		GroupExpr("1, 2, 3, 4").Scan(ctx, &rows)
+		Column("severity", "source", "origin_source", "origin_site", "muted_by").ColumnExpr("? AS outcome", outcome(r))).
+		ColumnExpr("severity, COALESCE(origin_source, source) AS sensor, COALESCE(origin_site, ?) AS site, muted_by <> '' AS muted, outcome, count(*) AS alerts", r.SiteID).
+		GroupExpr("1, 2, 3, 4, 5").Scan(ctx, &rows)
 	if err != nil {
 		return err
 	}
@@ -72,6 +101,18 @@ func countReceived(ctx context.Context, tx bun.Tx, r *federation.ShiftReport, li
 		}
 		sources[row.Sensor] += row.Alerts
 		sites[row.Site] += row.Alerts
+	}
+	for _, severity := range federation.Severities() {
+		n := map[federation.WorkState]int{}
+		for _, row := range rows {
+			if row.Severity == severity {
+				n[row.Outcome] += row.Alerts
+			}
+		}
+		r.Outcomes = append(r.Outcomes, federation.ReportOutcome{
+			Severity: severity, Open: n[federation.WorkNeeded], Closed: n[federation.WorkClosed],
+			Settled: n[federation.WorkSettled], Muted: n[federation.WorkMuted],
+		})
 	}
 	r.Partial = r.Received == limit
 	r.BySeverity, r.Muted, r.BySource, r.BySite = bySeverity(severities), bySeverity(muted),
@@ -123,28 +164,22 @@ func readOwnerTimes(ctx context.Context, tx bun.Tx, r *federation.ShiftReport, l
 // readClosed reads the alerts that were closed in the period, with the reasons.
 func readClosed(ctx context.Context, tx bun.Tx, r *federation.ShiftReport, _ int) error {
 	var rows []alertdb.Row
-	// An alert can change after its close, but not before. This finds it by the index of closed alerts.
 	err := tx.NewSelect().Model(&rows).
 		Column("id", "title", "severity", "tlp", "status", "source", "created_at", "updated_at", "closed_at", "tracking",
 			"origin_site", "origin_name", "origin_alert_id", "origin_status", "origin_source").
-		Where("("+alertdb.WhereClosed+")").Where("?", sqldb.In("status", federation.ClosedStatuses())).
-		Where("updated_at >= ?", sqldb.Stamp(r.From)).Where("COALESCE(closed_at, updated_at) >= ?", sqldb.Stamp(r.From)).
-		Where("COALESCE(closed_at, updated_at) < ?", sqldb.Stamp(r.To)).OrderExpr("updated_at DESC, id DESC").
-		Limit(reportedClosed).Scan(ctx)
+		Where("?", closedIn(r.ReportPeriod)).OrderExpr("updated_at DESC, id DESC").Limit(reportedClosed).Scan(ctx)
 	if err != nil {
 		return err
 	}
 	r.Partial = r.Partial || len(rows) == reportedClosed
-	statuses := map[string]int{}
 	times := make([]time.Duration, len(rows))
 	for i, row := range rows {
 		if row.ClosedAt.IsZero() { // by version 0.1.0
 			rows[i].ClosedAt = row.UpdatedAt
 		}
-		statuses[string(row.Status)]++
 		times[i] = max(rows[i].ClosedAt.Sub(row.CreatedAt.Time), 0)
 	}
-	r.ToClose, r.Closed = federation.MedianOf(times), byNumber(statuses)
+	r.ToClose = federation.MedianOf(times)
 	slices.SortStableFunc(rows, func(a, b alertdb.Row) int {
 		return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), a.ClosedAt.Compare(b.ClosedAt.Time))
 	})
@@ -179,20 +214,11 @@ func readReason(ctx context.Context, tx bun.Tx, own federation.SiteID,
 
 // readOpen reads the alerts that needed work at the end of the period.
 func readOpen(ctx context.Context, tx bun.Tx, r *federation.ShiftReport, limit int) error {
-	isOpen := func(q *bun.SelectQuery) *bun.SelectQuery {
-		return q.Where("(?) IS TRUE", querydb.NeededWork(r.SiteID, r.To))
-	}
-	// Alerts that were closed later were still open. They have changed since then, see readClosed.
-	closedLater := func(q *bun.SelectQuery) *bun.SelectQuery {
-		return q.Where("("+alertdb.WhereClosed+")").Where("?", sqldb.In("status", federation.ClosedStatuses())).
-			Where("updated_at >= ?", sqldb.Stamp(r.To)).Where("COALESCE(closed_at, updated_at) >= ?", sqldb.Stamp(r.To)).
-			Where("retracted_at IS NULL")
-	}
 	counts := map[string]int{}
 	r.OpenAlerts = []federation.ReportAlert{}
-	for _, condition := range []func(*bun.SelectQuery) *bun.SelectQuery{isOpen, closedLater} {
+	for _, condition := range openAtEnd(r) {
 		alerts := func(q *bun.SelectQuery) *bun.SelectQuery {
-			return alertdb.NewestFirst(condition(q).Where("created_at < ?", sqldb.Stamp(r.To)))
+			return alertdb.NewestFirst(q.Where("?", condition).Where("created_at < ?", sqldb.Stamp(r.To)))
 		}
 		var rows []struct {
 			Severity string `bun:"severity"`

@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/flagvalue"
@@ -61,24 +59,7 @@ func mutesTable(w io.Writer, all ask.MuteRuleList) error {
 		_, err := fmt.Fprintln(w, "No mute rules.")
 		return err
 	}
-	t := output.NewTable(w, "HIDES", "REASON", "UNTIL", "ADDED BY", "HIDDEN", "ID")
-	for _, r := range all.Items {
-		until, by := r.Until, output.Person(r.Person, r.Verified)
-		if r.Policy > 0 {
-			by = "policy " + strconv.FormatInt(r.Policy, 10)
-		}
-		t.Row(describeMute(r.NewMuteRule), output.Short(r.Reason, 60), output.Stamp(&until), by, strconv.Itoa(r.Hidden), r.ID)
-	}
-	return t.Print(w)
-}
-
-// describeMute returns the fields that an alert must match, for example "source=suricata asset=scan-02".
-func describeMute(n federation.NewMuteRule) string {
-	var fields []string
-	for _, f := range n.Fields() {
-		fields = append(fields, f.Name+"="+output.Short(f.Pattern, 60))
-	}
-	return strings.Join(fields, " ")
+	return output.MuteTable(w, all.Items).Print(w)
 }
 
 type addCmd struct {
@@ -137,7 +118,7 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 	}
 	_, err = fmt.Fprintf(env.Out,
 		"Muted %s until %s. Hidden open alerts: %d%s.\nTo undo this, run: auroramesh mutes delete %s\n",
-		describeMute(r.NewMuteRule), output.Stamp(&r.Until), r.Hidden, more, r.ID)
+		output.DescribeMute(r.NewMuteRule), output.Stamp(&r.Until), r.Hidden, more, r.ID)
 	return err
 }
 
@@ -158,6 +139,6 @@ func (c *deleteCmd) Run(ctx context.Context, env *program.Env, client *apiclient
 	}
 	_, err = fmt.Fprintf(env.Out,
 		"Deleted the rule for %s. Its open alerts return to the queue, unless another rule matches them.\n",
-		describeMute(r.NewMuteRule))
+		output.DescribeMute(r.NewMuteRule))
 	return err
 }

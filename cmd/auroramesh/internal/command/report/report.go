@@ -14,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/mesh/shiftreport"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -107,6 +108,11 @@ func writeReport(w io.Writer, r federation.ShiftReport) error {
 		b.Field("Partial", "only the newest alerts are counted")
 	}
 	b.Field("Received", strconv.Itoa(r.Received))
+	s := shiftreport.Summarise(r)
+	if o := s.Outcome; r.Outcomes != nil {
+		b.Field("By state", fmt.Sprintf("%d open, %d closed, %d settled at origin, %d still muted",
+			o.Open, o.Closed, o.Settled, o.Muted))
+	}
 	b.Field("By severity", counts(r.BySeverity))
 	b.Field("Muted", counts(r.Muted))
 	b.Field("By source", counts(r.BySource))
@@ -115,6 +121,9 @@ func writeReport(w io.Writer, r federation.ShiftReport) error {
 	b.Field("Until owner", median(r.ToOwner))
 	b.Field("Until closed", median(r.ToClose))
 	b.Field("Closed", counts(r.Closed))
+	if s.EarlierOpen+s.EarlierClosed > 0 {
+		b.Field("From before", fmt.Sprintf("%d open, %d closed", s.EarlierOpen, s.EarlierClosed))
+	}
 	b.Field("Cases", caseFigures(r))
 	for _, p := range r.Problems {
 		b.Field("Present problem", p.Title+". "+p.Detail)
@@ -122,33 +131,51 @@ func writeReport(w io.Writer, r federation.ShiftReport) error {
 	if err := b.Print(w); err != nil {
 		return err
 	}
+	return writeLists(w, r, s)
+}
+
+func writeLists(w io.Writer, r federation.ShiftReport, s shiftreport.Summary) error {
 	open, closed := output.NewTable(w, "OPEN", "SINCE", "OWNER", "TITLE", "ID"),
 		output.NewTable(w, "CLOSED", "AT", "AS", "BY", "REASON", "TITLE")
-	for _, a := range r.OpenAlerts {
-		open.Row(string(a.Severity), output.Stamp(&a.CreatedAt),
-			cmp.Or(output.Plain(strings.Join(a.Owners, ", ")), "-"), output.Short(a.MarkedTitle(), 64), output.Plain(a.ID))
+	for _, row := range s.Open.Rows {
+		a := row.Alert
+		open.Row(string(a.Severity), output.Stamp(&row.FirstAt),
+			cmp.Or(output.Plain(strings.Join(a.Owners, ", ")), "-"), rowTitle(row), output.Plain(a.ID))
 	}
-	for _, a := range r.ClosedAlerts {
+	for _, row := range s.Closed.Rows {
+		a := row.Alert
 		closed.Row(string(a.Severity), output.Stamp(a.ClosedAt), string(a.Status), cmp.Or(output.Plain(a.Person), "-"),
-			cmp.Or(output.Short(a.Reason, 60), "-"), output.Short(a.MarkedTitle(), 64))
+			cmp.Or(output.Short(a.Reason, 60), "-"), rowTitle(row))
 	}
 	links := output.NewTable(w, "LINK", "STATUS", "FROM", "TO", "CAUSE")
 	for _, f := range r.LinkFailures {
+		cause := cmp.Or(string(f.Cause), "-")
+		if shiftreport.FollowsDowntime(r, f) {
+			cause += " (after the downtime of this site)"
+		}
 		links.Row(output.Plain(f.LinkID), string(f.Status), cmp.Or(stampOrEmpty(f.From), "before"),
-			cmp.Or(stampOrEmpty(f.To), "lasting"), cmp.Or(string(f.Cause), "-"))
+			cmp.Or(stampOrEmpty(f.To), "lasting"), cause)
 	}
-	unlistedClosed := -len(r.ClosedAlerts)
-	for _, c := range r.Closed {
-		unlistedClosed += c.Alerts
+	settled, incidents := output.NewTable(w, "SETTLED", "SINCE", "ORIGIN", "TITLE"),
+		output.NewTable(w, "INCIDENT", "FROM", "TO")
+	for _, row := range s.Settled.Rows {
+		settled.Row(string(row.Alert.Severity), output.Stamp(&row.FirstAt), output.Plain(string(row.Alert.SiteID)),
+			rowTitle(row))
+	}
+	for _, i := range r.Incidents {
+		incidents.Row(output.Plain(i.Title), output.Stamp(&i.From), cmp.Or(stampOrEmpty(i.To), "lasting"))
 	}
 	for _, part := range []struct {
-		rows, unlisted int
-		write          func(io.Writer) error
+		total, unlisted int
+		write           func(io.Writer) error
 	}{
-		{len(r.Cases), 0, caseTable(w, r.Cases).Print}, {len(r.OpenAlerts), r.UnlistedOpen(), open.Print},
-		{len(r.ClosedAlerts), unlistedClosed, closed.Print}, {len(r.LinkFailures), 0, links.Print},
+		{len(r.Cases), 0, caseTable(w, r.Cases).Print}, {s.Open.Total, s.Open.Unlisted, open.Print},
+		{s.Closed.Total, s.Closed.Unlisted, closed.Print}, {s.Settled.Total, s.Settled.Unlisted, settled.Print},
+		{len(r.LinkFailures), 0, links.Print},
+		{len(r.Incidents) + r.UnlistedIncidents, r.UnlistedIncidents, incidents.Print},
+		{len(r.MuteRules) + r.UnlistedMuteRules, r.UnlistedMuteRules, output.MuteTable(w, r.MuteRules).Print},
 	} {
-		if part.rows == 0 {
+		if part.total == 0 {
 			continue
 		}
 		if _, err := fmt.Fprintln(w); err != nil {
@@ -158,10 +185,18 @@ func writeReport(w io.Writer, r federation.ShiftReport) error {
 			return err
 		}
 		if part.unlisted > 0 {
-			fmt.Fprintf(output.Remarks(w), "%d more, not listed (%d in all).\n", part.unlisted, part.rows+part.unlisted)
+			fmt.Fprintf(output.Remarks(w), "%d more, not listed (%d in all).\n", part.unlisted, part.total)
 		}
 	}
 	return nil
+}
+
+func rowTitle(row federation.ReportRow) string {
+	title := output.Short(row.Alert.MarkedTitle(), 64)
+	if row.Alerts > 1 {
+		return fmt.Sprintf("%d alerts: %s", row.Alerts, title)
+	}
+	return title
 }
 
 func caseFigures(r federation.ShiftReport) string {

@@ -1,0 +1,150 @@
+package upkeep
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// foldedFactor says how many times more alerts a list examines than a figure, so that it reaches behind a storm.
+const foldedFactor = 4
+
+// foldKey is equal for the alerts that can share a row of a report.
+type foldKey struct {
+	rule                  alertrule.Rule
+	severity, tlp, status string
+	entry                 string // the last assignment or close, because a row names one owner or reason
+}
+
+// fold is a row of a report before its alert is read.
+type fold struct {
+	id           string // of the newest alert
+	rank, alerts int
+	first, last  time.Time
+}
+
+// folds has the rows of each key: one per alert, or one for all if they are more than [alertrule.MaxUnfolded].
+type folds map[foldKey][]fold
+
+func (f folds) add(k foldKey, id string, at time.Time) {
+	next := fold{id: id, rank: federation.Severity(k.severity).Rank(), alerts: 1, first: at, last: at}
+	rows := f[k]
+	if len(rows) == alertrule.MaxUnfolded || len(rows) == 1 && rows[0].alerts > 1 {
+		for _, r := range rows {
+			next.alerts += r.alerts
+			if r.first.Before(next.first) {
+				next.first = r.first
+			}
+			if r.last.After(next.last) {
+				next.id, next.last = r.id, r.last
+			}
+		}
+		rows = rows[:0]
+	}
+	f[k] = append(rows, next)
+}
+
+// read adds the selected alerts. Those whose last entries of the given kind differ get different rows.
+func (f folds) read(ctx context.Context, alerts *bun.SelectQuery, kind federation.EntryKind) error {
+	alerts = alerts.ColumnExpr("id, created_at, COALESCE(origin_site, ''), COALESCE(origin_source, source), title").
+		ColumnExpr(`severity, tlp, status, COALESCE((SELECT sl.site || sl.person || sl.body FROM site_log AS sl
+			WHERE sl.about_id = COALESCE(a.origin_alert_id, a.id) AND sl.about_site = COALESCE(a.origin_site, '')
+			AND (sl.kind = ?) IS TRUE ORDER BY sl.ord DESC, sl.site LIMIT 1), '')`, kind)
+	return sqldb.ReadRows(alerts.Rows(ctx))(func(scan func(...any) error) error {
+		var (
+			k  foldKey
+			id string
+			at sqldb.Timestamp
+		)
+		err := scan(&id, &at, &k.rule.Origin, &k.rule.Sensor, &k.rule.Title, &k.severity, &k.tlp, &k.status, &k.entry)
+		if err == nil {
+			k.entry, _, _ = strings.Cut(k.entry, `,"replaces":`) // these IDs of an assignment differ for each alert
+			f.add(k, id, at.Time)
+		}
+		return err
+	})
+}
+
+// rows returns up to limit rows, highest severity first, and then the largest and the newest.
+func (f folds) rows(ctx context.Context, tx bun.Tx, r *federation.ShiftReport,
+	limit int) ([]federation.ReportRow, error) {
+	var all []fold
+	for _, some := range f {
+		all = append(all, some...)
+	}
+	slices.SortFunc(all, func(a, b fold) int {
+		return cmp.Or(b.rank-a.rank, b.alerts-a.alerts, b.last.Compare(a.last), strings.Compare(b.id, a.id))
+	})
+	rows := []federation.ReportRow{}
+	for _, one := range all[:min(len(all), limit)] {
+		var stored alertdb.Row
+		err := tx.NewSelect().Model(&stored).ExcludeColumn("raw_log", "description", "iocs").Where("id = ?", one.id).Scan(ctx)
+		if err != nil {
+			return nil, err
+		}
+		a := stored.Alert()
+		shown := federation.ReportAlertOf(r.SiteID, a)
+		closedAt := cmp.Or(a.ClosedAt, &a.UpdatedAt) // version 0.1.0 has stored only the latter
+		if slices.Contains(federation.ClosedStatuses(), a.Status) && closedAt.Before(r.To) {
+			shown.ClosedAt = closedAt
+			if shown.Reason, shown.Person, err = readReason(ctx, tx, r.SiteID, a); err != nil {
+				return nil, err
+			}
+		}
+		rows = append(rows, federation.ReportRow{Alert: shown, Alerts: one.alerts, FirstAt: one.first})
+	}
+	return rows, nil
+}
+
+func readOpenRows(ctx context.Context, tx bun.Tx, r *federation.ShiftReport, limit int) (err error) {
+	f := folds{}
+	for _, condition := range openAtEnd(r) {
+		for _, severity := range []federation.Severity{federation.Critical, federation.High} {
+			alerts := ofPeriod(tx, federation.ReportPeriod{To: r.To}, foldedFactor*limit)
+			if err := f.read(ctx, alerts.Where("? AND severity = ?", condition, severity), federation.EntryOwner); err != nil {
+				return err
+			}
+		}
+	}
+	r.OpenRows, err = f.rows(ctx, tx, r, 2*federation.MaxReportAlerts)
+	return err
+}
+
+// readClosedRows lists and counts the alerts that were closed in the period.
+func readClosedRows(ctx context.Context, tx bun.Tx, r *federation.ShiftReport, limit int) (err error) {
+	f, statuses := folds{}, map[string]int{}
+	alerts := tx.NewSelect().Model((*alertdb.Row)(nil)).Where("?", closedIn(r.ReportPeriod)).
+		OrderExpr("updated_at DESC, id DESC").Limit(int64(foldedFactor * limit))
+	if err := f.read(ctx, alerts, federation.EntryStatus); err != nil {
+		return err
+	}
+	for k, rows := range f {
+		for _, row := range rows {
+			statuses[k.status] += row.alerts
+		}
+	}
+	r.Closed = byNumber(statuses)
+	r.ClosedRows, err = f.rows(ctx, tx, r, federation.MaxReportAlerts)
+	return err
+}
+
+func readSettledRows(ctx context.Context, tx bun.Tx, r *federation.ShiftReport, limit int) (err error) {
+	f := folds{}
+	received := ofPeriod(tx, r.ReportPeriod, foldedFactor*limit).ColumnExpr("? AS outcome", outcome(r)).Column("id",
+		"created_at", "origin_site", "origin_alert_id", "origin_source", "source", "title", "severity", "tlp", "status")
+	alerts := tx.NewSelect().TableExpr("(?) AS a", received).Where("outcome = ?", federation.WorkSettled)
+	if err := f.read(ctx, alerts, federation.EntryOwner); err != nil {
+		return err
+	}
+	r.SettledRows, err = f.rows(ctx, tx, r, federation.MaxReportAlerts)
+	return err
+}
