@@ -71,6 +71,13 @@ func TestSearchShowsSitesForEachValueOfList(t *testing.T) {
 		t.Errorf("the peer has recorded %v, %v; want each value once, except the red one", searches, err)
 	}
 
+	p.Await("an unknown answer has its reason", hasText("#gaps", "network larger than /24"))
+
+	searchFor(p, "hxxp://192.0.2[.]99:8080/\nevil.example/b\nhttps://other.example/")
+	p.Await("the hosts of URLs are found", hasText("#complete", "Of 2 URLs, only the host was seen. 1 not seen")+" && "+
+		hasText("#list .seen", "Only its host 192.0.2.99:This site 1 alertSite B 1 alert"))
+	checkLook(t, p, "search-list-hosts")
+
 	searchFor(p, addressLines(101))
 	p.Await("a longer list is rejected", hasText("#result .failed", "101 different values: use at most 100"))
 

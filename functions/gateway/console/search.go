@@ -223,7 +223,7 @@ func (k *Console) newAnswer(f federation.Found, names map[federation.SiteID]stri
 	case federation.SearchComplete:
 		row.Icon, row.Text = "check", "Complete"
 	case federation.SearchPartial:
-		row.Icon, row.Class, row.Text = "slow", "warn", "Partial"
+		row.Icon, row.Class, row.Text = "slow", "warn", "Partial: counted the newest "+count(federation.MaxFound)+" matches"
 		if f.Indexing {
 			row.Text = "Partial: indexing older alerts"
 		}

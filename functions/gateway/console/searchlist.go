@@ -24,6 +24,7 @@ type listResult struct {
 	valuelist.List
 	Rows                  []listRow
 	Seen, Unknown, Absent int // numbers of values
+	HostOnly              int // number of URLs of which only the host was seen
 	Gaps                  []listGap
 	At                    time.Time
 }
@@ -35,6 +36,7 @@ type listRow struct {
 	Sites      []listSite // that have seen the value
 	UnknownAt  []string   // names of sites
 	Last       time.Time
+	HostRow    *listRow
 }
 
 // listSite is a site that has seen a value.
@@ -99,11 +101,12 @@ func (k *Console) searchList(r *http.Request, p *searchPage, list valuelist.List
 	}
 	names := k.siteNames(r)
 	for _, result := range results {
-		k.addListRow(*p, result, names)
+		p.List.add(k.newListRow(*p, result, names))
 	}
 }
 
-func (k *Console) addListRow(p searchPage, result listsearch.Result, names map[federation.SiteID]string) {
+// newListRow returns the row of a result, and adds its gaps to the list.
+func (k *Console) newListRow(p searchPage, result listsearch.Result, names map[federation.SiteID]string) listRow {
 	p.Value = result.Value
 	l, row := p.List, listRow{Result: result, Kind: kindName(result.SearchTerm), Href: p.href()}
 	if p.All {
@@ -129,15 +132,27 @@ func (k *Console) addListRow(p searchPage, result listsearch.Result, names map[f
 	for _, f := range result.Unknown() {
 		answer := k.newAnswer(f, names, p.Period)
 		if f.State == federation.SearchComplete && !f.ExactOnly {
-			answer.Text = "May have alerts that are not shared with you"
+			answer.Text = "Shares no such alert. It does not count unshared ones for a network larger than /24 or a " +
+				"public suffix, or if it has switched this off"
 		}
 		l.addGap(answer)
 		row.UnknownAt = append(row.UnknownAt, answer.Name)
 	}
+	if result.Host != nil {
+		p.List = &listResult{} // the gaps count only the values of the list
+		host := k.newListRow(p, *result.Host, names)
+		row.HostRow, row.Last = &host, host.Last
+	}
+	return row
+}
+
+func (l *listResult) add(row listRow) {
 	switch l.Rows = append(l.Rows, row); {
 	case len(row.Sites) > 0:
 		l.Seen++
-	case result.IsAbsent():
+	case row.HostRow != nil:
+		l.HostOnly++
+	case row.IsAbsent():
 		l.Absent++
 	default:
 		l.Unknown++

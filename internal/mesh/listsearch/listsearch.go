@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -30,6 +31,8 @@ type Result struct {
 	ask.SearchResult
 	// Withheld is set if only this site was searched, because the value must not leave it without a confirmation.
 	Withheld bool `json:"withheld,omitempty"`
+	// Host is the result for the host of a URL, if sites have seen only the host. Many sensors record no URLs.
+	Host *Result `json:"host,omitempty"`
 }
 
 // Seen returns the answers of the sites that have matching alerts, whether or not they share them.
@@ -58,7 +61,7 @@ func (r Result) rank() int {
 	switch {
 	case len(r.Seen()) > 0:
 		return 2 + len(r.Seen())
-	case r.Cases != nil && r.Cases.Total > 0:
+	case r.Host != nil, r.Cases != nil && r.Cases.Total > 0:
 		return 2
 	case !r.IsAbsent():
 		return 1
@@ -81,7 +84,7 @@ func Run(ctx context.Context, list valuelist.List, q ask.SearchQuery, find Find,
 	for i, term := range list.Values {
 		group.Go(func() (err error) {
 			if err = ctx.Err(); err == nil {
-				results[i], err = s.findValue(ctx, q, term.Value)
+				results[i], err = s.findWithHost(ctx, q, term.Value)
 			}
 			return err
 		})
@@ -100,6 +103,47 @@ type search struct {
 	mu     sync.Mutex
 	done   int
 	silent map[string]federation.Found // by site, the first result without an answer
+}
+
+func (s *search) findWithHost(ctx context.Context, q ask.SearchQuery, value string) (Result, error) {
+	r, err := s.findValue(ctx, q, value)
+	if err != nil {
+		return r, err
+	}
+	if name := r.hostToSearch(); name != "" && q.Match != federation.MatchExact {
+		host, err := s.findValue(ctx, q, name)
+		if err != nil {
+			return r, err
+		}
+		if len(host.Seen()) > 0 {
+			r.Host = &host
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.done++
+	s.progress(s.done)
+	return r, nil
+}
+
+// hostToSearch returns the host of a URL that no site has seen, or nothing. If a label or a gate has kept the URL from
+// a peer, its host stays here too.
+func (r Result) hostToSearch() string {
+	isGated := slices.ContainsFunc(r.Items, func(f federation.Found) bool {
+		return f.State == federation.SearchNotSearched
+	})
+	if r.Type != federation.URL || r.Withheld || isGated || len(r.Seen()) > 0 {
+		return ""
+	}
+	address, err := url.Parse(r.Value)
+	if err != nil {
+		return ""
+	}
+	kind, host, err := federation.ReadValue("", address.Hostname())
+	if err != nil || kind == federation.Asset {
+		return ""
+	}
+	return host
 }
 
 func (s *search) findValue(ctx context.Context, q ask.SearchQuery, value string) (r Result, err error) {
@@ -122,7 +166,5 @@ func (s *search) findValue(ctx context.Context, q ask.SearchQuery, value string)
 			s.silent[string(f.Site)] = f
 		}
 	}
-	s.done++
-	s.progress(s.done)
 	return r, nil
 }

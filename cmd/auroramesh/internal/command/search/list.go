@@ -66,6 +66,11 @@ func listTable(w io.Writer, results []listsearch.Result) error {
 		for _, f := range r.Seen() {
 			seen = append(seen, fmt.Sprintf("%s (%s)", f.Site, countsOf(f, r.Type)))
 		}
+		if r.Host != nil {
+			for _, f := range r.Host.Seen() {
+				seen = append(seen, fmt.Sprintf("%s (only its host: %s)", f.Site, countsOf(f, r.Host.Type)))
+			}
+		}
 		for _, f := range r.Unknown() {
 			why := searchAnswer(f, r.Type)
 			if f.State == federation.SearchComplete && !f.ExactOnly {
