@@ -7,6 +7,13 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
+func TestPeerWithSilentSourceIsNamed(t *testing.T) {
+	got := OfPeers([]federation.Site{{ID: "lisbon", Name: "Lisbon", Problems: []federation.ProblemKind{Source}}})
+	if len(got) != 1 || got[0].Title != "Lisbon gets nothing from a source" {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestOverviewBeginsWithFailedDatabaseAndOmitsItsSymptoms(t *testing.T) {
 	top := federation.Topology{SiteID: "berlin", Findings: []federation.MeshFinding{
 		{Title: "cut off", Kind: federation.FindingCutOff, Subject: "rome", Status: federation.Down},
