@@ -51,6 +51,10 @@ func TestPersonChangesAccountAndWallStaysSignedInInBrowser(t *testing.T) {
 	browsertest.Eval[bool](p, fill("form", `{current: 'five loud sparrows', code: '`+code+`'}`))
 	check("with-factor", "Remove the second factor")
 
+	p.Expect("405")
+	p.Do(chromedp.Navigate(site.API + "/account/password"))
+	check("no-page", "Back to the start page")
+
 	p.Do(chromedp.Navigate(site.API + "/sign-in?again=1&next=/wall"))
 	p.Click("[name=stay]")
 	check("wall", "Stay signed in")

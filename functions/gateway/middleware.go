@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"regexp"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -247,12 +248,22 @@ func (g *gateway) route(mux *routes) http.Handler {
 			w.Header().Set("Allow", allow)
 			f := fault.New(fault.NotAllowed, "method not allowed for this path")
 			f.Fields = append(f.Fields, fieldOf("method", r.Method, allow))
-			writeProblem(w, r, f)
+			g.rejectAddress(w, r, f, "this address only receives a form, and has no page")
 			return
 		}
 		f := fault.New(fault.NotFound, "unknown path; /docs lists all routes")
-		writeProblem(w, r, f)
+		g.rejectAddress(w, r, f, "there is no page at this address")
 	})
+}
+
+// rejectAddress shows a page with the text if a person has opened an address outside the API. Programs get the problem.
+func (g *gateway) rejectAddress(w http.ResponseWriter, r *http.Request, f *fault.Error, text string) {
+	isPerson := r.Method == http.MethodGet && strings.HasPrefix(r.Header.Get("Accept"), "text/html,application/xhtml")
+	if !isPerson || strings.HasPrefix(r.URL.Path, "/api/") {
+		writeProblem(w, r, f)
+		return
+	}
+	g.console.Rejected(w, r, fault.New(f.Code, "%s", text))
 }
 
 // headerRecorder is a response writer that stores the status and the headers and discards the body.
