@@ -110,7 +110,7 @@ func TestLinksForClosingManyAlertsLeaveOutOthers(t *testing.T) {
 	}
 	for title, id := range ids {
 		_, page = get(t, base+"/policy?added="+id)
-		page = follow(t, base, page, "close them")
+		page = follow(t, base, page, "these alerts")
 		for other := range ids {
 			if isListed := strings.Contains(page, `aria-label="Select `+other); isListed != (other == title) {
 				t.Errorf("after muting %q, the alerts to close include %q: %t", title, other, isListed)

@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -53,6 +54,28 @@ func TestAlertIsMutedFromItsPage(t *testing.T) {
 	p.Click(".said-page button")
 	p.Await("Undo deletes a new rule", `document.querySelector('.said-page').textContent.includes('Rule deleted') && !document.querySelector('#mutes tbody')`)
 	picture(t, p, "deleted")
+}
+
+func TestMutedAlertsAreClosedFromMessageOfRule(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	s := start(t)
+	for i := range 52 {
+		raise(t, s.a, fmt.Sprint("Scan ", i), federation.Low)
+	}
+	raise(t, s.a, "Beacon", federation.Low)
+	p := s.browser.Open(t, s.Sites[0].API+"/mutes/new?use=title&title=Scan*", browsertest.Phone)
+	p.Do(chromedp.SendKeys(chromedp.CSS("#reason"), "weekly scan\r"))
+	p.Await("the message offers to close them", hasText(".said-page .primary", "Close them too"))
+	checkLook(t, p, "mute-close")
+	message := browsertest.Eval[string](p, `location.href`)
+	p.Do(chromedp.Navigate(s.Sites[0].API + "/alerts?status=muted"))
+	p.Await("a long list has the button above it", hasText("#all-matches", "Close or change all"))
+	p.Do(chromedp.Navigate(message))
+	p.Click(".said-page .primary")
+	p.Await("the form counts the muted alerts", hasText("#matching #total", "52 alerts"))
+	browsertest.Eval[bool](p, fill("#matching", `{status: 'resolved'}`))
+	p.Await("they are closed", hasText("#progress", "resolved: 52."))
 }
 
 // picture saves a picture of the page if AURORAMESH_SCREENSHOTS names a directory.

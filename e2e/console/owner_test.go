@@ -45,7 +45,12 @@ func TestAnalystsSeeRejectedOwnerAndClosureThatDoesNotCount(t *testing.T) {
 	analyst.Keys("r")
 	lead.Await("the origin sees the closure", markedRow+`.textContent.includes('closed only at site-a') && `+
 		panelText+`.includes('Close it here too')`)
+	lead.Do(chromedp.EmulateViewport(1280, 800))
+	lead.Await("the name of the owner is whole", isWhole("tr.here .owner")+" && "+isWhole("#panel .assigning .line")+
+		` && document.querySelector('tr.here .owner .keep').getClientRects().length === 1`)
 	picture(t, lead, "owner-closed")
+	lead.Do(chromedp.Navigate(s.Sites[1].API + "/wall"))
+	lead.Await("the wall shows the closure", hasText(".queue", "closed only at site-a"))
 	analyst.Do(chromedp.Navigate(s.Sites[0].API + "/work"))
 	analyst.Await("the alert is listed", textOf("#still-open")+`.includes('Beacon')`)
 	fits(t, analyst)
@@ -79,4 +84,20 @@ func TestAssignSuggestsRecentOwnerAtPeerWhoGetsTheAlert(t *testing.T) {
 	open("Beacon", "Aanalyst@site-a\r", outcome+`.includes('assigned to')`)
 	open("Beacon", "A", suggested+` === 'lead,analyst@site-a'`)
 	open("Scan", "A", suggested+` === 'lead'`)
+}
+
+func TestTimelineSaysWhyOriginRepeatsClosure(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	s := start(t)
+	a := raise(t, s.b, "Beacon", federation.Critical)
+	s.awaitFromPeer(t, "Beacon")
+	lead := queueOf(t, s.browser, "lead", s.Sites[1].API, "Beacon", laptop)
+	lead.Await("the panel shows the alert", panelTitle+` === 'Beacon'`)
+	lead.Keys("Aanalyst@site-a\r")
+	analyst := queueOf(t, browsertest.Start(t), "analyst", s.Sites[0].API, "Beacon", laptop)
+	analyst.Await("the alert is theirs", hasText("#panel .assigning", "analyst"))
+	analyst.Keys("r")
+	lead.Do(chromedp.Navigate(s.Sites[1].API + "/alerts/" + a.ID))
+	lead.Await("one entry is explained", textOf("main")+`.split('the change at Site A counts at the origin').length === 2`)
 }

@@ -2,6 +2,7 @@ package console_test
 
 import (
 	"context"
+	"fmt"
 	"testing"
 
 	"github.com/chromedp/cdproto/cdp"
@@ -32,5 +33,34 @@ func TestTopBarHasAllButtonsWhenPageIsLoaded(t *testing.T) {
 	got, want := browsertest.Eval[string](p.Page, `window.buttonsAtLoad`), browsertest.Eval[string](p.Page, buttons)
 	if got != want {
 		t.Errorf("the loaded page has the buttons %q, and later %q", got, want)
+	}
+}
+
+// isWhole returns the condition that an element is shown, and that nothing of it is cut off.
+func isWhole(selector string) string {
+	return `(e => e?.clientWidth >= 24 && e.scrollWidth <= e.clientWidth && e.scrollHeight <= e.clientHeight + 2 &&
+		e.getBoundingClientRect().right <= innerWidth)(document.querySelector('` + selector + `'))`
+}
+
+func TestHeadOfQueueIsWholeWithProblemAndLargeCounts(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	site, _ := guarded(t, nil)
+	p := browsertest.Start(t).Open(t, site.API+"/alerts", laptop)
+	browsertest.Eval[bool](p, fill(".with-key form", `{key: '`+key(t, site, access.Admin)+`'}`))
+	p.Await("the queue is live", `document.querySelector('body.live #work')`)
+	// The texts are set with each check, because the page refreshes them.
+	const crowd = `(document.querySelectorAll('#work b').forEach(b => { b.textContent = '2,562' }),
+		document.querySelector('#away').innerHTML = '<a class="bad" href="/mesh"><svg class="icon"></svg>' +
+		'<span class="line">The source ids-london is silent, and 2 more problems</span></a>')`
+	p.Do(chromedp.EmulateViewport(360, 800))
+	p.Await("account and report are in reach", isWhole(".who .name")+" && "+isWhole(`#filters [href="/report"]`))
+	checkLook(t, p, "head-phone")
+	for _, width := range []int64{360, 1280} {
+		p.Do(chromedp.EmulateViewport(width, 800))
+		p.Await("problem and account are whole", crowd+" && "+isWhole("#away .line")+" && "+isWhole(".who .name"))
+		p.Await("the counts stand apart", `[...document.querySelectorAll('#work b')].map(b => b.getBoundingClientRect())
+			.every((r, i, all) => !i || r.top > all[i-1].top || r.left - all[i-1].right >= 15)`)
+		checkLook(t, p, fmt.Sprint("head-", width))
 	}
 }

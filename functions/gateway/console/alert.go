@@ -281,6 +281,9 @@ func (k *Console) addTimeline(r *http.Request, p *alertPage, names map[federatio
 	var texts entrytext.Timeline
 	for _, e := range timeline.Items {
 		row := k.newEntryRow(e, texts.Next(e.Entry), names)
+		if site := adoptedFrom(e.Entry, timeline.Items); site != "" {
+			row.What += " (the change at " + nameOf(names, site) + " counts at the origin)"
+		}
 		row.IsLocal = !e.IsErased() && !e.TLP.Shareable() && p.TLP.OrDefault().Shareable()
 		p.Entries = append(p.Entries, row)
 	}

@@ -6,6 +6,21 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
+// adoptedFrom returns the peer whose change of the status the origin repeats in an entry, or nothing.
+func adoptedFrom(e federation.Entry, items []ask.TimelineEntry) federation.SiteID {
+	to := assignment.StatusOf(e).To
+	if to == "" {
+		return ""
+	}
+	for _, first := range items {
+		isForAuthor := e.Person == string(first.Site) || e.Person == first.Person+"@"+string(first.Site)
+		if isForAuthor && first.Site != e.Site && assignment.StatusOf(first.Entry).To == to {
+			return first.Site
+		}
+	}
+	return ""
+}
+
 // closedByOwnerAt returns the site at which an owner has closed an alert that is open at this site, or nothing.
 func closedByOwnerAt(a federation.Alert) federation.SiteID {
 	if a.Attention != nil && a.Attention.Reason == federation.AttentionSeverity { // it reopens copies without an entry

@@ -3,6 +3,7 @@ package console
 import (
 	"fmt"
 	"html/template"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,8 @@ import (
 // workFuncs are the functions of the templates for alerts.
 var workFuncs = template.FuncMap{
 	"foreign":  foreign,
+	"owner":    ownerHTML,
+	"prose":    proseHTML,
 	"short":    shorten,
 	"shortID":  shortid.Of,
 	"record":   recordOf,
@@ -53,6 +56,22 @@ func foreign(s string) template.HTML {
 	template.HTMLEscape(&out, []byte(s[from:]))
 	out.WriteString("</bdi>")
 	return template.HTML(out.String()) //nolint:gosec // all of s is escaped
+}
+
+var siteOfOwner = regexp.MustCompile(`@[\w-]+`)
+
+// ownerHTML is like [foreign], but lets a line break between a person and their site.
+func ownerHTML(s string) template.HTML {
+	kept := siteOfOwner.ReplaceAllString(string(foreign(s)), `<wbr><span class="keep">$0</span>`)
+	return template.HTML(kept) //nolint:gosec // s is escaped
+}
+
+var timestampInText = regexp.MustCompile(`\d{4}-\d\d-\d\d(T[\d:.+Z-]{5,24})?`)
+
+// proseHTML is like [foreign], but keeps each timestamp on one line.
+func proseHTML(s string) template.HTML {
+	kept := timestampInText.ReplaceAllString(string(foreign(s)), `<span class="keep">$0</span>`)
+	return template.HTML(kept) //nolint:gosec // s is escaped
 }
 
 // withCommands returns a sentence as HTML, like [foreign]. It shows the parts between backticks as code.

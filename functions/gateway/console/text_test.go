@@ -10,3 +10,10 @@ func TestOldMomentHasTimeOfDay(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestProseKeepsTimestampOnOneLine(t *testing.T) {
+	const want = `<bdi>&lt;b&gt; at <span class="keep">2027-01-01T05:41:44.986832-0500</span></bdi>`
+	if got := proseHTML("<b> at 2027-01-01T05:41:44.986832-0500"); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
