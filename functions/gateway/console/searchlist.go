@@ -71,7 +71,7 @@ func (k *Console) streamSearch(w http.ResponseWriter, r *http.Request) {
 	progress := func(done int) {
 		// If the client is gone, the context of the request ends the search.
 		_ = response.SetWriteDeadline(time.Now().Add(2 * listValueTimeout))
-		fmt.Fprintf(w, "%d/%d\n", done, len(list.Values))
+		fmt.Fprintf(w, "%d/%d\n", done, len(list.Values)) //nolint:gosec // two numbers in plain text
 		_ = response.Flush()
 	}
 	progress(0)
