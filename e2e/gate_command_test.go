@@ -77,7 +77,11 @@ func TestSharingGateCommandListsRemovedRestrictions(t *testing.T) {
 	t.Parallel()
 	at := []string{"AURORA_API=" + start(t, demo.Options{Sites: 1}).Sites[0].API}
 	const whole = "sharing gate site-b --min-severity critical --sources edr,ids --except-sources honeypot --strip-iocs ip,domain"
-	if code, _, stderr := separately(t, at, strings.Fields(whole)...); code != 0 || stderr != "" {
+	const unknown = `Warning: "edr" matches no sensor that this site knows.
+Warning: "ids" matches no sensor that this site knows.
+Warning: "honeypot" matches no sensor that this site knows.
+`
+	if code, _, stderr := separately(t, at, strings.Fields(whole)...); code != 0 || stderr != unknown {
 		t.Errorf("a gate without earlier restrictions ended with %d: %s", code, stderr)
 	}
 	code, out, stderr := separately(t, at, "sharing", "gate", "site-b", "--strip-iocs", "ip")

@@ -85,10 +85,10 @@ func (f gateFlags) show(ctx context.Context, env *program.Env) error {
 
 // print prints a gate as a table or as JSON.
 func (f gateFlags) print(env *program.Env, g ask.PeerGate) error {
-	output.WriteWarnings(env.Err, g.Warnings...)
 	if f.JSON {
 		return output.WriteJSON(env.Out, g)
 	}
+	output.WriteWarnings(env.Err, g.Warnings...)
 	return gatesTable(env.Out, []ask.PeerGate{g})
 }
 
@@ -128,10 +128,10 @@ func (f gateFlags) preview(ctx context.Context, env *program.Env, patch federati
 	if err != nil {
 		return err
 	}
-	output.WriteWarnings(env.Err, p.Warnings...)
 	if f.JSON {
 		return output.WriteJSON(env.Out, p)
 	}
+	output.WriteWarnings(env.Err, p.Warnings...)
 	if _, err := fmt.Fprintln(env.Out, p.Summary(), "Nothing was changed."); err != nil || len(p.Changes) == 0 {
 		return err
 	}

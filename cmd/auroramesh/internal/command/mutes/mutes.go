@@ -105,13 +105,13 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 		fmt.Fprintln(env.Err, "Sites that have these alerts keep them in their queues until you close them: "+
 			"use auroramesh alerts set-status-all with status:muted in the query.")
 	}
-	output.WriteWarnings(env.Err, r.Warning)
 	if r.Hint != "" {
 		fmt.Fprintf(env.Err, "%s (--origin).\n", output.Plain(r.Hint))
 	}
 	if c.JSON {
 		return output.WriteJSON(env.Out, r)
 	}
+	output.WriteWarnings(env.Err, r.Warning)
 	more := ""
 	if r.Applying {
 		more = " so far; the site is still comparing older ones"

@@ -72,7 +72,9 @@ func (f *policyFlags) try(ctx context.Context, env *program.Env) (*apiclient.Cli
 		files = append(files, federation.PolicyFile{Path: path, SHA256: file.SHA256, Size: file.Size})
 	}
 	tried, err := client.TryPolicy(ctx, files)
-	output.WriteWarnings(env.Err, tried.Warnings...)
+	if !f.JSON {
+		output.WriteWarnings(env.Err, tried.Warnings...)
+	}
 	return client, tried, err
 }
 
