@@ -21,6 +21,7 @@ import (
 	"github.com/nats-io/nats.go/micro"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -281,6 +282,13 @@ func (c *canaries) askForEverything(t *testing.T) {
 	must(asPeer(t, bus, ask.LogEntries, ask.EntriesRequest{Reader: &reader}))(t)
 	must(asPeer(t, bus, ask.PeerSearch, ask.PeerSearchQuery{Value: "common-host"}))(t)
 	must(asPeer(t, bus, ask.PeerFunctions, ask.None{}))(t)
+	question := admin.PeerOwnerQuestion{Name: "analyst"}
+	for _, id := range append([]string{"00000000-0000-7000-8000-000000000000"}, c.alerts...) {
+		question.Alerts = append(question.Alerts, federation.AboutOf(demo.SiteID(holder), federation.Alert{ID: id}))
+	}
+	if got := must(asPeer(t, bus, admin.CheckPeerOwner, question))(t); len(got.Missing)+len(got.Closed) > 0 {
+		t.Errorf("the check of an owner reveals which alerts the site has: %+v", got)
+	}
 	for _, sum := range c.files {
 		if _, err := asPeer(t, bus, ask.PeerFile, ask.PeerFileQuery{FileChunkQuery: ask.FileChunkQuery{SHA256: sum}, Length: 1000}); err == nil {
 			t.Errorf("the peer got the file %s", sum)

@@ -26,7 +26,7 @@ func TestOwnerAtPeerIsCheckedClosesAtOriginAndIsFreed(t *testing.T) {
 	}
 	atPeer("people", "add", "analyst", "--role=analyst")
 	atPeer("people", "add", "reader", "--role=viewer")
-	apiclient.Person("analyst")(m.api[1])
+	apiclient.Person("colleague")(m.api[1]) // a closure by the analyst would count if the assignment overtook it
 	assign := func(id, to, warning string) {
 		t.Helper()
 		out := command(t, "alerts", "assign", id, "--to", to, "--take-over", "--api-base="+m.Sites[0].API)
@@ -61,6 +61,7 @@ func TestOwnerAtPeerIsCheckedClosesAtOriginAndIsFreed(t *testing.T) {
 			return a.Origin.Status == status && len(a.Owners) == owners
 		})
 	}
+	apiclient.Person("analyst")(m.api[1])
 	m.setLine(t, 1, cutLine)
 	assign(id, "analyst@site-b", "has not confirmed")
 	m.change(t, 1, here, federation.AlertPatch{Status: federation.FalsePositive, Reason: "a backup job"})

@@ -56,7 +56,7 @@ func TestTypedTextIsKeptUntilItIsSaved(t *testing.T) {
 	p := typist{browser.Open(t, site.API+"/cases/new?id="+id, laptop), site.API, secret}
 	p.Expect("401") // the browser logs rejected requests
 	p.Expect("409")
-	p.Await("a first visit had no session", `document.querySelector('#key') && !document.querySelector('.door p')`)
+	p.Await("a first visit had no session", `document.querySelector('#key') && !document.querySelector('.door p[role]')`)
 	p.Click(".with-key summary")
 	p.write("#key", secret+"\r")
 	p.sees("#title", "Beacon")
