@@ -64,6 +64,11 @@ func TestOwnerAtPeerIsCheckedClosesAtOriginAndIsFreed(t *testing.T) {
 	apiclient.Person("analyst")(m.api[1])
 	m.setLine(t, 1, cutLine)
 	assign(id, "analyst@site-b", "has not confirmed")
+	waiting := m.raise(t, 0, alert("During the outage", federation.High)).ID
+	natstest.Eventually(t, "nobody behind the cut link can act", func() bool {
+		out := command(t, "alerts", "assign", waiting, "--to=other@site-b", "--take-over", "--api-base="+m.Sites[0].API)
+		return strings.Contains(out, "until its link works")
+	})
 	m.change(t, 1, here, federation.AlertPatch{Status: federation.FalsePositive, Reason: "a backup job"})
 	m.setLine(t, 1, healedLine)
 	await(federation.FalsePositive, 1)

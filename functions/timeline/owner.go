@@ -140,6 +140,9 @@ func (t timeline) checkAtPeer(ctx context.Context, q admin.OwnerQuestion,
 		isClosed := slices.Contains(reply.Closed, about) ||
 			a.Origin != nil && a.Origin.SiteID == p.Site && assignment.Closes(a.Origin.Status)
 		switch {
+		case audience.IsAway(links[p.Site]): // the alert would look handled during the whole outage
+			answer.Alerts[a.ID] = fmt.Sprintf("the site %s gets no assignment until its link works: choose a person of "+
+				"another site", p.Site)
 		case slices.Contains(reply.Missing, about) && !t.isQueued(ctx, a, p.Site):
 			answer.Alerts[a.ID] = fmt.Sprintf("the site %s does not have the alert: %s", p.Site, howToSend(a, p.Site))
 		case isClosed && !assignment.Closes(a.Status):
