@@ -129,10 +129,10 @@ func (s changeFlags) write(ctx context.Context, env *program.Env, id string, n a
 	if err != nil {
 		return err
 	}
-	output.WriteWarnings(env.Err, e.Warnings...)
 	if asJSON {
 		return output.WriteJSON(env.Out, e)
 	}
+	output.WriteWarnings(env.Err, e.Warnings...)
 	_, err = fmt.Fprintf(env.Out, "%s, %s: %s\n", output.Plain(string(e.Site)), output.Person(e.Person, e.Verified),
 		output.Plain(entrytext.Line(e.Entry)))
 	if e.TLP.Shareable() {

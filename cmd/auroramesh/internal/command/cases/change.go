@@ -42,10 +42,10 @@ func (c caseFlags) change(ctx context.Context, env *program.Env, n ask.CaseInput
 	if err != nil {
 		return err
 	}
-	output.WriteWarnings(env.Err, changed.Warnings...)
 	if c.JSON {
 		return output.WriteJSON(env.Out, changed)
 	}
+	output.WriteWarnings(env.Err, changed.Warnings...)
 	_, err = fmt.Fprintln(env.Out, output.Plain(done(changed)))
 	return err
 }
