@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/backlog"
+	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -51,7 +52,7 @@ func (t trust) retire(ctx context.Context, site federation.SiteID, r roster.Reti
 		return err
 	}
 	t.log.InfoContext(ctx, "site retired", "peer", site, "ends_indicators", r.EndsIndicators)
-	return nil
+	return peerchange.ReportRoutes(t.bus)
 }
 
 // awaitRebuilt stops the exchange with each rebuilt peer until an administrator pins its key.
@@ -111,7 +112,7 @@ func (t trust) applyRebuild(ctx context.Context, pin federation.TrustedKey, r ro
 	}
 	t.log.WarnContext(ctx, "site was rebuilt, and its key needs a confirmation", "peer", pin.Site, "key", r.Key)
 	return errors.Join(t.upkeep.AwaitRebuilt(ctx, t.bus.Site().ID, pin.Site, r.Key, t.now()),
-		backlog.Delete(ctx, t.bus, pin.Site))
+		peerchange.ReportRoutes(t.bus), backlog.Delete(ctx, t.bus, pin.Site))
 }
 
 func (t trust) endIndicators(ctx context.Context, site federation.SiteID) error {
@@ -136,5 +137,5 @@ func (t trust) acceptRebuilt(ctx context.Context, site federation.SiteID, key st
 	if err != nil || !isNew {
 		return err
 	}
-	return backlog.Delete(ctx, t.bus, site)
+	return errors.Join(peerchange.ReportRoutes(t.bus), backlog.Delete(ctx, t.bus, site))
 }

@@ -172,8 +172,9 @@ func (t trust) adopt(ctx context.Context, r roster.Roster) error {
 	}
 	t.log.InfoContext(ctx, "roster stored", "number", row.Number, "standby", row.Standby, "revoked", revoked)
 	restriction.Wake(ctx, t.bus, t.log)
-	// Another replica may have stored an older roster first, so compare again.
-	return errors.Join(t.bus.Wake(roster.Follower), peerchange.ReportRoutes(t.bus), t.adopt(ctx, r))
+	// Another replica may have stored an older roster first, so compare again. The report comes last, because a
+	// rebuilt site looks like a normal peer until the roster is enforced.
+	return errors.Join(t.bus.Wake(roster.Follower), t.adopt(ctx, r), peerchange.ReportRoutes(t.bus))
 }
 
 // enforce lets peeradmit delete the consumers of the revoked sites, deletes the retired and rebuilt ones, and then
