@@ -3,6 +3,7 @@ package functions_test
 import (
 	"context"
 	"encoding/json"
+	"log/slog"
 	"testing"
 	"time"
 
@@ -86,7 +87,9 @@ func TestRestrictionIsConfirmedOnlyWithItsCopy(t *testing.T) {
 	_, err := bus.JetStream().CreateStream(t.Context(), stream.Restrictions(own))
 	equal(t, "stream", err, nil)
 	restrictions := restriction.New(st, bus, true, time.Now)
-	equal(t, "request", restrictions.Confirm(t.Context(), noLog, func(ctx context.Context) error {
+	restrictions.ConfirmTimeout = time.Hour // a slow disk must not count as an outage of JetStream
+	log := slog.New(slog.NewTextHandler(t.Output(), nil))
+	equal(t, "request", restrictions.Confirm(t.Context(), log, func(ctx context.Context) error {
 		_, err := st.SaveFunction(ctx, federation.OwnFunction{Name: "ticket"}, time.Now())
 		return err
 	}), nil)
@@ -96,5 +99,25 @@ func TestRestrictionIsConfirmedOnlyWithItsCopy(t *testing.T) {
 	err = restrictions.Confirm(t.Context(), noLog, func(ctx context.Context) error { recorded.Add(ctx, 7); return nil })
 	if !fault.Is(err, fault.Unavailable) {
 		t.Errorf("a change that the database has lost ends with %v", err)
+	}
+}
+
+func TestRestrictionIsConfirmedAfterTimeoutAndCopiedLater(t *testing.T) {
+	t.Parallel()
+	st, bus := storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "test")
+	_, err := bus.JetStream().CreateStream(t.Context(), stream.Restrictions(own))
+	equal(t, "stream", err, nil)
+	restrictions := restriction.New(st, bus, true, time.Now)
+	restrictions.ConfirmTimeout = 0
+	equal(t, "request", restrictions.Confirm(t.Context(), noLog, func(ctx context.Context) error {
+		_, err := st.SaveFunction(ctx, federation.OwnFunction{Name: "ticket"}, time.Now())
+		return err
+	}), nil)
+	for _, want := range []int{1, 0} {
+		left, err := st.Uncopied(t.Context(), 1)
+		equal(t, "reading", err, nil)
+		equal(t, "changes without a copy", len(left), want)
+		_, err = restrictions.Sync(t.Context())
+		equal(t, "copying", err, nil)
 	}
 }

@@ -3,15 +3,11 @@ package restriction
 import (
 	"context"
 	"log/slog"
-	"time"
 
 	"github.com/auroramesh/auroramesh/internal/rules/recorded"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
-
-// copyTimeout limits the time for which a request waits for the copy of its change.
-const copyTimeout = 2 * time.Second
 
 // Confirm calls the handler of a request. If that records a restriction, Confirm copies it before the request is
 // answered, so that a failover of the database cannot undo a confirmed change.
@@ -32,7 +28,7 @@ func (c Copy) Confirm(ctx context.Context, log *slog.Logger, handler func(contex
 // secure copies a change, and returns an error if the database has lost it before that. It succeeds without JetStream,
 // because people must be able to revoke a key during an outage. Only the tokens then reveal a loss.
 func (c Copy) secure(ctx context.Context, log *slog.Logger, number int64) error {
-	limited, cancel := context.WithTimeout(ctx, copyTimeout)
+	limited, cancel := context.WithTimeout(ctx, c.ConfirmTimeout)
 	defer cancel()
 	if _, err := c.Sync(limited); err != nil {
 		log.WarnContext(ctx, "failed to copy a restriction, trying again later", "error", err)

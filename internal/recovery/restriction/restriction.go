@@ -42,6 +42,9 @@ func Wake(ctx context.Context, bus *function.Bus, log *slog.Logger) {
 
 // Copy is the copy of the restrictions of one site.
 type Copy struct {
+	// ConfirmTimeout limits the time for which a request waits for the copy of its change.
+	ConfirmTimeout time.Duration
+
 	store struct {
 		store.RestrictionTables
 		store.MeshTables
@@ -56,7 +59,7 @@ type Copy struct {
 
 // New returns the copy of the site to which bus is connected. A site that is not federated never holds its alerts.
 func New(st *store.Store, bus *function.Bus, federated bool, now func() time.Time) Copy {
-	c := Copy{bus: bus, federated: federated, now: now, syncing: make(chan struct{}, 1)}
+	c := Copy{ConfirmTimeout: 2 * time.Second, bus: bus, federated: federated, now: now, syncing: make(chan struct{}, 1)}
 	c.store.RestrictionTables, c.store.MeshTables = st.RestrictionTables, st.MeshTables
 	c.store.PolicyTables, c.store.UpkeepTables = st.PolicyTables, st.UpkeepTables
 	return c
