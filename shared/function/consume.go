@@ -261,8 +261,8 @@ func (t *consumeTrigger[M]) attach(ctx context.Context, r *Running, m *meter, s 
 	}
 	if s.Site != r.bus.site.ID {
 		p.calm, p.byGossip = t.calm, t.confirmations.of(s)
-	} else {
-		p.isLocal = r.bus.hasSingleServer()
+	} else if r.bus.hasSingleServer() {
+		p.local = localPace
 	}
 	return r.pull(ctx, m, p)
 }

@@ -49,8 +49,7 @@ func (t *everyTrigger) start(r *Running, m *meter) error {
 		r.loops.Go(func() { t.keepSchedule(ctx, r, &hasTicked) })
 		return r.pull(ctx, m, pulling{
 			origin: r.bus.site.ID, consumer: c, links: &linkEvents{}, batch: 1, answered: func() {},
-			// The schedules with the shortest interval show within seconds that the server hangs.
-			isLocal: r.bus.hasSingleServer() && t.interval > time.Second,
+			local: t.pace(r),
 			open: func(msgs []*delivery) func() {
 				hasTicked.Store(true)
 				return func() { t.tick(r, m, msgs[0]) }
@@ -58,6 +57,20 @@ func (t *everyTrigger) start(r *Running, m *meter) error {
 		})
 	})
 	return nil
+}
+
+// isFrequent reports whether the schedule shows within seconds that the server hangs. Each site has such a schedule.
+func (t *everyTrigger) isFrequent() bool { return t.interval <= 2*time.Second }
+
+// pace returns the pace of the pull at a single server, or zero in a cluster.
+func (t *everyTrigger) pace(r *Running) pace {
+	switch {
+	case !r.bus.hasSingleServer():
+		return pace{}
+	case t.isFrequent():
+		return frequentPace
+	}
+	return localPace
 }
 
 // keepSchedule publishes the schedule again if it is lost or the clock was set back, until ctx ends. Any other message
@@ -73,8 +86,8 @@ func (t *everyTrigger) keepSchedule(ctx context.Context, r *Running, hasTicked *
 		}
 		if isSetBack || !hasTicked.Swap(false) {
 			err := t.schedule(ctx, r)
-			if err == nil && t.interval == time.Second && r.bus.hasSingleServer() {
-				err = stall.check(ctx, r)
+			if err == nil && t.isFrequent() && r.bus.hasSingleServer() {
+				err = stall.check(ctx, r, t.name)
 			}
 			if err != nil {
 				r.log.Debug("failed to check a schedule", "trigger", t.name, "error", err) // the pull reports an outage
@@ -187,7 +200,8 @@ func (t *everyTrigger) schedule(ctx context.Context, r *Running) error {
 			return fmt.Errorf("reading the last tick: %w", err)
 		}
 		future := s.CachedInfo().TimeStamp.Add(tickWait)
-		if !msg.Time.After(future) && (err != nil || !tick.Time.After(future)) {
+		// A tick with a payload is from a function, and hides the time of the server's last one.
+		if !msg.Time.After(future) && (err != nil || !tick.Time.After(future) && len(tick.Data) == 0) {
 			return nil
 		}
 		last = msg.Sequence

@@ -47,7 +47,7 @@ func TestScheduleCallsOneReplicaPerInterval(t *testing.T) {
 	})
 }
 
-func TestScheduleIsReplacedOnlyWhenIntervalChanges(t *testing.T) {
+func TestScheduleIsReplacedOnlyWhenIntervalChangesOrLastTickIsUnknown(t *testing.T) {
 	t.Parallel()
 	s := natstest.Start(t, site)
 	fn := func(d time.Duration) function.Function {
@@ -73,6 +73,14 @@ func TestScheduleIsReplacedOnlyWhenIntervalChanges(t *testing.T) {
 	ready(t, r)
 	if again := schedule(); again.Sequence != first.Sequence {
 		t.Error("a second replica restarted the interval")
+	}
+	if _, err := b.JetStream().Publish(ctx(t), subject.Tick(site, "clock", "every"), []byte("extra")); err != nil {
+		t.Fatal(err)
+	}
+	r, _ = start(t, s, fn(time.Hour))
+	ready(t, r)
+	if again := schedule(); again.Sequence == first.Sequence {
+		t.Error("the schedule was kept although an extra tick hides when it is due")
 	}
 	r, _ = start(t, s, fn(2*time.Hour))
 	ready(t, r)

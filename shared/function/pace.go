@@ -33,6 +33,8 @@ var (
 	largeMeshPace      = pace{30 * time.Second, 5 * time.Second, largeMeshTimeout}
 	// localPace is for pulls that no link can lose. A site has more than twenty, one per schedule.
 	localPace = pace{time.Minute, 15 * time.Second, 20 * time.Second}
+	// frequentPace replaces it for frequent schedules. Their ticks arrive before a heartbeat is due.
+	frequentPace = pace{time.Minute, 3 * time.Second, 5 * time.Second}
 )
 
 // Calm reduces the traffic of an idle [ConsumeEach]: the server sends a heartbeat for an open pull request every five
@@ -51,8 +53,8 @@ func (q *puller) nextPace() pace {
 	inLargeMesh := q.byGossip.inLargeMesh()
 	mayBeDormant := (isIdle || inLargeMesh && !q.more) && time.Now().Before(q.byGossip.validUntil())
 	switch {
-	case q.isLocal && q.confirmed:
-		return localPace
+	case q.local != pace{} && q.confirmed:
+		return q.local
 	case mayBeDormant && q.confirmed:
 		return dormantPace
 	case inLargeMesh && q.confirmed:

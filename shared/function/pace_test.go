@@ -182,16 +182,20 @@ func TestPullRequestsManyMessagesOnlyWhileManyArrive(t *testing.T) {
 
 func TestScheduleAtSingleServerHasFewHeartbeats(t *testing.T) {
 	t.Parallel()
-	s := natstest.Start(t, site)
-	var requests pullRequests
-	if _, err := natstest.Bus(t, s, site, "observer").Conn().
-		Subscribe("$JS.API.CONSUMER.MSG.NEXT.>", requests.note); err != nil {
-		t.Fatal(err)
+	for interval, want := range map[time.Duration]time.Duration{
+		2 * time.Second: 3 * time.Second, 3 * time.Second: 15 * time.Second,
+	} {
+		s := natstest.Start(t, site)
+		var requests pullRequests
+		if _, err := natstest.Bus(t, s, site, "observer").Conn().
+			Subscribe("$JS.API.CONSUMER.MSG.NEXT.>", requests.note); err != nil {
+			t.Fatal(err)
+		}
+		start(t, s, function.Function{Name: "clock", Triggers: []function.Trigger{
+			function.Every(interval, func(context.Context) error { return nil }),
+		}})
+		natstest.Eventually(t, "the pull asks for a heartbeat every "+want.String(), func() bool {
+			return requests.last() == want
+		})
 	}
-	start(t, s, function.Function{Name: "clock", Triggers: []function.Trigger{
-		function.Every(2*time.Second, func(context.Context) error { return nil }),
-	}})
-	natstest.Eventually(t, "the pull asks for a heartbeat every 15 s", func() bool {
-		return requests.last() == 15*time.Second
-	})
 }

@@ -33,7 +33,7 @@ type pulling struct {
 	origin   federation.SiteID // the site of the consumer
 	consumer jetstream.Consumer
 	calm     time.Duration                          // idle time after which it pulls less often; see [Calm]; 0: never
-	isLocal  bool                                   // the consumer is at the connected server; see localPace
+	local    pace                                   // if the consumer is at the connected server; otherwise zero
 	links    *linkEvents                            // see [Calm]
 	byGossip *confirmation                          // see [ConfirmedByGossip]; may be nil
 	batch    int                                    // maximum number of messages that are handled together
