@@ -17,6 +17,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/internal/eventwake"
 	"github.com/auroramesh/auroramesh/functions/internal/owncall"
+	"github.com/auroramesh/auroramesh/functions/internal/wakeup"
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -27,12 +28,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-const (
-	// shareInterval is the time between two calls of shareDue.
-	shareInterval = 2 * time.Second
-	// maxDue is the maximum number of alerts that shareDue shares in one transaction.
-	maxDue = 200
-)
+// maxDue is the maximum number of alerts that shareDue shares in one transaction.
+const maxDue = 200
 
 // New returns the alertintake function for the site to which bus is connected. gate is the outbound gate for peers
 // without a gate of their own.
@@ -59,7 +56,7 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheu
 			function.Reply(ask.UpdateAlerts, i.updateAll),
 			function.Reply(ask.UpdateMatching, i.updateMatching),
 			function.Reply(owncall.ApplyResult, i.applyResult, function.Parallel(2)),
-			function.Every(shareInterval, i.shareDue, function.Named("share")),
+			wakeup.Versions.On(bus).Trigger(i.shareDue),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}
@@ -168,14 +165,17 @@ func (i intake) share(trace string) store.ShareFunc {
 }
 
 // shareDue shares a new version of each alert that has got new assets or many more records since it was last shared.
-func (i intake) shareDue(ctx context.Context) error {
+func (i intake) shareDue(ctx context.Context) (isPending bool, err error) {
+	if isPending, err = i.store.HasPendingVersions(ctx); err != nil || !isPending {
+		return false, err
+	}
 	for {
 		n, err := i.store.ShareDueAlerts(ctx, i.bus.Site().ID, i.gate, i.now(), maxDue, i.share(""))
 		if n > 0 && err == nil {
 			outbox.Wake(ctx, i.bus, i.log)
 		}
 		if err != nil || n < maxDue {
-			return err
+			return true, err
 		}
 	}
 }

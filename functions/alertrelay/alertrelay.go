@@ -6,6 +6,8 @@
 // publishes the message again, and the stream drops the duplicate by its message ID.
 //
 // An alert for all peers waits in the outbox while the filter of a peer may be out of date. See filters.go.
+//
+// Changes of the site pass through this function, so it also wakes the schedules of the package wakeup.
 package alertrelay
 
 import (
@@ -21,6 +23,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/internal/eventwake"
+	"github.com/auroramesh/auroramesh/functions/internal/wakeup"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -32,7 +35,8 @@ import (
 )
 
 const (
-	// sweepInterval is the time after which the outbox is read even without a wake-up.
+	// sweepInterval is the time after which the outbox is read even without a wake-up. It is short, because an alert
+	// waits for it if a replica is killed between its commit and the wake-up.
 	sweepInterval = 2 * time.Second
 	// wakeInterval is the minimum time between two reads of the outbox, so that one read serves several wake-ups.
 	wakeInterval = 2 * time.Millisecond
@@ -57,13 +61,25 @@ func NewWithGate(gate federation.Gate, limits stream.Limits, st *store.Store, bu
 	r := newRelay(gate, st, bus, now)
 	site := bus.Site().ID
 	reg.MustRegister(r.outboxMetrics())
+	onWake := func(ctx context.Context) error {
+		r.wakeOthers() // also for a change without a message
+		return r.emptyOutbox(ctx)
+	}
+	// A replica that stops may take a wake-up with it. This includes the previous one of this function.
+	afterStart := sync.OnceFunc(r.wakeOthers)
+	sweep := func(ctx context.Context) error {
+		afterStart()
+		return r.emptyOutbox(ctx)
+	}
+	onDisconnect := func(ctx context.Context, _ json.RawMessage) error { return onWake(ctx) }
 	return function.Function{
 		Name:        ask.AlertRelay,
 		Description: "Publishes the shared alerts and events in the outbox to the streams of the site.",
 		Triggers: []function.Trigger{
-			function.OnWake(r.emptyOutbox, function.Lingering(wakeInterval)),
-			eventwake.Trigger(r.emptyOutbox),
-			function.Every(sweepInterval, r.emptyOutbox, function.Named("sweep")),
+			function.OnWake(onWake, function.Lingering(wakeInterval)),
+			eventwake.Trigger(onWake),
+			function.Every(sweepInterval, sweep, function.Named("sweep")),
+			function.On(subject.Disconnected, onDisconnect, function.Named("disconnected"), function.Coalesced()),
 		},
 		Streams: []jetstream.StreamConfig{stream.Alerts(site, limits), stream.Events(site), stream.Receipts(site)},
 		Checks:  []function.Check{{Part: "database", Run: st.Ready}},
@@ -79,13 +95,14 @@ type relay struct {
 	// The stream rejects a batch with a duplicate, and its messages would then be sent one by one.
 	busy chan struct{}
 	// maxWait limits the wait for another batch, whose confirmation may be lost.
-	maxWait time.Duration
+	maxWait    time.Duration
+	wakeOthers func()
 }
 
 func newRelay(gate federation.Gate, st *store.Store, bus *function.Bus, now func() time.Time) relay {
 	return relay{
 		store: tablesOf(st), filters: &filterCheck{gate: gate, store: tablesOf(st), bus: bus}, bus: bus, now: now,
-		busy: make(chan struct{}, 1), maxWait: time.Second,
+		busy: make(chan struct{}, 1), maxWait: time.Second, wakeOthers: wakeup.All(bus),
 	}
 }
 
@@ -135,6 +152,7 @@ func (r relay) publishNext(ctx context.Context, limit int) (next int, err error)
 		return 0, err
 	}
 	done, failed := r.publish(ctx, queued)
+	r.wakeOthers()
 	if err := r.deletePublished(ctx, done); err != nil {
 		return 0, err
 	}

@@ -406,3 +406,33 @@ func TestMessagesAreDeletedIfContentIsErasedDuringPublication(t *testing.T) {
 		})
 	}
 }
+
+func TestStartChangeAndClosedConnectionWakeOtherSchedules(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	ticks, err := s.bus.JetStream().Stream(t.Context(), subject.TickStream(own))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var seen uint64
+	awaitTick := func(cause string) {
+		t.Helper()
+		natstest.Eventually(t, "a tick of sitelog after "+cause, func() bool {
+			tick, err := ticks.GetLastMsgForSubject(t.Context(), subject.Tick(own, ask.SiteLog, "exchange"))
+			if err != nil || tick.Sequence == seen {
+				return false
+			}
+			seen = tick.Sequence
+			return true
+		})
+	}
+	awaitTick("the start")
+	s.wake()
+	awaitTick("a wake-up")
+	if err := s.bus.Conn().Publish(subject.Disconnected, []byte(`{"client":{"name":"site-a/notify"}}`)); err != nil {
+		t.Fatal(err)
+	}
+	awaitTick("a closed connection")
+	s.commit("beacon", federation.High)
+	awaitTick("a commit without a wake-up")
+}

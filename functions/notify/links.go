@@ -16,7 +16,6 @@ import (
 )
 
 const (
-	linksInterval = 2 * time.Second
 	// settleTime is the time for which a link must keep a new status before the targets are notified. Within it, a silent
 	// line is disconnected and the sites change to the standby, so that one fault gives one message.
 	settleTime = 10 * time.Second
@@ -95,25 +94,27 @@ func linkChanges(t federation.Topology, reported map[string]federation.Transitio
 }
 
 // watchLinks stores one notification when a finding begins, and one when it ends.
-func (n notify) watchLinks(ctx context.Context) error {
+func (n notify) watchLinks(ctx context.Context) (isPending bool, _ error) {
 	file, err := n.file.read()
 	if err != nil || !slices.ContainsFunc(file.Sorted(), func(t *target.Target) bool { return len(t.Links) > 0 }) {
-		return err
+		return false, err
 	}
 	topology, err := function.Ask(ctx, n.bus, n.bus.Site().ID, ask.Topology, ask.None{})
 	if err != nil {
-		return err
+		return false, err
 	}
 	reported, err := n.store.ReportedLinks(ctx)
 	if err != nil {
-		return err
+		return false, err
 	}
-	for _, c := range n.links.settled(linkChanges(findings.Explain(topology), reported), n.now().UTC()) {
+	topology = findings.Explain(topology)
+	changes := linkChanges(topology, reported)
+	for _, c := range n.links.settled(changes, n.now().UTC()) {
 		if err := n.reportLink(ctx, file, c, reported[c.ID]); err != nil {
-			return err
+			return false, err
 		}
 	}
-	return nil
+	return len(changes) > 0 || len(topology.Findings) > 0, nil
 }
 
 func (n notify) reportLink(ctx context.Context, file *target.File, c linkChange, last federation.Transition) error {
@@ -130,7 +131,7 @@ func (n notify) reportLink(ctx context.Context, file *target.File, c linkChange,
 		one.About = fmt.Sprintf("link/%s/%s/%d", c.ID, c.To, last.At.UnixMicro())
 		all = append(all, one)
 	}
-	if err := n.store.AddNotifications(ctx, all); err != nil {
+	if err := n.queue(ctx, "", all); err != nil {
 		return err
 	}
 	return n.store.SetReportedLink(ctx, c.Transition)

@@ -39,7 +39,7 @@ func TestFaultIsReportedOnceWhenItBeginsAndEnds(t *testing.T) {
 			top.Links = append(top.Links, l)
 		}
 		var got []string
-		for end := now.Add(step.lasts); now.Before(end); now = now.Add(linksInterval) {
+		for end := now.Add(step.lasts); now.Before(end); now = now.Add(2 * time.Second) {
 			for _, c := range watch.settled(linkChanges(findings.Explain(top), reported), now) {
 				reported[c.ID], got = c.Transition, append(got, c.ID+" "+c.To)
 			}

@@ -19,6 +19,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/functions/internal/wakeup"
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
@@ -34,7 +35,6 @@ import (
 )
 
 const (
-	sendInterval  = time.Second
 	watchInterval = 15 * time.Second // between two searches for alerts without an owner and silent sources
 	// alertsAtOnce is about the number of alerts whose notifications are stored in one transaction.
 	alertsAtOnce = 2000
@@ -74,13 +74,13 @@ func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registe
 	}})
 	n.senders = &senders{busy: map[string]bool{}, log: log}
 	n.problems, n.pagers = new(problemWatch), &pagers{byName: map[string]*pager{}}
-	n.links, n.startedAt = new(linkWatch), time.Now()
+	n.links, n.sending, n.startedAt = new(linkWatch), wakeup.Notifications.On(bus), time.Now()
 	f.Triggers = append(f.Triggers,
 		function.Background(n.senders.run, function.Named("senders")),
 		function.ConsumeEach(n.source, 10*time.Second, n.collect, function.Named("events"),
 			function.Batch(200, 100*time.Millisecond)),
-		function.Every(sendInterval, n.send, function.Named("send"), function.Timeout(time.Minute)),
-		function.Every(linksInterval, n.watchLinks, function.Named("links")),
+		n.sending.Trigger(n.send, function.Timeout(time.Minute)),
+		wakeup.Links.On(bus).Trigger(n.watchLinks),
 		function.Every(watchInterval, n.watch, function.Named("watch"), function.Timeout(time.Minute)),
 	)
 	return f
@@ -100,6 +100,7 @@ type notify struct {
 	problems  *problemWatch // nil without a file
 	pagers    *pagers       // nil without a file
 	senders   *senders      // nil without a file
+	sending   *wakeup.Waker // nil without a file
 }
 
 // source returns the consumer of the events and creates it if it is missing. The first one starts with new events, and
@@ -235,7 +236,7 @@ func (n notify) collectPart(ctx context.Context, events []event) error {
 			all = append(all, one)
 		}
 	}
-	return n.store.QueueNotifications(ctx, n.bus.Site().ID, all)
+	return n.queue(ctx, n.bus.Site().ID, all)
 }
 
 // wanted returns the alerts that a rule selects. It overwrites alerts.

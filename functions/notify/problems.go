@@ -135,7 +135,7 @@ func (n notify) endUnstored(ctx context.Context, file *target.File, t *target.Ta
 	}
 	one, err := file.ProblemNotification(t, p, true, n.now())
 	if err == nil {
-		err = n.store.AddNotifications(ctx, []federation.Notification{one})
+		err = n.queue(ctx, "", []federation.Notification{one})
 	}
 	if err == nil {
 		n.problems.unstored.Delete(t.Name)

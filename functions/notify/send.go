@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -23,11 +24,20 @@ const (
 	leaseMargin = 5 * time.Second
 )
 
+// queue stores notifications and wakes send. If own is set, its outbox gets the receipts.
+func (n notify) queue(ctx context.Context, own federation.SiteID, all []federation.Notification) error {
+	if len(all) > 0 {
+		defer n.sending.Soon()
+	}
+	return n.store.QueueNotifications(ctx, own, all)
+}
+
 // send starts an attempt for each target that has none running. It returns the errors of earlier attempts.
-func (n notify) send(context.Context) error {
+// An Alertmanager always has pending work, because its pages expire unless they are repeated.
+func (n notify) send(ctx context.Context) (isPending bool, _ error) {
 	file, err := n.file.read()
 	if err != nil {
-		return err
+		return false, err
 	}
 	for _, t := range file.Sorted() {
 		n.senders.start(t.Name, func(ctx context.Context) (bool, error) {
@@ -39,7 +49,13 @@ func (n notify) send(context.Context) error {
 			return present == file, err
 		})
 	}
-	return n.senders.takeErrors()
+	isPending = slices.ContainsFunc(file.Sorted(), func(t *target.Target) bool { return t.Kind == target.Alertmanager })
+	for _, t := range file.Sorted() {
+		if !isPending && err == nil {
+			isPending, err = n.store.HasPendingNotifications(ctx, t.Name)
+		}
+	}
+	return isPending, errors.Join(err, n.senders.takeErrors())
 }
 
 // sendTo sends one message if one is due. A failed attempt is no error: it is stored in the state of the target.

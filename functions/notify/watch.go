@@ -111,7 +111,7 @@ func (n notify) addUnowned(ctx context.Context, file *target.File, t *target.Tar
 		}
 		all = append(all, one)
 	}
-	return n.store.QueueNotifications(ctx, n.bus.Site().ID, all)
+	return n.queue(ctx, n.bus.Site().ID, all)
 }
 
 // watchSources stores notifications about sources that have sent nothing for the time that the target sets.
@@ -131,5 +131,5 @@ func (n notify) watchSources(ctx context.Context, file *target.File, t *target.T
 		}
 		all = append(all, one)
 	}
-	return n.store.AddNotifications(ctx, all)
+	return n.queue(ctx, "", all)
 }

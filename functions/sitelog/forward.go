@@ -5,16 +5,16 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // forward offers the peers the entries about the alerts and indicators of the origins that are away.
-func (l siteLog) forward(ctx context.Context) error {
-	p, err := l.presence(ctx)
-	if err != nil || len(p.Present) == 0 {
-		return err
+func (l siteLog) forward(ctx context.Context, p audience.Presence) error {
+	if len(p.Present) == 0 {
+		return nil
 	}
 	for _, origin := range p.Away {
 		isDue, err := l.store.HasUnforwarded(ctx, origin)

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/auroramesh/auroramesh/functions/internal/wakeup"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/mesh/peerclose"
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
@@ -58,7 +59,7 @@ type Config struct {
 func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	l := siteLog{gate: c.Gate, maxFileBytes: c.MaxFileBytes, store: tablesOf(st), bus: bus, log: log, now: now,
-		transfers: newTransfers(), catchUp: new(catchUp), unpinned: new(sync.Map),
+		transfers: newTransfers(), catchUp: new(catchUp), unpinned: new(sync.Map), waker: wakeup.SiteLog.On(bus),
 		closing: peerclose.Rule{Setting: c.PeersMayClose, IsDefault: c.PeersMayCloseIsDefault, Migrations: st.Migrations},
 		rejected: prometheus.NewCounter(prometheus.CounterOpts{Name: "aurora_log_entries_rejected_total",
 			Help: "Entries of the site log that a peer sent without permission."}),
@@ -78,9 +79,9 @@ func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Regist
 			function.Reply(ask.PeerFile(ask.AnyPeer), l.answerFile, function.Parallel(maxFetches)),
 			function.Reply(ask.LogReaders, l.readers),
 			function.Reply(lostsite.CatchUp, l.awaitCatchUp),
-			function.OnWake(l.exchange, function.CancelOnStop()),
+			function.OnWake(l.waker.Handler(l.exchange), function.CancelOnStop()),
 			function.OnWork(caseFilesTrigger, l.fetchCaseFiles, function.Timeout(time.Hour), function.CancelOnStop()),
-			function.Every(time.Second, l.exchange, function.Named("exchange"), function.CancelOnStop()),
+			l.waker.Trigger(l.exchange, function.CancelOnStop()),
 			function.Every(time.Minute, l.sweep, function.Named("gates"), function.CancelOnStop()),
 			function.Every(deriveInterval, l.derive, function.Named("derive"), function.Timeout(time.Minute),
 				function.CancelOnStop()),
@@ -98,6 +99,7 @@ type siteLog struct {
 	rejected, received prometheus.Counter
 	transfers          *transfers
 	catchUp            *catchUp
+	waker              *wakeup.Waker
 	unpinned           *sync.Map // by peer, the sites without a pinned key that were last logged
 	log                *slog.Logger
 	now                func() time.Time
@@ -150,8 +152,17 @@ func (l siteLog) readersOf(ctx context.Context, q ask.LogReadersQuery) ([]federa
 }
 
 // exchange announces new entries of this site to the peers, and reads the logs of peers that have announced theirs.
-func (l siteLog) exchange(ctx context.Context) error {
-	return errors.Join(l.forward(ctx), l.announce(ctx), l.readAll(ctx))
+// Work is pending while a log is unread, and while a peer is away: each replica must notice that, see catchUp.
+func (l siteLog) exchange(ctx context.Context) (isPending bool, err error) {
+	p, err := l.presence(ctx)
+	if err == nil {
+		err = l.forward(ctx, p)
+	}
+	if err := errors.Join(err, l.announce(ctx), l.readAll(ctx)); err != nil {
+		return false, err
+	}
+	unread, err := l.store.UnreadLogs(ctx)
+	return len(unread) > 0 || len(p.Away) > 0, err
 }
 
 func (l siteLog) announce(ctx context.Context) error {
@@ -314,6 +325,7 @@ func (l siteLog) accept(ctx context.Context, peer federation.SiteID, reader audi
 
 // sweep does the work that no new entry triggers.
 func (l siteLog) sweep(ctx context.Context) error {
+	defer l.waker.Soon() // to announce the offered entries
 	return errors.Join(l.offerChanged(ctx), l.store.RestoreStatuses(ctx, l.bus.Site().ID, l.now()),
 		l.requestAllFiles(ctx), l.closeRequested(ctx))
 }

@@ -53,7 +53,7 @@ func (s *sources) supervise(ctx context.Context) error {
 				running = append(running, s.start(ctx, src, replica, mappings))
 			}
 		}
-		if backoff.Sleep(ctx, reloadInterval) != nil {
+		if backoff.Sleep(ctx, backoff.Aligned(reloadInterval)) != nil {
 			return nil
 		}
 	}

@@ -189,7 +189,7 @@ func (t timeline) checkFile(ctx context.Context, file federation.EvidenceBody) e
 // announce wakes the functions that publish events and that announce new entries to the peers.
 func (t timeline) announce(ctx context.Context) {
 	outbox.Wake(ctx, t.bus, t.log)
-	if err := t.bus.Wake(ask.SiteLog); err != nil { // it notices the new entry within a second anyway
+	if err := t.bus.Wake(ask.SiteLog); err != nil { // its schedule also finds the new entry
 		t.log.WarnContext(ctx, "failed to wake a function", "function", ask.SiteLog, "error", err)
 	}
 }

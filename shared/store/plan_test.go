@@ -559,6 +559,10 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 			_, err := s.AlertAssets(ctx, alert.ID, federation.Page{})
 			return err
 		}),
+		"HasPendingVersions": one(func(ctx context.Context, s *store.Store) error {
+			_, err := s.HasPendingVersions(ctx)
+			return err
+		}),
 		"ShareDueAlerts": one(func(ctx context.Context, s *store.Store) error {
 			_, err := s.ShareDueAlerts(ctx, dbtest.Own.ID, federation.Gate{}, late, 50,
 				func(federation.Gates, federation.Alert) ([]store.Outgoing, error) { return nil, nil })

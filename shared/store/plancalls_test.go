@@ -197,7 +197,7 @@ func muteAndReturn(ctx context.Context, s *store.Store) error {
 
 func init() {
 	small = append(small, "AddNotifications", "NextNotifications", "FinishMessage", "NotificationTargets",
-		"DeleteNotifications", "FinishAttempt")
+		"DeleteNotifications", "FinishAttempt", "HasPendingNotifications")
 	moreCalls["LastRecordOf"] = []func(context.Context,
 		*store.Store) error{func(ctx context.Context, s *store.Store) error {
 		_, err := s.LastRecordOf(ctx, "wazuh")

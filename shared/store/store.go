@@ -75,8 +75,9 @@
 // CompareGates, EachSigned, LimitSigned, Presence, SignedMessages, StateAudiences.
 //
 // [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, ChangeTarget,
-// DeleteNotifications, FinishAttempt, FinishMessage, LastRecordOf, LastRecordUpTo, NextNotifications,
-// NotificationTargets, QueueNotifications, ReportProblem, ReportedLinks, ReportedProblems, SetReportedLink.
+// DeleteNotifications, FinishAttempt, FinishMessage, HasPendingNotifications, LastRecordOf, LastRecordUpTo,
+// NextNotifications, NotificationTargets, QueueNotifications, ReportProblem, ReportedLinks, ReportedProblems,
+// SetReportedLink.
 //
 // [SourceTables] is [sourcedb.Tables], for sources of records and their rejected records: ClaimSource,
 // DeleteRejectedRecords, RejectedRecords, ReportSource, Sources.
@@ -102,8 +103,9 @@
 // PeerGates, Policy, PublishPolicy, Publisher, ResumeSharing, SetGate, SetPolicyProblem, TryPolicy, TryPolicyFor,
 // UpdateGate.
 //
-// [IntakeTables] is [intake.Tables], for raising, changing, receiving and recovering alerts: ApplyResult, RaiseAlert,
-// RaiseAlerts, ReceiveAlerts, ReceiveBatch, RecoverAlerts, SaveAttempts, ShareDueAlerts, UpdateAlert, UpdateAlerts.
+// [IntakeTables] is [intake.Tables], for raising, changing, receiving and recovering alerts: ApplyResult,
+// HasPendingVersions, RaiseAlert, RaiseAlerts, ReceiveAlerts, ReceiveBatch, RecoverAlerts, SaveAttempts,
+// ShareDueAlerts, UpdateAlert, UpdateAlerts.
 //
 // [LogSyncTables] is [logsync.Tables], for the exchange of the site log with peers: AlertReaders, DeleteStrayEntries,
 // DeriveAgain, EntriesFor, FileHolders, MayForwardFile, MayShareFile, OfferEntries, RestoreStatuses, StoreEntries,

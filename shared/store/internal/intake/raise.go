@@ -219,6 +219,14 @@ func (s Tables) ShareDueAlerts(ctx context.Context, own federation.SiteID, gate 
 	return n, err
 }
 
+// HasPendingVersions reports whether [Tables.ShareDueAlerts] has work now or later.
+func (s Tables) HasPendingVersions(ctx context.Context) (bool, error) {
+	var first sqldb.Timestamp
+	err := s.db.Reader.NewSelect().Model((*alertdb.Row)(nil)).ColumnExpr("min(share_at)").Where("share_at IS NOT NULL").
+		Scan(ctx, &first)
+	return !first.IsZero(), sqldb.Failed("looking for pending versions of alerts", err)
+}
+
 // lockDueAlerts returns up to limit alerts whose next version is due. It uses one query for each end of the index.
 func lockDueAlerts(ctx context.Context, db bun.IDB, at time.Time, limit int) ([]alertdb.Row, error) {
 	lock := func(where string, t time.Time, n int) (rows []alertdb.Row, err error) {

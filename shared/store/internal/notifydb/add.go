@@ -146,3 +146,10 @@ func keepThreadsInOrder(ctx context.Context, tx bun.Tx, rows []notificationRow) 
 	}
 	return sqldb.UpdateAll(ctx, tx, moved, "rank", "turn", "rule")
 }
+
+// HasPendingNotifications reports whether notifications wait for a target.
+func (s Tables) HasPendingNotifications(ctx context.Context, target string) (bool, error) {
+	has, err := s.db.Reader.NewSelect().Model((*notificationRow)(nil)).Column("id").Where("target = ?", target).
+		Where("done_at IS NULL").Exists(ctx)
+	return has, sqldb.Failed("looking for notifications for "+target, err)
+}
