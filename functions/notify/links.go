@@ -97,7 +97,7 @@ func linkChanges(t federation.Topology, reported map[string]federation.Transitio
 func (n notify) watchLinks(ctx context.Context) (isPending bool, _ error) {
 	file, err := n.file.read()
 	if err != nil || !slices.ContainsFunc(file.Sorted(), func(t *target.Target) bool { return len(t.Links) > 0 }) {
-		return false, err
+		return false, nil //nolint:nilerr // as in send
 	}
 	topology, err := function.Ask(ctx, n.bus, n.bus.Site().ID, ask.Topology, ask.None{})
 	if err != nil {

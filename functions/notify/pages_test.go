@@ -89,7 +89,9 @@ func TestProblemBeginsAndEndsAfterTwoReadsThatAgree(t *testing.T) {
 	}{
 		{}, {found: silent}, {found: silent, lasts: true}, {found: unknown}, {found: unknown}, {}, {hasEnded: true},
 	} {
-		w.observe(step.found)
+		at := time.Unix(0, 0).Add(time.Duration(i) * watchInterval)
+		w.observe(step.found, at)
+		w.observe(step.found, at.Add(time.Second)) // an overdue tick confirms nothing
 		lasts, hasEnded := contains(w.lasting(), silent[0]), w.hasEnded(silent[0])
 		if lasts != step.lasts || hasEnded != step.hasEnded {
 			t.Errorf("read %d: it lasts: %t, it has ended: %t", i+1, lasts, hasEnded)

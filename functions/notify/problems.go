@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -19,6 +20,7 @@ type problemWatch struct {
 	mu          sync.Mutex
 	before, now []problems.Problem
 	reads       int
+	readAt      time.Time
 	// unstored maps the name of a target to the failure of the database that [notify.sendUnstored] has sent to it.
 	unstored sync.Map
 }
@@ -27,10 +29,15 @@ func contains(all []problems.Problem, p problems.Problem) bool {
 	return slices.ContainsFunc(all, func(o problems.Problem) bool { return o.Kind == p.Kind && o.Subject == p.Subject })
 }
 
-// observe records a list, and reports whether a problem has begun to last.
-func (w *problemWatch) observe(found []problems.Problem) (hasBegun bool) {
+// observe records a list, and reports whether a problem has begun to last. It ignores a list that closely follows the
+// previous one: after a restart, the old tick and the next one can both arrive while the functions start.
+func (w *problemWatch) observe(found []problems.Problem, at time.Time) (hasBegun bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if at.Sub(w.readAt) < watchInterval/2 {
+		return false
+	}
+	w.readAt = at
 	for _, p := range found {
 		hasBegun = hasBegun || contains(w.now, p) && !contains(w.before, p)
 	}
@@ -60,7 +67,7 @@ func (n notify) watchProblems(ctx context.Context, file *target.File) (failed er
 		return nil
 	}
 	found := problems.At(n.bus.Site().ID, problems.Read(ctx, n.bus, problems.Query{IsRoutine: true}))
-	hasBegun := n.problems.observe(problems.WithoutQuotes(found))
+	hasBegun := n.problems.observe(problems.WithoutQuotes(found), time.Now())
 	for _, t := range targets {
 		if t.Kind != target.Alertmanager {
 			failed = errors.Join(failed, n.reportProblems(ctx, file, t))

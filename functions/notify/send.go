@@ -37,7 +37,7 @@ func (n notify) queue(ctx context.Context, own federation.SiteID, all []federati
 func (n notify) send(ctx context.Context) (isPending bool, _ error) {
 	file, err := n.file.read()
 	if err != nil {
-		return false, err
+		return false, nil //nolint:nilerr // watch logs it at a slower pace, and the health of the function shows it
 	}
 	for _, t := range file.Sorted() {
 		n.senders.start(t.Name, func(ctx context.Context) (bool, error) {
