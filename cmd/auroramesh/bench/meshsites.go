@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,9 +31,6 @@ const (
 	// crowdedSites is the number of sites above which the secondaries run with a lower priority and one processor each.
 	// A real primary does not wait for the processor behind all other sites.
 	crowdedSites = 7
-	// maxSitesPerCore is the number of sites above which NATS pings every 20 s. Each site then has so little of a core
-	// that it would miss the default limit of 4 s after a fault.
-	maxSitesPerCore = 20
 )
 
 // The Go runtimes of so many processes would spend much processor time on their monitor threads, signals and garbage
@@ -58,7 +54,6 @@ type servedMesh struct {
 	isDefault  bool // the sites keep the settings of init and join, and so use direct mode
 	crowded    bool // see crowdedSites
 
-	pingsRarely  bool             // see maxSitesPerCore
 	hasStandby   bool             // the second site is the standby
 	standbyProxy *linkproxy.Proxy // connects all sites to the standby
 }
@@ -79,9 +74,6 @@ func (m *servedMesh) start(ctx context.Context, n, proxied int, progress func(st
 		return fmt.Errorf("creating a directory: %w", err)
 	}
 	m.crowded = n > crowdedSites && m.hasStandby
-	if m.pingsRarely = m.crowded && n > maxSitesPerCore*runtime.NumCPU(); m.pingsRarely {
-		progress("too few cores for the default pings of NATS, using 20 s")
-	}
 	m.nextPort = firstMeshPort + os.Getpid()%40*200 // two benchmarks on one machine rarely try the same ports
 	if err := m.startPrimary(ctx); err != nil {
 		return err
@@ -190,15 +182,7 @@ func (m *servedMesh) create(ctx context.Context, command ...string) (*servedSite
 	}
 	m.sites = append(m.sites, s)
 	_, err = s.run(ctx, append(command, "--listen", free[0], "--http-listen", free[1])...)
-	if err != nil || !m.pingsRarely {
-		return s, err
-	}
-	// A site that waits seconds for the processor would lose its connections, and reconnecting adds to the load.
-	file := infra.LeafFile
-	if len(m.sites) == 1 {
-		file = infra.HubFile
-	}
-	return s, m.configure(s, file, `ping_interval: "20s"`)
+	return s, err
 }
 
 // configure appends settings to a file of the NATS configuration of a site.
