@@ -27,7 +27,7 @@ func TestScheduleTicksOftenOnlyWhileItHasWork(t *testing.T) {
 		natstest.Run(t, bus, function.Function{Name: "clock", Triggers: []function.Trigger{w.Trigger(work)}})
 		expect := func(after time.Duration, want int32, when string) {
 			t.Helper()
-			time.Sleep(after) // simulated
+			time.Sleep(after) //nolint:forbidigo // the clock is simulated
 			if got := calls.Load(); got != want {
 				t.Fatalf("%d calls %s, want %d", got, when, want)
 			}
