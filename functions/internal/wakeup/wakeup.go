@@ -65,7 +65,7 @@ func (w *Waker) Soon() {
 	})
 }
 
-// Work does what is due, and reports whether something is left for later.
+// Work runs the due tasks, and reports whether other tasks are pending.
 type Work func(context.Context) (isPending bool, err error)
 
 // Handler returns a handler that calls work, and asks for another tick if it has failed or something is pending.
