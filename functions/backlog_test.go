@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/backlog"
-	"github.com/auroramesh/auroramesh/functions/internal/wakeup"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -29,7 +28,6 @@ type backlogSite struct {
 	bus    *function.Bus
 	alerts jetstream.Stream
 	reg    *prometheus.Registry
-	wake   func() // as alertrelay does after it has published
 }
 
 func newBacklogSite(t *testing.T) backlogSite {
@@ -41,7 +39,7 @@ func newBacklogSite(t *testing.T) backlogSite {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return backlogSite{st, bus, alerts, prometheus.NewRegistry(), wakeup.All(bus)}
+	return backlogSite{st, bus, alerts, prometheus.NewRegistry()}
 }
 
 // start runs the function.
@@ -59,7 +57,6 @@ func (s backlogSite) share(t *testing.T, subj string, n, size int) {
 			t.Fatal(err)
 		}
 	}
-	s.wake()
 }
 
 // addPeer creates the consumer of a peer.
@@ -278,7 +275,6 @@ func TestFloodOfInfoAlertsDropsNoCriticalAlert(t *testing.T) {
 				return
 			}
 			n.Add(1)
-			s.wake()
 		}
 	}
 	flood := make(chan struct{})

@@ -18,7 +18,6 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/auroramesh/auroramesh/functions/internal/wakeup"
 	"github.com/auroramesh/auroramesh/internal/recovery/clock"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -29,6 +28,8 @@ import (
 )
 
 const (
+	// interval is the time between two checks. [stream.Above] reserves space for the alerts that arrive in this time.
+	interval = 2 * time.Second
 	// timeout limits one run. The next run deletes the remaining alerts.
 	timeout = 30 * time.Second
 	// serverTimeout limits one request to the NATS server. While another server of its cluster fails, a server may never
@@ -60,12 +61,11 @@ func New(limit federation.BacklogBound, st *store.Store, bus *function.Bus, reg 
 	for _, s := range federation.Severities() {
 		b.dropped.WithLabelValues(string(s))
 	}
-	keep := func(ctx context.Context) (bool, error) { return false, b.enforceLimit(ctx) }
 	return function.Function{
 		Name:        "backlog",
 		Description: "Limits the backlog for the peers: deletes the oldest alerts of the lowest severity first.",
 		Triggers: []function.Trigger{
-			wakeup.Backlog.On(bus).Trigger(keep, function.Timeout(timeout)),
+			function.Every(interval, b.enforceLimit, function.Named("keep"), function.Timeout(timeout)),
 			function.Every(time.Minute, b.enforceAge, function.Named("age"), function.Timeout(timeout), function.CancelOnStop()),
 			function.Every(signedInterval, b.limitSigned, function.Named("signed"), function.Timeout(signedInterval),
 				function.CancelOnStop()),

@@ -27,14 +27,13 @@ const fallback = 10 * time.Second
 var (
 	SiteLog       = Schedule{ask.SiteLog, "exchange", time.Second, fallback}
 	Versions      = Schedule{"alertintake", "share", 2 * time.Second, fallback}
-	Backlog       = Schedule{"backlog", "keep", 2 * time.Second, fallback} // stream.Above leaves room for two seconds
 	Notifications = Schedule{"notify", "send", time.Second, fallback}
 	Links         = Schedule{"notify", "links", 2 * time.Second, fallback}
 )
 
 // All returns a function that calls [Waker.Soon] for each schedule.
 func All(bus *function.Bus) func() {
-	all := []*Waker{SiteLog.On(bus), Versions.On(bus), Backlog.On(bus), Notifications.On(bus), Links.On(bus)}
+	all := []*Waker{SiteLog.On(bus), Versions.On(bus), Notifications.On(bus), Links.On(bus)}
 	return func() {
 		for _, w := range all {
 			w.Soon()
