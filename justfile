@@ -28,7 +28,12 @@ stack-up-site-b:
 
 # Stop both sites and keep their data.
 stack-down:
-    docker compose --profile site-b down
+    #!/bin/sh -eu
+    docker compose --profile site-b down && exit
+    # Docker 20.10 can fail to remove an empty network until it restarts (moby/moby#43286).
+    left=$(docker compose --profile site-b ps --all --quiet)
+    [ -z "$left" ]
+    echo "All containers are removed. The next start uses the remaining networks again."
 
 # Upgrade site A to this checkout. A new process of each function starts before the old one stops.
 stack-upgrade: (upgrade "" "migrate")
