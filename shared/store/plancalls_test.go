@@ -74,8 +74,8 @@ func init() {
 
 func init() {
 	export := func(q federation.WorkQuery) func(context.Context, *store.Store) error {
+		q.Limit = 100
 		return func(ctx context.Context, s *store.Store) error {
-			q.Limit = 100
 			_, _, err := s.ExportAlerts(ctx, q, dbtest.After(time.Hour))
 			return err
 		}
