@@ -22,7 +22,8 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(natstest.Main(m)) }
 
-// newOptions returns options for a short drill that starts its own sites.
+// newOptions returns options for a short drill that starts its own sites. Tests that check its report must not be
+// parallel: several meshes under the race detector leave a site no time to accept an alert during the fault.
 func newOptions(t *testing.T) Options {
 	return Options{
 		Fault: "cut", For: 2 * time.Second, Rate: 10, Timeout: natstest.Limit, Version: "0.0.1",
@@ -41,7 +42,6 @@ func onFault(f func()) func(string) {
 
 func TestDrillFindsNoLossWhenLinkIsCut(t *testing.T) {
 	natstest.Long(t)
-	t.Parallel()
 	r, err := Run(t.Context(), newOptions(t))
 	if err != nil {
 		t.Fatal(err)
@@ -142,7 +142,6 @@ func runningOptions(t *testing.T, d *demo.Demo, lines Lines) Options {
 
 func TestDrillOfRunningSitesCutsChosenLinkAndFindsNoLoss(t *testing.T) {
 	natstest.Long(t)
-	t.Parallel()
 	d, lines := startDemo(t)
 	api, err := apiclient.New(d.Sites[0].API)
 	if err != nil {
@@ -227,7 +226,6 @@ func (w withoutRepair) Set(ctx context.Context, link string, o linkproxy.Setting
 
 func TestDrillReportsAlertsThatDidNotArrive(t *testing.T) {
 	natstest.Long(t)
-	t.Parallel()
 	d, lines := startDemo(t)
 	o := runningOptions(t, d, withoutRepair{lines})
 	o.For, o.Timeout = time.Second, time.Second

@@ -13,7 +13,6 @@ import (
 
 func TestDrillFindsNoLossWhenHubIsKilled(t *testing.T) {
 	natstest.Long(t)
-	t.Parallel()
 	o := newOptions(t)
 	o.Standby, o.Sites, o.Fault = true, 3, "kill-standby"
 	r, err := Run(t.Context(), o)
