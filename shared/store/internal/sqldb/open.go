@@ -189,7 +189,8 @@ func CheckExists(dsn string) error {
 	}
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return fault.New(fault.NotFound,
-			"the database %s does not exist: create it with auroramesh migrate, or set DATABASE_URL to the right path", path)
+			"the database %s does not exist: create it with auroramesh migrate, "+
+				"or set AURORAMESH_DIR or DATABASE_URL to the right path", path)
 	}
 	return nil
 }

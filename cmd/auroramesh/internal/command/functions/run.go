@@ -147,7 +147,8 @@ func (c *runCmd) findSite(ctx context.Context, env *program.Env, config *fn.Conf
 	switch {
 	case at.unknown != nil:
 		return fault.New(fault.NotFound, "found neither a demo nor the credentials of %s (%s): use --creds with the file "+
-			"that `auroramesh functions add` has created on the machine of the site", c.Name, withoutAdvice(at.unknown))
+			"that `auroramesh functions add` has created on the machine of the site, or --dir on that machine",
+			c.Name, withoutAdvice(at.unknown))
 	case at.dir != "":
 		config.CredentialsFile = fncreds.Paths(at.dir, c.Name).Credentials
 		if _, err := os.Stat(config.CredentialsFile); errors.Is(err, fs.ErrNotExist) {
