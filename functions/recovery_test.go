@@ -7,11 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
+
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
 	"github.com/auroramesh/auroramesh/internal/rules/recorded"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
@@ -79,6 +82,50 @@ func TestReplayStartsAgainIfItsWorkGoesBackWithDatabase(t *testing.T) {
 		}), nil)
 	}
 	equal(t, "replays", replays, 2)
+}
+
+func TestStartReplaysAcknowledgedEventsWithoutSignOfLoss(t *testing.T) {
+	t.Parallel()
+	st, bus, ctx := storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "test"), t.Context()
+	events, err := bus.JetStream().CreateStream(ctx, stream.Events(own))
+	if err != nil {
+		t.Fatal(err)
+	}
+	equal(t, "the backup", st.ChangeRecoveryState(ctx, func(s *store.RecoveryState) {
+		s.Events = store.StreamPosition{Created: events.CachedInfo().Created}
+		s.Handled = map[string]uint64{subject.InvokeConsumer: 0, subject.NotifyConsumer: 0}
+	}), nil)
+	_, err = bus.JetStream().Publish(ctx, subject.Event(own, federation.CaseUpdated), []byte(`{"case_id":"c"}`))
+	equal(t, "publishing", err, nil)
+	old, err := events.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: subject.InvokeConsumer})
+	if err != nil {
+		t.Fatal(err)
+	}
+	msg, err := old.Next()
+	if err != nil {
+		t.Fatal(err)
+	}
+	equal(t, "acknowledging", msg.DoubleAck(ctx), nil)
+	_, err = events.CreateConsumer(ctx, jetstream.ConsumerConfig{
+		Durable: subject.NotifyConsumer, DeliverPolicy: jetstream.DeliverNewPolicy,
+	})
+	equal(t, "the consumer for a first target", err, nil)
+
+	r := recovery.New(st, bus, noLog, time.Now)
+	equal(t, "check", r.Check(ctx, false), nil)
+	natstest.Run(t, bus, function.Function{Name: "test", Triggers: []function.Trigger{r.Trigger()}})
+	natstest.Eventually(t, "the new position is stored", func() bool {
+		state, err := st.RecoveryState(ctx)
+		return err == nil && state.Handled[subject.InvokeConsumer] == 1
+	})
+	for consumer, want := range map[string]int{subject.InvokeConsumer: 1, subject.NotifyConsumer: 0} {
+		replayed := 0
+		equal(t, "replay", r.Replay(ctx, consumer, func(_ context.Context, all []recovery.Event) error {
+			replayed += len(all)
+			return nil
+		}), nil)
+		equal(t, "events replayed for "+consumer, replayed, want)
+	}
 }
 
 func TestRestrictionIsConfirmedOnlyWithItsCopy(t *testing.T) {

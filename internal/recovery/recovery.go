@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/recovery/clock"
@@ -45,9 +46,14 @@ func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.T
 // Trigger returns the schedule that reads the clock, follows the streams and finishes a recovery. One function of the
 // site must have it.
 func (s Site) Trigger() function.Trigger {
+	var hasFollowed atomic.Bool
 	return function.Every(interval, func(ctx context.Context) error {
-		_, err := s.clock.Read(ctx)
-		return errors.Join(err, s.follow(ctx), s.finish(ctx))
+		_, clockErr := s.clock.Read(ctx)
+		err := s.follow(ctx, !hasFollowed.Load())
+		if err == nil {
+			hasFollowed.Store(true)
+		}
+		return errors.Join(clockErr, err, s.finish(ctx))
 	}, function.Named("recovery"), function.CancelOnStop())
 }
 

@@ -140,7 +140,10 @@ func moveEvents(state *store.RecoveryState, events jetstream.Stream) {
 
 // follow compares the database with the streams, and stores how far the consumers have come. It writes nothing at an
 // idle site.
-func (s Site) follow(ctx context.Context) error {
+//
+// The first call of a process also requests a replay from the stored positions. The database may be a copy that has
+// all alerts in the stream of events, but lacks the work for the last ones. Nothing else reveals such a loss.
+func (s Site) follow(ctx context.Context, isFirst bool) error {
 	state, err := s.store.RecoveryState(ctx)
 	if err != nil {
 		return err
@@ -151,11 +154,13 @@ func (s Site) follow(ctx context.Context) error {
 	}
 	last, handled := events.CachedInfo().State.LastSeq, map[string]uint64{}
 	var unused []string // must get no old events when they begin
+	hasRead := map[string]bool{}
 	for _, name := range consumers {
 		c, err := events.Consumer(ctx, name)
 		if err != nil && !errors.Is(err, jetstream.ErrConsumerNotFound) {
 			return fmt.Errorf("reading the consumer %s: %w", name, err)
 		}
+		hasRead[name] = err == nil && c.CachedInfo().Delivered.Consumer > 0
 		if err != nil {
 			unused = append(unused, name)
 		}
@@ -168,6 +173,10 @@ func (s Site) follow(ctx context.Context) error {
 	}
 	return s.store.ChangeRecoveryState(ctx, func(state *store.RecoveryState) {
 		moveEvents(state, events)
+		if isFirst {
+			maps.DeleteFunc(state.Handled, func(name string, _ uint64) bool { return !hasRead[name] })
+			requestReplay(state)
+		}
 		state.Handled = handled
 		for _, name := range unused {
 			delete(state.Replay, name)
