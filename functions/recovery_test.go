@@ -86,27 +86,14 @@ func TestReplayStartsAgainIfItsWorkGoesBackWithDatabase(t *testing.T) {
 
 func TestStartReplaysAcknowledgedEventsWithoutSignOfLoss(t *testing.T) {
 	t.Parallel()
-	st, bus, ctx := storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "test"), t.Context()
-	events, err := bus.JetStream().CreateStream(ctx, stream.Events(own))
-	if err != nil {
-		t.Fatal(err)
-	}
+	st, bus, events := siteWithEvents(t, 1)
+	ctx := t.Context()
 	equal(t, "the backup", st.ChangeRecoveryState(ctx, func(s *store.RecoveryState) {
 		s.Events = store.StreamPosition{Created: events.CachedInfo().Created}
 		s.Handled = map[string]uint64{subject.InvokeConsumer: 0, subject.NotifyConsumer: 0}
 	}), nil)
-	_, err = bus.JetStream().Publish(ctx, subject.Event(own, federation.CaseUpdated), []byte(`{"case_id":"c"}`))
-	equal(t, "publishing", err, nil)
-	old, err := events.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: subject.InvokeConsumer})
-	if err != nil {
-		t.Fatal(err)
-	}
-	msg, err := old.Next()
-	if err != nil {
-		t.Fatal(err)
-	}
-	equal(t, "acknowledging", msg.DoubleAck(ctx), nil)
-	_, err = events.CreateConsumer(ctx, jetstream.ConsumerConfig{
+	acknowledgeOnly(t, events, 1)
+	_, err := events.CreateConsumer(ctx, jetstream.ConsumerConfig{
 		Durable: subject.NotifyConsumer, DeliverPolicy: jetstream.DeliverNewPolicy,
 	})
 	equal(t, "the consumer for a first target", err, nil)
@@ -126,6 +113,56 @@ func TestStartReplaysAcknowledgedEventsWithoutSignOfLoss(t *testing.T) {
 		}), nil)
 		equal(t, "events replayed for "+consumer, replayed, want)
 	}
+}
+
+func TestStartReplaysEventsThatWereAcknowledgedOutOfOrder(t *testing.T) {
+	t.Parallel()
+	st, bus, events := siteWithEvents(t, 2)
+	ctx := t.Context()
+	equal(t, "the backup", st.ChangeRecoveryState(ctx, func(s *store.RecoveryState) {
+		s.Events = store.StreamPosition{Created: events.CachedInfo().Created, Sequence: 2}
+		s.Handled = map[string]uint64{subject.InvokeConsumer: 0, subject.NotifyConsumer: 2}
+	}), nil)
+	acknowledgeOnly(t, events, 2) // no position moves, because the first event is still in progress
+
+	r := recovery.New(st, bus, noLog, time.Now)
+	natstest.Run(t, bus, function.Function{Name: "test", Triggers: []function.Trigger{r.Trigger()}})
+	natstest.Eventually(t, "a replay of both events is requested", func() bool {
+		state, err := st.RecoveryState(ctx)
+		after, isRequested := state.Replay[subject.InvokeConsumer]
+		return err == nil && isRequested && after == 0
+	})
+}
+
+// siteWithEvents returns an empty database, and a stream with n events.
+func siteWithEvents(t *testing.T, n int) (*store.Store, *function.Bus, jetstream.Stream) {
+	t.Helper()
+	st, bus := storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "test")
+	events, err := bus.JetStream().CreateStream(t.Context(), stream.Events(own))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range n {
+		_, err = bus.JetStream().Publish(t.Context(), subject.Event(own, federation.CaseUpdated), []byte(`{"case_id":"c"}`))
+		equal(t, "publishing", err, nil)
+	}
+	return st, bus, events
+}
+
+// acknowledgeOnly reads n events with the consumer of invoke, and acknowledges the last one.
+func acknowledgeOnly(t *testing.T, events jetstream.Stream, n int) {
+	t.Helper()
+	consumer, err := events.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: subject.InvokeConsumer})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var msg jetstream.Msg
+	for range n {
+		if msg, err = consumer.Next(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	equal(t, "acknowledging", msg.DoubleAck(t.Context()), nil)
 }
 
 func TestRestrictionIsConfirmedOnlyWithItsCopy(t *testing.T) {

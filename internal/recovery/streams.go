@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -168,7 +169,9 @@ func (s Site) follow(ctx context.Context, isFirst bool) error {
 			handled[name] = max(c.CachedInfo().AckFloor.Stream, min(state.Handled[name], sequenceIn(events, state.Events)))
 		}
 	}
-	if last == sequenceIn(events, state.Events) && maps.Equal(handled, state.Handled) {
+	// A consumer that is behind may have acknowledged later events, which moves no position.
+	needsReplay := isFirst && slices.ContainsFunc(consumers, func(name string) bool { return handled[name] < last })
+	if !needsReplay && last == sequenceIn(events, state.Events) && maps.Equal(handled, state.Handled) {
 		return nil
 	}
 	return s.store.ChangeRecoveryState(ctx, func(state *store.RecoveryState) {
