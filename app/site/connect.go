@@ -2,11 +2,15 @@ package site
 
 import (
 	"context"
+	"errors"
+	"log/slog"
+	"net"
 	"os"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/certificate"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -69,6 +73,21 @@ func openStore(ctx context.Context, s settings.Settings, limits store.Limits) (*
 	}
 	st.FollowPolicy(federation.SiteID(s.PolicyPublisher), s.PolicyMayWiden)
 	return st, nil
+}
+
+// waitForDatabase returns nil if the database is readable. It retries after a timeout for up to a minute, because
+// PostgreSQL is slow to accept connections while all functions of a site start on its machine.
+func waitForDatabase(ctx context.Context, st *store.Store, log *slog.Logger) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for {
+		err := st.Readable(ctx)
+		var network net.Error
+		if !errors.As(err, &network) || !network.Timeout() || backoff.Sleep(ctx, time.Second) != nil {
+			return err
+		}
+		log.WarnContext(ctx, "database timed out, retrying", "error", err)
+	}
 }
 
 // Limits returns the limits for the database from the settings.

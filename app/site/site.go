@@ -63,7 +63,7 @@ type Site struct {
 }
 
 // Start connects to NATS and the database and starts the functions. After an error it stops the functions that it has
-// started. ctx limits the wait for the NATS server. Use [Site.Ready] to wait until the functions are ready.
+// started. ctx limits the wait for both servers. Use [Site.Ready] to wait until the functions are ready.
 func Start(ctx context.Context, c Config) (s *Site, err error) {
 	if c.Now == nil {
 		c.Now = time.Now
@@ -100,7 +100,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 				return s, err
 			}
 			s.cleanup.add("closing the database", func(context.Context) error { return st.Close() })
-			if err := st.Readable(ctx); err != nil {
+			if err := waitForDatabase(ctx, st, log); err != nil {
 				return s, err
 			}
 			labelled.MustRegister(poolMetrics(st))
