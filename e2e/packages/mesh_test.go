@@ -60,7 +60,11 @@ func TestSiteJoinsWithOneProcessPerFunction(t *testing.T) {
 func TestBinaryFromGoInstallMakesMeshWithoutRoot(t *testing.T) {
 	network := newNetwork(t)
 	binary := goInstall(t)
-	blocks := commands(t, "docs/setup/install.md", "Binaries")
+	blocks := commands(t, "README.md", "A real site")
+	names := strings.NewReplacer("frankfurt", "site-a", "london", "site-b", "amjoin1_…", "TOKEN")
+	for i := range blocks {
+		blocks[i] = names.Replace(blocks[i])
+	}
 	background := strings.NewReplacer("auroramesh serve", "auroramesh serve >serve.log 2>&1 &")
 	var all []machine
 	for _, site := range []string{"site-a", "site-b", "site-c"} {

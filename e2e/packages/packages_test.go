@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package packages_test runs the commands of docs/setup/install.md, docs/operate/upgrade.md and
+// Package packages_test runs the commands of README.md, docs/setup/install.md, docs/operate/upgrade.md and
 // docs/connect/tutorial.md as a user with sudo, in containers with systemd. It sets up meshes with the Debian package
 // and with the binary from "go install", upgrades sites of the released versions, and removes the package. The tests
 // run only if AURORAMESH_PACKAGES is set. They need Docker, debootstrap and root.
