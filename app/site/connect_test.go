@@ -10,6 +10,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -39,7 +40,7 @@ func TestStartRetriesOnlyTimeoutsOfDatabase(t *testing.T) {
 	if err := listener.Close(); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second) // retries would take a minute
 	defer cancel()
 	if _, err := site.Start(ctx, c); !errors.Is(err, syscall.ECONNREFUSED) || ctx.Err() != nil {
 		t.Errorf("the start with a closed port returned %v, want its error before the deadline", err)
