@@ -218,13 +218,13 @@ func (t *consumeTrigger[M]) pauseAfter(ctx context.Context, r *Running, m *meter
 			t.listSoon()
 		}
 	}
-	var doubted <-chan struct{}
-	if c := t.confirmations.of(s); c.inLargeMesh() {
-		wait, doubted = 5*wait, c.doubted.next()
+	c := t.confirmations.of(s)
+	if c.inLargeMesh() {
+		wait *= 5
 	}
 	select {
 	case <-ctx.Done():
-	case <-doubted:
+	case <-c.doubted.next():
 	case <-arrived:
 	case <-time.After(wait):
 	}

@@ -123,6 +123,9 @@ func (c *confirmations) onTransition(msg *nats.Msg, own federation.SiteID) {
 
 // deadline returns the time at which the open request counts as lost, or is no longer confirmed.
 func (q *puller) deadline() time.Time {
+	if q.suspect {
+		return q.heard.Add(suspectSilence)
+	}
 	silent := q.heard.Add(q.pace.silence)
 	if until := q.byGossip.validUntil(); q.pace == dormantPace && until.Before(silent) {
 		return until

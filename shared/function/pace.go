@@ -37,6 +37,10 @@ var (
 	frequentPace = pace{time.Minute, 3 * time.Second, 5 * time.Second}
 )
 
+// suspectSilence replaces the silence of the pace after an event that may have lost the request. It is a little longer
+// than the time between two answers with briskPace or trialPace.
+const suspectSilence = 1250 * time.Millisecond
+
 // Calm reduces the traffic of an idle [ConsumeEach]: the server sends a heartbeat for an open pull request every five
 // seconds instead of every second. The trigger becomes idle when it has seen no message and no link change for the
 // duration after.

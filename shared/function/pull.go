@@ -117,6 +117,7 @@ type puller struct {
 	oversized bool // the next message exceeds the limit
 	more      bool // the consumer had more messages when it sent the last one
 	confirmed bool // the server has answered a request of the current inbox
+	suspect   bool // an event says that the request may be lost, and the server has not answered since
 	began     time.Time
 	active    time.Time // when the pull last received a message
 	heard     time.Time // when the server last answered, or was last asked
@@ -157,7 +158,7 @@ func (q *puller) subscribe() error {
 		return fmt.Errorf("subscribing to pulled messages: %w", err)
 	}
 	q.sub, q.open, q.limit, q.heard = sub, 0, minRequestBytes, time.Now()
-	q.linkChanged, q.doubted, q.confirmed, q.pace = q.links.next(), nil, false, briskPace
+	q.linkChanged, q.doubted, q.confirmed, q.suspect, q.pace = q.links.next(), nil, false, false, briskPace
 	return nil
 }
 
@@ -232,15 +233,15 @@ func (q *puller) read(ctx context.Context, previous <-chan struct{}) (*deliverie
 		case <-enough:
 			return b, nil
 		case <-q.linkChanged: // a request that waits for a message may be lost
-			q.linkChanged = q.links.next()
-			mayBeLost = q.pace == calmPace || q.doubted == nil && q.pace.heartbeat > 0 && time.Since(q.heard) > q.pace.heartbeat
+			q.linkChanged, mayBeLost = q.links.next(), q.pace == calmPace
+			q.suspect = q.suspect || q.pace == briskPace || q.pace == trialPace
 		case <-q.doubted: // the gossip may be older than the request, or have overtaken its last messages
-			q.doubted, mayBeLost = q.byGossip.doubted.next(), time.Since(q.heard) > time.Second
+			q.doubted, q.suspect = q.byGossip.doubted.next(), true
 		case <-q.reconnected:
 			mayBeLost = true
 		case <-silence.C:
 			switch {
-			case q.pace == dormantPace:
+			case q.suspect || q.pace == dormantPace:
 				mayBeLost = !time.Now().Before(q.deadline())
 			case q.r.bus.nc.IsConnected():
 				return b, jetstream.ErrNoHeartbeat
@@ -301,7 +302,7 @@ func (q *puller) request(b *deliveries) error {
 func (q *puller) receive(msg *nats.Msg) (*delivery, error) {
 	current := msg.Sub == q.sub
 	if current {
-		q.heard, q.confirmed = time.Now(), true
+		q.heard, q.confirmed, q.suspect = time.Now(), true, false
 		q.answered()
 	}
 	if isMessage(msg) {
