@@ -103,7 +103,8 @@ func (t *everyTrigger) tick(r *Running, m *meter, msg *delivery) {
 	base, done := t.handlerContext(r)
 	defer done()
 	if err := m.call(base, t.timeout, t.handler); err != nil {
-		r.log.Error("scheduled call failed", "trigger", t.name, "error", err, "stack", stack(err))
+		r.log.Log(base, failureLevel(base, err), "scheduled call failed", "trigger", t.name, "error", err,
+			"stack", stack(err))
 	} else {
 		m.metrics.lastSuccess.WithLabelValues(m.function, m.trigger).SetToCurrentTime()
 	}

@@ -40,6 +40,15 @@ func (i idHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 // WithGroup implements [slog.Handler].
 func (i idHandler) WithGroup(name string) slog.Handler { return idHandler{i.Handler.WithGroup(name)} }
 
+// failureLevel returns the log level for the error of a handler call with the context ctx. A call that the stop of the
+// function has cancelled is no failure.
+func failureLevel(ctx context.Context, err error) slog.Level {
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		return slog.LevelDebug
+	}
+	return slog.LevelError
+}
+
 // withoutValues returns an error text for the log. It names invalid fields but not their values, which may be part of
 // an alert.
 func withoutValues(err error) string {

@@ -122,8 +122,8 @@ func (t *onTrigger[M]) handle(r *Running, m *meter, in message) {
 		m.reject(err)
 		r.log.WarnContext(base, "message rejected", "trigger", t.name, "subject", t.subject, "error", withoutValues(err))
 	default:
-		r.log.ErrorContext(base, "failed to handle a message", "trigger", t.name, "subject", t.subject, "error", err,
-			"stack", stack(err))
+		r.log.Log(base, failureLevel(base, err), "failed to handle a message", "trigger", t.name, "subject", t.subject,
+			"error", err, "stack", stack(err))
 	}
 }
 
@@ -145,8 +145,8 @@ func (t *onTrigger[M]) handleWork(r *Running, m *meter, msgs []*nats.Msg) {
 	base, done := t.handlerContext(r)
 	defer done()
 	if err := m.call(base, t.timeout, func(ctx context.Context) error { return t.workHandler(ctx, all) }); err != nil {
-		r.log.ErrorContext(base, "failed to handle work items", "trigger", t.name, "subject", t.subject, "error", err,
-			"stack", stack(err))
+		r.log.Log(base, failureLevel(base, err), "failed to handle work items", "trigger", t.name, "subject", t.subject,
+			"error", err, "stack", stack(err))
 	}
 }
 

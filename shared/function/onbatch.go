@@ -77,7 +77,7 @@ func (t *onBatchTrigger[M]) handle(r *Running, m *meter, all []*nats.Msg) {
 		return err
 	})
 	if err != nil {
-		r.log.ErrorContext(base, "failed to handle messages", "trigger", t.name, "subject", t.subject,
+		r.log.Log(base, failureLevel(base, err), "failed to handle messages", "trigger", t.name, "subject", t.subject,
 			"messages", len(batch), "error", err, "stack", stack(err))
 	}
 	for i, err := range rejected {

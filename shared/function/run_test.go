@@ -117,18 +117,26 @@ func TestStopCancelsHandlersWithCancelOnStop(t *testing.T) {
 	s := natstest.Start(t, site)
 	started := make(chan error, 2)
 	wait := func(c context.Context) error { started <- nil; <-c.Done(); return c.Err() }
-	r, _ := start(t, s, function.Function{Name: "long", Triggers: []function.Trigger{
+	var log lines
+	r, err := function.Start(function.Function{Name: "long", Triggers: []function.Trigger{
 		function.Every(time.Hour, wait, function.Named("every"), function.Timeout(time.Hour), function.CancelOnStop()),
 		function.On("begin", func(c context.Context, _ struct{}) error { return wait(c) }, function.Named("on"),
 			function.Timeout(time.Hour), function.CancelOnStop()),
-	}})
+	}}, natstest.Bus(t, s, site, "long"), function.NewMetrics(prometheus.NewRegistry()),
+		slog.New(slog.NewTextHandler(&log, nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
 	ready(t, r)
 	if err := natstest.Bus(t, s, site, "sender").Publish(ctx(t), "begin", struct{}{}); err != nil {
 		t.Fatal(err)
 	}
 	<-started
 	<-started
-	stop(t, r) // fails if a handler still runs after five seconds
+	stop(t, r) // fails if a handler does not end
+	if n := log.count("level=ERROR"); n > 0 {
+		t.Errorf("the stop logged %d errors, want none", n)
+	}
 }
 
 func TestEachReplicaIsOneServiceWithAllEndpoints(t *testing.T) {
