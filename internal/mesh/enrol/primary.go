@@ -34,7 +34,7 @@ func (d Dir) Init(id federation.SiteID, l Layout, now time.Time) error {
 		return d.otherSite(s.ID, id)
 	case s.ID != "" && !s.Single && (s.Hub || d.Authority() != ""):
 		return fault.New(fault.Conflict, "%s is already a primary. To change its host name, run "+
-			"`auroramesh authority rotate %s --host NAME`", id, id)
+			"`auroramesh authority rotate %s --host NAME --dir %s`", id, id, d)
 	case s.ID != "" && !s.Single:
 		return fault.New(fault.Conflict, "%s is a secondary site. If its primary is lost, run `auroramesh promote`", id)
 	}

@@ -79,8 +79,8 @@ func (c InitCommand) Run(env *program.Env) error {
 	}
 	fmt.Fprintf(env.Out, "%s is the primary of a new mesh. Its directory is %s.\n", c.SiteID, dir)
 	if len(c.Host) == 0 {
-		fmt.Fprintf(env.Out, "Only sites on this machine can join. For others, add relays or first run:\n"+
-			"  auroramesh authority rotate %s --host NAME\n", c.SiteID)
+		fmt.Fprintf(env.Out, "Only sites on this machine can join. For others, add relays or first run:\n  %s\n",
+			sitedir.Command("authority rotate "+c.SiteID+" --host NAME"))
 	}
 	warnOfUsedPorts(env, was, l)
 	printStart(env, dir, was)

@@ -117,8 +117,8 @@ func findAuthority() (dir, signingKey string, err error) {
 	}
 	switch dir = site.Authority(); {
 	case s.Single:
-		return "", "", fault.New(fault.Conflict, "%s is a single site: first run `auroramesh init %s --host NAME`",
-			s.ID, s.ID)
+		return "", "", fault.New(fault.Conflict, "%s is a single site: first run `%s`", s.ID,
+			sitedir.Command("init "+string(s.ID)+" --host NAME"))
 	case set.Primary == "": // version 0.1.0 did not write it
 		return "", "", fault.New(fault.Invalid, "%s lacks FEDERATION_PRIMARY: add it with the ID of the primary, and "+
 			"restart the site", site.File(enrol.EnvFile))
