@@ -236,7 +236,9 @@ func (q *puller) read(ctx context.Context, previous <-chan struct{}) (*deliverie
 			q.linkChanged, mayBeLost = q.links.next(), q.pace == calmPace
 			q.suspect = q.suspect || q.pace == briskPace || q.pace == trialPace
 		case <-q.doubted: // the gossip may be older than the request, or have overtaken its last messages
-			q.doubted, q.suspect = q.byGossip.doubted.next(), true
+			q.doubted = q.byGossip.doubted.next()
+			// In a large mesh, needless requests would add to the load. The next gossip reports a lost one.
+			q.suspect = !q.byGossip.inLargeMesh() || time.Since(q.heard) > time.Second
 		case <-q.reconnected:
 			mayBeLost = true
 		case <-silence.C:
