@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,15 +17,15 @@ import (
 const (
 	// subscriptionsPerPeer is about the number of subscriptions that a hub announces to a site for each other one.
 	subscriptionsPerPeer = 42
-	// The pause doubles up to maxDoublings times, and up to maxPause.
-	maxDoublings, maxPause = 1, 10 * time.Second
+	maxDoublings         = 2
 )
 
 // Pacer spreads the connections of the sites to a hub over time. A hub goes through all subscriptions for each of them,
 // and a leafnode gives up after two seconds. If all connected at once, none might succeed.
 type Pacer struct {
 	peers    atomic.Int64
-	attempts atomic.Int64 // connections since the last one that has lasted
+	failures atomic.Int64 // connections that a hub has answered, since the last one that has lasted
+	isDue    atomic.Bool  // the last of them has had no pause yet
 	dials    atomic.Int64
 }
 
@@ -32,26 +33,55 @@ type Pacer struct {
 func (p *Pacer) Apply(ctx context.Context, opts *server.Options) error {
 	return setUnexported(&opts.LeafNode, "dialer", func(network, address string, timeout time.Duration) (net.Conn, error) {
 		p.dials.Add(1)
-		if err := backoff.Sleep(ctx, rand.N(p.MaxPause()+1)); err != nil {
+		if err := backoff.Sleep(ctx, rand.N(p.nextPause()+1)); err != nil {
 			return nil, err
 		}
 		conn, err := (&net.Dialer{Timeout: timeout, KeepAlive: -1}).DialContext(ctx, network, address) // as nats-server does
-		if err == nil {
-			p.attempts.Add(1)
+		if err != nil {
+			return nil, err
 		}
-		return conn, err
+		return &watched{conn, sync.OnceFunc(p.answered)}, nil
 	})
 }
 
-// Established records that a connection has lasted, with the number of subscriptions that its hub has announced.
-func (p *Pacer) Established(subscriptions uint32) {
-	p.peers.Store(int64(subscriptions / subscriptionsPerPeer))
-	p.attempts.Store(0)
+// watched is a connection that reports its first data.
+type watched struct {
+	net.Conn
+	answered func()
 }
 
-// MaxPause returns the longest pause before the next dial.
+func (w *watched) Read(b []byte) (int, error) {
+	n, err := w.Conn.Read(b)
+	if n > 0 {
+		w.answered()
+	}
+	return n, err
+}
+
+func (p *Pacer) answered() {
+	p.failures.Add(1)
+	p.isDue.Store(true)
+}
+
+// Established records that a connection has lasted, with the number of subscriptions that its hub has announced. It
+// keeps the highest number, because a hub has few sites at the start of a failover.
+func (p *Pacer) Established(subscriptions uint32) {
+	p.peers.Store(max(p.peers.Load(), int64(subscriptions/subscriptionsPerPeer)))
+	p.failures.Store(0)
+}
+
+// nextPause returns the longest pause before this dial. A dial without an answer has cost no hub anything, so a cut
+// link does not lengthen it.
+func (p *Pacer) nextPause() time.Duration {
+	if p.isDue.Swap(false) {
+		return p.MaxPause()
+	}
+	return pace.Pause(int(p.peers.Load()))
+}
+
+// MaxPause returns the longest pause before a dial. It doubles with each of the first two failed connections.
 func (p *Pacer) MaxPause() time.Duration {
-	return min((pace.Pause(int(p.peers.Load()))*3/2)<<min(p.attempts.Load(), maxDoublings), maxPause)
+	return pace.Connect(int(p.peers.Load())) << min(p.failures.Load(), maxDoublings)
 }
 
 // HasDialled reports whether the server has begun to dial since the last call.

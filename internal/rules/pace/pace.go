@@ -33,6 +33,12 @@ var (
 // peers, 15 s with 22, and 80 s from 50.
 func Spread(peers int) time.Duration { return 16 * Pause(peers) }
 
+// Connect returns the time over which the sites spread their connections to a hub, which checks the subscriptions of
+// all pairs for each: 2.7 s with 22 peers, and 15 s from 40.
+func Connect(peers int) time.Duration {
+	return min(Pause(peers)*time.Duration(peers+added)/8, 3*maxPause)
+}
+
 // Timeout returns a timeout for a site with many peers, whose hub may be busy. It is up to four times as long as base.
 func Timeout(base time.Duration, peers int) time.Duration {
 	return base + time.Duration(3*float64(base)*Pause(peers).Seconds()/maxPause.Seconds())
