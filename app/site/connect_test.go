@@ -77,7 +77,8 @@ func slowPostgres(t *testing.T) (listener net.Listener, dsn string) {
 				wg.Go(func() { forward(io.Discard, client) })
 				continue
 			}
-			server, err := net.Dial(pgconn.NetworkAddress(config.Host, config.Port))
+			network, address := pgconn.NetworkAddress(config.Host, config.Port)
+			server, err := net.Dial(network, address)
 			if err != nil {
 				t.Error(err)
 				return

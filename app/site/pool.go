@@ -1,6 +1,8 @@
 package site
 
 import (
+	"time"
+
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -34,6 +36,9 @@ func limitsFor(s settings.Settings, chosen []functions.Entry) store.Limits {
 	// In a storm, a whole site would otherwise open several connections per second, each a new process of the server.
 	if d := store.DefaultLimits; !s.DatabaseMaxIdleSet && limits.MaxIdle == d.MaxIdle && needed >= d.MaxOpen {
 		limits.MaxIdle = d.MaxOpen
+	}
+	if s.Replicas > 1 { // a lost machine can have several transactions that get a lock one after the other
+		limits.Hanging = 5 * time.Second
 	}
 	return limits
 }

@@ -1,6 +1,7 @@
 package pgserver
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -14,15 +15,17 @@ import (
 const (
 	connectTimeout = 5 * time.Second
 	// idleInTransaction is the timeout after which the server ends a transaction of a hanging process and releases
-	// its locks.
-	idleInTransaction = 60 * time.Second
+	// its locks. Until then, no other process can store an alert.
+	idleInTransaction = 10 * time.Second
 )
 
 // milliseconds formats d for a PostgreSQL setting.
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) + "ms" }
 
-// Configure adds the settings that the store needs, with the timeouts of a statement and for acquiring a lock.
-func Configure(config *pgx.ConnConfig, statement, lock time.Duration) {
+// Configure adds the settings that the store needs, with the timeouts of a statement, for acquiring a lock and of
+// an idle transaction. The last may be zero.
+func Configure(config *pgx.ConnConfig, statement, lock, idle time.Duration) {
+	idle = cmp.Or(idle, idleInTransaction)
 	// bun writes the values into the SQL, so cached prepared statements would never be used again. Only a pipe
 	// prepares its statements, and does so itself.
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec
@@ -37,7 +40,7 @@ func Configure(config *pgx.ConnConfig, statement, lock time.Duration) {
 	}
 	for name, value := range map[string]string{
 		"application_name": "auroramesh", "TimeZone": "UTC", "statement_timeout": milliseconds(statement),
-		"lock_timeout": milliseconds(lock), "idle_in_transaction_session_timeout": milliseconds(idleInTransaction),
+		"lock_timeout": milliseconds(lock), "idle_in_transaction_session_timeout": milliseconds(idle),
 	} { // the DSN can override each setting, for example with "?statement_timeout=60s"
 		if _, set := config.RuntimeParams[name]; !set {
 			config.RuntimeParams[name] = value

@@ -56,7 +56,8 @@ var postgres = Dialect{
 	tableExists:        `SELECT count(*) FROM information_schema.tables WHERE table_schema = current_schema() AND table_name = ?`,
 	// The timeouts are off because the migration of a large table may take long. Another program may run it while this
 	// one waits for the lock. The number of the lock is arbitrary, but must be the same in every version.
-	lockMigrations: `SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = 0; SELECT pg_advisory_xact_lock(4707111423)`,
+	lockMigrations: `SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = 0;
+		SET LOCAL idle_in_transaction_session_timeout = '60s'; SELECT pg_advisory_xact_lock(4707111423)`,
 }
 
 var sqlite = Dialect{

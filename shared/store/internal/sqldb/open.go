@@ -49,6 +49,7 @@ type Limits struct {
 	MaxIdleTime time.Duration // maximum time for which an unused connection stays open
 	Statement   time.Duration // timeout of a statement
 	Lock        time.Duration // timeout for acquiring a lock
+	Hanging     time.Duration // timeout of a transaction whose process sends nothing; 0: 10 s
 	// ReadyWhenBusy makes [Database.Ready] succeed while all connections are in use. A small pool is often full, and a
 	// check that waits for a connection would report the database as down.
 	ReadyWhenBusy bool
@@ -59,7 +60,7 @@ func openPostgres(dsn string, limits Limits) (*DB, error) {
 	if err != nil { // do not wrap err: its text may contain the DSN
 		return nil, badDSN(dsn, "postgres://USER:PASSWORD@HOST:PORT/DATABASE with options such as ?sslmode=verify-full, each in the form that PostgreSQL knows, special characters in %XX form")
 	}
-	pgserver.Configure(config, limits.Statement, limits.Lock)
+	pgserver.Configure(config, limits.Statement, limits.Lock, limits.Hanging)
 	return OverPostgres(config, limits), nil
 }
 

@@ -47,7 +47,7 @@ func TestStoreWorksThroughPgBouncer(t *testing.T) {
 				return // PgBouncer shares the connections, so their settings are not those of one client
 			}
 			for name, want := range map[string]string{
-				"statement_timeout": "30s", "lock_timeout": "10s", "idle_in_transaction_session_timeout": "1min",
+				"statement_timeout": "30s", "lock_timeout": "10s", "idle_in_transaction_session_timeout": "10s",
 			} {
 				var got string
 				if err := dbtest.DB(stores[0]).Reader.NewRaw("SHOW "+name).Scan(t.Context(), &got); err != nil || got != want {
