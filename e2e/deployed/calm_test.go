@@ -62,7 +62,7 @@ func TestJoinDisturbsNoLinkAndItsSiteCanUseStandby(t *testing.T) {
 	all := []*machine{berlin, london, paris, oslo}
 	exchange("after the joins", 4, all...)
 	berlin.listsAs("current", all[1:]...)
-	logLacks(t, all, "transport_disconnected", "request rejected")
+	logLacks(t, all, "transport_disconnected", "request rejected", "repeat its request")
 
 	line.Set(linkproxy.Cut) // the link between the hubs is older than oslo
 	exchange("through both hubs", 8, all...)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"reflect"
 	"strconv"
 
@@ -89,11 +88,12 @@ func (t *replyTrigger[Req, Res]) serve(r *Running, m *meter, req micro.Request) 
 			return
 		}
 		if err := r.verifyRequest(in, t.endpoint.Asker(in.subject)); err != nil {
-			level := slog.LevelWarn
-			if fault.Is(err, fault.Unavailable) { // the key of a new peer is not known yet, so the peer asks again
-				level = slog.LevelInfo
+			log := r.log.With("endpoint", t.name, "subject", in.subject, "error", err)
+			if fault.Is(err, fault.Unavailable) { // the key of a new peer is not known yet
+				log.Info("peer asked to repeat its request")
+			} else {
+				log.Warn("peer request rejected")
 			}
-			r.log.Log(r.base, level, "peer request rejected", "endpoint", t.name, "subject", in.subject, "error", err)
 			reject(err)
 			return
 		}

@@ -176,7 +176,7 @@ func (b *Bus) verify(ctx context.Context, h nats.Header, s identity.Statement, i
 }
 
 // A request of a new peer can overtake the heartbeat with its key. It waits for up to keyTimeout.
-const keyTimeout, keyInterval = 2 * time.Second, 100 * time.Millisecond
+const keyTimeout, keyInterval = 4 * time.Second, 100 * time.Millisecond
 
 // verifyRequest returns nil if a peer has signed a request.
 func (r *Running) verifyRequest(in message, peer federation.SiteID) error {
