@@ -33,6 +33,7 @@ type Bus struct {
 	scoped atomic.Bool
 	// replicas is the number of servers that store each stream; see [Bus.SetReplicas].
 	replicas int
+	machine  string // see [Bus.SetMachine]
 	// own is the key that signs messages to the peers. peers is the keyring that verifies their messages. See
 	// [Bus.SetKeys].
 	own   *identity.Identity
@@ -171,6 +172,9 @@ func (b *Bus) JetStreamOf(site federation.SiteID) (jetstream.JetStream, error) {
 // SetReplicas sets how many servers of the site's cluster store each stream of the function. 0, the default, keeps the
 // number that the operator has set. Call it before [Start].
 func (b *Bus) SetReplicas(n int) { b.replicas = n }
+
+// SetMachine sets the name of the machine in the metadata of the function. Call it before [Start].
+func (b *Bus) SetMachine(name string) { b.machine = name }
 
 // WrapReplies sets a function that calls the handler of each request, before the answer is sent. If it returns an
 // error, the request fails. Call WrapReplies before [Start].

@@ -271,7 +271,7 @@ func (t *consumeTrigger[M]) attach(ctx context.Context, r *Running, m *meter, s 
 	}
 	if s.Site != r.bus.site.ID {
 		p.calm, p.byGossip = t.calm, t.confirmations.of(s)
-	} else if r.bus.hasSingleServer() {
+	} else {
 		p.local = localPace
 	}
 	return r.pull(ctx, m, p)

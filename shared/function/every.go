@@ -49,7 +49,7 @@ func (t *everyTrigger) start(r *Running, m *meter) error {
 		r.loops.Go(func() { t.keepSchedule(ctx, r, &hasTicked) })
 		return r.pull(ctx, m, pulling{
 			origin: r.bus.site.ID, consumer: c, links: &linkEvents{}, batch: 1, answered: func() {},
-			local: t.pace(r),
+			local: t.pace(),
 			open: func(msgs []*delivery) func() {
 				hasTicked.Store(true)
 				return func() { t.tick(r, m, msgs[0]) }
@@ -62,12 +62,8 @@ func (t *everyTrigger) start(r *Running, m *meter) error {
 // isFrequent reports whether the schedule shows within seconds that the server hangs. Each site has such a schedule.
 func (t *everyTrigger) isFrequent() bool { return t.interval <= 2*time.Second }
 
-// pace returns the pace of the pull at a single server, or zero in a cluster.
-func (t *everyTrigger) pace(r *Running) pace {
-	switch {
-	case !r.bus.hasSingleServer():
-		return pace{}
-	case t.isFrequent():
+func (t *everyTrigger) pace() pace {
+	if t.isFrequent() {
 		return frequentPace
 	}
 	return localPace
@@ -120,8 +116,8 @@ const tickWait = 5 * time.Second
 // provision creates the stream, the schedule and the consumer that the replicas share.
 //
 // A lost tick costs nothing, because the next one follows. A single server therefore does not sync ticks, and keeps the
-// consumers of short intervals in memory: they would cause most disk writes of an idle site. The server cannot change
-// either for an existing stream or consumer.
+// consumers of short intervals in memory: they would cause most disk writes of an idle site. A cluster keeps all of it
+// in memory. The server cannot change this for an existing stream or consumer.
 func (t *everyTrigger) provision(ctx context.Context, r *Running) (jetstream.Consumer, error) {
 	site := r.bus.site.ID
 	isSingle := r.bus.hasSingleServer()
@@ -144,7 +140,7 @@ func (t *everyTrigger) provision(ctx context.Context, r *Running) (jetstream.Con
 	case err == nil:
 		config.MemoryStorage = c.CachedInfo().Config.MemoryStorage
 	case errors.Is(err, jetstream.ErrConsumerNotFound):
-		config.MemoryStorage = isSingle && t.interval <= time.Minute
+		config.MemoryStorage = !isSingle || t.interval <= time.Minute
 	default:
 		return nil, fmt.Errorf("finding the consumer for ticks: %w", err)
 	}
@@ -168,6 +164,8 @@ func (r *Running) ensureTicks(ctx context.Context, isSingle bool) error {
 	want := stream.Ticks(r.bus.site.ID)
 	if isSingle {
 		want.PersistMode = jetstream.AsyncPersistMode
+	} else {
+		want.Storage = jetstream.MemoryStorage
 	}
 	err := r.ensureStream(ctx, want)
 	if err == nil || r.bus.replicas <= 1 {

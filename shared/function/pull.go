@@ -33,7 +33,7 @@ type pulling struct {
 	origin   federation.SiteID // the site of the consumer
 	consumer jetstream.Consumer
 	calm     time.Duration                          // idle time after which it pulls less often; see [Calm]; 0: never
-	local    pace                                   // if the consumer is at the connected server; otherwise zero
+	local    pace                                   // if the consumer is at this site; otherwise zero
 	links    *linkEvents                            // see [Calm]
 	byGossip *confirmation                          // see [ConfirmedByGossip]; may be nil
 	batch    int                                    // maximum number of messages that are handled together
@@ -110,6 +110,8 @@ type puller struct {
 	inbox       chan *nats.Msg
 	sub         *nats.Subscription
 	reconnected chan nats.Status
+	elected     chan *nats.Msg     // the consumer has a new leader in the cluster of this site
+	elections   *nats.Subscription // or nil
 	linkChanged <-chan struct{}
 	doubted     <-chan struct{} // nil unless the last request has dormantPace
 
@@ -148,12 +150,19 @@ func newPuller(ctx context.Context, r *Running, p pulling) (*puller, error) {
 		return nil, err
 	}
 	q.reconnected = r.bus.nc.StatusChanged(nats.CONNECTED)
+	if p.origin == r.bus.site.ID && !r.bus.hasSingleServer() {
+		q.elected = make(chan *nats.Msg, 16)
+		if q.elections, err = r.bus.nc.ChanSubscribe(subject.Elected(info.Stream, info.Name), q.elected); err != nil {
+			q.close()
+			return nil, fmt.Errorf("subscribing to elections: %w", err)
+		}
+	}
 	return q, nil
 }
 
 // subscribe creates an inbox for the next requests. The server forgets the requests of the previous inbox.
 func (q *puller) subscribe() error {
-	q.unsubscribe()
+	q.unsubscribe(q.sub)
 	sub, err := q.r.bus.nc.ChanSubscribe(subject.PullInbox(q.r.bus.nc.NewInbox(), q.origin), q.inbox)
 	if err != nil {
 		return fmt.Errorf("subscribing to pulled messages: %w", err)
@@ -164,18 +173,19 @@ func (q *puller) subscribe() error {
 	return nil
 }
 
-func (q *puller) unsubscribe() {
-	if q.sub == nil {
+func (q *puller) unsubscribe(sub *nats.Subscription) {
+	if sub == nil {
 		return
 	}
-	if err := q.sub.Unsubscribe(); err != nil && !errors.Is(err, nats.ErrBadSubscription) &&
+	if err := sub.Unsubscribe(); err != nil && !errors.Is(err, nats.ErrBadSubscription) &&
 		!errors.Is(err, nats.ErrConnectionClosed) {
 		q.r.log.Debug("failed to unsubscribe from pulled messages", "subject", q.requests, "error", err)
 	}
 }
 
 func (q *puller) close() {
-	q.unsubscribe()
+	q.unsubscribe(q.sub)
+	q.unsubscribe(q.elections)
 	q.r.bus.nc.RemoveStatusListener(q.reconnected)
 }
 
@@ -240,6 +250,8 @@ func (q *puller) read(ctx context.Context, previous <-chan struct{}) (*deliverie
 		case <-q.doubted: // the gossip may be older than the request, or have overtaken its last messages
 			q.doubted = q.byGossip.doubted.next()
 			q.suspect = true
+		case <-q.elected:
+			mayBeLost = true
 		case <-q.reconnected:
 			mayBeLost = true
 		case <-silence.C:
@@ -322,7 +334,7 @@ func (q *puller) receive(msg *nats.Msg) (*delivery, error) {
 	switch status, text := msg.Header.Get("Status"), msg.Header.Get("Description"); {
 	case status == "100": // heartbeat
 	case strings.EqualFold(text, "Batch Completed"): // comes after the last message, which count has noticed
-	case status == "408": // the request has expired
+	case status == "408", strings.EqualFold(text, "Leadership Change"): // the request has ended
 		q.open = 0
 	case strings.Contains(strings.ToLower(text), "exceeds maxbytes"):
 		q.open, q.oversized = 0, q.size == 0

@@ -202,6 +202,9 @@ func (r *Running) ensureStream(ctx context.Context, want jetstream.StreamConfig)
 	if err != nil {
 		return fmt.Errorf("creating the stream %s: %w", want.Name, err)
 	}
+	if want.AllowMsgSchedules { // the ticks work with either storage, and the server cannot change it
+		want.Storage = s.CachedInfo().Config.Storage
+	}
 	if merged, changed := stream.Apply(s.CachedInfo().Config, want); changed {
 		if _, err := r.bus.js.UpdateStream(ctx, merged); err != nil {
 			return fmt.Errorf("updating the stream %s: %w", want.Name, err)

@@ -31,6 +31,9 @@ func (r *Running) addService() (err error) {
 			"server": ServerName(r.bus.nc), MetadataReplica: r.id,
 		},
 	}
+	if r.bus.machine != "" {
+		config.Metadata["machine"] = r.bus.machine
+	}
 	for _, m := range r.meters {
 		if m.kind != "reply" {
 			config.Metadata["trigger."+m.trigger] = m.kind + " " + m.detail

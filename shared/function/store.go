@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -162,9 +164,27 @@ func (s *storeCall) await(ctx context.Context) {
 		case stored := <-ack.Ok():
 			s.sequences[i] = stored.Sequence
 		case err := <-ack.Err():
-			s.fail(fault.New(fault.Unavailable, "the stream for %s did not store a message: %v", s.out[i].Subject, err))
+			if err = s.awaitFirstCopy(ctx, i, err); err != nil {
+				s.fail(fault.New(fault.Unavailable, "the stream for %s did not store a message: %v", s.out[i].Subject, err))
+			}
 		case <-ctx.Done():
 			s.fail(fault.New(fault.Timeout, "the stream for %s did not respond in time", s.out[i].Subject))
 		}
 	}
+}
+
+// errInProcess is the answer of a cluster to a duplicate of a message that it is still replicating.
+var errInProcess = &jetstream.APIError{ErrorCode: 10158}
+
+// awaitFirstCopy repeats a message that has failed with errInProcess, to get its sequence. It returns any other error.
+func (s *storeCall) awaitFirstCopy(ctx context.Context, i int, err error) error {
+	for n := 0; errors.Is(err, errInProcess) && s.failed == nil && n < 10; n++ {
+		var stored *jetstream.PubAck
+		if stored, err = s.bus.js.PublishMsg(ctx, s.out[i]); err == nil {
+			s.sequences[i] = stored.Sequence
+		} else if backoff.Sleep(ctx, time.Millisecond<<n) != nil {
+			break
+		}
+	}
+	return err
 }

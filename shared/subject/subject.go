@@ -52,6 +52,11 @@ const (
 	Disconnected = "aurora.server.disconnected"
 	// Connections is the subject at which the server lists the connections of the account.
 	Connections = "$SYS.REQ.ACCOUNT.PING.CONNZ"
+	// Servers is a subject on which each server of a cluster answers.
+	Servers = "$SYS.REQ.ACCOUNT.PING.STATZ"
+	// MachineParts is the subject on which the machines of a site exchange the changes of their directories. They use
+	// the system account, which neither a function nor another site can use.
+	MachineParts = "aurora.machines.parts"
 	// Refused matches the server's reports of rejected connections.
 	Refused = "aurora.server.refused.*"
 	// AllRefused matches the reports of rejected leafnodes that the primary and relays send to all sites.
@@ -314,6 +319,11 @@ func Ack(site, origin federation.SiteID, reply string) string {
 		return local(site) + "ack." + rest
 	}
 	return peerAck + rest
+}
+
+// Elected returns the subject on which a cluster reports the new leader of a consumer, which has no pull requests yet.
+func Elected(stream, consumer string) string {
+	return "$JS.EVENT.ADVISORY.CONSUMER.LEADER_ELECTED." + stream + "." + consumer
 }
 
 // DeletedStreams is the filter for the server's advisories about deleted streams.
