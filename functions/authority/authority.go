@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -136,7 +137,13 @@ func (f issuer) renew(ctx context.Context, current enrol.Certificate) (answer en
 	}
 	err = enrol.WithAuthority(f.dir, func(a *authority.Authority) error {
 		renewed, err := a.Renew(site, cert, at.Now())
-		answer.PEM = string(renewed)
+		if answer.PEM = string(renewed); err != nil {
+			return err
+		}
+		isChanged, err := enrol.AnnounceMachines(a, site, current.Machines)
+		if isChanged && err == nil {
+			err = f.bus.Wake(roster.Signer)
+		}
 		return err
 	})
 	if err == nil && answer.PEM != "" {
@@ -148,10 +155,17 @@ func (f issuer) renew(ctx context.Context, current enrol.Certificate) (answer en
 
 // apply removes expired invitations and certificates from the hubs, and publishes the roster.
 func (f issuer) apply(ctx context.Context) error {
+	publisher := enrol.Publisher{Dir: f.dir, Bus: f.bus, Now: f.now}
+	// An authority from a backup must learn of later revocations before its list reaches the other machines.
+	if c, err := enrol.Dir(filepath.Dir(f.dir)).Cluster(); err == nil && c.IsActive() {
+		if _, err := publisher.Publish(ctx); err != nil && !fault.Is(err, fault.Unavailable) {
+			return err
+		}
+	}
 	errHubs := enrol.WithAuthority(f.dir, func(a *authority.Authority) error {
 		return enrol.ApplyChanges(ctx, a, f.now())
 	})
-	_, err := enrol.Publisher{Dir: f.dir, Bus: f.bus, Now: f.now}.Await(ctx, func(p enrol.Published) bool {
+	_, err := publisher.Await(ctx, func(p enrol.Published) bool {
 		return len(p.Waiting()) == 0 || p.IsConfirmed()
 	})
 	if fault.Is(err, fault.Unavailable) { // the site is starting, or federation is off

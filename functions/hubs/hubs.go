@@ -1,6 +1,6 @@
 // Package hubs applies the roster to the NATS server of a secondary site. It keeps the addresses of the hubs up to
 // date, and at the standby also the accepted sites. It tests the hub that the site does not use, and returns the site
-// from the standby to the primary.
+// from the standby to the primary. At a site on several machines, it keeps their files in step.
 package hubs
 
 import (
@@ -45,9 +45,10 @@ func New(dir string, heartbeat time.Duration, st *store.Store, bus *function.Bus
 		Name:        roster.Follower,
 		Description: "Applies the roster to the NATS server, and returns the site from the standby to the primary.",
 		Triggers: []function.Trigger{
-			function.OnDue(f.interval, f.round, function.Timeout(timeout), function.CancelOnStop()),
+			function.OnDue(f.interval, f.roundAlone, function.Timeout(timeout), function.CancelOnStop()),
 			function.OnBatch(subject.Connected, f.onConnected, function.Named("connected"),
 				function.Batch(math.MaxInt, connectedPause), function.CancelOnStop()),
+			function.Background(f.runMember, function.Named("machine")),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}
@@ -61,7 +62,8 @@ type follower struct {
 	log      *slog.Logger
 	now      func() time.Time
 
-	renewedFor atomic.Int64 // see renewPermissions; the time of the list of sites in Unix nanoseconds
+	permissions permissions
+	result      atomic.Pointer[federation.RosterState] // of the last round of this machine, if the site has several
 
 	mu        sync.Mutex // held during a round
 	hasFailed bool       // the NATS server may not use the files
@@ -69,8 +71,17 @@ type follower struct {
 	testedAt  time.Time // of the last test of the standby
 }
 
-// round applies the newest roster, and reports the result to the hubs.
-func (f *follower) round(ctx context.Context) error {
+// roundAlone runs a round, unless each machine of the site runs its own.
+func (f *follower) roundAlone(ctx context.Context) error {
+	if c, err := f.dir.Cluster(); err != nil || c.IsActive() {
+		return err
+	}
+	return f.round(ctx, func(_ roster.Roster, _, own federation.RosterState) federation.RosterState { return own })
+}
+
+// round applies the newest roster, and reports the result to the hubs. ofSite returns the result of the whole site.
+func (f *follower) round(ctx context.Context,
+	ofSite func(r roster.Roster, stored, own federation.RosterState) federation.RosterState) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	site, err := f.dir.Read()
@@ -82,18 +93,22 @@ func (f *follower) round(ctx context.Context) error {
 	if err != nil || r.ID == "" {
 		return errors.Join(errStore, err)
 	}
+	last := state
+	if own := f.result.Load(); own != nil && own.ID == r.ID {
+		last = *own
+	}
 	plan, err := f.apply(ctx, site.ID, r)
-	next := state
+	next := last
 	if next.Applied = err == nil; next.Applied {
 		next.PrimaryUnreached, err = f.returnToPrimary(ctx, plan, r.Standby.Site)
 		err = errors.Join(err, f.renewPermissions(ctx))
 		// A new address that has worked once is not tested again, so that a stopped hub does not count.
-		next.OldAddress = (!state.Applied || state.OldAddress) && plan.Unreached(ctx) != ""
-		if !state.Applied || state.StandbyUnreached || time.Since(f.testedAt) >= standbyRounds*f.interval {
+		next.OldAddress = (!last.Applied || last.OldAddress) && plan.Unreached(ctx) != ""
+		if !last.Applied || last.StandbyUnreached || time.Since(f.testedAt) >= standbyRounds*f.interval {
 			next.StandbyUnreached, f.testedAt = plan.MissesStandby(ctx), time.Now()
 		}
 	}
-	if errStore != nil || r.ID != state.ID {
+	if next = ofSite(r, state, next); errStore != nil || r.ID != state.ID {
 		return errors.Join(errStore, err) // trust gets the roster from a peer, and then wakes this function
 	}
 	if next == state {

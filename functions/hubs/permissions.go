@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/uplink"
@@ -28,21 +29,37 @@ func (f *follower) renewPermissions(ctx context.Context) error {
 	all, err := uplink.All(ctx, f.bus.Conn())
 	own := slices.IndexFunc(all, func(c uplink.Connection) bool { return c.Hub != "" })
 	isSite := func(c uplink.Connection) bool { return c.Hub == "" && c.Peer != "" } // it has signed in
-	if own < 0 || !slices.ContainsFunc(all, isSite) {
+	if own < 0 {
 		return err
 	}
 	list, err := os.Stat(f.dir.File(nats.AccessFile))
 	if err != nil {
 		return fmt.Errorf("reading the list of sites: %w", err)
 	}
-	// Once per change suffices, also if the time of the file is in the future.
-	if changed := list.ModTime(); changed.Before(all[own].Start) || f.renewedFor.Load() == changed.UnixNano() {
+	if !f.permissions.areOutdated(all[own], list.ModTime()) || !slices.ContainsFunc(all, isSite) {
 		return nil
 	}
 	f.log.InfoContext(ctx, "reconnecting to the primary for the permissions of new sites")
-	if err := f.dir.Disconnect(ctx, f.bus.Site().ID, all[own].ID); err != nil {
-		return err
+	return f.dir.Disconnect(ctx, f.bus.Site().ID, all[own].ID)
+}
+
+// permissions remembers whether the list of sites has changed during the present connection to the primary.
+type permissions struct {
+	mu            sync.Mutex
+	started, list time.Time // of the connection and of the file at the last call
+	isOutdated    bool
+}
+
+// areOutdated reports whether a connection is older than the list with the given time. It compares their times only
+// if both are new, because the clock may have been set back.
+func (p *permissions) areOutdated(c uplink.Connection, list time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if isNewList := !list.Equal(p.list); c.Start.Equal(p.started) {
+		p.isOutdated = p.isOutdated || isNewList
+	} else {
+		p.isOutdated = isNewList && !list.Before(c.Start)
 	}
-	f.renewedFor.Store(list.ModTime().UnixNano())
-	return nil
+	p.started, p.list = c.Start, list
+	return p.isOutdated
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -30,6 +31,7 @@ func New(dir string, primary federation.SiteID, bus *function.Bus, log *slog.Log
 		Description: "Renews the certificate of the site after two thirds of its lifetime.",
 		Triggers: []function.Trigger{
 			function.Every(min(r.pause, time.Minute), r.tick, function.CancelOnStop()),
+			function.Background(r.runMember, function.Named("machine")),
 			function.Reply(enrol.FollowEndpoint, r.follow, function.Parallel(1), function.Timeout(2*adoptTimeout)),
 			function.Reply(enrol.UnfollowEndpoint, r.unfollow, function.Parallel(1), function.Timeout(2*adoptTimeout)),
 			function.Reply(enrol.AdoptEndpoint(subject.AnySite), r.adopt, function.Parallel(1)),
@@ -47,6 +49,28 @@ type renewal struct {
 	// certificate asks soon after its start.
 	pause time.Duration
 	asked atomic.Int64 // time of the last request of this replica, in Unix nanoseconds
+	// hasAnswer is set once the authority knows the machines of the site.
+	hasAnswer atomic.Bool
+}
+
+// runMember renews the certificate of one of several machines until ctx ends, because the schedule reaches any of them.
+func (r *renewal) runMember(ctx context.Context) error {
+	if c, err := r.dir.Cluster(); err != nil {
+		return err
+	} else if !c.IsActive() {
+		<-ctx.Done()
+	}
+	for n := 0; backoff.Sleep(ctx, backoff.Delay(n, time.Second, min(r.pause, time.Minute))) == nil; n++ {
+		if !r.hasAnswer.Load() {
+			r.asked.Store(0)
+		}
+		limited, cancel := context.WithTimeout(ctx, 10*time.Second)
+		if err := r.tick(limited); err != nil && ctx.Err() == nil {
+			r.log.WarnContext(ctx, "failed to renew the certificate of this machine", "error", err)
+		}
+		cancel()
+	}
+	return nil
 }
 
 // tick sends the certificate to the authority, which decides whether to renew it. It also does so if no renewal is due,
@@ -63,7 +87,9 @@ func (r *renewal) tick(ctx context.Context) error {
 	}
 	r.asked.Store(now.UnixNano())
 	renewed, err := r.dir.Renew(ctx, func(current enrol.Certificate) (enrol.Certificate, error) {
-		return function.Ask(ctx, r.bus, r.primary, enrol.RenewEndpoint(r.bus.Site().ID), current)
+		answer, err := function.Ask(ctx, r.bus, r.primary, enrol.RenewEndpoint(r.bus.Site().ID), current)
+		r.hasAnswer.CompareAndSwap(false, err == nil)
+		return answer, err
 	})
 	switch {
 	case renewed != nil:

@@ -38,6 +38,8 @@ type Site struct {
 	Hub bool
 	// Mesh is the fingerprint of the certificate of the authority.
 	Mesh string
+	// Server is the name of the NATS server.
+	Server string
 	// NATSFile is the path of the configuration of the NATS server.
 	NATSFile          string
 	CertFile, KeyFile string
@@ -57,6 +59,7 @@ func (d Dir) Read() (Site, error) {
 	s := Site{
 		ID: federation.SiteID(conf["AURORA_SITE"]), Hub: listen != "", NATSFile: d.File(nats.LeafFile),
 		CertFile: conf["AURORA_CERT_FILE"], KeyFile: conf["AURORA_KEY_FILE"], StoreDir: conf["AURORA_STORE_DIR"],
+		Server: conf["AURORA_SERVER_NAME"],
 	}
 	if s.Hub {
 		s.NATSFile = d.File(nats.HubFile)
@@ -75,9 +78,18 @@ func (d Dir) Read() (Site, error) {
 	return s, nil
 }
 
+// HasServer reports whether the directory has the files of a NATS server. A machine with only functions lacks them.
+func (d Dir) HasServer() bool {
+	_, err := os.Stat(d.File(nats.SiteFile))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
 // Authority returns the directory of the authority of the site. It returns an empty text if the site is not the
 // primary, or if the key of the authority is not on this machine.
 func (d Dir) Authority() string {
+	if c, err := d.Cluster(); err == nil && c.IsReplaced() { // its copy is out of date
+		return ""
+	}
 	if dir := d.File(AuthorityDir); authority.Exists(dir) {
 		return dir
 	}

@@ -13,6 +13,8 @@ type Certificate struct {
 	PEM string `json:"certificate,omitempty"`
 	// Roster is set in the response to a join.
 	Roster roster.Signed `json:"roster,omitzero"`
+	// Machines contains the hosts of a site that asks for a renewal, if it has several. It is nil up to version 0.5.0.
+	Machines []string `json:"machines,omitzero"`
 }
 
 // The endpoints for peers use the subjects for requests between sites, which the hubs of all versions permit.

@@ -274,7 +274,13 @@ func hubAddresses(a *authority.Authority, region string) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		byRegion[of] = append(byRegion[of], net.JoinHostPort(first(hosts[name], "localhost"), port))
+		c, err := Dir(siteDir(a, federation.SiteID(name))).Cluster()
+		if err != nil {
+			return nil, err
+		}
+		for _, host := range withHosts([]string{first(hosts[name], "localhost")}, hostsAmong(c.Running(), hosts[name])) {
+			byRegion[of] = append(byRegion[of], net.JoinHostPort(host, port))
+		}
 	}
 	regions := slices.Sorted(maps.Keys(byRegion))
 	if region == "" && len(regions) == 1 {
@@ -340,6 +346,11 @@ func Rename(a *authority.Authority, site federation.SiteID, hosts []string, days
 			"--host", strings.Join(hosts, ", "), "this option only for a primary that accepts the other sites; "+
 				"for a relay, use auroramesh authority relay NAME --host")
 	}
+	return rename(a, l, now)
+}
+
+func rename(a *authority.Authority, l Layout, now time.Time) (files, previous []string, err error) {
+	site, hosts := a.Primary(), l.Hosts
 	if _, err := SignRoster(a); err != nil { // records the present address, which the sites will replace
 		return nil, nil, err
 	}

@@ -112,14 +112,15 @@ func (p Plan) isAt(ctx context.Context, site federation.SiteID, address string) 
 // PrimaryAnswers reports whether the primary completes a handshake at one of the addresses of the site.
 func (p Plan) PrimaryAnswers(ctx context.Context) bool {
 	return slices.ContainsFunc(p.Wants, func(address string) bool {
-		return address != p.roster.Standby.Address && p.isPrimaryAt(ctx, address)
+		return !slices.Contains(p.roster.StandbyAddresses(), address) && p.isPrimaryAt(ctx, address)
 	})
 }
 
 // MissesStandby reports whether another site is the standby, and does not complete a handshake.
 func (p Plan) MissesStandby(ctx context.Context) bool {
 	standby := p.roster.Standby
-	return standby.Site != "" && standby.Site != p.site && !p.isAt(ctx, standby.Site, standby.Address)
+	return standby.Site != "" && standby.Site != p.site &&
+		!slices.ContainsFunc(p.roster.StandbyAddresses(), func(a string) bool { return p.isAt(ctx, standby.Site, a) })
 }
 
 // Reconnects reports whether the addresses change, which closes the link of the site.
@@ -196,10 +197,7 @@ func (p Plan) write() error {
 }
 
 func (d Dir) setHubs(addresses ...string) error {
-	return rewrite(d.File(nats.SiteFile), func(text string) string {
-		text, _ = merge(text, "", hubsLine(addresses), confVariable)
-		return text
-	})
+	return d.mergeInto(nats.SiteFile, "", hubsLine(addresses), confVariable)
 }
 
 // Apply changes the files and lets the NATS server use them. A standby also disconnects the sites that it no longer

@@ -34,3 +34,8 @@ func HostsWithout(hosts, omitted []string) []string {
 
 // withHosts returns the hosts, followed by those of more that they lack.
 func withHosts(hosts, more []string) []string { return slices.Concat(hosts, HostsWithout(more, hosts)) }
+
+// hostsAmong returns those hosts that are also in allowed.
+func hostsAmong(hosts, allowed []string) []string {
+	return HostsWithout(hosts, HostsWithout(hosts, allowed))
+}

@@ -113,10 +113,7 @@ func (d Dir) setPublisher(publisher federation.SiteID) error {
 	if publisher == "" {
 		return nil
 	}
-	return rewrite(d.File(EnvFile), func(text string) string {
-		text, _ = merge(text, "", PublisherSetting+"="+string(publisher), envVariable)
-		return text
-	})
+	return d.mergeInto(EnvFile, "", PublisherSetting+"="+string(publisher), envVariable)
 }
 
 // HasJoined reports whether a join with the token has finished in this directory.

@@ -1,6 +1,7 @@
 package enrol
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,7 +74,8 @@ func (d Dir) ChangeLocal(change func(*nats.Local) error) error {
 }
 
 // Reload makes the NATS server of the site read its files again, and returns when they are in effect. url is the
-// address of the server for clients. running is false if nothing listens there.
+// address of the server for clients. running is false if nothing listens there. The other machines of the site get
+// the change too; see [UnconfirmedError].
 func (d Dir) Reload(ctx context.Context, s Site, url string) (running bool, err error) {
 	nc, err := connectSystem(string(d), string(s.ID), url)
 	if _, ok := errors.AsType[notRunningError](err); ok {
@@ -85,7 +87,11 @@ func (d Dir) Reload(ctx context.Context, s Site, url string) (running bool, err 
 	defer nc.Close()
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	return true, wrap(request(ctx, nc, "RELOAD", nil, nil), "reloading the NATS server")
+	if err := request(ctx, nc, "RELOAD", nil, nil); err != nil {
+		return true, fmt.Errorf("reloading the NATS server: %w", err)
+	}
+	x, err := d.exchange(ctx, nc, s.ID)
+	return true, cmp.Or(err, x.confirm(nc))
 }
 
 // DiscoveryCrosses reports whether the files of a site let the discovery of NATS micro cross its links. This is true

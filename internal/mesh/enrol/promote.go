@@ -224,7 +224,11 @@ func (d Dir) Adopt(site federation.SiteID, r AdoptionRequest, now time.Time) (an
 	case err != nil:
 		return answer, err
 	case prepared.Fingerprint == "":
-		return answer, fault.New(fault.Conflict, "%s has not prepared a change of the primary: first run "+
+		code := fault.Conflict
+		if c, err := d.Cluster(); err == nil && c.IsActive() { // the site asks again, and reaches another machine
+			code = fault.Unavailable
+		}
+		return answer, fault.New(code, "%s has not prepared a change of the primary: first run "+
 			"`auroramesh promote --prepare` there", s.ID)
 	case prepared.Fingerprint != r.Fingerprint:
 		return answer, wrongFingerprint(s.ID, r.Fingerprint)
@@ -252,4 +256,9 @@ func (d Dir) Adopt(site federation.SiteID, r AdoptionRequest, now time.Time) (an
 func wrongFingerprint(site federation.SiteID, fingerprint string) error {
 	return fault.New(fault.Forbidden, "the fingerprint %s is not that of the authority that %s has prepared, so nothing "+
 		"was changed. `auroramesh promote --prepare` at %[2]s prints it again", fingerprint, site)
+}
+
+// IsOfAuthority reports whether a path within the directory of a site belongs to a present, former or next authority.
+func IsOfAuthority(path string) bool {
+	return strings.HasPrefix(path, AuthorityDir) || strings.HasPrefix(path, nextAuthorityDir)
 }

@@ -30,11 +30,12 @@ func (d Dir) Renew(ctx context.Context, ask func(Certificate) (Certificate, erro
 }
 
 func (d Dir) replaceCertificate(s Site, ask func(Certificate) (Certificate, error)) (*x509.Certificate, error) {
+	c, errCluster := d.Cluster()
 	current, err := ReadCertificate(s.CertFile)
-	if err != nil {
+	if err := errors.Join(errCluster, err); err != nil {
 		return nil, err
 	}
-	answer, err := ask(Certificate{PEM: string(encodePEM("CERTIFICATE", current.Raw))})
+	answer, err := ask(Certificate{PEM: string(encodePEM("CERTIFICATE", current.Raw)), Machines: c.Running()})
 	if err != nil || answer.PEM == "" {
 		return nil, err
 	}

@@ -122,6 +122,7 @@ func signRoster(a *authority.Authority, signed roster.Signed, added roster.Conte
 	for _, earlier := range []roster.Content{last.Content, other.Content, added} {
 		c.Include(earlier)
 	}
+	setMachines(a, &c, last.Content, other.Content, added)
 	maps.Copy(c.Rebuilt, added.Rebuilt) // an earlier one may have a wrong time
 	before, errBefore := json.Marshal(last.Content)
 	after, errAfter := json.Marshal(c)
@@ -159,6 +160,44 @@ func nextContent(a *authority.Authority, last, other roster.Content,
 		}
 	}
 	return c, nil
+}
+
+// AnnounceMachines signs a roster with the machines of a hub, and reports whether they have changed. It ignores other
+// sites, and the hosts that an administrator of the primary has not given to the hub.
+func AnnounceMachines(a *authority.Authority, site federation.SiteID, hosts []string) (isChanged bool, _ error) {
+	last, _, err := Dir(a.Dir()).readRoster()
+	if err != nil || hosts == nil || slices.Equal(hubHosts(a, site, hosts), last.Machines[site]) {
+		return false, err
+	}
+	return true, addToRoster(a, roster.Content{Machines: map[federation.SiteID][]string{site: hosts}})
+}
+
+// hubHosts returns those hosts at which other sites may dial a site.
+func hubHosts(a *authority.Authority, site federation.SiteID, hosts []string) []string {
+	switch {
+	case isHub(a, site):
+		return hostsAmong(a.Hosts(), hosts)
+	case site == a.Standby().Site:
+		return hostsAmong(a.Enrolled()[string(site)].Hosts, hosts)
+	}
+	return nil
+}
+
+// setMachines gives c the machines of each hub from the last of the earlier rosters that has any, and makes the sites
+// drop the addresses of all other machines.
+func setMachines(a *authority.Authority, c *roster.Content, earlier ...roster.Content) {
+	c.Machines = map[federation.SiteID][]string{}
+	for _, e := range earlier {
+		for site, hosts := range e.Machines {
+			if c.Machines[site] = hubHosts(a, site, hosts); len(c.Machines[site]) == 0 {
+				delete(c.Machines, site)
+			}
+		}
+		c.FormerStandbys = slices.Concat(c.FormerStandbys, e.StandbyAddresses(),
+			HostsWithout(e.PrimaryAddresses(), c.FormerAddresses))
+	}
+	c.FormerStandbys = setWithout(c.FormerStandbys, slices.Concat(c.PrimaryAddresses(), c.StandbyAddresses())...)
+	c.FormerAddresses = setWithout(c.FormerAddresses, c.PrimaryAddresses()...)
 }
 
 // setWithout sorts a list, and deletes repeated, empty and omitted values.

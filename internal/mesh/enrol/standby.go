@@ -15,8 +15,6 @@ import (
 	"strings"
 	"time"
 
-	natsgo "github.com/nats-io/nats.go"
-
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
 	"github.com/auroramesh/auroramesh/shared/authority"
@@ -120,7 +118,7 @@ func (d Dir) standbyAccess(site federation.SiteID, r roster.Roster, now time.Tim
 }
 
 // checkListener returns an error if the server of a standby does not accept leafnodes.
-func checkListener(ctx context.Context, nc *natsgo.Conn) error {
+func checkListener(ctx context.Context, nc system) error {
 	var vars struct {
 		Leaf struct {
 			Port int `json:"port"`
@@ -180,7 +178,7 @@ func (g grant) onlyAdds(old grant) bool {
 
 // reconnectsItself reports whether the standby gets the permissions of new sites itself, when it needs them. The
 // versions after 0.5.0 do so, and only these receive [subject.HealthFor]. After an error, it returns false.
-func reconnectsItself(ctx context.Context, nc *natsgo.Conn, acc nats.Access) bool {
+func reconnectsItself(ctx context.Context, nc system, acc nats.Access) bool {
 	var interested struct {
 		Conns []struct {
 			User string `json:"authorized_user"`

@@ -173,10 +173,7 @@ func (d Dir) installSuccessor(s Site, next Successor) error {
 	if err := authority.Write(s.KeyFile, next.Key, 0o600); err != nil {
 		return err
 	}
-	errEnv := rewrite(d.File(EnvFile), func(text string) string {
-		text, _ = merge(text, "", "FEDERATION_PRIMARY="+string(next.Site), envVariable)
-		return text
-	})
+	errEnv := d.mergeInto(EnvFile, "", "FEDERATION_PRIMARY="+string(next.Site), envVariable)
 	if err := errors.Join(errEnv, authority.Write(s.CertFile, next.Cert, 0o600), d.setHubs(next.Address)); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 // whether the primary answers at an address.
 //
 //   - The standby is last, so that NATS dials the primary next. The address of a removed standby goes at once.
+//   - The machines of the primary come before the standby. The address of a replaced one goes at once.
 //   - A former address of the primary stays until the new one works.
 //   - Any other address is from a person, and stands for the primary. It keeps its place. If it has a former name of
 //     the primary and another port, the new name with this port follows it.
@@ -23,7 +24,7 @@ func (c Content) Addresses(site federation.SiteID, has []string, works func(addr
 	}
 	for _, address := range has {
 		switch renamed := c.Renamed(address); {
-		case address == c.Standby.Address || slices.Contains(c.FormerStandbys, address):
+		case slices.Contains(c.StandbyAddresses(), address) || slices.Contains(c.FormerStandbys, address):
 		case renamed != "" && slices.Contains(c.FormerAddresses, address) && works(renamed):
 			add(renamed)
 		default:
@@ -34,11 +35,39 @@ func (c Content) Addresses(site federation.SiteID, has []string, works func(addr
 	if len(all) == 0 {
 		add(c.Address)
 	}
+	further := c.machinesAt(c.Primary, c.Address)
 	if site != c.Standby.Site {
-		add(c.Standby.Address)
+		further = append(further, c.StandbyAddresses()...)
+	}
+	for _, address := range further {
+		add(address)
 	}
 	if len(all) == 0 { // NATS does not start without an address
 		return has
+	}
+	return all
+}
+
+// PrimaryAddresses returns the address of the primary, followed by those of its other machines.
+func (c Content) PrimaryAddresses() []string { return c.addressesOf(c.Primary, c.Address) }
+
+// StandbyAddresses returns the address of the standby, followed by those of its other machines.
+func (c Content) StandbyAddresses() []string { return c.addressesOf(c.Standby.Site, c.Standby.Address) }
+
+func (c Content) addressesOf(hub federation.SiteID, first string) []string {
+	if first == "" {
+		return nil
+	}
+	others := slices.DeleteFunc(c.machinesAt(hub, first), func(address string) bool { return address == first })
+	return append([]string{first}, others...)
+}
+
+// machinesAt returns the addresses of the machines of a hub with the given address.
+func (c Content) machinesAt(hub federation.SiteID, address string) (all []string) {
+	if _, port := split(address); address != "" {
+		for _, host := range c.Machines[hub] {
+			all = append(all, net.JoinHostPort(host, port))
+		}
 	}
 	return all
 }

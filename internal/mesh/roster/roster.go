@@ -31,7 +31,9 @@ type Content struct {
 	// Address is the address at which the primary accepts sites. It is empty in a mesh with relays.
 	Address string            `json:"address,omitempty"`
 	Standby authority.Standby `json:"standby,omitzero"`
-	// FormerAddresses are those of the primary, and FormerStandbys the addresses of removed standbys.
+	// Machines contains the hosts of each hub that has several. They use the port of its address.
+	Machines map[federation.SiteID][]string `json:"machines,omitempty"`
+	// FormerAddresses are those of the primary, and FormerStandbys the addresses of removed standbys and machines.
 	FormerAddresses []string `json:"former_addresses,omitempty"`
 	FormerStandbys  []string `json:"former_standbys,omitempty"`
 	// Sites contains the enrolled and revoked sites with their certificates, as in the register of the authority.
