@@ -1,12 +1,14 @@
 package fn
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -62,6 +64,9 @@ func newReplica(c credentials, description string, h func(context.Context, []byt
 	}
 	id := micro.ServiceIdentity{
 		Name: c.Name, ID: rand.Text(), Version: "1.0.0", Metadata: map[string]string{"site": c.Site},
+	}
+	if host, err := os.Hostname(); err == nil {
+		id.Metadata["machine"] = cmp.Or(os.Getenv("FEDERATION_MACHINE"), host)
 	}
 	return &replica{
 		creds: c, handler: h, log: log, started: time.Now().UTC(), handlers: make(chan struct{}, maxHandlers),

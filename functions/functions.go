@@ -62,6 +62,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/health"
 	"github.com/auroramesh/auroramesh/internal/mesh/linkmetrics"
+	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/certificate"
@@ -87,6 +88,8 @@ type Env struct {
 	Now        func() time.Time
 	// Links adds the metrics of links from the other processes of the site to /metrics. It may be nil.
 	Links *linkmetrics.Process
+	// Readiness is nil at a site on one machine.
+	Readiness *machines.Readiness
 }
 
 // Entry describes one function.
@@ -255,7 +258,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 				Log: e.Log, Now: e.Now, CertFile: e.Settings.HTTPCert, KeyFile: e.Settings.HTTPKey,
 				Proxies: e.Settings.TrustedProxies(), Tokens: issuer, SignIn: signIn(e, issuer), StyleGuide: e.Settings.StyleGuide,
 				Mappings: e.Settings.Mappings, Home: e.Settings.IngestHome,
-				HeartbeatInterval: e.Settings.Heartbeat(), Links: e.Links,
+				HeartbeatInterval: e.Settings.Heartbeat(), Links: e.Links, Readiness: e.Readiness,
 			})
 		}},
 	}
@@ -338,7 +341,7 @@ func Choose(s settings.Settings, names ...string) ([]Entry, error) {
 	if len(names) == 0 {
 		names = possible(s)
 		for _, e := range list {
-			if e.NeedsDirectory && unmetNeed(s, e.Name) == "" {
+			if e.NeedsDirectory && unmetNeed(s, e.Name) == "" && enrol.Dir(s.Dir).HasServer() {
 				names = append(names, e.Name)
 			}
 		}

@@ -2,9 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
-	"log/slog"
-	"net"
 	"os"
 	"time"
 
@@ -12,7 +9,7 @@ import (
 
 	"slices"
 
-	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/shared/certificate"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -47,10 +44,16 @@ func NATSOptions(s settings.Settings) ([]nats.Option, error) {
 }
 
 // connection returns the options and the URL with which the functions connect to NATS.
-func (c Config) connection() (opts []nats.Option, url string, err error) {
+func (c Config) connection(ctx context.Context) (opts []nats.Option, url string, err error) {
 	if c.Server == nil {
 		opts, err = NATSOptions(c.Settings)
-		return opts, c.Settings.NATSURL, err
+		url, hasLocal := machines.LocalFirst(ctx, c.Settings.NATSURL)
+		if hasLocal { // the loss of another machine then affects no connection
+			opts = append(opts, nats.DontRandomize())
+		} else if c.Settings.Replicas > 1 {
+			opts = append(opts, nats.PingInterval(3*time.Second))
+		}
+		return opts, url, err
 	}
 	opts, err = NATSOptions(settings.Settings{NATSNkey: c.Settings.NATSNkey})
 	// No network can lose such a connection, so frequent pings would only wake the process.
@@ -76,21 +79,6 @@ func openStore(ctx context.Context, s settings.Settings, limits store.Limits) (*
 	}
 	st.FollowPolicy(federation.SiteID(s.PolicyPublisher), s.PolicyMayWiden)
 	return st, nil
-}
-
-// waitForDatabase returns nil if the database is readable. It retries after a timeout for up to a minute, because
-// PostgreSQL is slow to accept connections while all functions of a site start on its machine.
-func waitForDatabase(ctx context.Context, st *store.Store, log *slog.Logger) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for {
-		err := st.Readable(ctx)
-		var network net.Error
-		if !errors.As(err, &network) || !network.Timeout() || backoff.Sleep(ctx, time.Second) != nil {
-			return err
-		}
-		log.WarnContext(ctx, "database timed out, retrying", "error", err)
-	}
 }
 
 // Limits returns the limits for the database from the settings.

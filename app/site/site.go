@@ -23,6 +23,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/linkmetrics"
+	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
 	"github.com/auroramesh/auroramesh/internal/recovery/restriction"
 	"github.com/auroramesh/auroramesh/shared/certificate"
@@ -53,11 +54,12 @@ type Config struct {
 
 // Site is a running process of a site.
 type Site struct {
-	id       federation.Identity
-	registry *prometheus.Registry
-	running  []*function.Running
-	started  atomic.Pointer[[]*function.Running] // nil until all functions have been started
-	cleanup  cleanups
+	id        federation.Identity
+	registry  *prometheus.Registry
+	running   []*function.Running
+	started   atomic.Pointer[[]*function.Running] // nil until all functions have been started
+	cleanup   cleanups
+	readiness *machines.Readiness // nil at a site on one machine
 	// stopFirst ends what uses the connections of the functions.
 	stopFirst cleanups
 }
@@ -89,7 +91,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 		Name: "aurora_build_info", Help: "The labels contain the version of the program. The value is always 1.",
 		ConstLabels: prometheus.Labels{"version": c.Version, "go_version": runtime.Version()},
 	}, func() float64 { return 1 })
-	labelled.MustRegister(buildInfo)
+	labelled.MustRegister(buildInfo, replicaInfo(machines.Name(c.Settings.Machine), chosen))
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	metrics := function.NewMetrics(labelled)
 
@@ -100,12 +102,13 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 				return s, err
 			}
 			s.cleanup.add("closing the database", func(context.Context) error { return st.Close() })
-			if err := waitForDatabase(ctx, st, log); err != nil {
+			if err := backoff.RetryDatabase(ctx, log, st.Readable); err != nil {
 				return s, err
 			}
 			labelled.MustRegister(poolMetrics(st))
 		}
 	}
+	s.readiness = readinessOf(c.Settings, st)
 	tracer, sendSpans, err := tracing.Open(ctx, c.Settings.TracesEndpoint, id, log)
 	if err != nil {
 		return s, err
@@ -127,7 +130,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 		}
 	}
 
-	opts, url, err := c.connection()
+	opts, url, err := c.connection(ctx)
 	if err != nil {
 		return s, err
 	}
@@ -164,6 +167,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 		bus.WrapReplies(confirm)
 		bus.SetTracer(tracer)
 		bus.SetReplicas(c.Settings.Replicas)
+		bus.SetMachine(machines.Name(c.Settings.Machine))
 		if st != nil {
 			bus.SetKeys(nil, peers)
 		}
@@ -171,7 +175,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 			bus.SetKeys(own, peers)
 		}
 		env := functions.Env{Settings: c.Settings, Store: st, Registry: registry, Registerer: labelled,
-			Log: log.With("function", e.Name), Now: c.Now, Links: links}
+			Log: log.With("function", e.Name), Now: c.Now, Links: links, Readiness: s.readiness}
 		r, err := function.Start(e.New(env, bus), bus, metrics, log)
 		if err != nil {
 			bus.Conn().Close()
@@ -212,6 +216,9 @@ func identities(ctx context.Context, c Config, chosen []functions.Entry, st *sto
 	peers := keyring.New(federation.SiteID(c.Settings.SiteID), st, log, c.Now)
 	if !slices.ContainsFunc(chosen, func(e functions.Entry) bool { return e.Signs }) {
 		return nil, peers, nil
+	}
+	if err := c.checkMayCreateKey(ctx, st, log); err != nil {
+		return nil, nil, err
 	}
 	own, err := identity.Open(c.Settings.IdentityDir)
 	if err != nil {
@@ -270,14 +277,15 @@ func (s *Site) NotReady(ctx context.Context) error {
 
 // Stop stops the gateway first, then the other functions, and finally the heartbeat, which announces the shutdown to
 // the peers. Each function may finish its work in progress. It has until the deadline of ctx, or ten seconds if ctx has
-// no deadline. Stop may be called more than once.
+// no deadline. Stop may be called more than once. One of several machines first leaves its load balancer.
 func (s *Site) Stop(ctx context.Context) error {
+	errDrain := s.readiness.Drain(ctx)
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
 	}
-	failed := []error{s.stopFirst.run(ctx)}
+	failed := []error{errDrain, s.stopFirst.run(ctx)}
 	n := len(s.running)
 	if n > 0 && s.running[n-1].Addr() != "" { // the gateway: it needs the other functions
 		n--

@@ -42,6 +42,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/ingest"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/line"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/links"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/machines"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/migrate"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/mutes"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/notify"
@@ -87,14 +88,15 @@ type cli struct {
 	Functions   functions.Command   `cmd:"" group:"daily" help:"List the functions of a site, and add and run your own."`
 	DeadLetters deadletters.Command `cmd:"" group:"daily" name:"deadletters" help:"List, show, retry and drop messages that a site could not handle."`
 
-	Serve   serve.Command         `cmd:"" group:"site" help:"Run a whole site in one process."`
-	Init    setup.InitCommand     `cmd:"" group:"site" help:"Make this site the primary of a new mesh."`
-	Invite  setup.InviteCommand   `cmd:"" group:"site" help:"Print the command with which another site joins the mesh."`
-	Join    setup.JoinCommand     `cmd:"" group:"site" help:"Join a mesh with the token of an invitation."`
-	People  people.Command        `cmd:"" group:"site" help:"Add the people who sign in to the console, and change their roles."`
-	Backup  backup.Command        `cmd:"" group:"site" help:"Write the database, keys and settings of a site to one file."`
-	Restore backup.RestoreCommand `cmd:"" group:"site" help:"Restore a site from its backup."`
-	Promote setup.PromoteCommand  `cmd:"" group:"site" help:"Make this site the primary, after the loss of the primary."`
+	Serve    serve.Command         `cmd:"" group:"site" help:"Run a whole site in one process."`
+	Init     setup.InitCommand     `cmd:"" group:"site" help:"Make this site the primary of a new mesh."`
+	Invite   setup.InviteCommand   `cmd:"" group:"site" help:"Print the command with which another site joins the mesh."`
+	Join     setup.JoinCommand     `cmd:"" group:"site" help:"Join a mesh with the token of an invitation."`
+	Machines machines.Command      `cmd:"" group:"site" help:"Run this site on several machines, and show their state."`
+	People   people.Command        `cmd:"" group:"site" help:"Add the people who sign in to the console, and change their roles."`
+	Backup   backup.Command        `cmd:"" group:"site" help:"Write the database, keys and settings of a site to one file."`
+	Restore  backup.RestoreCommand `cmd:"" group:"site" help:"Restore a site from its backup."`
+	Promote  setup.PromoteCommand  `cmd:"" group:"site" help:"Make this site the primary, after the loss of the primary."`
 
 	Run       run.Command        `cmd:"" group:"setup" help:"Run the functions of a site."`
 	Migrate   migrate.Command    `cmd:"" group:"setup" help:"Migrate the database of a site to this version."`

@@ -33,6 +33,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/gateway/internal/taxii"
 	"github.com/auroramesh/auroramesh/functions/internal/functionlist"
 	"github.com/auroramesh/auroramesh/internal/mesh/linkmetrics"
+	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/source/mappingdir"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -84,6 +85,8 @@ type Config struct {
 	Certificates certificate.Files
 	// Links adds the metrics of links from the other processes of the site to /metrics. It may be nil.
 	Links *linkmetrics.Process
+	// Readiness adds the checks for one of several machines to /health/ready. It may be nil.
+	Readiness *machines.Readiness
 	// Registry holds the metrics that /metrics exposes. The gateway registers its own metrics there.
 	Registry *prometheus.Registry
 	Log      *slog.Logger

@@ -102,12 +102,13 @@ func (g *gateway) registerState(api huma.API, metrics http.Handler) {
 	})
 
 	op = operation(http.MethodGet, "/health/ready", "get-ready", tagState, "Check that the gateway can work",
-		"Returns 200 while the gateway is connected to NATS, so that a load balancer can send requests to it.")
-	huma.Register(api, op, func(context.Context, *struct{}) (*answer[live], error) {
+		"Returns 200 while the gateway is connected to NATS, so that a load balancer can send requests to it. One of several "+
+			"machines must also reach the database and a majority of the machines, and must not be stopping.")
+	huma.Register(api, op, func(ctx context.Context, _ *struct{}) (*answer[live], error) {
 		if !g.bus.Conn().IsConnected() {
 			return nil, fault.New(fault.Unavailable, "the gateway is not connected to NATS")
 		}
-		return &answer[live]{live{ok}}, nil
+		return &answer[live]{live{ok}}, g.Readiness.Check(ctx, g.bus.JetStream())
 	})
 
 	op = operation(http.MethodGet, "/metrics", "get-metrics", tagState, "Get the metrics",

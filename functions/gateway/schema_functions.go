@@ -41,6 +41,7 @@ func functionDocs() map[string]schemaDocs {
 			})),
 			"problem":  doc("Cause of a state other than ok, with the next step"),
 			"replicas": doc("Number of replicas that answer the discovery of NATS micro"),
+			"machines": doc("Names of the machines of these replicas, separated by commas"),
 			"per_minute": doc("For an own function, the events that it has finished in the last minute. For a built-in " +
 				"function, the average number of calls since its start"),
 			"calls":             doc("Number of calls since an own function was added, or a built-in function has started"),

@@ -56,6 +56,7 @@ func New(interval time.Duration, federated bool, functions []string, gate federa
 	if federated {
 		triggers = append(triggers, function.Reply(ask.FunctionsAtPeer, h.askPeer),
 			function.Reply(ask.PeerFunctions(ask.AnyPeer), h.listForPeer, function.Parallel(1)),
+			function.On(subject.Elected(subject.AlertStream(bus.Site().ID), "*"), h.onElected, function.Named("elected")),
 			function.Background(h.announceStart, function.Named("start")))
 	}
 	return function.Function{

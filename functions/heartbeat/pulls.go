@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/stream"
@@ -48,4 +49,10 @@ func (h heartbeat) pulls(ctx context.Context, routes store.Routes) *federation.P
 		return nil
 	}
 	return &state
+}
+
+// onElected asks for a heartbeat after a consumer has moved to another machine, so that its peer pulls again.
+func (h heartbeat) onElected(context.Context, struct{}) error {
+	h.bus.WakeSoon(ask.Heartbeat, "beat")
+	return nil
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/mesh/discovery"
 
+	"github.com/nats-io/nats.go/micro"
+
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -92,11 +94,8 @@ func (v invoker) statuses(ctx context.Context) ([]federation.FunctionStatus, err
 	for i := range all {
 		g.Go(func() error {
 			replicas, err := discovery.Services(ctx, v.bus.Conn(), v.site, all[i].Name)
-			for _, r := range replicas {
-				if discovery.IsOwn(r, v.site) {
-					all[i].Replicas++
-				}
-			}
+			replicas = slices.DeleteFunc(replicas, func(r micro.Stats) bool { return !discovery.IsOwn(r, v.site) })
+			all[i].Replicas, all[i].Machines = len(replicas), discovery.Machines(replicas, all[i].Name)
 			all[i].Assess(v.now())
 			return err
 		})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -58,7 +59,7 @@ func (r report) isLeafnode() bool { return r.Client.Kind == "Leafnode" }
 func leafnodes(reports []function.Received[report]) (names []federation.SiteID, dropped function.MessageErrors) {
 	dropped = function.MessageErrors{}
 	for i, r := range reports {
-		switch name := federation.SiteID(r.Value.Client.Name); {
+		switch name := machines.SiteOf(r.Value.Client.Name); {
 		case !r.Value.isLeafnode():
 			dropped[i] = function.Drop(notLeafnode)
 		case !slices.Contains(names, name):
@@ -128,12 +129,12 @@ func (p prober) publishRejected(_ context.Context, r report) error {
 	if !r.isLeafnode() {
 		return function.Drop(notLeafnode)
 	}
-	site := federation.SiteID(r.Client.Name)
+	site := machines.SiteOf(r.Client.Name)
 	if !site.Valid() {
 		return function.Drop(unknownSite)
 	}
 	var public report
-	public.Client.Kind, public.Client.Name = r.Client.Kind, r.Client.Name
+	public.Client.Kind, public.Client.Name = r.Client.Kind, string(site)
 	body, err := json.Marshal(public)
 	if err != nil {
 		return fmt.Errorf("encoding a rejected connection: %w", err)
@@ -154,7 +155,7 @@ func (p prober) recordRejected(ctx context.Context, reports []function.Received[
 		return err
 	}
 	for i, r := range reports {
-		isPeer := func(l federation.Link) bool { return string(l.Peer(own)) == r.Value.Client.Name }
+		isPeer := func(l federation.Link) bool { return l.Peer(own) == machines.SiteOf(r.Value.Client.Name) }
 		if r.Value.isLeafnode() && !slices.ContainsFunc(links, isPeer) {
 			dropped[i] = function.Drop(unknownSite)
 		}

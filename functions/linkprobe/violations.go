@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -29,11 +30,11 @@ func (p prober) recordViolations(ctx context.Context, reports []function.Receive
 	}
 	var all []federation.Violation
 	for _, r := range reports {
-		site, name := authority.SiteOf(r.Value.Client.User), federation.SiteID(r.Value.Client.Name)
+		site, name := authority.SiteOf(r.Value.Client.User), machines.SiteOf(r.Value.Client.Name)
 		if site == "" || !r.Value.isLeafnode() {
 			continue
 		}
-		// The servers of a cluster have other names than their site. They are no violation.
+		// The servers of a cluster can have other names than their site. They are no violation.
 		if name != site && slices.Contains(known, name) {
 			all = append(all, federation.Violation{Site: site, Kind: federation.TakenServerName, Value: string(name),
 				Count: 1, At: p.now()})

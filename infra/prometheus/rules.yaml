@@ -359,7 +359,7 @@ groups:
       # The other kinds of problems have rules of their own.
       - alert: AuroraSiteProblem
         expr: |
-          max by (site, kind) (aurora_problems{kind=~"audit|disk|failing|mappings|publisher|second_hub|setup|storm|target_behind"}
+          max by (site, kind) (aurora_problems{kind=~"audit|disk|failing|machine|mappings|publisher|second_hub|setup|storm|target_behind"}
             or aurora_problems{kind="targets_file"} unless on (site) aurora_component_up{component="file NOTIFY_FILE"} == 0) > 0
             unless on (site) last_over_time(auroramesh:site_down[2m])
         for: 5m

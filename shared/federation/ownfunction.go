@@ -194,6 +194,8 @@ type FunctionStatus struct {
 	Problem string `json:"problem,omitempty"`
 	// Replicas is the number of replicas that answer the discovery of NATS micro.
 	Replicas int `json:"replicas"`
+	// Machines has the names of their machines, separated by commas.
+	Machines string `json:"machines,omitempty"`
 	// PerMinute is the number of events that an own function has finished in the last minute. For a built-in function, it
 	// is the average number of calls since its start.
 	PerMinute float64 `json:"per_minute"`

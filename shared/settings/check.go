@@ -173,6 +173,9 @@ func (s Settings) check(wrong *fault.Fields) {
 	if !validNATS(s.NATSURL) {
 		add("NATSURL", Redact(s.NATSURL))
 	}
+	if strings.ContainsAny(s.Machine, ", ") || !utf8.ValidString(s.Machine) {
+		add("Machine", s.Machine)
+	}
 	if !slices.Contains([]int{0, 1, 3, 5}, s.Replicas) {
 		add("Replicas", strconv.Itoa(s.Replicas))
 	}

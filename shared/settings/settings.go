@@ -53,6 +53,7 @@ type Settings struct {
 	NATSNkey    string `env:"NATS_NKEY" example:"/etc/auroramesh/functions.nk" allowed:"the path of a file with the seed of an nkey" help:"Nkey of the functions for the connection to NATS, for example functions.nk in the directory of the site. Default: none."`
 	NATSCA      string `env:"NATS_CA" example:"/etc/auroramesh/ca.crt" allowed:"the path of a file with certificates in PEM" help:"Certificate authority of the NATS server. Default: the authorities that the system trusts."`
 	Replicas    int    `env:"JETSTREAM_REPLICAS" envDefault:"0" example:"3" allowed:"0, 1, 3 or 5" help:"Number of NATS servers of this site that store each stream. With 3 servers, one can fail, and with 5 servers, two. 0 does not change existing streams, and stores new ones on one server."`
+	Machine     string `env:"FEDERATION_MACHINE" example:"one.example.org" allowed:"a name without commas and spaces" help:"Name of this machine in nats micro info, the metrics and the console. Default: its name in the operating system."`
 	CertFiles   string `env:"CERTIFICATE_FILES" example:"/etc/auroramesh/site.crt,/etc/auroramesh/ca.crt" allowed:"paths of certificates in PEM, separated by commas" help:"Certificates that the site monitors: /metrics and /health report when they expire. The site always monitors HTTP_TLS_CERT_FILE. Default: none."`
 	DatabaseURL string `env:"DATABASE_URL" envDefault:"sqlite:data/auroramesh.db" example:"postgres://aurora@db/aurora?sslmode=verify-full" allowed:"sqlite:PATH or postgres://USER:PASSWORD@HOST/DATABASE" help:"Database of this site."`
 

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -24,16 +25,22 @@ func (p *Problem) String() string { return p.Cause + "; " + p.Solution }
 
 // JetStream returns nil if JetStream answers and every stream of the site accepts writes.
 func JetStream(ctx context.Context, js jetstream.JetStream, site federation.SiteID) *Problem {
-	if _, err := js.AccountInfo(ctx); err != nil {
-		return &Problem{"JetStream does not answer: " + err.Error(), "enable it in the configuration of the NATS server " +
-			"(jetstream { … }, and jetstream: enabled in the account), and check whether its disk is full"}
+	solution := "enable it in the configuration of the NATS server " +
+		"(jetstream { … }, and jetstream: enabled in the account), and check whether its disk is full"
+	_, err := js.AccountInfo(ctx)
+	if err != nil {
+		err = fmt.Errorf("JetStream does not answer: %w", err)
+	} else if err = stream.CheckWrites(ctx, js, site); err != nil {
+		solution = "free disk space, then restart the NATS server: after a failed write it accepts no more " +
+			"until it restarts, which auroramesh serve does by itself"
+	} else {
+		return nil
 	}
-	if err := stream.CheckWrites(ctx, js, site); err != nil {
-		return &Problem{err.Error(),
-			"free disk space, then restart the NATS server: after a failed write it accepts no more " +
-				"until it restarts, which auroramesh serve does by itself"}
+	if errors.Is(err, context.DeadlineExceeded) || strings.Contains(err.Error(), "temporarily unavailable") {
+		solution = "check the load of the NATS server. Several machines need a majority, so restart none that runs: " +
+			"auroramesh machines shows which to start"
 	}
-	return nil
+	return &Problem{err.Error(), solution}
 }
 
 // ServerVersion returns nil if a NATS server of the given version can run a site.

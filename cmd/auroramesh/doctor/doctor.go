@@ -89,6 +89,7 @@ type probe struct {
 // checks lists all checks in the order in which they run. Each check comes after the checks that it needs.
 var checks = []check{
 	{"nats", nil, connect},
+	{"machines", []string{"nats"}, nil},
 	{"jetstream", []string{"nats"}, nil},
 	{"domain", []string{"nats", "jetstream"}, nil},
 	{"permissions", []string{"nats"}, permissions},

@@ -96,7 +96,7 @@ func hideError(s *federation.FunctionStatus) {
 
 // statusOf adds up the statistics of the replicas of a built-in function.
 func statusOf(name string, stats []micro.Stats, now time.Time) federation.FunctionStatus {
-	s := federation.FunctionStatus{Name: name, State: federation.FunctionOK}
+	s := federation.FunctionStatus{Name: name, State: federation.FunctionOK, Machines: discovery.Machines(stats, name)}
 	replicas := map[string]bool{}
 	for _, service := range stats {
 		if service.Name != name {

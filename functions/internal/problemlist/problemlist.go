@@ -40,6 +40,7 @@ func Triggers(site *health.Site) []function.Trigger {
 	l.cache.check = l.check
 	return []function.Trigger{
 		function.Reply(problems.List, l.answer), function.Background(l.keep, function.Named("checks")),
+		function.Background(site.AnswerMachines, function.Named("settings")),
 		function.Reply(problems.Mark, l.mark, function.Parallel(1)),
 		function.Reply(problems.Unmark, l.unmark, function.Parallel(1)),
 	}
@@ -100,9 +101,11 @@ func (l *list) check(ctx context.Context) []problems.Problem {
 // answer hides the pending problems that are normal for some seconds, or during the start.
 func (l *list) answer(ctx context.Context, q problems.Query) (federation.SiteProblems, error) {
 	all, err := l.cache.list(ctx, q)
+	isElection := problems.Has(problems.At(l.own, all.Items), problems.Machine)
 	isStart := time.Since(l.startedAt) < problems.RestartTime
 	all.Items = slices.DeleteFunc(slices.Clone(all.Items), func(p problems.Problem) bool {
-		return !q.HasAll && p.Pending && p.Known == nil && (isStart || p.Kind == problems.Failing || p.Kind == problems.Setup)
+		return !q.HasAll && p.Pending && p.Known == nil &&
+			(isStart || p.Kind == problems.Failing || p.Kind == problems.Setup || p.Kind == problems.Unchecked && isElection)
 	})
 	return all, err
 }

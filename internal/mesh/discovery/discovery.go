@@ -154,3 +154,15 @@ func Functions(ctx context.Context, nc *nats.Conn, site federation.SiteID) ([]as
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Version, b.Version))
 	}), err
 }
+
+// Machines returns the machines of the services with a name, as [federation.FunctionStatus] lists them.
+func Machines(services []micro.Stats, name string) string {
+	var all []string
+	for _, s := range services {
+		if machine := s.Metadata["machine"]; s.Name == name && machine != "" {
+			all = append(all, machine)
+		}
+	}
+	slices.Sort(all)
+	return strings.Join(slices.Compact(all), ", ")
+}

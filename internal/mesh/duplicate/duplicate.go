@@ -34,13 +34,19 @@ const askTimeout = 3 * time.Second
 // Machine is one start of a site. It is safe for concurrent use.
 type Machine struct {
 	subject, id string
+	ofSite      string // the subject of a copy that runs the site on one machine
 	secret      []byte
 	since       atomic.Int64 // of the first connection to a hub, in Unix nanoseconds, or 0
 }
 
-// New returns the machine of this process. All copies of the site have the same secret.
-func New(site federation.SiteID, secret []byte) *Machine {
-	return &Machine{subject: subject.Reconcile(site, site, "machine"), id: rand.Text(), secret: secret}
+// New returns the machine of this process. All copies of the site have the same secret. If the site runs on several
+// machines, member is the name of this one, so that it asks only its own copies.
+func New(site federation.SiteID, member string, secret []byte) *Machine {
+	m := &Machine{ofSite: subject.Reconcile(site, site, "machine"), id: rand.Text(), secret: secret}
+	if m.subject = m.ofSite; member != "" {
+		m.subject += fmt.Sprintf("-%x", member)
+	}
+	return m
 }
 
 // question returns the message to which other machines answer. Unlike an answer, it is a single word.
@@ -73,17 +79,21 @@ func (m *Machine) FindsOther(ctx context.Context, remote *server.RemoteLeafOpts)
 // Listen answers other machines, and calls onOlder if one answers that keeps the link. nc must be a connection to the
 // own server with [nats.NoEcho].
 func (m *Machine) Listen(nc *nats.Conn, log *slog.Logger, onOlder func()) error {
-	_, err := nc.Subscribe(m.subject, func(msg *nats.Msg) {
+	handle := func(msg *nats.Msg) {
 		isQuestion := len(msg.Data) == len(m.id) && !bytes.Equal(msg.Data, m.question())
 		if since := m.since.Load(); isQuestion && since != 0 {
 			log.Warn("a copy of this site is running", "first_connected", time.Unix(0, since))
-			if err := nc.Publish(m.subject, m.answer(msg.Data, since)); err != nil {
+			if err := nc.Publish(msg.Subject, m.answer(msg.Data, since)); err != nil {
 				log.Warn("failed to answer another machine of this site", "error", err)
 			}
 		} else if m.isFromOlder(msg.Data) {
 			onOlder()
 		}
-	})
+	}
+	_, err := nc.Subscribe(m.subject, handle)
+	if err == nil && m.subject != m.ofSite {
+		_, err = nc.Subscribe(m.ofSite, handle)
+	}
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
+	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -35,6 +36,7 @@ type check struct {
 
 var checks = []check{
 	{name: "jetstream", run: (*probe).jetStream},
+	{name: "machines", run: (*probe).machines},
 	{name: "schedules", run: (*probe).schedules},
 	{name: "functions", run: (*probe).functions},
 	{name: "sources", run: (*probe).sources},
@@ -43,6 +45,7 @@ var checks = []check{
 	{name: "files", run: knownTo("gateway")},
 	{name: "dead-letters", run: (*probe).deadLetters},
 	{name: "disks", run: (*probe).disks},
+	{name: "settings", run: (*probe).settings, title: "The machines have different settings"},
 	{name: "domain", run: (*probe).domain, title: "The JetStream domain is wrong"},
 	{name: "streams", run: (*probe).streams, title: "A stream differs from the settings"},
 	{name: "consumers", run: (*probe).consumers, title: "A peer lacks its consumer"},
@@ -77,6 +80,7 @@ type Site struct {
 	// MayWrite permits a test of whether the database accepts writes. Otherwise, the checks only read.
 	MayWrite bool
 
+	presence machines.Presence
 	answered sync.Map // names of functions
 	rests    sync.Map // by the name of a check, the end of its rest
 }

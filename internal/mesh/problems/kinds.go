@@ -36,6 +36,7 @@ const (
 	Mappings     federation.ProblemKind = "mappings"
 	Audit        federation.ProblemKind = "audit"
 	Setup        federation.ProblemKind = "setup"
+	Machine      federation.ProblemKind = "machine"
 	Lost         federation.ProblemKind = "lost_site"
 	Delivery     federation.ProblemKind = "delivery"
 	Link         federation.ProblemKind = "link"
@@ -45,8 +46,8 @@ const (
 var Kinds = []federation.ProblemKind{
 	Database, JetStream, Lost, Function, Hold, Stalled, Rejected, Rebuilt, Failing, Delivery, Source, SourcesFile,
 	TargetsFile, Target, CannotNotify, TargetBehind,
-	Link, Storm, Disk, Audit, OwnFunction, DeadLetters, Mappings, Suspended, SecondHub, Publisher, Certificate, Setup,
-	Unchecked,
+	Machine, Link, Storm, Disk, Audit, OwnFunction, DeadLetters, Mappings, Suspended, SecondHub, Publisher, Certificate,
+	Setup, Unchecked,
 }
 
 var phrases = map[federation.ProblemKind]string{
@@ -59,7 +60,7 @@ var phrases = map[federation.ProblemKind]string{
 	Rebuilt: "must confirm a new key", Publisher: "has no policy publisher",
 	JetStream: "cannot use JetStream", Function: "has a stopped function", Failing: "has work that keeps failing",
 	CannotNotify: "cannot report its problems", Mappings: "has an invalid mapping", Audit: "has a broken audit log",
-	Setup: "is not set up correctly",
+	Setup: "is not set up correctly", Machine: "has lost a machine",
 }
 
 // Phrase returns the words that follow the name of a site with a problem of this kind.

@@ -40,6 +40,7 @@ func WithoutSymptoms(own federation.SiteID, all []Problem) []Problem {
 		}
 		_, isStopped := Find(here, Problem{Site: own, Kind: Function, Subject: p.Subject})
 		return Has(here, Database) && !slices.Contains(withoutDatabase, p.Kind) ||
+			p.Kind == Function && p.Subject == "authority" && Has(here, Machine) ||
 			p.Kind == Failing && (isStopped || Has(here, JetStream))
 	})
 }

@@ -106,6 +106,7 @@ var (
 	ReplaceSigningKey = words("replace", "signing key")
 	PinKey            = words("pin", "signing key")
 	UnpinKey          = words("unpin", "signing key")
+	SetMachines       = words("set", "machines")
 	SetAgents         = words("set", "agents")
 	SaveDrill         = words("save", "drill")
 	RetryDeadLetter   = words("retry", "dead letter")

@@ -58,6 +58,9 @@ type Plan struct {
 // JetStream stay, because they may contain newer restrictions. Only missing files are restored then. A site without
 // peers, which `serve` or `init` has created on a new machine, is moved aside.
 func (b *Backup) Plan(ctx context.Context, dir enrol.Dir, keepDatabase bool) (*Plan, error) {
+	if b.Machine != "" {
+		return nil, fault.New(fault.Invalid, "%s is no backup, but the file of a machine: use `auroramesh join`", b.file)
+	}
 	was, err := dir.Read()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a site that lacks files needs them from the backup
 		return nil, err
@@ -76,7 +79,7 @@ func (b *Backup) Plan(ctx context.Context, dir enrol.Dir, keepDatabase bool) (*P
 		if p.settings, err = b.loadSettings(text, dir); err != nil {
 			return nil, err
 		}
-		if err := checkStopped(p.settings, dir); err != nil {
+		if err := CheckStopped(p.settings, dir); err != nil {
 			return nil, err
 		}
 	}
@@ -87,6 +90,9 @@ func (b *Backup) Plan(ctx context.Context, dir enrol.Dir, keepDatabase bool) (*P
 	}
 	if keepDatabase {
 		return p, nil
+	}
+	if err := CheckOthersStopped(ctx, dir); err != nil {
+		return nil, err
 	}
 	p.Database = settings.Redact(p.settings.DatabaseURL)
 	if b.Database == dumpEntry && sqlitePath(p.settings.DatabaseURL) != "" {
@@ -199,8 +205,8 @@ func (b *Backup) loadSettings(text []byte, dir enrol.Dir) (settings.Settings, er
 	return settings.Load(all)
 }
 
-// checkStopped returns an error if a program listens at the address of the API or of the NATS server.
-func checkStopped(s settings.Settings, dir enrol.Dir) error {
+// CheckStopped returns an error if a program listens at the address of the API or of the NATS server.
+func CheckStopped(s settings.Settings, dir enrol.Dir) error {
 	addresses := []string{s.HTTPListen}
 	if u, err := url.Parse(s.NATSURL); err == nil && settings.Loopback(u.Host) {
 		addresses = append(addresses, u.Host)
@@ -260,21 +266,30 @@ func (b *Backup) writeMissing(dir enrol.Dir, identityDir string, hasAuthority bo
 		return name == nats.SiteFile || hasAuthority && strings.HasPrefix(name, enrol.AuthorityDir+"/")
 	})
 	for _, name := range append(names, nats.SiteFile) {
-		path := dir.File(name)
-		if isIdentity(name) {
-			path = filepath.Join(identityDir, name)
-		}
+		path := pathOf(name, dir, identityDir)
 		if _, err := os.Lstat(path); err == nil {
 			continue
 		}
-		if err := owner.MkdirAll(filepath.Dir(path)); err != nil {
-			return err
-		}
-		if err := authority.Write(path, b.content(name, dir), 0o600); err != nil {
+		if err := b.writeFile(name, path, dir); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// pathOf returns the path to which a file of a backup belongs.
+func pathOf(name string, dir enrol.Dir, identityDir string) string {
+	if isIdentity(name) {
+		return filepath.Join(identityDir, name)
+	}
+	return dir.File(name)
+}
+
+func (b *Backup) writeFile(name, path string, dir enrol.Dir) error {
+	if err := owner.MkdirAll(filepath.Dir(path)); err != nil {
+		return err
+	}
+	return authority.Write(path, b.content(name, dir), 0o600)
 }
 
 // moveAside moves the files of a site and its data of JetStream, and returns their new paths.

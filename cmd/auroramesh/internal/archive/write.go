@@ -27,6 +27,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/identity"
@@ -56,6 +57,10 @@ type Manifest struct {
 	Migration string `json:"migration"`
 	// Database is the name of the entry with the database.
 	Database string `json:"database"`
+	// Machine is set in the file for a further machine, whose database is empty.
+	Machine string `json:"machine,omitempty"`
+	// Record is the head of the audit log, by which that machine recognises the database.
+	Record access.Head `json:"record,omitzero"`
 }
 
 // Write writes the backup of the site in dir to a file with mode 0600. It returns the files that it has omitted, each
@@ -205,7 +210,7 @@ func siteFiles(dir enrol.Dir, s settings.Settings, backup string) (files map[str
 			}
 			if full == filepath.Clean(site.StoreDir) || full == backup || strings.HasPrefix(full, database) ||
 				strings.HasPrefix(entry.Name(), ".") || strings.Contains(entry.Name(), replacedMark) ||
-				!wanted(name, entry.IsDir()) {
+				strings.HasSuffix(name, MachineSuffix) || !wanted(name, entry.IsDir()) {
 				if entry.IsDir() {
 					return fs.SkipDir
 				}

@@ -85,7 +85,9 @@ func Create(ctx context.Context, dir enrol.Dir, name string) (Created, error) {
 		return Created{}, err
 	}
 	running, err := dir.Reload(ctx, site, url)
-	if err != nil {
+	if enrol.IsUnconfirmed(err) {
+		c.Notices = append(c.Notices, "There is "+err.Error()+".")
+	} else if err != nil {
 		return Created{}, err
 	}
 	if !running {

@@ -74,9 +74,15 @@ func (f authorityFlag) find() (string, error) {
 			return "", fault.New(fault.NotFound, "%s contains no authority: run this command at the primary. To "+
 				"replace the primary, see `auroramesh promote --help`", site)
 		}
+		if site.LacksAuthority() {
+			return "", enrol.ErrOtherMachine
+		}
 		if err == nil {
 			return cmp.Or(site.Authority(), site.File(enrol.AuthorityDir)), nil
 		}
+	}
+	if enrol.Dir(dir).LacksAuthority() {
+		return "", enrol.ErrOtherMachine
 	}
 	if inSite := filepath.Join(dir, enrol.AuthorityDir); !authority.Exists(dir) && authority.Exists(inSite) {
 		return inSite, nil
@@ -385,11 +391,10 @@ func apply(ctx context.Context, a *authority.Authority, url, at string, env *pro
 		for _, user := range done.Cut {
 			fmt.Fprintf(env.Out, "Disconnected the leafnode of %s.\n", user)
 		}
-		if err != nil {
-			failed = append(failed, err)
-			continue
+		for _, server := range done.Updated {
+			fmt.Fprintf(env.Out, "The NATS server %s is up to date.\n", output.Plain(server))
 		}
-		fmt.Fprintf(env.Out, "The NATS server %s is up to date.\n", output.Plain(done.Server))
+		failed = append(failed, err)
 	}
 	return errors.Join(failed...)
 }

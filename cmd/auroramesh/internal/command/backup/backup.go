@@ -44,7 +44,11 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
-	note(ctx, env, dir, func(s *store.RecoveryState) { s.BackupAt = time.Now().UTC() })
+	if dir.LacksAuthority() {
+		fmt.Fprintln(env.Err, "warning: only a backup on the machine with the authority counts as the last one")
+	} else {
+		note(ctx, env, dir, func(s *store.RecoveryState) { s.BackupAt = time.Now().UTC() })
+	}
 	sitestore.Record(ctx, env, "backup", activity.BackUpSite.Of(string(s.ID)))
 	for _, text := range omitted {
 		fmt.Fprintf(env.Err, "warning: not in the backup: %s\n", text)
@@ -139,6 +143,10 @@ func (c RestoreCommand) Run(ctx context.Context, env *program.Env) error {
 			"revoked later, before the start.\n  %s\n", sitedir.Command("authority list"))
 	}
 	printAccess(env, done.Access)
+	if c, err := dir.Cluster(); err == nil && c.IsManaged() { // the start reports an error
+		fmt.Fprintf(env.Out, "This is the machine %s. If it has another name, or others are new, first run:\n  %s\n", c.Own,
+			sitedir.Command("machines set HOST HOST HOST"))
+	}
 	start := sitedir.Command("serve")
 	if sitedir.HasService(dir) {
 		start = "sudo systemctl enable --now auroramesh"

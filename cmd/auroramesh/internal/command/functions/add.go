@@ -19,6 +19,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -168,7 +169,9 @@ func (c *removeCmd) Run(ctx context.Context, env *program.Env, client *apiclient
 	switch at := locate(ctx, c.Flags, client); {
 	case at.dir != "":
 		_, noFile := os.Stat(fncreds.Paths(at.dir, c.Name).Credentials)
-		if err := fncreds.Revoke(ctx, at.dir, c.Name); err != nil {
+		if err := fncreds.Revoke(ctx, at.dir, c.Name); enrol.IsUnconfirmed(err) {
+			return fmt.Errorf("%s is removed, but there is %w", c.Name, err)
+		} else if err != nil {
 			return fmt.Errorf("the credentials of %s are not revoked; repeat the command after fixing this: %w", c.Name, err)
 		}
 		if missing != nil && errors.Is(noFile, fs.ErrNotExist) {

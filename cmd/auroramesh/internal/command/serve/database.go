@@ -9,7 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/settings"
@@ -47,4 +50,14 @@ func hasAlerts(ctx context.Context, file string) (ok bool) {
 	}
 	defer func() { _ = db.Close() }() // nothing was written
 	return db.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM alerts)").Scan(&ok) == nil && ok
+}
+
+func migrate(ctx context.Context, config site.Config) error {
+	return backoff.RetryDatabase(ctx, config.Log, func(ctx context.Context) error {
+		applied, err := sitestore.Migrate(ctx, config.Settings, sitestore.InLog(config.Log))
+		if len(applied) > 0 && err == nil {
+			config.Log.Info("database migrated", "migrations", len(applied))
+		}
+		return err
+	})
 }

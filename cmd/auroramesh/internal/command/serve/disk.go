@@ -10,6 +10,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -44,8 +46,7 @@ func (d *diskWatch) watch(ctx context.Context, srv *server.Server, dir string) e
 	pause := func() time.Duration { return backoff.Aligned(backoff.Delay(d.restarts, diskInterval, maxRestartPause)) }
 	// One failed check can be a consumer that is being deleted.
 	for failed := 0; backoff.Sleep(ctx, pause()) == nil; {
-		health := srv.Healthz(&server.HealthzOptions{})
-		if health.Error == "" && srv.JetStreamEnabled() {
+		if !hasFailed(srv) {
 			failed, d.restarts = 0, 0
 			continue
 		}
@@ -62,6 +63,17 @@ func (d *diskWatch) watch(ctx context.Context, srv *server.Server, dir string) e
 		}
 	}
 	return nil
+}
+
+// hasFailed reports whether JetStream needs a restart. A cluster is also unhealthy during each election, in which a
+// restart would end its majority.
+func hasFailed(srv *server.Server) bool {
+	if !srv.JetStreamIsClustered() {
+		return srv.Healthz(&server.HealthzOptions{}).Error != "" || !srv.JetStreamEnabled()
+	}
+	isOfWrite := func(e server.HealthzError) bool { return strings.Contains(e.Error, "write error") }
+	return slices.ContainsFunc(srv.Healthz(&server.HealthzOptions{Details: true}).Errors, isOfWrite) ||
+		!srv.JetStreamEnabled()
 }
 
 // probe writes a file and deletes it. The content is random, because a file system may compress it.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/mesh/duplicate"
-	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 )
 
 // This file keeps a copy of a running site from taking its alerts. A machine asks for another one before it connects,
@@ -20,12 +20,16 @@ import (
 // take it from each other for ever, a machine gives up if it loses the connection in this way before it is established.
 
 // askBeforeStart lets this machine give up if another one runs the site.
-func (u *uplink) askBeforeStart(ctx context.Context, site federation.SiteID) error {
+func (u *uplink) askBeforeStart(ctx context.Context, s enrol.Site, c enrol.Cluster) error {
 	secret, err := os.ReadFile(u.dir.FunctionsKey())
 	if err != nil {
 		return fmt.Errorf("reading the key for the NATS server: %w", err)
 	}
-	u.machine = duplicate.New(site, secret)
+	name := ""
+	if c.IsActive() {
+		name = s.Server
+	}
+	u.machine = duplicate.New(s.ID, name, secret)
 	// The start of the server reports an invalid file.
 	if remote, err := u.dir.Remote(); err == nil && u.machine.FindsOther(ctx, remote) {
 		u.gaveUp = true

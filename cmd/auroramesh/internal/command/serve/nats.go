@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -46,7 +47,7 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error),
 		return nil, nil, err
 	}
 	opts.NoSigs = true
-	if link.gaveUp {
+	if link.gaveUp || link.waits {
 		disableRemotes(opts)
 	}
 	// The server would not open existing streams whose limits exceed the free space, which is usual after a full disk.
@@ -72,7 +73,7 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error),
 		fatal.CompareAndSwap(nil, &err)
 		fail(err)
 	}
-	logger := natslog.Logger{Log: log, Warnings: slog.LevelInfo, Skip: repeatedRejection(), OnFatal: onFatal,
+	logger := natslog.Logger{Log: log, Warnings: slog.LevelInfo, Skip: repeated(), OnFatal: onFatal,
 		OnError: link.onError}
 	srv.SetLoggerV2(logger, false, opts.Trace, false)
 	srv.Start()
@@ -111,16 +112,22 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error),
 	}, nil
 }
 
-// repeatedRejection returns a function that reports whether a line of the log is about a rejected connection, within a
-// minute after the last such line that it let through. A revoked site tries to connect twice per second.
-func repeatedRejection() func(line string) bool {
-	var logged atomic.Int64
+// repeated returns a function that reports whether a line of the log is of a frequent kind, within a minute after the
+// last such line that it let through. A revoked site and a route are dialled twice per second, and a stopping member of
+// a cluster reports each consumer.
+func repeated() func(line string) bool {
+	kinds := []string{"authentication error", "trying to connect to route", "store is closed", "NO quorum",
+		"alling behind"}
+	logged := make([]atomic.Int64, len(kinds))
 	return func(line string) bool {
-		if !strings.Contains(line, "authentication error") && !hubdial.IsRejection(line) {
+		i := slices.IndexFunc(kinds, func(kind string) bool {
+			return strings.Contains(line, kind) || hubdial.IsRejection(line)
+		})
+		if i < 0 {
 			return false
 		}
-		now, last := time.Now().Unix(), logged.Load()
-		return now-last < 60 || !logged.CompareAndSwap(last, now)
+		now, last := time.Now().Unix(), logged[i].Load()
+		return now-last < 60 || !logged[i].CompareAndSwap(last, now)
 	}
 }
 

@@ -55,7 +55,30 @@ key once. "auroramesh people add" lets people sign in with a password.`
 // Run runs the site until ctx ends.
 func (c Command) Run(ctx context.Context, env *program.Env) error {
 	program.LimitGarbage(program.SiteGarbage)
-	dir, s, err := c.directory(env)
+	dir, _, err := c.directory(env)
+	if err != nil {
+		return err
+	}
+	for own := program.Environ(); ; {
+		if err := c.serve(ctx, env, dir); errors.Is(err, errStopped) {
+			return nil
+		} else if !errors.Is(err, errMachines) {
+			return err
+		}
+		for name := range program.Environ() { // the settings from site.env would hide its changes
+			if _, isOwn := own[name]; !isOwn {
+				err = errors.Join(err, os.Unsetenv(name))
+			}
+		}
+		if err != nil || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// serve runs the site with its present settings.
+func (c Command) serve(ctx context.Context, env *program.Env, dir enrol.Dir) error {
+	m, err := openMachine(dir)
 	if err != nil {
 		return err
 	}
@@ -80,7 +103,7 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 		if err := changeOver(dir, &config, errors.Is(err, errNewPrimary)); err != nil {
 			return err
 		}
-		if err = run(ctx, env, dir, s, config, secured, disk); !needsRestart(err) {
+		if err = run(ctx, env, m, config, secured, disk); !needsRestart(err) {
 			return err
 		}
 		if ctx.Err() != nil {
@@ -94,33 +117,37 @@ func needsRestart(err error) bool {
 }
 
 // run runs the NATS server and the functions until ctx ends, or until they need a restart.
-func run(ctx context.Context, env *program.Env, dir enrol.Dir, s enrol.Site, config site.Config, secured bool,
-	disk *diskWatch) error {
+func run(ctx context.Context, env *program.Env, m *machine, config site.Config, secured bool, disk *diskWatch) error {
+	dir, s := m.dir, m.site
+	if err := m.awaitOthers(ctx, env, config); err != nil {
+		return err
+	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	link := &uplink{dir: dir, settings: config.Settings, log: config.Log,
+	link := &uplink{dir: dir, settings: config.Settings, log: config.Log, waits: m.isForming(),
 		replaced: make(chan struct{}, 1), older: make(chan struct{}, 1)}
 	if s.IsLeafnode() {
-		if err := link.askBeforeStart(ctx, s.ID); err != nil {
+		if err := link.askBeforeStart(ctx, s, m.cluster); err != nil {
 			return err
 		}
 	}
 	server, stop, err := startNATS(s, config.Log, fail, link)
 	if err != nil {
-		return err
+		return m.giveUp(ctx, config.Log, err)
 	}
+	stop = sync.OnceFunc(stop)
 	defer stop()
-	if err := checkRoom(server, config.Settings); err != nil {
-		return err
+	if err = checkRoom(server, config.Settings); err == nil {
+		err = m.joinCluster(ctx, config.Log, server)
+	}
+	if err != nil {
+		stop()
+		return m.giveUp(ctx, config.Log, err)
 	}
 	config.Server = server
 	storeDir := filepath.Dir(server.StoreDir())
-	applied, err := sitestore.Migrate(ctx, config.Settings, sitestore.InLog(config.Log))
-	if err != nil {
+	if err := migrate(ctx, config); err != nil {
 		return err
-	}
-	if len(applied) > 0 {
-		config.Log.Info("database migrated", "migrations", len(applied))
 	}
 	var watching sync.WaitGroup
 	defer func() {
@@ -138,12 +165,13 @@ func run(ctx context.Context, env *program.Env, dir enrol.Dir, s enrol.Site, con
 		}
 	}
 	watching.Go(func() { fail(disk.watch(ctx, server, storeDir)) })
+	watching.Go(func() { fail(m.watch(ctx, config.Log)) })
 	if s.IsLeafnode() {
 		watching.Go(func() { fail(link.watch(ctx, server)) })
 	}
 	err = siteprocess.Run(ctx, config, func(running *site.Site) { printStart(env, config.Settings, s, running.Addr()) })
 	switch cause := context.Cause(ctx); {
-	case errors.Is(cause, errNATS):
+	case errors.Is(cause, errNATS), errors.Is(cause, errMachines):
 		return cause
 	case needsRestart(cause):
 		config.Log.Warn("restarting the site", "error", errors.Join(cause, err))

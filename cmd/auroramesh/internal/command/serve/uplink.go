@@ -53,6 +53,7 @@ type uplink struct {
 
 	up, down            int // consecutive intervals with and without a connection
 	established, gaveUp bool
+	waits               bool // the leafnode is disabled until the cluster has its streams
 	stored              *federation.ConnectionError
 
 	writeFailed atomic.Bool // since the last connection

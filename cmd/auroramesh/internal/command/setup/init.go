@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
@@ -111,6 +112,14 @@ func warnOfUsedPorts(env *program.Env, was enrol.Site, l enrol.Layout) {
 
 // printStart prints how to start the site after its files have changed. was is the site before the change.
 func printStart(env *program.Env, dir enrol.Dir, was enrol.Site) {
+	printStartHere(env, dir, was)
+	if c, err := dir.Cluster(); err == nil && c.IsManaged() { // the start reports an error
+		fmt.Fprintf(env.Out, "The other machines need this change too. Write their files with:\n  %s\n",
+			sitedir.Command("machines set "+strings.Join(c.Hosts, " ")))
+	}
+}
+
+func printStartHere(env *program.Env, dir enrol.Dir, was enrol.Site) {
 	switch service := sitedir.HasService(dir); {
 	case was.ID == "" && service:
 		fmt.Fprintln(env.Out, "Start it with:\n  sudo systemctl enable --now auroramesh")

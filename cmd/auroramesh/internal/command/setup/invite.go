@@ -127,6 +127,8 @@ func findAuthority() (dir string, set settings.Settings, err error) {
 			"restart the site", site.File(enrol.EnvFile))
 	case set.Primary != set.SiteID:
 		return "", set, fault.New(fault.Conflict, "%s is a secondary site: run this command at %s", s.ID, set.Primary)
+	case site.LacksAuthority():
+		return "", set, enrol.ErrOtherMachine
 	case dir == "":
 		return "", set, fault.New(fault.NotFound, "%s does not contain the authority with its key ca.key. If "+
 			"`auroramesh authority init` has created it, move its directory there", site.File(enrol.AuthorityDir))
@@ -140,7 +142,13 @@ func updateHubs(ctx context.Context, env *program.Env, a *authority.Authority, n
 		if _, err := enrol.UpdateCopy(a, hub, "", now); err != nil {
 			return err
 		}
-		if _, err := enrol.Apply(ctx, a, hub, "", now); err != nil {
+		done, err := enrol.Apply(ctx, a, hub, "", now)
+		if len(done.Updated) > 1 {
+			fmt.Fprintf(env.Err, "These servers accept the token: %s.\n", strings.Join(done.Updated, ", "))
+		}
+		if enrol.IsUnconfirmed(err) {
+			fmt.Fprintf(env.Err, "warning: the token works, but there is %v\n", err)
+		} else if err != nil {
 			advice := "If it has not been started since init or promote, start or restart it."
 			if len(a.Relays()) > 0 {
 				advice = "Copy its sites.conf to it, and run `auroramesh authority apply`."

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/archive"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
@@ -27,14 +28,14 @@ const maxTokenFile = 1 << 20
 
 // JoinCommand contains the flags of "auroramesh join".
 type JoinCommand struct {
-	Token  string            `arg:"" help:"Token that auroramesh invite has printed, a file that contains it, or - for standard input. With --follow, the fingerprint."`
+	Token  string            `arg:"" help:"Token that auroramesh invite has printed, a file that contains it, or - for standard input. With --follow, the fingerprint. For a further machine of a site, its file from auroramesh machines set."`
 	Follow federation.SiteID `placeholder:"SITE_ID" help:"Prepare this site for the standby as its next primary. auroramesh promote --prepare prints the whole command."`
 	sitedir.AddressFlags
 	Once      bool   `help:"Do nothing, and read no token, if the site is already part of a mesh. For a step before each start, as on Kubernetes."`
 	LeaveMesh bool   `help:"Join although the site is part of another mesh."`
 	Proxy     string `placeholder:"URL" help:"HTTP proxy for the link, such as http://USER:PASSWORD@proxy:3128. Default: HTTPS_PROXY, unless NO_PROXY names the hubs."`
 
-	LeafnodeListen string `placeholder:"HOST:PORT" help:"Address at which a standby accepts the other sites. Default: 0.0.0.0:7422."`
+	LeafnodeListen string `placeholder:"HOST:PORT" help:"Address at which a standby, or a further machine of a hub, accepts the other sites. Default: 0.0.0.0:7422."`
 
 	PolicyPublisher federation.SiteID `placeholder:"SITE_ID" help:"Apply the policies of this site, which can also mute alerts. Default: ask on a terminal, and otherwise change nothing."`
 }
@@ -62,6 +63,9 @@ func (c JoinCommand) Run(ctx context.Context, env *program.Env) error {
 	}
 	if skip, err := c.isSkipped(env); err != nil || skip {
 		return err
+	}
+	if archive.IsArchive(c.Token) || strings.HasSuffix(c.Token, archive.MachineSuffix) {
+		return c.joinMachines(ctx, env)
 	}
 	token, err := c.readToken(ctx, env)
 	if err != nil {
