@@ -3,9 +3,11 @@
 // Package failover_test measures for how long the loss of a hub interrupts the other sites. Four sites with default
 // settings run under load, each in its own network namespace. The benchmark needs root, nsenter and iproute2:
 //
-//	go test ./e2e/failover -bench . -benchtime 1x -v
+//	go test ./e2e/failover -bench Failover -benchtime 1x -v
 //
 // It fails if data is lost, duplicated or leaked, but not if a site is slow.
+//
+// The tests and BenchmarkMachines do the same for the machines of one site, and also need PostgreSQL and HAProxy.
 // The logs are in [testing.B.ArtifactDir].
 package failover_test
 

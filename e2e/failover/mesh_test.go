@@ -140,9 +140,14 @@ func newMesh(b *testing.B, program, exchange string) *mesh {
 
 // newClient returns a client for the API that listens on the loopback interface of a namespace.
 func newClient(n namespace) *apiclient.Client {
+	return clientThrough(n, &http.Transport{DialContext: n.dial}, func(r *httputil.ProxyRequest) {
+		r.SetURL(&url.URL{Scheme: "http", Host: "127.0.0.1:8000"})
+	})
+}
+
+func clientThrough(n namespace, transport *http.Transport, rewrite func(*httputil.ProxyRequest)) *apiclient.Client {
 	proxy := httptest.NewServer(&httputil.ReverseProxy{
-		Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: "127.0.0.1:8000"}) },
-		Transport: &http.Transport{DialContext: n.dial},
+		Rewrite: rewrite, Transport: transport,
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			http.Error(w, err.Error(), http.StatusBadGateway)
 		},

@@ -20,8 +20,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// start starts a process, and returns a function that kills it. The end of the benchmark also kills it.
-func start(b *testing.B, cmd *exec.Cmd, cloneFlags uintptr) (kill func()) {
+// start starts a process, and returns a function that kills it. The end of the test also kills it.
+func start(b testing.TB, cmd *exec.Cmd, cloneFlags uintptr) (kill func()) {
 	b.Helper()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Cloneflags: cloneFlags}
 	check(b, cmd.Start())
@@ -34,7 +34,7 @@ func start(b *testing.B, cmd *exec.Cmd, cloneFlags uintptr) (kill func()) {
 	return kill
 }
 
-func check(b *testing.B, err error) {
+func check(b testing.TB, err error) {
 	b.Helper()
 	if err != nil {
 		b.Fatal(err)
@@ -43,12 +43,12 @@ func check(b *testing.B, err error) {
 
 // namespace is a network namespace without a route to the host. It ends with its processes.
 type namespace struct {
-	b   *testing.B
+	b   testing.TB
 	pid string
 	env []string
 }
 
-func newNamespace(b *testing.B) namespace {
+func newNamespace(b testing.TB) namespace {
 	holder := exec.Command("sleep", "infinity")
 	start(b, holder, syscall.CLONE_NEWNET)
 	n := namespace{b, strconv.Itoa(holder.Process.Pid), []string{"PATH=" + os.Getenv("PATH")}}
@@ -103,25 +103,34 @@ func (n namespace) drop(one, other string) (repair func()) {
 }
 
 // dial connects to an IP address from within the namespace.
-func (n namespace) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (n namespace) dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
+	err = n.within(func() error {
+		conn, err = new(net.Dialer).DialContext(ctx, network, address)
+		return err
+	})
+	return conn, err
+}
+
+// within calls do in the namespace, so that its sockets and processes belong to it.
+func (n namespace) within(do func() error) error {
 	runtime.LockOSThread()
 	host, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer host.Close()
 	inner, err := os.Open("/proc/" + n.pid + "/ns/net")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer inner.Close()
 	if err := unix.Setns(int(inner.Fd()), unix.CLONE_NEWNET); err != nil {
-		return nil, err
+		return err
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	err = do()
 	if err := unix.Setns(int(host.Fd()), unix.CLONE_NEWNET); err != nil {
-		return nil, err // the thread stays locked, so no other goroutine uses it
+		return err // the thread stays locked, so no other goroutine uses it
 	}
 	runtime.UnlockOSThread()
-	return conn, err
+	return err
 }
