@@ -112,7 +112,7 @@ func (p prober) check(ctx context.Context, peers []federation.SiteID) error {
 // sendSecond sends an echo after one was lost on a part of the link. If it is lost too, both count. So this site
 // notices a failure as early as if it had sent the first one itself.
 func (p prober) sendSecond(ctx context.Context, peer federation.SiteID) (federation.Echo, bool) {
-	e, ok := p.sendRegular(ctx, peer, false)
+	e, ok := p.sendRegular(ctx, peer, 1, false)
 	if e.Outcome == federation.Lost {
 		e.Previous = &federation.Echo{At: e.At, Outcome: federation.Lost, Every: interval}
 	}

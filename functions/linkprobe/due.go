@@ -126,7 +126,7 @@ func (p prober) dueOrResting(ctx context.Context) (map[federation.SiteID]time.Du
 	}
 	due, s, err := p.due(ctx)
 	if p.rest.Store(nil); s.report != nil && len(due) == 1 && due[s.hub] == interval && !s.mayBeDue {
-		p.rest.Store(&rest{s, time.Now().Add(min(pace.RouteAge(len(s.behind)-1), p.relayedInterval/3))})
+		p.rest.Store(&rest{s, time.Now().Add(min(pace.RouteAge(s.peers()), p.relayedInterval/3))})
 	}
 	return due, s, err
 }

@@ -87,6 +87,9 @@ func (p prober) readStar(ctx context.Context) (star, []federation.Link, error) {
 	return p.starOf(routes, links), links, nil
 }
 
+// peers returns the number of other sites in the mesh.
+func (s star) peers() int { return len(s.hubs) - 1 }
+
 func (s star) hubReports() bool { return s.link.Probe.Reach != nil && s.link.Probe.Reach.IsHub }
 
 // ownFault returns the fault of the connection to the hub, or "".

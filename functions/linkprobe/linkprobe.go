@@ -114,7 +114,7 @@ func (p prober) echo(_ context.Context, q echoRequest) (federation.EchoReply, er
 func (p prober) probe(ctx context.Context) error {
 	due, s, err := p.dueOrResting(ctx)
 	send := func(ctx context.Context, peer federation.SiteID) (federation.Echo, bool) {
-		return p.sendRegular(ctx, peer, s.behind[peer] && s.hubReports() && !s.link.Probe.ServerAnswers)
+		return p.sendRegular(ctx, peer, s.peers(), s.behind[peer] && s.hubReports() && !s.link.Probe.ServerAnswers)
 	}
 	for err == nil && len(due) > 0 {
 		due, err = p.runRound(ctx, s, due, send)

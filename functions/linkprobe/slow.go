@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/uplink"
+	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -21,7 +22,7 @@ const (
 
 // slowLinks lets echoes on slow links outlast their round, so that they do not delay the echoes on other links.
 type slowLinks struct {
-	slow    sync.Map // by peer, whether the last answer was slow
+	slowAt  sync.Map // by peer with a slow link, the time of its last slow answer
 	waiting sync.Map // has the peers with an echo that has outlasted its round
 	traffic traffic
 
@@ -32,14 +33,15 @@ type slowLinks struct {
 // sendRegular sends one echo, and waits for at most [echoTimeout]. An unanswered echo then counts as lost, but a late
 // answer marks the link as slow. On a slow link, ok is false instead, and [prober.addLate] returns the result later.
 // A link also counts as slow if its hub watches it, and if other messages arrive while the echo waits behind them.
-func (p prober) sendRegular(ctx context.Context, peer federation.SiteID, isWatched bool) (e federation.Echo, ok bool) {
+func (p prober) sendRegular(ctx context.Context, peer federation.SiteID, peers int,
+	isWatched bool) (e federation.Echo, ok bool) {
 	lost := federation.Echo{At: p.now(), Outcome: federation.Lost}
 	result, keep := make(chan federation.Echo), make(chan bool, 1)
 	go func() {
 		sent := time.Now()
 		e := p.send(context.WithoutCancel(ctx), peer, slowTimeout)
 		if e.Outcome != federation.Lost { // also a forbidden echo, which is recognised only at its timeout
-			p.links.slow.Store(peer, time.Since(sent) > slowAfter)
+			p.links.answered(peer, time.Now(), time.Since(sent), peers)
 		}
 		select {
 		case result <- e:
@@ -57,10 +59,9 @@ func (p prober) sendRegular(ctx context.Context, peer federation.SiteID, isWatch
 		return e, true
 	case <-time.After(echoTimeout / 3):
 	}
-	stored, _ := p.links.slow.Load(peer)
-	slow, _ := stored.(bool)
+	slow := p.links.isSlow(peer) || isWatched
 	var before int64
-	if slow = slow || isWatched; !slow {
+	if !slow {
 		before = p.received(ctx, peer)
 	}
 	select {
@@ -73,6 +74,23 @@ func (p prober) sendRegular(ctx context.Context, peer federation.SiteID, isWatch
 	}
 	keep <- slow
 	return lost, !slow
+}
+
+// answered records the round trip of an echo. A link stays slow for as long as an event can keep the hub busy, because
+// fast and slow answers then alternate, and each change of a link to the hub also changes the links behind it.
+func (l *slowLinks) answered(peer federation.SiteID, now time.Time, trip time.Duration, peers int) {
+	stored, _ := l.slowAt.Load(peer)
+	switch last, wasSlow := stored.(time.Time); {
+	case trip > slowAfter:
+		l.slowAt.Store(peer, now)
+	case wasSlow && now.Sub(last) > pace.Spread(peers):
+		l.slowAt.Delete(peer)
+	}
+}
+
+func (l *slowLinks) isSlow(peer federation.SiteID) bool {
+	_, ok := l.slowAt.Load(peer)
+	return ok
 }
 
 // isWaiting reports whether the last echo to a peer has outlasted its round, and is not recorded yet.

@@ -60,6 +60,8 @@ func setState(s *federation.Site, l *federation.Link, state string) {
 		s.Revoked = true
 	case "lossy":
 		echoes("+++-++--++++-+++")
+	case "reports_rome":
+		l.Probe.Reach = &federation.Reach{IsHub: true, Loss: map[federation.SiteID]float64{"rome": 0.3}}
 	case "almost":
 		echoes("+++-++--++++++++")
 	case "reconnects":
@@ -105,6 +107,7 @@ func TestOneFaultGivesOneFinding(t *testing.T) {
 		"london berlin:cut paris@london rome:cut":           "cut_off berlin [rome]",
 		"paris@london rome:cut:earlier berlin:cut london":   "cut_off berlin []; cut_off rome []",
 		"paris berlin london:cut rome@london:cut oslo:cut":  "cut_off london [rome]; cut_off oslo []",
+		"paris@berlin berlin:reports_rome rome":             "lossy rome []",
 		"paris berlin rome:lossy":                           "lossy rome []",
 		"paris berlin:lossy:echo_lost rome:lossy:echo_lost": "lossy paris [rome]",
 		"paris berlin rome:reconnects":                      "lossy rome []",
