@@ -145,7 +145,7 @@ func (h *host) isNotReady() {
 		"/health/ready of a machine that is cut off answers %s", answer.Status))
 }
 
-// BenchmarkMachines reports the cost of an idle machine of a primary beside its peer on one machine, both with
+// BenchmarkMachines reports the cost of an idle machine of a primary compared with its peer on one machine, both with
 // PostgreSQL. For each fault, it reports the longest time without a stored alert, at either site and from either origin.
 func BenchmarkMachines(b *testing.B) {
 	const settle, idle = 30 * time.Second, 45 * time.Second

@@ -68,6 +68,7 @@ type follower struct {
 	mu        sync.Mutex // held during a round
 	hasFailed bool       // the NATS server may not use the files
 	timer     failback.Timer
+	probation probation
 	testedAt  time.Time // of the last test of the standby
 }
 
@@ -101,7 +102,7 @@ func (f *follower) round(ctx context.Context,
 	next := last
 	if next.Applied = err == nil; next.Applied {
 		next.PrimaryUnreached, err = f.returnToPrimary(ctx, plan, r.Standby.Site)
-		err = errors.Join(err, f.renewPermissions(ctx))
+		err = errors.Join(err, f.renewPermissions(ctx), f.renewSubscriptions(ctx))
 		// A new address that has worked once is not tested again, so that a stopped hub does not count.
 		next.OldAddress = (!last.Applied || last.OldAddress) && plan.Unreached(ctx) != ""
 		if !last.Applied || last.StandbyUnreached || time.Since(f.testedAt) >= standbyRounds*f.interval {

@@ -2,10 +2,12 @@ package hubdial
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -17,7 +19,7 @@ import (
 const (
 	// subscriptionsPerPeer is about the number of subscriptions that a hub announces to a site for each other one.
 	subscriptionsPerPeer = 42
-	maxDoublings         = 2
+	maxDoublings         = 1
 )
 
 // Pacer spreads the connections of the sites to a hub over time. A hub goes through all subscriptions for each of them,
@@ -58,6 +60,16 @@ func (w *watched) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// Write leaves it to Read to report that the hub has closed the connection. Before version 2.15.4, nats-server never
+// dials again if a write fails while it negotiates the compression.
+func (w *watched) Write(b []byte) (int, error) {
+	n, err := w.Conn.Write(b)
+	if errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET) {
+		return len(b), nil
+	}
+	return n, err
+}
+
 func (p *Pacer) answered() {
 	p.failures.Add(1)
 	p.isDue.Store(true)
@@ -79,7 +91,7 @@ func (p *Pacer) nextPause() time.Duration {
 	return pace.Pause(int(p.peers.Load()))
 }
 
-// MaxPause returns the longest pause before a dial. It doubles with each of the first two failed connections.
+// MaxPause returns the longest pause before a dial. It doubles after a failed connection.
 func (p *Pacer) MaxPause() time.Duration {
 	return pace.Connect(int(p.peers.Load())) << min(p.failures.Load(), maxDoublings)
 }

@@ -20,7 +20,7 @@ func TestPauseGrowsOnlyWithConnectionsThatHubHasAnswered(t *testing.T) {
 	p.answered()
 	p.Established(peers * subscriptionsPerPeer)
 	expect("after a lost hub", pace.Connect(peers))
-	for _, factor := range []time.Duration{2, 4, 4} {
+	for _, factor := range []time.Duration{2, 2} {
 		expect("after a dial without an answer", pace.Pause(peers))
 		p.answered()
 		expect("after a closed connection", factor*pace.Connect(peers))

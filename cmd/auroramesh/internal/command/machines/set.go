@@ -160,7 +160,7 @@ func (c setCmd) checkChange(s site, next enrol.Cluster) error {
 	case now.Stage != enrol.Formed:
 		return fault.New(fault.Conflict, "this machine is still joining the others: see `%s`", sitedir.Command("machines"))
 	case next.Size() != now.Size() || len(s.replacedBy(next)) > mayLose && noStreams == nil: // a backup has an old list
-		return fault.New(fault.Conflict, "%s runs on %s, of which it can replace %d at a time. For other changes, stop the "+
+		return fault.New(fault.Conflict, "%s runs on %s, of which it can replace %d at once. For other changes, stop the "+
 			"site, and first run `%s`", s.ID, strings.Join(now.Hosts, ", "), mayLose, sitedir.Command("machines set "+next.Own))
 	case next.Port != now.Port:
 		return badfield.Error("the flags are not valid", "--port", strconv.Itoa(next.Port),

@@ -37,7 +37,8 @@ const (
 )
 
 // errStuck says that only a restart connects the site. Before version 2.15.4, nats-server never dials again if a write
-// fails while it negotiates the compression, and rejects a reload that enables the remote again.
+// fails while it negotiates the compression, and rejects a reload that enables the remote again. [hubdial.Pacer]
+// prevents this, except with a proxy.
 var errStuck = errors.New("the NATS server has stopped dialling its hubs")
 
 // uplink watches the connection of a site to its hub, and stores why it fails.
