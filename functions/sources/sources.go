@@ -40,7 +40,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 	now func() time.Time) function.Function {
 	s := &sources{
 		Config: c, store: st.SourceTables, bus: bus, log: log, now: now, mappings: mappingdir.New(c.Mappings, log),
-		recovery: st.RecoveryTables, clock: clock.New(st, now),
+		recovery: st.RecoveryTables, clock: clock.New(st, now), startedAt: now(),
 		file: reload.New(func() (*source.File, error) { return source.Read(c.File) }, c.File),
 	}
 	reg.MustRegister(s.metrics())
@@ -63,14 +63,15 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 
 type sources struct {
 	Config
-	store    store.SourceTables
-	recovery store.RecoveryTables
-	clock    clock.Clock
-	bus      *function.Bus
-	log      *slog.Logger
-	now      func() time.Time
-	file     *reload.Files[source.File]
-	mappings *mappingdir.Dir
+	store     store.SourceTables
+	recovery  store.RecoveryTables
+	clock     clock.Clock
+	startedAt time.Time
+	bus       *function.Bus
+	log       *slog.Logger
+	now       func() time.Time
+	file      *reload.Files[source.File]
+	mappings  *mappingdir.Dir
 }
 
 // configured returns the sources in the last valid version of the file, and the error of its present version.

@@ -22,6 +22,9 @@ import (
 const (
 	incompleteFor = 24 * time.Hour
 	rejectingFor  = time.Hour
+	// startingFor is the time after a start in which a source is not silent, because its records may be waiting. It is too
+	// short to end a page.
+	startingFor = 10 * time.Second
 	// senderListedFor is the time for which a sender that is not in the file stays in the list after its last request.
 	senderListedFor = 30 * 24 * time.Hour
 )
@@ -49,6 +52,9 @@ func (s *sources) list(ctx context.Context, q ask.SourcesQuery) (ask.SourceList,
 		if i := slices.IndexFunc(stored, func(o store.Source) bool { return o.Name == src.Name }); i >= 0 {
 			state = stored[i]
 			stored = slices.Delete(stored, i, i+1)
+		}
+		if now.Sub(s.startedAt).Abs() < min(startingFor, src.SilentAfter.Duration()) {
+			src.SilentAfter = 0
 		}
 		all = append(all, statusOf(src, state, now))
 	}

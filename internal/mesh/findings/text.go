@@ -20,9 +20,9 @@ var texts = map[federation.MeshFindingKind]text{
 	federation.FindingNoHub: {"No connection to NAME", "Either it has failed, or the line of this site.",
 		"Check that ID runs, and that no firewall blocks its port for sites, by default 7422."},
 	federation.FindingCutOff: {"NAME is cut off", "Its line or its machine has failed.",
-		"Check that it runs, and run auroramesh doctor there. If it is gone for good, REMOVE."},
+		"Check that it runs, and run auroramesh doctor there." + ifGone},
 	federation.FindingStopped: {"NAME is stopped", "It has announced its shutdown.",
-		"Start it. If it runs, run auroramesh doctor there. If it is gone for good, REMOVE."},
+		"Start it. If it runs, run auroramesh doctor there." + ifGone},
 	federation.FindingExpired: {"The certificate of NAME has expired", "It was valid until EXPIRY.", "Run " + inviteAgain},
 	federation.FindingRevoked: {"NAME is revoked", "It gets no alerts and no answers.",
 		"If it is gone for good, run auroramesh authority retire ID at the primary. " +
@@ -59,6 +59,9 @@ var (
 		"If it was revoked on purpose, REMOVE. Otherwise, run " + inviteAgain}
 )
 
+// ifGone ends the next step for a site that has been away for suggestRemovalAfter. A removal has no undo.
+const ifGone, suggestRemovalAfter = " If it is gone for good, REMOVE.", time.Hour
+
 // describe sets the texts of a finding that the link to p shows.
 func (m *mesh) describe(f *federation.MeshFinding, p *peer) {
 	t := texts[f.Kind]
@@ -83,6 +86,9 @@ func (m *mesh) describe(f *federation.MeshFinding, p *peer) {
 		if m.standby.ID != "" {
 			remove = "restore its backup, or run auroramesh promote --prepare at " + string(m.standby.ID)
 		}
+	}
+	if age := p.link.HeartbeatAgeSeconds; age != nil && *age < suggestRemovalAfter.Seconds() && f.Subject != m.primary.ID {
+		t.nextStep = strings.TrimSuffix(t.nextStep, ifGone)
 	}
 	fill := strings.NewReplacer("NAME", m.name(f.Subject), "ID", string(f.Subject), "REMOVE", remove,
 		"LOSS", fmt.Sprintf("%.0f %%", 100*p.loss()), "EXPIRY", expiry.UTC().Format("2006-01-02 15:04 UTC")).Replace
