@@ -11,6 +11,7 @@ import (
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/kit/shortid"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -68,6 +69,13 @@ func (s Tables) FindAudit(ctx context.Context, f AuditQuery) (records []access.R
 		for _, column := range []string{"who", "name", "source", "action", "target", "verb", "object", "object_ids",
 			"details"} {
 			found = append(found, sqldb.ContainsWord(q, column, f.Text))
+		}
+		copies, err := s.copiesOf(ctx, strings.ToLower(f.Text))
+		if err != nil {
+			return nil, 0, sqldb.Failed("reading the audit log", err)
+		}
+		for _, id := range copies {
+			found = append(found, sqldb.ContainsWord(q, "object_ids", id), sqldb.ContainsWord(q, "target", id))
 		}
 		found = append(found, bun.SafeQuery("verb || ' ' || object = ?", strings.ToLower(f.Text)))
 		q = q.Where("?", sqldb.Or(found...))
@@ -150,4 +158,15 @@ func (s Tables) VerifyAudit(ctx context.Context, noted *access.Head) (v access.V
 		return nil
 	})
 	return v, err
+}
+
+// copiesOf returns the IDs at this site of the alerts whose ID at their origin ends with a text. The console shows the
+// latter, and audit records have the former.
+func (s Tables) copiesOf(ctx context.Context, text string) (ids []string, err error) {
+	if shortid.IsEnd(text) {
+		err = s.db.Reader.NewRaw(`SELECT (SELECT id FROM alerts WHERE origin_site = c.origin_site AND raised_at = c.raised_at
+			AND origin_alert_id = c.origin_alert_id LIMIT 1) FROM alerts AS c
+			WHERE origin_site IS NOT NULL AND origin_alert_id LIKE ? LIMIT 10`, "%"+text).Scan(ctx, &ids)
+	}
+	return ids, err
 }
