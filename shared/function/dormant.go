@@ -56,7 +56,7 @@ func (c *confirmation) validUntil() time.Time {
 	if c == nil {
 		return time.Time{}
 	}
-	return c.reported.last().Add(confirmationValidity)
+	return c.reported.last().Add(c.timeout(confirmationValidity))
 }
 
 // confirmations contains a confirmation for each source of a trigger.
