@@ -13,8 +13,10 @@ import (
 // other leafnode. If an overloaded hub accepts sites again between these steps, it subtracts their new subscriptions.
 // They then reach the hub, but not each other, until one of them reconnects.
 const (
-	// probationTime is how long a site looks for this after it has connected to the same hub again.
+	// probationTime is how long a site looks for this after it has reconnected.
 	probationTime = 3 * time.Minute
+	// repairTime covers the repair and a return from the standby, so that a fault with another cause makes no loop.
+	repairTime = 10 * time.Minute
 	// maxSilence is nearly two heartbeats, or three rounds.
 	maxSilence = 2*maxInterval - 2*time.Second
 )
@@ -25,16 +27,16 @@ type probation struct {
 	connection  uint64
 	until       time.Time
 	silentSince map[string]time.Time // by link
-	isRenewing  bool                 // the next connection is the repair, so a fault with another cause costs only one
+	repairedAt  time.Time
 }
 
 // applies records the present connection, and reports whether it is on probation.
 func (p *probation) applies(hub federation.SiteID, connection uint64, now time.Time) bool {
 	if hub != "" && connection != p.connection {
-		isSuspect := hub == p.hub && !p.isRenewing
-		if *p = (probation{hub: hub, connection: connection}); isSuspect {
+		if p.hub != "" && now.Sub(p.repairedAt) > repairTime {
 			p.until = now.Add(probationTime)
 		}
+		p.hub, p.connection, p.silentSince = hub, connection, nil
 	}
 	return hub != "" && now.Before(p.until)
 }
@@ -51,11 +53,12 @@ func (p *probation) fails(own federation.SiteID, links []federation.Link, now ti
 		isSilent := l.Cause == federation.HeartbeatLate || l.Cause == federation.EchoLost ||
 			l.Cause == federation.TransportDisconnected
 		if isSilent && toHub.Probe.Reach.Unreached[l.Peer(own)] == "" {
-			p.silentSince[l.ID] = cmp.Or(before[l.ID], now)
-			p.isRenewing = p.isRenewing || now.Sub(p.silentSince[l.ID]) > maxSilence
+			if p.silentSince[l.ID] = cmp.Or(before[l.ID], now); now.Sub(p.silentSince[l.ID]) > maxSilence {
+				p.until, p.repairedAt = now, now
+			}
 		}
 	}
-	return p.isRenewing
+	return p.repairedAt.Equal(now)
 }
 
 // renewSubscriptions reconnects to a hub that seems to have lost subscriptions.

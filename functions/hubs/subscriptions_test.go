@@ -7,7 +7,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-func TestSiteReconnectsOnceIfPeerIsSilentAfterReconnectionToSameHub(t *testing.T) {
+func TestSiteReconnectsOnceIfPeerIsSilentAfterReconnection(t *testing.T) {
 	var p probation
 	now := time.Now()
 	for i, step := range []struct {
@@ -15,9 +15,10 @@ func TestSiteReconnectsOnceIfPeerIsSilentAfterReconnectionToSameHub(t *testing.T
 		hub, unreached federation.SiteID
 		want           bool
 	}{
-		{name: "the start", hub: "primary"}, {name: "a failover", hub: "standby"},
+		{name: "the start", hub: "primary"},
 		{name: "a reconnection without the peer", hub: "standby", unreached: "peer"},
 		{name: "a reconnection", hub: "standby", want: true}, {name: "the repair", hub: "standby"},
+		{name: "the return", hub: "primary"},
 	} {
 		toHub, toPeer := federation.NewLink("own", step.hub, now), federation.NewLink("own", "peer", now)
 		toHub.Probe.Reach = &federation.Reach{Unreached: map[federation.SiteID]federation.EchoOutcome{step.unreached: federation.Lost}}
