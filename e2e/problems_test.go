@@ -43,7 +43,7 @@ func TestTitleOfStormNeedsBothScopes(t *testing.T) {
 	both := []access.Scope{access.SitesRead, access.AlertsRead}
 	for _, scopes := range [][]access.Scope{nil, both[:1], both[1:], both} {
 		ctx := access.WithPrincipal(t.Context(), access.Principal{Scopes: scopes})
-		storm := alertrule.Storm{Rule: alertrule.Rule{Sensor: "ids", Title: "secret"}, Alerts: 501}
+		storm := alertrule.Storm{Rule: alertrule.Rule{Sensor: "ids", Title: "secret"}, Shared: alertrule.Shared{Field: "rule", Value: "secret"}, Alerts: 501}
 		p := problems.ForCaller(ctx, problems.OfStorms([]alertrule.Storm{storm}))[0]
 		if (p.Quote == "") != (p.Query == "") {
 			t.Errorf("the problem has the quote %q, but the query %q", p.Quote, p.Query)

@@ -183,6 +183,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 		{Name: "sitelog", Signs: true, New: func(e Env, b *function.Bus) function.Function {
 			c := sitelog.Config{Gate: e.Settings.Gate(), MaxFileBytes: int64(e.Settings.FilesMaxMB) << 20}
 			c.PeersMayClose, c.PeersMayCloseIsDefault = e.Settings.PeersMayClose, !e.Settings.PeersMayCloseSet
+			c.CoveredBy = e.Settings.CoveredBy
 			c.Period = max(e.Settings.Backfill(), e.Settings.Backlog().Age)
 			return sitelog.NewWith(c, e.Store, b, e.Registerer, e.Log, e.Now)
 		}},

@@ -43,7 +43,7 @@ func TestAnalystsSeeRejectedOwnerAndClosureThatDoesNotCount(t *testing.T) {
 	analyst := queueOf(t, browsertest.Start(t), "analyst", s.Sites[0].API, "Beacon", laptop)
 	analyst.Await("the alert is theirs", panelText+`.includes('to close it too') && !document.querySelector('#panel [data-do=assign]')`)
 	analyst.Keys("r")
-	lead.Await("the origin sees the closure", markedRow+`.textContent.includes('closed only at site-a') && `+
+	lead.Await("the origin sees the closure", markedRow+`.textContent.includes('resolved at site-a') && `+
 		panelText+`.includes('Close it here too')`)
 	lead.Do(chromedp.EmulateViewport(1280, 800))
 	lead.Await("the name of the owner is whole", isWhole("tr.here .owner")+" && "+isWhole("#panel .assigning .line")+

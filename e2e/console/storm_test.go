@@ -1,7 +1,10 @@
 package console_test
 
 import (
+	"net/url"
 	"testing"
+
+	"github.com/auroramesh/auroramesh/shared/browsertest"
 
 	"github.com/chromedp/chromedp"
 
@@ -29,6 +32,8 @@ func raiseNoise(t *testing.T, at *apiclient.Client, first, last int) {
 }
 
 const foldSize = `document.querySelector('#live [data-fold] .number')?.textContent`
+
+const foldOwners = `document.querySelector('#live [data-fold]')?.dataset.owners.trim()`
 
 func TestStormFoldsWhileItArrivesAndIsClosedByKeys(t *testing.T) {
 	natstest.Long(t)
@@ -87,11 +92,55 @@ func TestSmallFoldIsChangedLikeSelectedAlerts(t *testing.T) {
 	p.Keys(".") // the cursor stays at an alert that has returned before the others
 	p.Await("the cursor is at the fold again", `document.querySelector('#live tr.here')?.dataset.fold === '8'`)
 	p.Keys("a")
-	p.Await("alerts with an owner have their own rows", rows+`.filter(r => r.dataset.owner).length === 8`)
+	p.Await("the row has an owner", rows+`.length === 1 && `+foldOwners+` === 'ana'`)
 	p.Keys("u")
-	p.Await("they fold again", foldSize+` === '8 alerts'`)
+	p.Await("that is undone", outcome+`.startsWith('Undone for 8')`)
 	p.Keys(".")
-	p.Await("only the fold is left", rows+`.length === 1`)
+	p.Await("only the fold is left", rows+`.length === 1 && `+foldOwners+` === ''`)
 	p.Keys("+")
 	p.Await("a case gets all of them", `location.pathname === '/cases/new' && new URLSearchParams(location.search).getAll('id').length === 8`)
+}
+
+func TestLargeGroupIsTakenAndItsOriginAcceptsVerdict(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	s := start(t)
+	raiseNoise(t, s.b, 1, 300)
+	open := func(site int, path string) *browsertest.Page {
+		p := s.browser.Open(t, s.Sites[site].API+"/person?next="+url.QueryEscape(path), laptop)
+		p.Do(chromedp.Clear(chromedp.CSS("[name=name]")),
+			chromedp.SendKeys(chromedp.CSS("[name=name]"), "ana\r"))
+		p.Await("one row has all alerts", isLive+` && `+foldSize+` === '300 alerts' && `+cursor)
+		return p
+	}
+	confirm := func(p *browsertest.Page, key, question string) {
+		t.Helper()
+		p.Keys(key)
+		p.Await("the console asks", `document.querySelector('#many[open] h2')?.textContent === '`+question+`'`)
+		p.Keys("\r")
+	}
+	await := func(at *apiclient.Client, query string) {
+		t.Helper()
+		natstest.Eventually(t, "all alerts match "+query, func() bool {
+			found, err := at.QueryAlerts(t.Context(), ask.QueryRequest{Query: query})
+			return err == nil && found.Total == 300
+		})
+	}
+	p := open(0, "/alerts?sort=asset")
+	p.Await("the row names its values", cursor+` === 'Alerts with the asset shop-01' && `+hasText("#live .folded", "300 IOCs"))
+	confirm(p, "a", "Assign 300 alerts to you?")
+	p.Await("they are taken", outcome+`.startsWith('300 alerts assigned to you.') && `+foldOwners+` === 'ana'`)
+	p.Accessible()
+	picture(t, p, "storm-group")
+	await(s.b, "is:taken")
+	confirm(p, "r", "Mark 300 alerts as resolved?")
+	await(s.b, "is:resolved_at_peer")
+	p.Close()
+
+	p = open(1, "/alerts")
+	p.Await("the origin shows the verdict", hasText("#live .accept", "resolved at site-a"))
+	p.Accessible()
+	picture(t, p, "storm-verdict")
+	confirm(p, "v", "Mark 300 alerts as resolved?")
+	await(s.b, "status:resolved")
 }

@@ -53,15 +53,15 @@ func (s *sites) filtersAreInURL(t *testing.T) {
 		p.Await("the URL contains "+name, `new URLSearchParams(location.search).get('`+name+`') === '`+value+`' && `+isLive)
 	}
 	choose("origin", ask.OriginLocal)
-	choose("status", "new")
+	choose("status", "all")
 	choose("within", "24h")
-	only := rows + `.length > 0 && ` + rows + `.every(r => r.dataset.status === 'new' && !r.querySelector('.from .site'))`
+	only := rows + `.length > 0 && ` + rows + `.every(r => !r.querySelector('.from .site'))`
 	p.Await("the queue shows only matching alerts", only+` && ![...new URLSearchParams(location.search)].some(([, v]) => v === '')`)
 	p.Do(chromedp.Reload())
-	p.Await("the filters stay after a reload", only+` && `+queryText+` === 'origin:local status:new received:>24h'`)
+	p.Await("the filters stay after a reload", only+` && `+queryText+` === 'origin:local status:all received:>24h'`)
 	p.Do(chromedp.NavigateBack())
 	p.Await("the back button removes the last filter",
-		`!new URLSearchParams(location.search).has('within') && `+queryText+` === 'origin:local status:new'`)
+		`!new URLSearchParams(location.search).has('within') && `+queryText+` === 'origin:local status:all'`)
 
 	raise(t, s.a, "Looked for second", federation.Low)
 	p.Do(chromedp.Navigate(s.Sites[0].API + "/alerts?severity=low&sort=newest"))

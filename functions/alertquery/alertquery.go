@@ -46,6 +46,8 @@ func New(st *store.Store, bus *function.Bus, now func() time.Time) function.Func
 			function.Reply(ask.QueryAlerts, q.matching),
 			function.Reply(queueview.NextBatch, q.nextBatch, function.Parallel(2)),
 			function.Reply(queueview.Folded, q.folded),
+			function.Reply(queueview.Grouped, q.grouped, function.Parallel(2)),
+			function.Reply(queueview.WorkOn, q.workOn),
 			function.Reply(ask.GroupAlerts, q.groups),
 			function.Reply(ask.AlertSources, q.sources),
 			function.Reply(admin.KnownSensors, q.sensors, function.Parallel(1)),

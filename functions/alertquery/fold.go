@@ -5,6 +5,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/queueview"
+
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -32,10 +34,7 @@ func (q query) folded(ctx context.Context, r ask.QueryRequest) (page alertrule.P
 	room := maxResponse
 	for id, f := range page.Folds {
 		share := maxResponse / 2 / len(page.Folds)
-		for i, a := range f.Examples {
-			f.Examples[i] = a.Brief()
-		}
-		if f.Examples, err = fit(f.Examples, share); err != nil {
+		if f.Examples, err = fitBrief(f.Examples, share); err != nil {
 			return page, err
 		}
 		page.Folds[id], room = f, room-share
@@ -53,4 +52,37 @@ func (q query) folded(ctx context.Context, r ask.QueryRequest) (page alertrule.P
 	}
 	page.Items = fitting
 	return page, err
+}
+
+func fitBrief(alerts []federation.Alert, room int) ([]federation.Alert, error) {
+	for i, a := range alerts {
+		alerts[i] = a.Brief()
+	}
+	return fit(alerts, room)
+}
+
+func (q query) grouped(ctx context.Context, r queueview.GroupRequest) (page alertrule.Groups, err error) {
+	s, err := q.selection(ctx, r.Query, r.Me)
+	if err != nil {
+		return page, err
+	}
+	if page, err = q.store.GroupRows(ctx, s, r.By, r.After, cmp.Or(r.Limit, federation.DefaultPageLimit)); err != nil {
+		return page, err
+	}
+	first := make([]federation.Alert, len(page.Rows))
+	for i, f := range page.Rows {
+		if page.Rows[i].Examples, err = fitBrief(f.Examples, maxResponse/2/len(page.Rows)); err != nil {
+			return page, err
+		}
+		first[i] = page.Rows[i].Examples[0]
+	}
+	err = q.addOwnersAndResults(ctx, first)
+	for i, a := range first {
+		page.Rows[i].Examples[0] = a
+	}
+	return page, err
+}
+
+func (q query) workOn(ctx context.Context, of ask.AlertsByID) (map[string]alertrule.Work, error) {
+	return q.store.WorkOn(ctx, q.bus.Site().ID, of.IDs)
 }

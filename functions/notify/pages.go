@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -22,8 +20,8 @@ import (
 const (
 	// searchTime is the time after which the search for them omits the older alerts.
 	searchTime = 10 * time.Second
-	// maxPages limits the rules in one request. One further page stands for the others.
-	maxPages = 1000
+	// maxPages limits the pages in one request. One further page stands for the others. Open pages stay, up to maxOpen.
+	maxPages, maxOpen = 1000, 10_000
 )
 
 // pagers has the pager of each Alertmanager. Replicas need not agree, because a repeated page changes nothing.
@@ -82,7 +80,7 @@ func (n notify) page(ctx context.Context, file *target.File, t *target.Target) e
 	if !p.startIfDue() {
 		return nil
 	}
-	found, errRead := n.alertPages(ctx, file, t)
+	found, errRead := n.alertPages(ctx, file, t, p.ofAlerts)
 	if errRead == nil { // a failed database must not end the pages
 		p.ofAlerts = found
 	}
@@ -114,8 +112,9 @@ func (n notify) page(ctx context.Context, file *target.File, t *target.Target) e
 	}))
 }
 
-// alertPages returns a page for each rule and severity with alerts that the target selects and nobody has taken.
-func (n notify) alertPages(ctx context.Context, file *target.File, t *target.Target) ([]target.Page, error) {
+// alertPages returns the pages for the alerts that the target selects and nobody has taken, given the open ones.
+func (n notify) alertPages(ctx context.Context, file *target.File, t *target.Target,
+	open []target.Page) ([]target.Page, error) {
 	rule, own := t.Alerts, n.bus.Site().ID
 	if rule == nil {
 		return nil, nil
@@ -128,17 +127,18 @@ func (n notify) alertPages(ctx context.Context, file *target.File, t *target.Tar
 		return nil, err
 	}
 	terms = slices.Concat(query.OfSensors(rule.MinSeverity, rule.Sources, rule.Origins), state, terms)
-	counts, isComplete, err := n.store.CountRules(ctx, store.Selection{Query: terms, Own: own, Time: searchTime})
+	n.recordStorms(ctx)
+	rows, isComplete, err := n.store.TallyRows(ctx, store.Selection{Query: terms, Own: own, Time: searchTime})
 	if err != nil {
 		return nil, err
 	}
-	pages, omitted := pagesOf(file, t, counts)
+	pages, omitted := pagesOf(file, t, rows, open, isComplete)
 	if !isComplete {
 		omitted = federation.Critical // it is not known
 	}
 	if omitted != "" {
 		further := file.AlertPage(t, own, federation.Alert{
-			Title: "Too many alerts without an owner to page for each rule", Severity: omitted, TLP: federation.TLPGreen,
+			Title: tooMany, Severity: omitted, TLP: federation.TLPGreen,
 		})
 		further.URL = file.Console
 		pages = append(pages, further)
@@ -146,28 +146,11 @@ func (n notify) alertPages(ctx context.Context, file *target.File, t *target.Tar
 	return pages, nil
 }
 
-// pagesOf returns the pages of the worst and newest rules, and the highest severity of the others, if there are any.
-func pagesOf(file *target.File, t *target.Target,
-	counts []store.RuleCount) (pages []target.Page, omitted federation.Severity) {
-	slices.SortFunc(counts, func(a, b store.RuleCount) int {
-		return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), b.Since.Compare(a.Since))
-	})
-	places, alerts := map[string]int{}, map[string]int{} // by labels, which restricted alerts of several rules share
-	for _, c := range counts {
-		page := file.AlertPage(t, c.Origin, federation.Alert{
-			ID: c.AlertID, Title: c.Title, Source: c.Sensor, Severity: c.Severity, TLP: c.TLP, CreatedAt: c.Since,
-		})
-		key := fmt.Sprintf("%q", page.Labels)
-		alerts[key] += c.Alerts
-		page.Annotations["alerts"] = strconv.Itoa(alerts[key])
-		switch i, isKnown := places[key]; {
-		case isKnown:
-			pages[i] = page
-		case len(pages) < maxPages:
-			places[key], pages = len(pages), append(pages, page)
-		default:
-			omitted = cmp.Or(omitted, c.Severity)
-		}
+// recordStorms finds a new storm before each of its rules gets a page. A failed or locked database must not stop pages.
+func (n notify) recordStorms(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, searchTime/2)
+	defer cancel()
+	if err := n.store.RecordStorms(ctx, n.bus.Site().ID, n.now()); err != nil {
+		n.log.WarnContext(ctx, "failed to record storms", "error", err)
 	}
-	return pages, omitted
 }

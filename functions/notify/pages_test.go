@@ -2,9 +2,13 @@ package notify
 
 import (
 	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
+	"github.com/auroramesh/auroramesh/internal/rules/query"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -27,15 +31,16 @@ func TestOnlyMatchingAlertsThatNobodyHasTakenArePaged(t *testing.T) {
 	}
 	for title, change := range map[string]func(*federation.Alert){
 		"new": func(*federation.Alert) {}, "owned": func(*federation.Alert) {}, "lab": func(*federation.Alert) {},
-		"secret 1":         func(a *federation.Alert) { a.TLP = federation.TLPRed },
-		"secret 2":         func(a *federation.Alert) { a.TLP = federation.TLPRed },
-		"high":             func(a *federation.Alert) { a.Severity = federation.High },
-		"other sensor":     func(a *federation.Alert) { a.Source = "ids" },
-		"closed":           func(a *federation.Alert) { a.Status = federation.Resolved },
-		"retracted":        func(a *federation.Alert) { a.Retraction = &federation.Retraction{At: now} },
-		"of a peer":        fromPeer(federation.Origin{Status: federation.New}),
-		"closed at origin": fromPeer(federation.Origin{Status: federation.Resolved}),
-		"muted at origin":  fromPeer(federation.Origin{Status: federation.New, Muted: true}),
+		"secret 1":          func(a *federation.Alert) { a.TLP = federation.TLPRed },
+		"secret 2":          func(a *federation.Alert) { a.TLP = federation.TLPRed },
+		"high":              func(a *federation.Alert) { a.Severity = federation.High },
+		"other sensor":      func(a *federation.Alert) { a.Source = "ids" },
+		"closed":            func(a *federation.Alert) { a.Status = federation.Resolved },
+		"retracted":         func(a *federation.Alert) { a.Retraction = &federation.Retraction{At: now} },
+		"of a peer":         fromPeer(federation.Origin{Status: federation.New}),
+		"closed at origin":  fromPeer(federation.Origin{Status: federation.Resolved}),
+		"triaged at origin": fromPeer(federation.Origin{Status: federation.Triaged}),
+		"muted at origin":   fromPeer(federation.Origin{Status: federation.New, Muted: true}),
 	} {
 		a := federation.NewAlert{Title: title, Source: "edr", Severity: federation.Critical}.Alert(title, now)
 		var err error
@@ -54,7 +59,7 @@ func TestOnlyMatchingAlertsThatNobodyHasTakenArePaged(t *testing.T) {
 		t.Fatal(err)
 	}
 	rule := &target.AlertRule{MinSeverity: federation.Critical, Sources: []string{"EDR"}, Query: "-title:lab"}
-	pages, err := n.alertPages(ctx, &target.File{}, &target.Target{Alerts: rule})
+	pages, err := n.alertPages(ctx, &target.File{Console: "https://soc.example"}, &target.Target{Alerts: rule}, nil)
 	if err != nil || strings.Contains(fmt.Sprint(pages), "secret") {
 		t.Fatalf("got %v, %v", pages, err)
 	}
@@ -68,15 +73,44 @@ func TestOnlyMatchingAlertsThatNobodyHasTakenArePaged(t *testing.T) {
 	}
 }
 
-func TestWorstRuleIsPagedIfThereAreTooMany(t *testing.T) {
-	var counts []store.RuleCount
-	for i := range maxPages + 1 {
-		counts = append(counts, store.RuleCount{Title: fmt.Sprint(i), Severity: federation.High, TLP: federation.TLPAmber})
+func tallyOf(title string, s federation.Severity, at int) alertrule.Tally {
+	return alertrule.Tally{
+		Origin: "london", Sensor: "edr", Severity: s, TLP: federation.TLPAmber, Alerts: 1,
+		Shared: alertrule.Shared{Field: query.Rule, Value: title},
+		Titles: []alertrule.TitleCount{{Title: title, Alerts: 1, Since: time.Unix(int64(at), 0)}},
 	}
-	counts[maxPages].Severity = federation.Critical
-	pages, omitted := pagesOf(&target.File{}, &target.Target{}, counts)
-	if len(pages) != maxPages || pages[0].Labels["severity"] != "critical" || omitted != federation.High {
+}
+
+func TestWorstAndOpenPagesStayIfThereAreTooMany(t *testing.T) {
+	file, to := &target.File{}, &target.Target{}
+	rows := []alertrule.Tally{tallyOf("open", federation.High, 0)}
+	open, _ := pagesOf(file, to, rows, nil, true)
+	for i := range maxPages {
+		rows = append(rows, tallyOf(fmt.Sprint(i), federation.High, i+1))
+	}
+	pages, omitted := pagesOf(file, to, append(rows, tallyOf("worst", federation.Critical, 0)), open, true)
+	if len(pages) != maxPages+1 || pages[0].Labels["title"] != "worst" || pages[maxPages].Labels["title"] != "open" ||
+		omitted != federation.High {
 		t.Errorf("got %d pages, first %v, omitted %q", len(pages), pages[0], omitted)
+	}
+	if pages, _ = pagesOf(file, to, nil, open, false); len(pages) != 1 {
+		t.Errorf("an incomplete search leaves the pages %v", pages)
+	}
+}
+
+func TestPageLinksToConsoleThatHasItsAlerts(t *testing.T) {
+	row := tallyOf("Worm on ws-1", federation.Critical, 0)
+	row.Shared.Value, row.Alerts, row.Spread.Assets = "Worm on …", 300, 299
+	for isLocal, want := range map[bool]string{false: "https://on-call.example", true: "https://own.example"} {
+		row.IsLocal = isLocal
+		pages, _ := pagesOf(&target.File{Console: "https://own.example"}, &target.Target{Console: "https://on-call.example/"},
+			[]alertrule.Tally{row}, nil, true)
+		want += "/alerts?query=" +
+			url.QueryEscape(`rule:"Worm on …" source:edr origin:london severity:critical status:needs_work`) + "&sort=rule"
+		if len(pages) != 2 || pages[0].URL != want || pages[1].URL != want ||
+			pages[0].Annotations["summary"] != "Critical: Worm on ws-1 (edr at london), 1 of 300 alerts on 299 hosts" {
+			t.Errorf("got %+v, want the link %s", pages, want)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package search
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
@@ -20,10 +21,10 @@ const (
 	wordPause = 19
 )
 
-// index brings the indexes of values and words up to date.
+// index brings the indexes of rules, storms, values and words up to date.
 func (s search) index(ctx context.Context) error {
 	end := time.Now().Add(indexTime)
-	if err := s.addKeys(ctx); err != nil {
+	if err := errors.Join(s.indexRules(ctx, end), s.addKeys(ctx)); err != nil {
 		return err
 	}
 	for began := time.Now(); began.Before(end); began = time.Now() {
@@ -36,6 +37,16 @@ func (s search) index(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// indexRules names the rules of the alerts that an older version has stored, and records storms.
+func (s search) indexRules(ctx context.Context, end time.Time) (err error) {
+	for n := 1; n > 0 && time.Now().Before(end); {
+		if n, err = s.store.NameRules(ctx); err != nil {
+			return err
+		}
+	}
+	return s.store.RecordStorms(ctx, s.bus.Site().ID, s.now())
 }
 
 // addKeys adds keys to the search marks that an older version has stored. After the last one, the stored alerts are

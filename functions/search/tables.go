@@ -12,12 +12,12 @@ type tables struct {
 	store.PolicyTables
 	store.QueryTables
 	store.CaseTables
+	store.RuleTables
 }
 
 func tablesOf(st *store.Store) tables {
 	return tables{
 		st.AccessTables, st.MeshTables, st.AlertTables, st.ListTables, st.IndicatorTables, st.PolicyTables,
-		st.QueryTables,
-		st.CaseTables,
+		st.QueryTables, st.CaseTables, st.RuleTables,
 	}
 }

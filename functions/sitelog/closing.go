@@ -1,8 +1,12 @@
 package sitelog
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"net/http"
+	"slices"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -16,49 +20,61 @@ import (
 )
 
 // closeRequested closes the untouched alerts of this site that peers have closed with their cases, and those that
-// their owners at peers have closed.
+// their owners at peers or the people of a covering peer have closed.
 func (l siteLog) closeRequested(ctx context.Context) error {
 	own := l.bus.Site().ID
 	gates, err := l.store.Gates(ctx, own, federation.Outbound, l.gate)
 	if err != nil {
 		return err
 	}
-	return l.store.CloseRequested(ctx, own, gates,
-		func(request federation.Entry, a federation.Alert, to federation.AlertStatus) error {
-			peer := string(request.Site)
-			permitted, err := l.closing.Permits(ctx)
-			if err != nil {
-				return err
-			}
-			name, action, reason := peer, "close with its case", "Closed with its case at "+peer
-			if request.Kind == federation.EntryStatus { // the assignment was the consent, unless the setting forbids it
-				permitted, action, reason = l.closing.Setting, "set the status of its owner", ownersReason(request)
-				if request.Verified { // the new entry counts as verified
-					name = people.AtSite(request.Person, peer)
-				}
-			}
-			if !permitted {
-				l.log.InfoContext(ctx, "request to close an alert ignored", "peer", peer, "alert", a.ID)
-				return nil
-			}
-			record := access.NewChangeRecord(access.Entry{
-				ID: uuid.NewString(), At: l.now(), Kind: access.KindPeer, Who: peer, Name: name, From: peer,
-				Action: action, Target: a.ID, Result: http.StatusOK, RequestID: function.RequestID(ctx),
-				Activity: activity.OfPatch(federation.AlertPatch{Status: to}).Of(a.ID),
-			})
-			_, err = function.Ask(access.WithChangeRecord(ctx, record), l.bus, own, ask.UpdateAlert, ask.AlertUpdate{
-				ID: a.ID, ReadAt: &a.UpdatedAt,
-				Patch: federation.AlertPatch{Status: to, Reason: reason},
-			})
-			return err
-		})
+	return l.store.DecideClosures(ctx, own, l.cover, gates, ask.MaxUpdates, func(c assignment.Closure) error {
+		return l.closeForPeer(ctx, c)
+	})
 }
 
-// ownersReason returns the reason of a change at a peer if this site can store it, and otherwise names the peer.
-func ownersReason(change federation.Entry) string {
+func (l siteLog) closeForPeer(ctx context.Context, c assignment.Closure) error {
+	peer, first := string(c.Request.Site), c.Alerts[0].ID
+	permitted, err := l.closing.Permits(ctx)
+	if err != nil {
+		return err
+	}
+	name, action := peer, "close with its case"
+	u := ask.AlertsUpdate{Status: c.To, Reason: "Closed with its case at " + peer, ReadAt: map[string]time.Time{}}
+	if c.Request.Kind == federation.EntryStatus { // an assignment or a cover is the consent, unless the setting forbids it
+		permitted, action, u.Reason = l.closing.Setting, "set the status of its owner", "Set by its owner at "+peer
+		if slices.Contains(l.cover.Sites(), c.Request.Site) {
+			action, u.Reason = "set the status of a covering site", "Set at "+peer+", which covers for this site"
+		}
+		if u.Reason = cmp.Or(reasonOf(c.Request), u.Reason); c.Request.Verified { // the new entry counts as verified
+			name = people.AtSite(c.Request.Person, peer)
+		}
+	}
+	if !permitted {
+		l.log.InfoContext(ctx, "request to close an alert ignored", "peer", peer, "alert", first, "alerts", len(c.Alerts))
+		return nil
+	}
+	for _, a := range c.Alerts {
+		u.IDs, u.ReadAt[a.ID] = append(u.IDs, a.ID), a.UpdatedAt
+	}
+	record := access.NewChangeRecord(access.Entry{
+		ID: uuid.NewString(), At: l.now(), Kind: access.KindPeer, Who: peer, Name: name, From: peer,
+		Action: action, Target: first, Result: http.StatusOK, RequestID: function.RequestID(ctx),
+		Activity: activity.OfPatch(federation.AlertPatch{Status: c.To}).Of(first),
+	})
+	done, err := function.Ask(access.WithChangeRecord(ctx, record), l.bus, l.bus.Site().ID, ask.UpdateAlerts, u)
+	for _, a := range done.Items {
+		if a.Problem != "" {
+			return fmt.Errorf("closing the alert %s: %s", a.ID, a.Problem)
+		}
+	}
+	return err
+}
+
+// reasonOf returns the reason of a change at a peer if this site can store it.
+func reasonOf(change federation.Entry) string {
 	body := assignment.StatusOf(change)
-	if body.Reason == "" || (federation.AlertPatch{Status: body.To, Reason: body.Reason}).Validate() != nil {
-		return "Set by its owner at " + string(change.Site)
+	if (federation.AlertPatch{Status: body.To, Reason: body.Reason}).Validate() != nil {
+		return ""
 	}
 	return body.Reason
 }

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
@@ -60,6 +62,8 @@ type Config struct {
 	// PeersMayCloseIsDefault means that the operator has not chosen PeersMayClose. Cases then close nothing at a site
 	// that was upgraded from version 0.3.0 or older without running 0.4.0.
 	PeersMayCloseIsDefault bool
+	// CoveredBy lists the peers whose people can close the alerts of this site, separated by commas.
+	CoveredBy string
 	// Period is the age up to which a peer can get an alert that does not change. A new peer and a wider gate get no
 	// timelines of older alerts; 0: no limit.
 	Period time.Duration
@@ -69,7 +73,7 @@ type Config struct {
 func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	l := siteLog{gate: c.Gate, maxFileBytes: c.MaxFileBytes, store: tablesOf(st), bus: bus, log: log, now: now,
-		period:    c.Period,
+		period: c.Period, cover: assignment.Cover(c.CoveredBy),
 		transfers: newTransfers(), catchUp: &catchUp{startedAt: time.Now()}, unpinned: new(sync.Map),
 		turns: new(turns), windows: new(sync.Map), announcedAt: new(atomic.Pointer[time.Time]),
 		closing: peerclose.Rule{Setting: c.PeersMayClose, IsDefault: c.PeersMayCloseIsDefault, Migrations: st.Migrations},
@@ -78,6 +82,7 @@ func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Regist
 		received: prometheus.NewCounter(prometheus.CounterOpts{Name: "aurora_log_entries_received_total",
 			Help: "Entries of the site log that were received from peers."}),
 	}
+	l.store.LogSyncTables = st.CoveredBy(l.cover)
 	reg.MustRegister(l.rejected, l.received)
 	return function.Function{
 		Name:        ask.SiteLog,
@@ -107,6 +112,7 @@ func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Regist
 
 type siteLog struct {
 	closing            peerclose.Rule
+	cover              assignment.Cover
 	gate               federation.Gate
 	maxFileBytes       int64
 	period             time.Duration

@@ -43,6 +43,7 @@ func NewWith(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now
 		Triggers: []function.Trigger{
 			function.Reply(ask.Timeline, t.entries),
 			function.Reply(ask.AppendTimeline, t.append),
+			function.Reply(admin.AssignAll, t.assignAll),
 			function.Reply(admin.CheckOwner, t.checkOwner),
 			function.Reply(admin.CheckPeerOwner(ask.AnyPeer), t.answerOwner, function.Parallel(1)),
 			function.Reply(ask.Cases, t.cases),

@@ -91,3 +91,35 @@ type PeerOwnerAnswer struct {
 	Closed  []string `json:"closed,omitempty"`  // and those that it has closed
 	OwnerKind
 }
+
+// AssignAll is the endpoint that sets the owner of many alerts in one transaction.
+var AssignAll = function.Endpoint[Assignments, Assigned]{
+	Function: CheckOwner.Function, Name: "assignall", Doc: "set the owner of many alerts",
+}
+
+// Assignments is the request of [AssignAll].
+type Assignments struct {
+	AlertIDs []string `json:"alert_ids"`
+	Owner    string   `json:"owner"` // empty: nobody
+	// Replaces names the other people whose alerts the sender has confirmed to take away.
+	Replaces []string `json:"replaces,omitempty"`
+}
+
+// Entry returns the same request for a single alert, without its ID.
+func (a Assignments) Entry() ask.NewTimelineEntry {
+	return ask.NewTimelineEntry{Input: ask.TimelineInput{Kind: federation.EntryOwner, Owner: &a.Owner}}
+}
+
+// Validate returns an error for an invalid name or number of alerts.
+func (a Assignments) Validate() error {
+	if n := len(a.AlertIDs); n == 0 || n > ask.MaxUpdates {
+		return fault.New(fault.Invalid, "the request has %d alerts: the limits are 1 and %d", n, ask.MaxUpdates)
+	}
+	return a.Entry().Input.Validate()
+}
+
+// Assigned counts the alerts that have got the owner, and those that had it. The rest is erased, or has other owners.
+type Assigned struct {
+	Changed   int `json:"changed"`
+	Unchanged int `json:"unchanged"`
+}

@@ -18,7 +18,7 @@ const storeParts = "shared/store/internal"
 var storeOrder = []string{
 	"pgserver", "sqldb", "pgcopy", "turndb", "recoverydb",
 	"restrictiondb", "accessdb", "outboxdb", "alertdb", "workdb", "functiondb", "logdb", "meshdb", "deliverydb", "audiencedb",
-	"notifydb", "sourcedb", "casedb", "worddb", "relateddb", "querydb", "ruledb", "listdb", "indicatordb",
+	"stormdb", "notifydb", "sourcedb", "casedb", "worddb", "relateddb", "querydb", "ruledb", "listdb", "indicatordb",
 	"mutedb", "policydb", "intake", "logsync", "upkeep", "copydb",
 }
 

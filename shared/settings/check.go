@@ -11,6 +11,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
+
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -104,6 +106,9 @@ func (s Settings) check(wrong *fault.Fields) {
 	}
 	if s.PolicyPublisher != "" && !federation.SiteID(s.PolicyPublisher).Valid() {
 		add("PolicyPublisher", s.PolicyPublisher)
+	}
+	if slices.ContainsFunc(assignment.Cover(s.CoveredBy).Sites(), func(id federation.SiteID) bool { return !id.Valid() }) {
+		add("CoveredBy", s.CoveredBy)
 	}
 	if !federation.Exchange(s.Exchange).Valid() {
 		add("Exchange", s.Exchange)

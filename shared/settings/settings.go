@@ -38,6 +38,8 @@ type Settings struct {
 	ReportNotShared bool `env:"FEDERATION_REPORT_NOT_SHARED" envDefault:"true" example:"false" allowed:"true or false" help:"When another site searches for a value, report how many matching alerts this site does not share with it. Alerts with the label amber+strict or red never count."`
 	PeersMayClose   bool `env:"FEDERATION_PEERS_MAY_CLOSE" envDefault:"true" example:"false" allowed:"true or false" help:"Close the untouched alerts of this site when another site closes their case and asks for it, and an alert when the person of another site closes it to whom this site has assigned it. For cases, the default is false at a site that was upgraded from version 0.3.0 or older without running 0.4.0. auroramesh doctor shows which applies."`
 
+	CoveredBy string `env:"FEDERATION_COVERED_BY" example:"frankfurt,lisbon" allowed:"IDs of sites, separated by commas" help:"The sites that cover for this one, for example at night. If a person there closes an alert of this site, it is closed here too, and leaves all queues. FEDERATION_PEERS_MAY_CLOSE=false overrides this."`
+
 	// PeersMayCloseSet reports whether the environment contains FEDERATION_PEERS_MAY_CLOSE.
 	PeersMayCloseSet bool
 

@@ -6,15 +6,31 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/shared/store/internal/stormdb"
+
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
 )
 
-func TestStormsOnEveryDatabase(t *testing.T) { dbtest.Run(t, stormIsCountedExactlyAndCatchUpIsNone) }
+func TestStormsOnEveryDatabase(t *testing.T) {
+	dbtest.Run(t, stormIsCountedExactlyAndCatchUpIsNone, stormOfAddressHasOnlyAlertsOfItsTime, recordsOfScannerMakeStorm)
+}
 
 func init() {
+	moreCalls["NameRules"] = append(moreCalls["NameRules"], func(ctx context.Context, s *store.Store) error {
+		_, err := s.NameRules(ctx)
+		return err
+	})
+	moreCalls["RecordStorms"] = append(moreCalls["RecordStorms"], func(ctx context.Context, s *store.Store) error {
+		return s.RecordStorms(ctx, dbtest.Own.ID, dbtest.After(time.Hour))
+	})
+	moreCalls["WorkOn"] = append(moreCalls["WorkOn"], func(ctx context.Context, s *store.Store) error {
+		_, err := s.WorkOn(ctx, dbtest.Own.ID, []string{"a", "b"})
+		return err
+	})
 	moreCalls["Storms"] = append(moreCalls["Storms"], func(ctx context.Context, s *store.Store) error {
 		defer smallWindows(s)()
 		_, err := s.Storms(ctx, dbtest.After(time.Hour), 1)
@@ -38,6 +54,56 @@ func stormIsCountedExactlyAndCatchUpIsNone(t *testing.T, f dbtest.Fixture) {
 	for _, window := range []int{20, 100} { // the smaller one has none of the earlier alerts
 		dbtest.DB(s).SearchLimits.Counted = window
 		dbtest.Equal(t, "storms", must(s.Storms(t.Context(), dbtest.T0, 5))(t),
-			[]alertrule.Storm{{Rule: storm, OriginName: "Peer", Alerts: 28}, {Rule: earlier, Alerts: 6}})
+			[]alertrule.Storm{
+				{Rule: storm, Shared: alertrule.Shared{Field: query.Rule, Value: "scan"}, OriginName: "Peer", Alerts: 28},
+				{Rule: earlier, Shared: alertrule.Shared{Field: query.Rule, Value: "worm"}, Alerts: 6},
+			})
+	}
+}
+
+func stormOfAddressHasOnlyAlertsOfItsTime(t *testing.T, f dbtest.Fixture) {
+	s, n := f.Migrated(t), 0
+	scan := func(alerts int, at time.Duration) {
+		var all []federation.Alert
+		for range alerts {
+			n++
+			rule := alertrule.Rule{Origin: "site-b", Sensor: "ids", Title: fmt.Sprint("probe ", n%300)}
+			all = append(all, noise(t, rule, federation.High, "203.0.113.66", dbtest.After(at)))
+		}
+		storeNoise(t, s, all...)
+		if err := s.RecordStorms(t.Context(), dbtest.Own.ID, dbtest.After(at)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	scan(1, -time.Hour)
+	scan(501, 0)
+	scan(501, 9*time.Minute)
+	scan(1, 15*time.Minute)
+	scan(1, time.Hour)
+	page := must(s.FoldAlerts(t.Context(), watching(t, "status:needs_work"), federation.Cursor{}, 10))(t)
+	fold := page.Folds[page.Items[1].ID]
+	if len(page.Items) != 3 || fold.Alerts != 1003 || fold.Shared.Term() != "ioc:=203.0.113.66" || fold.Spread.IOCs != 1 {
+		t.Fatalf("the page has %d rows, and the fold %+v", len(page.Items), fold)
+	}
+	rows, _, err := s.TallyRows(t.Context(), watching(t, alertrule.Untaken))
+	if ids := idsMatching(t, s, fold.Query); err != nil || len(rows) != 3 || len(ids) != fold.Alerts {
+		t.Errorf("%s selects %d alerts, and the pager has %d rows: %v", fold.Query, len(ids), len(rows), err)
+	}
+	must(s.UpdateAlerts(t.Context(), store.AlertChanges{
+		Own: dbtest.Own.ID, IDs: idsMatching(t, s, fold.Query), Patch: federation.AlertPatch{Status: federation.Resolved}, At: dbtest.T0,
+	}))(t)
+	scan(1, 2*time.Hour)
+	dbtest.Equal(t, "storms after the closure", len(must(stormdb.All(t.Context(), dbtest.DB(s).Reader))(t)), 0)
+}
+
+func recordsOfScannerMakeStorm(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	for i := range 51 {
+		a := noise(t, alertrule.Rule{Origin: "site-b", Sensor: "ids", Title: fmt.Sprint("probe ", i)}, federation.High,
+			"203.0.113.66", dbtest.T0)
+		a.Occurrences = 100
+		storeNoise(t, s, a)
+		must(0, s.RecordStorms(t.Context(), dbtest.Own.ID, dbtest.T0))(t)
+		dbtest.Equal(t, "storms", len(must(s.Storms(t.Context(), dbtest.T0, alertrule.StormAlerts))(t)), i/50)
 	}
 }

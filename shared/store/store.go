@@ -59,11 +59,11 @@
 // ExportAlerts, FindAlerts, FindForPeer, FindMatches, KnownSensors, ListAlerts, ListsOf, OnlyInRestrictedAlerts,
 // OpenAlerts, PageAlerts, PageWork.
 //
-// [LogTables] is [logdb.Tables], for timelines, evidence files and positions in the site log: AnnounceLog, AppendEntry,
-// ClaimLog, DeleteIncompleteFile, DeleteUnusedFiles, EndForwarding, EntriesAbout, FileBytes, FileChunk, FileSize,
-// FinishFile, ForwardAfter, ForwardEntries, GatesSeen, HasNewErasures, HasUnforwarded, HasUnforwardedAfter,
-// IsAnnouncedRead, LogPosition, LogReaders, OwnersOf, PeersWithLog, ReadLogsAgain, RecordLogPositions, StoreFilePart,
-// UnreadLogs.
+// [LogTables] is [logdb.Tables], for timelines, evidence files and positions in the site log: AnnounceLog,
+// AppendEntries, AppendEntry, ClaimLog, DeleteIncompleteFile, DeleteUnusedFiles, EndForwarding, EntriesAbout,
+// FileBytes, FileChunk, FileSize, FinishFile, ForwardAfter, ForwardEntries, GatesSeen, HasNewErasures, HasUnforwarded,
+// HasUnforwardedAfter, IsAnnouncedRead, LogPosition, LogReaders, OwnersOf, PeersWithLog, ReadLogsAgain,
+// RecordLogPositions, StoreFilePart, UnreadLogs.
 //
 // [DeliveryTables] is [deliverydb.Tables], for rejections, reconciliations, stalled deliveries and drills:
 // BacklogDrops, ChangedCopies, ConfirmReconciliations, CountExcluded, CountPeerRejections, CountReceived,
@@ -87,9 +87,11 @@
 // DeleteRejectedRecords, RejectedRecords, ReportSource, Sources.
 //
 // [CaseTables] is [casedb.Tables], for cases: AlertsOfCase, Case, CaseEntries, Cases, CloseRequested,
-// DeleteClosedCases, FindCases, HasLostOffer, InRestrictedCases, RelatedCases, RequestClosing, VoidEntries, WriteCase.
+// DecideClosures, DeleteClosedCases, FindCases, HasLostOffer, InRestrictedCases, RelatedCases, RequestClosing,
+// VoidEntries, WriteCase.
 //
-// [RuleTables] is [ruledb.Tables], for the rules that raise alerts: CountRules, FoldAlerts, Storms.
+// [RuleTables] is [ruledb.Tables], for the rules that raise alerts: CountRules, FoldAlerts, GroupRows, NameRules,
+// RecordStorms, Storms, TallyRows, WorkOn.
 //
 // [QueryTables] is [querydb.Tables], for queries and related alerts: AlertSources, CaseOfAlerts, GroupAlerts,
 // IndexWords, MatchingIDs, People, QueryAlerts, RelatedAlerts, ResultColumns.
@@ -111,9 +113,9 @@
 // HasPendingVersions, RaiseAlert, RaiseAlerts, ReceiveAlerts, ReceiveBatch, RecoverAlerts, SaveAttempts,
 // ShareDueAlerts, UpdateAlert, UpdateAlerts.
 //
-// [LogSyncTables] is [logsync.Tables], for the exchange of the site log with peers: AlertReaders, DeleteStrayEntries,
-// DeriveAgain, EntriesFor, FileHolders, MayForwardFile, MayShareFile, Needs, OfferEntries, RestoreStatuses,
-// StoreEntries, StorePage.
+// [LogSyncTables] is [logsync.Tables], for the exchange of the site log with peers: AlertReaders, CoveredBy,
+// DeleteStrayEntries, DeriveAgain, EntriesFor, FileHolders, MayForwardFile, MayShareFile, Needs, OfferEntries,
+// RestoreStatuses, StoreEntries, StorePage.
 //
 // [UpkeepTables] is [upkeep.Tables], for deleting sites and old alerts, lost restrictions and the shift report:
 // AcceptRebuilt, AwaitRebuilt, ChangePerson, CountRows, DeleteAlertsClosedAtOrigin, DeleteClosedAlerts,

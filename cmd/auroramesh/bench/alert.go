@@ -23,7 +23,8 @@ const commonIOC = "203.0.113.7"
 func newAlert(s federation.Severity) federation.NewAlert {
 	id := uuid.NewString()
 	return federation.NewAlert{
-		Title: "Beacon to a unique domain " + id, Description: filler[:200], Severity: s, Source: "bench", AssetType: "host",
+		Title:       "Beacon to a unique domain x" + id, // a bare ID would not count for the name of the rule
+		Description: filler[:200], Severity: s, Source: "bench", AssetType: "host",
 		AffectedAssets: []string{"ws-0231.corp.example"},
 		IOCs: federation.IOCInput{Items: []federation.IOC{
 			{Type: "domain", Value: id[:8] + ".example"}, {Type: "ip", Value: commonIOC},

@@ -237,7 +237,7 @@ func (s *queueSite) oldAlert(now time.Time, i, n int) federation.Alert {
 	if s.hasStorm {
 		a.Severity, a.Title = federation.High, fmt.Sprint("Finding of rule ", i%oldRules)
 		if i < n/10 {
-			a.Title, origin = "Possible exploit of the web shop", s.origins[0]
+			a.Title, origin = "Possible exploit of the web shop from "+a.IOCs[0].Value, s.origins[0]
 		}
 	}
 	return federation.Share(a, origin).Received(uuid.Must(uuid.NewV7()).String(), at)

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/rulename"
+
 	"golang.org/x/sync/errgroup"
 
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
@@ -35,7 +37,7 @@ var storms = []Workload{
 		"longest delay after group_for of another critical alert to a webhook, a chat and an own function of the "+
 		"primary; fails if an alert or a notification is lost, or if the first page of a queue lacks another high alert"),
 	storm("storm-critical", federation.Critical, stormOrigin,
-		"as storm-high, but the storm is critical, and the targets are at its own site"),
+		"as storm-high, but the storm is critical, has a title per alert, and the targets are at its own site"),
 	stormMillion,
 }
 
@@ -183,7 +185,9 @@ func (r *stormRun) raise(ctx context.Context) error {
 		batch := make([]federation.NewAlert, min(stormBatch, r.alerts-raised))
 		for i := range batch {
 			r.noise = story.Alert(story.Len() + raised + i)
-			r.noise.Severity = r.severity
+			if r.noise.Severity = r.severity; r.severity == federation.Critical {
+				r.noise.Title += " from " + r.noise.IOCs.Items[0].Value
+			}
 			batch[i] = r.noise
 		}
 		if _, err := origin.api.RaiseRecords(ctx, batch); err != nil {
@@ -235,7 +239,7 @@ func (r *stormRun) readQueues(ctx context.Context) error {
 				return err
 			}
 			body, err := do(client, req, http.StatusOK)
-			for _, title := range append([]string{r.noise.Title}, r.others...) {
+			for _, title := range append([]string{rulename.Of(r.noise.Title)}, r.others...) {
 				if err == nil && !bytes.Contains(body, []byte(title)) {
 					err = fmt.Errorf("the first page of the queue at %s lacks %q", s.id, title)
 				}

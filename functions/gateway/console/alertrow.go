@@ -1,9 +1,13 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
+	"net/url"
 	"strings"
 	"time"
+
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -20,8 +24,8 @@ type alertRow struct {
 	Columns                 []string // names of the fields that the queue shows
 	// Case is a case that contains the alert, or nil.
 	Case *federation.RelatedCase
-	// Unread is whether nobody at this site has begun to work on the alert.
-	Unread bool
+	// Work is set by [Console.markWork].
+	Work alertrule.Work
 	// IsSettled is whether the alert is in the state [federation.WorkSettled].
 	IsSettled bool
 	// Time is the time of the last record, unless the list is in the order of receipt.
@@ -33,7 +37,8 @@ type alertRow struct {
 func newAlertRow(a federation.Alert, mayWrite bool) alertRow {
 	row := alertRow{
 		Alert: a, MayWrite: mayWrite, Asset: summarise(a.AffectedAssets, a.AssetsTotal),
-		IOC: mainIOC(a.IOCs), Unread: a.Status == federation.New && len(a.Owners) == 0, State: stateOf(a),
+		IOC: mainIOC(a.IOCs), State: stateOf(a),
+		Work: alertrule.Work{IsTaken: a.Status != federation.New || len(a.Owners) > 0},
 	}
 	if row.Time = a.CreatedAt; a.LastSeenAt != nil {
 		row.Time = *a.LastSeenAt
@@ -46,6 +51,17 @@ func newAlertRow(a federation.Alert, mayWrite bool) alertRow {
 	}
 	return row
 }
+
+// Href returns the path of the alert, or of all alerts of the fold.
+func (r alertRow) Href() string {
+	if r.Fold != nil {
+		return r.Fold.Href
+	}
+	return "/alerts/" + url.PathEscape(r.ID)
+}
+
+// Unread reports whether nobody works on the alert.
+func (r alertRow) Unread() bool { return !r.Work.IsTaken }
 
 // IOCText returns the main IOC as the queue shows it. The style sheet cuts the end of a long address or path, but the
 // end of a hash must be visible.
@@ -60,7 +76,12 @@ func (r alertRow) IOCText() string {
 }
 
 // OwnerNames returns the names of all owners as one text.
-func (r alertRow) OwnerNames() string { return ownerNames(r.Alert) }
+func (r alertRow) OwnerNames() string {
+	if r.Fold != nil {
+		return strings.Join(r.Fold.Owners, ", ")
+	}
+	return ownerNames(r.Alert)
+}
 
 func ownerNames(a federation.Alert) string { return strings.Join(ownerList(a), ", ") }
 
@@ -90,14 +111,17 @@ func (r alertRow) Threat() *federation.Verdict {
 // Sensor returns the sensor or rule that raised the alert, at whichever site.
 func (r alertRow) Sensor() string { return r.Alert.Sensor() }
 
-// stateOf returns what the queue says about the status of an alert: the status at this site, or that its origin has
-// closed it. It returns an empty text for a new alert.
+// stateOf returns what the queue says about the status of an alert: the status at this site, or else that at its
+// origin. It returns an empty text for a new alert.
 func stateOf(a federation.Alert) string {
 	if federation.WorkClosedAtOrigin.Matches(a) {
 		if a.Retraction != nil {
 			return "Retracted by " + a.Origin.SiteName
 		}
 		return "Closed at " + a.Origin.SiteName
+	}
+	if a.Status == federation.New && a.Origin != nil && cmp.Or(a.Origin.Status, a.Status) != a.Status {
+		return string(a.Origin.Status) + " at " + a.Origin.SiteName
 	}
 	if a.Status == federation.New {
 		return ""

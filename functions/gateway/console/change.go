@@ -304,7 +304,7 @@ func readTimelineInput(form url.Values) (ask.TimelineInput, error) {
 // setOwner sets the owner of one alert. The form field seen_owner names the owners that the page showed. The change
 // replaces them without a confirmation.
 func (k *Console) setOwner(r *http.Request, p *outcomePage, a federation.Alert, input ask.TimelineInput) error {
-	if k.isOnlyOwner(a, *input.Owner) || len(a.Owners) == 0 && *input.Owner == "" {
+	if k.person(*input.Owner).Keeps(a) {
 		return nil
 	}
 	if len(a.Owners) > 0 && r.PostForm.Get("seen_owner") == ownerNames(a) {

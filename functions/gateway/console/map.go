@@ -31,12 +31,12 @@ type fact struct{ Name, Value string }
 
 // linkRow is a row in the table of links.
 type linkRow struct {
-	ID, Name, State, Class                   string
-	Peer                                     federation.SiteID
-	To, From, Loss, Shared, Stored, Critical string
-	Received, Backlog                        string
-	Waiting                                  bool
-	Reconciled                               string
+	ID, Name, State, Class   string
+	Peer                     federation.SiteID
+	To, From, Loss, Critical string
+	Received, Backlog        string
+	Waiting                  bool
+	Reconciled               string
 }
 
 // change is a status change of a link.
@@ -124,7 +124,7 @@ func (m mesh) row(l meshmap.Link) linkRow {
 	r := linkRow{
 		ID: l.ID, Name: l.Peer.Name, Peer: l.Peer.ID, Class: stateClasses[l.Status()],
 		State: capitalise(string(l.Status())), Received: "–",
-		To: "–", From: "–", Loss: "–", Shared: "–", Stored: "–", Critical: "–", Backlog: "–", Reconciled: "–",
+		To: "–", From: "–", Loss: "–", Critical: "–", Backlog: "–", Reconciled: "–",
 	}
 	if l.Status() != federation.Healthy {
 		r.State += m.sinceText(l.Since) + ", " + meshmap.CauseText(l.Cause())
@@ -136,9 +136,6 @@ func (m mesh) row(l meshmap.Link) linkRow {
 		r.From = meshmap.Milliseconds(l.Back.Latency.MedianMs)
 	}
 	d := m.Deliveries[l.Peer.ID]
-	if d.LastDay != nil && d.LastDay.Shared != nil {
-		r.Shared, r.Stored = count(*d.LastDay.Shared), count(d.LastDay.Stored)
-	}
 	if m.Received != nil {
 		r.Received = count(m.Received[l.Peer.ID])
 	}

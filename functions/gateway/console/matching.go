@@ -27,6 +27,9 @@ type matchingPage struct {
 	Watched   federation.QueryTotal
 	Unwatched string
 
+	// Note says why some alerts were not assigned, or warns about their owner.
+	Note string
+
 	IsStarted       bool
 	Changed, Failed int
 	Done, Of        int    // for the progress bar; Of is 0 if it is unknown
@@ -87,6 +90,10 @@ func (k *Console) changeMatching(w http.ResponseWriter, r *http.Request) {
 	p.Failed, _ = strconv.Atoi(r.PostFormValue("failed"))
 	p.Done, _ = strconv.Atoi(r.PostFormValue("done"))
 	p.Of, _ = strconv.Atoi(r.PostFormValue("of"))
+	if r.PostFormValue("kind") == string(federation.EntryOwner) {
+		k.assignMatching(w, r, p)
+		return
+	}
 	u := ask.MatchingUpdate{Query: p.Query, Status: federation.AlertStatus(p.Status), Reason: p.Reason, After: p.After}
 	if p.Status == statusDuplicate {
 		u.Status, u.Duplicate = federation.Resolved, true

@@ -24,6 +24,7 @@ type myWorkPage struct {
 
 	Alerts       []alertRow
 	AlertsTotal  int
+	HasMore      bool
 	AlertsHref   string
 	AlertsFailed string
 	// SearchedTo is the time back to which the alerts were searched. It is nil if the search is complete.
@@ -61,12 +62,10 @@ func (k *Console) showMyWork(w http.ResponseWriter, r *http.Request) {
 }
 
 func (k *Console) addMyAlerts(r *http.Request, p *myWorkPage) error {
-	found, err := call(r.Context(), k, ask.QueryAlerts, ask.QueryRequest{
+	found, err := k.readPage(r.Context(), ask.QueryRequest{
 		Query: myAlerts, Me: p.Me, Sort: federation.HighestSeverityFirst, Limit: maxMyAlerts, Brief: true,
-	})
-	for _, a := range found.Items {
-		p.Alerts = append(p.Alerts, newAlertRow(a, false))
-	}
+	}, true)
+	p.Alerts, p.HasMore = rowsOf(found, queueRequest{}, k.Now(), false), !found.Next.IsZero()
 	if p.AlertsTotal, p.SearchedTo = found.Total, found.SearchedTo; err != nil {
 		return err
 	}

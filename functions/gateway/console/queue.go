@@ -42,6 +42,7 @@ type queuePage struct {
 	Hints                                      []string // how the query was probably meant
 	Fields                                     string   // JSON of the fields and values that the search field completes
 	Statuses, Owners, Origins, Periods, Orders []choice
+	IsGrouped                                  bool
 	// Columns are the fields of own functions that the list shows, and ColumnChoices all that it can show.
 	Columns       []string
 	ColumnChoices []choice
@@ -100,6 +101,7 @@ func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 		Owners: ownerChoices(request), Periods: timeChoices(request), Orders: orderChoices(request),
 		ExportCSV: request.exportHref("csv"), ExportJSON: request.exportHref("json"), Columns: request.columns,
 		IsByReceipt: request.sort == sortNewest, Hints: request.terms.Hints(), HidesSettled: request.hidesSettled,
+		IsGrouped: request.group != "",
 	}
 	if k.StyleGuide { // the demo sets it; a real site would share the sample alerts
 		p.Base = k.Base
@@ -123,7 +125,7 @@ func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 	if critical := counts.Items[0]; critical.Open > 0 {
 		v.Title = countText(critical) + " critical"
 	}
-	p.Work = workFigures(counts, <-watched, atLeast(counts.Settled, counts.MoreSettled), request, at)
+	p.Work = workFigures(counts, <-watched, request, at)
 	v.Data = p
 	k.show(w, r, status, "queue", v)
 }
@@ -157,30 +159,24 @@ func (k *Console) addMatches(r *http.Request, request queueRequest, p *queuePage
 		}
 		p.Case = &c
 	}
-	seenAt := k.Now()
-	folded, err := k.readPage(ctx, request.page(), request.sort == sortSeverity)
+	rows, page, err := k.readRows(ctx, request, mayWrite)
 	if err != nil {
 		return err
 	}
-	page := folded.QueryPage
 	if len(request.terms) == 0 && request.after.IsZero() && !page.More {
 		p.counted = page.Severities
 	}
 	var singles []federation.Alert
-	rows := make([]alertRow, len(page.Items))
-	for i, a := range page.Items {
-		rows[i] = newAlertRow(a, mayWrite)
-		if f, ok := folded.Folds[a.ID]; ok {
-			rows[i].Fold = newFoldRow(f, request, seenAt)
-		} else {
-			singles = append(singles, a)
+	for _, row := range rows {
+		if row.Fold == nil {
+			singles = append(singles, row.Alert)
 		}
 	}
 	if p.Shown, err = k.stillShown(r, singles, mayWrite); err != nil {
 		return err
 	}
 	for _, list := range [][]alertRow{rows, p.Shown} {
-		if err := k.markSettled(ctx, list); err != nil {
+		if err := cmp.Or(k.markSettled(ctx, list), k.markWork(ctx, list)); err != nil {
 			return err
 		}
 		for i := range list {
@@ -196,21 +192,16 @@ func (k *Console) addMatches(r *http.Request, request queueRequest, p *queuePage
 		p.CasesFailed = k.errorText(r, err)
 	}
 	switch {
-	case request.sort == sortRule && len(rows) > 0:
-		all, err := call(ctx, k, ask.GroupAlerts,
-			ask.GroupRequest{Query: request.text(), Me: request.me, By: string(query.Title), Limit: ask.MaxLimit})
-		if err != nil {
-			return err
-		}
-		p.Groups = groupByRule(rows, all, request)
+	case p.IsGrouped && len(rows) > 0:
+		p.Groups = []queueGroup{{Rows: rows}}
 	case request.sort != sortSeverity:
 		p.Groups = groupByDay(rows, page.Next.IsZero() && request.after.IsZero())
 	default:
 		p.Groups = groupBySeverity(rows, page, request)
 	}
 	p.describe(page, request, mayWrite)
-	if rule, ok := alertrule.Selected(request.terms, k.Site.ID); ok && p.ChangeHref != "" {
-		p.MuteHref = muteHref(rule)
+	if rule, ok := alertrule.Selected(request.terms, k.Site.ID); ok && p.ChangeHref != "" && !p.IsGrouped {
+		p.MuteHref = muteHref(rule.Origin, rule.Sensor, alertrule.Shared{Field: query.Rule, Value: rule.Title})
 	}
 	return nil
 }
@@ -242,17 +233,13 @@ func (k *Console) markSettled(ctx context.Context, rows []alertRow) error {
 // markCases sets the case of each row whose alert is in one.
 func (k *Console) markCases(ctx context.Context, rows []alertRow) error {
 	for some := range slices.Chunk(rows, ask.MaxLimit) {
-		ids := make([]string, len(some))
-		for i, row := range some {
-			ids[i] = row.ID
-		}
-		found, err := call(ctx, k, ask.CaseOfAlerts, ask.AlertsByID{IDs: ids})
+		found, err := call(ctx, k, ask.CaseOfAlerts, idsOfRows(some))
 		if err != nil {
 			return err
 		}
-		for i, id := range ids {
-			if c, ok := found.Cases[id]; ok {
-				some[i].Case, some[i].Unread = &c, false
+		for i, row := range some {
+			if c, ok := found.Cases[row.ID]; ok {
+				some[i].Case = &c
 			}
 		}
 	}
@@ -292,7 +279,9 @@ func (p *queuePage) describe(page federation.QueryPage, r queueRequest, mayWrite
 		p.NextHref = r.href(p.Query, "after", page.Next.String())
 	}
 	if !r.after.IsZero() {
-		p.FirstHref, p.Total = r.href(p.Query), p.Total+" from here on"
+		if p.FirstHref = r.href(p.Query); !p.IsGrouped {
+			p.Total += " from here on"
+		}
 	} else if mayWrite && page.Total > 1 {
 		p.ChangeHref = "/alerts/matching?" + url.Values{"query": {r.text()}}.Encode()
 	}
@@ -329,8 +318,8 @@ func (k *Console) stillShown(r *http.Request, page []federation.Alert, mayWrite 
 // countText returns a number of open alerts, with a plus sign if there are more than could be counted.
 func countText(c federation.WorkCounts) string { return atLeast(c.Open, c.More) }
 
-// workFigures returns the figures above the queue. The parameters watched and settled are numbers of alerts.
-func workFigures(counts ask.WorkSummary, watched, settled string, r queueRequest, now time.Time) []figure {
+// workFigures returns the figures above the queue. The parameter watched is a number of alerts.
+func workFigures(counts ask.WorkSummary, watched string, r queueRequest, now time.Time) []figure {
 	var all federation.WorkCounts
 	for _, c := range counts.Items {
 		all.Open, all.More = all.Open+c.Open, all.More || c.More
@@ -360,12 +349,10 @@ func workFigures(counts ask.WorkSummary, watched, settled string, r queueRequest
 		figures = append(figures, figure{Name: "Mute rules", Href: "/policy"})
 	}
 	figures = append(figures, figure{Value: countText(all), Name: "to work on", Href: columns.href(""),
-		Selected: len(r.terms) == 0},
-		figure{Value: watched, Name: "with an indicator", Href: columns.href(query.Is(query.State, query.Watched)),
-			Selected: r.selected(query.State) == query.Watched})
-	if settled != "0" {
-		figures = append(figures, figure{Value: settled, Name: "settled at origin",
-			Href: columns.href(settledStatus), Selected: r.selected(query.Status) == string(federation.WorkSettled)})
+		Selected: len(r.terms) == 0})
+	if watched != "0" {
+		figures = append(figures, figure{Value: watched, Name: "with an indicator",
+			Href: columns.href(query.Is(query.State, query.Watched)), Selected: r.selected(query.State) == query.Watched})
 	}
 	return figures
 }

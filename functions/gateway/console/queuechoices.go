@@ -8,6 +8,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/functions/internal/queueview"
+
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
+
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -38,13 +42,12 @@ func stateChoices(r queueRequest) []choice {
 		selected = query.AnyStatus
 	}
 	var all []choice
-	for _, status := range []string{
-		"needs_work", "open", "new", "triaged", "investigating", "escalated", "settled", "closed_at_origin", "muted",
-		"closed", "resolved", "false_positive", query.AnyStatus,
-	} {
+	for _, status := range []string{"needs_work", "closed", "muted", query.AnyStatus} {
 		all = append(all, choice{Value: status, Name: capitalise(status)})
 	}
-	return filterChoices(cmp.Or(r.selected(query.Status), selected), all...)
+	all = filterChoices(cmp.Or(r.selected(query.Status), selected), all...)
+	all[len(all)-1].Name = capitalise(all[len(all)-1].Name) // the query can name any status
+	return all
 }
 
 func ownerChoices(r queueRequest) []choice {
@@ -53,10 +56,14 @@ func ownerChoices(r queueRequest) []choice {
 }
 
 func orderChoices(r queueRequest) []choice {
-	return []choice{
+	all := []choice{
 		{"", "Severity", false}, {sortNewest, "Newest", r.sort == sortNewest}, {sortSeen, "Last seen", r.sort == sortSeen},
-		{sortSeenOldest, "Last seen, oldest first", r.sort == sortSeenOldest}, {sortRule, "Rule", r.sort == sortRule},
+		{sortSeenOldest, "Last seen, oldest first", r.sort == sortSeenOldest},
 	}
+	for _, by := range queueview.GroupFields() {
+		all = append(all, choice{string(by), "Group by " + alertrule.Shared{Field: by}.Noun(), r.group == by})
+	}
+	return all
 }
 
 func timeChoices(r queueRequest) []choice {
@@ -84,7 +91,11 @@ func (k *Console) addOriginsAndFields(r *http.Request, request queueRequest, p *
 			known[query.Origin] = append(known[query.Origin], string(s.ID))
 		}
 	}
-	p.Origins = filterChoices(request.selected(query.Origin), origins...)
+	selected := request.selected(query.Origin)
+	if slices.Contains(known[query.Origin], selected) && selected != ask.OriginLocal && selected != ask.OriginPeers {
+		selected = ask.OriginSitePrefix + selected
+	}
+	p.Origins = filterChoices(selected, origins...)
 	sources, sourcesErr := call(r.Context(), k, ask.AlertSources, ask.None{})
 	known[query.Source] = sources.Items
 	fields := query.Fields()

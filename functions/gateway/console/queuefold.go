@@ -1,8 +1,15 @@
 package console
 
 import (
+	"cmp"
 	"context"
+	"maps"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/rules/rulename"
 
 	"github.com/auroramesh/auroramesh/functions/internal/queueview"
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
@@ -11,44 +18,137 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// foldRow is a row of the queue that stands for many alerts of one rule.
+// foldRow is a row of the queue that stands for many alerts.
 type foldRow struct {
 	alertrule.Fold
 	// Number is the number of its alerts as a text, and SeenAt the time at which they were counted.
 	Number, SeenAt string
-	Href, MuteHref string
-	Rows           []alertRow // of the examples
-	// HasOtherAssets and HasOtherIOCs are set if the examples differ in them. A shortened IOC has no room for a mark.
-	HasOtherAssets, HasOtherIOCs bool
+	// Counted selects the alerts that it had then.
+	Counted         string
+	Href, RulesHref string
+	Mutes           []choice   // a rule has one origin, so each has the path of a form
+	Peers           []string   // names of the other sites among the origins
+	Rows            []alertRow // of the examples
+	IsGroup         bool       // it can have any sensors, severities and owners
 }
 
-func newFoldRow(f alertrule.Fold, r queueRequest, seenAt time.Time) *foldRow {
+// newFoldRow returns the row of a fold whose first example is a.
+func newFoldRow(a alertRow, f alertrule.Fold, r queueRequest, seenAt time.Time) alertRow {
 	if f.Newest.After(seenAt) { // it has arrived during the request
 		seenAt = f.Newest
 	}
+	f.Shared = cmp.Or(f.Shared, alertrule.Shared{Field: query.Rule, Value: a.Title}) // alertquery can be older
 	row := &foldRow{
-		Fold: f, Number: count(f.Alerts), SeenAt: seenAt.UTC().Format(time.RFC3339Nano), Href: r.href(f.Query),
-		MuteHref: muteHref(alertrule.Of(f.Examples[0])),
+		Fold: f, Number: plural(f.Alerts, "alert"), SeenAt: seenAt.UTC().Format(time.RFC3339Nano), IsGroup: r.group != "",
+		Counted: f.Query + " received:<=" + f.Newest.UTC().Format(time.RFC3339Nano), Href: r.href(f.Query, "sort", ""),
+		RulesHref: r.href(f.Query, "sort", string(query.Rule)),
 	}
-	for _, a := range f.Examples {
-		example := newAlertRow(a, false)
-		row.Rows = append(row.Rows, example)
-		row.HasOtherAssets = row.HasOtherAssets || example.Asset != row.Rows[0].Asset
-		row.HasOtherIOCs = row.HasOtherIOCs || example.IOC != row.Rows[0].IOC && example.IOCText() == example.IOC.Value
+	origins, sensor := f.Origins, ""
+	if !row.IsGroup {
+		origin := cmp.Or(a.Origin, &federation.Origin{})
+		origins, sensor = map[federation.SiteID]string{origin.SiteID: origin.SiteName}, a.Sensor()
 	}
-	return row
+	for _, id := range slices.Sorted(maps.Keys(origins)) {
+		row.Mutes = append(row.Mutes, choice{Value: muteHref(id, sensor, f.Shared), Name: cmp.Or(origins[id], "this site")})
+		if id != "" {
+			row.Peers = append(row.Peers, origins[id])
+		}
+	}
+	for _, example := range f.Examples {
+		row.Rows = append(row.Rows, newAlertRow(example, false))
+	}
+	a.Fold, a.Work, a.Title = row, f.Work, f.Shared.Heading()
+	if f.Spread.Assets > 1 || a.Asset == "" && f.Spread.Assets > 0 {
+		a.Asset = row.Assets()
+	}
+	if f.Spread.IOCs > 1 {
+		a.IOC = federation.IOC{Value: row.IOCs()}
+	}
+	return a
 }
 
-// IsAssignable reports whether one request can name all alerts of the row.
-func (f *foldRow) IsAssignable() bool { return f.Alerts <= ask.MaxUpdates }
+// Assets returns the number of different assets, such as "300 assets".
+func (f *foldRow) Assets() string { return f.different(f.Spread.Assets, "asset") }
 
-// muteHref returns the path of the form that mutes a rule. It suggests the end of tomorrow, because the mute rule also
-// hides an attack that this rule detects.
-func muteHref(r alertrule.Rule) string {
-	values := muteValues(federation.NewMuteRule{Origin: r.Origin, Source: r.Sensor, Title: r.Title})
+// IOCs returns the number of different IOCs.
+func (f *foldRow) IOCs() string { return f.different(f.Spread.IOCs, "IOC") }
+
+func (f *foldRow) different(n int, noun string) string {
+	if f.Spread.IsPartial {
+		return atLeast(n, true) + " " + noun + "s"
+	}
+	return plural(n, noun)
+}
+
+// muteHref returns the path of the form that mutes some alerts. It suggests the end of tomorrow, because the mute rule
+// also hides an attack that these alerts would show.
+func muteHref(origin federation.SiteID, sensor string, s alertrule.Shared) string {
+	rule := federation.NewMuteRule{Origin: origin, Source: sensor}
+	switch s.Field { //nolint:exhaustive // alerts share nothing else
+	case query.IOC:
+		rule.IOC = s.Value
+	case query.Asset:
+		rule.Asset = s.Value
+	default:
+		rule.Title = strings.ReplaceAll(s.Value, rulename.Gap, "*")
+	}
+	values := muteValues(rule)
 	values.Del("reason")
 	values.Set("until", untilTomorrow)
 	return "/mutes/new?" + values.Encode()
+}
+
+// readRows returns the rows of a page of the queue, and its totals.
+func (k *Console) readRows(ctx context.Context, r queueRequest,
+	mayWrite bool) ([]alertRow, federation.QueryPage, error) {
+	seenAt := k.Now()
+	if r.group == "" {
+		page, err := k.readPage(ctx, r.page(), r.sort == sortSeverity && !r.isList)
+		return rowsOf(page, r, seenAt, mayWrite), page.QueryPage, err
+	}
+	page, err := call(ctx, k, queueview.Grouped, queueview.GroupRequest{QueryRequest: r.page(), By: r.group})
+	rows := make([]alertRow, len(page.Rows))
+	for i, f := range page.Rows {
+		if rows[i] = newAlertRow(f.Examples[0], mayWrite); f.Alerts > 1 || f.Shared.Field != query.Rule {
+			rows[i] = newFoldRow(rows[i], f, r, seenAt)
+		}
+	}
+	return rows, federation.QueryPage{QueryTotal: page.QueryTotal, Next: page.Next}, err
+}
+
+func rowsOf(page alertrule.Page, r queueRequest, seenAt time.Time, mayWrite bool) []alertRow {
+	rows := make([]alertRow, len(page.Items))
+	for i, a := range page.Items {
+		rows[i] = newAlertRow(a, mayWrite)
+		if f, ok := page.Folds[a.ID]; ok {
+			rows[i] = newFoldRow(rows[i], f, r, seenAt)
+		}
+	}
+	return rows
+}
+
+// markWork asks the site whether somebody works on the single alerts. During an upgrade, alertquery can be too old for
+// this, and the rows keep what their alerts show.
+func (k *Console) markWork(ctx context.Context, rows []alertRow) error {
+	for some := range slices.Chunk(rows, ask.MaxLimit) {
+		work, err := call(ctx, k, queueview.WorkOn, idsOfRows(some))
+		if err != nil && !fault.Is(err, fault.Unavailable) {
+			return err
+		}
+		for i, row := range some {
+			if w, ok := work[row.ID]; ok && row.Fold == nil {
+				some[i].Work = w
+			}
+		}
+	}
+	return nil
+}
+
+func idsOfRows(rows []alertRow) (all ask.AlertsByID) {
+	for _, row := range rows {
+		all.IDs = append(all.IDs, row.ID)
+	}
+	return all
 }
 
 // readPage returns a page of alerts, with folds if they are wanted. During an upgrade, alertquery can be too old for
@@ -65,7 +165,8 @@ func (k *Console) readPage(ctx context.Context, r ask.QueryRequest, withFolds bo
 
 // FoldKey returns the key of the fold that would replace the row, or an empty text if the alert keeps its own row.
 func (r alertRow) FoldKey() string {
-	if len(r.Owners) > 0 || r.Indicator != "" || r.Closed() || federation.WorkClosedAtOrigin.Matches(r.Alert) {
+	if len(r.Owners) > 0 || r.Indicator != "" || r.Closed() || r.Work.Verdict != "" ||
+		federation.WorkClosedAtOrigin.Matches(r.Alert) {
 		return ""
 	}
 	return alertrule.Of(r.Alert).Key(r.Severity)

@@ -7,7 +7,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// queueGroup is a part of the queue with a heading: the alerts of one severity, of one rule, or of one day.
+// queueGroup is a part of the queue with a heading: the alerts of one severity or of one day.
 type queueGroup struct {
 	Severity federation.Severity // empty if the group has alerts of several severities
 	Name     string              // empty: no heading
@@ -35,28 +35,6 @@ func groupBySeverity(rows []alertRow, page federation.QueryPage, r queueRequest)
 		}
 		if n+len(g.Rows) > 0 {
 			groups = append(groups, g)
-		}
-	}
-	return groups
-}
-
-// groupByRule returns the groups of all matches by title, each with its alerts on the page. Titles beyond these groups
-// follow without a number.
-func groupByRule(rows []alertRow, all federation.AlertGroups, r queueRequest) (groups []queueGroup) {
-	for _, g := range all.Items {
-		groups = append(groups, queueGroup{Severity: g.Severity, Name: g.Value, Count: atLeast(g.Alerts, all.More)})
-	}
-	for _, row := range rows {
-		i := slices.IndexFunc(groups, func(g queueGroup) bool { return g.Name == row.Title })
-		if i < 0 {
-			i, groups = len(groups), append(groups, queueGroup{Severity: row.Severity, Name: row.Title})
-		}
-		groups[i].Rows = append(groups[i].Rows, row)
-	}
-	r.sort = sortSeverity
-	for i, g := range groups {
-		if i >= len(all.Items) || all.Items[i].Alerts > len(g.Rows) {
-			groups[i].Href = r.narrowed(query.Title, query.Equals(query.Title, g.Name))
 		}
 	}
 	return groups

@@ -7,17 +7,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/queueview"
+
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// Values of the parameter sort. The default is by severity.
+// Values of the parameter sort. The default is by severity. The [queueview.GroupFields] are values too.
 const (
 	sortSeverity   = "severity"
 	sortNewest     = "newest"
-	sortRule       = "rule"
 	sortSeen       = string(federation.LastSeenFirst)
 	sortSeenOldest = string(federation.EarliestSeenFirst)
 )
@@ -46,7 +47,10 @@ type queueRequest struct {
 	me         string
 	sort, Case string
 	after      federation.Cursor
-	columns    []string // names of the fields of own functions that the list shows
+	group      query.Field // by which the alerts are grouped, or empty
+	// isList is set if the script asks for the alerts of a folded row.
+	isList  bool
+	columns []string // names of the fields of own functions that the list shows
 	// hidesSettled is set without filters and with hide=settled. Other addresses can be saved views of version 0.3.0
 	// or older, which must keep showing all open alerts.
 	hidesSettled bool
@@ -56,8 +60,10 @@ type queueRequest struct {
 func readQueueRequest(values url.Values, me string, now time.Time) (r queueRequest, err error) {
 	r = queueRequest{me: me, sort: cmp.Or(values.Get("sort"), sortSeverity), Case: values.Get("case")}
 	r.hidesSettled = values.Get("hide") == "settled" // also for an invalid query, which the reader then corrects
-	if !slices.Contains([]string{sortSeverity, sortNewest, sortSeen, sortSeenOldest, sortRule}, r.sort) {
-		return r, badfield.Error("invalid filter", "sort", r.sort, "severity, newest, seen, seen_oldest or rule")
+	if r.isList = values.Has("list"); slices.Contains(queueview.GroupFields(), query.Field(r.sort)) {
+		r.group = query.Field(r.sort)
+	} else if !slices.Contains([]string{sortSeverity, sortNewest, sortSeen, sortSeenOldest}, r.sort) {
+		return r, badfield.Error("invalid filter", "sort", r.sort, "severity, newest, seen, seen_oldest, rule, ioc or asset")
 	}
 	if r.columns, err = readColumns(values["column"]); err != nil {
 		return r, err
@@ -122,7 +128,8 @@ func (r queueRequest) page() ask.QueryRequest {
 		q.Sort = federation.NewestFirst
 	case sortSeen, sortSeenOldest:
 		q.Sort = federation.AlertOrder(r.sort)
-	case sortRule:
+	}
+	if r.isList {
 		q.Limit = ask.MaxLimit
 	}
 	return q

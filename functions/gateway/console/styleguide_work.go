@@ -4,6 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
+
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -30,13 +32,13 @@ func (k *Console) guideWork(alerts []federation.Alert) []guideSection {
 	}
 	rows[1].Indicator = "203.0.113.0/24"
 	rows[2].Case = &federation.RelatedCase{Title: "Beacons from the finance network"}
-	queue := queuePage{Base: k.Base, Work: workFigures(counts, "1", "4", queueRequest{}, guideTime), Total: "180 alerts",
+	queue := queuePage{Base: k.Base, Work: workFigures(counts, "1", queueRequest{}, guideTime), Total: "180 alerts",
 		Groups: groupBySeverity(rows, page, queueRequest{}), NextHref: "/alerts", ChangeHref: "/alerts/matching"}
 	reading, byRule := queue, queue
 	reading.Groups, reading.ChangeHref = groupBySeverity(readOnly, page, queueRequest{}), ""
-	byRule.Groups = groupByRule(rows, federation.AlertGroups{
-		Items: []federation.AlertGroup{{Value: alerts[0].Title, Alerts: 154, Severity: alerts[0].Severity}},
-	}, queueRequest{})
+	byRule.Groups = []queueGroup{{Rows: []alertRow{newFoldRow(rows[0], alertrule.Fold{
+		Alerts: 154, Examples: alerts[:1], Spread: alertrule.Spread{Assets: 120, IOCs: 1},
+	}, queueRequest{}, guideTime), rows[1]}}}
 	searched, filtered := queuePage{Query: "203.0.113.99", Searched: "203.0.113.99"}, queuePage{Query: "owner:me"}
 	partial := queuePage{SearchedTo: &oldest, OlderHref: "/alerts"}
 	return []guideSection{

@@ -1,9 +1,9 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
@@ -56,15 +56,7 @@ func (a wallAlert) Progress() string {
 	case a.Case != nil:
 		return "In a case"
 	}
-	return capitalise(string(a.Status))
-}
-
-// Href returns the path of the alert, or of all alerts of the fold.
-func (a wallAlert) Href() string {
-	if a.Fold != nil {
-		return a.Fold.Href
-	}
-	return "/alerts/" + url.PathEscape(a.ID)
+	return capitalise(cmp.Or(a.State, "in a case"))
 }
 
 func (k *Console) showWall(w http.ResponseWriter, r *http.Request) {
@@ -156,7 +148,7 @@ func (k *Console) listOpenAlerts(r *http.Request, term string, now time.Time, li
 	for i, a := range alerts {
 		rows[i] = a.alertRow
 	}
-	if err := k.markCases(r.Context(), rows); err != nil { // the alerts matter more than their cases
+	if err := cmp.Or(k.markCases(r.Context(), rows), k.markWork(r.Context(), rows)); err != nil { // the alerts matter more
 		k.OnInternalError(r.Context(), err)
 	}
 	for i, row := range rows {
@@ -170,13 +162,10 @@ func (k *Console) listOpenAlerts(r *http.Request, term string, now time.Time, li
 // openAlertRows returns at most limit open alerts.
 func openAlertRows(found alertrule.Page, now time.Time, limit int) []wallAlert {
 	var all []wallAlert
-	for _, a := range found.Items[:min(len(found.Items), limit)] {
-		row := wallAlert{alertRow: newAlertRow(a, false), Age: "now"}
+	for _, a := range rowsOf(found, queueRequest{}, now, false)[:min(len(found.Items), limit)] {
+		row := wallAlert{alertRow: a, Age: "now"}
 		if age := now.Sub(a.CreatedAt); age >= time.Minute {
 			row.Age = meshmap.Duration(age)
-		}
-		if f, ok := found.Folds[a.ID]; ok {
-			row.Fold = newFoldRow(f, queueRequest{}, now)
 		}
 		all = append(all, row)
 	}

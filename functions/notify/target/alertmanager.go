@@ -42,7 +42,7 @@ func (f *File) AlertPage(t *Target, origin federation.SiteID, a federation.Alert
 		labels["sensor"] = oneLine(item.Alert.Source)
 	}
 	return Page{Labels: labels, StartsAt: a.CreatedAt, URL: item.URL, Annotations: map[string]string{
-		"summary": oneLine(item.Text), "action": "Take the alerts of this rule at any site. The page then ends.",
+		"summary": oneLine(item.Text), "action": "Open the link, and take the alerts. The page then ends.",
 	}}
 }
 
@@ -127,6 +127,9 @@ func (t *Target) checkAlertmanager(add func(field, value, allowed string)) {
 		if !isURL(address) {
 			add("urls", address, "addresses that start with https:// or http://, without #")
 		}
+	}
+	if t.Console != "" && !isURL(t.Console) {
+		add("console", t.Console, "the address of the console of the people on call, such as https://soc-a.example")
 	}
 	t.RepeatEvery = cmp.Or(t.RepeatEvery, defaultRepeat)
 	if every := time.Duration(t.RepeatEvery); every < 5*time.Second || every > time.Hour {

@@ -59,6 +59,8 @@ type Target struct {
 	// URLs replaces URL for a cluster of Alertmanagers. RepeatEvery is the time after which they get the state again.
 	URLs        []string `yaml:"urls"`
 	RepeatEvery Age      `yaml:"repeat_every"`
+	// Console is the address of the console of the people on call, to which the pages for shared alerts link.
+	Console string `yaml:"console"`
 	// SecretFile contains the key for the signature of webhooks.
 	SecretFile string `yaml:"secret_file"`
 	// AuthorizationFile contains the value of the header Authorization, such as "Bearer TOKEN".
@@ -265,6 +267,7 @@ func (t *Target) checkAddress(add func(field, value, allowed string), dir string
 		return
 	}
 	if t.Kind != Alertmanager {
+		foreign["console"] = t.Console
 		if foreign["urls"] = strings.Join(t.URLs, ", "); t.RepeatEvery != 0 {
 			foreign["repeat_every"] = time.Duration(t.RepeatEvery).String()
 		}

@@ -43,6 +43,7 @@ func (s *Site) AnswerMachines(ctx context.Context) error {
 		_ = s.Bus.Publish(ctx, msg.Reply, machineSettings{machines.Name(s.Settings.Machine), map[string]string{
 			"NOTIFY_FILE": hash(s.Settings.NotifyFile), "SOURCES_FILE": hash(s.Settings.SourcesFile),
 			"FEDERATION_FEDERATE_MIN_SEVERITY": s.Settings.MinSeverity,
+			"FEDERATION_COVERED_BY":            s.Settings.CoveredBy,
 			"FEDERATION_POLICY_PUBLISHER":      s.Settings.PolicyPublisher,
 		}})
 	})

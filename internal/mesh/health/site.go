@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/diskspace"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -159,6 +160,6 @@ func (p *probe) trust(ctx context.Context) ([]problem, error) {
 
 // storm checks the alerts of all origins, because a peer may be too old to report its storm, or may have gone offline.
 func (p *probe) storm(ctx context.Context) ([]problem, error) {
-	storms, err := p.Store.Storms(ctx, p.Now().Add(-problems.StormPeriod), problems.StormAlerts)
+	storms, err := p.Store.Storms(ctx, p.Now().Add(-alertrule.StormPeriod), alertrule.StormAlerts)
 	return problems.OfStorms(storms), err
 }

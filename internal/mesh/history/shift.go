@@ -90,7 +90,7 @@ func (s Site) raise(ctx context.Context, source string, n, shared int) error {
 	for i := range all {
 		host, address := fmt.Sprintf("ws-%d.%s.example", i, s.ID), fmt.Sprintf("198.18.%d.%d", i/250, 1+i%250)
 		all[i] = federation.NewAlert{
-			Title: fmt.Sprintf("Rule %d of %s", i%40, source), Source: source, Severity: federation.Medium,
+			Title: fmt.Sprintf("Rule %d of %s on %s", i%40, source, host), Source: source, Severity: federation.Medium,
 			ExternalID: fmt.Sprint(s.ID, "-", i), AffectedAssets: []string{host},
 			IOCs:   federation.IOCInput{Items: []federation.IOC{{Type: federation.IP, Value: address}}},
 			RawLog: federation.RawLog(strings.Repeat(fmt.Sprintf("%-60s", "src="+host+" dst="+address), 10)),

@@ -4,16 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
+
+	"github.com/auroramesh/auroramesh/internal/rules/query"
 
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/shared/federation"
-)
-
-// A storm is a rule that has raised more than StormAlerts alerts within StormPeriod.
-const (
-	StormPeriod = 10 * time.Minute
-	StormAlerts = 500
 )
 
 // OfStorms returns a problem for each origin, which names the first of its storms.
@@ -28,15 +23,19 @@ func OfStorms(storms []alertrule.Storm) (all []Problem) {
 		}
 		p := Problem{
 			Site: s.Origin, Kind: Storm, Title: cmp.Or(s.OriginName, string(s.Origin), "This site") + " " + Phrase(Storm),
-			Detail:   fmt.Sprintf("One rule has raised %d alerts in ten minutes that need work.", s.Alerts),
-			NextStep: "Check whether an attack spreads. If not, mute the rule, and close its alerts for all sites.",
-			Quote:    s.Title + " (" + s.Sensor + ")", Query: s.Query(),
+			Detail: fmt.Sprintf("One rule has raised %d alerts in ten minutes that need work.", s.Alerts),
+			NextStep: "Check whether an attack spreads. If not, mute the " + s.Shared.Noun() +
+				", and close its alerts for all sites.",
+			Quote: s.Shared.Value + " (" + s.Sensor + ")", Query: s.Query(),
+		}
+		if s.Shared.Field != query.Rule {
+			p.Detail = fmt.Sprintf("One %s is in %d alerts of ten minutes that need work.", s.Shared.Noun(), s.Alerts)
 		}
 		if n := rules[s.Origin]; n > 1 {
 			p.Detail += fmt.Sprintf(" It is the largest of %d storms.", n)
 		}
 		if s.Origin != "" {
-			p.NextStep = "Check whether an attack spreads. If not, ask its team to close the alerts, or mute the rule here."
+			p.NextStep = "Check whether an attack spreads. If not, ask its team to close the alerts, or mute them here."
 		}
 		all = append(all, p)
 	}

@@ -49,3 +49,12 @@ func (p Person) IsChosenBy(origin federation.SiteID, timeline []federation.Entry
 	}
 	return false
 }
+
+// Keeps reports whether an assignment of an alert to p, or to nobody if p has no name, would change nothing. After a
+// higher severity, the owner takes the alert again to end its page.
+func (p Person) Keeps(a federation.Alert) bool {
+	if len(a.Owners) != 1 {
+		return len(a.Owners) == 0 && p.Name == ""
+	}
+	return p.Is(a.Owners[0]) && (a.Attention == nil || a.Owners[0].Since.After(a.Attention.At))
+}

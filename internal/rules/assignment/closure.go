@@ -3,6 +3,7 @@ package assignment
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -25,11 +26,31 @@ type MarkedStatus struct {
 	federation.StatusBody
 	// ByKey is set if the author is not the person with this name, but an API key.
 	ByKey bool `json:"by_key,omitempty"`
+	// ByProgram is set for any API key at a site whose people have accounts. Version 0.5.0 does not write it.
+	ByProgram bool `json:"by_program,omitempty"`
 }
 
-func isByKey(change federation.Entry) bool {
+// Cover lists the peers that cover for a site, separated by commas.
+type Cover string
+
+// Sites returns the peers.
+func (c Cover) Sites() (all []federation.SiteID) {
+	for id := range strings.FieldsSeq(strings.ReplaceAll(string(c), ",", " ")) {
+		all = append(all, federation.SiteID(id))
+	}
+	return all
+}
+
+// mayDecide reports whether the author of a change is the person whom the origin has chosen, or any person at a peer
+// that covers for it.
+func mayDecide(origin federation.SiteID, cover Cover, timeline []federation.Entry, change federation.Entry) bool {
 	var body MarkedStatus
-	return json.Unmarshal(change.Body, &body) == nil && body.ByKey
+	if json.Unmarshal(change.Body, &body) != nil || body.ByKey {
+		return false
+	}
+	isPerson := change.Person != "" && !change.IsByFunction() && !body.ByProgram
+	return isPerson && slices.Contains(cover.Sites(), change.Site) ||
+		Person{change.Person, change.Site}.IsChosenBy(origin, timeline)
 }
 
 // IsOpenAtOrigin reports whether an alert of a peer still needs work there.
@@ -48,12 +69,13 @@ func lastStatus(site federation.SiteID, timeline []federation.Entry) federation.
 }
 
 // StatusAtOrigin returns the status that an alert gets at its origin because of a change of the status at a peer, or
-// nothing. The person whom the origin has chosen can close the alert, and correct or undo this closure.
-func StatusAtOrigin(origin federation.SiteID, a federation.Alert, timeline []federation.Entry,
+// nothing. The person whom the origin has chosen can close the alert, and correct or undo this closure. So can the
+// people of a peer that covers for it.
+func StatusAtOrigin(origin federation.SiteID, cover Cover, a federation.Alert, timeline []federation.Entry,
 	change federation.Entry) federation.AlertStatus {
 	author, to := Person{change.Person, change.Site}, StatusOf(change).To
 	if !to.Valid() || to == a.Status || to != StatusOf(lastStatus(change.Site, timeline)).To ||
-		isByKey(change) || !author.IsChosenBy(origin, timeline) {
+		!mayDecide(origin, cover, timeline, change) {
 		return ""
 	}
 	// The origin writes such a change in the name of the person or, if they had not signed in, of their site.
@@ -73,4 +95,11 @@ func StatusAtOrigin(origin federation.SiteID, a federation.Alert, timeline []fed
 		return ""
 	}
 	return to
+}
+
+// Closure is a status that alerts get at their origin, because one author has asked for it with the same words.
+type Closure struct {
+	Request federation.Entry // about the first alert
+	To      federation.AlertStatus
+	Alerts  []federation.Alert
 }

@@ -49,17 +49,24 @@ func TestOnlyPersonChosenByOriginChangesItsStatus(t *testing.T) {
 		"undone":                   {entries{chosen, closure, status(6, "origin", "analyst@peer", open, closed), undo}, closed, open},
 		"closed by the origin":     {entries{chosen, closure, status(6, "origin", "lead", open, closed), undo}, closed, ""},
 	} {
-		got := assignment.StatusAtOrigin("origin", federation.Alert{Status: c.from}, c.timeline, c.timeline[len(c.timeline)-1])
+		got := assignment.StatusAtOrigin("origin", "", federation.Alert{Status: c.from}, c.timeline, c.timeline[len(c.timeline)-1])
 		if got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 	a := federation.Alert{Status: open}
-	if got := assignment.StatusAtOrigin("origin", a, entries{chosen, closure, undo}, closure); got != "" {
+	byProgram, byFunction := closure, status(5, "peer", "function:triage", open, closed)
+	byProgram.Body, byFunction.Verified = []byte(`{"from":"new","to":"resolved","by_program":true}`), true
+	for i, e := range (entries{closure, byKey, byProgram, byFunction, status(5, "third", "analyst", open, closed)}) {
+		if got := assignment.StatusAtOrigin("origin", "other, peer", a, entries{e}, e); (got == closed) != (i == 0) {
+			t.Errorf("with a covering peer, %s of %s at %s gives %q", e.Body, e.Person, e.Site, got)
+		}
+	}
+	if got := assignment.StatusAtOrigin("origin", "", a, entries{chosen, closure, undo}, closure); got != "" {
 		t.Errorf("a closure that was undone gives %q", got)
 	}
 	a.Attention = &federation.Attention{At: closure.At.Add(time.Second)}
-	if got := assignment.StatusAtOrigin("origin", a, entries{chosen, closure}, closure); got != "" {
+	if got := assignment.StatusAtOrigin("origin", "", a, entries{chosen, closure}, closure); got != "" {
 		t.Errorf("an alert that has spread since the closure gets %q", got)
 	}
 }

@@ -25,6 +25,8 @@ const (
 	Owner     Field = "owner"
 	TLP       Field = "tlp"
 	Title     Field = "title"
+	Rule      Field = "rule"  // a title, apart from the words that vary
+	Storm     Field = "storm" // the ID of a storm at this site
 	Value     Field = "value"
 	IOC       Field = "ioc"
 	Asset     Field = "asset"
@@ -46,6 +48,9 @@ const (
 	Nobody    = "none"
 	Watched   = "watched"
 	Retracted = "retracted"
+	Taken     = "taken" // somebody works on the alert
+	// AtPeer follows the status with which a peer has closed an open alert of this site.
+	AtPeer = "_at_peer"
 	// EvenMuted precedes a status in [Term.Values] that also selects muted alerts.
 	EvenMuted = "="
 	on, off   = "on", "off"
@@ -69,6 +74,7 @@ var specs = []Spec{
 	{Owner, []string{Me, Nobody}, "", false},
 	{TLP, textutil.Strings(federation.TLPs()), "", true},
 	{Title, nil, "=", false},
+	{Rule, nil, "", false},
 	{Value, nil, "=", false},
 	{IOC, nil, "=", false},
 	{Asset, nil, "=", false},
@@ -76,7 +82,9 @@ var specs = []Spec{
 	{Received, ages, "<>", false},
 	{Seen, ages, "<>", false},
 	{Updated, ages, "<>", false},
-	{State, []string{Watched, Retracted}, "", true},
+	{State, []string{
+		Watched, Retracted, Taken, string(federation.Resolved) + AtPeer, string(federation.FalsePositive) + AtPeer,
+	}, "", true},
 	{ID, nil, "", false},
 	{Verdict, textutil.Strings(federation.VerdictLevels()), "<>=", true},
 }
@@ -89,6 +97,9 @@ func Fields() []Spec { return slices.Clone(specs) }
 func fieldNamed(name string) *Spec {
 	if name == string(Wildcards) { // only stored queries need it, so it is not offered
 		return &Spec{Wildcards, []string{on, off}, "", true}
+	}
+	if name == string(Storm) { // only the links of folded rows need it
+		return &Spec{Field: Storm}
 	}
 	if i := slices.IndexFunc(specs, func(s Spec) bool { return string(s.Field) == name }); i >= 0 {
 		return &specs[i]

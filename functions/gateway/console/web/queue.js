@@ -6,7 +6,7 @@ import { needsSignIn, setAddress, onLive, painted, refresh, reload } from '/asse
 import { Changes, closeMenu, openMenu, remember } from '/assets/change.js';
 import { complete } from '/assets/complete.js';
 import { showDrafts } from '/assets/drafts.js';
-import { alertsIn, changeFolds, isFold, maxListed, number, unfold } from '/assets/fold.js';
+import { alertsIn, changeFolds, confirmMany, isFold, maxInCase, maxListed, number, unfold } from '/assets/fold.js';
 import { isField, keysAreOn, leave, listen } from '/assets/keys.js';
 import { checkLength } from '/assets/limit.js';
 
@@ -23,27 +23,44 @@ let waiting = false; // whether the analyst has asked for the new alerts
 
 /** Changes alerts, including those of folded rows. */
 class QueueChanges extends Changes {
-  async status(status, reason, some) {
-    if (!some.some(isFold)) return super.status(status, reason, some);
-    if (alertsIn(some) <= maxListed) return this.withAlerts(some, (all) => super.status(status, reason, all));
-    const { changed, problem } = await changeFolds(status, reason, some);
+  status(status, reason, some) {
+    const word = status.replace('_', ' ');
+    return this.#change(some, { status, reason }, (n) => `Mark ${n} alerts as ${word}?`, `marked as ${word}`, (all) => super.status(status, reason, all));
+  }
+
+  assign(some, fields = {}) {
+    const to = fields.owner === '' ? 'nobody' : fields.owner ?? 'you';
+    return this.#change(some, { kind: 'owner', ...fields }, (n) => `Assign ${n} alerts to ${to}?`, `assigned to ${to}`, (all) => super.assign(all, fields));
+  }
+
+  /** Changes few alerts with the function ofSingles, and large folds by their queries. */
+  async #change(some, fields, question, done, ofSingles) {
+    if (!some.some(isFold)) return ofSingles(some);
+    if (alertsIn(some) <= maxListed) return this.withAlerts(some, ofSingles);
+    const { changed, problem, warning } = await changeFolds(some, question(number(alertsIn(some))), fields);
     const singles = some.filter((r) => !isFold(r));
     if (changed) { some.filter(isFold).forEach(endFold); showNew(); }
-    const hasFailed = !problem && singles.length && !await super.status(status, reason, singles);
+    const hasFailed = !problem && singles.length && !await ofSingles(singles);
     if (changed) await this.endUndo();
     if (hasFailed) return false;
     const all = problem ? changed : changed + singles.length;
-    this.say(`${all ? `${number(all)} alerts marked as ${status.replace('_', ' ')}.` : 'Nothing changed.'} ${problem}`, problem !== '');
+    this.say(`${all ? `${number(all)} alerts ${done}.` : 'Nothing changed.'} ${problem || (warning && `Note: ${warning}.`)}`, problem !== '');
     if (!problem) clear(some.map((r) => r.dataset.id));
     return !problem;
   }
 
-  assign(some, fields) { return some.some(isFold) ? this.withAlerts(some, (all) => super.assign(all, fields)) : super.assign(some, fields); }
+  /** Closes the alerts that another site has closed, with the same status. */
+  async accept(some) {
+    const closed = Map.groupBy(some.filter((r) => r.dataset.verdict), (r) => r.dataset.verdict);
+    if (!closed.size) this.say('Nothing changed. No other site has closed these alerts.', true);
+    for (const [verdict, same] of closed) {
+      await this.status(verdict, `Verdict of ${[...new Set(same.map((r) => r.dataset.closedAt))].join(', ')} accepted`, same);
+    }
+  }
 
   /** Runs a function with a row for each single alert, and then shows what has become of the folds. */
   async withAlerts(some, run) {
     try {
-      if (alertsIn(some) > maxListed) throw new Error(`This works for up to ${maxListed} alerts. Open the row and choose some, or mark all as triaged.`);
       const result = await run(await unfold(some));
       clear(some.map((r) => r.dataset.id));
       showNew();
@@ -154,6 +171,7 @@ function found(before = []) {
   setAddress(addressOf(alertIDs()));
   if (all.length) {
     const i = all.findIndex((r) => r.dataset.id === here);
+    if (i >= 0 && isFold(all[i])) loadPanelSoon(); // the row contains its panel
     mark(i >= 0 ? i : all.findLastIndex((r) => before.includes(r.dataset.id)) + 1)?.scrollIntoView({ block: 'nearest' });
   } else if ($('bar').dataset.next) { // one request searches for a limited time; the next one goes on
     setAddress($('bar').dataset.next);
@@ -350,7 +368,7 @@ function actions(e) {
     X: may && (() => { rows()[at].parentNode.querySelector('[data-of]')?.click(); }),
     a: may && (() => changes.assign(chosen())), A: may && (() => openOf('.assigning')), c: may && (() => openOf('.closing')), '+': may && addToCase,
     t: may && (() => changes.status('triaged', '', chosen())), r: may && (() => changes.status('resolved', '', chosen())),
-    n: may && openNote, m: may && openMute, u: $('bulk') && (() => changes.undo()),
+    v: may && (() => changes.accept(chosen())), n: may && openNote, m: may && openMute, u: $('bulk') && (() => changes.undo()),
     '/': () => { const field = document.querySelector('#filters input[type=search]'); field.focus(); field.select(); },
     '?': () => $('help').showModal(), '.': showNew,
   };
@@ -362,16 +380,21 @@ function openAlert() {
 }
 
 function openMute() {
+  const forms = rows()[at].querySelector('template')?.content.querySelectorAll('.mute') ?? [];
+  if (forms.length > 1) { changes.say('A mute rule is for one origin:', false, ...[...forms].map((a) => a.cloneNode(true))); return; }
   leave();
-  const ofFold = rows()[at].querySelector('template')?.content.querySelector('.mute').getAttribute('href');
-  location.href = ofFold ?? `/mutes/new?alert=${encodeURIComponent(here)}`;
+  location.href = forms[0]?.getAttribute('href') ?? `/mutes/new?alert=${encodeURIComponent(here)}`;
 }
 
 /** Sends the form of the selection with the alerts of its folded rows. */
-function submitUnfolded(button) {
+async function submitUnfolded(button) {
+  const n = alertsIn(selected()), note = `A case takes up to ${maxInCase} alerts at once. The others stay as they are. If the row pages, assign it too.`;
+  if (n > maxInCase && !await confirmMany(selected(), `Add ${maxInCase} of ${number(n)} alerts to a case?`, note, `Add ${maxInCase}`)) return;
+  $('many').close();
   changes.withAlerts(selected(), (all) => {
     clear();
-    const fields = all.map((r) => Object.assign(r.querySelector('input').cloneNode(), { type: 'hidden' }));
+    const isInCase = (r) => Number(r.querySelector('.in-case') !== null);
+    const fields = all.sort((a, b) => isInCase(a) - isInCase(b)).slice(0, maxInCase).map((r) => Object.assign(r.querySelector('input').cloneNode(), { type: 'hidden' }));
     $('bulk').append(...fields);
     leave();
     button.disabled = false;
@@ -434,8 +457,10 @@ export function start() {
     if (e.target.closest('[data-help]')) $('help').showModal();
     if (step) move(Number(step.dataset.move));
     if (e.target.closest('.take')) { changes.assign([row]); return; }
+    if (e.target.closest('.accept')) { changes.accept([row]); return; }
+    if (e.target.dataset.press) { clear(); actions(e)[e.target.dataset.press](); }
     if (e.target.matches('.tick')) { e.target.querySelector('input')?.click(); return; } // the whole cell is the target
-    if (!row || e.target.closest('input, .unfold') || e.ctrlKey || e.metaKey || e.shiftKey) return;
+    if (!row || e.target.closest('input') || e.ctrlKey || e.metaKey || e.shiftKey) return;
     if (e.target.closest('a') && (e.detail === 0 || !wide())) return; // Enter, or no panel: open the page
     e.preventDefault();
     mark(rows().indexOf(row));

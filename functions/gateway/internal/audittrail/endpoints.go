@@ -21,6 +21,9 @@ import (
 // descriptions contains the description of each endpoint that changes something.
 var descriptions = byEndpoint(
 	on(ask.AppendTimeline, OfAlertEntry),
+	on(admin.AssignAll, func(r admin.Assignments) access.Activity {
+		return OfAlertEntry(r.Entry()).With("by_query", "true")
+	}),
 	on(ask.AppendToCase, caseEntry),
 	on(ask.AddMuteRule, activity.OfMuteRule),
 	on(peermute.Add, activity.OfMuteRule),

@@ -26,6 +26,8 @@ func (t *Trail) withOwner(a access.Activity, request any) access.Activity {
 	switch r := request.(type) {
 	case ask.NewTimelineEntry:
 		name = admin.OwnerOfAlert(r).Name
+	case admin.Assignments:
+		name = r.Owner
 	case ask.NewCaseEntry:
 		name = admin.OwnerInCase(r).Name
 	}

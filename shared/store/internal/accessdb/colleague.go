@@ -77,17 +77,18 @@ func (s Tables) Colleagues(ctx context.Context, at time.Time) (c people.Colleagu
 	return c, sqldb.Failed("listing the colleagues", err)
 }
 
-// IsKeyWithNameOfPerson reports whether the request that ctx serves uses an API key, directly or through a session,
-// whose name also belongs to a person of this site.
-func IsKeyWithNameOfPerson(ctx context.Context, tx bun.IDB) (bool, error) {
+// IsKeyAmongPeople reports whether an API key has sent the request that ctx serves although the site has people, and
+// whether it has the name of one of them.
+func IsKeyAmongPeople(ctx context.Context, tx bun.IDB) (isKey, isNamesake bool, err error) {
 	by := access.ChangeRecordOf(ctx).Entry()
 	if by.Kind != access.KindKey && by.Kind != access.KindSession {
-		return false, nil
+		return false, false, nil
 	}
-	if isKey, err := tx.NewSelect().Model((*keyRow)(nil)).Where("id = ?", by.Who).Exists(ctx); err != nil || !isKey {
-		return false, err
+	if isKey, err = tx.NewSelect().Model((*keyRow)(nil)).Where("id = ?", by.Who).Exists(ctx); err != nil || !isKey {
+		return false, false, err
 	}
 	var names []string
-	err := tx.NewRaw("SELECT name FROM people UNION ALL SELECT name FROM issuer_people").Scan(ctx, &names)
-	return slices.ContainsFunc(names, func(n string) bool { return people.Fold(n) == people.Fold(by.Name) }), err
+	err = tx.NewRaw("SELECT name FROM people UNION ALL SELECT name FROM issuer_people").Scan(ctx, &names)
+	isNamesake = slices.ContainsFunc(names, func(n string) bool { return people.Fold(n) == people.Fold(by.Name) })
+	return len(names) > 0, isNamesake, err
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/rulename"
+
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -59,6 +61,7 @@ type Row struct {
 	ShareAt     sqldb.Timestamp          `bun:"share_at"`
 	AttentionAt sqldb.Timestamp          `bun:"attention_at"`
 	MutedBy     string                   `bun:"muted_by"`
+	Rule        int64                    `bun:"rule"` // see [rulename.Key]
 }
 
 // tracking contains the fields of an alert that no query filters or sorts by. They are stored in one JSON document.
@@ -88,7 +91,7 @@ func RowOf(a federation.Alert) Row {
 			Tracking: a.Tracking, Attention: a.Attention, RecoveredFrom: a.RecoveredFrom, OriginMAC: a.OriginMAC,
 			Erased: a.Erased, Audience: a.Audience,
 		}},
-		ShareAt: sqldb.StampOf(a.ShareAt),
+		ShareAt: sqldb.StampOf(a.ShareAt), Rule: rulename.Key(a.Title),
 	}
 	if a.Attention != nil {
 		r.AttentionAt = sqldb.Stamp(a.Attention.At)

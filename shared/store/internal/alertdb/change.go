@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/rulename"
+
 	"github.com/uptrace/bun"
 	"github.com/uptrace/bun/dialect"
 
@@ -49,7 +51,7 @@ var stateColumns = []string{
 func (r Row) hasContentOf(o Row) bool {
 	r.Version, r.Status, r.UpdatedAt, r.ClosedAt, r.Tracking = o.Version, o.Status, o.UpdatedAt, o.ClosedAt, o.Tracking
 	r.ShareAt, r.AttentionAt, r.OriginStatus = o.ShareAt, o.AttentionAt, o.OriginStatus
-	r.OriginUpdatedAt = o.OriginUpdatedAt
+	r.OriginUpdatedAt, r.Rule = o.OriginUpdatedAt, o.Rule // the rule follows from the title
 	return reflect.DeepEqual(r, o)
 }
 
@@ -94,6 +96,19 @@ func SaveMuted(p *sqldb.Pipe, rows []Row) error {
 // SaveVersions queues the statement that writes the columns that [federation.Alert.NextVersion] changes.
 func SaveVersions(p *sqldb.Pipe, rows []Row) error {
 	return sqldb.AddUpdate(p, rows, "version", "shared_severity", "tracking", "share_at")
+}
+
+// SetRules derives [Row.Rule] for those of the alerts that are not locked, and returns their number.
+func SetRules(ctx context.Context, tx bun.Tx, ids []string) (int, error) {
+	var rows []Row
+	q := tx.NewSelect().Model(&rows).Column("id", "title").Where("?", sqldb.In("id", ids))
+	if err := sqldb.ForUpdateSkipping(q).Scan(ctx); err != nil {
+		return 0, err
+	}
+	for i, r := range rows {
+		rows[i].Rule = rulename.Key(r.Title)
+	}
+	return len(rows), sqldb.UpdateAll(ctx, tx, rows, "rule")
 }
 
 // Delete deletes alerts with their search marks, records and assets.

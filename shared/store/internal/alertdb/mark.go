@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/rules/query"
+
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/rules/match"
@@ -135,4 +137,21 @@ func unmark(ctx context.Context, tx bun.IDB, ids ...string) error {
 	of := tx.NewSelect().Model((*Row)(nil)).Column("created_at", "id").Where("id IN ?", bun.Tuple(ids))
 	_, err := tx.NewDelete().Model((*MarkRow)(nil)).Where("(created_at, alert_id) IN (?)", of).Exec(ctx)
 	return err
+}
+
+// IsOfField returns the condition that the search mark m is an IOC, an asset or a technique.
+func IsOfField(field query.Field) sqldb.Condition {
+	switch field { //nolint:exhaustive // every mark is a value
+	case query.IOC:
+		return bun.SafeQuery("m.kind NOT IN (?, ?)", federation.Asset, federation.Technique)
+	case query.Asset, query.Technique:
+		return bun.SafeQuery("m.kind = ?", string(field))
+	}
+	return bun.SafeQuery("1 = 1")
+}
+
+// WithMarks starts a query of the search marks m of the alerts a, which must have the columns id and created_at.
+func WithMarks(tx bun.IDB, alerts *bun.SelectQuery) *bun.SelectQuery {
+	return tx.NewSelect().TableExpr("(?) AS a", alerts).Join("CROSS JOIN alert_marks AS m").
+		Where("m.created_at = a.created_at AND m.alert_id = a.id")
 }

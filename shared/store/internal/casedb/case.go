@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"database/sql"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -42,6 +43,8 @@ type CaseAlertRow struct {
 	bun.BaseModel `bun:"table:case_alerts,alias:ca"`
 	About         string `bun:"about,pk"`
 	CaseID        string `bun:"case_id,pk"`
+	// TakenAt is when this site or the origin of the alert has last added it. The case of a third site ends no page.
+	TakenAt sqldb.Timestamp `bun:"taken_at"`
 }
 
 // AboutRemoved returns the value of [CaseAlertRow.About] for an alert that was removed from the case. The row stays,
@@ -49,12 +52,21 @@ type CaseAlertRow struct {
 func AboutRemoved(about string) string { return "removed/" + about }
 
 // saveAlerts stores which alerts belong to a case, and which were removed from it.
-func saveAlerts(ctx context.Context, tx bun.Tx, c federation.Case) error {
-	var rows []CaseAlertRow
-	for _, a := range c.Alerts {
-		rows = append(rows, CaseAlertRow{About: federation.AboutAlert(a.Origin, a.ID), CaseID: c.ID})
+func saveAlerts(ctx context.Context, tx bun.Tx, c federation.Case, takenAt map[string]time.Time) error {
+	var stored, rows []CaseAlertRow
+	if err := tx.NewSelect().Model(&stored).Where("case_id = ?", c.ID).Scan(ctx); err != nil {
+		return err
 	}
 	var removed []string
+	for _, r := range stored {
+		if !r.TakenAt.Equal(takenAt[r.About]) {
+			removed = append(removed, r.About) // it is inserted again
+		}
+	}
+	for _, a := range c.Alerts {
+		about := federation.AboutAlert(a.Origin, a.ID)
+		rows = append(rows, CaseAlertRow{About: about, CaseID: c.ID, TakenAt: sqldb.Stamp(takenAt[about])})
+	}
 	for _, a := range c.RemovedAlerts {
 		about := federation.AboutAlert(a.Origin, a.ID)
 		rows, removed = append(rows, CaseAlertRow{About: AboutRemoved(about), CaseID: c.ID}), append(removed, about)
@@ -66,6 +78,19 @@ func saveAlerts(ctx context.Context, tx bun.Tx, c federation.Case) error {
 		}
 	}
 	return sqldb.InsertAll(ctx, tx, rows, true, "", nil)
+}
+
+// takenAt returns [CaseAlertRow.TakenAt] for the entries of a case, by [CaseAlertRow.About].
+func takenAt(own federation.SiteID, entries []federation.Entry) map[string]time.Time {
+	times := map[string]time.Time{}
+	for _, e := range entries {
+		var a federation.CaseAlertBody
+		if e.Kind == federation.EntryCaseAlert && json.Unmarshal(e.Body, &a) == nil && (e.Site == own || e.Site == a.Origin) {
+			about := federation.AboutAlert(a.Origin, a.ID)
+			times[about] = sqldb.Latest(times[about], e.At)
+		}
+	}
+	return times
 }
 
 func caseRowOf(c federation.Case, at time.Time) Row {
@@ -205,7 +230,7 @@ func saveCase(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.S
 		entries = append(entries, e)
 		c, _ = federation.MergeCase(entries)
 	}
-	if err := storeCase(ctx, tx, head, own, c, at); err != nil {
+	if err := storeCase(ctx, tx, head, own, c, entries, at); err != nil {
 		return c, err
 	}
 	event := federation.Event{Kind: federation.CaseUpdated, At: sqldb.Stamp(at).Time, CaseID: c.ID}
@@ -228,7 +253,7 @@ func changeOf(entries []federation.Entry) string {
 // The entries get new positions if further sites may have them, and if a closed case is opened again, because a peer
 // may have deleted them.
 func storeCase(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, c federation.Case,
-	changedAt time.Time) error {
+	entries []federation.Entry, changedAt time.Time) error {
 	var known []Row
 	if err := tx.NewSelect().Model(&known).Where("id = ?", c.ID).Scan(ctx); err != nil {
 		return err
@@ -242,7 +267,7 @@ func storeCase(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.
 	} else if err := sqldb.Update(ctx, tx, &row); err != nil {
 		return err
 	}
-	if err := saveAlerts(ctx, tx, c); err != nil {
+	if err := saveAlerts(ctx, tx, c, takenAt(own, entries)); err != nil {
 		return err
 	}
 	isNewSite := func(site federation.SiteID) bool { return !slices.Contains(known[0].Sites.V, site) }
@@ -306,7 +331,7 @@ func DeriveAgain(ctx context.Context, tx bun.Tx, head *logdb.Head, own federatio
 		known := Row{ID: id, ChangedAt: sqldb.Stamp(at)}
 		err = tx.NewSelect().Model(&known).Column("changed_at").WherePK().Scan(ctx)
 		if err == nil || errors.Is(err, sql.ErrNoRows) {
-			err = storeCase(ctx, tx, head, own, c, known.ChangedAt.Time)
+			err = storeCase(ctx, tx, head, own, c, entries, known.ChangedAt.Time)
 		}
 		// Version 0.2.0 does not forward the entries of other sites. A peer may have deleted a closed case.
 		if err == nil && !c.Closed {

@@ -1,7 +1,6 @@
 package casedb
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -36,16 +35,18 @@ func isCloseRequest(e federation.Entry) bool {
 	return isAlert && e.Kind == federation.EntryNote && strings.HasPrefix(string(e.Body), closePrefix)
 }
 
-// CloseRequests returns the IDs of those received entries about which [Tables.CloseRequested] has to decide. They count
-// as stray until then. A change of the status is among them only if this site has assigned the alert, so that a peer
-// that closes a storm causes no work.
-func CloseRequests(ctx context.Context, tx bun.IDB, own federation.SiteID, rows []logdb.Row) (map[string]bool, error) {
+// CloseRequests returns the IDs of those received entries about which [Tables.DecideClosures] has to decide. They count
+// as stray until then. A change of the status is among them only if this site has assigned the alert or if the peer
+// covers for it, so that another peer that closes a storm causes no work.
+func CloseRequests(ctx context.Context, tx bun.IDB, own federation.SiteID, cover assignment.Cover,
+	rows []logdb.Row) (map[string]bool, error) {
 	requests, changes := map[string]bool{}, map[string][]string{}
 	var assigned []string
 	for _, r := range rows {
 		switch {
 		case r.AboutSite != "" || r.About == r.AboutID:
 		case r.Kind == federation.EntryStatus && r.Site != own:
+			requests[r.ID] = slices.Contains(cover.Sites(), r.Site)
 			changes[r.AboutID] = append(changes[r.AboutID], r.ID)
 		case r.Kind == federation.EntryOwner && r.Site == own: // it returns after a restore
 			assigned = append(assigned, r.AboutID)
@@ -124,57 +125,16 @@ func requestClosing(ctx context.Context, tx bun.Tx, head *logdb.Head, own federa
 	return logdb.SetStrayAt(ctx, tx, e.ID, at) // otherwise retention would never delete it
 }
 
-// CloseRequested decides once about each request of a peer to close an alert of this site. It calls closeAlert for
-// those that this site obeys. A request waits if closeAlert fails, and after a restore until its alert has returned and
-// the site shares alerts again. The gates are the outbound ones.
-//
-// A request is the note of [Tables.RequestClosing], or a change of the status by the person to whom this site has
-// assigned the alert. The latter can also undo its closure.
-func (s Tables) CloseRequested(ctx context.Context, own federation.SiteID, gates federation.Gates,
-	closeAlert func(request federation.Entry, a federation.Alert, to federation.AlertStatus) error) error {
-	const doing = "closing alerts for peers"
-	var rows []logdb.Row
-	if err := s.db.Reader.NewSelect().Model(&rows).Where("stray_at > ?", sqldb.Stamp(time.Unix(0, 0))).
-		Where("about = ? || about_id", federation.AboutAlert(own, "")).
-		Where("kind = ? AND body LIKE ? OR kind = ? AND site <> ?", federation.EntryNote, closePrefix+"%",
-			federation.EntryStatus, own).
-		Where("EXISTS (SELECT 1 FROM alerts WHERE alerts.id = sl.about_id)").Scan(ctx); err != nil {
-		return sqldb.Failed(doing, err)
-	}
-	var failed error
-	for _, r := range rows {
-		var alerts []alertdb.Row
-		if err := s.db.Reader.NewSelect().Model(&alerts).Where("id = ?", r.AboutID).Scan(ctx); err != nil {
-			return sqldb.Failed(doing, err)
-		}
-		gate := gates.For(r.Site)
-		if len(alerts) == 0 || gate.Hold != "" {
-			continue
-		}
-		a := alerts[0].Alert()
-		to, err := requestedStatus(ctx, s.db.Reader, own, gate, r.Entry(), a)
-		if err = sqldb.Failed(doing, err); err == nil && to != "" {
-			err = closeAlert(r.Entry(), a, to)
-		}
-		if err == nil {
-			err = s.db.Write(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
-				return logdb.SetStrayAt(ctx, tx, r.ID, time.Time{})
-			})
-		}
-		failed = cmp.Or(failed, err)
-	}
-	return failed
-}
-
 // requestedStatus returns the status that a request asks for, or nothing if the alert is to stay as it is.
-func requestedStatus(ctx context.Context, tx bun.IDB, own federation.SiteID, gate federation.Gate, e federation.Entry,
-	a federation.Alert) (federation.AlertStatus, error) {
+func requestedStatus(ctx context.Context, tx bun.IDB, own federation.SiteID, cover assignment.Cover,
+	gate federation.Gate,
+	e federation.Entry, a federation.Alert) (federation.AlertStatus, error) {
 	if e.Kind == federation.EntryStatus {
 		timeline, err := logdb.EntriesAbout(ctx, tx, e.About)
 		if err != nil || a.Origin != nil || !federation.PeerAudience(gate).Sees(a) {
 			return "", err
 		}
-		return assignment.StatusAtOrigin(own, a, timeline, e), nil
+		return assignment.StatusAtOrigin(own, cover, a, timeline, e), nil
 	}
 	var r closeRequest
 	isValid := json.Unmarshal(e.Body, &r) == nil && assignment.Closes(r.Close)

@@ -63,15 +63,15 @@ func AppendStatuses(ctx context.Context, p *sqldb.Pipe, own federation.SiteID, c
 	if err != nil {
 		return err
 	}
-	byKey := false // only the origin of an alert needs to know it
+	var body assignment.MarkedStatus // only the origin of an alert needs its marks
 	if slices.ContainsFunc(changes, func(c StatusChange) bool { return c.Alert.Origin != nil }) {
-		if byKey, err = accessdb.IsKeyWithNameOfPerson(ctx, tx); err != nil {
+		if body.ByProgram, body.ByKey, err = accessdb.IsKeyAmongPeople(ctx, tx); err != nil {
 			return err
 		}
 	}
 	entries := make([]federation.Entry, len(changes))
 	for i, c := range changes {
-		body := assignment.MarkedStatus{StatusBody: c.Body, ByKey: byKey}
+		body.StatusBody = c.Body
 		if entries[i], err = (NewEntry{Kind: federation.EntryStatus, Body: body}).about(own, c.Alert); err != nil {
 			return err
 		}

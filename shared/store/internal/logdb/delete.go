@@ -70,3 +70,9 @@ func StrayTime(e federation.Entry, at time.Time) sqldb.Timestamp {
 	}
 	return sqldb.Stamp(last)
 }
+
+// ClearStray records that the entries with the given IDs are not stray.
+func ClearStray(ctx context.Context, tx bun.IDB, ids []string) error {
+	_, err := tx.NewUpdate().Model((*Row)(nil)).Set("stray_at = NULL").Where("?", sqldb.In("id", ids)).Exec(ctx)
+	return err
+}

@@ -12,7 +12,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
-	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -116,13 +115,7 @@ func (s Tables) AppendEntry(ctx context.Context, own federation.SiteID, alertID 
 		if e, err = AppendAboutAlert(ctx, tx, own, alert, n, at); err != nil {
 			return err
 		}
-		if alert.Origin != nil && alert.Status != federation.New { // the trigger that has added it cannot see the alert
-			if _, err := tx.NewDelete().Model(&touchRow{EntryID: e.ID}).WherePK().Exec(ctx); err != nil {
-				return err
-			}
-		}
-		event := federation.Event{Kind: federation.AlertUpdated, At: e.At, Alert: &alert}
-		return outboxdb.Enqueue(ctx, tx, at, outboxdb.EventMessage(own, event, alertID, e.ID))
+		return announce(ctx, tx, own, []federation.Alert{alert}, []federation.Entry{e}, at)
 	})
 	return e, err
 }

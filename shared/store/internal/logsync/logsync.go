@@ -3,10 +3,19 @@
 // Package functions/sitelog describes the protocol.
 package logsync
 
-import "github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+import (
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
 
 // Tables has the operations of this package. Other programs use it as store.LogSyncTables.
-type Tables struct{ db *sqldb.DB }
+type Tables struct {
+	db    *sqldb.DB
+	cover assignment.Cover
+}
 
 // New returns the operations in db.
-func New(db *sqldb.DB) Tables { return Tables{db} }
+func New(db *sqldb.DB) Tables { return Tables{db: db} }
+
+// CoveredBy returns the operations of a site for which some peers cover. It stores their closures as requests.
+func (s Tables) CoveredBy(peers assignment.Cover) Tables { return Tables{s.db, peers} }

@@ -126,7 +126,7 @@ func (s Tables) StorePage(ctx context.Context, own, peer federation.SiteID, afte
 						return err
 					}
 				}
-				stored, err = storeEntries(ctx, tx, head, own, peer, page, at, accept)
+				stored, err = s.storeEntries(ctx, tx, head, own, peer, page, at, accept)
 				return err
 			})
 			if err != nil {
@@ -155,14 +155,14 @@ func (s Tables) StorePage(ctx context.Context, own, peer federation.SiteID, afte
 func StoreLost(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID, e federation.Entry,
 	at time.Time) error {
 	accept := func(federation.Entry, int64) error { return nil }
-	_, err := storeEntries(ctx, tx, head, own, "", EntriesPage{Entries: []federation.Entry{e}}, at, accept)
+	_, err := Tables{}.storeEntries(ctx, tx, head, own, "", EntriesPage{Entries: []federation.Entry{e}}, at, accept)
 	return err
 }
 
 // storeEntries stores the accepted entries that are new, applies them to indicators, cases and policies, and returns
 // them.
-func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own, peer federation.SiteID, page EntriesPage,
-	at time.Time, accept func(federation.Entry, int64) error) (stored []federation.Entry, err error) {
+func (s Tables) storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own, peer federation.SiteID,
+	page EntriesPage, at time.Time, accept func(federation.Entry, int64) error) (stored []federation.Entry, err error) {
 	entries := page.Entries
 	if len(entries) == 0 {
 		return nil, nil
@@ -215,7 +215,7 @@ func storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, own, peer fe
 	if err != nil {
 		return nil, err
 	}
-	requests, err := casedb.CloseRequests(ctx, tx, own, rows)
+	requests, err := casedb.CloseRequests(ctx, tx, own, s.cover, rows)
 	if err != nil {
 		return nil, err
 	}

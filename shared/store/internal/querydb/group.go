@@ -11,6 +11,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 )
 
 // maxGroups is the number of groups at which the search stops, so that its memory is limited.
@@ -89,9 +90,7 @@ func (p *plan) groups(w window, by query.Field) *bun.SelectQuery {
 		return p.alerts(w).ColumnExpr("COALESCE(a.origin_site, ?) AS name", p.Own)
 	case query.Asset, query.IOC, query.Technique:
 		alerts := p.alerts(w).Column("id", "created_at", "severity")
-		return p.tx.NewSelect().TableExpr("(?) AS a", alerts).ColumnExpr("m.value AS name").
-			Join("CROSS JOIN alert_marks AS m").Where("m.created_at = a.created_at AND m.alert_id = a.id").
-			Where("?", isOfField(by))
+		return alertdb.WithMarks(p.tx, alerts).ColumnExpr("m.value AS name").Where("?", alertdb.IsOfField(by))
 	}
 	return p.alerts(w).ColumnExpr("a.? AS name", bun.Ident(by))
 }

@@ -160,7 +160,7 @@ func (p *plan) chooseIndexes(costs []cost) {
 }
 
 func negatesMarks(t query.Term) bool {
-	return t.Not && (len(t.Questions)+len(t.Patterns) > 0 || t.Field == query.State)
+	return t.Not && (len(t.Questions)+len(t.Patterns) > 0 || t.Field == query.State && t.HasName(query.Watched))
 }
 
 // alerts starts a query of the matching alerts in a window.
@@ -225,8 +225,10 @@ func (p *plan) term(ctx context.Context, t query.Term) (condition, cost, error) 
 		return p.fewOrCounted(ctx, t, each(t.Values, p.hasOrigin))
 	case query.Source:
 		return p.hasSource(ctx, t)
-	case query.Title:
+	case query.Title, query.Rule:
 		return p.hasTitleInWork(ctx, t)
+	case query.Storm:
+		return p.isInStorm(ctx, t.Values)
 	case query.Received, query.Seen, query.Updated:
 		return p.isWithin(t), scanned, nil
 	case query.ID:
@@ -369,11 +371,7 @@ func (p *plan) hasID(ctx context.Context, t query.Term, ids []string) (condition
 	return fixed(alertdb.IsAmong(local, hashes)), nil
 }
 
-// hasOwner selects as [federation.Owners] does: an entry counts until another one lists its ID as replaced.
 func (p *plan) hasOwner(ctx context.Context, names []string, me string) (condition, cost, error) {
-	current := bun.SafeQuery(`sl.kind = ? AND NOT EXISTS (SELECT 1 FROM site_log AS later WHERE
-		later.about_id = sl.about_id AND later.kind = sl.kind AND later.body LIKE '%' || sl.id || '%')`,
-		federation.EntryOwner)
 	var all []condition
 	highest := few
 	if me != "" {
@@ -381,7 +379,7 @@ func (p *plan) hasOwner(ctx context.Context, names []string, me string) (conditi
 	}
 	for _, name := range names {
 		if name == query.Nobody {
-			owned := p.entriesOfAlert(bun.SafeQuery("? AND sl.body NOT LIKE ?", current, `%"owner":""%`))
+			owned := p.entriesOfAlert(bun.SafeQuery(workdb.NamesOwner))
 			all, highest = append(all, where("NOT EXISTS (?)", owned)), scanned
 			continue
 		}
@@ -390,7 +388,7 @@ func (p *plan) hasOwner(ctx context.Context, names []string, me string) (conditi
 			return nil, 0, err
 		}
 		q, owner := p.tx.NewSelect(), `"owner":`+string(encoded)
-		entry := bun.SafeQuery("? AND ?", current, sqldb.ContainsText(q, "sl.body", owner))
+		entry := bun.SafeQuery(workdb.IsAssignment+" AND ?", sqldb.ContainsText(q, "sl.body", owner))
 		if name == me { // omit what another site has assigned to its own person, unless it has returned the alert
 			entry = bun.SafeQuery(`?0 AND (sl.site = ?1 OR sl.body NOT LIKE '%"own_person":true%' OR
 				lower(sl.person) <> lower(?2) AND EXISTS (SELECT 1 FROM
@@ -422,9 +420,7 @@ func (p *plan) hasEntry(ctx context.Context, entry sqldb.Condition) (condition, 
 }
 
 func (p *plan) entriesOfAlert(entry sqldb.Condition) *bun.SelectQuery {
-	return p.tx.NewSelect().Model((*logdb.Row)(nil)).ColumnExpr("1").
-		Where("sl.about_id = COALESCE(a.origin_alert_id, a.id)").Where("sl.about_site = COALESCE(a.origin_site, '')").
-		Where("?", entry)
+	return p.tx.NewSelect().Model((*logdb.Row)(nil)).ColumnExpr("1").Where(workdb.IsAboutAlert).Where("?", entry)
 }
 
 func (p *plan) hasState(ctx context.Context, states []string) (condition, cost, error) {
@@ -432,6 +428,13 @@ func (p *plan) hasState(ctx context.Context, states []string) (condition, cost, 
 	highest := few
 	if slices.Contains(states, query.Retracted) {
 		all, highest = append(all, where("a.retracted_at IS NOT NULL")), scanned
+	}
+	for _, state := range states {
+		if status, ok := strings.CutSuffix(state, query.AtPeer); ok {
+			all, highest = append(all, where("? LIKE ?", workdb.PeerVerdict(p.Own), status+" %")), scanned
+		} else if state == query.Taken {
+			all, highest = append(all, fixed(workdb.IsTaken(p.Own))), scanned
+		}
 	}
 	if slices.Contains(states, query.Watched) {
 		p.mayMiss = p.isIndexing // the site does not know yet which indicators match older alerts

@@ -26,7 +26,7 @@ func (p *plan) hasValue(ctx context.Context, t query.Term) (condition, cost, err
 			all, hasIndex = append(all, like), false
 		}
 	}
-	matching := bun.SafeQuery("? AND ?", sqldb.Or(all...), isOfField(t.Field))
+	matching := bun.SafeQuery("? AND ?", sqldb.Or(all...), alertdb.IsOfField(t.Field))
 	if !hasIndex || p.startsFromWork && len(p.work)*len(t.Questions) <= p.limits.Titles {
 		return p.hasCommonMark(matching), scanned, nil
 	}
@@ -57,17 +57,6 @@ func (p *plan) matching(questions []match.Question) sqldb.Condition {
 		p.mayMiss = p.mayMiss || p.isIndexing && q.NeedsKeys()
 	}
 	return sqldb.Or(all...)
-}
-
-// isOfField returns the condition that the search mark m is an IOC, an asset or a technique.
-func isOfField(field query.Field) sqldb.Condition {
-	switch field { //nolint:exhaustive // every mark is a value
-	case query.IOC:
-		return bun.SafeQuery("m.kind NOT IN (?, ?)", federation.Asset, federation.Technique)
-	case query.Asset, query.Technique:
-		return bun.SafeQuery("m.kind = ?", string(field))
-	}
-	return bun.SafeQuery("1 = 1")
 }
 
 func (p *plan) hasMark(mark sqldb.Condition) condition {

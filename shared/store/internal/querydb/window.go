@@ -134,6 +134,9 @@ func EachWindow(ctx context.Context, db *sqldb.DB, tx bun.IDB, of Selection,
 	if err != nil {
 		return false, err
 	}
+	if p.cost == counted { // one window would have the whole history
+		p.cost = scanned
+	}
 	stop, err := p.eachWindow(ctx, window{}, func(w window) (bool, error) { return read(p.alerts(w)) })
 	return stop.IsZero(), err
 }

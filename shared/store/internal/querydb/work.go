@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/rules/rulename"
+	"github.com/auroramesh/auroramesh/shared/store/internal/stormdb"
+
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/rules/query"
@@ -35,13 +38,35 @@ func (p *plan) findWork(ctx context.Context) (err error) {
 
 func isNeeded(t query.Term) bool { return isOnly(t, federation.WorkNeeded) }
 
-// hasTitleInWork returns the condition of a term about the title. The query of a folded row uses [workdb.ByRule].
+// isInStorm selects the alerts of the storms with the given IDs.
+func (p *plan) isInStorm(ctx context.Context, ids []string) (condition, cost, error) {
+	storms, err := stormdb.All(ctx, p.tx)
+	var all []sqldb.Condition
+	for _, s := range storms {
+		if slices.Contains(ids, s.ID) {
+			all = append(all, s.Has())
+		}
+	}
+	return fixed(sqldb.Or(all...)), scanned, err
+}
+
+// hasTitleInWork returns the condition of a term about the title or the rule. The query of a folded row uses
+// [workdb.ByRule].
 func (p *plan) hasTitleInWork(ctx context.Context, t query.Term) (condition, cost, error) {
+	keys := []int64{0} // of the alerts that an older version has stored
+	for _, v := range t.Values {
+		keys = append(keys, rulename.Key(v))
+	}
 	title := p.hasTitle(t)
-	if t.Not || !t.Exact || p.startsFromWork || !slices.ContainsFunc(p.Query, isNeeded) {
+	if t.Field == query.Rule {
+		title = unindexed(bun.SafeQuery("a.rule IN ? OR ?", bun.Tuple(keys[1:]), sqldb.In("a.title", t.Values)))
+	}
+	if t.Not || !t.Exact && t.Field == query.Title || p.startsFromWork || !slices.ContainsFunc(p.Query, isNeeded) {
 		return fixed(title), scanned, nil
 	}
-	pending := func() *bun.SelectQuery { return workdb.ByRule(p.tx, federation.Severities()...).Where("?", title) }
+	pending := func() *bun.SelectQuery {
+		return workdb.ByRule(p.tx, federation.Severities()...).Where("a.rule IN ? AND ?", bun.Tuple(keys), unindexed(title))
+	}
 	if n, err := p.countTo(ctx, pending(), p.limits.Rows+1); err != nil || n > p.limits.Rows {
 		return fixed(title), scanned, err
 	}

@@ -1,55 +1,28 @@
 package ruledb
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/rules/rulename"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/querydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/stormdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/workdb"
 )
 
-// firstGroups is the number of the newest rules among which a page is searched at first.
-const firstGroups = 1000
+// foldTime is the time after which a page has no folds, so that the queue still answers.
+const foldTime = 4 * time.Second
 
-// row is an alert or a fold, with its position in the queue.
-type row struct {
-	ruleKey
-	ID string          `bun:"id"`
-	At sqldb.Timestamp `bun:"created_at"`
-
-	fold     *alertrule.Fold
-	examples []row // of a fold
-}
-
-func (r row) cursor() federation.Cursor {
-	return federation.Cursor{At: r.At.Time, ID: r.ID, Severity: r.Severity}
-}
-
-// compare sorts positions as the queue does.
-func compare(a, b federation.Cursor) int {
-	return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), b.At.Compare(a.At), strings.Compare(b.ID, a.ID))
-}
-
-func sortRows(rows []row) {
-	slices.SortFunc(rows, func(a, b row) int { return compare(a.cursor(), b.cursor()) })
-}
-
-func readRows(ctx context.Context, alerts *bun.SelectQuery) (rows []row, err error) {
-	err = alerts.ColumnExpr("a.id, a.created_at, a.severity, "+ruleColumns).Scan(ctx, &rows)
-	return rows, err
-}
-
-// folder builds one page of the folded queue.
+// folder builds one page of the folded queue. It reads the alerts that differ from the others of their rule, and only
+// counts the plain ones in an index.
 type folder struct {
 	db    *sqldb.DB
 	tx    bun.IDB
@@ -57,28 +30,44 @@ type folder struct {
 	after federation.Cursor
 	limit int
 	// filter applies the terms that the index of the rules answers.
-	filter     func(*bun.SelectQuery) *bun.SelectQuery
-	exceptions map[ruleKey]exceptions
+	filter func(*bun.SelectQuery) *bun.SelectQuery
+	storms []stormdb.Row
+	// The alerts that were read so far.
+	byID   map[string]*member
+	byRule map[ruleKey][]*member
+
 	isMixed    bool // see [alertrule.Fold.IsMixed]
+	omitsOwned bool
+	hasAll     bool // all matches were read
 }
 
-// FoldAlerts returns a page of the matches of a query, highest severity first, in which many alerts of one rule take
-// one row. The selection needs its indicators. If [alertrule.CanFold] rejects the query, the page has no folds.
+// FoldAlerts returns a page of the matches of a query, highest severity first, in which many alerts of one rule or
+// storm take one row. The selection needs its indicators. If [alertrule.CanFold] rejects the query, the page has no
+// folds.
 func (s Tables) FoldAlerts(ctx context.Context, of querydb.Selection, after federation.Cursor,
 	limit int) (page alertrule.Page, err error) {
-	f := folder{db: s.db, of: of, after: after, limit: limit, exceptions: map[ruleKey]exceptions{}}
+	f := folder{db: s.db, of: of, after: after, limit: limit, byID: map[string]*member{}, byRule: map[ruleKey][]*member{}}
 	of.HasMoreWatched = of.HasMoreWatched && of.Query.Mentions(query.State, query.Watched)
 	page.QueryPage, err = querydb.New(s.db).QueryAlerts(ctx, of,
 		querydb.PageRequest{Sort: federation.HighestSeverityFirst, After: after, Limit: limit})
 	if err != nil || !alertrule.CanFold(of.Query) {
 		return page, err
 	}
-	err = s.db.Read(ctx, "folding alerts", func(ctx context.Context, tx bun.Tx) error {
+	limited, cancel := context.WithTimeout(ctx, foldTime)
+	defer cancel()
+	unfolded := page
+	err = s.db.Read(limited, "folding alerts", func(ctx context.Context, tx bun.Tx) (err error) {
 		f.tx = tx
+		if f.storms, err = stormdb.All(ctx, tx); err != nil {
+			return err
+		}
 		if after.IsZero() && page.SearchedTo == nil { // on a quiet day, the page needs no pass over all rules
 			if may, err := f.mayFold(ctx, page.Items); err != nil || !may {
 				return err
 			}
+		}
+		if ok, err := f.readExceptions(ctx); err != nil || !ok {
+			return err
 		}
 		rows, err := f.rows(ctx)
 		if err != nil {
@@ -86,172 +75,135 @@ func (s Tables) FoldAlerts(ctx context.Context, of querydb.Selection, after fede
 		}
 		return f.fill(ctx, &page, rows)
 	})
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		return unfolded, nil
+	}
 	return page, err
 }
 
-// mayFold reports whether the title of one of the alerts is frequent enough for a fold.
+// mayFold reports whether one of the alerts can belong to a fold.
 func (f *folder) mayFold(ctx context.Context, alerts []federation.Alert) (bool, error) {
-	titles := make([]string, len(alerts))
+	if len(alerts) == 0 || len(f.storms) > 0 || slices.ContainsFunc(alerts, federation.WorkClosedAtOrigin.Matches) {
+		return len(alerts) > 0, nil
+	}
+	rules := make([]int64, len(alerts))
 	for i, a := range alerts {
-		titles[i] = a.Title
+		rules[i] = rulename.Key(a.Title)
 	}
-	if len(titles) == 0 {
-		return false, nil
-	}
-	some := workdb.ByRule(f.tx, federation.Severities()...).Column("title").Where("?", sqldb.In("a.title", titles)).
-		Order("severity", "title").Limit(int64(len(titles)*alertrule.MaxUnfolded + 1))
-	return f.tx.NewSelect().TableExpr("(?) AS s", some).Column("title").Group("title").
+	some := workdb.ByRule(f.tx, federation.Severities()...).Column("rule").Where("a.rule IN ?", bun.Tuple(rules)).
+		Order("severity", "rule").Limit(int64(len(rules)*alertrule.MaxUnfolded + 1))
+	return f.tx.NewSelect().TableExpr("(?) AS s", some).Column("rule").Group("rule").
 		Having("count(*) > ?", alertrule.MaxUnfolded).Exists(ctx)
 }
 
-// with returns the selection with the given terms instead of those about the status and the owner.
-func (f *folder) with(terms ...query.Term) querydb.Selection {
+// read adds the alerts of a query that are not known yet. It then calls mark for each alert of the query, unless nil.
+func (f *folder) read(ctx context.Context, alerts *bun.SelectQuery, mark func(*member)) error {
+	members, err := readMembers(ctx, f.of.Own, alerts)
+	for _, m := range members {
+		if f.byID[m.id] == nil && !f.hasAll {
+			f.byID[m.id], f.byRule[m.ruleKey] = m, append(f.byRule[m.ruleKey], m)
+		}
+		if known := f.byID[m.id]; known != nil && mark != nil {
+			mark(known)
+		}
+	}
+	return err
+}
+
+// readMatches is [folder.read] for the matches of a query. isComplete is false if the time has run out.
+func (f *folder) readMatches(ctx context.Context, q query.Query, mark func(*member)) (isComplete bool, err error) {
 	of := f.of
-	of.Query = append(of.Query.Without(query.Status).Without(query.Owner), terms...)
-	return of
+	of.Query = q
+	return querydb.EachWindow(ctx, f.db, f.tx, of, func(alerts *bun.SelectQuery) (bool, error) {
+		return true, f.read(ctx, alerts, mark)
+	})
+}
+
+// readExceptions reads the alerts that their origin has ended, and those with a storm or an indicator. For a query that
+// names owners, it reads all matches, and ok is false if these are too many.
+func (f *folder) readExceptions(ctx context.Context) (ok bool, err error) {
+	if alertrule.NamesOwners(f.of.Query) {
+		if f.hasAll, err = f.readMatches(ctx, f.of.Query, nil); err != nil || !f.hasAll {
+			return false, err
+		}
+	}
+	f.omitsOwned = !f.hasAll && len(f.of.Query.Of(query.Owner)) > 0
+	indexed := f.of
+	indexed.Query = f.of.Query.Without(query.Status).Without(query.Owner)
+	if f.filter, err = querydb.Filter(ctx, f.db, f.tx, indexed); err != nil {
+		return false, err
+	}
+	ended := f.tx.NewSelect().Model((*alertdb.Row)(nil)).Where("?", workdb.IsEndedButTouched(f.of.Own))
+	if err := f.read(ctx, f.filter(ended), nil); err != nil {
+		return false, err
+	}
+	for _, s := range f.storms {
+		if err := f.read(ctx, f.filter(needingWork(f.tx, f.of.Own, s)),
+			func(m *member) { m.storms = append(m.storms, s.ID) }); err != nil {
+			return false, err
+		}
+	}
+	if f.isMixed = f.of.HasMoreWatched; len(f.of.Watched) > 0 {
+		watched := append(f.of.Query.Without(query.Owner), query.Term{Field: query.State, Values: []string{query.Watched}})
+		ok, err = f.readMatches(ctx, watched, func(m *member) { m.isWatched = true })
+		f.isMixed = f.isMixed || !ok // no query could select exactly the other alerts
+	}
+	return true, err
 }
 
 // rows returns the rows from the position on. If they are more than the limit, later ones can be missing.
 func (f *folder) rows(ctx context.Context) (all []row, err error) {
-	if f.filter, err = querydb.Filter(ctx, f.db, f.tx, f.with()); err != nil {
-		return nil, err
-	}
-	if err := f.findExceptions(ctx); err != nil {
-		return nil, err
-	}
 	for _, severity := range federation.Severities() {
-		isSkipped := len(all) > f.limit || !f.after.IsZero() && severity.Rank() > f.after.Severity.Rank() ||
-			!f.of.Query.Of(query.Severity).MatchesEvent("", federation.Alert{Severity: severity})
-		for n, isDone := min(firstGroups, f.db.SearchLimits.Rows), isSkipped; !isDone; n *= 8 {
-			rows, isAll, err := f.rowsOfNewest(ctx, severity, n)
-			if err != nil {
-				return nil, err
-			}
-			if isDone = isAll || len(all)+len(rows) > f.limit; isDone {
-				all = append(all, rows...)
-			}
+		if len(all) > f.limit || !f.after.IsZero() && severity.Rank() > f.after.Severity.Rank() ||
+			!f.of.Query.Of(query.Severity).MatchesEvent("", federation.Alert{Severity: severity}) {
+			continue
+		}
+		if all, err = f.addRules(ctx, append(all, f.stormRows(severity)...), severity); err != nil {
+			return nil, err
 		}
 	}
-	sortRows(all)
 	return all, nil
 }
 
-// rowsOfNewest returns the rows of a severity as far back as its n newest rules decide them.
-func (f *folder) rowsOfNewest(ctx context.Context, severity federation.Severity,
-	n int) (rows []row, isAll bool, err error) {
-	q := f.filter(workdb.ByRule(f.tx, severity)).ColumnExpr(ruleColumns).GroupExpr(ruleColumns).
-		ColumnExpr("? AS severity, count(*) AS alerts, max(a.created_at) AS newest", severity)
-	if severity == f.after.Severity {
-		q = q.Having("min(a.created_at) <= ?", sqldb.Stamp(f.after.At))
-	}
-	var groups []group
-	if err := q.OrderExpr("newest DESC").Limit(int64(n)).Scan(ctx, &groups); err != nil {
-		return nil, false, err
-	}
-	var end time.Time
-	if isAll = len(groups) < n; !isAll {
-		end = groups[n-1].Newest.Time
-	}
-	if rows, err = f.rowsOfGroups(ctx, severity, groups); err != nil {
-		return nil, false, err
-	}
-	return slices.DeleteFunc(append(rows, f.exceptionRows(severity)...), func(r row) bool {
-		return !r.At.After(end) || !f.after.IsZero() && compare(r.cursor(), f.after) <= 0
-	}), isAll, nil
-}
-
-// rowsOfGroups returns a fold for each large group, and the first alerts of the others, without the exceptions.
-func (f *folder) rowsOfGroups(ctx context.Context, severity federation.Severity,
-	groups []group) (rows []row, err error) {
-	var titles, listed []string // of the small groups, and the IDs of their exceptions
-	var large []ruleKey
-	for _, g := range groups {
-		switch e := f.exceptions[g.ruleKey]; {
-		case g.Alerts-e.count()-len(e.repeated) > alertrule.MaxUnfolded:
-			rows, large = append(rows, f.newFold(g.ruleKey, g.Alerts-e.count(), g.Newest, false)), append(large, g.ruleKey)
-			rows = append(rows, e.repeated...)
-		case g.Alerts == e.count():
-			large = append(large, g.ruleKey)
-		default:
-			titles, listed = append(titles, g.Title), append(listed, e.ids()...)
+func (f *folder) stormRows(severity federation.Severity) (rows []row) {
+	members := map[string][]*member{}
+	for _, m := range f.byID {
+		for _, id := range m.storms {
+			if m.Severity == severity {
+				members[id] = append(members[id], m)
+			}
 		}
 	}
-	if len(titles) == 0 {
-		return rows, nil
-	}
-	q := f.filter(workdb.ByRule(f.tx, severity)).Where("?", sqldb.In("a.title", titles))
-	var others []sqldb.Condition
-	for _, k := range large {
-		if slices.Contains(titles, k.Title) {
-			others = append(others, k.matches())
+	for _, s := range f.storms {
+		if some := members[s.ID]; len(some) > 0 {
+			rows = append(rows, f.rowsOf(f.newFamily(ruleKey{sensorKey: some[0].sensorKey, Severity: severity}, s, some))...)
 		}
 	}
-	q = q.Where("? IS NOT TRUE", sqldb.Or(others...)).Where("NOT ?", sqldb.In("a.id", listed))
-	if severity == f.after.Severity {
-		q = q.Where("((a.created_at, a.id) < (?, ?)) IS TRUE", sqldb.Stamp(f.after.At), f.after.ID)
-	}
-	// The subquery keeps PostgreSQL from walking through the storm in the order of time.
-	q = q.ColumnExpr("a.id, a.created_at, a.severity, " + ruleColumns).Limit(sqldb.Unlimited)
-	singles, err := readRows(ctx, alertdb.NewestFirst(f.tx.NewSelect().TableExpr("(?) AS a", q)).Limit(int64(f.limit+1)))
-	return append(rows, singles...), err
-}
-
-// newFold returns the row of a fold, without examples.
-func (f *folder) newFold(k ruleKey, alerts int, newest sqldb.Timestamp, isWatched bool) row {
-	fold := &alertrule.Fold{
-		Key: k.rule().Key(k.Severity), Alerts: alerts, Newest: newest.Time, IsWatched: isWatched, IsMixed: f.isMixed,
-	}
-	terms := []string{k.rule().Query(), query.Is(query.Severity, string(k.Severity))}
-	e := f.exceptions[k]
-	if isWatched {
-		fold.Key, terms = fold.Key+"w", append(terms, query.Is(query.State, query.Watched))
-	} else if len(e.watched) > 0 {
-		terms = append(terms, "-"+query.Is(query.State, query.Watched))
-	}
-	if len(e.ended) > 0 {
-		terms = append(terms, "-"+query.Is(query.Status, string(federation.WorkClosedAtOrigin)))
-	}
-	fold.Query = strings.TrimSpace(strings.Join(terms, " ") + " " + f.of.Query.Of(query.Received).String())
-	// The prefix sorts a fold after the alerts of the same time, so a first page without folds never ends after it.
-	return row{ruleKey: k, ID: "-" + fold.Key, At: newest, fold: fold}
+	return rows
 }
 
 // fill replaces the items of a page by the first rows.
 func (f *folder) fill(ctx context.Context, page *alertrule.Page, rows []row) (err error) {
-	page.Items, page.Folds, page.Next = []federation.Alert{}, map[string]alertrule.Fold{}, federation.Cursor{}
-	if page.SearchedTo = nil; len(rows) > f.limit {
-		rows, page.Next = rows[:f.limit], rows[f.limit-1].cursor()
-	}
-	var ids []string
+	page.Folds, page.SearchedTo = map[string]alertrule.Fold{}, nil
+	rows, page.Next = firstPage(rows, f.limit)
+	shares := examined(rows)
 	for i, r := range rows {
-		if r.fold == nil {
-			rows[i].examples = []row{r}
-		} else if r.examples == nil {
-			e := f.exceptions[r.ruleKey]
-			q := f.filter(workdb.ByRule(f.tx, r.Severity)).Where("?", r.matches()).Where("a.created_at <= ?", r.At).
-				Where("NOT ?", sqldb.In("a.id", append(e.ids(), idsOf(e.repeated)...))).
-				OrderExpr("a.origin_source DESC, a.created_at DESC").Limit(alertrule.MaxUnfolded)
-			if rows[i].examples, err = readRows(ctx, q); err != nil {
-				return err
-			}
+		if r.plain == nil {
+			continue
 		}
-		ids = append(ids, idsOf(rows[i].examples)...)
+		if rows[i].ids, err = f.unread(ctx, *r.plain, shares[r.fold]); err != nil {
+			return err
+		}
+		if r.fold.Work.IsTaken, err = f.areTaken(ctx, *r.plain); err != nil {
+			return err
+		}
 	}
-	var stored []alertdb.Row
-	if err := f.tx.NewSelect().Model(&stored).ExcludeColumn("raw_log").Where("?", sqldb.In("id", append(ids, "-"))).
-		Scan(ctx); err != nil {
+	if page.Items, err = describe(ctx, f.tx, rows); err != nil {
 		return err
 	}
-	alerts := map[string]federation.Alert{}
-	for _, r := range stored {
-		alerts[r.ID] = r.Alert()
-	}
-	for _, r := range rows {
-		if page.Items = append(page.Items, alerts[r.examples[0].ID]); r.fold != nil {
-			for _, example := range r.examples {
-				r.fold.Examples = append(r.fold.Examples, alerts[example.ID])
-			}
-			page.Folds[r.examples[0].ID] = *r.fold
+	for i, r := range rows {
+		if r.fold != nil {
+			page.Folds[page.Items[i].ID] = *r.fold
 		}
 	}
 	recount(page)
@@ -276,12 +228,4 @@ func recount(page *alertrule.Page) {
 		}
 	}
 	page.More = page.More && !page.Next.IsZero()
-}
-
-func idsOf(rows []row) []string {
-	ids := make([]string, len(rows))
-	for i, r := range rows {
-		ids[i] = r.ID
-	}
-	return ids
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/rulename"
+
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
@@ -68,6 +70,7 @@ func (f folds) read(ctx context.Context, alerts *bun.SelectQuery, kind federatio
 		err := scan(&id, &at, &k.rule.Origin, &k.rule.Sensor, &k.rule.Title, &k.severity, &k.tlp, &k.status, &k.entry)
 		if err == nil {
 			k.entry, _, _ = strings.Cut(k.entry, `,"replaces":`) // these IDs of an assignment differ for each alert
+			k.rule.Title = k.rule.Name()
 			f.add(k, id, at.Time)
 		}
 		return err
@@ -92,6 +95,9 @@ func (f folds) rows(ctx context.Context, tx bun.Tx, r *federation.ShiftReport,
 			return nil, err
 		}
 		a := stored.Alert()
+		if one.alerts > 1 {
+			a.Title = rulename.Of(a.Title)
+		}
 		shown := federation.ReportAlertOf(r.SiteID, a)
 		closedAt := cmp.Or(a.ClosedAt, &a.UpdatedAt) // version 0.1.0 has stored only the latter
 		if slices.Contains(federation.ClosedStatuses(), a.Status) && closedAt.Before(r.To) {

@@ -15,7 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
-// These conditions are those of the partial indexes in the migrations 0055, 0063 and 0074, word for word.
+// These conditions are those of the partial indexes in the migrations 0055, 0074 and 0076, word for word.
 const (
 	// HasEnded holds for a new alert that its origin has closed or retracted.
 	HasEnded = "(a.status = 'new' AND (a.origin_status IN ('resolved', 'false_positive') OR a.retracted_at IS NOT NULL))"
@@ -169,7 +169,7 @@ func Work(tx bun.IDB, own federation.SiteID, severity federation.Severity, limit
 }
 
 // ByRule starts a query of the alerts a with some severities that need work and have not ended. Its index is in the
-// order of their titles, sources and times.
+// order of their rules, sources and IDs at the origin.
 func ByRule(tx bun.IDB, severities ...federation.Severity) *bun.SelectQuery {
 	return FromIndex(tx, "alerts_rules").Where(IsPending).Where("?", sqldb.In("a.severity", severities))
 }

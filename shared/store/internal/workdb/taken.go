@@ -1,0 +1,48 @@
+package workdb
+
+import (
+	"github.com/uptrace/bun"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+)
+
+// Conditions on an entry sl of the site log.
+const (
+	// IsAboutAlert holds if it is about the alert a.
+	IsAboutAlert = "sl.about_id = COALESCE(a.origin_alert_id, a.id) AND sl.about_site = COALESCE(a.origin_site, '')"
+	// IsAssignment holds as in [federation.Owners]: an entry counts until another one lists its ID as replaced.
+	IsAssignment = `sl.kind = 'owner' AND NOT EXISTS (SELECT 1 FROM site_log AS later WHERE
+		later.about_id = sl.about_id AND later.kind = sl.kind AND later.body LIKE '%' || sl.id || '%')`
+	// NamesOwner holds for such an assignment to somebody.
+	NamesOwner = IsAssignment + ` AND sl.body NOT LIKE '%"owner":""%'`
+)
+
+// isReopened holds for a new alert a whose severity has risen after somebody had dealt with it.
+const isReopened = `(a.attention_at IS NOT NULL AND a.tracking LIKE '%"reason":"` + federation.AttentionSeverity +
+	`"%')`
+
+// IsTaken returns the condition that somebody works on the alert a, as the site own sees it. The alert has a status
+// beyond new here or at its origin, or an owner, or one of these two sites has added it to an open case. If a higher
+// severity has reopened it, only later work counts.
+func IsTaken(own federation.SiteID) sqldb.Condition {
+	return bun.SafeQuery(`(a.status <> 'new' OR COALESCE(a.origin_status, 'new') <> 'new' AND NOT `+isReopened+` OR
+		(SELECT 1 FROM site_log AS sl WHERE `+IsAboutAlert+` AND (NOT `+isReopened+` OR sl.at > a.attention_at) AND
+			(`+NamesOwner+` OR sl.kind = 'status' AND sl.site = a.origin_site AND a.origin_status <> 'new') LIMIT 1)
+			IS NOT NULL OR
+		(SELECT 1 FROM case_alerts AS ca WHERE
+			ca.about = 'alert/' || COALESCE(a.origin_site, ?) || '/' || COALESCE(a.origin_alert_id, a.id) AND
+			ca.taken_at IS NOT NULL AND (NOT `+isReopened+` OR ca.taken_at > a.attention_at) AND
+			NOT (SELECT closed FROM cases WHERE cases.id = ca.case_id) LIMIT 1) IS NOT NULL)`, own)
+}
+
+// PeerVerdict returns a text such as "resolved frankfurt" for an open alert a of the site own whose last change of the
+// status is the closure by a person at a peer. It is empty for other alerts, and if the alert has since become worse.
+func PeerVerdict(own federation.SiteID) sqldb.Condition {
+	return bun.SafeQuery(`COALESCE((SELECT CASE
+			WHEN sl.site = ? OR sl.at < a.attention_at OR sl.person LIKE 'function:%' THEN ''
+			WHEN sl.body LIKE '%"to":"resolved"%' THEN 'resolved ' || sl.site
+			WHEN sl.body LIKE '%"to":"false_positive"%' THEN 'false_positive ' || sl.site END
+		FROM site_log AS sl WHERE a.origin_site IS NULL AND ? AND sl.about_id = a.id AND sl.about_site = '' AND
+			sl.kind = 'status' ORDER BY sl.ord DESC, sl.site LIMIT 1), '')`, own, IsNotClosed())
+}
