@@ -1,6 +1,10 @@
 package tour
 
-import "github.com/auroramesh/auroramesh/shared/federation"
+import (
+	"fmt"
+
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
 
 // The IOCs of the attack. The address and the domain are reserved for documentation.
 const attacker, domain = "203.0.113.7", "updates.example.net"
@@ -50,6 +54,15 @@ var laterAlerts = []detection{
 		uploadTitle, "sent 4 GB to " + attacker + "."},
 	{frankfurt, federation.Critical, "ndr", "fra-dc-01", "T1071.001", addressIOC,
 		"Beacon from a domain controller", "contacts " + attacker + " over HTTPS every 60 s."},
+}
+
+func sprayingAlerts() (all []detection) {
+	for i := range 12 {
+		host := fmt.Sprintf("lon-ws-%03d", 101+i)
+		all = append(all, detection{london, federation.High, "siem", host, "T1110.003", addressIOC,
+			"Password spraying on " + host, "rejected the account svc-backup, which had signed in from " + attacker + "."})
+	}
+	return all
 }
 
 var minorAlert = detection{osaka, federation.Low, "firewall", "osa-ws-112", "T1071.001", addressIOC,

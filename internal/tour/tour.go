@@ -73,6 +73,8 @@ func Run(ctx context.Context, lines *linkproxy.Control, show func(Step) error) (
 		{t.connect, frankfurt, "/mesh"},
 		{t.beginAttack, frankfurt, "/alerts"},
 		{t.spreadAttack, frankfurt, "/alerts"},
+		{t.sprayPasswords, frankfurt, "/alerts"},
+		{t.openCase, frankfurt, "/cases"},
 		{t.search, frankfurt, "/search?sites=all&value=" + attacker},
 		{t.cutFirstLine, frankfurt, "/mesh"},
 		{t.cutSecondLine, frankfurt, "/mesh"},
@@ -104,6 +106,31 @@ func (t *tour) beginAttack(ctx context.Context) (string, error) {
 
 func (t *tour) spreadAttack(ctx context.Context) (string, error) {
 	return "The attack reaches London, Singapore and Frankfurt. Every site sees all of it.", t.share(ctx, laterAlerts)
+}
+
+func (t *tour) sprayPasswords(ctx context.Context) (string, error) {
+	all := sprayingAlerts()
+	return fmt.Sprintf("The attacker tries a password on %d hosts in London. Their alerts take one row.", len(all)),
+		t.share(ctx, all)
+}
+
+func (t *tour) openCase(ctx context.Context) (string, error) {
+	beacons, err := t.sites[frankfurt].QueryAlerts(ctx, ask.QueryRequest{Query: "title:beacon"})
+	if err != nil {
+		return "", err
+	}
+	n := ask.NewCase{Title: "Fake updater", Sites: []federation.SiteID{t.sites[london].id, t.sites[newYork].id}}
+	for _, a := range beacons.Items {
+		n.Alerts = append(n.Alerts, a.ID)
+	}
+	if _, err := t.sites[frankfurt].OpenCase(ctx, n); err != nil {
+		return "", err
+	}
+	err = await(ctx, "London has the case", func() (bool, error) {
+		all, err := t.sites[london].Cases(ctx, ask.CaseQuery{})
+		return len(all.Items) > 0, err
+	})
+	return "Frankfurt opens a case for both beacons, and invites London and New York.", err
 }
 
 func (t *tour) search(ctx context.Context) (string, error) {
