@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/micro"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
@@ -92,13 +93,17 @@ func (m *mesh) addFunction(n *node) {
 	nc, err := n.connect(nats.MaxReconnects(-1), nats.ReconnectWait(250*time.Millisecond))
 	m.fatal(err)
 	m.t.Cleanup(nc.Close)
-	_, err = nc.Subscribe(subject.Function(federation.SiteID(n.id), "fn", "ticket"), func(msg *nats.Msg) {
+	handler := micro.HandlerFunc(func(msg micro.Request) {
 		var e federation.FunctionEvent
-		if json.Unmarshal(msg.Data, &e) == nil { // otherwise the call counts as missed
+		if json.Unmarshal(msg.Data(), &e) == nil { // otherwise the call counts as missed
 			n.effects.add(n.effects.called, e.Alert.ID, effect{e.ID, e.Recovered})
 			_ = msg.Respond([]byte("{}")) // the site repeats the call
 		}
 	})
+	// Without a service, the site would report a missing replica after a minute without calls.
+	_, err = micro.AddService(nc, micro.Config{Name: "ticket", Version: "1.0.0", Endpoint: &micro.EndpointConfig{
+		Subject: subject.Function(federation.SiteID(n.id), "fn", "ticket"), Handler: handler,
+	}})
 	m.fatal(err)
 	natstest.Within(m.t, time.Minute, n.id+" has the function", func() bool {
 		_, err := n.api.SaveFunction(m.t.Context(), federation.OwnFunction{

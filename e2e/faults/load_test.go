@@ -65,7 +65,8 @@ func (l *load) next(site string) federation.NewAlert {
 	l.count++
 	n := federation.NewAlert{
 		Title: fmt.Sprintf("%s: alert %d of %s", l.name, l.count, site), Source: "faults",
-		IOCs: federation.IOCInput{Items: []federation.IOC{{Type: federation.IP, Value: "192.0.2.7"}}},
+		// One address in all alerts would be a storm, which stays a problem until somebody handles it.
+		IOCs: federation.IOCInput{Items: []federation.IOC{{Type: federation.IP, Value: fmt.Sprint("192.0.2.", l.count%256)}}},
 	}
 	severities, tlps := federation.Severities(), append(federation.TLPs(), "") // also without a label
 	n.Severity, n.TLP = severities[l.random.IntN(len(severities))], tlps[l.random.IntN(len(tlps))]
