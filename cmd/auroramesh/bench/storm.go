@@ -9,12 +9,11 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/rules/rulename"
-
 	"golang.org/x/sync/errgroup"
 
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/rules/rulename"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/scenario"

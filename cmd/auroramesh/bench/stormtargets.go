@@ -34,7 +34,7 @@ const (
 const toWebhook, toChat, toFunction = "the webhook", "the chat", "the own function"
 
 // otherTitle finds the titles of [newAlert] in a message.
-var otherTitle = regexp.MustCompile(`Beacon to a unique domain [0-9a-f-]{36}`)
+var otherTitle = regexp.MustCompile(`Beacon to a unique domain x[0-9a-f-]{36}`)
 
 // stormTargets are a webhook, a chat and an own function, which record when alerts arrive.
 type stormTargets struct {
