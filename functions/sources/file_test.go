@@ -163,3 +163,19 @@ func TestSecondReplicaContinuesFileOfFirst(t *testing.T) {
 	s.appendRecords(11, 15)
 	s.awaitAlerts(1, 15)
 }
+
+func TestSourceIsNotSilentRightAfterStart(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "{key: splunk, silent_after: 3h}")
+	_, stop := s.start("sources")
+	natstest.Eventually(t, "the site knows since when it expects the key", func() bool {
+		all, err := s.store.Sources(t.Context())
+		return err == nil && len(all) == 1
+	})
+	stop()
+	s.advance(4 * time.Hour)
+	s.start("sources")
+	s.await("key:splunk", "it is not silent", func(o federation.SourceStatus) bool { return o.State != federation.SourceSilent })
+	s.advance(time.Minute)
+	s.awaitState("key:splunk", federation.SourceSilent)
+}

@@ -15,6 +15,7 @@ import (
 func TestAuditLogOnEveryDatabase(t *testing.T) {
 	dbtest.Run(t,
 		auditLogIsSearchedInPages,
+		auditLogIsSearchedByIDAtOrigin,
 		auditLogIsOneChain,
 		activityIsStoredOnceAndVerified,
 		changedAuditLogIsDetected,
@@ -166,5 +167,17 @@ func auditLogIsSearchedInPages(t *testing.T, f dbtest.Fixture) {
 			t.Fatalf("got %v, %v", found, err)
 		}
 		dbtest.Equal(t, "record and next", []int64{found[0].Seq, next}, want)
+	}
+}
+
+func auditLogIsSearchedByIDAtOrigin(t *testing.T, f dbtest.Fixture) {
+	s, atOrigin := f.Migrated(t), dbtest.NewID(t)
+	a, e := dbtest.Received(t, atOrigin), dbtest.AuditEntry("a")
+	receiveOne(t, s, a)
+	e.Activity = access.Activity{Verb: "close", Object: "alert"}.Of(a.ID)
+	dbtest.Must(s.AppendAudit(t.Context(), []access.Entry{e, dbtest.AuditEntry("b")}))(t)
+	found, _, err := s.FindAudit(t.Context(), store.AuditQuery{Text: atOrigin[len(atOrigin)-8:]})
+	if err != nil || len(found) != 1 || found[0].Seq != 1 {
+		t.Errorf("found %+v, %v", found, err)
 	}
 }

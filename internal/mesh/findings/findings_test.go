@@ -199,3 +199,13 @@ func TestSitesBehindUnreachablePrimaryMayBeSplitOff(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovalIsSuggestedOnlyAfterLongAbsence(t *testing.T) {
+	for away, want := range map[time.Duration]bool{time.Minute: false, 2 * time.Hour: true} {
+		top := topology("paris berlin rome:cut")
+		top.Links[1].HeartbeatAgeSeconds = new(away.Seconds())
+		if step := Explain(top).Findings[0].NextStep; strings.Contains(step, "gone for good") != want {
+			t.Errorf("after %v: %s", away, step)
+		}
+	}
+}
