@@ -38,6 +38,10 @@ var deliberateDifferences = changes{
 	"firewalls.critical.log alert Rogue AP on wire":      {correctsResult, skippedCritical},
 	"firewalls.critical.log alert auth-fail":             {correctsResult, skippedCritical},
 	"firewalls.critical.log alert dlp":                   {correctsResult, skippedCritical},
+
+	"ciscoftd.log alert Connection with a host on a Security Intelligence list, severity": {
+		correctsResult, "the contact with a command server was not shared",
+	},
 }
 
 // The reasons that several differences have.

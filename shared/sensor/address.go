@@ -87,6 +87,8 @@ func (d *draft) host(s string, own bool) {
 	}
 	switch name := hostName(s); {
 	case name == "" || strings.HasSuffix(name, ".arpa"):
+	case name == d.behindProxy:
+		d.ioc(federation.Domain, name)
 	case own || !strings.Contains(name, ".") || isInternalName(name), d.home.HasName(name) && d.corrects():
 		d.asset(name)
 	default:

@@ -146,6 +146,9 @@ func (m *Mapping) mappings() []mapping[node] {
 		}
 	})
 	add(m.Connection.added(), "iocs or affected_assets", "see *Proxies, resolvers and NAT*", m.Connection.addTo)
+	if len(m.commandServer) > 0 {
+		add(m.Connection.Client, "severity", "see *Command servers*", m.rateCommandServer)
+	}
 	add(m.OwnHosts, "iocs or affected_assets", "a name is an asset, unless its address is an IOC",
 		func(record node, d *draft) {
 			for _, g := range m.OwnHosts.From {

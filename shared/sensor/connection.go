@@ -15,6 +15,9 @@ type connection struct {
 	forwardedFor     string   // as in the header X-Forwarded-For
 	queries          []string // the names for which the client has asked the server
 	rated            string   // the host or URL that the firewall has found on a list or in a malicious category
+	requested        []string // the host and the URL of a web request
+	port, method     string   // of the server, and of the request
+	asksProxy        bool     // the request has a form that only a proxy gets
 	// trustsProxy is set if the client is a proxy whenever the record has forwarded addresses.
 	trustsProxy bool
 }
@@ -51,22 +54,46 @@ func (c connection) isPublished(d *draft) bool {
 	return d.isOwnText(c.translatedServer) && !d.isOwnText(c.client)
 }
 
-// hasWebProxy reports whether an own client has asked an own server for a foreign site. Only the rating shows this: any
-// other name in a request can be that of the server itself.
-func (c connection) hasWebProxy(d *draft) bool {
-	if c.rated == "" || !d.isOwnText(c.client) || !d.isOwnText(c.server) {
-		return false
+// proxyPort is the usual port of web proxies. 8080 is as usual for web servers.
+const proxyPort = "3128"
+
+// behindWebProxy returns the name in a host or URL if an own client has asked an own server for this foreign site, and
+// otherwise an empty string. The record must also show a proxy: a name in a request can be that of the server itself.
+func (c connection) behindWebProxy(d *draft, site string) string {
+	if site == "" || !d.isOwnText(c.client) || !d.isOwnText(c.server) {
+		return ""
 	}
-	host, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(c.rated, "http://"), "https://"), "/")
+	host, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(site, "http://"), "https://"), "/")
 	name := hostName(host)
-	return strings.Contains(name, ".") && !isInternalName(name) && !d.isOwnText(host) && !d.home.HasName(name)
+	if !strings.Contains(name, ".") || isInternalName(name) || d.isOwnText(host) || d.home.HasName(name) {
+		return ""
+	}
+	return name
+}
+
+// addRequested replaces a web proxy with the site for which it was asked. A rating shows a proxy, and so do the form
+// and the port of the request.
+func (c connection) addRequested(d *draft) {
+	if c.behindWebProxy(d, c.rated) != "" && d.corrects040() {
+		d.webProxy = c.server
+		return
+	}
+	if !c.asksProxy && c.port != proxyPort && !strings.EqualFold(c.method, "CONNECT") {
+		return
+	}
+	for _, site := range c.requested {
+		if name := c.behindWebProxy(d, site); name != "" && d.corrects050() {
+			d.behindProxy = name
+			d.ignore(c.server)
+			d.endpoint(append([]string{name}, c.requested...))
+			return
+		}
+	}
 }
 
 // addTo adds the hosts behind the two addresses, and makes the draft ignore an address that only stands for them.
 func (c connection) addTo(d *draft) {
-	if c.hasWebProxy(d) && d.corrects040() {
-		d.webProxy = c.server
-	}
+	c.addRequested(d)
 	if c.forwardedFor == "" && len(c.queries) == 0 && !c.isPublished(d) || !d.corrects040() {
 		return
 	}
@@ -119,11 +146,15 @@ type connectionRule struct {
 	ForwardedFor     rule `yaml:"forwarded_for"`
 	Query            rule `yaml:"query"`
 	Rated            rule `yaml:"rated"`
+	Requested        rule `yaml:"requested"`
+	Port             rule `yaml:"port"`
+	Method           rule `yaml:"method"`
 }
 
 // UnmarshalYAML implements yaml.Unmarshaler.
 func (r *connectionRule) UnmarshalYAML(node *yaml.Node) error {
-	if err := checkKeys(node, "client", "server", "translated_server", "forwarded_for", "query", "rated"); err != nil {
+	if err := checkKeys(node, "client", "server", "translated_server", "forwarded_for", "query", "rated",
+		"requested", "port", "method"); err != nil {
 		return err
 	}
 	type plain connectionRule
@@ -132,7 +163,7 @@ func (r *connectionRule) UnmarshalYAML(node *yaml.Node) error {
 
 // added returns a rule with the fields that can become IOCs or assets.
 func (r *connectionRule) added() rule {
-	return rule{From: slices.Concat(r.TranslatedServer.From, r.ForwardedFor.From, r.Query.From)}
+	return rule{From: slices.Concat(r.TranslatedServer.From, r.ForwardedFor.From, r.Query.From, r.Requested.From)}
 }
 
 // addTo adds the connection in a record.
@@ -140,6 +171,7 @@ func (r *connectionRule) addTo(record node, d *draft) {
 	connection{
 		client: r.Client.value(record), server: r.Server.value(record), queries: r.Query.values(record),
 		translatedServer: r.TranslatedServer.value(record), forwardedFor: strings.Join(r.ForwardedFor.values(record), ","),
-		rated: r.Rated.value(record),
+		rated: r.Rated.value(record), requested: r.Requested.values(record), port: r.Port.value(record),
+		method: r.Method.value(record),
 	}.addTo(d)
 }

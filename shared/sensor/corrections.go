@@ -23,10 +23,10 @@ var releasedMappings = sync.OnceValue(func() map[version]map[*Mapping]*Mapping {
 	if err := yaml.Unmarshal(correctionsFile, &changes); err != nil {
 		panic(err) // every test finds this
 	}
-	names := map[version]string{version040: "0.4.0", version030: "0.3.0"}
-	all := map[version]map[*Mapping]*Mapping{version040: {}, version030: {}}
+	names := map[version]string{version050: "0.5.0", version040: "0.4.0", version030: "0.3.0"}
+	all := map[version]map[*Mapping]*Mapping{version050: {}, version040: {}, version030: {}}
 	for _, next := range builtIn() {
-		for v := version040; v <= version030; v++ {
+		for v := version050; v <= version030; v++ {
 			if keys, ok := changes[names[v]][next.Format]; ok {
 				all[v][next] = next.withKeys(keys)
 				next = all[v][next]
@@ -53,7 +53,7 @@ func (m *Mapping) withKeys(keys yaml.Node) *Mapping {
 
 // in returns the mapping as a version has it. m can be nil.
 func (m *Mapping) in(v version) *Mapping {
-	for next := version040; next <= v; next++ {
+	for next := version050; next <= v; next++ {
 		m = cmp.Or(releasedMappings()[next][m], m)
 	}
 	return m
@@ -65,10 +65,23 @@ func hasOtherKeys(r *record, f format, v version) bool {
 	return m != nil && matches(r.root, m.when)
 }
 
+// corrects050 is like [draft.corrects] for a correction that all versions up to 0.5.0 lack.
+func (d *draft) corrects050() bool {
+	d.isCorrected050 = true
+	return d.version == current
+}
+
+// addEVE050 adds an alert of Suricata to one of Wazuh, as versions up to 0.5.0 do.
+func (d *draft) addEVE050(data []byte) {
+	var e lenient[eve]
+	_ = e.UnmarshalJSON(data) // never fails
+	applyAll(suricataIndicators, &e.value, d)
+}
+
 // corrects040 is like [draft.corrects] for a correction that all versions up to 0.4.0 lack.
 func (d *draft) corrects040() bool {
 	d.isCorrected040 = true
-	return d.version == current
+	return d.version < version040
 }
 
 // record040 returns the result of version 0.4.0, and false if it cannot differ. For the parameters, see

@@ -1,5 +1,18 @@
 # The keys of the built-in mappings that have changed after a version, with their values in that version. "when" selects
 # the records whose alerts can differ; without it, all can. See former.go.
+0.5.0:
+  elastic:
+    when: [url.domain|threat.enrichments.matched.atomic]
+    hosts: [[source.ip, source.domain], [destination.ip, destination.domain, url.full], dns.question.name]
+    iocs: []
+  splunk:
+    when: [query|result.query]
+    hosts:
+      - [dest_ip|result.dest_ip, dest|result.dest, dest_host|result.dest_host, url|result.url]
+      - dest_name|result.dest_name
+  thehive:
+    when: [observables.dataType|artifacts.dataType=hostname]
+    hosts: []
 0.4.0:
   cef:
     when: ["[deviceProduct=PAN-OS]|FTNTFGTattack|FortinetFortiGateattack|FTNTFGTvirus|FortinetFortiGatevirus|*eventtime"]

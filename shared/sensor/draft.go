@@ -46,6 +46,7 @@ type draft struct {
 	own         map[netip.Addr]bool // the addresses of the site's hosts in the record
 	ignored     []netip.Addr        // of proxies, resolvers and NAT
 	webProxy    string              // the address of an own server that only stands for the requested site
+	behindProxy string              // the name of that site
 	candidates  int                 // the number of values that were read as IOCs, assets or techniques
 	details     []string            // texts that are added to the description
 	err         error               // the first invalid field
@@ -57,8 +58,8 @@ type draft struct {
 	isFormer    bool                // the record is read as in version 0.2.0
 	isCorrected bool                // version 0.2.0 reads the record in another way
 	version     version             // whose rules apply
-	// isCorrected030 and isCorrected040 are set if version 0.3.0 or 0.4.0 reads the record in another way.
-	isCorrected030, isCorrected040 bool
+	// These are set if version 0.3.0, 0.4.0 or 0.5.0 reads the record in another way.
+	isCorrected030, isCorrected040, isCorrected050 bool
 	// trace is called after each [mapping] with the fields that it reads. It can be nil.
 	trace func(from string)
 }

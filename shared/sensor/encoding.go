@@ -148,7 +148,7 @@ func (m *Mapping) view(record node, e *encoding) node {
 // encodedFormat returns the format for an encoding of the mapping.
 func (m *Mapping) encodedFormat(e *encoding) format {
 	return format{
-		name: Format(m.Format), mapping: m, encoding: e,
+		name: Format(m.Format), mapping: m, encoding: e, carries: m.Carries.paths(),
 		fits:  func(r *record) bool { return matches(r.root, e.when) },
 		apply: func(r *record, d *draft) string { return m.mapRecord(m.view(r.root, e), d) },
 	}
@@ -175,7 +175,7 @@ func (o Options) ofVendor(r *record, general format) format {
 // have the fields of a firewall too.
 func (o Options) searchEncoded(r *record, all []format) (*record, format, error) {
 	found, f, err := o.search(r, all, maxEnvelopes)
-	if err != nil || o.version != current {
+	if err != nil || o.version >= version040 {
 		return found, f, err
 	}
 	if f.apply != nil {

@@ -60,23 +60,7 @@ func (r *record) enveloped(o Options) iter.Seq2[*record, error] {
 			}
 		}
 		for _, name := range envelopes {
-			value, line := []byte(r.fields[name]), []byte(nil)
-			if len(value) > 0 && value[0] == '"' {
-				parsed := o.parse([]byte(unquote(value)))
-				if parsed.err != nil {
-					yield(nil, parsed.err)
-					return
-				}
-				value, line = parsed.data, parsed.raw
-			}
-			if len(value) == 0 || value[0] != '{' || !json.Valid(value) {
-				continue
-			}
-			inner, err := newRecord(value)
-			if err == nil {
-				inner.isLine = line != nil
-			}
-			if !yield(inner, err) {
+			if inner, err := o.recordIn(r.fields[name]); (inner != nil || err != nil) && !yield(inner, err) {
 				return
 			}
 		}
@@ -84,4 +68,21 @@ func (r *record) enveloped(o Options) iter.Seq2[*record, error] {
 			yield(newRecord(object))
 		}
 	}
+}
+
+// recordIn returns the record in a JSON value, which is an object or a text, or nil if it has none.
+func (o Options) recordIn(field []byte) (inner *record, err error) {
+	v := value{data: field}
+	if len(field) > 0 && field[0] == '"' {
+		text := unquote(field)
+		if v = o.parse([]byte(text)); v.err != nil || o.carriers > 0 && isQuoted(text, v) {
+			return nil, v.err
+		}
+	}
+	if len(v.data) > 0 && v.data[0] == '{' && json.Valid(v.data) {
+		if inner, err = newRecord(v.data); err == nil {
+			inner.isLine = v.raw != nil
+		}
+	}
+	return inner, err
 }

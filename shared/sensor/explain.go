@@ -153,7 +153,8 @@ func (m *Mapping) paths() []path {
 	for _, r := range []rule{
 		m.Title, m.Severity, m.Source, m.Description, m.ObservedAt, m.ExternalID, m.Closed, m.TLP, m.AssetType,
 		m.AffectedAssets, m.Hosts, m.Sensor, m.IOCs, m.MitreTechniques, m.Accounts, m.Workloads, m.OwnHosts, m.ChangedAt,
-		m.MISPAttributes, m.Connection.Client, m.Connection.Server, m.Connection.added(),
+		m.MISPAttributes, m.Connection.Client, m.Connection.Server, m.Connection.added(), m.Connection.Port,
+		m.Connection.Method, m.Carries,
 	} {
 		for r := &r; r != nil; r = r.Otherwise {
 			all = slices.Concat(all, r.paths(), r.With, r.ZoneFrom)
@@ -163,7 +164,7 @@ func (m *Mapping) paths() []path {
 	for _, d := range m.Details {
 		all = append(all, d.path)
 	}
-	for _, c := range slices.Concat(m.when, m.only, m.routine, m.unless) {
+	for _, c := range slices.Concat(m.when, m.only, m.routine, m.unless, m.commandServer) {
 		all = append(all, c.field)
 	}
 	return all

@@ -128,6 +128,8 @@ type format struct {
 	fits func(*record) bool
 	// apply fills the draft. If the record is not an alert, it returns the kind of the record.
 	apply func(*record, *draft) (skipped string)
+	// carries are the fields that can have the record of another product.
+	carries []path
 	// mapping is nil for formats in Go.
 	mapping *Mapping
 	// encoding is nil unless the records have one of the further encodings of the mapping.
@@ -141,13 +143,13 @@ func (f format) readsLines() bool {
 // goFormats are the formats that are implemented in Go, except the native one.
 var goFormats = []format{
 	{name: Suricata, fits: isSuricata, apply: mapSuricata},
-	{name: OCSF, fits: isOCSF, apply: mapOCSF},
-	{name: Wazuh, fits: isWazuh, apply: mapWazuh},
+	{name: OCSF, fits: isOCSF, apply: mapOCSF, carries: []path{mustPath("raw_data")}},
+	{name: Wazuh, fits: isWazuh, apply: mapWazuh, carries: wazuhCarries},
 }
 
 func (m *Mapping) format() format {
 	return format{
-		name: Format(m.Format), mapping: m,
+		name: Format(m.Format), mapping: m, carries: m.Carries.paths(),
 		fits:  func(r *record) bool { return (len(m.when) > 0 || m.Line != nil) && matches(r.root, m.when) },
 		apply: func(r *record, d *draft) string { return m.mapRecord(m.view(r.root, nil), d) },
 	}

@@ -2,6 +2,7 @@ package sensor
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"slices"
@@ -138,6 +139,26 @@ func TestCorrectedRecordsKeepFingerprintsOfVersion040(t *testing.T) {
 	}
 	if diff := gocmp.Diff(want, got); diff != "" {
 		t.Error(diff)
+	}
+}
+
+// The code of version 0.5.0 has computed testdata/former/corrected050.txt: hashes of its own and its older fingerprints.
+func TestCorrectedRecordsKeepFingerprintsOfVersion050(t *testing.T) {
+	log, errLog := os.ReadFile("testdata/former/corrected050.log")
+	released, err := os.ReadFile("testdata/former/corrected050.txt")
+	if err := cmp.Or(errLog, err); err != nil {
+		t.Fatal(err)
+	}
+	want := slices.Collect(strings.Lines(string(released)))
+	for i, line := range slices.Collect(strings.Lines(string(log))) {
+		n := onlyRecord(t, line).Alert
+		var got []string
+		for _, fingerprint := range append(n.Older, n.Former) {
+			got = append(got, fmt.Sprintf("%.6x", sha256.Sum256([]byte(fingerprint))))
+		}
+		if missing := lacking(got, strings.Fields(want[i])); len(missing) > 0 {
+			t.Errorf("%s lacks %v", line, missing)
+		}
 	}
 }
 

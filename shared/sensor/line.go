@@ -46,7 +46,7 @@ func (o Options) parseByMapping(line []byte) (v value, ok bool) {
 				v, ok = m.readLine(text, nil)
 			}
 			if ok {
-				v.raw = line
+				v.raw, v.mapping = line, m
 				return v, true
 			}
 		}

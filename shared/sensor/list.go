@@ -180,20 +180,6 @@ func findTable(r *bufio.Reader) *table {
 	return newTable(line)
 }
 
-// isJoined reports whether another object follows on the line of the object that r reads next, which has size bytes.
-func isJoined(r *bufio.Reader, size int) bool {
-	for n := size; size > 0; n++ {
-		head := buffered(r, n)
-		if n >= len(head) {
-			break
-		}
-		if head[n] != ' ' {
-			return head[n] == '{' && bytes.IndexByte(head[:n], '\n') < 0
-		}
-	}
-	return false
-}
-
 // maxTitleRows is the maximum number of lines above the header of a table.
 const maxTitleRows = 10
 

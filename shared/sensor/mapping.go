@@ -78,9 +78,14 @@ type Mapping struct {
 	MitreTechniques rule     `yaml:"mitre_techniques"`
 	// Connection finds the hosts behind the addresses in Hosts and OwnHosts.
 	Connection connectionRule `yaml:"connection"`
+	// CommandServer lists conditions, of which one shows that the client of Connection has contacted a command server.
+	CommandServer []string `yaml:"command_server"`
+	// Carries names the fields that can have the record of another product.
+	Carries rule `yaml:"carries"`
 
 	encoded                     []format // of Encodings
 	when, only, routine, unless []condition
+	commandServer               []condition
 	rows                        []mapping[node]
 	extractsFirst               bool // a condition needs a field of Line.Extract
 	readsGroup                  bool // it reads a notification of Alertmanager as a whole
@@ -243,6 +248,7 @@ func (m *Mapping) compile() error {
 	}
 	m.when, m.only = conditions("when", m.When), conditions("only", m.Only)
 	m.routine, m.unless = conditions("routine.if", m.Routine.If), conditions("routine.unless", m.Routine.Unless)
+	m.commandServer = conditions("command_server", m.CommandServer)
 	m.extractsFirst = m.Line != nil &&
 		(len(m.Fields) > 0 || slices.ContainsFunc(slices.Concat(m.when, m.only, m.routine, m.unless), m.Line.extracts))
 	m.encoded = nil

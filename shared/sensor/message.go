@@ -137,7 +137,7 @@ func beginsWithMinutes(text string) bool {
 
 // cutTraditional removes a header like that of RFC 3164: a time, a zone, a host and a program. Each can be missing.
 func (m *message) cutTraditional(hasPriority bool) bool {
-	if rest, ok := strings.CutPrefix(m.text, ":"); ok && m.version == current && timeAtStart(rest) != "" { // Cisco
+	if rest, ok := strings.CutPrefix(m.text, ":"); ok && m.version < version040 && timeAtStart(rest) != "" { // Cisco
 		m.text = rest
 	}
 	at := timeAtStart(m.text)
@@ -157,7 +157,7 @@ func (m *message) cutNames(hasTime bool) bool {
 		name, isLast := strings.CutSuffix(word, ":")
 		name, _, hasProcess := strings.Cut(name, "[")
 		_, isZone := zoneHours[name]
-		isZone = isZone || isHostDue && m.version == current && unknownZones[name] && !isoTime.MatchString(at)
+		isZone = isZone || isHostDue && m.version < version040 && unknownZones[name] && !isoTime.MatchString(at)
 		switch {
 		case isLast && beginsWithMinutes(rest): // rsyslog adds a space after the first colon
 			m.text = word + rest

@@ -103,11 +103,13 @@ type evidence struct {
 	} `json:"query"`
 	Request struct {
 		URL       ocsfURL `json:"url"`
+		Method    text    `json:"http_method"`
 		UserAgent text    `json:"user_agent"`
 	} `json:"http_request"`
 }
 
 type ocsfEndpoint struct {
+	Port     text `json:"port"`
 	IP       text `json:"ip"`
 	Hostname text `json:"hostname"`
 	Domain   text `json:"domain"`
@@ -360,6 +362,10 @@ func isPass(status text) bool {
 }
 
 func (e evidence) addTo(d *draft) {
+	connection{
+		client: string(e.Source.IP), server: string(e.Destination.IP), port: string(e.Destination.Port),
+		method: string(e.Request.Method), requested: []string{string(e.URL.Text), string(e.Request.URL.Text)},
+	}.addRequested(d)
 	for _, p := range []ocsfEndpoint{e.Source, e.Destination} {
 		own := d.isOwnText(string(p.IP))
 		d.address(string(p.IP))

@@ -54,6 +54,7 @@ type Options struct {
 	explanation *Explanation // of the next record, or nil
 	around      label.Found  // the labels of the table or list that contains the next record
 	skips020    bool         // version 0.2.0 cannot have read the record
+	carriers    int          // the number of records around the next one; see carried.go
 	version     version      // whose rules read the records; see former.go
 }
 
@@ -212,7 +213,7 @@ func (o Options) convert(data, raw []byte) Record {
 		f = m.format()
 	}
 	rec.defineMarking(o.Markings)
-	d := &draft{home: o.site(), zone: o.Zone, markings: o.Markings, version: o.version}
+	d := o.newDraft()
 	if o.explanation != nil {
 		o.explanation.begin(rec, f, o.Mappings, d)
 	}
@@ -220,6 +221,7 @@ func (o Options) convert(data, raw []byte) Record {
 		return Record{Skipped: skipped, Refused: d.err}
 	}
 	d.addLabels(rec, f, o.around)
+	o.addCarried(d, rec, f)
 	n := d.NewAlert
 	if f.name != Native {
 		n = d.finish()
@@ -235,6 +237,10 @@ func (o Options) convert(data, raw []byte) Record {
 		}
 	}
 	return result
+}
+
+func (o Options) newDraft() *draft {
+	return &draft{home: o.site(), zone: o.Zone, markings: o.Markings, version: o.version}
 }
 
 // checkObject returns an error unless data is a valid JSON object.

@@ -62,6 +62,15 @@ func (r rule) setSeverity(record node, d *draft) {
 	d.detail("severity", v)
 }
 
+// rateCommandServer makes an alert at least high if a host of the site has contacted a command server. A blocked
+// attempt also shows that the host is infected.
+func (m *Mapping) rateCommandServer(record node, d *draft) {
+	if d.Severity.Rank() < federation.High.Rank() && d.isOwnText(m.Connection.Client.value(record)) &&
+		slices.ContainsFunc(m.commandServer, func(c condition) bool { return c.holds(record) }) && d.corrects050() {
+		d.Severity = federation.High
+	}
+}
+
 // unknownSeverity sets the severity of a record that has none or an invalid one, so that a person looks at the alert.
 func (d *draft) unknownSeverity(field, value string) {
 	d.Severity = federation.Medium

@@ -39,9 +39,10 @@ type Position struct {
 
 // value is one record as JSON, or the reason why it is invalid.
 type value struct {
-	line int
-	data []byte
-	raw  []byte // the original text if it was not in JSON
+	line    int
+	data    []byte
+	raw     []byte   // the original text if it was not in JSON
+	mapping *Mapping // has divided the line, or is nil
 	// skipped is the kind of a line that is already known to be no alert, or empty.
 	skipped string
 	err     error
@@ -108,7 +109,7 @@ func (s *splitter) position() Position {
 	return p
 }
 
-// errListEnd is returned at the end of a list.
+// errListEnd is returned at the end of a list, and for a blank line.
 var errListEnd = errors.New("the list has ended")
 
 // next returns the next record, or io.EOF.
@@ -125,7 +126,7 @@ func (s *splitter) next() (value, error) {
 		case Array, List:
 			v, err = s.element()
 		case Objects:
-			if _, err = s.skipSpace(); err == nil {
+			if err = s.skipComma(); err == nil {
 				v, err = s.jsonValue()
 			}
 		case Table:
@@ -135,10 +136,12 @@ func (s *splitter) next() (value, error) {
 			if object.list > 0 {
 				continue
 			}
-			if isJoined(s.r, object.size) {
-				return s.joinedObject(object.size)
+			if v, ok := s.joinedObject(object.size); ok {
+				return v, nil
 			}
-			return s.textLine()
+			if v, err = s.textLine(); !errors.Is(err, errListEnd) {
+				return v, err
+			}
 		}
 		if errors.Is(err, errListEnd) {
 			continue
@@ -213,14 +216,6 @@ func (s *splitter) beginList() objectStart {
 	return object
 }
 
-// joinedObject reads an object of the given size, and the spaces up to the next object on the same line.
-func (s *splitter) joinedObject(size int) (value, error) {
-	s.buf = append(s.buf[:0], buffered(s.r, 0)[:size]...)
-	s.discard(size)
-	_, err := s.skipSpace()
-	return value{line: s.line, data: s.buf, next: s.position()}, err
-}
-
 // textLine reads the next line that is not blank.
 func (s *splitter) textLine() (value, error) {
 	for {
@@ -237,6 +232,8 @@ func (s *splitter) textLine() (value, error) {
 			return value{}, err
 		case size > s.maxKept():
 			v.err = tooLarge(size, MaxRecord)
+		case complete && s.shape == Lines && len(s.unfinished) == 0 && len(bytes.TrimSpace(s.buf)) == 0:
+			return value{}, errListEnd // the next line can begin with a list or with joined objects
 		case len(bytes.TrimSpace(bytes.Trim(s.buf, padding))) == 0, !s.joinParts(&v, start, complete):
 			continue
 		}
@@ -264,7 +261,11 @@ func (s *splitter) maxKept() int {
 func (s *splitter) readLine() (size int, complete bool, err error) {
 	s.buf = s.buf[:0]
 	s.skipHole()
-	return s.readMore()
+	dropped, isJoined := s.readLongObject()
+	if size, complete = len(s.buf), true; !isJoined {
+		size, complete, err = s.readMore()
+	}
+	return size + dropped, complete, err
 }
 
 // skipHole skips NUL bytes. If a program writes to its log without O_APPEND, they replace all that a rotation has

@@ -14,23 +14,25 @@ import (
 
 // eve is the part of a Suricata EVE record that is mapped.
 type eve struct {
-	Timestamp timestamp `json:"timestamp"`
-	FlowID    number    `json:"flow_id"`
-	SrcIP     text      `json:"src_ip"`
-	SrcPort   number    `json:"src_port"`
-	DestIP    text      `json:"dest_ip"`
-	DestPort  number    `json:"dest_port"`
-	Proto     text      `json:"proto"`
-	AppProto  text      `json:"app_proto"`
-	Direction text      `json:"direction"`
-	XFF       text      `json:"xff"`
-	Alert     eveAlert  `json:"alert"`
-	Verdict   struct {
+	Timestamp  timestamp `json:"timestamp"`
+	FlowID     number    `json:"flow_id"`
+	SrcIP      text      `json:"src_ip"`
+	SrcPort    number    `json:"src_port"`
+	DestIP     text      `json:"dest_ip"`
+	DestPort   number    `json:"dest_port"`
+	Proto      text      `json:"proto"`
+	AppProto   text      `json:"app_proto"`
+	FirstProto text      `json:"app_proto_orig"`
+	Direction  text      `json:"direction"`
+	XFF        text      `json:"xff"`
+	Alert      eveAlert  `json:"alert"`
+	Verdict    struct {
 		Action text `json:"action"`
 	} `json:"verdict"`
 	HTTP struct {
 		Hostname  text   `json:"hostname"`
 		URL       text   `json:"url"`
+		Method    text   `json:"http_method"`
 		UserAgent text   `json:"http_user_agent"`
 		Port      number `json:"http_port"`
 		XFF       text   `json:"xff"`
@@ -38,6 +40,9 @@ type eve struct {
 	TLS struct {
 		SNI text `json:"sni"`
 	} `json:"tls"`
+	QUIC lenient[struct {
+		SNI text `json:"sni"`
+	}] `json:"quic"`
 	DNS struct {
 		RRName  text      `json:"rrname"`
 		Query   questions `json:"query"`
@@ -155,12 +160,12 @@ var suricataMappings = append([]mapping[eve]{
 		}},
 }, suricataIndicators...)
 
-// suricataIndicators contains the mappings to IOCs and assets. They also apply to Suricata records that Wazuh has
-// collected.
+// suricataIndicators contains the mappings to IOCs and assets.
 var suricataIndicators = []mapping[eve]{
 	{"src_ip, dest_ip, alert.xff, http.xff, xff", "iocs (ip) or affected_assets", "see *Proxies, resolvers and NAT*",
 		func(e *eve, d *draft) {
 			c := e.connection()
+			c.addRequested(d)
 			isProxy := c.addClients(d)
 			if !isProxy {
 				d.address(c.client)
@@ -172,7 +177,10 @@ var suricataIndicators = []mapping[eve]{
 		}},
 	{"dns.rrname, dns.query[].rrname, dns.queries[].rrname", "iocs (domain)", "an internal name is an asset",
 		func(e *eve, d *draft) { e.connection().addQueries(d) }},
-	{"tls.sni, http.hostname", "iocs (domain)", "an asset if the server belongs to the site", func(e *eve, d *draft) {
+	{"tls.sni, quic.sni, http.hostname", "iocs (domain)", "an asset if the server is yours", func(e *eve, d *draft) {
+		if name := string(e.QUIC.value.SNI); name != "" && d.corrects050() {
+			d.host(name, e.serverIsOwn(d))
+		}
 		d.host(string(e.TLS.SNI), e.serverIsOwn(d))
 		d.host(string(e.HTTP.Hostname), e.serverIsOwn(d))
 	}},
@@ -338,7 +346,16 @@ func (e *eve) serverIsOwn(d *draft) bool {
 func (e *eve) connection() connection {
 	client, server := e.endpoints()
 	names := slices.Concat([]string{string(e.DNS.RRName)}, e.DNS.Query, e.DNS.Queries)
+	port := e.DestPort
+	if server != e.DestIP {
+		port = e.SrcPort
+	}
+	target := strings.ToLower(string(e.HTTP.URL))
 	return connection{
+		requested: []string{string(cmp.Or(e.HTTP.Hostname, e.TLS.SNI)), e.url()},
+		port:      port.String(), method: string(e.HTTP.Method),
+		asksProxy: strings.HasPrefix(target, "http://") || strings.HasPrefix(target, "https://") ||
+			e.FirstProto == "http" && e.AppProto == "tls",
 		client: string(client), server: string(server),
 		forwardedFor: string(cmp.Or(e.Alert.XFF, e.HTTP.XFF, e.XFF)), trustsProxy: true,
 		queries: slices.DeleteFunc(names, func(name string) bool { return name == "" }),

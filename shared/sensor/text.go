@@ -61,7 +61,7 @@ func parseLine(line string, v version) (object []byte, ok bool) {
 		return nil, false
 	}
 	header := line[:start]
-	if v == current {
+	if v < version040 {
 		addHeader(fields, splitHeader(header))
 	} else {
 		addFormerHeader(fields, header, v)
@@ -241,7 +241,7 @@ func parseLEEF(fields map[string]string, text string, v version) bool {
 		}
 	}
 	switch {
-	case v == current && (separator == "|" || !strings.Contains(attributes, separator) && hasBars(attributes)):
+	case v < version040 && (separator == "|" || !strings.Contains(attributes, separator) && hasBars(attributes)):
 		addBarred(fields, attributes)
 		return true
 	case v == version020 || strings.Contains(attributes, separator):

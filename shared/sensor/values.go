@@ -225,18 +225,12 @@ func parseZone(text string) (zone *time.Location, ok bool) {
 	return nil, false
 }
 
-// spreadsheetTime parses the number of days since 30 December 1899, as which spreadsheets store a time. It accepts only
-// the years 2000 to 2099.
+// spreadsheetTime is [timetext.ParseSpreadsheet] in a zone.
 func spreadsheetTime(s string, zone *time.Location) (at time.Time, ok bool) {
-	const firstDay, lastDay, unixEpoch = 36526, 73050, 25569
-	if len(s) < 5 || len(s) > 5 && s[5] != '.' && s[5] != ',' {
-		return at, false
+	if at, ok = timetext.ParseSpreadsheet(s); ok {
+		at = inZone(at, zone)
 	}
-	days, ok := parseNumber(s)
-	if !ok || days < firstDay || days > lastDay {
-		return at, false
-	}
-	return inZone(time.Unix(int64(math.Round((days-unixEpoch)*86400)), 0).UTC(), zone), true
+	return at, ok
 }
 
 // parseNumber parses a number with a decimal point or a decimal comma.

@@ -46,15 +46,19 @@ type wazuhAlert struct {
 	// Data contains the fields that the decoder found. They differ between decoders.
 	Data json.RawMessage `json:"data"`
 
-	data     map[string]any
-	fields   []wazuhField
-	suricata *eve // the alert of a Suricata sensor whose log Wazuh reads, or nil
+	data   map[string]any
+	fields []wazuhField
+	// isEVE is set if Data is an alert of Suricata. Its fields are not searched: "hash" is there no hash of a file.
+	isEVE bool
 }
 
 // wazuhLevels maps the rule levels of Wazuh to severities, most severe first.
 var wazuhLevels = []level{
 	{15, federation.Critical}, {12, federation.High}, {7, federation.Medium}, {4, federation.Low}, {0, federation.Info},
 }
+
+// wazuhCarries are the log line, its decoded fields, and the objects of integrations such as ms-graph and aws.
+var wazuhCarries = []path{mustPath("full_log"), mustPath("data"), mustPath("data.*"), mustPath("data.aws.finding")}
 
 // wazuhManager is the agent ID of the manager itself.
 const wazuhManager = "000"
@@ -125,13 +129,6 @@ var wazuhMappings = slices.Concat([]mapping[wazuhAlert]{
 			d.technique(t)
 		}
 	}},
-	{"data with event_type alert", "iocs, affected_assets, mitre_techniques",
-		"a Suricata alert, mapped as below *Suricata*",
-		func(w *wazuhAlert, d *draft) {
-			if w.suricata != nil {
-				applyAll(suricataIndicators, w.suricata, d)
-			}
-		}},
 }, wazuhDataMappings)
 
 // isWazuh reports whether a record is a line of alerts.json, or of archives.json, which also contains events without a
@@ -161,6 +158,9 @@ func mapWazuh(r *record, d *draft) (skipped string) {
 	}
 	d.addHome(string(w.Agent.IP))
 	applyAll(wazuhMappings, w, d)
+	if w.isEVE && !d.corrects050() {
+		d.addEVE050(w.Data)
+	}
 	return ""
 }
 
@@ -169,13 +169,10 @@ func (w *wazuhAlert) decodeData() {
 	if json.Unmarshal(w.Data, &w.data) != nil {
 		return
 	}
-	if _, ok := w.data["alert"].(map[string]any); ok && w.data["event_type"] == "alert" {
-		var e lenient[eve]
-		_ = e.UnmarshalJSON(w.Data) // never fails
-		w.suricata = &e.value
-		return
+	_, hasAlert := w.data["alert"].(map[string]any)
+	if w.isEVE = hasAlert && w.data["event_type"] == "alert"; !w.isEVE {
+		w.addFields("", w.data)
 	}
-	w.addFields("", w.data)
 }
 
 // setExternalID sets the ID of the alert, if the record has one.

@@ -2,7 +2,9 @@
 package timetext
 
 import (
+	"math"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -46,4 +48,18 @@ func ParseAsUTC(text string) (at time.Time, ok bool) {
 		return at, true
 	}
 	return Parse(text + "Z")
+}
+
+// ParseSpreadsheet parses the number of days since 30 December 1899, as which spreadsheets store a time. It accepts
+// only the years 2000 to 2099.
+func ParseSpreadsheet(text string) (at time.Time, ok bool) {
+	const firstDay, lastDay, unixEpoch = 36526, 73050, 25569
+	if len(text) < 5 || len(text) > 5 && text[5] != '.' && text[5] != ',' {
+		return at, false
+	}
+	days, err := strconv.ParseFloat(strings.Replace(text, ",", ".", 1), 64)
+	if err != nil || days < firstDay || days > lastDay {
+		return at, false
+	}
+	return time.Unix(int64(math.Round((days-unixEpoch)*86400)), 0).UTC(), true
 }

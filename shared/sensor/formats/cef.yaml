@@ -43,6 +43,8 @@ title:
   note: the first that is more than a number. Some products have the name of the attack in a field of their own
 source: {from: deviceProduct, note: "in lower case, or `cef`"}
 severity: {from: severity, note: "0 to 3 low, 4 to 6 medium, 7 and 8 high, 9 and 10 critical, or a word"}
+command_server:
+  - "name|cat|malware_action=*command and control*|*command-and-control*|*command & control*|*c&c*|botnet*"
 observed_at: {from: rt|end|start|syslog_time|*eventtime, zone_from: dtz}
 tlp: {from: tlp, note: an own field with this name}
 description: msg|reason
@@ -51,6 +53,9 @@ connection:
   client: src|c6a2|sourceAddress|src_ip
   server: dst|c6a3|destinationAddress|dst_ip
   translated_server: destinationTranslatedAddress
+  requested: request|requestUrl
+  port: dpt
+  method: requestMethod
 own_hosts:
   - [src|c6a2|sourceAddress|src_ip, shost|sourceHostName]
   - [dst|c6a3|destinationAddress|dst_ip, "[src|sourceAddress|src_ip|request!].dhost"]
@@ -61,3 +66,4 @@ programs:
 sensor: dvchost|dvc|syslog_host
 accounts: [suser|sourceUserName|username, duser|destinationUserName]
 iocs: oldFileHash
+carries: rawEvent

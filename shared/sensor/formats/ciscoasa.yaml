@@ -53,10 +53,13 @@ severity:
   note: >-
     the threat level, or the level of syslog: 0 critical, 1 and 2 high, 3 and 4 medium, 5 low. 106016 and 106021 are low,
     because a wrong route causes them too
+command_server:
+  - "id=338002|338004|338006|338008"
 observed_at: syslog_time
 description: text
 details: {firewall: syslog_host, message: id}
 affected_assets: [target, "[id=106016|106017|106021|106022].dst"]
+connection: {client: src}
 hosts:
   - "[id!=1060*].src|[id=106020].src" # the other packets have a forged address
   - "[id!=1060*].dst|[id=106020].dst"

@@ -34,6 +34,9 @@ severity:
   from: "[id=430001].Priority|id"
   values: {1: high, 2: medium, 3: low, 4: info, 430001: medium, 430002: medium, 430003: medium, 430004: high, 430005: high}
   note: the priority 1 is high, 2 medium and 3 low. Malware is high, and a connection medium
+command_server:
+  - "*SICategory|URLCategory=*CnC*|Botnets|Bot Nets"
+  - "Message|Classification=*MALWARE-CNC*|*command and control*"
 observed_at: FirstPacketSecond|syslog_time
 details: {firewall: syslog_host, classification: Classification, list: "*SICategory", signature: SID, action: InlineResult|FileAction|AccessControlRuleAction, protocol: Protocol, port: DstPort, file: FileName}
 connection:
@@ -43,6 +46,8 @@ connection:
   forwarded_for: originalClientSrcIP
   query: "[DNSSICategory].DNSQuery|[URLCategory][IPReputationSICategory!].DNSQuery"
   rated: "[id=430002|430003][URLSICategory].URL|[id=430002|430003][*SICategory!].URL"
+  requested: URL|URI
+  port: DstPort
 hosts: [SrcIP, [DstIP, URL|URI]]
 iocs: FileSHA256
 sensor: syslog_host

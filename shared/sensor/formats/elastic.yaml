@@ -15,11 +15,19 @@ details: {rule: kibana.alert.rule.uuid, link: kibana.alert.url}
 affected_assets: [host.name|host.hostname, host.ip]
 workloads:
   - [kubernetes.namespace, kubernetes.pod.name]
+connection:
+  client: source.ip
+  server: destination.ip
+  requested: [url.domain, url.full|url.original]
+  port: destination.port
+  method: http.request.method
 hosts:
   - [source.ip, source.domain]
-  - [destination.ip, destination.domain, url.full]
+  - [destination.ip, destination.domain, url.domain, url.full]
   - dns.question.name
 programs:
   - {in: [file, process, dll], hashes: hash.*, path: executable|path|name}
 accounts: [user.name, user.target.name]
 mitre_techniques: [kibana.alert.rule.threat.technique.subtechnique.id, kibana.alert.rule.threat.technique.id, threat.technique.subtechnique.id, threat.technique.id]
+iocs: threat.enrichments.matched.atomic
+carries: [event.original, kibana.alert.original_event.original, message]

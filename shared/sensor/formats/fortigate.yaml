@@ -3,8 +3,8 @@ format: fortigate
 product: Fortinet FortiGate
 note: |-
   The site reads the syslog formats default, csv, rfc5424, cef and json. The table has the names of the default format.
-  Intrusions, floods, viruses, botnets, attacks on web applications, requests to malicious or phishing sites, what a
-  threat feed or data loss prevention has blocked, failed logins of administrators, and security logs of an unknown
+  Intrusions, floods, viruses, botnets and their certificates, attacks on web applications, requests to malicious or
+  phishing sites, what a threat feed or data loss prevention has blocked, failed logins of administrators, and security logs of an unknown
   subtype are alerts, and so are [critical events](#critical-events-of-firewalls). It skips other traffic, other system
   events, and what other filters have blocked.
 line:
@@ -59,6 +59,8 @@ routine:
     - critical
     - attack|attack_name|virus|botnetdomain|botnetip
     - "[subtype=dlp].action=block*"
+    - appcat=botnet
+    - logid=*062300 # the certificate of a command server
     - fsaverdict=malicious|high*
     - eventtype=infected|malware-list|outbreak-prevention
     - "[subtype=webfilter|dns*].cat=26|61"
@@ -79,6 +81,10 @@ severity:
   from: "[type=event][logid=0100032002|0100032021].logid|[type=event].type|[type=traffic].level|severity|crlevel|level|pri"
   values: {"0100032002": medium, "0100032021": medium, event: high}
   note: a failed login is medium, because each scanner causes one. Other system events are high
+command_server:
+  - "botnetdomain|botnetip"
+  - "eventtype|appcat|catdesc=botnet*|command*control"
+  - "logid=*062300"
 observed_at:
   from: eventtime
   otherwise: {from: date, with: time, zone_from: tz|dtz, otherwise: syslog_time}
@@ -92,6 +98,9 @@ connection:
   forwarded_for: [forwardedfor, trueclntip]
   query: botnetdomain|qname
   rated: "[subtype=webfilter].hostname|[subtype=webfilter].url"
+  requested: [hostname, url]
+  port: dstport|dst_port
+  method: httpmethod
 hosts:
   - srcip|src
   - [dstip|dst, hostname, url]

@@ -207,6 +207,9 @@ severity:
   note: >-
     the firewall's numbers 1 to 5 are info to critical. A request is medium, although the firewall calls it
     informational. A blocked connection is low
+command_server:
+  - "category|url_categories|thr_category=*command-and-control*|c2|*-c2|botnet"
+  - "threat=*command and control*"
 observed_at:
   from: "[time_110=2*-*T*].time_110|[time_108=2*-*T*].time_108|[time_103=2*-*T*].time_103|time_generated|syslog_time"
   zone_from: dtz
@@ -220,6 +223,8 @@ connection:
   forwarded_for: ["[list!].xff", "[list!].xff_ip", forwarded_user]
   query: [domain, queried]
   rated: "[subtype=url].misc|[app=http-proxy][misc=*.*/*].misc"
+  requested: "[misc=*.*/*].misc"
+  port: dport
 hosts:
   - src
   - ["[type!=CORRELATION].dst", "[misc=*.*/*].misc|[subtype=url][misc=*.*].misc"]

@@ -27,6 +27,9 @@ title:
 severity:
   from: "[log_type=ATP|WAF|Content Filtering].log_type|detection_severity|rule_priority|priority|severity"
   values: {1: critical, 2: high, 3: medium, 4: low, 5: info, notification: low, ATP: high, WAF: medium, Content Filtering: medium}
+command_server:
+  - "category|http_category|classification=*command*control*|malware-cnc"
+  - "signature_msg|message=MALWARE-CNC*"
 observed_at:
   from: timestamp
   otherwise: {from: date, with: time, zone_from: timezone, otherwise: syslog_time}
@@ -39,6 +42,8 @@ connection:
   translated_server: tran_dst_ip|dst_trans_ip
   query: "[log_component=DNS].url|[log_component=DNS].domainname|[log_component=DNS].domain"
   rated: "[log_type=ATP|Content Filtering].url"
+  requested: [domainname|domain, url]
+  port: dst_port
 hosts:
   - src_ip|sourceip
   - [dst_ip|destinationip, "[log_component!=DNS].domainname|[log_component!=DNS].domain", "[log_type!=ATP].url"]

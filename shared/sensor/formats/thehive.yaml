@@ -16,5 +16,6 @@ tlp:
   values: {0: clear, 1: green, 2: amber, 3: amber+strict, 4: red}
 description: description
 details: [type, sourceRef, tags]
+hosts: "observables[dataType=hostname].data|artifacts[dataType=hostname].data"
 iocs: ["observables[dataType!=filename].data", "artifacts[dataType!=filename].data"]
 mitre_techniques: [tags, procedures.patternId]

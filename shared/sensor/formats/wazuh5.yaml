@@ -9,6 +9,12 @@ external_id: {from: event.doc_id, with: wazuh.rule.id, note: "with the rule, bec
 description: wazuh.rule.description|message|event.original
 details: {rule: wazuh.rule.id, integration: wazuh.integration.name}
 affected_assets: [wazuh.agent.name|host.name, host.ip]
+connection:
+  client: source.ip
+  server: destination.ip
+  requested: [url.domain, url.full|url.original]
+  port: destination.port
+  method: http.request.method
 hosts:
   - [source.ip|source.address, source.domain]
   - [destination.ip|destination.address, destination.domain, url.full|url.original]
@@ -20,3 +26,4 @@ programs:
 accounts: [user.name|process.real_user.name, user.target.name]
 iocs: vulnerability.id
 mitre_techniques: [wazuh.rule.mitre.subtechnique.id, wazuh.rule.mitre.technique.id]
+carries: [event.original, message]
