@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -78,5 +79,25 @@ func TestImportOfInvalidOrMissingFileChangesNothing(t *testing.T) {
 	}
 	if all := s.list("site-a"); len(all) > 0 {
 		t.Errorf("added %+v", all)
+	}
+}
+
+func TestLargeRangeLeavesBlockListsOfAllSitesAndIsNamedWhole(t *testing.T) {
+	s := startIndicators(t)
+	items := make([]ask.IndicatorInput, 30)
+	for _, isMarked := range []bool{false, true} { // version 0.5.0 has marked nothing
+		for i := range items {
+			items[i] = ask.IndicatorInput{Value: fmt.Sprintf("52.%d.0.0/14", 4*i), InLargeRange: isMarked}
+		}
+		if _, err := s.importList(ask.IndicatorImport{List: "feed", Items: items, Private: true}); err != nil {
+			t.Fatal(err)
+		}
+		s.exchange()
+	}
+	for _, site := range []federation.SiteID{"site-a", "site-b"} {
+		report, err := function.Ask(t.Context(), s.clients[site], site, blocklist.Awaiting, ask.None{})
+		if err != nil || len(report) != 1 || report[0].Risk != federation.RiskLargeNetwork || len(report[0].Values) != len(items) {
+			t.Errorf("%s: got %+v, %v", site, report, err)
+		}
 	}
 }

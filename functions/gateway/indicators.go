@@ -82,7 +82,8 @@ const tagIndicators = "Indicators"
 // indicatorDocs documents the schemas of indicators.
 func indicatorDocs() map[string]schemaDocs {
 	const until = "When sites stop watching for the value"
-	const risks = "large_network, resolver, private, own (in INGEST_HOME) or allowed (in an allow list)"
+	const risks = "large_network, resolver, essential, public_suffix, harmless_file, private, " +
+		"own (in INGEST_HOME) or allowed (in an allow list)"
 	value := doc("The value. It may be defanged", length(1, federation.MaxIOCValue))
 	reason := doc("Why sites watch for the value", length(0, federation.MaxIndicatorReason))
 	tlp := doc("Label. With amber+strict or red, the indicator stays at this site", oneOf(federation.TLPs()))
@@ -126,13 +127,16 @@ func indicatorDocs() map[string]schemaDocs {
 				"Name of the import that maintains the indicators. It changes none that a person or another import maintains",
 				length(0, federation.MaxIndicatorList)),
 			"unconfirm": doc("End the confirmation for block lists, also if confirm is set. The sites keep watching"),
-			"confirm": doc("Put very large networks, public resolvers, own networks and domains, and private addresses into " +
+			"confirm": doc("Put values with a risk, such as essential services and very large networks, into " +
 				"block lists too; with list, only private addresses. Also add values that occur here only " +
 				"in alerts that must not leave this site; otherwise the response to them has the status 409"),
 		},
 		"IndicatorImport": indicatorImportDocs(), "IndicatorsImported": indicatorsImportedDocs(),
-		"ImportPreview":  importPreviewDocs(),
-		"IndicatorInput": {"value": value, "type": kind, "reason": reason, "until": doc(until), "tlp": tlp},
+		"ImportPreview": importPreviewDocs(),
+		"IndicatorInput": {
+			"value": value, "type": kind, "reason": reason, "until": doc(until), "tlp": tlp,
+			"in_large_range": doc("The network is a part of a very large range, and stays out of block lists unless confirmed"),
+		},
 		"IndicatorsAdded": {
 			"added":      doc("Number of new or changed indicators", atLeast(0)),
 			"unchanged":  doc("Number of indicators that were active already, or that another import maintains", atLeast(0)),
@@ -144,7 +148,7 @@ func indicatorDocs() map[string]schemaDocs {
 				length(1, 40)),
 			"count":      doc("Number of values", atLeast(1)),
 			"values":     doc("The first 20 values"),
-			"blocked_at": doc("The peers that block the values nevertheless, because they run version 0.4.0 or older"),
+			"blocked_at": doc("The peers that block the values nevertheless, because their version does not know the risk"),
 		},
 		"WithdrawnIndicators": {
 			"items":   doc("The indicators. Only their types and values count", maxItems(ask.MaxIndicators)),

@@ -28,7 +28,7 @@ func (w watcher) confirm(ctx context.Context, n ask.NewIndicators, all []federat
 		i := &all[k]
 		switch at := slices.IndexFunc(active, isSame(*i)); {
 		case n.List != "":
-			i.WatchOnly = i.WatchOnly && !n.Confirm
+			i.WatchOnly = i.WatchOnly && (!n.Confirm || !blocklist.IsPrivate(i.Type, i.Value, i.TLP))
 		case n.Confirm:
 			i.Confirmed, i.WatchOnly = w.outlet.base.Unconfirmed(*i), false
 		case at >= 0 && (active[at].TLP.Shareable() || !cmp.Or(i.TLP, active[at].TLP).Shareable()):
@@ -114,12 +114,13 @@ func (w watcher) report(ctx context.Context, all iter.Seq[federation.Indicator])
 	if err := flush(); err != nil || len(report) == 0 {
 		return nil, err
 	}
-	older, err := w.store.PeersBefore050(ctx)
-	report.SetOlderPeers(older)
-	return report, err
+	upTo040, err := w.store.PeersBefore050(ctx)
+	upTo050, err050 := w.store.PeersUpTo050(ctx)
+	report.SetOlderPeers(upTo040, upTo050)
+	return report, cmp.Or(err, err050)
 }
 
-// awaiting returns the active indicators of all sites that a confirmation would put into the block lists.
+// awaiting returns the active indicators of all sites that a missing confirmation or an allow list keeps from blocking.
 func (w watcher) awaiting(ctx context.Context, _ ask.None) (blocklist.Report, error) {
 	check := w.explainingCheck(ctx)
 	var report blocklist.Report
@@ -132,8 +133,8 @@ func (w watcher) awaiting(ctx context.Context, _ ask.None) (blocklist.Report, er
 			return nil, err
 		}
 		for _, i := range found {
-			if blocklist.AwaitsConfirmation(i) {
-				report.Add(i.LeftOut, i.Value)
+			if blocklist.AwaitsConfirmation(i) || i.LeftOut == federation.RiskAllowed {
+				report.AddStored(i.LeftOut, i.Value)
 			}
 		}
 		after = next

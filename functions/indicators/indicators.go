@@ -193,7 +193,8 @@ func (w watcher) read(n ask.NewIndicators, blockPrivate bool) ([]federation.Indi
 			i.TLP = label.Strictest(all[earlier].TLP, i.TLP)
 			all = slices.Delete(all, earlier, earlier+1)
 		}
-		i.WatchOnly = !blockPrivate && blocklist.IsPrivate(i.Type, i.Value, i.TLP)
+		item.Type, item.Value, item.TLP = i.Type, i.Value, i.TLP
+		i.WatchOnly = blocklist.IsWatchOnly(item, blockPrivate)
 		all = append(all, i)
 	}
 	return all, nil

@@ -79,7 +79,7 @@ func (o *outlet) check(ctx context.Context) (policyCheck, error) {
 			return policyCheck{}, fault.New(fault.Unavailable, "reading the allow list %s failed: %v", f.Path, err)
 		}
 	}
-	o.cached, o.sums = blocklist.NewAllowed(lists.All()), sums
+	o.cached, o.sums = blocklist.AllowedBy(&lists), sums
 	return policyCheck{o.base.WithAllowed(o.cached), p.AppliedAt}, nil
 }
 

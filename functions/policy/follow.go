@@ -133,7 +133,7 @@ func (p policy) receive(ctx context.Context, body federation.PolicyBody) (federa
 			return federation.Policy{}, fmt.Errorf("%s: %w", f.Path, err)
 		}
 	}
-	rules, _, err := p.read(ctx, body.Files, policyfile.ReadRules)
+	rules, _, err := p.read(ctx, body.Files, policyfile.ReadRules, false)
 	mute.SetNetworkRules(rules.Mute, body.NetworkRules)
 	return rules, err
 }
@@ -141,7 +141,7 @@ func (p policy) receive(ctx context.Context, body federation.PolicyBody) (federa
 // read loads policy.yaml from the stored files and parses it with parse. It returns the rules, and the files to which
 // the rules refer. The error is Invalid if a file is missing or not valid.
 func (p policy) read(ctx context.Context, files []federation.PolicyFile,
-	parse func([]byte) (federation.Policy, error)) (federation.Policy, []federation.PolicyFile, error) {
+	parse func([]byte) (federation.Policy, error), isNew bool) (federation.Policy, []federation.PolicyFile, error) {
 	byPath := map[string]federation.PolicyFile{}
 	for _, f := range files {
 		byPath[f.Path] = f
@@ -171,7 +171,10 @@ func (p policy) read(ctx context.Context, files []federation.PolicyFile,
 		if data, err = filetransfer.ReadAll(ctx, p.bus, byPath[path].SHA256, policyfile.MaxListSize); err != nil {
 			return federation.Policy{}, nil, fmt.Errorf("reading %s: %w", path, err)
 		}
-		if err := lists.Add(path, data); err != nil {
+		if err = lists.Add(path, data); err == nil && isNew {
+			err = policyfile.CheckNewAllowList(path, data)
+		}
+		if err != nil {
 			return federation.Policy{}, nil, err
 		}
 	}

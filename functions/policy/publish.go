@@ -61,7 +61,7 @@ func (p policy) readNew(ctx context.Context,
 		rules, err := policyfile.ReadNewRules(data, p.now())
 		mute.NewInPolicy(rules.Mute, inForce.Rules.Mute)
 		return rules, err
-	})
+	}, true)
 }
 
 // try returns the effect of a policy at each site.

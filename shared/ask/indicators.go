@@ -56,6 +56,8 @@ type IndicatorInput struct {
 	Reason string         `json:"reason,omitempty"`
 	Until  *time.Time     `json:"until,omitempty"`
 	TLP    federation.TLP `json:"tlp,omitempty"`
+	// InLargeRange marks a network as a part of a range that is very large as a whole. It then needs a confirmation.
+	InLargeRange bool `json:"in_large_range,omitempty"`
 }
 
 // IndicatorsAdded is the result of [AddIndicators].
@@ -73,7 +75,7 @@ type LeftOutValues struct {
 	Risk   federation.BlockRisk `json:"risk"`
 	Count  int                  `json:"count"`
 	Values []string             `json:"values"` // the first 20
-	// BlockedAt lists the peers that block the values nevertheless, because they run version 0.4.0 or older.
+	// BlockedAt lists the peers that block the values nevertheless, because their version does not know the risk.
 	BlockedAt []federation.SiteID `json:"blocked_at,omitempty"`
 }
 

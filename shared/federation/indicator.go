@@ -39,7 +39,7 @@ type Indicator struct {
 	// AllowList is the allow list of the policy that contains the value, or empty. The site then does not search for it.
 	AllowList string `json:"allow_list,omitempty"`
 	// WatchOnly is set if the indicator lacks a confirmation for block lists. The site log and the store have it only for
-	// private and reserved addresses, because each site finds the other risks itself.
+	// private and reserved addresses and the parts of a large range, because each site finds the other risks itself.
 	WatchOnly bool `json:"watch_only,omitempty"`
 	// Confirmed is the risk that a person at its site has accepted for block lists, or empty.
 	Confirmed BlockRisk `json:"confirmed,omitempty"`

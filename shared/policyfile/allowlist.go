@@ -3,8 +3,11 @@ package policyfile
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"iter"
 	"net/netip"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -16,22 +19,24 @@ import (
 // AllowLists contains the values of the allow lists of a policy. The zero value contains none.
 type AllowLists struct {
 	values   map[string]string // the name of the list by value in lower case
-	networks []network
-}
-
-type network struct {
-	netip.Prefix
-	list string
+	networks map[netip.Prefix]string
+	lengths  []int             // of the networks, without duplicates
+	domains  map[string]string // whose subdomains are allowed too
+	patterns []pattern
 }
 
 // maxLineErrors is the number of invalid lines that an error names.
 const maxLineErrors = 10
 
 // Add adds the values of a list with the given name: one per line, in the forms that an indicator can have, or a
-// network such as 10.0.0.0/8. "#" begins a comment.
+// network such as 10.0.0.0/8. "#" begins a comment. The list can also be a warning list of MISP.
 func (a *AllowLists) Add(name string, data []byte) error {
 	if a.values == nil {
-		a.values = map[string]string{}
+		a.values, a.networks, a.domains = map[string]string{}, map[netip.Prefix]string{}, map[string]string{}
+	}
+	if w, ok := readWarningList(data); ok {
+		a.addWarningList(name, w)
+		return nil
 	}
 	var wrong fault.Fields
 	// some editors add a byte order mark
@@ -47,22 +52,14 @@ func (a *AllowLists) Add(name string, data []byte) error {
 		if text == "" {
 			continue
 		}
-		prefix, err := netip.ParsePrefix(text)
 		switch {
-		case err == nil:
-			a.networks = append(a.networks, network{prefix.Masked(), name})
-			continue
+		case a.add(name, text):
 		case !utf8.ValidString(text) || len(text) > federation.MaxIOCValue:
 			wrong.Add(name+" line "+strconv.Itoa(n), text,
 				"a value in UTF-8 of at most "+strconv.Itoa(federation.MaxIOCValue)+" bytes")
 		case isWrongNetwork(text):
 			wrong.Add(name+" line "+strconv.Itoa(n), text, "a network such as 10.0.0.0/8")
 		}
-		// Not ReadValue: a list must exempt the same values at sites of every version.
-		if ioc, ok := federation.ReadIOC("", text); ok {
-			text = ioc.Value
-		}
-		a.values[strings.ToLower(text)] = name
 		if len(wrong) == maxLineErrors {
 			break
 		}
@@ -71,6 +68,22 @@ func (a *AllowLists) Add(name string, data []byte) error {
 		wrong.Add(name, "", "is no text file: "+err.Error())
 	}
 	return wrong.Err("the allow list is not valid")
+}
+
+// add adds a value, and reports whether it is a network.
+func (a *AllowLists) add(list, text string) (isNetwork bool) {
+	if prefix, err := netip.ParsePrefix(text); err == nil {
+		if a.networks[prefix.Masked()] = list; !slices.Contains(a.lengths, prefix.Bits()) {
+			a.lengths = append(a.lengths, prefix.Bits())
+		}
+		return true
+	}
+	// Not ReadValue: a list must exempt the same values at sites of every version.
+	if ioc, ok := federation.ReadIOC("", text); ok {
+		text = ioc.Value
+	}
+	a.values[strings.ToLower(text)] = list
+	return false
 }
 
 // isWrongNetwork reports whether a text has the form of a network, but no valid number of bits.
@@ -89,7 +102,7 @@ func (a *AllowLists) All() iter.Seq[string] {
 				return
 			}
 		}
-		for _, n := range a.networks {
+		for n := range a.networks {
 			if !yield(n.String()) {
 				return
 			}
@@ -102,17 +115,45 @@ func (a *AllowLists) Find(value string) (list string, ok bool) {
 	if a == nil {
 		return "", false
 	}
-	if list, ok = a.values[strings.ToLower(value)]; ok || len(a.networks) == 0 {
+	if list, ok = a.values[strings.ToLower(value)]; ok {
 		return list, ok
 	}
-	address, err := netip.ParseAddr(value)
-	if err != nil {
-		return "", false
-	}
-	for _, n := range a.networks {
-		if n.Contains(address.Unmap()) {
-			return n.list, true
+	if address, err := netip.ParseAddr(value); err == nil {
+		for _, bits := range a.lengths {
+			if list, ok = a.networks[netip.PrefixFrom(address.Unmap(), bits).Masked()]; ok {
+				return list, true
+			}
 		}
 	}
-	return "", false
+	return a.findByWarningList(value)
+}
+
+// markupLine matches a line of JSON, HTML, a table or a filter.
+var markupLine = regexp.MustCompile(`^[{}\]"<|]|^\[($|["{])|^[^\s/\\]+[,;\t]|^(0\.0\.0\.0|127\.0\.0\.1) `)
+
+// CheckNewAllowList returns an error for a list that [AllowLists.Add] accepts, but that would protect less than its
+// author expects. A policy that is in force can have such a list.
+func CheckNewAllowList(name string, data []byte) error {
+	var wrong fault.Fields
+	if w, ok := readWarningList(data); ok {
+		for _, text := range w.List {
+			if _, err := w.compile(text); err != nil && len(wrong) < maxLineErrors {
+				wrong.Add(name, text, "a regular expression of RE2")
+			}
+		}
+		return wrong.Err("the allow list is not valid")
+	}
+	balance, example := 0, ""
+	for line := range strings.Lines(strings.TrimPrefix(string(data), "\uFEFF")) {
+		line, _, _ = strings.Cut(line, "#")
+		if line = strings.TrimSpace(line); markupLine.MatchString(line) {
+			balance, example = balance+1, cmp.Or(example, line)
+		} else if line != "" {
+			balance--
+		}
+	}
+	if balance > 0 {
+		wrong.Add(name, example, "one value per line, or the file list.json of a warning list of MISP")
+	}
+	return wrong.Err("the allow list is not valid")
 }

@@ -75,8 +75,8 @@
 // SettleDeleted.
 //
 // [AudienceTables] is [audiencedb.Tables], for the work without the origin of an alert: Absent, AsReader,
-// AudienceStatement, CompareGates, EachSigned, LimitSigned, PeersBefore050, Presence, ReceiveStatements,
-// SignedMessages, StateAudiences, StatementSince.
+// AudienceStatement, CompareGates, EachSigned, LimitSigned, PeersBefore050, PeersUpTo050, Presence,
+// ReceiveStatements, SignedMessages, StateAudiences, StatementSince.
 //
 // [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, ChangeTarget,
 // DeleteNotifications, FinishAttempt, FinishMessage, HasPendingNotifications, KnownProblems, LastRecordOf,

@@ -10,7 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/function"
 )
 
-// blockLists notes the values that stay out of the block lists until a person confirms them. This is no finding,
+// blockLists notes the values that stay out of the block lists, with the reason. This is no finding,
 // because a site may only want to watch them. Nor is a missing answer: the function may still run an older version.
 func blockLists(ctx context.Context, p *probe) []Finding {
 	report, err := function.Ask(ctx, p.bus, p.bus.Site().ID, blocklist.Awaiting, ask.None{})

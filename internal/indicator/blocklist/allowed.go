@@ -7,12 +7,14 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/rules/match"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/policyfile"
 )
 
 // Allowed contains the values that no product may block. The zero value contains none.
 type Allowed struct {
-	keys     []string       // sorted; see [match.Key]
-	networks []netip.Prefix // sorted; none contains another
+	keys     []string               // sorted; see [match.Key]
+	networks []netip.Prefix         // sorted; none contains another
+	lists    *policyfile.AllowLists // also has patterns and whole domains; can be nil
 }
 
 // NewAllowed returns the given values and networks as a set.
@@ -41,11 +43,23 @@ func NewAllowed(values iter.Seq[string]) *Allowed {
 	return &a
 }
 
+// AllowedBy returns the values of allow lists as a set.
+func AllowedBy(lists *policyfile.AllowLists) *Allowed {
+	a := NewAllowed(lists.All())
+	a.lists = lists
+	return a
+}
+
+func (a *Allowed) isListed(value string) bool {
+	_, ok := a.lists.Find(value)
+	return ok
+}
+
 // IsCoveredBy reports whether a product that blocks an indicator would also block an allowed value. A public suffix
 // covers the names below it too, because resolvers block them with it.
 func (a *Allowed) IsCoveredBy(kind, value string) bool {
-	if len(a.keys)+len(a.networks) == 0 {
-		return false
+	if isListed := a.isListed(value); isListed || len(a.keys)+len(a.networks) == 0 {
+		return isListed
 	}
 	if network, ok := networkOf(kind, value); ok && a.overlapping(network).IsValid() {
 		return true

@@ -25,7 +25,8 @@ var (
 	}
 )
 
-// Awaiting is the endpoint of the function "indicators" that reports the values for which [AwaitsConfirmation] is true.
+// Awaiting is the endpoint of the function "indicators" that reports the values for which [AwaitsConfirmation] is true,
+// and those that an allow list keeps out.
 var Awaiting = function.Endpoint[ask.None, Report]{
 	Function: ask.Indicators, Name: "awaiting", Doc: "name the values that need a confirmation for block lists",
 }

@@ -2,19 +2,15 @@ package blocklist
 
 import (
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/kit/reserved"
 	"github.com/auroramesh/auroramesh/internal/rules/home"
+	"github.com/auroramesh/auroramesh/internal/rules/netsize"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-)
-
-// The shortest prefixes that need no confirmation. The DROP lists of Spamhaus have had a /10 and, for IPv6, a /28. A
-// line that has lost its last digit has at most /3 or, for IPv6, /12.
-const (
-	minBitsIPv4 = 10
-	minBitsIPv6 = 20
 )
 
 var resolvers = NewAllowed(func(yield func(string) bool) {
@@ -55,10 +51,35 @@ func IsPrivate(kind, value string, tlp federation.TLP) bool {
 	return kind == string(federation.IP) && tlp.OrDefault().Shareable() && reserved.Overlaps(value)
 }
 
+// IsWatchOnly returns [federation.Indicator.WatchOnly] for a new indicator. Only the reader of a list has seen a range
+// as a whole, so the other sites cannot find this risk themselves.
+func IsWatchOnly(i ask.IndicatorInput, confirmsPrivate bool) bool {
+	if IsPrivate(i.Type, i.Value, i.TLP) {
+		return !confirmsPrivate
+	}
+	return i.InLargeRange && i.Type == string(federation.IP) && i.TLP.OrDefault().Shareable()
+}
+
+// asBlocked returns the host of a URL without a path, because products then block all of it. It returns other
+// indicators unchanged.
+func asBlocked(i federation.Indicator) (kind, value string) {
+	if i.Type != string(federation.URL) {
+		return i.Type, i.Value
+	}
+	u, err := url.Parse(i.Value)
+	if err != nil || u.RawQuery != "" || strings.Trim(u.Path, "/*") != "" && !isFolderOfUpdates(u) {
+		return i.Type, i.Value
+	}
+	if _, isAddress := networkOf(string(federation.IP), u.Hostname()); isAddress {
+		return string(federation.IP), u.Hostname()
+	}
+	return string(federation.Domain), strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
+}
+
 // Risk returns why the site leaves out an indicator or a part of its network. It is empty if the site does not.
 func (c Check) Risk(i federation.Indicator) federation.BlockRisk {
 	risk := c.Unconfirmed(i)
-	if risk == "" && c.allowed.IsCoveredBy(i.Type, i.Value) {
+	if risk == "" && (c.allowed.IsCoveredBy(asBlocked(i)) || c.allowed.isListed(i.Value)) {
 		return federation.RiskAllowed
 	}
 	return risk
@@ -73,14 +94,16 @@ func (c Check) Unconfirmed(i federation.Indicator) federation.BlockRisk {
 	// A person who accepts the size of a network has not been asked about the addresses in it.
 	acceptsHosts := isConfirmed && i.Confirmed != federation.RiskLargeNetwork
 	host := home.Host(federation.IOC{Type: federation.IOCType(i.Type), Value: i.Value})
+	kind, value := asBlocked(i)
 	covers := func(a *Allowed) bool {
 		if _, isAddress := networkOf(string(federation.IP), host); isAddress {
 			return a.IsCoveredBy(string(federation.IP), host)
 		}
-		return (isNetwork || i.Type == string(federation.Domain)) && a.IsCoveredBy(i.Type, i.Value)
+		return (isNetwork || kind == string(federation.Domain)) && a.IsCoveredBy(kind, value)
 	}
 	switch {
-	case !isConfirmed && isNetwork && !isReserved && isLarge(network):
+	case !isConfirmed && isNetwork && !isReserved && netsize.IsLarge(network),
+		i.WatchOnly && isNetwork && !reserved.Overlaps(i.Value):
 		return federation.RiskLargeNetwork
 	case i.WatchOnly:
 		return federation.RiskPrivate
@@ -88,6 +111,8 @@ func (c Check) Unconfirmed(i federation.Indicator) federation.BlockRisk {
 		return federation.RiskResolver
 	case (!acceptsHosts || i.Site != c.site) && (covers(c.own) || c.home.HasName(strings.TrimSuffix(host, "."))):
 		return federation.RiskOwn
+	case !isConfirmed:
+		return riskOfWellKnown(kind, value)
 	}
 	return ""
 }
@@ -96,12 +121,8 @@ func (c Check) Unconfirmed(i federation.Indicator) federation.BlockRisk {
 // That of a large network covers only its size, so the resolvers and own addresses in it stay left out.
 func MayConfirmAgain(i federation.Indicator) bool {
 	network, isNetwork := networkOf(i.Type, i.Value)
-	return !i.WatchOnly || isNetwork && isLarge(network) && !reserved.Contains(network) &&
+	return !i.WatchOnly || isNetwork && netsize.IsLarge(network) && !reserved.Contains(network) &&
 		i.Confirmed == federation.RiskLargeNetwork && isOfAddresses(i.LeftOut)
-}
-
-func isLarge(network netip.Prefix) bool {
-	return network.Bits() < minBitsIPv4 || network.Addr().Is6() && network.Bits() < minBitsIPv6
 }
 
 // isOfAddresses reports whether a risk applies to single addresses of a network, and not to the network as a whole.

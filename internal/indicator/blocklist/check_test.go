@@ -1,6 +1,8 @@
 package blocklist_test
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,11 +11,13 @@ import (
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
 	"github.com/auroramesh/auroramesh/internal/rules/home"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/policyfile"
 )
 
 func TestRiskyValueIsBlockableOnlyWithItsConfirmation(t *testing.T) {
 	check := blocklist.NewCheck("here", home.Parse("192.0.2.0/28, 2001:db8:1::/48,10.7.0.0/16,eu.company.example"))
 	const large, resolver, own = federation.RiskLargeNetwork, federation.RiskResolver, federation.RiskOwn
+	const essential, suffix = federation.RiskEssential, federation.RiskPublicSuffix
 	for _, c := range []struct {
 		kind, value string
 		risk        federation.BlockRisk
@@ -31,6 +35,15 @@ func TestRiskyValueIsBlockableOnlyWithItsConfirmation(t *testing.T) {
 		{"url", "https://eu.company.example./a", own, ""}, {"url", "http://192.0.2.5:8080/", own, ""},
 		{"url", "https://eu.company.example@bad.example/", "", ""}, {"url", "https://company.example/a", "", ""},
 		{"email", "soc@eu.company.example", own, ""}, {"mutex", "8.8.8.8", "", ""},
+		{"url", "https://company.example", own, ""}, {"domain", "www.update.microsoft.com", essential, ""},
+		{"domain", "dns.google", essential, ""}, {"domain", "notgithub.com", "", ""}, {"email", "a@gmail.com", "", ""},
+		{"url", "https://mega.nz/#!a", essential, ""}, {"url", "https://outlook.office.com:443", essential, ""},
+		{"url", "https://github.com/a/a.exe", "", ""}, {"url", "https://drive.google.com/?id=1", "", ""},
+		{"url", "http://a.windowsupdate.com/b/", essential, ""}, {"url", "https://github.com/a/", "", ""},
+		{"domain", "sharepoint.com", essential, ""}, {"domain", "a.sharepoint.com", "", ""},
+		{"domain", "co.uk", suffix, ""}, {"url", "https://github.io/", suffix, ""}, {"domain", "a.github.io", "", ""},
+		{"domain", "ec2-203-0-113-7.compute-1.amazonaws.com", "", ""},
+		{"hash_sha256", fmt.Sprintf("%x", sha256.Sum256(nil)), federation.RiskHarmlessFile, ""},
 	} {
 		expect := func(site federation.SiteID, confirmed, risk federation.BlockRisk) {
 			i, want := federation.Indicator{Site: site, Type: c.kind, Value: c.value, Confirmed: confirmed}, c.rest
@@ -73,5 +86,35 @@ func TestManyValuesOfOneRiskHideNoOtherRisk(t *testing.T) {
 	want := "10.0.0.19 and 5 more\nnot in block lists: very large network: 32.0.0.0/3\n" + blocklist.HowToConfirm
 	if !strings.HasSuffix(got, want) {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestAllowListsProtectHostsButNotTheirFiles(t *testing.T) {
+	var lists policyfile.AllowLists
+	for _, text := range []string{
+		"plain.example\n", `{"type":"hostname","list":["host.example"]}`, `{"type":"cidr","list":["198.51.100.0/24"]}`,
+		`{"type":"string","list":["exact.example",".dotted.example"]}`, `{"type":"substring","list":["part.example"]}`,
+		`{"type":"regex","list":["/^abuse\\@.*$/i"]}`,
+	} {
+		if err := cmp.Or(lists.Add("list", []byte(text)), policyfile.CheckNewAllowList("list", []byte(text))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	check := blocklist.NewCheck("here", home.Site{}).WithAllowed(blocklist.AllowedBy(&lists))
+	for text, want := range map[string]bool{
+		"https://plain.example": true, "https://plain.example/a": false, "a.plain.example": false, "a.host.example": true,
+		"https://a.host.example/#b": true, "https://bad.example/a.host.example": false, "eve@a.host.example": false,
+		"198.51.100.7": true, "http://198.51.100.7/": true, "exact.example": true, "a.exact.example": false,
+		"a.dotted.example": true, "part.example": true, "part.example.bad.example": false, "abuse@bad.example": true,
+	} {
+		kind, value, _ := federation.ReadIndicator("", text)
+		if got := check.Risk(federation.Indicator{Type: kind, Value: value}); (got == federation.RiskAllowed) != want {
+			t.Errorf("%s has the risk %q", text, got)
+		}
+	}
+	for _, text := range []string{`["a.example"]`, "1,a.example\n2,b.example", "<html>", `{"type":"regex","list":["/(?<!a)/"]}`} {
+		if policyfile.CheckNewAllowList("list", []byte(text)) == nil {
+			t.Errorf("%s passes as an allow list", text)
+		}
 	}
 }

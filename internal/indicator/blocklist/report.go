@@ -9,38 +9,63 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/reserved"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
+	"github.com/auroramesh/auroramesh/internal/rules/netsize"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// maxNamed is the number of values that a report names per risk.
-const maxNamed = 20
+// The numbers of values that a report names per risk: that of a request, and that of all indicators.
+const maxNamed, maxNamedOfAll = 20, 1000
+
+// maxShown is the number of characters that are shown of a value.
+const maxShown = 80
 
 // Report lists the values of a request that the site leaves out, by their risk.
 type Report []ask.LeftOutValues
 
 // Add adds a value.
-func (r *Report) Add(risk federation.BlockRisk, value string) {
+func (r *Report) Add(risk federation.BlockRisk, value string) { r.add(risk, value, maxNamed) }
+
+// AddStored is like [Report.Add], but names as many values as fit into a message.
+func (r *Report) AddStored(risk federation.BlockRisk, value string) {
+	r.add(risk, textutil.Shorten(value, maxShown), maxNamedOfAll)
+}
+
+func (r *Report) add(risk federation.BlockRisk, value string, limit int) {
 	at := slices.IndexFunc(*r, func(l ask.LeftOutValues) bool { return l.Risk == risk })
 	if at < 0 {
 		at, *r = len(*r), append(*r, ask.LeftOutValues{Risk: risk})
 	}
 	l := &(*r)[at]
-	if l.Count++; l.Count <= maxNamed {
+	if l.Count++; l.Count <= limit {
 		l.Values = append(l.Values, value)
 	}
 }
 
-// SetOlderPeers names the peers with version 0.4.0 or older for the risks that all other sites find themselves. These
-// peers get no unconfirmed network that contains private addresses.
-func (r Report) SetOlderPeers(peers []federation.SiteID) {
-	isPublic := func(value string) bool { return !reserved.Overlaps(value) }
+// SetOlderPeers names the peers whose version blocks the values. They get no unconfirmed network that contains private
+// addresses, and no part of a large range.
+func (r Report) SetOlderPeers(upTo040, upTo050 []federation.SiteID) {
 	for n, l := range r {
-		isSent := l.Count > len(l.Values) || slices.ContainsFunc(l.Values, isPublic)
-		if isSent && (l.Risk == federation.RiskLargeNetwork || l.Risk == federation.RiskResolver) {
-			r[n].BlockedAt = peers
+		isSent := func(value string) bool {
+			return !reserved.Overlaps(value) && (l.Risk != federation.RiskLargeNetwork || !isSmall(value))
+		}
+		switch {
+		case isWellKnown(l.Risk):
+			r[n].BlockedAt = upTo050
+		case l.Risk != federation.RiskLargeNetwork && l.Risk != federation.RiskResolver:
+		case l.Count > len(l.Values) || slices.ContainsFunc(l.Values, isSent):
+			r[n].BlockedAt = upTo040
 		}
 	}
+}
+
+func isSmall(value string) bool {
+	network, ok := networkOf(string(federation.IP), value)
+	return ok && !netsize.IsLarge(network)
+}
+
+func isWellKnown(risk federation.BlockRisk) bool {
+	return risk == federation.RiskEssential || risk == federation.RiskPublicSuffix || risk == federation.RiskHarmlessFile
 }
 
 // Unconfirmed returns the number of indicators that lack a confirmation.
@@ -82,8 +107,12 @@ func Notes(leftOut *[]ask.LeftOutValues, private string) (lines []string) {
 		}
 		lines = append(lines, line+": "+named(l))
 		if len(l.BlockedAt) > 0 {
+			version := "0.4.0"
+			if isWellKnown(l.Risk) {
+				version = "0.5.0"
+			}
 			lines = append(lines, "but blocked at "+strings.Join(textutil.Strings(l.BlockedAt), ", ")+
-				", with version 0.4.0 or older: upgrade there, or run: auroramesh indicators withdraw VALUE")
+				", with version "+version+" or older: upgrade there, or run: auroramesh indicators withdraw VALUE")
 		}
 	}
 	if needsPerson {
@@ -101,7 +130,7 @@ func named(l ask.LeftOutValues) string {
 	}
 	values := make([]string, len(l.Values))
 	for n, v := range l.Values {
-		values[n] = textutil.Shorten(v, 80)
+		values[n] = textutil.Shorten(v, maxShown)
 	}
 	if more := l.Count - len(values); more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(values, ", "), more)
@@ -112,6 +141,9 @@ func named(l ask.LeftOutValues) string {
 var descriptions = map[federation.BlockRisk]string{
 	federation.RiskLargeNetwork: "very large network",
 	federation.RiskResolver:     "public resolver",
+	federation.RiskEssential:    "essential service",
+	federation.RiskPublicSuffix: "public suffix",
+	federation.RiskHarmlessFile: "hash of a harmless file",
 	federation.RiskPrivate:      "private or reserved address",
 	federation.RiskOwn:          "own network or domain",
 	federation.RiskAllowed:      "value of an allow list",
@@ -120,6 +152,9 @@ var descriptions = map[federation.BlockRisk]string{
 // describe returns the risk of some values in words.
 func describe(risk federation.BlockRisk, values ...string) string {
 	text := cmp.Or(descriptions[risk], string(risk))
+	if risk == federation.RiskLargeNetwork && slices.ContainsFunc(values, isSmall) {
+		text += " or part of a very large range"
+	}
 	if isOfAddresses(risk) && slices.ContainsFunc(values, federation.IsNetwork) {
 		text += " (the rest of a wider network is blocked)"
 	}

@@ -135,7 +135,7 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 }
 
 func (p *Plan) isWatchOnly(i ask.IndicatorInput) bool {
-	return !p.confirmsPrivate && blocklist.IsPrivate(i.Type, i.Value, i.TLP)
+	return blocklist.IsWatchOnly(i, p.confirmsPrivate)
 }
 
 // isLeftOut reports whether an item does not become an indicator. Public lists name whole private ranges, which would
