@@ -44,7 +44,7 @@ func indicatorImportDocs() schemaDocs {
 	return schemaDocs{
 		"list":  doc("Name of the list", length(1, federation.MaxIndicatorList)),
 		"items": doc("All values of the list. For a longer list, use sha256", maxItems(ask.MaxIndicators)),
-		"sha256": doc("SHA-256 of an uploaded file with up to 100,000 items, one JSON object per line. The file may "+
+		"sha256": doc("SHA-256 of an uploaded file with up to 150,000 items, one JSON object per line. The file may "+
 			"be compressed with gzip", pattern("^[0-9a-f]{64}$")),
 		"empty": doc("Set this instead of items and sha256 if all values of the list have ended"),
 		"keep":  doc("Values that are not withdrawn although they are missing in the list", maxItems(ask.MaxIndicators)),

@@ -13,7 +13,7 @@ import (
 )
 
 // ImportIndicators replaces the indicators of a list with its current values, and returns when the import is complete.
-// n.Items may contain up to 100,000 values: the client uploads a long list as a file. The error is Conflict if the
+// n.Items may contain up to 150,000 values: the client uploads a long list as a file. The error is Conflict if the
 // import needs n.Confirm.
 //
 // A site of version 0.2.0 has no route for imports. The client then compares the list itself, which needs n.Items and

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/rules/label"
-	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -85,14 +84,15 @@ func (r row) namesColumn() bool {
 		!scanText(r.cell(0)).isFirst
 }
 
-// readRows returns up to limit records of a CSV file, without empty ones. It accepts stray quotes.
-func readRows(data []byte, delimiter rune, limit int) (rows []row) {
+// readRows returns up to limit records of a CSV file from the given line, without empty ones. It accepts stray quotes.
+// It begins no record in the last reserve bytes.
+func readRows(data []byte, delimiter rune, line, limit, reserve int) (rows []row, unread []byte) {
 	reader := func(data []byte) *csv.Reader {
 		r := csv.NewReader(bytes.NewReader(data))
 		r.Comma, r.FieldsPerRecord, r.TrimLeadingSpace = delimiter, -1, delimiter != '\t'
 		return r
 	}
-	for line := 1; len(data) > 0 && len(rows) < limit; {
+	for len(data) > reserve && len(rows) < limit {
 		length := bytes.IndexByte(data, '\n') + 1
 		if length == 0 {
 			length = len(data)
@@ -117,7 +117,7 @@ func readRows(data []byte, delimiter rune, limit int) (rows []row) {
 		}
 		line, data = line+bytes.Count(data[:length], []byte("\n")), data[length:]
 	}
-	return rows
+	return rows, data
 }
 
 // splitHeader returns the names of the columns, and the other rows without comments. The names are in a row before the
@@ -164,19 +164,17 @@ func splitHeader(rows []row) (names []string, body []row) {
 	return names, body
 }
 
-// adBlockRule matches a line whose bars are no delimiters.
-var adBlockRule = regexp.MustCompile(`(?m)^(@@)?\|\|[^|\s]+\^`)
-
 // findDelimiter returns the delimiter that gives the most rows the same number of cells. isTable reports whether the
 // data are a table rather than a text with notes after its values.
 func findDelimiter(data []byte) (delimiter rune, isTable bool) {
 	delimiter = ','
 	best := 0
 	for _, d := range ",;\t|" {
-		if d == '|' && adBlockRule.Match(data[:min(len(data), sniffLength)]) {
+		if d == '|' && adBlockRule.Match(data) {
 			continue
 		}
-		names, body := splitHeader(readRows(data, d, sampleRows))
+		rows, _ := readRows(data, d, 1, sampleRows, 0)
+		names, body := splitHeader(rows)
 		counts, split, leading := map[int]int{len(names): 1}, 0, 0
 		for _, r := range body {
 			if counts[len(r.cells)]++; len(r.cells) > 1 {
@@ -193,14 +191,18 @@ func findDelimiter(data []byte) (delimiter rune, isTable bool) {
 			}
 		}
 		hasHeader := len(names) > 1 && row{cells: names}.isHeader()
-		score := same
+		score := 2 * same
+		if split > 0 && split == len(body) {
+			score++
+		}
 		if hasHeader && 2*split > len(body) {
-			score += sampleRows
+			score += 2 * sampleRows
 		}
 		if score > best {
 			delimiter, best = d, score
 			isTable = hasHeader && (2*split > len(body) || len(body) == 0) ||
-				same > 1 && 10*same >= 9*len(body) && 2*leading < len(body)
+				same > 1 && 10*same >= 9*len(body) && 2*leading < len(body) ||
+				same > 1 && 2*same > len(body) && split == len(body) && leading == 0 // a cell can contain the delimiter
 		}
 	}
 	return delimiter, isTable
@@ -209,11 +211,17 @@ func findDelimiter(data []byte) (delimiter rune, isTable bool) {
 // table is a CSV file. Its numbers are indexes of columns, or -1.
 type table struct {
 	names                      []string
-	rows                       []row
+	rows                       []row // of the present block
 	kind, reason, until, toIDs int
 	action                     int // see [table.logAction]
 	values                     []int
 	kinds                      map[string]string // caches [kindOf]
+	contents                   []columnContent
+	dayOrder                   dayOrder // of the column until
+
+	source Source
+	list   List
+	tlp    federation.TLP // applies to all values
 }
 
 // column returns the first of the columns with the given names that exists.
@@ -253,145 +261,67 @@ func (t *table) kindAt(r row, column int) string {
 
 func (t *table) isMain(column int) bool { return slices.Contains(valueColumns, t.name(column)) }
 
-// columnContent counts the cells of a column in a sample of the rows.
-type columnContent struct {
-	filled, typeNames int
-	values            int // cells that begin with a value with a fixed form
-	marked            int // of these, hashes and defanged values
-	contacts          int // cells with a mailbox such as abuse@
-	names             int // cells with another value, such as a path
+// readCSV reads a table.
+func (s Source) readCSV(c *content, delimiter rune) (List, error) {
+	t := s.newTable()
+	var names []string
+	err := c.eachBlock(func(lines []byte, first int) ([]byte, error) {
+		reserve := blockSize / 4 // for a record with several lines
+		if c.hasEnded {
+			reserve = 0
+		}
+		rows, unread := readRows(lines, delimiter, first, len(lines), reserve)
+		for _, r := range rows {
+			if r.isComment() {
+				t.tlp = label.Strictest(t.tlp, label.InText(strings.Join(r.cells, " ")))
+			}
+		}
+		if first == 1 {
+			names, rows = splitHeader(rows)
+			t.tlp = label.Strictest(t.tlp, label.InText(strings.ReplaceAll(strings.Join(names, " "), "_", " ")))
+		}
+		return unread, t.add(names, slices.DeleteFunc(rows, row.isComment))
+	})
+	return t.finish(), err
 }
 
-func (c columnContent) hasContacts() bool { return 2*c.contacts > c.filled }
+func (s Source) newTable() *table { return &table{source: s, action: -1} }
 
-// contents returns the content of each column. The sample has the first filled cells, so it finds a sparse column.
-func (t *table) contents() (all []columnContent) {
-	for _, r := range t.rows {
-		for i := range r.cells {
-			if i == len(all) {
-				all = append(all, columnContent{})
-			}
-			c, text := &all[i], r.cell(i)
-			if c.filled == sampleRows || text == "" || text == "-" || strings.EqualFold(text, "n/a") {
-				continue
-			}
-			if c.filled++; roleAddress.MatchString(text) {
-				c.contacts++
-			}
-			if s := scanText(text); s.isFirst {
-				if c.values++; s.values[0].isHash() || s.values[0].isDefanged {
-					c.marked++
-				}
-			} else if _, ok := readName(text); ok {
-				c.names++
-			} else if t.kindOf(text) != "" {
-				c.typeNames++
-			}
-		}
+// add reads a block of rows.
+func (t *table) add(names []string, rows []row) error {
+	if len(rows) == 0 {
+		return nil
 	}
-	return all
-}
-
-// chooseValues returns the columns with indicators. A column with a name such as "value" excludes the others, except
-// for those with hashes or defanged values. Otherwise all columns count that are named after a type. If no name helps,
-// the column with the most values counts.
-func (t *table) chooseValues(contents []columnContent) []int {
-	var main, typed, marked, fullest []int
-	most := 0
-	for i, c := range contents {
-		kind := t.kindOf(t.name(i))
-		switch {
-		case i == t.kind:
-			continue
-		case t.isMain(i) && (c.values+c.names > 0 || t.kind >= 0 && c.filled > 0):
-			main = append(main, i)
-		case kind == contextKind || kind == foreignKind || c.hasContacts() && len(contents) > 1:
-			continue
-		case kind != "" && kind != fileKind && c.values > 0 && (2*c.values >= c.filled || kind == anyKind):
-			typed = append(typed, i)
-		}
-		if 2*c.marked > c.filled {
-			marked = append(marked, i)
-		}
-		if n := sampleRows*c.values + c.names; n > most {
-			fullest, most = []int{i}, n
-		}
+	t.names, t.rows, t.kinds = slices.Clone(names), rows, map[string]string{}
+	if err := t.findColumns(); err != nil {
+		return err
 	}
-	named := []int{t.column(valueColumns...)}
-	for _, chosen := range [][]int{main, typed, fullest, named} {
-		if len(chosen) > 0 && chosen[0] >= 0 {
-			return slices.Compact(slices.Sorted(slices.Values(slices.Concat(chosen, marked))))
+	for _, r := range rows {
+		if !r.ownsLabel(t) {
+			t.tlp = label.Strictest(t.tlp, label.InText(strings.Join(r.cells, " ")))
+		}
+		t.list.addRow(t.source, t, r)
+		if err := t.list.checkGrowth(t.source); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// readCSV reads a table.
-func (s Source) readCSV(data []byte, delimiter rune) (List, error) {
-	rows := readRows(data, delimiter, len(data))
-	names, body := splitHeader(rows)
-	tlp := label.InText(strings.ReplaceAll(strings.Join(names, " "), "_", " "))
-	for _, r := range rows {
-		if r.isComment() {
-			tlp = label.Strictest(tlp, label.InText(strings.Join(r.cells, " ")))
-		}
-	}
-	return s.readTable(names, body, tlp)
-}
-
-// readTable reads the rows of a table whose values have at least the given label, which may be empty.
-func (s Source) readTable(names []string, rows []row, tlp federation.TLP) (List, error) {
-	if len(rows) == 0 {
-		return List{}, nil
-	}
-	t := table{names: names, rows: rows, kinds: map[string]string{}}
-	if s.Column == "" {
-		t.joinNetworks()
-	}
-	t.kind, t.reason = t.column(typeColumns...), t.column(reasonColumns...)
-	t.until, t.toIDs = slices.IndexFunc(t.names, untilColumn.MatchString), t.column("to_ids")
-	t.action = t.logAction()
-	contents := t.contents()
-	for i, c := range contents {
-		isNamedOtherwise := t.name(i) != "" && !t.isMain(i) && t.kindOf(t.name(i)) != anyKind &&
-			!strings.Contains(t.name(i), "type")
-		if t.kind < 0 && len(contents) > 1 && 2*c.typeNames > c.filled && (i == 0 || !isNamedOtherwise) {
-			t.kind = i
-		}
-	}
-	if n, err := strconv.Atoi(s.Column); err == nil && n >= 1 {
-		t.values = []int{n - 1}
-	} else if i := t.column(columnName(s.Column)); s.Column != "" && i >= 0 {
-		t.values = []int{i}
-	} else if s.Column == "" {
-		t.values = t.chooseValues(contents)
-	}
-	if len(t.values) == 0 {
-		return List{}, fault.New(fault.Invalid,
-			"no column has the values: choose one of the columns %.300q with --column, or its number",
-			s.secretHider().Replace(strings.Join(t.names, ", ")))
-	}
-	var list List
-	for i, c := range contents {
-		if !slices.Contains(t.values, i) && 2*c.values > c.filled {
+// finish returns the list after the last row.
+func (t *table) finish() List {
+	for i, c := range t.contents {
+		if !slices.Contains(t.values, i) && 2*c.values > c.filled && !c.hasReferences() {
 			number := strconv.Itoa(i + 1)
 			what := "a further column with values (--column " + number + " imports it)"
 			if c.hasContacts() {
 				what = "a column with " + contactValues
 			}
-			list.omit(strings.TrimSpace("column "+number+" "+t.name(i)), what)
+			t.list.omit(strings.TrimSpace("column "+number+" "+t.name(i)), what)
 		}
 	}
-	for _, r := range t.rows {
-		if !r.ownsLabel(&t) {
-			tlp = label.Strictest(tlp, label.InText(strings.Join(r.cells, " ")))
-		}
-		list.addRow(s, &t, r)
-	}
-	for i := range list.Items {
-		list.Items[i].TLP = label.Strictest(list.Items[i].TLP, tlp)
-	}
-	return list, nil
+	t.list.restrictAll(t.tlp)
+	return t.list
 }
 
 // ownsLabel reports whether a label in the row belongs to this row. The label in a title or a description
@@ -417,8 +347,8 @@ func (l *List) addRow(s Source, t *table, r row) {
 	}
 	if until := r.cell(t.until); !hasNoEnd(until) {
 		var ok bool
-		if e.Until, ok = parseEnd(until); !ok {
-			l.reject(e.where, until, "not a date such as 2027-01-31")
+		if e.Until, ok = parseEnd(until, t.dayOrder); !ok {
+			l.reject(e.where, until, whyNoEnd(until))
 			for _, column := range t.values {
 				l.keep(readCell(t.kindAt(r, column), r.cell(column)))
 			}

@@ -28,18 +28,14 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// MaxItems is the highest number of values in a source.
-const MaxItems = 100_000
-
-// maxFile is the maximum size of a file in bytes.
-const maxFile = 256 << 20
-
 // Item is one value of a source. Reason, TLP and Until are empty if the source does not give them.
 type Item struct {
 	Type, Value string // in the form in which alerts contain it
 	Reason      string
 	TLP         federation.TLP
 	Until       time.Time
+	// InLargeRange is set for each network of a range that needs a confirmation for block lists.
+	InLargeRange bool
 }
 
 // Rejected is a value of a source that cannot be an indicator.
@@ -107,7 +103,13 @@ func (l *List) skipEnded(where, what string) {
 }
 
 func (l *List) reject(where, text, why string) {
-	l.Rejected = append(l.Rejected, Rejected{where, text, why})
+	if last := len(l.Rejected) - 1; last >= 0 && l.Rejected[last].Why == why {
+		why = l.Rejected[last].Why // they share its memory
+	}
+	if len(text) > maxExcerpt { // not inside a word, because only a whole secret can be hidden
+		text = text[:strings.LastIndexAny(text[:maxExcerpt], " \t\"?,;")+1] + "…"
+	}
+	l.Rejected = append(l.Rejected, Rejected{where, strings.Clone(text), why})
 }
 
 // maxUnresolved is the highest number of markings in [List.Unresolved].
@@ -174,30 +176,15 @@ func Formats() []string { return []string{"text", "csv", "misp", "stix", "taxii"
 // Read reads a source. It returns an error if the source is empty, incomplete or too large.
 func (s Source) Read(ctx context.Context) (List, error) {
 	list, err := s.read(ctx)
+	if err == nil {
+		err = list.compact(s)
+	}
 	if err != nil {
 		return List{}, err
 	}
 	hide := s.secretHider()
 	for i := range list.Rejected { // an error page can repeat the request
 		list.Rejected[i].Value = hide.Replace(list.Rejected[i].Value)
-	}
-	// The last of several equal values counts, with the strictest of their labels.
-	last := map[[2]string]int{}
-	for i, item := range list.Items {
-		if earlier, ok := last[[2]string{item.Type, item.Value}]; ok {
-			list.Items[i].TLP = label.Strictest(list.Items[earlier].TLP, item.TLP)
-		}
-		last[[2]string{item.Type, item.Value}] = i
-	}
-	distinct := list.Items[:0]
-	for i, item := range list.Items {
-		if last[[2]string{item.Type, item.Value}] == i {
-			distinct = append(distinct, item)
-		}
-	}
-	list.Items = distinct
-	if len(distinct) > MaxItems {
-		return List{}, fault.New(fault.TooLarge, "%s has %d values: the limit is %d", s.Name(), len(distinct), MaxItems)
 	}
 	return list, nil
 }
@@ -216,16 +203,19 @@ func (s Source) read(ctx context.Context) (List, error) {
 	}
 	list, err := s.readFile(ctx)
 	if isFolder && s.Format == "" && len(list.Items)+list.Skipped == 0 { // perhaps the folder of a MISP feed
-		feed := s.manifest()
-		if data, _, err := feed.load(ctx); err == nil && jsonStart.Match(data) {
-			return feed.readJSON(ctx, data)
+		feed, isJSON := s.manifest(), false
+		events, errEvents := feed.load(ctx, func(c *content) (List, error) {
+			if isJSON = jsonStart.Match(c.head); !isJSON {
+				return List{}, nil
+			}
+			return feed.readJSON(ctx, c)
+		})
+		if isJSON {
+			return events, errEvents
 		}
 	}
 	return list, err
 }
-
-// maxLines is the highest number of lines in a text or a table.
-const maxLines = 10 * MaxItems
 
 // jsonStart matches the beginning of a JSON object or list, but not a line such as "[Domains]".
 var jsonStart = regexp.MustCompile(`^\s*(\{|\[\s*[{"\]])`)
@@ -238,71 +228,29 @@ var excelDelimiter = regexp.MustCompile(`^"?sep=([,;\t|])"?\r?\n`)
 
 // readFile reads the file at the location. If the source names no format, the content decides, and then the name.
 func (s Source) readFile(ctx context.Context) (List, error) {
-	data, name, err := s.load(ctx)
-	if err != nil {
-		return List{}, err
-	}
-	switch {
-	case s.Format == "misp" || s.Format == "stix" || s.Format == "" && jsonStart.Match(data):
-		return s.readJSON(ctx, data)
-	case bytes.Count(data, []byte("\n")) > maxLines:
-		return List{}, fault.New(fault.TooLarge, "%s has more than %d lines", s.Name(), maxLines)
-	case s.Format == "text":
-		return s.readText(string(data)), nil
-	case s.Format == "" && wrappedJSON.Match(data[:min(len(data), sniffLength)]): // a comment may contain a label
-		return List{}, fault.New(fault.Invalid,
-			"%s is JSON with a comment or a code fence before it: remove the text around the JSON", s.Name())
-	}
-	extension := strings.ToLower(path.Ext(name))
-	if m := excelDelimiter.FindSubmatch(data); m != nil {
-		return s.readCSV(data[len(m[0])-1:], rune(m[1][0])) // the end of the line stays, for the numbers of the lines
-	}
-	delimiter, isTable := findDelimiter(data)
-	if isTable || s.Format == "csv" || s.Column != "" || extension == ".csv" || extension == ".tsv" {
-		return s.readCSV(data, delimiter)
-	}
-	return s.readText(string(data)), nil
-}
-
-// readJSON reads STIX objects or any form of MISP.
-func (s Source) readJSON(ctx context.Context, data []byte) (List, error) {
-	if isJSONLines(data) {
-		return s.readJSONLines(ctx, data)
-	}
-	type head struct{ Type, Objects, More json.RawMessage }
-	var objects []json.RawMessage
-	var first head
-	if bytes.HasPrefix(bytes.TrimSpace(data), []byte("[")) {
-		if err := decode(data, s.Name(), &objects); err != nil {
-			return List{}, err
+	return s.load(ctx, func(c *content) (List, error) {
+		switch {
+		case s.Format == "" && isJSONTable(c.head):
+			return s.readJSONLines(c)
+		case s.Format == "misp" || s.Format == "stix" || s.Format == "" && jsonStart.Match(c.head):
+			return s.readJSON(ctx, c)
+		case s.Format == "text":
+			return s.readText(c)
+		case s.Format == "" && wrappedJSON.Match(c.head[:min(len(c.head), sniffLength)]): // a comment may contain a label
+			return List{}, fault.New(fault.Invalid,
+				"%s is JSON with a comment or a code fence before it: remove the text around the JSON", s.Name())
 		}
-		if len(objects) > 0 && json.Unmarshal(objects[0], &first) == nil && !stixID.Match(objects[0]) {
-			first.Type = nil
+		extension := strings.ToLower(path.Ext(c.name))
+		if m := excelDelimiter.FindSubmatch(c.head); m != nil {
+			c.block = c.block[len(m[0])-1:] // the end of the line stays, for the numbers of the lines
+			return s.readCSV(c, rune(m[1][0]))
 		}
-	} else if err := decode(data, s.Name(), &first); err != nil {
-		return List{}, err
-	}
-	switch {
-	case string(first.More) == "true":
-		return List{}, fault.New(fault.Invalid, "%s is only one page of a collection: use its URL with --format taxii",
-			s.Name())
-	case first.Objects != nil && len(objects) > 1:
-		return List{}, fault.New(fault.Invalid, "%s contains %d bundles: import each as a list of its own", s.Name(),
-			len(objects))
-	case first.Objects != nil:
-		if err := decode(first.Objects, s.Name(), &objects); err != nil {
-			return List{}, err
+		delimiter, isTable := findDelimiter(c.head)
+		if isTable || s.Format == "csv" || s.Column != "" || extension == ".csv" || extension == ".tsv" {
+			return s.readCSV(c, delimiter)
 		}
-		return s.readSTIX(objects, data)
-	case first.Type != nil && objects == nil && stixID.Match(data):
-		objects = []json.RawMessage{data}
-	case first.Type != nil && objects != nil:
-	case s.Format == "stix":
-		return List{}, fault.New(fault.Invalid, "%s contains no STIX objects", s.Name())
-	default:
-		return s.readMISP(ctx, data)
-	}
-	return s.readSTIX(objects, nil)
+		return s.readText(c)
+	})
 }
 
 // entry is a place in a source, with the fields that all values at this place get.
@@ -323,6 +271,8 @@ func (l *List) addCell(s Source, e entry, kind, text string) {
 		}
 		if _, isRange := readRange(text); isRange {
 			why = invalidRange
+		} else if strings.Contains(text, "://") && strings.Contains(text, "<") {
+			why = "a URL with a placeholder such as <ID>"
 		}
 		l.reject(e.where, text, why)
 	}
@@ -331,6 +281,10 @@ func (l *List) addCell(s Source, e entry, kind, text string) {
 
 // oldAge is the age from which an address counts in [List.Old].
 const oldAge = 365 * 24 * time.Hour
+
+func (s Source) isTooOld(changed time.Time) bool {
+	return s.MaxAge > 0 && !changed.IsZero() && s.Now.Sub(changed) > s.MaxAge
+}
 
 // add adds the values of an entry.
 func (l *List) add(s Source, e entry, values []value) {
@@ -343,13 +297,17 @@ func (l *List) add(s Source, e entry, values []value) {
 		switch {
 		case isAddress && isPlaceholder(v.text):
 			l.reject(e.where, v.text, "not the address of a particular host or network")
-		case s.MaxAge > 0 && age > s.MaxAge:
-			l.skipEnded(e.where, "values that are older than --max-age")
+		case s.isTooOld(e.changed):
+			l.skipEnded(e.where, oldValues)
 		default:
 			if isAddress && age > oldAge {
 				l.Old++
 			}
-			e.Type, e.Value = v.kind, v.text
+			// The copy frees the text around the value.
+			e.Type, e.Value, e.InLargeRange = v.kind, strings.Clone(v.text), v.inLargeRange
+			if last := len(l.Items) - 1; last >= 0 && l.Items[last].Reason == e.Reason {
+				e.Reason = l.Items[last].Reason
+			}
 			l.Items = append(l.Items, e.Item)
 		}
 	}
@@ -361,18 +319,25 @@ func isPlaceholder(text string) bool {
 	return err == nil && address.IsUnspecified() || strings.HasSuffix(text, "/0")
 }
 
+// restrictAll gives all values at least a label, which may be empty.
+func (l *List) restrictAll(tlp federation.TLP) {
+	for i := range l.Items {
+		l.Items[i].TLP = label.Strictest(l.Items[i].TLP, tlp)
+	}
+}
+
 // keep notes the values of a rejected row.
 func (l *List) keep(values []value) {
 	for _, v := range values {
 		if v.kind != string(federation.IP) || !isPlaceholder(v.text) {
-			l.Damaged = append(l.Damaged, Item{Type: v.kind, Value: v.text})
+			l.Damaged = append(l.Damaged, Item{Type: v.kind, Value: strings.Clone(v.text)})
 		}
 	}
 }
 
 // shorten returns a reason of the permitted length.
 func shorten(reason string) string {
-	return textutil.Shorten(strings.ReplaceAll(reason, "\x00", ""), federation.MaxIndicatorReason)
+	return strings.Clone(textutil.Shorten(strings.ReplaceAll(reason, "\x00", ""), federation.MaxIndicatorReason))
 }
 
 // timeOf reads seconds since 1970, or a text that begins with a day, such as "2026-01-05 10:00:00" or "20260105". A day
@@ -394,10 +359,6 @@ func decode(data []byte, name string, into any) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fault.New(fault.Invalid, "%s is neither MISP nor STIX: %s has an unexpected type (%s)", name,
 			cmp.Or(wrong.Field, "its content"), wrong.Value)
-	}
-	if wrong, ok := errors.AsType[*json.SyntaxError](err); ok {
-		line := lineAt(data, int(wrong.Offset)-1)
-		return fault.New(fault.Invalid, "%s is not valid JSON: line %d: %v", name, line, err)
 	}
 	if wrong, ok := errors.AsType[*time.ParseError](err); ok {
 		return fault.New(fault.Invalid, "%s has the invalid time %.40q: use a time such as 2027-01-31T12:00:00Z", name,

@@ -45,7 +45,7 @@ func (s Source) Name() string {
 // client returns the client for the requests of the source. Publishers often redirect to the server with their files.
 func (s Source) client() httpfetch.Client {
 	c := httpfetch.Client{
-		HTTP: s.Client, Name: s.Name(), Credentials: http.Header{}, LeavesOrigin: true, MaxBody: maxFile, Now: time.Now,
+		HTTP: s.Client, Name: s.Name(), Credentials: http.Header{}, LeavesOrigin: true, Now: time.Now,
 	}
 	if s.User != "" || s.Password != "" {
 		(&http.Request{Header: c.Credentials}).SetBasicAuth(s.User, s.Password)
@@ -94,67 +94,55 @@ func (s Source) sibling(name string) Source {
 	return s
 }
 
-// load returns the unpacked content of the source in UTF-8, and the name of the file that had this content.
-func (s Source) load(ctx context.Context) (data []byte, name string, err error) {
+// load returns the list that read finds in the content of the source. After a broken connection, it calls read again.
+func (s Source) load(ctx context.Context, read func(*content) (List, error)) (list List, err error) {
+	unpackAndRead := func(r io.Reader) error {
+		c, err := s.newContent(r)
+		if err == nil {
+			list, err = read(c)
+		}
+		return err
+	}
 	switch {
 	case s.Location == "-":
-		data, err = readAll(s.Stdin, s.Name())
+		err = unpackAndRead(s.Stdin)
 	case s.isURL():
-		var response httpfetch.Response
-		response, err = s.get(ctx, s.Location, "*/*")
-		data = response.Body
+		_, err = s.get(ctx, s.Location, "*/*", unpackAndRead)
 	default:
-		data, err = s.readLocal()
+		err = s.readLocal(unpackAndRead)
 	}
-	if err == nil {
-		data, name, err = unpack(data, s.path(), s.Name())
+	if err != nil {
+		return List{}, err
 	}
-	if err == nil {
-		data, err = toText(data, s.Name())
-	}
-	return data, name, err
+	return list, nil
 }
 
-func (s Source) readLocal() ([]byte, error) {
+func (s Source) readLocal(read func(io.Reader) error) error {
 	f, err := os.Open(s.Location)
 	if failed, ok := errors.AsType[*os.PathError](err); ok {
 		failed.Path = s.Name()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading the list: %w", err)
+		return fmt.Errorf("reading the list: %w", err)
 	}
 	defer func() { _ = f.Close() }() // opened for reading only
-	return readAll(f, s.Name())
+	return read(f)
 }
 
-// get requests a URL. Its errors do not quote the response, which is usually a web page.
-func (s Source) get(ctx context.Context, location, accept string) (httpfetch.Response, error) {
+// get requests a URL, and calls read with each body. Its errors do not quote the response, which is usually a web page.
+func (s Source) get(ctx context.Context, location, accept string,
+	read func(io.Reader) error) (httpfetch.Response, error) {
+	var errRead error
 	response, err := s.client().Do(ctx, httpfetch.Request{
 		Method: http.MethodGet, URL: location, Header: http.Header{"Accept": {accept}},
+		Read: func(body io.Reader) { errRead = read(body) },
 	})
 	switch status, isStatus := errors.AsType[*httpfetch.StatusError](err); {
 	case isStatus:
-		err = fault.New(fault.Unavailable, "%s returned the status %d %s", s.Name(), status.Code,
+		return response, fault.New(fault.Unavailable, "%s returned the status %d %s", s.Name(), status.Code,
 			http.StatusText(status.Code))
-	case errors.Is(err, httpfetch.ErrTooLarge):
-		err = fileTooLarge(s.Name())
 	case err != nil:
-		err = fmt.Errorf("reading the list: %w", err)
+		return response, fmt.Errorf("reading the list: %w", err)
 	}
-	return response, err
-}
-
-func fileTooLarge(name string) error {
-	return fault.New(fault.TooLarge, "%s has more than %d bytes", name, maxFile)
-}
-
-func readAll(r io.Reader, name string) ([]byte, error) {
-	data, err := io.ReadAll(io.LimitReader(r, maxFile+1))
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("reading %s: %w", name, err)
-	case len(data) > maxFile:
-		return nil, fileTooLarge(name)
-	}
-	return data, nil
+	return response, errRead
 }

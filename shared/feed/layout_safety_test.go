@@ -40,7 +40,8 @@ func TestMisleadingLayoutLosesAndInventsNoValue(t *testing.T) {
 func TestSourceThatCannotBeReadWholeIsRejected(t *testing.T) {
 	const bundle = `{"type":"bundle","id":"bundle--1","objects":[]}`
 	for text, want := range map[string]string{
-		"[" + bundle + "," + bundle + "]": "2 bundles", strings.Repeat("a\n", 10*feed.MaxItems+1): "lines",
+		"[" + bundle + "," + bundle + "]": "2 bundles", strings.Repeat("\n", 1_000_001): "lines",
+		strings.Repeat("a\n", feed.MaxValues+1): "rejected values",
 	} {
 		_, err := feed.Source{Location: "-", Stdin: strings.NewReader(text)}.Read(t.Context())
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -1,9 +1,7 @@
 package feed
 
 import (
-	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -71,125 +69,119 @@ type mispAttribute struct {
 
 type mispEvent struct {
 	mispMarks
-	Info       string          `json:"info"`
-	Date       mispText        `json:"date"`
-	Timestamp  mispText        `json:"timestamp"`
-	Attributes []mispAttribute `json:"Attribute"`
-	Objects    []struct {
-		mispMarks
-		Attributes []mispAttribute `json:"Attribute"`
-		Deleted    mispText        `json:"deleted"`
-	} `json:"Object"`
+	Info      string   `json:"info"`
+	Date      mispText `json:"date"`
+	Timestamp mispText `json:"timestamp"`
 }
 
-// mispParts contains the JSON of the parts of an event or an object.
-type mispParts struct {
+type mispObject struct {
+	mispMarks
 	Attributes []json.RawMessage `json:"Attribute"`
-	Objects    []json.RawMessage `json:"Object"`
-	Event      *mispParts        `json:"Event"`
+	Deleted    mispText          `json:"deleted"`
 }
 
-// keepData gives each attribute its JSON from data, from which it was decoded. It returns the JSON of the objects.
-func keepData(attributes []mispAttribute, data []byte) []json.RawMessage {
-	var parts mispParts
-	_ = json.Unmarshal(data, &parts) // the fields that were decoded before have the right types
-	if parts.Event != nil && parts.Attributes == nil {
-		parts = *parts.Event
-	}
-	for i := range min(len(attributes), len(parts.Attributes)) {
-		attributes[i].data = parts.Attributes[i]
-	}
-	return parts.Objects
+const maxWaiting = 2 << 20 // bytes
+
+// eventReader reads an event. Its attributes wait for the fields of the event, which can follow them. If they exceed
+// maxWaiting, they are read at once, and one without a timestamp does not get the date of the event.
+type eventReader struct {
+	*jsonStream
+	isEvent             bool
+	attributes, objects []json.RawMessage
+	waiting             int // their bytes
+	list                List
 }
 
-// withData returns the event with the JSON from which it and its parts were decoded.
-func (e mispEvent) withData(data []byte) mispEvent {
-	e.data = data
-	objects := keepData(e.Attributes, data)
-	for i := range min(len(e.Objects), len(objects)) {
-		e.Objects[i].data = objects[i]
-		keepData(e.Objects[i].Attributes, objects[i])
+// readWrapped reads the value of the field Event, and returns it without its attributes and objects.
+func (r *eventReader) readWrapped() (json.RawMessage, error) {
+	if t, err := r.token(); t == nil {
+		return nil, err
+	} else if t != json.Delim('{') {
+		return nil, r.unexpected("Event")
 	}
-	return e
+	r.isEvent = true
+	return r.fields(r.readField)
 }
 
-// maxWrappers limits the nesting of lists and responses around an event.
-const maxWrappers = 4
-
-// mispEvents returns the events in a document: one event, a list of them, or the response to a search. It returns none
-// for another document.
-func mispEvents(data []byte, name string, depth int) (events []mispEvent, err error) {
-	var inner []json.RawMessage
-	if bytes.HasPrefix(bytes.TrimSpace(data), []byte("[")) {
-		if err := decode(data, name, &inner); err != nil {
-			return nil, err
-		}
-	} else {
-		var file struct {
-			mispEvent
-			Event    *mispEvent      `json:"Event"`
-			Response json.RawMessage `json:"response"`
-		}
-		switch err := decode(data, name, &file); {
-		case err != nil:
-			return nil, err
-		case file.Event != nil:
-			return []mispEvent{file.Event.withData(data)}, nil
-		case file.Attributes != nil || file.Objects != nil:
-			return []mispEvent{file.withData(data)}, nil
-		case file.Response != nil:
-			inner = append(inner, file.Response)
-		}
+// readField is the function for [jsonStream.fields].
+func (r *eventReader) readField(name string) (json.RawMessage, error) {
+	parts := &r.attributes
+	if name == "object" {
+		parts = &r.objects
+	} else if name != "attribute" {
+		return r.raw()
 	}
-	for _, part := range inner {
-		var some []mispEvent
-		if depth < maxWrappers {
-			some, err = mispEvents(part, name, depth+1)
+	r.isEvent = true
+	return nil, r.elements(name, func(data json.RawMessage) error {
+		if *parts, r.waiting = append(*parts, data), r.waiting+len(data); r.waiting > maxWaiting {
+			return r.flush(mispEvent{})
 		}
-		if len(some) == 0 {
-			return nil, err
-		}
-		events = append(events, some...)
-	}
-	return events, nil
+		return nil
+	})
 }
 
-// readMISP reads a document with events, or the manifest of a feed with all its events.
-func (s Source) readMISP(ctx context.Context, data []byte) (List, error) {
-	events, err := mispEvents(data, s.Name(), 0)
-	if err == nil && len(events) == 0 {
-		return s.readManifest(ctx, data)
+// flush reads the waiting attributes and objects, without the labels of their event.
+func (r *eventReader) flush(e mispEvent) error {
+	if err := r.addObject(e, mispObject{Attributes: r.attributes}); err != nil {
+		return err
 	}
-	return s.listOf(events), err
-}
-
-func (s Source) listOf(events []mispEvent) (list List) {
-	for _, e := range events {
-		list.addEvent(s, e)
-	}
-	return list
-}
-
-func (l *List) addEvent(s Source, e mispEvent) {
-	event := e.addTo(label.Found{}, s.knownMarkings())
-	for _, a := range e.Attributes {
-		l.addAttribute(s, e, a, event)
-	}
-	for _, o := range e.Objects {
-		outer := o.addTo(event, s.knownMarkings())
-		for _, a := range o.Attributes {
-			if o.Deleted.isSet() {
-				a.Deleted = o.Deleted
-			}
-			l.addAttribute(s, e, a, outer)
+	for _, data := range r.objects {
+		o := mispObject{mispMarks: mispMarks{data: data}}
+		if err := decode(data, r.source.Name(), &o); err != nil {
+			return err
+		}
+		if err := r.addObject(e, o); err != nil {
+			return err
 		}
 	}
+	r.attributes, r.objects, r.waiting = nil, nil, 0
+	return nil
+}
+
+func (r *eventReader) addObject(e mispEvent, o mispObject) error {
+	outer := o.addTo(label.Found{}, r.source.knownMarkings())
+	for _, data := range o.Attributes {
+		a := mispAttribute{mispMarks: mispMarks{data: data}}
+		if err := cmp.Or(decode(data, r.source.Name(), &a), r.list.checkGrowth(r.source)); err != nil {
+			return err
+		}
+		if o.Deleted.isSet() {
+			a.Deleted = o.Deleted
+		}
+		r.list.addAttribute(r.source, e, a, outer)
+	}
+	return nil
+}
+
+// addTo adds the values of the event to a list. rest is its JSON without the attributes and objects.
+func (r *eventReader) addTo(l *List, rest json.RawMessage) error {
+	var file struct {
+		mispEvent
+		Event *mispEvent `json:"Event"`
+	}
+	if err := decode(rest, r.source.Name(), &file); err != nil {
+		return err
+	}
+	e := *cmp.Or(file.Event, &file.mispEvent)
+	e.data = rest
+	if err := r.flush(e); err != nil {
+		return err
+	}
+	if len(r.list.Items) > 0 {
+		r.list.restrictAll(r.list.labelOf(e.addTo(label.Found{}, r.source.knownMarkings())))
+	}
+	reason := shorten(strings.TrimSpace(e.Info))
+	for i, item := range r.list.Items {
+		r.list.Items[i].Reason = cmp.Or(item.Reason, reason)
+	}
+	l.addList(r.list)
+	return l.checkGrowth(r.source)
 }
 
 // withoutToIDs names the attributes that their author has not marked for detection.
 const withoutToIDs = "attributes without to_ids (--all-attributes imports them)"
 
-// addAttribute adds an attribute of an event. The labels of the event and of the object are in outer.
+// addAttribute adds an attribute of an event. The labels of its object are in outer.
 func (l *List) addAttribute(s Source, event mispEvent, a mispAttribute, outer label.Found) {
 	markings := s.knownMarkings()
 	if a.Event != nil {

@@ -1,12 +1,14 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -40,8 +42,7 @@ func (s Source) readManifest(ctx context.Context, data []byte) (list List, err e
 	err = json.Unmarshal(data, &manifest)
 	ids := slices.Sorted(maps.Keys(manifest))
 	if err != nil || slices.ContainsFunc(ids, func(id string) bool { return uuid.Validate(id) != nil }) {
-		return list, fault.New(fault.Invalid,
-			"%s is JSON, but contains no MISP event, no manifest of a MISP feed and no STIX objects", s.Name())
+		return list, s.unknownJSON()
 	}
 	if s.Cache == nil {
 		s.Cache = new(Cache)
@@ -49,9 +50,19 @@ func (s Source) readManifest(ctx context.Context, data []byte) (list List, err e
 	events := make([]cachedEvent, len(ids))
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelEvents)
+	var mu sync.Mutex
+	values, rejected := map[uint64]bool{}, 0
 	for i, id := range ids {
 		group.Go(func() (err error) {
 			events[i], err = s.readEvent(groupCtx, id, manifest[id])
+			mu.Lock()
+			defer mu.Unlock()
+			for _, item := range events[i].list.Items {
+				values[hashOf(item.Value)] = true
+			}
+			if rejected += len(events[i].list.Rejected); max(len(values), rejected) > MaxValues {
+				return s.exceeds(MaxValues, "values")
+			}
 			return err
 		})
 	}
@@ -59,7 +70,10 @@ func (s Source) readManifest(ctx context.Context, data []byte) (list List, err e
 	s.Cache.events = map[string]cachedEvent{} // after an error too, so that the next reading continues
 	for i, e := range events {
 		s.Cache.events[ids[i]] = e
-		list.addList(e.list)
+		if err == nil {
+			list.addList(e.list)
+			err = list.checkGrowth(s)
+		}
 	}
 	if err != nil {
 		return List{}, err
@@ -75,16 +89,19 @@ func (s Source) readEvent(ctx context.Context, id string, entry json.RawMessage)
 		head.Timestamp != "" {
 		return known, nil
 	}
-	data, _, err := s.sibling(id + ".json").load(ctx)
+	if ctx.Err() != nil { // a local file would still be read
+		return cachedEvent{}, ctx.Err()
+	}
+	file := s.sibling(id + ".json")
+	list, err := file.load(ctx, func(c *content) (List, error) {
+		d, err := file.readDocument(c)
+		if err != nil || !d.hasOnlyEvents() {
+			return List{}, cmp.Or[error](err, fault.New(fault.Invalid, "%s.json contains no event", id))
+		}
+		return d.list, nil
+	})
 	if err != nil {
 		return cachedEvent{}, fmt.Errorf("event %s: %w", id, err)
 	}
-	events, err := mispEvents(data, id+".json", 0)
-	if err != nil {
-		return cachedEvent{}, err
-	}
-	if len(events) == 0 {
-		return cachedEvent{}, fault.New(fault.Invalid, "%s.json contains no event", id)
-	}
-	return cachedEvent{version, s.Now, s.listOf(events)}, nil
+	return cachedEvent{version, s.Now, list}, nil
 }

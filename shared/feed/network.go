@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/auroramesh/auroramesh/internal/rules/netsize"
 )
 
 const addressPattern = `(\d+\.\d+\.\d+\.\d+|[0-9a-fA-F]*:[0-9a-fA-F]*:[0-9a-fA-F:]*)`
@@ -17,6 +19,9 @@ var addressPair = regexp.MustCompile(`^` + addressPattern + `(\s*[-–—/,;]\s*
 
 // shortRange matches a range whose end is only the last number of an address, as in 192.0.2.10-20.
 var shortRange = regexp.MustCompile(`^(\d+\.\d+\.\d+\.)(\d+)\s*[-–—]\s*(\d{1,3})$`)
+
+// spacedLength matches a network with spaces around its slash.
+var spacedLength = regexp.MustCompile(`^` + addressPattern + `(?: +/ *|/ +)(\d{1,3})(?:[\s,;]|$)`)
 
 // defangedDot matches a digit of an address and the defanged dot after it.
 var defangedDot = regexp.MustCompile(`(?i)(\d)[\[({](?:\.|dot)[\])}]`)
@@ -33,6 +38,12 @@ func readRange(text string) (networks []value, isRange bool) {
 			networks[i].isDefanged = true
 		}
 		return networks, isRange
+	}
+	if m := spacedLength.FindStringSubmatch(text); len(m) > 0 && isAddress(m[1]) {
+		if n, err := netip.ParsePrefix(m[1] + "/" + m[2]); err == nil {
+			networks = []value{networkValue(n.Masked())}
+		}
+		return networks, true
 	}
 	m := addressPair.FindStringSubmatch(shortRange.ReplaceAllString(text, "$1$2-$1$3"))
 	if m == nil {
@@ -61,8 +72,11 @@ func readRange(text string) (networks []value, isRange bool) {
 	if bits := all[0].Bits(); !isRange && (len(all) > 1 || first.BitLen()-bits < 8 && m[4] != strconv.Itoa(bits)) {
 		return nil, false
 	}
+	isLarge := len(all) > 1 && netsize.IsLarge(all...) // each site checks a single network itself
 	for _, n := range all {
-		networks = append(networks, networkValue(n))
+		v := networkValue(n)
+		v.inLargeRange = isLarge
+		networks = append(networks, v)
 	}
 	return networks, true
 }

@@ -11,108 +11,137 @@ import (
 	"github.com/auroramesh/auroramesh/shared/stix"
 )
 
-// readSTIX reads the indicators among STIX objects. bundle is the document that contains them in its field objects, or
-// nil.
-func (s Source) readSTIX(all []json.RawMessage, bundle []byte) (List, error) {
-	r := s.newSTIXReader()
-	if err := r.add(all); err != nil {
-		return List{}, err
-	}
-	return r.finish(bundle), nil
-}
-
-// stixReader converts STIX objects page by page, and does not keep their JSON. The last version of an object counts.
+// stixReader converts STIX objects one by one, and does not keep their JSON. The last version of an object counts.
 type stixReader struct {
 	source     Source
 	markings   label.Markings
 	marks      map[string]*stixMarks // by their content
 	reasons    map[string]string
-	indicators []*stixIndicator // in the order of their first versions
-	byID       map[string]*stixIndicator
+	indicators []*stixIndicator       // in the order of their first valid versions; nil if ended since
+	versions   map[uint64]stixVersion // by the hash of the ID
+	values     map[uint64]int32       // the number of indicators by the hash of a value
+	rejected   int                    // indicators without values
+	ended      []Omission
 	list       List
 }
 
-// stixIndicator contains the fields of an indicator that a list needs.
-type stixIndicator struct {
-	id, pattern     string
-	reason          string // of its values, or why it has ended
-	changed, until  time.Time
-	marks           *stixMarks
-	hasModified     bool // changed is the time of this version
-	hasEnded        bool
-	isOtherLanguage bool // of the pattern
+// stixVersion is the last version of an indicator. It is all that stays of an ended one.
+type stixVersion struct {
+	modified int64 // in microseconds
+	index    int32 // in indicators, or in ended
+	hasEnded bool
 }
 
-// isReplacedBy reports whether o is a later version of the indicator.
-func (i *stixIndicator) isReplacedBy(o object) bool {
-	var modified time.Time
-	if i.hasModified {
-		modified = i.changed
-	}
-	return o.Modified.After(modified) || o.Revoked && o.Modified.Equal(modified)
+// stixIndicator contains the fields of a valid indicator that a list needs.
+type stixIndicator struct {
+	id, pattern, reason string
+	changed, until      time.Time
+	marks               *stixMarks
+	problem             string // why the pattern has no values, or empty
 }
 
 func (s Source) newSTIXReader() *stixReader {
 	return &stixReader{
-		source: s, markings: s.knownMarkings().Clone(), marks: map[string]*stixMarks{}, byID: map[string]*stixIndicator{},
-		reasons: map[string]string{},
+		source: s, markings: s.knownMarkings().Clone(), marks: map[string]*stixMarks{}, reasons: map[string]string{},
+		versions: map[uint64]stixVersion{}, values: map[uint64]int32{},
 	}
 }
 
-// add converts the objects of a page.
-func (r *stixReader) add(objects []json.RawMessage) error {
-	name := r.source.Name()
-	for _, data := range objects {
-		var head struct{ Type, ID string }
-		if err := decode(data, name, &head); err != nil {
-			return err
+// add converts an object.
+func (r *stixReader) add(data json.RawMessage) error {
+	var head struct{ Type, ID string }
+	if json.Unmarshal(data, &head) != nil {
+		return decode(data, r.source.Name(), &head)
+	}
+	if strings.HasPrefix(head.ID, "indicator--") { // a misspelt type must not withdraw its values unnoticed
+		head.Type = "indicator"
+	}
+	o := object{data: data}
+	switch strings.ToLower(strings.TrimSpace(head.Type)) {
+	case "marking-definition":
+		if json.Unmarshal(data, &o) == nil { // otherwise the marking stays unresolved
+			r.markings.Define(o.definition())
 		}
-		if strings.HasPrefix(head.ID, "indicator--") { // a misspelt type must not withdraw its values unnoticed
-			head.Type = "indicator"
-		}
-		o := object{data: data}
-		switch strings.ToLower(strings.TrimSpace(head.Type)) {
-		case "marking-definition":
-			if json.Unmarshal(data, &o) == nil { // otherwise the marking stays unresolved
-				r.markings.Define(o.definition())
+	case "indicator":
+		if json.Unmarshal(data, &o) != nil {
+			if err := decode(withRepairedTimes(data), r.source.Name()+": "+head.ID, &o); err != nil {
+				return err
 			}
-		case "indicator":
-			if json.Unmarshal(data, &o) != nil {
-				if err := decode(withRepairedTimes(data), name+": "+head.ID, &o); err != nil {
-					return err
-				}
-			}
-			r.addVersion(o)
-		case "ipv4-addr", "ipv6-addr", "domain-name", "url", "file", "email-addr":
-			r.list.omit(head.ID, "observed objects, which are no indicators")
 		}
+		r.addVersion(o)
+	case "ipv4-addr", "ipv6-addr", "domain-name", "url", "file", "email-addr":
+		r.list.omit(head.ID, "observed objects, which are no indicators")
+	}
+	switch {
+	case max(len(r.values), r.rejected) > MaxValues:
+		return r.source.exceeds(MaxValues, "values")
+	case len(r.versions) > maxLines:
+		return r.source.exceeds(maxLines, "indicators, including ended ones")
 	}
 	return nil
 }
 
 // addVersion keeps a version of an indicator, unless a later one is known.
 func (r *stixReader) addVersion(o object) {
-	switch known := r.byID[o.ID]; {
-	case known == nil:
-		first := r.convert(o)
-		r.byID[o.ID], r.indicators = &first, append(r.indicators, &first)
-	case known.isReplacedBy(o):
-		*known = r.convert(o)
+	v := stixVersion{modified: o.Modified.UnixMicro(), index: int32(len(r.indicators))}
+	switch known, isKnown := r.versions[hashOf(o.ID)]; {
+	case !isKnown:
+	case v.modified < known.modified || v.modified == known.modified && !o.Revoked:
+		return
+	case known.hasEnded:
+		r.ended[known.index].Count--
+	default:
+		r.count(r.indicators[known.index], -1)
+		r.indicators[known.index], v.index = nil, known.index
 	}
+	changed, why := cmp.Or(o.Modified, o.Created, o.ValidFrom), o.whyEnded(r.source.Now)
+	if why == "" && r.source.isTooOld(changed) {
+		why = oldValues
+	}
+	if why != "" {
+		at := slices.IndexFunc(r.ended, func(e Omission) bool { return e.What == why })
+		if at < 0 {
+			at, r.ended = len(r.ended), append(r.ended, Omission{What: why, First: o.ID})
+		}
+		r.ended[at].Count++
+		v.index, v.hasEnded = int32(at), true
+	} else if i := r.convert(o, changed); int(v.index) < len(r.indicators) {
+		r.indicators[v.index] = i
+	} else {
+		r.indicators = append(r.indicators, i)
+	}
+	r.versions[hashOf(o.ID)] = v
 }
 
-func (r *stixReader) convert(o object) stixIndicator {
-	i := stixIndicator{id: o.ID, changed: cmp.Or(o.Modified, o.Created, o.ValidFrom), hasModified: !o.Modified.IsZero()}
-	if why := o.whyEnded(r.source.Now); why != "" {
-		i.hasEnded, i.reason = true, why
+func (r *stixReader) convert(o object, changed time.Time) *stixIndicator {
+	i := &stixIndicator{id: o.ID, changed: changed, pattern: o.Pattern}
+	if o.PatternType != "" && o.PatternType != "stix" {
+		i.problem = "a pattern in another language than STIX"
+	}
+	if r.count(i, 1); i.problem != "" {
+		i.pattern = shorten(i.pattern)
 		return i
 	}
-	i.pattern, i.isOtherLanguage = o.Pattern, o.PatternType != "" && o.PatternType != "stix"
 	i.reason, i.marks = r.shared(shorten(o.Reason())), r.marksOf(o)
 	if o.ValidUntil != nil {
 		i.until = *o.ValidUntil
 	}
 	return i
+}
+
+// count adds or subtracts the values of an indicator, and sets its problem if it has none.
+func (r *stixReader) count(i *stixIndicator, change int32) {
+	terms, ok := stix.ParsePattern(i.pattern)
+	if !ok || i.problem != "" {
+		i.problem, r.rejected = cmp.Or(i.problem, "a pattern that is more than a list of values"), r.rejected+int(change)
+		return
+	}
+	for _, t := range terms {
+		key := hashOf(t.Value)
+		if r.values[key] += change; r.values[key] == 0 {
+			delete(r.values, key)
+		}
+	}
 }
 
 // shared returns an earlier copy of a reason if it is recent, because the indicators of one report have the same.
@@ -128,31 +157,34 @@ func (r *stixReader) shared(reason string) string {
 	return reason
 }
 
-// finish returns the list after the last page. bundle is the document around the objects, or nil.
-func (r *stixReader) finish(bundle []byte) List {
-	outer := restrict(label.Found{}, bundle, r.markings, "objects")
-	r.byID = nil
-	r.list.Items = slices.Grow(r.list.Items, min(len(r.indicators), MaxItems))
+// finish returns the list after the last object. bundle has the fields of the document around the objects, or is nil.
+func (r *stixReader) finish(bundle []byte) (List, error) {
+	outer, size := restrict(label.Found{}, bundle, r.markings), len(r.values)
+	r.versions, r.values = nil, nil
+	for _, e := range r.ended {
+		if e.Count > 0 {
+			r.list.addList(List{Omitted: []Omission{e}, Skipped: e.Count, Ended: e.Count})
+		}
+	}
+	r.list.Items = slices.Grow(r.list.Items, size)
 	for n, i := range r.indicators {
 		r.indicators[n] = nil // frees its memory while the list grows
 		switch {
-		case i.hasEnded:
-			r.list.skipEnded(i.id, i.reason)
-		case i.isOtherLanguage:
-			r.list.reject(i.id, i.pattern, "a pattern in another language than STIX")
+		case i == nil:
+		case i.problem != "":
+			r.list.reject(i.id, i.pattern, i.problem)
 		default:
 			r.list.addPattern(r.source, i, i.marks.addTo(outer, r.markings))
 		}
+		if err := r.list.checkGrowth(r.source); err != nil {
+			return List{}, err
+		}
 	}
-	return r.list
+	return r.list, nil
 }
 
 func (l *List) addPattern(s Source, i *stixIndicator, labels label.Found) {
-	terms, ok := stix.ParsePattern(i.pattern)
-	if !ok {
-		l.reject(i.id, i.pattern, "a pattern that is more than a list of values")
-		return
-	}
+	terms, _ := stix.ParsePattern(i.pattern) // it has no problem
 	e := entry{where: i.id, changed: i.changed}
 	e.Reason, e.TLP, e.Until = i.reason, l.labelOf(labels), i.until
 	for _, t := range terms {

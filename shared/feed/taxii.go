@@ -1,10 +1,12 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"io"
 	"net/url"
 	"regexp"
 	"strings"
@@ -40,11 +42,53 @@ func (s Source) readTAXII(ctx context.Context) (List, error) {
 		errLostPage)
 }
 
-// envelope is a page of a collection.
+// envelope is a page of a collection, without its objects.
 type envelope struct {
-	More    bool              `json:"more"`
-	Next    string            `json:"next"`
-	Objects []json.RawMessage `json:"objects"`
+	More bool   `json:"more"`
+	Next string `json:"next"`
+	size int
+}
+
+var (
+	// errorField matches the fields of an error message of TAXII, and of a gateway in front of the server.
+	errorField = regexp.MustCompile(`^(http_status|errors?|error_(id|code))$`)
+	// envelopeField matches the fields that a page without objects can have.
+	envelopeField = regexp.MustCompile(`^(more|next|type|id|spec_version|x_.*)$`)
+	// noProblem matches the values with which a field reports nothing.
+	noProblem = regexp.MustCompile(`^(null|false|0|""|"?200"?|\[\s*\]|\{\s*\})$`)
+)
+
+// readPage gives the objects of a page to r. An error message must not pass as the last page.
+func (s Source) readPage(body io.Reader, r *stixReader) (page envelope, err error) {
+	c, err := s.newContent(body)
+	if err != nil {
+		return page, err
+	}
+	j := newJSONStream(c)
+	if t, err := j.token(); t != json.Delim('{') {
+		return page, cmp.Or(err, j.unexpected("a page"))
+	}
+	var hasObjects, hasError, hasOther bool
+	rest, err := j.fields(func(name string) (json.RawMessage, error) {
+		if name == "objects" {
+			hasObjects = true
+			return nil, j.elements(name, r.add)
+		}
+		value, err := j.raw()
+		if !noProblem.Match(value) {
+			hasError, hasOther = hasError || errorField.MatchString(name), hasOther || !envelopeField.MatchString(name)
+		}
+		return value, err
+	})
+	switch page.size = int(j.size); {
+	case err != nil:
+		return page, err
+	case hasError || hasOther && !hasObjects:
+		return page, fault.New(fault.Unavailable, "%s returned an error instead of a page: %.200q", s.Name(),
+			s.secretHider().Replace(string(rest)))
+	}
+	err = cmp.Or(j.checkEnd(), decode(rest, s.Name(), &page))
+	return page, err
 }
 
 // readPages reads a collection from its first page.
@@ -68,16 +112,14 @@ func (s Source) readPages(ctx context.Context) (List, error) {
 	namesPages := false
 	for pages := 0; pages < maxPages && size < maxCollection; pages++ {
 		base.RawQuery = query.Encode()
-		response, err := s.get(ctx, base.String(), "application/taxii+json;version=2.1")
-		if err != nil {
-			return List{}, err
-		}
-		data, err := toText(response.Body, s.Name())
-		if err != nil {
-			return List{}, err
-		}
 		var page envelope
-		if err := decode(data, s.Name(), &page); err != nil {
+		hash := sha256.New()
+		response, err := s.get(ctx, base.String(), "application/taxii+json;version=2.1", func(body io.Reader) (err error) {
+			hash.Reset()
+			page, err = s.readPage(io.TeeReader(body, hash), reader) // it ignores repeated indicators
+			return err
+		})
+		if err != nil {
 			return List{}, err
 		}
 		if sent := query.Get("next"); sent != "" {
@@ -86,15 +128,12 @@ func (s Source) readPages(ctx context.Context) (List, error) {
 				return List{}, errLostPage
 			}
 		}
-		if err := reader.add(page.Objects); err != nil {
-			return List{}, err
-		}
-		if size += len(data); !page.More {
-			return reader.finish(nil), nil
+		if size += page.size; !page.More {
+			return reader.finish(nil)
 		}
 		// The value of next may stay the same, so only a repeated page shows that the server makes no progress.
 		last := response.Header.Get("X-TAXII-Date-Added-Last")
-		sum := sha256.Sum256(append(data, last...))
+		sum := sha256.Sum256(hash.Sum([]byte(last)))
 		switch {
 		case seen[sum]:
 			return List{}, fault.New(fault.Invalid, "%s announces a further page, but repeats an earlier one", s.Name())

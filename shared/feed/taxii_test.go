@@ -86,7 +86,7 @@ func liveHeap() int64 {
 	return int64(stats.HeapAlloc)
 }
 
-// The garbage collector doubles the live heap, and the program needs about 80 MB. So 100,000 values fit into 150 MB if
+// The garbage collector adds half the live heap, and the program needs about 60 MB. So the most values fit into 150 MB if
 // each takes 350 bytes. The test must not run in parallel, because it measures the heap of the process.
 func TestTAXIIWithFailingPagesKeepsLittleMemoryPerValue(t *testing.T) {
 	const pages, perPage, limit = 50, 100, 350

@@ -19,10 +19,10 @@ var (
 	// referenceHeading matches the heading above the links to further reading.
 	referenceHeading = regexp.MustCompile(
 		`(?i)^[#=* ]*(\w+ )?(references?|sources?|further reading|see also|more information)[:* ]*$`)
-	// blockRule matches a line of a hosts file, an ad blocker, dnsmasq or Unbound. One of its groups has the names.
+	// blockRule matches a line of a hosts file, dnsmasq or Unbound. One of its groups has the names.
 	blockRule = regexp.MustCompile(
 		`^(?:0\.0\.0\.0|127\.0\.[01]\.1|255\.255\.255\.255|::1?|f[ef]0[02]::[0-3]|fe80::1%\w+)` +
-			`\s+(.+)|^\|\|([^/^]+)\^(?:\$.*)?$|^(?:address|server|local)=/(.+)/|^local-zone:\s*"([^"]+)"`)
+			`\s+(.+)|^(?:address|server|local)=/(.+)/|^local-zone:\s*"([^"]+)"`)
 	// cosmeticRule matches the rule of an ad blocker that changes a page of a harmless site.
 	cosmeticRule = regexp.MustCompile(`^[\w.,~*-]+#[@?$%]*#`)
 	// captioned matches a line such as "SHA256 hash: VALUE" or "domain VALUE".
@@ -41,7 +41,8 @@ type textReader struct {
 	list   List
 	// isReport is set if the text defangs values or has references. Its plain links are then probably harmless.
 	isReport     bool
-	hasHashes    bool
+	namesFiles   bool           // it has hashes or names of programs
+	isFilter     bool           // it has rules of an ad blocker
 	sentences    int            // lines with several words and no value
 	firstFile    string         // the place of the first file name
 	inReferences bool           // the last heading announced references
@@ -49,18 +50,36 @@ type textReader struct {
 }
 
 // readText reads the values in the lines of a text.
-func (s Source) readText(text string) List {
-	lines := strings.Split(text, "\n")
+func (s Source) readText(c *content) (List, error) {
 	r := textReader{source: s}
+	err := c.eachBlock(func(lines []byte, first int) ([]byte, error) {
+		r.isFilter = r.isFilter || adBlockRule.Match(lines)
+		return nil, r.readLines(strings.Split(string(lines), "\n"), first)
+	})
+	if r.sentences >= notesFrom {
+		r.omitFiles()
+	}
+	r.list.restrictAll(r.tlp)
+	return r.list, err
+}
+
+// readLines reads a block of lines, from the one with the number first.
+func (r *textReader) readLines(lines []string, first int) error {
+	programs := 0
 	for _, line := range lines {
 		line = strings.TrimSpace(line)
-		r.hasHashes = r.hasHashes || !commentStart.MatchString(line) && anyHash.MatchString(line)
+		if slices.Contains(programExtensions, path.Ext(line)) && !strings.Contains(line, "/") {
+			programs++
+		}
+		r.namesFiles = r.namesFiles || !commentStart.MatchString(line) && anyHash.MatchString(line) &&
+			slices.ContainsFunc(scanText(line).values, value.isHash)
 		r.isReport = r.isReport || !commentStart.MatchString(line) &&
 			(strings.ContainsAny(line, "[({") && defanging.MatchString(line) || referenceHeading.MatchString(line))
 	}
+	r.namesFiles = r.namesFiles || 20*programs > len(lines) // a long list of domains can have a stray one
 	for i, line := range lines {
 		line = strings.TrimSpace(line)
-		switch where := "line " + strconv.Itoa(i+1); {
+		switch where := "line " + strconv.Itoa(first+i); {
 		case line == "":
 			r.inReferences = r.inReferences && !strings.Contains(lines[max(i-1, 0)], "://")
 		case referenceHeading.MatchString(line):
@@ -74,14 +93,11 @@ func (s Source) readText(text string) List {
 		default:
 			r.readLine(where, line)
 		}
+		if err := r.list.checkGrowth(r.source); err != nil {
+			return err
+		}
 	}
-	if r.sentences >= notesFrom {
-		r.omitFiles()
-	}
-	for i := range r.list.Items {
-		r.list.Items[i].TLP = label.Strictest(r.list.Items[i].TLP, r.tlp)
-	}
-	return r.list
+	return nil
 }
 
 // notesFrom is the number of sentences from which a text counts as the notes of an analyst.
@@ -125,6 +141,10 @@ func (r *textReader) readLine(where, line string) {
 		}
 		return
 	}
+	if r.isFilter && isFilterRule(line) {
+		r.list.addFilterRule(r.source, e, line)
+		return
+	}
 	marker := valuelist.Bullet(line)
 	text := strings.TrimFunc(line[len(marker):], func(r rune) bool { return r == '|' || unicode.IsSpace(r) })
 	if strings.Trim(text, "-=*_~+|:`. ") == "" {
@@ -135,6 +155,12 @@ func (r *textReader) readLine(where, line string) {
 		return
 	}
 	s := r.scanLine(text)
+	if s.isFirst && len(s.values) == 1 && s.values[0].kind == urlKind && s.inNotes == 0 && !r.isReport &&
+		strings.Contains(text, " ") && !strings.HasSuffix(s.values[0].text, "/") && isOneURL(text) {
+		r.list.reject(where, text, "a URL with a space, or one with a note: write %20 for a space, and # before a note")
+		r.list.keep(s.values)
+		return
+	}
 	if len(s.values) > 0 && s.values[0].kind == urlKind && !s.values[0].isDefanged && strings.Contains(text, "://") &&
 		(r.inReferences || r.isReport && marker != "" || analysisLink.MatchString(s.values[0].text)) {
 		r.list.skip(where, "links of a report that are not defanged")
@@ -164,7 +190,7 @@ func (r *textReader) readLine(where, line string) {
 	}
 	_, _, err := federation.ReadValue("", first)
 	switch {
-	case first == text && r.hasHashes && slices.Contains(fileDomains, path.Ext(text)):
+	case first == text && r.namesFiles && slices.Contains(fileDomains, path.Ext(text)):
 		r.list.reject(where, text, `a file name or a domain: for a domain, write "domain:" before it`)
 	case err != nil && strings.ContainsFunc(first, unicode.IsDigit): // nearly an address or a hash
 		r.list.addCell(r.source, e, "", first)
@@ -204,7 +230,7 @@ func (r *textReader) scanLine(text string) scan {
 
 // isName reports whether a domain at the beginning of a line is the name of a file, or the subject of a sentence.
 func (r *textReader) isName(domain value, text string) bool {
-	if r.hasHashes && slices.Contains(fileDomains, path.Ext(domain.text)) {
+	if r.namesFiles && slices.Contains(fileDomains, path.Ext(domain.text)) {
 		return true
 	}
 	words := strings.Fields(fieldSeparator.Split(text, 2)[0])

@@ -16,6 +16,7 @@ import (
 // Texts for parts of a source that several formats leave out.
 const (
 	endedValues = "values whose end has passed"
+	oldValues   = "values that are older than --max-age"
 	unknownType = "of a type that alerts do not contain"
 )
 
@@ -31,8 +32,9 @@ const (
 
 // value is a value that was found in a line or a cell.
 type value struct {
-	kind, text string
-	isDefanged bool // its publisher has made it unclickable, and so regards it as harmful
+	kind, text   string
+	isDefanged   bool // its publisher has made it unclickable, and so regards it as harmful
+	inLargeRange bool // see [Item.InLargeRange]
 }
 
 func (v value) isHash() bool { return strings.HasPrefix(v.kind, hashKind) }
@@ -49,7 +51,8 @@ var (
 	fileExtension  = regexp.MustCompile(`\.[A-Za-z][A-Za-z0-9]{1,4}$`)
 	option         = regexp.MustCompile(`^(--?|/)[A-Za-z]+$`) // of a command
 	// overlayDomains are the top-level domains of networks that do not use the public DNS.
-	overlayDomains = []string{".i2p", ".zero", ".loki", ".eth"}
+	overlayDomains    = []string{".i2p", ".zero", ".loki", ".eth"}
+	programExtensions = []string{".exe", ".dll", ".bat", ".ps1", ".vbs", ".lnk"}
 	// fileDomains are the top-level domains that are common as extensions of files.
 	fileDomains = []string{".zip", ".sh", ".py", ".so", ".mov", ".md"}
 )

@@ -4,10 +4,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/auroramesh/auroramesh/internal/kit/timetext"
-	"github.com/auroramesh/auroramesh/shared/period"
 )
 
 // Texts for values that their own row or line excludes.
@@ -96,7 +92,7 @@ func (t *table) exclusion(s Source, r row) (why string) {
 			why = deletedValues
 		case deletionColumn.MatchString(t.name(i)):
 			// Programs write the year 1 or 1970 for a time that is not set.
-			if at, ok := parseEnd(r.cell(i)); ok && at.Year() > 1970 && !at.After(s.Now) {
+			if at, ok := parseEnd(r.cell(i), 0); ok && at.Year() > 1970 && !at.After(s.Now) {
 				why = deletedValues
 			}
 		case i == t.action && passedWord.MatchString(cell): // an attack that got through
@@ -105,28 +101,4 @@ func (t *table) exclusion(s Source, r row) (why string) {
 		}
 	}
 	return why
-}
-
-// hasNoEnd reports whether a cell says that its value does not end.
-func hasNoEnd(text string) bool {
-	return slices.Contains([]string{"", "-", "0", "n/a", "never", "none", "null", "false"}, strings.ToLower(text))
-}
-
-// parseEnd is [period.ParseEnd] with further notations. A time without a zone is in UTC. It reads no date such as
-// 02/03/2027, whose month depends on the country, unless AM or PM shows that it is American.
-func parseEnd(text string) (time.Time, bool) {
-	if strings.IndexAny(text, "/.") == len("2006") {
-		text = strings.Replace(text, text[4:5], "-", 2)
-	}
-	for _, layout := range []string{"2006-1-2", "20060102", "2 Jan 2006", "Jan 2, 2006"} {
-		if day, err := time.Parse(layout, text); err == nil {
-			return period.EndOfDay(day.Format(time.DateOnly))
-		}
-	}
-	for _, layout := range []string{"2006-01-02 15:04", "1/2/2006 3:04:05 PM", "1/2/2006, 3:04:05 PM"} {
-		if end, err := time.Parse(layout, text); err == nil {
-			return end, true
-		}
-	}
-	return timetext.ParseAsUTC(text)
 }

@@ -61,8 +61,8 @@ func Decode(r io.Reader) ([]ask.IndicatorInput, error) {
 			return nil, readError(err)
 		case len(bytes.TrimSpace(line)) == 0:
 			continue
-		case len(items) == feed.MaxItems:
-			return nil, fault.New(fault.TooLarge, "the list exceeds the limit of %d values", feed.MaxItems)
+		case len(items) == feed.MaxValues:
+			return nil, fault.New(fault.TooLarge, "the list exceeds the limit of %d values", feed.MaxValues)
 		}
 		item, err := decodeLine(line, "line "+strconv.Itoa(number))
 		if err != nil {

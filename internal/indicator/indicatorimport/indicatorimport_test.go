@@ -152,7 +152,7 @@ func TestDecodeReadsWholeFileOrNothing(t *testing.T) {
 		{`{"value":"404 Not Found"}`, "a host needs the type asset"},
 		{strings.Repeat(" ", 70_000) + line, "line 1 of the list exceeds"},
 		{strings.Repeat(strings.Repeat(" ", 60_000)+"\n", 2300), "limit of 134217728 bytes"},
-		{strings.Repeat(line, feed.MaxItems+1), "limit of 100000 values"},
+		{strings.Repeat(line, feed.MaxValues+1), "limit of 150000 values"},
 	} {
 		_, err := indicatorimport.Decode(strings.NewReader(c.content))
 		if err == nil || !strings.Contains(err.Error(), c.want) {

@@ -14,7 +14,7 @@ const (
 	// runTime is how long an import waits for its next request.
 	runTime = time.Minute
 	// maxWaiting limits the number of values in all imports that wait.
-	maxWaiting = 2 * feed.MaxItems
+	maxWaiting = feed.MaxValues * 4 / 3
 )
 
 // Runs keeps the plans of incomplete imports between their requests, so that a long list is compared only once. Without

@@ -40,6 +40,7 @@ func inputs(items []feed.Item) []ask.IndicatorInput {
 	all := make([]ask.IndicatorInput, len(items))
 	for i, item := range items {
 		all[i] = ask.IndicatorInput{Type: item.Type, Value: item.Value, Reason: item.Reason, TLP: item.TLP}
+		all[i].InLargeRange = item.InLargeRange
 		if !item.Until.IsZero() {
 			all[i].Until = &items[i].Until
 		}

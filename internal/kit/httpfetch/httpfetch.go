@@ -38,7 +38,9 @@ type Client struct {
 type Request struct {
 	Method, URL string
 	Header      http.Header
-	Body        []byte
+	// Read, if set, gets the body of each response with the status 200, and must limit its size. The last call counts.
+	Read func(body io.Reader)
+	Body []byte
 }
 
 // Response is a whole response with the status 200.
@@ -108,7 +110,12 @@ func (c Client) attempt(ctx context.Context, r Request) (Response, error) {
 		start, _ := io.ReadAll(io.LimitReader(response.Body, maxQuoted)) // the status is the error, also without a body
 		return Response{}, c.StatusError(response, start)
 	}
-	body, err := io.ReadAll(io.LimitReader(response.Body, int64(c.MaxBody)+1))
+	var body []byte
+	if r.Read != nil {
+		r.Read(watchedBody{response.Body, &err})
+	} else {
+		body, err = io.ReadAll(io.LimitReader(response.Body, int64(c.MaxBody)+1))
+	}
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return Response{}, c.RequestError(err)
@@ -118,4 +125,18 @@ func (c Client) attempt(ctx context.Context, r Request) (Response, error) {
 		return Response{}, ErrTooLarge
 	}
 	return Response{Header: response.Header, Body: body, Latency: latency}, nil
+}
+
+// watchedBody stores the error of a connection.
+type watchedBody struct {
+	r      io.Reader
+	failed *error
+}
+
+func (b watchedBody) Read(p []byte) (int, error) {
+	n, err := b.r.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		*b.failed = err
+	}
+	return n, err
 }

@@ -29,7 +29,7 @@ type importCmd struct {
 	Source        string   `arg:"" help:"File, folder or URL: text, CSV, JSON Lines, a MISP feed or event, a STIX bundle, or a TAXII 2.1 collection. - is standard input."`
 	Name          string   `name:"list" required:"" placeholder:"NAME" help:"Name of the list. The next import with this name withdraws the values that are missing."`
 	Format        string   `placeholder:"WORD" help:"Format, if it is not recognised: text, csv, misp, stix or taxii."`
-	Column        string   `placeholder:"NAME" help:"Column of a CSV file with the values: its name or its number. Default: a column such as value or indicator, or else all columns such as domain and ip, or else the column with the most values. Columns of hashes or defanged values count too."`
+	Column        string   `placeholder:"NAME" help:"Column of a CSV file with the values: its name or its number. Default: a column such as value or indicator, or else all columns such as domain and ip, or else the column with clearly the most values. Columns of hashes or defanged values count too."`
 	Until         string   `placeholder:"TIME" help:"End for values without one, also for active ones, for example 30d (default: by type, as for indicators add)."`
 	TLP           string   `name:"tlp" placeholder:"WORD" help:"Label for values without one (default: the stored label, or amber)."`
 	Marking       []string `sep:"none" placeholder:"MARKING=LABEL" help:"Label for a marking that is unknown, or none if it restricts nothing."`
@@ -47,7 +47,7 @@ type importCmd struct {
 
 func (*importCmd) Help() string {
 	return `An import adds new values, withdraws those that the list had before and has no more, and extends the others. If the
-source is empty, incomplete or has more than 100,000 values, nothing changes. The command prints what it has left out.
+source is empty, incomplete or has more than 150,000 values, nothing changes. The command prints what it has left out.
 
 Messages show no passwords, tokens, headers or queries of URLs. After the status 429, the import retries up to five
 times.

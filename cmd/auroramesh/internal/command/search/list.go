@@ -16,11 +16,18 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
+// maxListSize is the maximum size of a list in bytes. Dividing it takes many times as much memory.
+const maxListSize = 2 << 20
+
 // searchList searches for the values in standard input, and shows one row per value.
 func (c *Command) searchList(ctx context.Context, env *program.Env, q ask.SearchQuery, find listsearch.Find) error {
-	text, err := io.ReadAll(env.In)
+	text, err := io.ReadAll(io.LimitReader(env.In, maxListSize+1))
 	if err != nil {
 		return fmt.Errorf("reading the list: %w", err)
+	}
+	if len(text) > maxListSize {
+		return fault.New(fault.Invalid, "the list has more than %d bytes: use a shorter one, with at most %d values",
+			maxListSize, valuelist.Max)
 	}
 	list := valuelist.Read(string(text))
 	for _, ignored := range list.Ignored {

@@ -1,0 +1,34 @@
+package feed
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+)
+
+var (
+	// adBlockRule matches a line that only the list of an ad blocker has.
+	adBlockRule = regexp.MustCompile(`(?m)^((@@)?\|\|[^|\s]+[\^$]|\[Adblock)`)
+	// plainRule matches a rule for one host or one URL, and its options.
+	plainRule = regexp.MustCompile(
+		`^(?:\|\|(?:\*\.)?|\|(https?://))([^/^|*$]*[^/^|*$.])(/[^^|*]*?)?[\^|]{0,2}(?:\$([^$/^]*))?$`)
+	// narrowingOption matches the options with which a rule applies only to some pages or clients, or does not block.
+	narrowingOption = regexp.MustCompile(`(^|,)(badfilter|domain|from|denyallow|client|ctag|csp|removeparam|replace)\b`)
+)
+
+// isFilterRule reports whether a line in the list of an ad blocker is more than a plain value.
+func isFilterRule(line string) bool {
+	return strings.ContainsAny(strings.TrimPrefix(line, "*."), "|^$*") || strings.IndexAny(line, "/.-_&?") == 0
+}
+
+// addFilterRule adds the host or the URL that the rule of an ad blocker blocks.
+func (l *List) addFilterRule(s Source, e entry, line string) {
+	switch m := plainRule.FindStringSubmatch(line); {
+	case len(m) == 0 || narrowingOption.MatchString(m[4]):
+		l.reject(e.where, line, "a rule of an ad blocker with a pattern or a condition")
+	case m[3] == "":
+		l.addCell(s, e, domainKind, m[2])
+	default:
+		l.addCell(s, e, urlKind, cmp.Or(m[1], "http://")+m[2]+m[3])
+	}
+}

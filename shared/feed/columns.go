@@ -1,0 +1,187 @@
+package feed
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/auroramesh/auroramesh/internal/rules/home"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// columnContent counts the cells of a column in a sample of the rows.
+type columnContent struct {
+	filled, typeNames int
+	values            int   // cells that begin with a value with a fixed form
+	marked            int   // of these, hashes and defanged values
+	contacts          int   // cells with a mailbox such as abuse@
+	names             int   // cells with another value, such as a path
+	first             value // the first of the values
+	sameHost          int   // URLs with the host of the first value
+}
+
+func (c columnContent) hasContacts() bool { return 2*c.contacts > c.filled }
+
+// hasReferences reports whether nearly all values are plain links to one site, such as that of the publisher.
+func (c columnContent) hasReferences() bool {
+	return c.sameHost > 1 && 10*c.sameHost >= 9*c.values && c.marked == 0
+}
+
+func hostOf(v value) string {
+	return home.Host(federation.IOC{Type: federation.IOCType(v.kind), Value: v.text})
+}
+
+// sample adds the rows to the content of each column. It takes the first filled cells, so it finds a sparse column.
+func (t *table) sample(all []columnContent) []columnContent {
+	for _, r := range t.rows {
+		for i := range r.cells {
+			if i == len(all) {
+				all = append(all, columnContent{})
+			}
+			c, text := &all[i], r.cell(i)
+			if c.filled == sampleRows || text == "" || text == "-" || strings.EqualFold(text, "n/a") {
+				continue
+			}
+			if c.filled++; roleAddress.MatchString(text) {
+				c.contacts++
+			}
+			if s := scanText(text); s.isFirst {
+				if c.values++; s.values[0].isHash() || s.values[0].isDefanged {
+					c.marked++
+				}
+				if c.first = cmp.Or(c.first, s.values[0]); s.values[0].kind == urlKind && hostOf(s.values[0]) == hostOf(c.first) {
+					c.sameHost++
+				}
+			} else if _, ok := readName(text); ok {
+				c.names++
+			} else if t.kindOf(text) != "" {
+				c.typeNames++
+			}
+		}
+	}
+	return all
+}
+
+// chooseValues returns the columns with indicators. A column with a name such as "value" excludes the others, except
+// for those with hashes or defanged values. Otherwise all columns count that are named after a type. If no name helps,
+// the content decides.
+func (t *table) chooseValues() (_ []int, err error) {
+	var main, typed, marked, others []int
+	for i, c := range t.contents {
+		kind := t.kindOf(t.name(i))
+		switch {
+		case i == t.kind:
+			continue
+		case t.isMain(i) && (c.values+c.names > 0 || t.kind >= 0 && c.filled > 0):
+			main = append(main, i)
+		case kind == contextKind || kind == foreignKind || c.hasContacts() && len(t.contents) > 1:
+			continue
+		case kind != "" && kind != fileKind && c.values > 0 && (2*c.values >= c.filled || kind == anyKind):
+			typed = append(typed, i)
+		}
+		if 2*c.marked > c.filled && !strings.HasPrefix(t.name(i), "cert") { // its fingerprint is no hash of a file
+			marked = append(marked, i)
+		}
+		if c.values+c.names > 0 {
+			others = append(others, i)
+		}
+	}
+	if len(main)+len(typed) == 0 {
+		if typed, err = t.chooseByContent(others, marked); err != nil {
+			return nil, err
+		}
+	}
+	if len(main) == 0 && len(typed) == 1 && t.contents[typed[0]].hasReferences() {
+		for _, i := range others {
+			if c := t.contents[i]; i != typed[0] && 2*c.values > c.filled && !c.hasReferences() && !slices.Contains(marked, i) {
+				return nil, t.unsure(typed[0], i)
+			}
+		}
+	}
+	for _, chosen := range [][]int{main, typed, {t.column(valueColumns...)}} {
+		if len(chosen) > 0 && chosen[0] >= 0 {
+			return slices.Compact(slices.Sorted(slices.Values(slices.Concat(chosen, marked)))), nil
+		}
+	}
+	return nil, nil
+}
+
+// chooseByContent returns the column whose values agree best with the column of types, or else the one with the most
+// values. It returns an error if another one is nearly as good. The marked columns count anyway.
+func (t *table) chooseByContent(columns, marked []int) ([]int, error) {
+	if len(t.values) > 0 || len(columns) == 0 { // the first block decides
+		return t.values, nil
+	}
+	scores := map[int]int{}
+	for _, i := range columns {
+		c := t.contents[i]
+		if scores[i] = sampleRows*(sampleRows*t.agreement(i)+c.values) + c.names; c.hasReferences() {
+			scores[i] /= 2
+		}
+	}
+	slices.SortStableFunc(columns, func(a, b int) int { return scores[b] - scores[a] })
+	best := columns[0]
+	for _, i := range columns[1:] {
+		isClose := t.contents[i].values > 0 && 5*scores[i] >= 4*scores[best]
+		if isClose && !slices.Contains(marked, i) && !slices.Contains(marked, best) {
+			return nil, t.unsure(best, i)
+		}
+	}
+	return []int{best}, nil
+}
+
+// unsure returns the error that asks for one of two columns.
+func (t *table) unsure(a, b int) error {
+	hide := t.source.secretHider().Replace
+	return fault.New(fault.Invalid, "%s can have its values in column %d, such as %.80q, or in column %d, such as %.80q: "+
+		"choose one with --column", t.source.Name(), a+1, hide(t.contents[a].first.text), b+1, hide(t.contents[b].first.text))
+}
+
+// agreement returns the number of the first rows in which a column has a value of the type that the row states.
+func (t *table) agreement(column int) (count int) {
+	for _, r := range t.rows[:min(len(t.rows), sampleRows)] {
+		kind := t.kindOf(r.cell(t.kind))
+		if s := scanText(r.cell(column)); kind != "" && s.isFirst && strings.HasPrefix(s.values[0].kind, kind) {
+			count++
+		}
+	}
+	return count
+}
+
+// findColumns finds the meaning of the columns. A later block can add a column that was empty so far.
+func (t *table) findColumns() error {
+	s := t.source
+	if s.Column == "" {
+		t.joinNetworks()
+	}
+	t.kind, t.reason = t.column(typeColumns...), t.column(reasonColumns...)
+	t.until, t.toIDs = slices.IndexFunc(t.names, untilColumn.MatchString), t.column("to_ids")
+	t.action, t.contents = max(t.action, t.logAction()), t.sample(t.contents)
+	for _, r := range t.rows {
+		t.dayOrder |= dayOrderOf(r.cell(t.until))
+	}
+	for i, c := range t.contents {
+		isNamedOtherwise := t.name(i) != "" && !t.isMain(i) && t.kindOf(t.name(i)) != anyKind &&
+			!strings.Contains(t.name(i), "type")
+		if t.kind < 0 && len(t.contents) > 1 && 2*c.typeNames > c.filled && (i == 0 || !isNamedOtherwise) {
+			t.kind = i
+		}
+	}
+	if n, err := strconv.Atoi(s.Column); err == nil && n >= 1 {
+		t.values = []int{n - 1}
+	} else if i := t.column(columnName(s.Column)); s.Column != "" && i >= 0 {
+		t.values = []int{i}
+	} else if s.Column == "" {
+		if t.values, err = t.chooseValues(); err != nil {
+			return err
+		}
+	}
+	if len(t.values) == 0 {
+		return fault.New(fault.Invalid,
+			"no column has the values: choose one of the columns %.300q with --column, or its number",
+			s.secretHider().Replace(strings.Join(t.names, ", ")))
+	}
+	return nil
+}
