@@ -13,7 +13,35 @@ import (
 // lineFields collects the fields of a line as JSON.
 type lineFields struct {
 	data  []byte // without the closing brace
-	names map[string]bool
+	names nameSet
+	tree  tree // its memory serves the next line too
+}
+
+// nameSet is a set that is faster than a map for the names in a usual line.
+type nameSet struct {
+	first  [128]string
+	count  int
+	seen   [64]uint64      // has a bit for each of the first names, by its length and its outer letters
+	others map[string]bool // nil until first is full
+}
+
+// add adds a name, and reports whether it is new.
+func (s *nameSet) add(name string) bool {
+	word, bit := &s.seen[0], uint64(1)
+	if n := len(name); n > 0 {
+		word, bit = &s.seen[(int(name[0])+7*n)%len(s.seen)], 1<<((name[n-1]+3*name[n/2])%64)
+	}
+	switch {
+	case *word&bit != 0 && slices.Contains(s.first[:s.count], name), s.others != nil && s.others[name]:
+		return false
+	case s.count < len(s.first):
+		s.first[s.count], s.count, *word = name, s.count+1, *word|bit
+	case s.others == nil:
+		s.others = map[string]bool{name: true}
+	default:
+		s.others[name] = true
+	}
+	return true
 }
 
 // freeFields has the results of [newLineFields] that can be used again.
@@ -23,7 +51,7 @@ var freeFields sync.Pool
 func newLineFields(format string, text message) *lineFields {
 	f, ok := freeFields.Get().(*lineFields)
 	if !ok {
-		f = &lineFields{names: map[string]bool{}}
+		f = new(lineFields)
 	}
 	f.add(lineFormatField, format)
 	f.add("syslog_time", text.time)
@@ -35,10 +63,8 @@ func newLineFields(format string, text message) *lineFields {
 
 // free keeps the memory for the next line.
 func (f *lineFields) free() {
-	const usualFields = 200 // it takes long to clear a larger map
-	if len(f.names) <= usualFields {
-		f.data = f.data[:0]
-		clear(f.names)
+	if f.names.others == nil {
+		f.data, f.names = f.data[:0], nameSet{}
 		freeFields.Put(f)
 	}
 }
@@ -46,8 +72,7 @@ func (f *lineFields) free() {
 // add adds a field. The first value of a name counts, because a later one can be part of a text from an attacker. All
 // labels are added, because the strictest counts.
 func (f *lineFields) add(name, value string) {
-	before := len(f.names)
-	if f.names[name] = true; value == "" || len(f.names) == before && label.FieldOf(name) == label.Other {
+	if isNew := f.names.add(name); value == "" || !isNew && label.FieldOf(name) == label.Other {
 		return
 	}
 	f.data = appendString(append(f.data, ','), name)
@@ -55,7 +80,7 @@ func (f *lineFields) add(name, value string) {
 }
 
 // isFull reports whether the record exceeds [maxFields].
-func (f *lineFields) isFull() bool { return len(f.names) > maxFields }
+func (f *lineFields) isFull() bool { return f.names.count+len(f.names.others) > maxFields }
 
 // object returns the fields as a JSON object, which is valid until the next call of add or free.
 func (f *lineFields) object() []byte {

@@ -40,10 +40,10 @@ func (o Options) parseByMapping(line []byte) (v value, ok bool) {
 			}
 			m = m.in(o.version)
 			for i := 0; i < len(m.Encodings) && !ok; i++ {
-				v, ok = m.readLine(text, &m.Encodings[i])
+				v, ok = m.readLine(text, &m.Encodings[i], o.dropsSkipped)
 			}
 			if !ok && m.Line != nil && (!isAuto || m.detectsLines()) {
-				v, ok = m.readLine(text, nil)
+				v, ok = m.readLine(text, nil, o.dropsSkipped)
 			}
 			if ok {
 				v.raw, v.mapping = line, m
@@ -61,7 +61,7 @@ func (m *Mapping) detectsLines() bool {
 
 // readLine returns the record in a line with the encoding e, which can be nil. ok is false if the line has another
 // format.
-func (m *Mapping) readLine(text message, e *encoding) (v value, ok bool) {
+func (m *Mapping) readLine(text message, e *encoding, dropsSkipped bool) (v value, ok bool) {
 	l, when, extractsFirst := m.Line, m.when, m.extractsFirst
 	if e != nil {
 		l, when, extractsFirst = e.Line, e.when, true
@@ -90,7 +90,7 @@ func (m *Mapping) readLine(text message, e *encoding) (v value, ok bool) {
 	if fields.isFull() {
 		return value{err: exceeded(maxFields, "fields")}, true
 	}
-	record, err := parseTree(fields.object())
+	record, err := fields.tree.parse(fields.object())
 	if err != nil {
 		return value{err: err}, true
 	}
@@ -101,7 +101,9 @@ func (m *Mapping) readLine(text message, e *encoding) (v value, ok bool) {
 		return value{err: errSeveralEvents}, true
 	}
 	if _, isSkipped := m.skips(m.view(record, e)); isSkipped {
-		v.skipped = m.skippedKind()
+		if v.skipped = m.skippedKind(); dropsSkipped {
+			return v, true
+		}
 	} else if !extractsFirst { // patterns are slow, and most lines are skipped
 		extract()
 	}

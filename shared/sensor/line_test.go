@@ -2,6 +2,7 @@ package sensor
 
 import (
 	"encoding/json"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -178,6 +179,17 @@ func TestUnknownZoneWarnsOnlyIfTimeNeedsIt(t *testing.T) {
 	for at, want := range map[string]bool{"Dec 28 2026 18:00:00": true, "1798452000000": false} {
 		if got := Convert([]byte(scanEvent+" dtz=IST rt="+at), Options{}).Warning; strings.Contains(got, `dtz "IST"`) != want {
 			t.Errorf("%s: got the warning %q", at, got)
+		}
+	}
+}
+
+func TestNameSetKnowsEachRepeatedName(t *testing.T) {
+	var s nameSet
+	for _, want := range []bool{true, false} {
+		for n := range 3 * len(s.first) {
+			if got := s.add(strconv.Itoa(n)); got != want {
+				t.Fatalf("%d is new: %t, want %t", n, got, want)
+			}
 		}
 	}
 }

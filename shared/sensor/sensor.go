@@ -51,11 +51,12 @@ type Options struct {
 	// Markings gives labels to markings, in lower case, that are unknown. An empty label restricts nothing.
 	Markings map[string]federation.TLP
 
-	explanation *Explanation // of the next record, or nil
-	around      label.Found  // the labels of the table or list that contains the next record
-	skips020    bool         // version 0.2.0 cannot have read the record
-	carriers    int          // the number of records around the next one; see carried.go
-	version     version      // whose rules read the records; see former.go
+	explanation  *Explanation // of the next record, or nil
+	around       label.Found  // the labels of the table or list that contains the next record
+	skips020     bool         // version 0.2.0 cannot have read the record
+	dropsSkipped bool         // nobody needs the fields of a line that is skipped
+	carriers     int          // the number of records around the next one; see carried.go
+	version      version      // whose rules read the records; see former.go
 }
 
 // Record is one record of a stream. Exactly one of Alert, Skipped and Refused is set.
@@ -168,7 +169,9 @@ func Map(data []byte, o Options) (alert *federation.NewAlert, skipped string, er
 
 // Convert is like [Map], but also returns the warnings. The result has no position.
 func Convert(data []byte, o Options) Record {
-	v := o.parse(data)
+	outermost := o
+	outermost.dropsSkipped = true
+	v := outermost.parse(data)
 	if v.err != nil {
 		return Record{Refused: v.err, Text: excerpt(data, nil)}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"iter"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -35,7 +36,10 @@ type node struct {
 }
 
 // parseTree returns the outermost value of data, which must be valid JSON. It returns an error if data exceeds a limit.
-func parseTree(data []byte) (node, error) {
+func parseTree(data []byte) (node, error) { return new(tree).parse(data) }
+
+// parse is [parseTree] with the memory of t, whose earlier nodes become invalid.
+func (t *tree) parse(data []byte) (node, error) {
 	if len(data) > MaxRecord {
 		return node{}, tooLarge(len(data), MaxRecord)
 	}
@@ -43,7 +47,7 @@ func parseTree(data []byte) (node, error) {
 	for _, c := range []byte(",[{") {
 		most += bytes.Count(data, []byte{c})
 	}
-	t := &tree{data: data, spans: make([]span, 0, min(most, maxValues))}
+	*t = tree{data: data, spans: slices.Grow(t.spans[:0], min(most, maxValues))}
 	_, err := t.add(span{start: t.skipSeparators(0)}, 0)
 	return node{tree: t}, err
 }

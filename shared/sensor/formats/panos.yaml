@@ -11,7 +11,8 @@ note: |-
   blocking and data filtering are alerts from the severity medium on. The
   [mapping](../../shared/sensor/formats/panos.yaml) defines the names in the table for each encoding.
 line:
-  contains: [",THREAT,", ",TRAFFIC,", ",SYSTEM,", ",CONFIG,", ",CORRELATION,", ",USERID,", ",GLOBALPROTECT,", ",HIP", ",DECRYPTION,", ",AUTH", ",IPTAG,", ",GTP,", ",SCTP,", ",START,", ",END,", ",AUDIT,"]
+  # A text that begins with a comma takes long to find among many commas.
+  contains: ["THREAT,", "TRAFFIC,", "SYSTEM,", "CONFIG,", "CORRELATION,", "USERID,", "GLOBALPROTECT,", ",HIP", "DECRYPTION,", ",AUTH", "IPTAG,", "GTP,", "SCTP,", "START,", "END,", "AUDIT,"]
   pattern: '^[^=|{,%]*,[0-9]'
   columns: {
     serial: 3, type: 4, subtype: 5, time_generated: 7, src: 8, dst: 9, natdst: 11, rule: 12, srcuser: 13, dstuser: 14,
@@ -92,22 +93,22 @@ encodings:
   # These logs have their severity in other columns. The second one is of the cloud.
   - when: [line_format=panos, type=SYSTEM]
     line:
-      contains: [",SYSTEM,"]
+      contains: ["SYSTEM,"]
       pattern: '^[^=|{,%]*,[0-9]'
       columns: {serial: 3, type: 4, subtype: 5, time_generated: 7, threat: 9, severity: 14, evidence: 15, device_name: 23, time_110: 26}
   - when: [line_format=panos, type=SYSTEM]
     line:
-      contains: [",SYSTEM,"]
+      contains: ["SYSTEM,"]
       pattern: '^[0-9-]+T[0-9:.]+Z,'
       columns: {serial: 2, type: 3, subtype: 4, time_generated: 6, threat: 8, severity: 10, evidence: 11, device_name: 18, time_110: 21}
   - when: [line_format=panos, type=GTP]
     line:
-      contains: [",GTP,"]
+      contains: ["GTP,"]
       pattern: '^[^=|{,%]*,[0-9]'
       columns: {serial: 3, type: 4, time_generated: 7, src: 8, dst: 9, rule: 12, action: 31, threat: 32, severity: 42}
   - when: [line_format=panos, type=SCTP]
     line:
-      contains: [",SCTP,"]
+      contains: ["SCTP,"]
       pattern: '^[^=|{,%]*,[0-9]'
       columns: {serial: 3, type: 4, time_generated: 7, src: 8, dst: 9, rule: 12, action: 32, device_name: 38, severity: 43}
   # JSON and CSV of the cloud. From column 29 on, each kind of log has its own order.
