@@ -57,9 +57,11 @@ func New(stalledAfter time.Duration, t federation.Thresholds, limits stream.Limi
 	return function.Function{
 		Name:        "deliverywatch",
 		Description: "Detects stalled deliveries to peers, marks their links as degraded and restarts them.",
-		Triggers:    []function.Trigger{function.Every(interval, w.check, function.Named("look"), function.Timeout(timeout))},
-		Streams:     []jetstream.StreamConfig{stream.Alerts(bus.Site().ID, limits)},
-		Checks:      []function.Check{{Part: "database", Run: st.Ready}},
+		Triggers: []function.Trigger{
+			function.Every(interval, w.check, function.Named("look"), function.Routine(), function.Timeout(timeout)),
+		},
+		Streams: []jetstream.StreamConfig{stream.Alerts(bus.Site().ID, limits)},
+		Checks:  []function.Check{{Part: "database", Run: st.Ready}},
 	}
 }
 

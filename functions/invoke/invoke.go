@@ -49,7 +49,7 @@ func New(builtIn []string, st *store.Store, bus *function.Bus, reg prometheus.Re
 			function.Reply(function.RetryEndpoint(ask.Invoke, callsTrigger), v.retry, function.Parallel(1)),
 			function.ConsumeEach(v.source, 10*time.Second, v.collect, function.Named("events"), function.Batch(100, 0),
 				function.Relisted(subject.InvokeDefinitions(v.site))),
-			function.Every(listInterval, v.recoverCalls, function.Named("recovery"), function.CancelOnStop()),
+			function.Every(listInterval, v.recoverCalls, function.Named("recovery"), function.Routine(), function.CancelOnStop()),
 			function.Background(v.supervise, function.Named(callsTrigger)),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},

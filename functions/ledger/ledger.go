@@ -56,7 +56,7 @@ func New(gate federation.Gate, limit federation.BacklogBound, st *store.Store, b
 			function.Reply(ask.AlertDeliveries, l.alertDeliveries),
 			function.Reply(ask.KeepDrill, l.saveDrill),
 			function.Reply(ask.Drills, l.drills),
-			function.Every(measureInterval, l.measure, function.Named("measure")),
+			function.Every(measureInterval, l.measure, function.Named("measure"), function.Routine()),
 			function.ConsumeEach(l.rejectionSource, sourceInterval, l.recordRejections, function.Named("refusals"),
 				function.Batch(rejectionBatch, rejectionLinger)),
 		},

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -59,6 +60,8 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, s
 		case s.behind[peer] && needsCheck(l) && checks > 0:
 			due[peer] = shortest
 			checks--
+		case s.behind[peer] && s.hubReports() && canWait(l, now) && p.isStarved():
+			// The hub and the heartbeats still watch this link.
 		case s.behind[peer]:
 			every := longest
 			if s.link.Probe.ServerAnswers || !s.hubReports() && (!isSteady(l) || p.suspects.contains(peer)) {
@@ -82,6 +85,11 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, s
 // needsCheck reports whether the echoes of a link have failed although its path works.
 func needsCheck(l federation.Link) bool {
 	return l.Probe.State != "" && !l.Probe.Path.Applies() && (l.Probe.State != federation.Answered || l.Probe.Doubted())
+}
+
+// canWait reports whether a starved site may postpone the regular echo of a link. A fault needs echoes to stay visible.
+func canWait(l federation.Link, now time.Time) bool {
+	return l.Status == federation.Healthy && !l.Probe.Path.Applies() && now.Sub(l.Probe.At).Abs() < starved.MaxDelay
 }
 
 // intervalFor returns the time between two echoes to each of n peers.

@@ -2,7 +2,9 @@ package linkprobe
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -80,5 +82,41 @@ func TestRecheckStopsWhenManyEchoesAreLate(t *testing.T) {
 	}
 	if len(echoes) == 0 || len(echoes) > 51 {
 		t.Errorf("got %d echoes, want one round for 51 peers", len(echoes))
+	}
+}
+
+func TestStarvedSitePostponesOnlyEchoesOfWorkingLinksBehindHub(t *testing.T) {
+	t.Parallel()
+	const own, hub, working, silent = "lyon", "berlin", "oslo", "rome"
+	st, ctx, start, isStarved := storetest.Open(t), t.Context(), time.Now(), false
+	now := start
+	p := prober{
+		store: st.MeshTables, thresholds: federation.Thresholds{Degraded: time.Hour, Down: 2 * time.Hour},
+		bus: natstest.Bus(t, natstest.Start(t, own), own, "linkprobe"), following: new(sync.Mutex), routes: st.Routes,
+		relayedInterval: 15 * time.Second, buffer: &buffer{}, links: &slowLinks{}, lastFullRound: new(atomic.Int64),
+		log: slog.New(slog.DiscardHandler), now: func() time.Time { return now }, isStarved: func() bool { return isStarved },
+	}
+	_, err := st.RecordOwnHeartbeat(ctx, natstest.Identity(own), now)
+	for _, site := range []federation.SiteID{hub, working, silent} {
+		g := federation.Gossip{SiteID: site, SiteName: string(site), SentAt: now, Roster: &federation.RosterState{}}
+		g.Reach = &federation.Reach{IsHub: site == hub, Unreached: map[federation.SiteID]federation.EchoOutcome{silent: federation.Lost}}
+		e := federation.Echo{At: now, PeerAt: now, Outcome: federation.Answered, Every: p.relayedInterval}
+		_, errGossip := st.RecordGossips(ctx, own, []federation.Gossip{g}, now, p.thresholds)
+		_, errEcho := st.RecordEchoes(ctx, own, map[string]federation.Echo{federation.LinkID(own, site): e}, now, p.thresholds)
+		err = errors.Join(err, errGossip, errEcho)
+	}
+	now = now.Add(time.Second)
+	if err := errors.Join(err, st.SetHub(ctx, own, hub), p.followHub(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		age              time.Duration
+		isStarved, isDue bool
+	}{{time.Minute, false, true}, {time.Minute, true, false}, {121 * time.Second, true, true}} {
+		now, isStarved = start.Add(c.age), c.isStarved
+		due, _, err := p.due(ctx)
+		if _, isDue := due[working]; err != nil || isDue != c.isDue || due[hub] == 0 || due[silent] == 0 {
+			t.Errorf("%+v: got %v with the error %v", c, due, err)
+		}
 	}
 }

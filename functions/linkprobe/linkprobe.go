@@ -28,6 +28,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/functions/internal/routecache"
+	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -51,7 +52,7 @@ func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store
 	reg prometheus.Registerer, log *slog.Logger, now func() time.Time) function.Function {
 	p := prober{relayedInterval: relayedInterval, thresholds: t, store: st.MeshTables, bus: bus, log: log, now: now,
 		routes: routecache.New(st.Routes, st.Peers), lastFullRound: new(atomic.Int64),
-		following: new(sync.Mutex), rest: new(atomic.Pointer[rest]),
+		following: new(sync.Mutex), rest: new(atomic.Pointer[rest]), isStarved: starved.Now,
 		buffer: &buffer{}, suspects: &suspects{reports: make(chan []federation.SiteID, 16)},
 		links: &slowLinks{late: map[federation.SiteID]federation.Echo{}},
 		echoes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_link_echoes_total",
@@ -102,6 +103,7 @@ type prober struct {
 	trips           *prometheus.HistogramVec
 	log             *slog.Logger
 	now             func() time.Time
+	isStarved       func() bool
 }
 
 func (p prober) echo(_ context.Context, q echoRequest) (federation.EchoReply, error) {

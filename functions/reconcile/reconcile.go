@@ -90,7 +90,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 		Name:        ask.Reconcile,
 		Description: "Compares the alerts that each peer has shared with those stored here, and requests the missing ones.",
 		Triggers: []function.Trigger{
-			function.OnDue(c.Interval, r.reconcileRecent, options(function.Named("recent"),
+			function.OnDue(c.Interval, r.reconcileRecent, options(function.Named("recent"), function.Routine(),
 				function.Woken(r.exchangeTokens, options(function.Lingering(100*time.Millisecond))...))...),
 			function.Every(fullInterval, r.reconcileAll, options(function.Named("full"))...),
 			function.OnBatch(subject.Event(site, federation.SiteSeen), r.onSitesSeen,

@@ -62,7 +62,7 @@ func New(c Config, st *store.Store, reg prometheus.Registerer, log *slog.Logger,
 	return function.Function{
 		Name:        "retention",
 		Description: "Deletes closed alerts, history and other records after their retention time.",
-		Triggers: []function.Trigger{function.Every(interval, r.deleteExpired, function.Named("look"),
+		Triggers: []function.Trigger{function.Every(interval, r.deleteExpired, function.Named("look"), function.Routine(),
 			function.Timeout(timeout), function.CancelOnStop())},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}

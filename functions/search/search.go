@@ -38,7 +38,7 @@ func New(gate federation.Gate, reportNotShared bool, st *store.Store, bus *funct
 	s := search{gate, reportNotShared, tablesOf(st), bus, log, now, new(atomic.Bool)}
 	triggers := []function.Trigger{
 		function.Reply(ask.FindValue, s.find, function.Parallel(4)),
-		function.Every(indexInterval, s.index, function.Named("index"), function.Timeout(time.Minute),
+		function.Every(indexInterval, s.index, function.Named("index"), function.Routine(), function.Timeout(time.Minute),
 			function.CancelOnStop()),
 	}
 	if !gate.Closed {

@@ -103,7 +103,7 @@ func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Regist
 				function.Named(caseFilesTrigger), function.Batch(math.MaxInt, 0), function.Timeout(time.Hour),
 				function.CancelOnStop()),
 			function.Every(time.Minute, l.sweep, function.Named("gates"), function.CancelOnStop()),
-			function.Every(deriveInterval, l.derive, function.Named("derive"), function.Timeout(time.Minute),
+			function.Every(deriveInterval, l.derive, function.Named("derive"), function.Routine(), function.Timeout(time.Minute),
 				function.CancelOnStop()),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},

@@ -47,3 +47,27 @@ func TestScheduleTicksOftenOnlyWhileItHasWork(t *testing.T) {
 		expect(time.Hour, 6, "after the interval")
 	})
 }
+
+func TestStarvedSitePostponesRoutineButNoWakeUp(t *testing.T) {
+	simtime.Run(t, func(t *testing.T) {
+		bus := natstest.Bus(t, natstest.Start(t, "london"), "london", "clock")
+		var calls atomic.Int32
+		var isCalm atomic.Bool
+		due := function.OnDue(10*time.Second, func(context.Context) error { calls.Add(1); return nil }, function.Routine())
+		function.SetStarved(due, func() bool { return !isCalm.Load() })
+		natstest.Run(t, bus, function.Function{Name: "clock", Triggers: []function.Trigger{due}})
+		expect := func(after time.Duration, want int32, when string) {
+			t.Helper()
+			time.Sleep(after) //nolint:forbidigo // the clock is simulated
+			if got := calls.Swap(0); got != want {
+				t.Fatalf("%d calls %s, want %d", got, when, want)
+			}
+		}
+		expect(63*time.Second, 1, "in the first minute")
+		bus.WakeSoon("clock", "every")
+		expect(2*time.Second, 1, "after a wake-up")
+		expect(time.Minute, 1, "in the second minute")
+		isCalm.Store(true)
+		expect(time.Minute, 6, "with enough processor time")
+	})
+}

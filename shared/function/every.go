@@ -18,7 +18,7 @@ import (
 // message (tick) per interval, so the number of replicas does not matter. After a downtime, there is one tick and not
 // one for each missed interval. The shortest interval is one second.
 func Every(interval time.Duration, handler func(context.Context) error, opts ...Option) Trigger {
-	o := newOptions("every", opts, "Timeout", "CancelOnStop")
+	o := newOptions("every", opts, "Timeout", "CancelOnStop", "Routine")
 	return &everyTrigger{options: o, interval: interval, handler: handler}
 }
 
@@ -98,7 +98,9 @@ func (t *everyTrigger) keepSchedule(ctx context.Context, r *Running, hasTicked *
 func (t *everyTrigger) tick(r *Running, m *meter, msg *delivery) {
 	base, done := t.handlerContext(r)
 	defer done()
-	if err := m.call(base, t.timeout, t.handler); err != nil {
+	if isExtra := len(msg.msg.Data) > 0; !isExtra && t.routine.skips(time.Now(), t.interval) {
+		r.log.Debug("scheduled call postponed for lack of processor time", "trigger", t.name)
+	} else if err := m.call(base, t.timeout, t.handler); err != nil {
 		r.log.Log(base, failureLevel(base, err), "scheduled call failed", "trigger", t.name, "error", err,
 			"stack", stack(err))
 	} else {

@@ -68,6 +68,7 @@ type options struct {
 	attempts        int
 	onDeadLetter    func(context.Context, []byte, error) error
 	cancelOnStop    bool
+	routine         *routine
 	certFile        string
 	keyFile         string
 	responseTimeout time.Duration

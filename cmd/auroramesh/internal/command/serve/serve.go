@@ -22,6 +22,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/internal/kit/owner"
+	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -55,6 +56,7 @@ key once. "auroramesh people add" lets people sign in with a password.`
 // Run runs the site until ctx ends.
 func (c Command) Run(ctx context.Context, env *program.Env) error {
 	program.LimitGarbage(program.SiteGarbage)
+	starved.Watch()
 	dir, _, err := c.directory(env)
 	if err != nil {
 		return err
