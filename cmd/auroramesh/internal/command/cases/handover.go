@@ -164,7 +164,7 @@ type takeOverCmd struct {
 
 func (*takeOverCmd) Help() string {
 	return `The link to the owner must be down. The owner may only be cut off and still work on the case,
-so the command needs --yes, unless the owner was removed with "auroramesh sites forget".
+so the command needs --yes, unless the owner was retired, rebuilt or removed with "auroramesh sites forget".
 
 If the owner returns, it becomes a participant. If several sites take over the same case, all
 sites agree on one of them.

@@ -145,8 +145,8 @@ type addCmd struct {
 }
 
 func (*addCmd) Help() string {
-	return `Very large networks, public resolvers, private addresses, and the networks and domains in INGEST_HOME are watched,
-but stay out of block lists until you confirm them.
+	return `Some values are watched, but stay out of block lists until you confirm them: very large networks, public
+resolvers, essential services, public suffixes, hashes of harmless files, private addresses, and those in INGEST_HOME.
 
 Examples:
   auroramesh indicators add 203.0.113.7 --reason "advisory 2026-41"
