@@ -14,6 +14,9 @@ var (
 		`^(?:\|\|(?:\*\.)?|\|(https?://))([^/^|*$]*[^/^|*$.])(/[^^|*]*?)?[\^|]{0,2}(?:\$([^$/^]*))?$`)
 	// narrowingOption matches the options with which a rule applies only to some pages or clients, or does not block.
 	narrowingOption = regexp.MustCompile(`(^|,)(badfilter|domain|from|denyallow|client|ctag|csp|removeparam|replace)\b`)
+	// wholeHost matches the options with which a rule blocks each kind of request, and not only scripts or images.
+	wholeHost = regexp.MustCompile(
+		`(^|,)(all|doc|document)(,|$)|^((important|third-party|3p|match-case|network|dnsrewrite=[^,]*)(,|$))*$`)
 )
 
 // isFilterRule reports whether a line in the list of an ad blocker is more than a plain value.
@@ -24,7 +27,7 @@ func isFilterRule(line string) bool {
 // addFilterRule adds the host or the URL that the rule of an ad blocker blocks.
 func (l *List) addFilterRule(s Source, e entry, line string) {
 	switch m := plainRule.FindStringSubmatch(line); {
-	case len(m) == 0 || narrowingOption.MatchString(m[4]):
+	case len(m) == 0 || narrowingOption.MatchString(m[4]) || m[3] == "" && !wholeHost.MatchString(m[4]):
 		l.reject(e.where, line, "a rule of an ad blocker with a pattern or a condition")
 	case m[3] == "":
 		l.addCell(s, e, domainKind, m[2])

@@ -51,7 +51,8 @@ func (s Source) readJSON(ctx context.Context, c *content) (List, error) {
 
 func (s Source) unknownJSON() error {
 	return fault.New(fault.Invalid,
-		"%s is JSON, but contains no MISP event, no manifest of a MISP feed and no STIX objects", s.Name())
+		"%s is JSON, but contains no MISP event, no manifest of a MISP feed and no STIX objects; "+
+			"convert other JSON to one value or one object per line", s.Name())
 }
 
 func (d *document) parts() int { return d.bundles + d.objects + d.events + d.others }

@@ -26,6 +26,24 @@ func TestImportNeitherGuessesNorGarbles(t *testing.T) {
 			"||a.example^\n||b.example/*.js\n||c.example^$badfilter\n||d.example^$script,domain=e.example\n/ads/a.js\n||ads.^\n",
 			"a.example; 5 rejected",
 		},
+		{
+			"[Adblock Plus 2.0]\n||a.example^$third-party\n||b.example^$websocket\n||c.example^$script,3p\n" +
+				"||d.example^$script,document\n||e.example/a.js$script\n",
+			"a.example d.example http://e.example/a.js; 2 rejected",
+		},
+		{"type,name\ndocker image,ghcr.io/acme/tool\ndomain,a.example\n", "a.example; 1 rejected"},
+		{
+			"$ORIGIN block.example.\n@ SOA ns.example. root.example. (\n 1 ; serial\n 1h 15m\n 30d 1h )\n" +
+				"a.example.block.example. CNAME .\nb.example CNAME .\nc.example. CNAME .\n",
+			"a.example b.example c.example; 0 rejected",
+		},
+		{
+			"$ORIGIN .\nblock.example IN SOA ns.example. root.example. 1 2 3 4 5\n$ORIGIN example.block.example.\n" +
+				"a CNAME .\n$ORIGIN b.example.block.example.\nwww 60 IN A 192.0.2.1\n",
+			"a.example www.b.example; 0 rejected",
+		},
+		{"block.example. 60 IN SOA ns.example. root.example. 1 2 3 4 5\na.example.block.example. 60 IN CNAME .", "a.example; 0"},
+		{"a.example.rpz.example.org. CNAME .\nb.example. CNAME .\n", "b.example; 1 rejected"},
 		{"1 | A | 203.0.113.7\n2 | B | 203.0.113.8\n3 | C | D | 203.0.113.9\n", "203.0.113.7 203.0.113.8; 1 rejected"},
 		{"md5,certificate\n" + strings.Repeat("0f", 16) + "," + strings.Repeat("1f", 20), strings.Repeat("0f", 16) + "; 0"},
 		{"seen,url\na.example,https://posts.example/1\nb.example,https://posts.example/2\n", "choose one with --column"},

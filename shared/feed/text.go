@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	commentStart = regexp.MustCompile(`^(#|;|//|!)`)
+	commentStart = regexp.MustCompile(`^(#|;|//|!|\[Adblock)`)
 	commentEnd   = regexp.MustCompile(`\s#.*`)
 	// referenceHeading matches the heading above the links to further reading.
 	referenceHeading = regexp.MustCompile(
@@ -39,6 +39,7 @@ var (
 type textReader struct {
 	source Source
 	list   List
+	zone   zone
 	// isReport is set if the text defangs values or has references. Its plain links are then probably harmless.
 	isReport     bool
 	namesFiles   bool           // it has hashes or names of programs
@@ -128,9 +129,14 @@ func (r *textReader) readLine(where, line string) {
 		r.list.skipEnded(where, why)
 		return
 	}
-	if zoneRecord.MatchString(line) {
+	if r.zone.readHeader(line) {
 		r.tlp = label.Strictest(r.tlp, e.TLP)
 		r.list.omit(where, "records that describe a zone")
+		return
+	}
+	line, ok := r.zone.withDomain(line)
+	if !ok {
+		r.list.reject(where, line, `a name that ends with that of its zone: begin the file with "$ORIGIN ZONE."`)
 		return
 	}
 	if rule := blockRule.FindStringSubmatch(line); rule != nil {

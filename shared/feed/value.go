@@ -213,7 +213,7 @@ var kindWords = func() (all []kindWord) {
 			`(created|modified|updated|added|reported|submitted) ?by|` +
 			`comments?|virustotal|vt|uuid|message id|^(link|source|source url|text|title|id)$`},
 		{foreignKind, `imphash|authentihash|ssdeep|tlsh|ja3s?|ja4|jarm|sha ?(224|384|512)|sha3|subject|wallet|bitcoin|` +
-			`serial`},
+			`serial|docker|(container|oci) images?`},
 		{hashKind, `md ?5|sha ?(1|2|256)?|(file)?hash(es)?|checksum`},
 		{string(federation.UserAgent), `user ?agents?`},
 		{string(federation.RegistryKey), `registry|regkey`},

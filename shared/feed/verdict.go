@@ -26,8 +26,6 @@ var (
 	// exceptionRule matches an exception of a response policy zone, an ad blocker, Unbound or dnsmasq.
 	exceptionRule = regexp.MustCompile(
 		`(?i)\sCNAME\s+rpz-(passthru|tcp-only)\b|^@@|^local-zone:.*\s(\w*transparent|nodefault)$|^server=/.*/#$`)
-	// zoneRecord matches the lines of a zone that describe the zone itself.
-	zoneRecord = regexp.MustCompile(`^\$(TTL|ORIGIN)\s|^(\S+\s+)?(\d+\s+)?(IN\s+)?(SOA|NS)\s+\S+\.(\s|$)`)
 	// roleAddress matches the mailboxes at which providers accept complaints.
 	roleAddress = regexp.MustCompile(`(?i)^([\w.-]*abuse[\w.-]*|noc|hostmaster)@`)
 )

@@ -179,7 +179,7 @@ func (c *importCmd) warn(w io.Writer, list feed.List) {
 		fmt.Fprintln(w, "auroramesh:", label.Warning(output.Short(marking, 100)))
 	}
 	if list.Old > 0 && c.MaxAge == "" {
-		fmt.Fprintf(w, "auroramesh: warning: addresses that are older than a year: %d. To skip them, use --max-age 365d\n",
+		fmt.Fprintf(w, "auroramesh: warning: entries with an address older than a year: %d. To skip them, use --max-age 365d\n",
 			list.Old)
 	}
 }
