@@ -8,7 +8,7 @@ import (
 
 var (
 	// adBlockRule matches a line that only the list of an ad blocker has.
-	adBlockRule = regexp.MustCompile(`(?m)^((@@)?\|\|[^|\s]+[\^$]|\[Adblock)`)
+	adBlockRule = regexp.MustCompile(`(?m)^((@@)?\|\|[^|\s]+[\^$]|\[Adblock|\S+\^\$[a-z]+\r?$)`)
 	// plainRule matches a rule for one host or one URL, and its options.
 	plainRule = regexp.MustCompile(
 		`^(?:\|\|(?:\*\.)?|\|(https?://))([^/^|*$]*[^/^|*$.])(/[^^|*]*?)?[\^|]{0,2}(?:\$([^$/^]*))?$`)

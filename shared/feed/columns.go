@@ -17,12 +17,15 @@ type columnContent struct {
 	values            int   // cells that begin with a value with a fixed form
 	marked            int   // of these, hashes and defanged values
 	contacts          int   // cells with a mailbox such as abuse@
+	links             int   // cells with "://", even if they are no valid URL
 	names             int   // cells with another value, such as a path
 	first             value // the first of the values
 	sameHost          int   // URLs with the host of the first value
 }
 
 func (c columnContent) hasContacts() bool { return 2*c.contacts > c.filled }
+
+func (c columnContent) hasLinks() bool { return 2*c.links > c.filled }
 
 // hasReferences reports whether nearly all values are plain links to one site, such as that of the publisher.
 func (c columnContent) hasReferences() bool {
@@ -46,6 +49,9 @@ func (t *table) sample(all []columnContent) []columnContent {
 			}
 			if c.filled++; roleAddress.MatchString(text) {
 				c.contacts++
+			}
+			if strings.Contains(text, "://") {
+				c.links++
 			}
 			if s := scanText(text); s.isFirst {
 				if c.values++; s.values[0].isHash() || s.values[0].isDefanged {
@@ -129,14 +135,21 @@ func (t *table) chooseByContent(columns, marked []int) ([]int, error) {
 			return nil, t.unsure(best, i)
 		}
 	}
+	// The link to a report follows its values. These can look worse, if they share a host or have placeholders.
+	if i := slices.IndexFunc(t.contents, columnContent.hasLinks); t.contents[best].hasLinks() && i < best &&
+		t.kindOf(t.name(i)) != contextKind && !slices.Contains(marked, best) {
+		return nil, t.unsure(i, best)
+	}
 	return []int{best}, nil
 }
 
 // unsure returns the error that asks for one of two columns.
 func (t *table) unsure(a, b int) error {
-	hide := t.source.secretHider().Replace
+	example := func(column int) string {
+		return t.source.secretHider().Replace(cmp.Or(t.contents[column].first.text, t.rows[0].cell(column)))
+	}
 	return fault.New(fault.Invalid, "%s can have its values in column %d, such as %.80q, or in column %d, such as %.80q: "+
-		"choose one with --column", t.source.Name(), a+1, hide(t.contents[a].first.text), b+1, hide(t.contents[b].first.text))
+		"choose one with --column", t.source.Name(), a+1, example(a), b+1, example(b))
 }
 
 // agreement returns the number of the first rows in which a column has a value of the type that the row states.

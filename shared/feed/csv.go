@@ -266,6 +266,11 @@ func (s Source) readCSV(c *content, delimiter rune) (List, error) {
 	t := s.newTable()
 	var names []string
 	err := c.eachBlock(func(lines []byte, first int) ([]byte, error) {
+		for line := range bytes.Lines(lines) {
+			if bytes.Count(line, []byte(string(delimiter))) >= maxColumns {
+				return nil, s.exceeds(maxColumns, "columns")
+			}
+		}
 		reserve := blockSize / 4 // for a record with several lines
 		if c.hasEnded {
 			reserve = 0
@@ -359,7 +364,7 @@ func (l *List) addRow(s Source, t *table, r row) {
 			return
 		}
 	}
-	e.Reason = shorten(r.cell(t.reason))
+	e.Reason = l.keepReason(s, e.where, r.cell(t.reason))
 	e.TLP = label.Strictest(l.labelOf(labelsInRow(t.names, r.cells, s.knownMarkings())),
 		label.InText(strings.Join(r.cells, ",")))
 	for i, name := range t.names {

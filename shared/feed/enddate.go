@@ -70,9 +70,12 @@ func parseEnd(text string, ofColumn dayOrder) (time.Time, bool) {
 			return period.EndOfDay(day.Format(time.DateOnly))
 		}
 	}
-	for _, layout := range []string{"2006-01-02 15:04", "2006-01-02 3:04:05 PM", "2006-01-02 3:04 PM"} {
+	for _, layout := range []string{
+		"2006-1-2 15:04", "2006-1-2 15:04:05", "2006-1-2 3:04:05 PM", "2006-1-2 3:04 PM", "Mon, 2 Jan 2006 15:04:05 GMT",
+		"Mon, 2 Jan 2006 15:04:05 -0700",
+	} {
 		if end, err := time.Parse(layout, text); err == nil {
-			return end, true
+			return end.UTC(), true
 		}
 	}
 	return timetext.ParseAsUTC(text)

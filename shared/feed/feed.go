@@ -22,7 +22,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -148,6 +147,7 @@ type Source struct {
 	// These are pointers, so that sources stay comparable.
 	markings *label.Markings
 	header   *http.Header
+	usage    *usage // of the present call of Read
 }
 
 // WithHeader returns the source with headers for its requests. They are not sent to another host after a redirect.
@@ -175,6 +175,7 @@ func Formats() []string { return []string{"text", "csv", "misp", "stix", "taxii"
 
 // Read reads a source. It returns an error if the source is empty, incomplete or too large.
 func (s Source) Read(ctx context.Context) (List, error) {
+	s.usage = new(usage)
 	list, err := s.read(ctx)
 	if err == nil {
 		err = list.compact(s)
@@ -305,10 +306,8 @@ func (l *List) add(s Source, e entry, values []value) {
 			}
 			// The copy frees the text around the value.
 			e.Type, e.Value, e.InLargeRange = v.kind, strings.Clone(v.text), v.inLargeRange
-			if last := len(l.Items) - 1; last >= 0 && l.Items[last].Reason == e.Reason {
-				e.Reason = l.Items[last].Reason
-			}
 			l.Items = append(l.Items, e.Item)
+			s.usage.unchecked += len(e.Value)
 		}
 	}
 }
@@ -333,11 +332,6 @@ func (l *List) keep(values []value) {
 			l.Damaged = append(l.Damaged, Item{Type: v.kind, Value: strings.Clone(v.text)})
 		}
 	}
-}
-
-// shorten returns a reason of the permitted length.
-func shorten(reason string) string {
-	return strings.Clone(textutil.Shorten(strings.ReplaceAll(reason, "\x00", ""), federation.MaxIndicatorReason))
 }
 
 // timeOf reads seconds since 1970, or a text that begins with a day, such as "2026-01-05 10:00:00" or "20260105". A day

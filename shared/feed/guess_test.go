@@ -44,6 +44,9 @@ func TestImportNeitherGuessesNorGarbles(t *testing.T) {
 		},
 		{"block.example. 60 IN SOA ns.example. root.example. 1 2 3 4 5\na.example.block.example. 60 IN CNAME .", "a.example; 0"},
 		{"a.example.rpz.example.org. CNAME .\nb.example. CNAME .\n", "b.example; 1 rejected"},
+		{"1,url,https://a.example/1,https://one.example/1\n2,url,https://a.example/2,https://two.example/2\n", "--column"},
+		{"1,url,https://a.example/<ID>,https://posts.example/1\n2,url,https://b.example/<ID>,https://posts.example/2\n", "--column"},
+		{"a.example\nb.example/a.exe^$all\n", "a.example; 1 rejected"},
 		{"1 | A | 203.0.113.7\n2 | B | 203.0.113.8\n3 | C | D | 203.0.113.9\n", "203.0.113.7 203.0.113.8; 1 rejected"},
 		{"md5,certificate\n" + strings.Repeat("0f", 16) + "," + strings.Repeat("1f", 20), strings.Repeat("0f", 16) + "; 0"},
 		{"seen,url\na.example,https://posts.example/1\nb.example,https://posts.example/2\n", "choose one with --column"},
@@ -70,6 +73,7 @@ func TestEndDateIsReadIfItsMonthIsCertain(t *testing.T) {
 		"31/01/2027": "01-31 23:59", "1/31/2027": "01-31 23:59", "02.03.2027": "03-02 23:59", "3/3/2027": "03-03 23:59",
 		"31.01.2027 14:30": "01-31 14:30", "46418": "01-31 23:59", "46418.5": "01-31 12:00", "31-Jan-2027": "01-31 23:59",
 		"02/03/2027;31/01/2027": "03-02 23:59", "02/03/2027;01/31/2027": "02-03 23:59",
+		"2027/3/2 10:00": "03-02 10:00", `"Tue, 02 Mar 2027 10:00:00 GMT"`: "03-02 10:00",
 		"02/03/2027": "", "02/03/2027;31/01/2027;01/31/2027": "", "31/13/2027": "", "02/03/2027;2.3.2027": "",
 	} {
 		text := "value,until\na.example," + strings.ReplaceAll(dates, ";", "\nb.example,")

@@ -23,8 +23,17 @@ const (
 	maxPart    = 8 << 20   // bytes of a line, or of a value in JSON that is no list of objects or attributes
 	maxRest    = 16 << 20  // bytes of all such values in one object, such as the manifest of a MISP feed
 	maxLines   = 1_000_000 // lines of a text or a table, and indicators of STIX
+	maxColumns = 20_000    // cells in a row; a spreadsheet can fill each row up to 16,384
+	maxText    = 32 << 20  // bytes of all different values
 	maxExcerpt = 300       // bytes that are kept of a rejected value
 )
+
+// usage counts the memory that the values of a source need.
+type usage struct {
+	unchecked   int               // bytes of the values since the last call of compact
+	reasonBytes int               // of the different reasons
+	reasons     map[string]string // the recent ones, because the values of one report have the same
+}
 
 func (s Source) exceeds(limit int, what string) error {
 	return fault.New(fault.TooLarge, "%s has more than %d %s, which is the limit", s.Name(), limit, what)
@@ -33,7 +42,8 @@ func (s Source) exceeds(limit int, what string) error {
 // checkGrowth returns an error if the part of a source that has been read is too large. It lets duplicates gather, so
 // that it can be called for each row.
 func (l *List) checkGrowth(s Source) error {
-	if len(l.Items) > MaxValues+MaxValues/8 || max(len(l.Rejected), len(l.Damaged)) > MaxValues {
+	if len(l.Items) > MaxValues+MaxValues/8 || s.usage.unchecked > maxText/8 ||
+		max(len(l.Rejected), len(l.Damaged)) > MaxValues {
 		return l.compact(s)
 	}
 	return nil
@@ -51,11 +61,14 @@ func (l *List) compact(s Source) error {
 			return s.exceeds(MaxValues, "values")
 		}
 	}
-	distinct := l.Items[:0]
+	distinct, size := l.Items[:0], 0
 	for i, item := range l.Items {
 		if last[item.key()] == int32(i) {
-			distinct = append(distinct, item)
+			distinct, size = append(distinct, item), size+len(item.Value)
 		}
+	}
+	if s.usage.unchecked = 0; size > maxText {
+		return s.exceeds(maxText, "bytes in its values")
 	}
 	if l.Items = distinct; max(len(l.Rejected), len(l.Damaged)) > MaxValues {
 		return s.exceeds(MaxValues, "rejected values")

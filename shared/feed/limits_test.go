@@ -64,6 +64,37 @@ func TestEndlessLineIsRefused(t *testing.T) {
 	}
 }
 
+func TestWideSourceIsRefusedEarly(t *testing.T) {
+	natstest.Long(t)
+	long := strings.Repeat("a", 900)
+	for _, c := range [][3]string{
+		{"value,b\n", "h#.example" + strings.Repeat(",", 30_000) + "\n", "20000 columns"},
+		{"url,b\n", "http://h#.example/" + long + ",b\n", "bytes in its values"},
+		{`{"objects":[`, `{"type":"indicator","id":"indicator--#","pattern":"[url:value='http://h#.example/` + long + `']"},`, "bytes in its values"},
+	} {
+		text := io.LimitReader(io.MultiReader(strings.NewReader(c[0]), &numbered{line: c[1]}), 45<<20)
+		_, err := feed.Source{Location: "-", Stdin: text}.Read(t.Context())
+		if !fault.Is(err, fault.TooLarge) || !strings.Contains(err.Error(), c[2]) {
+			t.Errorf("%q: got %v", c[0], err)
+		}
+	}
+}
+
+func TestManyLongReasonsCostNoValue(t *testing.T) {
+	natstest.Long(t)
+	const count = 12_000
+	reason := strings.Repeat("\U0001F600", federation.MaxIndicatorReason-10)
+	var text strings.Builder
+	for n := range count {
+		fmt.Fprintf(&text, "h%d.example,%d %s\n", n, n, reason)
+	}
+	_, list := values(t, feed.Source{Location: "-", Stdin: strings.NewReader("value,reason\n" + text.String())})
+	if len(list.Items) != count || list.Items[0].Reason != "0 "+reason || len(list.Items[count-1].Reason) > 300 ||
+		!omits(list, "long reasons") {
+		t.Errorf("got %d values, the last %v, and left out %v", len(list.Items), list.Items[len(list.Items)-1], list.Omitted)
+	}
+}
+
 func TestLongSourceKeepsItsRowsAndGetsItsLastLabel(t *testing.T) {
 	const count = 1000
 	note := strings.Repeat("ü", 300)
@@ -90,6 +121,7 @@ func TestErrorMessageIsNotTheLastPage(t *testing.T) {
 	for last, isError := range map[string]bool{
 		`{"title":"Internal error","http_status":"500"}`: true, `{"message":"Quota exceeded"}`: true, `null`: true,
 		`{"objects":[],"error":"timeout"}`: true, `{}`: false, `{"more":false,"objects":[],"errors":[]}`: false,
+		`{"title":"Error","objects":null}`: true, `{"message":"Later","objects":[]}`: true, `{"objects":[],"total":1}`: false,
 	} {
 		base := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Query().Has("next") {

@@ -202,7 +202,7 @@ func (l *List) addAttribute(s Source, event mispEvent, a mispAttribute, outer la
 	case len(parts) == 0:
 		l.reject(e.where, string(a.Value), "of the type "+a.Type+", which alerts do not contain")
 	default:
-		e.Reason = shorten(strings.TrimSpace(event.Info))
+		e.Reason = l.keepReason(s, e.where, strings.TrimSpace(event.Info))
 		e.TLP = l.labelOf(a.addTo(a.Object.addTo(outer, markings), markings))
 		for _, p := range parts {
 			l.addCell(s, e, p.Type, p.Value)

@@ -51,14 +51,19 @@ func (s Source) readManifest(ctx context.Context, data []byte) (list List, err e
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelEvents)
 	var mu sync.Mutex
-	values, rejected := map[uint64]bool{}, 0
+	values, size, rejected := map[uint64]bool{}, 0, 0
 	for i, id := range ids {
 		group.Go(func() (err error) {
 			events[i], err = s.readEvent(groupCtx, id, manifest[id])
 			mu.Lock()
 			defer mu.Unlock()
 			for _, item := range events[i].list.Items {
-				values[hashOf(item.Value)] = true
+				if key := hashOf(item.Value); !values[key] {
+					values[key], size = true, size+len(item.Value)
+				}
+			}
+			if size > maxText {
+				return s.exceeds(maxText, "bytes in its values")
 			}
 			if rejected += len(events[i].list.Rejected); max(len(values), rejected) > MaxValues {
 				return s.exceeds(MaxValues, "values")
@@ -93,6 +98,7 @@ func (s Source) readEvent(ctx context.Context, id string, entry json.RawMessage)
 		return cachedEvent{}, ctx.Err()
 	}
 	file := s.sibling(id + ".json")
+	file.usage = new(usage) // events are read in parallel
 	list, err := file.load(ctx, func(c *content) (List, error) {
 		d, err := file.readDocument(c)
 		if err != nil || !d.hasOnlyEvents() {

@@ -15,12 +15,12 @@ import (
 type stixReader struct {
 	source     Source
 	markings   label.Markings
-	marks      map[string]*stixMarks // by their content
-	reasons    map[string]string
+	marks      map[string]*stixMarks  // by their content
 	indicators []*stixIndicator       // in the order of their first valid versions; nil if ended since
 	versions   map[uint64]stixVersion // by the hash of the ID
 	values     map[uint64]int32       // the number of indicators by the hash of a value
 	rejected   int                    // indicators without values
+	size       int                    // bytes of the different values
 	ended      []Omission
 	list       List
 }
@@ -42,7 +42,7 @@ type stixIndicator struct {
 
 func (s Source) newSTIXReader() *stixReader {
 	return &stixReader{
-		source: s, markings: s.knownMarkings().Clone(), marks: map[string]*stixMarks{}, reasons: map[string]string{},
+		source: s, markings: s.knownMarkings().Clone(), marks: map[string]*stixMarks{},
 		versions: map[uint64]stixVersion{}, values: map[uint64]int32{},
 	}
 }
@@ -75,6 +75,8 @@ func (r *stixReader) add(data json.RawMessage) error {
 	switch {
 	case max(len(r.values), r.rejected) > MaxValues:
 		return r.source.exceeds(MaxValues, "values")
+	case r.size > maxText:
+		return r.source.exceeds(maxText, "bytes in its values")
 	case len(r.versions) > maxLines:
 		return r.source.exceeds(maxLines, "indicators, including ended ones")
 	}
@@ -122,7 +124,7 @@ func (r *stixReader) convert(o object, changed time.Time) *stixIndicator {
 		i.pattern = shorten(i.pattern)
 		return i
 	}
-	i.reason, i.marks = r.shared(shorten(o.Reason())), r.marksOf(o)
+	i.reason, i.marks = r.list.keepReason(r.source, o.ID, o.Reason()), r.marksOf(o)
 	if o.ValidUntil != nil {
 		i.until = *o.ValidUntil
 	}
@@ -138,23 +140,14 @@ func (r *stixReader) count(i *stixIndicator, change int32) {
 	}
 	for _, t := range terms {
 		key := hashOf(t.Value)
+		if r.values[key] == 0 {
+			r.size += len(t.Value)
+		}
 		if r.values[key] += change; r.values[key] == 0 {
+			r.size -= len(t.Value)
 			delete(r.values, key)
 		}
 	}
-}
-
-// shared returns an earlier copy of a reason if it is recent, because the indicators of one report have the same.
-func (r *stixReader) shared(reason string) string {
-	const maxRecent = 1000
-	if earlier, ok := r.reasons[reason]; ok {
-		return earlier
-	}
-	if len(r.reasons) == maxRecent {
-		clear(r.reasons)
-	}
-	r.reasons[reason] = reason
-	return reason
 }
 
 // finish returns the list after the last object. bundle has the fields of the document around the objects, or is nil.

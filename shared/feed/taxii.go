@@ -52,6 +52,8 @@ type envelope struct {
 var (
 	// errorField matches the fields of an error message of TAXII, and of a gateway in front of the server.
 	errorField = regexp.MustCompile(`^(http_status|errors?|error_(id|code))$`)
+	// messageField matches the fields that show an error if the list of objects is empty.
+	messageField = regexp.MustCompile(`^(title|description|details?|message)$`)
 	// envelopeField matches the fields that a page without objects can have.
 	envelopeField = regexp.MustCompile(`^(more|next|type|id|spec_version|x_.*)$`)
 	// noProblem matches the values with which a field reports nothing.
@@ -68,22 +70,26 @@ func (s Source) readPage(body io.Reader, r *stixReader) (page envelope, err erro
 	if t, err := j.token(); t != json.Delim('{') {
 		return page, cmp.Or(err, j.unexpected("a page"))
 	}
-	var hasObjects, hasError, hasOther bool
+	var hasList, hasObjects, hasError, hasMessage, hasOther bool
 	rest, err := j.fields(func(name string) (json.RawMessage, error) {
 		if name == "objects" {
-			hasObjects = true
-			return nil, j.elements(name, r.add)
+			hasList = true
+			return nil, j.elements(name, func(data json.RawMessage) error {
+				hasObjects = true
+				return r.add(data)
+			})
 		}
 		value, err := j.raw()
 		if !noProblem.Match(value) {
 			hasError, hasOther = hasError || errorField.MatchString(name), hasOther || !envelopeField.MatchString(name)
+			hasMessage = hasMessage || messageField.MatchString(name)
 		}
 		return value, err
 	})
 	switch page.size = int(j.size); {
 	case err != nil:
 		return page, err
-	case hasError || hasOther && !hasObjects:
+	case hasError || hasMessage && !hasObjects || hasOther && !hasList:
 		return page, fault.New(fault.Unavailable, "%s returned an error instead of a page: %.200q", s.Name(),
 			s.secretHider().Replace(string(rest)))
 	}
