@@ -131,6 +131,9 @@ func (a *AllowLists) Find(value string) (list string, ok bool) {
 // markupLine matches a line of JSON, HTML, a table or a filter.
 var markupLine = regexp.MustCompile(`^[{}\]"<|]|^\[($|["{])|^[^\s/\\]+[,;\t]|^(0\.0\.0\.0|127\.0\.0\.1) `)
 
+// inexactLine matches a wildcard, a bullet, a range of addresses, and the answer of a server to a failed download.
+var inexactLine = regexp.MustCompile(`^(\*\.|[-*•]\s|[45]\d\d:? [A-Z][a-z])|^([\d.]{7,}|[\da-fA-F]*:[\da-fA-F:]+) *- *[\da-fA-F.:]+$`)
+
 // CheckNewAllowList returns an error for a list that [AllowLists.Add] accepts, but that would protect less than its
 // author expects. A policy that is in force can have such a list.
 func CheckNewAllowList(name string, data []byte) error {
@@ -148,6 +151,8 @@ func CheckNewAllowList(name string, data []byte) error {
 		line, _, _ = strings.Cut(line, "#")
 		if line = strings.TrimSpace(line); markupLine.MatchString(line) {
 			balance, example = balance+1, cmp.Or(example, line)
+		} else if inexactLine.MatchString(line) && len(wrong) < maxLineErrors {
+			wrong.Add(name, line, "one value, or a network such as 10.0.0.0/8; for subdomains, use a warning list of MISP")
 		} else if line != "" {
 			balance--
 		}

@@ -48,6 +48,7 @@ func (c Check) WithAllowed(a *Allowed) Check {
 // IsPrivate reports whether a new indicator gets [federation.Indicator.WatchOnly] unless it is confirmed. A label that
 // forbids sharing keeps a value out of the lists anyway.
 func IsPrivate(kind, value string, tlp federation.TLP) bool {
+	kind, value = asBlocked(federation.Indicator{Type: kind, Value: value})
 	return kind == string(federation.IP) && tlp.OrDefault().Shareable() && reserved.Overlaps(value)
 }
 

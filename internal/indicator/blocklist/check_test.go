@@ -112,9 +112,24 @@ func TestAllowListsProtectHostsButNotTheirFiles(t *testing.T) {
 			t.Errorf("%s has the risk %q", text, got)
 		}
 	}
-	for _, text := range []string{`["a.example"]`, "1,a.example\n2,b.example", "<html>", `{"type":"regex","list":["/(?<!a)/"]}`} {
+	for _, text := range []string{
+		`["a.example"]`, "1,a.example\n2,b.example", "<html>", `{"type":"regex","list":["/(?<!a)/"]}`, "404: Not Found",
+		"a.example\n*.b.example", "a.example\n- b.example", "a.example\n192.0.2.1 - 192.0.2.9", "2001:db8::1-2001:db8::9",
+	} {
 		if policyfile.CheckNewAllowList("list", []byte(text)) == nil {
 			t.Errorf("%s passes as an allow list", text)
+		}
+	}
+}
+
+func TestURLWithoutPathIsAsPrivateAsItsHost(t *testing.T) {
+	check := blocklist.NewCheck("here", home.Site{})
+	for value, want := range map[string]federation.BlockRisk{
+		"http://10.0.0.5/": federation.RiskPrivate, "http://[::1]:80": federation.RiskPrivate, "http://10.0.0.5/a.exe": "",
+	} {
+		i := federation.Indicator{Type: "url", Value: value, WatchOnly: blocklist.IsPrivate("url", value, "")}
+		if got := check.Risk(i); got != want {
+			t.Errorf("%s has the risk %q, want %q", value, got, want)
 		}
 	}
 }
