@@ -76,6 +76,16 @@ func dataMapping(names []string, to, note string, add func(d *draft, f wazuhFiel
 // wazuhDataMappings covers the decoders of Wazuh, Windows and Sysmon events, and the integrations for VirusTotal,
 // vulnerabilities and cloud services.
 var wazuhDataMappings = []mapping[wazuhAlert]{
+	{"data: srcip, dstip, dstport, url", "iocs or affected_assets", "see *Proxies, resolvers and NAT*",
+		func(w *wazuhAlert, d *draft) {
+			field := func(name string) string {
+				value, _ := w.data[name].(string)
+				return value
+			}
+			connection{
+				client: field("srcip"), server: field("dstip"), port: field("dstport"), requested: []string{field("url")},
+			}.addRequested(d)
+		}},
 	dataMapping([]string{
 		"srcip", "dstip", "src_ip", "dest_ip", "dst_ip", "sourceIp", "destinationIp", "sourceAddress",
 		"destAddress", "srcaddr",

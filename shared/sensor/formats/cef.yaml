@@ -44,7 +44,7 @@ title:
 source: {from: deviceProduct, note: "in lower case, or `cef`"}
 severity: {from: severity, note: "0 to 3 low, 4 to 6 medium, 7 and 8 high, 9 and 10 critical, or a word"}
 command_server:
-  - "name|cat|malware_action=*command and control*|*command-and-control*|*command & control*|*c&c*|botnet*"
+  - "name|cat|malware_action=*command and control*|*command-and-control*|*command & control*|*c&c*|*botnet*|cnc|cnc *|c2|c2 *"
 observed_at: {from: rt|end|start|syslog_time|*eventtime, zone_from: dtz}
 tlp: {from: tlp, note: an own field with this name}
 description: msg|reason
@@ -53,7 +53,7 @@ connection:
   client: src|c6a2|sourceAddress|src_ip
   server: dst|c6a3|destinationAddress|dst_ip
   translated_server: destinationTranslatedAddress
-  requested: request|requestUrl
+  requested: "request|requestUrl|[requestMethod=CONNECT].dhost"
   port: dpt
   method: requestMethod
 own_hosts:

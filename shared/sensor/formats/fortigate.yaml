@@ -84,6 +84,7 @@ severity:
 command_server:
   - "botnetdomain|botnetip"
   - "eventtype|appcat|catdesc=botnet*|command*control"
+  - "attack=*.botnet"
   - "logid=*062300"
 observed_at:
   from: eventtime

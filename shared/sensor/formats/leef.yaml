@@ -37,7 +37,7 @@ title:
 source: {from: product, note: "in lower case, or `leef`"}
 severity: {from: sev|severity, note: "1 to 3 low, 4 to 6 medium, 7 and 8 high, 9 and 10 critical"}
 command_server:
-  - "eventID|cat|malware_action=*command and control*|*command-and-control*|*command & control*|*c&c*|botnet*"
+  - "eventID|cat|malware_action=*command and control*|*command-and-control*|*command & control*|*c&c*|*botnet*|cnc|cnc *|c2|c2 *"
 observed_at: devTime|syslog_time
 description: msg|reason|description
 details: [vendor, product, eventID, cat, proto, dstPort]
