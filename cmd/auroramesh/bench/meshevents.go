@@ -24,8 +24,20 @@ const (
 	stallTime   = 3 * time.Second
 )
 
+// The name of an event and allSubjects form a key of [Sample.More].
+const (
+	stallEvent  = "a stall of the primary"
+	deathEvent  = "a site dies"
+	orphanEvent = "a note without its origin"
+	allSubjects = ", all subjects"
+)
+
 var meshEvents = Workload{
-	Name: "events", Unit: messageCount, fixed: true, explicit: true, Goals: []Goal{atMost(4000)}, Baseline: "nothing",
+	Name: "events", Unit: messageCount, fixed: true, explicit: true, Baseline: "nothing",
+	Goals: []Goal{
+		atMost(4000), figureAtMost(stallEvent+allSubjects, 2000), figureAtMost(deathEvent+allSubjects, 1000),
+		figureAtMost(orphanEvent+allSubjects, 400),
+	},
 	Does: fmt.Sprintf("the messages above the idle rate that the primary of %d whole sites sends for a join; also by "+
 		"subject, and for a note, a stall of the primary, a dead site and a note without its origin", eventSites),
 	prepare: func(_ context.Context, b *testbed) (sides, error) {
@@ -67,9 +79,9 @@ func (b *testbed) countEvents(ctx context.Context) (_ Sample, err error) {
 		cause func(context.Context) error
 	}{
 		{"a note", eventNotes, r.writeNotes},
-		{"a stall of the primary", 1, r.stall},
-		{"a site dies", 1, r.killOrigin},
-		{"a note without its origin", eventNotes, r.writeNotes},
+		{stallEvent, 1, r.stall},
+		{deathEvent, 1, r.killOrigin},
+		{orphanEvent, eventNotes, r.writeNotes},
 		{"a join", 1, r.addSite},
 	} {
 		if r.sample.Value, err = r.count(ctx, e.name, e.times, e.cause); err != nil {
@@ -105,7 +117,7 @@ func (r *eventRun) count(ctx context.Context, name string, times int,
 			r.record(name+", "+subject, extra)
 		}
 	}
-	r.record(name+", all subjects", sum)
+	r.record(name+allSubjects, sum)
 	return sum, nil
 }
 
