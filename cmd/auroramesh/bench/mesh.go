@@ -222,7 +222,7 @@ func (r *meshRun) restartPrimary(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.record("without the primary, slowest alert (s)", percentile(alerts.delays, 1).Seconds())
+	r.record(withoutPrimary, percentile(alerts.delays, 1).Seconds())
 	r.record("without the primary, slowest note (s)", percentile(notes.delays, 1).Seconds())
 	r.journal.setStopped("")
 	return r.measureCatchUp(ctx, "after the restart", started, func() error { return r.sites[0].serve(ctx) })

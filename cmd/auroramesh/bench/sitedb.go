@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -41,6 +42,20 @@ func openSiteDB(dsn string) (siteDB, error) {
 	}
 	db, err := sql.Open(driver, dsn)
 	return siteDB{db, isSQLite}, err
+}
+
+// databaseSize returns the bytes of the tables and indexes of a database.
+func databaseSize(ctx context.Context, dsn string) (size int64, err error) {
+	db, err := openSiteDB(dsn)
+	if err != nil {
+		return 0, err
+	}
+	query := "SELECT pg_database_size(current_database())"
+	if db.isSQLite {
+		query = "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"
+	}
+	err = db.QueryRow(ctx, query).Scan(&size)
+	return size, errors.Join(err, db.Close())
 }
 
 // Exec implements [database]. The returned tag is empty.

@@ -52,7 +52,7 @@ func Workloads() []Workload {
 		[]Workload{ingest, ingestProcessor, ingestRelayed, ingestIndexed, ingestHub}, intakes, []Workload{publish},
 		endToEnds, queries, backlogs, queues, searches, []Workload{note, indicators, watched, evidence}, ownFunctions,
 		pulls, meshes, lostSites, storms, idleMeshes, []Workload{year, syslogIntake, gossip, start, idle, idleOutside},
-		[]Workload{meshEvents}, detections,
+		[]Workload{meshEvents, failover}, detections,
 	)
 }
 

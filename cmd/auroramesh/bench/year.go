@@ -24,6 +24,7 @@ const (
 	slowestNote  = "slowest note (ms)"
 	joinTime     = "join (s)"
 	joinTraffic  = "traffic of the join, against a month"
+	diskUsed     = "database of a site (GB)"
 )
 
 const shiftLength = 8 * time.Hour
@@ -155,8 +156,9 @@ func (m *agedMesh) round(ctx context.Context) (Sample, error) {
 	s := Sample{More: maps.Clone(m.figures)}
 	err := errors.Join(m.measureViews(ctx, 0, &s), m.measureViews(ctx, 1, &s))
 	m.noteMemory()
-	s.Memory = m.memory
-	return s, err
+	size, unknown := databaseSize(ctx, m.databases[0])
+	s.Memory, s.More[diskUsed] = m.memory, float64(size)/1e9
+	return s, errors.Join(err, unknown)
 }
 
 // flushDisk writes the copied gigabytes to the disk, so that they do not delay the writes of a site.

@@ -20,12 +20,12 @@ import (
 
 // Command contains the flags of "auroramesh bench".
 type Command struct {
-	Names      []string `arg:"" optional:"" name:"name" help:"Workloads to measure, by their exact name or by its first words, such as detect or intake. Default: all except those marked * in the list. \"list\" lists them."`
+	Names      []string `arg:"" optional:"" name:"name" help:"Workloads to measure, by their exact name or by its first words, such as detect or intake. Default: all except those marked * in the list. \"list\" lists them, and \"overview\" prints one table of the main ones."`
 	Without    []string `placeholder:"NAME" help:"Workloads to leave out, selected in the same way."`
 	Rounds     int      `default:"5" placeholder:"N" help:"Number of measurements of each side, in turns, 1 to 100 (default ${default})."`
 	Scale      float64  `default:"1" placeholder:"N" help:"The size of each workload, 0.001 to 100 (with --growth 0.01 to 10), where 1 is the size in the list (default ${default})."`
-	SyncAlways bool     `name:"sync-always" help:"Make the NATS servers of the sites sync each write before they confirm it, as in the configuration of deployed sites. publish, mesh and lost always do so; gossip, pull, relay, start and idle never."`
-	SQLite     bool     `name:"sqlite" help:"Store the data of the sites in SQLite instead of PostgreSQL. Applies to ingest, ingest-hub, intake, publish, endtoend, query, backlog, queue, watched, evidence, function, lost, storm and syslog. ingest-processor, ingest-indexed, ingest-relayed and baselines without a site still use PostgreSQL."`
+	SyncAlways bool     `name:"sync-always" help:"Make the NATS servers of the sites sync each write before they confirm it, as in the configuration of deployed sites. publish and the workloads with whole sites always do so; gossip, pull, relay, start and idle never."`
+	SQLite     bool     `name:"sqlite" help:"Store the data of the sites in SQLite instead of PostgreSQL. Applies to ingest, ingest-hub, intake, publish, endtoend, query, backlog, queue, watched, evidence, function, lost, failover, storm, year and syslog. ingest-processor, ingest-indexed, ingest-relayed and baselines without a site still use PostgreSQL."`
 	Growth     bool     `help:"Measure each workload at 0.1, 1 and 10 times the scale, and print the exponents of its costs."`
 	JSON       bool     `name:"json" help:"Print the report as JSON instead of a table."`
 	Profiles   string   `type:"path" placeholder:"DIR" help:"Write a CPU and an allocation profile of each workload to a directory, for go tool pprof."`
@@ -39,13 +39,17 @@ with as little code as possible and shows what the machine can do. The command s
 two sites and a PostgreSQL server from the binaries of this machine. Compare the ratios,
 because a busy machine slows both sides.
 
+"overview" prints one table of the main figures, for both databases. It needs 40 GB of
+disk. --scale and --rounds can shorten it.
+
 The goal of a workload applies to its own value, not to the ratio.
 
 All workloads at scale 1 take hours: detect-alarms alone takes ten minutes in each
-of five rounds. One round at scale 0.01, as in the first example, takes five to ten
+of five rounds. One round at scale 0.01 takes five to ten
 minutes on two cores. Ctrl-C prints the results so far.
 
 Examples:
+  auroramesh bench overview
   auroramesh bench list
   auroramesh bench --rounds 1 --scale 0.01
   auroramesh bench
@@ -119,6 +123,9 @@ func (c *Command) Run(ctx context.Context, env *program.Env) error {
 		Names: c.Names, Without: c.Without, Rounds: c.Rounds, Scale: c.Scale, SyncAlways: c.SyncAlways, Profiles: c.Profiles,
 		SQLite: c.SQLite, Version: env.Version, Log: log,
 		Progress: func(line string) { fmt.Fprintln(env.Err, line) },
+	}
+	if slices.Contains(c.Names, "overview") {
+		return c.runOverview(ctx, env.Out, o)
 	}
 	if c.Growth {
 		growth, err := bench.RunGrowth(ctx, o)
