@@ -32,6 +32,7 @@ func TestSiteAtHubProbesNewLinksRarelyButHubAndUnreachablePeersEachSecond(t *tes
 		relayedInterval: 15 * time.Second, store: st.MeshTables, routes: st.Routes, lastFullRound: new(atomic.Int64),
 		buffer: &buffer{}, suspects: &suspects{}, now: func() time.Time { return now },
 		links: &slowLinks{}, thresholds: ages, bus: natstest.Bus(t, natstest.Start(t, own), own, "linkprobe"),
+		isStarved: func() bool { return false },
 	}
 	gone, working, sent := storetest.NumberedSite(0), storetest.NumberedSite(1), map[federation.SiteID]int{}
 	for range 21 {
