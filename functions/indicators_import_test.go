@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/filetransfer"
 	"github.com/auroramesh/auroramesh/shared/function"
+	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 // addresses returns n different IP addresses.
@@ -95,9 +96,13 @@ func TestLargeRangeLeavesBlockListsOfAllSitesAndIsNamedWhole(t *testing.T) {
 		s.exchange()
 	}
 	for _, site := range []federation.SiteID{"site-a", "site-b"} {
-		report, err := function.Ask(t.Context(), s.clients[site], site, blocklist.Awaiting, ask.None{})
-		if err != nil || len(report) != 1 || report[0].Risk != federation.RiskLargeNetwork || len(report[0].Values) != len(items) {
-			t.Errorf("%s: got %+v, %v", site, report, err)
-		}
+		natstest.Eventually(t, string(site)+" names all networks of the range", func() bool {
+			s.exchange()
+			report, err := function.Ask(t.Context(), s.clients[site], site, blocklist.Awaiting, ask.None{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return len(report) == 1 && report[0].Risk == federation.RiskLargeNetwork && len(report[0].Values) == len(items)
+		})
 	}
 }
