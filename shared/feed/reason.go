@@ -9,7 +9,7 @@ import (
 
 // After maxReasons bytes of different reasons, a list keeps only shortReason characters of each further one. To refuse
 // it would cost its values.
-const maxReasons, shortReason = 16 << 20, 60
+const maxReasons, shortReason = 12 << 20, 60
 
 // keepReason returns a text as the reason of a value.
 func (l *List) keepReason(s Source, where, text string) string {
