@@ -16,8 +16,9 @@ type Logger struct {
 	Warnings slog.Level
 	// Skip reports whether to omit a line from the log. It may be nil.
 	Skip func(line string) bool
-	// OnError and OnFatal receive the errors, and those after which the server cannot work. Each may be nil.
-	OnError, OnFatal func(line string)
+	// OnNotice receives the notices, OnError the errors, and OnFatal those after which the server cannot work. Each may
+	// be nil.
+	OnNotice, OnError, OnFatal func(line string)
 }
 
 func (l Logger) write(level slog.Level, notify func(string), format string, v []any) {
@@ -31,7 +32,7 @@ func (l Logger) write(level slog.Level, notify func(string), format string, v []
 }
 
 // Noticef logs a notice.
-func (l Logger) Noticef(format string, v ...any) { l.write(slog.LevelDebug, nil, format, v) }
+func (l Logger) Noticef(format string, v ...any) { l.write(slog.LevelDebug, l.OnNotice, format, v) }
 
 // Warnf logs a warning.
 func (l Logger) Warnf(format string, v ...any) { l.write(l.Warnings, nil, format, v) }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -29,10 +30,15 @@ type Pacer struct {
 	failures atomic.Int64 // connections that a hub has answered, since the last one that has lasted
 	isDue    atomic.Bool  // the last of them has had no pause yet
 	dials    atomic.Int64
+
+	isStandby bool
+	isKicked  atomic.Bool // see OnNotice
 }
 
-// Apply makes the server pause before each dial, until ctx ends. nats-server does not do so with a proxy.
+// Apply makes the server pause before each dial, until ctx ends. nats-server does not do so with a proxy. A standby
+// pauses only briefly, because the sites of the two hubs cannot reach each other without its connection.
 func (p *Pacer) Apply(ctx context.Context, opts *server.Options) error {
+	p.isStandby = opts.LeafNode.Port != 0
 	return setUnexported(&opts.LeafNode, "dialer", func(network, address string, timeout time.Duration) (net.Conn, error) {
 		p.dials.Add(1)
 		if err := backoff.Sleep(ctx, rand.N(p.nextPause()+1)); err != nil {
@@ -85,14 +91,28 @@ func (p *Pacer) Established(subscriptions uint32) {
 // nextPause returns the longest pause before this dial. A dial without an answer has cost no hub anything, so a cut
 // link does not lengthen it.
 func (p *Pacer) nextPause() time.Duration {
-	if p.isDue.Swap(false) {
+	switch isDue := p.isDue.Swap(false); {
+	case p.isKicked.Swap(false):
+		return 0
+	case isDue:
 		return p.MaxPause()
 	}
 	return pace.Pause(int(p.peers.Load()))
 }
 
+// OnNotice receives the notices that the server logs. If the site has closed its connection itself, for example to
+// return to the primary, it has already paused while it was connected, and dials at once.
+func (p *Pacer) OnNotice(line string) {
+	if strings.Contains(line, "Leafnode connection closed: "+server.Kicked.String()) {
+		p.isKicked.Store(true)
+	}
+}
+
 // MaxPause returns the longest pause before a dial. It doubles after a failed connection.
 func (p *Pacer) MaxPause() time.Duration {
+	if p.isStandby {
+		return pace.Pause(int(p.peers.Load()))
+	}
 	return pace.Connect(int(p.peers.Load())) << min(p.failures.Load(), maxDoublings)
 }
 

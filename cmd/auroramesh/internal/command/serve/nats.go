@@ -74,7 +74,7 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error),
 		fail(err)
 	}
 	logger := natslog.Logger{Log: log, Warnings: slog.LevelInfo, Skip: repeated(), OnFatal: onFatal,
-		OnError: link.onError}
+		OnError: link.onError, OnNotice: link.pacer.OnNotice}
 	srv.SetLoggerV2(logger, false, opts.Trace, false)
 	srv.Start()
 	if isUnlimited {
