@@ -1,5 +1,5 @@
-// Package starved reports whether this process waits so long for a processor that it should postpone routine work. A
-// process that keeps up all its work then misses the pings of its connections, and connecting again costs far more.
+// Package starved reports whether this process waits so long for a processor or for its hub that it should postpone
+// routine work. If all sites kept up all their work, the delays would grow until links fail, which costs far more.
 package starved
 
 import (
@@ -22,11 +22,19 @@ const (
 
 var process atomic.Pointer[monitor]
 
-// Watch enables [Now]. It is meant for a process with a whole site, because the runtime samples only some waits.
+// Watch enables [Process]. It is meant for a process with a whole site, because the runtime samples only some waits.
 func Watch() { process.CompareAndSwap(nil, &monitor{read: readWaits}) }
 
-// Now reports whether the process is starved. It is false without [Watch].
-func Now() bool {
+var hubLags atomic.Bool
+
+// SetHubLag records whether the hub of the site answers late.
+func SetHubLag(lags bool) { hubLags.Store(lags) }
+
+// Now reports whether routine work should wait, because the process is starved or its hub lags.
+func Now() bool { return Process() || hubLags.Load() }
+
+// Process reports whether the process is starved. It is false without [Watch].
+func Process() bool {
 	m := process.Load()
 	return m != nil && m.isStarved(time.Now())
 }

@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -68,16 +67,6 @@ func NewServer(opts *server.Options) (*server.Server, error) {
 		}
 	}
 	return server.NewServer(opts)
-}
-
-// setUnexported sets an option that nats-server does not export.
-func setUnexported[T any](opts *server.LeafNodeOpts, name string, to T) error {
-	field, value := reflect.ValueOf(opts).Elem().FieldByName(name), reflect.ValueOf(to)
-	if !field.IsValid() || !value.Type().AssignableTo(field.Type()) {
-		return fmt.Errorf("nats-server %s has no option for the %s of leafnodes", server.VERSION, name)
-	}
-	reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem().Set(value)
-	return nil
 }
 
 // keepName is a resolver that leaves each name to the proxy or the dialer.

@@ -24,6 +24,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/owner"
 	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -168,6 +169,12 @@ func run(ctx context.Context, env *program.Env, m *machine, config site.Config, 
 	}
 	watching.Go(func() { fail(disk.watch(ctx, server, storeDir)) })
 	watching.Go(func() { fail(m.watch(ctx, config.Log)) })
+	watching.Go(func() {
+		isDelayed := func() bool { return starved.Process() || link.lag.ExplainsPings(time.Now()) }
+		if err := hubdial.ExtendPings(ctx, server, isDelayed); err != nil {
+			fail(fmt.Errorf("%w: %w", errNATS, err))
+		}
+	})
 	if s.IsLeafnode() {
 		watching.Go(func() { fail(link.watch(ctx, server)) })
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/internal/mesh/duplicate"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
@@ -49,6 +50,7 @@ type uplink struct {
 	replaced chan struct{} // the hub has given the connection to another machine
 	older    chan struct{} // another machine has been connected for longer
 	pacer    hubdial.Pacer
+	lag      hubdial.Lag
 	machine  *duplicate.Machine
 	conn     *natsgo.Conn // to the own server, for the machine
 
@@ -74,6 +76,7 @@ func (u *uplink) onError(line string) {
 // watch runs until ctx ends, or until the site must stop or restart.
 func (u *uplink) watch(ctx context.Context, srv *server.Server) error {
 	defer func() { u.conn.Close() }()
+	defer starved.SetHubLag(false)
 	if err := u.listen(srv); err != nil {
 		return fmt.Errorf("%w: %w", errNATS, err)
 	}
@@ -100,6 +103,7 @@ func (u *uplink) watch(ctx context.Context, srv *server.Server) error {
 
 // check stores why the site has no connection, or deletes this error if it has one.
 func (u *uplink) check(ctx context.Context, srv *server.Server) error {
+	starved.SetHubLag(u.lag.Applies(time.Now()))
 	leafnodes, err := srv.Leafz(nil)
 	if err != nil {
 		return fmt.Errorf("listing the leafnodes: %w", err)
@@ -107,6 +111,7 @@ func (u *uplink) check(ctx context.Context, srv *server.Server) error {
 	if i := slices.IndexFunc(leafnodes.Leafs, func(l *server.LeafInfo) bool { return l.IsSpoke }); i >= 0 {
 		u.up, u.down, u.accepted, u.gaveUp = u.up+1, 0, 0, false
 		u.writeFailed.Store(false)
+		u.lag.Observe(leafnodes.Leafs[i], time.Now())
 		if u.up >= establishedAfter {
 			u.established = true
 			u.pacer.Established(leafnodes.Leafs[i].NumSubs)
