@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -23,13 +24,19 @@ type buffer struct {
 	last       map[federation.SiteID]federation.Gossip
 	views      map[federation.SiteID]federation.LinkView // of the links to this site, as last stored
 	kept       []federation.Gossip
+	isStarved  func() bool
 }
 
 // keep keeps a heartbeat if it has no news for the site own, and reports whether it has done so.
 func (b *buffer) keep(own federation.SiteID, g federation.Gossip, t federation.Thresholds) bool {
 	last, interval, delay := b.last[g.SiteID], time.Duration(g.IntervalSeconds)*time.Second, storeInterval(t)
-	// A site sends a heartbeat out of turn if it has news, and a late one can change a status.
-	isRegular := g.Number > last.Number && (g.ArrivedAt.Sub(last.ArrivedAt)-interval).Abs() < delay/5
+	// A site sends a heartbeat out of turn if it has news, and a late one can change a status. In an overloaded mesh,
+	// hardly any is punctual, and a transaction for each would add to the load.
+	tolerance := delay / 5
+	if b.isStarved() {
+		tolerance = interval
+	}
+	isRegular := g.Number > last.Number && (g.ArrivedAt.Sub(last.ArrivedAt)-interval).Abs() < tolerance
 	hasTime := delay < interval && 2*interval+delay < t.Degraded
 	hasNews := len(g.Lacks) > 0 || slices.ContainsFunc(g.Links, func(v federation.LinkView) bool {
 		known, isKnown := b.views[g.SiteID]
@@ -58,7 +65,10 @@ func state(g federation.Gossip) federation.Gossip {
 }
 
 func newBuffer() *buffer {
-	return &buffer{last: map[federation.SiteID]federation.Gossip{}, views: map[federation.SiteID]federation.LinkView{}}
+	return &buffer{
+		last: map[federation.SiteID]federation.Gossip{}, views: map[federation.SiteID]federation.LinkView{},
+		isStarved: starved.Now,
+	}
 }
 
 // stored records that the site own has stored a heartbeat.

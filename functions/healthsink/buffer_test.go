@@ -59,6 +59,9 @@ func testBuffer(t *testing.T, interval time.Duration) {
 	send("the same view", interval, false)
 	g.Links = nil
 	send("no news", interval, false)
+	s.buffer.isStarved = func() bool { return true }
+	send("a late heartbeat at a starved site", interval*3/2, false)
+	send("a heartbeat after a missed one", 2*interval, true)
 	g.Leaving = true
 	send("a shutdown", interval, true)
 }

@@ -50,6 +50,16 @@ func (b *buffer) begin(own federation.SiteID, links []federation.Link) {
 	}
 }
 
+// lastAt returns the time of the last echo to a peer, kept or stored.
+func (b *buffer) lastAt(peer federation.SiteID, stored federation.Probe) time.Time {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if e := b.echoes[peer]; e != nil {
+		return e.At
+	}
+	return stored.At
+}
+
 // add keeps an echo, or else returns it together with the kept ones to be stored.
 func (b *buffer) add(peer federation.SiteID, e federation.Echo) (_ federation.Echo, isKept bool) {
 	b.mu.Lock()

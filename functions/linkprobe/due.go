@@ -72,6 +72,7 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, s
 			if l.Probe.EverySeconds == 0 || federation.Turn(now, every, shift) != federation.Turn(l.Probe.At, every, shift) {
 				due[peer] = every
 			}
+		case !relayed && p.skipsEcho(l):
 		case !relayed && isDue(shortest):
 			due[peer] = shortest
 		case relayed && left > 0 && isDue(longest):
@@ -90,6 +91,16 @@ func needsCheck(l federation.Link) bool {
 // canWait reports whether a starved site may postpone the regular echo of a link. A fault needs echoes to stay visible.
 func canWait(l federation.Link, now time.Time) bool {
 	return l.Status == federation.Healthy && !l.Probe.Path.Applies() && now.Sub(l.Probe.At).Abs() < starved.MaxDelay
+}
+
+// starvedInterval is the time between two echoes of a starved site on a link that otherwise gets one per second.
+const starvedInterval = 5 * time.Second
+
+// skipsEcho reports whether the site is starved, and the last echo of a link is recent and was answered.
+func (p prober) skipsEcho(l federation.Link) bool {
+	last := p.buffer.lastAt(l.Peer(p.bus.Site().ID), l.Probe)
+	return l.Probe.State == federation.Answered && !l.Probe.Doubted() && p.now().Sub(last).Abs() < starvedInterval &&
+		p.isStarved()
 }
 
 // intervalFor returns the time between two echoes to each of n peers.
@@ -128,12 +139,15 @@ func (p prober) dueOrResting(ctx context.Context) (map[federation.SiteID]time.Du
 	if r := p.rest.Load(); r != nil && time.Now().Before(r.until) {
 		links, err := p.store.LinksTo(ctx, own, []federation.SiteID{r.hub})
 		if err == nil && len(links) == 1 && isSteady(links[0]) {
-			p.buffer.begin(own, links)
+			if p.buffer.begin(own, links); p.skipsEcho(links[0]) {
+				return nil, r.star, nil
+			}
 			return map[federation.SiteID]time.Duration{r.hub: interval}, r.star, nil
 		}
 	}
 	due, s, err := p.due(ctx)
-	if p.rest.Store(nil); s.report != nil && len(due) == 1 && due[s.hub] == interval && !s.mayBeDue {
+	isOnlyHub := len(due) == 0 || len(due) == 1 && due[s.hub] == interval
+	if p.rest.Store(nil); s.report != nil && isOnlyHub && !s.mayBeDue {
 		p.rest.Store(&rest{s, time.Now().Add(min(pace.RouteAge(s.peers()), p.relayedInterval/3))})
 	}
 	return due, s, err

@@ -85,7 +85,7 @@ func TestRecheckStopsWhenManyEchoesAreLate(t *testing.T) {
 	}
 }
 
-func TestStarvedSitePostponesOnlyEchoesOfWorkingLinksBehindHub(t *testing.T) {
+func TestStarvedSitePostponesOnlyEchoesOfWorkingLinks(t *testing.T) {
 	t.Parallel()
 	const own, hub, working, silent = "lyon", "berlin", "oslo", "rome"
 	st, ctx, start, isStarved := storetest.Open(t), t.Context(), time.Now(), false
@@ -110,12 +110,16 @@ func TestStarvedSitePostponesOnlyEchoesOfWorkingLinksBehindHub(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		age              time.Duration
-		isStarved, isDue bool
-	}{{time.Minute, false, true}, {time.Minute, true, false}, {121 * time.Second, true, true}} {
+		age                        time.Duration
+		isStarved, isDue, isHubDue bool
+	}{
+		{4 * time.Second, true, false, false}, {5 * time.Second, true, false, true},
+		{time.Minute, false, true, true}, {time.Minute, true, false, true}, {121 * time.Second, true, true, true},
+	} {
 		now, isStarved = start.Add(c.age), c.isStarved
 		due, _, err := p.due(ctx)
-		if _, isDue := due[working]; err != nil || isDue != c.isDue || due[hub] == 0 || due[silent] == 0 {
+		if _, isDue := due[working]; err != nil || isDue != c.isDue || (due[hub] > 0) != c.isHubDue ||
+			c.age >= time.Minute && due[silent] == 0 {
 			t.Errorf("%+v: got %v with the error %v", c, due, err)
 		}
 	}
