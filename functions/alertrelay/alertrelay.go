@@ -23,6 +23,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -47,6 +48,8 @@ const (
 	// maxWithdrawn is the number of versions of an alert that one batch deletes from the stream. The server writes a
 	// whole file for each, and the other alerts must not wait for hundreds of them.
 	maxWithdrawn = 8
+	// deleteTimeout limits the deletion of a published batch from the outbox.
+	deleteTimeout = 10 * time.Second
 )
 
 // errMoreVersions is returned by a withdrawal that the next batch must continue.
@@ -102,13 +105,14 @@ type relay struct {
 	busy chan struct{}
 	// maxWait limits the wait for another batch, whose confirmation may be lost.
 	maxWait    time.Duration
+	isStarved  func() bool
 	wakeOthers func()
 }
 
 func newRelay(gate federation.Gate, st *store.Store, bus *function.Bus, now func() time.Time) relay {
 	return relay{
 		store: tablesOf(st), filters: &filterCheck{gate: gate, store: tablesOf(st), bus: bus}, bus: bus, now: now,
-		busy: make(chan struct{}, 1), maxWait: time.Second,
+		busy: make(chan struct{}, 1), maxWait: time.Second, isStarved: starved.Process,
 		wakeOthers: func() {
 			bus.WakeSoon(ask.SiteLog, "exchange")
 			bus.WakeSoon("alertintake", "share")
@@ -152,20 +156,21 @@ func (r relay) emptyOutbox(ctx context.Context) (err error) {
 // publishNext reads, publishes and deletes up to limit messages. It returns the limit for the next batch, or 0 if none
 // should follow at once.
 func (r relay) publishNext(ctx context.Context, limit int) (next int, err error) {
-	select {
-	case r.busy <- struct{}{}:
-		defer func() { <-r.busy }()
-	case <-time.After(r.maxWait):
-	case <-ctx.Done():
-		return 0, ctx.Err()
+	unlock, err := r.lock(ctx)
+	if err != nil {
+		return 0, err
 	}
+	defer unlock()
 	queued, err := r.store.Outbox(ctx, limit)
 	if err != nil || len(queued) == 0 {
 		return 0, err
 	}
 	done, failed := r.publish(ctx, queued)
 	r.wakeOthers()
-	if err := r.deletePublished(ctx, done); err != nil {
+	// Without this step, a site that needs longer than its timeout for a batch would repeat this batch for ever.
+	deleting, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
+	defer cancel()
+	if err := r.deletePublished(deleting, done); err != nil {
 		return 0, err
 	}
 	if errors.Is(failed, errMoreVersions) {
@@ -182,6 +187,23 @@ func (r relay) publishNext(ctx context.Context, limit int) (next int, err error)
 		return maxBatch, failed
 	}
 	return 2 * maxBatch, failed
+}
+
+// lock waits until no other batch is being published, or for maxWait. In a starved process, the other batch is only
+// slow, and a second copy would slow it down further.
+func (r relay) lock(ctx context.Context) (unlock func(), _ error) {
+	for {
+		select {
+		case r.busy <- struct{}{}:
+			return func() { <-r.busy }, nil
+		case <-time.After(r.maxWait):
+			if !r.isStarved() {
+				return func() {}, nil
+			}
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
 }
 
 // publish publishes messages and returns those that can be deleted from the outbox. If older versions of an alert

@@ -371,6 +371,39 @@ func TestSweepAndWakeUpSendEachMessageOnce(t *testing.T) {
 	}
 }
 
+func TestBatchThatIsPublishedAtTheTimeoutLeavesOutbox(t *testing.T) {
+	s := site{t, storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "test")}
+	if _, err := s.bus.JetStream().CreateStream(t.Context(), stream.Alerts(own, stream.Limits{})); err != nil {
+		t.Fatal(err)
+	}
+	s.commit("slow", federation.High)
+	r := newRelay(defaultGate, s.store, s.bus, time.Now)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	r.wakeOthers = cancel // it is called between publishing and deleting
+	_, errPublish := r.publishNext(ctx, maxBatch)
+	if n, _, err := s.store.OutboxDepth(t.Context()); errPublish != nil || err != nil || n != 0 {
+		t.Errorf("%d messages are left in the outbox: %v, %v", n, errPublish, err)
+	}
+}
+
+func TestStarvedSitePublishesOneBatchAtATime(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	r, waits := relay{busy: make(chan struct{}, 1), maxWait: time.Millisecond}, 0
+	r.isStarved = func() bool {
+		if waits++; waits == 3 {
+			cancel()
+		}
+		return true
+	}
+	r.busy <- struct{}{}
+	if _, err := r.lock(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("a second batch has begun after %d waits, with the error %v", waits, err)
+	}
+}
+
 func TestHangingBatchDoesNotBlockOutbox(t *testing.T) {
 	s := site{t, storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "test")}
 	if _, err := s.bus.JetStream().CreateStream(t.Context(), stream.Alerts(own, stream.Limits{})); err != nil {

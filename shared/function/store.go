@@ -168,7 +168,12 @@ func (s *storeCall) await(ctx context.Context) {
 				s.fail(fault.New(fault.Unavailable, "the stream for %s did not store a message: %v", s.out[i].Subject, err))
 			}
 		case <-ctx.Done():
-			s.fail(fault.New(fault.Timeout, "the stream for %s did not respond in time", s.out[i].Subject))
+			select {
+			case stored := <-ack.Ok(): // it has arrived in time, so the caller need not repeat this message
+				s.sequences[i] = stored.Sequence
+			default:
+				s.fail(fault.New(fault.Timeout, "the stream for %s did not respond in time", s.out[i].Subject))
+			}
 		}
 	}
 }
