@@ -24,7 +24,7 @@ const (
 	catchUpTimeout = 20 * time.Second
 	// maxBlindTime is the time without a check of the links after which a replica may have missed an outage.
 	maxBlindTime = 30 * time.Second
-	// awaitTimeout limits the time for which a request waits, and awaitInterval is the time between its checks.
+	// awaitTimeout limits the time for which a request waits, and awaitInterval is the first pause between its checks.
 	awaitTimeout, awaitInterval = 4 * time.Second, 100 * time.Millisecond
 )
 
@@ -145,11 +145,11 @@ func (l siteLog) continueCatchUp(ctx context.Context) error {
 
 // awaitCatchUp returns an Unavailable error unless this site catches up within awaitTimeout.
 func (l siteLog) awaitCatchUp(ctx context.Context, _ ask.None) (ask.None, error) {
-	for start := time.Now(); time.Since(start) < awaitTimeout; {
+	for start, n := time.Now(), 0; time.Since(start) < awaitTimeout; n++ {
 		if isDone, err := l.isCaughtUp(ctx); err != nil || isDone {
 			return ask.None{}, err
 		}
-		if err := backoff.Sleep(ctx, awaitInterval); err != nil {
+		if err := backoff.Sleep(ctx, backoff.Delay(n, awaitInterval, awaitTimeout/8)); err != nil {
 			return ask.None{}, err
 		}
 	}
