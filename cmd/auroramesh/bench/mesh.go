@@ -19,6 +19,7 @@ import (
 const (
 	meshSites    = 30
 	minMeshSites = 4
+	maxMeshSites = 100
 	// meshTimeout limits each wait. An alert or note that needs longer counts as lost.
 	meshTimeout = 6 * time.Minute
 	// outageBatch is the number of alerts that each site raises during an outage.
@@ -38,21 +39,26 @@ var meshes = []Workload{
 	meshWorkload("mesh", meshSites, true), meshWorkload("mesh-50", 50, true), meshWorkload("mesh-100", 100, false),
 }
 
-// meshWorkload returns the workload for a number of sites. The scale can only reduce it, because each site needs over
-// 100 MB of memory. Each round sets up a new mesh, so that the baseline runs alone.
+// meshWorkload returns the workload for a number of sites. Each needs about 200 MB of memory, so the scale increases
+// the number only for a workload that must be selected by its name, and only up to maxMeshSites. Each round sets up a
+// new mesh, so that the baseline runs alone.
 func meshWorkload(name string, sites int, isDefault bool) Workload {
+	isExplicit, limit := sites > meshSites, sites
+	if isExplicit {
+		limit = maxMeshSites
+	}
 	settings := "the settings for large meshes"
 	if isDefault {
 		settings = "default settings"
 	}
 	return Workload{
-		Name: name, Unit: milliseconds, fixed: true, explicit: sites > meshSites, Goals: []Goal{atMost(1000)},
+		Name: name, Unit: milliseconds, fixed: true, explicit: isExplicit, Goals: []Goal{atMost(1000)},
 		Does: fmt.Sprintf("from the request with an alert until another of %d whole sites reports it, with a standby, %s, "+
 			"notes and searches; then %d sites are cut off and the primary is killed; fails if an alert or "+
 			"note is lost or duplicated; memory is that of the primary", sites, settings, cutSites(sites)),
 		Baseline: "the same with 4 sites and without failures",
 		prepare: func(_ context.Context, b *testbed) (sides, error) {
-			n := min(max(b.scaled(sites), minMeshSites), sites)
+			n := min(max(b.scaled(sites), minMeshSites), limit)
 			m := servedMesh{isDefault: isDefault, hasStandby: true}
 			if !isDefault {
 				m.settings = largeMeshSettings
