@@ -99,7 +99,7 @@ func (t *everyTrigger) tick(r *Running, m *meter, msg *delivery) {
 	base, done := t.handlerContext(r)
 	defer done()
 	if isExtra := len(msg.msg.Data) > 0; !isExtra && t.routine.skips(time.Now(), t.interval) {
-		r.log.Debug("scheduled call postponed for lack of processor time", "trigger", t.name)
+		r.log.Debug("scheduled call postponed during an overload", "trigger", t.name)
 	} else if err := m.call(base, t.timeout, t.handler); err != nil {
 		r.log.Log(base, failureLevel(base, err), "scheduled call failed", "trigger", t.name, "error", err,
 			"stack", stack(err))

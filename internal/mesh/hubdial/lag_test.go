@@ -28,10 +28,26 @@ func TestLagExplainsPingsOnlyWhileMessagesArrive(t *testing.T) {
 	} {
 		for range step.seconds {
 			now, messages = now.Add(time.Second), messages+step.perSecond
-			l.Observe(&server.LeafInfo{ID: 1, RTT: step.trip, InMsgs: messages}, now)
+			l.Observe(&server.LeafInfo{ID: 1, RTT: step.trip, InMsgs: messages}, 35, now)
 		}
 		if lags, explains := l.Applies(now), l.ExplainsPings(now); lags != step.lags || explains != step.explains {
 			t.Errorf("%+v: got %t and %t", step, lags, explains)
+		}
+	}
+}
+
+func TestLongLineAndSmallMeshDoNotLag(t *testing.T) {
+	for _, c := range []struct {
+		peers int
+		first string
+		want  bool
+	}{{35, "20ms", true}, {35, "1.2s", false}, {3, "20ms", false}} {
+		var l Lag
+		now := time.Now()
+		l.Observe(&server.LeafInfo{RTT: c.first}, c.peers, now)
+		l.Observe(&server.LeafInfo{RTT: "1.3s"}, c.peers, now.Add(2*time.Second))
+		if got := l.Applies(now.Add(3 * time.Second)); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
 		}
 	}
 }

@@ -88,6 +88,9 @@ func (p *Pacer) Established(subscriptions uint32) {
 	p.failures.Store(0)
 }
 
+// Peers returns about the highest number of other sites that a hub has announced.
+func (p *Pacer) Peers() int { return int(p.peers.Load()) }
+
 // nextPause returns the longest pause before this dial. A dial without an answer has cost no hub anything, so a cut
 // link does not lengthen it.
 func (p *Pacer) nextPause() time.Duration {
@@ -97,7 +100,7 @@ func (p *Pacer) nextPause() time.Duration {
 	case isDue:
 		return p.MaxPause()
 	}
-	return pace.Pause(int(p.peers.Load()))
+	return pace.Pause(p.Peers())
 }
 
 // OnNotice receives the notices that the server logs. If the site has closed its connection itself, for example to
@@ -111,9 +114,9 @@ func (p *Pacer) OnNotice(line string) {
 // MaxPause returns the longest pause before a dial. It doubles after a failed connection.
 func (p *Pacer) MaxPause() time.Duration {
 	if p.isStandby {
-		return pace.Pause(int(p.peers.Load()))
+		return pace.Pause(p.Peers())
 	}
-	return pace.Connect(int(p.peers.Load())) << min(p.failures.Load(), maxDoublings)
+	return pace.Connect(p.Peers()) << min(p.failures.Load(), maxDoublings)
 }
 
 // HasDialled reports whether the server has begun to dial since the last call.

@@ -111,7 +111,7 @@ func (u *uplink) check(ctx context.Context, srv *server.Server) error {
 	if i := slices.IndexFunc(leafnodes.Leafs, func(l *server.LeafInfo) bool { return l.IsSpoke }); i >= 0 {
 		u.up, u.down, u.accepted, u.gaveUp = u.up+1, 0, 0, false
 		u.writeFailed.Store(false)
-		u.lag.Observe(leafnodes.Leafs[i], time.Now())
+		u.lag.Observe(leafnodes.Leafs[i], u.pacer.Peers(), time.Now())
 		if u.up >= establishedAfter {
 			u.established = true
 			u.pacer.Established(leafnodes.Leafs[i].NumSubs)
