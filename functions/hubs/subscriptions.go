@@ -71,6 +71,9 @@ func (f *follower) renewSubscriptions(ctx context.Context) error {
 	if err != nil || !f.probation.fails(f.bus.Site().ID, links, f.now()) {
 		return err
 	}
+	if err := f.pause(ctx); err != nil {
+		return err
+	}
 	f.log.WarnContext(ctx, "peers are silent since the last reconnection, reconnecting", "links",
 		len(f.probation.silentSince))
 	return f.dir.Disconnect(ctx, f.bus.Site().ID, link.ID)
