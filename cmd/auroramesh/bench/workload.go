@@ -13,7 +13,7 @@ type Workload struct {
 	Unit     string // unit of the value; if it is a rate, higher is better, otherwise lower is better
 	Goals    []Goal
 	NoGoal   string // why Goals is empty, in parentheses; optional
-	fixed    bool   // a scale above 1 does not increase the size
+	fixed    bool   // cannot grow tenfold, so --growth skips it
 	explicit bool   // runs only if its full name is given, because many machines are too small for it
 	// prepare sets up the workload. At the end, the testbed stops everything that was started through it.
 	prepare func(context.Context, *testbed) (sides, error)
