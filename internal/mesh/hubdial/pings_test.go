@@ -25,10 +25,9 @@ func pingsUntilClosed(t *testing.T, srv *server.Server) int {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_, errWrite := io.WriteString(conn, "CONNECT {}\r\n")
 	errDeadline := conn.SetDeadline(time.Now().Add(natstest.Limit))
 	text, err := io.ReadAll(conn)
-	if err := errors.Join(errWrite, errDeadline, err); err != nil {
+	if err := errors.Join(errDeadline, err); err != nil {
 		t.Fatal(err)
 	}
 	return strings.Count(string(text), "PING\r\n")
