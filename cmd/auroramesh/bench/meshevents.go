@@ -27,6 +27,7 @@ const (
 // The name of an event and allSubjects form a key of [Sample.More].
 const (
 	stallEvent  = "a stall of the primary"
+	joinEvent   = "a join"
 	deathEvent  = "a site dies"
 	orphanEvent = "a note without its origin"
 	allSubjects = ", all subjects"
@@ -45,7 +46,25 @@ var meshEvents = Workload{
 	},
 }
 
-// eventRun is one round of [meshEvents].
+// meshEvent is an event whose messages are counted.
+type meshEvent struct {
+	name  string
+	times int
+	cause func(*eventRun, context.Context) error
+}
+
+// eventsByMesh lists the events of each mesh. A mesh must end within ten minutes, because all pairs then renew their
+// idle pull requests. These would count for an event, or raise the idle rate and hide the pulls of a join.
+var eventsByMesh = [][]meshEvent{
+	{{stallEvent, 1, (*eventRun).stall}, {joinEvent, 1, (*eventRun).addSite}},
+	{
+		{"a note", eventNotes, (*eventRun).writeNotes},
+		{deathEvent, 1, (*eventRun).killOrigin},
+		{orphanEvent, eventNotes, (*eventRun).writeNotes},
+	},
+}
+
+// eventRun is one mesh of [meshEvents].
 type eventRun struct {
 	*meshRun
 	sent   subjectCounter
@@ -54,11 +73,23 @@ type eventRun struct {
 	origin *servedSite        // of the alert with the notes
 }
 
-func (b *testbed) countEvents(ctx context.Context) (_ Sample, err error) {
+func (b *testbed) countEvents(ctx context.Context) (Sample, error) {
 	n := min(max(b.scaled(eventSites), minMeshSites), eventSites)
+	figures := map[string]float64{"sites": float64(n)}
+	for _, events := range eventsByMesh {
+		if err := b.countInNewMesh(ctx, n, events, figures); err != nil {
+			return Sample{}, err
+		}
+	}
+	return Sample{Value: figures[joinEvent+allSubjects], More: figures}, nil
+}
+
+// countInNewMesh starts n sites, causes the events, and adds their counts to figures.
+func (b *testbed) countInNewMesh(ctx context.Context, n int, events []meshEvent,
+	figures map[string]float64) (err error) {
 	r := &eventRun{window: eventWindow, meshRun: &meshRun{
 		servedMesh: servedMesh{isDefault: true, hasStandby: true, isTraced: true}, journal: newJournal(n),
-		sample:   Sample{More: map[string]float64{"sites": float64(n)}},
+		sample:   Sample{More: figures},
 		progress: func(format string, args ...any) { b.Progress("events: " + fmt.Sprintf(format, args...)) },
 	}}
 	if b.Scale < smallScale {
@@ -66,59 +97,49 @@ func (b *testbed) countEvents(ctx context.Context) (_ Sample, err error) {
 	}
 	defer func() { err = errors.Join(err, r.close()) }()
 	if err := r.start(ctx, n, 0, r.progress); err != nil {
-		return Sample{}, err
+		return err
 	}
 	r.origin = r.sites[n-1]
 	r.sites[0].process.stderr.copyTo(&r.sent)
 	if err := errors.Join(r.raise(ctx, r.origin, 1), backoff.Sleep(ctx, r.window*2/3)); err != nil {
-		return Sample{}, err
+		return err
 	}
-	for _, e := range []struct {
-		name  string
-		times int
-		cause func(context.Context) error
-	}{
-		{"a note", eventNotes, r.writeNotes},
-		{stallEvent, 1, r.stall},
-		{deathEvent, 1, r.killOrigin},
-		{orphanEvent, eventNotes, r.writeNotes},
-		{"a join", 1, r.addSite},
-	} {
-		if r.sample.Value, err = r.count(ctx, e.name, e.times, e.cause); err != nil {
-			return Sample{}, fmt.Errorf("%s: %w", e.name, err)
+	for _, e := range events {
+		if err := r.count(ctx, e); err != nil {
+			return fmt.Errorf("%s: %w", e.name, err)
 		}
 	}
-	return r.sample, nil
+	return nil
 }
 
-// count records and returns the messages per event. Subjects that an event makes rarer do not lower the sum.
-func (r *eventRun) count(ctx context.Context, name string, times int,
-	cause func(context.Context) error) (sum float64, err error) {
+// count records the messages per event. Subjects that an event makes rarer do not lower the sum.
+func (r *eventRun) count(ctx context.Context, e meshEvent) error {
 	if r.rates == nil {
 		if err := r.measureRates(ctx); err != nil {
-			return 0, err
+			return err
 		}
 	}
-	r.progress("counting for %s: %s ...", r.window, name)
+	r.progress("counting for %s: %s ...", r.window, e.name)
 	r.sent.reset()
 	began := time.Now()
-	if err := errors.Join(cause(ctx), backoff.Sleep(ctx, r.window-time.Since(began))); err != nil {
-		return 0, err
+	if err := errors.Join(e.cause(r, ctx), backoff.Sleep(ctx, r.window-time.Since(began))); err != nil {
+		return err
 	}
 	counts, took := r.sent.reset(), time.Since(began)
 	if r.rates == nil { // the event has changed the number of sites
 		if err := r.measureRates(ctx); err != nil {
-			return 0, err
+			return err
 		}
 	}
+	var sum float64
 	for _, subject := range slices.Sorted(maps.Keys(counts)) {
-		if extra := math.Round((counts[subject] - r.rates[subject]*took.Seconds()) / float64(times)); extra > 0 {
+		if extra := math.Round((counts[subject] - r.rates[subject]*took.Seconds()) / float64(e.times)); extra > 0 {
 			sum += extra
-			r.record(name+", "+subject, extra)
+			r.record(e.name+", "+subject, extra)
 		}
 	}
-	r.record(name+allSubjects, sum)
-	return sum, nil
+	r.record(e.name+allSubjects, sum)
+	return nil
 }
 
 func (r *eventRun) measureRates(ctx context.Context) error {
@@ -181,5 +202,5 @@ func (r *eventRun) addSite(ctx context.Context) error {
 	if err := added[0].serve(ctx); err != nil {
 		return err
 	}
-	return waitForLinks(ctx, added, len(r.sites)-1) // without the dead origin
+	return waitForLinks(ctx, added, len(r.sites))
 }
