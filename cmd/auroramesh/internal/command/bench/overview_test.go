@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -49,5 +51,36 @@ func TestInterruptedOverviewNamesItsPart(t *testing.T) {
 	})
 	if !errors.Is(err, context.Canceled) || v.Stopped != "in endtoend with SQLite" || len(v.Rows) != 0 {
 		t.Errorf("got %+v with the error %v", v, err)
+	}
+}
+
+func TestManualHasRowsOfOverview(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../../../docs/design/performance.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	type row struct {
+		measurement, workload  string
+		hasSQLite, hasPostgres bool
+	}
+	var got, want []row
+	_, rest, _ := strings.Cut(string(page), "| Workload |\n|---|---|---|---|\n")
+	table, _, _ := strings.Cut(rest, "\n\n")
+	for line := range strings.Lines(table) {
+		cells := strings.Split(line, "|")
+		if len(cells) != 6 {
+			t.Fatalf("the row %q does not have four cells", line)
+		}
+		got = append(got, row{strings.TrimSpace(cells[1]), strings.Trim(cells[4], " `"), cells[2] != " ", cells[3] != " "})
+	}
+	for _, p := range overviewParts {
+		for _, f := range p.figures {
+			want = append(want,
+				row{f.name, p.workload, slices.Contains(p.databases, sqlite), slices.Contains(p.databases, postgres)})
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("performance.md has the rows\n%v\nbut bench overview prints\n%v", got, want)
 	}
 }
