@@ -209,3 +209,28 @@ func TestRemovalIsSuggestedOnlyAfterLongAbsence(t *testing.T) {
 		}
 	}
 }
+
+func TestPeerThatHubDoesNotReportMayBeMissingOnlyHere(t *testing.T) {
+	for _, c := range []struct {
+		mesh      string
+		unreached federation.SiteID
+		want      bool
+	}{
+		{"paris berlin rome:cut:earlier", "oslo", true},
+		{"paris berlin rome:echo_lost:earlier", "oslo", true},
+		{"paris berlin rome:cut:earlier", "rome", false},
+		{"paris berlin rome:cut", "oslo", false}, // the hub may still notice it
+		{"paris berlin rome:left:earlier", "oslo", false},
+		{"paris berlin:heartbeat_late rome:cut:earlier", "oslo", false},
+	} {
+		top := topology(c.mesh)
+		top.Links[0].LastHeartbeatAt = &now
+		top.Links[0].Probe.Reach = &federation.Reach{
+			IsHub: true, Unreached: map[federation.SiteID]federation.EchoOutcome{c.unreached: federation.Disconnected},
+		}
+		f := Explain(top).Findings[0]
+		if f.Subject != "rome" || strings.Contains(f.Detail, "The hub berlin reports no fault") != c.want {
+			t.Errorf("%s, with a report of %s: got %+v", c.mesh, c.unreached, f)
+		}
+	}
+}

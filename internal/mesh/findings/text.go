@@ -72,6 +72,10 @@ func (m *mesh) describe(f *federation.MeshFinding, p *peer) {
 		t = relayText
 	case f.Kind == federation.FindingRejected && p.isRejectedByHub():
 		t = rejectedByHubText
+	case f.Subject == p.ID && m.isMissingOnlyHere(p):
+		t.detail = "The hub " + string(m.own.Hub) + " reports no fault of it, so perhaps only this site does not reach it."
+		t.nextStep = "If ID works, look for denied or mapped subjects in the NATS settings of both sites and the hub." +
+			ifGone
 	}
 	var expiry time.Time
 	if p.Roster != nil {
@@ -102,6 +106,17 @@ func (m *mesh) describe(f *federation.MeshFinding, p *peer) {
 			"reaches the primary. Do not promote a site until you know that the primary is gone."
 	}
 	f.Detail += m.consequence(*f, p)
+}
+
+// isMissingOnlyHere reports whether the hub of the local site has had time to notice that a peer is missing, and does
+// not report it.
+func (m *mesh) isMissingOnlyHere(p *peer) bool {
+	hub := m.byID[m.own.Hub]
+	if hub == nil || hub.symptom != "" || !p.isMissing() || p.link.Probe.Path.Applies() {
+		return false
+	}
+	report, at := hub.link.Probe.Reach, hub.link.LastHeartbeatAt
+	return report != nil && report.IsHub && report.Unreached[p.ID] == "" && at != nil && at.Sub(p.link.Since) > sameOutage
 }
 
 // mayBeSplit reports whether sites stay behind an unreachable primary, although they could use the standby.
