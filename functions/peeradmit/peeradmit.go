@@ -21,6 +21,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/kit/natsreload"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -114,10 +115,13 @@ func unlessUnchecked(err error) error {
 }
 
 // admit updates the consumers of the selected peers to match the gates and routes.
-//
-// It repeats until nothing has changed in the meantime. Otherwise a replica that read an older state could overwrite
-// the consumers that another replica has just updated.
 func (a admitter) admit(ctx context.Context, selected func(federation.SiteID) bool) error {
+	return natsreload.Retry(ctx, func(ctx context.Context) error { return a.updateConsumers(ctx, selected) })
+}
+
+// updateConsumers repeats until nothing has changed in the meantime. Otherwise a replica that read an older state could
+// overwrite the consumers that another replica has just updated.
+func (a admitter) updateConsumers(ctx context.Context, selected func(federation.SiteID) bool) error {
 	peers, existing, err := a.readPeers(ctx, selected)
 	for attempt := 1; err == nil; attempt++ {
 		var failed, conflicts []error

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/natsreload"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -37,7 +38,9 @@ const wakeName = "nudged"
 func onWake(handler func(context.Context) error, opts ...Option) *onTrigger[struct{}] {
 	o := newOptions(wakeName, opts, "Timeout", "Coalesced", "Lingering", "CancelOnStop", "Verified")
 	o.coalesce = true
-	return &onTrigger[struct{}]{options: o, handler: func(ctx context.Context, _ struct{}) error { return handler(ctx) }}
+	return &onTrigger[struct{}]{options: o, handler: func(ctx context.Context, _ struct{}) error {
+		return natsreload.Retry(ctx, handler)
+	}}
 }
 
 // Wake wakes the [OnDue] trigger of a function of this site.

@@ -10,13 +10,15 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/natsreload"
 	"github.com/auroramesh/auroramesh/shared/stream"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // Every calls the handler once per interval, at one of the replicas. The NATS server keeps the schedule and sends a
 // message (tick) per interval, so the number of replicas does not matter. After a downtime, there is one tick and not
-// one for each missed interval. The shortest interval is one second.
+// one for each missed interval. The shortest interval is one second. If the handler fails because NATS had no
+// responder, it is called again up to twice.
 func Every(interval time.Duration, handler func(context.Context) error, opts ...Option) Trigger {
 	o := newOptions("every", opts, "Timeout", "CancelOnStop", "Routine")
 	return &everyTrigger{options: o, interval: interval, handler: handler}
@@ -100,7 +102,7 @@ func (t *everyTrigger) tick(r *Running, m *meter, msg *delivery) {
 	defer done()
 	if isExtra := len(msg.msg.Data) > 0; !isExtra && t.routine.skips(time.Now(), t.interval) {
 		r.log.Debug("scheduled call postponed during an overload", "trigger", t.name)
-	} else if err := m.call(base, t.timeout, t.handler); err != nil {
+	} else if err := m.call(base, t.timeout, t.run); err != nil {
 		r.log.Log(base, failureLevel(base, err), "scheduled call failed", "trigger", t.name, "error", err,
 			"stack", stack(err))
 	} else {
@@ -229,3 +231,5 @@ func (t *everyTrigger) schedule(ctx context.Context, r *Running) error {
 	}
 	return nil
 }
+
+func (t *everyTrigger) run(ctx context.Context) error { return natsreload.Retry(ctx, t.handler) }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -215,4 +216,22 @@ func TestScheduleUsesStreamAndConsumerOfReleasedVersion(t *testing.T) {
 	if _, err := st.CreateOrUpdateConsumer(ctx(t), released); err != nil {
 		t.Errorf("a replica of the released version cannot start: %v", err)
 	}
+}
+
+func TestScheduledCallIsRepeatedOnlyIfNATSHadNoResponder(t *testing.T) {
+	simtime.Run(t, func(t *testing.T) {
+		s := natstest.Start(t, site)
+		fail := func(name string, err error) *atomic.Int64 {
+			var calls atomic.Int64
+			start(t, s, function.Function{Name: name, Triggers: []function.Trigger{
+				function.Every(time.Hour, func(context.Context) error { calls.Add(1); return err }),
+			}})
+			return &calls
+		}
+		unheard, late := fail("unheard", nats.ErrNoResponders), fail("late", nats.ErrTimeout)
+		time.Sleep(time.Minute) //nolint:forbidigo // the clock is simulated
+		if unheard.Load() != 3 || late.Load() != 1 {
+			t.Errorf("got %d calls without a responder and %d with a timeout, want 3 and 1", unheard.Load(), late.Load())
+		}
+	})
 }
