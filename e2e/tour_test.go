@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/tour"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -42,5 +43,15 @@ func TestTourObservesAllStepsAndHealsItsLines(t *testing.T) {
 		if l.Mode != linkproxy.LinePass {
 			t.Errorf("%s is in the mode %s after the tour", l.Link, l.Mode)
 		}
+	}
+	// A pending problem counts too, because the console shows it if the tour is played with its pauses.
+	var left []problems.Problem
+	defer func() { t.Logf("problems at the end: %+v", left) }()
+	for i := range m.Sites {
+		bus := m.reader(t, i)
+		natstest.Eventually(t, "no problem is left", func() bool {
+			left = problems.Read(t.Context(), bus, problems.Query{HasAll: true})
+			return len(left) == 0
+		})
 	}
 }

@@ -47,7 +47,11 @@ func (o Options) resetHubs(ctx context.Context, i int, st *store.Store) error {
 	if o.Standby {
 		roster.Standby = o.SiteID(standby)
 	}
-	return st.ReplaceRoster(ctx, "", roster, time.Now())
+	if err := st.ReplaceRoster(ctx, "", roster, time.Now()); err != nil {
+		return err
+	}
+	// The NATS servers of the demo start with their hubs, so nothing is left to apply.
+	return st.ChangeRosterState(ctx, roster.ID, func(s *federation.RosterState) { s.Applied = o.Standby })
 }
 
 // permitFailover keeps a hub from sending the known loop detection subjects to a site that connects. If the former hub
