@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,6 +49,11 @@ func grow(id federation.SiteID, first *host, peer func() *host) grown {
 	began := time.Now()
 	g.set(g.cluster[1:]...)
 	g.awaitReady()
+	// A machine is ready before its last function has started. The first machine has also run alone.
+	for i, want := range []int{2, 1, 1} {
+		h := g.cluster[i]
+		h.await(func() error { return expect(nil, h.starts() >= want, "%s has not started", h.logFile) })
+	}
 	g.t.Logf("%s has grown in %.0f s", id, time.Since(began).Seconds())
 	stop()
 	g.api = g.balance()
@@ -91,6 +97,8 @@ func TestSecondarySurvivesLossOfEachMachineAndUsesLaterStandby(t *testing.T) {
 	g.flows(g.api, london.api)
 }
 
+var restartCause = regexp.MustCompile(`restarting the site.*`)
+
 // loseEach causes each fault at each machine under load.
 func (g grown) loseEach() {
 	stop := g.run(2*loadPause, g.api, g.peer.api)
@@ -111,7 +119,8 @@ func (g grown) loseEach() {
 			g.awaitReady()
 			g.hasProblems()
 			for h, before := range starts {
-				check(g.t, expect(nil, h.starts() == before || h == lost && f.name == "killed", "%s has restarted", h.logFile))
+				check(g.t, expect(nil, h.starts() == before || h == lost && f.name == "killed", "%s has restarted: %q",
+					h.logFile, restartCause.FindAllString(h.read(h.logFile), -1)))
 			}
 		}
 	}
