@@ -4,12 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"runtime/debug"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -74,7 +73,7 @@ func TestPageHasRequestedNumberOfLargeAlerts(t *testing.T) {
 }
 
 func TestConcurrentLargeAlertsAreStoredOrRejected(t *testing.T) {
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if plaintest.HasRaceDetector() {
 		t.Skip("SKIPPED: with the race detector, the accepted alerts cannot be stored within the timeout of a request")
 	}
 	s := start(t, "alertintake", "alertquery", "gateway", "access")

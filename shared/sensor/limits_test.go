@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -24,6 +25,15 @@ func allocated(f func()) int {
 	f()
 	runtime.ReadMemStats(&after)
 	return int(after.TotalAlloc - before.TotalAlloc)
+}
+
+// allocationLimit returns the bytes that a test allows if the product may allocate n. With the race detector,
+// [slices.Grow] allocates its memory twice, because the compiler then does not optimise append(s, make(…)...).
+func allocationLimit(n int) int {
+	if plaintest.HasRaceDetector() {
+		return 2 * n
+	}
+	return n
 }
 
 // joined returns n texts that are made from a format with their number, and separated by commas.
@@ -71,7 +81,7 @@ func TestRecordsOverALimitAreRejectedWithoutDecoding(t *testing.T) {
 		if err != nil || len(got) != 2 || !strings.Contains(got[0], c.want) || !strings.HasSuffix(got[1], " next") {
 			t.Errorf("%s: got %.200q, %v", name, got, err)
 		}
-		if used > 56<<20 {
+		if used > allocationLimit(56<<20) {
 			t.Errorf("%s: %d MiB allocated", name, used>>20)
 		}
 	}
@@ -86,7 +96,8 @@ func TestLargeEventIsIndexedWithLessMemoryThanItsSize(t *testing.T) {
 	event := []byte(mispEvent(joined(attribute, 7500)))
 	var r *record
 	var err error
-	if used := allocated(func() { r, err = newRecord(event) }); err != nil || used > len(event) {
+	used := allocated(func() { r, err = newRecord(event) })
+	if err != nil || used > allocationLimit(len(event)) {
 		t.Fatalf("%d bytes allocated for %d: %v", used, len(event), err)
 	}
 	if alert, _, err := Map(r.data, Options{}); err != nil || len(alert.IOCs.Items) != federation.MaxIOCs {

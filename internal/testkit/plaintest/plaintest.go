@@ -6,6 +6,8 @@ import (
 	"flag"
 	"net"
 	"os"
+	"runtime/debug"
+	"slices"
 	"testing"
 	"time"
 )
@@ -19,6 +21,12 @@ func Long(t testing.TB) {
 	if os.Getenv(EnvLong) == "" {
 		t.Skip("SKIPPED, LONG TEST: set " + EnvLong + "=1 to run it")
 	}
+}
+
+// HasRaceDetector reports whether the test program was built with the race detector.
+func HasRaceDetector() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
 // Main runs the tests of a package. Use it if the parallel tests mostly wait: it runs up to four of them at the same
