@@ -1,6 +1,8 @@
 package gateway_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/uuid"
+	"github.com/nats-io/nats.go"
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -17,6 +20,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 type raised struct {
@@ -152,6 +156,76 @@ func TestInternalErrorIsLoggedAndNotReturned(t *testing.T) {
 		return strings.Contains(log, "level=ERROR") && strings.Contains(log, "cannot unmarshal") &&
 			strings.Contains(log, "request_id=trace-1")
 	})
+}
+
+// siteWithAlert returns a site that can show the page of an alert, but none of the parts that the page loads.
+func siteWithAlert(t *testing.T) *site {
+	t.Helper()
+	s := newSite(t, ":8000")
+	answers(t, s, ask.Sites, func(ask.Page) (ask.List[federation.Site], error) {
+		return ask.List[federation.Site]{}, nil
+	})
+	answers(t, s, ask.GetAlert, func(id ask.AlertID) (federation.Alert, error) {
+		return federation.Alert{ID: id.ID, Severity: federation.High, Status: federation.New}, nil
+	})
+	return s
+}
+
+// requestLog waits until the site has logged a request, and returns its log.
+func (s *site) requestLog(t *testing.T) string {
+	t.Helper()
+	natstest.Eventually(t, "the request is logged", func() bool {
+		return strings.Contains(s.log.String(), "msg=request")
+	})
+	return s.log.String()
+}
+
+// The race detector fails this test if the parts store their errors without synchronisation.
+func TestErrorOfConcurrentPartsOfPageIsLogged(t *testing.T) {
+	s := siteWithAlert(t)
+	parts := []function.Endpoint[ask.AlertID, string]{
+		{Function: ask.Timeline.Function, Name: ask.Timeline.Name},
+		{Function: ask.RelatedAlerts.Function, Name: ask.RelatedAlerts.Name},
+	}
+	var asked sync.WaitGroup
+	asked.Add(len(parts))
+	for _, part := range parts {
+		answers(t, s, part, func(ask.AlertID) (string, error) {
+			asked.Done()
+			asked.Wait()
+			return "unreadable", nil
+		})
+	}
+	if r := s.do(t, "GET", "/alerts/alert-1", ""); r.status != http.StatusOK {
+		t.Fatalf("status %d: %s", r.status, r.body)
+	}
+	if log := s.requestLog(t); !strings.Contains(log, "level=ERROR") || !strings.Contains(log, "cannot unmarshal") {
+		t.Errorf("the log lacks the cause: %s", log)
+	}
+}
+
+func TestLeavingPageWhileItLoadsLogsNoError(t *testing.T) {
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	s := siteWithAlert(t)
+	timeline := subject.Function(identity.ID, ask.Timeline.Function, ask.Timeline.Name)
+	if _, err := s.bus.Conn().Subscribe(timeline, func(*nats.Msg) { leave() }); err != nil {
+		t.Fatal(err)
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url+"/alerts/alert-1", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response, err := http.DefaultClient.Do(request)
+	if err == nil {
+		err = response.Body.Close()
+	}
+	if !errors.Is(err, context.Canceled) {
+		t.Fatalf("the request ended with %v, want a cancellation", err)
+	}
+	if log := s.requestLog(t); strings.Contains(log, "level=ERROR") {
+		t.Errorf("the log has an error: %s", log)
+	}
 }
 
 func TestRequestIDReachesTheFunctionAndTheClient(t *testing.T) {

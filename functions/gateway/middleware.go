@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"runtime/debug"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -40,8 +41,10 @@ type requestState struct {
 	// callDeadline is the deadline for all function calls of the request. It is set when the whole body has arrived,
 	// because a slow client must not use up the time. If it is zero, each call has its own timeout.
 	callDeadline time.Time
-	audited      bool  // the function that made the change has written the audit record too
-	cause        error // of an internal error; it is logged, never sent to the client
+	audited      bool // the function that made the change has written the audit record too
+	// cause is that of the last internal error. It is logged, never sent to the client. It is atomic because a page
+	// loads its parts concurrently.
+	cause atomic.Pointer[error]
 
 	urlKeys []string // see [removeKeys]
 	records requestRecords
@@ -70,10 +73,14 @@ func (s *requestState) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 
 type requestStateKey struct{}
 
-// setCause stores the cause of an internal error, which is logged with the request.
+// setCause stores the cause of an internal error, which is logged with the request. It ignores a cancellation of the
+// request, because a browser cancels each page that a person leaves while it loads.
 func setCause(ctx context.Context, err error) {
+	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
+		return
+	}
 	if s, ok := ctx.Value(requestStateKey{}).(*requestState); ok {
-		s.cause = err
+		s.cause.Store(&err)
 	}
 }
 
@@ -125,9 +132,10 @@ func (g *gateway) observe(next http.Handler) http.Handler {
 				if err, ok := p.(error); ok && errors.Is(err, http.ErrAbortHandler) {
 					panic(p)
 				}
-				s.cause = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
+				cause := fmt.Errorf("panic: %v\n%s", p, debug.Stack())
+				s.cause.Store(&cause)
 				if s.status == 0 {
-					writeProblem(s, r, fault.Of(s.cause))
+					writeProblem(s, r, fault.Of(cause))
 				}
 			}
 			g.record(r, s, time.Since(start), id)
@@ -150,7 +158,8 @@ func (g *gateway) record(r *http.Request, s *requestState, duration time.Duratio
 	if s.status >= 500 {
 		level = slog.LevelInfo
 	}
-	if s.cause != nil {
+	cause := s.cause.Load()
+	if cause != nil {
 		level = slog.LevelError
 	}
 	if !g.log.Enabled(r.Context(), level) {
@@ -163,8 +172,8 @@ func (g *gateway) record(r *http.Request, s *requestState, duration time.Duratio
 	if s.principal.ID != "" {
 		attrs = append(attrs, slog.String("principal", string(s.principal.Kind)+" "+s.principal.ID))
 	}
-	if s.cause != nil {
-		attrs = append(attrs, slog.Any("error", s.cause))
+	if cause != nil {
+		attrs = append(attrs, slog.Any("error", *cause))
 	}
 	g.log.LogAttrs(r.Context(), level, "request", attrs...)
 }
