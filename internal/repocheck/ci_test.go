@@ -94,6 +94,7 @@ func TestCIFailsIfCommandOfStepFails(t *testing.T) {
 		{"", "./e2e/deployed", "operations"},
 		{"failover", "./e2e/failover", "failover"},
 		{"machines", "./e2e/failover", "machines"},
+		{"race_long", "./e2e/console", "race_long"},
 		{"manifests", "go mod tidy", "manifests"},
 		{"benchmarks", "go vet", "benchmarks"},
 		{"vulnerabilities", "go mod download", "vulnerabilities"},
