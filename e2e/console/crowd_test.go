@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/browsertest"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -17,7 +18,10 @@ import (
 // browser. The test runs alone, because its requests would exceed their timeout if other sites shared the process.
 func TestConsoleShowsOnlySomeOfTenThousandSites(t *testing.T) {
 	natstest.Long(t)
-	const peers = 9999
+	peers, hidden := 9999, "9,940"
+	if plaintest.HasRaceDetector() { // it slows the requests for 10,000 sites down beyond their timeout
+		peers, hidden = 999, "940"
+	}
 	browser := browsertest.Start(t)
 	site := withRows(t)
 	crowd(t, site, peers)
@@ -38,7 +42,8 @@ func TestConsoleShowsOnlySomeOfTenThousandSites(t *testing.T) {
 	p := browser.Open(t, site.API+"/mesh", browsertest.Desk)
 	p.Await("only the site that is down has a card, and the table begins with it",
 		`document.querySelectorAll('#map .legs > li').length === 1 &&
-			document.querySelectorAll('.crowd li').length === 500 && document.querySelector('#site-site-09998') !== null &&
+			document.querySelectorAll('.crowd li').length === 500 &&
+			document.querySelector('#site-`+string(storetest.NumberedSite(peers-1))+`') !== null &&
 			document.querySelectorAll('.links tbody tr').length === 500 && document.body.classList.contains('live') &&
 			document.querySelector('.links tbody tr').textContent.includes('Down') &&
 			document.querySelector('h1').textContent === 'B is stopped'`)
@@ -51,13 +56,14 @@ func TestConsoleShowsOnlySomeOfTenThousandSites(t *testing.T) {
 
 	p = browser.Open(t, site.API+"/matrix", browsertest.Desk)
 	p.Await("the matrix shows some sites", `document.querySelectorAll('table.matrix tbody tr').length === 60 &&
-		document.querySelector('main').textContent.includes('9,940 more sites are not shown')`)
+		document.querySelector('main').textContent.includes('`+hidden+` more sites are not shown')`)
 	p.Close()
 
-	p = browser.Open(t, site.API+"/?site="+string(top.Links[7000].Peer(site.ID().ID)), browsertest.Desk)
+	link := top.Links[peers*7/10]
+	p = browser.Open(t, site.API+"/?site="+string(link.Peer(site.ID().ID)), browsertest.Desk)
 	p.Await("the filter finds a link", `document.querySelectorAll('.links tbody tr').length === 1`)
 	p.Click(".links tbody a")
-	p.Await("the link has a page", `location.pathname === '/links/`+top.Links[7000].ID+`'`)
+	p.Await("the link has a page", `location.pathname === '/links/`+link.ID+`'`)
 }
 
 // crowd adds peers to the database of a site. One of them has announced its shutdown.
