@@ -38,6 +38,8 @@
 //     site derives its data from the entry again: see package logrules.
 //   - An entry that shortens or withdraws an indicator is kept as long as the entries that it replaces, so a site that
 //     joins later gets the last state.
+//   - A restore can lose an invitation to a case while the invited site has only read the earlier entries. That site
+//     keeps them, does not participate, and gets no further ones until it is invited again.
 //   - The entries of a forgotten site stay. If the site returns, its log is read from the start.
 //   - An entry that arrives before its alert or case stays hidden until then, for at most 30 days.
 //   - If a peer reopens a case that this site has deleted, this site gets the case and its entries again.

@@ -26,6 +26,7 @@ func TestCasemeshOnEveryDatabase(t *testing.T) {
 		crossingAnswersLeaveOneOwner,
 		sitesAgreeOnCasesAfterFailures,
 		invitedSiteGetsWholeCase,
+		siteWithLostInvitationGetsNoFurtherEntries,
 		rebuiltSiteGetsNoFileOfFormerCase,
 		reopenedCaseReturnsToSiteThatDeletedIt,
 	)
@@ -375,6 +376,31 @@ func invitedSiteGetsWholeCase(t *testing.T, f dbtest.Fixture) {
 	for _, site := range m.ids {
 		dbtest.Equal(t, "entries at site "+string(site), len(m.entryIDs(site, id)), 5)
 	}
+}
+
+// The invitation comes after the earlier entries of a case. So a site can have these, but not return its invitation to
+// a peer that has lost it.
+func siteWithLostInvitationGetsNoFurtherEntries(t *testing.T, f dbtest.Fixture) {
+	m := newCaseMesh(t, f, 2)
+	id := m.open("a")
+	backup := m.backup("a")
+	m.act("a", "invite", "b", id)
+	const oneEntry = 1 // a page has at least one, whatever its limit
+	page := dbtest.Must(m.sites["a"].Store.EntriesFor(t.Context(), "a", "b", store.EntriesRequest{}, federation.Gate{},
+		m.now, oneEntry, signEntry))(t)
+	dbtest.Must(m.sites["b"].Store.StoreEntries(t.Context(), "b", "a", 0, page, m.now,
+		func(federation.Entry, int64) error { return nil }))(t)
+	m.restore("a", backup)
+	m.act("a", "note", "", id)
+	m.heal()
+	c, isKnown := m.view("b", id)
+	dbtest.Equal(t, "site b knows the case", isKnown, true)
+	dbtest.Equal(t, "site b participates", c.Participates("b"), false)
+	dbtest.Equal(t, "entries at site b", len(m.entryIDs("b", id)), 1)
+
+	m.act("a", "invite", "b", id)
+	m.heal()
+	dbtest.Equal(t, "entries after a new invitation", len(m.entryIDs("b", id)), 3)
 }
 
 func rebuiltSiteGetsNoFileOfFormerCase(t *testing.T, f dbtest.Fixture) {
