@@ -15,8 +15,8 @@ import (
 )
 
 // cases lets a site work on cases until ctx ends: four times per second, it opens a case, or does something that the state of
-// an existing case permits.
-func (l *load) cases(ctx context.Context, n *node, sites []*node) {
+// an existing case permits. It records in e the invitations that a restore can undo.
+func (l *load) cases(ctx context.Context, n *node, sites []*node, e *expected) {
 	for i := 0; backoff.Sleep(ctx, l.scaled(250*time.Millisecond)) == nil; i++ {
 		peer := federation.SiteID(sites[l.draw(len(sites))].id)
 		page, err := n.api.Cases(ctx, ask.CaseQuery{Status: ask.CasesAll})
@@ -30,7 +30,12 @@ func (l *load) cases(ctx context.Context, n *node, sites []*node) {
 			c := page.Items[l.draw(len(page.Items))]
 			in := l.step(federation.SiteID(n.id), peer, c)
 			in.ID = id
+			phase := n.backups.phase.Load()
 			_, err = n.api.AppendToCase(context.WithoutCancel(ctx), c.ID, in)
+			if invites := in.Kind == federation.EntryInvited || in.Kind == federation.EntryOffered; invites &&
+				!n.backups.isSafe(phase) {
+				e.with(func() { e.invited = append(e.invited, string(peer)+" "+c.ID) })
+			}
 		}
 		if err != nil { // the site is down, or has received another entry meanwhile
 			continue

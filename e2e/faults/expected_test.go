@@ -25,7 +25,7 @@ type expected struct {
 	mu    sync.Mutex
 	count int
 	// The lists for the check have lines in the form of its flags with the same names.
-	excluded, withdrawn, delayed []string
+	excluded, withdrawn, delayed, invited []string
 	// sources contains, by site, the sources whose alerts this site must withhold from at least one peer.
 	sources map[string][]string
 	// canaries contains the only site that may store each canary. It is empty for an erased one.
@@ -73,7 +73,9 @@ func (e *expected) lists() map[string][]byte {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	files := map[string][]byte{}
-	for flag, lines := range map[string][]string{"excluded": e.excluded, "withdrawn": e.withdrawn, "delayed": e.delayed} {
+	for flag, lines := range map[string][]string{
+		"excluded": e.excluded, "withdrawn": e.withdrawn, "delayed": e.delayed, "invited": e.invited,
+	} {
 		var b bytes.Buffer
 		for _, l := range lines {
 			fmt.Fprintln(&b, l)

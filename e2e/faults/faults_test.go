@@ -134,7 +134,7 @@ func (m *mesh) raising(rate int) (enough func()) {
 	for _, n := range m.sites {
 		wg.Go(func() { m.load.steadily(ctx, n, rate) })
 		wg.Go(func() { m.load.notes(ctx, n) })
-		wg.Go(func() { m.load.cases(ctx, n, m.sites) })
+		wg.Go(func() { m.load.cases(ctx, n, m.sites, m.expected) })
 		wg.Go(func() { m.load.evidence(ctx, n) })
 	}
 	return func() { stop(); wg.Wait() }

@@ -26,7 +26,7 @@ type worked struct {
 func (w worked) right() bool { return len(w.Different)+len(w.Disputed)+len(w.Forbidden) == 0 }
 
 // compareCases checks that all participating sites have the same entries about each case and agree on its owner, and
-// that no other site has any of these entries.
+// that no other site has any of these entries, unless a restore has undone its invitation.
 func compareCases(queues []queue) worked {
 	w := worked{Different: []string{}, Disputed: []string{}, Forbidden: []string{}}
 	entries := map[string]map[string][]string{} // sorted IDs of the entries, by case and site
@@ -68,7 +68,7 @@ func compareCases(queues []queue) worked {
 		for _, q := range queues {
 			place, has := q.Site+":"+id, entries[id][q.Site]
 			switch {
-			case !participates[id][q.Site] && len(has) > 0:
+			case !participates[id][q.Site] && len(has) > 0 && !slices.Contains(q.Invited, id):
 				w.Forbidden = append(w.Forbidden, place)
 			case !participates[id][q.Site]:
 			case !slices.Equal(has, entries[id][first]):

@@ -87,6 +87,18 @@ func TestCompareFindsEachProblemOfCases(t *testing.T) {
 	}
 }
 
+func TestLostInvitationPermitsOnlyItsCaseAtItsSite(t *testing.T) {
+	opened := []entry{
+		{ID: "1", Site: "a", About: "case/1", Kind: "opened"}, {ID: "2", Site: "a", About: "case/2", Kind: "opened"},
+	}
+	w := compareCases([]queue{
+		{Site: "a", Entries: opened}, {Site: "b", Entries: opened, Invited: []string{"1"}}, {Site: "c", Entries: opened[:1]},
+	})
+	if want := []string{"c:1", "b:2"}; !slices.Equal(w.Forbidden, want) {
+		t.Errorf("the forbidden cases are %v, want %v", w.Forbidden, want)
+	}
+}
+
 func TestCompareFindsEachKindOfProblem(t *testing.T) {
 	kept := []row{high, worst, medium, red}
 	arrived := []row{got(high, "a", "11"), got(worst, "a", "12")}

@@ -22,6 +22,9 @@ type queue struct {
 	Entries []entry
 	Noted   []string
 	Cases   []state
+	// Invited contains the IDs of the cases to which the site has an invitation or an offer that a restore may have
+	// undone. It may have got their first entries before that.
+	Invited []string
 	// Excluded contains the sources whose alerts must not reach the site, because of a gate, a policy or a mute rule.
 	Excluded []string
 	// Withdrawn contains the IDs of the local alerts that were retracted, erased or labelled red. Delayed contains further

@@ -32,6 +32,7 @@ type options struct {
 	excluded  string
 	withdrawn string
 	delayed   string
+	invited   string
 	gate      gate
 	json      bool
 }
@@ -59,6 +60,8 @@ func parse(args []string, errs io.Writer) (options, error) {
 	f.StringVar(&o.withdrawn, "withdrawn", "",
 		"a file with a line \"SITE ID\" for each alert that its site has retracted, erased or labelled red")
 	f.StringVar(&o.delayed, "delayed", "", "like --withdrawn, for alerts whose retraction may not have reached the peers")
+	f.StringVar(&o.invited, "invited", "",
+		"a file with a line \"SITE ID\" for each invitation of a site to a case that a restore may have undone")
 	severities := f.String("severities", "critical,high", "the severities that may leave a site")
 	tlps := f.String("tlps", "clear,green,amber", "the labels that may leave a site")
 	f.BoolVar(&o.json, "json", false, "print the report as JSON")

@@ -35,7 +35,8 @@ func readAll(ctx context.Context, o options) ([]queue, error) {
 	excluded, errExcluded := readAnswered(o.excluded)
 	withdrawn, errWithdrawn := readAnswered(o.withdrawn)
 	delayed, errDelayed := readAnswered(o.delayed)
-	if err := errors.Join(errExcluded, errWithdrawn, errDelayed); err != nil {
+	invited, errInvited := readAnswered(o.invited)
+	if err := errors.Join(errExcluded, errWithdrawn, errDelayed, errInvited); err != nil {
 		return nil, err
 	}
 	var queues []queue
@@ -63,6 +64,7 @@ func readAll(ctx context.Context, o options) ([]queue, error) {
 		queues = append(queues, queue{
 			Site: s.site, Rows: rows, Answered: answered[s.site], Entries: entries, Noted: noted[s.site], Cases: cases,
 			Excluded: slices.Concat(excluded[s.site], excluded["*"]), Withdrawn: withdrawn[s.site], Delayed: delayed[s.site],
+			Invited: invited[s.site],
 		})
 		delete(answered, s.site)
 	}
