@@ -12,6 +12,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
+	"github.com/auroramesh/auroramesh/internal/mesh/roster"
 	"github.com/auroramesh/auroramesh/shared/authority"
 )
 
@@ -78,6 +79,40 @@ func TestSitesDialOnlyPresentMachinesWithGivenNames(t *testing.T) {
 			}
 			return errors.Join(errAnnounce, errSign, err)
 		}))
+	}
+}
+
+func TestRestoredAuthorityKeepsMachineThatItAnnouncesBeforeMerge(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		hosts []string
+		want  string
+	}{
+		{"a removed machine", nil, "one:7422 two:7422"},
+		{"a new machine", []string{"one", "two", "four"}, "one:7422 two:7422 four:7422"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			announce := func(a *authority.Authority, hosts ...string) roster.Roster {
+				_, err := AnnounceMachines(a, "berlin", hosts)
+				mustDo(t, err)
+				return signed(t, a)
+			}
+			d, backup := newMachine(t), Dir(t.TempDir())
+			a := openAuthority(t, d.Authority())
+			announce(a, "one", "two", "three")
+			mustDo(t, os.CopyFS(string(backup), os.DirFS(string(d))))
+			atSites := announce(a, "one", "two")
+
+			restored := openAuthority(t, backup.Authority())
+			// A change of its own keeps the roster of the sites from simply replacing that of the backup.
+			mustDo(t, AnnounceRebuild(restored, "paris", roster.Rebuild{At: time.Now()}))
+			announce(restored, c.hosts...)
+			merged, err := signRoster(restored, atSites.Signed, roster.Content{}, nil)
+			mustDo(t, err)
+			if got := strings.Join(merged.PrimaryAddresses(), " "); got != c.want {
+				t.Errorf("after the merge, the sites dial %s, want %s", got, c.want)
+			}
+		})
 	}
 }
 

@@ -122,7 +122,7 @@ func signRoster(a *authority.Authority, signed roster.Signed, added roster.Conte
 	for _, earlier := range []roster.Content{last.Content, other.Content, added} {
 		c.Include(earlier)
 	}
-	setMachines(a, &c, last.Content, other.Content, added)
+	setMachines(a, &c, last.Content, other.WithNewMachines(last.Content), added)
 	maps.Copy(c.Rebuilt, added.Rebuilt) // an earlier one may have a wrong time
 	before, errBefore := json.Marshal(last.Content)
 	after, errAfter := json.Marshal(c)

@@ -1,6 +1,7 @@
 package roster
 
 import (
+	"maps"
 	"net"
 	"slices"
 
@@ -70,6 +71,24 @@ func (c Content) machinesAt(hub federation.SiteID, address string) (all []string
 		}
 	}
 	return all
+}
+
+// WithNewMachines returns c with those machines of other that c has never had. An authority from a backup can announce
+// a machine before it gets c from the mesh, and a hub repeats its announcement only after an hour.
+func (c Content) WithNewMachines(other Content) Content {
+	var removed []string
+	for _, address := range slices.Concat(c.FormerAddresses, c.FormerStandbys) {
+		host, _ := split(address)
+		removed = append(removed, host)
+	}
+	c.Machines = maps.Clone(c.Machines)
+	for hub, hosts := range c.Machines {
+		added := slices.DeleteFunc(slices.Clone(other.Machines[hub]), func(host string) bool {
+			return slices.Contains(hosts, host) || slices.Contains(removed, host)
+		})
+		c.Machines[hub] = slices.Concat(hosts, added)
+	}
+	return c
 }
 
 // Renamed returns the address that replaces one with a former name or port of the primary, or else an empty text.
