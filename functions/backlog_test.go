@@ -1,6 +1,7 @@
 package functions_test
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -243,11 +244,23 @@ func TestUnacknowledgedAlertsCanBeDropped(t *testing.T) {
 	})
 	s.start(t, federation.BacklogBound{Messages: 100})
 	s.eventuallyHolds(t, map[string]int{"critical": 5, "info": 95})
-	acknowledge(t, c, 98)
+	received := map[uint64]bool{} // by sequence, because an alert can arrive twice here too
 	natstest.Eventually(t, "nothing is pending", func() bool {
+		batch, err := c.FetchNoWait(203)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for m := range batch.Messages() {
+			meta, err := m.Metadata()
+			if err := errors.Join(err, m.DoubleAck(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+			received[meta.Sequence.Stream] = true
+		}
 		info, err := c.Info(t.Context())
 		return err == nil && info.NumAckPending == 0 && info.NumPending == 0
 	})
+	equal(t, "received alerts", len(received), 98)
 }
 
 func TestBacklogIsLimitedInBytes(t *testing.T) {
