@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
@@ -50,11 +51,14 @@ func TestCopyOfRunningSiteLeavesLinkToFirstMachine(t *testing.T) {
 func TestCopyIsFoundAtEitherHub(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		name                string
-		atStandby, isCutOff bool
+		name                       string
+		atStandby, isCutOff, isFar bool
 	}{
-		{"at the primary", false, false}, {"at the standby", true, false},
-		{"later at the primary", false, true}, {"later at the standby", true, true},
+		{name: "at the primary"},
+		{name: "at the standby", atStandby: true},
+		{name: "at a far primary with a near standby", isFar: true},
+		{name: "later at the primary", isCutOff: true},
+		{name: "later at the standby", atStandby: true, isCutOff: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -67,7 +71,12 @@ func TestCopyIsFoundAtEitherHub(t *testing.T) {
 				hub = london
 			}
 			line := natstest.LinkProxy(t, hub.leafnodes)
-			copied.replaceIn("site.conf", berlin.leafnodes+`", "tls://`+london.leafnodes, line.Addr())
+			replaced := berlin.leafnodes + `", "tls://` + london.leafnodes
+			if c.isFar {
+				replaced = berlin.leafnodes
+				line.Delay(150 * time.Millisecond)
+			}
+			copied.replaceIn("site.conf", replaced, line.Addr())
 			stopLoad := func() int { return 0 }
 			if c.isCutOff {
 				line.Set(linkproxy.Cut)
@@ -80,6 +89,9 @@ func TestCopyIsFoundAtEitherHub(t *testing.T) {
 			hub.prints("rome runs on two machines", "topology")
 			exchange("afterwards", stopLoad()+3, berlin, london, rome)
 			copied.has(0)
+			if log := copied.log(); !c.isCutOff && strings.Contains(log, "to=healthy") {
+				t.Errorf("the copy was connected:\n%s", log)
+			}
 			if log := rome.log(); !c.isCutOff && strings.Contains(log, "another machine") {
 				t.Errorf("the original has lost its link:\n%s", log)
 			}

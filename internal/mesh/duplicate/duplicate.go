@@ -28,8 +28,8 @@ import (
 // ReportPrefix starts the server name with which a machine signs in at a hub to report that it is a copy.
 const ReportPrefix = "Copy_"
 
-// askTimeout limits the time by which [Machine.FindsOther] delays a start.
-const askTimeout = 3 * time.Second
+// reportTimeout limits the report of [Machine.GiveUp].
+const reportTimeout = 3 * time.Second
 
 // Machine is one start of a site. It is safe for concurrent use.
 type Machine struct {
@@ -69,11 +69,10 @@ func (m *Machine) isFromOlder(message []byte) bool {
 }
 
 // FindsOther asks through the hubs of the remote whether another machine runs the site. Call it before the site
-// connects, so that a copy neither takes the link nor gets an alert.
-func (m *Machine) FindsOther(ctx context.Context, remote *server.RemoteLeafOpts) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	return hubdial.Ask(ctx, remote, m.subject, m.question(), m.isFromOlder)
+// connects, so that a copy neither takes the link nor gets an alert. standby is empty in a mesh without one.
+func (m *Machine) FindsOther(ctx context.Context, remote *server.RemoteLeafOpts, standby federation.SiteID) bool {
+	q := hubdial.Question{Subject: m.subject, Line: m.question(), IsAnswer: m.isFromOlder}
+	return hubdial.Ask(ctx, remote, string(standby), q)
 }
 
 // Listen answers other machines, and calls onOlder if one answers that keeps the link. nc must be a connection to the
@@ -107,7 +106,7 @@ func (m *Machine) Connected(nc *nats.Conn, now time.Time) error {
 // GiveUp records that the machine has left the link to another one, and reports this to the hubs that it reaches.
 func (m *Machine) GiveUp(ctx context.Context, remote *server.RemoteLeafOpts) error {
 	m.since.Store(0)
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	return hubdial.SignIn(ctx, remote, ReportPrefix)
 }

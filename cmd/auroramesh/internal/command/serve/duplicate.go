@@ -30,8 +30,12 @@ func (u *uplink) askBeforeStart(ctx context.Context, s enrol.Site, c enrol.Clust
 		name = s.Server
 	}
 	u.machine = duplicate.New(s.ID, name, secret)
+	r, err := u.dir.Roster("")
+	if err != nil {
+		u.log.WarnContext(ctx, "failed to find out which site is the standby", "error", err)
+	}
 	// The start of the server reports an invalid file.
-	if remote, err := u.dir.Remote(); err == nil && u.machine.FindsOther(ctx, remote) {
+	if remote, err := u.dir.Remote(); err == nil && u.machine.FindsOther(ctx, remote, r.Standby.Site) {
 		u.gaveUp = true
 		notify(u.older)
 	}
