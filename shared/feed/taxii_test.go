@@ -82,6 +82,7 @@ func TestTAXIIAppliesDefinitionsAndVersionsOfOtherPages(t *testing.T) {
 func liveHeap() int64 {
 	var stats runtime.MemStats
 	runtime.GC()
+	runtime.GC() // frees what the pools of earlier tests have held
 	runtime.ReadMemStats(&stats)
 	return int64(stats.HeapAlloc)
 }
@@ -92,11 +93,13 @@ func TestTAXIIWithFailingPagesKeepsLittleMemoryPerValue(t *testing.T) {
 	const pages, perPage, limit = 50, 100, 350
 	fields := `"description":"Control server of a loader, seen in several campaigns","labels":["loader","c2"],` +
 		`"object_marking_refs":["marking-definition--unknown"],"x_report":"` + strings.Repeat("text ", 200) + `"`
-	var growth atomic.Int64
-	before := liveHeap()
+	var before, after atomic.Int64
 	list := readCollection(t, pages+1, func(n int) (objects []string) {
-		if n == pages {
-			growth.Store(liveHeap() - before)
+		switch n {
+		case 1: // the first page has made the connection and the buffers, which do not grow with the values
+			before.Store(liveHeap())
+		case pages:
+			after.Store(liveHeap())
 			return nil
 		}
 		for i := range perPage {
@@ -104,7 +107,8 @@ func TestTAXIIWithFailingPagesKeepsLittleMemoryPerValue(t *testing.T) {
 		}
 		return objects
 	})
-	if perValue := growth.Load() / (pages * perPage); len(list.Items) != pages*perPage || perValue > limit {
+	perValue := (after.Load() - before.Load()) / ((pages - 1) * perPage)
+	if len(list.Items) != pages*perPage || perValue > limit {
 		t.Errorf("got %d values with %d bytes each, want %d with at most %d", len(list.Items), perValue, pages*perPage, limit)
 	}
 }
