@@ -17,56 +17,49 @@ import (
 // modulePath begins the paths of all packages of the repository.
 const modulePath = "github.com/auroramesh/auroramesh/"
 
-// promisedByFirstRelease lists the packages that version 0.1.0 offered to other programs, and the test packages that
-// its guide builds on. Later versions promise every package that another module can import.
-var promisedByFirstRelease = []string{
-	"shared/apiclient", "shared/ask", "shared/fault", "shared/federation", "shared/function", "shared/sensor",
-	"shared/subject",
-	"shared/browsertest", "shared/linkproxy", "shared/natstest", "shared/store/postgrestest", "shared/store/storetest",
+// promisedNames are the Go names that the manual offers to other programs: whole packages, and single names. The types
+// that they reach are promised too: see [module.promise].
+var promisedNames = []string{
+	"fn", "shared/apiclient",
+	"shared/fault.Error", "shared/fault.Is", "shared/fault.Of", "shared/federation.ParseCursor",
 }
 
-// deliberateNameChanges lists the changes of exported names by released version. The key is the name as the test prints
-// it, such as "shared/ask.Page.Skip". A renamed or moved name does not belong here: the old one stays as an alias.
-var deliberateNameChanges = map[string]changes{
-	"0.1.0": {"shared/sensor.MaxRecord": {correctsResult, "valid MISP events with thousands of attributes were rejected"}},
-	"0.2.0": newerServer, "0.3.0": newerServer, "0.4.0": newerServer,
-}
+// deliberateNameChanges lists the changes of promised names. The key is the name as the test prints it, such as
+// "shared/ask.Page.Skip". Empty the list after a release.
+var deliberateNameChanges = changes{}
 
-var newerServer = changes{"infra/deploy.NATS": {correctsResult, "nats-server 2.15.2 can stop dialling its hub"}}
-
-// releasedNameBreaks is [releasedBreaks] for exported names.
-var releasedNameBreaks = map[string][]string{
-	// Version 0.2.0 has added lists to these structs, so == does not compile.
-	"0.1.0": {"shared/ask.AlertFilter", "shared/federation.TrustedKey"},
-}
-
-func TestExportedNamesStayCompatible(t *testing.T) {
+func TestPromisedNamesStayCompatible(t *testing.T) {
 	t.Parallel()
-	forEachRelease(t, func(t *testing.T, r *release) {
-		if r != newest && !thorough() { // the newest release has nearly all names of the older ones
-			t.Skipf("SKIPPED, NAMES NOT COMPARED WITH VERSION %s: set %s=1", r.version, envReleased)
-		}
-		released := loadModule(t, r.source(t))
-		if !r.atLeast("0.2.0") {
-			maps.DeleteFunc(released, func(path string, _ *types.Package) bool {
-				return !slices.Contains(promisedByFirstRelease, strings.TrimPrefix(path, modulePath))
-			})
-		}
-		if len(released) < len(promisedByFirstRelease) {
-			t.Fatalf("found only %d packages", len(released))
-		}
-		reportBreaks(t, nameBreaks(released, loadModule(t, root)), r.accepted(t, deliberateNameChanges, releasedNameBreaks))
-	})
+	breaks := nameBreaks(t, promisedNames, namesRelease.source(t), root)
+	accepted, err := newest.acceptedNames(deliberateNameChanges, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	reportBreaks(t, breaks, accepted)
 }
 
-// nameBreaks returns a line for each change that breaks a program that uses the released packages. It changes both.
-func nameBreaks(released, current module) (breaks []string) {
+// namesRelease is the release whose Go names are promised.
+var namesRelease = newRelease("0.6.0", "20b439bb15cf157d8662f04775602014282b648d")
+
+// nameBreaks compares the modules in two directories. It returns a line for each change that breaks a program that uses
+// only the given names of the released module.
+func nameBreaks(t *testing.T, names []string, releasedDir, currentDir string) (breaks []string) {
+	t.Helper()
+	released, current := loadModule(t, releasedDir, names), loadModule(t, currentDir, names)
 	for path, was := range released {
 		if now := current[path]; now != nil {
 			moveTypesBack(was, now)
 		}
 	}
-	breaks = slices.Concat(released.addExposedTypes(), current.addExposedTypes())
+	promised := released.promise(names)
+	if len(promised.unknown) > 0 {
+		t.Fatalf("the released version lacks %q", promised.unknown)
+	}
+	released, breaks = promised.packages(true)
+	exposed, ambiguous := current.promise(names).packages(false)
+	maps.Copy(current, exposed)
+	breaks = append(breaks, ambiguous...)
+
 	for path, was := range released {
 		name, now := strings.TrimPrefix(path, modulePath), current[path]
 		if now == nil {
@@ -74,7 +67,7 @@ func nameBreaks(released, current module) (breaks []string) {
 			continue
 		}
 		for _, change := range apidiff.Changes(was, now).Changes {
-			if !change.Compatible {
+			if !change.Compatible && !promised.isFreeMethod(path, change.Message) {
 				breaks = append(breaks, name+"."+change.Message)
 			}
 		}
@@ -137,8 +130,8 @@ func jsonTags(t types.Type) map[string]string {
 	return found
 }
 
-// loadFiles returns a module with the given files. In them, MODULE stands for its path.
-func loadFiles(t *testing.T, files map[string]string) module {
+// writeModule returns the directory of a module with the given files. In them, MODULE stands for its path.
+func writeModule(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	files["go.mod"] = "module " + strings.TrimSuffix(modulePath, "/") + "\ngo 1.26\n"
@@ -151,16 +144,15 @@ func loadFiles(t *testing.T, files map[string]string) module {
 			t.Fatal(err)
 		}
 	}
-	return loadModule(t, dir)
+	return dir
 }
 
 func TestMovedNamesAreCompatibleAndStillCompared(t *testing.T) {
 	t.Parallel()
 	const user = `package user; import "MODULE/store"; func New(*store.Store, store.Mute) {}`
-	released := loadFiles(t, map[string]string{
-		"user/user.go":            user,
-		"gone/gone.go":            "package gone",
-		"internal/hidden/file.go": "package hidden",
+	released := writeModule(t, map[string]string{
+		"user/user.go": user,
+		"gone/gone.go": "package gone; const Name = 1",
 		"store/store.go": `package store
 			const Limit, Removed = 1, 2
 			type Store struct{}
@@ -170,7 +162,7 @@ func TestMovedNamesAreCompatibleAndStillCompared(t *testing.T) {
 			func (*Store) DeleteMute(string) {}
 			func (*Store) AddMute(Mute) {}`,
 	})
-	current := loadFiles(t, map[string]string{
+	current := writeModule(t, map[string]string{
 		"user/user.go": user,
 		"store/store.go": `package store; import "MODULE/store/internal/mutedb"
 			const Limit = mutedb.Limit
@@ -194,7 +186,7 @@ func TestMovedNamesAreCompatibleAndStillCompared(t *testing.T) {
 		`store.Mute.Reason: the JSON tag was "reason", is "why"`,
 		"store.Removed: removed",
 	}
-	if got := nameBreaks(released, current); !slices.Equal(got, want) {
+	if got := nameBreaks(t, []string{"user", "gone", "store"}, released, current); !slices.Equal(got, want) {
 		t.Errorf("got the breaks\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }

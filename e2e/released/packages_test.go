@@ -1,11 +1,14 @@
 package released_test
 
 import (
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"go/types"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -24,11 +27,12 @@ func (m module) Import(path string) (*types.Package, error) {
 	return nil, fmt.Errorf("the package %s is missing", path)
 }
 
-// loadModule returns the packages of the module in dir that other modules can import.
+// loadModule returns the packages of the module in dir that contain the given names, and those that they import. It
+// leaves out internal packages, and packages that the module lacks.
 //
-// It reads the declarations of the module from its source, and those of its dependencies from the build cache. This
-// takes two seconds. [packages.Load] would either compile the module or read the source of all dependencies.
-func loadModule(t *testing.T, dir string) module {
+// It reads the declarations of the module from its source, and those of its dependencies from the build cache.
+// [packages.Load] would either compile the module or read the source of all dependencies.
+func loadModule(t *testing.T, dir string, names []string) module {
 	t.Helper()
 	files := token.NewFileSet()
 	load := func(mode packages.LoadMode, patterns ...string) []*packages.Package {
@@ -43,9 +47,19 @@ func loadModule(t *testing.T, dir string) module {
 		}
 		return loaded
 	}
-	own := slices.DeleteFunc(load(packages.NeedFiles|packages.NeedImports, "./..."), func(p *packages.Package) bool {
-		return p.Name == "main" || len(p.GoFiles) == 0
-	})
+	var folders []string
+	for _, name := range names {
+		folder, _, _ := strings.Cut(name, ".")
+		if _, err := os.Stat(filepath.Join(dir, folder)); !errors.Is(err, os.ErrNotExist) {
+			folders = append(folders, "./"+folder)
+		}
+	}
+	var own []*packages.Package // each one follows those that it imports
+	for p := range packages.Postorder(load(packages.NeedFiles|packages.NeedImports|packages.NeedDeps, folders...)) {
+		if strings.HasPrefix(p.PkgPath, modulePath) {
+			own = append(own, p)
+		}
+	}
 	dependencies := []string{"unsafe"} // without a pattern, Load would read the package in dir
 	for _, p := range own {
 		for path, imported := range p.Imports {
@@ -58,10 +72,7 @@ func loadModule(t *testing.T, dir string) module {
 	for _, p := range load(packages.NeedTypes, dependencies...) {
 		all[p.PkgPath] = p.Types
 	}
-	for p := range packages.Postorder(own) {
-		if !slices.Contains(own, p) {
-			continue
-		}
+	for _, p := range own {
 		var syntax []*ast.File
 		for _, name := range p.GoFiles {
 			file, err := parser.ParseFile(files, name, nil, parser.SkipObjectResolution)

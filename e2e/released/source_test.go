@@ -1,7 +1,7 @@
 // Package released_test checks that the current version keeps the promises of all released versions.
 //
 // Two tests always run. TestCurrentVersionKeepsReleasedContracts compares the interface of the command with the
-// contracts in testdata, and TestExportedNamesStayCompatible compares the Go packages with those in the git history.
+// contracts in testdata, and TestPromisedNamesStayCompatible compares the Go packages with those in the git history.
 //
 // The other tests build the released versions and run their sites. They run if AURORAMESH_RELEASED is set, because they
 // take minutes.
@@ -148,7 +148,7 @@ func TestMissingHistoryFailsInCI(t *testing.T) {
 	for ci, want := range map[string]string{"": "--- SKIP", "true": "--- FAIL"} {
 		empty := t.TempDir()
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v",
-			"-test.run=TestExportedNamesStayCompatible/"+newest.version)
+			"-test.run=TestPromisedNamesStayCompatible")
 		cmd.Env = append(os.Environ(), "CI="+ci, envReleased+"=", "GIT_DIR="+empty, "HOME="+empty, "XDG_CACHE_HOME="+empty)
 		out, _ := cmd.CombinedOutput() // the output shows the result
 		if !strings.Contains(string(out), want) || !strings.Contains(string(out), errNoHistory.Error()) {
