@@ -112,6 +112,7 @@ linters:
         - name: package-naming # no vague names
           arguments:
             - check-extra-bad-name: true
+              user-defined-bad-names: [base, helper, lib]
         - name: range
         - name: receiver-naming
         - name: superfluous-else

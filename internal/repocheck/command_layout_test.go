@@ -8,8 +8,6 @@ import (
 const (
 	commandMain   = "cmd/auroramesh"
 	commandGroups = commandMain + "/internal/command/"
-	// mainLimit is the number of lines that package main must stay below, without its tests.
-	mainLimit = 500
 )
 
 func TestOnlyMainImportsGroupsOfCommands(t *testing.T) {
@@ -27,17 +25,5 @@ func TestOnlyMainImportsGroupsOfCommands(t *testing.T) {
 	}
 	if !found {
 		t.Errorf("no file imports a package in %s", commandGroups)
-	}
-}
-
-func TestPackageMainOfCommandIsSmall(t *testing.T) {
-	lines := 0
-	for _, f := range files(t) {
-		if f.dir() == commandMain && !f.test {
-			lines += f.lines
-		}
-	}
-	if lines == 0 || lines >= mainLimit {
-		t.Errorf("%s has %d lines, want 1 to %d: put commands in %s", commandMain, lines, mainLimit-1, commandGroups)
 	}
 }

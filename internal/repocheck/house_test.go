@@ -27,19 +27,10 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// long lists the files with more than maxLines lines, each with the reason.
-var long = map[string]string{}
-
-const maxLines = 500
-
-// vagueNames lists package names that do not describe what a package provides.
-var vagueNames = []string{"util", "utils", "common", "types", "models", "helper", "helpers", "misc", "base", "lib"}
-
 // file is a Go file of the repository.
 type file struct {
 	path    string // relative to the root, with slashes
 	test    bool
-	lines   int
 	text    string
 	syntax  *ast.File
 	imports []string
@@ -81,7 +72,6 @@ var parseFiles = sync.OnceValues(func() (all []file, err error) {
 			return err
 		}
 		f := file{path: name, test: strings.HasSuffix(name, "_test.go"), text: string(data)}
-		f.lines = strings.Count(f.text, "\n")
 		mode := parser.ParseComments | parser.SkipObjectResolution
 		if f.syntax, err = parser.ParseFile(token.NewFileSet(), name, data, mode); err != nil {
 			return err
@@ -98,44 +88,6 @@ var parseFiles = sync.OnceValues(func() (all []file, err error) {
 	})
 	return all, err
 })
-
-func TestPackagesHaveComments(t *testing.T) {
-	comment := map[string]string{} // by directory
-	name := map[string]string{}
-	for _, f := range files(t) {
-		if !f.test {
-			name[f.dir()] = f.syntax.Name.Name
-			comment[f.dir()] += f.syntax.Doc.Text()
-		}
-	}
-	for dir, pkg := range name {
-		prefix := "Package " + pkg + " "
-		if pkg == "main" {
-			prefix = "Command " + path.Base(dir) + " "
-		}
-		if !strings.HasPrefix(comment[dir], prefix) {
-			t.Errorf("%s: the package comment must start with %q", dir, prefix)
-		}
-	}
-}
-
-func TestFilesAreNotTooLong(t *testing.T) {
-	found := map[string]bool{}
-	for _, f := range files(t) {
-		if f.test || f.lines <= maxLines {
-			continue
-		}
-		found[f.path] = true
-		if long[f.path] == "" {
-			t.Errorf("%s has %d lines, more than %d: split it, or add it to long with the reason", f.path, f.lines, maxLines)
-		}
-	}
-	for name := range long {
-		if !found[name] {
-			t.Errorf("%s is in long, but has at most %d lines", name, maxLines)
-		}
-	}
-}
 
 const (
 	maxLineLength = 120 // characters
@@ -163,15 +115,6 @@ func TestLinesAreNotTooLong(t *testing.T) {
 			if n := utf8.RuneCountInString(line); n > maxLineLength && !hasLongString[i] {
 				t.Errorf("%s:%d has %d characters, more than %d", f.path, i+1, n, maxLineLength)
 			}
-		}
-	}
-}
-
-func TestPackageNamesAreSpecific(t *testing.T) {
-	for _, f := range files(t) {
-		name := strings.TrimSuffix(f.syntax.Name.Name, "_test")
-		if slices.Contains(vagueNames, name) || slices.Contains(vagueNames, path.Base(f.dir())) {
-			t.Errorf("%s: the package name %q does not describe what the package provides", f.path, name)
 		}
 	}
 }

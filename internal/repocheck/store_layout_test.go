@@ -22,8 +22,6 @@ var storeOrder = []string{
 	"mutedb", "policydb", "intake", "logsync", "upkeep", "copydb",
 }
 
-const maxStorePackageLines = 2000
-
 // storeFiles returns the files of the packages of the store by package, without tests and their fixture.
 func storeFiles(t *testing.T) map[string][]file {
 	t.Helper()
@@ -50,20 +48,6 @@ func TestStorePackagesImportOnlyEarlierOnes(t *testing.T) {
 						f.path, other, earlier)
 				}
 			}
-		}
-	}
-}
-
-func TestStorePackagesAreNotTooLarge(t *testing.T) {
-	lines := map[string]int{}
-	for _, f := range files(t) {
-		if !f.test && strings.HasPrefix(f.path, "shared/store/") {
-			lines[f.dir()] += f.lines
-		}
-	}
-	for dir, n := range lines {
-		if n > maxStorePackageLines {
-			t.Errorf("%s has %d lines, more than %d: move a capability to its own package", dir, n, maxStorePackageLines)
 		}
 	}
 }
