@@ -14,24 +14,33 @@ import (
 // means the empty object.
 func decode[T any](data []byte) (T, error) {
 	var v T
-	if !utf8.Valid(data) {
-		return v, fault.New(fault.Invalid, "the payload is not UTF-8")
-	}
-	if len(data) == 0 {
-		data = []byte("{}")
-	}
-	if err := json.Unmarshal(data, &v); err != nil {
-		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
-			var fields fault.Fields
-			fields.Add(wrong.Field, wrong.Value, "a value of type "+jsonType(wrong.Type))
-			return v, fields.Err("the payload has a field of the wrong type")
-		}
-		return v, fault.New(fault.Invalid, "the payload is not the expected JSON: %v", err)
+	if err := unmarshal(data, &v); err != nil {
+		return v, err
 	}
 	if checked, ok := any(v).(interface{ Validate() error }); ok {
 		return v, checked.Validate()
 	}
 	return v, nil
+}
+
+// unmarshal is the part of decode that needs no type parameter.
+func unmarshal(data []byte, v any) error {
+	if !utf8.Valid(data) {
+		return fault.New(fault.Invalid, "the payload is not UTF-8")
+	}
+	if len(data) == 0 {
+		data = []byte("{}")
+	}
+	err := json.Unmarshal(data, v)
+	if err == nil {
+		return nil
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
+		var fields fault.Fields
+		fields.Add(wrong.Field, wrong.Value, "a value of type "+jsonType(wrong.Type))
+		return fields.Err("the payload has a field of the wrong type")
+	}
+	return fault.New(fault.Invalid, "the payload is not the expected JSON: %v", err)
 }
 
 // jsonType returns the JSON name of a Go type for error messages.

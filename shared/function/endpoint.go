@@ -31,7 +31,11 @@ type Endpoint[Req, Res any] struct {
 	Asker func(subject string) federation.SiteID
 }
 
-func (e Endpoint[Req, Res]) subjectAt(site federation.SiteID) string {
+// untypedEndpoint is an [Endpoint] without its types. The compiler copies generic code for each endpoint and each package
+// that uses it, so all code that does not need the types uses this one.
+type untypedEndpoint Endpoint[struct{}, struct{}]
+
+func (e untypedEndpoint) subjectAt(site federation.SiteID) string {
 	if e.Subject != nil {
 		return e.Subject(site)
 	}
@@ -51,29 +55,45 @@ func Ask[Req, Res any](ctx context.Context, b *Bus, site federation.SiteID, e En
 	Res, error,
 ) {
 	var res Res
-	answer, err := AskEncoded(ctx, b, site, e, req)
+	err := b.ask(ctx, site, untypedEndpoint(e), req, &res)
+	return res, err
+}
+
+// ask sends req and decodes the response into the value to which res points.
+func (b *Bus) ask(ctx context.Context, site federation.SiteID, e untypedEndpoint, req, res any) error {
+	answer, err := b.askEncoded(ctx, site, e, req)
 	if err != nil {
-		return res, err
+		return err
 	}
-	if err := json.Unmarshal(answer, &res); err != nil {
-		return res, fmt.Errorf("decoding the response of %s.%s at %s: %w", e.Function, e.Name, site, err)
+	if err := json.Unmarshal(answer, res); err != nil {
+		return fmt.Errorf("decoding the response of %s.%s at %s: %w", e.Function, e.Name, site, err)
 	}
-	return res, nil
+	return nil
 }
 
 // AskEncoded is [Ask] for callers that need the response as JSON.
 func AskEncoded[Req, Res any](ctx context.Context, b *Bus, site federation.SiteID, e Endpoint[Req, Res], req Req) (
 	[]byte, error,
 ) {
+	return b.askEncoded(ctx, site, untypedEndpoint(e), req)
+}
+
+func (b *Bus) askEncoded(ctx context.Context, site federation.SiteID, e untypedEndpoint, req any) ([]byte, error) {
 	data, err := federation.Marshal(req)
 	if err != nil {
 		return nil, fmt.Errorf("encoding the request to %s.%s: %w", e.Function, e.Name, err)
 	}
-	return AskRaw(ctx, b, site, e, data)
+	return b.askRaw(ctx, site, e, data)
 }
 
 // AskRaw is [Ask] for callers that have the request as JSON and need the response as JSON.
 func AskRaw[Req, Res any](ctx context.Context, b *Bus, site federation.SiteID, e Endpoint[Req, Res], data []byte) (
+	[]byte, error,
+) {
+	return b.askRaw(ctx, site, untypedEndpoint(e), data)
+}
+
+func (b *Bus) askRaw(ctx context.Context, site federation.SiteID, e untypedEndpoint, data []byte) (
 	_ []byte, err error,
 ) {
 	if _, ok := ctx.Deadline(); !ok {
@@ -138,7 +158,7 @@ func AskRaw[Req, Res any](ctx context.Context, b *Bus, site federation.SiteID, e
 	}
 	received(response.Header)
 	if b.large.update(msg.Subject, response.Header) && !inParts {
-		return AskRaw(ctx, b, site, e, data)
+		return b.askRaw(ctx, site, e, data)
 	}
 	if code := response.Header.Get(micro.ErrorCodeHeader); code != "" {
 		if f, ok := fault.Parse(response.Data); ok {

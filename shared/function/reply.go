@@ -20,8 +20,20 @@ import (
 func Reply[Req, Res any](
 	e Endpoint[Req, Res], handler func(context.Context, Req) (Res, error), opts ...Option,
 ) Trigger {
-	o := newOptions(e.Name, opts, "Timeout", "Parallel", "CacheFor", "OncePerServer")
-	return &replyTrigger[Req, Res]{options: o, endpoint: e, handler: handler}
+	bind := func(data []byte) (boundHandler, error) {
+		req, err := decode[Req](data)
+		if err != nil {
+			return nil, err
+		}
+		return func(ctx context.Context) (any, error) { return handler(ctx, req) }, nil
+	}
+	return &replyTrigger{
+		options:      newOptions(e.Name, opts, "Timeout", "Parallel", "CacheFor", "OncePerServer"),
+		endpoint:     untypedEndpoint(e),
+		requestType:  reflect.TypeFor[Req](),
+		responseType: reflect.TypeFor[Res](),
+		bind:         bind,
+	}
 }
 
 // Limits of the messages that wait for one worker of an endpoint, or for one subscription. A request beyond them would
@@ -32,18 +44,25 @@ const (
 	maxQueuedBytes  = 16 << 20 // of a subscription whose messages are handled in batches
 )
 
-type replyTrigger[Req, Res any] struct {
+// replyTrigger has no type parameters, for the same reason as [untypedEndpoint].
+type replyTrigger struct {
 	options
-	endpoint Endpoint[Req, Res]
-	handler  func(context.Context, Req) (Res, error)
-	cache    responseCache
+	endpoint     untypedEndpoint
+	requestType  reflect.Type
+	responseType reflect.Type
+	// bind decodes and validates a request, and binds the handler to it.
+	bind  func(request []byte) (boundHandler, error)
+	cache responseCache
 }
 
-func (t *replyTrigger[Req, Res]) describe(r *Running) (name, kind, detail string) {
+// boundHandler calls the handler of an endpoint with one request.
+type boundHandler func(context.Context) (response any, err error)
+
+func (t *replyTrigger) describe(r *Running) (name, kind, detail string) {
 	return t.name, "reply", t.endpoint.subjectAt(r.bus.site.ID)
 }
 
-func (t *replyTrigger[Req, Res]) start(r *Running, m *meter) error {
+func (t *replyTrigger) start(r *Running, m *meter) error {
 	if t.endpoint.Function != r.fn.Name {
 		return fmt.Errorf("the endpoint %s.%s belongs to another function than %s", t.endpoint.Function, t.endpoint.Name,
 			r.fn.Name)
@@ -52,13 +71,13 @@ func (t *replyTrigger[Req, Res]) start(r *Running, m *meter) error {
 	if t.perServer {
 		queue += "_" + ServerName(r.bus.nc)
 	}
-	meta := r.describeEndpoint(t.endpoint.Doc, reflect.TypeFor[Req](), reflect.TypeFor[Res]())
+	meta := r.describeEndpoint(t.endpoint.Doc, t.requestType, t.responseType)
 	return r.addEndpoint(m, queue, t.parallel, meta, func(req micro.Request) { t.serve(r, m, req) })
 }
 
 // mayAnswer reports whether a request has an acceptable reply subject. NATS does not check reply subjects, so a peer
 // could make this site publish an answer on one of its internal subjects. Such an answer has no reply subject itself.
-func (t *replyTrigger[Req, Res]) mayAnswer(req micro.Request) bool {
+func (t *replyTrigger) mayAnswer(req micro.Request) bool {
 	switch {
 	case t.endpoint.Asker != nil:
 		return subject.IsInbox(req.Reply(), t.endpoint.Asker(req.Subject()))
@@ -70,7 +89,7 @@ func (t *replyTrigger[Req, Res]) mayAnswer(req micro.Request) bool {
 
 // serve handles one request: it verifies the sender, looks for a cached response, decodes the request, calls the
 // handler and responds.
-func (t *replyTrigger[Req, Res]) serve(r *Running, m *meter, req micro.Request) {
+func (t *replyTrigger) serve(r *Running, m *meter, req micro.Request) {
 	if !t.mayAnswer(req) {
 		m.countDropped("reply subject")
 		return
@@ -107,7 +126,7 @@ func (t *replyTrigger[Req, Res]) serve(r *Running, m *meter, req micro.Request) 
 		r.respond(req, id, t.name, response, sign)
 		return
 	}
-	q, err := decode[Req](req.Data())
+	handler, err := t.bind(req.Data())
 	if err != nil {
 		reject(err)
 		return
@@ -122,7 +141,8 @@ func (t *replyTrigger[Req, Res]) serve(r *Running, m *meter, req micro.Request) 
 	base, end := r.span(continueTrace(base, in.header), m, trace.SpanKindServer)
 	defer func() { end(err) }()
 	handle := func(ctx context.Context) (err error) {
-		response, err = t.cache.getOrCompute(req.Data(), t.cacheFor, func() ([]byte, error) { return t.compute(ctx, q) })
+		compute := func() ([]byte, error) { return handler.compute(ctx) }
+		response, err = t.cache.getOrCompute(req.Data(), t.cacheFor, compute)
 		return err
 	}
 	err = m.call(base, t.timeout, func(ctx context.Context) error {
@@ -139,8 +159,8 @@ func (t *replyTrigger[Req, Res]) serve(r *Running, m *meter, req micro.Request) 
 }
 
 // compute calls the handler and encodes its result.
-func (t *replyTrigger[Req, Res]) compute(ctx context.Context, q Req) ([]byte, error) {
-	res, err := t.handler(ctx, q)
+func (h boundHandler) compute(ctx context.Context) ([]byte, error) {
+	res, err := h(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -149,11 +169,11 @@ func (t *replyTrigger[Req, Res]) compute(ctx context.Context, q Req) ([]byte, er
 
 // renew replaces the cached response before it expires. If the renewal fails, the first request after the expiry calls
 // the handler and gets its error.
-func (t *replyTrigger[Req, Res]) renew(r *Running, m *meter, request []byte) {
-	q, err := decode[Req](request)
+func (t *replyTrigger) renew(r *Running, m *meter, request []byte) {
+	handler, err := t.bind(request)
 	if err == nil {
 		err = m.call(r.base, t.timeout, func(ctx context.Context) error {
-			return t.cache.renew(request, t.cacheFor, func() ([]byte, error) { return t.compute(ctx, q) })
+			return t.cache.renew(request, t.cacheFor, func() ([]byte, error) { return handler.compute(ctx) })
 		})
 	}
 	if err != nil {

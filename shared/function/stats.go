@@ -84,10 +84,11 @@ func (r *Running) uncounted() micro.Stats {
 	stats := r.service.Stats()
 	counted := stats.Endpoints
 	stats.Endpoints = nil
+	healthSubject := untypedEndpoint(HealthEndpoint(r.fn.Name)).subjectAt(r.bus.site.ID)
 	for _, m := range r.meters {
 		h := m.health()
 		row := &micro.EndpointStats{
-			Name: h.Name, Subject: HealthEndpoint(r.fn.Name).subjectAt(r.bus.site.ID), QueueGroup: r.queue(),
+			Name: h.Name, Subject: healthSubject, QueueGroup: r.queue(),
 			NumRequests: int(h.Calls), NumErrors: int(h.Errors), ProcessingTime: time.Duration(m.busy.Load()),
 		}
 		switch i := slices.IndexFunc(counted, func(e *micro.EndpointStats) bool { return e.Name == h.Name }); {
