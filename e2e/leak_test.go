@@ -2,7 +2,6 @@ package e2e_test
 
 import (
 	"context"
-	"log/slog"
 	"net"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -37,7 +37,7 @@ func TestStoppedDemoLeavesNoGoroutines(t *testing.T) {
 	running := goleak.IgnoreCurrent()
 	var proxy *linkproxy.Proxy
 	o := demo.Options{
-		Version: "0.0.1", Log: slog.New(slog.DiscardHandler), Configure: quick,
+		Version: "0.0.1", Log: testlog.Logger(t, "sites"), Configure: quick,
 		LeafURL: func(_ int, listener string) string {
 			p, err := linkproxy.Listen("127.0.0.1:0", listener)
 			if err != nil {
@@ -83,7 +83,7 @@ func TestFailedDemoLeavesNoGoroutines(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
 	defer cancel()
 	d, err := demo.Start(ctx, demo.Options{
-		Version: "0.0.1", Log: slog.New(slog.DiscardHandler),
+		Version: "0.0.1", Log: testlog.Logger(t, "sites"),
 		Configure: func(i int, s *settings.Settings) {
 			if i == 1 { // the second site fails while the first one runs
 				s.HTTPListen = taken.Addr().String()

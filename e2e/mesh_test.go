@@ -10,7 +10,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -46,7 +46,7 @@ func start(t *testing.T, o demo.Options) mesh {
 	t.Helper()
 	o.Version = "0.0.1"
 	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
+		o.Log = testlog.Logger(t, "sites")
 	}
 	if o.Configure == nil {
 		o.Configure = quick

@@ -3,13 +3,13 @@ package e2e_test
 import (
 	"context"
 	"database/sql"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
@@ -145,7 +145,7 @@ func TestChangedFileOfPolicyIsRejected(t *testing.T) {
 func TestRestoredSiteAppliesNewestPolicy(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	o := demo.Options{Sites: 3, DataDir: t.TempDir(), Version: "0.0.1", Log: slog.New(slog.DiscardHandler), Configure: following()}
+	o := demo.Options{Sites: 3, DataDir: t.TempDir(), Version: "0.0.1", Log: testlog.Logger(t, "sites"), Configure: following()}
 	for i, site := range []string{"site-b", "site-a"} { // a peer, and then the publisher
 		restorePolicy(t, o, site, int64(3*i+1))
 	}

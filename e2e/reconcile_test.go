@@ -3,13 +3,13 @@ package e2e_test
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"regexp"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
@@ -116,7 +116,7 @@ func TestNewSiteReceivesAlertsDeletedFromStream(t *testing.T) {
 	dir := t.TempDir()
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
 	defer cancel()
-	o := demo.Options{DataDir: dir, Configure: comparing, Version: "0.0.1", Log: slog.New(slog.DiscardHandler)}
+	o := demo.Options{DataDir: dir, Configure: comparing, Version: "0.0.1", Log: testlog.Logger(t, "sites")}
 	d, err := demo.Start(ctx, o)
 	if err != nil {
 		t.Fatal(err)

@@ -5,12 +5,12 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/settings"
@@ -33,7 +33,7 @@ func restoreSite(t *testing.T, i int, exchange federation.Exchange) {
 	const peer = 2
 	dir := t.TempDir()
 	o := demo.Options{
-		Sites: 3, DataDir: dir, Version: "0.0.1", Log: slog.New(slog.DiscardHandler),
+		Sites: 3, DataDir: dir, Version: "0.0.1", Log: testlog.Logger(t, "sites"),
 		Configure: func(i int, s *settings.Settings) {
 			comparing(i, s)
 			s.Exchange = string(exchange)

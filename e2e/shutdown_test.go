@@ -3,13 +3,13 @@ package e2e_test
 import (
 	"context"
 	"encoding/json"
-	"log/slog"
 	"testing"
 
 	natsgo "github.com/nats-io/nats.go"
 
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -21,7 +21,7 @@ func (m mesh) process(t *testing.T, i int, names ...string) *site.Site {
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
 	defer cancel()
 	s, err := site.Start(ctx, site.Config{Settings: m.Sites[i].Settings, Version: "0.0.1", Functions: names,
-		Log: slog.New(slog.DiscardHandler)})
+		Log: testlog.Logger(t, "sites")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,6 @@ package demo_test
 
 import (
 	"errors"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
@@ -26,7 +26,7 @@ func TestDemoReadsOnlyFederationIngestAndTracingSettings(t *testing.T) {
 		}
 	}
 	_, err := demo.Start(t.Context(), demo.Options{Sites: 1, DataDir: t.TempDir(), Version: "0.0.1",
-		Log: slog.New(slog.DiscardHandler)})
+		Log: testlog.Logger(t, "sites")})
 	var invalid *fault.Error
 	if !errors.As(err, &invalid) {
 		t.Fatalf("the demo started with invalid settings: %v", err)

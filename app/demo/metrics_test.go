@@ -5,7 +5,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"os"
 	"regexp"
@@ -18,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 )
 
 var update = flag.Bool("update", false, "rewrite docs/reference/metrics.md")
@@ -34,7 +34,7 @@ var description = regexp.MustCompile(`^Desc\{fqName: ("(?:[^"\\]|\\.)*"), help: 
 // The documentation lists exactly the metrics of a running demo. Descriptions are compared, because a metric without a
 // value has no series.
 func TestMetricsDocumentationMatchesRunningDemo(t *testing.T) {
-	d, err := demo.Start(t.Context(), demo.Options{Version: "0.0.1", Log: slog.New(slog.DiscardHandler)})
+	d, err := demo.Start(t.Context(), demo.Options{Version: "0.0.1", Log: testlog.Logger(t, "sites")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -48,7 +48,7 @@ func start(t *testing.T, functions ...string) runningSite {
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
 	defer cancel()
 	running, err := site.Start(ctx, site.Config{
-		Settings: s, Version: "0.0.1", Log: slog.New(slog.DiscardHandler), Functions: functions,
+		Settings: s, Version: "0.0.1", Log: testlog.Logger(t, "sites"), Functions: functions,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"net"
 	"net/url"
 	"sync"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
@@ -29,7 +29,7 @@ func TestStartRetriesOnlyTimeoutsOfDatabase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := site.Config{Settings: s, Version: "0.0.1", Log: slog.New(slog.DiscardHandler), Functions: []string{"alertquery"}}
+	c := site.Config{Settings: s, Version: "0.0.1", Log: testlog.Logger(t, "sites"), Functions: []string{"alertquery"}}
 	running, err := site.Start(t.Context(), c)
 	if err != nil {
 		t.Errorf("the start with a slow database failed: %v", err)

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"io"
-	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -52,7 +52,7 @@ func TestBusyHTTPPortNamesItsSetting(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = site.Start(t.Context(), site.Config{
-		Settings: s, Version: "0.0.1", Log: slog.New(slog.DiscardHandler), Functions: []string{"gateway"},
+		Settings: s, Version: "0.0.1", Log: testlog.Logger(t, "sites"), Functions: []string{"gateway"},
 	})
 	if err == nil || !strings.Contains(err.Error(), "change HTTP_LISTEN") {
 		t.Errorf("got %v, want an error that names HTTP_LISTEN", err)
@@ -91,7 +91,7 @@ func TestOnlyGatewayReportsExpiryOfAPICertificate(t *testing.T) {
 	defer cancel()
 	for name, want := range map[string]int{"gateway": 1, "deadletters": 0} {
 		running, err := site.Start(ctx, site.Config{Settings: s, Version: "0.0.1", Functions: []string{name},
-			Log: slog.New(slog.DiscardHandler)})
+			Log: testlog.Logger(t, "sites")})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -148,7 +148,7 @@ func TestErrorForMissingCertificateShowsSetting(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = site.Start(t.Context(), site.Config{Settings: s, Version: "0.0.1", Functions: []string{"gateway"},
-		Log: slog.New(slog.DiscardHandler)})
+		Log: testlog.Logger(t, "sites")})
 	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), `invalid HTTP_TLS_CERT_FILE "`+missing+`": use `) {
 		t.Errorf("the error is %v", err)
 	}
@@ -174,7 +174,7 @@ func TestSiteStartsIfJetStreamDropsRequest(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
 	defer cancel()
 	running, err := site.Start(ctx, site.Config{Settings: s, Version: "0.0.1", Functions: []string{"alertquery"},
-		Log: slog.New(slog.DiscardHandler)})
+		Log: testlog.Logger(t, "sites")})
 	if err != nil {
 		t.Fatal(err)
 	}

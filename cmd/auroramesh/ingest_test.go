@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"context"
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/ingest"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/settings"
@@ -61,7 +61,7 @@ func (s sensorSite) start(t *testing.T) {
 		t.Fatal(err)
 	}
 	running, err := site.Start(t.Context(), site.Config{
-		Settings: all, Version: "0.0.1", Log: slog.New(slog.DiscardHandler),
+		Settings: all, Version: "0.0.1", Log: testlog.Logger(t, "sites"),
 		Functions: []string{"access", "alertintake", "gateway"},
 	})
 	if err != nil {

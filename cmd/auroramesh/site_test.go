@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -37,7 +37,7 @@ func startOpenSite(t *testing.T) openSite {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config := site.Config{Settings: all, Version: "0.0.1", Log: slog.New(slog.DiscardHandler)}
+	config := site.Config{Settings: all, Version: "0.0.1", Log: testlog.Logger(t, "sites")}
 	running, err := site.Start(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)

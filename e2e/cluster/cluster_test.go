@@ -29,6 +29,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -140,19 +141,9 @@ func cluster(t *testing.T) (nodes []*node) {
 			Name: "node-" + strconv.Itoa(i+1), Client: ports[i], Leaf: ports[3+i], Cluster: ports[6+i], Routes: routes,
 			Dir: t.TempDir(),
 		}
-		log, err := os.Create(filepath.Join(t.TempDir(), n.Name+".log"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		n.log = log
+		n.log = testlog.Open(t, n.Name).File
 		n.start(t)
-		t.Cleanup(func() {
-			n.kill(t)
-			log.Close()
-			if output, err := os.ReadFile(log.Name()); t.Failed() && err == nil {
-				t.Logf("the end of the log of %s:\n%s", n.Name, output[max(0, len(output)-3000):])
-			}
-		})
+		t.Cleanup(func() { n.kill(t) })
 		nodes = append(nodes, n)
 	}
 	return nodes
@@ -201,7 +192,7 @@ func start(t *testing.T, id federation.SiteID, env map[string]string) *apiclient
 		t.Fatal(err)
 	}
 	running, err := site.Start(ctx, site.Config{Settings: s, Version: "0.0.1",
-		Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))})
+		Log: testlog.Logger(t, "sites")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,6 @@ package console_test
 
 import (
 	"context"
-	"log/slog"
 	"net"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/browsertest"
@@ -50,7 +50,7 @@ func guarded(t *testing.T, change func(*settings.Settings)) (site *demo.Site, st
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
 	defer cancel()
 	d, err := demo.Start(ctx, demo.Options{Sites: 1, DataDir: t.TempDir(), Version: "0.0.1",
-		Log: slog.New(slog.DiscardHandler),
+		Log: testlog.Logger(t, "sites"),
 		Configure: func(_ int, s *settings.Settings) {
 			s.HTTPAuth = string(access.Required)
 			if change != nil {

@@ -3,11 +3,11 @@ package console_test
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/browsertest"
@@ -36,7 +36,7 @@ func startWith(t *testing.T, configure func(i int, s *settings.Settings)) *sites
 	defer cancel()
 	var err error
 	s.Demo, err = demo.Start(ctx, demo.Options{Sites: 2, DataDir: t.TempDir(), Version: "0.0.1", Lines: true,
-		Log: slog.New(slog.DiscardHandler), Configure: configure})
+		Log: testlog.Logger(t, "sites"), Configure: configure})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package console_test
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"slices"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/browsertest"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -48,7 +48,7 @@ func withRows(t *testing.T) *demo.Site {
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
 	defer cancel()
 	d, err := demo.Start(ctx, demo.Options{Sites: 1, DataDir: t.TempDir(), Version: "0.0.1",
-		Log: slog.New(slog.DiscardHandler), Configure: func(_ int, s *settings.Settings) {
+		Log: testlog.Logger(t, "sites"), Configure: func(_ int, s *settings.Settings) {
 			s.Enabled, s.DegradedSeconds, s.DownSeconds, s.HTTPRate = false, 3600, 7200, 0
 		}})
 	if err != nil {

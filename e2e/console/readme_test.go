@@ -3,12 +3,12 @@ package console_test
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/internal/tour"
 	"github.com/auroramesh/auroramesh/shared/browsertest"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -69,7 +69,7 @@ func setTourLine(t *testing.T, d *demo.Demo, link string, s linkproxy.Setting) {
 func playTour(t *testing.T, last string) *demo.Demo {
 	t.Helper()
 	d, err := demo.Start(t.Context(), demo.Options{Names: tour.Names(), Standby: true, Lines: true, Version: "0.0.1",
-		Log: slog.New(slog.DiscardHandler)})
+		Log: testlog.Logger(t, "sites")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@
 package deployed_test
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,8 +28,7 @@ func (m *machine) says(args []string, wants ...string) {
 func (m *machine) logs(p *sitetest.Process, want string, n int) {
 	m.t.Helper()
 	natstest.Within(m.t, sitetest.Timeout, p.Name()+" logs "+want, func() bool {
-		text, err := os.ReadFile(filepath.Join(m.home, p.Name()+".log"))
-		return err == nil && strings.Count(string(text), want) >= n
+		return strings.Count(p.Log(m.t), want) >= n
 	})
 }
 

@@ -159,11 +159,7 @@ func (m *machine) serve(flags ...string) (printed string) {
 // log returns the output of the last `serve`.
 func (m *machine) log() string {
 	m.t.Helper()
-	text, err := os.ReadFile(filepath.Join(m.home, m.serving.Name()+".log"))
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	return string(text)
+	return m.serving.Log(m.t)
 }
 
 func (m *machine) stop() {

@@ -8,7 +8,6 @@
 // It fails if data is lost, duplicated or leaked, but not if a site is slow.
 //
 // The tests and BenchmarkMachines do the same for the machines of one site, and also need PostgreSQL and HAProxy.
-// The logs are in [testing.B.ArtifactDir].
 package failover_test
 
 import (

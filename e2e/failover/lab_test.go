@@ -22,6 +22,7 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/sitetest"
 	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
@@ -97,7 +98,7 @@ type host struct {
 
 func (l *lab) newHost(name string) *host {
 	l.hosts++
-	h := &host{lab: l, home: l.t.TempDir(), logFile: filepath.Join(l.t.ArtifactDir(), name+".log")}
+	h := &host{lab: l, home: l.t.TempDir(), logFile: testlog.Open(l.t, name).Name()}
 	h.namespace, h.address = l.router.attach(l.hosts)
 	h.dir, h.api = filepath.Join(h.home, "site"), newClient(h.namespace)
 	h.env = append(h.env, "HOME="+h.home, "AURORAMESH_DIR="+h.dir)

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -115,10 +116,7 @@ func newMesh(b *testing.B, program, exchange string) *mesh {
 		s, home := &site{id: id, program: program}, b.TempDir()
 		s.namespace, s.address = m.router.attach(i + 1)
 		s.env = append(s.env, "HOME="+home, "AURORAMESH_DIR="+filepath.Join(home, "site"), "FEDERATION_EXCHANGE="+exchange)
-		var err error
-		s.log, err = os.Create(filepath.Join(b.ArtifactDir(), id+".log"))
-		check(b, err)
-		b.Cleanup(func() { check(b, s.log.Close()) })
+		s.log = testlog.Open(b, id).File
 		s.api = newClient(s.namespace)
 		switch i {
 		case 0:

@@ -15,7 +15,7 @@
 //   - AURORAMESH_FAULTS_SEED repeats the run that printed this seed.
 //   - AURORAMESH_FAULTS_FOR is the duration of each test. The default, 5m, fits 30 faults.
 //   - AURORAMESH_FAULTS_ONLY and AURORAMESH_FAULTS_WITHOUT name the faults to use or omit, separated by commas.
-//   - AURORAMESH_FAULTS_DIR keeps the logs and databases in this directory.
+//   - AURORAMESH_FAULTS_DIR keeps the databases in this directory. A failed test keeps its logs in any case.
 //
 // # Faults
 //

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
@@ -253,19 +254,12 @@ func (m *mesh) disk(n *node, size string) {
 // program returns a program with its own log. It is killed at the end of the test.
 func (m *mesh) program(dir, name string, command func() *exec.Cmd) *program {
 	m.t.Helper()
-	log, err := os.Create(filepath.Join(dir, name+".log"))
-	m.fatal(err)
+	log := testlog.Open(m.t, filepath.Join(dir, name))
 	p := &program{name: name, command: command, log: log}
 	m.t.Cleanup(func() {
 		m.fatal(p.kill())
-		text, err := os.ReadFile(log.Name())
-		m.fatal(errors.Join(err, log.Close()))
-		if bytes.Contains(text, []byte("panic:")) || bytes.Contains(text, []byte("handler panicked")) {
-			m.t.Errorf("a program panicked: see below")
-		}
-		if m.t.Failed() {
-			m.t.Logf("%s/%s, restarted %d times, ends with:\n%s", filepath.Base(dir), name, p.restarts(),
-				text[max(0, len(text)-1500):])
+		if text := log.Text(m.t); strings.Contains(text, "panic:") || strings.Contains(text, "handler panicked") {
+			m.t.Errorf("a program panicked: see %s", log.Name())
 		}
 	})
 	return p

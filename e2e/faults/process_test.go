@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"sync"
@@ -14,13 +13,14 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 )
 
 // program is a process that is restarted if it ends by itself, as by a service manager.
 type program struct {
 	name    string
 	command func() *exec.Cmd
-	log     io.Writer
+	log     testlog.Log
 
 	mu      sync.Mutex
 	running *os.Process // nil if it does not run
@@ -62,7 +62,7 @@ func (p *program) keep(ctx context.Context, ended chan<- struct{}) {
 // run runs the program once.
 func (p *program) run(ctx context.Context) error {
 	cmd := p.command()
-	cmd.Stdout, cmd.Stderr = p.log, p.log
+	cmd.Stdout, cmd.Stderr = p.log.File, p.log.File
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}

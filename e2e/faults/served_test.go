@@ -5,7 +5,6 @@ package faults_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -84,9 +83,7 @@ func (s *served) setUp(args ...string) {
 
 func (s *served) logged(text string) int {
 	s.m.t.Helper()
-	log, err := os.ReadFile(filepath.Join(s.m.dir, s.id+".log"))
-	s.m.fatal(err)
-	return strings.Count(string(log), text)
+	return strings.Count(s.process.log.Text(s.m.t), text)
 }
 
 func (s *served) start() {

@@ -7,7 +7,6 @@ package monitoring_test
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -50,7 +50,7 @@ type pair struct {
 // start runs two sites and a Prometheus until the test ends. The parameter targets has further processes of the sites.
 func start(t *testing.T, o demo.Options, processes func(*testing.T, *demo.Demo) []target) *pair {
 	t.Helper()
-	o.Version, o.Log = "0.0.1", slog.New(slog.DiscardHandler)
+	o.Version, o.Log = "0.0.1", testlog.Logger(t, "sites")
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
 	defer cancel()
 	d, err := demo.Start(ctx, o)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -333,7 +334,7 @@ func siteProcesses(t *testing.T, d *demo.Demo) []target {
 	t.Helper()
 	a, s := d.Sites[0], d.Sites[1].Settings
 	s.MetricsListen, s.DatabaseMaxOpen = sitetest.FreeAddress(t), 2
-	second, err := site.Start(t.Context(), site.Config{Settings: s, Version: "0.0.1", Functions: []string{"access"}, Log: slog.New(slog.DiscardHandler)})
+	second, err := site.Start(t.Context(), site.Config{Settings: s, Version: "0.0.1", Functions: []string{"access"}, Log: testlog.Logger(t, "sites")})
 	if err != nil {
 		t.Fatal(err)
 	}

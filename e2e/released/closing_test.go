@@ -4,8 +4,6 @@ package released_test
 
 import (
 	"crypto/rand"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -49,7 +47,7 @@ func (s *site) checkClosingBy(t *testing.T, peer *site, want bool) {
 	ignored, closed := regexp.MustCompile("request to close an alert ignored.*"+id), false
 	natstest.Within(t, sitetest.Timeout, s.id+" has decided about the request", func() bool {
 		closed = must(s.api.Alert(t.Context(), id))(t).Status != federation.New
-		return closed || ignored.Match(must(os.ReadFile(filepath.Join(s.dir, "functions.log")))(t))
+		return closed || ignored.MatchString(s.functions.Log(t))
 	})
 	if closed != want {
 		t.Errorf("%s has closed its alert for %s: %t, want %t", s.id, peer.id, closed, want)

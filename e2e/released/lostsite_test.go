@@ -3,7 +3,6 @@
 package released_test
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -158,7 +157,7 @@ func (m *mixedMesh) returnOrigin(t *testing.T) {
 			t.Errorf("%s has the dead letters %+v", s.id, letters.Items)
 		}
 		// Unlike the metrics, the log covers all runs of the site.
-		for line := range strings.Lines(string(must(os.ReadFile(filepath.Join(s.dir, "functions.log")))(t))) {
+		for line := range strings.Lines(s.functions.Log(t)) {
 			if strings.Contains(line, "rejected") {
 				t.Errorf("%s has logged %s", s.id, line)
 			}

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/internal/testkit/testpostgres"
 	"github.com/auroramesh/auroramesh/shared/store/localpostgres"
 )
@@ -33,48 +34,41 @@ const Timeout = 2 * time.Minute
 type Process struct {
 	name  string
 	cmd   *exec.Cmd
-	log   string
+	log   testlog.Log
 	ended chan struct{}
 	err   error // set before ended is closed
 }
 
-// Start runs a program with the given environment. Its output goes to the file NAME.log in dir. If the test fails, it
-// prints the end of that file.
+// Start runs a program with the given environment. Its output goes to a log that a failed test keeps. dir and name
+// identify this log, so a program that is started again continues it.
 func Start(t *testing.T, dir, name string, env []string, program string, args ...string) *Process {
 	t.Helper()
 	//nolint:gosec // the test names the program
 	p := &Process{
-		name: name, cmd: exec.Command(program, args...), log: filepath.Join(dir, name+".log"), ended: make(chan struct{}),
+		name: name, cmd: exec.Command(program, args...), log: testlog.Open(t, filepath.Join(dir, name)),
+		ended: make(chan struct{}),
 	}
-	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = env, log, log
+	p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = env, p.log.File, p.log.File
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	go func() {
 		p.err = p.cmd.Wait()
-		log.Close()
 		close(p.ended)
 	}()
-	t.Cleanup(func() {
-		p.Kill(t)
-		if t.Failed() {
-			text, err := os.ReadFile(p.log)
-			if err != nil {
-				t.Error(err)
-			}
-			t.Logf("the log of %s ends with:\n%s", p.name, text[max(0, len(text)-600):])
-		}
-	})
+	t.Cleanup(func() { p.Kill(t) })
 	return p
 }
 
 // Name returns the name that Start was given.
 func (p *Process) Name() string { return p.name }
+
+// Log returns the output of the process, and of earlier ones with the same directory and name.
+func (p *Process) Log(t *testing.T) string {
+	t.Helper()
+	return p.log.Text(t)
+}
 
 // Ended reports whether the process has ended, and with which error.
 func (p *Process) Ended() (bool, error) {

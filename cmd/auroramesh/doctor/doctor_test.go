@@ -28,6 +28,7 @@ import (
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -131,7 +132,7 @@ func TestExamineReportsProblemsIntroducedIntoHealthySite(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	ctx := t.Context()
-	d, err := demo.Start(ctx, demo.Options{Version: "0.0.1", Log: slog.New(slog.DiscardHandler), Lines: true})
+	d, err := demo.Start(ctx, demo.Options{Version: "0.0.1", Log: testlog.Logger(t, "sites"), Lines: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,13 +3,13 @@ package drill
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
@@ -27,7 +27,7 @@ func TestMain(m *testing.M) { os.Exit(natstest.Main(m)) }
 func newOptions(t *testing.T) Options {
 	return Options{
 		Fault: "cut", For: 2 * time.Second, Rate: 10, Timeout: natstest.Limit, Version: "0.0.1",
-		Log: slog.New(slog.DiscardHandler), Progress: func(phase string) { t.Log(phase) },
+		Log: testlog.Logger(t, "sites"), Progress: func(phase string) { t.Log(phase) },
 	}
 }
 
@@ -106,7 +106,7 @@ func TestOptionsWithTooManyAlertsAreRejected(t *testing.T) {
 func startDemo(t *testing.T) (*demo.Demo, *linkproxy.Client) {
 	t.Helper()
 	d, err := demo.Start(t.Context(), demo.Options{
-		Sites: 3, Version: "0.0.1", Log: slog.New(slog.DiscardHandler), Lines: true,
+		Sites: 3, Version: "0.0.1", Log: testlog.Logger(t, "sites"), Lines: true,
 		Configure: func(_ int, s *settings.Settings) { s.HeartbeatSeconds, s.DegradedSeconds, s.DownSeconds = 1, 3, 6 },
 	})
 	if err != nil {
