@@ -50,6 +50,8 @@ type Config struct {
 	// Server is a NATS server in this process. If it is set, the functions connect to it without TCP and TLS, so that
 	// they also work with an expired certificate.
 	Server nats.InProcessConnProvider
+	// HubLags reports whether the hub of the site answers late, so that routine work should wait. It may be nil.
+	HubLags func() bool
 }
 
 // Site is a running process of a site.
@@ -168,6 +170,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 		bus.SetTracer(tracer)
 		bus.SetReplicas(c.Settings.Replicas)
 		bus.SetMachine(machines.Name(c.Settings.Machine))
+		bus.SetHubLag(c.HubLags)
 		if st != nil {
 			bus.SetKeys(nil, peers)
 		}

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -64,10 +63,10 @@ func state(g federation.Gossip) federation.Gossip {
 	return g
 }
 
-func newBuffer() *buffer {
+func newBuffer(isStarved func() bool) *buffer {
 	return &buffer{
 		last: map[federation.SiteID]federation.Gossip{}, views: map[federation.SiteID]federation.LinkView{},
-		isStarved: starved.Now,
+		isStarved: isStarved,
 	}
 }
 

@@ -20,7 +20,7 @@ func testBuffer(t *testing.T, interval time.Duration) {
 	s := sink{
 		thresholds: federation.Thresholds{Degraded: 3 * interval, Down: 8 * interval}, store: tablesOf(st),
 		bus: natstest.Bus(t, natstest.Start(t, "site-a"), "site-a", "healthsink"), now: func() time.Time { return now },
-		buffer: newBuffer(),
+		buffer: newBuffer(func() bool { return false }),
 	}
 	g := federation.Gossip{Tier: federation.Secondary, IntervalSeconds: int(interval.Seconds())}
 	isStored := func() bool {

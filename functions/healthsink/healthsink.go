@@ -34,7 +34,7 @@ const (
 // may have the tier "primary"; if it is empty, any site may.
 func New(primary federation.SiteID, t federation.Thresholds, st *store.Store, bus *function.Bus,
 	now func() time.Time) function.Function {
-	s := sink{primary, t, tablesOf(st), bus, now, newBuffer()}
+	s := sink{primary, t, tablesOf(st), bus, now, newBuffer(bus.IsOverloaded)}
 	return function.Function{
 		Name:        "healthsink",
 		Description: "Records the gossip of the peers: updates their sites and links.",

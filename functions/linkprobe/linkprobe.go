@@ -19,16 +19,14 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"sync"
-
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/functions/internal/routecache"
-	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -52,7 +50,7 @@ func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store
 	reg prometheus.Registerer, log *slog.Logger, now func() time.Time) function.Function {
 	p := prober{relayedInterval: relayedInterval, thresholds: t, store: st.MeshTables, bus: bus, log: log, now: now,
 		routes: routecache.New(st.Routes, st.Peers), lastFullRound: new(atomic.Int64),
-		following: new(sync.Mutex), rest: new(atomic.Pointer[rest]), isStarved: starved.Now,
+		following: new(sync.Mutex), rest: new(atomic.Pointer[rest]), isStarved: bus.IsOverloaded,
 		buffer: &buffer{}, suspects: &suspects{reports: make(chan []federation.SiteID, 16)},
 		links: &slowLinks{late: map[federation.SiteID]federation.Echo{}},
 		echoes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_link_echoes_total",

@@ -33,7 +33,8 @@ type Bus struct {
 	scoped atomic.Bool
 	// replicas is the number of servers that store each stream; see [Bus.SetReplicas].
 	replicas int
-	machine  string // see [Bus.SetMachine]
+	machine  string      // see [Bus.SetMachine]
+	hubLags  func() bool // see [Bus.SetHubLag]; may be nil
 	// own is the key that signs messages to the peers. peers is the keyring that verifies their messages. See
 	// [Bus.SetKeys].
 	own   *identity.Identity

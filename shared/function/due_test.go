@@ -54,7 +54,7 @@ func TestStarvedSitePostponesRoutineButNoWakeUp(t *testing.T) {
 		var calls atomic.Int32
 		var isCalm atomic.Bool
 		due := function.OnDue(10*time.Second, func(context.Context) error { calls.Add(1); return nil }, function.Routine())
-		function.SetStarved(due, func() bool { return !isCalm.Load() })
+		bus.SetHubLag(func() bool { return !isCalm.Load() })
 		natstest.Run(t, bus, function.Function{Name: "clock", Triggers: []function.Trigger{due}})
 		expect := func(after time.Duration, want int32, when string) {
 			t.Helper()

@@ -100,7 +100,7 @@ func (t *everyTrigger) keepSchedule(ctx context.Context, r *Running, hasTicked *
 func (t *everyTrigger) tick(r *Running, m *meter, msg *delivery) {
 	base, done := t.handlerContext(r)
 	defer done()
-	if isExtra := len(msg.msg.Data) > 0; !isExtra && t.routine.skips(time.Now(), t.interval) {
+	if isExtra := len(msg.msg.Data) > 0; !isExtra && t.routine.skips(time.Now(), t.interval, r.bus) {
 		r.log.Debug("scheduled call postponed during an overload", "trigger", t.name)
 	} else if err := m.call(base, t.timeout, t.run); err != nil {
 		r.log.Log(base, failureLevel(base, err), "scheduled call failed", "trigger", t.name, "error", err,

@@ -11,6 +11,3 @@ func WithoutEarlyRescans[M any](t Trigger) Trigger {
 	c.firstRescan = c.rescan
 	return t
 }
-
-// SetStarved replaces the measurement by which a [Routine] trigger skips calls.
-func SetStarved(t Trigger, isStarved func() bool) { t.(*everyTrigger).routine.isStarved = isStarved }

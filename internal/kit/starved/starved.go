@@ -1,5 +1,5 @@
-// Package starved reports whether this process waits so long for a processor or for its hub that it should postpone
-// routine work. If all sites kept up all their work, the delays would grow until links fail, which costs far more.
+// Package starved reports whether this process waits so long for a processor that it should postpone routine work. If
+// all sites kept up all their work, the delays would grow until links fail, which costs far more.
 package starved
 
 import (
@@ -24,14 +24,6 @@ var process atomic.Pointer[monitor]
 
 // Watch enables [Process]. It is meant for a process with a whole site, because the runtime samples only some waits.
 func Watch() { process.CompareAndSwap(nil, &monitor{read: readWaits}) }
-
-var hubLags atomic.Bool
-
-// SetHubLag records whether the hub of the site answers late.
-func SetHubLag(lags bool) { hubLags.Store(lags) }
-
-// Now reports whether routine work should wait, because the process is starved or its hub lags.
-func Now() bool { return Process() || hubLags.Load() }
 
 // Process reports whether the process is starved. It is false without [Watch].
 func Process() bool {

@@ -45,7 +45,7 @@ func TestBusyGoroutinesStarveWatchedProcess(t *testing.T) {
 			}
 		})
 	}
-	for end := time.Now().Add(time.Minute); !Now(); runtime.Gosched() {
+	for end := time.Now().Add(time.Minute); !Process(); runtime.Gosched() {
 		if time.Now().After(end) {
 			t.Fatalf("the process is not starved after the waits %+v", readWaits())
 		}

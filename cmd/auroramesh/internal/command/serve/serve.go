@@ -148,6 +148,7 @@ func run(ctx context.Context, env *program.Env, m *machine, config site.Config, 
 		return m.giveUp(ctx, config.Log, err)
 	}
 	config.Server = server
+	config.HubLags = link.hubLags.Load
 	storeDir := filepath.Dir(server.StoreDir())
 	if err := migrate(ctx, config); err != nil {
 		return err

@@ -15,7 +15,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
-	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/internal/mesh/duplicate"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
@@ -51,6 +50,7 @@ type uplink struct {
 	older    chan struct{} // another machine has been connected for longer
 	pacer    hubdial.Pacer
 	lag      hubdial.Lag
+	hubLags  atomic.Bool // at the last check
 	machine  *duplicate.Machine
 	conn     *natsgo.Conn // to the own server, for the machine
 
@@ -76,7 +76,7 @@ func (u *uplink) onError(line string) {
 // watch runs until ctx ends, or until the site must stop or restart.
 func (u *uplink) watch(ctx context.Context, srv *server.Server) error {
 	defer func() { u.conn.Close() }()
-	defer starved.SetHubLag(false)
+	defer u.hubLags.Store(false)
 	if err := u.listen(srv); err != nil {
 		return fmt.Errorf("%w: %w", errNATS, err)
 	}
@@ -103,7 +103,7 @@ func (u *uplink) watch(ctx context.Context, srv *server.Server) error {
 
 // check stores why the site has no connection, or deletes this error if it has one.
 func (u *uplink) check(ctx context.Context, srv *server.Server) error {
-	starved.SetHubLag(u.lag.Applies(time.Now()))
+	u.hubLags.Store(u.lag.Applies(time.Now()))
 	leafnodes, err := srv.Leafz(nil)
 	if err != nil {
 		return fmt.Errorf("listing the leafnodes: %w", err)
