@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/app/sitedir"
 )
 
 func TestConfigLeavesOutUnreadableDirectoryUnlessItIsNamed(t *testing.T) {

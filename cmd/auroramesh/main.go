@@ -18,6 +18,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/alerts"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/apikey"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/audit"
@@ -65,7 +66,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteflags"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -181,7 +182,7 @@ func execute(args []string, in io.Reader, out, errs io.Writer) (code int) {
 		kong.Description("Connects the security operations centres of an organisation: "+
 			"each site sees its peers and receives the alerts that they share."),
 		kong.ConfigureHelp(helpOptions),
-		kong.Help(printHelp), groups, kong.PostBuild(sitedir.AddFlag),
+		kong.Help(printHelp), groups, kong.PostBuild(siteflags.AddFlag),
 		kong.Writers(out, errs),
 		kong.Vars{"version": version},
 		kong.Exit(func(c int) { panic(exit(c)) }),

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
@@ -27,7 +27,7 @@ func TestMigrationThatWaitsReportsItsProgress(t *testing.T) {
 		t.Fatal(err)
 	}
 	var first string
-	applied, err := sitestore.Migrate(t.Context(), settings.Settings{DatabaseURL: "sqlite:" + path}, func(step string, _ time.Duration) {
+	applied, err := sitedb.Migrate(t.Context(), settings.Settings{DatabaseURL: "sqlite:" + path}, func(step string, _ time.Duration) {
 		if first == "" {
 			first = step
 			if _, err := other.ExecContext(t.Context(), "COMMIT"); err != nil {

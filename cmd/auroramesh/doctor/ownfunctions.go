@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/fncreds"
+	"github.com/auroramesh/auroramesh/app/fncreds"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/ask"

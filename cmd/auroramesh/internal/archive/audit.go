@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -75,7 +76,7 @@ func (l replacedLog) after(head access.Head) (entries []access.Entry) {
 // only a warning, so that the site still gets its keys and settings.
 func (p *Plan) record(ctx context.Context, old replacedLog, done *Restored) {
 	ctx = context.WithoutCancel(ctx)
-	err := sitestore.WithSettings(ctx, p.settings, func(st *store.Store) error {
+	err := sitedb.With(ctx, p.settings, func(st *store.Store) error {
 		head, err := st.AuditHead(ctx)
 		if err != nil {
 			return err

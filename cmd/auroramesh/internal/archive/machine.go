@@ -14,8 +14,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
@@ -44,7 +44,7 @@ func WriteMachines(ctx context.Context, out string, hosts []string, dir enrol.Di
 	maps.DeleteFunc(files, func(name string, _ []byte) bool { return enrol.IsOfAuthority(name) })
 	m := Manifest{Format: format, Site: federation.SiteID(s.SiteID), Version: version, Dir: string(dir),
 		CreatedAt: time.Now().UTC().Truncate(time.Second), Database: rowsEntry}
-	if err := sitestore.WithSettings(ctx, s, func(st *store.Store) (err error) {
+	if err := sitedb.With(ctx, s, func(st *store.Store) (err error) {
 		m.Record, err = st.AuditHead(ctx)
 		return err
 	}); err != nil {
@@ -135,7 +135,7 @@ func (b *Backup) checkMachine(ctx context.Context, dir enrol.Dir, was enrol.Site
 	case isOtherCluster && isRunning(ctx, dir, present, present.Own):
 		return fault.New(fault.Conflict, "this machine still runs with an earlier file: stop it first")
 	}
-	err := sitestore.WithSettings(ctx, s, func(st *store.Store) error {
+	err := sitedb.With(ctx, s, func(st *store.Store) error {
 		records, err := st.Audit(ctx, b.Record.Seq+1, 1)
 		if err == nil && (len(records) == 0 || records[0].Head() != b.Record) {
 			return fault.New(fault.Conflict, "it is not the one with which %s has written the file", b.Site)

@@ -16,9 +16,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/sitedb"
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/kit/owner"
@@ -178,7 +178,7 @@ func (p *Plan) Restore(ctx context.Context, now time.Time, bar *output.Progress)
 	if p.Database != "" {
 		return done, nil
 	}
-	if _, err := sitestore.Migrate(ctx, p.settings, sitestore.InLines(bar)); err != nil {
+	if _, err := sitedb.Migrate(ctx, p.settings, sitestore.InLines(bar)); err != nil {
 		return done, err
 	}
 	p.record(ctx, log, &done)
@@ -187,7 +187,7 @@ func (p *Plan) Restore(ctx context.Context, now time.Time, bar *output.Progress)
 
 // loadSettings returns the settings of a site.env that a restore needs. Others may name files that are still missing.
 func (b *Backup) loadSettings(text []byte, dir enrol.Dir) (settings.Settings, error) {
-	all, err := sitedir.Merge(string(text), program.Environ())
+	all, err := sitedir.Merge(string(text), sitedir.OwnVariables())
 	if err != nil {
 		return settings.Settings{}, fmt.Errorf("%s: %w", enrol.EnvFile, err)
 	}

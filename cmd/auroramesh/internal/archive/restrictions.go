@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
@@ -67,10 +68,10 @@ func (p *Plan) readReplaced(ctx context.Context) (r replaced, err error) {
 func (p *Plan) prepareDatabase(ctx context.Context, old replaced, now time.Time,
 	bar *output.Progress) (a Access, err error) {
 	ctx = context.WithoutCancel(ctx)
-	if _, err := sitestore.Migrate(ctx, p.settings, sitestore.InLines(bar)); err != nil {
+	if _, err := sitedb.Migrate(ctx, p.settings, sitestore.InLines(bar)); err != nil {
 		return a, err
 	}
-	err = sitestore.WithSettings(ctx, p.settings, func(st *store.Store) (err error) {
+	err = sitedb.With(ctx, p.settings, func(st *store.Store) (err error) {
 		a, err = p.keepRestrictions(ctx, st, old, now)
 		return err
 	})

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/settings"
@@ -36,7 +36,7 @@ func variableBase() string { return cmp.Or(os.Getenv("AURORAMESH_API_BASE"), os.
 // another site than the one on this machine, so its directory counts only if it is named.
 func environ() (map[string]string, error) {
 	if variableBase() != "" && os.Getenv(sitedir.Variable) == "" {
-		return program.Environ(), nil
+		return sitedir.OwnVariables(), nil
 	}
 	return sitedir.Environ()
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -27,7 +28,7 @@ func Record(ctx context.Context, env *program.Env, command string, a access.Acti
 
 // Append adds the record of a command to the audit log.
 func Append(ctx context.Context, st *store.Store, command string, a access.Activity) error {
-	entry, err := AuditEntry(command, a.ObjectIDs, a, time.Now())
+	entry, err := sitedb.AuditEntry(command, a.ObjectIDs, a, time.Now())
 	if err == nil {
 		_, err = st.AppendAudit(ctx, []access.Entry{entry})
 	}

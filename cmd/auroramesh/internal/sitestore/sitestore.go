@@ -3,34 +3,13 @@ package sitestore
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"os/user"
-	"path/filepath"
-	"strings"
 	"time"
 
-	"github.com/google/uuid"
-
-	"github.com/auroramesh/auroramesh/internal/kit/owner"
-	"github.com/auroramesh/auroramesh/internal/rules/activity"
-	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/app/sitedb"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
-
-// AuditEntry returns the audit record for a command that changes the database directly.
-func AuditEntry(action, target string, a access.Activity, at time.Time) (access.Entry, error) {
-	id, err := uuid.NewV7()
-	if err != nil {
-		return access.Entry{}, fmt.Errorf("creating an ID: %w", err)
-	}
-	by := Operator()
-	return access.Entry{ID: id.String(), At: at, Kind: by.Kind, Who: by.ID, Name: by.Name, From: "the database",
-		Action: action, Target: target, Result: 200, Activity: a}, nil
-}
 
 // Settings returns the settings of the site whose database [With] opens.
 func Settings() (settings.Settings, error) {
@@ -47,7 +26,7 @@ func With(ctx context.Context, do func(*store.Store) error) error {
 	if err != nil {
 		return err
 	}
-	return WithSettings(ctx, s, do)
+	return sitedb.With(ctx, s, do)
 }
 
 // WithResult is like [With] for a function that returns a result.
@@ -59,66 +38,9 @@ func WithResult[T any](ctx context.Context, do func(*store.Store) (T, error)) (r
 	return result, err
 }
 
-// WithSettings opens the database in the settings and calls do with it.
-func WithSettings(ctx context.Context, s settings.Settings, do func(*store.Store) error) (err error) {
-	if err := store.CheckExists(s.DatabaseURL); err != nil {
-		return err
+// InLines returns the progress of a migration for a command.
+func InLines(bar *output.Progress) sitedb.Progress {
+	return func(step string, elapsed time.Duration) {
+		bar.Printf("Migrating the database for %s: %s", elapsed, step)
 	}
-	st, err := store.Open(ctx, s.DatabaseURL)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, st.Close()) }()
-	if err := st.Readable(ctx); err != nil {
-		return err
-	}
-	return do(st)
-}
-
-// CreateKey creates an API key in the name of [Operator].
-func CreateKey(ctx context.Context, st *store.Store, n access.NewKey, now time.Time) (access.MadeKey, error) {
-	by := Operator()
-	created, err := access.Make(n, string(by.Kind)+" "+by.ID, now)
-	if err != nil {
-		return created, err
-	}
-	entry, err := AuditEntry("key create", created.ID, activity.OfNewKey(n).Of(created.ID), now)
-	if err != nil {
-		return created, err
-	}
-	ctx = access.WithChangeRecord(ctx, access.NewChangeRecord(entry))
-	return created, st.CreateKey(ctx, created.Key, access.Hash(created.Secret))
-}
-
-// Operator returns the principal for commands that change the database directly. It is the current user of this
-// machine.
-func Operator() access.Principal {
-	name := "unknown"
-	if u, err := user.Current(); err == nil {
-		name = u.Username
-	}
-	host, err := os.Hostname()
-	if err != nil {
-		host = "unknown"
-	}
-	return access.Principal{Kind: access.KindCommand, ID: name + "@" + host, Name: name, Scopes: access.Scopes()}
-}
-
-// createFile creates a missing SQLite file for root, so that it belongs to the owner of its directory.
-func createFile(url string) error {
-	path, isFile := strings.CutPrefix(url, "sqlite:")
-	if !isFile || os.Geteuid() != 0 || path == "" || path == ":memory:" || strings.HasPrefix(path, "//") {
-		return nil
-	}
-	if err := owner.MkdirAll(filepath.Dir(path)); err != nil {
-		return err
-	}
-	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		return nil // the store reports other errors
-	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Close(), owner.Inherit(path))
 }

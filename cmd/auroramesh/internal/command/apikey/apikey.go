@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/flagvalue"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
@@ -115,7 +116,7 @@ func (c *createCmd) create(ctx context.Context, env *program.Env, n access.NewKe
 		return client.CreateKey(ctx, n)
 	}
 	return sitestore.WithResult(ctx, func(st *store.Store) (access.MadeKey, error) {
-		return sitestore.CreateKey(ctx, st, n, now)
+		return sitedb.CreateKey(ctx, st, n, now)
 	})
 }
 
@@ -214,7 +215,7 @@ func (c *revokeCmd) revoke(ctx context.Context, env *program.Env) (k access.Key,
 		return client.RevokeKey(ctx, c.ID)
 	}
 	return sitestore.WithResult(ctx, func(st *store.Store) (access.Key, error) {
-		entry, err := sitestore.AuditEntry("key revoke", c.ID, activity.RevokeKey.Of(c.ID), time.Now())
+		entry, err := sitedb.AuditEntry("key revoke", c.ID, activity.RevokeKey.Of(c.ID), time.Now())
 		if err != nil {
 			return k, err
 		}

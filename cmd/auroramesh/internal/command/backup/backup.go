@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/sitedb"
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/archive"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
@@ -65,7 +66,7 @@ func note(ctx context.Context, env *program.Env, dir enrol.Dir, change func(*sto
 		s, err = settings.Load(variables)
 	}
 	if err == nil {
-		err = sitestore.WithSettings(ctx, s, func(st *store.Store) error { return st.ChangeRecoveryState(ctx, change) })
+		err = sitedb.With(ctx, s, func(st *store.Store) error { return st.ChangeRecoveryState(ctx, change) })
 	}
 	if err != nil && !fault.Is(err, fault.Unavailable) && !fault.Is(err, fault.NotFound) { // not migrated yet
 		fmt.Fprintf(env.Err, "warning: auroramesh doctor will not show this: %v\n", err)

@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
@@ -29,7 +29,7 @@ func (c checkCmd) Run(env *program.Env) error {
 	variables, err := sitedir.Environ()
 	if _, isUnreadable := errors.AsType[*fs.PathError](err); isUnreadable && os.Getenv(sitedir.Variable) == "" {
 		fmt.Fprintf(env.Err, "warning: the settings of the site do not apply: %v\n", err)
-		variables, err = program.Environ(), nil
+		variables, err = sitedir.OwnVariables(), nil
 	}
 	if err != nil {
 		return err

@@ -1,8 +1,8 @@
 package config
 
 import (
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 )
 
 type discoveryCmd struct{}

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/fncreds"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/flagvalue"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/fncreds"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"

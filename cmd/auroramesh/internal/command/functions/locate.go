@@ -7,9 +7,9 @@ import (
 	"os"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/demofile"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/fault"

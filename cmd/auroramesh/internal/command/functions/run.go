@@ -12,8 +12,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/auroramesh/auroramesh/app/fncreds"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/cortex"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/fncreds"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/runner"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"

@@ -11,10 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/sitedb"
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/archive"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
@@ -56,13 +57,13 @@ func (c setCmd) Run(ctx context.Context, env *program.Env) error {
 	if err := c.checkChange(s, next); err != nil {
 		return err
 	}
-	if _, err := sitestore.Migrate(ctx, s.settings, nil); err != nil { // a new site has no tables yet
+	if _, err := sitedb.Migrate(ctx, s.settings, nil); err != nil { // a new site has no tables yet
 		return err
 	}
 	if err := s.dir.CertifyMachines(s.Site, next.Hosts, s.replacedBy(next), time.Now()); err != nil {
 		return err
 	}
-	if err := sitestore.WithSettings(ctx, s.settings, func(st *store.Store) error {
+	if err := sitedb.With(ctx, s.settings, func(st *store.Store) error {
 		return sitestore.Append(ctx, st, "machines set", activity.SetMachines.Of(next.Hosts...))
 	}); err != nil {
 		return err

@@ -8,9 +8,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/app/sitedb"
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -30,7 +31,7 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	if c.Status {
 		return migrationStatus(ctx, s, env)
 	}
-	applied, err := sitestore.Migrate(ctx, s, sitestore.InLines(output.NewProgress(env.Err, "migrating")))
+	applied, err := sitedb.Migrate(ctx, s, sitestore.InLines(output.NewProgress(env.Err, "migrating")))
 	for _, name := range applied {
 		fmt.Fprintln(env.Out, "applied", name)
 	}

@@ -14,10 +14,10 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	notification "github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
@@ -153,7 +153,7 @@ func (c *testCmd) Run(ctx context.Context, env *program.Env) error {
 	}
 	variables, err := sitedir.Environ()
 	if err != nil { // the name of the site is only part of the text
-		variables = program.Environ()
+		variables = sitedir.OwnVariables()
 	}
 	siteID := cmp.Or(variables["FEDERATION_SITE_ID"], "site-a")
 	site := federation.Identity{ID: federation.SiteID(siteID),

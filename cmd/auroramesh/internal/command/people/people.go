@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
@@ -98,7 +99,7 @@ func (c change[Result]) apply(ctx context.Context, env *program.Env, f personFla
 		}
 		return c.remote(client)
 	}
-	entry, err := sitestore.AuditEntry("people "+c.action, f.Name, c.words.Of(f.Name), time.Now())
+	entry, err := sitedb.AuditEntry("people "+c.action, f.Name, c.words.Of(f.Name), time.Now())
 	if err != nil {
 		return result, err
 	}

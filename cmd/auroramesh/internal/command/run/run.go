@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/app/sitedb"
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteprocess"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -60,7 +60,7 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 		program.LimitGarbage(program.ListGarbage)
 	}
 	if c.Migrate {
-		if _, err := sitestore.Migrate(ctx, config.Settings, sitestore.InLog(config.Log)); err != nil {
+		if _, err := sitedb.Migrate(ctx, config.Settings, sitedb.InLog(config.Log)); err != nil {
 			return err
 		}
 	}

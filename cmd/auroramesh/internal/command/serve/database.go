@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/app/site"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/app/sitedb"
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -54,7 +54,7 @@ func hasAlerts(ctx context.Context, file string) (ok bool) {
 
 func migrate(ctx context.Context, config site.Config) error {
 	return backoff.RetryDatabase(ctx, config.Log, func(ctx context.Context) error {
-		applied, err := sitestore.Migrate(ctx, config.Settings, sitestore.InLog(config.Log))
+		applied, err := sitedb.Migrate(ctx, config.Settings, sitedb.InLog(config.Log))
 		if len(applied) > 0 && err == nil {
 			config.Log.Info("database migrated", "migrations", len(applied))
 		}

@@ -16,8 +16,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/app/sitedb"
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteflags"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteprocess"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/functions"
@@ -37,7 +39,7 @@ import (
 type Command struct {
 	Site    string   `placeholder:"SITE_ID" help:"ID of a new site. Default: the name of this machine."`
 	Without []string `placeholder:"FUNCTION" help:"Function that this process does not run. Repeat the flag for several."`
-	sitedir.AddressFlags
+	siteflags.AddressFlags
 }
 
 // Help returns the details for --help.
@@ -62,13 +64,13 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
-	for own := program.Environ(); ; {
+	for own := sitedir.OwnVariables(); ; {
 		if err := c.serve(ctx, env, dir); errors.Is(err, errStopped) {
 			return nil
 		} else if !errors.Is(err, errMachines) {
 			return err
 		}
-		for name := range program.Environ() { // the settings from site.env would hide its changes
+		for name := range sitedir.OwnVariables() { // the settings from site.env would hide its changes
 			if _, isOwn := own[name]; !isOwn {
 				err = errors.Join(err, os.Unsetenv(name))
 			}
@@ -209,7 +211,7 @@ func (c Command) directory(env *program.Env) (dir enrol.Dir, s enrol.Site, err e
 	case id != "" && id != s.ID:
 		return dir, s, fault.New(fault.Conflict, "%s contains the site %s, not %s: use another directory with --dir",
 			dir, s.ID, id)
-	case c.AddressFlags != sitedir.AddressFlags{}:
+	case c.AddressFlags != siteflags.AddressFlags{}:
 		fmt.Fprintf(env.Err, "warning: the site exists, so its addresses and its database are those in site.env and "+
 			"site.conf in %s\n", dir)
 	}
@@ -269,7 +271,7 @@ func printFirstKey(ctx context.Context, env *program.Env) error {
 		if err != nil || keys.Total > 0 {
 			return err
 		}
-		key, err := sitestore.CreateKey(ctx, st, access.NewKey{Name: "first key", Scopes: []access.Scope{access.Admin}},
+		key, err := sitedb.CreateKey(ctx, st, access.NewKey{Name: "first key", Scopes: []access.Scope{access.Admin}},
 			time.Now())
 		if err == nil {
 			fmt.Fprintf(env.Out, "API key: %s\nSave the key now: the site stores only its hash and cannot show it again.\n",

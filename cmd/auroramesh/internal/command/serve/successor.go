@@ -5,8 +5,8 @@ import (
 	"errors"
 	"os"
 
+	"github.com/auroramesh/auroramesh/app/fncreds"
 	"github.com/auroramesh/auroramesh/app/site"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/fncreds"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 )
 

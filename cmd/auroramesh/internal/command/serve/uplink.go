@@ -13,7 +13,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	natsgo "github.com/nats-io/nats.go"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/duplicate"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
@@ -164,7 +164,7 @@ func (u *uplink) record(ctx context.Context, e *federation.ConnectionError) erro
 		u.log.WarnContext(ctx, "no connection to a hub", "reason", e.Reason, "error", e.Problem, "solution", e.Solution)
 	}
 	u.stored = e
-	return sitestore.WithSettings(ctx, u.settings, func(st *store.Store) error {
+	return sitedb.With(ctx, u.settings, func(st *store.Store) error {
 		own := federation.SiteID(u.settings.SiteID)
 		peers, err := st.Peers(ctx, own)
 		if err != nil {

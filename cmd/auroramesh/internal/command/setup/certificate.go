@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/fncreds"
+	"github.com/auroramesh/auroramesh/app/fncreds"
+	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
@@ -19,7 +19,7 @@ func storedRoster(ctx context.Context, dir enrol.Dir) (stored string, err error)
 	if err != nil {
 		return "", err
 	}
-	err = sitestore.WithSettings(ctx, s, func(st *store.Store) (err error) {
+	err = sitedb.With(ctx, s, func(st *store.Store) (err error) {
 		stored, _, err = st.SignedRoster(ctx)
 		return err
 	})

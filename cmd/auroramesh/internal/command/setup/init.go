@@ -9,8 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteflags"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -47,7 +48,7 @@ func (f primaryFlags) addTo(l enrol.Layout) (_ enrol.Layout, err error) {
 type InitCommand struct {
 	SiteID string `arg:"" name:"site_id" help:"ID of this site, such as berlin. It cannot be changed later."`
 	primaryFlags
-	sitedir.AddressFlags
+	siteflags.AddressFlags
 }
 
 // Help returns the details for --help.

@@ -10,12 +10,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/sitedb"
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/archive"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteflags"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -30,7 +31,7 @@ const maxTokenFile = 1 << 20
 type JoinCommand struct {
 	Token  string            `arg:"" help:"Token that auroramesh invite has printed, a file that contains it, or - for standard input. With --follow, the fingerprint. For a further machine of a site, its file from auroramesh machines set."`
 	Follow federation.SiteID `placeholder:"SITE_ID" help:"Prepare this site for the standby as its next primary. auroramesh promote --prepare prints the whole command."`
-	sitedir.AddressFlags
+	siteflags.AddressFlags
 	Once      bool   `help:"Do nothing, and read no token, if the site is already part of a mesh. For a step before each start, as on Kubernetes."`
 	LeaveMesh bool   `help:"Join although the site is part of another mesh."`
 	Proxy     string `placeholder:"URL" help:"HTTP proxy for the link, such as http://USER:PASSWORD@proxy:3128. Default: HTTPS_PROXY, unless NO_PROXY names the hubs."`
@@ -225,10 +226,10 @@ func settingsOf(dir enrol.Dir) (settings.Settings, error) {
 func prepareDatabase(ctx context.Context, dir enrol.Dir, t enrol.Token, isRebuilt bool) error {
 	s, err := settingsOf(dir)
 	if err == nil {
-		_, err = sitestore.Migrate(ctx, s, nil)
+		_, err = sitedb.Migrate(ctx, s, nil)
 	}
 	if err == nil {
-		err = sitestore.WithSettings(ctx, s, func(st *store.Store) error {
+		err = sitedb.With(ctx, s, func(st *store.Store) error {
 			if isRebuilt {
 				if _, err := st.SetHold(ctx, federation.HoldRebuilt, true, time.Now()); err != nil {
 					return err

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/app/site"
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -22,7 +22,7 @@ import (
 // settingsBeforeJoin returns the database and the policy publisher of a site that joins. url is the database for a new
 // site.
 func settingsBeforeJoin(dir enrol.Dir, was enrol.Site, id federation.SiteID, url string) (settings.Settings, error) {
-	variables := program.Environ()
+	variables := sitedir.OwnVariables()
 	if was.ID != "" {
 		var err error
 		if variables, _, err = sitedir.Read(dir); err != nil {

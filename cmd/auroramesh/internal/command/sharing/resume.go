@@ -7,10 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/sitedb"
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
@@ -49,7 +50,7 @@ func (c *ResumeCommand) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
-	return sitestore.WithSettings(ctx, s, func(st *store.Store) error {
+	return sitedb.With(ctx, s, func(st *store.Store) error {
 		st.FollowPolicy(federation.SiteID(s.PolicyPublisher), false)
 		holds, err := st.Holds(ctx)
 		if err != nil {
@@ -90,7 +91,7 @@ func (c *ResumeCommand) Run(ctx context.Context, env *program.Env) error {
 		if err := c.Confirm(ctx, env, question); err != nil {
 			return err
 		}
-		entry, err := sitestore.AuditEntry("sharing resume", s.SiteID, activity.ResumeSharing.Of(s.SiteID), time.Now())
+		entry, err := sitedb.AuditEntry("sharing resume", s.SiteID, activity.ResumeSharing.Of(s.SiteID), time.Now())
 		if err != nil {
 			return err
 		}

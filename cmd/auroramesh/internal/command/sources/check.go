@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
 	"github.com/auroramesh/auroramesh/internal/source"
 	"github.com/auroramesh/auroramesh/internal/source/mappingdir"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -31,7 +31,7 @@ func readSources(env *program.Env, path string) (s siteSources, err error) {
 	}
 	if err != nil {
 		fmt.Fprintf(env.Err, "auroramesh: warning: the settings of the site do not apply: %v\n", err)
-		variables = program.Environ()
+		variables = sitedir.OwnVariables()
 	}
 	if path = cmp.Or(path, variables["SOURCES_FILE"]); path == "" {
 		return s, fault.New(fault.Invalid, "name the file with the sources, or set SOURCES_FILE")

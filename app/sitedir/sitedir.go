@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -94,10 +94,20 @@ func Command(args string) string {
 	return line
 }
 
+// OwnVariables returns the environment variables of the process.
+func OwnVariables() map[string]string {
+	env := map[string]string{}
+	for _, pair := range os.Environ() {
+		name, value, _ := strings.Cut(pair, "=")
+		env[name] = value
+	}
+	return env
+}
+
 // Environ returns the variables of the process, completed by the settings in the directory of the site. Unless the user
 // has named the directory, it is ignored if it does not exist, or if the variables describe a site themselves.
 func Environ() (map[string]string, error) {
-	own := program.Environ()
+	own := OwnVariables()
 	named := own[Variable] != ""
 	if !named && isSet(own, "FEDERATION_SITE_ID", "NATS_URL") {
 		return own, nil
@@ -136,7 +146,7 @@ func Read(dir enrol.Dir) (all map[string]string, secured bool, err error) {
 	if err != nil {
 		return nil, false, fmt.Errorf("reading the settings of the site: %w", err)
 	}
-	if all, err = Merge(string(text), program.Environ()); err != nil {
+	if all, err = Merge(string(text), OwnVariables()); err != nil {
 		return nil, false, fmt.Errorf("%s: %w", dir.File(enrol.EnvFile), err)
 	}
 	all[Variable] = string(dir)

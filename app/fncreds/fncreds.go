@@ -18,7 +18,7 @@ import (
 	natsgo "github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/kit/owner"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"

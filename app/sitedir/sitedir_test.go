@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitedir"
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/fncreds"
+	"github.com/auroramesh/auroramesh/app/fncreds"
 	conf "github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/authority"

@@ -1,4 +1,5 @@
-package sitedir
+// Package siteflags contains the flags that name the directory of a site and its addresses.
+package siteflags
 
 import (
 	"cmp"
@@ -7,6 +8,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 )
 
@@ -43,7 +45,7 @@ type AddressFlags struct {
 func (f AddressFlags) Layout(dir enrol.Dir, s enrol.Site) enrol.Layout {
 	var l enrol.Layout
 	if s.ID == "" {
-		if data := DataDir(dir); data != string(dir) {
+		if data := sitedir.DataDir(dir); data != string(dir) {
 			l.StoreDir, l.Database = data+"/jetstream", "sqlite:"+data+"/auroramesh.db"
 		}
 		l.Database, l.HTTPListen = cmp.Or(os.Getenv("DATABASE_URL"), l.Database), os.Getenv("HTTP_LISTEN")

@@ -1,18 +1,22 @@
-package sitestore
+package sitedb
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/site"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/owner"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
@@ -27,13 +31,6 @@ type Progress func(step string, elapsed time.Duration)
 func InLog(log *slog.Logger) Progress {
 	return func(step string, elapsed time.Duration) {
 		log.Info("migrating the database", "step", step, "elapsed", elapsed.String())
-	}
-}
-
-// InLines returns the [Progress] of a command.
-func InLines(bar *output.Progress) Progress {
-	return func(step string, elapsed time.Duration) {
-		bar.Printf("Migrating the database for %s: %s", elapsed, step)
 	}
 }
 
@@ -68,4 +65,23 @@ func Migrate(ctx context.Context, s settings.Settings, progress Progress) (appli
 		begun++
 		step.Store(new(fmt.Sprintf("%s (%d of %d)", name, begun, len(missing))))
 	})
+}
+
+// createFile creates a missing SQLite file for root, so that it belongs to the owner of its directory.
+func createFile(url string) error {
+	path, isFile := strings.CutPrefix(url, "sqlite:")
+	if !isFile || os.Geteuid() != 0 || path == "" || path == ":memory:" || strings.HasPrefix(path, "//") {
+		return nil
+	}
+	if err := owner.MkdirAll(filepath.Dir(path)); err != nil {
+		return err
+	}
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return nil // the store reports other errors
+	}
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Close(), owner.Inherit(path))
 }
