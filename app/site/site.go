@@ -1,5 +1,5 @@
 // Package site runs one process of a site: it connects to NATS and the database, starts the chosen functions, and stops
-// everything in the reverse order. The command, the demo and the tests use this package to start sites.
+// everything in the reverse order. Package serve adds the NATS server and the link to the hub.
 package site
 
 import (

@@ -18,7 +18,8 @@ var unescape = strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\$`, `$`)
 // Merge returns the variables in own, completed by those in the text of a site.env. A variable in own also replaces
 // the one that names a file with its value, and the other way round.
 func Merge(text string, own map[string]string) (map[string]string, error) {
-	all := maps.Clone(own)
+	all := map[string]string{}
+	maps.Copy(all, own)
 	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue

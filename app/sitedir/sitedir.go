@@ -83,12 +83,15 @@ func HasService(dir enrol.Dir) bool {
 }
 
 // Command returns a command line for the same site as that of this process, for the user to copy.
-func Command(args string) string {
+func Command(args string) string { return CommandWith(OwnVariables(), args) }
+
+// CommandWith is [Command] for a process with the given variables.
+func CommandWith(variables map[string]string, args string) string {
 	line := "auroramesh " + args
-	if dir := os.Getenv(Variable); dir != "" {
+	if dir := variables[Variable]; dir != "" {
 		line += " --dir " + dir
 	}
-	if os.Getenv("SUDO_USER") != "" {
+	if variables["SUDO_USER"] != "" {
 		line = "sudo " + line
 	}
 	return line
@@ -136,9 +139,14 @@ func Settings() (settings.Settings, error) {
 	return settings.Load(all)
 }
 
-// Read returns the variables of the process, completed by those in the site.env of a directory. If other machines can
-// reach the API and HTTP_AUTH is not set, the variables require keys and TLS, and secured is true.
+// Read is [ReadWith] for the variables of the process.
 func Read(dir enrol.Dir) (all map[string]string, secured bool, err error) {
+	return ReadWith(dir, OwnVariables())
+}
+
+// ReadWith returns the variables in own, completed by those in the site.env of a directory. If other machines can reach
+// the API and HTTP_AUTH is not set, the variables require keys and TLS, and secured is true.
+func ReadWith(dir enrol.Dir, own map[string]string) (all map[string]string, secured bool, err error) {
 	text, err := os.ReadFile(dir.File(enrol.EnvFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false, noSite(dir)
@@ -146,7 +154,7 @@ func Read(dir enrol.Dir) (all map[string]string, secured bool, err error) {
 	if err != nil {
 		return nil, false, fmt.Errorf("reading the settings of the site: %w", err)
 	}
-	if all, err = Merge(string(text), OwnVariables()); err != nil {
+	if all, err = Merge(string(text), own); err != nil {
 		return nil, false, fmt.Errorf("%s: %w", dir.File(enrol.EnvFile), err)
 	}
 	all[Variable] = string(dir)
@@ -164,10 +172,21 @@ func Read(dir enrol.Dir) (all map[string]string, secured bool, err error) {
 	return all, true, nil
 }
 
-// Export sets variables in the environment of the process, for the libraries that read their own, such as HTTPS_PROXY.
-func Export(all map[string]string) error {
+// Export puts variables into the environment of the process, for the libraries that read their own, such as
+// HTTPS_PROXY. It deletes those that only an earlier call had. own has the variables with which the process has
+// started. They are not set again, because the process deletes some after their use.
+func Export(all, own map[string]string) error {
+	for name := range OwnVariables() {
+		if _, stays := all[name]; stays {
+			continue
+		}
+		if err := os.Unsetenv(name); err != nil {
+			return fmt.Errorf("deleting the variable %s: %w", name, err)
+		}
+	}
 	for name, value := range all {
-		if name == "" || os.Getenv(name) == value { // Windows has variables without a name
+		isOwn := value != "" && value == own[name]
+		if isOwn || name == "" { // Windows has variables without a name
 			continue
 		}
 		if err := os.Setenv(name, value); err != nil {

@@ -83,3 +83,31 @@ func TestExplainSuggestsSudoOnlyForFilesOfSite(t *testing.T) {
 		}
 	}
 }
+
+func TestExportFollowsFileAndRevivesNoVariableOfProcess(t *testing.T) {
+	t.Setenv("LISTEN_PID", "7")
+	for _, name := range []string{"HTTPS_PROXY", "NO_PROXY"} {
+		t.Setenv(name, "") // restores it at the end
+		if err := os.Unsetenv(name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	own := sitedir.OwnVariables()
+	if err := os.Unsetenv("LISTEN_PID"); err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range []string{"HTTPS_PROXY=http://old\nNO_PROXY=.test", "HTTPS_PROXY=http://new"} {
+		all, err := sitedir.Merge(text, own)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := sitedir.Export(all, own); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, want := range map[string]string{"HTTPS_PROXY": "http://new", "NO_PROXY": "", "LISTEN_PID": ""} {
+		if got := os.Getenv(name); got != want {
+			t.Errorf("%s is %q, want %q", name, got, want)
+		}
+	}
+}

@@ -12,10 +12,10 @@ import (
 	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteprocess"
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/systemd"
 )
 
 // gatewayMemory is the default of GOMEMLIMIT in bytes for a process that runs only the gateway. Without it, the garbage
@@ -48,8 +48,11 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
-	config, err := siteprocess.Configure(env, variables)
+	config, err := site.Configure(variables, env.Version, env.Err)
 	if err != nil {
+		return err
+	}
+	if err := sitedir.Export(variables, sitedir.OwnVariables()); err != nil {
 		return err
 	}
 	config.Functions = c.Functions
@@ -64,5 +67,9 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 			return err
 		}
 	}
-	return siteprocess.Run(ctx, config, func(*site.Site) {})
+	return site.Run(ctx, config, func(*site.Site) {
+		if err := systemd.Ready(); err != nil {
+			config.Log.Warn("systemd not notified", "error", err)
+		}
+	})
 }

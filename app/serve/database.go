@@ -13,7 +13,6 @@ import (
 	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
-	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -21,8 +20,9 @@ import (
 
 // checkDataMoved returns an error if the site would start with a new PostgreSQL database, although its SQLite database
 // has alerts. The peers would return the shared alerts, and hide that all other data is missing.
-func checkDataMoved(ctx context.Context, dir enrol.Dir, dsn string) error {
-	file := filepath.Join(sitedir.DataDir(dir), "auroramesh.db")
+func (s *service) checkDataMoved(ctx context.Context) error {
+	dsn := s.functions.Settings.DatabaseURL
+	file := filepath.Join(sitedir.DataDir(s.Dir), "auroramesh.db")
 	if strings.HasPrefix(dsn, "sqlite:") || !hasAlerts(ctx, file) {
 		return nil
 	}
@@ -36,7 +36,7 @@ func checkDataMoved(ctx context.Context, dir enrol.Dir, dsn string) error {
 	}
 	return fault.New(fault.Conflict, "the database %s is empty, but %s has alerts. To move them, set DATABASE_URL back "+
 		"to sqlite:%[2]s, run `%s`, change it again, and run `%s`. To start without them, run `%s`", settings.Redact(dsn),
-		file, sitedir.Command("backup move.tar.gz"), sitedir.Command("restore move.tar.gz"), sitedir.Command("migrate"))
+		file, s.command("backup move.tar.gz"), s.command("restore move.tar.gz"), s.command("migrate"))
 }
 
 // hasAlerts reports whether a file is a readable SQLite database of any version with at least one alert.

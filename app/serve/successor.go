@@ -3,7 +3,6 @@ package serve
 import (
 	"context"
 	"errors"
-	"os"
 
 	"github.com/auroramesh/auroramesh/app/fncreds"
 	"github.com/auroramesh/auroramesh/app/site"
@@ -53,6 +52,6 @@ func changeOver(dir enrol.Dir, config *site.Config, isDue bool) error {
 		if err != nil { // doctor reports it, and the site works without its own functions
 			config.Log.Error("failed to update the credentials of own functions", "error", err)
 		}
-		return os.Setenv("FEDERATION_PRIMARY", config.Settings.Primary)
+		return nil
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -14,14 +15,11 @@ import (
 	natsgo "github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/app/site"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/subject"
-	"github.com/auroramesh/auroramesh/shared/systemd"
 )
 
 // This file takes a machine through the stages of [enrol.Stage]. Each step can be repeated after a crash.
@@ -47,13 +45,14 @@ type machine struct {
 	dir     enrol.Dir
 	site    enrol.Site
 	cluster enrol.Cluster
+	started func() error // see [Config.Started]
 }
 
 // openMachine reads the machine, and completes its files for the start.
-func openMachine(dir enrol.Dir) (*machine, error) {
+func openMachine(dir enrol.Dir, started func() error) (*machine, error) {
 	s, errSite := dir.Read()
 	c, err := dir.Cluster()
-	m := &machine{dir, s, c}
+	m := &machine{dir: dir, site: s, cluster: c, started: started}
 	switch err := errors.Join(errSite, err); {
 	case err != nil:
 		return nil, err
@@ -93,7 +92,7 @@ func (m *machine) takeStreamsBack() error {
 }
 
 // awaitOthers lets a new machine wait until a running one connects to it.
-func (m *machine) awaitOthers(ctx context.Context, env *program.Env, config site.Config) error {
+func (m *machine) awaitOthers(ctx context.Context, out io.Writer, log *slog.Logger) error {
 	if m.cluster.Stage != enrol.Waiting {
 		return nil
 	}
@@ -101,15 +100,18 @@ func (m *machine) awaitOthers(ctx context.Context, env *program.Env, config site
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Out, "%s waits at port %d for the other machines of %s: %s.\n", m.cluster.Own, m.cluster.Port,
+	fmt.Fprintf(out, "%s waits at port %d for the other machines of %s: %s.\n", m.cluster.Own, m.cluster.Port,
 		m.site.ID, strings.Join(m.cluster.Others(), ", "))
-	reportStarted(config.Log)
-	return m.giveUp(ctx, config.Log, machines.Wait(ctx, m.cluster.Listen(), routes))
+	m.reportStarted(log)
+	return m.giveUp(ctx, log, machines.Wait(ctx, m.cluster.Listen(), routes))
 }
 
-// reportStarted lets systemctl return, so that the operator can start the other machines.
-func reportStarted(log *slog.Logger) {
-	if err := systemd.Ready(); err != nil {
+// reportStarted lets systemctl return. A machine that waits calls it too, so that the operator can start the others.
+func (m *machine) reportStarted(log *slog.Logger) {
+	if m.started == nil {
+		return
+	}
+	if err := m.started(); err != nil {
 		log.Warn("systemd not notified", "error", err)
 	}
 }
@@ -124,7 +126,7 @@ func (m *machine) joinCluster(ctx context.Context, log *slog.Logger, srv *server
 	}
 	slow := time.AfterFunc(catchUpTimeout, func() {
 		log.Warn("waiting for a majority of the machines", "machines", m.cluster.Hosts)
-		reportStarted(log)
+		m.reportStarted(log)
 	})
 	err := until(ctx, srv.JetStreamIsCurrent)
 	slow.Stop()

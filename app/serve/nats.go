@@ -2,23 +2,21 @@ package serve
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
-
-	"context"
 
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/kit/natslog"
@@ -29,10 +27,10 @@ import (
 
 var errNATS = errors.New("the NATS server failed")
 
-// startNATS starts the NATS server of a site with the files in its directory. The signal SIGHUP reloads them. If the
-// server fails later, it calls fail with an error that wraps errNATS. link receives the errors in its log.
-func startNATS(s enrol.Site, log *slog.Logger, fail func(error),
-	link *uplink) (srv *server.Server, stop func(), err error) {
+// startNATS starts the NATS server of a site with the files in its directory. A value from reload reloads them. If
+// the server fails later, it calls fail with an error that wraps errNATS. link receives the errors in its log.
+func startNATS(s enrol.Site, log *slog.Logger, fail func(error), link *uplink,
+	reload <-chan os.Signal) (srv *server.Server, stop func(), err error) {
 	sitesFile := filepath.Join(filepath.Dir(s.NATSFile), nats.AccessFile)
 	sites, err := os.ReadFile(sitesFile)
 	if err != nil {
@@ -55,13 +53,13 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error),
 	if isUnlimited {
 		opts.JetStreamMaxStore = 1 << 50
 	}
-	dials, endDials := context.WithCancel(context.Background())
+	running, end := context.WithCancel(context.Background())
 	defer func() {
 		if err != nil {
-			endDials()
+			end()
 		}
 	}()
-	if err := link.pacer.Apply(dials, opts); err != nil {
+	if err := link.pacer.Apply(running, opts); err != nil {
 		return nil, nil, err
 	}
 	if srv, err = hubdial.NewServer(opts); err != nil {
@@ -89,27 +87,37 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error),
 		srv.Shutdown()
 		return nil, nil, *err
 	}
-	hangUp := make(chan os.Signal, 1)
-	if now, err := os.ReadFile(sitesFile); err != nil || !bytes.Equal(now, sites) {
-		hangUp <- syscall.SIGHUP // a command has changed the list while the server could not answer it
-	}
-	signal.Notify(hangUp, syscall.SIGHUP)
-	go func() {
-		for range hangUp {
-			if err := srv.Reload(); err != nil {
-				log.Error("failed to reload the NATS server", "error", err)
-			} else {
-				log.Info("NATS server reloaded")
+	now, err := os.ReadFile(sitesFile)
+	// A command can have changed the list while the server could not answer it.
+	isOutdated := err != nil || !bytes.Equal(now, sites)
+	var reloading sync.WaitGroup
+	reloading.Go(func() {
+		if isOutdated {
+			reloadNATS(srv, log)
+		}
+		for {
+			select {
+			case <-reload:
+				reloadNATS(srv, log)
+			case <-running.Done():
+				return
 			}
 		}
-	}()
+	})
 	return srv, func() {
-		signal.Stop(hangUp)
-		close(hangUp)
-		endDials()
+		end()
+		reloading.Wait()
 		srv.Shutdown()
 		srv.WaitForShutdown()
 	}, nil
+}
+
+func reloadNATS(srv *server.Server, log *slog.Logger) {
+	if err := srv.Reload(); err != nil {
+		log.Error("failed to reload the NATS server", "error", err)
+		return
+	}
+	log.Info("NATS server reloaded")
 }
 
 // repeated returns a function that reports whether a line of the log is of a frequent kind, within a minute after the
