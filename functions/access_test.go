@@ -33,7 +33,7 @@ func startAccess(t *testing.T) *accessSite {
 	server := natstest.Start(t, own)
 	s := &accessSite{T: t, bus: natstest.Bus(t, server, own, "test"), store: storetest.Open(t), time: noon}
 	natstest.Run(t, natstest.Bus(t, server, own, "access"),
-		accessfn.New(sessionLifetime, s.store, slog.New(slog.DiscardHandler), s.now))
+		accessfn.New(accessfn.Config{SessionLifetime: sessionLifetime}, s.store, slog.New(slog.DiscardHandler), s.now))
 	return s
 }
 

@@ -130,7 +130,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 				Dir: enrol.Dir(e.Settings.Dir).Authority(), MayInvite: e.Settings.MayInvite,
 				PolicyPublisher: federation.SiteID(e.Settings.PolicyPublisher),
 			}
-			return authority.NewWith(c, e.Store, b, e.Log, e.Now)
+			return authority.New(c, e.Store, b, e.Log, e.Now)
 		}},
 		{Name: "renewal", Signs: true, NeedsDirectory: true, New: func(e Env, b *function.Bus) function.Function {
 			return renewal.New(e.Settings.Dir, federation.SiteID(e.Settings.Primary), b, e.Log, e.Now)
@@ -143,7 +143,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 				SessionLifetime: e.Settings.Session(), NeedsFactor: e.Settings.SecondFactor, MayInvite: e.Settings.MayInvite,
 				Site: b.Site().ID,
 			}
-			return access.NewWith(c, e.Store, e.Log, e.Now)
+			return access.New(c, e.Store, e.Log, e.Now)
 		}},
 		{Name: "alertquery", New: func(e Env, b *function.Bus) function.Function {
 			return alertquery.New(e.Store, b, e.Now)
@@ -156,7 +156,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return f
 		}},
 		{Name: "alertrelay", Signs: true, New: func(e Env, b *function.Bus) function.Function {
-			return alertrelay.NewWithGate(e.Settings.Gate(), limits(e.Settings), e.Store, b, e.Registerer, e.Now)
+			return alertrelay.New(e.Settings.Gate(), limits(e.Settings), e.Store, b, e.Registerer, e.Now)
 		}},
 		{Name: "alertintake", New: func(e Env, b *function.Bus) function.Function {
 			return alertintake.New(e.Settings.Gate(), e.Store, b, e.Registerer, e.Log, e.Now)
@@ -168,24 +168,24 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return search.New(e.Settings.Gate(), e.Settings.ReportNotShared, e.Store, b, e.Log, e.Now)
 		}},
 		{Name: "timeline", Signs: true, New: func(e Env, b *function.Bus) function.Function {
-			return timeline.NewWith(timeline.Config{IgnoresPeerClosures: !e.Settings.PeersMayClose}, e.Store, b, e.Log, e.Now)
+			return timeline.New(timeline.Config{IgnoresPeerClosures: !e.Settings.PeersMayClose}, e.Store, b, e.Log, e.Now)
 		}},
 		{Name: "policy", Signs: true, New: func(e Env, b *function.Bus) function.Function {
 			c := policy.Config{Gate: e.Settings.Gate(), ReportNotShared: e.Settings.ReportNotShared}
-			return policy.NewWith(c, e.Store, b, e.Registerer, e.Log, e.Now)
+			return policy.New(c, e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "indicators", New: func(e Env, b *function.Bus) function.Function {
 			c := indicators.Config{
 				Gate: e.Settings.Gate(), ReportNotShared: e.Settings.ReportNotShared, Home: e.Settings.IngestHome,
 			}
-			return indicators.NewWith(c, e.Store, b, e.Log, e.Now)
+			return indicators.New(c, e.Store, b, e.Log, e.Now)
 		}},
 		{Name: "sitelog", Signs: true, New: func(e Env, b *function.Bus) function.Function {
 			c := sitelog.Config{Gate: e.Settings.Gate(), MaxFileBytes: int64(e.Settings.FilesMaxMB) << 20}
 			c.PeersMayClose, c.PeersMayCloseIsDefault = e.Settings.PeersMayClose, !e.Settings.PeersMayCloseSet
 			c.CoveredBy = e.Settings.CoveredBy
 			c.Period = max(e.Settings.Backfill(), e.Settings.Backlog().Age)
-			return sitelog.NewWith(c, e.Store, b, e.Registerer, e.Log, e.Now)
+			return sitelog.New(c, e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "sharing", New: func(e Env, b *function.Bus) function.Function {
 			r, f := recovery.New(e.Store, b, e.Log, e.Now), sharing.New(e.Settings.Gate(), e.Store, b, e.Now)
@@ -194,7 +194,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return f
 		}},
 		{Name: "trust", Mesh: true, New: func(e Env, b *function.Bus) function.Function {
-			return trust.NewWithRoster(enrol.CAFile(e.Settings), e.Store, b, e.Log, e.Now)
+			return trust.New(enrol.CAFile(e.Settings), e.Store, b, e.Log, e.Now)
 		}},
 		{Name: "alertsink", Mesh: true, New: func(e Env, b *function.Bus) function.Function {
 			return alertsink.New(e.Store, b, e.Registerer, e.Log, e.Now)

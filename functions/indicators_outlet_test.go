@@ -116,7 +116,7 @@ func TestRiskyIndicatorFromBeforeStartIsRevokedAsChange(t *testing.T) {
 			t.Fatal(err)
 		}
 		bus := natstest.Bus(t, natstest.Start(t, "site-a"), "site-a", "indicators")
-		natstest.Run(t, bus, indicators.NewWith(indicators.Config{}, st, bus, slog.New(slog.DiscardHandler), time.Now))
+		natstest.Run(t, bus, indicators.New(indicators.Config{}, st, bus, slog.New(slog.DiscardHandler), time.Now))
 		s := twoSites{T: t, clients: map[federation.SiteID]*function.Bus{"site-a": bus}}
 		natstest.Eventually(t, "a client that reads changes gets a newer, revoked version", func() bool {
 			got := s.collection("site-a", earlier.Add(time.Minute))

@@ -53,9 +53,9 @@ func startIndicatorsWithPolicy(t *testing.T, publisher federation.SiteID) twoSit
 		}
 		bus := natstest.Bus(t, server, site, "indicators")
 		c := indicators.Config{Gate: gate, ReportNotShared: true, Home: string(site) + ".example,both.example"}
-		natstest.Run(t, bus, indicators.NewWith(c, st, bus, log, time.Now))
+		natstest.Run(t, bus, indicators.New(c, st, bus, log, time.Now))
 		bus = natstest.Bus(t, server, site, "sitelog")
-		natstest.Run(t, bus, sitelog.New(gate, st, bus, prometheus.NewRegistry(), log, time.Now))
+		natstest.Run(t, bus, sitelog.New(sitelog.Config{Gate: gate}, st, bus, prometheus.NewRegistry(), log, time.Now))
 	}
 	return s
 }

@@ -30,7 +30,7 @@ func startPolicy(t *testing.T) policySite {
 	t.Parallel()
 	st, server := storetest.Open(t), natstest.Start(t, own)
 	bus := natstest.Bus(t, server, own, "policy")
-	natstest.Run(t, bus, policy.New(federation.Gate{MinSeverity: federation.High}, st, bus, prometheus.NewRegistry(), slog.New(slog.DiscardHandler), time.Now))
+	natstest.Run(t, bus, policy.New(policy.Config{Gate: federation.Gate{MinSeverity: federation.High}}, st, bus, prometheus.NewRegistry(), slog.New(slog.DiscardHandler), time.Now))
 	return policySite{t, st, natstest.Bus(t, server, own, "test")}
 }
 

@@ -54,9 +54,9 @@ func startMesh(t *testing.T) policyMesh {
 			}
 		}
 		bus := natstest.Bus(t, server, site, "sitelog")
-		natstest.Run(t, bus, sitelog.New(gate, st, bus, prometheus.NewRegistry(), log, time.Now))
+		natstest.Run(t, bus, sitelog.New(sitelog.Config{Gate: gate}, st, bus, prometheus.NewRegistry(), log, time.Now))
 		bus = natstest.Bus(t, server, site, "policy")
-		natstest.Run(t, bus, policy.New(gate, st, bus, prometheus.NewRegistry(), log, time.Now))
+		natstest.Run(t, bus, policy.New(policy.Config{Gate: gate}, st, bus, prometheus.NewRegistry(), log, time.Now))
 	}
 	return m
 }

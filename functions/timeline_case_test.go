@@ -35,7 +35,7 @@ func startTimeline(t *testing.T) timelineSite {
 		t.Fatal(err)
 	}
 	bus := natstest.Bus(t, server, own, "timeline")
-	natstest.Run(t, bus, timeline.New(st, bus, slog.New(slog.NewTextHandler(t.Output(), nil)), time.Now))
+	natstest.Run(t, bus, timeline.New(timeline.Config{}, st, bus, slog.New(slog.NewTextHandler(t.Output(), nil)), time.Now))
 	return timelineSite{t, st, natstest.Bus(t, server, own, "test")}
 }
 

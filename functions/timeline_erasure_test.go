@@ -24,7 +24,7 @@ func TestErasureIsConfirmedOnlyAfterTimeoutIfFunctionIsStopped(t *testing.T) {
 			s, gate := startTimeline(t), federation.Gate{MinSeverity: federation.High}
 			running := sharing.New(gate, s.store, s.bus, time.Now)
 			if stopped == ask.Sharing {
-				running = alertrelay.NewWithGate(gate, stream.Limits{}, s.store, s.bus, prometheus.NewRegistry(), time.Now)
+				running = alertrelay.New(gate, stream.Limits{}, s.store, s.bus, prometheus.NewRegistry(), time.Now)
 			}
 			natstest.Run(t, s.bus, running)
 			order := ask.NewErasure{Target: federation.EraseAlert, ID: s.raise("alert-1", federation.TLPGreen), Reason: "r"}

@@ -49,7 +49,7 @@ func TestRevocationIsEnforcedAndSurvivesOldAndForgedRosters(t *testing.T) {
 	bus := natstest.Bus(t, server, own, "peeradmit")
 	natstest.Run(t, bus, peeradmit.New(federation.Gate{}, time.Minute, stream.Limits{}, st, bus, time.Now))
 	bus = natstest.Bus(t, server, own, "trust")
-	natstest.Run(t, bus, trust.NewWithRoster(filepath.Join(a.Dir(), authority.CertFile), st, bus, log, time.Now))
+	natstest.Run(t, bus, trust.New(filepath.Join(a.Dir(), authority.CertFile), st, bus, log, time.Now))
 
 	// Both sites have an endpoint for each other.
 	var calls atomic.Int64

@@ -42,7 +42,7 @@ func startTrust(t *testing.T) trustSite {
 		t.Fatal(err)
 	}
 	bus := natstest.Bus(t, server, own, "trust")
-	natstest.Run(t, bus, trust.New(s.store, bus, slog.New(slog.DiscardHandler), func() time.Time { return noon }))
+	natstest.Run(t, bus, trust.New("", s.store, bus, slog.New(slog.DiscardHandler), func() time.Time { return noon }))
 	return s
 }
 

@@ -23,12 +23,6 @@ import (
 // sweepInterval is the time between two deletions of expired sessions.
 const sweepInterval = 10 * time.Minute
 
-// New returns the access function. A session ends after sessionLifetime, or earlier if its API key expires or is
-// revoked.
-func New(sessionLifetime time.Duration, st *store.Store, log *slog.Logger, now func() time.Time) function.Function {
-	return NewWith(Config{SessionLifetime: sessionLifetime}, st, log, now)
-}
-
 // Config contains the settings of the function.
 type Config struct {
 	SessionLifetime time.Duration
@@ -40,8 +34,9 @@ type Config struct {
 	Site federation.SiteID
 }
 
-// NewWith is like [New] with all settings.
-func NewWith(c Config, st *store.Store, log *slog.Logger, now func() time.Time) function.Function {
+// New returns the access function. A session ends after c.SessionLifetime, or earlier if its API key expires or is
+// revoked.
+func New(c Config, st *store.Store, log *slog.Logger, now func() time.Time) function.Function {
 	a := access{c, tablesOf(st), log, now}
 	return function.Function{
 		Name:        "access",

@@ -55,17 +55,9 @@ const (
 // errMoreVersions is returned by a withdrawal that the next batch must continue.
 var errMoreVersions = errors.New("further versions are in the stream")
 
-// New returns the alertrelay function for a site whose default gate admits high and critical alerts.
-//
-// Deprecated: use [NewWithGate].
-func New(limits stream.Limits, st *store.Store, bus *function.Bus, reg prometheus.Registerer,
-	now func() time.Time) function.Function {
-	return NewWithGate(federation.Gate{MinSeverity: federation.High}, limits, st, bus, reg, now)
-}
-
-// NewWithGate returns the alertrelay function for the site to which bus is connected. gate is the outbound gate for
+// New returns the alertrelay function for the site to which bus is connected. gate is the outbound gate for
 // peers without a gate of their own.
-func NewWithGate(gate federation.Gate, limits stream.Limits, st *store.Store, bus *function.Bus,
+func New(gate federation.Gate, limits stream.Limits, st *store.Store, bus *function.Bus,
 	reg prometheus.Registerer, now func() time.Time) function.Function {
 	r := newRelay(gate, st, bus, now)
 	site := bus.Site().ID

@@ -40,7 +40,7 @@ func start(t *testing.T) site {
 	t.Helper()
 	s, st := natstest.Start(t, own), storetest.Open(t)
 	bus := natstest.Bus(t, s, own, "alertrelay")
-	natstest.Run(t, bus, NewWithGate(defaultGate, stream.Limits{}, st, bus, prometheus.NewRegistry(), time.Now))
+	natstest.Run(t, bus, New(defaultGate, stream.Limits{}, st, bus, prometheus.NewRegistry(), time.Now))
 	return site{t, st, natstest.Bus(t, s, own, "test")}
 }
 
@@ -138,7 +138,7 @@ func TestSweepPublishesWithoutWakeUp(t *testing.T) {
 func TestWakeUpForEventsEmptiesOutboxWithoutSweep(t *testing.T) {
 	t.Parallel()
 	s := site{t, storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "alertrelay")}
-	f := NewWithGate(defaultGate, stream.Limits{}, s.store, s.bus, prometheus.NewRegistry(), time.Now)
+	f := New(defaultGate, stream.Limits{}, s.store, s.bus, prometheus.NewRegistry(), time.Now)
 	f.Triggers = f.Triggers[:len(f.Triggers)-1] // the last one is the sweep
 	natstest.Run(t, s.bus, f)
 	s.commit("one", federation.High)

@@ -34,7 +34,7 @@ func TestAlertForAllPeersWaitsUntilFiltersAreConfirmed(t *testing.T) {
 			return ask.None{}, nil
 		})},
 	})
-	natstest.Run(t, bus, NewWithGate(defaultGate, stream.Limits{}, st, bus, prometheus.NewRegistry(), time.Now))
+	natstest.Run(t, bus, New(defaultGate, stream.Limits{}, st, bus, prometheus.NewRegistry(), time.Now))
 	setGate := func(patch federation.GatePatch) {
 		if _, err := st.UpdateGate(t.Context(), "site-b", federation.Outbound, patch, time.Now()); err != nil {
 			t.Fatal(err)

@@ -25,11 +25,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-// New returns the authority function for the site to which bus is connected. dir is the directory of the authority.
-func New(dir string, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
-	return NewWith(Config{Dir: dir}, st, bus, log, now)
-}
-
 // Config contains the settings of the function.
 type Config struct {
 	Dir string // of the authority
@@ -39,8 +34,8 @@ type Config struct {
 	PolicyPublisher federation.SiteID
 }
 
-// NewWith is like [New] with all settings.
-func NewWith(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
+// New returns the authority function for the site to which bus is connected.
+func New(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
 	f := issuer{
 		c.Dir, c.MayInvite, c.PolicyPublisher, st.AccessTables, st.MeshTables, st.UpkeepTables, bus, log, now,
 		clock.New(st, now),

@@ -49,7 +49,7 @@ type alertWriter interface {
 
 var exportFormats = []exportFormat{
 	{"csv", "text/csv; charset=utf-8", "csv", func(w io.Writer, site exportSource) (alertWriter, error) {
-		return alertcsv.NewWriterWithResults(w, site.Name, site.results)
+		return alertcsv.NewWriter(w, site.Name, site.results)
 	}},
 	{"json", "application/json", "json", func(w io.Writer, _ exportSource) (alertWriter, error) {
 		return &jsonWriter{w: w, separator: "[\n", next: ",\n", end: "\n]\n", empty: "[]\n"}, nil

@@ -26,7 +26,7 @@ func newSiteWithFiles(t *testing.T) *site {
 	t.Helper()
 	s := newWholeSite(t)
 	bus := natstest.Bus(t, s.nats, identity.ID, "sitelog")
-	natstest.Run(t, bus, sitelog.New(federation.Gate{}, storetest.Open(t), bus, prometheus.NewRegistry(), s.log.logger(), time.Now))
+	natstest.Run(t, bus, sitelog.New(sitelog.Config{}, storetest.Open(t), bus, prometheus.NewRegistry(), s.log.logger(), time.Now))
 	return s
 }
 

@@ -46,14 +46,8 @@ type Config struct {
 	Home string
 }
 
-// New is [NewWith] for a site without own networks and domains.
-func New(gate federation.Gate, reportNotShared bool, st *store.Store, bus *function.Bus, log *slog.Logger,
-	now func() time.Time) function.Function {
-	return NewWith(Config{Gate: gate, ReportNotShared: reportNotShared}, st, bus, log, now)
-}
-
-// NewWith returns the indicators function for the site to which bus is connected.
-func NewWith(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
+// New returns the indicators function for the site to which bus is connected.
+func New(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
 	o := &outlet{
 		store: tablesOf(st), bus: bus, now: now, started: now(), base: blocklist.NewCheck(bus.Site().ID, home.Parse(c.Home)),
 	}

@@ -141,7 +141,7 @@ func newSite(t testing.TB, targets string, receivers ...*receiver) *site {
 		t.Fatal(err)
 	}
 	s.bus = natstest.Bus(t, s.server, "site-a", "alertrelay")
-	natstest.Run(t, s.bus, alertrelay.NewWithGate(federation.Gate{MinSeverity: federation.High}, stream.Limits{}, s.store,
+	natstest.Run(t, s.bus, alertrelay.New(federation.Gate{MinSeverity: federation.High}, stream.Limits{}, s.store,
 		s.bus, prometheus.NewRegistry(), s.now))
 	return s
 }

@@ -25,14 +25,8 @@ type Config struct {
 	ReportNotShared bool
 }
 
-// New is [NewWith] without ReportNotShared.
-func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
-	now func() time.Time) function.Function {
-	return NewWith(Config{Gate: gate}, st, bus, reg, log, now)
-}
-
-// NewWith returns the policy function for the site to which bus is connected.
-func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
+// New returns the policy function for the site to which bus is connected.
+func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	p := policy{c.Gate, c.ReportNotShared, tablesOf(st), bus, log, now}
 	reg.MustRegister(p.metrics())

@@ -70,7 +70,7 @@ func startWithOffer(t *testing.T, c sitelog.Config, sizes []int,
 	natstest.Run(t, natstest.Bus(t, server, "site-b", "sitelog"), function.Function{Name: "sitelog",
 		Triggers: []function.Trigger{function.Reply(ask.PeerFile(ask.AnyPeer), answer)}})
 	bus := natstest.Bus(t, server, "site-a", "sitelog")
-	natstest.Run(t, bus, sitelog.NewWith(c, o.store, bus, prometheus.NewRegistry(), slog.New(slog.DiscardHandler), time.Now))
+	natstest.Run(t, bus, sitelog.New(c, o.store, bus, prometheus.NewRegistry(), slog.New(slog.DiscardHandler), time.Now))
 	return o
 }
 

@@ -111,7 +111,7 @@ func startWithPeers(t *testing.T, data []byte, peers map[federation.SiteID]func(
 		t.Fatal(err)
 	}
 	bus := natstest.Bus(t, server, "site-a", "sitelog")
-	natstest.Run(t, bus, sitelog.New(federation.Gate{}, st, bus, prometheus.NewRegistry(), slog.New(slog.NewTextHandler(t.Output(), nil)), time.Now))
+	natstest.Run(t, bus, sitelog.New(sitelog.Config{}, st, bus, prometheus.NewRegistry(), slog.New(slog.NewTextHandler(t.Output(), nil)), time.Now))
 	return natstest.Bus(t, server, "site-a", "test"), sum
 }
 

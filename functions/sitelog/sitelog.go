@@ -43,13 +43,6 @@ const (
 	pageTimeout = 5 * time.Second
 )
 
-// New returns the sitelog function for the site to which bus is connected. gate is the outbound gate for peers without
-// a gate of their own.
-func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
-	now func() time.Time) function.Function {
-	return NewWith(Config{Gate: gate}, st, bus, reg, log, now)
-}
-
 // Config contains the settings of the function.
 type Config struct {
 	Gate federation.Gate // for peers without a gate of their own
@@ -69,8 +62,8 @@ type Config struct {
 	Period time.Duration
 }
 
-// NewWith is like [New], with all settings.
-func NewWith(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
+// New returns the sitelog function for the site to which bus is connected.
+func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
 	now func() time.Time) function.Function {
 	l := siteLog{gate: c.Gate, maxFileBytes: c.MaxFileBytes, store: tablesOf(st), bus: bus, log: log, now: now,
 		period: c.Period, cover: assignment.Cover(c.CoveredBy),

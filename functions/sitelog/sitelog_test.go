@@ -43,9 +43,9 @@ func start(t *testing.T) twoSites {
 			}
 		}
 		bus := natstest.Bus(t, server, site, "timeline")
-		natstest.Run(t, bus, timeline.New(st, bus, log, time.Now))
+		natstest.Run(t, bus, timeline.New(timeline.Config{}, st, bus, log, time.Now))
 		bus = natstest.Bus(t, server, site, "sitelog")
-		natstest.Run(t, bus, sitelog.New(federation.Gate{MinSeverity: federation.High}, st, bus, prometheus.NewRegistry(), log, time.Now))
+		natstest.Run(t, bus, sitelog.New(sitelog.Config{Gate: federation.Gate{MinSeverity: federation.High}}, st, bus, prometheus.NewRegistry(), log, time.Now))
 	}
 	alert := federation.NewAlert{Title: "Beacon", Source: "suricata", Severity: federation.High}.Alert(alertID, now)
 	if _, _, err := s.stores["site-a"].RaiseAlert(t.Context(), alert, nil); err != nil {

@@ -23,19 +23,14 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
-// New returns the timeline function for the site to which bus is connected.
-func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
-	return NewWith(Config{}, st, bus, log, now)
-}
-
 // Config contains the settings of the function.
 type Config struct {
 	// IgnoresPeerClosures is set if an owner at a peer cannot close the alerts of this site. An assignment then warns.
 	IgnoresPeerClosures bool
 }
 
-// NewWith is [New] with settings.
-func NewWith(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
+// New returns the timeline function for the site to which bus is connected.
+func New(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
 	t := timeline{c, tablesOf(st), bus, log, now}
 	return function.Function{
 		Name:        "timeline",

@@ -17,13 +17,9 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
-// New returns the trust function for the site to which bus is connected. It keeps no roster.
-func New(st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
-	return NewWithRoster("", st, bus, log, now)
-}
-
-// NewWithRoster is [New] for a site that verifies rosters with the certificate in caFile, unless the path is empty.
-func NewWithRoster(caFile string, st *store.Store, bus *function.Bus, log *slog.Logger,
+// New returns the trust function for the site to which bus is connected. It verifies rosters with the certificate in
+// caFile. If the path is empty, it keeps no roster.
+func New(caFile string, st *store.Store, bus *function.Bus, log *slog.Logger,
 	now func() time.Time) function.Function {
 	t := trust{caFile, st.MeshTables, st.UpkeepTables, st.AudienceTables, bus, log, now}
 	f := function.Function{

@@ -27,11 +27,6 @@ const (
 	Admin          Scope = "admin"
 )
 
-// ScopeForm lists the scopes of version 0.2.0.
-//
-// Deprecated: use [ScopeNames], which lists the current scopes.
-const ScopeForm = "alerts:read, alerts:write, sites:read, sharing:write, indicators:read or admin"
-
 // Scopes returns every scope.
 func Scopes() []Scope {
 	return []Scope{AlertsRead, AlertsRaise, AlertsWrite, SitesRead, SharingWrite, IndicatorsRead, Admin}

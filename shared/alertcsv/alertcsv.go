@@ -50,18 +50,13 @@ var columns = []column{
 type Writer struct {
 	csv     *csv.Writer
 	own     string
-	columns *[]column // a pointer, so that a Writer stays comparable
+	columns []column
 }
 
 // NewWriter returns a writer and writes the names of the columns to w. The parameter own is the name of the site that
-// exports the alerts.
-func NewWriter(w io.Writer, own string) (*Writer, error) {
-	return NewWriterWithResults(w, own, federation.ResultColumns{})
-}
-
-// NewWriterWithResults is [NewWriter] for a table that ends with columns for the results of own functions: verdicts,
-// and field.NAME for each field.
-func NewWriterWithResults(w io.Writer, own string, results federation.ResultColumns) (*Writer, error) {
+// exports the alerts. The table ends with columns for the results of own functions: verdicts, and field.NAME for each
+// field.
+func NewWriter(w io.Writer, own string, results federation.ResultColumns) (*Writer, error) {
 	if _, err := io.WriteString(w, "\uFEFF"); err != nil {
 		return nil, fmt.Errorf("writing CSV: %w", err)
 	}
@@ -76,7 +71,7 @@ func NewWriterWithResults(w io.Writer, own string, results federation.ResultColu
 	for _, name := range results.Fields {
 		all = append(all, column{"field." + name, func(a federation.Alert) string { return Text(a.Fields[name]) }})
 	}
-	t := &Writer{csv.NewWriter(w), own, &all}
+	t := &Writer{csv.NewWriter(w), own, all}
 	t.csv.UseCRLF = true
 	return t, t.write(func(c column) string { return c.name })
 }
@@ -95,8 +90,8 @@ func (t *Writer) Write(a federation.Alert) error {
 }
 
 func (t *Writer) write(cell func(column) string) error {
-	row := make([]string, len(*t.columns))
-	for i, c := range *t.columns {
+	row := make([]string, len(t.columns))
+	for i, c := range t.columns {
 		row[i] = cell(c)
 	}
 	if err := t.csv.Write(row); err != nil {

@@ -64,7 +64,7 @@ func TestWriterFollowsRFC4180(t *testing.T) {
 		AffectedAssets: []string{"ws-1", "-x"},
 	}.Alert("id-1", time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC))
 	var out strings.Builder
-	w, err := alertcsv.NewWriter(&out, "Site A")
+	w, err := alertcsv.NewWriter(&out, "Site A", federation.ResultColumns{})
 	if err == nil {
 		err = w.Write(a)
 	}

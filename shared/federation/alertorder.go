@@ -28,14 +28,11 @@ func AlertOrders() []AlertOrder {
 		EarliestSeenFirst}
 }
 
-// AlertOrderForm lists the orders of version 0.3.0, for error messages.
-const AlertOrderForm = "newest, oldest, severity or updated"
-
 // checkOrder adds an error for each field that does not fit the order of the list.
 func (f AlertFilter) checkOrder(wrong *fault.Fields) {
 	switch {
 	case f.Sort != "" && !slices.Contains(AlertOrders(), f.Sort):
-		wrong.Add("sort", string(f.Sort), "seen, seen_oldest, "+AlertOrderForm)
+		wrong.Add("sort", string(f.Sort), "seen, seen_oldest, newest, oldest, severity or updated")
 	case f.Sort != "" && !f.Changed.IsZero():
 		wrong.Add("sort", string(f.Sort), "no order together with updated_since, which lists the oldest change first")
 	case !f.isNewestFirst() && f.Skip > 0:

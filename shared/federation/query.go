@@ -190,9 +190,6 @@ type AlertFilter struct {
 	AnyOf []AlertFilter `json:"any_of,omitempty"`
 }
 
-// MaxCombinations is the highest number of filters in [AlertFilter.AnyOf] that version 0.3.0 accepts.
-const MaxCombinations = 25
-
 // IsSearch reports whether the filter has one of the fields that [AlertQuery] has and a list of version 0.1.0 did not.
 func (f AlertFilter) IsSearch() bool {
 	return f.Text+f.IOC+f.Origin != "" || !f.Since.IsZero() || !f.Until.IsZero()

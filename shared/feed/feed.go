@@ -138,10 +138,6 @@ type Source struct {
 	AllAttributes bool
 	// KeepAllowed also reads the rows and lines with a word such as "allowed" or "benign".
 	KeepAllowed bool
-	// Private has no effect.
-	//
-	// Deprecated: the site decides about private addresses; use the field Private of the import.
-	Private bool
 	// Cache keeps the events of a MISP feed for the next reading with the same settings. It can be nil.
 	Cache *Cache
 	// These are pointers, so that sources stay comparable.

@@ -11,11 +11,6 @@ import (
 // MaxValues is the highest number of different values in a source, and also of its rejected values.
 const MaxValues = 150_000
 
-// MaxItems is the highest number of values that a site up to version 0.5.0 imports.
-//
-// Deprecated: use [MaxValues].
-const MaxItems = 100_000
-
 // Further limits of a source. They apply while it is read, and docs/reference/limits.md lists them.
 const (
 	maxFile    = 256 << 20 // bytes of a file, before and after decompression

@@ -28,10 +28,6 @@ type Function struct {
 	// OnStop is called once when a replica stops, after its last message. At that time, the connection is still open, but
 	// the endpoints are already removed. OnStop may be nil.
 	OnStop func(context.Context) error
-	// Farewell is the former name of OnStop. It is called if OnStop is nil.
-	//
-	// Deprecated: use OnStop.
-	Farewell func(context.Context) error
 }
 
 // Check is one condition under which a function can work.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 func TestEachMessageReachesOneReplicaAndRejectionsAreCounted(t *testing.T) {
@@ -50,13 +51,31 @@ func TestEachMessageReachesOneReplicaAndRejectionsAreCounted(t *testing.T) {
 		func() bool { return refused("invalid") == 1 && refused("seven") == 1 })
 }
 
+// onlyWoken returns a trigger whose schedule does nothing, so that only wake-ups call the handler.
+func onlyWoken(handler func(context.Context) error) function.Trigger {
+	return function.OnDue(time.Hour, func(context.Context) error { return nil }, function.Woken(handler))
+}
+
+// onWork returns a trigger for the numbers that are sent to the trigger "work" of the function "relay".
+func onWork(handler func([]int), opts ...function.Option) function.Trigger {
+	return function.OnBatch(subject.HandOver(site, "relay", "work"),
+		func(_ context.Context, received []function.Received[int]) error {
+			var all []int
+			for _, r := range received {
+				all = append(all, r.Value)
+			}
+			handler(all)
+			return nil
+		}, append([]function.Option{function.Named("work"), function.Batch(100, 0)}, opts...)...)
+}
+
 func TestWaitingWakeUpsAreHandledInFewCalls(t *testing.T) {
 	t.Parallel()
 	s := natstest.Start(t, site)
 	var calls atomic.Int64
 	block := make(chan struct{})
 	start(t, s, function.Function{Name: "relay", Triggers: []function.Trigger{
-		function.OnWake(func(context.Context) error { calls.Add(1); <-block; return nil }),
+		onlyWoken(func(context.Context) error { calls.Add(1); <-block; return nil }),
 	}})
 	b := natstest.Bus(t, s, site, "sender")
 	wake := func() {
@@ -85,8 +104,8 @@ func TestWorkItemsArriveInOrderAndOversizedOneCausesWakeUp(t *testing.T) {
 	s := natstest.Start(t, site)
 	got, woken, block := make(chan []int, 10), make(chan bool, 10), make(chan struct{})
 	_, reg := start(t, s, function.Function{Name: "relay", Triggers: []function.Trigger{
-		function.OnWork("work", func(_ context.Context, all []int) error { got <- all; <-block; return nil }),
-		function.OnWake(func(context.Context) error { woken <- true; return nil }),
+		onWork(func(all []int) { got <- all; <-block }),
+		onlyWoken(func(context.Context) error { woken <- true; return nil }),
 	}})
 	b := natstest.Bus(t, s, site, "sender")
 	send := func(work ...any) {
@@ -121,8 +140,7 @@ func TestLingeringCollectsItemsAfterFirstCall(t *testing.T) {
 	s := natstest.Start(t, site)
 	got := make(chan []int, 10)
 	start(t, s, function.Function{Name: "relay", Triggers: []function.Trigger{
-		function.OnWork("work", func(_ context.Context, all []int) error { got <- all; return nil },
-			function.Lingering(2*time.Second)),
+		onWork(func(all []int) { got <- all }, function.Lingering(2*time.Second)),
 	}})
 	b := natstest.Bus(t, s, site, "sender")
 	send := func(n int) {

@@ -48,9 +48,6 @@ type Running struct {
 // whose stream or peer is missing keeps trying, and the health endpoint reports it. Start only fails for errors
 // that do not go away, such as two triggers with the same name.
 func Start(fn Function, bus *Bus, metrics *Metrics, log *slog.Logger) (*Running, error) {
-	if fn.OnStop == nil {
-		fn.OnStop = fn.Farewell
-	}
 	base, cancel := context.WithCancel(context.Background())
 	r := &Running{
 		id: uuid.NewString(), fn: fn, bus: bus, metrics: metrics, log: log.With("function", fn.Name),

@@ -77,30 +77,6 @@ func Links(t federation.Topology) []Link {
 	return links
 }
 
-// maxOnMap is the number of sites up to which the map shows every site, and maxTrouble the highest number of links that
-// it shows in a larger mesh.
-const (
-	maxOnMap   = 8
-	maxTrouble = 12
-)
-
-// Wings returns the links to draw on the left and on the right of the local site. Up to 8 sites, these are all links in
-// the order of the site IDs, so that no site moves when a status changes. In a larger mesh, they are the worst of the
-// links that are not healthy, and all is false.
-//
-// Deprecated: the map draws each site at its hub. Use [federation.Site.Hub].
-func Wings(links []Link) (west, east []Link, all bool) {
-	shown := slices.Clone(links)
-	if all = len(links) < maxOnMap; all {
-		slices.SortFunc(shown, func(a, b Link) int { return cmp.Compare(a.Peer.ID, b.Peer.ID) })
-	} else {
-		shown = slices.DeleteFunc(shown, func(l Link) bool { return l.Status() == federation.Healthy })
-		shown = shown[:min(len(shown), maxTrouble)]
-	}
-	half := len(shown) / 2
-	return shown[:half], shown[half:], all
-}
-
 // severityOf returns a higher number for a worse status.
 func severityOf(s federation.LinkStatus) int {
 	return slices.Index([]federation.LinkStatus{federation.Healthy, Unknown, federation.LinkDegraded, federation.Down}, s)

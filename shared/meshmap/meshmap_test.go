@@ -69,28 +69,6 @@ func TestDownLinkHasNoLatency(t *testing.T) {
 	}
 }
 
-func TestMapShowsAllLinksOnlyUpToEightSites(t *testing.T) {
-	peers := func(links []meshmap.Link) (ids []federation.SiteID) {
-		for _, l := range links {
-			ids = append(ids, l.Peer.ID)
-		}
-		return ids
-	}
-	topology := mesh(8)
-	topology.Links[5].Status = federation.Down // keeps its place
-	west, east, all := meshmap.Wings(meshmap.Links(topology))
-	if !all || !slices.Equal(peers(west), []federation.SiteID{"site-001", "site-002", "site-003"}) ||
-		!slices.Equal(peers(east), []federation.SiteID{"site-004", "site-005", "site-006", "site-007"}) {
-		t.Errorf("got %v and %v, all %t, want all links in the order of the sites", peers(west), peers(east), all)
-	}
-	topology = mesh(9)
-	topology.Links[5].Status, topology.Links[1].Status = federation.Down, federation.LinkDegraded
-	west, east, all = meshmap.Wings(meshmap.Links(topology))
-	if all || !slices.Equal(peers(west), []federation.SiteID{"site-006"}) || !slices.Equal(peers(east), []federation.SiteID{"site-002"}) {
-		t.Errorf("got %v and %v, all %t, want only the links that are not healthy", peers(west), peers(east), all)
-	}
-}
-
 func TestLinkHasWorseStatusOfBothDirections(t *testing.T) {
 	topology := mesh(2)
 	view := topology.Links[0].PeerView

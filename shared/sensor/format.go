@@ -25,11 +25,6 @@ const (
 	Native   Format = "native" // the body of POST /api/v1/alerts
 )
 
-// FormatForm lists the formats of version 0.1.0.
-//
-// Deprecated: use [FormatNames], which lists the current formats.
-const FormatForm = "auto, suricata, wazuh, ocsf or native"
-
 // Formats returns every format.
 func Formats() []Format {
 	all := []Format{Auto, Suricata, Wazuh, OCSF, Native}

@@ -74,7 +74,7 @@ func TestEveryExportIsReadWithItsLabel(t *testing.T) {
 	for _, label := range federation.TLPs() {
 		a := federation.NewAlert{Title: "Insider", Severity: federation.High, Source: "edr", TLP: label}.Alert("1", time.Now())
 		var csv, ocsf, cef bytes.Buffer
-		table, err := alertcsv.NewWriter(&csv, "Site A")
+		table, err := alertcsv.NewWriter(&csv, "Site A", federation.ResultColumns{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,10 +10,6 @@ type SendError struct {
 	Reason string
 	// Rejected is set if the content of the message can be the cause, so that the receiver may accept other messages.
 	Rejected bool
-	// Permanent is set in addition if the receiver calls the message invalid.
-	//
-	// Deprecated: use Rejected. Receivers that are only paused answer the same.
-	Permanent bool
 	// RetryAfter is the delay that the receiver requested, or 0.
 	RetryAfter time.Duration
 }
@@ -26,10 +22,6 @@ type RecipientError struct {
 	Reason string
 	// AcceptedBy lists the recipients that have the message, from this attempt or an earlier one.
 	AcceptedBy []string
-	// Permanent is set if the server has answered with 5xx for all other recipients.
-	//
-	// Deprecated: try again in any case. A full mailbox gets the same answer.
-	Permanent bool
 }
 
 // Error implements error.

@@ -131,11 +131,11 @@ func TestContentOfRestrictedAlertStaysHere(t *testing.T) {
 }
 
 func TestRejectionNamesReasonWithoutAddress(t *testing.T) {
-	for status, permanent := range map[int]bool{http.StatusFound: false, http.StatusNotFound: false, http.StatusBadRequest: true, http.StatusServiceUnavailable: false} {
+	for status, rejected := range map[int]bool{http.StatusFound: false, http.StatusNotFound: false, http.StatusBadRequest: true, http.StatusServiceUnavailable: false} {
 		r := newReceiver(t, status)
 		err := send(t, r, "kind: slack", beacon)
 		failed, ok := err.(*target.SendError) //nolint:errorlint // it is not wrapped
-		if !ok || failed.Permanent != permanent || failed.RetryAfter != 7*time.Second || !strings.Contains(failed.Reason, "no such channel") {
+		if !ok || failed.Rejected != rejected || failed.RetryAfter != 7*time.Second || !strings.Contains(failed.Reason, "no such channel") {
 			t.Errorf("%d: got %+v", status, err)
 		}
 		if r.got != 1 || strings.Contains(err.Error(), "s3cret") {

@@ -135,7 +135,7 @@ func transfer(c *smtp.Client, msg *gomail.Msg, earlier []string) error {
 	if err != nil {
 		return mailError("to", err)
 	}
-	accepted, permanent := slices.Clone(earlier), true
+	accepted := slices.Clone(earlier)
 	var reasons []string
 	for _, to := range recipients {
 		if slices.Contains(accepted, to) {
@@ -143,7 +143,6 @@ func transfer(c *smtp.Client, msg *gomail.Msg, earlier []string) error {
 		}
 		if err := c.Rcpt(to); err != nil {
 			reasons = append(reasons, mailError("recipient "+strings.Trim(to, "<>"), err).Reason)
-			permanent = permanent && isPermanent(err)
 		} else {
 			accepted = append(accepted, to)
 		}
@@ -154,14 +153,13 @@ func transfer(c *smtp.Client, msg *gomail.Msg, earlier []string) error {
 	if len(accepted) > len(earlier) {
 		if err := writeData(c, msg); err != nil {
 			failed := mailError("message", err)
-			failed.Rejected, failed.Permanent = isPermanent(err), isPermanent(err)
+			failed.Rejected = isPermanent(err)
 			return failed
 		}
 	}
 	if len(reasons) > 0 {
 		return &RecipientError{
 			Reason: strings.Join(reasons, "; ") + "; the other recipients have the message", AcceptedBy: accepted,
-			Permanent: permanent,
 		}
 	}
 	return nil

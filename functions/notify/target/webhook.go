@@ -89,7 +89,7 @@ func (t *Target) postTo(ctx context.Context, address string, body []byte, m Mess
 	}
 	switch resp.StatusCode {
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
-		failed.Rejected, failed.Permanent = true, true
+		failed.Rejected = true
 	case http.StatusForbidden, http.StatusNotAcceptable, http.StatusUnavailableForLegalReasons: // answers of web filters
 		failed.Rejected = true
 	}

@@ -1,12 +1,10 @@
 package enrol_test
 
 import (
-	"context"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -19,16 +17,12 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	natsgo "github.com/nats-io/nats.go"
 
-	"github.com/auroramesh/auroramesh/app/site"
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/enrol"
 	"github.com/auroramesh/auroramesh/infra/nats"
-	"github.com/auroramesh/auroramesh/shared/apiclient"
-	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -469,91 +463,4 @@ func TestApplyFailsUntilRelayHasNewAccessFile(t *testing.T) {
 		}
 		return nil
 	})
-}
-
-// functions starts all functions of a site with the settings in its directory.
-func functions(t *testing.T, dir, url string) *apiclient.Client {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(dir, "site.env"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	env := map[string]string{"FEDERATION_HEARTBEAT_INTERVAL_SECONDS": "1"}
-	for line := range strings.Lines(string(text)) {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok {
-			env[name] = value
-		}
-	}
-	env["NATS_URL"] = url
-	s, err := settings.Load(env)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), long)
-	defer cancel()
-	st, err := site.OpenStore(ctx, s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = st.Migrate(ctx)
-	if err := errors.Join(err, st.Close()); err != nil {
-		t.Fatal(err)
-	}
-	running, err := site.Start(ctx, site.Config{Settings: s, Version: "0.0.1", Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := running.Stop(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
-	if err := running.Ready(ctx); err != nil {
-		t.Fatal(err)
-	}
-	c, err := apiclient.New("http://" + running.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
-}
-
-// Alerts cross between two enrolled sites in both directions, each is acknowledged, and the link is healthy.
-func TestEnrolledSitesExchangeAlerts(t *testing.T) {
-	t.Parallel()
-	m := newMesh(t)
-	dir := m.enrolled(t, "site-b")
-	leaf := m.joins(t, "site-b", dir)
-	a, b := functions(t, filepath.Join(m.dir, "site-a"), m.url), functions(t, dir, leaf.ClientURL())
-	for _, severity := range []federation.Severity{federation.High,
-		federation.Critical} { // each severity has its own consumer
-		for source, way := range map[string][2]*apiclient.Client{"federation:site-a": {a, b}, "federation:site-b": {b, a}} {
-			if _, _, _, err := way[0].Raise(t.Context(), federation.NewAlert{Title: string(severity) + " " + source,
-				Severity: severity, Source: "test"}); err != nil {
-				t.Fatal(err)
-			}
-			natstest.Within(t, long, "the alert has arrived with the source "+source, func() bool {
-				page, err := way[1].Alerts(t.Context(), ask.AlertFilter{Source: source, Severity: severity})
-				return err == nil && page.Total == 1
-			})
-		}
-	}
-	for name, c := range map[string]*apiclient.Client{"site-a": a, "site-b": b} {
-		natstest.Within(t, long, "the peer of "+name+" has acknowledged all alerts", func() bool {
-			d, err := c.Deliveries(t.Context())
-			if err != nil {
-				return false
-			}
-			for _, d := range d.Deliveries {
-				if d.Direction == federation.Outbound {
-					return d.Stored != nil && *d.Stored == 2 && d.Pending != nil && *d.Pending == 0
-				}
-			}
-			return false
-		})
-		natstest.Within(t, long, name+" sees a healthy link", func() bool {
-			top, err := c.Topology(t.Context())
-			return err == nil && len(top.Links) == 1 && top.Links[0].Status == federation.Healthy
-		})
-	}
 }
