@@ -71,16 +71,16 @@ func TestCommandsShowAndChangeStateOfMesh(t *testing.T) {
 		}
 	}
 
-	natstest.Eventually(t, "the history lists the healthy link",
-		func() bool { return strings.Contains(command(t, "history", a), "link-site-a-site-b  healthy\n") })
-	if h := parsed[federation.History](t, "history", "link-site-b-site-a", a); h.LinkID != "link-site-a-site-b" {
+	natstest.Eventually(t, "the command lists the healthy link",
+		func() bool { return strings.Contains(command(t, "links", a), "link-site-a-site-b  healthy\n") })
+	if h := parsed[federation.History](t, "links", "history", "link-site-b-site-a", a); h.LinkID != "link-site-a-site-b" {
 		t.Errorf("the history for the reversed link ID is %+v", h)
 	}
 	if h, err := m.api[0].LinkHistory(t.Context(), "link-site-b-site-a", 1); err != nil ||
 		h.LinkID != "link-site-a-site-b" {
 		t.Errorf("the history from the API is %+v: %v", h, err)
 	}
-	if code, out := run(t, nil, "history", "link-x", a).finish(t); code != fault.NotFound.ExitCode() ||
+	if code, out := run(t, nil, "links", "history", "link-x", a).finish(t); code != fault.NotFound.ExitCode() ||
 		!strings.Contains(out, "the links are link-site-a-site-b\n") {
 		t.Errorf("the history of an unknown link ended with %d: %s", code, out)
 	}
@@ -91,7 +91,7 @@ func TestCommandsShowAndChangeStateOfMesh(t *testing.T) {
 		len(set.Set) != 3 {
 		t.Errorf("the gate that was set: %+v", set)
 	}
-	out = command(t, "sharing", "gates", a)
+	out = command(t, "gates", "list", a)
 	for _, want := range []string{
 		"Default gate of site-a: severity high or worse, tlp clear, green, amber\n",
 		"site-b  outbound   high          all      -               -             yes\n",

@@ -112,7 +112,7 @@ func TestSharingGateCommandWorksWithoutReadScope(t *testing.T) {
 	for name, value := range m.Sites[0].Environ {
 		env = append(env, name+"="+value)
 	}
-	_, made, stderr := separately(t, env, "key", "create", "--name", "sharing", "--scope", "sharing:write", "--json")
+	_, made, stderr := separately(t, env, "api-key", "create", "--name", "sharing", "--scope", "sharing:write", "--json")
 	var key access.MadeKey
 	if err := json.Unmarshal([]byte(made), &key); err != nil {
 		t.Fatalf("creating a key: %v: %s", err, stderr)

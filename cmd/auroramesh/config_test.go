@@ -27,12 +27,10 @@ func TestConfigLeavesOutUnreadableDirectoryUnlessItIsNamed(t *testing.T) {
 		code = execute(args, strings.NewReader(""), &o, &e)
 		return code, o.String(), e.String()
 	}
-	for _, name := range []string{"check", "show"} {
-		code, out, errs := run("config", name)
-		if code != 0 || !strings.Contains(out, "warn") || !strings.Contains(errs, "warning: ") ||
-			!strings.Contains(errs, string(dir)) {
-			t.Errorf("config %s: exit code %d, want 0 and a warning:\n%s", name, code, errs)
-		}
+	code, out, errs := run("config", "show")
+	if code != 0 || !strings.Contains(out, "warn") || !strings.Contains(errs, "warning: ") ||
+		!strings.Contains(errs, string(dir)) {
+		t.Errorf("exit code %d, want 0 and a warning:\n%s", code, errs)
 	}
 	if code, out, _ := run("config", "show", "--dir", string(dir)); code == 0 || out != "" {
 		t.Errorf("with --dir: exit code %d, want an error:\n%s", code, out)

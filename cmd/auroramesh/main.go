@@ -134,20 +134,13 @@ type cli struct {
 	SiteDir   string `name:"site-dir" placeholder:"DIR" help:"Directory of the site (AURORAMESH_DIR). Default: /etc/auroramesh, or that of the user."`
 	NoHeaders bool   `name:"no-headers" help:"Print tables without column names and totals, for scripts."`
 
-	// Names of version 0.1.0, which keep working.
-	Site    authority.Command    `cmd:"" group:"help" hidden:"" help:"Older name of auroramesh authority."`
-	Trust   peerkey.Command      `cmd:"" group:"help" hidden:"" help:"Older name of auroramesh peer-key."`
-	Key     apikey.Command       `cmd:"" group:"help" hidden:"" help:"Older name of auroramesh api-key."`
-	History links.HistoryCommand `cmd:"" group:"help" hidden:"" help:"Older name of auroramesh links history."`
-
 	BenchPart bench.WorkerCommand `cmd:"" group:"help" hidden:"" help:"Run a worker process of a benchmark."`
 }
 
-// sharingCmd joins the preview with two commands for gates.
+// sharingCmd joins the commands of the package sharing with one of the package gates.
 type sharingCmd struct {
 	Preview sharing.PreviewCommand `cmd:"" help:"Show which peers would get an alert, and why, without storing it."`
 	Resume  sharing.ResumeCommand  `cmd:"" help:"Let a site that holds its alerts share them again, after a restore."`
-	Gates   gates.ListCommand      `cmd:"" hidden:"" help:"List the gates of all peers, in both directions."`
 	Gate    gates.ReplaceCommand   `cmd:"" help:"Show or replace the whole gate of a peer. To change single fields, use gates set."`
 }
 

@@ -58,7 +58,7 @@ func deploy(t *testing.T, p programs, dir, conf string) *deployed {
 		"migrate-2", d.env, p.auroramesh, "migrate")
 	first.Wait(t)
 	second.Wait(t)
-	made := sitetest.Command(t, d.env, p.auroramesh, "key", "create", "--name", "first", "--scope", "admin", "--json")
+	made := sitetest.Command(t, d.env, p.auroramesh, "api-key", "create", "--name", "first", "--scope", "admin", "--json")
 	if err := json.Unmarshal(made, &d.key); err != nil {
 		t.Fatalf("%s is not a key: %v", made, err)
 	}
@@ -155,10 +155,10 @@ func TestSitesWorkAfterHalfOfProcessesAreKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir, leafnodes := filepath.Join(t.TempDir(), "sites"), sitetest.FreeAddress(t)
-	sitetest.Command(t, nil, p.auroramesh, "site", "init", "--primary", "site-a", "--dir", dir, "--host", "127.0.0.1",
+	sitetest.Command(t, nil, p.auroramesh, "authority", "init", "--primary", "site-a", "--dir", dir, "--host", "127.0.0.1",
 		"--listen", sitetest.FreeAddress(t), "--leafnode-listen", leafnodes, "--database-url", sitetest.Database(t))
 	a := deploy(t, p, filepath.Join(dir, "site-a"), nats.HubFile)
-	printed := sitetest.Command(t, nil, p.auroramesh, "site", "enrol", "site-b", "--dir", dir, "--hub", leafnodes,
+	printed := sitetest.Command(t, nil, p.auroramesh, "authority", "enrol", "site-b", "--dir", dir, "--hub", leafnodes,
 		"--listen", sitetest.FreeAddress(t), "--database-url", sitetest.Database(t))
 	if want := "The NATS server site-a is up to date."; !strings.Contains(string(printed), want) {
 		t.Errorf("site enrol printed %q, want %q", printed, want)

@@ -28,7 +28,7 @@ func TestKilledPrimaryForwardsAlertsAfterRestart(t *testing.T) {
 	}
 	const relayMode = "FEDERATION_EXCHANGE=hub"
 	dir, leafnodes := filepath.Join(t.TempDir(), "sites"), sitetest.FreeAddress(t)
-	sitetest.Command(t, nil, p.auroramesh, "site", "init", "--primary", "site-a", "--dir", dir, "--host", "127.0.0.1",
+	sitetest.Command(t, nil, p.auroramesh, "authority", "init", "--primary", "site-a", "--dir", dir, "--host", "127.0.0.1",
 		"--listen", sitetest.FreeAddress(t),
 		"--http-listen", sitetest.FreeAddress(t), "--leafnode-listen", leafnodes, "--database-url", sitetest.Database(t))
 	primary := filepath.Join(dir, "site-a")
@@ -36,7 +36,7 @@ func TestKilledPrimaryForwardsAlertsAfterRestart(t *testing.T) {
 	answers(t, a) // the server may reject a connection while it reloads its configuration
 	var secondaries []*deployed
 	for _, id := range []string{"site-b", "site-c"} {
-		sitetest.Command(t, nil, p.auroramesh, "site", "enrol", id, "--dir", dir, "--hub", leafnodes, "--listen",
+		sitetest.Command(t, nil, p.auroramesh, "authority", "enrol", id, "--dir", dir, "--hub", leafnodes, "--listen",
 			sitetest.FreeAddress(t), "--http-listen", sitetest.FreeAddress(t))
 		secondaries = append(secondaries, whole(t, p, filepath.Join(dir, id), nats.LeafFile, relayMode))
 	}

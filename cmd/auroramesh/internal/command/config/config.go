@@ -15,17 +15,15 @@ import (
 
 // Command contains the subcommands of "auroramesh config".
 type Command struct {
-	Show           checkCmd     `cmd:"" help:"Check the settings of this environment and print them."`
+	Show           showCmd      `cmd:"" help:"Check the settings of this environment and print them."`
 	Reference      listCmd      `cmd:"" help:"List every setting, its default and what is allowed."`
 	LocalDiscovery discoveryCmd `cmd:"" help:"Keep the discovery of NATS micro within this site."`
-	Check          checkCmd     `cmd:"" hidden:"" help:"Older name of auroramesh config show."`
-	List           listCmd      `cmd:"" hidden:"" help:"Older name of auroramesh config reference."`
 	Markdown       markdownCmd  `cmd:"" hidden:"" help:"Print the table of docs/reference/configuration.md."`
 }
 
-type checkCmd struct{ output.JSONFlag }
+type showCmd struct{ output.JSONFlag }
 
-func (c checkCmd) Run(env *program.Env) error {
+func (c showCmd) Run(env *program.Env) error {
 	variables, err := sitedir.Environ()
 	if _, isUnreadable := errors.AsType[*fs.PathError](err); isUnreadable && os.Getenv(sitedir.Variable) == "" {
 		fmt.Fprintf(env.Err, "warning: the settings of the site do not apply: %v\n", err)

@@ -1,5 +1,4 @@
-// Package gates implements "auroramesh gates": list, change and reset sharing gates. It also contains "sharing gate"
-// and "sharing gates".
+// Package gates implements "auroramesh gates": list, change and reset sharing gates. It also contains "sharing gate".
 package gates
 
 import (
@@ -22,9 +21,9 @@ import (
 
 // Command contains the subcommands of "auroramesh gates".
 type Command struct {
-	List  ListCommand `cmd:"" default:"withargs" help:"List the gates of all peers, in both directions (the default)."`
-	Set   setCmd      `cmd:"" help:"Change single fields of the gate of a peer."`
-	Reset resetCmd    `cmd:"" help:"Give a peer the default gate again."`
+	List  listCmd  `cmd:"" default:"withargs" help:"List the gates of all peers, in both directions (the default)."`
+	Set   setCmd   `cmd:"" help:"Change single fields of the gate of a peer."`
+	Reset resetCmd `cmd:"" help:"Give a peer the default gate again."`
 }
 
 // Help returns the details for --help.
@@ -37,14 +36,13 @@ Examples:
   auroramesh gates reset site-c`
 }
 
-// ListCommand contains the flags of "auroramesh gates list" and "auroramesh sharing gates".
-type ListCommand struct {
+type listCmd struct {
 	siteclient.Flags
 	output.JSONFlag
 }
 
 // Help returns the details for --help.
-func (*ListCommand) Help() string {
+func (*listCmd) Help() string {
 	return `A * marks a value that is set for the peer. All other values are those of the default gate.
 
 Example:
@@ -52,7 +50,7 @@ Example:
 }
 
 // Run lists the gates of a site.
-func (c *ListCommand) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
+func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	all, err := client.SharingGates(ctx)
 	if err != nil {
 		return err

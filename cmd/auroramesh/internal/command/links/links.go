@@ -2,7 +2,6 @@
 package links
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -40,55 +39,45 @@ func (*listCmd) Help() string { return linksExamples }
 
 // Run lists the links of a site.
 func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
-	return listLinks(ctx, client, env, c.JSON)
-}
-
-// historyFlags belong to the commands that show the history of a link.
-type historyFlags struct {
-	siteclient.Flags
-	output.JSONFlag
-	Hours int `default:"24" help:"Length of the history in hours, 1 to 2160."`
+	topology, err := client.Topology(ctx)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return output.WriteJSON(env.Out, topology.Links)
+	}
+	if len(topology.Links) == 0 {
+		return env.Println("The site has no links yet.")
+	}
+	t := output.NewTable(env.Out, "LINK", "STATUS")
+	for _, l := range topology.Links {
+		t.Row(output.Plain(l.ID), output.Plain(string(l.Status)))
+	}
+	return t.Print(env.Out)
 }
 
 type historyCmd struct {
-	historyFlags
-	Link string `arg:"" name:"link" predict:"link" help:"ID of the link, with its sites in either order."`
+	siteclient.Flags
+	output.JSONFlag
+	Hours int    `default:"24" help:"Length of the history in hours, 1 to 2160."`
+	Link  string `arg:"" name:"link" predict:"link" help:"ID of the link, with its sites in either order."`
 }
 
 func (*historyCmd) Help() string { return linksExamples }
 
 // Run shows the history of a link.
 func (c *historyCmd) Run(ctx context.Context, env *program.Env) error {
-	return c.show(ctx, env, c.Link)
-}
-
-// HistoryCommand is the older form of [Command].
-type HistoryCommand struct {
-	historyFlags
-	Link string `arg:"" optional:"" name:"link" predict:"link" help:"ID of the link, with its sites in either order. Without it, list all links."`
-}
-
-// Run shows the history of a link, or lists the links.
-func (c *HistoryCommand) Run(ctx context.Context, env *program.Env) error {
-	return c.show(ctx, env, c.Link)
-}
-
-// show shows the history of a link. Without an ID, it lists the links.
-func (c *historyFlags) show(ctx context.Context, env *program.Env, link string) error {
 	if err := flagvalue.CheckNotZero("hours", c.Hours, ask.MaxHistoryHours); err != nil {
 		return err
 	}
-	if err := (ask.HistoryOf{LinkID: cmp.Or(link, "any"), Hours: c.Hours}).Validate(); err != nil {
+	if err := (ask.HistoryOf{LinkID: c.Link, Hours: c.Hours}).Validate(); err != nil {
 		return err
 	}
 	client, err := c.Client(env)
 	if err != nil {
 		return err
 	}
-	if link == "" {
-		return listLinks(ctx, client, env, c.JSON)
-	}
-	h, err := linkHistory(ctx, client, link, c.Hours)
+	h, err := linkHistory(ctx, client, c.Link, c.Hours)
 	if err != nil {
 		return err
 	}
@@ -107,25 +96,6 @@ func (c *historyFlags) show(ctx context.Context, env *program.Env, link string) 
 	for _, tr := range h.Transitions {
 		t.Row(output.Stamp(&tr.At), output.Plain(tr.From), output.Plain(tr.To), output.OrDash(string(tr.Cause)),
 			output.Decimal(tr.HeartbeatAgeSeconds, 1)+" s")
-	}
-	return t.Print(env.Out)
-}
-
-// listLinks prints all links of a site.
-func listLinks(ctx context.Context, client *apiclient.Client, env *program.Env, asJSON bool) error {
-	topology, err := client.Topology(ctx)
-	if err != nil {
-		return err
-	}
-	if asJSON {
-		return output.WriteJSON(env.Out, topology.Links)
-	}
-	if len(topology.Links) == 0 {
-		return env.Println("The site has no links yet.")
-	}
-	t := output.NewTable(env.Out, "LINK", "STATUS")
-	for _, l := range topology.Links {
-		t.Row(output.Plain(l.ID), output.Plain(string(l.Status)))
 	}
 	return t.Print(env.Out)
 }

@@ -1,5 +1,5 @@
 // Package sharing implements "auroramesh sharing preview" and "sharing resume": show which peers would get an alert,
-// and end a hold. The commands "sharing gate" and "sharing gates" are in package gates.
+// and end a hold. The command "sharing gate" is in package gates.
 package sharing
 
 import (
