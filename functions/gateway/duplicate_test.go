@@ -2,15 +2,11 @@ package gateway_test
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/shared/access"
-	"github.com/auroramesh/auroramesh/shared/apiclient"
-	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 func TestAPIAndConsoleCloseDuplicateWithSameReason(t *testing.T) {
@@ -42,25 +38,5 @@ func TestAPIAndConsoleCloseDuplicateWithSameReason(t *testing.T) {
 	} {
 		contains(t, s.do(t, http.MethodGet, "/api/v1/alerts/"+id+"/timeline", "", "X-API-Key", key), http.StatusOK,
 			`"to":"resolved"`, `"reason":"`+want+`"`)
-	}
-}
-
-func TestClientSaysThatOlderSiteCannotCloseDuplicate(t *testing.T) {
-	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/problem+json")
-		w.WriteHeader(http.StatusUnprocessableEntity)
-		const problem = `{"errors":[{"field":"duplicate","value":"true","allowed":"one of the fields reason, status"}]}`
-		if _, err := w.Write([]byte(problem)); err != nil {
-			t.Error(err)
-		}
-	}))
-	defer old.Close()
-	client, err := apiclient.New(old.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = client.Update(t.Context(), "id", federation.AlertPatch{Status: federation.Resolved, Duplicate: true})
-	if !fault.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), "older version") {
-		t.Errorf("got %v", err)
 	}
 }

@@ -3,9 +3,6 @@ package gateway_test
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -21,47 +18,24 @@ import (
 
 const importPath = "/api/v1/indicators/import"
 
-// withoutImport returns the address of a proxy in front of the site. As with version 0.2.0, imports have no route.
-func (s realSite) withoutImport(t *testing.T) string {
-	t.Helper()
-	to, err := url.Parse(s.url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		r.SetURL(to)
-		r.Out.URL.Path = strings.Replace(r.Out.URL.Path, importPath, "/api/v1/indicators/unknown", 1)
-	}})
-	t.Cleanup(proxy.Close)
-	return proxy.URL
-}
-
-func TestClientImportsLongListWithAndWithoutRoute(t *testing.T) {
+func TestClientImportsLongList(t *testing.T) {
 	s := startRealSite(t)
-	for name, c := range map[string]struct{ url, key string }{
-		"new": {s.url, s.key(t, access.AlertsWrite)},
-		"old": {s.withoutImport(t), s.key(t, access.AlertsWrite, access.AlertsRead)},
-	} {
-		client, err := apiclient.New(c.url, apiclient.APIKey(c.key))
-		if err != nil {
-			t.Fatal(err)
-		}
-		n := ask.IndicatorImport{List: name}
-		for i := range 2100 {
-			n.Items = append(n.Items, ask.IndicatorInput{Value: fmt.Sprintf("host-%d.%s.example", i, name)})
-		}
-		if got, err := client.ImportIndicators(t.Context(), n); err != nil || got.Added != 2100 || got.More {
-			t.Errorf("%s: first import: %+v, %v", name, got, err)
-		}
-		n.Items = n.Items[:100]
-		_, err = client.ImportIndicators(t.Context(), n)
-		if !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "withdraw 2000 of the 2100 values") {
-			t.Errorf("%s: import of a truncated list: %v", name, err)
-		}
-		n.Confirm = true
-		if got, err := client.ImportIndicators(t.Context(), n); err != nil || got.Added != 0 || got.Withdrawn != 2000 {
-			t.Errorf("%s: confirmed import: %+v, %v", name, got, err)
-		}
+	client := s.clientWith(t, access.AlertsWrite)
+	n := ask.IndicatorImport{List: "long"}
+	for i := range 2100 {
+		n.Items = append(n.Items, ask.IndicatorInput{Value: fmt.Sprintf("host-%d.long.example", i)})
+	}
+	if got, err := client.ImportIndicators(t.Context(), n); err != nil || got.Added != 2100 || got.More {
+		t.Errorf("first import: %+v, %v", got, err)
+	}
+	n.Items = n.Items[:100]
+	_, err := client.ImportIndicators(t.Context(), n)
+	if !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "withdraw 2000 of the 2100 values") {
+		t.Errorf("import of a truncated list: %v", err)
+	}
+	n.Confirm = true
+	if got, err := client.ImportIndicators(t.Context(), n); err != nil || got.Added != 0 || got.Withdrawn != 2000 {
+		t.Errorf("confirmed import: %+v, %v", got, err)
 	}
 }
 
@@ -95,9 +69,9 @@ func TestImportNeedsScopeAndValidBodyAndIsAudited(t *testing.T) {
 	}
 }
 
-func (s realSite) clientWith(t *testing.T, url string, scopes ...access.Scope) *apiclient.Client {
+func (s realSite) clientWith(t *testing.T, scopes ...access.Scope) *apiclient.Client {
 	t.Helper()
-	client, err := apiclient.New(url, apiclient.APIKey(s.key(t, scopes...)))
+	client, err := apiclient.New(s.url, apiclient.APIKey(s.key(t, scopes...)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +87,7 @@ func indicatorItems(values string) (items []ask.IndicatorInput) {
 
 func TestDryRunPredictsImportAndChangesNothing(t *testing.T) {
 	s := startRealSite(t)
-	client := s.clientWith(t, s.url, access.AlertsWrite, access.AlertsRead)
+	client := s.clientWith(t, access.AlertsWrite, access.AlertsRead)
 	run := func(c *apiclient.Client, n ask.IndicatorImport) ask.IndicatorsImported {
 		got, err := c.ImportIndicators(t.Context(), n)
 		if err != nil {
@@ -136,12 +110,8 @@ func TestDryRunPredictsImportAndChangesNothing(t *testing.T) {
 		t.Errorf("dry run: %s", diff)
 	}
 	want.Preview.Withdrawn = nil
-	if diff := cmp.Diff(want, run(s.clientWith(t, s.url, access.AlertsWrite), n)); diff != "" {
+	if diff := cmp.Diff(want, run(s.clientWith(t, access.AlertsWrite), n)); diff != "" {
 		t.Errorf("dry run without the right to read: %s", diff)
-	}
-	old := s.clientWith(t, s.withoutImport(t), access.AlertsWrite, access.AlertsRead, access.SitesRead)
-	if _, err := old.ImportIndicators(t.Context(), n); !fault.Is(err, fault.Unsupported) {
-		t.Errorf("dry run at an older site: %v", err)
 	}
 	n.DryRun, want.Preview = false, nil
 	if diff := cmp.Diff(want, run(client, n)); diff != "" {
@@ -154,7 +124,7 @@ func TestDryRunPredictsImportAndChangesNothing(t *testing.T) {
 
 func TestRiskyValueIsWatchedButBlockedOnlyIfConfirmed(t *testing.T) {
 	s := startRealSite(t)
-	client := s.clientWith(t, s.url, access.AlertsWrite, access.AlertsRead)
+	client := s.clientWith(t, access.AlertsWrite, access.AlertsRead)
 	key := s.key(t, access.IndicatorsRead)
 	expect := func(step string, watched int, blocked string) {
 		t.Helper()

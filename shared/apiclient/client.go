@@ -13,13 +13,10 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -43,8 +40,6 @@ type Client struct {
 	agent    string
 	key      string
 	person   string
-	// alertFields caches the fields of new alerts that the site knows. Copies of the client share it.
-	alertFields *atomic.Pointer[map[string]json.RawMessage]
 }
 
 // Option configures a [Client].
@@ -111,7 +106,6 @@ func New(base string, opts ...Option) (*Client, error) {
 	c := &Client{
 		base: u, http: &http.Client{Transport: transport}, attempts: 3, timeout: 30 * time.Second, silence: time.Minute,
 		pause: retryDelay{100 * time.Millisecond, 5 * time.Second}, onRetry: func(Retry) {}, agent: "auroramesh",
-		alertFields: new(atomic.Pointer[map[string]json.RawMessage]),
 	}
 	for _, o := range opts {
 		o(c)
@@ -145,32 +139,21 @@ type RaisedRecord struct {
 // RaiseRecord is like [Client.Raise], but also returns the outcome. The outcome shows whether a duplicate is a new
 // record of an existing alert, or a record that the site had already received.
 func (c *Client) RaiseRecord(ctx context.Context, n federation.NewAlert) (r RaisedRecord, err error) {
-	records, err := c.compatible(ctx, []federation.NewAlert{n})
-	if err != nil {
-		return r, err
-	}
-	status, err := c.call(ctx, "raising the alert", http.MethodPost, "/api/v1/alerts", nil, records[0], &r)
+	status, err := c.call(ctx, "raising the alert", http.MethodPost, "/api/v1/alerts", nil, n, &r)
 	switch {
 	case err != nil:
 	case status == http.StatusNoContent:
 		r.Outcome = federation.Skipped
 	case status == http.StatusCreated:
 		r.Outcome = federation.Created
-	case r.Outcome == "": // version 0.1.0 does not return it
-		r.Outcome = federation.KnownAgain
 	}
 	return r, err
 }
 
-// RaiseRecords is like [Client.RaiseRecord] for several records. It returns one result per record. Check with
-// [Client.AcceptsBatches] that the site supports it.
+// RaiseRecords is like [Client.RaiseRecord] for several records. It returns one result per record.
 func (c *Client) RaiseRecords(ctx context.Context, records []federation.NewAlert) ([]ask.IngestResult, error) {
-	records, err := c.compatible(ctx, records)
-	if err != nil {
-		return nil, err
-	}
 	var report ask.IngestReport
-	_, err = c.call(ctx, "raising alerts", http.MethodPost, "/api/v1/alerts/batch", nil, records, &report)
+	_, err := c.call(ctx, "raising alerts", http.MethodPost, "/api/v1/alerts/batch", nil, records, &report)
 	if err == nil && len(report.Items) != len(records) {
 		err = fault.New(fault.Unsupported, "raising alerts: the site returned %d results for %d records", len(report.Items),
 			len(records))
@@ -178,74 +161,15 @@ func (c *Client) RaiseRecords(ctx context.Context, records []federation.NewAlert
 	return report.Items, err
 }
 
-// compatible returns the records without the fields that the site would reject: incident and former up to
-// version 0.2.0, changed_at and older up to 0.3.0, and former_title, former_assets and former_iocs up to 0.4.0.
-func (c *Client) compatible(ctx context.Context, records []federation.NewAlert) ([]federation.NewAlert, error) {
-	if !slices.ContainsFunc(records, func(n federation.NewAlert) bool {
-		return n.Incident || n.ChangedAt != nil || n.Former != "" || n.Older != nil || n.FormerTitle != "" ||
-			n.FormerAssets != nil || n.FormerIOCs != nil
-	}) {
-		return records, nil
-	}
-	if c.alertFields.Load() == nil {
-		fields, err := c.readAlertFields(ctx)
-		if err != nil {
-			return nil, err
-		}
-		c.alertFields.Store(&fields)
-	}
-	fields := *c.alertFields.Load()
-	records = slices.Clone(records)
-	for i := range records {
-		if fields["incident"] == nil {
-			records[i].Incident = false
-		}
-		if fields["former"] == nil {
-			records[i].Former = ""
-		}
-		if fields["older"] == nil {
-			records[i].Older = nil
-		}
-		if fields["former_title"] == nil {
-			records[i].FormerTitle, records[i].FormerAssets, records[i].FormerIOCs = "", nil, nil
-		}
-		if fields["changed_at"] == nil {
-			records[i].ChangedAt = nil
-		}
-	}
-	return records, nil
-}
+// AcceptsBatches reports whether the site accepts several alerts in one request.
+//
+// Deprecated: every supported version does, so the result is always true.
+func (c *Client) AcceptsBatches(context.Context) (bool, error) { return true, nil }
 
-// AcceptsBatches reports whether the site accepts several alerts in one request, and the fields external_id and closed.
-// Version 0.1.0 accepts neither.
-func (c *Client) AcceptsBatches(ctx context.Context) (bool, error) {
-	var document struct {
-		Paths map[string]json.RawMessage `json:"paths"`
-	}
-	_, err := c.call(ctx, "reading the API description", http.MethodGet, "/openapi.json", nil, nil, &document)
-	_, accepts := document.Paths["/api/v1/alerts/batch"]
-	return accepts, err
-}
-
-// AcceptsFormer reports whether the site accepts alerts with [federation.NewAlert.Former]. Versions up to 0.2.0 reject
-// them.
-func (c *Client) AcceptsFormer(ctx context.Context) (bool, error) {
-	fields, err := c.readAlertFields(ctx)
-	return fields["former"] != nil, err
-}
-
-// readAlertFields returns the schema of each field that the site accepts in new alerts.
-func (c *Client) readAlertFields(ctx context.Context) (map[string]json.RawMessage, error) {
-	var document struct {
-		Components struct {
-			Schemas map[string]struct {
-				Properties map[string]json.RawMessage `json:"properties"`
-			} `json:"schemas"`
-		} `json:"components"`
-	}
-	_, err := c.call(ctx, "reading the API description", http.MethodGet, "/openapi.json", nil, nil, &document)
-	return document.Components.Schemas["NewAlert"].Properties, err
-}
+// AcceptsFormer reports whether the site accepts alerts with [federation.NewAlert.Former].
+//
+// Deprecated: every supported version does, so the result is always true.
+func (c *Client) AcceptsFormer(context.Context) (bool, error) { return true, nil }
 
 // PreviewSharing returns which peers would receive an alert, and why. The site does not store the alert.
 func (c *Client) PreviewSharing(ctx context.Context, n federation.NewAlert) (ask.SharingPreview, error) {
@@ -343,13 +267,6 @@ func (c *Client) Update(ctx context.Context, id string, p federation.AlertPatch)
 		return a, fault.New(fault.NotFound, "there is no alert with this id")
 	}
 	_, err := c.call(ctx, "changing the alert", http.MethodPatch, "/api/v1/alerts/"+url.PathEscape(id), nil, p, &a)
-	isUnknown := func(f fault.Field) bool {
-		return f.Name == "duplicate" && strings.HasPrefix(f.Allowed, "one of the fields")
-	}
-	if err != nil && slices.ContainsFunc(fault.Of(err).Fields, isUnknown) {
-		return a, fault.New(fault.Unsupported, "the site has an older version, which cannot close an alert as a "+
-			"duplicate: upgrade the site, or set the status resolved")
-	}
 	return a, err
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// Problems returns the problems of the site and its peers. The error is NotFound for version 0.4.0 and older.
+// Problems returns the problems of the site and its peers.
 func (c *Client) Problems(ctx context.Context) (federation.SiteProblems, error) {
 	return get[federation.SiteProblems](ctx, c, "reading the problems", "/api/v1/problems", nil)
 }

@@ -21,7 +21,7 @@ func (p *probe) siteProblems(ctx context.Context) (own, others []problems.Proble
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	list, err := function.Ask(ctx, p.bus, p.bus.Site().ID, problems.List, problems.Query{IsFresh: true})
-	if err != nil && !fault.Is(err, fault.Unavailable) { // a stopped or older site has no list, and the checks suffice
+	if err != nil && !fault.Is(err, fault.Unavailable) { // a stopped site has no list, and the checks suffice
 		return []problems.Problem{problems.OfFailedCheck("problems", err)}, nil
 	}
 	site := p.bus.Site().ID

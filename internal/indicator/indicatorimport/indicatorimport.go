@@ -1,6 +1,5 @@
 // Package indicatorimport compares a list with the indicators that a site has imported from it before, and applies the
-// difference. The function indicators runs it. The API client runs it only for sites of version 0.2.0, which have no
-// route for imports.
+// difference. The function indicators runs it.
 package indicatorimport
 
 import (
@@ -90,7 +89,7 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 	compare := func(was federation.Indicator) {
 		before++
 		if i, ok := index[key{was.Type, was.Value}]; ok {
-			items[i].TLP = cmp.Or(items[i].TLP, was.TLP) // a site of version 0.2.0 would set amber
+			items[i].TLP = cmp.Or(items[i].TLP, was.TLP) // an item without a label keeps the stored one
 			isCurrent[i] = !isOutdated(was, items[i], n.Until, now) && was.WatchOnly == p.isWatchOnly(items[i])
 			if p.isLeftOut(items[i]) {
 				gone[key{was.Type, was.Value}] = true

@@ -14,8 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/function"
 )
 
-// Preview is the endpoint for a dry run. [ask.ImportIndicators] is not safe for it during an upgrade, because the
-// function of version 0.3.0 does not know [ask.IndicatorImport.DryRun].
+// Preview is the endpoint for a dry run.
 var Preview = function.Endpoint[ask.IndicatorImport, ask.IndicatorsImported]{
 	Function: ask.Indicators, Name: "preview", Doc: "return what the import of a list would change",
 }
@@ -110,8 +109,5 @@ func fitsInRequest(n ask.IndicatorImport) bool {
 // Notes returns lines that say which values the site has left out, and why. The parameter private is the flag or
 // setting that confirms private addresses.
 func Notes(r ask.IndicatorsImported, private string) []string {
-	if r.Private > 0 && r.LeftOut == nil { // an older site only counts them
-		r.LeftOut = &[]ask.LeftOutValues{{Risk: federation.RiskPrivateRange, Count: r.Private}}
-	}
 	return blocklist.Notes(r.LeftOut, private)
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -76,29 +75,6 @@ type listCmd struct {
 
 func (*listCmd) Help() string { return alertsExamples }
 
-// firstPage returns the first page of a list, and the filter for further pages. Version 0.2.0 does not know the status
-// "open", so such a site is asked for the statuses that open alerts can have.
-func firstPage(ctx context.Context, client *apiclient.Client, f ask.AlertFilter, warnings io.Writer) (
-	ask.List[federation.Alert], ask.AlertFilter, error) {
-	page, err := client.Alerts(ctx, f)
-	isOpen := func(f fault.Field) bool { return f.Name == "status" && f.Value == string(federation.WorkOpen) }
-	if err == nil || !slices.ContainsFunc(fault.Of(err).Fields, isOpen) {
-		return page, f, err
-	}
-	f.Open, f.AnyOf = false, slices.Clone(f.AnyOf)
-	for i := range f.AnyOf {
-		f.AnyOf[i].Open = false
-	}
-	page, again := client.Alerts(ctx, f)
-	switch {
-	case fault.Is(again, fault.Invalid): // version 0.1.0 accepts only one status, which the first error says
-		return page, f, err
-	case again == nil:
-		fmt.Fprintln(warnings, "auroramesh: the site has an older version, so the list includes muted alerts")
-	}
-	return page, f, again
-}
-
 // Run lists existing alerts or, with --follow, prints new alerts as they arrive.
 func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 	if err := flagvalue.CheckNotZero("limit", c.Limit, ask.MaxLimit); err != nil {
@@ -119,7 +95,7 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
-	page, filter, err := firstPage(ctx, client, filter, env.Err)
+	page, err := client.Alerts(ctx, filter)
 	output.WriteHints(env.Err, page.Hints, selected.Hints()...)
 	for err == nil && c.All && page.Next != "" {
 		filter.Skip, filter.Limit = 0, ask.MaxLimit

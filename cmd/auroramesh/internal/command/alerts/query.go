@@ -243,7 +243,7 @@ func (c *relatedCmd) Run(ctx context.Context, env *program.Env, client *apiclien
 			status += ", closed at " + site
 		}
 		t.Row(output.Plain(string(a.Severity)), output.Plain(status), output.OrDash(site), output.Stamp(&a.CreatedAt),
-			output.Stamp(new(cmp.Or(a.LastSeenAt, a.CreatedAt))), // version 0.3.0 does not send it
+			output.Stamp(&a.LastSeenAt),
 			output.Short(a.Title, 80), output.Short(cmp.Or(a.Reason, "-"), 40), output.Plain(a.ID))
 	}
 	if err = t.Print(env.Out); err == nil && len(r.Unlisted) > 0 {

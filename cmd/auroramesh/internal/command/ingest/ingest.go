@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/flagvalue"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
@@ -33,7 +32,7 @@ type Command struct {
 	Line        int      `default:"1" placeholder:"N" help:"Explain a record at or after line N (default ${default})."`
 	Record      int      `default:"1" placeholder:"N" help:"Explain the Nth record from that line on (default ${default})."`
 	Follow      bool     `short:"f" help:"Read new records of a growing file, also after its rotation, until Ctrl-C. Wait for a site that is not up."`
-	Concurrency int      `default:"8" placeholder:"N" help:"Number of concurrent requests to a site of version 0.1.0, 1 to 64 (default ${default})."`
+	Concurrency int      `hidden:"" help:"Has no effect."`
 	State       string   `placeholder:"FILE" help:"Store the position in each file in FILE, and continue there."`
 	HomeNet     []string `placeholder:"CIDR,..." help:"Your public networks. Their addresses are assets, not IOCs."`
 	HomeDomain  []string `placeholder:"DOMAIN,..." help:"Your domains. Their hosts are assets, and their URLs and email addresses are no IOCs."`
@@ -90,7 +89,6 @@ func (c *Command) options() (sensor.Options, error) {
 		wrong.Add("format", c.Format, sensor.FormatNames(o.Mappings...))
 	}
 	o.Markings = label.ParseMarkings(&wrong, c.Marking)
-	flagvalue.CheckConcurrency(&wrong, c.Concurrency)
 	for _, s := range c.HomeNet {
 		p, err := netip.ParsePrefix(s)
 		if err != nil {

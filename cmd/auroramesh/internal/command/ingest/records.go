@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/inorder"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -36,15 +35,8 @@ func (c *Command) connect(ctx context.Context, env *program.Env, siteOutage *sit
 		return nil, "", fault.New(fault.Forbidden, "%s lacks the scope %s or %s", me.Name, access.AlertsRaise,
 			access.AlertsWrite)
 	}
-	batches, err := probe.AcceptsBatches(ctx)
-	if err != nil {
-		return nil, "", err
-	}
 	siteOutage.Over()
 	send := raiseBatch(client)
-	if !batches {
-		send = raiseSingly(client, c.Concurrency)
-	}
 	return func(ctx context.Context, records []federation.NewAlert) []raised {
 		results := send(ctx, records)
 		if ctx.Err() == nil {
@@ -79,29 +71,6 @@ func raiseBatch(client *apiclient.Client) raiseFunc {
 		return all
 	}
 	return raise
-}
-
-// raiseSingly returns a function that sends one request per record, and up to n requests at the same time. It is needed
-// for sites of version 0.1.0, which accept neither batches nor the fields external_id and closed.
-func raiseSingly(client *apiclient.Client, n int) raiseFunc {
-	return func(ctx context.Context, records []federation.NewAlert) []raised {
-		all := make([]raised, 0, len(records))
-		err := inorder.Do(ctx, n, slices.Values(records), func(ctx context.Context, record federation.NewAlert) raised {
-			if record.Closed {
-				return raised{outcome: federation.Skipped}
-			}
-			record.ExternalID = ""
-			result, err := client.RaiseRecord(ctx, record)
-			return raised{outcome: result.Outcome, warnings: result.Warnings, err: err}
-		}, func(r raised) error {
-			all = append(all, r)
-			return nil
-		})
-		for len(all) < len(records) { // the context has ended
-			all = append(all, raised{err: err})
-		}
-		return all
-	}
 }
 
 // raised is the result of raising one alert.

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/flagvalue"
@@ -50,7 +49,7 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.C
 		_, err = fmt.Fprintln(env.Out, "The mesh has no problem.")
 	}
 	for i, p := range all.Items {
-		all.Items[i].Title = strings.TrimPrefix(p.ID+": "+p.Title, ": ") // version 0.5.0 has no ID
+		all.Items[i].Title = p.ID + ": " + p.Title
 	}
 	output.WriteProblems(env.Out, all.Items)
 	return err

@@ -12,7 +12,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/findings"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
-	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -49,7 +48,7 @@ func (c *Command) Run(ctx context.Context, env *program.Env, client *apiclient.C
 		return output.WriteJSON(env.Out, topology)
 	}
 	list, err := client.Problems(ctx)
-	if err != nil && !fault.Is(err, fault.NotFound) { // an older site has no such list
+	if err != nil {
 		list.Items = append(list.Items, problems.OfFailedCheck("problems", err))
 	}
 	fmt.Fprintf(env.Out, "The mesh as %s sees it at %s\n\n", output.Plain(string(topology.SiteID)),
