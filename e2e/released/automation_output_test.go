@@ -40,8 +40,8 @@ func writeSources(t *testing.T, dir string) string {
 	return filepath.Join(dir, "sources.yaml")
 }
 
-// addAutomationOutputs adds the JSON output and the exit codes of the commands that version 0.3.0 has added for running
-// sites.
+// addAutomationOutputs adds the JSON output and the exit codes of the commands for queries, own functions, sources
+// and erasures.
 func (o observer) addAutomationOutputs() {
 	const record = `{"title": %q, "severity": "high", "source": "auto", "iocs": ["192.0.2.7"], "raw_log": "a log",` +
 		`"affected_assets": ["ws-7"]}` + "\n"
@@ -123,8 +123,7 @@ func (o observer) addTakeover(id string) {
 	})
 }
 
-// addSetupCommands adds the exit codes and the JSON output of the commands that version 0.3.0 has added for the
-// directory of a site.
+// addSetupCommands adds the exit codes and the JSON output of the commands for the directory of a site.
 func (c contract) addSetupCommands(t *testing.T, binary string) {
 	t.Helper()
 	p := newProgram(t, binary, "AURORAMESH_DIR="+filepath.Join(t.TempDir(), "site"))

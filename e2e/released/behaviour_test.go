@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/url"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,44 +15,16 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 // deliberateDifferences lists the results that differ from those of the newest release. The key is the name of the
 // result as the test prints it. Empty the list after a release.
-var deliberateDifferences = changes{
-	"cef.muted.log alert EICAR, muted":                       {correctsResult, unseenValue},
-	"cef.muted.log alert Emotet, muted":                      {correctsResult, unseenValue},
-	"firewalls.log alert In LEEF(2), muted":                  {correctsResult, unseenValue},
-	"firewalls.log alert Suspicious Domain(12000000), muted": {correctsResult, unseenValue},
-	"muted.log alert Ransom.Sample, muted":                   {correctsResult, unseenValue},
-	"muted.log alert Sample.Injection, muted":                {correctsResult, unseenValue},
-
-	"muted.log alert Scan from the lab, muted": {correctsResult, "a new mute rule for a network hid nothing"},
-
-	"firewalls.critical.log, new":                        {correctsResult, skippedCritical},
-	"firewalls.critical.log, skipped":                    {correctsResult, skippedCritical},
-	"firewalls.critical.log alert Configuration changed": {correctsResult, skippedCritical},
-	"firewalls.critical.log alert Rogue AP on wire":      {correctsResult, skippedCritical},
-	"firewalls.critical.log alert auth-fail":             {correctsResult, skippedCritical},
-	"firewalls.critical.log alert dlp":                   {correctsResult, skippedCritical},
-
-	"ciscoftd.log alert Connection with a host on a Security Intelligence list, severity": {
-		correctsResult, "the contact with a command server was not shared",
-	},
-}
-
-// The reasons that several differences have.
-const (
-	unseenValue     = "a mute rule matched a value that the alert does not show"
-	skippedCritical = "an event that the firewall calls critical was skipped"
-)
+var deliberateDifferences = changes{}
 
 func TestSameInputGivesResultsOfNewestRelease(t *testing.T) {
 	t.Parallel()
 	released, current := resultsOf(t, newest.binary(t)), resultsOf(t, currentBinary(t))
-	reportBreaks(t, released.differences(current), must(newest.acceptedNames(deliberateDifferences, nil))(t))
+	reportBreaks(t, released.differences(current), deliberateDifferences)
 }
 
 // results contains the fields of each result, such as an alert, by the name of the result.
@@ -160,7 +131,7 @@ func recordFiles(t *testing.T) []string {
 	all := slices.Concat(files(t, samples+"/formats/*"), files(t, samples+"/former/*.log"),
 		files(t, samples+"/suricata/*.json"), files(t, "testdata/inputs/records/*"))
 	all = slices.DeleteFunc(all, func(file string) bool { return filepath.Ext(file) == ".want" })
-	for format, form := range newest.contract(t)[sectionFormats] {
+	for format, form := range releasedContract(t)[sectionFormats] {
 		if form == "known" && format != "auto" && !slices.ContainsFunc(all, func(file string) bool {
 			return strings.HasPrefix(filepath.Base(file), format+".") || filepath.Base(filepath.Dir(file)) == format
 		}) {
@@ -242,61 +213,4 @@ func (tr trial) items(path string) (all []map[string]any) {
 			return all
 		}
 	}
-}
-
-func TestCommandsNameOlderPeerThatKeepsBlocking(t *testing.T) {
-	t.Parallel()
-	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
-		a := serveSite(t, current, initSite(t, r, current))
-		b := serveSite(t, released, joinSite(t, r, released, a.run(t, current, "invite", "site-b", "--token-only")))
-		joinSite(t, r, current, a.run(t, current, "invite", "site-c", "--token-only"))
-		alert := a.raiseFor(t, "Scan", b)
-		a.writeNote(t, alert)
-		b.waitForNotes(t, alert, a) // its request for the site log shows its version
-
-		tr := trial{T: t, program: newProgram(t, current, "AURORA_API="+a.api.Base())}
-		add := func(value string) string { return tr.must("indicators", "add", value, "--reason=typo", "--json") }
-		isOlder := !r.atLeast("0.5.0")
-		for _, c := range []struct {
-			output, text string
-			want         bool
-		}{
-			{add("8.8.8.8"), "site-b", isOlder},
-			{add("10.0.0.0/7"), "site-b", false},
-			{a.run(t, current, "authority", "retire", "site-c", "--end-indicators"), "or older: site-b.", isOlder},
-		} {
-			if strings.Contains(c.output, c.text) != c.want {
-				t.Errorf("the output must contain %q: %t\n%s", c.text, c.want, c.output)
-			}
-		}
-	})
-}
-
-func TestDoctorOfRebuiltSiteExplainsAlertsAtOlderPeer(t *testing.T) {
-	t.Parallel()
-	forEachRelease(t, func(t *testing.T, r *release) {
-		if !r.atLeast("0.4.0") || r.atLeast("0.5.0") {
-			return
-		}
-		current := currentBinary(t)
-		a := serveSite(t, current, initSite(t, r, current))
-		join := func(binary, id string) *site {
-			s := joinSite(t, r, binary, a.run(t, current, "invite", id, "--token-only"))
-			s.env = append(s.env, "FEDERATION_RECONCILE_INTERVAL_SECONDS=5")
-			return serveSite(t, binary, s)
-		}
-		b, c := join(r.binary(t), "site-b"), join(current, "site-c")
-		c.raiseFor(t, "Before the rebuild", a, b)
-		c.stop(t)
-		a.run(t, current, "authority", "retire", "site-c")
-		c = join(current, "site-c")
-		atB := trial{T: t, program: newProgram(t, r.binary(t), "AURORA_API="+b.api.Base())}
-		atC := trial{T: t, program: newProgram(t, current, append(c.env, "AURORA_API="+c.api.Base())...)}
-		atB.must("peer-key", "pin", "site-c", regexp.MustCompile(`[A-Z0-9]{56}`).FindString(atC.must("identity")))
-		atC.must("sharing", "resume", "--yes")
-		natstest.Within(t, sitetest.Timeout, "doctor explains the alert", func() bool {
-			out, _, _ := atC.program.run(t, "doctor")
-			return regexp.MustCompile(`restore +ok +site-b has 1 alerts .* before the rebuild`).MatchString(out)
-		})
-	})
 }

@@ -22,9 +22,9 @@ func TestReleasedPeerWorksOnCaseWithNewerEntries(t *testing.T) {
 }
 
 func handCaseToReleasedPeer(t *testing.T, r *release) {
-	ctx, current := t.Context(), currentBinary(t)
-	dir, settings := enrol(t, current, "site-b"), append(r.settings(), "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2")
-	origin := startSite(t, current, filepath.Join(dir, "site-a"), settings...)
+	ctx, current, partner := t.Context(), currentBinary(t), r.partner(t)
+	dir, settings := enrol(t, newest, partner, "site-b"), append(r.settings(), "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2")
+	origin := startSite(t, partner, filepath.Join(dir, "site-a"), settings...)
 	peer := startSite(t, r.binary(t), filepath.Join(dir, "site-b"), settings...)
 	origin.waitForHealthyLinks(t, 1)
 
@@ -57,8 +57,8 @@ func handCaseToReleasedPeer(t *testing.T, r *release) {
 		})
 	}
 	waitForResult(origin)
-	asked := origin.asksToClose(t, peer)
-	if r.atLeast("0.4.0") { // older versions only show the note
+	if r == newest {
+		asked := origin.asksToClose(t, peer)
 		natstest.Within(t, sitetest.Timeout, "the peer closes its alert", func() bool {
 			return must(peer.api.Alert(ctx, asked))(t).Status == federation.Resolved
 		})

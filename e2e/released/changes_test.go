@@ -1,90 +1,55 @@
 package released_test
 
 import (
-	"fmt"
-	"maps"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// purpose is the purpose of a change that users of a released version can notice. A listed change may only correct a
-// wrong result or stop a leak; anything else is a break to repair.
-type purpose int
+// changes lists the deliberate breaks of a promise by name. The value says what users gain, for example which wrong
+// result, loss or leak has ended. The changelog must have the upgrade step.
+type changes map[string]string
 
-const (
-	correctsResult purpose = iota + 1
-	stopsLeak
-)
-
-// changes contains deliberate changes by name.
-type changes map[string]struct {
-	purpose purpose
-	reason  string // the wrong result or the leak
-}
-
-// accepted returns the names that may differ from the release.
-func (r *release) accepted(t *testing.T, deliberate map[string]changes, released map[string][]string) map[string]bool {
-	t.Helper()
-	names, err := r.acceptedNames(deliberate[r.version], released[r.version])
-	if err != nil {
-		t.Fatal(err)
-	}
-	return names
-}
-
-// acceptedNames is [release.accepted] with an error for an entry that violates the rule for changes. No later release
-// can have broken the newest one, so the comparison with it rejects each new break.
-func (r *release) acceptedNames(deliberate changes, released []string) (map[string]bool, error) {
-	names := map[string]bool{}
-	for name, c := range deliberate {
-		if c.purpose != correctsResult && c.purpose != stopsLeak || c.reason == "" {
-			return nil, fmt.Errorf("%s: name the wrong result or the leak, or repair the break", name)
-		}
-		names[name] = true
-	}
-	for _, name := range released {
-		if r == newest {
-			return nil, fmt.Errorf("%s: no release contains this break, so repair it", name)
-		}
-		names[name] = true
-	}
-	return names, nil
-}
-
-// reportBreaks lets the test fail for each break that is not accepted, and for each accepted name without a break. A
-// break begins with its name and a colon.
-func reportBreaks(t *testing.T, breaks []string, accepted map[string]bool) {
-	t.Helper()
-	unchanged := maps.Clone(accepted)
+// errors returns the breaks that are not listed, and a line for each entry that has no break or no reason. A break
+// begins with its name and a colon.
+func (c changes) errors(breaks []string) (lines []string) {
+	isBroken := map[string]bool{}
 	for _, b := range breaks {
 		name, _, _ := strings.Cut(b, ": ")
-		delete(unchanged, name)
-		if !accepted[name] {
-			t.Error(b)
+		isBroken[name] = true
+		if _, isListed := c[name]; !isListed {
+			lines = append(lines, b)
 		}
 	}
-	for name := range unchanged {
-		t.Errorf("%s is listed as a change, but has not changed", name)
+	for name, gain := range c {
+		switch {
+		case !isBroken[name]:
+			lines = append(lines, name+" is listed as a change, but has not changed")
+		case gain == "":
+			lines = append(lines, name+" is listed without a reason: say what users gain, or repair the break")
+		}
+	}
+	return lines
+}
+
+// reportBreaks lets the test fail unless the breaks are exactly the deliberate ones.
+func reportBreaks(t *testing.T, breaks []string, deliberate changes) {
+	t.Helper()
+	for _, line := range deliberate.errors(breaks) {
+		t.Error(line)
 	}
 }
 
-func TestListedChangeMustCorrectResultOrStopLeak(t *testing.T) {
+func TestBreakMustBeListedWithReason(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		of         *release
-		deliberate changes
-		released   []string
-		want       bool
-	}{
-		{newest, changes{"x": {correctsResult, "the total was too low"}}, nil, true},
-		{newest, changes{"x": {stopsLeak, "it contained red values"}}, nil, true},
-		{newest, changes{"x": {reason: "the new name is shorter"}}, nil, false},
-		{newest, changes{"x": {purpose: stopsLeak}}, nil, false},
-		{newest, nil, []string{"x"}, false},
-		{releases[0], nil, []string{"x"}, true},
-	} {
-		if names, err := c.of.acceptedNames(c.deliberate, c.released); names["x"] != c.want || (err == nil) != c.want {
-			t.Errorf("%v and %v of %s: got %v, %v", c.deliberate, c.released, c.of.version, names, err)
-		}
+	deliberate := changes{"listed": "the total was too low", "unexplained": "", "unchanged": "it contained red values"}
+	got := deliberate.errors([]string{"listed: removed", "unexplained: removed", "other: removed"})
+	want := []string{
+		"other: removed",
+		"unchanged is listed as a change, but has not changed",
+		"unexplained is listed without a reason: say what users gain, or repair the break",
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -66,15 +66,12 @@ var (
 	variable = regexp.MustCompile(`\bAURORA[A-Z_]*\b`)
 )
 
-// addCommands adds the commands of the expected contracts to a contract, with their arguments, flags and variables, as
+// addCommands adds the commands of the expected contract to a contract, with their arguments, flags and variables, as
 // their help texts describe them. Expected flags that the help texts hide, because they are aliases, are added too. If
 // nothing is expected, addCommands adds all commands that the help lists.
-func (c contract) addCommands(t *testing.T, p program, expected []contract) {
+func (c contract) addCommands(t *testing.T, p program, expected contract) {
 	t.Helper()
-	wanted := map[string]string{}
-	for _, e := range expected {
-		maps.Copy(wanted, e[sectionCommands])
-	}
+	wanted := expected[sectionCommands]
 	if expected == nil {
 		wanted = listCommands(t, p, "")
 	}
@@ -177,7 +174,7 @@ func describe(name, help string) map[string]string {
 // addSettings adds all settings with their defaults to a contract.
 func (c contract) addSettings(t *testing.T, p program) {
 	t.Helper()
-	out, message, _ := p.run(t, "config", "check", "--json")
+	out, message, _ := p.run(t, "config", "show", "--json")
 	var all []struct{ Name, Value string }
 	if err := json.Unmarshal([]byte(out), &all); err != nil {
 		t.Errorf("the settings cannot be read: %v: %s", err, message)
@@ -187,25 +184,22 @@ func (c contract) addSettings(t *testing.T, p program) {
 	}
 }
 
-// addLimitsOfSettings adds to a contract whether the settings in testdata are accepted, up to those of the release r.
-// They have values at the limits of what their version accepts.
-func (c contract) addLimitsOfSettings(t *testing.T, p program, r *release) {
+// addLimitsOfSettings adds to a contract whether the settings in testdata are accepted. They have values at the
+// limits of what the newest release accepts.
+func (c contract) addLimitsOfSettings(t *testing.T, p program) {
 	t.Helper()
-	files, err := filepath.Glob("testdata/*/*.env")
+	files, err := filepath.Glob("testdata/settings/*.env")
 	if err != nil || len(files) == 0 {
 		t.Errorf("no files with settings: %v", err)
 	}
 	for _, file := range files {
-		if !r.atLeast(filepath.Base(filepath.Dir(file))) {
-			continue
-		}
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Error(err)
 		}
 		with := p
 		with.env = append(slices.Clip(p.env), strings.Split(strings.TrimSpace(string(text)), "\n")...)
-		_, message, code := with.run(t, "config", "check")
+		_, message, code := with.run(t, "config", "show")
 		if code != 0 {
 			t.Logf("%s: %s", file, message)
 		}
@@ -236,7 +230,7 @@ func failures(closed string) map[string][]string {
 	return map[string][]string{
 		"help":                         {"--help"},
 		"version":                      {"--version"},
-		"success":                      {"config", "check"},
+		"success":                      {"config", "show"},
 		"unknown command":              {"unknown"},
 		"unknown flag":                 {"sites", "--unknown"},
 		"flag value that is not valid": {"alerts", "--severity", "loud"},
@@ -244,9 +238,9 @@ func failures(closed string) map[string][]string {
 		"no site answers":              {"sites"},
 		"no process answers a probe":   {"probe", "http://" + closed},
 		"no demo runs":                 {"line", "list"},
-		"no database":                  {"key", "list"},
+		"no database":                  {"api-key", "list"},
 		"a check of the doctor failed": {"doctor"},
-		"no directory of an authority": {"site", "list"},
+		"no directory of an authority": {"authority", "list"},
 		"function that does not exist": {"run", "unknown"},
 	}
 }
@@ -309,7 +303,7 @@ func interrupted(t *testing.T, p program) int {
 
 // addOutputsOffline adds the JSON output of the commands that need no running site to a contract. closed is an address
 // at which nothing listens.
-func (c contract) addOutputsOffline(t *testing.T, p program, closed string, r *release) {
+func (c contract) addOutputsOffline(t *testing.T, p program, closed string) {
 	t.Helper()
 	p.env = append(p.env, "DATABASE_URL=sqlite:site.db")
 	must := func(args ...string) {
@@ -329,19 +323,13 @@ func (c contract) addOutputsOffline(t *testing.T, p program, closed string, r *r
 		return out
 	}
 	must("migrate")
-	must("site", "init", "--primary", "site-a", "--listen", closed)
-	must("site", "enrol", "site-b")
-	add("config check")
-	add("site list")
-	add("key create", "--name", "test", "--scope", "admin", "--expires", "1d")
-	add("key list")
+	must("authority", "init", "--primary", "site-a", "--listen", closed)
+	must("authority", "enrol", "site-b")
+	must("api-key", "create", "--name", "test", "--scope", "admin", "--expires", "1d")
 	add("audit")
 	add("audit list")
 	add("audit verify")
 	add("audit verify CHANGED", "--noted", "1:"+strings.Repeat("0", 64))
-	if !r.atLeast("0.2.0") {
-		return
-	}
 	add("config show")
 	add("config reference")
 	add("authority list")
@@ -350,11 +338,11 @@ func (c contract) addOutputsOffline(t *testing.T, p program, closed string, r *r
 	must("context", "add", "berlin", "--url", "http://"+closed)
 	add("context list")
 	var key item
-	if err := json.Unmarshal([]byte(add("api-key create", "--name", "other", "--scope", "admin")), &key); err != nil {
+	if err := json.Unmarshal([]byte(add("api-key create", "--name", "other", "--scope", "admin", "--expires", "1d")), &key); err != nil {
 		t.Error(err)
 	}
 	add("api-key list")
 	add("api-key revoke", fmt.Sprint(key.ID), "--yes")
-	out, _, _ := p.run(t, "authority", "list", "-o", "json") // the help does not list this flag
+	out, _, _ := p.run(t, "authority", "list", "-o", "json") // the help mentions this flag under --json
 	c.addAll(sectionOutput, outputOf("authority list -o json", out))
 }

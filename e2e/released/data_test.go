@@ -35,7 +35,7 @@ func TestUpgradeKeepsSiteData(t *testing.T) {
 
 func upgradeSites(t *testing.T, r *release) {
 	released, current, database := r.binary(t), currentBinary(t), sitetest.Database(t)
-	dir := enrol(t, released, "site-b")
+	dir := enrol(t, r, released, "site-b")
 	startA := func(binary string) *site {
 		return startSite(t, binary, filepath.Join(dir, "site-a"), append(r.settings(), "DATABASE_URL="+database)...)
 	}
@@ -52,7 +52,9 @@ func upgradeSites(t *testing.T, r *release) {
 	}
 	checkUpgraded := fillAndRemember(t, r, old)
 	old[1].stop(t)
-	sitetest.Command(t, old[0].env, current, "migrate") // the released functions keep running on the migrated database
+	if r == newest { // its functions keep running on the migrated database
+		sitetest.Command(t, old[0].env, current, "migrate")
+	}
 	unsent, _, _, err := old[0].api.Raise(t.Context(), federation.NewAlert{Title: "Raised before the upgrade", Severity: federation.Critical, Source: "test"})
 	if err != nil {
 		t.Fatal(err)
@@ -183,6 +185,10 @@ func fillAndRemember(t *testing.T, r *release, old []*site) (checkUpgraded func(
 	if r.atLeast("0.5.0") {
 		fillPeerRulesAndRisks(t, old)
 	}
+	checkMarks := func([]*site) {}
+	if r.atLeast("0.6.0") {
+		checkMarks = fillMarksAndNetworks(t, old)
+	}
 	before := []map[string]any{snapshot(t, r, old[0]), snapshot(t, r, old[1])}
 	return func(upgraded []*site) {
 		t.Helper()
@@ -191,6 +197,7 @@ func fillAndRemember(t *testing.T, r *release, old []*site) (checkUpgraded func(
 		}
 		continueWork(upgraded)
 		continueAutomation(upgraded)
+		checkMarks(upgraded)
 	}
 }
 

@@ -24,9 +24,9 @@ func TestResultsOfReleasedPeerStayValidOrAreDerivedAgain(t *testing.T) {
 }
 
 func upgradePeerWithDerivedData(t *testing.T, r *release) {
-	ctx, current, old := t.Context(), currentBinary(t), r.binary(t)
-	dir, settings := enrol(t, current, "site-b"), append(r.settings(), "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2")
-	origin := startSite(t, current, filepath.Join(dir, "site-a"), settings...)
+	ctx, current, old, partner := t.Context(), currentBinary(t), r.binary(t), r.partner(t)
+	dir, settings := enrol(t, newest, partner, "site-b"), append(r.settings(), "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2")
+	origin := startSite(t, partner, filepath.Join(dir, "site-a"), settings...)
 	peer := startSite(t, old, filepath.Join(dir, "site-b"), settings...)
 	origin.waitForHealthyLinks(t, 1)
 
@@ -47,13 +47,12 @@ func upgradePeerWithDerivedData(t *testing.T, r *release) {
 	})
 
 	keys := filepath.Join(t.TempDir(), "keys.json")
-	known := sitetest.Command(t, nil, current, "peer-key", "--json", "--api-base", origin.api.Base())
+	known := sitetest.Command(t, nil, partner, "peer-key", "--json", "--api-base", origin.api.Base())
 	if err := os.WriteFile(keys, known, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	knowsAllEntries := r.atLeast("0.3.0")
-	for _, binary := range []string{old, current} {
-		sitetest.Command(t, nil, binary, "search", "203.0.113.7", "--api-base", origin.api.Base())
+	for _, binary := range []string{old, partner} {
 		for _, at := range []*site{origin, peer} {
 			export := filepath.Join(t.TempDir(), "case.zip")
 			sitetest.Command(t, nil, binary, "cases", "export", id, export, "--api-base", at.api.Base())
@@ -62,7 +61,8 @@ func upgradePeerWithDerivedData(t *testing.T, r *release) {
 			if bytes.Contains(out, []byte("An older version has written this export")) != wantsNote {
 				t.Errorf("export of %s at %s: want a note about its version: %t, got:\n%s", binary, at.id, wantsNote, out)
 			}
-			if knowsAllEntries || at == peer {
+			if r == newest {
+				sitetest.Command(t, nil, binary, "search", "203.0.113.7", "--api-base", at.api.Base())
 				sitetest.Command(t, nil, old, "cases", "verify", export, "--keys", keys)
 			}
 		}

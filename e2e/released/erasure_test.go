@@ -21,9 +21,9 @@ func TestReleasedPeerErasesAfterItsUpgrade(t *testing.T) {
 
 func eraseAtReleasedPeer(t *testing.T, r *release) {
 	const password = "hunter2-of-the-admin"
-	ctx, current, hasNotes := t.Context(), currentBinary(t), r.atLeast("0.2.0")
-	dir, settings := enrol(t, current, "site-b"), append(r.settings(), "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2")
-	origin := startSite(t, current, filepath.Join(dir, "site-a"), settings...)
+	ctx, current, partner, hasNotes := t.Context(), currentBinary(t), r.partner(t), r.atLeast("0.2.0")
+	dir, settings := enrol(t, newest, partner, "site-b"), append(r.settings(), "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2")
+	origin := startSite(t, partner, filepath.Join(dir, "site-a"), settings...)
 	peer := startSite(t, r.binary(t), filepath.Join(dir, "site-b"), settings...)
 	origin.waitForHealthyLinks(t, 1)
 
@@ -54,11 +54,7 @@ func eraseAtReleasedPeer(t *testing.T, r *release) {
 		{Target: federation.EraseEntry, ID: note.ID},
 	} {
 		n.Reason = "a secret"
-		e := must(origin.api.Erase(ctx, n))(t)
-		if got := e.Sites[1].State; got != federation.ErasureTooOld && !r.atLeast("0.3.0") {
-			t.Errorf("the erasure of the %s is %s at the peer, want %s", n.Target, got, federation.ErasureTooOld)
-		}
-		erasures = append(erasures, e.ID)
+		erasures = append(erasures, must(origin.api.Erase(ctx, n))(t).ID)
 	}
 	natstest.Within(t, sitetest.Timeout, "the peer has read the erasures, and has the next versions", func() bool {
 		return atPeer(logged).RawLog == "" && atPeer(whole).Retraction != nil &&

@@ -29,10 +29,6 @@ const (
 	sectionSubjects  = "subjects"   // and streams of NATS
 )
 
-// observedSections are the sections that only show when the commands work with running sites. This takes long, so they
-// are checked only if AURORAMESH_RELEASED is set.
-var observedSections = []string{sectionExitCodes, sectionOutput, sectionSeries, sectionSubjects}
-
 // addMu guards a contract while several calls of add run at once.
 var addMu sync.Mutex
 

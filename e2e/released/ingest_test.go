@@ -30,7 +30,7 @@ func TestLogOfReleasedVersionGivesNoDuplicatesAfterUpgrade(t *testing.T) {
 			}
 			return summary
 		}
-		dir := filepath.Join(enrol(t, released, "site-b"), "site-a")
+		dir := filepath.Join(enrol(t, r, released, "site-b"), "site-a")
 		settings := append(r.settings(), "DATABASE_URL="+sitetest.Database(t))
 		old := startSite(t, released, dir, settings...)
 		ingest(released, old)

@@ -17,30 +17,26 @@ import (
 // TestReleasedSiteCatchesUpWithLostOrigin runs one released site and three current ones, of which one is lost and returns.
 func TestReleasedSiteCatchesUpWithLostOrigin(t *testing.T) {
 	t.Parallel()
-	forEachRelease(t, func(t *testing.T, r *release) {
-		for _, tt := range []struct{ name, released, exchange string }{
-			{"released secondary", "site-b", "direct"},
-			{"released secondary in relay mode", "site-b", "hub"},
-			{"released primary", "site-a", "direct"},
-		} {
-			t.Run(tt.name, func(t *testing.T) {
-				t.Parallel()
-				m := startMixedMesh(t, r, tt.released, tt.exchange)
-				m.loseOrigin(t)
-				if tt.released != "site-a" { // the others need the primary
-					m.loseReleasedOrigin(t)
-				}
-				m.returnOrigin(t)
-			})
-		}
-	})
+	for _, tt := range []struct{ name, released, exchange string }{
+		{"released secondary", "site-b", "direct"},
+		{"released secondary in relay mode", "site-b", "hub"},
+		{"released primary", "site-a", "direct"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			m := startMixedMesh(t, tt.released, tt.exchange)
+			m.loseOrigin(t)
+			if tt.released != "site-a" { // the others need the primary
+				m.loseReleasedOrigin(t)
+			}
+			m.returnOrigin(t)
+		})
+	}
 }
 
 // mixedMesh has the released site old, and the current sites x, y and origin.
 type mixedMesh struct {
 	old, x, y, origin *site
-	hasNotes          bool // in the released version
-	hasAudiences      bool // likewise
 	start             func(id string) *site
 	first             map[string]federation.Alert // an alert of each site, which all sites have
 	last              federation.Alert            // of origin
@@ -51,19 +47,18 @@ const lastIndicator = "attacker.example"
 
 func (m *mixedMesh) sites() []*site { return []*site{m.old, m.x, m.y, m.origin} }
 
-func startMixedMesh(t *testing.T, r *release, releasedID, exchange string) *mixedMesh {
+func startMixedMesh(t *testing.T, releasedID, exchange string) *mixedMesh {
 	binary := func(id string) string {
 		if id == releasedID {
-			return r.binary(t)
+			return newest.binary(t)
 		}
 		return currentBinary(t)
 	}
-	dir := enrol(t, binary("site-a"), "site-b", "site-c", "site-d")
-	m := &mixedMesh{hasNotes: r.atLeast("0.2.0"), first: map[string]federation.Alert{}, start: func(id string) *site {
+	dir := enrol(t, newest, binary("site-a"), "site-b", "site-c", "site-d")
+	m := &mixedMesh{first: map[string]federation.Alert{}, start: func(id string) *site {
 		return startSite(t, binary(id), filepath.Join(dir, id), "FEDERATION_EXCHANGE="+exchange,
 			"FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2", "FEDERATION_RECONCILE_INTERVAL_SECONDS=5")
 	}}
-	m.hasAudiences = r.atLeast("0.5.0")
 	m.x, m.old, m.y, m.origin = m.start("site-a"), m.start("site-b"), m.start("site-c"), m.start("site-d")
 	if m.x.id == releasedID {
 		m.x, m.old = m.old, m.x
@@ -81,8 +76,8 @@ func startMixedMesh(t *testing.T, r *release, releasedID, exchange string) *mixe
 	return m
 }
 
-// loseOrigin checks that the current sites exchange notes without the origin, and that a site older than 0.5.0 gets
-// none. Unless it is the primary, the released site misses the last work of the origin.
+// loseOrigin checks that the other sites exchange notes without the origin. Unless it is the primary, the released site
+// misses the last work of the origin.
 func (m *mixedMesh) loseOrigin(t *testing.T) {
 	alert, isAway := m.first[m.origin.id], m.old.id != "site-a"
 	if isAway {
@@ -97,42 +92,28 @@ func (m *mixedMesh) loseOrigin(t *testing.T) {
 	if isAway {
 		m.old = m.start(m.old.id)
 	}
-	if m.hasNotes {
-		m.old.writeNote(t, alert)
-	}
-	if m.hasAudiences {
-		m.exchangeNotes(t, alert)
-		for _, s := range []*site{m.old, m.x, m.y} {
-			s.waitForNotes(t, alert, m.old, m.x, m.y)
-		}
-		return
-	}
-	m.exchangeNotes(t, alert, m.x, m.y)
-	if m.hasNotes {
-		// These notes follow the others in the logs, so each site has then read those too.
-		m.exchangeNotes(t, m.first[m.old.id], m.old)
-		m.old.waitForNotes(t, alert, m.old)
+	m.old.writeNote(t, alert)
+	m.x.writeNote(t, alert)
+	m.y.writeNote(t, alert)
+	for _, s := range []*site{m.old, m.x, m.y} {
+		s.waitForNotes(t, alert, m.old, m.x, m.y)
 	}
 }
 
-// loseReleasedOrigin checks that the notes on an alert of a site older than 0.5.0 wait for its return.
+// loseReleasedOrigin checks that the current sites exchange notes on an alert of the released site while it is lost, and
+// that it gets them after its return.
 func (m *mixedMesh) loseReleasedOrigin(t *testing.T) {
 	alert := m.old.raiseFor(t, "Of the released site", m.x, m.y)
 	m.old.kill(t)
 	m.x.waitForHealthyLinks(t, 1)
 	m.y.waitForHealthyLinks(t, 1)
-	if m.hasAudiences {
-		m.exchangeNotes(t, alert, m.x, m.y)
-	} else {
-		m.exchangeNotes(t, alert)
-		m.exchangeNotes(t, m.first[m.x.id], m.x, m.y) // they follow the others in the logs
-		m.x.waitForNotes(t, alert, m.x)
-		m.y.waitForNotes(t, alert, m.y)
-	}
-	if m.old = m.start(m.old.id); m.hasNotes {
-		for _, s := range []*site{m.old, m.x, m.y} {
-			s.waitForNotes(t, alert, m.x, m.y)
-		}
+	m.x.writeNote(t, alert)
+	m.y.writeNote(t, alert)
+	m.x.waitForNotes(t, alert, m.x, m.y)
+	m.y.waitForNotes(t, alert, m.x, m.y)
+	m.old = m.start(m.old.id)
+	for _, s := range []*site{m.old, m.x, m.y} {
+		s.waitForNotes(t, alert, m.x, m.y)
 	}
 }
 
@@ -140,12 +121,8 @@ func (m *mixedMesh) loseReleasedOrigin(t *testing.T) {
 func (m *mixedMesh) returnOrigin(t *testing.T) {
 	m.origin = m.start(m.origin.id)
 	m.origin.raiseFor(t, "After the return", m.sites()...)
-	authors := []*site{m.x, m.y}
-	if m.hasNotes {
-		authors = append(authors, m.old)
-	}
-	for _, s := range append(authors, m.origin) {
-		s.waitForNotes(t, m.first[m.origin.id], authors...)
+	for _, s := range m.sites() {
+		s.waitForNotes(t, m.first[m.origin.id], m.old, m.x, m.y)
 		s.waitForNotes(t, m.last, m.origin)
 		if list := must(s.api.Indicators(t.Context(), federation.IndicatorQuery{Text: lastIndicator}))(t); list.Total != 1 {
 			t.Errorf("%s has the indicators %+v, want one", s.id, list.Items)
@@ -162,16 +139,6 @@ func (m *mixedMesh) returnOrigin(t *testing.T) {
 				t.Errorf("%s has logged %s", s.id, line)
 			}
 		}
-	}
-}
-
-// exchangeNotes writes a note at x and at y, and waits until the readers have exactly these.
-func (m *mixedMesh) exchangeNotes(t *testing.T, a federation.Alert, readers ...*site) {
-	t.Helper()
-	m.x.writeNote(t, a)
-	m.y.writeNote(t, a)
-	for _, s := range readers {
-		s.waitForNotes(t, a, m.x, m.y)
 	}
 }
 

@@ -6,80 +6,66 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
-// TestReleasedAndCurrentSitesWorkTogether runs three sites with different combinations of a released version and the
-// current one, so that each version sends to the other, receives from it and forwards for it.
+// TestReleasedAndCurrentSitesWorkTogether runs three sites with different combinations of the newest release and the
+// current version, so that each version sends to the other, receives from it and forwards for it.
 func TestReleasedAndCurrentSitesWorkTogether(t *testing.T) {
 	t.Parallel()
-	forEachRelease(t, func(t *testing.T, r *release) {
-		released, current := r.binary(t), currentBinary(t)
-		for _, tt := range []struct{ name, primary, exchange string }{
-			{"direct with a released primary", released, "direct"},
-			{"direct with a current primary", current, "direct"},
-			{"relayed by a released primary", released, "hub"},
-			{"relayed by a current primary", current, "hub"},
-		} {
-			t.Run(tt.name, func(t *testing.T) {
-				t.Parallel()
-				dir := enrol(t, tt.primary, "site-b", "site-c")
-				settings := append(r.settings(), "FEDERATION_EXCHANGE="+tt.exchange, "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2")
-				sites := []*site{
-					startSite(t, tt.primary, filepath.Join(dir, "site-a"), settings...),
-					startSite(t, released, filepath.Join(dir, "site-b"), settings...),
-					startSite(t, current, filepath.Join(dir, "site-c"), settings...),
-				}
-				for _, s := range sites {
-					s.waitForHealthyLinks(t, len(sites)-1)
-				}
-				if tt.exchange == "hub" {
-					sites[1].waitForRelay(t, sites[2])
-					sites[2].waitForRelay(t, sites[1])
-				}
-				teamwork := r.atLeast("0.2.0")
-				sites[2].worksOnCaseWith(t, sites[0], teamwork || tt.primary == current)
-				sites[2].worksOnCaseWith(t, sites[1], teamwork)
-				for _, s := range sites {
-					s.exchangesAlertsWith(t, sites)
-				}
-				sites[2].countsRecordsFor(t, sites[:2])
-				if teamwork {
-					sites[1].worksOnCaseWith(t, sites[2], true)
-					sites[1].investigatesWith(t, sites[2])
-					sites[2].investigatesWith(t, sites[1])
-					sites[0].publishesPolicyTo(t, sites)
-				}
-			})
-		}
-	})
+	released, current := newest.binary(t), currentBinary(t)
+	for _, tt := range []struct{ name, primary, exchange string }{
+		{"direct with a released primary", released, "direct"},
+		{"direct with a current primary", current, "direct"},
+		{"relayed by a released primary", released, "hub"},
+		{"relayed by a current primary", current, "hub"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			dir := enrol(t, newest, tt.primary, "site-b", "site-c")
+			settings := append(newest.settings(), "FEDERATION_EXCHANGE="+tt.exchange, "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2")
+			sites := []*site{
+				startSite(t, tt.primary, filepath.Join(dir, "site-a"), settings...),
+				startSite(t, released, filepath.Join(dir, "site-b"), settings...),
+				startSite(t, current, filepath.Join(dir, "site-c"), settings...),
+			}
+			for _, s := range sites {
+				s.waitForHealthyLinks(t, len(sites)-1)
+			}
+			if tt.exchange == "hub" {
+				sites[1].waitForRelay(t, sites[2])
+				sites[2].waitForRelay(t, sites[1])
+			}
+			sites[2].worksOnCaseWith(t, sites[0])
+			sites[2].worksOnCaseWith(t, sites[1])
+			for _, s := range sites {
+				s.exchangesAlertsWith(t, sites)
+			}
+			sites[2].countsRecordsFor(t, sites[:2])
+			sites[1].worksOnCaseWith(t, sites[2])
+			sites[1].investigatesWith(t, sites[2])
+			sites[2].investigatesWith(t, sites[1])
+			sites[0].publishesPolicyTo(t, sites)
+		})
+	}
 }
 
-// worksOnCaseWith opens a case at s and offers it to a peer, which must get it if its version has cases. Otherwise s must
-// reject the offer with the reason.
-func (s *site) worksOnCaseWith(t *testing.T, peer *site, hasCases bool) {
+// worksOnCaseWith opens a case at s, offers it to a peer, and waits until the peer has the offer.
+func (s *site) worksOnCaseWith(t *testing.T, peer *site) {
 	t.Helper()
 	opened, err := s.api.OpenCase(t.Context(), ask.NewCase{Title: "A case for " + peer.id})
 	if err != nil {
 		t.Fatal(err)
 	}
 	offer := offerTo(peer)
-	if !hasCases {
-		if _, err = s.api.AppendToCase(t.Context(), opened.ID, offer); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "older version") {
-			t.Errorf("an offer to a version without cases: got %v, want a conflict", err)
-		}
-		return
-	}
 	natstest.Within(t, sitetest.Timeout, s.id+" offers a case to "+peer.id, func() bool {
 		_, err := s.api.AppendToCase(t.Context(), opened.ID, offer)
 		return err == nil
@@ -88,7 +74,7 @@ func (s *site) worksOnCaseWith(t *testing.T, peer *site, hasCases bool) {
 }
 
 // countsRecordsFor reports the connections of 101 hosts to one address at s. Each peer must have one alert, with the
-// highest severity, the raw log of the first record, and as many assets as version 0.1.0 accepts.
+// highest severity, the raw log of the first record, and as many assets as an alert can have.
 func (s *site) countsRecordsFor(t *testing.T, peers []*site) {
 	t.Helper()
 	const title, hosts = "Many hosts, one address", 101
@@ -171,15 +157,23 @@ type site struct {
 	functions *sitetest.Process
 }
 
-// enrol writes the directories of the primary site-a and of some secondaries with the given version, and returns the
-// directory that contains them.
-func enrol(t *testing.T, binary string, secondaries ...string) string {
+// authorityCommand returns the name that the command "authority" has in the release.
+func (r *release) authorityCommand() string {
+	if r.atLeast("0.2.0") {
+		return "authority"
+	}
+	return "site"
+}
+
+// enrol writes the directories of the primary site-a and of some secondaries, and returns the directory that contains
+// them. The binary has the commands of r.
+func enrol(t *testing.T, r *release, binary string, secondaries ...string) string {
 	t.Helper()
 	dir, leafnodes := filepath.Join(t.TempDir(), "sites"), sitetest.FreeAddress(t)
-	sitetest.Command(t, nil, binary, "site", "init", "--dir", dir, "--primary", "site-a", "--host", "127.0.0.1", "--leafnode-listen", leafnodes,
+	sitetest.Command(t, nil, binary, r.authorityCommand(), "init", "--dir", dir, "--primary", "site-a", "--host", "127.0.0.1", "--leafnode-listen", leafnodes,
 		"--listen", sitetest.FreeAddress(t), "--http-listen", sitetest.FreeAddress(t))
 	for _, id := range secondaries {
-		sitetest.Command(t, nil, binary, "site", "enrol", id, "--dir", dir, "--hub", leafnodes,
+		sitetest.Command(t, nil, binary, r.authorityCommand(), "enrol", id, "--dir", dir, "--hub", leafnodes,
 			"--listen", sitetest.FreeAddress(t), "--http-listen", sitetest.FreeAddress(t))
 	}
 	return dir

@@ -1,61 +1,44 @@
+//go:build linux
+
 package released_test
 
 import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
-// A released version that ignored the origin would mute its own alerts.
-func TestOlderSiteRejectsMuteRuleWithOrigin(t *testing.T) {
-	t.Parallel()
-	forEachServingRelease(t, func(t *testing.T, r *release, released, _ string) {
-		if r.atLeast("0.5.0") {
-			return
-		}
-		s := serveSite(t, released, initSite(t, r, released))
-		_, err := s.api.AddMuteRule(t.Context(), federation.NewMuteRule{
-			Origin: "site-b", Title: "Scan", Reason: "noise", Until: time.Now().Add(time.Hour),
-		})
-		if rules := must(s.api.MuteRules(t.Context()))(t); !fault.Is(err, fault.Invalid) || len(rules.Items) > 0 {
-			t.Errorf("the site answers %v, and has the rules %+v", err, rules.Items)
-		}
-	})
-}
-
 func TestUpgradeIsUndoneWithMuteRuleOfPeer(t *testing.T) {
 	t.Parallel()
-	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
-		a := serveSite(t, released, initSite(t, r, released))
-		b := serveSite(t, released, joinSite(t, r, released, a.run(t, released, "invite", "site-b", "--token-only")))
-		a = a.restart(t, current)
-		hidden := a.waitForCopy(t, b.raiseFor(t, "Scan before"))
-		rule := must(a.api.AddMuteRule(t.Context(), federation.NewMuteRule{
-			Origin: "site-b", Title: "Scan*", Reason: "noise", Until: time.Now().Add(time.Hour),
-		}))(t)
-		isMuted := func(id string) bool { return must(a.api.Alert(t.Context(), id))(t).IsMuted() }
-		natstest.Within(t, sitetest.Timeout, "the rule hides the alert", func() bool { return isMuted(hidden) })
+	released, current := newest.binary(t), currentBinary(t)
+	a := serveSite(t, released, initSite(t, newest, released))
+	b := serveSite(t, released, joinSite(t, newest, released, a.run(t, released, "invite", "site-b", "--token-only")))
+	a = a.restart(t, current)
+	hidden := a.waitForCopy(t, b.raiseFor(t, "Scan before"))
+	rule := must(a.api.AddMuteRule(t.Context(), federation.NewMuteRule{
+		Origin: "site-b", Title: "Scan*", Reason: "noise", Until: time.Now().Add(time.Hour),
+	}))(t)
+	isMuted := func(id string) bool { return must(a.api.Alert(t.Context(), id))(t).IsMuted() }
+	natstest.Within(t, sitetest.Timeout, "the rule hides the alert", func() bool { return isMuted(hidden) })
 
-		a = a.restart(t, released)
-		own, ofPeer := a.raiseFor(t, "Scan here", b).ID, a.waitForCopy(t, b.raiseFor(t, "Scan afterwards"))
-		if isMuted(own) || isMuted(ofPeer) != r.atLeast("0.5.0") {
-			t.Errorf("the released version mutes its own alert: %t, and that of the peer: %t", isMuted(own), isMuted(ofPeer))
-		}
+	a = a.restart(t, released)
+	own, ofPeer := a.raiseFor(t, "Scan here", b).ID, a.waitForCopy(t, b.raiseFor(t, "Scan afterwards"))
+	if isMuted(own) || !isMuted(ofPeer) {
+		t.Errorf("the released version mutes its own alert: %t, and that of the peer: %t", isMuted(own), isMuted(ofPeer))
+	}
 
-		a = a.restart(t, current)
-		must(a.api.DeleteMuteRule(t.Context(), rule.ID))(t)
-		natstest.Within(t, sitetest.Timeout, "the alert is back in the queue", func() bool { return !isMuted(hidden) })
-	})
+	a = a.restart(t, current)
+	must(a.api.DeleteMuteRule(t.Context(), rule.ID))(t)
+	natstest.Within(t, sitetest.Timeout, "the alert is back in the queue", func() bool { return !isMuted(hidden) })
 }
 
 func TestUpgradeDoesNotWidenMuteRuleForNetwork(t *testing.T) {
 	t.Parallel()
-	released := newest.binary(t)
-	s := serveSite(t, released, initSite(t, newest, released))
+	r := releaseOf("0.5.0") // the last one in which a network matches no address
+	s := serveSite(t, r.binary(t), initSite(t, r, r.binary(t)))
 	rule := federation.NewMuteRule{Asset: "10.9.0.0/24", Reason: "scanners", Until: time.Now().Add(time.Hour)}
 	check := func(title string, want bool) {
 		t.Helper()
@@ -68,11 +51,6 @@ func TestUpgradeDoesNotWidenMuteRuleForNetwork(t *testing.T) {
 	must(s.api.AddMuteRule(t.Context(), rule))(t)
 	s = s.restart(t, currentBinary(t))
 	check("with the stored rule", false)
-	added := must(s.api.AddMuteRule(t.Context(), rule))(t)
-	check("with a new rule", true)
-
-	s = s.restart(t, released)
-	check("after going back", false)
 	must(s.api.AddMuteRule(t.Context(), rule))(t)
-	must(s.api.DeleteMuteRule(t.Context(), added.ID))(t)
+	check("with a new rule", true)
 }

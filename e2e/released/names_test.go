@@ -30,16 +30,8 @@ var deliberateNameChanges = changes{}
 
 func TestPromisedNamesStayCompatible(t *testing.T) {
 	t.Parallel()
-	breaks := nameBreaks(t, promisedNames, namesRelease.source(t), root)
-	accepted, err := newest.acceptedNames(deliberateNameChanges, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	reportBreaks(t, breaks, accepted)
+	reportBreaks(t, nameBreaks(t, promisedNames, newest.source(t), root), deliberateNameChanges)
 }
-
-// namesRelease is the release whose Go names are promised.
-var namesRelease = newRelease("0.6.0", "20b439bb15cf157d8662f04775602014282b648d")
 
 // nameBreaks compares the modules in two directories. It returns a line for each change that breaks a program that uses
 // only the given names of the released module.

@@ -15,7 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// addPeopleAndValueOutputs adds the JSON output of the commands that version 0.4.0 has added.
+// addPeopleAndValueOutputs adds the JSON output of the commands for people, and for the values of a case.
 func (o observer) addPeopleAndValueOutputs() {
 	id := o.change("cases open", "With values")
 	o.change("cases add-value", id, "203.0.113.40", "wrong.example")

@@ -96,21 +96,18 @@ type observer struct {
 	*testing.T
 	demo
 	found    contract
-	expected []contract     // nil while a fixture is written
+	expected contract       // nil while the fixture is written
 	patience *time.Duration // for the next part of the contract
 }
 
 // settle reads a part of the contract, the names in section that begin with prefix, until it has everything that is
-// expected: some fields and metrics appear only after a while. While a fixture is written it reads until the part has
+// expected: some fields and metrics appear only after a while. While the fixture is written it reads until the part has
 // not changed for two seconds.
 func (o observer) settle(section, prefix string, read func() map[string]string) {
 	o.Helper()
-	var parts []contract
-	for _, e := range o.expected {
-		names := maps.Clone(e[section])
-		maps.DeleteFunc(names, func(name, _ string) bool { return !strings.HasPrefix(name, prefix) })
-		parts = append(parts, contract{section: names})
-	}
+	names := maps.Clone(o.expected[section])
+	maps.DeleteFunc(names, func(name, _ string) bool { return !strings.HasPrefix(name, prefix) })
+	part := contract{section: names}
 	begun := time.Now()
 	changed := begun
 	var last map[string]string
@@ -122,7 +119,7 @@ func (o observer) settle(section, prefix string, read func() map[string]string) 
 		if o.expected == nil {
 			return time.Since(changed) > 2*time.Second
 		}
-		if !slices.ContainsFunc(parts, func(part contract) bool { return len(part.breaks(contract{section: now})) > 0 }) {
+		if len(part.breaks(contract{section: now})) == 0 {
 			return true
 		}
 		if time.Since(begun) < *o.patience {
@@ -168,8 +165,8 @@ const records = `{"title": "first", "severity": "critical", "source": "test", "i
 {"title": "third", "severity": "hgh", "source": "test"}
 `
 
-// addOutputs adds the JSON output of all commands of a release that ask a running site.
-func (o observer) addOutputs(r *release) {
+// addOutputs adds the JSON output of all commands that ask a running site.
+func (o observer) addOutputs() {
 	const link = "link-site-a-site-b"
 	const file = "records.json"
 	o.write(file, records)
@@ -182,7 +179,7 @@ func (o observer) addOutputs(r *release) {
 	report := ""
 	background.Go(func() { report = drill() })
 
-	o.do(nil, "ingest", "ingest", file, "--concurrency", "1")
+	o.do(nil, "ingest", "ingest", file)
 	var list struct{ Items []item }
 	o.do(&list, "alerts", "alerts", "--source", "test")
 	if len(list.Items) == 0 {
@@ -194,8 +191,6 @@ func (o observer) addOutputs(r *release) {
 	o.do(nil, "alerts edit", "alerts", "edit", alert, "--severity", "high")
 	o.do(nil, "alerts set-status", "alerts", "set-status", alert, "triaged")
 	o.do(nil, "sharing preview", "sharing", "preview", "--severity", "high")
-	o.see("sharing gates", "sharing", "gates")
-	o.see("trust list", "trust", "list")
 
 	background.Wait()
 	o.settle(sectionOutput, "drill --json", func() map[string]string {
@@ -208,8 +203,7 @@ func (o observer) addOutputs(r *release) {
 	})
 	o.see("sites", "sites")
 	o.see("topology", "topology")
-	o.see("history", "history")
-	o.see("history LINK", "history", link)
+	o.see("links", "links")
 	o.see("deliveries", "deliveries")
 	o.see("deliveries ALERT", "deliveries", alert)
 	o.see("doctor", "doctor", "--demo")
@@ -226,29 +220,20 @@ func (o observer) addOutputs(r *release) {
 		return
 	}
 	letter := fmt.Sprint(list.Items[0].ID)
+	o.addProblemOutputs("site-a.dead_letters")
 	o.do(nil, "deadletters show", "deadletters", "show", letter)
 	o.do(nil, "deadletters retry", "deadletters", "retry", letter)
 	o.do(nil, "deadletters drop", "deadletters", "drop", letter)
-	if r.atLeast("0.2.0") { // with its policy, site-a would not read the unsigned message
-		o.addTeamworkOutputs()
-	}
-	if r.atLeast("0.3.0") {
-		o.addAutomationOutputs()
-	}
-	if r.atLeast("0.4.0") {
-		o.addPeopleAndValueOutputs()
-	}
+	o.addTeamworkOutputs() // afterwards, because with its policy site-a would not read the unsigned message
+	o.addAutomationOutputs()
+	o.addPeopleAndValueOutputs()
 
 	var trust struct{ Keys []item }
-	o.do(&trust, "trust", "trust")
+	o.do(&trust, "peer-key", "peer-key")
 	for _, k := range trust.Keys {
 		if k.SiteID == "site-b" {
-			o.do(nil, "trust pin", "trust", "pin", k.SiteID, k.Key)
-			o.do(nil, "trust unpin", "trust", "unpin", k.SiteID)
-			if r.atLeast("0.2.0") {
-				o.do(nil, "peer-key pin", "peer-key", "pin", k.SiteID, k.Key)
-				o.do(nil, "peer-key unpin", "peer-key", "unpin", k.SiteID)
-			}
+			o.do(nil, "peer-key pin", "peer-key", "pin", k.SiteID, k.Key)
+			o.do(nil, "peer-key unpin", "peer-key", "unpin", k.SiteID)
 		}
 	}
 
@@ -263,9 +248,7 @@ func (o observer) addOutputs(r *release) {
 // addFormats adds whether a site knows each sensor format. The format "none" shows that the test can tell.
 func (o observer) addFormats() {
 	formats := map[string]string{"none": ""}
-	for _, e := range o.expected {
-		maps.Copy(formats, e[sectionFormats])
-	}
+	maps.Copy(formats, o.expected[sectionFormats])
 	if o.expected == nil {
 		_, message, _ := o.run(o.T, "ingest", "--format", "none", "-")
 		_, list, _ := strings.Cut(strings.TrimSpace(message), ": use ")
@@ -369,59 +352,50 @@ func (o observer) connect(site int) *nats.Conn {
 // anySite replaces the names of the sites in label values and subjects.
 var anySite = strings.NewReplacer("site-a", "SITE", "site-b", "SITE")
 
-// messageSubjects match the messages that the documentation describes. The subjects of endpoints are not included:
-// while a peer is unreachable, requests to it must fail and not reach a subscription of the test.
-var messageSubjects = []string{"aurora.alerts.federation.>", "aurora.federation.health.*", "aurora.site.*.event.>"}
+// messageSubjects match the messages to which other programs may subscribe. The subjects of endpoints and events are
+// not promised.
+var messageSubjects = []string{"aurora.alerts.federation.*", "aurora.federation.health.*"}
 
-// watchSubjects notes the subjects of the messages and endpoints of both sites. The function that it returns adds them
-// and the streams to the contract.
+// documentedStream matches the names of the streams that the manual shows.
+var documentedStream = regexp.MustCompile(`^(ALERTS|DEADLETTERS|EVENTS|RESTRICTIONS|TICKS)_`)
+
+// watchSubjects notes the subjects and the top-level fields of the messages of both sites. The function that it returns
+// adds them and the streams to the contract.
 func (o observer) watchSubjects() (add func()) {
 	var mu sync.Mutex
 	seen := map[string]string{}
-	note := func(subject, kind string) {
+	note := func(name, kind string) {
 		mu.Lock()
 		defer mu.Unlock()
-		seen[anySite.Replace(subject)] = kind
+		seen[anySite.Replace(name)] = kind
+	}
+	noteMessage := func(m *nats.Msg) {
+		note(m.Subject, "message")
+		var fields map[string]json.RawMessage
+		if err := json.Unmarshal(m.Data, &fields); err != nil {
+			o.Errorf("the message on %s is no JSON object: %v", m.Subject, err)
+		}
+		for name := range fields {
+			note(m.Subject+" "+name, "field")
+		}
 	}
 	var conns [2]*nats.Conn
 	for i := range conns {
 		conns[i] = o.connect(i)
 		o.Cleanup(conns[i].Close)
 		for _, s := range messageSubjects {
-			if _, err := conns[i].Subscribe(s, func(m *nats.Msg) { note(m.Subject, "message") }); err != nil {
+			if _, err := conns[i].Subscribe(s, noteMessage); err != nil {
 				o.Fatal(err)
 			}
 		}
 	}
-	var inboxes [2]string
-	for i, conn := range conns {
-		inboxes[i] = conn.NewRespInbox()
-		if _, err := conn.Subscribe(inboxes[i], func(m *nats.Msg) {
-			var service struct{ Endpoints []struct{ Subject string } }
-			if err := json.Unmarshal(m.Data, &service); err != nil {
-				o.Errorf("a service describes itself as %s: %v", m.Data, err)
-			}
-			for _, e := range service.Endpoints {
-				note(e.Subject, "endpoint")
-			}
-		}); err != nil {
-			o.Fatal(err)
-		}
-	}
 	return func() {
 		o.settle(sectionSubjects, "", func() map[string]string {
-			for i, conn := range conns {
-				if err := conn.PublishRequest("$SRV.INFO", inboxes[i], nil); err != nil {
-					o.Fatal(err)
-				}
-				js, err := jetstream.New(conn)
-				if err != nil {
-					o.Fatal(err)
-				}
-				streams := js.ListStreams(o.Context())
-				for info := range streams.Info() {
-					for _, s := range info.Config.Subjects {
-						note(s, "stream "+anySite.Replace(info.Config.Name))
+			for _, conn := range conns {
+				streams := must(jetstream.New(conn))(o.T).StreamNames(o.Context())
+				for name := range streams.Name() {
+					if documentedStream.MatchString(name) {
+						note(name, "stream")
 					}
 				}
 				if err := streams.Err(); err != nil {
@@ -438,8 +412,8 @@ func (o observer) watchSubjects() (add func()) {
 var (
 	sample     = regexp.MustCompile(`(?m)^(aurora_\w+?)(_bucket|_sum|_count)?(?:\{(.*)\})? \S+$`)
 	metricType = regexp.MustCompile(`(?m)^# TYPE (aurora_\w+) (\w+)$`)
-	// variesByRun matches labels whose values are not part of the contract.
-	variesByRun = regexp.MustCompile(`^(le|version|go_version|file)=`)
+	// unpromised matches labels whose values are not part of the contract: they vary, or the manual does not show them.
+	unpromised = regexp.MustCompile(`^(le|version|go_version|file|trigger|consumer|stream)=`)
 	// byChance matches series that count disturbances. A site has them only if its link was cut at the right moment,
 	// or if the machine was busy.
 	byChance = regexp.MustCompile(`_redelivered_total|_restarts_total|outcome="(lost|unjudged)"|` +
@@ -470,7 +444,7 @@ func (o observer) addSeries(asked map[string]bool) {
 				if route, _, _ = strings.Cut(route, `"`); isRequest && !asked[route] {
 					continue
 				}
-				labels := slices.DeleteFunc(strings.Split(anySite.Replace(m[3]), ","), variesByRun.MatchString)
+				labels := slices.DeleteFunc(strings.Split(anySite.Replace(m[3]), ","), unpromised.MatchString)
 				found[name+"{"+strings.Join(labels, ",")+"}"] = types[name]
 			}
 		}

@@ -33,51 +33,49 @@ func forEachServingRelease(t *testing.T, test func(t *testing.T, r *release, rel
 
 func TestReleasedAndCurrentSitesJoinEachOther(t *testing.T) {
 	t.Parallel()
-	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
-		for name, binary := range map[string][2]string{
-			"released primary": {released, current}, "current primary": {current, released},
-		} {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				a := serveSite(t, binary[0], initSite(t, r, binary[0]))
-				b := serveSite(t, binary[1], joinSite(t, r, binary[1], a.run(t, binary[0], "invite", "site-b", "--token-only")))
-				a.waitForHealthyLinks(t, 1)
-				b.waitForHealthyLinks(t, 1)
-				a.erasesAt(t, b)
-				b.erasesAt(t, a)
-				a.watchesNetworkAt(t, b, "192.0.2.0/24", "192.0.2.7")
-				b.watchesNetworkAt(t, a, "198.51.100.0/24", "198.51.100.7")
-				a.endsRedIndicatorAt(t, b)
-				b.endsRedIndicatorAt(t, a)
-			})
-		}
-	})
+	released, current := newest.binary(t), currentBinary(t)
+	for name, binary := range map[string][2]string{
+		"released primary": {released, current}, "current primary": {current, released},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := serveSite(t, binary[0], initSite(t, newest, binary[0]))
+			b := serveSite(t, binary[1], joinSite(t, newest, binary[1], a.run(t, binary[0], "invite", "site-b", "--token-only")))
+			a.waitForHealthyLinks(t, 1)
+			b.waitForHealthyLinks(t, 1)
+			a.erasesAt(t, b)
+			b.erasesAt(t, a)
+			a.watchesNetworkAt(t, b, "192.0.2.0/24", "192.0.2.7")
+			b.watchesNetworkAt(t, a, "198.51.100.0/24", "198.51.100.7")
+			a.endsRedIndicatorAt(t, b)
+			b.endsRedIndicatorAt(t, a)
+		})
+	}
 }
 
-// The mesh has so many sites that those of version 0.4.0 reduce their idle work too.
+// The mesh has so many sites that they reduce their idle work.
 func TestPartlyUpgradedMeshSharesAlertsAfterEachSiteIsKilled(t *testing.T) {
-	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
-		for name, binary := range map[string][2]string{
-			"released primary": {released, current}, "current primary": {current, released},
-		} {
-			t.Run(name, func(t *testing.T) {
-				sites := []*site{serveSite(t, binary[0], initSite(t, r, binary[0]))}
-				for i := 1; i <= 6; i++ {
-					token := sites[0].run(t, binary[0], "invite", fmt.Sprintf("site-%c", 'a'+i), "--token-only")
-					sites = append(sites, serveSite(t, binary[i%2], joinSite(t, r, binary[i%2], token)))
+	released, current := newest.binary(t), currentBinary(t)
+	for name, binary := range map[string][2]string{
+		"released primary": {released, current}, "current primary": {current, released},
+	} {
+		t.Run(name, func(t *testing.T) {
+			sites := []*site{serveSite(t, binary[0], initSite(t, newest, binary[0]))}
+			for i := 1; i <= 6; i++ {
+				token := sites[0].run(t, binary[0], "invite", fmt.Sprintf("site-%c", 'a'+i), "--token-only")
+				sites = append(sites, serveSite(t, binary[i%2], joinSite(t, newest, binary[i%2], token)))
+			}
+			// After each restart, the next site raises an alert. The primary is killed last.
+			for i, s := range slices.Backward(sites) {
+				for _, s := range sites {
+					s.waitForHealthyLinks(t, len(sites)-1)
 				}
-				// After each restart, the next site raises an alert. The primary is killed last.
-				for i, s := range slices.Backward(sites) {
-					for _, s := range sites {
-						s.waitForHealthyLinks(t, len(sites)-1)
-					}
-					s.functions.Kill(t)
-					sites[i] = serveSite(t, binary[i%2], s)
-					sites[(i+1)%len(sites)].exchangesAlertsWith(t, sites)
-				}
-			})
-		}
-	})
+				s.functions.Kill(t)
+				sites[i] = serveSite(t, binary[i%2], s)
+				sites[(i+1)%len(sites)].exchangesAlertsWith(t, sites)
+			}
+		})
+	}
 }
 
 // TestUpgradeKeepsServedSites upgrades a primary on PostgreSQL and a secondary site on SQLite.
@@ -129,10 +127,14 @@ func upgradeServedSites(t *testing.T, r *release, released, current string, from
 		sites[i] = serveSite(t, current, s)
 	}
 	checkUpgraded(sites)
+	replica := current
+	if r == newest { // its replicas keep running during the upgrade
+		replica = released
+	}
 	for _, s := range sites {
 		s.continuesSource(t)
-		// The replica is of the released version, and connects with the credentials that this version has stored.
-		sitetest.Start(t, s.dir, "script", s.env, released, "functions", "run", "script", "--dir", s.dir,
+		// The replica connects with the credentials that the released version has stored.
+		sitetest.Start(t, s.dir, "script", s.env, replica, "functions", "run", "script", "--dir", s.dir,
 			"--", "/bin/sh", "-c", "read -r event; echo '"+functionResult+"'")
 		alert := federation.NewAlert{Title: "For the script", Severity: federation.Low, Source: "script"}
 		s.waitForResult(t, must(s.api.RaiseRecord(t.Context(), alert))(t).Alert.ID)
@@ -154,42 +156,40 @@ func upgradeServedSites(t *testing.T, r *release, released, current string, from
 // PostgreSQL and a secondary site on SQLite, and then upgrades them again.
 func TestUpgradeIsUndoneByStartingReleasedVersion(t *testing.T) {
 	t.Parallel()
-	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
-		a := serveSite(t, released, initSite(t, r, released, "--database-url", sitetest.Database(t)))
-		b := joinSite(t, r, released, a.run(t, released, "invite", "site-b", "--token-only"))
-		sites := []*site{a, serveSite(t, released, b)}
-		recordOutages(t, sites, func(i int) *site { return serveSite(t, released, sites[i]) })
-		checkData := fillAndRemember(t, r, sites)
+	released, current := newest.binary(t), currentBinary(t)
+	a := serveSite(t, released, initSite(t, newest, released, "--database-url", sitetest.Database(t)))
+	b := joinSite(t, newest, released, a.run(t, released, "invite", "site-b", "--token-only"))
+	sites := []*site{a, serveSite(t, released, b)}
+	recordOutages(t, sites, func(i int) *site { return serveSite(t, released, sites[i]) })
+	checkData := fillAndRemember(t, newest, sites)
 
-		var raised [2][]federation.Alert
-		changeTo := func(binary string) {
-			for i, s := range sites {
-				s.stop(t)
-				n := federation.NewAlert{Title: fmt.Sprint("Change ", len(raised[1-i])), Severity: federation.High, Source: "edr"}
-				raised[1-i] = append(raised[1-i], must(sites[1-i].api.RaiseRecord(t.Context(), n))(t).Alert)
-				sites[i] = serveSite(t, binary, s)
-			}
-			for i, s := range sites {
-				waitForAlerts(t, s, sites[1-i], raised[1-i]...)
-			}
+	var raised [2][]federation.Alert
+	changeTo := func(binary string) {
+		for i, s := range sites {
+			s.stop(t)
+			n := federation.NewAlert{Title: fmt.Sprint("Change ", len(raised[1-i])), Severity: federation.High, Source: "edr"}
+			raised[1-i] = append(raised[1-i], must(sites[1-i].api.RaiseRecord(t.Context(), n))(t).Alert)
+			sites[i] = serveSite(t, binary, s)
 		}
-		changeTo(current)
-		unshared := federation.NewAlert{Title: "Only in this database", Severity: federation.Low, Source: "edr"}
-		id := must(sites[0].api.RaiseRecord(t.Context(), unshared))(t).Alert.ID
-		sites[0].endsRedIndicatorAt(t, sites[1])
-		changeTo(released)
-		must(sites[0].api.Alert(t.Context(), id))(t)
-		checkData(sites)
-		if r.atLeast("0.5.0") { // these statements of that version fail if a migration adds a column to their tables
-			sites[1].stop(t)
-			sites[0].waitForHealthyLinks(t, 0)
-			for _, args := range []string{"gates reset site-x", "peer-key unpin site-x", "sites forget site-b"} {
-				sitetest.Command(t, nil, released, append(strings.Fields(args), "--api-base", sites[0].api.Base())...)
-			}
-			sites[1] = serveSite(t, released, sites[1])
+		for i, s := range sites {
+			waitForAlerts(t, s, sites[1-i], raised[1-i]...)
 		}
-		changeTo(current)
-	})
+	}
+	changeTo(current)
+	unshared := federation.NewAlert{Title: "Only in this database", Severity: federation.Low, Source: "edr"}
+	id := must(sites[0].api.RaiseRecord(t.Context(), unshared))(t).Alert.ID
+	sites[0].endsRedIndicatorAt(t, sites[1])
+	changeTo(released)
+	must(sites[0].api.Alert(t.Context(), id))(t)
+	checkData(sites)
+	// These commands return the rows that they delete, so they read the tables of the migrated database.
+	sites[1].stop(t)
+	sites[0].waitForHealthyLinks(t, 0)
+	for _, args := range []string{"gates reset site-x", "peer-key unpin site-x", "sites forget site-b"} {
+		sitetest.Command(t, nil, released, append(strings.Fields(args), "--api-base", sites[0].api.Base())...)
+	}
+	sites[1] = serveSite(t, released, sites[1])
+	changeTo(current)
 }
 
 // restart stops a served site, and starts it with the given version.
@@ -270,37 +270,33 @@ func (s *site) waitForSource(t *testing.T, alerts int64) {
 
 func TestThreeSitesOpenNoPageInRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
-		if !r.atLeast("0.5.0") { // the first version with pages
-			return
+	released, current := newest.binary(t), currentBinary(t)
+	var requests atomic.Int32
+	pager := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		if body, err := io.ReadAll(req.Body); err == nil && string(body) != "[]" {
+			t.Errorf("the pager has got %s", body)
 		}
-		var requests atomic.Int32
-		pager := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			if body, err := io.ReadAll(r.Body); err == nil && string(body) != "[]" {
-				t.Errorf("the pager has got %s", body)
-			}
-			requests.Add(1)
-		}))
-		t.Cleanup(pager.Close)
-		file := filepath.Join(t.TempDir(), "notify.yaml")
-		targets := fmt.Sprintf("targets: {pager: {kind: alertmanager, url: %q, problems: true, repeat_every: 5s}}", pager.URL)
-		if err := os.WriteFile(file, []byte(targets), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		start := func(s *site) *site {
-			s.env = append(s.env, "NOTIFY_FILE="+file)
-			return serveSite(t, released, s)
-		}
-		sites := []*site{start(initSite(t, r, released))}
-		for _, id := range []string{"site-b", "site-c"} {
-			sites = append(sites, start(joinSite(t, r, released, sites[0].run(t, released, "invite", id, "--token-only"))))
-		}
-		for i, s := range slices.Backward(sites) {
-			s.waitForHealthyLinks(t, 2)
-			s.stop(t)
-			sites[i] = serveSite(t, current, s)
-			want := requests.Load() + 3*10
-			natstest.Eventually(t, "each site has sent its state for 50 s", func() bool { return requests.Load() >= want })
-		}
-	})
+		requests.Add(1)
+	}))
+	t.Cleanup(pager.Close)
+	file := filepath.Join(t.TempDir(), "notify.yaml")
+	targets := fmt.Sprintf("targets: {pager: {kind: alertmanager, url: %q, problems: true, repeat_every: 5s}}", pager.URL)
+	if err := os.WriteFile(file, []byte(targets), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	start := func(s *site) *site {
+		s.env = append(s.env, "NOTIFY_FILE="+file)
+		return serveSite(t, released, s)
+	}
+	sites := []*site{start(initSite(t, newest, released))}
+	for _, id := range []string{"site-b", "site-c"} {
+		sites = append(sites, start(joinSite(t, newest, released, sites[0].run(t, released, "invite", id, "--token-only"))))
+	}
+	for i, s := range slices.Backward(sites) {
+		s.waitForHealthyLinks(t, 2)
+		s.stop(t)
+		sites[i] = serveSite(t, current, s)
+		want := requests.Load() + 3*10
+		natstest.Eventually(t, "each site has sent its state for 50 s", func() bool { return requests.Load() >= want })
+	}
 }

@@ -1,10 +1,8 @@
-// Package released_test checks that the current version keeps the promises of all released versions.
+// Package released_test checks that the current version keeps the promises of the released versions. The newest release
+// promises its manual, some Go names, a rolling upgrade and the way back. Every release promises that its data opens.
 //
-// Two tests always run. TestCurrentVersionKeepsReleasedContracts compares the interface of the command with the
-// contracts in testdata, and TestPromisedNamesStayCompatible compares the Go packages with those in the git history.
-//
-// The other tests build the released versions and run their sites. They run if AURORAMESH_RELEASED is set, because they
-// take minutes.
+// TestPromisedNamesStayCompatible always runs. It compares the Go names with those in the git history. The other tests
+// build the command and run sites, which takes minutes. They run only if AURORAMESH_RELEASED is set.
 package released_test
 
 import (
@@ -13,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -31,19 +30,20 @@ const (
 	root = "../.."
 )
 
-// thorough reports whether the checks that take minutes are enabled.
+// thorough reports whether the tests that take minutes are enabled.
 func thorough() bool { return os.Getenv(envReleased) != "" }
 
-// releases are the versions whose users later versions must still serve, oldest first.
+// releases are the versions whose data later versions must open, oldest first.
 var releases = []*release{
 	newRelease("0.1.0", "334873b255024b01845cd0c34ed4146d40910c90"),
 	newRelease("0.2.0", "9f9acc6049121dc5f2a87a4419156e0d0b006a9a"),
 	newRelease("0.3.0", "e5399694a1dde2895c0ce4b96b0f50abc9920b35"),
 	newRelease("0.4.0", "da985bffc1e812bcf060c2e5aea09eda73040119"),
 	newRelease("0.5.0", "8c7323b5868a1009b088a4ffb7b1617f79dd56c8"),
+	newRelease("0.6.0", "20b439bb15cf157d8662f04775602014282b648d"),
 }
 
-// newest is the last release. The current version has all its features.
+// newest is the last release. The current version keeps its interfaces, and works in one mesh with it.
 var newest = releases[len(releases)-1]
 
 // release is a released version.
@@ -63,6 +63,11 @@ func newRelease(version, commit string) *release {
 		return path, sitetest.Build(path, dir, "./cmd/auroramesh")
 	})
 	return r
+}
+
+// releaseOf returns the release with a version, which must exist.
+func releaseOf(version string) *release {
+	return releases[slices.IndexFunc(releases, func(r *release) bool { return r.version == version })]
 }
 
 // atLeast reports whether the release has the features of a version.
@@ -126,9 +131,22 @@ func (r *release) binary(t *testing.T) string {
 	return path
 }
 
-// currentBinary returns the path of the command built from the current source.
+// partner returns the path of the latest command whose sites work in one mesh with those of the release.
+func (r *release) partner(t *testing.T) string {
+	t.Helper()
+	if r == newest {
+		return currentBinary(t)
+	}
+	return releaseOf("0.6.0").binary(t)
+}
+
+// currentBinary returns the path of the command built from the current source. It skips the test if AURORAMESH_RELEASED
+// is not set.
 func currentBinary(t *testing.T) string {
 	t.Helper()
+	if !thorough() {
+		t.Skipf("SKIPPED, NOT RUN WITH THE CURRENT VERSION: it takes minutes; set %s=1", envReleased)
+	}
 	path, err := buildCurrent()
 	if err != nil {
 		t.Fatal(err)

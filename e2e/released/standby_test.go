@@ -4,9 +4,7 @@ package released_test
 
 import (
 	"encoding/json"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -16,54 +14,29 @@ import (
 // TestUpgradedHubsServeReleasedSite runs a released site at the primary, and a current one behind the standby.
 func TestUpgradedHubsServeReleasedSite(t *testing.T) {
 	t.Parallel()
-	forEachRelease(t, func(t *testing.T, r *release) {
-		if !r.atLeast("0.2.0") {
-			return
-		}
-		released, current := r.binary(t), currentBinary(t)
-		a := serveSite(t, current, initSite(t, r, current))
-		standby := serveSite(t, current, createSite(t, r, current, a.inviteStandby(t, current, "site-b")))
-		behind := serveSite(t, current, joinSite(t, r, current, a.run(t, current, "invite", "site-c", "--token-only")))
-		var old *site
-		if r.atLeast("0.3.0") {
-			old = serveSite(t, released, joinSite(t, r, released, a.run(t, current, "invite", "site-d", "--token-only")))
-		} else {
-			a.run(t, current, "authority", "enrol", "site-d", "--listen", sitetest.FreeAddress(t),
-				"--http-listen", sitetest.FreeAddress(t))
-			old = startSite(t, released, filepath.Join(a.dir, "authority", "site-d"), r.settings()...)
-		}
-		a.waitForRoster(t, current, standby, behind)
-		peersAtStandby := 1
-		if r.atLeast("0.4.0") { // the released site fails over too
-			a.waitForRoster(t, current, old)
-			peersAtStandby++
-		}
+	released, current := newest.binary(t), currentBinary(t)
+	a := serveSite(t, current, initSite(t, newest, current))
+	standby := serveSite(t, current, createSite(t, newest, current, a.inviteStandby(t, current, "site-b")))
+	behind := serveSite(t, current, joinSite(t, newest, current, a.run(t, current, "invite", "site-c", "--token-only")))
+	old := serveSite(t, released, joinSite(t, newest, released, a.run(t, current, "invite", "site-d", "--token-only")))
+	a.waitForRoster(t, current, standby, behind, old)
 
-		a.stop(t)
-		behind.stop(t) // without the function hubs, it does not return from the standby
-		sitetest.Start(t, behind.dir, "behind", behind.env, current, "serve", "--dir", behind.dir, "--without", "hubs")
-		behind.waitForHealthyLinks(t, peersAtStandby)
-		behind.worksOnCaseWith(t, standby, true)
-		a = serveSite(t, current, a)
+	a.stop(t)
+	behind.stop(t) // without the function hubs, it does not return from the standby
+	sitetest.Start(t, behind.dir, "behind", behind.env, current, "serve", "--dir", behind.dir, "--without", "hubs")
+	behind.waitForHealthyLinks(t, 2)
+	behind.worksOnCaseWith(t, standby)
+	a = serveSite(t, current, a)
 
-		sites := []*site{a, standby, behind, old}
-		for _, s := range sites {
-			s.waitForHealthyLinks(t, 3)
-			s.exchangesAlertsWith(t, sites)
-		}
-		for s, peer := range map[*site]*site{old: behind, behind: old} {
-			s.worksOnCaseWith(t, peer, true)
-			s.investigatesWith(t, peer)
-		}
-		if r.atLeast("0.4.0") {
-			return
-		}
-		const want = "do not use the standby site-b, because their version knows no roster: site-d"
-		out, err := sitetest.Try(t, a.env, current, "doctor", "--dir", a.dir)
-		if !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
-			t.Errorf("doctor printed %s with the error %v, want %q", out, err, want)
-		}
-	})
+	sites := []*site{a, standby, behind, old}
+	for _, s := range sites {
+		s.waitForHealthyLinks(t, 3)
+		s.exchangesAlertsWith(t, sites)
+	}
+	for s, peer := range map[*site]*site{old: behind, behind: old} {
+		s.worksOnCaseWith(t, peer)
+		s.investigatesWith(t, peer)
+	}
 }
 
 func TestUpgradedMeshGetsStandbyAndFailsOver(t *testing.T) {
@@ -74,9 +47,13 @@ func TestUpgradedMeshGetsStandbyAndFailsOver(t *testing.T) {
 			token := sites[0].run(t, released, "invite", id, "--token-only")
 			sites = append(sites, serveSite(t, released, joinSite(t, r, released, token)))
 		}
-		for i, s := range sites {
+		for _, s := range sites {
 			s.waitForHealthyLinks(t, 3)
+		}
+		for _, s := range sites {
 			s.stop(t)
+		}
+		for i, s := range sites {
 			sites[i] = serveSite(t, current, s)
 		}
 		sites[1].run(t, current, sites[0].inviteStandby(t, current, "site-b", "--again")...)
@@ -97,30 +74,26 @@ func TestUpgradedMeshGetsStandbyAndFailsOver(t *testing.T) {
 
 func TestReleasedAndCurrentSitesFailOverToEachOther(t *testing.T) {
 	t.Parallel()
-	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
-		if !r.atLeast("0.4.0") {
-			return
-		}
-		for name, binary := range map[string][2]string{
-			"released standby": {current, released}, "current standby": {released, current},
-		} {
-			t.Run(name, func(t *testing.T) {
-				a := serveSite(t, binary[0], initSite(t, r, binary[0]))
-				sites := []*site{
-					serveSite(t, binary[1], createSite(t, r, binary[1], a.inviteStandby(t, binary[0], "site-b"))),
-					serveSite(t, binary[0], joinSite(t, r, binary[0], a.run(t, binary[0], "invite", "site-c", "--token-only"))),
-				}
-				a.waitForRoster(t, binary[0], sites...)
-				a.functions.Kill(t)
-				sites[0].exchangesAlertsWith(t, sites)
-				// Without the primary, the upgraded sites depend on the stored roster.
-				for i, s := range sites {
-					sites[i] = s.restart(t, current)
-				}
-				sites[1].exchangesAlertsWith(t, sites)
-			})
-		}
-	})
+	released, current := newest.binary(t), currentBinary(t)
+	for name, binary := range map[string][2]string{
+		"released standby": {current, released}, "current standby": {released, current},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := serveSite(t, binary[0], initSite(t, newest, binary[0]))
+			sites := []*site{
+				serveSite(t, binary[1], createSite(t, newest, binary[1], a.inviteStandby(t, binary[0], "site-b"))),
+				serveSite(t, binary[0], joinSite(t, newest, binary[0], a.run(t, binary[0], "invite", "site-c", "--token-only"))),
+			}
+			a.waitForRoster(t, binary[0], sites...)
+			a.functions.Kill(t)
+			sites[0].exchangesAlertsWith(t, sites)
+			// Without the primary, the upgraded sites depend on the stored roster.
+			for i, s := range sites {
+				sites[i] = s.restart(t, current)
+			}
+			sites[1].exchangesAlertsWith(t, sites)
+		})
+	}
 }
 
 // inviteStandby returns the arguments with which a site joins the primary s as the standby.

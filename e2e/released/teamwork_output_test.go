@@ -24,7 +24,8 @@ sensor_files: [local.rules]
 // sensorRules is the content of local.rules.
 const sensorRules = "# no rules\n"
 
-// addTeamworkOutputs adds the JSON output of the commands that version 0.2.0 has added.
+// addTeamworkOutputs adds the JSON output of the commands for gates, timelines, cases, indicators, mute rules and
+// policies.
 func (o observer) addTeamworkOutputs() {
 	o.change("gates set", "site-b", "--except-sources", "lab")
 	o.see("gates list", "gates", "list")

@@ -3,6 +3,7 @@ package repocheck_test
 import (
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -22,16 +23,28 @@ func TestStoreNamesColumnsThatItReads(t *testing.T) {
 	}
 }
 
-func TestMigrationsAddNoColumnThatVersion050CannotScan(t *testing.T) {
-	const firstAfter050 = "0071"
-	addition := regexp.MustCompile(`(?i)ALTER\s+TABLE\s+(sites|trusted_keys|sharing_gates)\s+ADD`)
+// The functions of version 0.6.0 run on the migrated database, during an upgrade and after going back.
+func TestMigrationsKeepTablesUsableForVersion060(t *testing.T) {
+	const firstAfter060 = "0077"
 	migrations, err := filepath.Glob("shared/store/internal/sqldb/migrations/*/*.sql")
 	if err != nil || len(migrations) == 0 {
 		t.Fatalf("found %d migrations: %v", len(migrations), err)
 	}
+	comment := regexp.MustCompile(`--.*`)
+	removal := regexp.MustCompile(`(?i)\b(DROP\s+(TABLE|COLUMN)|RENAME)\b`)
+	requiredColumn := regexp.MustCompile(`(?is)\bADD\s+COLUMN\b.*\bNOT\s+NULL\b`)
+	hasDefault := regexp.MustCompile(`(?i)\bDEFAULT\b`)
 	for _, name := range migrations {
-		if found := addition.FindStringSubmatch(read(t, name)); found != nil && filepath.Base(name) >= firstAfter050 {
-			t.Errorf("%s adds a column to %s, of which version 0.5.0 reads all columns: use another table", name, found[1])
+		if filepath.Base(name) < firstAfter060 {
+			continue
+		}
+		for statement := range strings.SplitSeq(comment.ReplaceAllString(read(t, name), ""), ";") {
+			if removal.MatchString(statement) {
+				t.Errorf("%s deletes or renames what version 0.6.0 uses: %s", name, statement)
+			}
+			if requiredColumn.MatchString(statement) && !hasDefault.MatchString(statement) {
+				t.Errorf("%s adds a column that version 0.6.0 does not write, so it needs a default: %s", name, statement)
+			}
 		}
 	}
 }
