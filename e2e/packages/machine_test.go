@@ -70,11 +70,11 @@ func packageFile(dir, version string) string {
 	return filepath.Join(dir, fmt.Sprintf("auroramesh_%s_%s.deb", version, runtime.GOARCH))
 }
 
-// release builds the Debian package of source in dir, with the release script in the directory scripts.
-func release(t *testing.T, scripts, version, source, dir string) {
+// release builds the Debian package of source in dir, with the release script of that source.
+func release(t *testing.T, version, source, dir string) {
 	t.Helper()
 	run(t, "env", "DIST="+dir, "PLATFORMS=linux/"+runtime.GOARCH, "FORMATS=deb", "TOOLCHAIN=local",
-		filepath.Join(scripts, "infra/release/release.sh"), version, source)
+		filepath.Join(source, "infra/release/release.sh"), version, source)
 }
 
 // currentPackage returns the path of the package of the current source. The first call builds it.
@@ -82,7 +82,7 @@ func currentPackage(t *testing.T) string {
 	t.Helper()
 	file := packageFile(dist, currentVersion)
 	if _, err := os.Stat(file); err != nil {
-		release(t, root, currentVersion, root, dist)
+		release(t, currentVersion, root, dist)
 	}
 	return file
 }
@@ -92,11 +92,7 @@ func buildReleased(t *testing.T, version, commit string) string {
 	t.Helper()
 	source, dir := t.TempDir(), t.TempDir()
 	run(t, "sh", "-c", `git -C "$0" archive "$1" | tar -x -C "$2"`, root, commit, source)
-	scripts := source
-	if version == "0.1.0" { // it has no release script
-		scripts = root
-	}
-	release(t, scripts, version, source, dir)
+	release(t, version, source, dir)
 	return packageFile(dir, version)
 }
 

@@ -2,7 +2,7 @@
 
 // Package packages_test runs the commands of README.md, docs/setup/install.md, docs/operate/upgrade.md and
 // docs/connect/tutorial.md as a user with sudo, in containers with systemd. It sets up meshes with the Debian package
-// and with the binary from "go install", upgrades sites of the released versions, and removes the package. The tests
+// and with the binary from "go install", upgrades a site of the newest release, and removes the package. The tests
 // run only if AURORAMESH_PACKAGES is set. They need Docker, debootstrap and root.
 package packages_test
 
@@ -17,13 +17,13 @@ import (
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 )
 
-// installReleased installs the package of a released version, sets up a primary as the manual of 0.2.0 does, and stores
-// an alert. The units of 0.1.0 do not wait until the functions are ready, and its command authority is called site.
-func (m machine) installReleased(t *testing.T, version, commit string) {
+// installReleased installs the package of the newest release, sets up a primary with one process per function, and
+// stores an alert.
+func (m machine) installReleased(t *testing.T) {
 	t.Helper()
-	file := m.copy(t, buildReleased(t, version, commit))
+	file := m.copy(t, buildReleased(t, "0.6.0", "20b439bb15cf157d8662f04775602014282b648d"))
 	m.asAnalyst(t, "sudo apt -qq -y install "+file+`
-auroramesh site init --primary site-a --host hub.example.org --at /etc/auroramesh \
+auroramesh authority init --primary site-a --host hub.example.org --at /etc/auroramesh \
 	--store-dir /var/lib/auroramesh/jetstream --database-url sqlite:/var/lib/auroramesh/auroramesh.db
 sudo cp -rT sites/site-a /etc/auroramesh
 sudo chown -R auroramesh: /etc/auroramesh
@@ -48,27 +48,14 @@ func (m machine) upgrade(t *testing.T) (statuses map[string]int) {
 		t.Errorf("the site has the alerts %s after the upgrade, want %s", got, stored)
 	}
 	m.hasForm(t, perFunction)
-	m.sh(t, "systemctl is-active auroramesh@invoke") // no released version has it
+	m.sh(t, "systemctl is-active auroramesh@invoke")
 	return statuses
-}
-
-func TestPackageUpgradesOldestVersionAndUninstalls(t *testing.T) {
-	m := boot(t, "none", "site-a")
-	before := m.files(t)
-	m.installReleased(t, "0.1.0", "334873b255024b01845cd0c34ed4146d40910c90")
-	for status, n := range m.upgrade(t) {
-		// The released gateway closes its socket, so connections are rejected until the new gateway listens.
-		if status != "200" && status != "000" {
-			t.Errorf("upgrade from the released version: %d requests ended with status %s", n, status)
-		}
-	}
-	m.uninstall(t, before)
 }
 
 func TestUpgradedPackageKeepsItsFormUntilItIsChanged(t *testing.T) {
 	m := boot(t, "none", "site-a")
 	before := m.files(t)
-	m.installReleased(t, "0.2.0", "9f9acc6049121dc5f2a87a4419156e0d0b006a9a")
+	m.installReleased(t)
 	stored := m.sh(t, storedAlerts)
 	if statuses := m.upgrade(t); len(statuses) != 1 || statuses["200"] < 20 {
 		t.Errorf("requests by status during an upgrade: %v, want only 200", statuses)

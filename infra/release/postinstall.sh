@@ -8,9 +8,4 @@ for dir in /etc/auroramesh /var/lib/auroramesh; do
 done
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
-	# A NATS server that 0.2.0 or older has started lacks the directory that prevents the start of auroramesh.service.
-	# systemd deletes the directory when the server stops.
-	if systemctl is-active --quiet auroramesh-nats; then
-		mkdir -p /run/auroramesh-per-function-nats
-	fi
 fi

@@ -44,11 +44,9 @@ tree() {
 	install -D -m 644 -t "$lib/auroramesh/functions" infra/systemd/functions/*.env
 	install -D -m 644 -t "$lib/systemd/system" infra/systemd/*.service infra/systemd/auroramesh.target
 	install -D -m 644 -t "$lib/systemd/system/auroramesh@heartbeat.service.d" infra/systemd/last-to-stop.conf
-	if [ -e infra/systemd/site-directory.conf ]; then # the source of 0.2.0 and older lacks it
-		for unit in $(grep -o 'auroramesh@[a-z]*' "$here/../systemd/site-directory.conf"); do
-			install -D -m 644 -t "$lib/systemd/system/$unit.service.d" infra/systemd/site-directory.conf
-		done
-	fi
+	for unit in $(grep -o 'auroramesh@[a-z]*' infra/systemd/site-directory.conf); do
+		install -D -m 644 -t "$lib/systemd/system/$unit.service.d" infra/systemd/site-directory.conf
+	done
 	for unit in "$lib"/systemd/system/*.service; do
 		sed -i -e 's|/usr/local/bin/auroramesh|/usr/bin/auroramesh|' \
 			-e 's|/usr/local/bin/nats-server|/usr/lib/auroramesh/nats-server|' \
@@ -56,10 +54,7 @@ tree() {
 	done
 	install -D -m 644 "$here/sysusers.conf" "$lib/sysusers.d/auroramesh.conf"
 	install -D -m 644 -t "$share/nats" infra/nats/*.conf
-	install -D -m 644 -t "$share/prometheus" infra/prometheus/{prometheus.yml,rules.yaml,functions.json}
-	if [ -e infra/prometheus/sites.json ]; then # the source of 0.3.0 and older lacks it
-		install -m 644 -t "$share/prometheus" infra/prometheus/sites.json
-	fi
+	install -D -m 644 -t "$share/prometheus" infra/prometheus/{prometheus.yml,rules.yaml,functions.json,sites.json}
 	install -D -m 644 -t "$share/grafana" infra/grafana/*.json
 	install -D -m 644 LICENSE "$1/usr/share/doc/auroramesh/copyright"
 }
