@@ -11,7 +11,7 @@ labels:
     fields:
       - {kind: Deployment, path: spec/template/metadata/labels, create: true}
 images:
-  - {name: auroramesh, newName: registry.example.org/auroramesh, newTag: 0.5.0} # the one that you have pushed
+  - {name: auroramesh, newName: registry.example.org/auroramesh, newTag: 0.6.0} # the one that you have pushed
   - {name: nats, newName: nats, newTag: 2.15.4-alpine}
 configMapGenerator:
   - name: auroramesh

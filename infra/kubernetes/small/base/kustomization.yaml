@@ -5,7 +5,7 @@ resources:
   - site.yaml
   - network.yaml
 images:
-  - {name: auroramesh, newName: registry.example.org/auroramesh, newTag: 0.5.0} # the one that you have pushed
+  - {name: auroramesh, newName: registry.example.org/auroramesh, newTag: 0.6.0} # the one that you have pushed
 configMapGenerator:
   - name: auroramesh
     literals: # the tier and the primary are in site.env on the volume, because they can change
