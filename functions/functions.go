@@ -101,7 +101,7 @@ type Entry struct {
 	Stateless bool
 	// Signs is set if the function needs the signing key of the site, because it writes what other sites read.
 	Signs bool
-	// Optional is set if a site is ready without the function, because a deployment of a released version lacks it.
+	// Optional is set if a site is ready without the function, because a deployment that does not use it may omit it.
 	Optional bool
 	// NeedsDirectory is set if the function writes to the directory of the site. A site also works without it, but a
 	// person must then renew its certificate and change the addresses of its hubs.

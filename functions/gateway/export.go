@@ -57,8 +57,8 @@ var exportFormats = []exportFormat{
 	{"ndjson", "application/x-ndjson", "ndjson", func(w io.Writer, _ exportSource) (alertWriter, error) {
 		return &jsonWriter{w: w, next: "\n", end: "\n"}, nil
 	}},
-	{"ocsf", "application/x-ndjson", "ocsf.ndjson", linesOf(siemformat.WriteOCSFAt)},
-	{"cef", "text/plain; charset=utf-8", "cef", linesOf(siemformat.WriteCEFAt)},
+	{"ocsf", "application/x-ndjson", "ocsf.ndjson", linesOf(siemformat.WriteOCSF)},
+	{"cef", "text/plain; charset=utf-8", "cef", linesOf(siemformat.WriteCEF)},
 }
 
 // lineWriter writes each alert as one line.

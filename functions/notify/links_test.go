@@ -55,7 +55,7 @@ func TestMessageEndsWithPresentStateOfLink(t *testing.T) {
 	var byRank federation.NotificationMessage
 	now := time.Now()
 	for _, change := range []federation.Transition{{To: "down", At: now}, {To: "healthy", At: now.Add(-time.Minute)}} {
-		one, err := file.LinkNotification(&target.Target{}, change)
+		one, err := file.FindingNotification(&target.Target{}, change, "The link is "+change.To, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,9 +16,6 @@ const (
 	ExchangeHub Exchange = "hub"
 )
 
-// ExchangeForm lists the modes for error messages.
-const ExchangeForm = "direct or hub"
-
 // Valid reports whether e is one of the modes.
 func (e Exchange) Valid() bool { return e == ExchangeDirect || e == ExchangeHub }
 

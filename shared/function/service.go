@@ -17,7 +17,6 @@ import (
 )
 
 // MetadataReplica is the key of the replica ID in the metadata of a micro service. A replica is one micro service.
-// Replicas of version 0.2.0 and older have several services with the same replica ID.
 const MetadataReplica = "replica"
 
 // addService registers the replica as a micro service. Its metadata names the triggers that send no reply.

@@ -3,7 +3,6 @@ package sensor
 import (
 	"bufio"
 	"bytes"
-	"errors"
 	"io"
 	"unicode/utf8"
 
@@ -16,19 +15,6 @@ import (
 
 // bufferSize is the size of read buffers in bytes.
 const bufferSize = 64 << 10
-
-// Compression returns the name of the format in which a file is compressed, such as "gzip", or an empty string.
-// [Read] decompresses gzip, bzip2 and zstd, but only from the start of the file. Such a file does not grow, so there is
-// no reason to follow it.
-func Compression(file io.ReaderAt) (string, error) {
-	head := make([]byte, compression.HeadSize)
-	n, err := file.ReadAt(head, 0)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return "", err
-	}
-	c, _ := compression.Detect(head[:n])
-	return c.Name, nil
-}
 
 // decode returns the text of r in UTF-8 and without compression. encoded reports whether r was compressed or in UTF-16.
 // maxBytes limits the text, unless it is 0. decode calls reserve, unless it is nil, with the memory of a decompressor.

@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/auroramesh/auroramesh/internal/kit/compression"
 )
 
 // bzip2Record is nativeRecord("a") with a line break, compressed with bzip2.
@@ -96,15 +98,8 @@ func TestCompressionIsDetectedFromFileContent(t *testing.T) {
 	for in, want := range map[string]string{
 		compress(t, openGzip, ""): "gzip", "": "", "{}": "", nativeRecord("a"): "", "PK\x03\x04": "ZIP",
 	} {
-		if got, err := Compression(strings.NewReader(in)); got != want || err != nil {
-			t.Errorf("%q: got %q, %v", in, got, err)
+		if got, _ := compression.Detect([]byte(in)); got.Name != want {
+			t.Errorf("%q: got %q", in, got.Name)
 		}
 	}
-	if _, err := Compression(failingReaderAt{}); err == nil {
-		t.Error("the error of the file is lost")
-	}
 }
-
-type failingReaderAt struct{}
-
-func (failingReaderAt) ReadAt([]byte, int64) (int, error) { return 0, io.ErrClosedPipe }

@@ -79,7 +79,7 @@ func TestEveryExportIsReadWithItsLabel(t *testing.T) {
 			t.Fatal(err)
 		}
 		ndjson, err := federation.Marshal(a)
-		if err := errors.Join(err, table.Write(a), table.Flush(), siemformat.WriteOCSF(&ocsf, a), siemformat.WriteCEF(&cef, a)); err != nil {
+		if err := errors.Join(err, table.Write(a), table.Flush(), siemformat.WriteOCSF(&ocsf, a, ""), siemformat.WriteCEF(&cef, a, "")); err != nil {
 			t.Fatal(err)
 		}
 		for _, text := range []string{csv.String(), ocsf.String(), cef.String(), string(ndjson)} {

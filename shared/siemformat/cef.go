@@ -21,11 +21,9 @@ var (
 	cefValue  = strings.NewReplacer(`\`, `\\`, `=`, `\=`, "\n", `\n`, "\r", `\r`).Replace
 )
 
-// WriteCEF writes an alert in the Common Event Format. It names the site only for an alert from a peer.
-func WriteCEF(w io.Writer, a federation.Alert) error { return WriteCEFAt(w, a, "") }
-
-// WriteCEFAt is [WriteCEF] for an alert that is stored at the given site.
-func WriteCEFAt(w io.Writer, a federation.Alert, site federation.SiteID) error {
+// WriteCEF writes an alert that is stored at the given site in the Common Event Format. If site is empty, it names a
+// site only for an alert from a peer.
+func WriteCEF(w io.Writer, a federation.Alert, site federation.SiteID) error {
 	values, err := federation.Marshal(alertexport.ValuesOf(a))
 	if err != nil {
 		return fmt.Errorf("encoding the alert %s: %w", a.ID, err)

@@ -139,12 +139,9 @@ var observableTypes = map[federation.IOCType]struct {
 	federation.RegistryKey: {otherObservable, "Registry Key Path"}, // 28 is an object of the extension for Windows
 }
 
-// WriteOCSF writes an alert as a Detection Finding of the Open Cybersecurity Schema Framework. It names the site only
-// for an alert from a peer.
-func WriteOCSF(w io.Writer, a federation.Alert) error { return WriteOCSFAt(w, a, "") }
-
-// WriteOCSFAt is [WriteOCSF] for an alert that is stored at the given site.
-func WriteOCSFAt(w io.Writer, a federation.Alert, site federation.SiteID) error {
+// WriteOCSF writes an alert that is stored at the given site as a Detection Finding of the Open Cybersecurity Schema
+// Framework. If site is empty, it names a site only for an alert from a peer.
+func WriteOCSF(w io.Writer, a federation.Alert, site federation.SiteID) error {
 	first, last := alertexport.Period(a)
 	severity := ocsfSeverities[a.Severity]
 	f := finding{

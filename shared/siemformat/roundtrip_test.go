@@ -56,7 +56,7 @@ func writeJSON(w io.Writer, a federation.Alert, _ federation.SiteID) error {
 func TestExportsAreReadWithExactValues(t *testing.T) {
 	a := ambiguousAlert()
 	want := []any{a.IOCs, a.AffectedAssets, a.MitreTechniques, &seenAt, a.TLP, a.Severity, a.ID}
-	for _, write := range []writeFunc{siemformat.WriteCEFAt, siemformat.WriteOCSFAt, writeJSON} {
+	for _, write := range []writeFunc{siemformat.WriteCEF, siemformat.WriteOCSF, writeJSON} {
 		line := written(t, write)
 		n, skipped, err := sensor.Map([]byte(line), sensor.Options{})
 		if n == nil {
@@ -70,7 +70,7 @@ func TestExportsAreReadWithExactValues(t *testing.T) {
 }
 
 func TestExactValuesOfOtherSendersAreIgnored(t *testing.T) {
-	for _, write := range []writeFunc{siemformat.WriteCEFAt, siemformat.WriteOCSFAt} {
+	for _, write := range []writeFunc{siemformat.WriteCEF, siemformat.WriteOCSF} {
 		line := strings.NewReplacer("auroramesh", "other", "Traffic", "Beacon").Replace(written(t, write))
 		n, _, err := sensor.Map([]byte(line), sensor.Options{})
 		if err != nil || n.ObservedAt.Equal(seenAt) || cmp.Equal(n.IOCs.Items, ambiguousAlert().IOCs) {
@@ -81,8 +81,8 @@ func TestExactValuesOfOtherSendersAreIgnored(t *testing.T) {
 
 func TestRecordsHaveFieldsOfTheirStandards(t *testing.T) {
 	for line, wants := range map[string][]string{
-		written(t, siemformat.WriteCEFAt): {" start=1769760000000 end=1769760000000 ", "cs5Label=site cs5=site-a"},
-		written(t, siemformat.WriteOCSFAt): {
+		written(t, siemformat.WriteCEF): {" start=1769760000000 end=1769760000000 ", "cs5Label=site cs5=site-a"},
+		written(t, siemformat.WriteOCSF): {
 			`"vendor_name":"auroramesh"`, `"tenant_uid":"site-a"`, `"type_id":99,"type":"File Path"`,
 			`{"technique":{"uid":"T1071"},"sub_technique":{"uid":"T1071.001"}}`, `"name":"unmapped.iocs[0].value"`,
 		},

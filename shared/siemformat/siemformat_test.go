@@ -2,7 +2,6 @@ package siemformat_test
 
 import (
 	"bytes"
-	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -28,9 +27,9 @@ func TestWrittenAlertsCanBeReadAgain(t *testing.T) {
 	alert.IOCs = iocs
 	alert.Fields = map[string]string{"team": "finance\nsrc=10.0.0.1"}
 	alert.Verdicts = []federation.Verdict{{Value: "203.0.113.8", Level: federation.VerdictMalicious, Function: "reputation"}}
-	for name, write := range map[string]func(io.Writer, federation.Alert) error{"ocsf": siemformat.WriteOCSF, "cef": siemformat.WriteCEF} {
+	for name, write := range map[string]writeFunc{"ocsf": siemformat.WriteOCSF, "cef": siemformat.WriteCEF} {
 		var out bytes.Buffer
-		if err := write(&out, alert); err != nil {
+		if err := write(&out, alert, ""); err != nil {
 			t.Fatal(err)
 		}
 		line := out.String()

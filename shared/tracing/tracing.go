@@ -15,7 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nats-io/nats.go"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	"go.opentelemetry.io/otel/sdk/resource"
@@ -25,9 +24,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/traceparent"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
-
-// Header is the message header that contains the trace in the W3C format.
-const Header = traceparent.Header
 
 // Off returns a tracer that records no spans but still forwards the trace of a request.
 func Off() trace.Tracer { return traceparent.Off() }
@@ -95,17 +91,3 @@ func (e *loggingExporter) Shutdown(ctx context.Context) error {
 	defer cancel()
 	return e.SpanExporter.Shutdown(ctx)
 }
-
-// Parent returns the value of [Header] for the trace of ctx, or an empty string if ctx has none.
-func Parent(ctx context.Context) string { return traceparent.Parent(ctx) }
-
-// WithParent returns ctx with the trace of a [Header] value. If parent is empty, it returns ctx.
-func WithParent(ctx context.Context, parent string) context.Context {
-	return traceparent.WithParent(ctx, parent)
-}
-
-// Inject sets [Header] to the trace of ctx, if ctx has one.
-func Inject(ctx context.Context, h nats.Header) { traceparent.Inject(ctx, h) }
-
-// Traced reports whether ctx belongs to a trace.
-func Traced(ctx context.Context) bool { return traceparent.Traced(ctx) }

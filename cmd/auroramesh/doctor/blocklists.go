@@ -11,7 +11,7 @@ import (
 )
 
 // blockLists notes the values that stay out of the block lists, with the reason. This is no finding,
-// because a site may only want to watch them. Nor is a missing answer: the function may still run an older version.
+// because a site may only want to watch them. Nor is a missing answer: another check reports a stopped function.
 func blockLists(ctx context.Context, p *probe) []Finding {
 	report, err := function.Ask(ctx, p.bus, p.bus.Site().ID, blocklist.Awaiting, ask.None{})
 	if err != nil {

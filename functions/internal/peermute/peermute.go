@@ -1,5 +1,5 @@
-// Package peermute keeps mute rules with an origin from replicas of version 0.4.0 and older, which would ignore the
-// origin and mute the alerts of their own site.
+// Package peermute has the endpoint for mute rules with an origin. The gateway of version 0.6.0 calls it, and the
+// policy function of that version expects it, so it must stay during upgrades.
 package peermute
 
 import (
@@ -8,7 +8,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/function"
 )
 
-// Add is [ask.AddMuteRule] on a subject that those replicas do not have.
+// Add is [ask.AddMuteRule] for a rule with an origin.
 var Add = function.Endpoint[federation.NewMuteRule, federation.MuteRule]{
 	Function: ask.AddMuteRule.Function, Name: "mute-peer", Doc: "hide matching alerts of a peer at this site",
 }

@@ -111,16 +111,8 @@ func (f *File) alertItem(t *Target, own federation.SiteID, kind federation.Notif
 	return Item{Kind: kind, At: at, Text: text, URL: f.page("/alerts/" + url.PathEscape(a.ID)), Alert: &shown}
 }
 
-// LinkNotification returns the notification about a new status of a link.
-func (f *File) LinkNotification(t *Target, change federation.Transition) (federation.Notification, error) {
-	text := "Link " + change.ID + " is " + change.To
-	if change.Cause != "" {
-		text += ": " + strings.ReplaceAll(string(change.Cause), "_", " ")
-	}
-	return f.FindingNotification(t, change, text, nil)
-}
-
-// FindingNotification is [File.LinkNotification] with a given text, and with the finding that has begun, if any.
+// FindingNotification returns the notification about a new status of a link, with a given text, and with the finding
+// that has begun, if any.
 func (f *File) FindingNotification(t *Target, change federation.Transition, text string,
 	finding *federation.MeshFinding) (federation.Notification, error) {
 	item := Item{

@@ -68,7 +68,7 @@ func Gather(ctx context.Context, nc *nats.Conn, subjects ...string) (answers map
 }
 
 // Services returns the statistics of the micro services of a site: those with the given name, or all if it is empty.
-// Each service is one replica. Only functions of version 0.2.0 or older have several services per replica.
+// Each service is one replica.
 //
 // A service belongs to the site in its metadata or, without this metadata, to the site in the subject of an endpoint.
 // Services of other sites answer only if discovery crosses the link.
