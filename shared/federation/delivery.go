@@ -147,6 +147,14 @@ const (
 	DeliveryUnknown DeliveryState = "unknown"
 )
 
+// Further names of two states. The API client returns their type, so other programs may use them.
+const (
+	// Deprecated: use [DeliveryNotShared].
+	DeliveryKept = DeliveryNotShared
+	// Deprecated: use [DeliveryRejected].
+	DeliveryRefused = DeliveryRejected
+)
+
 // DeliveryStates returns every state.
 func DeliveryStates() []DeliveryState {
 	return []DeliveryState{DeliveryNotShared, DeliveryQueued, DeliveryStored, DeliveryRejected, DeliveryUnknown}
