@@ -38,7 +38,7 @@ func TestInvalidGossipIsCountedByReasonAndDropped(t *testing.T) {
 	natstest.Eventually(t, "site-a receives gossip", func() bool { return m.status(t, 0, "site-b") == federation.Online })
 	bus := natstest.Bus(t, m.Sites[1].Server(), "site-x", "peer") // its messages reach site-a over the leafnode
 	good := func(id string) string {
-		return fmt.Sprintf(`{"version":1,"site_id":%q,"site_name":"X","tier":"secondary","software_version":"1","sent_at":%q,"interval_seconds":15,"agents_total":2,"agents_online":1}`,
+		return fmt.Sprintf(`{"version":1,"reach":{},"site_id":%q,"site_name":"X","tier":"secondary","software_version":"1","sent_at":%q,"interval_seconds":15,"agents_total":2,"agents_online":1}`,
 			id, time.Now().UTC().Format(time.RFC3339Nano))
 	}
 	with := func(old, replacement string) string { return altered(t, good("site-x"), old, replacement) }
@@ -137,6 +137,7 @@ func TestGossipWithOwnSiteIDIsIgnored(t *testing.T) {
 	}
 	marker := federation.Gossip{
 		Version: 1, SiteID: "site-x", SiteName: "X", Tier: federation.Secondary, SentAt: time.Now(), IntervalSeconds: 1,
+		Reach: &federation.Reach{},
 	}
 	if err := bus.Publish(t.Context(), subject.Health("site-x"), marker); err != nil {
 		t.Fatal(err)
@@ -267,7 +268,7 @@ func TestOlderHeartbeatDoesNotReplaceNewerOne(t *testing.T) {
 		t.Helper()
 		err := bus.Publish(t.Context(), subject.Health("site-x"), federation.Gossip{
 			Version: 1, SiteID: "site-x", SiteName: "X", Tier: federation.Secondary, SentAt: at, IntervalSeconds: 1,
-			AgentsTotal: 9, AgentsOnline: online,
+			AgentsTotal: 9, AgentsOnline: online, Reach: &federation.Reach{},
 		})
 		if err != nil {
 			t.Fatal(err)

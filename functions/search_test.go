@@ -201,6 +201,20 @@ func TestOlderPeerIsCompleteAndMarkedIfWideSearchCouldFindMore(t *testing.T) {
 	}
 }
 
+func TestSearchNeitherAsksNorAnswersOlderPeer(t *testing.T) {
+	m := newMesh(t, true)
+	m.raise(m.b, federation.High, federation.TLPAmber)
+	storetest.AddOlderPeer(t, m.b, "site-b", "site-a", time.Now().Add(time.Second))
+	if f := m.search(ask.SearchQuery{Value: address})["site-b"]; f.State != federation.SearchNotSearched || f.Alerts != 0 {
+		t.Errorf("the older peer gets %+v", f)
+	}
+	storetest.AddPeer(t, m.b, "site-b", "site-a", time.Now().Add(2*time.Second))
+	storetest.AddOlderPeer(t, m.a, "site-a", "site-b", time.Now().Add(time.Second))
+	if f := m.search(ask.SearchQuery{Value: address})["site-b"]; f.State != federation.SearchUnsupported || f.Alerts != 0 {
+		t.Errorf("the older peer was asked: %+v", f)
+	}
+}
+
 func TestAssetThatNearlyIsHashIsFoundIfAlertHasIt(t *testing.T) {
 	m := newMesh(t, true)
 	name := strings.Repeat("a", 31)

@@ -76,6 +76,7 @@ func crowd(t *testing.T, site *demo.Site, peers int) {
 	leaving := federation.Gossip{
 		Version: federation.GossipVersion, SiteID: storetest.NumberedSite(peers - 1), SiteName: "B",
 		Tier: federation.Secondary, SentAt: now.Add(time.Second), IntervalSeconds: 15, Leaving: true,
+		Reach: &federation.Reach{},
 	}
 	if _, err := st.RecordGossips(t.Context(), own, []federation.Gossip{leaving}, now,
 		site.Settings.Thresholds()); err != nil {

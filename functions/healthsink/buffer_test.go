@@ -22,7 +22,7 @@ func testBuffer(t *testing.T, interval time.Duration) {
 		bus: natstest.Bus(t, natstest.Start(t, "site-a"), "site-a", "healthsink"), now: func() time.Time { return now },
 		buffer: newBuffer(func() bool { return false }),
 	}
-	g := federation.Gossip{Tier: federation.Secondary, IntervalSeconds: int(interval.Seconds())}
+	g := federation.Gossip{Tier: federation.Secondary, IntervalSeconds: int(interval.Seconds()), Reach: &federation.Reach{}}
 	isStored := func() bool {
 		links, err := st.LinksTo(t.Context(), "site-a", []federation.SiteID{g.SiteID})
 		if err != nil {

@@ -44,7 +44,7 @@ func startHealthSink(t *testing.T, st *store.Store) healthSinkSite {
 func gossip(from federation.SiteID, sentAt time.Time, links ...federation.LinkView) federation.Gossip {
 	return federation.Gossip{
 		Version: federation.GossipVersion, SiteID: from, SiteName: string(from), Tier: federation.Secondary, SentAt: sentAt,
-		IntervalSeconds: 15, Links: links,
+		IntervalSeconds: 15, Links: links, Reach: &federation.Reach{},
 	}
 }
 

@@ -108,6 +108,7 @@ func peerGossip(i int, sentAt time.Time, views ...federation.LinkView) federatio
 	return federation.Gossip{
 		Version: federation.GossipVersion, SiteID: storetest.NumberedSite(i), SiteName: "Peer",
 		Tier: federation.Secondary, SentAt: sentAt, IntervalSeconds: 15, LinksSince: sentAt, Links: views,
+		Reach: &federation.Reach{},
 	}
 }
 

@@ -281,7 +281,9 @@ func (w watcher) search(ctx context.Context) error {
 				searched[n] = store.SearchedIndicator{Indicator: i, Found: none, Report: none}
 				continue
 			}
-			if searched[n], err = w.searchFor(ctx, i, gates.For(i.Site)); err != nil {
+			gate := gates.For(i.Site)
+			gate.Hold = gates.Default.Hold // the report for an older peer waits in the site log
+			if searched[n], err = w.searchFor(ctx, i, gate); err != nil {
 				return err
 			}
 		}

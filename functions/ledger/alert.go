@@ -107,6 +107,8 @@ func (l ledger) directState(ctx context.Context, a federation.Alert, gates feder
 		return state, reason, nil
 	case decision.Admitted:
 		return s.alerts.stateOf(ctx, a, sharing, peer)
+	case sharing.Sequence > 0 && gate.IsForOlderPeer() && decision.Rule == federation.RuleHolding:
+		return federation.DeliveryUnknown, decision.Reason + "; whether it got this one earlier is not recorded", nil
 	case sharing.Sequence == 0,
 		sharing.Peer == "" && neededByOthers(gates, a, peer) && !gateTime.After(a.CreatedAt):
 		return federation.DeliveryNotShared, decision.Reason, nil

@@ -28,7 +28,7 @@ func newRelayedSite(t *testing.T, s *server.Server, now func() time.Time) site {
 	st := storetest.Open(t)
 	gossip := federation.Gossip{
 		Version: federation.GossipVersion, SiteName: "peer", SentAt: now(), IntervalSeconds: 15,
-		Exchange: federation.ExchangeHub,
+		Exchange: federation.ExchangeHub, Reach: &federation.Reach{},
 	}
 	fromPrimary, fromPeer := gossip, gossip
 	fromPrimary.SiteID, fromPrimary.Tier = primary, federation.Primary

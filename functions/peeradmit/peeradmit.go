@@ -6,7 +6,7 @@
 // is a dead letter.
 //
 // In relay mode a peer gets the alerts of this site from the primary and has no consumer here. See relay.go, and
-// failover.go for the loss of the primary.
+// failover.go for the loss of the primary. The consumers of a peer with an older version are in older.go.
 package peeradmit
 
 import (
@@ -257,6 +257,15 @@ func (a admitter) ensureConsumer(ctx context.Context, peer federation.SiteID, r 
 		MaxDeliver:     -1, // without limit: the peer ends the delivery of an alert that it cannot store
 	}
 	current := existing[lane.Consumer]
+	switch start, wasHeld := holdStart(current); {
+	case r.gate.IsForOlderPeer():
+		want.Metadata = holdMetadata(current)
+	case wasHeld: // the consumer has passed the alerts that have waited, and cannot go back
+		if err := js.DeleteConsumer(ctx, name, lane.Consumer); err != nil {
+			return err
+		}
+		current, from = nil, start
+	}
 	if current == nil {
 		if from == (position{}) {
 			from = laneStart(existing[subject.AlertConsumer(peer)], lane)
@@ -288,7 +297,7 @@ func filterSubjects(r route, peer federation.SiteID, severities []federation.Sev
 		if !r.gate.OwnCopy() && slices.Contains(admitted, s) {
 			subjects = append(subjects, subject.Alert(s))
 		}
-		if r.toPrimary {
+		if r.toPrimary && !r.gate.IsForOlderPeer() {
 			subjects = append(subjects, subject.AlertVia(s, subject.AnySite))
 		}
 		if r.forwards {
@@ -301,7 +310,7 @@ func filterSubjects(r route, peer federation.SiteID, severities []federation.Sev
 // isUpToDate reports whether a consumer has the wanted configuration, except for its start.
 func isUpToDate(current, want jetstream.ConsumerConfig) bool {
 	subjects := func(c jetstream.ConsumerConfig) []string { return slices.Sorted(slices.Values(stream.Filter(c))) }
-	return current.Description == want.Description &&
+	return current.Description == want.Description && current.Metadata[heldAfterKey] == want.Metadata[heldAfterKey] &&
 		current.AckPolicy == want.AckPolicy && current.AckWait == want.AckWait &&
 		current.MaxAckPending == want.MaxAckPending && current.MaxDeliver == want.MaxDeliver &&
 		slices.Equal(subjects(current), subjects(want))

@@ -31,9 +31,10 @@ func startRelay(t *testing.T, connected *function.Bus) (relay store.RelayedPeer)
 	}
 	st, now := storetest.Open(t), time.Now()
 	if _, err := st.RecordGossips(t.Context(), own, []federation.Gossip{
-		{SiteID: peer, SiteName: "peer", Tier: federation.Secondary, SentAt: now, Exchange: id.Exchange},
+		{SiteID: peer, SiteName: "peer", Tier: federation.Secondary, SentAt: now, Exchange: id.Exchange,
+			Reach: &federation.Reach{}},
 		{SiteID: "site-p", SiteName: "primary", Tier: federation.Primary, SentAt: now, Exchange: id.Exchange,
-			PassesFor: []federation.SiteID{own, peer}},
+			PassesFor: []federation.SiteID{own, peer}, Reach: &federation.Reach{}},
 	}, now, federation.Thresholds{Degraded: time.Hour, Down: time.Hour}); err != nil {
 		t.Fatal(err)
 	}

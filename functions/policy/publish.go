@@ -92,24 +92,33 @@ func (p policy) try(ctx context.Context, files ask.PolicyFiles) (ask.TriedPolicy
 		Changes: append(rules.ChangesFrom(inForce.Rules, p.now()), rules.ChangedFiles(inForce.Files, named)...),
 		Sites:   make([]ask.TriedSite, len(sites)), Warnings: sensorname.Check{Known: sensors}.Policy(rules),
 	}
+	gates, err := p.store.Gates(ctx, p.bus.Site().ID, federation.Outbound, p.gate)
+	if err != nil {
+		return tried, err
+	}
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
 	for i, site := range sites {
 		group.Go(func() (err error) {
-			tried.Sites[i], err = p.tryAt(groupCtx, site, rules)
+			tried.Sites[i], err = p.tryAt(groupCtx, site, gates.For(site.ID), rules)
 			return err
 		})
 	}
 	return tried, group.Wait()
 }
 
-// tryAt returns what the policy would do at one site.
-func (p policy) tryAt(ctx context.Context, site federation.Site, rules federation.Policy) (ask.TriedSite, error) {
+// tryAt returns what the policy would do at one site, which has the given outbound gate.
+func (p policy) tryAt(ctx context.Context, site federation.Site, gate federation.Gate,
+	rules federation.Policy) (ask.TriedSite, error) {
 	tried := ask.TriedSite{Site: site.ID, Name: site.Name, State: federation.SearchComplete}
 	if site.Local {
 		effect, err := p.store.TryPolicy(ctx, site.ID, p.gate, rules, p.now())
 		tried.PolicyEffect = effect
 		return tried, err
+	}
+	if gate.IsForOlderPeer() {
+		tried.State = federation.SearchUnsupported
+		return tried, nil
 	}
 	peerCtx, cancel := context.WithTimeout(ctx, tryTimeout)
 	effect, err := function.Ask(peerCtx, p.bus, site.ID, ask.PeerTryPolicy(p.bus.Site().ID), ask.PolicyRules{Rules: rules})
@@ -145,7 +154,7 @@ func (p policy) answerTry(ctx context.Context, q ask.PolicyRules) (federation.Po
 	if err != nil {
 		return federation.PolicyEffect{}, err
 	}
-	if hold := gates.Default.Hold; hold != "" {
+	if gates.For(peer).Hold != "" {
 		return federation.PolicyEffect{}, fault.New(fault.Unavailable, "%s holds its alerts", own)
 	}
 	id, err := uuid.NewV7()

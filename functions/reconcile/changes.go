@@ -9,6 +9,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/absence"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -27,6 +28,9 @@ func (r reconciler) listChanges(ctx context.Context, q absence.Query) (page abse
 	restore, err := r.recovery.Last(ctx)
 	if err := cmp.Or(errPeer, err); err != nil {
 		return page, err
+	}
+	if to.gate.IsForOlderPeer() { // it has been upgraded, but its heartbeat has not arrived yet
+		return page, ask.OlderPeerError(r.bus.Site().ID, to.peer)
 	}
 	if to.awaitsRoster {
 		return page, fault.New(fault.Unavailable, "%s does not know yet when %s has joined", r.bus.Site().ID, to.peer)

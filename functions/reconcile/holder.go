@@ -28,8 +28,11 @@ const (
 
 // signedFor returns the query for the messages that the asking peer may get.
 func (r reconciler) signedFor(ctx context.Context, q lostsite.Query) (store.SignedQuery, error) {
-	peer, err := r.askingPeer(ctx)
-	return store.SignedQuery{Own: r.bus.Site().ID, Origin: q.Origin, Peer: peer, OnlyRetractions: q.OnlyRetractions}, err
+	to, err := r.askingReceiver(ctx)
+	return store.SignedQuery{
+		Own: r.bus.Site().ID, Origin: q.Origin, Peer: to.peer,
+		OnlyRetractions: q.OnlyRetractions || to.gate.IsForOlderPeer(),
+	}, err
 }
 
 // signedDigests handles the first step. If this site reaches the origin, the peer is probably about to reach it too, so

@@ -144,6 +144,7 @@ func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.Com
 		read       int
 		severities = map[string]federation.Severity{} // with which the alerts were published
 		isExcluded = map[string]bool{}
+		isHeld     = map[string]bool{} // by a hold
 	)
 	now := r.now()
 	err = r.store.EachShared(ctx, q.Span, ask.MaxHeld, func(a federation.Alert) {
@@ -151,6 +152,7 @@ func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.Com
 		isExcluded[a.ID] = !to.gate.WithoutHold().Admits(a).Admitted
 		if now.Sub(a.CreatedAt).Abs() >= settleTime && !isExcluded[a.ID] {
 			page.Held = append(page.Held, a.Held())
+			isHeld[a.ID] = !to.gate.Admits(a).Admitted
 			severities[a.ID] = a.SharedSeverity
 		}
 	})
@@ -165,6 +167,10 @@ func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.Com
 	}
 	diff := federation.Compare(page, q.Page)
 	missing := len(diff.Missing)
+	if to.gate.IsForOlderPeer() { // a retraction that it has missed must not wait for its upgrade
+		diff.Missing = slices.DeleteFunc(diff.Missing, func(h federation.Held) bool { return isHeld[h.ID] })
+		to.gate = to.gate.WithoutHold()
+	}
 	lost, err := r.withoutPending(ctx, to, diff.Missing, severities)
 	if err != nil {
 		return ask.CompareAnswer{}, err
@@ -378,10 +384,17 @@ func (r reconciler) resentMessage(to receiver, a federation.Alert, at time.Time)
 }
 
 // conclude handles the last step. It stores the result of the reconciliation, with times by the local clock.
+//
+// It rejects the result of an older peer, which then does not store it either. After its upgrade, that peer therefore
+// requests all changes since the start of its hold, also those that are older than the backfill period.
 func (r reconciler) conclude(ctx context.Context, result federation.Reconciliation) (ask.None, error) {
-	peer, err := r.askingPeer(ctx)
+	from, err := r.askingReceiver(ctx)
 	if err != nil {
 		return ask.None{}, err
+	}
+	peer := from.peer
+	if from.gate.IsForOlderPeer() {
+		return ask.None{}, ask.OlderPeerError(r.bus.Site().ID, peer)
 	}
 	result.At = r.now().UTC()
 	if result.Until.After(result.At) {

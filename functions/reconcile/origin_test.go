@@ -382,3 +382,45 @@ func TestReconciliationResultUsesLocalClock(t *testing.T) {
 		t.Errorf("stored %+v, want the result %+v with the local time", got, sent)
 	}
 }
+
+func TestOlderPeerReconcilesOnlyRetractionsUntilItsUpgrade(t *testing.T) {
+	t.Parallel()
+	o := newOrigin(t)
+	raise(t, o.store, "held", federation.High, time.Minute)
+	raise(t, o.store, "retracted", federation.High, time.Minute)
+	first, err := o.store.Alert(t.Context(), "retracted")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := o.store.UpdateAlert(t.Context(), origin, "retracted", federation.AlertPatch{Retraction: "no"}, time.Now(), nil); err != nil {
+		t.Fatal(err)
+	}
+	conclude := func() error {
+		now := time.Now()
+		_, err := function.Ask(t.Context(), o.peer, origin, ask.ReconcileConclude(peer),
+			federation.Reconciliation{At: now, From: now.Add(-time.Hour), Until: now})
+		return err
+	}
+
+	storetest.AddOlderPeer(t, o.store, origin, peer, time.Now())
+	if missing, answer := o.compare(first.Held()); !slices.Equal(missing, []string{"retracted"}) || answer.Pending != 1 {
+		t.Errorf("missing %v and %d pending, want the retraction and 1", missing, answer.Pending)
+	}
+	for id, want := range map[string]int{"held": 0, "retracted": 1} {
+		got, err := function.Ask(t.Context(), o.peer, origin, ask.ReconcileResend(peer), ask.AlertIDs{IDs: []string{id}})
+		if err != nil || got.Resent != want {
+			t.Errorf("%s: resent %d alerts with the error %v, want %d", id, got.Resent, err, want)
+		}
+	}
+	if err := conclude(); !fault.Is(err, fault.Unavailable) {
+		t.Errorf("the last step gives %v, want a rejection", err)
+	}
+
+	storetest.AddPeer(t, o.store, origin, peer, time.Now().Add(time.Second))
+	if missing, _ := o.compare(first.Held()); !slices.Equal(missing, []string{"held"}) {
+		t.Errorf("after the upgrade, %v are missing, want the held alert", missing)
+	}
+	if err := conclude(); err != nil {
+		t.Error(err)
+	}
+}

@@ -25,7 +25,7 @@ var ages = federation.Thresholds{Degraded: time.Minute, Down: time.Hour}
 func primaryGossip() federation.Gossip {
 	return federation.Gossip{
 		Version: federation.GossipVersion, SiteID: primary, SiteName: "H", Tier: federation.Primary, SentAt: time.Now(),
-		IntervalSeconds: 15, Exchange: federation.ExchangeHub,
+		IntervalSeconds: 15, Exchange: federation.ExchangeHub, Reach: &federation.Reach{},
 	}
 }
 

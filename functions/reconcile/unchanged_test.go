@@ -15,6 +15,7 @@ func TestUnchangedPairConfirmsItsResultAndStillFindsLoss(t *testing.T) {
 	a, b := newStore(t, origin, peer), newStore(t, peer, origin)
 	g := federation.Gossip{
 		SiteID: origin, SiteName: "A", SentAt: time.Now(), Roster: &federation.RosterState{}, Sharing: &federation.SharingState{},
+		Reach: &federation.Reach{},
 	}
 	if _, err := b.RecordGossips(t.Context(), peer, []federation.Gossip{g}, time.Now(), ages); err != nil {
 		t.Fatal(err)

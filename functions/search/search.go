@@ -193,6 +193,9 @@ func (s search) ask(ctx context.Context, peer federation.Site, gate federation.G
 	if isSkipped || !federation.PeerAudience(gate).SeesType(question.Type) && !q.Confirmed {
 		return s.countShared(ctx, peer.ID, federation.SearchNotSearched, question, q)
 	}
+	if gate.IsForOlderPeer() {
+		return s.countShared(ctx, peer.ID, federation.SearchUnsupported, question, q)
+	}
 	peerCtx, cancel := context.WithTimeout(ctx, peerTimeout)
 	found, err := function.Ask(peerCtx, s.bus, peer.ID, ask.PeerSearch(s.bus.Site().ID),
 		ask.PeerSearchQuery{Value: question.Value, Match: q.Match, Since: q.Since, Person: q.Person,

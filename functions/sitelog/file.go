@@ -60,6 +60,9 @@ func (l siteLog) answerFile(ctx context.Context, q ask.PeerFileQuery) (ask.FileD
 	if err != nil {
 		return ask.FileData{}, err
 	}
+	if gates.For(peer).IsForOlderPeer() {
+		return ask.FileData{}, ask.OlderPeerError(own, peer)
+	}
 	_, may := gates.Peers[peer]
 	if may {
 		if may, err = l.store.MayShareFile(ctx, own, peer, gates.For(peer), q.SHA256); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
+	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 const (
@@ -212,7 +213,7 @@ func (t timeline) isQueued(ctx context.Context, a federation.Alert, site federat
 // askOwner sends a question to a peer. ok is false if it does not answer.
 func (t timeline) askOwner(ctx context.Context, site federation.SiteID, link federation.Link,
 	q admin.PeerOwnerQuestion) (_ admin.PeerOwnerAnswer, ok bool) {
-	if audience.IsAway(link) {
+	if audience.IsAway(link) || link.Probe.IsOfOlderPeer() {
 		return admin.PeerOwnerAnswer{}, false
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerOwnerTimeout)
@@ -226,6 +227,14 @@ func (t timeline) askOwner(ctx context.Context, site federation.SiteID, link fed
 
 // answerOwner answers [timeline.askOwner]. It says nothing about the alerts that this site has raised.
 func (t timeline) answerOwner(ctx context.Context, q admin.PeerOwnerQuestion) (admin.PeerOwnerAnswer, error) {
+	own, peer := t.bus.Site().ID, subject.ReconcilePeer(function.SubjectOf(ctx))
+	links, err := t.store.LinksTo(ctx, own, []federation.SiteID{peer})
+	if err != nil {
+		return admin.PeerOwnerAnswer{}, err
+	}
+	if len(links) > 0 && links[0].Probe.IsOfOlderPeer() {
+		return admin.PeerOwnerAnswer{}, ask.OlderPeerError(own, peer)
+	}
 	c, err := t.store.Colleagues(ctx, t.now())
 	if err != nil {
 		return admin.PeerOwnerAnswer{}, err

@@ -105,6 +105,7 @@ tests:
       - {series: 'aurora_problems{site="site-a",kind="second_hub"}', values: '1x20'}
       - {series: 'aurora_problems{site="site-a",kind="disk"}', values: '0x20'}
       - {series: 'aurora_problems{site="site-a",kind="rebuilt_peer"}', values: '1x20'}
+      - {series: 'aurora_problems{site="site-a",kind="older_peer"}', values: '1x20'}
       - {series: 'aurora_problems{site="site-a",kind="source"}', values: '1x20'}
       - {series: 'aurora_problems{site="site-a",kind="targets_file"}', values: '1x20'}
       - {series: 'aurora_component_up{site="site-a",component="file NOTIFY_FILE"}', values: '0x20'}
@@ -120,6 +121,10 @@ tests:
             exp_annotations:
               summary: 'site-a rejects the alerts of a rebuilt site.'
               action: 'Run auroramesh doctor at site-a, which names the key to confirm.'
+          - exp_labels: {severity: 'page', site: 'site-a', kind: 'older_peer'}
+            exp_annotations:
+              summary: 'site-a sends no alerts to a peer that runs version 0.5.0 or older.'
+              action: 'Upgrade that peer. auroramesh doctor at site-a names it.'
   - name: AuroraAlertsLost fires
     interval: 1m
     input_series:

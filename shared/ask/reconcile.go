@@ -12,6 +12,12 @@ import (
 // AnyPeer stands for all peers in the subject of an endpoint, so that an origin receives the requests of every peer.
 const AnyPeer federation.SiteID = "*"
 
+// OlderPeerError returns the error with which the site own rejects a request of a peer that has the hold
+// [federation.HoldOlderPeer].
+func OlderPeerError(own, peer federation.SiteID) error {
+	return fault.New(fault.Unavailable, "%s waits for the upgrade of %s, which runs version 0.5.0 or older", own, peer)
+}
+
 // ReconcileDigest returns the endpoint for the first step of a reconciliation. The peer sends one digest per hour, and
 // the origin returns the hours in which the alerts differ. In this step and the next three, the peer sends the request
 // to the origin.

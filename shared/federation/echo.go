@@ -136,6 +136,9 @@ type Probe struct {
 	ReturnedAt time.Time `json:"returned_at,omitzero"`
 }
 
+// IsOfOlderPeer reports whether the last heartbeat of the peer came from version 0.5.0 or older.
+func (p Probe) IsOfOlderPeer() bool { return p.Reach == nil }
+
 // Works reports whether recent echoes were answered. If so, alerts can be delivered too.
 func (p Probe) Works(now time.Time) bool { return p.Outcome() == Answered && p.fresh(now) }
 

@@ -94,7 +94,7 @@ func (m Mesh) Relayed(peer SiteID) bool {
 
 // Forwards reports whether the local site, as the primary, forwards alerts from and to a peer.
 func (m Mesh) Forwards(peer SiteID) bool {
-	if m.Own.Tier != Primary || m.Own.Exchange != ExchangeHub {
+	if m.Own.Tier != Primary || m.Own.Exchange != ExchangeHub || m.Gates.For(peer).IsForOlderPeer() {
 		return false
 	}
 	found := false

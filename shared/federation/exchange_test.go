@@ -108,6 +108,9 @@ func TestPrimaryForwardsOnlyForSitesInRelayMode(t *testing.T) {
 		"another primary":                       {func(m *federation.Mesh) { m.Sites[0].Tier = federation.Primary }, false},
 		"unknown peer":                          {func(m *federation.Mesh) { m.Sites = m.Sites[:2] }, false},
 		"stored mode of the local site differs": {func(m *federation.Mesh) { m.Sites[1].Exchange = federation.ExchangeDirect }, true},
+		"older peer": {func(m *federation.Mesh) {
+			m.Gates.Peers = map[federation.SiteID]federation.Gate{"site-c": {Hold: federation.HoldOlderPeer}}
+		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -23,7 +23,8 @@ type Gate struct {
 	ExceptSources []string
 	// StripIOCs lists the types of IOCs that are removed from each alert that passes.
 	StripIOCs []IOCType
-	// Hold is set while the site holds its alerts. The gate then admits only retractions.
+	// Hold is set while the site holds its alerts, from all peers or from this one. The gate then admits only
+	// retractions.
 	Hold HoldReason `json:",omitempty"`
 	// policy is the policy whose restrictions the other fields include, or nil.
 	policy *appliedPolicy
@@ -83,6 +84,8 @@ func (g Gate) decide(s Severity, t TLP, source string) Decision {
 	case len(g.Sources) > 0 && !slices.Contains(g.Sources, source):
 		return reject(RuleSource, "source %s is not one of the shared sources: %s", source,
 			strings.Join(g.Sources, ", "))
+	case g.IsForOlderPeer():
+		return reject(RuleHolding, "the peer runs version 0.5.0 or older, so alerts wait for its upgrade")
 	case g.Hold != "":
 		return reject(RuleHolding, "this site holds its alerts, because %s", g.Hold.Cause())
 	}
@@ -128,7 +131,10 @@ func (g Gate) Severities() []Severity {
 
 // OwnCopy reports whether the peer needs its own copies of the alerts, because the gate has more rules than a minimum
 // severity. The filter of a consumer cannot apply them, because the subject of an alert contains only the severity.
-func (g Gate) OwnCopy() bool { return len(g.Sources)+len(g.ExceptSources)+len(g.StripIOCs) > 0 }
+// Neither can it select the retractions for an older peer.
+func (g Gate) OwnCopy() bool {
+	return len(g.Sources)+len(g.ExceptSources)+len(g.StripIOCs) > 0 || g.IsForOlderPeer()
+}
 
 // Strip returns the IOCs without the types in StripIOCs.
 func (g Gate) Strip(iocs []IOC) []IOC {

@@ -60,8 +60,8 @@ type Gossip struct {
 	Hub SiteID `json:"hub,omitempty"`
 	// Pulls confirms the pull requests of the peers. It is nil if the sender has not checked them.
 	Pulls *PullState `json:"pulls,omitempty"`
-	// Reach says which sites the sender does not reach. It is nil for version 0.5.0 and older, which also receive
-	// neither a Statement nor a heartbeat for them alone.
+	// Reach says which sites the sender does not reach. Every heartbeat must have it, even if it is empty: a sender
+	// without it runs version 0.5.0 or older, and gets the hold [HoldOlderPeer].
 	Reach *Reach `json:"reach,omitempty"`
 	// Statement is the signed statement of the sender about its audiences, if that is new.
 	Statement *Entry `json:"statement,omitempty"`

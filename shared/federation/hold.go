@@ -21,6 +21,10 @@ const (
 // HoldRestored suspends the people and API keys of a restored backup until a person confirms them. It holds no alerts.
 const HoldRestored HoldReason = "restored"
 
+// HoldOlderPeer is set only in the outbound gate of a peer that runs version 0.5.0 or older, in place of any other
+// reason. That peer gets only retractions and erasures. See docs/adr/0051-an-older-peer-waits-for-its-upgrade.md.
+const HoldOlderPeer HoldReason = "older_peer"
+
 // HoldReasons returns every reason that holds alerts, the most serious first.
 func HoldReasons() []HoldReason {
 	return []HoldReason{HoldLost, HoldUnchecked, HoldRebuilt, HoldUnconfirmed, HoldPolicy}
@@ -87,6 +91,9 @@ func (r HoldReason) In(holds []Hold) bool {
 type SharingState struct {
 	Hold HoldReason `json:"hold,omitempty"`
 }
+
+// IsForOlderPeer reports whether the gate has the hold [HoldOlderPeer].
+func (g Gate) IsForOlderPeer() bool { return g.Hold == HoldOlderPeer }
 
 // WithoutHold returns the gate as it is when the site does not hold its alerts.
 func (g Gate) WithoutHold() Gate {

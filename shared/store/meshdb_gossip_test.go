@@ -243,9 +243,7 @@ func firstGossipCreatesPeer(t *testing.T, f dbtest.Fixture) {
 		Version: "0.2.0", Exchange: federation.ExchangeDirect, LastHeartbeatAt: pointer(dbtest.T0), FirstSeenAt: dbtest.T0,
 		HeartbeatSentAt: sent,
 	})
-	dbtest.Equal(t, "the links", dbtest.Must(s.Links(t.Context()))(t), []federation.Link{
-		federation.NewLink("site-a", "site-b", dbtest.T0),
-	})
+	dbtest.Equal(t, "the links", dbtest.Must(s.Links(t.Context()))(t), []federation.Link{firstLink()})
 	dbtest.Equal(t, "events", events(t, s), map[string]federation.Event{
 		fmt.Sprintf("site-seen.site-b.%d", dbtest.T0.UnixMicro()): {
 			Kind: federation.SiteSeen, At: dbtest.T0, SiteID: "site-b",
@@ -253,6 +251,13 @@ func firstGossipCreatesPeer(t *testing.T, f dbtest.Fixture) {
 	})
 	dbtest.Equal(t, "the next gossip", dbtest.MustRecordGossip(t, s,
 		dbtest.GossipOf("site-b", dbtest.After(12*time.Second)), dbtest.After(15*time.Second)), store.GossipResult{})
+}
+
+// firstLink returns the link to site-b after its first heartbeat.
+func firstLink() federation.Link {
+	l := federation.NewLink("site-a", "site-b", dbtest.T0)
+	l.Probe.Reach = &federation.Reach{}
+	return l
 }
 
 func newPeerIsKnownTogetherWithItsLog(t *testing.T, f dbtest.Fixture) {
@@ -282,9 +287,7 @@ func staleGossipChangesNothing(t *testing.T, f dbtest.Fixture) {
 		dbtest.Equal(t, name, dbtest.MustRecordGossip(t, s, g, dbtest.After(40*time.Second)), store.GossipResult{Stale: true})
 	}
 	dbtest.Equal(t, "the site", dbtest.SiteNamed(t, s, "site-b"), before)
-	dbtest.Equal(t, "the links", dbtest.Must(s.Links(t.Context()))(t), []federation.Link{
-		federation.NewLink("site-a", "site-b", dbtest.T0),
-	})
+	dbtest.Equal(t, "the links", dbtest.Must(s.Links(t.Context()))(t), []federation.Link{firstLink()})
 	dbtest.Equal(t, "events", events(t, s), map[string]federation.Event{})
 }
 

@@ -56,6 +56,7 @@ func (s *simulatedSite) gossip(ctx context.Context, delay time.Duration) {
 		data, err := json.Marshal(federation.Gossip{
 			Version: federation.GossipVersion, SiteID: s.id, SiteName: string(s.id), Tier: federation.Secondary,
 			SoftwareVersion: "0.0.0", SentAt: now, IntervalSeconds: int(gossipInterval.Seconds()),
+			Reach: &federation.Reach{},
 			// An idle site sends one link.
 			LinksSince: now, Links: []federation.LinkView{{Peer: primary, Status: federation.Healthy, At: now}},
 		})

@@ -17,7 +17,9 @@ func TestExchangeCheckReportsWhyPrimaryDoesNotForward(t *testing.T) {
 	passes := []federation.SiteID{"site-b", "site-c"}
 	site := func(id federation.SiteID, tier federation.Tier, e federation.Exchange,
 		passes ...federation.SiteID) federation.Gossip {
-		return federation.Gossip{SiteID: id, Tier: tier, Exchange: e, PassesFor: passes, SoftwareVersion: "0.0.9"}
+		return federation.Gossip{
+			SiteID: id, Tier: tier, Exchange: e, PassesFor: passes, SoftwareVersion: "0.0.9", Reach: &federation.Reach{},
+		}
 	}
 	left := site("site-a", primary, direct)
 	left.Leaving = true

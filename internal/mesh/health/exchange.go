@@ -74,7 +74,7 @@ func otherPrimaries(m federation.Mesh) []problem {
 }
 
 // notRelayed reports the reason if the primary does not forward the alerts of this secondary. It does not report an
-// offline primary or a site without peers, because other checks report them.
+// offline or older primary, or a site without peers, because other checks report them.
 func notRelayed(m federation.Mesh) []problem {
 	hub, ok := m.Hub()
 	switch all := primaries(m); {
@@ -83,7 +83,7 @@ func notRelayed(m federation.Mesh) []problem {
 	case !ok && slices.ContainsFunc(m.Sites, func(s federation.Site) bool { return s.ID != m.Own.ID }):
 		return found(noEffect+"no peer is a primary",
 			"Set FEDERATION_SITE_TIER=primary at the primary and restart its functions, or set FEDERATION_EXCHANGE=direct here.")
-	case !ok || hub.Status == federation.Offline:
+	case !ok || hub.Status == federation.Offline || m.Gates.For(hub.ID).IsForOlderPeer():
 		return nil
 	case hub.Exchange != federation.ExchangeHub:
 		return found(fmt.Sprintf("%sthe primary %s (version %q) exchanges directly", noEffect, hub.ID, hub.Version),

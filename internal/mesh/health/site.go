@@ -154,7 +154,7 @@ func (p *probe) trust(ctx context.Context) ([]problem, error) {
 	keys, errKeys := p.Store.UnconfirmedKeys(ctx)
 	revoked, err := p.Store.RevokedSites(ctx)
 	return slices.Concat(problems.OfRejections(t), problems.OfHubs(t, roster), problems.OfRebuilt(keys, revoked),
-			problems.OfPublisher(federation.SiteID(p.Settings.PolicyPublisher), revoked)),
+			problems.OfOlderPeers(t), problems.OfPublisher(federation.SiteID(p.Settings.PolicyPublisher), revoked)),
 		cmp.Or(errLinks, errRoster, errKeys, err)
 }
 

@@ -15,6 +15,7 @@ const (
 	Stalled      federation.ProblemKind = "stalled"
 	Rejected     federation.ProblemKind = "rejected"
 	Rebuilt      federation.ProblemKind = "rebuilt_peer"
+	OlderPeer    federation.ProblemKind = "older_peer"
 	Source       federation.ProblemKind = "source"
 	SourcesFile  federation.ProblemKind = "sources_file"
 	TargetsFile  federation.ProblemKind = "targets_file"
@@ -44,8 +45,8 @@ const (
 
 // Kinds lists all kinds, worst first.
 var Kinds = []federation.ProblemKind{
-	Database, JetStream, Lost, Function, Hold, Stalled, Rejected, Rebuilt, Failing, Delivery, Source, SourcesFile,
-	TargetsFile, Target, CannotNotify, TargetBehind,
+	Database, JetStream, Lost, Function, Hold, Stalled, Rejected, Rebuilt, OlderPeer, Failing, Delivery, Source,
+	SourcesFile, TargetsFile, Target, CannotNotify, TargetBehind,
 	Machine, Link, Storm, Disk, Audit, OwnFunction, DeadLetters, Mappings, Suspended, SecondHub, Publisher, Certificate,
 	Setup, Unchecked,
 }
@@ -60,7 +61,7 @@ var phrases = map[federation.ProblemKind]string{
 	Rebuilt: "must confirm a new key", Publisher: "has no policy publisher",
 	JetStream: "cannot use JetStream", Function: "has a stopped function", Failing: "has work that keeps failing",
 	CannotNotify: "cannot report its problems", Mappings: "has an invalid mapping", Audit: "has a broken audit log",
-	Setup: "is not set up correctly", Machine: "has lost a machine",
+	Setup: "is not set up correctly", Machine: "has lost a machine", OlderPeer: "waits for the upgrade of a peer",
 }
 
 // Phrase returns the words that follow the name of a site with a problem of this kind.

@@ -105,6 +105,26 @@ func OfRebuilt(keys map[federation.SiteID]string, revoked []federation.SiteID) (
 	return all
 }
 
+// OfOlderPeers returns a problem for each connected peer that runs version 0.5.0 or older. A peer whose link is down
+// may have been upgraded since its last heartbeat.
+func OfOlderPeers(t federation.Topology) (all []Problem) {
+	isOlder := map[federation.SiteID]bool{}
+	for _, l := range t.Links {
+		isOlder[l.Peer(t.SiteID)] = l.Probe.IsOfOlderPeer() && l.Status != federation.Down
+	}
+	for _, s := range t.Sites {
+		if isOlder[s.ID] && !s.Revoked {
+			all = append(all, Problem{
+				Kind: OlderPeer, Subject: string(s.ID), Title: s.Name + " runs version 0.5.0 or older",
+				Detail: "This site stores its alerts, but sends it only retractions, stricter labels and erasures. " +
+					"Alerts, notes, cases, indicators and policies wait.",
+				NextStep: fmt.Sprintf("Upgrade %s. It then gets the rest by itself.", s.ID),
+			})
+		}
+	}
+	return all
+}
+
 // OfPublisher returns a problem if the site that publishes the policy for this one is revoked.
 func OfPublisher(publisher federation.SiteID, revoked []federation.SiteID) []Problem {
 	if !slices.Contains(revoked, publisher) {

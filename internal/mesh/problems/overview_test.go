@@ -36,3 +36,20 @@ func TestOverviewBeginsWithOwnProblemsAndOmitsSymptoms(t *testing.T) {
 		t.Errorf("got %q: %q", summary, got)
 	}
 }
+
+func TestOnlyConnectedOlderPeerIsProblem(t *testing.T) {
+	top := federation.Topology{SiteID: "berlin", Sites: []federation.Site{{ID: "berlin", Local: true}}}
+	add := func(s federation.Site, status federation.LinkStatus, reach *federation.Reach) {
+		top.Sites = append(top.Sites, s)
+		top.Links = append(top.Links,
+			federation.Link{SiteA: "berlin", SiteB: s.ID, Status: status, Probe: federation.Probe{Reach: reach}})
+	}
+	add(federation.Site{ID: "current"}, federation.Healthy, &federation.Reach{})
+	add(federation.Site{ID: "london", Name: "London"}, federation.LinkDegraded, nil)
+	add(federation.Site{ID: "revoked", Revoked: true}, federation.Healthy, nil)
+	add(federation.Site{ID: "stopped"}, federation.Down, nil)
+	got := OfOlderPeers(top)
+	if len(got) != 1 || got[0].Title != "London runs version 0.5.0 or older" || got[0].Subject != "london" {
+		t.Errorf("got %+v, want one problem for London", got)
+	}
+}

@@ -29,7 +29,7 @@ func pendingFor(own federation.SiteID, p Problem) time.Duration {
 		return 2 * RestartTime
 	case p.Kind == Failing: // the function has waited too
 		return RestartTime / 2
-	case slices.Contains([]federation.ProblemKind{Function, JetStream, Source, SecondHub, Machine}, p.Kind):
+	case slices.Contains([]federation.ProblemKind{Function, JetStream, Source, SecondHub, Machine, OlderPeer}, p.Kind):
 		return RestartTime
 	}
 	return 0

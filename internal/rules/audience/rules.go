@@ -38,7 +38,7 @@ func (r Rules) Next(gates federation.Gates, at time.Time) Rules {
 	next := Rules{Number: max(r.Number+1, gates.Rules+1, at.UnixMicro()), Peers: map[federation.SiteID]rule{}}
 	isLost := r.Number == 0 || r.Number < gates.Rules
 	change := func(was rule, now federation.Gate) rule {
-		now.Closed = now.Closed || now.Hold == federation.HoldLost
+		now.Closed = now.Closed || gates.Default.Hold == federation.HoldLost
 		if isLost || isStricter(now, was.Gate) {
 			was.Since = next.Number
 		}

@@ -152,7 +152,10 @@ func (g *Gaps) ChangeGate(before, now federation.Gate, sent int64, at time.Time)
 	if audience.AdmitsMore(was, is) {
 		g.Former = append(g.Former, FormerGate{Gate: was, Until: at, Position: g.HeldAfter})
 	}
-	if before.Hold != "" && now.Hold == "" {
+	switch {
+	case before.IsForOlderPeer() && !now.IsForOlderPeer(): // it has also passed cases, indicators and policies
+		g.Tasks = append(g.Tasks, Task{Kind: Range, After: g.HeldAfter, Upto: sent})
+	case before.Hold != "" && now.Hold == "":
 		g.Tasks = append(g.Tasks, Task{Kind: Range, After: g.HeldAfter, Upto: sent, Gate: &is})
 	}
 }

@@ -62,6 +62,14 @@ func AddPeer(t testing.TB, st *store.Store, own, peer federation.SiteID, at time
 	hear(t, st, own, []federation.Gossip{gossip(peer, at)}, at)
 }
 
+// AddOlderPeer is [AddPeer] for a peer that runs version 0.5.0. A later call of AddPeer upgrades it.
+func AddOlderPeer(t testing.TB, st *store.Store, own, peer federation.SiteID, at time.Time) {
+	t.Helper()
+	g := gossip(peer, at)
+	g.Reach = nil
+	hear(t, st, own, []federation.Gossip{g}, at)
+}
+
 // AddPeers adds the peers [NumberedSite](0) to [NumberedSite](n-1) to a database, with heartbeats at the given time;
 // see [AddPeer].
 func AddPeers(t testing.TB, st *store.Store, own federation.SiteID, n int, at time.Time) {
@@ -81,7 +89,7 @@ func NumberedSite(i int) federation.SiteID { return federation.SiteID(fmt.Sprint
 func gossip(peer federation.SiteID, at time.Time) federation.Gossip {
 	return federation.Gossip{
 		Version: federation.GossipVersion, SiteID: peer, SiteName: string(peer), Tier: federation.Secondary, SentAt: at,
-		IntervalSeconds: 15,
+		IntervalSeconds: 15, Reach: &federation.Reach{},
 	}
 }
 

@@ -15,6 +15,7 @@ func GossipOf(site federation.SiteID, sent time.Time) federation.Gossip {
 	return federation.Gossip{
 		Version: federation.GossipVersion, SiteID: site, SiteName: "Peer ü", Tier: federation.Secondary,
 		SoftwareVersion: "0.2.0", SentAt: sent, IntervalSeconds: 15, AgentsTotal: 10, AgentsOnline: 9,
+		Reach: &federation.Reach{},
 	}
 }
 

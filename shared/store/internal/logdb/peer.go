@@ -20,14 +20,14 @@ import (
 // about a case that were not sent to it yet. If caseID is empty, it examines no entries.
 func (s Tables) LogReaders(ctx context.Context, own federation.SiteID, caseID string) ([]federation.LogReader, error) {
 	var peers []PeerRow
-	err := s.db.Reader.NewSelect().Model(&peers).Column("peer", "sent").Where("announced IS NOT NULL").
+	err := s.db.Reader.NewSelect().Model(&peers).Column("peer", "sent", "gate", "gaps").Where("announced IS NOT NULL").
 		Order("peer").Scan(ctx)
 	if err != nil {
 		return nil, sqldb.Failed("reading the readers of the site log", err)
 	}
 	var entries []Row
 	if caseID != "" {
-		err := AboutCase(s.db.Reader.NewSelect().Model(&entries), caseID).Column("id", "position").
+		err := AboutCase(s.db.Reader.NewSelect().Model(&entries), caseID).Column("id", "kind", "position").
 			Where("site = ?", own).Where("position > 0").Order("position").Scan(ctx)
 		if err != nil {
 			return nil, sqldb.Failed("reading the positions of entries", err)
@@ -37,7 +37,7 @@ func (s Tables) LogReaders(ctx context.Context, own federation.SiteID, caseID st
 	for i, p := range peers {
 		readers[i] = federation.LogReader{Site: p.Peer, Unread: []string{}}
 		for _, e := range entries {
-			if e.Position > p.Sent {
+			if !p.WasSent(e.Kind, e.Position) {
 				readers[i].Unread = append(readers[i].Unread, e.ID)
 			}
 		}
@@ -67,6 +67,13 @@ type PeerRow struct {
 	Returned      int64                           `bun:"returned"`
 	Reader        sqldb.Document[audience.Reader] `bun:"reader"` // of the last request
 	Gaps          sqldb.Document[loggap.Gaps]     `bun:"gaps"`
+}
+
+// WasSent reports whether the peer has read the log up to a position, and no [federation.HoldOlderPeer] has kept an
+// entry of this kind from it there.
+func (p PeerRow) WasSent(kind federation.EntryKind, position int64) bool {
+	isHeld := p.Gate.V.IsForOlderPeer() && kind != federation.EntryErasure && position > p.Gaps.V.HeldAfter
+	return position <= p.Sent && !isHeld
 }
 
 // LockPeer locks and returns the row of a peer. It creates a missing row.

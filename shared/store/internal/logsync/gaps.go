@@ -38,10 +38,27 @@ func findGaps(ctx context.Context, tx bun.Tx, row *logdb.PeerRow, q EntriesReque
 		g.StartReturn(q.Loss.After)
 		row.Returned = q.Recovery
 	}
-	g.ChangeGate(row.Gate.V, gate, row.Sent, at)
+	if err != nil {
+		return err
+	}
+	if err := changeGate(ctx, tx, row, gate, at); err != nil {
+		return err
+	}
 	g.Confirm(q.After, at)
+	return nil
+}
+
+// changeGate sets the gate of a peer, and adds the tasks for it. An upgraded peer has also passed the entries that this
+// site forwards in place of their origin, so these get new positions.
+func changeGate(ctx context.Context, tx bun.Tx, row *logdb.PeerRow, gate federation.Gate, at time.Time) error {
+	isUpgraded := row.Gate.V.IsForOlderPeer() && !gate.IsForOlderPeer()
+	row.Gaps.V.ChangeGate(row.Gate.V, gate, row.Sent, at)
 	row.Gate.V = gate
-	return err
+	if !isUpgraded {
+		return nil
+	}
+	return logdb.ResetForwarded(ctx, tx, "forward_position BETWEEN ? AND ? AND kind <> ?",
+		row.Gaps.V.HeldAfter+1, row.Sent, federation.EntryErasure)
 }
 
 // gapsOf returns the gaps of a peer, and sets its first gate.
@@ -101,8 +118,9 @@ func (s Tables) OfferEntries(ctx context.Context, peer federation.SiteID, gate f
 			return err
 		}
 		g := gapsOf(row, gate)
-		g.ChangeGate(row.Gate.V, gate, row.Sent, at)
-		row.Gate.V = gate
+		if err := changeGate(ctx, tx, row, gate, at); err != nil {
+			return err
+		}
 		if err := logdb.SavePeer(ctx, tx, row); err != nil || len(g.Tasks) == 0 {
 			return err
 		}

@@ -108,7 +108,22 @@ func nextOffers(ctx context.Context, tx bun.Tx, own federation.SiteID, row *logd
 	if err := limitFallbacks(ctx, tx, peer, q.Reader, offers); err != nil {
 		return nil, err
 	}
-	return offers, applyRebuilds(ctx, tx, own, peer, q.Reader, offers)
+	if err := applyRebuilds(ctx, tx, own, peer, q.Reader, offers); err != nil {
+		return nil, err
+	}
+	if gate.IsForOlderPeer() {
+		limitToErasures(offers)
+	}
+	return offers, nil
+}
+
+// limitToErasures ends all offers but those of erasures and their results.
+func limitToErasures(offers []offer) {
+	for i, o := range offers {
+		if o.Kind != federation.EntryErasure && o.Kind != federation.EntryErasureResult {
+			offers[i].isForPeer, offers[i].isDeferred = false, false
+		}
+	}
 }
 
 // limitFallbacks ends the offer of each withdrawal that names recalled values, unless the peer does not know recalls

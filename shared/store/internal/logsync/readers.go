@@ -39,7 +39,8 @@ func (s Tables) AlertReaders(ctx context.Context, own federation.SiteID, alertID
 		for _, p := range peers {
 			if gate := gates.For(p.Peer); IsAdmitted(gate.WithoutHold(), alert) {
 				readers = append(readers, readerOf(p, rows, func(r logdb.Row) bool {
-					return r.Position <= p.Sent && (gate.Hold == "" || r.Signature != "") // the first sending signs it
+					isSigned := r.Signature != "" // by the first sending
+					return p.WasSent(r.Kind, r.Position) && (gate.Hold == "" || isSigned)
 				}))
 			}
 		}
@@ -73,7 +74,7 @@ func readersAtPeer(ctx context.Context, tx bun.IDB, own federation.SiteID, alert
 		former, err := audiencedb.WithoutRevoked(ctx, tx, rebuilt[origin].Statement)
 		for _, p := range peers {
 			if p.Peer != origin && p.Reader.V.Sites != nil && former.Admits(alert.Audience, own, p.Peer) {
-				readers = append(readers, readerOf(p, rows, func(r logdb.Row) bool { return r.Position <= p.Sent }))
+				readers = append(readers, readerOf(p, rows, func(r logdb.Row) bool { return p.WasSent(r.Kind, r.Position) }))
 			}
 		}
 		return readers, err
@@ -97,12 +98,12 @@ func readersAtPeer(ctx context.Context, tx bun.IDB, own federation.SiteID, alert
 		since, isSilent := silentSince[p.Peer]
 		reader := readerOf(p, rows, func(r logdb.Row) bool {
 			if p.Peer == origin || r.Kind == federation.EntryErasure {
-				return r.Position <= p.Sent
+				return p.WasSent(r.Kind, r.Position)
 			}
-			isForwarded := r.ForwardPosition > 0 && r.ForwardPosition <= p.Sent && p.Reader.V.Knows(origin)
+			isForwarded := r.ForwardPosition > 0 && p.WasSent(r.Kind, r.ForwardPosition) && p.Reader.V.Knows(origin)
 			isAtOrigin := r.OriginPosition > 0 || r.Position <= atOrigin
 			return isForwarded || p.Reader.V.HasRead(origin, r.OriginPosition) ||
-				isAtOrigin && (!isSilent || r.At.Before(since))
+				isAtOrigin && !p.Gate.V.IsForOlderPeer() && (!isSilent || r.At.Before(since))
 		})
 		reader.NeedsOrigin = p.Reader.V.Sites == nil
 		readers = append(readers, reader)

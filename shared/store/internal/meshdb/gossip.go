@@ -28,7 +28,8 @@ type GossipResult struct {
 	Stale bool
 	// FirstSeen is set if the peer was unknown.
 	FirstSeen bool
-	// Exchanged is set if the peer switched between direct and relay mode.
+	// Exchanged is set if the peer switched between direct and relay mode, or if its [federation.HoldOlderPeer] began
+	// or ended.
 	Exchanged bool
 	// Rerouted is set if the peer began or stopped to send its alerts to this site through the primary.
 	Rerouted bool
@@ -276,6 +277,10 @@ func (k *knownPeer) apply(g federation.Gossip, own federation.SiteID, at time.Ti
 	k.link.LastHeartbeatAt, k.link.PeerView.V = sqldb.Stamp(at),
 		g.View(own, k.link.PeerView.V, k.site.HeartbeatSentAt.Time)
 	result.Rerouted = wasRelayed != k.link.link().RelayedHere()
+	if k.link.Probe.V.IsOfOlderPeer() != (g.Reach == nil) {
+		k.link.Probe.V.Reach = g.Reach // also if the peer is leaving
+		result.Exchanged = !result.FirstSeen
+	}
 	if !g.Leaving {
 		k.link.Probe.V.Reach = g.Reach
 		k.link.PeerKeeps, k.needsView = !g.LinksSince.IsZero(), k.needsView || slices.Contains(g.Lacks, own)

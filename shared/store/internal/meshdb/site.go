@@ -208,6 +208,11 @@ func (s Tables) Links(ctx context.Context) ([]federation.Link, error) {
 	return linksOf(rows), nil
 }
 
+// SelectOlderLinks returns a query for the links for which [federation.Probe.IsOfOlderPeer] is true.
+func SelectOlderLinks(db bun.IDB) *bun.SelectQuery {
+	return db.NewSelect().Model((*LinkRow)(nil)).Where(`probe NOT LIKE '%"reach":%'`)
+}
+
 // FindLink returns the link with the given ID and whether it exists. The ID may name the two sites in either order.
 func (s Tables) FindLink(ctx context.Context, id string) (l federation.Link, found bool, err error) {
 	links, err := s.linksOf(ctx, federation.LinkIDs(id))

@@ -100,10 +100,11 @@ func (s Tables) Inbound(ctx context.Context, own federation.SiteID,
 const (
 	holdRow  federation.Direction = "hold"  // its peer is the reason
 	rulesRow federation.Direction = "rules" // its peer is [federation.Gates.Rules]
+	olderRow federation.Direction = "older" // its peer gets [federation.HoldOlderPeer]
 )
 
-// gatesOf selects one row per known peer, one row per gate of the direction, one row per hold, and one with the number
-// of the rules. It is a single statement because it runs for every alert.
+// gatesOf selects one row per known peer, one row per gate of the direction, one row per hold and older peer, and one
+// with the number of the rules. It is a single statement because it runs for every alert.
 func gatesOf(db bun.IDB, own federation.SiteID, d federation.Direction) *bun.SelectQuery {
 	known := db.NewSelect().Model((*meshdb.SiteRow)(nil)).
 		ColumnExpr(
@@ -117,7 +118,9 @@ func gatesOf(db bun.IDB, own federation.SiteID, d federation.Direction) *bun.Sel
 	holds := restrictiondb.SelectAlertHolds(db).ColumnExpr("reason, ?, '', '[]', '[]', '[]'", holdRow)
 	rules := db.NewSelect().Model((*audiencedb.StatementRow)(nil)).
 		ColumnExpr("CAST(rules AS text), ?, '', '[]', '[]', '[]'", rulesRow).Where("site = ?", own)
-	return known.UnionAll(set).UnionAll(holds).UnionAll(rules)
+	older := meshdb.SelectOlderLinks(db).
+		ColumnExpr("CASE WHEN site_a = ? THEN site_b ELSE site_a END, ?, '', '[]', '[]', '[]'", own, olderRow)
+	return known.UnionAll(set).UnionAll(holds).UnionAll(rules).UnionAll(older)
 }
 
 // GatesIn converts the rows of [gatesOf] to gates. The parameter policy is the gate of the policy in force, or nil.
@@ -132,13 +135,20 @@ func GatesIn(rows []GateRow, d federation.Direction, def federation.Gate,
 	gates := federation.Gates{Default: def.Under(policy), Peers: make(map[federation.SiteID]federation.Gate, len(rows))}
 	for _, r := range rows {
 		switch _, isSet := gates.Peers[r.Peer]; {
-		case r.Direction == holdRow:
+		case r.Direction == holdRow, r.Direction == olderRow:
 		case r.Direction == rulesRow:
 			gates.Rules, _ = strconv.ParseInt(string(r.Peer), 10, 64) // the column has only such numbers
 		case r.Direction == d:
 			gates.Peers[r.Peer] = r.setting().Over(def).Under(policy)
 		case !isSet: // the row of a known peer; its gate may come before or after it
 			gates.Peers[r.Peer] = gates.Default
+		}
+	}
+	for _, r := range rows {
+		if r.Direction == olderRow {
+			gate := gates.For(r.Peer)
+			gate.Hold = federation.HoldOlderPeer
+			gates.Peers[r.Peer] = gate
 		}
 	}
 	return gates
