@@ -39,8 +39,7 @@ func (b *buffer) keep(own federation.SiteID, g federation.Gossip, t federation.T
 	hasTime := delay < interval && 2*interval+delay < t.Degraded
 	hasNews := len(g.Lacks) > 0 || slices.ContainsFunc(g.Links, func(v federation.LinkView) bool {
 		known, isKnown := b.views[g.SiteID]
-		return v.Status == federation.Down && g.Reach == nil ||
-			v.Peer == own && (!isKnown || v.Status != known.Status || v.Cause != known.Cause || v.Relayed != known.Relayed)
+		return v.Peer == own && (!isKnown || v.Status != known.Status || v.Cause != known.Cause || v.Relayed != known.Relayed)
 	})
 	if !isRegular || !hasTime || hasNews || !reflect.DeepEqual(state(g), state(last)) {
 		return false

@@ -53,7 +53,7 @@ func testBuffer(t *testing.T, interval time.Duration) {
 	g.LogPosition = new(int64(7))
 	send("a longer site log", interval, true)
 	g.Links = []federation.LinkView{{Peer: "site-x", Status: federation.Down}}
-	send("a failed link", interval, true)
+	send("a failed link to another site", interval, false)
 	g.Links = []federation.LinkView{{Peer: "site-a", Status: federation.Healthy}}
 	send("a new view of the link to this site", interval, true)
 	send("the same view", interval, false)

@@ -12,7 +12,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -58,43 +57,25 @@ func (h heartbeat) informLater(ctx context.Context, to peerchange.Receivers) err
 		h.sending.toAll.Load() != sent {
 		return err
 	}
-	subjects, hasReleased, err := h.subjectsFor(ctx, to)
-	if err != nil || hasReleased || isForAll(to) {
+	if isForAll(to) {
+		return h.bus.Wake(ask.Heartbeat)
+	}
+	return h.inform(ctx, to)
+}
+
+// inform sends a heartbeat to some peers, or to all if it cannot read the sites.
+func (h heartbeat) inform(ctx context.Context, to peerchange.Receivers) error {
+	own := h.bus.Site().ID
+	sites, err := h.store.Sites(ctx, own)
+	if err != nil {
 		return errors.Join(err, h.bus.Wake(ask.Heartbeat))
+	}
+	var subjects []string
+	for _, s := range sites {
+		isReceiver := (to.Hubs && lostsite.IsHub(s)) || slices.Contains(to.Peers, s.ID)
+		if isReceiver && !s.Local && !s.Revoked {
+			subjects = append(subjects, subject.HealthFor(s.ID, own))
+		}
 	}
 	return h.beatOn(ctx, subjects...)
-}
-
-// inform sends a heartbeat to some peers.
-func (h heartbeat) inform(ctx context.Context, to peerchange.Receivers) error {
-	subjects, hasReleased, err := h.subjectsFor(ctx, to)
-	switch {
-	case err != nil, hasReleased && len(to.Peers) == 0: // a command at the primary may wait for it
-		return errors.Join(err, h.bus.Wake(ask.Heartbeat))
-	case hasReleased:
-		err = peerchange.Report(h.bus)
-	}
-	return errors.Join(err, h.beatOn(ctx, subjects...))
-}
-
-// subjectsFor returns the subject for each receiver, and whether one gets only the heartbeats for all peers.
-func (h heartbeat) subjectsFor(ctx context.Context,
-	to peerchange.Receivers) (subjects []string, hasReleased bool, _ error) {
-	own := h.bus.Site().ID
-	sites, errSites := h.store.Sites(ctx, own)
-	var peers []federation.SiteID
-	for _, s := range sites {
-		if !s.Local && !s.Revoked && (to.Hubs && lostsite.IsHub(s) || slices.Contains(to.Peers, s.ID)) {
-			peers = append(peers, s.ID)
-		}
-	}
-	links, err := h.store.LinksTo(ctx, own, peers)
-	for _, l := range links {
-		if l.Probe.Reach == nil {
-			hasReleased = true
-		} else {
-			subjects = append(subjects, subject.HealthFor(l.Peer(own), own))
-		}
-	}
-	return subjects, hasReleased, errors.Join(errSites, err)
 }

@@ -146,7 +146,7 @@ func (h heartbeat) publish(ctx context.Context, g federation.Gossip, before fede
 		}
 		return err
 	})
-	if last := h.sending.last; err != nil { // without its state, the peers would take this site for an older version
+	if last := h.sending.last; err != nil { // the peers would otherwise delete the state that they have
 		if g.Sharing == nil {
 			g.Sharing, g.PassesFor = last.Sharing, last.PassesFor
 		}

@@ -64,8 +64,8 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, s
 			// The hub and the heartbeats still watch this link.
 		case s.behind[peer]:
 			every := longest
-			if s.link.Probe.ServerAnswers || !s.hubReports() && (!isSteady(l) || p.suspects.contains(peer)) {
-				every = often // the hub does not watch this link, or is too old to report a lossy line
+			if s.link.Probe.ServerAnswers || !s.hubReports() && !isSteady(l) {
+				every = often // the hub does not watch this link, or sends no report of a lossy line
 			}
 			// These links share a round, and so a transaction. The first echo stores the longer interval.
 			shift := federation.Shift(own, own, every)

@@ -33,7 +33,7 @@ func secondaryOfLargeMesh(t *testing.T, now func() time.Time) prober {
 	}
 	return prober{
 		relayedInterval: time.Minute, store: st.MeshTables, bus: bus, now: now, lastFullRound: new(atomic.Int64),
-		log: slog.New(slog.DiscardHandler), buffer: &buffer{}, suspects: &suspects{},
+		log: slog.New(slog.DiscardHandler), buffer: &buffer{},
 		routes: func(context.Context, federation.Identity) (store.Routes, error) { return routes, nil },
 	}
 }

@@ -124,19 +124,10 @@ func (p prober) record(ctx context.Context, results map[federation.SiteID]federa
 	if err != nil {
 		return nil, fmt.Errorf("recording the echoes: %w", err)
 	}
-	var lost []federation.SiteID
-	for peer, e := range results {
-		id := federation.LinkID(own, peer)
-		isChanged := slices.ContainsFunc(done.Changes, func(c store.Change) bool { return c.ID == id })
-		if e.Outcome != federation.Answered && (isChanged || done.Doubted[id]) {
-			lost = append(lost, peer)
-		}
-	}
-	err = p.announce(ctx, lost)
 	if len(done.Changes) == 0 {
-		return done.Doubted, err
+		return done.Doubted, nil
 	}
-	return done.Doubted, errors.Join(err, p.publishChanges(ctx, done.Changes), p.informPeers(ctx, done.Changes))
+	return done.Doubted, errors.Join(p.publishChanges(ctx, done.Changes), p.informPeers(ctx, done.Changes))
 }
 
 // publishChanges logs changed links, and lets alertrelay publish their events.

@@ -21,7 +21,7 @@ import (
 // recentEchoes is the number of echoes to the hub that are sent while another one waits for [slowTimeout].
 const recentEchoes = 5
 
-// star is the place of this site at its hub. The hub is empty at the primary, at a relay, and at a hub before 0.4.0.
+// star is the place of this site at its hub. The hub is empty at the primary and at a relay.
 type star struct {
 	hub    federation.SiteID
 	link   federation.Link   // to the hub
@@ -32,21 +32,11 @@ type star struct {
 	mayBeDue bool
 }
 
-// sitesOf returns the peers that are connected to a hub. Sites of version 0.3.0 and older do not name their hub.
-func sitesOf(routes store.Routes, hub federation.SiteID) (peers []federation.SiteID) {
-	for _, s := range routes.Sites {
-		if hub != "" && s.Hub == hub && !s.Local {
-			peers = append(peers, s.ID)
-		}
-	}
-	return peers
-}
-
 // hubOf returns the hub of this site if it watches its sites for each other, or "".
 func hubOf(routes store.Routes) federation.SiteID {
 	own := slices.IndexFunc(routes.Sites, func(s federation.Site) bool { return s.Local })
 	for _, s := range routes.Sites {
-		if own >= 0 && !s.Local && s.ID == routes.Sites[own].Hub && s.Roster != nil {
+		if own >= 0 && !s.Local && s.ID == routes.Sites[own].Hub {
 			return s.ID
 		}
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-// storeInStar returns the database of a site whose peers are connected to site-a, except for site-g, which has a
-// released version.
+// storeInStar returns the database of a site whose peers are connected to site-a, except for site-g, which names
+// no hub.
 func storeInStar(t *testing.T, own federation.SiteID) *store.Store {
 	t.Helper()
 	st := storetest.Open(t)
@@ -26,7 +26,7 @@ func storeInStar(t *testing.T, own federation.SiteID) *store.Store {
 		t.Fatal(err)
 	}
 	for _, id := range []federation.SiteID{"site-a", "site-b", "site-c", "site-d", "site-e"} {
-		g := federation.Gossip{SiteID: id, SiteName: string(id), SentAt: time.Now(), Roster: &federation.RosterState{}}
+		g := federation.Gossip{SiteID: id, SiteName: string(id), SentAt: time.Now(), Reach: &federation.Reach{}}
 		if id != "site-a" {
 			g.Hub = "site-a"
 		}
@@ -53,7 +53,7 @@ func storeInStar(t *testing.T, own federation.SiteID) *store.Store {
 }
 
 // It is not parallel, because the tests with thousands of peers make echoes late.
-func TestSiteWithRareEchoesLearnsOfSilentPeerFromItsHub(t *testing.T) {
+func TestSiteWithRareEchoesFindsSilentPeerWhileItsHubIsStopped(t *testing.T) {
 	natstest.Long(t)
 	hub := natstest.StartHub(t, conf.DevHub)
 	leaf := natstest.StartLeaf(t, conf.DevLeaf, hub)
@@ -63,7 +63,7 @@ func TestSiteWithRareEchoesLearnsOfSilentPeerFromItsHub(t *testing.T) {
 		onEcho(t, hub, peer, func(msg *nats.Msg) {
 			if silent.Load() != msg.Subject {
 				if err := msg.Respond([]byte(`{"at":"` + time.Now().Format(time.RFC3339Nano) + `"}`)); err != nil {
-					t.Log(err) // an announcement can outlast the connection
+					t.Log(err) // an echo can outlast the connection
 				}
 			}
 		})
@@ -79,9 +79,6 @@ func TestSiteWithRareEchoesLearnsOfSilentPeerFromItsHub(t *testing.T) {
 			t.Errorf("%s gets an echo every %d s, want one per second", l.ID, l.Probe.EverySeconds)
 		}
 	}
-	silent.Store(subject.Echo("site-c"))
-	b.awaitLink(t, "site-c", federation.LinkDegraded, federation.EchoLost)
-
 	a.stop()
 	silent.Store(subject.Echo("site-d"))
 	b.awaitLink(t, "site-d", federation.LinkDegraded, federation.EchoLost)

@@ -30,7 +30,7 @@ func TestSiteAtHubProbesNewLinksRarelyButHubAndUnreachablePeersEachSecond(t *tes
 	}
 	p := prober{
 		relayedInterval: 15 * time.Second, store: st.MeshTables, routes: st.Routes, lastFullRound: new(atomic.Int64),
-		buffer: &buffer{}, suspects: &suspects{}, now: func() time.Time { return now },
+		buffer: &buffer{}, now: func() time.Time { return now },
 		links: &slowLinks{}, thresholds: ages, bus: natstest.Bus(t, natstest.Start(t, own), own, "linkprobe"),
 		isStarved: func() bool { return false },
 	}

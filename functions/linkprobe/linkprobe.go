@@ -28,6 +28,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
 	"github.com/auroramesh/auroramesh/functions/internal/routecache"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -51,8 +52,7 @@ func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store
 	p := prober{relayedInterval: relayedInterval, thresholds: t, store: st.MeshTables, bus: bus, log: log, now: now,
 		routes: routecache.New(st.Routes, st.Peers), lastFullRound: new(atomic.Int64),
 		following: new(sync.Mutex), rest: new(atomic.Pointer[rest]), isStarved: bus.IsOverloaded,
-		buffer: &buffer{}, suspects: &suspects{reports: make(chan []federation.SiteID, 16)},
-		links: &slowLinks{late: map[federation.SiteID]federation.Echo{}},
+		buffer: &buffer{}, links: &slowLinks{late: map[federation.SiteID]federation.Echo{}},
 		echoes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "aurora_link_echoes_total",
 			Help: "Echoes sent to a peer by outcome: answered, lost (no answer within 0.8 s, or 3 s on a slow link), " +
 				"unjudged (lost while this site was overloaded, which says nothing about the link), disconnected (the peer " +
@@ -78,8 +78,7 @@ func New(relayedInterval time.Duration, t federation.Thresholds, st *store.Store
 			function.OnBatch(subject.Connected, p.onConnected, reports("joined", 0)...),
 			function.On(subject.Refused, p.publishRejected, function.Named("refused")),
 			function.OnBatch(subject.AllRefused, p.recordRejected, reports("told", recheckPause)...),
-			function.Background(p.checkSuspects, function.Named("suspects")),
-			function.Reply(echoEndpoint, p.echo, function.Parallel(2), function.OncePerServer()),
+			function.Reply(ask.Echo, p.echo, function.Parallel(2), function.OncePerServer()),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}
@@ -95,7 +94,6 @@ type prober struct {
 	rest            *atomic.Pointer[rest]
 	links           *slowLinks
 	buffer          *buffer
-	suspects        *suspects
 	bus             *function.Bus
 	echoes          *prometheus.CounterVec
 	trips           *prometheus.HistogramVec
@@ -104,8 +102,7 @@ type prober struct {
 	isStarved       func() bool
 }
 
-func (p prober) echo(_ context.Context, q echoRequest) (federation.EchoReply, error) {
-	p.suspects.report(q.Lost)
+func (p prober) echo(context.Context, ask.None) (federation.EchoReply, error) {
 	return federation.EchoReply{At: p.now().UTC(), Server: function.ServerName(p.bus.Conn())}, nil
 }
 

@@ -209,24 +209,16 @@ const MaxSiteName = 128
 // LastHeartbeat describes the heartbeats that have been received from a site.
 type LastHeartbeat struct {
 	Number int64     // highest heartbeat number
-	SentAt time.Time // send time of the last heartbeat, by the clock of the site
 	Newest time.Time // latest send time of all heartbeats, by the clock of the site
-	At     time.Time // when the last heartbeat arrived, by the local clock
 }
 
-// Follows reports whether a heartbeat that arrives at the given time is newer than all heartbeats received before. An
-// older heartbeat may be a copy that somebody sent again to make a stopped site look alive.
+// Follows reports whether a heartbeat is newer than all heartbeats received before. An older heartbeat may be a copy
+// that somebody sent again to make a stopped site look alive.
 //
 // A heartbeat is newer if its number is higher or its send time is later. One of the two remains true if the clock of
-// the site is set back or its database is restored. Version 0.1.0 sends no number. After a silence of at least the time
-// limit, an earlier send time of that version is accepted if it agrees with the local clock. The clock of the site was
-// then ahead and has been corrected.
-func (g Gossip) Follows(last LastHeartbeat, at time.Time, limit time.Duration) bool {
-	if g.Number > last.Number || g.SentAt.After(last.Newest) {
-		return true
-	}
-	corrected := at.Sub(g.SentAt).Abs() <= limit
-	return g.Number == 0 && corrected && (g.SentAt.After(last.SentAt) || at.Sub(last.At) >= limit)
+// the site is set back or its database is restored.
+func (g Gossip) Follows(last LastHeartbeat) bool {
+	return g.Number > last.Number || g.SentAt.After(last.Newest)
 }
 
 func itoa(n int) string { return strconv.Itoa(n) }

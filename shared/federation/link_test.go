@@ -103,26 +103,21 @@ func TestLinkIsDownAndSiteOfflineWithoutHeartbeat(t *testing.T) {
 }
 
 func TestHeartbeatIsNewerWithHigherNumberOrTime(t *testing.T) {
-	const limit = 45 * time.Second
-	last := federation.LastHeartbeat{Number: 7, SentAt: noon, Newest: noon.Add(time.Hour), At: noon}
+	last := federation.LastHeartbeat{Number: 7, Newest: noon.Add(time.Hour)}
 	for _, c := range []struct {
 		name   string
 		number int64
 		sent   time.Time
-		at     time.Time
 		want   bool
 	}{
-		{"a higher number, although the clock was set back", 8, noon.Add(-time.Hour), noon, true},
-		{"a later time, although the database was restored", 3, noon.Add(2 * time.Hour), noon, true},
-		{"the same again", 7, noon, noon.Add(time.Hour), false},
-		{"an older one after a day", 6, noon.Add(time.Minute), noon.Add(24 * time.Hour), false},
-		{"no number, and the corrected time", 0, noon.Add(time.Minute), noon.Add(time.Minute), true},
-		{"no number, and an older time before the limit", 0, noon.Add(-time.Second), noon.Add(limit - 1), false},
-		{"no number, and an older time after the limit", 0, noon.Add(-time.Second), noon.Add(limit), false},
+		{"a higher number, although the clock was set back", 8, noon.Add(-time.Hour), true},
+		{"a later time, although the database was restored", 3, noon.Add(2 * time.Hour), true},
+		{"the same again", 7, noon, false},
+		{"an older one", 6, noon.Add(time.Minute), false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			g := federation.Gossip{Number: c.number, SentAt: c.sent}
-			if got := g.Follows(last, c.at, limit); got != c.want {
+			if got := g.Follows(last); got != c.want {
 				t.Errorf("got %t", got)
 			}
 		})

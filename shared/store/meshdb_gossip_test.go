@@ -23,7 +23,6 @@ func TestGossipOnEveryDatabase(t *testing.T) {
 		firstGossipCreatesPeer,
 		newPeerIsKnownTogetherWithItsLog,
 		staleGossipChangesNothing,
-		olderHeartbeatIsAcceptedAfterSilence,
 		nameOfAnotherSiteIsReplacedByID,
 		repeatedHeartbeatIsStale,
 		linkIsFoundWithSitesInEitherOrder,
@@ -289,18 +288,6 @@ func staleGossipChangesNothing(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "the site", dbtest.SiteNamed(t, s, "site-b"), before)
 	dbtest.Equal(t, "the links", dbtest.Must(s.Links(t.Context()))(t), []federation.Link{firstLink()})
 	dbtest.Equal(t, "events", events(t, s), map[string]federation.Event{})
-}
-
-func olderHeartbeatIsAcceptedAfterSilence(t *testing.T, f dbtest.Fixture) {
-	s := f.Migrated(t)
-	dbtest.MustRecordGossip(t, s, dbtest.GossipOf("site-b", dbtest.After(time.Hour)), dbtest.T0)
-	if !dbtest.MustRecordGossip(t, s, dbtest.GossipOf("site-b", dbtest.T0), dbtest.After(44*time.Second)).Stale {
-		t.Error("an older heartbeat was accepted after 44 s")
-	}
-	if dbtest.MustRecordGossip(t, s, dbtest.GossipOf("site-b", dbtest.T0), dbtest.After(45*time.Second)).Stale {
-		t.Error("an older heartbeat was rejected after 45 s")
-	}
-	dbtest.Equal(t, "sent at", dbtest.SiteNamed(t, s, "site-b").HeartbeatSentAt, dbtest.T0)
 }
 
 func nameOfAnotherSiteIsReplacedByID(t *testing.T, f dbtest.Fixture) {
@@ -611,7 +598,9 @@ func silenceIsMeasuredFromClockCorrection(t *testing.T, f dbtest.Fixture) {
 		t.Errorf("the link is %s (%s)", l.Status, l.Cause)
 	}
 	now := dbtest.After(dbtest.Ages.Down + time.Second)
-	dbtest.MustRecordGossip(t, s, dbtest.GossipOf("site-b", now), now)
+	next := dbtest.GossipOf("site-b", now)
+	next.Number = 1
+	dbtest.MustRecordGossip(t, s, next, now)
 	if l := dbtest.Must(s.Links(t.Context()))(t)[0]; l.Status != federation.Healthy || !l.LastHeartbeatAt.Equal(now) {
 		t.Errorf("gossip after the correction has no effect: %+v", l)
 	}

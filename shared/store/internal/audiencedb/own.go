@@ -3,7 +3,6 @@ package audiencedb
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/uptrace/bun"
@@ -54,7 +53,7 @@ func (s Tables) CompareGates(ctx context.Context, own federation.SiteID, gates f
 
 // StateAudiences makes a new statement of this site if its gates, its hold, its peers or its key have changed. The site
 // log then gets a new position, so that the peers read the statement after the next heartbeat. If it only adds a
-// peer, and all peers take it from that heartbeat, the position stays.
+// peer, and that heartbeat contains it, the position stays.
 func (s Tables) StateAudiences(ctx context.Context, own federation.SiteID, gates federation.Gates,
 	sites []federation.Site, at time.Time, sign func(*federation.Entry) error) error {
 	const doing = "stating the audiences"
@@ -74,16 +73,11 @@ func (s Tables) StateAudiences(ctx context.Context, own federation.SiteID, gates
 	if err := errors.Join(err, sign(&signed)); err != nil || now.Same(was) && signed.Key == stored.Key {
 		return err
 	}
-	links, err := meshdb.New(s.db).Links(ctx)
-	if err != nil {
-		return err
-	}
 	revoked, err := meshdb.ReadRevoked(ctx, s.db.Reader) // see StatementSince
 	if err != nil {
 		return sqldb.Failed(doing, err)
 	}
-	needsRequests := !now.OnlyAdds(was) || signed.Key != stored.Key || len(revoked) > 0 ||
-		slices.ContainsFunc(links, func(l federation.Link) bool { return l.Probe.Reach == nil })
+	needsRequests := !now.OnlyAdds(was) || signed.Key != stored.Key || len(revoked) > 0
 	return s.db.Write(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
 		return logdb.WithHead(ctx, tx, func(head *logdb.Head) error {
 			if last, err := SignedStatement(ctx, tx, own); err != nil || last.Signature != stored.Signature {

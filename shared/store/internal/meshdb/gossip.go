@@ -254,11 +254,10 @@ func (k *knownPeer) apply(g federation.Gossip, own federation.SiteID, at time.Ti
 		row.PassesFor, row.Policy, row.Sharing, row.Roster = k.site.PassesFor, k.site.Policy, k.site.Sharing, k.site.Roster
 	}
 	if result.FirstSeen = k.newSite; !result.FirstSeen {
-		last := federation.LastHeartbeat{Number: k.site.Heartbeats, SentAt: k.site.HeartbeatSentAt.Time,
-			Newest: k.site.newestSentAt(), At: k.site.LastHeartbeatAt.Time}
+		last := federation.LastHeartbeat{Number: k.site.Heartbeats, Newest: k.site.newestSentAt()}
 		// Compare the truncated times: otherwise a repeated heartbeat would seem newer than its stored copy.
 		g.SentAt = row.HeartbeatSentAt.Time
-		if !g.Follows(last, at, t.Degraded) {
+		if !g.Follows(last) {
 			return GossipResult{Stale: true}
 		}
 		row.Heartbeats = max(g.Number, last.Number)
