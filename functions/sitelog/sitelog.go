@@ -140,7 +140,7 @@ func (l siteLog) answer(ctx context.Context, q ask.EntriesRequest) (ask.EntriesR
 	var unsigned error
 	sign := func(e *federation.Entry) { unsigned = errors.Join(unsigned, l.bus.SignEntry(e)) }
 	request := store.EntriesRequest{
-		After: q.After, Recovery: q.Recovery, Forwarded: q.Forwarded, Reader: q.Reader, IsCaughtUp: l.catchUp.isDone(),
+		After: q.After, Recovery: q.Recovery, Reader: q.Reader, IsCaughtUp: l.catchUp.isDone(),
 		Loss: q.Loss, Period: l.period,
 	}
 	if q.After == 0 && l.period > 0 {

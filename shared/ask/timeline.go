@@ -39,7 +39,7 @@ type EntriesRequest struct {
 	After int64 `json:"after"` // position up to which the asking site has read this log
 	// Recovery asks for the return of lost entries if it has a new value. It is 0 at first.
 	Recovery int64 `json:"recovery"`
-	// Forwarded asks also for the entries of other sites about cases. Version 0.2.0 would reject them.
+	// Forwarded is always set. Without it, version 0.6.0 omits the entries of other sites about cases.
 	Forwarded bool `json:"forwarded,omitempty"`
 	// Reader asks also for the entries that the site forwards in place of their origin. Version 0.4.0 would reject them.
 	Reader *audience.Reader `json:"reader,omitempty"`

@@ -19,7 +19,7 @@ func TestLostOriginOnEveryDatabase(t *testing.T) {
 		lostOriginLeaksNothingAndSitesAgree,
 		sitesForwardOnlyWhatReaderLacks,
 		alertAfterStricterGateHasValidAudience,
-		noteStaysPendingAtReleasedVersion,
+		noteStaysPendingAtOlderPeer,
 		staleHubReturnsNothingErasedOrRetracted,
 		eachSiteErasesAlertOfFormerSite,
 		stormDoesNotDisplaceSignedAlertsOfOthers,
@@ -55,10 +55,6 @@ func sitesForwardOnlyWhatReaderLacks(t *testing.T, f dbtest.Fixture) {
 	m.read("london", "frankfurt", true)
 	dbtest.Equal(t, "indicators at a site that has forgotten the origin", active("london"), []string(nil))
 
-	released := dbtest.Must(m.sites["frankfurt"].EntriesFor(ctx, "frankfurt", "rome", store.EntriesRequest{Forwarded: true, IsCaughtUp: true},
-		dbtest.EveryGate, m.now(), 4000, signEntry))(t)
-	dbtest.Equal(t, "items for a released version", len(released.Entries)+len(released.Statements), 0)
-
 	dbtest.Must(m.sites["oslo"].PinKey(ctx, "oslo", "frankfurt", "key", m.now()))(t)
 	dbtest.Equal(t, "entries for a new site without the key", m.read("oslo", "frankfurt", true), 0)
 	m.join("oslo")
@@ -84,7 +80,7 @@ func alertAfterStricterGateHasValidAudience(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "oslo is in the later audience", statement.Admits(audience.Of(later, alert, ""), "oslo"), true)
 }
 
-func noteStaysPendingAtReleasedVersion(t *testing.T, f dbtest.Fixture) {
+func noteStaysPendingAtOlderPeer(t *testing.T, f dbtest.Fixture) {
 	m, ctx := newLostMesh(t, f, 4), t.Context()
 	id, paris := m.raise("Ransomware", federation.High, "edr", federation.TLPAmber).ID, m.sites["paris"]
 	m.pull("paris")
@@ -92,7 +88,8 @@ func noteStaysPendingAtReleasedVersion(t *testing.T, f dbtest.Fixture) {
 	m.loseOrigin()
 	m.note("paris", id, false)
 	m.read("frankfurt", "paris", true)
-	dbtest.Must(paris.EntriesFor(ctx, "paris", "london", store.EntriesRequest{}, dbtest.EveryGate, m.now(), 4000, signEntry))(t)
+	older := federation.Gate{Hold: federation.HoldOlderPeer}
+	dbtest.Must(paris.EntriesFor(ctx, "paris", "london", store.EntriesRequest{}, older, m.now(), 4000, signEntry))(t)
 
 	note := []string{m.view("paris", id).notes[0].ID}
 	dbtest.Equal(t, "readers", dbtest.Must(paris.AlertReaders(ctx, "paris", id, m.gates("paris")))(t), []federation.LogReader{

@@ -18,7 +18,7 @@ import (
 func TestRecallsOnEveryDatabase(t *testing.T) {
 	dbtest.Run(t,
 		redValueReachesNoFurtherSiteInAnyOrder,
-		onlyOlderMemberGetsRecalledValue,
+		noPeerGetsRecalledValue,
 		valueThatOlderVersionHasRelabelledIsRecalled,
 		siteRecallsOnlyItsOwnEntries,
 	)
@@ -113,19 +113,28 @@ func redValueReachesNoFurtherSiteInAnyOrder(t *testing.T, f dbtest.Fixture) {
 	}
 }
 
-func onlyOlderMemberGetsRecalledValue(t *testing.T, f dbtest.Fixture) {
+func noPeerGetsRecalledValue(t *testing.T, f dbtest.Fixture) {
 	s, own := f.Migrated(t), dbtest.Own.ID
-	dbtest.MustRecordGossip(t, s, dbtest.GossipOf("member", dbtest.T0), dbtest.T0)
+	dbtest.MustRecordGossip(t, s, dbtest.GossipOf("member", dbtest.Days(-1)), dbtest.Days(-1))
 	dbtest.AddIndicators(t, s, dbtest.T0, dbtest.WatchedFor(insider, ""))
 	dbtest.AddIndicators(t, s, dbtest.Days(1), redIndicator(insider))
-	dbtest.MustRecordGossip(t, s, dbtest.GossipOf("later", dbtest.Days(2)), dbtest.Days(2))
-	for _, c := range []struct {
-		peer   federation.SiteID
-		reader *audience.Reader
-		want   bool
-	}{{"member", nil, true}, {"member", &audience.Reader{}, true}, {"member", currentReader, false}, {"later", nil, false}} {
-		if got := bodiesOf(wholeLog(t, s, own, c.peer, c.reader)); strings.Contains(got, insider) != c.want || strings.Contains(got, "advisory") {
-			t.Errorf("%s with the reader %v gets %s", c.peer, c.reader, got)
+	for _, e := range dbtest.Must(s.EntriesAbout(t.Context(), federation.AboutIndicators(own)))(t) {
+		if recall.IsFallback(e) {
+			t.Errorf("the site has written the fallback %s", e.Body)
+		}
+	}
+	for _, author := range []federation.SiteID{own, "site-b"} { // version 0.6.0 has written these
+		storeEach(t, s, own, indicatorEntry(t, author, 9, federation.EntryIndicatorWithdrawn, recall.Body{IsFallback: true}, insider))
+	}
+	if err := s.ForwardEntries(t.Context(), "site-b"); err != nil {
+		t.Fatal(err)
+	}
+	pinned := map[federation.SiteID]audience.Progress{own: {}, "site-b": {}}
+	for _, peer := range []federation.SiteID{"member", "later"} {
+		for _, reader := range []*audience.Reader{nil, {Sites: pinned}, {Sites: pinned, KnowsRecalls: true}} {
+			if got := bodiesOf(wholeLog(t, s, own, peer, reader)); strings.Contains(got, insider) || strings.Contains(got, "advisory") {
+				t.Errorf("%s with the reader %v gets %s", peer, reader, got)
+			}
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 type Reader struct {
 	// Sites contains each site whose key the reader has pinned.
 	Sites map[federation.SiteID]Progress `json:"sites"`
-	// KnowsRecalls is set by the versions after 0.5.0. See package recall.
+	// KnowsRecalls is always set. Without it, version 0.6.0 sends withdrawals that name red values.
 	KnowsRecalls bool `json:"recalls,omitempty"`
 }
 

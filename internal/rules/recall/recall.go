@@ -12,14 +12,14 @@ import (
 // MaxEntries is the highest number of entries that one recall names.
 const MaxEntries = 500
 
-// Body is the body of a [federation.EntryIndicatorWithdrawn], with the fields that versions up to 0.5.0 ignore.
+// Body is the body of a [federation.EntryIndicatorWithdrawn], with the fields of a recall.
 type Body struct {
 	federation.IndicatorBody
 	// Entries has the IDs of the recalled entries. Each site ends their indicators, and gives them to no other site.
 	Entries []string `json:"recalls,omitempty"`
 	// Until is when the last indicator in these entries ends.
 	Until time.Time `json:"recalls_until,omitzero"`
-	// IsFallback marks the withdrawal that replaces a recall for versions up to 0.5.0. It names the values.
+	// IsFallback marks a withdrawal that version 0.6.0 writes with each recall, for older peers. It names the values.
 	IsFallback bool `json:"recall_fallback,omitempty"`
 }
 
@@ -32,5 +32,5 @@ func Read(e federation.Entry) (b Body) {
 	return b
 }
 
-// IsFallback reports whether an entry is only for sites that do not know recalls.
+// IsFallback reports whether an entry has [Body.IsFallback]. No peer may get such an entry.
 func IsFallback(e federation.Entry) bool { return Read(e).IsFallback }

@@ -17,7 +17,7 @@ import (
 func appendIndicators(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID,
 	kind federation.EntryKind, all []federation.Indicator, at time.Time) error {
 	w := entryWriter{tx: tx, head: head, own: own, person: access.PersonOf(ctx), at: at}
-	if err := w.writeIndicators(ctx, kind, all, recall.Body{}); err != nil {
+	if err := w.writeIndicators(ctx, kind, all); err != nil {
 		return err
 	}
 	return Apply(ctx, tx, head, own, w.written, at)
@@ -33,13 +33,12 @@ type entryWriter struct {
 	written []federation.Entry
 }
 
-// writeIndicators writes the indicators in as few entries as possible, each with the further fields of body.
-func (w *entryWriter) writeIndicators(ctx context.Context, kind federation.EntryKind, all []federation.Indicator,
-	body recall.Body) (err error) {
+// writeIndicators writes the indicators in as few entries as possible.
+func (w *entryWriter) writeIndicators(ctx context.Context, kind federation.EntryKind,
+	all []federation.Indicator) (err error) {
 	bodies, labels := federation.PackIndicators(all)
 	for i := 0; i < len(bodies) && err == nil; i++ {
-		body.IndicatorBody = bodies[i]
-		err = w.write(ctx, kind, labels[i], body)
+		err = w.write(ctx, kind, labels[i], recall.Body{IndicatorBody: bodies[i]})
 	}
 	return err
 }

@@ -27,31 +27,24 @@ func recallValues(ctx context.Context, tx bun.Tx, head *logdb.Head, own federati
 	}
 	w := entryWriter{tx: tx, head: head, own: own, at: at}
 	var ids []string
-	var fallback []federation.Indicator
 	var until time.Time
 	for _, e := range plan.entries {
 		var others []federation.Indicator
 		for _, i := range e.Indicators() {
 			until = sqldb.Latest(until, i.Until)
-			switch v := valueOf(i); {
-			case plan.isRestricted[v]:
-				fallback = append(fallback, federation.Indicator{Type: i.Type, Value: i.Value, TLP: i.TLP, Until: i.Until})
-			case plan.lastEntry[v] == e.ID:
+			if v := valueOf(i); !plan.isRestricted[v] && plan.lastEntry[v] == e.ID {
 				others = append(others, i)
 			}
 		}
 		ids, w.person = append(ids, e.ID), access.Person{Name: e.Person, Verified: e.Verified}
-		if err := w.writeIndicators(ctx, e.Kind, others, recall.Body{}); err != nil {
+		if err := w.writeIndicators(ctx, e.Kind, others); err != nil {
 			return err
 		}
 	}
 	w.person = access.PersonOf(ctx)
-	const withdrawal = federation.EntryIndicatorWithdrawn
-	if err := w.writeIndicators(ctx, withdrawal, fallback, recall.Body{IsFallback: true}); err != nil {
-		return err
-	}
 	for some := range slices.Chunk(ids, recall.MaxEntries) {
-		if err := w.write(ctx, withdrawal, federation.DefaultTLP, recall.Body{Entries: some, Until: until}); err != nil {
+		body := recall.Body{Entries: some, Until: until}
+		if err := w.write(ctx, federation.EntryIndicatorWithdrawn, federation.DefaultTLP, body); err != nil {
 			return err
 		}
 	}
@@ -101,7 +94,7 @@ func planRecall(ctx context.Context, tx bun.IDB, own federation.SiteID,
 	return p, err
 }
 
-// changesIn returns the indicators that an entry adds or withdraws at a site that knows recalls.
+// changesIn returns the indicators that an entry adds or withdraws. A stored fallback changes none.
 func changesIn(e federation.Entry) []federation.Indicator {
 	if recall.IsFallback(e) {
 		return nil

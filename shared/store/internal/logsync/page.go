@@ -7,7 +7,6 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/internal/rules/recall"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
@@ -94,10 +93,7 @@ func nextOffers(ctx context.Context, tx bun.Tx, own federation.SiteID, row *logd
 	}
 	offers, err := forwardedOffers(ctx, tx, own, peer, q, upto)
 	for _, r := range rows {
-		e := r.Entry()
-		_, isCase := e.Case()
-		isForwarded := isCase && e.Site != own && e.Site != peer
-		isForPeer := (q.Forwarded || !isForwarded) && e.MayReceive(own, peer, admits, participates)
+		isForPeer := r.Entry().MayReceive(own, peer, admits, participates)
 		offers = append(offers, offer{Row: r, position: r.Position, isForPeer: isForPeer})
 	}
 	slices.SortFunc(offers, func(a, b offer) int { return cmp.Compare(a.position, b.position) })
@@ -105,44 +101,22 @@ func nextOffers(ctx context.Context, tx bun.Tx, own federation.SiteID, row *logd
 	if err != nil || len(offers) == 0 {
 		return nil, err
 	}
-	if err := limitFallbacks(ctx, tx, peer, q.Reader, offers); err != nil {
-		return nil, err
-	}
 	if err := applyRebuilds(ctx, tx, own, peer, q.Reader, offers); err != nil {
 		return nil, err
 	}
-	if gate.IsForOlderPeer() {
-		limitToErasures(offers)
+	for i, o := range offers {
+		if isWithheld(o.Entry(), gate) {
+			offers[i].isForPeer, offers[i].isDeferred = false, false
+		}
 	}
 	return offers, nil
 }
 
-// limitToErasures ends all offers but those of erasures and their results.
-func limitToErasures(offers []offer) {
-	for i, o := range offers {
-		if o.Kind != federation.EntryErasure && o.Kind != federation.EntryErasureResult {
-			offers[i].isForPeer, offers[i].isDeferred = false, false
-		}
-	}
-}
-
-// limitFallbacks ends the offer of each withdrawal that names recalled values, unless the peer does not know recalls
-// and may have these values.
-func limitFallbacks(ctx context.Context, tx bun.IDB, peer federation.SiteID, reader *audience.Reader,
-	offers []offer) error {
-	for i, o := range offers {
-		if !o.isForPeer || !recall.IsFallback(o.Entry()) {
-			continue
-		}
-		joinedAt, isKnown, err := meshdb.FirstSeen(ctx, tx, peer)
-		if err != nil {
-			return err
-		}
-		if reader != nil && reader.KnowsRecalls || !isKnown || !joinedAt.Before(o.At.Time) {
-			offers[i].isForPeer, offers[i].isDeferred = false, false
-		}
-	}
-	return nil
+// isWithheld reports whether a peer with the given gate must not get an entry, whatever other rules permit. A fallback
+// names recalled values. An older peer gets only erasures and their results.
+func isWithheld(e federation.Entry, gate federation.Gate) bool {
+	isErasure := e.Kind == federation.EntryErasure || e.Kind == federation.EntryErasureResult
+	return recall.IsFallback(e) || (gate.IsForOlderPeer() && !isErasure)
 }
 
 // conditions returns the functions that [federation.Entry.MayReceive] needs to decide about the given entries.

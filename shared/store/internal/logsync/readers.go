@@ -73,7 +73,7 @@ func readersAtPeer(ctx context.Context, tx bun.IDB, own federation.SiteID, alert
 	if rebuilt.IsFormerAlert(origin, alert.CreatedAt) { // see [applyRebuilds]
 		former, err := audiencedb.WithoutRevoked(ctx, tx, rebuilt[origin].Statement)
 		for _, p := range peers {
-			if p.Peer != origin && p.Reader.V.Sites != nil && former.Admits(alert.Audience, own, p.Peer) {
+			if p.Peer != origin && former.Admits(alert.Audience, own, p.Peer) {
 				readers = append(readers, readerOf(p, rows, func(r logdb.Row) bool { return p.WasSent(r.Kind, r.Position) }))
 			}
 		}
@@ -105,7 +105,7 @@ func readersAtPeer(ctx context.Context, tx bun.IDB, own federation.SiteID, alert
 			return isForwarded || p.Reader.V.HasRead(origin, r.OriginPosition) ||
 				isAtOrigin && !p.Gate.V.IsForOlderPeer() && (!isSilent || r.At.Before(since))
 		})
-		reader.NeedsOrigin = p.Reader.V.Sites == nil
+		reader.NeedsOrigin = p.Gate.V.IsForOlderPeer()
 		readers = append(readers, reader)
 	}
 	return readers, nil

@@ -29,8 +29,6 @@ const (
 type EntriesRequest struct {
 	After    int64 // position up to which the peer has read the log
 	Recovery int64 // a new value asks for the return of entries that the peer has lost
-	// Forwarded asks also for the entries of other sites about cases.
-	Forwarded bool
 	// Reader asks also for statements, and for the entries that this site forwards in place of their origin.
 	Reader *audience.Reader
 	// IsCaughtUp is set if this site knows the erasures and statements of its peers. Otherwise it defers these entries.
