@@ -18,7 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
-// timelineSite is site-a with the function timeline. It knows site-b, site-c, and site-old, which runs an older version.
+// timelineSite is site-a with the function timeline. It knows site-b and site-c.
 type timelineSite struct {
 	*testing.T
 	store *store.Store
@@ -28,7 +28,7 @@ type timelineSite struct {
 func startTimeline(t *testing.T) timelineSite {
 	t.Helper()
 	server, st := natstest.Start(t, own), storetest.Open(t)
-	for _, peer := range []federation.SiteID{"site-b", "site-c", "site-old"} {
+	for _, peer := range []federation.SiteID{"site-b", "site-c"} {
 		storetest.AddPeer(t, st, own, peer, time.Now())
 	}
 	if _, err := st.RecordLogPositions(t.Context(), map[federation.SiteID]int64{"site-b": 0, "site-c": 0}); err != nil {
@@ -145,9 +145,7 @@ func TestEntryThatCaseDoesNotPermitIsRejected(t *testing.T) {
 		"restricted alert":          {nil, alert("red"), fault.Conflict, "has the label red and must not leave"},
 		"alert with stricter label": {nil, alert("amber"), fault.Conflict, "stricter than the label green"},
 		"missing alert":             {nil, alert("none"), fault.NotFound, `alert "none" not found`},
-		"unknown site":              {nil, invite("site-x"), fault.Invalid, "use site-b, site-c or site-old"},
-		"older version":             {nil, invite("site-old"), fault.Conflict, "site-old runs an older version without cases"},
-		"offer to older version":    {nil, offer("site-old"), fault.Conflict, "site-old runs an older version without cases"},
+		"unknown site":              {nil, invite("site-x"), fault.Invalid, "use site-b or site-c"},
 		"second invitation":         {[]ask.CaseInput{invite("site-b")}, invite("site-b"), fault.Conflict, "site-b already participates"},
 		"offer to itself":           {nil, offer(own), fault.Conflict, "site-a owns the case already"},
 		"second offer":              {[]ask.CaseInput{offer("site-b"), {Kind: federation.EntryWithdrawn}}, offer("site-c"), fault.Conflict, "site-b has not answered the last offer: wait for its answer, or run \"auroramesh sites forget site-b\""},

@@ -1,7 +1,6 @@
 package functions_test
 
 import (
-	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
@@ -25,7 +24,7 @@ func (s timelineSite) entries(about string) []federation.Entry {
 	return entries
 }
 
-func TestChangeOfSummaryIsValidForReleasedVersions(t *testing.T) {
+func TestRepeatedChangeOfSummaryAddsOneEntry(t *testing.T) {
 	s := startTimeline(t)
 	id := s.open(ask.NewCase{Title: "Beacon", Severity: federation.High}).ID
 	in := changing(federation.ChangedBody{
@@ -36,10 +35,8 @@ func TestChangeOfSummaryIsValidForReleasedVersions(t *testing.T) {
 	if c.Summary != "One host.\nIsolated." || c.Verdict != federation.CaseBenign || c.Assignee != "Ana" {
 		t.Errorf("got %+v", c)
 	}
-	var released struct{ Severity federation.Severity }
-	entries := s.entries(federation.AboutCase(id))
-	if len(entries) != 2 || json.Unmarshal(entries[1].Body, &released) != nil || released.Severity != federation.High {
-		t.Errorf("want one change that repeats the severity, got %+v", entries)
+	if entries := s.entries(federation.AboutCase(id)); len(entries) != 2 {
+		t.Errorf("want one change, got %+v", entries)
 	}
 	_, err := s.add(id, changing(federation.ChangedBody{Verdict: new(federation.CaseVerdict("bad"))}))
 	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), federation.CaseVerdictForm) {

@@ -103,9 +103,6 @@ func newCabinet(t *testing.T, s *site) *cabinet {
 			{ID: "site-d", Name: "Site D"},
 		}}, nil
 	})
-	answers(t, s, ask.LogReaders, func(ask.LogReadersQuery) (ask.List[federation.LogReader], error) {
-		return ask.List[federation.LogReader]{Items: []federation.LogReader{{Site: "site-b"}, {Site: "site-c"}}}, nil
-	})
 	return c
 }
 
@@ -156,7 +153,7 @@ func TestOfferFormKeepsInputAfterError(t *testing.T) {
 	c.write(t, identity.ID, "Ana", federation.EntryOpened, federation.OpenedBody{Title: "Fake updater", Severity: federation.High})
 	path := "/cases/" + caseID + "/offer"
 	contains(t, s.do(t, http.MethodGet, path+"?to=site-c", ""), http.StatusOK, `<option value="site-c" selected>Site C (unreachable)`,
-		`<option value="site-d" disabled>Site D (version too old)`, "Site C</bdi> will see 0 alerts")
+		`<option value="site-d">Site D<`, "Site C</bdi> will see 0 alerts")
 	fields := []string{"to", "site-b", "assessment", "One host <1>", "last_action", "Isolated", "next_step", "Image"}
 	contains(t, s.submit(t, path, fields...), http.StatusUnprocessableEntity, "One host <1></textarea>", "Isolated</textarea>", `<option value="site-b" selected`,
 		"Required. Write “none” if nothing blocks the case.")
@@ -228,7 +225,7 @@ func TestCaseIsOpenedWithSelectedAlerts(t *testing.T) {
 	})
 	r := s.do(t, http.MethodGet, "/cases/new?id=alert-1@2026-01-31T12:00:00Z&id=alert-2", "")
 	contains(t, r, http.StatusOK, "Add 2 alerts to a case", `value="Encryption"`, `<option value="critical" selected`, `<option value="green" selected`,
-		"Or add to an open case", "Fake &lt;updater&gt;", `value="site-d" disabled`)
+		"Or add to an open case", "Fake &lt;updater&gt;", `value="site-d">`)
 	r = s.do(t, http.MethodGet, "/cases/new?id=alert-1&id=alert-2&id=alert-3", "")
 	contains(t, r, http.StatusOK, "Add 3 alerts to a case", `<option value="red" selected`, `<option value="amber" disabled`,
 		"the case stays at this site", "only up to TLP:AMBER")

@@ -3,7 +3,6 @@ package timeline
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -288,23 +287,19 @@ func (t timeline) links(ctx context.Context) (map[federation.SiteID]federation.L
 	return links, err
 }
 
-// checkPeers returns an error if this site does not know all of the given peers, or if the version of one of them has
-// no cases. The parameter field is the field of the request that contains them.
+// checkPeers returns an error if this site does not know all of the given peers. The parameter field is the field
+// of the request that contains them.
 func (t timeline) checkPeers(ctx context.Context, field string, sites []federation.SiteID) error {
 	if len(sites) == 0 {
 		return nil
 	}
 	peers, err := t.store.Peers(ctx, t.bus.Site().ID)
-	able, ableErr := t.store.PeersWithLog(ctx)
-	if err := errors.Join(err, ableErr); err != nil {
+	if err != nil {
 		return err
 	}
 	for _, site := range sites {
 		if !slices.Contains(peers, site) {
 			return badfield.Error("this site does not know the site", field, string(site), known(peers))
-		}
-		if !slices.Contains(able, site) {
-			return fault.New(fault.Conflict, "%s runs an older version without cases", site)
 		}
 	}
 	return nil

@@ -177,9 +177,6 @@ func (w caseChange) change() (any, error) {
 	if err := w.checkPrevious(c); err != nil {
 		return nil, err
 	}
-	if c.Title == nil && c.Severity == nil && c.Closed == nil { // version 0.2.0 rejects a change without one of them
-		c.Severity = &w.c.Severity
-	}
 	switch open := w.openOffer(); {
 	case open == nil || c.Closed == nil || !*c.Closed:
 		return c, nil

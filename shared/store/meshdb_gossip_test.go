@@ -261,11 +261,11 @@ func firstLink() federation.Link {
 
 func newPeerIsKnownTogetherWithItsLog(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
-	current, older := dbtest.GossipOf("site-b", dbtest.T0), dbtest.GossipOf("site-old", dbtest.T0)
-	current.LogPosition = new(int64(3))
-	dbtest.MustRecordGossip(t, s, current, dbtest.T0)
-	dbtest.MustRecordGossip(t, s, older, dbtest.T0)
-	dbtest.Equal(t, "the peers with a log", dbtest.Must(s.PeersWithLog(t.Context()))(t), []federation.SiteID{"site-b"})
+	g := dbtest.GossipOf("site-b", dbtest.T0)
+	g.LogPosition = new(int64(3))
+	dbtest.MustRecordGossip(t, s, g, dbtest.T0)
+	dbtest.Equal(t, "the readers of the log", dbtest.Must(s.LogReaders(t.Context(), dbtest.Own.ID, ""))(t),
+		[]federation.LogReader{{Site: "site-b", Unread: []string{}}})
 	if !dbtest.Must(s.RecordLogPositions(t.Context(), map[federation.SiteID]int64{"site-b": 3}))(t) {
 		t.Error("the entries of the new peer count as read")
 	}

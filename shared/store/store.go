@@ -62,7 +62,7 @@
 // [LogTables] is [logdb.Tables], for timelines, evidence files and positions in the site log: AnnounceLog,
 // AppendEntries, AppendEntry, ClaimLog, DeleteIncompleteFile, DeleteUnusedFiles, EndForwarding, EntriesAbout,
 // FileBytes, FileChunk, FileSize, FinishFile, ForwardAfter, ForwardEntries, GatesSeen, HasNewErasures, HasUnforwarded,
-// HasUnforwardedAfter, IsAnnouncedRead, LogPosition, LogReaders, OwnersOf, PeersWithLog, ReadLogsAgain,
+// HasUnforwardedAfter, IsAnnouncedRead, LogPosition, LogReaders, OwnersOf, ReadLogsAgain,
 // RecordLogPositions, StoreFilePart, UnreadLogs.
 //
 // [DeliveryTables] is [deliverydb.Tables], for rejections, reconciliations, stalled deliveries and drills:

@@ -99,7 +99,6 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 		return caseForm{}, err
 	}
 	sites := k.siteBook(r)
-	k.addReaders(r, &sites)
 	f := caseForm{Case: c.Case, Name: r.PathValue("form"), EntryID: cmp.Or(values.Get("entry"), uuid.NewString())}
 	text := func(name, label, hint, missing string) formField {
 		return formField{Name: name, Label: label, Value: values.Get(name), Hint: hint, Missing: missing,
@@ -164,7 +163,7 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 	case c.IsLocal():
 		f.Blocked = "The label " + c.TLP.Mark() + " keeps this case at this site."
 	case f.Fields[0].Value == "":
-		f.Blocked = "There is no site to choose. The other sites take part already, or their version is too old."
+		f.Blocked = "There is no site to choose. The other sites take part already."
 	default:
 		f.Sight = k.newSight(r, c, federation.SiteID(f.Fields[0].Value), sites)
 	}
@@ -178,16 +177,14 @@ func siteField(name, selected string, sites siteBook, without []federation.SiteI
 		if slices.Contains(without, id) {
 			continue
 		}
-		o := option{choice{Value: string(id), Name: sites.name(id)}, !sites.knowsCases(id)}
-		if o.Disabled {
-			o.Name += " (version too old)"
-		} else if sites.isAway(id) {
+		o := option{choice: choice{Value: string(id), Name: sites.name(id)}}
+		if sites.isAway(id) {
 			o.Name += " (unreachable)"
 		}
 		f.Options = append(f.Options, o)
 	}
-	for i, o := range f.Options { // the first one that can be chosen is the default
-		if !o.Disabled && (selected == "" || selected == o.Value) {
+	for i, o := range f.Options { // the first one is the default
+		if selected == "" || selected == o.Value {
 			f.Options[i].Selected, f.Value = true, o.Value
 			break
 		}

@@ -58,7 +58,6 @@ func (k *Console) readNewCase(r *http.Request, values url.Values) (newCasePage, 
 		p.Back = backPath(values.Get("back"))
 	}
 	sites := k.siteBook(r)
-	k.addReaders(r, &sites)
 	severity, label, title := federation.Medium, federation.TLPAmber, ""
 	if ids := selectedIDs(values); len(ids) > 0 {
 		request := ask.WorkRequest{IDs: ids}
@@ -108,7 +107,7 @@ func (k *Console) readNewCase(r *http.Request, values url.Values) (newCasePage, 
 		return p, nil
 	}
 	for _, id := range sites.peers() {
-		o := option{choice{string(id), sites.name(id), slices.Contains(values["site"], string(id))}, !sites.knowsCases(id)}
+		o := option{choice: choice{string(id), sites.name(id), slices.Contains(values["site"], string(id))}}
 		p.Peers = append(p.Peers, o)
 	}
 	return p, nil

@@ -18,8 +18,6 @@ type siteBook struct {
 	names map[federation.SiteID]string
 	away  map[federation.SiteID]*time.Time // the last heartbeat of each site whose link is down
 	down  []federation.SiteID              // like away, without the links that only the peer reports as down
-	// readers contains the peers that can work on cases. It is nil if this is not known.
-	readers map[federation.SiteID]bool
 	// pending contains the sites that lack an entry, by its ID.
 	pending map[string][]federation.SiteID
 	// isComplete is false if the known sites could not be read.
@@ -56,24 +54,6 @@ func (b *siteBook) addPending(entries []ask.TimelineEntry) {
 	for _, e := range entries {
 		b.pending[e.ID] = e.PendingAt
 	}
-}
-
-// addReaders adds which peers can work on cases.
-func (k *Console) addReaders(r *http.Request, b *siteBook) {
-	readers, err := call(r.Context(), k, ask.LogReaders, ask.LogReadersQuery{})
-	if err != nil {
-		k.Log.WarnContext(r.Context(), "failed to read which sites work on cases", "error", err)
-		return
-	}
-	b.readers = map[federation.SiteID]bool{}
-	for _, reader := range readers.Items {
-		b.readers[reader.Site] = true
-	}
-}
-
-// knowsCases reports whether the version of a site can work on cases. If this is not known, it returns true.
-func (b siteBook) knowsCases(id federation.SiteID) bool {
-	return b.readers[id] || b.readers == nil
 }
 
 // name returns the name of a site, or its ID if the site is unknown here.

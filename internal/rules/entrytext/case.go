@@ -84,7 +84,7 @@ func (t *Timeline) changed(b federation.ChangedBody) Description {
 		}
 		t.title, line = *b.Title, append(line, fmt.Sprintf("title: %q", *b.Title))
 	}
-	// A change of only the summary, the verdict or the assignee repeats the severity, for sites of version 0.2.0.
+	// Up to version 0.6.0, a change of only the summary, the verdict or the assignee repeats the severity.
 	if b.Severity != nil && (*b.Severity != t.severity || b.Summary == nil && b.Verdict == nil && b.Assignee == nil) {
 		if *b.Severity != t.severity {
 			summary = append(summary, "severity: "+string(t.severity)+" → "+string(*b.Severity))

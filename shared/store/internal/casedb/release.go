@@ -52,7 +52,7 @@ func releases(c federation.Case, entries []federation.Entry, p assignment.Person
 	case c.Owner == p.Site:
 		r.Cases++
 		added = append(added, logdb.NewEntry{Kind: federation.EntryChanged, Body: federation.ChangedBody{
-			Term: c.Term, Assignee: new(""), Severity: &c.Severity, // version 0.2.0 needs a field that it knows
+			Term: c.Term, Assignee: new(""),
 		}})
 	default:
 		r.Warnings = append(r.Warnings, fmt.Sprintf("Ask %s to assign its case %s to somebody else.", c.Owner, c.ID))

@@ -45,14 +45,6 @@ func (s Tables) LogReaders(ctx context.Context, own federation.SiteID, caseID st
 	return readers, nil
 }
 
-// PeersWithLog returns the peers that have announced a site log, in order. Older versions have none.
-func (s Tables) PeersWithLog(ctx context.Context) ([]federation.SiteID, error) {
-	var peers []federation.SiteID
-	err := s.db.Reader.NewSelect().Model((*PeerRow)(nil)).Column("peer").Where("announced IS NOT NULL").
-		Order("peer").Scan(ctx, &peers)
-	return peers, sqldb.Failed("listing the peers with a site log", err)
-}
-
 // PeerRow says how far this site has read the log of a peer, and how far the peer has read the log of this site.
 type PeerRow struct {
 	bun.BaseModel `bun:"table:log_peers,alias:lp"`

@@ -44,8 +44,8 @@ type GossipResult struct {
 // An older heartbeat never overwrites a newer one (see [federation.Gossip.Follows]), even if two replicas store
 // heartbeats at the same time. The outbox gets an event for each change.
 //
-// A new peer is stored together with the position of its site log, because a known peer without one counts as an older
-// version. The caller stores later positions with [logdb.Tables.RecordLogPositions].
+// A new peer is stored together with the position of its site log, so that each known peer is a reader of the log of
+// this site. The caller stores later positions with [logdb.Tables.RecordLogPositions].
 func (s Tables) RecordGossips(ctx context.Context, own federation.SiteID, gossips []federation.Gossip, at time.Time,
 	t federation.Thresholds) (results []GossipResult, err error) {
 	heard := map[federation.SiteID]bool{}
