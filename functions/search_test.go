@@ -1,7 +1,6 @@
 package functions_test
 
 import (
-	"context"
 	"log/slog"
 	"strings"
 	"testing"
@@ -180,24 +179,6 @@ func TestPeerFindsNetworkUnlessSearchIsExact(t *testing.T) {
 	}
 	if f = m.search(ask.SearchQuery{Value: "203.0.113.0/24", Match: federation.MatchExact})["site-b"]; f.Alerts != 0 {
 		t.Errorf("exact: got %+v", f)
-	}
-}
-
-func TestOlderPeerIsCompleteAndMarkedIfWideSearchCouldFindMore(t *testing.T) {
-	m := newMesh(t, true)
-	storetest.AddPeer(t, m.a, "site-a", "site-c", time.Now())
-	natstest.Run(t, natstest.Bus(t, m.server, "site-c", "search"), function.Function{
-		Name: "search", Description: "Answers as version 0.2.0 does.",
-		Triggers: []function.Trigger{function.Reply(ask.PeerSearch(ask.AnyPeer),
-			func(context.Context, ask.PeerSearchQuery) (federation.Found, error) {
-				return federation.Found{State: federation.SearchComplete}, nil
-			})},
-	})
-	for value, want := range map[string]bool{"bad.example": true, strings.Repeat("ab", 32): false} {
-		got := m.search(ask.SearchQuery{Value: value})["site-c"]
-		if got.State != federation.SearchComplete || got.ExactOnly != want {
-			t.Errorf("%s: got %+v, want the state complete and ExactOnly %t", value, got, want)
-		}
 	}
 }
 

@@ -67,17 +67,16 @@ func searchDocs() map[string]schemaDocs {
 		},
 		"Found": {
 			"site_id":  siteIDDoc(),
-			"match":    doc("How the site has compared values. Version 0.2.0 does not say it", oneOf(matchModes)),
+			"match":    doc("How the site has compared values", oneOf(matchModes)),
 			"indexing": doc(indexingDoc),
 			"state": doc("complete; partial: only the newest 1,000 alerts were counted, or the site is indexing; "+
-				"exact_only: deprecated, see the field exact_only; not_searched: the site does not share "+
+				"exact_only: not used; not_searched: the site does not share "+
 				"IOCs of this type, or holds its alerts; timeout: no answer within 3 seconds; unreachable: no connection; "+
 				"unsupported: the site runs an older version, or its function search is stopped",
 				oneOf(federation.SearchStates())),
-			"exact_only": doc("Present if the site runs version 0.2.0, which finds only equal values, and a wide search " +
-				"could find more"),
-			"on_hold": doc("Present if the site has not searched because it holds its alerts"),
-			"alerts":  doc("Number of matching alerts", upTo(federation.MaxFound)),
+			"exact_only": doc("Never present"),
+			"on_hold":    doc("Present if the site has not searched because it holds its alerts"),
+			"alerts":     doc("Number of matching alerts", upTo(federation.MaxFound)),
 			"not_shared": doc(
 				"Number of matching alerts that the site does not share with this one; null if the site does not " +
 					"report it"),

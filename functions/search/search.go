@@ -203,13 +203,10 @@ func (s search) ask(ctx context.Context, peer federation.Site, gate federation.G
 	cancel()
 	if err == nil && found.State.Searched() {
 		found.Site = peer.ID
-		found.ExactOnly = found.Match == "" && question.NeedsKeys()
 		return found, s.addLocalIDs(ctx, &found)
 	}
 	state, isOnHold := found.State, found.OnHold
-	if fault.Is(err, fault.Invalid) { // version 0.2.0 rejects a network
-		state = federation.SearchUnsupported
-	} else if err != nil {
+	if err != nil {
 		s.log.DebugContext(ctx, "peer did not answer a search", "peer", peer.ID, "error", err)
 		if state, err = ask.NoAnswer(ctx, s.bus, peer.ID, err); err != nil {
 			return federation.Found{}, err

@@ -90,7 +90,7 @@ type PeerSearchQuery struct {
 	Since  time.Time            `json:"since,omitzero"`
 	Person access.Person        `json:"person"`
 	Match  federation.MatchMode `json:"match,omitempty"` // empty: wide
-	// Restricted asks the peer to keep the value out of its audit log. Version 0.4.0 ignores it.
+	// Restricted asks the peer to keep the value out of its audit log.
 	Restricted bool `json:"restricted,omitempty"`
 }
 

@@ -43,7 +43,7 @@ type SearchState string
 const (
 	SearchComplete    SearchState = "complete"
 	SearchPartial     SearchState = "partial"      // more than [MaxFound] alerts match, or see [Found.Indexing]
-	SearchExactOnly   SearchState = "exact_only"   // version 0.3.0 reports it instead of [Found.ExactOnly]
+	SearchExactOnly   SearchState = "exact_only"   // never reported; the API of 0.6.0 has it
 	SearchNotSearched SearchState = "not_searched" // the site does not share this type of IOC, or holds its alerts
 	SearchTimeout     SearchState = "timeout"      // the site did not answer in time
 	SearchUnreachable SearchState = "unreachable"  // there is no connection to the site
@@ -60,7 +60,7 @@ func SearchStates() []SearchState {
 
 // Searched reports whether the site has looked through its alerts.
 func (s SearchState) Searched() bool {
-	return s == SearchComplete || s == SearchPartial || s == SearchExactOnly
+	return s == SearchComplete || s == SearchPartial
 }
 
 // MatchMode says which values a search finds.
@@ -82,9 +82,9 @@ const MaxNewestFound = 20
 type Found struct {
 	Site  SiteID      `json:"site_id"`
 	State SearchState `json:"state"`
-	// Match is how the site has compared values. It is empty if the site has not searched, or runs version 0.2.0.
+	// Match is how the site has compared values. It is empty if the site has not searched.
 	Match MatchMode `json:"match,omitempty"`
-	// ExactOnly is set if the site runs version 0.2.0, which finds only equal values, and a wide search could find more.
+	// ExactOnly is never set. The API of version 0.6.0 has it.
 	ExactOnly bool `json:"exact_only,omitempty"`
 	// Indexing is set while the site indexes the alerts from before its upgrade. In these, it finds only equal values.
 	Indexing bool `json:"indexing,omitempty"`
@@ -114,9 +114,9 @@ type FoundAlert struct {
 	Severity  Severity    `json:"severity"`
 	Status    AlertStatus `json:"status"`
 	CreatedAt time.Time   `json:"created_at"`
-	// Matched is the value in the alert that matches. It is empty if the site runs version 0.2.0.
+	// Matched is the value in the alert that matches.
 	Matched string `json:"matched,omitempty"`
-	// Muted is set if a mute rule hides the alert at the site that raised it. Version 0.2.0 does not report it.
+	// Muted is set if a mute rule hides the alert at the site that raised it.
 	Muted bool `json:"muted,omitempty"`
 }
 

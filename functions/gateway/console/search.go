@@ -210,11 +210,7 @@ func kindName(term federation.SearchTerm) string {
 
 func (k *Console) newAnswer(f federation.Found, names map[federation.SiteID]string, period searchPeriod) answerRow {
 	row := answerRow{Found: f, Name: nameOf(names, f.Site), Local: f.Site == k.Site.ID}
-	state := f.State
-	if state == federation.SearchComplete && f.ExactOnly {
-		state = federation.SearchExactOnly
-	}
-	switch state {
+	switch f.State {
 	case federation.SearchComplete:
 		row.Icon, row.Text = "check", "Complete"
 	case federation.SearchPartial:
@@ -222,8 +218,6 @@ func (k *Console) newAnswer(f federation.Found, names map[federation.SiteID]stri
 		if f.Indexing {
 			row.Text = "Partial: indexing older alerts"
 		}
-	case federation.SearchExactOnly:
-		row.Icon, row.Class, row.Text = "info", "warn", "Equal values only: older version"
 	case federation.SearchNotSearched:
 		row.Icon, row.Class, row.Text = "lock", "soft", "Not searched: a gate removes this type of IOC"
 		if f.OnHold {

@@ -136,8 +136,8 @@ func (q Question) IsWide() bool {
 	return v.form == formHost && q.hasSubdomains(v) && suffix == v.name
 }
 
-// NeedsKeys reports whether a site of version 0.2.0 can miss matches, because it finds only equal values, full names of
-// hosts and subtechniques.
+// NeedsKeys reports whether a search can miss matches in alerts whose keys are not indexed yet. In these, it finds only
+// equal values, full names of hosts and subtechniques.
 func (q Question) NeedsKeys() bool {
 	kind, _, _ := federation.ReadValue(string(q.Type), q.Value)
 	switch federation.IOCType(kind) {

@@ -25,7 +25,7 @@ function verdict(all) {
 }
 
 function showVerdict() {
-  const all = answers(), searched = all.filter((r) => /^(complete|partial|exact_only)$/.test(r.dataset.state));
+  const all = answers(), searched = all.filter((r) => /^(complete|partial)$/.test(r.dataset.state));
   $('verdict').textContent = verdict(all);
   $('complete').textContent = all.length === 1 ? 'Only this site was searched.' : `${searched.length} of ${all.length} sites searched.`;
   const found = [...$('found').rows].sort((a, b) => b.dataset.at.localeCompare(a.dataset.at));

@@ -80,7 +80,7 @@ func listTable(w io.Writer, results []listsearch.Result) error {
 		}
 		for _, f := range r.Unknown() {
 			why := searchAnswer(f, r.Type)
-			if f.State == federation.SearchComplete && !f.ExactOnly {
+			if f.State == federation.SearchComplete {
 				why = "may have alerts that are not shared"
 			}
 			unknown = append(unknown, fmt.Sprintf("%s (%s)", f.Site, why))

@@ -83,7 +83,7 @@ func (c *Command) Run(ctx context.Context, env *program.Env, client *apiclient.C
 func incomplete(r ask.SearchResult) error {
 	var missing []string
 	for _, f := range r.Items {
-		if f.State != federation.SearchComplete && f.State != federation.SearchExactOnly {
+		if f.State != federation.SearchComplete {
 			missing = append(missing, string(f.Site))
 		}
 	}
@@ -164,12 +164,7 @@ func newestFound(w io.Writer, r ask.SearchResult) error {
 
 // searchAnswer describes how complete the result of a site is.
 func searchAnswer(f federation.Found, kind federation.IOCType) string {
-	if f.State == federation.SearchComplete && f.ExactOnly {
-		f.State = federation.SearchExactOnly
-	}
 	switch f.State {
-	case federation.SearchExactOnly:
-		return "equal values only: older version"
 	case federation.SearchPartial:
 		if f.Indexing {
 			return "partial: indexing older alerts"
