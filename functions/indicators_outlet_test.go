@@ -9,7 +9,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/indicators"
 	"github.com/auroramesh/auroramesh/internal/indicator/blocklist"
-	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -17,7 +16,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/stix"
-	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
@@ -125,26 +123,13 @@ func TestRiskyIndicatorFromBeforeStartIsRevokedAsChange(t *testing.T) {
 	})
 }
 
-func TestUnconfirmedValuesAreNamedWithPeersThatBlockThem(t *testing.T) {
-	s := startIndicators(t)
-	ctx, st, bus := t.Context(), s.stores["site-a"], s.clients["site-a"]
-	for peer, reader := range map[federation.SiteID]*audience.Reader{
-		"old": nil, "new": {Sites: map[federation.SiteID]audience.Progress{}},
-	} {
-		storetest.AddPeer(t, st, "site-a", peer, time.Now())
-		if _, err := st.EntriesFor(ctx, "site-a", peer, store.EntriesRequest{Reader: reader},
-			federation.Gate{MinSeverity: federation.High}, time.Now(), 1, func(*federation.Entry) {}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := st.RecordLogPositions(ctx, map[federation.SiteID]int64{"site-b": 0}); err != nil { // it has not asked yet
-		t.Fatal(err)
-	}
+func TestUnconfirmedValuesAreNamed(t *testing.T) {
+	ctx, bus := t.Context(), startIndicators(t).clients["site-a"]
 	added, err := function.Ask(ctx, bus, "site-a", ask.AddIndicators, ask.NewIndicators{
 		Items: []ask.IndicatorInput{{Value: "8.8.8.8"}, {Value: "10.1.2.3"}, {Value: "45.0.0.77/3"}, {Value: address}}, Reason: "typo",
 	})
 	notes := strings.Join(blocklist.Notes(added.LeftOut, ""), "\n")
-	if err != nil || strings.Count(notes, "but blocked at old, with") != 2 || strings.Contains(notes, "10.1.2.3\nbut") {
+	if err != nil || strings.Count(notes, "not in block lists: ") != 3 {
 		t.Errorf("got %v and the notes\n%s", err, notes)
 	}
 	if report, err := function.Ask(ctx, bus, "site-a", blocklist.Awaiting, ask.None{}); err != nil || report.Unconfirmed() != 3 {

@@ -41,6 +41,9 @@ func startMesh(t *testing.T) policyMesh {
 	for site, publisher := range publishers {
 		st := storetest.Open(t)
 		st.FollowPolicy(publisher, false)
+		if err := st.ResumeSharing(t.Context(), time.Now()); err != nil { // no heartbeat says that there is no policy yet
+			t.Fatal(err)
+		}
 		m.stores[site], m.clients[site] = st, natstest.Bus(t, server, site, "test")
 		if _, err := st.RecordOwnHeartbeat(t.Context(), natstest.Identity(site), time.Now()); err != nil {
 			t.Fatal(err)

@@ -148,7 +148,7 @@ func indicatorDocs() map[string]schemaDocs {
 				length(1, 40)),
 			"count":      doc("Number of values", atLeast(1)),
 			"values":     doc("The first 20 values"),
-			"blocked_at": doc("The peers that block the values nevertheless, because their version does not know the risk"),
+			"blocked_at": doc("Never present"),
 		},
 		"WithdrawnIndicators": {
 			"items":   doc("The indicators. Only their types and values count", maxItems(ask.MaxIndicators)),

@@ -114,10 +114,7 @@ func (w watcher) report(ctx context.Context, all iter.Seq[federation.Indicator])
 	if err := flush(); err != nil || len(report) == 0 {
 		return nil, err
 	}
-	upTo040, err := w.store.PeersBefore050(ctx)
-	upTo050, err050 := w.store.PeersUpTo050(ctx)
-	report.SetOlderPeers(upTo040, upTo050)
-	return report, cmp.Or(err, err050)
+	return report, nil
 }
 
 // awaiting returns the active indicators of all sites that a missing confirmation or an allow list keeps from blocking.

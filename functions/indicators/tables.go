@@ -9,11 +9,10 @@ type tables struct {
 	store.IndicatorTables
 	store.PolicyTables
 	store.CaseTables
-	store.AudienceTables
 }
 
 func tablesOf(st *store.Store) tables {
 	return tables{
-		st.ListTables, st.LogTables, st.IndicatorTables, st.PolicyTables, st.CaseTables, st.AudienceTables,
+		st.ListTables, st.LogTables, st.IndicatorTables, st.PolicyTables, st.CaseTables,
 	}
 }

@@ -28,16 +28,13 @@ type oldAlerts struct {
 }
 
 // compareOld requests the changes of old alerts that this site has missed, and stores what it lacks for good.
-func (r reconciler) compareOld(ctx context.Context, o origin, listsChanges bool,
-	result *federation.Reconciliation) (err error) {
+func (r reconciler) compareOld(ctx context.Context, o origin, result *federation.Reconciliation) (err error) {
 	c := oldAlerts{reconciler: r, origin: o, result: result}
 	c.since, c.gap, err = r.store.LastCatchUp(ctx, o.id)
 	switch {
-	case !listsChanges:
-		c.since = cmp.Or(c.since, o.joinedAt)
 	case c.gap == nil:
 		c.since = cmp.Or(c.since, o.ownJoin)
-	case c.gap.Closed == 0: // the origin was upgraded, and can fill the gap
+	case c.gap.Closed == 0: // version 0.6.0 has stored it for an older origin, which can now fill it
 		c.since, c.gap = c.gap.From, nil
 	case r.now().Sub(c.gap.FoundAt) > gapShownFor:
 		c.gap = nil
@@ -50,17 +47,11 @@ func (r reconciler) compareOld(ctx context.Context, o origin, listsChanges bool,
 		c.since = result.From
 	}
 	complete, recent, begun := result.Until, result.Lost+result.Pending, r.now()
-	if listsChanges {
-		if err := c.compareAll(ctx); err != nil || result.Lost+result.Pending > recent {
-			return err // the next reconciliation repeats it
-		}
-		if recent > 0 { // these may become old before they arrive
-			complete = later(c.since, result.From)
-		}
-	} else if c.since.Before(result.From) {
-		c.widenGap(c.since)
-		c.widenGap(result.From)
-		c.gap.Closed = 0
+	if err := c.compareAll(ctx); err != nil || result.Lost+result.Pending > recent {
+		return err // the next reconciliation repeats it
+	}
+	if recent > 0 { // these may become old before they arrive
+		complete = later(c.since, result.From)
 	}
 	if c.gap != nil && !c.gap.FoundAt.Before(begun) {
 		r.log.WarnContext(ctx, "alerts missed during a long absence", "peer", o.id, "gap", c.gap.String())

@@ -82,8 +82,10 @@ func (r reconciler) run(ctx context.Context, o origin, from time.Time) error {
 	if err := r.compareSpan(ctx, o, r.future(), &result); err != nil {
 		return err
 	}
-	if !from.After(r.backfillStart()) || result.From.After(from) { // the whole backfill period of one of the sites
-		if err := r.compareOld(ctx, o, answer.ListsChanges, &result); err != nil {
+	// The old alerts follow the whole backfill period of one of the sites. An older origin cannot list them.
+	isWholePeriod := !from.After(r.backfillStart()) || result.From.After(from)
+	if isWholePeriod && answer.ListsChanges {
+		if err := r.compareOld(ctx, o, &result); err != nil {
 			return err
 		}
 	}

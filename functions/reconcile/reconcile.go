@@ -238,11 +238,7 @@ type origin struct {
 	sharedAt time.Time
 	joinedAt time.Time // since when this site knows the peer
 	ownJoin  time.Time // since when it knows any peer
-	// keepsTokens is false for peers of version 0.2.0 or older.
-	keepsTokens bool
-	// mayBeUnchanged is false in relay mode, and for peers of version 0.3.0 or older.
-	mayBeUnchanged bool
-	peers          int // of this site
+	peers    int       // of this site
 }
 
 func (o origin) relayed() bool { return o.primary != "" }
@@ -261,12 +257,11 @@ func (r reconciler) originsOf(routes store.Routes) []origin {
 		if s.ID == own {
 			continue
 		}
-		o := origin{id: s.ID, link: federation.LinkID(own, s.ID), sharedAt: s.SharedAt, keepsTokens: s.Sharing != nil}
+		o := origin{id: s.ID, link: federation.LinkID(own, s.ID), sharedAt: s.SharedAt}
 		if routes.From[s.ID] {
 			o.primary = routes.Primary
 		}
 		o.peers, o.joinedAt, o.ownJoin = len(routes.Sites)-1, s.FirstSeenAt, ownJoin
-		o.mayBeUnchanged = !o.relayed() && s.Roster != nil
 		all = append(all, o)
 	}
 	return all

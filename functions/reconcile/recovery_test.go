@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"context"
 	"encoding/json"
 	"sync/atomic"
 	"testing"
@@ -59,6 +60,7 @@ func TestPeerReturnsAlertsThatOriginHasLost(t *testing.T) {
 func TestOriginRejectsAlertsThatItHasNotShared(t *testing.T) {
 	t.Parallel()
 	o := newOrigin(t)
+	keepTokens(t, o.peer)
 	signer := newBus(t, o.own, natstest.Identity(origin), origin)
 	returned := func(change func(*federation.SharedAlert)) (version int) {
 		t.Helper()
@@ -104,6 +106,7 @@ func TestOriginWaitsForWholeCopyBeforeItAcceptsStrippedOne(t *testing.T) {
 	s := natstest.Start(t, origin)
 	bus := startAt(t, now, s, origin, st, rarely)
 	asker := newBus(t, natstest.Bus(t, s, peer, "peer"), natstest.Identity(peer), peer)
+	keepTokens(t, asker)
 	for _, isAccepted := range []bool{false, false, true} {
 		request := ask.ReturnedAlerts{Items: []federation.SharedAlert{share(t, bus, lostAlert("stripped"))}}
 		if _, err := function.Ask(t.Context(), asker, origin, ask.ReconcileReturn(peer), request); err != nil {
@@ -114,4 +117,16 @@ func TestOriginWaitsForWholeCopyBeforeItAcceptsStrippedOne(t *testing.T) {
 		}
 		seconds.Add(30)
 	}
+}
+
+// keepTokens lets a peer accept each token. An origin asks for its token before it stores returned alerts.
+func keepTokens(t *testing.T, bus *function.Bus) {
+	t.Helper()
+	keep := func(_ context.Context, q ask.TokenOffer) (ask.KeptToken, error) {
+		return ask.KeptToken{Token: q.Token}, nil
+	}
+	natstest.Run(t, bus, function.Function{
+		Name: ask.Reconcile, Description: "Keeps tokens.",
+		Triggers: []function.Trigger{function.Reply(ask.ReconcileToken(ask.AnyPeer), keep)},
+	})
 }

@@ -16,7 +16,7 @@ func TestSiteWithVeryManyPeersChecksCompleteResultsInTurns(t *testing.T) {
 		now, checks := time.Now(), 0
 		last := federation.Reconciliation{At: now, Until: now, Pending: c.pending}
 		for range 16 {
-			if now = now.Add(r.Interval); !r.canRest(origin{id: "site-b", mayBeUnchanged: true, peers: c.peers}, last, now) {
+			if now = now.Add(r.Interval); !r.canRest(origin{id: "site-b", peers: c.peers}, last, now) {
 				last.At, checks = now, checks+1
 			}
 		}

@@ -30,9 +30,6 @@ func (r reconciler) keepToken(ctx context.Context, q ask.TokenOffer) (ask.KeptTo
 // exchangeToken checks the token that a peer has, and then gives it the newest one. If this site does not know the
 // token of the peer, it begins to hold its alerts. answered is false if the peer cannot be asked.
 func (r reconciler) exchangeToken(ctx context.Context, o origin) (answered bool, err error) {
-	if !o.keepsTokens {
-		return false, nil
-	}
 	newest, err := r.restrictions.Token(ctx, r.log)
 	if err != nil {
 		return false, err
@@ -87,7 +84,7 @@ func (r reconciler) exchangeTokens(ctx context.Context) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	if !isAnswered.Load() && slices.ContainsFunc(all, func(o origin) bool { return o.keepsTokens }) {
+	if !isAnswered.Load() && len(all) > 0 {
 		return nil
 	}
 	isEnded, err := r.store.SetHold(ctx, federation.HoldUnconfirmed, false, r.now())
@@ -101,7 +98,7 @@ func (r reconciler) exchangeTokens(ctx context.Context) error {
 // it has lost its gates, before it has alerts to send through them.
 func (r reconciler) checkBeforeReturn(ctx context.Context, peer federation.SiteID) error {
 	all, err := r.origins(ctx)
-	i := slices.IndexFunc(all, func(o origin) bool { return o.id == peer && o.keepsTokens })
+	i := slices.IndexFunc(all, func(o origin) bool { return o.id == peer })
 	if err != nil || i < 0 {
 		return err
 	}

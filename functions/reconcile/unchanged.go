@@ -19,7 +19,7 @@ const checkTimeout = 3 * time.Second
 
 // canRest reports whether this round skips an origin, so that the work of a site does not grow with its peers.
 func (r reconciler) canRest(o origin, last federation.Reconciliation, now time.Time) bool {
-	if !o.mayBeUnchanged || pace.Turns(o.peers) == 1 || !isComplete(last, now) {
+	if o.relayed() || pace.Turns(o.peers) == 1 || !isComplete(last, now) {
 		return false
 	}
 	every := r.Interval * time.Duration(pace.Turns(o.peers))
@@ -67,7 +67,7 @@ func isComplete(last federation.Reconciliation, now time.Time) bool {
 // isUnchanged compares the digests since the given time with an origin, and reports whether the last result still
 // holds at both sites. After an error it returns false, and the whole reconciliation reports the error.
 func (r reconciler) isUnchanged(ctx context.Context, o origin, from time.Time, last federation.Reconciliation) bool {
-	if !o.mayBeUnchanged || !isComplete(last, r.now()) {
+	if o.relayed() || !isComplete(last, r.now()) {
 		return false
 	}
 	token, err := r.restrictions.Token(ctx, r.log)

@@ -121,17 +121,15 @@ func (t trust) peers(ctx context.Context) ([]roster.Peer, error) {
 	if err != nil {
 		return nil, err
 	}
-	older, err := t.audiences.PeersBefore050(ctx)
 	var peers []roster.Peer
 	for _, s := range sites {
 		if !s.Local && !s.Revoked {
 			peers = append(peers, roster.Peer{
 				ID: s.ID, Hub: s.Hub, IsOnline: s.Status != federation.Offline, State: s.Roster,
-				OnlyRevokes: s.Roster == nil || slices.Contains(older, s.ID),
 			})
 		}
 	}
-	return peers, err
+	return peers, nil
 }
 
 // fetchOther returns a roster of a peer that known does not cover, or none. It asks in random order, so that a peer

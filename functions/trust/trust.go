@@ -21,7 +21,7 @@ import (
 // caFile. If the path is empty, it keeps no roster.
 func New(caFile string, st *store.Store, bus *function.Bus, log *slog.Logger,
 	now func() time.Time) function.Function {
-	t := trust{caFile, st.MeshTables, st.UpkeepTables, st.AudienceTables, bus, log, now}
+	t := trust{caFile, st.MeshTables, st.UpkeepTables, bus, log, now}
 	f := function.Function{
 		Name:        "trust",
 		Description: "Lists, pins and unpins the public keys of the sites, and exchanges the roster.",
@@ -40,13 +40,12 @@ func New(caFile string, st *store.Store, bus *function.Bus, log *slog.Logger,
 }
 
 type trust struct {
-	caFile    string
-	store     store.MeshTables
-	upkeep    store.UpkeepTables
-	audiences store.AudienceTables
-	bus       *function.Bus
-	log       *slog.Logger
-	now       func() time.Time
+	caFile string
+	store  store.MeshTables
+	upkeep store.UpkeepTables
+	bus    *function.Bus
+	log    *slog.Logger
+	now    func() time.Time
 }
 
 func (t trust) list(ctx context.Context, _ ask.None) (ask.TrustOverview, error) {

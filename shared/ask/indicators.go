@@ -75,7 +75,7 @@ type LeftOutValues struct {
 	Risk   federation.BlockRisk `json:"risk"`
 	Count  int                  `json:"count"`
 	Values []string             `json:"values"` // the first 20
-	// BlockedAt lists the peers that block the values nevertheless, because their version does not know the risk.
+	// BlockedAt is never set. The API of version 0.6.0 has it.
 	BlockedAt []federation.SiteID `json:"blocked_at,omitempty"`
 }
 

@@ -73,8 +73,8 @@ type DeliveryGap struct {
 	From    time.Time `json:"from"`
 	Until   time.Time `json:"until"`
 	FoundAt time.Time `json:"found_at"`
-	// Closed is the number of the missing alerts, which are all closed. It is 0 if the peer cannot list them, because it
-	// runs version 0.5.0 or older. Open alerts can then be missing too.
+	// Closed is the number of the missing alerts, which are all closed. It is 0 if version 0.6.0 has found the gap
+	// while the peer ran an older version. Open alerts can then be missing too, until the upgrade of the peer.
 	Closed int `json:"closed,omitempty"`
 }
 

@@ -75,7 +75,7 @@
 // SettleDeleted.
 //
 // [AudienceTables] is [audiencedb.Tables], for the work without the origin of an alert: Absent, AsReader,
-// AudienceStatement, CompareGates, EachSigned, LimitSigned, PeersBefore050, PeersUpTo050, Presence,
+// AudienceStatement, CompareGates, EachSigned, LimitSigned, Presence,
 // ReceiveStatements, SignedMessages, StateAudiences, StatementSince.
 //
 // [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, ChangeTarget,

@@ -44,8 +44,6 @@ func TestExchangeCheckReportsWhyPrimaryDoesNotForward(t *testing.T) {
 		"the primary has left":   {peers: peers{left, site("site-c", secondary, hub)}},
 		"the primary says direct": {peers: peers{site("site-a", primary, direct)},
 			want: `the primary site-a (version "0.0.9") exchanges directly`, solution: "At site-a, set FEDERATION_EXCHANGE=hub"},
-		"the primary is older": {peers: peers{site("site-a", primary, "")},
-			want: `the primary site-a (version "0.0.9") exchanges directly`, solution: "does not support the setting"},
 		"no primary": {peers: peers{site("site-c", secondary, hub)}, want: "no peer is a primary",
 			solution: "FEDERATION_SITE_TIER=primary"},
 		"several primaries": {peers: peers{site("site-a", primary, hub, passes...),

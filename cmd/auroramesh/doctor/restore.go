@@ -57,20 +57,9 @@ func lostAlerts(ctx context.Context, p *probe) []Finding {
 	if err != nil {
 		return unreadable("the reconciliations", err)
 	}
-	var unaware []federation.SiteID // peers that cannot tell this site from the one before its rebuild
-	if r, ok := verifiedRoster(ctx, p); ok && r.Rebuilt[federation.SiteID(p.Settings.SiteID)].Key != "" {
-		if unaware, err = p.store.PeersBefore050(ctx); err != nil {
-			return unreadable("the versions of the peers", err)
-		}
-	}
 	var findings []Finding
 	for with, r := range results {
-		switch {
-		case with.Direction != federation.Outbound || r.Extra == 0:
-		case slices.Contains(unaware, with.Peer):
-			p.notes = append(p.notes, fmt.Sprintf("%s has %d alerts of this site that are missing here. Until its upgrade "+
-				"from version 0.4.0 or older, it also counts those from before the rebuild.", with.Peer, r.Extra))
-		default:
+		if with.Direction == federation.Outbound && r.Extra > 0 {
 			findings = append(findings, Finding{
 				fmt.Sprintf("%s has %d alerts of this site that are missing here, or older", with.Peer, r.Extra),
 				"After a restore, the peer returns them within ten minutes. If it does not, see \"If the peers keep extra alerts\" in " +

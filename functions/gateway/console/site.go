@@ -100,12 +100,10 @@ func newSitePage(m mesh, s federation.Site) sitePage {
 func (k *Console) functionsAt(ctx context.Context, s federation.Site) ([]functionRow, error) {
 	var found ask.RunningFunctions
 	var err error
-	if !s.Local {
-		found, err = function.Ask(ctx, k.Bus, k.Bus.Site().ID, ask.FunctionsAtPeer, ask.PeerQuery{Site: s.ID})
-	}
-	// A peer of version 0.2.0 or older does not know the request, but discovery may cross the link to it.
-	if s.Local || fault.Is(err, fault.Unavailable) {
+	if s.Local {
 		found.Items, err = discovery.Functions(ctx, k.Bus.Conn(), s.ID)
+	} else {
+		found, err = function.Ask(ctx, k.Bus, k.Bus.Site().ID, ask.FunctionsAtPeer, ask.PeerQuery{Site: s.ID})
 	}
 	rows := make([]functionRow, len(found.Items))
 	for i, f := range found.Items {

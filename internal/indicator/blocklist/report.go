@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/kit/reserved"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/internal/rules/netsize"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -42,30 +41,9 @@ func (r *Report) add(risk federation.BlockRisk, value string, limit int) {
 	}
 }
 
-// SetOlderPeers names the peers whose version blocks the values. They get no unconfirmed network that contains private
-// addresses, and no part of a large range.
-func (r Report) SetOlderPeers(upTo040, upTo050 []federation.SiteID) {
-	for n, l := range r {
-		isSent := func(value string) bool {
-			return !reserved.Overlaps(value) && (l.Risk != federation.RiskLargeNetwork || !isSmall(value))
-		}
-		switch {
-		case isWellKnown(l.Risk):
-			r[n].BlockedAt = upTo050
-		case l.Risk != federation.RiskLargeNetwork && l.Risk != federation.RiskResolver:
-		case l.Count > len(l.Values) || slices.ContainsFunc(l.Values, isSent):
-			r[n].BlockedAt = upTo040
-		}
-	}
-}
-
 func isSmall(value string) bool {
 	network, ok := networkOf(string(federation.IP), value)
 	return ok && !netsize.IsLarge(network)
-}
-
-func isWellKnown(risk federation.BlockRisk) bool {
-	return risk == federation.RiskEssential || risk == federation.RiskPublicSuffix || risk == federation.RiskHarmlessFile
 }
 
 // Unconfirmed returns the number of indicators that lack a confirmation.
@@ -106,14 +84,6 @@ func Notes(leftOut *[]ask.LeftOutValues, private string) (lines []string) {
 			needsPerson = true
 		}
 		lines = append(lines, line+": "+named(l))
-		if len(l.BlockedAt) > 0 {
-			version := "0.4.0"
-			if isWellKnown(l.Risk) {
-				version = "0.5.0"
-			}
-			lines = append(lines, "but blocked at "+strings.Join(textutil.Strings(l.BlockedAt), ", ")+
-				", with version "+version+" or older: upgrade there, or run: auroramesh indicators withdraw VALUE")
-		}
 	}
 	if needsPerson {
 		lines = append(lines, HowToConfirm)

@@ -87,8 +87,7 @@ func notRelayed(m federation.Mesh) []problem {
 		return nil
 	case hub.Exchange != federation.ExchangeHub:
 		return found(fmt.Sprintf("%sthe primary %s (version %q) exchanges directly", noEffect, hub.ID, hub.Version),
-			fmt.Sprintf("At %s, set FEDERATION_EXCHANGE=hub and restart the functions. "+
-				"If its version does not support the setting, upgrade it first.", hub.ID))
+			fmt.Sprintf("At %s, set FEDERATION_EXCHANGE=hub and restart the functions.", hub.ID))
 	case m.Gates.Default.OwnCopy():
 		return found(fmt.Sprintf(
 			"%sthe gate of policy %d needs a copy of each alert for each peer, and the primary makes none", noEffect,

@@ -37,22 +37,15 @@ func withoutFailover(p *probe, sites []federation.Site) (wrong []problem) {
 		wrong = found(fmt.Sprintf("the standby %s has not applied the roster, so it may not accept the sites", standby.ID),
 			fmt.Sprintf("Restart %s if it has just joined. Otherwise, run auroramesh doctor there.", standby.ID))
 	}
-	var released, unreached []string
+	var unreached []string
 	for _, s := range sites {
-		if !s.Local && !s.Revoked && s.Roster == nil {
-			released = append(released, string(s.ID))
-		} else if s.Status == federation.Online && !s.Revoked && s.Roster != nil && s.Roster.StandbyUnreached {
+		if s.Status == federation.Online && !s.Revoked && s.Roster != nil && s.Roster.StandbyUnreached {
 			unreached = append(unreached, string(s.ID))
 		}
 	}
 	if unreached != nil && wrong == nil && standby.Status == federation.Online {
 		wrong = found(fmt.Sprintf("these sites have not reached the standby %s: %s", standby.ID, list(unreached)),
 			"Run auroramesh doctor there for the cause. Until then, they work alone while the primary is away.")
-	}
-	if released != nil {
-		wrong = append(wrong, found(fmt.Sprintf("these sites do not use the standby %s, because their version knows no roster: %s", standby.ID,
-			list(released)),
-			"Upgrade them. Until then, they work alone while the primary is away.")...)
 	}
 	return wrong
 }

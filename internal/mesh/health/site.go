@@ -158,7 +158,7 @@ func (p *probe) trust(ctx context.Context) ([]problem, error) {
 		cmp.Or(errLinks, errRoster, errKeys, err)
 }
 
-// storm checks the alerts of all origins, because a peer may be too old to report its storm, or may have gone offline.
+// storm checks the alerts of all origins, because a peer may have gone offline.
 func (p *probe) storm(ctx context.Context) ([]problem, error) {
 	storms, err := p.Store.Storms(ctx, p.Now().Add(-alertrule.StormPeriod), alertrule.StormAlerts)
 	return problems.OfStorms(storms), err

@@ -14,7 +14,7 @@ import (
 func OfPeers(sites []federation.Site) (all []Problem) {
 	for _, s := range sites {
 		kinds := slices.DeleteFunc(slices.Clone(s.Problems), func(k federation.ProblemKind) bool { return k == Hold })
-		if s.Hold() != "" { // version 0.4.0 sends only this
+		if s.Hold() != "" { // the heartbeat has it before the checks have run
 			kinds = append(kinds, Hold)
 		}
 		for _, kind := range kinds {

@@ -49,9 +49,7 @@ type Peer struct {
 	ID       federation.SiteID       `json:"id"`
 	Hub      federation.SiteID       `json:"hub"`
 	IsOnline bool                    `json:"online"`
-	State    *federation.RosterState `json:"state"` // nil for version 0.3.0 and older
-	// OnlyRevokes is set for version 0.4.0 and older, which keep a retired site and its indicators.
-	OnlyRevokes bool `json:"only_revokes,omitempty"`
+	State    *federation.RosterState `json:"state"` // nil if the peer has not reported one
 }
 
 // Confirms reports whether the peer enforces the roster. A standby must also have applied it to its NATS server.

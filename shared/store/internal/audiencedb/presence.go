@@ -10,7 +10,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -81,30 +80,6 @@ func (s Tables) AsReader(ctx context.Context) (audience.Reader, error) {
 		return err
 	})
 	return r, sqldb.Failed("reading the positions in the logs of the peers", err)
-}
-
-// PeersBefore050 returns the peers that run version 0.2.0 to 0.4.0, without revoked ones. Their last request for the
-// site log had no [audience.Reader]. Heartbeats do not show this, because a build may have no version number.
-func (s Tables) PeersBefore050(ctx context.Context) (peers []federation.SiteID, err error) {
-	return s.olderPeers(ctx, func(r audience.Reader) bool { return r.Sites == nil })
-}
-
-// PeersUpTo050 is like [Tables.PeersBefore050], and includes version 0.5.0.
-func (s Tables) PeersUpTo050(ctx context.Context) ([]federation.SiteID, error) {
-	return s.olderPeers(ctx, func(r audience.Reader) bool { return !r.KnowsRecalls })
-}
-
-func (s Tables) olderPeers(ctx context.Context,
-	isOlder func(audience.Reader) bool) (peers []federation.SiteID, err error) {
-	var rows []logdb.PeerRow
-	err = s.db.Reader.NewSelect().Model(&rows).Column("peer", "gate", "reader").
-		Where("peer IN (SELECT id FROM sites)").Where("peer NOT IN (SELECT site FROM revoked_sites)").Order("peer").Scan(ctx)
-	for _, r := range rows {
-		if hasAsked := !r.Gate.V.Equal(federation.Gate{}); hasAsked && isOlder(r.Reader.V) {
-			peers = append(peers, r.Peer)
-		}
-	}
-	return peers, sqldb.Failed("looking for peers with an older version", err)
 }
 
 // SilentSince returns the time of the last heartbeat for each peer that this site does not reach.

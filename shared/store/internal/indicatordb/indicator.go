@@ -75,11 +75,6 @@ func (r indicatorRow) indicator() federation.Indicator {
 // isActive reports whether sites watch for the value at the given time.
 func (r indicatorRow) isActive(at time.Time) bool { return !r.Withdrawn && r.Until.After(at) }
 
-// isBlockable reports whether the value may be in block lists at the given time.
-func (r indicatorRow) isBlockable(at time.Time) bool {
-	return r.isActive(at) && r.TLP.Shareable() && !r.WatchOnly
-}
-
 // liftsRiskOf reports whether the row confirms a risk for which the given site has left out its earlier version. For
 // private addresses, WatchOnly shows this.
 func (r indicatorRow) liftsRiskOf(was indicatorRow, own federation.SiteID) bool {

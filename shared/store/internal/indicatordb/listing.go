@@ -136,19 +136,14 @@ func additions(own federation.SiteID, all []federation.Indicator, stored map[str
 // appendChanged writes the entries for new and changed indicators. The parameter stored has their earlier rows.
 func appendChanged(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID,
 	stored map[string]indicatorRow, changed []federation.Indicator, at time.Time) error {
-	var restricted, unblocked []federation.Indicator
+	var restricted []federation.Indicator
 	for _, i := range changed {
-		switch r, isStored := stored[indicatorID(own, i.Type, i.Value)]; {
-		case !i.TLP.Shareable() && (!isStored || r.TLP.Shareable()):
+		r, isStored := stored[indicatorID(own, i.Type, i.Value)]
+		if !i.TLP.Shareable() && (!isStored || r.TLP.Shareable()) {
 			restricted = append(restricted, i)
-		case r.isBlockable(at) && i.WatchOnly: // versions up to 0.4.0 ignore a value that is only watched
-			unblocked = append(unblocked, r.indicator())
 		}
 	}
 	if err := recallValues(ctx, tx, head, own, restricted, at); err != nil {
-		return err
-	}
-	if err := appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, unblocked, at); err != nil {
 		return err
 	}
 	return appendIndicators(ctx, tx, head, own, federation.EntryIndicator, changed, at)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
-	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -53,10 +52,8 @@ func (s Tables) waitsForPolicy(ctx context.Context, own federation.SiteID, at ti
 	if err != nil {
 		return false, err
 	}
-	isTooOld, err := s.db.Reader.NewSelect().Model((*meshdb.SiteRow)(nil)).Where("id = ?", publisher).
-		Where("status = ?", federation.Online).Where("policy = 'null'").Exists(ctx)
-	if hasNone := isTooOld || isComplete && newest == nil && inForce.Problem == ""; err != nil || !hasNone {
-		return true, err
+	if hasNone := isComplete && newest == nil && inForce.Problem == ""; !hasNone {
+		return true, nil
 	}
 	return false, s.db.Write(ctx, "storing that there is no policy", func(ctx context.Context, tx bun.Tx) error {
 		return restrictiondb.Record(ctx, tx, restrictiondb.KeyPolicy, reachedPolicy{Publisher: publisher}, at)

@@ -223,7 +223,6 @@ site has reported in its last heartbeat:
   outdated     it lacks the newest one, for example because it is offline
   not applied  it enforces the revocations, but the function hubs has not changed its files
   old address  it does not reach the primary at its new address
-  unsupported  it runs version 0.3.0 or older
   waiting      it has joined again, but a hub may still accept its revoked certificate
   unknown      the primary does not run, or has never heard from the site`
 }

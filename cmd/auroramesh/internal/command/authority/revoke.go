@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
@@ -84,8 +83,6 @@ its cases can be taken over. Its indicators stay in the block lists until they e
 Rebuilt and new sites get them only after "auroramesh indicators adopt".
 "auroramesh invite" lets it join again.
 
-Version 0.4.0 only revokes the site. The output names such sites, and the step for them.
-
   auroramesh authority retire madrid`
 }
 
@@ -93,7 +90,7 @@ Version 0.4.0 only revokes the site. The output names such sites, and the step f
 func (c *retireCmd) Run(ctx context.Context, env *program.Env) error {
 	indicators := "Its indicators stay until their end"
 	if c.EndIndicators {
-		indicators = "Its indicators end, and leave the block lists of the sites with version 0.5.0 or later"
+		indicators = "Its indicators end, and leave the block lists"
 	}
 	if err := c.Confirm(ctx, env, "Remove "+c.SiteID+" from all sites? "+indicators+"."); err != nil {
 		return err
@@ -102,18 +99,13 @@ func (c *retireCmd) Run(ctx context.Context, env *program.Env) error {
 	retire := func(a *authority.Authority, site federation.SiteID, now time.Time) error {
 		return enrol.Retire(a, site, roster.Retirement{At: now.UTC(), EndsIndicators: c.EndIndicators})
 	}
-	done, err := c.disconnect(ctx, env, "retired", words, retire)
+	_, err := c.disconnect(ctx, env, "retired", words, retire)
 	if err == nil {
 		fmt.Fprintf(env.Out, "%s. To list its cases at a site: auroramesh cases --owner %s\n", indicators, c.SiteID)
 		if !c.EndIndicators {
 			fmt.Fprintf(env.Out, "Rebuilt and new sites do not get its indicators. To review them and add them as your own:\n"+
 				"  auroramesh indicators adopt --site %s\n", c.SiteID)
 		}
-	}
-	if older := sitesWith(done, func(p roster.Peer) bool { return p.OnlyRevokes }); older != nil {
-		fmt.Fprintf(env.Out, "These sites keep %s and still block its indicators, because they run version 0.4.0 or "+
-			"older: %s.\nUpgrade them, or run this there, which also ends its indicators:\n  auroramesh sites forget %[1]s\n",
-			c.SiteID, strings.Join(older, ", "))
 	}
 	return err
 }

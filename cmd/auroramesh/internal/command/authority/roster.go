@@ -69,20 +69,13 @@ func (f authorityFlag) confirm(ctx context.Context, env *program.Env, url string
 		return p.Confirms(done.Roster)
 	})...)
 	fmt.Fprintf(env.Out, "Confirmed by: %s.\n", strings.Join(confirmed, ", "))
-	late := sitesWith(done, func(p roster.Peer) bool { return !isReleased(p) && !p.Confirms(done.Roster) })
+	late := sitesWith(done, func(p roster.Peer) bool { return !p.Confirms(done.Roster) })
 	if late != nil {
 		fmt.Fprintf(env.Out, "Not confirmed yet by: %s. They get the change from any site when they connect; "+
 			"`auroramesh authority list` shows it.\n", strings.Join(late, ", "))
 	}
-	if old := sitesWith(done, isReleased); old != nil {
-		fmt.Fprintf(env.Out, "These sites rely on their hub, because their version knows no roster: %s.\n",
-			strings.Join(old, ", "))
-	}
 	return done, nil
 }
-
-// isReleased reports whether a peer runs version 0.3.0 or older.
-func isReleased(p roster.Peer) bool { return p.ID != "" && p.State == nil }
 
 // sitesWith returns the IDs of the secondary sites for which selected returns true, without revoked ones.
 func sitesWith(done enrol.Published, selected func(roster.Peer) bool) (ids []string) {
@@ -143,10 +136,8 @@ func withRoster(s enrol.Status, done enrol.Published) listed {
 	switch {
 	case slices.Contains(done.Revoked, s.Site):
 		l.Roster = "waiting"
-	case p.ID == "":
+	case p.State == nil:
 		l.Roster = "unknown"
-	case isReleased(p):
-		l.Roster = "unsupported"
 	case p.State.ID != done.ID || !p.State.Enforced:
 		l.Roster = "outdated"
 	case !p.State.Applied:

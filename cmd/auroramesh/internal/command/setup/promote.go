@@ -179,7 +179,6 @@ func prepare(env *program.Env, dir enrol.Dir, s enrol.Site, p enrol.Promotion) e
 	return env.Printf("\nCheck these changes by %s. To keep a site out, repeat this command with "+
 		"--exclude SITE_ID.\nRun this at each site that is not ready. It contains no secret:\n"+
 		"  auroramesh join --follow %s %s\n"+
-		"Version 0.4.0 and older lack --follow. Upgrade such a site first, or invite it after the promotion.\n"+
 		"Then run here:\n  %s\n",
 		output.Plain(string(last.Primary)), s.ID, prepared.Fingerprint, sitedir.Command("promote"))
 }
