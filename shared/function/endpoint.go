@@ -31,8 +31,8 @@ type Endpoint[Req, Res any] struct {
 	Asker func(subject string) federation.SiteID
 }
 
-// untypedEndpoint is an [Endpoint] without its types. The compiler copies generic code for each endpoint and each package
-// that uses it, so all code that does not need the types uses this one.
+// untypedEndpoint is an [Endpoint] without its types. The compiler copies generic code for each endpoint and each
+// package that uses it, so all code that does not need the types uses this one.
 type untypedEndpoint Endpoint[struct{}, struct{}]
 
 func (e untypedEndpoint) subjectAt(site federation.SiteID) string {
