@@ -291,6 +291,7 @@ func (w watcher) search(ctx context.Context) error {
 			return err
 		}
 		w.wake(ctx, ask.SiteLog)
+		w.wake(ctx, ask.AlertRelay) // for the events about new sightings
 	}
 	return nil
 }
