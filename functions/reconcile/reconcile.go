@@ -153,6 +153,9 @@ func (r reconciler) onLinkRecovered(ctx context.Context, e federation.Event) err
 	if e.Transition == nil || e.Transition.To != string(federation.Healthy) {
 		return nil
 	}
+	if err := r.wakeIfUnconfirmed(ctx); err != nil {
+		return err
+	}
 	routes, err := r.recentRoutes(ctx, r.bus.Site()) // all links can recover at once
 	all := r.originsOf(routes)
 	i := slices.IndexFunc(all, func(o origin) bool { return o.link == e.Transition.ID && !o.relayed() })

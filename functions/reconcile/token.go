@@ -94,6 +94,15 @@ func (r reconciler) exchangeTokens(ctx context.Context) error {
 	return errors.Join(r.bus.Wake(ask.Heartbeat), r.bus.Wake(ask.PeerAdmit))
 }
 
+// wakeIfUnconfirmed starts an exchange of tokens if the site holds its alerts until a peer answers.
+func (r reconciler) wakeIfUnconfirmed(ctx context.Context) error {
+	holds, err := r.store.Holds(ctx)
+	if err != nil || !federation.HoldUnconfirmed.In(holds) {
+		return err
+	}
+	return r.bus.Wake(ask.Reconcile)
+}
+
 // checkBeforeReturn exchanges tokens with a peer that returns alerts. A site without any backup learns in this way that
 // it has lost its gates, before it has alerts to send through them.
 func (r reconciler) checkBeforeReturn(ctx context.Context, peer federation.SiteID) error {
