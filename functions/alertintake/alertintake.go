@@ -55,7 +55,8 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, reg prometheu
 			function.Reply(ask.UpdateAlerts, i.updateAll),
 			function.Reply(ask.UpdateMatching, i.updateMatching),
 			function.Reply(owncall.ApplyResult, i.applyResult, function.Parallel(2)),
-			function.OnDue(pace.Idle, bus.UntilDone("alertintake", "share", i.shareDue), function.Named("share")),
+			function.OnDue(pace.Idle, bus.UntilDone("alertintake", "share", i.shareDue), function.Named("share"),
+				function.AsFallback()),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}

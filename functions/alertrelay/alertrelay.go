@@ -77,7 +77,7 @@ func New(gate federation.Gate, limits stream.Limits, st *store.Store, bus *funct
 		Name:        ask.AlertRelay,
 		Description: "Publishes the shared alerts and events in the outbox to the streams of the site.",
 		Triggers: []function.Trigger{
-			function.OnDue(sweepInterval, sweep, function.Named("sweep"),
+			function.OnDue(sweepInterval, sweep, function.Named("sweep"), function.AsFallback(),
 				function.Woken(onWake, function.Lingering(wakeInterval)),
 				function.Woken(onWake, function.Named(outbox.Events), function.Lingering(5*wakeInterval))),
 			function.On(subject.Disconnected, onDisconnect, function.Named("disconnected"), function.Coalesced()),

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/internal/kit/fallback"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -131,6 +132,7 @@ func TestWakeUpPublishesMostSevereAlertsFirst(t *testing.T) {
 func TestSweepPublishesWithoutWakeUp(t *testing.T) {
 	t.Parallel()
 	s := start(t)
+	fallback.Keep(s.bus.Conn().ConnectedServerId())
 	s.commit("one", federation.High)
 	s.eventuallyPublishes("one")
 }
@@ -139,7 +141,6 @@ func TestWakeUpForEventsEmptiesOutboxWithoutSweep(t *testing.T) {
 	t.Parallel()
 	s := site{t, storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "alertrelay")}
 	f := New(defaultGate, stream.Limits{}, s.store, s.bus, prometheus.NewRegistry(), time.Now)
-	f.Triggers = f.Triggers[:len(f.Triggers)-1] // the last one is the sweep
 	natstest.Run(t, s.bus, f)
 	s.commit("one", federation.High)
 	outbox.WakeForEvents(t.Context(), s.bus, slog.Default())
@@ -240,6 +241,7 @@ func TestWithdrawalOfManyVersionsLetsOtherAlertsPass(t *testing.T) {
 }
 
 func TestFailedWithdrawalBlocksOnlyItsAlert(t *testing.T) {
+	t.Parallel()
 	s := start(t)
 	a := s.commit("secret", federation.Critical)
 	s.wake()
@@ -261,6 +263,7 @@ func TestFailedWithdrawalBlocksOnlyItsAlert(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.commit("next", federation.Low)
+	s.wake()
 	natstest.Eventually(t, "the next alert is published",
 		func() bool { return slices.Equal(s.published(), []string{"secret", "next"}) })
 	natstest.Eventually(t, "only the retraction remains in the outbox", func() bool {
@@ -310,6 +313,7 @@ func TestAlertIsWithdrawnByTwoTriggersAtOnce(t *testing.T) {
 		ids = append(ids, fmt.Sprintf("%03d", i))
 		s.commit(ids[i], federation.High)
 	}
+	s.wake()
 	s.eventuallyPublishes(ids...)
 	r := newRelay(defaultGate, s.store, s.bus, time.Now)
 	r.maxWait = natstest.Limit
@@ -494,6 +498,7 @@ func TestStartChangeAndClosedConnectionWakeOtherSchedules(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitTick("a closed connection")
+	fallback.Keep(s.bus.Conn().ConnectedServerId())
 	s.commit("beacon", federation.High)
 	awaitTick("a commit without a wake-up")
 }

@@ -63,7 +63,7 @@ func New(st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slo
 				function.OnDeadLetter(s.recordDeadLetter),
 				function.Calm(calmAfter, isLinkChange, subject.Connected, subject.Disconnected,
 					subject.Event(site, federation.LinkTransition)),
-				function.ConfirmedByGossip(),
+				function.ConfirmedByGossip(), function.AsFallback(),
 				function.Relisted(subject.Event(site, federation.SiteSeen), peerchange.RoutesSubject(site))),
 			function.Reply(lostsite.Receive, s.receiveLate),
 		},

@@ -80,9 +80,10 @@ func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registe
 		function.Background(n.senders.run, function.Named("senders")),
 		function.ConsumeEach(n.source, 10*time.Second, n.collect, function.Named("events"),
 			function.Batch(200, 100*time.Millisecond)),
-		function.OnDue(pace.Idle, bus.UntilDone(f.Name, "send", n.send), function.Named("send"),
-			function.Timeout(time.Minute)),
-		function.OnDue(pace.Idle, bus.UntilDone(f.Name, "links", n.watchLinks), function.Named("links")),
+		function.OnDue(pace.Idle, bus.UntilDone("notify", "send", n.send), function.Named("send"),
+			function.Timeout(time.Minute), function.AsFallback()),
+		function.OnDue(pace.Idle, bus.UntilDone("notify", "links", n.watchLinks), function.Named("links"),
+			function.AsFallback()),
 		function.Every(watchInterval, n.watchProblems, function.Named("report")), // never waits for the writes of watch
 		function.Every(watchInterval, n.watch, function.Named("watch"), function.Timeout(time.Minute)),
 	)

@@ -173,6 +173,12 @@ func (s *site) raise(t testing.TB, severity federation.Severity, titles ...strin
 	if _, err := s.store.RaiseAlerts(t.Context(), "site-a", federation.Gate{}, records); err != nil {
 		t.Fatal(err)
 	}
+	s.wakeRelay(t)
+}
+
+// wakeRelay makes alertrelay publish the events that the test has stored.
+func (s *site) wakeRelay(t testing.TB) {
+	t.Helper()
 	if err := s.bus.Wake("alertrelay"); err != nil {
 		t.Fatal(err)
 	}
@@ -440,6 +446,7 @@ func TestSightingInRedAlertNotifiesWithoutItsValue(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	s.wakeRelay(t)
 	natstest.Eventually(t, "both sightings have arrived", func() bool { return len(r.texts()) == 2 })
 	if got := fmt.Sprint(r.deliveries()); !strings.Contains(got, "open[.]example") || strings.Contains(got, "secret") {
 		t.Errorf("got %s", got)

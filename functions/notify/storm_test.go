@@ -31,6 +31,7 @@ func (s *site) raiseStorm(t *testing.T, n int) {
 			t.Fatal(err)
 		}
 	}
+	s.wakeRelay(t)
 }
 
 func TestAlertOfAnotherRulePassesCriticalStorm(t *testing.T) {

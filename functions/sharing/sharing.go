@@ -40,7 +40,7 @@ func New(gate federation.Gate, st *store.Store, bus *function.Bus, now func() ti
 			function.Reply(ask.ResetGate, s.reset),
 			function.Reply(ask.SharingHolds, s.holds),
 			function.OnDue(copyInterval, s.copyRestrictions, function.Named("copy"), function.CancelOnStop(),
-				function.Lingering(100*time.Millisecond)),
+				function.Lingering(100*time.Millisecond), function.AsFallback()),
 		},
 		Streams: []jetstream.StreamConfig{stream.Restrictions(bus.Site().ID)},
 		Checks:  []function.Check{{Part: "database", Run: st.Ready}},

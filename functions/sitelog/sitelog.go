@@ -90,7 +90,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 			function.Reply(ask.LogReaders, l.readers),
 			function.Reply(lostsite.CatchUp, l.awaitCatchUp),
 			function.OnDue(pace.Idle, bus.UntilDone(ask.SiteLog, "exchange", l.tick), function.Named("exchange"),
-				function.CancelOnStop(),
+				function.CancelOnStop(), function.AsFallback(),
 				function.Woken(bus.UntilDone(ask.SiteLog, "exchange", l.exchange), function.CancelOnStop())),
 			function.OnBatch(subject.HandOver(bus.Site().ID, ask.SiteLog, caseFilesTrigger), l.fetchCaseFiles,
 				function.Named(caseFilesTrigger), function.Batch(math.MaxInt, 0), function.Timeout(time.Hour),

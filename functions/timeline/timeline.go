@@ -50,7 +50,7 @@ func New(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now fun
 			function.Reply(ask.Erase, t.erase),
 			function.Reply(ask.GetErasure, t.erasure),
 			function.OnDue(time.Minute, t.applyErasures, function.Named("erasures"), function.Timeout(eraseTimeout),
-				function.CancelOnStop()),
+				function.CancelOnStop(), function.AsFallback()),
 		},
 		Checks: []function.Check{{Part: "database", Run: st.Ready}},
 	}

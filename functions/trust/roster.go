@@ -31,7 +31,7 @@ func (t trust) rosterTriggers() []function.Trigger {
 	return []function.Trigger{
 		function.Reply(roster.Get(subject.AnySite), t.giveRoster, function.Parallel(1)),
 		function.Reply(roster.Offer, t.receiveRoster, function.Parallel(1)),
-		function.OnDue(time.Minute, t.updateRoster, function.CancelOnStop()),
+		function.OnDue(time.Minute, t.updateRoster, function.CancelOnStop(), function.AsFallback()),
 	}
 }
 

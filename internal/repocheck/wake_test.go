@@ -1,10 +1,14 @@
 package repocheck_test
 
 import (
+	"cmp"
 	"go/ast"
 	"go/token"
+	"go/types"
 	"path"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -77,4 +81,45 @@ func calls(file *ast.File, name string, f func(*ast.CallExpr)) {
 		}
 		return true
 	})
+}
+
+// TestExtraTicksUseExistingTriggers checks that each call of WakeSoon or UntilDone names an OnDue trigger. An extra tick
+// for a wrong name would be lost without an error.
+func TestExtraTicksUseExistingTriggers(t *testing.T) {
+	all := slices.DeleteFunc(slices.Clone(files(t)), func(f file) bool { return f.test || f.dir() == "shared/function" })
+	var constants map[string]string
+	for _, f := range all {
+		if f.path == "shared/ask/wake.go" {
+			constants = stringConstants(t, f.syntax)
+		}
+	}
+	// value returns the value of a literal or of a constant in wake.go, and the source of any other expression.
+	value := func(e ast.Expr) string {
+		source := types.ExprString(e)
+		return cmp.Or(constants[strings.TrimPrefix(source, "ask.")], strings.Trim(source, `"`))
+	}
+	triggers := map[string]bool{} // function/trigger
+	for _, f := range all {
+		calls(f.syntax, "OnDue", func(due *ast.CallExpr) {
+			for _, arg := range due.Args {
+				if option, ok := arg.(*ast.CallExpr); ok && types.ExprString(option.Fun) == "function.Named" {
+					triggers[path.Base(f.dir())+"/"+value(option.Args[0])] = true
+				}
+			}
+		})
+	}
+	checked := 0
+	for _, f := range all {
+		for _, method := range []string{"WakeSoon", "UntilDone"} {
+			calls(f.syntax, method, func(c *ast.CallExpr) {
+				checked++
+				if name := value(c.Args[0]) + "/" + value(c.Args[1]); !triggers[name] {
+					t.Errorf("%s calls %s for %s, which is no OnDue trigger", f.path, method, name)
+				}
+			})
+		}
+	}
+	if checked < 10 {
+		t.Errorf("found only %d calls", checked)
+	}
 }

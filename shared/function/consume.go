@@ -60,7 +60,7 @@ func SourceOf(ctx context.Context) Source {
 func ConsumeEach[M any](sources func(context.Context) ([]Source, error), rescan time.Duration,
 	handler func(context.Context, []M) error, opts ...Option) Trigger {
 	o := newOptions("consume", opts, "Timeout", "Batch", "Lingering", "Attempts", "OnDeadLetter", "VerifiedOrigin",
-		"Calm", "ConfirmedByGossip", "Relisted")
+		"Calm", "ConfirmedByGossip", "Relisted", "AsFallback")
 	return &consumeTrigger[M]{
 		options: o, sources: sources, rescan: rescan, handler: handler, relist: make(chan struct{}, 1),
 		firstRetry: minSourceRetry, firstRescan: time.Second,
@@ -127,6 +127,7 @@ func (t *consumeTrigger[M]) pullAll(ctx context.Context, r *Running, m *meter) e
 			stop()
 		}
 	}()
+	timer := t.newSuspendedTimer(r)
 	listed := true              // false after a logged failure to list the sources
 	for quiet := 0; ; quiet++ { // listings since the start, a failure or the loss of a source
 		sources, err := t.sources(ctx)
@@ -162,14 +163,9 @@ func (t *consumeTrigger[M]) pullAll(ctx context.Context, r *Running, m *meter) e
 				}
 			}
 		}
-		select {
-		case <-ctx.Done():
+		skips := func() bool { return err == nil && timer.skips() }
+		if !t.awaitListing(ctx, backoff.Delay(quiet, t.firstRescan, t.rescan), skips) {
 			return nil
-		case <-time.After(backoff.Delay(quiet, t.firstRescan, t.rescan)):
-		case <-t.relist:
-			if !t.collect(ctx) {
-				return nil
-			}
 		}
 	}
 }

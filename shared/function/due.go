@@ -15,7 +15,7 @@ import (
 // [Bus.Wake] wakes the first such trigger of a function at once. One call handles all wake-ups that wait, and can
 // overlap a scheduled one. [Bus.WakeSoon] wakes any such trigger within a second, without an overlap.
 func OnDue(interval time.Duration, handler func(context.Context) error, opts ...Option) Trigger {
-	o := newOptions("every", opts, "Timeout", "CancelOnStop", "Lingering", "Woken", "Routine")
+	o := newOptions("every", opts, "Timeout", "CancelOnStop", "Lingering", "Woken", "Routine", "AsFallback")
 	if o.wakes == nil {
 		o.wakes = []Trigger{onWake(handler, func(w *options) { *w = o }, Named(wakeName))}
 	}

@@ -41,6 +41,12 @@ func (t *everyTrigger) start(r *Running, m *meter) error {
 	m.metrics.interval.WithLabelValues(m.function, m.trigger).Set(t.interval.Seconds())
 	m.metrics.lastSuccess.WithLabelValues(m.function, m.trigger).SetToCurrentTime()
 	r.supervise(m, func(ctx context.Context) error {
+		timer := t.newSuspendedTimer(r)
+		stopCounting, err := timer.countExtraTicks(subject.Tick(r.bus.site.ID, r.fn.Name, t.name))
+		if err != nil {
+			return err
+		}
+		defer stopCounting()
 		c, err := t.provision(ctx, r)
 		if err != nil {
 			return err
@@ -54,7 +60,7 @@ func (t *everyTrigger) start(r *Running, m *meter) error {
 			local: t.pace(),
 			open: func(msgs []*delivery) func() {
 				hasTicked.Store(true)
-				return func() { t.tick(r, m, msgs[0]) }
+				return func() { t.tick(r, m, timer, msgs[0]) }
 			},
 		})
 	})
@@ -97,10 +103,13 @@ func (t *everyTrigger) keepSchedule(ctx context.Context, r *Running, hasTicked *
 }
 
 // tick calls the handler once. It acknowledges the tick even if the handler fails, because the next tick follows.
-func (t *everyTrigger) tick(r *Running, m *meter, msg *delivery) {
+func (t *everyTrigger) tick(r *Running, m *meter, timer *suspendedTimer, msg *delivery) {
 	base, done := t.handlerContext(r)
 	defer done()
-	if isExtra := len(msg.msg.Data) > 0; !isExtra && t.routine.skips(time.Now(), t.interval, r.bus) {
+	isExtra := len(msg.msg.Data) > 0
+	if timer.skips() && !isExtra {
+		m.metrics.lastSuccess.WithLabelValues(m.function, m.trigger).SetToCurrentTime()
+	} else if !isExtra && t.routine.skips(time.Now(), t.interval, r.bus) {
 		r.log.Debug("scheduled call postponed during an overload", "trigger", t.name)
 	} else if err := m.call(base, t.timeout, t.run); err != nil {
 		r.log.Log(base, failureLevel(base, err), "scheduled call failed", "trigger", t.name, "error", err,

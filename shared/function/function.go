@@ -65,6 +65,7 @@ type options struct {
 	onDeadLetter    func(context.Context, []byte, error) error
 	cancelOnStop    bool
 	routine         *routine
+	isFallback      bool
 	certFile        string
 	keyFile         string
 	responseTimeout time.Duration

@@ -24,6 +24,23 @@ func (t *consumeTrigger[M]) listSoon() {
 	}
 }
 
+// awaitListing waits for an announcement, or for the end of a pause at which skips returns false. It returns false if
+// ctx ends.
+func (t *consumeTrigger[M]) awaitListing(ctx context.Context, pause time.Duration, skips func() bool) bool {
+	for {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-t.relist:
+			return t.collect(ctx)
+		case <-time.After(pause):
+			if !skips() {
+				return true
+			}
+		}
+	}
+}
+
 // collect waits for further announcements, so that many new peers cause one listing. It returns false if ctx ends.
 func (t *consumeTrigger[M]) collect(ctx context.Context) bool {
 	if backoff.Sleep(ctx, relistAfter) != nil {

@@ -10,7 +10,12 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/auroramesh/auroramesh/internal/kit/fallback"
 )
+
+// The fallback timers would do the work of a missing wake-up long before [Eventually] reaches its [Limit].
+func init() { fallback.Suspend() }
 
 // EnvLong is the environment variable that enables the long tests.
 const EnvLong = "AURORAMESH_LONG"
