@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
@@ -52,11 +51,11 @@ func hasAlerts(ctx context.Context, file string) (ok bool) {
 	return db.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM alerts)").Scan(&ok) == nil && ok
 }
 
-func migrate(ctx context.Context, config site.Config) error {
-	return backoff.RetryDatabase(ctx, config.Log, func(ctx context.Context) error {
-		applied, err := sitedb.Migrate(ctx, config.Settings, sitedb.InLog(config.Log))
+func (s *service) migrate(ctx context.Context) error {
+	return backoff.RetryDatabase(ctx, s.log, func(ctx context.Context) error {
+		applied, err := sitedb.Migrate(ctx, s.functions.Settings, sitedb.InLog(s.log))
 		if len(applied) > 0 && err == nil {
-			config.Log.Info("database migrated", "migrations", len(applied))
+			s.log.Info("database migrated", "migrations", len(applied))
 		}
 		return err
 	})

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -83,7 +84,8 @@ type service struct {
 	machine   *machine
 	variables map[string]string
 	functions site.Config
-	isSecured bool // see [sitedir.ReadWith]
+	log       *slog.Logger // names the site, as the functions do themselves
+	isSecured bool         // see [sitedir.ReadWith]
 	disk      diskWatch
 }
 
@@ -105,7 +107,8 @@ func load(c Config) (s *service, err error) {
 		}
 	}
 	s.functions.Now = c.Now
-	s.disk.log = s.functions.Log
+	s.log = s.functions.Log.With("site", s.functions.Settings.SiteID)
+	s.disk.log = s.log
 	s.functions.Functions, err = functionsWithout(s.functions.Settings, c.Without)
 	return s, err
 }
@@ -113,13 +116,13 @@ func load(c Config) (s *service, err error) {
 // serve runs the site, and restarts it whenever that is needed.
 func (s *service) serve(ctx context.Context) error {
 	if s.functions.Settings.Primary == "" { // version 0.1.0 did not write it
-		s.functions.Log.Warn("certificate is not renewed; set FEDERATION_PRIMARY in site.env")
+		s.log.Warn("certificate is not renewed; set FEDERATION_PRIMARY in site.env")
 	}
 	if err := s.checkDataMoved(ctx); err != nil {
 		return err
 	}
 	for hasNewPrimary := false; ; {
-		if err := changeOver(s.Dir, &s.functions, hasNewPrimary); err != nil {
+		if err := s.changeOver(hasNewPrimary); err != nil {
 			return err
 		}
 		err := s.run(ctx)
@@ -140,35 +143,35 @@ func needsRestart(err error) bool {
 // run runs the NATS server and the functions until ctx ends, or until they need a restart.
 func (s *service) run(ctx context.Context) error {
 	m, config := s.machine, s.functions
-	if err := m.awaitOthers(ctx, s.Out, config.Log); err != nil {
+	if err := m.awaitOthers(ctx, s.Out, s.log); err != nil {
 		return err
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	link := &uplink{dir: s.Dir, settings: config.Settings, log: config.Log, waits: m.isForming(),
+	link := &uplink{dir: s.Dir, settings: config.Settings, log: s.log, waits: m.isForming(),
 		replaced: make(chan struct{}, 1), older: make(chan struct{}, 1)}
 	if m.site.IsLeafnode() {
 		if err := link.askBeforeStart(ctx, m.site, m.cluster); err != nil {
 			return err
 		}
 	}
-	server, stop, err := startNATS(m.site, config.Log, fail, link, s.Reload)
+	server, stop, err := startNATS(m.site, s.log, fail, link, s.Reload)
 	if err != nil {
-		return m.giveUp(ctx, config.Log, err)
+		return m.giveUp(ctx, s.log, err)
 	}
 	stop = sync.OnceFunc(stop)
 	defer stop()
 	if err = checkRoom(server, config.Settings); err == nil {
-		err = m.joinCluster(ctx, config.Log, server)
+		err = m.joinCluster(ctx, s.log, server)
 	}
 	if err != nil {
 		stop()
-		return m.giveUp(ctx, config.Log, err)
+		return m.giveUp(ctx, s.log, err)
 	}
 	config.Server = server
 	config.HubLags = link.hubLags.Load
 	storeDir := filepath.Dir(server.StoreDir())
-	if err := migrate(ctx, config); err != nil {
+	if err := s.migrate(ctx); err != nil {
 		return err
 	}
 	if err := s.printAccess(ctx); err != nil {
@@ -180,7 +183,7 @@ func (s *service) run(ctx context.Context) error {
 		watching.Wait()
 	}()
 	watching.Go(func() { fail(s.disk.watch(ctx, server, storeDir)) })
-	watching.Go(func() { fail(m.watch(ctx, config.Log)) })
+	watching.Go(func() { fail(m.watch(ctx, s.log)) })
 	watching.Go(func() {
 		isDelayed := func() bool { return starved.Process() || link.lag.ExplainsPings(time.Now()) }
 		if err := hubdial.ExtendPings(ctx, server, isDelayed); err != nil {
@@ -192,7 +195,7 @@ func (s *service) run(ctx context.Context) error {
 	}
 	err = site.Run(ctx, config, func(running *site.Site) {
 		s.printStart(running.Addr())
-		m.reportStarted(config.Log)
+		m.reportStarted(s.log)
 		if s.OnRunning != nil {
 			s.OnRunning(running)
 		}
@@ -201,7 +204,7 @@ func (s *service) run(ctx context.Context) error {
 	case errors.Is(cause, errNATS), errors.Is(cause, errMachines):
 		return cause
 	case needsRestart(cause):
-		config.Log.Warn("restarting the site", "error", errors.Join(cause, err))
+		s.log.Warn("restarting the site", "error", errors.Join(cause, err))
 		return cause
 	}
 	return err

@@ -5,8 +5,6 @@ import (
 	"errors"
 
 	"github.com/auroramesh/auroramesh/app/fncreds"
-	"github.com/auroramesh/auroramesh/app/site"
-	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 )
 
 // errNewPrimary says that the site must change its files for the next primary, and restart.
@@ -33,24 +31,24 @@ func (u *uplink) checkSuccessor(ctx context.Context) error {
 }
 
 // changeOver rewrites the files and the settings for the next primary, if that is due or was interrupted.
-func changeOver(dir enrol.Dir, config *site.Config, isDue bool) error {
-	s, err := dir.Read()
+func (s *service) changeOver(isDue bool) error {
+	own, err := s.Dir.Read()
 	if err != nil {
 		return err
 	}
-	next, err := dir.Successor()
-	if next == nil || !isDue && !dir.HasBegunChangeOver(s, *next) {
+	next, err := s.Dir.Successor()
+	if next == nil || !isDue && !s.Dir.HasBegunChangeOver(own, *next) {
 		return err
 	}
-	return dir.ChangeOver(s, *next, func() error {
-		config.Settings.Primary = string(next.Site)
-		config.Log.Warn("following the new primary", "primary", next.Site, "fingerprint", next.Fingerprint)
-		notices, err := fncreds.Update(dir, true)
+	return s.Dir.ChangeOver(own, *next, func() error {
+		s.functions.Settings.Primary = string(next.Site)
+		s.log.Warn("following the new primary", "primary", next.Site, "fingerprint", next.Fingerprint)
+		notices, err := fncreds.Update(s.Dir, true)
 		for _, notice := range notices {
-			config.Log.Warn("credentials of an own function need the new authority", "solution", notice)
+			s.log.Warn("credentials of an own function need the new authority", "solution", notice)
 		}
 		if err != nil { // doctor reports it, and the site works without its own functions
-			config.Log.Error("failed to update the credentials of own functions", "error", err)
+			s.log.Error("failed to update the credentials of own functions", "error", err)
 		}
 		return nil
 	})

@@ -20,13 +20,15 @@ func Configure(variables map[string]string, version string, w io.Writer) (Config
 	}
 	log := newLog(s, w)
 	for _, v := range settings.Unknown(variables) {
-		log.Warn("unknown environment variable ignored", "variable", v.Name, "similar_setting", cmp.Or(v.Meant, "none"))
+		log.Warn("unknown environment variable ignored", "site", s.SiteID, "variable", v.Name,
+			"similar_setting", cmp.Or(v.Meant, "none"))
 	}
 	return Config{Settings: s, Version: version, Log: log}, nil
 }
 
 // Run runs the functions until ctx ends. It calls started when they are ready, or have tried for a minute.
 func Run(ctx context.Context, c Config, started func(*Site)) error {
+	log := c.Log.With("site", c.Settings.SiteID)
 	start, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	running, err := Start(start, c)
@@ -35,18 +37,18 @@ func Run(ctx context.Context, c Config, started func(*Site)) error {
 	}
 	if err := running.Ready(start); err != nil {
 		// The functions keep trying, and /health reports the same error.
-		c.Log.Warn("process started, but not ready yet", "error", err)
+		log.Warn("process started, but not ready yet", "error", err)
 	} else {
-		c.Log.Info("functions ready", "site", c.Settings.SiteID, "functions", cmp.Or(strings.Join(c.Functions, " "), "all"),
+		log.Info("functions ready", "functions", cmp.Or(strings.Join(c.Functions, " "), "all"),
 			"api", running.Addr(), "version", c.Version)
 	}
 	started(running)
 	<-ctx.Done()
-	c.Log.Info("stopping after the work in progress")
+	log.Info("stopping after the work in progress")
 	if err := running.Stop(context.Background()); err != nil {
 		return errors.Join(errors.New("stopping failed"), err)
 	}
-	c.Log.Info("stopped")
+	log.Info("stopped")
 	return nil
 }
 
