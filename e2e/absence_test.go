@@ -9,11 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -22,7 +21,7 @@ import (
 func TestSiteHasTheSameWorkAfterThirtyDaysOfAbsence(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	dir, ctx := t.TempDir(), t.Context()
+	sites, ctx := newMesh(t, meshtest.Options{Settings: comparing}), t.Context()
 	ids := map[string]string{}
 	raise := func(t *testing.T, m mesh, titles ...string) {
 		for _, title := range titles {
@@ -33,12 +32,12 @@ func TestSiteHasTheSameWorkAfterThirtyDaysOfAbsence(t *testing.T) {
 	resolve := func(t *testing.T, m mesh, title string) {
 		succeeds(t)(m.api[0].Update(ctx, ids[title], federation.AlertPatch{Status: federation.Resolved}))
 	}
-	onDay(t, dir, -60, 1, func(t *testing.T, m mesh) { raise(t, m, "before the join") })
-	onDay(t, dir, -31, 2, func(t *testing.T, m mesh) {
+	onDay(t, sites, -60, 1, func(t *testing.T, m mesh) { raise(t, m, "before the join") })
+	onDay(t, sites, -31, 2, func(t *testing.T, m mesh) {
 		raise(t, m, "closed", "deleted", "retracted", "stays open")
 		natstest.Eventually(t, "site-b has the alerts", func() bool { return len(m.work(t, 1)) == 4 })
 	})
-	onDay(t, dir, -20, 1, func(t *testing.T, m mesh) {
+	onDay(t, sites, -20, 1, func(t *testing.T, m mesh) {
 		resolve(t, m, "deleted")
 		st := m.storeOf(t, 0)
 		natstest.Eventually(t, "retention deletes an alert", func() bool {
@@ -51,7 +50,7 @@ func TestSiteHasTheSameWorkAfterThirtyDaysOfAbsence(t *testing.T) {
 		resolve(t, m, "missed")
 		succeeds(t)(m.api[0].Update(ctx, ids["retracted"], federation.AlertPatch{Retraction: "a test"}))
 	})
-	onDay(t, dir, 0, 2, func(t *testing.T, m mesh) {
+	onDay(t, sites, 0, 2, func(t *testing.T, m mesh) {
 		m.awaitWork(t, 1, "raised meanwhile", "stays open")
 		m.hasEntries(t, "raised meanwhile", 1)
 		var in federation.Delivery
@@ -72,14 +71,14 @@ func TestSiteHasTheSameWorkAfterThirtyDaysOfAbsence(t *testing.T) {
 	})
 }
 
-// onDay runs the first sites of a directory with the clock of another day, and then lets the backlog expire.
-func onDay(t *testing.T, dir string, day, sites int, work func(*testing.T, mesh)) {
+// onDay runs the first n sites of a mesh with the clock of another day, and then lets the backlog expire.
+func onDay(t *testing.T, sites *meshtest.Mesh, day, n int, work func(*testing.T, mesh)) {
 	now := func() time.Time { return time.Now().AddDate(0, 0, day) }
-	if !t.Run(fmt.Sprint("day ", day), func(t *testing.T) {
-		m := start(t, demo.Options{DataDir: dir, Sites: sites, Now: func(int) func() time.Time { return now },
-			Configure: func(i int, s *settings.Settings) { quick(i, s); s.ReconcileSeconds = 1 }})
+	sites.Options.Sites = n
+	sites.Options.Prepare = func(_ int, s *meshtest.Site) { s.Now = now }
+	phase(t, fmt.Sprint("day ", day), sites, func(t *testing.T, m mesh) {
 		work(t, m)
-		if sites > 1 { // the next day then begins with a full reconciliation
+		if n > 1 { // the next day then begins with a full reconciliation
 			st := m.storeOf(t, 1)
 			natstest.Eventually(t, "site-b has reconciled", func() bool {
 				last, err := st.LastReconciliation(t.Context(), "site-a", federation.Inbound)
@@ -87,9 +86,7 @@ func onDay(t *testing.T, dir string, day, sites int, work func(*testing.T, mesh)
 			})
 		}
 		m.expireBacklog(t)
-	}) {
-		t.FailNow()
-	}
+	})
 }
 
 func (m mesh) awaitWork(t *testing.T, i int, titles ...string) {
@@ -100,22 +97,22 @@ func (m mesh) awaitWork(t *testing.T, i int, titles ...string) {
 func TestWiderGateSettlesAnOldCopy(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	dir, gate := t.TempDir(), ask.GateOf{Peer: "site-b", Direction: federation.Outbound}
+	sites, gate := newMesh(t, meshtest.Options{Settings: comparing}), ask.GateOf{Peer: "site-b", Direction: federation.Outbound}
 	var id string
-	onDay(t, dir, -30, 2, func(t *testing.T, m mesh) {
+	onDay(t, sites, -30, 2, func(t *testing.T, m mesh) {
 		id = m.raise(t, 0, alert("old", federation.High)).ID
 		m.awaitWork(t, 1, "old")
 		succeeds(t)(m.api[0].SetGate(t.Context(), gate, federation.GateSetting{MinSeverity: federation.Critical}))
 	})
-	onDay(t, dir, -20, 1, func(t *testing.T, m mesh) {
+	onDay(t, sites, -20, 1, func(t *testing.T, m mesh) {
 		succeeds(t)(m.api[0].Update(t.Context(), id, federation.AlertPatch{Status: federation.Resolved}))
 	})
-	onDay(t, dir, -10, 2, func(*testing.T, mesh) {})
-	onDay(t, dir, -9, 2, func(t *testing.T, m mesh) {
+	onDay(t, sites, -10, 2, func(*testing.T, mesh) {})
+	onDay(t, sites, -9, 2, func(t *testing.T, m mesh) {
 		m.awaitWork(t, 1, "old")
 		succeeds(t)(m.api[0].ResetGate(t.Context(), gate))
 	})
-	onDay(t, dir, 0, 2, func(t *testing.T, m mesh) {
+	onDay(t, sites, 0, 2, func(t *testing.T, m mesh) {
 		m.awaitWork(t, 1)
 		m.hasEntries(t, "old", 1)
 	})
@@ -124,16 +121,16 @@ func TestWiderGateSettlesAnOldCopy(t *testing.T) {
 func TestRestoredOriginGetsOldAlertsBack(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	dir := t.TempDir()
+	sites := newMesh(t, meshtest.Options{Settings: comparing})
 	var id string
-	onDay(t, dir, -30, 2, func(t *testing.T, m mesh) {
+	onDay(t, sites, -30, 2, func(t *testing.T, m mesh) {
 		id = m.raise(t, 0, alert("closed later", federation.High)).ID
 		m.awaitWork(t, 1, "closed later")
 	})
-	file := filepath.Join(dir, "site-a", "auroramesh.db")
+	file := filepath.Join(sites.Sites[0].Dir, "auroramesh.db")
 	backup, err := os.ReadFile(file)
 	succeeds(t)(backup, err)
-	onDay(t, dir, -20, 2, func(t *testing.T, m mesh) {
+	onDay(t, sites, -20, 2, func(t *testing.T, m mesh) {
 		succeeds(t)(m.api[0].Update(t.Context(), id, federation.AlertPatch{Status: federation.Resolved}))
 		m.raise(t, 0, alert("raised later", federation.High))
 		m.awaitWork(t, 1, "raised later")
@@ -141,15 +138,14 @@ func TestRestoredOriginGetsOldAlertsBack(t *testing.T) {
 	succeeds(t)(nil, os.WriteFile(file, backup, 0o600))
 	succeeds(t)(nil, storetest.OpenAt(t, file).ChangeRecoveryState(t.Context(),
 		func(s *store.RecoveryState) { s.IsRestored = true }))
-	onDay(t, dir, 0, 2, func(t *testing.T, m mesh) { m.awaitWork(t, 0, "raised later") })
+	onDay(t, sites, 0, 2, func(t *testing.T, m mesh) { m.awaitWork(t, 0, "raised later") })
 }
 
 func TestExpiredAlertInTheBacklogComesWithItsTimeline(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	dir := t.TempDir()
-	t.Run("before a downtime", func(t *testing.T) {
-		m := start(t, demo.Options{DataDir: dir, Sites: 1})
+	sites := newMesh(t, meshtest.Options{Sites: 1, Settings: comparing})
+	phase(t, "before a downtime", sites, func(t *testing.T, m mesh) {
 		a := m.raise(t, 0, alert("old", federation.High))
 		m.note(t, 0, a.ID, "a note")
 		st := m.storeOf(t, 0)
@@ -157,8 +153,9 @@ func TestExpiredAlertInTheBacklogComesWithItsTimeline(t *testing.T) {
 			state, err := st.RecoveryState(t.Context())
 			return err == nil && !state.Clock.ReadAt.IsZero() && m.shared(t, 0) == 1
 		})
+		m.Prepare(t, 1) // the command invite has the real time, so site-b cannot join on the later day
 	})
-	onDay(t, dir, 30, 2, func(t *testing.T, m mesh) { m.hasEntries(t, "old", 1) })
+	onDay(t, sites, 30, 2, func(t *testing.T, m mesh) { m.hasEntries(t, "old", 1) })
 }
 
 // work returns the sorted titles of the alerts that need work at site i.
@@ -175,7 +172,7 @@ func (m mesh) work(t *testing.T, i int) (titles []string) {
 }
 
 func (m mesh) storeOf(t *testing.T, i int) *store.Store {
-	return storetest.OpenAt(t, strings.TrimPrefix(m.Sites[i].Settings.DatabaseURL, "sqlite:"))
+	return storetest.OpenAt(t, databaseFile(m.Sites[i]))
 }
 
 // expireBacklog empties the backlog of site-a, whose NATS server has the real time.

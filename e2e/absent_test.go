@@ -3,25 +3,12 @@ package e2e_test
 import (
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-)
-
-// setLine cuts or heals the link between the primary and site i.
-func (m mesh) setLine(t *testing.T, i int, s linkproxy.Setting) {
-	t.Helper()
-	if _, err := m.Lines.Set(t.Context(), federation.LinkID(demo.SiteID(0), demo.SiteID(i)), s); err != nil {
-		t.Fatal(err)
-	}
-}
-
-var (
-	cutLine    = linkproxy.Setting{Mode: linkproxy.LineCut}
-	healedLine = linkproxy.Setting{Mode: linkproxy.LinePass}
 )
 
 // addToCase adds an entry to a case at site i, as soon as the site accepts it.
@@ -35,7 +22,7 @@ func (m mesh) addToCase(t *testing.T, i int, id string, in ask.CaseInput) {
 
 func offerTo(i int) ask.CaseInput {
 	return ask.CaseInput{Kind: federation.EntryOffered, Offer: &federation.OfferBody{
-		To: demo.SiteID(i), Assessment: "a", LastAction: "b", NextStep: "c", Blockers: "none",
+		To: meshtest.SiteID(i), Assessment: "a", LastAction: "b", NextStep: "c", Blockers: "none",
 	}}
 }
 
@@ -51,13 +38,13 @@ func (m mesh) openCase(t *testing.T, i int, n ask.NewCase) string {
 func TestCaseReachesFurtherSiteWhileItsAuthorIsAway(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 3, Lines: true})
+	m := start(t, meshtest.Options{Sites: 3})
 	m.awaitPeers(t) // site-c can offer the case to site-b only if it knew that site before the cut
 	accept := ask.CaseInput{Kind: federation.EntryAccepted}
 	id := m.openCase(t, 1, ask.NewCase{Title: "Ransomware"})
 	m.addToCase(t, 1, id, offerTo(0))
 	m.addToCase(t, 0, id, accept)
-	m.setLine(t, 1, cutLine)
+	m.Sites[1].Line.Set(linkproxy.Cut)
 	m.addToCase(t, 0, id, offerTo(2))
 	m.addToCase(t, 2, id, accept)
 
@@ -68,7 +55,7 @@ func TestCaseReachesFurtherSiteWhileItsAuthorIsAway(t *testing.T) {
 	if _, err := m.api[2].AppendToCase(t.Context(), id, closing); !fault.Is(err, fault.Conflict) {
 		t.Errorf("closing before the answer: got %v, want a conflict", err)
 	}
-	m.setLine(t, 1, healedLine)
+	m.Sites[1].Line.Set(linkproxy.Pass)
 	m.addToCase(t, 2, id, closing)
 }
 
@@ -87,7 +74,7 @@ func (m mesh) hasEntries(t *testing.T, title string, n int) {
 	t.Helper()
 	for i := range m.Sites {
 		id := m.arrives(t, i, title)[0].ID
-		natstest.Eventually(t, "the timeline is complete at "+string(demo.SiteID(i)), func() bool {
+		natstest.Eventually(t, "the timeline is complete at "+string(meshtest.SiteID(i)), func() bool {
 			got, err := m.api[i].Timeline(t.Context(), id)
 			return err == nil && len(got.Items) == n
 		})
@@ -97,7 +84,7 @@ func (m mesh) hasEntries(t *testing.T, title string, n int) {
 func TestRetractedAlertHasSameTimelineAtAllSites(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 3})
+	m := start(t, meshtest.Options{Sites: 3})
 	a := m.raise(t, 0, alert("Beacon", federation.High))
 	atPeer := m.arrives(t, 1, a.Title)[0]
 	m.arrives(t, 2, a.Title)

@@ -6,20 +6,15 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 func TestAdoptedIndicatorsShareAndBlockNoMore(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{Configure: func(i int, s *settings.Settings) {
-		if quick(i, s); i == 0 {
-			s.IngestHome = "45.67.89.0/24"
-		}
-	}})
+	m := start(t, meshtest.Options{Prepare: onlyAt(0, "INGEST_HOME=45.67.89.0/24")})
 	heir, former := "--api-base="+m.Sites[0].API, "--api-base="+m.Sites[1].API
 	expect := func(site, args string, code int, want string) string {
 		t.Helper()

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -13,11 +13,9 @@ import (
 )
 
 // setLineOfSiteB changes the line between site-a and site-b, and waits until both show the status.
-func (m mesh) setLineOfSiteB(t *testing.T, mode linkproxy.LineMode, status federation.LinkStatus) {
+func (m mesh) setLineOfSiteB(t *testing.T, mode linkproxy.Mode, status federation.LinkStatus) {
 	t.Helper()
-	if _, err := m.Lines.Set(t.Context(), "link-site-a-site-b", linkproxy.Setting{Mode: mode}); err != nil {
-		t.Fatal(err)
-	}
+	m.Sites[1].Line.Set(mode)
 	natstest.Eventually(t, "the link is "+string(status), func() bool {
 		return m.topology(t, 0).Links[0].Status == status && m.topology(t, 1).Links[0].Status == status
 	})
@@ -34,7 +32,7 @@ func (m mesh) printsAtSiteA(t *testing.T, text string, args ...string) {
 func TestCaseOfUnreachableOwnerIsTakenOverAfterConfirmation(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	ctx, m := t.Context(), start(t, demo.Options{Lines: true})
+	ctx, m := t.Context(), start(t, meshtest.Options{})
 	var c federation.Case
 	natstest.Eventually(t, "site-b opens a case", func() bool {
 		var err error
@@ -50,7 +48,7 @@ func TestCaseOfUnreachableOwnerIsTakenOverAfterConfirmation(t *testing.T) {
 		t.Fatalf("taking over from a reachable owner: %v", err)
 	}
 
-	m.setLineOfSiteB(t, linkproxy.LineCut, federation.Down)
+	m.setLineOfSiteB(t, linkproxy.Cut, federation.Down)
 	code, out := run(t, nil, "cases", "take-over", c.ID, "--api-base", m.Sites[0].API).finish(t)
 	if code == 0 || !strings.Contains(out, "confirm it with --yes") {
 		t.Fatalf("without a confirmation, the command ends with %d: %s", code, out)
@@ -60,7 +58,7 @@ func TestCaseOfUnreachableOwnerIsTakenOverAfterConfirmation(t *testing.T) {
 	command(t, "cases", "note", c.ID, "written alone", "--api-base", m.Sites[1].API)
 	command(t, "cases", "close", c.ID, "--api-base", m.Sites[1].API)
 
-	m.setLineOfSiteB(t, linkproxy.LinePass, federation.Healthy)
+	m.setLineOfSiteB(t, linkproxy.Pass, federation.Healthy)
 	for i, api := range m.api {
 		var got ask.CaseDocument
 		natstest.Eventually(t, "the site has all entries", func() bool {
@@ -83,7 +81,7 @@ func TestCaseOfUnreachableOwnerIsTakenOverAfterConfirmation(t *testing.T) {
 func TestCommandsSayWhatUnreachableOriginLacks(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	ctx, m := t.Context(), start(t, demo.Options{Lines: true})
+	ctx, m := t.Context(), start(t, meshtest.Options{})
 	m.bothSee(t, federation.Healthy, "")
 	_, err := m.api[1].RaiseRecord(ctx, federation.NewAlert{Title: "Beacon", Source: "edr", Severity: federation.High})
 	if err != nil {
@@ -98,7 +96,7 @@ func TestCommandsSayWhatUnreachableOriginLacks(t *testing.T) {
 		return err == nil && id != ""
 	})
 
-	m.setLineOfSiteB(t, linkproxy.LineCut, federation.Down)
+	m.setLineOfSiteB(t, linkproxy.Cut, federation.Down)
 	m.printsAtSiteA(t, "site-b, which raised the alert, is unreachable since", "alerts", "show", id)
 	m.printsAtSiteA(t, "pending at site-b", "alerts", "note", id, "do not reboot")
 	m.printsAtSiteA(t, "reach no other site", "alerts", "assign", id, "--to", "ana")
@@ -107,7 +105,7 @@ func TestCommandsSayWhatUnreachableOriginLacks(t *testing.T) {
 	m.printsAtSiteA(t, "private (this site only)\n", "alerts", "timeline", id)
 	m.printsAtSiteA(t, "site-b is unreachable since", "deliveries")
 
-	m.setLineOfSiteB(t, linkproxy.LinePass, federation.Healthy)
+	m.setLineOfSiteB(t, linkproxy.Pass, federation.Healthy)
 	natstest.Eventually(t, "nothing is pending", func() bool {
 		got, err := m.api[0].Timeline(ctx, id)
 		return err == nil && !got.PendingUnknown && got.OriginAway == nil && got.Items[0].PendingAt == nil

@@ -4,23 +4,19 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 func TestFullBacklogDropsLeastSevereAlerts(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m, proxy := proxied(t, demo.Options{Configure: func(i int, s *settings.Settings) {
-		quick(i, s)
-		s.MinSeverity, s.BacklogMessages = string(federation.Low), 100
-	}})
+	m, proxy := proxied(t, meshtest.Options{Settings: []string{"FEDERATION_FEDERATE_MIN_SEVERITY=low", "FEDERATION_BACKLOG_MAX_MESSAGES=100"}})
 	// Site-b would request the dropped alerts when the link recovers, if they are ten seconds old by then.
-	leave(t, m.Sites[1].Site)
-	m.api[1] = client(t, "http://"+m.process(t, 1, allExceptReconcile()...).Addr())
+	meshtest.StopFunctions(t, m.Sites[1].Functions())
+	m.api[1] = client(t, "http://"+m.Sites[1].StartFunctions(allExceptReconcile()...).Addr())
 	m.raise(t, 0, alert("first", federation.High))
 	m.arrives(t, 1, "first")
 	nothingPending := func() bool { out, _ := deliveries(t, m.api[0]); return equals(out.Pending, 0) }

@@ -21,10 +21,13 @@ import (
 	natsgo "github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
+	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/mesh/absence"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
+	"github.com/auroramesh/auroramesh/internal/mesh/roster"
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -32,7 +35,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -60,10 +62,10 @@ func TestNothingRestrictedLeavesSite(t *testing.T) {
 	t.Parallel()
 	for _, exchange := range []federation.Exchange{federation.ExchangeDirect, federation.ExchangeHub} {
 		t.Run(string(exchange), func(t *testing.T) {
-			onEachDatabase(t, func(i int, s *settings.Settings) {
-				comparing(i, s)
-				s.Exchange, s.ReportNotShared, s.PolicyPublisher = string(exchange), true, "site-c"
-			}, func(t *testing.T, in *installation) {
+			settings := slices.Concat(comparing, []string{
+				"FEDERATION_EXCHANGE=" + string(exchange), "FEDERATION_POLICY_PUBLISHER=site-c",
+			})
+			onEachDatabase(t, settings, func(t *testing.T, in *installation) {
 				c := startCanaries(t, in)
 				c.relayed(t, exchange == federation.ExchangeHub)
 				c.runFunction(t)
@@ -92,14 +94,15 @@ func startCanaries(t *testing.T, in *installation) *canaries {
 	must(0, os.WriteFile(filepath.Join(dir, "hook.key"), []byte("whsec_"+base64.StdEncoding.EncodeToString([]byte(rand.Text()))), 0o600))(t)
 	must(0, os.WriteFile(targets, fmt.Appendf(nil,
 		"targets:\n  hook: {kind: json, url: %q, secret_file: hook.key, group_for: 1s, alerts: {min_severity: low}}\n", hook.URL), 0o600))(t)
-	configure := in.Configure
-	in.Configure = func(i int, s *settings.Settings) {
-		if configure(i, s); i == holder {
-			s.NotifyFile = targets
-		}
+	prepare := in.Options.Prepare
+	in.Options.Prepare = func(i int, s *meshtest.Site) {
+		prepare(i, s)
+		onlyAt(holder, "NOTIFY_FILE="+targets)(i, s)
 	}
-	in.LeafURL = func(_ int, listener string) string { return c.links.forward(t, listener) }
-	c.mesh = start(t, in.Options)
+	in.Options.Hub = func(_ int, s, primary *meshtest.Site) string { return c.links.forward(t, s, primary) }
+	// Compression would hide the texts from the tap.
+	in.Prepare(t, 0).ReplaceIn(nats.SiteFile, "AURORA_SITE:", "AURORA_COMPRESSION: off\nAURORA_SITE:")
+	c.mesh = startSites(t, in.Mesh)
 	return c
 }
 
@@ -167,8 +170,7 @@ func (c *canaries) store(t *testing.T) {
 
 // runFunction runs an own function that sees all labels, and puts a text into each part of its results.
 func (c *canaries) runFunction(t *testing.T) {
-	nc := must(natsgo.Connect(c.Sites[holder].NATS))(t)
-	t.Cleanup(nc.Close)
+	nc := c.Sites[holder].Bus(t, "site-b", "canary").Conn()
 	must(nc.Subscribe(subject.Function("site-b", "fn", "canary"), func(m *natsgo.Msg) {
 		text := gatedText
 		if strings.Contains(string(m.Data), restrictedText) {
@@ -229,9 +231,8 @@ func (c *canaries) useFeatures(t *testing.T) {
 // keys.
 func (c *canaries) readIndicators(t *testing.T) {
 	key := must(c.api[holder].CreateKey(t.Context(), access.NewKey{Name: "firewall", Scopes: []access.Scope{access.IndicatorsRead}}))(t)
-	s := &c.Sites[holder].Settings
-	s.HTTPAuth, s.HTTPListen = string(access.Required), "127.0.0.1:0"
-	address := "http://" + c.process(t, holder, "gateway").Addr()
+	c.Sites[holder].Env = append(c.Sites[holder].Env, "HTTP_AUTH=required")
+	address := "http://" + c.Sites[holder].StartFunctions("gateway").Addr()
 	for _, path := range []string{
 		"/taxii2/mesh/collections/6f2c5f4e-3f0d-5f0a-8d6e-4a1b0c7d9e21/objects/", "/api/v1/indicators/values?type=domain",
 	} {
@@ -253,7 +254,7 @@ func (c *canaries) readIndicators(t *testing.T) {
 func asPeer[Req, Res any](t *testing.T, bus *function.Bus, e func(federation.SiteID) function.Endpoint[Req, Res], q Req) (Res, error) {
 	for began := time.Now(); ; {
 		ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit/4)
-		res, err := function.Ask(ctx, bus, demo.SiteID(holder), e(demo.SiteID(asker)), q)
+		res, err := function.Ask(ctx, bus, meshtest.SiteID(holder), e(meshtest.SiteID(asker)), q)
 		if cancel(); !fault.Is(err, fault.Timeout) || time.Since(began) > natstest.Limit {
 			return res, err
 		}
@@ -284,10 +285,10 @@ func (c *canaries) askForEverything(t *testing.T) {
 	must(asPeer(t, bus, ask.ReconcileHeld, ask.AlertIDs{IDs: c.alerts}))(t)
 	must(asPeer(t, bus, ask.ReconcileToken, ask.TokenOffer{Token: "none"}))(t)
 	must(asPeer(t, bus, ask.ReconcileReturn, ask.ReturnedAlerts{Items: []federation.SharedAlert{
-		federation.Share(alert("forged", federation.High).Alert(c.alerts[0], now), c.Sites[holder].ID()),
+		federation.Share(alert("forged", federation.High).Alert(c.alerts[0], now), c.identity(holder)),
 	}}))(t)
 	must(asPeer(t, bus, ask.LogEntries, ask.EntriesRequest{Forwarded: true}))(t)
-	lost := lostsite.Query{Origin: demo.SiteID(holder), Span: federation.Span{After: federation.Mark{At: from}, Until: now}}
+	lost := lostsite.Query{Origin: meshtest.SiteID(holder), Span: federation.Span{After: federation.Mark{At: from}, Until: now}}
 	must(asPeer(t, bus, lostsite.Digests, lost))(t)
 	lost.Alerts, lost.OnlyRetractions = must(asPeer(t, bus, lostsite.List, lost))(t).Held, true
 	must(asPeer(t, bus, lostsite.Fetch, lost))(t)
@@ -298,9 +299,13 @@ func (c *canaries) askForEverything(t *testing.T) {
 	must(asPeer(t, bus, ask.LogEntries, ask.EntriesRequest{Reader: &reader}))(t)
 	must(asPeer(t, bus, ask.PeerSearch, ask.PeerSearchQuery{Value: "common-host"}))(t)
 	must(asPeer(t, bus, ask.PeerFunctions, ask.None{}))(t)
+	must(asPeer(t, bus, roster.Get, struct{}{}))(t)
+	if _, err := asPeer(t, bus, enrol.AdoptEndpoint, enrol.AdoptionRequest{Fingerprint: "none"}); err == nil {
+		t.Error("the peer got a certificate from a site without an authority")
+	}
 	question := admin.PeerOwnerQuestion{Name: "analyst"}
 	for _, id := range append([]string{"00000000-0000-7000-8000-000000000000"}, c.alerts...) {
-		question.Alerts = append(question.Alerts, federation.AboutOf(demo.SiteID(holder), federation.Alert{ID: id}))
+		question.Alerts = append(question.Alerts, federation.AboutOf(meshtest.SiteID(holder), federation.Alert{ID: id}))
 	}
 	if got := must(asPeer(t, bus, admin.CheckPeerOwner, question))(t); len(got.Missing)+len(got.Closed) > 0 {
 		t.Errorf("the check of an owner reveals which alerts the site has: %+v", got)
@@ -343,7 +348,7 @@ func (c *canaries) guess(t *testing.T) {
 		seen = nil
 		for _, i := range must(c.api[asker].Indicators(t.Context(), federation.IndicatorQuery{}))(t).Items {
 			for _, s := range i.Sightings {
-				if s.Site == demo.SiteID(holder) && !s.IsEmpty() {
+				if s.Site == meshtest.SiteID(holder) && !s.IsEmpty() {
 					seen = append(seen, i.Value)
 				}
 			}
@@ -369,7 +374,7 @@ func (c *canaries) checkEndpoints(t *testing.T) {
 		var stats micro.Stats
 		must(0, json.Unmarshal(must(msg, err)(t).Data, &stats))(t)
 		for _, e := range stats.Endpoints {
-			if strings.HasPrefix(e.Subject, "aurora.federation.") && strings.Contains(e.Subject, string(demo.SiteID(holder))) {
+			if strings.HasPrefix(e.Subject, "aurora.federation.") && strings.Contains(e.Subject, string(meshtest.SiteID(holder))) {
 				requests[e.Subject] += e.NumRequests
 				timeout = time.Second
 			}

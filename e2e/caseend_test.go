@@ -2,27 +2,24 @@ package e2e_test
 
 import (
 	"io"
-	"log/slog"
 	"maps"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 func TestCaseIsCorrectedAndClosedWithItsAlerts(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	m.awaitPeers(t)
 	right, wrong := m.raise(t, 0, alert("Right", federation.High)), m.raise(t, 0, alert("Wrong secret", federation.Low))
 	restricted := alert("Insider", federation.High)
@@ -76,7 +73,7 @@ func TestCaseIsCorrectedAndClosedWithItsAlerts(t *testing.T) {
 func TestClosedCaseClosesUntouchedAlertsAtTheirOrigins(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 3, Lines: true})
+	m := start(t, meshtest.Options{Sites: 3})
 	m.awaitPeers(t)
 	ids := map[string]string{"Not shared": m.raise(t, 0, alert("Not shared", federation.Info)).ID}
 	for _, title := range []string{"Noted before", "Noted later", "Reopened"} {
@@ -91,13 +88,13 @@ func TestClosedCaseClosesUntouchedAlertsAtTheirOrigins(t *testing.T) {
 	m.addToCase(t, 0, id, offerTo(1))
 	m.addToCase(t, 1, id, ask.CaseInput{Kind: federation.EntryAccepted})
 
-	m.setLine(t, 1, cutLine)
+	m.Sites[1].Line.Set(linkproxy.Cut)
 	m.note(t, 0, ids["Noted later"], "still looking")
 	closeCase := func() {
 		command(t, "cases", "close", id, "--at-origins", "--verdict=false_positive", "--api-base="+m.Sites[1].API)
 	}
 	closeCase()
-	m.setLine(t, 1, healedLine)
+	m.Sites[1].Line.Set(linkproxy.Pass)
 	awaitClosed := func(i int, titles ...string) {
 		for _, title := range titles {
 			natstest.Eventually(t, title+" is closed at its origin", func() bool {
@@ -136,22 +133,13 @@ func TestClosedCaseClosesUntouchedAlertsAtTheirOrigins(t *testing.T) {
 func TestSiteCanIgnoreRequestsToCloseItsAlerts(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = log.Close() }) // the test has read it
-	m := start(t, demo.Options{Log: slog.New(slog.NewTextHandler(log, nil)), Configure: func(i int, s *settings.Settings) {
-		quick(i, s)
-		s.PeersMayClose = false
-	}})
+	m := start(t, meshtest.Options{Settings: []string{"FEDERATION_PEERS_MAY_CLOSE=false"}})
 	atOrigin := m.raise(t, 0, alert("Beacon", federation.High)).ID
 	id := m.openCase(t, 1, ask.NewCase{Title: "Beacons", Alerts: []string{m.arrives(t, 1, "Beacon")[0].ID}})
 	command(t, "alerts", "show", atOrigin[28:], "--api-base="+m.Sites[1].API) // the short ID is the same at each site
 	command(t, "cases", "close", id, "--at-origins", "--api-base="+m.Sites[1].API)
 	natstest.Eventually(t, "the origin has decided", func() bool {
-		text, err := os.ReadFile(log.Name())
-		return err == nil && strings.Contains(string(text), "request to close an alert ignored")
+		return strings.Contains(m.Sites[0].Log(), "request to close an alert ignored")
 	})
 	if got := m.arrives(t, 0, "Beacon")[0].Status; got != federation.New {
 		t.Errorf("the alert is %s", got)
@@ -161,7 +149,7 @@ func TestSiteCanIgnoreRequestsToCloseItsAlerts(t *testing.T) {
 func TestClosedCaseNamesAlertsThatStayOpen(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	m.awaitPeers(t)
 	m.change(t, 0, m.raise(t, 0, alert("Beacon", federation.High)).ID, federation.AlertPatch{Status: "investigating"})
 	var a federation.Alert

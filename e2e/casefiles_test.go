@@ -9,17 +9,18 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 func TestNewOwnerHasEvidenceWhileLinkIsCut(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Lines: true})
+	m := start(t, meshtest.Options{})
 	m.awaitPeers(t)
 	attach := func(id, content string) string {
 		t.Helper()
@@ -63,7 +64,7 @@ func TestNewOwnerHasEvidenceWhileLinkIsCut(t *testing.T) {
 	files[later] = "attached later"
 	await(offered, later, false)
 
-	m.setLine(t, 1, cutLine)
+	m.Sites[1].Line.Set(linkproxy.Cut)
 	m.addToCase(t, 1, offered, ask.CaseInput{Kind: federation.EntryAccepted})
 	for sum, want := range files {
 		if status, got := open("/files/" + sum); status != http.StatusOK || got != want {

@@ -9,10 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 // TestCommandsOfCasesPageWork runs the commands of docs/use/cases.md in their order. Those with the comment "at site-b"
@@ -24,11 +25,8 @@ func TestCommandsOfCasesPageWork(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	program, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	m, dir := start(t, demo.Options{}), t.TempDir()
+	program := sitetest.Program(t)
+	m, dir := start(t, meshtest.Options{}), t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "memory.img"), []byte("content"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +68,7 @@ func TestCommandsOfCasesPageWork(t *testing.T) {
 
 func TestCaseShowsTitleOfAlertOfPeer(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	m.raise(t, 0, alert("Beacons to a rare address", federation.High))
 	received := m.arrives(t, 1, "Beacons to a rare address")
 	api := "--api-base=" + m.Sites[1].API
@@ -82,7 +80,7 @@ func TestCaseShowsTitleOfAlertOfPeer(t *testing.T) {
 
 func TestCommandsAcceptEndOfID(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	atOrigin := m.raise(t, 0, alert("Beacons", federation.High)).ID
 	id, api := m.arrives(t, 1, "Beacons")[0].ID, "--api-base="+m.Sites[1].API
 	m.change(t, 1, id, federation.AlertPatch{Status: federation.Resolved})

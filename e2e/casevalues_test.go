@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -15,7 +15,7 @@ import (
 func TestValuesOfCasesAreSharedFoundWatchedAndErased(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m, ctx := start(t, demo.Options{}), t.Context()
+	m, ctx := start(t, meshtest.Options{}), t.Context()
 	m.awaitPeers(t)
 	a, b := "--api-base="+m.Sites[0].API, "--api-base="+m.Sites[1].API
 	n := alert("Beacon", federation.High)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -28,7 +28,7 @@ func parsed[T any](t *testing.T, args ...string) (v T) {
 func TestCommandsShowAndChangeStateOfMesh(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	a := "--api-base=" + m.Sites[0].API
 	natstest.Eventually(t, "the link is healthy",
 		func() bool { return m.link(t, 0, "link-site-a-site-b") == federation.Healthy })
@@ -157,7 +157,7 @@ func TestCommandsShowAndChangeStateOfMesh(t *testing.T) {
 func TestHighAndCriticalAlertsOfEveryScenarioReachPeer(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	b := "--api-base=" + m.Sites[1].API
 	all, crossing := 0, 0
 	for _, s := range scenario.All() {
@@ -195,7 +195,7 @@ func (m mesh) expectShared(t *testing.T, n int) {
 
 func TestIngestedHighAndCriticalAlertsReachPeer(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	args := []string{"ingest", "--api-base=" + m.Sites[1].API, "--format=auto"}
 	held := 0
 	for _, file := range []string{"first-2015", "honeypot-2018"} {

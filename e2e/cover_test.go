@@ -4,13 +4,12 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // shift has a person at each of three sites.
@@ -19,10 +18,11 @@ type shift struct {
 	at []*apiclient.Client
 }
 
-func startShift(t *testing.T, configure func(int, *settings.Settings)) shift {
+func startShift(t *testing.T, sites *meshtest.Mesh) shift {
 	t.Helper()
 	s := shift{t: t}
-	for _, site := range start(t, demo.Options{Names: []string{"Frankfurt", "London", "Lisbon"}, Configure: configure}).Sites {
+	sites.Options.Names = []string{"Frankfurt", "London", "Lisbon"}
+	for _, site := range startSites(t, sites).Sites {
 		client, err := apiclient.New(site.API, apiclient.Person("on-call"))
 		s.check(client, err)
 		s.at = append(s.at, client)
@@ -55,7 +55,9 @@ func (s shift) await(query string, want ...int) []string {
 func TestOnlyClosureAtCoveringSiteCleansAllQueues(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	s := startShift(t, func(i int, s *settings.Settings) { s.CoveredBy, s.PeersMayClose = "frankfurt", i != 2 })
+	s := startShift(t, meshtest.New(t, meshtest.Options{
+		Settings: []string{"FEDERATION_COVERED_BY=frankfurt"}, Prepare: onlyAt(2, "FEDERATION_PEERS_MAY_CLOSE=false"),
+	}))
 	var worm []federation.NewAlert
 	for i := range 300 {
 		worm = append(worm, federation.NewAlert{Title: fmt.Sprint("Worm on ws-", i), Source: "edr", Severity: federation.High})
@@ -74,7 +76,7 @@ func TestOnlyClosureAtCoveringSiteCleansAllQueues(t *testing.T) {
 func TestCaseAndOwnerEndPageUntilSeverityReopensAlert(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	s, ctx := startShift(t, nil), t.Context()
+	s, ctx := startShift(t, newMesh(t, meshtest.Options{})), t.Context()
 	record := federation.NewAlert{Title: "Beacon", Source: "edr", Severity: federation.High, ExternalID: "1"}
 	s.check(s.at[1].RaiseRecord(ctx, record))
 	ids := s.await(alertrule.Untaken, 1, 1, 1)

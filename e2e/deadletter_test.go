@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -18,12 +18,12 @@ import (
 func TestDeadLettersCommandCanListRetryAndDelete(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	m.raise(t, 1, alert("the first", federation.Critical))
 	m.arrives(t, 0, "the first")
 	share := func(title string) string {
 		data, err := json.Marshal(federation.Share(alert(title, federation.Critical).Alert("01-"+title, time.Now()),
-			m.Sites[1].ID()))
+			m.identity(1)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -59,7 +59,7 @@ func TestDeadLettersCommandCanListRetryAndDelete(t *testing.T) {
 	} {
 		late.Header.Set(name, value)
 	}
-	if _, err := natstest.Bus(t, m.Sites[0].Server(), "site-a", "writer").JetStream().PublishMsg(t.Context(),
+	if _, err := m.Sites[0].Bus(t, "site-a", "writer").JetStream().PublishMsg(t.Context(),
 		late); err != nil {
 		t.Fatal(err)
 	}

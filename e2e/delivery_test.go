@@ -3,12 +3,11 @@ package e2e_test
 import (
 	"encoding/json"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -36,7 +35,7 @@ func equals(n *int, want int) bool { return n != nil && *n == want }
 
 func TestLedgerShowsBacklogWhileLinkIsInterrupted(t *testing.T) {
 	t.Parallel()
-	m, proxy := proxied(t, demo.Options{})
+	m, proxy := proxied(t, meshtest.Options{})
 	state := func(id string) federation.DeliveryState {
 		t.Helper()
 		d, err := m.api[0].AlertDeliveries(t.Context(), id)
@@ -103,18 +102,10 @@ func TestLedgerShowsBacklogWhileLinkIsInterrupted(t *testing.T) {
 
 // spoiled raises an alert at site i that peers reject, because the origin in its shared payload is not the site of the
 // stream.
-func (m mesh) spoiled(t *testing.T, i int, dir, title string) federation.Alert {
+func (m mesh) spoiled(t *testing.T, i int, title string) federation.Alert {
 	t.Helper()
-	site := m.Sites[i].ID()
-	st, err := store.Open(t.Context(), "sqlite:"+filepath.Join(dir, string(site.ID), "auroramesh.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := st.Close(); err != nil {
-			t.Error(err)
-		}
-	}()
+	site := m.identity(i)
+	st := m.database(t, i)
 	a := alert(title, federation.Critical).Alert("spoiled-"+title, time.Now())
 	payload, err := json.Marshal(federation.Share(a, site))
 	if err != nil {
@@ -133,15 +124,14 @@ func (m mesh) spoiled(t *testing.T, i int, dir, title string) federation.Alert {
 func TestLedgerShowsAlertsRejectedByPeer(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	dir := t.TempDir()
-	m := start(t, demo.Options{DataDir: dir})
+	m := start(t, meshtest.Options{})
 	const n = 11
 	var good []federation.Alert
 	raise := func() { good = append(good, m.raise(t, 0, alert(fmt.Sprint("good ", len(good)), federation.Critical))) }
 	for range n / 2 {
 		raise()
 	}
-	bad := m.spoiled(t, 0, dir, "bad")
+	bad := m.spoiled(t, 0, "bad")
 	for range n / 2 {
 		raise()
 	}

@@ -6,32 +6,18 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-// proxied starts two sites with a proxy between them that can interrupt the link.
-func proxied(t *testing.T, o demo.Options) (mesh, *linkproxy.Proxy) {
+// proxied starts two sites, and returns them with the line between them.
+func proxied(t *testing.T, o meshtest.Options) (mesh, *linkproxy.Proxy) {
 	t.Helper()
-	var proxy *linkproxy.Proxy
-	o.LeafURL = func(_ int, listener string) string {
-		p, err := linkproxy.Listen("127.0.0.1:0", listener)
-		if err != nil {
-			t.Fatal(err)
-		}
-		proxy = p
-		return p.Addr()
-	}
 	m := start(t, o)
-	t.Cleanup(func() {
-		if err := proxy.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return m, proxy
+	return m, m.Sites[1].Line
 }
 
 // only returns the only link that site i knows.
@@ -65,7 +51,7 @@ func (m mesh) bothSee(t *testing.T, s federation.LinkStatus, causes ...federatio
 func TestInterruptedLinkShowsCauseBeforeHeartbeatIsLate(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m, proxy := proxied(t, demo.Options{})
+	m, proxy := proxied(t, meshtest.Options{})
 	m.bothSee(t, federation.Healthy, "")
 	proxy.Set(linkproxy.Cut)
 	m.bothSee(t, federation.Down, federation.TransportDisconnected)
@@ -102,8 +88,8 @@ func TestInterruptedLinkShowsCauseBeforeHeartbeatIsLate(t *testing.T) {
 
 func TestWrongClockDegradesLinkButAlertsArrive(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{Now: func(i int) func() time.Time {
-		return func() time.Time { return time.Now().Add(time.Duration(i) * 10 * time.Minute) }
+	m := start(t, meshtest.Options{Prepare: func(i int, s *meshtest.Site) {
+		s.Now = func() time.Time { return time.Now().Add(time.Duration(i) * 10 * time.Minute) }
 	}})
 	m.bothSee(t, federation.LinkDegraded, federation.ClockSkew)
 	if off := *m.only(t, 0).Latency.ClockOffsetMs; off < 590_000 || off > 610_000 {
@@ -118,22 +104,7 @@ func TestWrongClockDegradesLinkButAlertsArrive(t *testing.T) {
 func TestSecondaryLearnsFromPrimaryThatAnotherSecondaryIsDisconnected(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	proxies := map[int]*linkproxy.Proxy{}
-	m := start(t, demo.Options{Sites: 3, LeafURL: func(i int, listener string) string {
-		p, err := linkproxy.Listen("127.0.0.1:0", listener)
-		if err != nil {
-			t.Fatal(err)
-		}
-		proxies[i] = p
-		return p.Addr()
-	}})
-	t.Cleanup(func() {
-		for _, p := range proxies {
-			if err := p.Close(); err != nil {
-				t.Error(err)
-			}
-		}
-	})
+	m := start(t, meshtest.Options{Sites: 3})
 	const link = "link-site-b-site-c"
 	is := func(s federation.LinkStatus, c federation.Cause) func() bool {
 		return func() bool {
@@ -146,7 +117,7 @@ func TestSecondaryLearnsFromPrimaryThatAnotherSecondaryIsDisconnected(t *testing
 		}
 	}
 	natstest.Eventually(t, "the link is measured", is(federation.Healthy, ""))
-	ticks, err := natstest.Bus(t, m.Sites[2].Server(), "site-c", "test").JetStream().Stream(t.Context(),
+	ticks, err := m.Sites[2].Bus(t, "site-c", "test").JetStream().Stream(t.Context(),
 		subject.TickStream("site-c"))
 	if err != nil {
 		t.Fatal(err)
@@ -155,9 +126,9 @@ func TestSecondaryLearnsFromPrimaryThatAnotherSecondaryIsDisconnected(t *testing
 		"probe"))); err != nil {
 		t.Fatal(err)
 	}
-	proxies[1].Set(linkproxy.Cut)
+	m.Sites[1].Line.Set(linkproxy.Cut)
 	natstest.Eventually(t, "the secondary shows the other one as disconnected",
 		is(federation.Down, federation.TransportDisconnected))
-	proxies[1].Set(linkproxy.Pass)
+	m.Sites[1].Line.Set(linkproxy.Pass)
 	natstest.Eventually(t, "the secondary shows the other one as connected", is(federation.Healthy, ""))
 }

@@ -11,32 +11,31 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 func TestErasedTextIsInNoFileAfterAnyOrderOfChanges(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	seed := must(strconv.ParseUint(cmp.Or(os.Getenv("RAPID_SEED"), "1"), 10, 64))(t)
-	for mode, configure := range map[string]func(int, *settings.Settings){"direct": quick, "relay": byHub} {
+	for mode, settings := range map[string][]string{"direct": nil, "relay": byHub} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			in := installation{Options: demo.Options{Sites: 3, DataDir: t.TempDir(), Configure: configure}}
+			sites := newMesh(t, meshtest.Options{Sites: 3, Settings: settings})
 			var erased []string
-			in.phase(t, "change and erase", func(t *testing.T, m mesh) {
+			phase(t, "change and erase", sites, func(t *testing.T, m mesh) {
 				m.relayed(t, mode == "relay")
 				for i := range m.Sites { // otherwise the server could delete the whole file of a stream
 					m.raise(t, i, alert("never-erased", federation.High))
 				}
 				erased = m.changeAndErase(t, rand.New(rand.NewPCG(seed, 0)))
 			})
-			found := filesWith(t, in.DataDir, append(erased, "never-erased"))
-			if len(found["never-erased"]) < 3*in.Sites {
+			found := filesWith(t, sites.Sites, append(erased, "never-erased"))
+			if len(found["never-erased"]) < 3*len(sites.Sites) {
 				t.Errorf("the search has missed a database or stream: %v", found["never-erased"])
 			}
 			for _, text := range erased {
@@ -92,20 +91,24 @@ func (m mesh) changeAndErase(t *testing.T, random *rand.Rand) (erased []string) 
 	return erased
 }
 
-// filesWith returns for each text the files below a directory that contain it.
-func filesWith(t *testing.T, dir string, texts []string) map[string][]string {
+// filesWith returns for each text the files of the sites that contain it.
+func filesWith(t *testing.T, sites []*meshtest.Site, texts []string) map[string][]string {
 	t.Helper()
 	found := map[string][]string{}
-	return must(found, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	search := func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
 			return err
 		}
 		content, err := os.ReadFile(path)
 		for _, text := range texts {
 			if bytes.Contains(content, []byte(text)) {
-				found[text] = append(found[text], path[len(dir)+1:])
+				found[text] = append(found[text], path)
 			}
 		}
 		return err
-	}))(t)
+	}
+	for _, s := range sites {
+		must(0, filepath.WalkDir(s.Dir, search))(t)
+	}
+	return found
 }

@@ -8,10 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
@@ -46,13 +47,12 @@ func TestErasedPasswordIsAtNoSiteAfterCutAndRestore(t *testing.T) {
 }
 
 func erasePassword(t *testing.T, in *installation) {
-	in.Lines = true
 	logged, whole := alert("Login", federation.High), from("edr", "Found "+password, federation.High)
 	logged.RawLog, whole.Description, whole.AffectedAssets = password, password, []string{password}
 	whole.ObservedAt = new(time.Now().Add(-time.Hour))
 	var orders []ask.NewErasure
 	var caseID string
-	in.phase(t, "spread", func(t *testing.T, m mesh) {
+	phase(t, "spread", in.Mesh, func(t *testing.T, m mesh) {
 		a := m.raise(t, 0, logged)
 		m.arrives(t, 1, a.Title) // alone, because the event about a batch has only the IDs of its alerts
 		m.arrives(t, 2, a.Title)
@@ -86,8 +86,8 @@ func erasePassword(t *testing.T, in *installation) {
 	})
 	backup := in.backUp(t, 1)
 	var erasures []string
-	in.phase(t, "erase while site-c is cut off", func(t *testing.T, m mesh) {
-		m.setLine(t, 2, cutLine)
+	phase(t, "erase while site-c is cut off", in.Mesh, func(t *testing.T, m mesh) {
+		m.Sites[2].Line.Set(linkproxy.Cut)
 		for _, n := range orders {
 			n.Reason = "a secret"
 			id := must(m.api[0].Erase(t.Context(), n))(t).ID
@@ -99,7 +99,7 @@ func erasePassword(t *testing.T, in *installation) {
 		}
 	})
 	in.databases[1] = backup
-	in.phase(t, "restore site-b", func(t *testing.T, m mesh) {
+	phase(t, "restore site-b", in.Mesh, func(t *testing.T, m mesh) {
 		for _, id := range erasures {
 			natstest.Eventually(t, "all sites confirm", func() bool { return m.isConfirmed(t, 0, id, "site-a", "site-b", "site-c") })
 		}
@@ -127,7 +127,7 @@ const caseNote = "0195512a-f400-7000-8000-000000000001"
 func TestSiteWithoutRightErasesOnlyItsOwnCopy(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	n := alert("Login", federation.High)
 	n.RawLog = password
 	a := m.raise(t, 0, n)

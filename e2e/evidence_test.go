@@ -12,13 +12,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // attach writes a file with random content and attaches it to an alert at site i.
@@ -71,7 +70,7 @@ func (trusting) VerifyAll(_ context.Context, all []identity.Claim, _ bool) []err
 func TestEvidenceTravelsToTheSitesThatMayHaveIt(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	a := m.raise(t, 0, alert("with evidence", federation.High))
 	copied := m.arrives(t, 1, a.Title)[0]
 	a0, a1 := "--api-base="+m.Sites[0].API, "--api-base="+m.Sites[1].API
@@ -87,7 +86,7 @@ func TestEvidenceTravelsToTheSitesThatMayHaveIt(t *testing.T) {
 	// The disk of site-b damages another file.
 	_, damaged := m.attach(t, 1, copied.ID, 1<<20)
 	m.hasEntry(t, 0, a.ID, damaged)
-	db, err := sql.Open("sqlite", strings.TrimPrefix(m.Sites[1].Settings.DatabaseURL, "sqlite:")+"?_pragma=busy_timeout(10000)")
+	db, err := sql.Open("sqlite", databaseFile(m.Sites[1])+"?_pragma=busy_timeout(10000)")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,10 +125,7 @@ func TestEvidenceTravelsToTheSitesThatMayHaveIt(t *testing.T) {
 func TestUploadAboveLimitForAllFilesIsRejected(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Configure: func(i int, s *settings.Settings) {
-		quick(i, s)
-		s.FilesMaxMB = 1
-	}})
+	m := start(t, meshtest.Options{Settings: []string{"FILES_MAX_MB=1"}})
 	upload := func(letter string) error {
 		_, err := m.api[0].UploadFile(t.Context(), strings.NewReader(strings.Repeat(letter, 600_000)), 600_000)
 		return err

@@ -12,7 +12,7 @@ import (
 
 	natsgo "github.com/nats-io/nats.go"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -21,20 +21,16 @@ import (
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-// byHub applies [quick] and enables relay mode.
-func byHub(i int, s *settings.Settings) {
-	quick(i, s)
-	s.Exchange = string(federation.ExchangeHub)
-}
+// byHub enables relay mode.
+var byHub = []string{"FEDERATION_EXCHANGE=relay"}
 
 // lanes returns the number of consumers at site i by peer.
 func (m mesh) lanes(t *testing.T, i int) map[federation.SiteID]int {
 	t.Helper()
-	s, err := m.reader(t, i).JetStream().Stream(t.Context(), subject.AlertStream(m.Sites[i].ID().ID))
+	s, err := m.reader(t, i).JetStream().Stream(t.Context(), subject.AlertStream(m.Sites[i].ID))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +56,7 @@ func (m mesh) relayed(t *testing.T, want bool) {
 				if j == i {
 					continue
 				}
-				at := demo.SiteID(j)
+				at := meshtest.SiteID(j)
 				own := 2
 				if want && j > 0 {
 					own = 0
@@ -69,7 +65,7 @@ func (m mesh) relayed(t *testing.T, want bool) {
 					return false
 				}
 				for _, l := range m.topology(t, j).Links { // the peers must know it too
-					if l.Peer(at) == demo.SiteID(i) && (l.PeerView == nil || l.PeerView.Relayed != (want && j > 0)) {
+					if l.Peer(at) == meshtest.SiteID(i) && (l.PeerView == nil || l.PeerView.Relayed != (want && j > 0)) {
 						return false
 					}
 				}
@@ -84,8 +80,8 @@ func (m mesh) heard(t *testing.T, i int) func() string {
 	t.Helper()
 	var mu sync.Mutex
 	var all strings.Builder
-	nc := natstest.Bus(t, m.Sites[i].Server(), m.Sites[i].ID().ID, "listener").Conn()
-	for _, subj := range []string{subject.Inbox(m.Sites[i].ID().ID) + ".>", "aurora.alerts.>"} {
+	nc := m.Sites[i].Bus(t, m.Sites[i].ID, "listener").Conn()
+	for _, subj := range []string{subject.Inbox(m.Sites[i].ID) + ".>", "aurora.alerts.>"} {
 		if _, err := nc.Subscribe(subj, func(msg *natsgo.Msg) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -106,7 +102,7 @@ func (m mesh) heard(t *testing.T, i int) func() string {
 
 func TestPrimaryForwardsAlertsInRelayMode(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 4, Configure: byHub})
+	m := start(t, meshtest.Options{Sites: 4, Settings: byHub})
 	const b, c, d = 1, 2, 3
 	m.relayed(t, true)
 	if got := m.lanes(t, 0); len(got) != 3 {
@@ -156,7 +152,7 @@ func TestPrimaryForwardsAlertsInRelayMode(t *testing.T) {
 func TestGateForSpecificPeerAppliesInRelayMode(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 4, Configure: byHub})
+	m := start(t, meshtest.Options{Sites: 4, Settings: byHub})
 	const b, c, d = 1, 2, 3
 	m.relayed(t, true)
 	m.setGate(t, b, "site-d", federation.Outbound, federation.GateSetting{MinSeverity: federation.Critical})
@@ -200,12 +196,12 @@ func TestGateForSpecificPeerAppliesInRelayMode(t *testing.T) {
 // The primary may only forward alerts that the origin has signed, unchanged and with the permission of the origin.
 func TestPeerRejectsAlertsForgedOrForwardedWithoutPermission(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 3, Configure: byHub})
+	m := start(t, meshtest.Options{Sites: 3, Settings: byHub})
 	const b, c = 1, 2
 	m.relayed(t, true)
 	hub := m.speaker(t, 0)
 	shared := func(title string, r *federation.Relay) (federation.SharedAlert, []byte) {
-		s := federation.Share(alert(title, federation.Critical).Alert("01-"+title, time.Now()), m.Sites[b].ID())
+		s := federation.Share(alert(title, federation.Critical).Alert("01-"+title, time.Now()), m.identity(b))
 		s.Relay = r
 		data, err := json.Marshal(s)
 		if err != nil {
@@ -288,7 +284,7 @@ func (m mesh) away(t *testing.T) {
 // admits makes site i update its consumers immediately instead of at the next scheduled time.
 func (m mesh) admits(t *testing.T, i int) {
 	t.Helper()
-	if _, err := askWithinLimit(t, m.reader(t, i), m.Sites[i].ID().ID, ask.AdmitPeers, ask.None{}); err != nil {
+	if _, err := askWithinLimit(t, m.reader(t, i), m.Sites[i].ID, ask.AdmitPeers, ask.None{}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -298,15 +294,10 @@ func (m mesh) admits(t *testing.T, i int) {
 func TestRelayModeSurvivesShortRestartOfPrimary(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 3, Configure: func(i int, s *settings.Settings) {
-		byHub(i, s)
-		if i == 2 { // a shorter timeout
-			s.DegradedSeconds = 1
-		}
-	}})
+	m := start(t, meshtest.Options{Sites: 3, Settings: byHub, Prepare: onlyAt(2, "FEDERATION_DEGRADED_AFTER_SECONDS=2")})
 	const b, c = 1, 2
 	m.relayed(t, true)
-	leave(t, m.Sites[0].Site)
+	meshtest.StopFunctions(t, m.Sites[0].Functions())
 	m.away(t)
 	if lanes := m.lanes(t, b); len(lanes) != 1 || lanes["site-a"] != 2 {
 		t.Errorf("during the restart of the primary site-b has the consumers %v", lanes)
@@ -315,7 +306,7 @@ func TestRelayModeSurvivesShortRestartOfPrimary(t *testing.T) {
 	natstest.Eventually(t, "site-c pulls from site-b", func() bool { m.admits(t, c); return m.lanes(t, c)["site-b"] == 2 })
 	m.raise(t, c, alert("without the primary", federation.Critical))
 	m.arrives(t, b, "without the primary")
-	m.api[0] = client(t, "http://"+m.process(t, 0).Addr())
+	m.api[0] = client(t, "http://"+m.Sites[0].StartFunctions().Addr())
 	m.arrives(t, c, "meanwhile")
 	m.relayed(t, true)
 }
@@ -325,10 +316,10 @@ func TestRelayModeSurvivesShortRestartOfPrimary(t *testing.T) {
 func (m *mesh) switched(t *testing.T, i int, e federation.Exchange, running []*site.Site) {
 	t.Helper()
 	if running[i] != nil {
-		leave(t, running[i])
+		meshtest.StopFunctions(t, running[i])
 	}
-	m.Sites[i].Settings.Exchange = string(e)
-	running[i] = m.process(t, i, allExceptReconcile()...)
+	m.Sites[i].Env = append(m.Sites[i].Env, "FEDERATION_EXCHANGE="+string(e))
+	running[i] = m.Sites[i].StartFunctions(allExceptReconcile()...)
 	m.api[i] = client(t, "http://"+running[i].Addr())
 }
 
@@ -340,10 +331,10 @@ func allExceptReconcile() []string {
 func TestSwitchOfExchangeModeUnderLoadLosesNoAlert(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 3, Configure: quick})
+	m := start(t, meshtest.Options{Sites: 3})
 	running := make([]*site.Site, len(m.Sites))
 	for i := range m.Sites {
-		leave(t, m.Sites[i].Site)
+		meshtest.StopFunctions(t, m.Sites[i].Functions())
 		m.switched(t, i, federation.ExchangeDirect, running)
 	}
 	m.relayed(t, false)
@@ -357,10 +348,10 @@ func TestSwitchOfExchangeModeUnderLoadLosesNoAlert(t *testing.T) {
 	}
 	var raising sync.WaitGroup
 	for i := range m.Sites {
-		bus := natstest.Bus(t, m.Sites[i].Server(), m.Sites[i].ID().ID, "raiser")
+		bus := m.Sites[i].Bus(t, m.Sites[i].ID, "raiser")
 		raising.Go(func() {
 			for load.Err() == nil {
-				_, err := function.Ask(t.Context(), bus, m.Sites[i].ID().ID, ask.RaiseAlert, next(i))
+				_, err := function.Ask(t.Context(), bus, m.Sites[i].ID, ask.RaiseAlert, next(i))
 				switch {
 				case err == nil: // if an earlier attempt has stored the alert, this one finds it
 					raised[i]++
@@ -400,13 +391,13 @@ func TestSwitchOfExchangeModeUnderLoadLosesNoAlert(t *testing.T) {
 			if i == j {
 				continue
 			}
-			source := federation.FederatedSource + string(demo.SiteID(i))
+			source := federation.FederatedSource + string(meshtest.SiteID(i))
 			natstest.Eventually(t, fmt.Sprintf("site %d has all %d alerts of site %d", j, raised[i], i), func() bool {
 				return m.total(t, j, source) >= raised[i]
 			})
 			titles := map[string]int{}
 			for _, a := range every(t, m.api[j], source) {
-				if titles[a.Title]++; titles[a.Title] > 1 || a.Origin.SiteID != demo.SiteID(i) ||
+				if titles[a.Title]++; titles[a.Title] > 1 || a.Origin.SiteID != meshtest.SiteID(i) ||
 					!strings.HasSuffix(a.Title, fmt.Sprintf("of site %d", i)) {
 					t.Errorf("site %d has %q of %s %d times", j, a.Title, a.Origin.SiteID, titles[a.Title])
 				}

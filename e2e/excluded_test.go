@@ -12,8 +12,8 @@ func TestAlertThatHasLeftCountsAsSharedAndPeerLearnsOfLaterRules(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	onEachDatabase(t, comparing, func(t *testing.T, in *installation) {
-		in.Sites = 2
-		m := start(t, in.Options)
+		in.Options.Sites = 2
+		m := startSites(t, in.Mesh)
 		m.raise(t, 0, from("edr", "excluded", federation.High))
 		m.raise(t, 0, from("scanner", "muted", federation.Critical))
 		m.arrives(t, 1, "excluded")

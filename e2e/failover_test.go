@@ -1,56 +1,39 @@
 package e2e_test
 
 import (
-	"context"
 	"fmt"
+	"slices"
 	"testing"
-	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
-
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
+	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
-// setLines changes the lines between a hub and some sites.
-func (m mesh) setLines(t *testing.T, mode linkproxy.LineMode, hub int, sites ...int) {
-	t.Helper()
-	for _, i := range sites {
-		link := federation.LinkID(demo.SiteID(hub), demo.SiteID(i))
-		if _, err := m.Lines.Set(t.Context(), link, linkproxy.Setting{Mode: mode}); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
 // awaitHub waits until site i is connected to a hub.
 func (m mesh) awaitHub(t *testing.T, i int, want federation.SiteID) {
 	t.Helper()
 	natstest.Eventually(t, fmt.Sprintf("site %d is connected to %s", i, want), func() bool {
-		hub, err := m.Sites[i].Hub()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return hub == want
+		return slices.ContainsFunc(m.topology(t, i).Sites, func(s federation.Site) bool { return s.Local && s.Hub == want })
 	})
 }
 
 func TestRelayModeEndsOnlyWhileSitesReachEachOtherWithoutPrimary(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 3, Standby: true, Lines: true, Configure: byHub})
+	m := start(t, meshtest.Options{Sites: 3, Standby: true, Settings: byHub})
 	const a, b, c = 0, 1, 2
 	m.relayed(t, true)
-	m.setLines(t, linkproxy.LineCut, b, c)
-	m.setLines(t, linkproxy.LineCut, a, c)
+	m.StandbyLine.Set(linkproxy.Cut)
+	m.Sites[c].Line.Set(linkproxy.Cut)
 	m.raise(t, b, alert("not forwarded", federation.Critical))
 	m.arrives(t, a, "not forwarded")
-	m.Sites[a].StopServer()
+	m.Sites[b].Line.Set(linkproxy.Cut)
 	for _, i := range []int{b, c} {
 		natstest.Eventually(t, "the link to the primary is down", func() bool {
-			return m.link(t, i, federation.LinkID("site-a", demo.SiteID(i))) == federation.Down
+			return m.link(t, i, federation.LinkID("site-a", meshtest.SiteID(i))) == federation.Down
 		})
 		m.admits(t, i)
 		if lanes := m.lanes(t, i); len(lanes) != 1 {
@@ -58,26 +41,19 @@ func TestRelayModeEndsOnlyWhileSitesReachEachOtherWithoutPrimary(t *testing.T) {
 		}
 	}
 
-	m.setLines(t, linkproxy.LinePass, b, c)
+	m.StandbyLine.Set(linkproxy.Pass)
 	m.raise(t, c, alert("direct", federation.Critical))
 	m.arrives(t, b, "direct")
 	m.arrives(t, c, "not forwarded")
 
-	m.setLines(t, linkproxy.LinePass, a, c)
-	if err := m.Sites[a].StartServer(); err != nil {
-		t.Fatal(err)
-	}
+	m.Sites[c].Line.Set(linkproxy.Pass)
+	m.Sites[b].Line.Set(linkproxy.Pass)
 	m.awaitHub(t, c, "site-a")
-	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
-	defer cancel()
-	if err := m.Sites[a].Ready(ctx); err != nil {
-		t.Fatal(err)
-	}
 	m.relayed(t, true)
 	for from, to := range map[int]int{b: c, c: b} {
 		marker := m.raise(t, from, alert(fmt.Sprint("marker ", from), federation.Critical))
 		m.arrives(t, to, marker.Title)
-		if n := m.total(t, to, federation.FederatedSource+string(demo.SiteID(from))); n != 2 {
+		if n := m.total(t, to, federation.FederatedSource+string(meshtest.SiteID(from))); n != 2 {
 			t.Errorf("site %d has %d alerts of site %d, want 2", to, n, from)
 		}
 	}
@@ -88,41 +64,39 @@ func TestSiteMovesToStandbyWhilePrimaryKeepsDeadConnection(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	const a, b, c = 0, 1, 2
-	m := start(t, demo.Options{Sites: 3, Standby: true, Lines: true, Server: func(i int, o *server.Options) {
-		if i == a {
-			o.PingInterval = time.Hour
-		}
-	}})
-	m.awaitPeers(t)
-	m.setLines(t, linkproxy.LineBlackHole, a, c)
+	m := start(t, meshtest.Options{Sites: 3, Standby: true})
+	m.Sites[a].Stop()
+	m.Sites[a].ReplaceIn(nats.HubFile, `ping_interval: "2s"`, `ping_interval: "1h"`)
+	m.Sites[a].Serve()
+	natstest.Eventually(t, "site-c has a healthy link to the primary", func() bool {
+		return m.link(t, c, "link-site-a-site-c") == federation.Healthy
+	})
+	m.awaitHub(t, c, "site-a")
+	m.Sites[c].Line.Set(linkproxy.BlackHole)
 	m.raise(t, c, alert("through the standby", federation.Critical))
 	m.arrives(t, b, "through the standby")
 }
 
-func TestTopologyOfDemoShowsStandbyOnlyWhileItHasOne(t *testing.T) {
+// The standard steps of .ci/run run this test under the race detector.
+func TestJoinedSitesUseStandbyWhilePrimaryIsAway(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	const a, c = 0, 2
-	awaitSites := func(m mesh, want string) {
+	const primary, standby, c, d = 0, 1, 2, 3
+	m := start(t, meshtest.Options{Sites: 4, Standby: true})
+	exchange := func(title string, hub federation.SiteID) {
 		t.Helper()
-		for _, api := range m.api {
-			natstest.Eventually(t, "the topology is "+want, func() bool {
-				top, err := api.Topology(t.Context())
-				got := map[federation.SiteID]string{}
-				for _, s := range top.Sites {
-					got[s.ID] = fmt.Sprintf("%s at %s", s.Role, s.Hub)
-				}
-				return err == nil && got["site-b"]+", "+got["site-c"] == want
-			})
+		for from, to := range map[int]int{c: d, d: standby} {
+			m.awaitHub(t, from, hub)
+			m.arrives(t, to, m.raise(t, from, alert(fmt.Sprint(title, " of ", from), federation.Critical)).Title)
 		}
 	}
-	dir := t.TempDir()
-	m := start(t, demo.Options{Sites: 3, Standby: true, Lines: true, DataDir: dir})
-	awaitSites(m, "standby at site-a, secondary at site-a")
-	m.setLines(t, linkproxy.LineCut, a, c)
-	awaitSites(m, "standby at site-a, secondary at site-b")
-	if err := m.Stop(t.Context()); err != nil {
-		t.Fatal(err)
+	m.awaitPeers(t)
+	exchange("before", "site-a")
+	m.Sites[primary].Stop()
+	exchange("without the primary", "site-b")
+	m.Sites[primary].Serve()
+	exchange("after its return", "site-a")
+	for i := range m.Sites {
+		natstest.Eventually(t, fmt.Sprintf("site %d has each alert once", i), func() bool { return m.total(t, i, "") == 6 })
 	}
-	awaitSites(start(t, demo.Options{DataDir: dir}), "secondary at site-a, secondary at site-a")
 }

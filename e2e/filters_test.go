@@ -1,7 +1,6 @@
 package e2e_test
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -16,13 +15,12 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
 // filterSpellings contains for each filter some values, and the term that a person would write instead.
@@ -50,16 +48,11 @@ func TestEveryWayToFilterFindsTheSameAlerts(t *testing.T) {
 	t.Parallel()
 	for _, database := range []string{"sqlite", "postgres"} {
 		t.Run(database, func(t *testing.T) {
-			dsn := ""
+			settings := []string{"HTTP_RATE_LIMIT_PER_SECOND=0"}
 			if database == "postgres" {
-				dsn = postgrestest.Start(t)
-				open(t, dsn)
+				settings = append(settings, "DATABASE_URL="+migrated.Postgres(t))
 			}
-			m := start(t, demo.Options{Configure: func(i int, s *settings.Settings) {
-				if quick(i, s); i == 0 {
-					s.DatabaseURL, s.HTTPRate = cmp.Or(dsn, s.DatabaseURL), 0
-				}
-			}})
+			m := start(t, meshtest.Options{Prepare: onlyAt(0, settings...)})
 			all, cases, useful := m.raiseVariety(t), 0, 0
 			rapid.Check(t, func(r *rapid.T) {
 				filters, text := url.Values{}, "status:all"

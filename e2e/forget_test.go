@@ -4,12 +4,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
@@ -19,11 +18,7 @@ func TestForgottenSiteLosesItsIndicatorsAndCases(t *testing.T) {
 	t.Parallel()
 	const lost = 2
 	ctx, dsn := t.Context(), postgrestest.Start(t)
-	m := start(t, demo.Options{Sites: 3, Configure: func(i int, s *settings.Settings) {
-		if quick(i, s); i == 0 {
-			s.DatabaseURL = dsn
-		}
-	}})
+	m := start(t, meshtest.Options{Sites: 3, Prepare: onlyAt(0, "DATABASE_URL="+dsn)})
 	var c federation.Case
 	natstest.Eventually(t, "site-c knows its peers and opens a case", func() bool {
 		var err error
@@ -52,7 +47,7 @@ func TestForgottenSiteLosesItsIndicatorsAndCases(t *testing.T) {
 		await(i, "site-c", false)
 		natstest.Eventually(t, "the indicator has arrived", func() bool { return active(i) == 1 })
 	}
-	leave(t, m.Sites[lost].Site)
+	meshtest.StopFunctions(t, m.Sites[lost].Functions())
 	for i := range 2 {
 		natstest.Eventually(t, "site-c is offline", func() bool { return m.status(t, i, "site-c") == federation.Offline })
 	}
@@ -82,7 +77,7 @@ func TestForgottenSiteLosesItsIndicatorsAndCases(t *testing.T) {
 		}
 	}
 
-	m.api[lost] = client(t, "http://"+m.process(t, lost).Addr())
+	m.api[lost] = client(t, "http://"+m.Sites[lost].StartFunctions().Addr())
 	await(lost, "site-a", true)
 	for i := range 2 {
 		natstest.Eventually(t, "the indicator is active again", func() bool { return active(i) == 1 })

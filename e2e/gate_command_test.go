@@ -9,18 +9,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/access"
-	"github.com/auroramesh/auroramesh/shared/settings"
+	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 // separately runs the command and returns standard output and standard error separately.
 func separately(t *testing.T, env []string, args ...string) (code int, out, errs string) {
 	t.Helper()
-	path, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := sitetest.Program(t)
 	var stdout, stderr bytes.Buffer
 	c := exec.CommandContext(t.Context(), path, args...)
 	c.Env, c.Stdout, c.Stderr = append(append(os.Environ(), "NO_COLOR=1"), env...), &stdout, &stderr
@@ -35,7 +32,7 @@ const gateHead = "PEER    DIRECTION  MIN SEVERITY  SOURCES  EXCEPT SOURCES  IOCS
 
 func TestGatesSetCommandKeepsOtherFields(t *testing.T) {
 	t.Parallel()
-	at := []string{"AURORA_API=" + start(t, demo.Options{Sites: 1}).Sites[0].API}
+	at := []string{"AURORA_API=" + start(t, meshtest.Options{Sites: 1}).Sites[0].API}
 	for _, c := range []struct {
 		args        string
 		code        int
@@ -75,7 +72,7 @@ func TestGatesSetCommandKeepsOtherFields(t *testing.T) {
 
 func TestSharingGateCommandListsRemovedRestrictions(t *testing.T) {
 	t.Parallel()
-	at := []string{"AURORA_API=" + start(t, demo.Options{Sites: 1}).Sites[0].API}
+	at := []string{"AURORA_API=" + start(t, meshtest.Options{Sites: 1}).Sites[0].API}
 	const whole = "sharing gate site-b --min-severity critical --sources edr,ids --except-sources honeypot --strip-iocs ip,domain"
 	const unknown = `Warning: "edr" matches no sensor that this site knows.
 Warning: "ids" matches no sensor that this site knows.
@@ -104,15 +101,8 @@ To change only the fields that you name, use "auroramesh gates set".
 // A key that may change gates need not have the scope to read them.
 func TestSharingGateCommandWorksWithoutReadScope(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 1, Configure: func(i int, s *settings.Settings) {
-		quick(i, s)
-		s.HTTPAuth = string(access.Required)
-	}})
-	var env []string
-	for name, value := range m.Sites[0].Environ {
-		env = append(env, name+"="+value)
-	}
-	_, made, stderr := separately(t, env, "api-key", "create", "--name", "sharing", "--scope", "sharing:write", "--json")
+	m := start(t, meshtest.Options{Sites: 1, Settings: []string{"HTTP_AUTH=required"}})
+	_, made, stderr := separately(t, m.Sites[0].Env, "api-key", "create", "--name", "sharing", "--scope", "sharing:write", "--json")
 	var key access.MadeKey
 	if err := json.Unmarshal([]byte(made), &key); err != nil {
 		t.Fatalf("creating a key: %v: %s", err, stderr)

@@ -11,7 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -21,7 +21,7 @@ import (
 // three starts three sites and waits until each knows the others as peers.
 func three(t *testing.T) mesh {
 	t.Helper()
-	m := start(t, demo.Options{Sites: 3})
+	m := start(t, meshtest.Options{Sites: 3})
 	m.awaitPeers(t)
 	return m
 }
@@ -70,7 +70,7 @@ func (m mesh) watchSent(t *testing.T, i int, peer federation.SiteID) (check func
 	sent := map[uint64]bool{}
 	conn := m.reader(t, i).Conn()
 	for _, lane := range subject.AlertConsumers(peer) {
-		acks := "$JS.ACK." + subject.AlertStream(m.Sites[i].ID().ID) + "." + lane.Consumer + ".>"
+		acks := "$JS.ACK." + subject.AlertStream(m.Sites[i].ID) + "." + lane.Consumer + ".>"
 		if _, err := conn.Subscribe(acks, func(ack *nats.Msg) {
 			about, err := (&nats.Msg{Reply: ack.Subject, Sub: ack.Sub}).Metadata()
 			if err != nil {
@@ -223,11 +223,11 @@ func TestChangedGateAppliesImmediately(t *testing.T) {
 }
 
 func TestGateCanBeSetForUnknownPeer(t *testing.T) {
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	m.setGate(t, 0, "site-z", federation.Outbound, federation.GateSetting{Sources: []string{"edr"}})
 	m.published(t, 0, m.raise(t, 0, from("edr", "for site-z too", federation.High)))
 	natstest.Eventually(t, "the stream contains a copy for site-z", func() bool {
-		site := m.Sites[0].ID().ID
+		site := m.Sites[0].ID
 		s, err := m.reader(t, 0).JetStream().Stream(t.Context(), subject.AlertStream(site))
 		if err != nil {
 			t.Fatal(err)
@@ -249,7 +249,7 @@ func TestGateCanBeSetForUnknownPeer(t *testing.T) {
 }
 
 func TestInboundGateRejectsAlerts(t *testing.T) {
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	m.setGate(t, 1, "site-a", federation.Inbound,
 		federation.GateSetting{MinSeverity: federation.Critical, StripIOCs: []federation.IOCType{federation.IP}})
 	refused := m.raise(t, 0, from("edr", "refused", federation.High))
@@ -296,7 +296,7 @@ func TestInboundGateRejectsAlerts(t *testing.T) {
 func TestLedgerDoesNotCountSkippedAlertsAsDelivered(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Configure: comparing})
+	m := start(t, meshtest.Options{Settings: comparing})
 	m.raise(t, 0, alert("known", federation.High))
 	m.arrives(t, 1, "known")
 	m.setGate(t, 0, "site-b", federation.Outbound, federation.GateSetting{MinSeverity: federation.Critical})

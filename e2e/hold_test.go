@@ -3,21 +3,22 @@ package e2e_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // holdSeen returns the reason for which site i holds its alerts, as the site at knows it.
 func (m mesh) holdSeen(t *testing.T, at, i int) federation.HoldReason {
 	t.Helper()
 	for _, s := range must(m.api[at].Sites(t.Context(), ask.Page{}))(t).Items {
-		if s.ID == m.Sites[i].ID().ID && s.Sharing != nil {
+		if s.ID == m.Sites[i].ID && s.Sharing != nil {
 			return s.Sharing.Hold
 		}
 	}
@@ -34,9 +35,9 @@ func (m mesh) hasOnlyMarker(t *testing.T, marker, excluded string) {
 	}
 }
 
-func (in *installation) loseJetStream(t *testing.T, site string) {
+func (in *installation) loseJetStream(t *testing.T, i int) {
 	t.Helper()
-	dir := filepath.Join(in.DataDir, site, "jetstream")
+	dir := filepath.Join(in.Sites[i].Dir, "jetstream")
 	must(os.Stat(dir))(t)
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
@@ -52,13 +53,13 @@ func TestRestrictionsSurviveRestore(t *testing.T) {
 func restoreRestrictions(t *testing.T, in *installation) {
 	critical := federation.GateSetting{MinSeverity: federation.Critical}
 	var key, relabelled string
-	in.phase(t, "before the backup", func(t *testing.T, m mesh) {
+	phase(t, "before the backup", in.Mesh, func(t *testing.T, m mesh) {
 		key = must(m.api[1].CreateKey(t.Context(), access.NewKey{Name: "old", Scopes: []access.Scope{access.Admin}}))(t).ID
 		relabelled = m.raise(t, 1, from("edr", "relabelled", federation.High)).ID
 		m.arrives(t, 0, "relabelled")
 	})
 	first, second := in.backUp(t, 1), in.backUp(t, 1)
-	in.phase(t, "restrict", func(t *testing.T, m mesh) {
+	phase(t, "restrict", in.Mesh, func(t *testing.T, m mesh) {
 		m.setGate(t, 1, "site-c", federation.Outbound, critical)
 		must(m.api[1].RevokeKey(t.Context(), key))(t)
 		m.change(t, 1, relabelled, federation.AlertPatch{TLP: federation.TLPRed})
@@ -66,14 +67,14 @@ func restoreRestrictions(t *testing.T, in *installation) {
 		m.arrives(t, 0, "gated")
 		natstest.Eventually(t, "JetStream has the copy", func() bool { return len(m.streamsWith(t, 1, "alert/"+relabelled)) > 0 })
 		natstest.Eventually(t, "the peers have tokens", func() bool {
-			db, _ := connect(t, m.Sites[1].Settings.DatabaseURL)
+			db, _ := connect(t, m.Sites[1].Settings().DatabaseURL)
 			defer closeOrFail(t, db)
 			newest := cells(t, db, "SELECT max(number) FROM restrictions WHERE key NOT LIKE 'audience%'")[0]
 			return len(m.tablesWith(t, 0, newest)) > 0 && len(m.tablesWith(t, 2, newest)) > 0
 		})
 	})
 	in.databases[1] = first
-	in.phase(t, "restore the database", func(t *testing.T, m mesh) {
+	phase(t, "restore the database", in.Mesh, func(t *testing.T, m mesh) {
 		if got := must(m.api[1].Keys(t.Context(), ask.Page{}))(t).Items[0]; got.RevokedAt == nil {
 			t.Error("the revoked key is valid again")
 		}
@@ -83,11 +84,11 @@ func restoreRestrictions(t *testing.T, in *installation) {
 		m.arrives(t, 1, "gated")
 		m.hasOnlyMarker(t, "after the restore", "gated")
 	})
-	in.loseJetStream(t, "site-b")
-	in.phase(t, "lose JetStream alone", func(t *testing.T, m mesh) { m.hasOnlyMarker(t, "after the loss", "gated") })
-	in.loseJetStream(t, "site-b")
+	in.loseJetStream(t, 1)
+	phase(t, "lose JetStream alone", in.Mesh, func(t *testing.T, m mesh) { m.hasOnlyMarker(t, "after the loss", "gated") })
+	in.loseJetStream(t, 1)
 	in.databases[1] = second
-	in.phase(t, "lose both", func(t *testing.T, m mesh) {
+	phase(t, "lose both", in.Mesh, func(t *testing.T, m mesh) {
 		m.raise(t, 1, from("edr", "held", federation.High))
 		natstest.Eventually(t, "the peer shows the hold", func() bool { return m.holdSeen(t, 2, 1) == federation.HoldLost })
 		natstest.Eventually(t, "/health names the hold", func() bool { // it omits the hold if the check times out
@@ -112,17 +113,13 @@ func restoreRestrictions(t *testing.T, in *installation) {
 func TestOldPolicyAppliesUntilNewPublisherHasOne(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	in := &installation{}
-	in.Sites, in.DataDir, in.Configure = 3, t.TempDir(), following()
-	in.phase(t, "first publisher", func(t *testing.T, m mesh) {
+	sites := newMesh(t, meshtest.Options{Sites: 3, Settings: following})
+	phase(t, "first publisher", sites, func(t *testing.T, m mesh) {
 		m.publish(t, "gate: {except_sources: [hr]}\n", "")
 		m.apply(t, 1)
 	})
-	in.Configure = func(i int, s *settings.Settings) {
-		comparing(i, s)
-		s.PolicyPublisher = "site-c"
-	}
-	in.phase(t, "second publisher", func(t *testing.T, m mesh) {
+	sites.Options.Settings = slices.Concat(quick, comparing, []string{"FEDERATION_POLICY_PUBLISHER=site-c"})
+	phase(t, "second publisher", sites, func(t *testing.T, m mesh) {
 		m.raise(t, 1, from("hr", "excluded", federation.Critical))
 		m.hasOnlyMarker(t, "marker", "excluded")
 	})

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -33,10 +33,10 @@ func deep(n int) string { return strings.Repeat("[", n) + strings.Repeat("]", n)
 var long = strings.Repeat("x", 1_000_000)
 
 func TestInvalidGossipIsCountedByReasonAndDropped(t *testing.T) {
-	m := start(t, demo.Options{})
-	// Gossip is lost until the subscription of site-a has crossed the leafnode.
-	natstest.Eventually(t, "site-a receives gossip", func() bool { return m.status(t, 0, "site-b") == federation.Online })
-	bus := natstest.Bus(t, m.Sites[1].Server(), "site-x", "peer") // its messages reach site-a over the leafnode
+	m := start(t, meshtest.Options{})
+	// Gossip is lost until the subscription of site-b has crossed the leafnode.
+	natstest.Eventually(t, "site-b receives gossip", func() bool { return m.status(t, 1, "site-a") == federation.Online })
+	bus := m.Sites[0].Bus(t, "site-x", "peer") // only at a hub may a client speak for another site
 	good := func(id string) string {
 		return fmt.Sprintf(`{"version":1,"reach":{},"site_id":%q,"site_name":"X","tier":"secondary","software_version":"1","sent_at":%q,"interval_seconds":15,"agents_total":2,"agents_online":1}`,
 			id, time.Now().UTC().Format(time.RFC3339Nano))
@@ -99,7 +99,7 @@ func TestInvalidGossipIsCountedByReasonAndDropped(t *testing.T) {
 	})
 	for i := range m.Sites {
 		for reason, n := range want {
-			line := fmt.Sprintf(`aurora_function_messages_refused_total{function="healthsink",reason=%q,site=%q,trigger="gossip"} %d`+"\n", reason, demo.SiteID(i), n)
+			line := fmt.Sprintf(`aurora_function_messages_refused_total{function="healthsink",reason=%q,site=%q,trigger="gossip"} %d`+"\n", reason, meshtest.SiteID(i), n)
 			// The metric changes when the whole batch is handled.
 			natstest.Eventually(t, "the metrics contain "+line,
 				func() bool { return strings.Contains(metrics(t, m.Sites[i].API), line) })
@@ -124,10 +124,10 @@ func lines(text, with string) string {
 }
 
 func TestGossipWithOwnSiteIDIsIgnored(t *testing.T) {
-	m := start(t, demo.Options{Sites: 1})
+	m := start(t, meshtest.Options{Sites: 1})
 	natstest.Eventually(t, "the site has stored its first heartbeat",
 		func() bool { return m.status(t, 0, "site-a") == federation.Online })
-	bus := natstest.Bus(t, m.Sites[0].Server(), "site-x", "peer")
+	bus := m.Sites[0].Bus(t, "site-x", "peer")
 	err := bus.Publish(t.Context(), subject.Health("site-a"), federation.Gossip{
 		Version: 1, SiteID: "site-a", SiteName: "Not A", Tier: federation.Secondary, SentAt: time.Now().Add(time.Hour),
 		IntervalSeconds: 1, AgentsTotal: 9, AgentsOnline: 9,
@@ -152,11 +152,11 @@ func TestGossipWithOwnSiteIDIsIgnored(t *testing.T) {
 
 func TestInvalidSharedAlertsBecomeDeadLetters(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	m.raise(t, 1, alert("the first", federation.Critical))
 	m.arrives(t, 0, "the first")
 	share := func(id, title string) string {
-		data, err := json.Marshal(federation.Share(alert(title, federation.Critical).Alert(id, time.Now()), m.Sites[1].ID()))
+		data, err := json.Marshal(federation.Share(alert(title, federation.Critical).Alert(id, time.Now()), m.identity(1)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -238,7 +238,7 @@ func TestInvalidSharedAlertsBecomeDeadLetters(t *testing.T) {
 		return equals(out.Refused, len(bad)) && equals(out.Stored, want+1) && equals(out.Acknowledged, want+1+len(bad))
 	})
 
-	reader := natstest.Bus(t, m.Sites[0].Server(), "site-a", "reader")
+	reader := m.Sites[0].Bus(t, "site-a", "reader")
 	if n := messages(t, reader, subject.DeadLetterStream("site-a")); n != len(bad) {
 		t.Errorf("the stream of dead letters contains %d messages", n)
 	}
@@ -261,8 +261,8 @@ func TestInvalidSharedAlertsBecomeDeadLetters(t *testing.T) {
 }
 
 func TestOlderHeartbeatDoesNotReplaceNewerOne(t *testing.T) {
-	m := start(t, demo.Options{Sites: 1})
-	bus := natstest.Bus(t, m.Sites[0].Server(), "site-x", "peer")
+	m := start(t, meshtest.Options{Sites: 1})
+	bus := m.Sites[0].Bus(t, "site-x", "peer")
 	now := time.Now().UTC()
 	beat := func(at time.Time, online int) {
 		t.Helper()

@@ -5,11 +5,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
@@ -19,13 +18,9 @@ func TestPeerStoresNewestVersionsOfLargeBacklog(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	dsn := postgrestest.Start(t)
-	m, proxy := proxied(t, demo.Options{Configure: func(i int, s *settings.Settings) {
-		quick(i, s)
-		s.MinSeverity = string(federation.Low)
-		if i == 1 {
-			s.DatabaseURL = dsn
-		}
-	}})
+	m, proxy := proxied(t, meshtest.Options{
+		Settings: []string{"FEDERATION_FEDERATE_MIN_SEVERITY=low"}, Prepare: onlyAt(1, "DATABASE_URL="+dsn),
+	})
 	m.setGate(t, 1, "site-a", federation.Inbound, federation.GateSetting{MinSeverity: federation.High})
 	m.raise(t, 0, alert("first", federation.High))
 	m.arrives(t, 1, "first")

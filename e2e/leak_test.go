@@ -37,7 +37,7 @@ func TestStoppedDemoLeavesNoGoroutines(t *testing.T) {
 	running := goleak.IgnoreCurrent()
 	var proxy *linkproxy.Proxy
 	o := demo.Options{
-		Version: "0.0.1", Log: testlog.Logger(t, "sites"), Configure: quick,
+		Version: "0.0.1", Log: testlog.Logger(t, "sites"), Configure: quickDemo,
 		LeafURL: func(_ int, listener string) string {
 			p, err := linkproxy.Listen("127.0.0.1:0", listener)
 			if err != nil {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -96,8 +96,8 @@ func TestDrillThroughProxyReportsWhetherAlertsArrived(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	var proxy process
-	m := start(t, demo.Options{LeafURL: func(_ int, listener string) string {
-		proxy = run(t, nil, "proxy", "--listen=127.0.0.1:0", "--target="+listener, "--control=127.0.0.1:0")
+	m := start(t, meshtest.Options{Hub: func(_ int, _, primary *meshtest.Site) string {
+		proxy = run(t, nil, "proxy", "--listen=127.0.0.1:0", "--target="+primary.LeafnodeAddress, "--control=127.0.0.1:0")
 		natstest.Eventually(t, "the proxy is running",
 			func() bool { return strings.Contains(proxy.text(), "its control is at") })
 		return regexp.MustCompile(`forwards from (\S+) to`).FindStringSubmatch(proxy.text())[1]

@@ -7,12 +7,11 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // transitions records the status changes in the event stream of a site.
@@ -115,7 +114,7 @@ const degradedSeconds, downSeconds = 4, 8
 func (m mesh) silentPeer(t *testing.T, i int, link string) federation.SiteStatus {
 	t.Helper()
 	topology := m.topology(t, i)
-	peer := topology.Sites[slices.IndexFunc(topology.Sites, func(s federation.Site) bool { return s.ID == demo.SiteID(1-i) })]
+	peer := topology.Sites[slices.IndexFunc(topology.Sites, func(s federation.Site) bool { return s.ID == meshtest.SiteID(1-i) })]
 	age := topology.GeneratedAt.Sub(*peer.LastHeartbeatAt).Seconds()
 	if age >= degradedSeconds && peer.Status == federation.Online || age >= downSeconds && peer.Status != federation.Offline {
 		t.Fatalf("site %d shows its peer as %s after %v s", i, peer.Status, age)
@@ -127,9 +126,8 @@ func (m mesh) silentPeer(t *testing.T, i int, link string) federation.SiteStatus
 }
 
 func silence(t *testing.T, mode linkproxy.Mode) {
-	m, proxy := proxied(t, demo.Options{Configure: func(i int, s *settings.Settings) {
-		quick(i, s)
-		s.DegradedSeconds, s.DownSeconds = degradedSeconds, downSeconds
+	m, proxy := proxied(t, meshtest.Options{Settings: []string{
+		fmt.Sprint("FEDERATION_DEGRADED_AFTER_SECONDS=", degradedSeconds), fmt.Sprint("FEDERATION_DOWN_AFTER_SECONDS=", downSeconds),
 	}})
 	const link = "link-site-a-site-b"
 	natstest.Eventually(t, "the link is healthy, and each site lists the other", func() bool {
@@ -157,7 +155,7 @@ func silence(t *testing.T, mode linkproxy.Mode) {
 	natstest.Eventually(t, "both sites have published that the other one is offline", func() bool {
 		for i := range published {
 			if m.link(t, i, link) != federation.Down ||
-				len(published[i].find(string(demo.SiteID(1-i)), "degraded", "offline")) == 0 {
+				len(published[i].find(string(meshtest.SiteID(1-i)), "degraded", "offline")) == 0 {
 				return false
 			}
 		}
@@ -167,7 +165,7 @@ func silence(t *testing.T, mode linkproxy.Mode) {
 		if got := m.total(t, i, ""); got != raised {
 			t.Fatalf("without the link site %d has %d alerts, but accepted %d", i, got, raised)
 		}
-		if got := m.status(t, i, demo.SiteID(i)); got != federation.Online {
+		if got := m.status(t, i, meshtest.SiteID(i)); got != federation.Online {
 			t.Errorf("site %d shows itself as %s", i, got)
 		}
 	}
@@ -179,7 +177,7 @@ func silence(t *testing.T, mode linkproxy.Mode) {
 	})
 	for i := range 2 {
 		natstest.Eventually(t, "no alert is missing", func() bool {
-			return m.total(t, i, "federation:"+string(demo.SiteID(1-i))) >= raised
+			return m.total(t, i, "federation:"+string(meshtest.SiteID(1-i))) >= raised
 		})
 	}
 	for i := range 2 { // a repeated alert would arrive before the markers
@@ -198,7 +196,7 @@ func silence(t *testing.T, mode linkproxy.Mode) {
 		}
 	}
 	for i := range published {
-		peer := string(demo.SiteID(1 - i))
+		peer := string(meshtest.SiteID(1 - i))
 		for _, c := range []struct {
 			id, from, to string
 			least        float64 // age of the last heartbeat

@@ -1,17 +1,15 @@
 package e2e_test
 
 import (
-	"bytes"
 	"encoding/json"
-	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
-	"sync"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/identity"
@@ -19,28 +17,12 @@ import (
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-// written is a log that can be read while it is written.
-type written struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (w *written) Write(p []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.b.Write(p)
-}
-
-func (w *written) String() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.b.String()
-}
-
 func TestLogContainsRequestIDsButNoSecrets(t *testing.T) {
 	t.Parallel()
-	log := &written{}
-	m := start(t, demo.Options{Log: slog.New(slog.NewJSONHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	m := start(t, meshtest.Options{Settings: []string{"LOG_FORMAT=json", "LOG_LEVEL=debug"}})
+	log := func() string { // without the lines that serve prints for the operator
+		return regexp.MustCompile(`(?m)^(site-. is running|To ).*\n`).ReplaceAllString(m.Sites[0].Log()+m.Sites[1].Log(), "")
+	}
 	const secret = "zanzibar"
 	n := alert(secret+" title", federation.Critical)
 	n.Description, n.RawLog, n.AffectedAssets = secret+" description", secret+" raw", []string{secret + "-host"}
@@ -60,7 +42,7 @@ func TestLogContainsRequestIDsButNoSecrets(t *testing.T) {
 		}
 	}
 	// An invalid alert becomes a dead letter, and an invalid heartbeat is dropped. Both are logged.
-	bad, err := json.Marshal(federation.Share(a, m.Sites[1].ID()))
+	bad, err := json.Marshal(federation.Share(a, m.identity(1)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,19 +53,19 @@ func TestLogContainsRequestIDsButNoSecrets(t *testing.T) {
 	}
 	gossip := function.SignMessage(m.key(t, 1), "site-b", subject.Health("site-b"),
 		[]byte(`{"version":1,"site_id":"site-b","site_name":"`+secret+`","tier":"`+secret+`"}`))
-	if err := natstest.Bus(t, m.Sites[1].Server(), "site-b", "sender").Conn().PublishMsg(gossip); err != nil {
+	if err := m.Sites[1].Bus(t, "site-b", "sender").Conn().PublishMsg(gossip); err != nil {
 		t.Fatal(err)
 	}
 	for _, logged := range []string{`"msg":"message moved to the dead letters"`, `"msg":"message rejected"`} {
-		natstest.Eventually(t, "the log contains "+logged, func() bool { return strings.Contains(log.String(), logged) })
+		natstest.Eventually(t, "the log contains "+logged, func() bool { return strings.Contains(log(), logged) })
 	}
 
-	seed, err := os.ReadFile(filepath.Join(m.Sites[1].Settings.IdentityDir, identity.File))
+	seed, err := os.ReadFile(filepath.Join(m.Sites[1].Settings().IdentityDir, identity.File))
 	if err != nil {
 		t.Fatal(err)
 	}
 	var logged strings.Builder // only lines of the default level
-	for line := range strings.Lines(log.String()) {
+	for line := range strings.Lines(log()) {
 		if !strings.Contains(line, `"level":"DEBUG"`) {
 			logged.WriteString(line)
 		}
@@ -95,7 +77,7 @@ func TestLogContainsRequestIDsButNoSecrets(t *testing.T) {
 		}
 	}
 	requests := 0
-	for line := range strings.Lines(log.String()) {
+	for line := range strings.Lines(log()) {
 		var l map[string]any
 		if err := json.Unmarshal([]byte(line), &l); err != nil {
 			t.Errorf("a line is not JSON: %s", line)

@@ -8,12 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
+	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
@@ -25,8 +26,8 @@ func (m mesh) awaitAudience(t *testing.T, origin int) {
 	for i := range m.Sites {
 		st := m.database(t, i)
 		natstest.Eventually(t, "the site has the statements of its peers", func() bool {
-			peers := must(st.AudienceStatement(t.Context(), demo.SiteID(origin)))(t).Peers
-			present := must(st.Presence(t.Context(), demo.SiteID(i)))(t).Present
+			peers := must(st.AudienceStatement(t.Context(), meshtest.SiteID(origin)))(t).Peers
+			present := must(st.Presence(t.Context(), meshtest.SiteID(i)))(t).Present
 			return len(peers) == len(m.Sites)-1 && len(present) == len(peers)
 		})
 	}
@@ -37,7 +38,7 @@ func (m mesh) awaitTimeline(t *testing.T, title string, n int, sites ...int) {
 	t.Helper()
 	for _, i := range sites {
 		id := m.arrives(t, i, title)[0].ID
-		natstest.Eventually(t, fmt.Sprintf("%s has %d entries about %q", demo.SiteID(i), n, title), func() bool {
+		natstest.Eventually(t, fmt.Sprintf("%s has %d entries about %q", meshtest.SiteID(i), n, title), func() bool {
 			return len(must(m.api[i].Timeline(t.Context(), id))(t).Items) == n
 		})
 	}
@@ -47,7 +48,7 @@ func (m mesh) awaitTimeline(t *testing.T, title string, n int, sites ...int) {
 func (m mesh) lacking(t *testing.T, i int, alertID string) (sites []federation.SiteID) {
 	t.Helper()
 	q := ask.LogReadersQuery{AlertID: alertID}
-	for _, r := range must(askWithinLimit(t, m.reader(t, i), demo.SiteID(i), ask.LogReaders, q))(t).Items {
+	for _, r := range must(askWithinLimit(t, m.reader(t, i), meshtest.SiteID(i), ask.LogReaders, q))(t).Items {
 		if len(r.Unread) > 0 {
 			sites = append(sites, r.Site)
 		}
@@ -59,9 +60,9 @@ func (m mesh) lacking(t *testing.T, i int, alertID string) (sites []federation.S
 // returns the titles of the alerts in the answer that are not retracted.
 func (m mesh) fetchedTitles(t *testing.T, site, hub, origin int) (titles []string) {
 	t.Helper()
-	q := lostsite.Query{Origin: demo.SiteID(origin)}
+	q := lostsite.Query{Origin: meshtest.SiteID(origin)}
 	q.Span = federation.Span{After: federation.Mark{At: time.Now().Add(-time.Hour)}, Until: time.Now()}
-	all := store.SignedQuery{Own: demo.SiteID(hub), Peer: demo.SiteID(hub), Origin: q.Origin}
+	all := store.SignedQuery{Own: meshtest.SiteID(hub), Peer: meshtest.SiteID(hub), Origin: q.Origin}
 	if err := m.database(t, hub).EachSigned(t.Context(), all, q.Span, func(h federation.Held) bool {
 		q.Alerts = append(q.Alerts, h)
 		return true
@@ -73,7 +74,7 @@ func (m mesh) fetchedTitles(t *testing.T, site, hub, origin int) (titles []strin
 	var answer lostsite.Fetched
 	natstest.Eventually(t, "the hub has caught up", func() bool {
 		var err error
-		answer, err = function.Ask(t.Context(), bus, all.Own, lostsite.Fetch(demo.SiteID(site)), q)
+		answer, err = function.Ask(t.Context(), bus, all.Own, lostsite.Fetch(meshtest.SiteID(site)), q)
 		return err == nil
 	})
 	for _, message := range answer.Messages {
@@ -93,11 +94,11 @@ func TestSitesWorkOnLastAlertsOfAbsentOrigin(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	const hub, origin, late = 0, 1, 2
-	m := start(t, demo.Options{Sites: 3, Lines: true, Configure: comparing})
+	m := start(t, meshtest.Options{Sites: 3, Settings: comparing})
 	m.setGate(t, origin, "site-c", federation.Outbound, federation.GateSetting{ExceptSources: []string{"hr"}})
 	m.setGate(t, late, "site-b", federation.Inbound, federation.GateSetting{ExceptSources: []string{"noise"}})
 	m.awaitAudience(t, origin)
-	m.setLine(t, late, cutLine)
+	m.Sites[late].Line.Set(linkproxy.Cut)
 
 	gated := m.raise(t, origin, from("hr", "gated", federation.Critical))
 	m.note(t, origin, gated.ID, "gated note")
@@ -109,7 +110,7 @@ func TestSitesWorkOnLastAlertsOfAbsentOrigin(t *testing.T) {
 	attack.RawLog = "<script> & \u2028 \u00e4" // encoders differ in these characters, and the signature covers the bytes
 	m.note(t, origin, m.raise(t, origin, attack).ID, "last note")
 	m.awaitTimeline(t, attack.Title, 1, hub)
-	m.setLine(t, origin, cutLine)
+	m.Sites[origin].Line.Set(linkproxy.Cut)
 
 	atHub := m.arrives(t, hub, attack.Title)[0].ID
 	m.note(t, hub, m.arrives(t, hub, gated.Title)[0].ID, "gated note")
@@ -117,7 +118,7 @@ func TestSitesWorkOnLastAlertsOfAbsentOrigin(t *testing.T) {
 	if got, want := m.lacking(t, hub, atHub), []federation.SiteID{"site-b", "site-c"}; !slices.Equal(got, want) {
 		t.Errorf("the file is pending at %v, want %v", got, want)
 	}
-	m.setLine(t, late, healedLine)
+	m.Sites[late].Line.Set(linkproxy.Pass)
 	m.awaitTimeline(t, attack.Title, 2, late)
 	m.note(t, late, m.arrives(t, late, attack.Title)[0].ID, "do not reboot")
 	m.awaitTimeline(t, attack.Title, 3, hub)
@@ -142,7 +143,7 @@ func TestSitesWorkOnLastAlertsOfAbsentOrigin(t *testing.T) {
 		t.Errorf("site-c asks the hub for each stored alert, and gets %q", got)
 	}
 
-	m.setLine(t, origin, healedLine)
+	m.Sites[origin].Line.Set(linkproxy.Pass)
 	m.note(t, origin, m.arrives(t, origin, attack.Title)[0].ID, "back")
 	m.awaitTimeline(t, attack.Title, 4, hub, origin, late)
 	m.arrives(t, late, m.raise(t, origin, from("edr", "marker", federation.Critical)).Title)
@@ -155,23 +156,23 @@ func TestHubCatchesUpBeforeItForwards(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	const hub, origin, late, witness = 0, 1, 2, 3
-	m := start(t, demo.Options{Sites: 4, Lines: true, Configure: comparing})
+	m := start(t, meshtest.Options{Sites: 4, Settings: comparing})
 	m.awaitAudience(t, origin)
-	m.setLine(t, late, cutLine)
+	m.Sites[late].Line.Set(linkproxy.Cut)
 	var ids []string
 	for _, title := range []string{"erased " + password, "retracted " + password, "valid"} {
 		ids = append(ids, m.raise(t, origin, from("edr", title, federation.Critical)).ID)
 		m.arrives(t, hub, title)
 	}
-	leave(t, m.Sites[hub].Site) // its NATS server keeps running, so only site-d learns the following
+	meshtest.StopFunctions(t, m.Sites[hub].Functions()) // its NATS server keeps running, so only site-d learns the following
 	m.change(t, origin, ids[1], federation.AlertPatch{Retraction: "a mistake"})
 	erasure := must(m.api[origin].Erase(t.Context(), ask.NewErasure{Target: federation.EraseAlert, ID: ids[0], Reason: "a secret"}))(t)
 	natstest.Eventually(t, "site-d has the erasure and the retraction", func() bool {
 		return m.isConfirmed(t, origin, erasure.ID, "site-b", "site-d") && len(m.tablesWith(t, witness, "a mistake")) > 0
 	})
-	m.setLine(t, origin, cutLine)
-	m.setLine(t, late, healedLine)
-	m.process(t, hub, functions.Names()...)
+	m.Sites[origin].Line.Set(linkproxy.Cut)
+	m.Sites[late].Line.Set(linkproxy.Pass)
+	m.Sites[hub].StartFunctions(functions.Names()...)
 
 	m.arrives(t, late, "valid")
 	if tables := m.tablesWith(t, late, password); len(tables) > 0 {

@@ -1,5 +1,5 @@
-// Package e2e_test tests complete sites with the deployed configuration: real leafnodes with links that can be
-// interrupted, the API over HTTP, and the command as a process.
+// Package e2e_test tests what happens between real sites, which package meshtest creates with init, invite and join.
+// The tests use their API over HTTP, run the command as a process, and interrupt the lines between the sites.
 //
 // To show that something does not happen, a test does not wait for some time. It sends a marker on the same route: when
 // the marker arrives, everything that was sent before has arrived too.
@@ -11,71 +11,92 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
+	"slices"
 	"sync"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
-	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
-	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // mesh contains the sites of a test and a client for the API of each.
 type mesh struct {
-	*demo.Demo
+	*meshtest.Mesh
 	api []*apiclient.Client
 }
 
 // quick makes a site send a heartbeat each second. Heartbeats never count as late, because a busy machine could delay
 // them. So the status of a link depends only on its echoes. Reconciliation is off, because it would repair what a test
 // breaks and send alerts again that a test counts.
-func quick(_ int, s *settings.Settings) {
-	s.HeartbeatSeconds, s.DegradedSeconds, s.DownSeconds, s.ReconcileSeconds = 1, 600, 1200, 3600
+var quick = []string{
+	"FEDERATION_HEARTBEAT_INTERVAL_SECONDS=1", "FEDERATION_DEGRADED_AFTER_SECONDS=600",
+	"FEDERATION_DOWN_AFTER_SECONDS=1200", "FEDERATION_RECONCILE_INTERVAL_SECONDS=3600",
 }
 
-// start runs a demo until the test ends.
-func start(t *testing.T, o demo.Options) mesh {
+// onlyAt returns a function for [meshtest.Options.Prepare] that gives further settings to one site.
+func onlyAt(site int, settings ...string) func(int, *meshtest.Site) {
+	return func(i int, s *meshtest.Site) {
+		if i == site {
+			s.Env = append(s.Env, settings...)
+		}
+	}
+}
+
+// newMesh returns a mesh that does not run yet. Its settings are added to [quick].
+func newMesh(t *testing.T, o meshtest.Options) *meshtest.Mesh {
+	o.Settings = slices.Concat(quick, o.Settings)
+	return meshtest.New(t, o)
+}
+
+// start runs a [newMesh] until the test ends.
+func start(t *testing.T, o meshtest.Options) mesh {
 	t.Helper()
-	o.Version = "0.0.1"
-	if o.Log == nil {
-		o.Log = testlog.Logger(t, "sites")
-	}
-	if o.Configure == nil {
-		o.Configure = quick
-	}
-	configure := o.Configure
-	o.Configure = func(i int, s *settings.Settings) {
-		configure(i, s)
-		if path, isFile := strings.CutPrefix(s.DatabaseURL, "sqlite:"); isFile {
-			migrated.SQLite(t, path)
-		}
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
-	defer cancel()
-	d, err := demo.Start(ctx, o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), natstest.Limit)
-		defer cancel()
-		if err := d.Stop(ctx); err != nil {
-			t.Errorf("stopping: %v", err)
-		}
-	})
-	m := mesh{Demo: d}
-	for _, s := range d.Sites {
+	return startSites(t, newMesh(t, o))
+}
+
+// startSites runs the sites of a mesh until the test ends.
+func startSites(t *testing.T, sites *meshtest.Mesh) mesh {
+	t.Helper()
+	sites.Start(t)
+	m := mesh{Mesh: sites}
+	for _, s := range m.Sites {
 		m.api = append(m.api, client(t, s.API))
 	}
+	m.awaitPublisher(t)
 	return m
+}
+
+// phase starts the sites of a mesh, runs f and stops them. It ends the test if f fails.
+func phase(t *testing.T, name string, sites *meshtest.Mesh, f func(*testing.T, mesh)) {
+	t.Helper()
+	if !t.Run(name, func(t *testing.T) { f(t, startSites(t, sites)) }) {
+		t.FailNow()
+	}
+}
+
+// awaitPublisher waits until each site has read the log of its policy publisher, because it holds its alerts before.
+func (m mesh) awaitPublisher(t *testing.T) {
+	t.Helper()
+	for i, s := range m.Sites {
+		if s.Settings().PolicyPublisher == "" {
+			continue
+		}
+		st := m.database(t, i)
+		natstest.Eventually(t, string(s.ID)+" has read the log of its publisher", func() bool {
+			return !federation.HoldPolicy.In(must(st.Holds(t.Context()))(t))
+		})
+	}
+}
+
+// identity returns the identity with which site i shares alerts.
+func (m mesh) identity(i int) federation.Identity {
+	return m.Sites[i].Settings().Identity(meshtest.Version)
 }
 
 func client(t *testing.T, base string, opts ...apiclient.Option) *apiclient.Client {
@@ -90,33 +111,33 @@ func client(t *testing.T, base string, opts ...apiclient.Option) *apiclient.Clie
 // key returns the signing key of site i.
 func (m mesh) key(t *testing.T, i int) *identity.Identity {
 	t.Helper()
-	key, err := identity.Open(m.Sites[i].Settings.IdentityDir)
+	key, err := identity.Open(m.Sites[i].Settings().IdentityDir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return key
 }
 
-// readers contains the connections of [mesh.reader] by server.
+// readers contains the connections of [mesh.reader] by site.
 var readers sync.Map
 
 // reader returns a shared connection to site i that only reads, because tests read often.
 func (m mesh) reader(t *testing.T, i int) *function.Bus {
 	t.Helper()
-	server := m.Sites[i].Server()
-	if bus, ok := readers.Load(server); ok {
+	s := m.Sites[i]
+	if bus, ok := readers.Load(s); ok {
 		return bus.(*function.Bus)
 	}
-	bus := natstest.Bus(t, server, m.Sites[i].ID().ID, "reader")
-	readers.Store(server, bus)
-	t.Cleanup(func() { readers.Delete(server) })
+	bus := s.Bus(t, s.ID, "reader")
+	readers.Store(s, bus)
+	t.Cleanup(func() { readers.Delete(s) })
 	return bus
 }
 
 // speaker returns a connection to site i that signs messages with the key of the site.
 func (m mesh) speaker(t *testing.T, i int) *function.Bus {
 	t.Helper()
-	bus := natstest.Bus(t, m.Sites[i].Server(), m.Sites[i].ID().ID, "speaker")
+	bus := m.Sites[i].Bus(t, m.Sites[i].ID, "speaker")
 	bus.SetKeys(m.key(t, i), nil)
 	return bus
 }
@@ -201,7 +222,7 @@ func (m mesh) arrives(t *testing.T, i int, title string) []federation.Alert {
 // published waits until site i has published an alert. The outbox is ordered, so all earlier alerts are published too.
 func (m mesh) published(t *testing.T, i int, a federation.Alert) {
 	t.Helper()
-	site := m.Sites[i].ID().ID
+	site := m.Sites[i].ID
 	bus := m.reader(t, i)
 	natstest.Eventually(t, fmt.Sprintf("%s has published %q", site, a.Title), func() bool {
 		events, err := bus.JetStream().Stream(t.Context(), subject.EventStream(site))
@@ -223,7 +244,7 @@ func (m mesh) published(t *testing.T, i int, a federation.Alert) {
 // shared returns the number of messages in the stream for the peers of site i.
 func (m mesh) shared(t *testing.T, i int) int {
 	t.Helper()
-	return messages(t, m.reader(t, i), subject.AlertStream(m.Sites[i].ID().ID))
+	return messages(t, m.reader(t, i), subject.AlertStream(m.Sites[i].ID))
 }
 
 func messages(t *testing.T, bus *function.Bus, stream string) int {

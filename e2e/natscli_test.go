@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -60,9 +60,15 @@ func TestNATSCommandListsOnlyFunctionsOfItsSite(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	cli := natsCommand(t)
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
+	at := m.Sites[0].Settings()
+	connect := []string{"-s", at.NATSURL, "--nkey", at.NATSNkey, "--tlsca", at.NATSCA}
+	var want []string
+	for _, e := range must(functions.Choose(at))(t) {
+		want = append(want, e.Name)
+	}
 	nats := func(args ...string) ([]byte, error) {
-		cmd := exec.Command(cli, append([]string{"-s", m.Sites[0].NATS}, args...)...)
+		cmd := exec.Command(cli, slices.Concat(connect, args)...)
 		cmd.Env = append(cmd.Environ(), "XDG_CONFIG_HOME="+t.TempDir()) // without the contexts of the user
 		return cmd.CombinedOutput()
 	}
@@ -84,13 +90,13 @@ func TestNATSCommandListsOnlyFunctionsOfItsSite(t *testing.T) {
 			t.Logf("%v: %s", err, out)
 			return false
 		}
-		return len(list) >= len(functions.Names())
+		return len(list) >= len(want)
 	})
 	var names []string
 	for _, s := range list {
 		names = append(names, s.Name)
-		if s.Metadata["site"] != "site-a" || s.Metadata["tier"] != "primary" || s.Metadata["version"] != "0.0.1" ||
-			s.Version != "0.0.1" || s.Description == "" {
+		if s.Metadata["site"] != "site-a" || s.Metadata["tier"] != "primary" || s.Metadata["version"] != meshtest.Version ||
+			s.Version != meshtest.Version || s.Description == "" {
 			t.Errorf("%s is listed as %+v", s.Name, s)
 		}
 		listed := map[string]bool{}
@@ -105,7 +111,7 @@ func TestNATSCommandListsOnlyFunctionsOfItsSite(t *testing.T) {
 			}
 		}
 	}
-	if slices.Sort(names); !slices.Equal(names, slices.Sorted(slices.Values(functions.Names()))) {
+	if slices.Sort(names); !slices.Equal(names, slices.Sorted(slices.Values(want))) {
 		t.Errorf("the list has %v, want each function once", names)
 	}
 	out, err := nats("--timeout", natstest.Limit.String(), "request", "--count", "3",

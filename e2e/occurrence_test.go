@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
@@ -24,7 +24,7 @@ func beacon(host string, severity federation.Severity) federation.NewAlert {
 func TestRecordsOfSeveralHostsBecomeOneAlertAtEverySite(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	report := func(n federation.NewAlert, want federation.Outcome) federation.Alert {
 		t.Helper()
 		r, err := m.api[1].RaiseRecord(t.Context(), n)
@@ -84,7 +84,7 @@ func getJSON(t *testing.T, address string, v any) {
 
 func TestChangeWithOldETagIsRejected(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	r, err := m.api[0].RaiseRecord(t.Context(), beacon("ws-1", federation.High))
 	if err != nil {
 		t.Fatal(err)

@@ -4,21 +4,22 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 func TestOwnerAtPeerIsCheckedClosesAtOriginAndIsFreed(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 3, Lines: true})
+	m := start(t, meshtest.Options{Sites: 3})
 	m.awaitPeers(t)
 	atPeer := func(args ...string) string { // without the ID of the site
 		t.Helper()
-		code, out := run(t, []string{"DATABASE_URL=" + m.Sites[1].Settings.DatabaseURL}, args...).finish(t)
+		code, out := run(t, []string{"DATABASE_URL=" + m.Sites[1].Settings().DatabaseURL}, args...).finish(t)
 		if code != 0 {
 			t.Fatal(out)
 		}
@@ -62,7 +63,7 @@ func TestOwnerAtPeerIsCheckedClosesAtOriginAndIsFreed(t *testing.T) {
 		})
 	}
 	apiclient.Person("analyst")(m.api[1])
-	m.setLine(t, 1, cutLine)
+	m.Sites[1].Line.Set(linkproxy.Cut)
 	assign(id, "analyst@site-b", "has not confirmed")
 	waiting := m.raise(t, 0, alert("During the outage", federation.High)).ID
 	natstest.Eventually(t, "nobody behind the cut link can act", func() bool {
@@ -70,7 +71,7 @@ func TestOwnerAtPeerIsCheckedClosesAtOriginAndIsFreed(t *testing.T) {
 		return strings.Contains(out, "until its link works")
 	})
 	m.change(t, 1, here, federation.AlertPatch{Status: federation.FalsePositive, Reason: "a backup job"})
-	m.setLine(t, 1, healedLine)
+	m.Sites[1].Line.Set(linkproxy.Pass)
 	await(federation.FalsePositive, 1)
 	m.change(t, 1, here, federation.AlertPatch{Status: federation.New})
 	await(federation.New, 1)

@@ -12,11 +12,12 @@ import (
 	natsgo "github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -34,7 +35,7 @@ type own struct {
 // database opens the database of site i until the test ends.
 func (m mesh) database(t *testing.T, i int) *store.Store {
 	t.Helper()
-	s := must(store.Open(t.Context(), m.Sites[i].Settings.DatabaseURL))(t)
+	s := must(store.Open(t.Context(), m.Sites[i].Settings().DatabaseURL))(t)
 	t.Cleanup(func() { closeOrFail(t, s) })
 	return s
 }
@@ -52,8 +53,8 @@ func (m mesh) addFunction(t *testing.T, i int, f federation.OwnFunction) *own {
 // serve starts a replica that is a plain subscriber. If answer returns nil, it does not answer.
 func (f *own) serve(t *testing.T, answer func(federation.FunctionEvent) *natsgo.Msg) *own {
 	t.Helper()
-	id := f.Sites[f.site].ID().ID
-	conn := natstest.Bus(t, f.Sites[f.site].Server(), id, f.name).Conn()
+	id := f.Sites[f.site].ID
+	conn := f.Sites[f.site].Bus(t, id, f.name).Conn()
 	must(conn.Subscribe(subject.Function(id, "fn", f.name), func(request *natsgo.Msg) {
 		var e federation.FunctionEvent
 		err := json.Unmarshal(request.Data, &e)
@@ -124,7 +125,7 @@ func (f *own) call(t *testing.T, alertID, ioc string) federation.FunctionCall {
 func TestOwnFunctionGetsEachAlertThatItSelectsAndMaySee(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	before := m.raise(t, 0, alert("before", federation.High))
 	definition := on("owner", federation.OnAlert)
 	definition.Query = "severity:>=medium"
@@ -170,7 +171,7 @@ func TestOwnFunctionGetsEachAlertThatItSelectsAndMaySee(t *testing.T) {
 func TestFailingOwnFunctionsGetDeadLettersAndHarmNothing(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 1})
+	m := start(t, meshtest.Options{Sites: 1})
 	isRepaired := false
 	var mu sync.Mutex
 	cases := map[string]struct {
@@ -237,9 +238,9 @@ func TestFailingOwnFunctionsGetDeadLettersAndHarmNothing(t *testing.T) {
 func TestOwnFunctionKeepsDecisionsOfPeopleAndStartsNoFunction(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	onEachDatabase(t, quick, func(t *testing.T, in *installation) {
-		in.Sites = 2
-		m := start(t, in.Options)
+	onEachDatabase(t, nil, func(t *testing.T, in *installation) {
+		in.Options.Sites = 2
+		m := startSites(t, in.Mesh)
 		definition := on("triage", federation.OnDemand)
 		definition.Allow, definition.MaxTLP = []federation.FunctionRight{federation.MayTriage, federation.MayRaise}, federation.TLPRed
 		f := m.addFunction(t, 0, definition)
@@ -310,7 +311,7 @@ func TestOwnFunctionKeepsDecisionsOfPeopleAndStartsNoFunction(t *testing.T) {
 func TestAlertOfOwnFunctionDoesNotPassGateOfItsCause(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 3})
+	m := start(t, meshtest.Options{Sites: 3})
 	m.awaitPeers(t)
 	escalate := func(i int) *own {
 		definition := on("escalate", federation.OnDemand)
@@ -350,7 +351,7 @@ func TestAlertOfOwnFunctionDoesNotPassGateOfItsCause(t *testing.T) {
 func TestOwnFunctionGetsNoWaitingSightingThatHasBecomeRestricted(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 1})
+	m := start(t, meshtest.Options{Sites: 1})
 	f := m.addFunction(t, 0, on("block", federation.OnSighting))
 	n := alert("beacon", federation.High)
 	n.AffectedAssets = []string{"198.51.100.7"}
@@ -368,7 +369,7 @@ func TestOwnFunctionGetsNoWaitingSightingThatHasBecomeRestricted(t *testing.T) {
 func TestSchedulesSightingsCasesAndLinksStartOwnFunctions(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Lines: true})
+	m := start(t, meshtest.Options{})
 	m.bothSee(t, federation.Healthy, "")
 	f := m.addFunction(t, 0, on("all", federation.OnAlert, federation.OnAlertChanged, federation.OnSighting, federation.OnCase,
 		federation.OnLink)).serve(t, always(""))
@@ -399,7 +400,7 @@ func TestSchedulesSightingsCasesAndLinksStartOwnFunctions(t *testing.T) {
 	gets(federation.EventAlertChanged, func(e federation.FunctionEvent) bool { return e.Alert.ID == copied.ID })
 	gets(federation.EventSighting, func(e federation.FunctionEvent) bool { return e.Sighting.Value == "198.51.100.7" })
 	gets(federation.EventCase, func(e federation.FunctionEvent) bool { return e.Case.Title == "Case" && e.Case.Alerts[0].Copy == nil })
-	m.setLine(t, 1, cutLine)
+	m.Sites[1].Line.Set(linkproxy.Cut)
 	gets(federation.EventLink, func(e federation.FunctionEvent) bool { return e.Link.To != string(federation.Healthy) })
 }
 
@@ -412,10 +413,10 @@ func TestErasureAndRemovalOfOwnFunctionSurviveRestore(t *testing.T) {
 		}
 		return all
 	}
-	onEachDatabase(t, quick, func(t *testing.T, in *installation) {
-		in.Sites = 1
+	onEachDatabase(t, nil, func(t *testing.T, in *installation) {
+		in.Options.Sites = 1
 		var id string
-		in.phase(t, "quote", func(t *testing.T, m mesh) {
+		phase(t, "quote", in.Mesh, func(t *testing.T, m mesh) {
 			quote := m.addFunction(t, 0, on("quote", federation.OnAlert, federation.OnDemand)).
 				serve(t, always(`{"fields":{"secret":"`+password+`"},"report":"`+password+`"}`))
 			broken := m.addFunction(t, 0, on("broken", federation.OnAlert)).serve(t, always(password))
@@ -438,7 +439,7 @@ func TestErasureAndRemovalOfOwnFunctionSurviveRestore(t *testing.T) {
 				t.Errorf("reading the removed function: %v", err)
 			}
 		}
-		in.phase(t, "erase and remove", func(t *testing.T, m mesh) {
+		phase(t, "erase and remove", in.Mesh, func(t *testing.T, m mesh) {
 			must(0, m.api[0].RemoveFunction(t.Context(), "quote"))(t)
 			must(m.api[0].Erase(t.Context(), ask.NewErasure{Target: federation.EraseRawLog, ID: id, Reason: "a secret"}))(t)
 			isGone(t, m)
@@ -448,15 +449,15 @@ func TestErasureAndRemovalOfOwnFunctionSurviveRestore(t *testing.T) {
 			})
 		})
 		in.databases[0] = backup
-		in.phase(t, "restore", isGone)
+		phase(t, "restore", in.Mesh, isGone)
 	})
 }
 
 func TestRateOfOwnFunctionHoldsWithTwoReplicasOfInvoke(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 1})
-	m.process(t, 0, "invoke")
+	m := start(t, meshtest.Options{Sites: 1})
+	m.Sites[0].StartFunctions("invoke")
 	definition := on("limited", federation.OnAlert)
 	definition.PerMinute = 6 // the pause is longer than the usual claim of a replica
 	times := make(chan time.Time, 2)

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -22,28 +21,25 @@ const team = `$| = 1; print /^\{"id":"[0-9a-f]{6}[0-7]0/ ? qq({"fields":{"team":
 func TestEachAlertHasOneResultWhileReplicasAndInvokeAreKilled(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	const site, half, rounds = "site-r", 5000, 10
-	peer := start(t, demo.Options{Sites: 1})
-	srv, dsn, listen := leaf(t, site, peer.Sites[0].Leaf), postgrestest.Start(t), address(freePorts(t, 1))
-	env := []string{
-		"FEDERATION_SITE_ID=" + site, "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=1", "FEDERATION_DEGRADED_AFTER_SECONDS=30",
-		"NATS_URL=" + srv.ClientURL(), "DATABASE_URL=" + dsn, "HTTP_LISTEN=" + listen, "FEDERATION_IDENTITY_DIR=" + t.TempDir(),
-	}
-	if code, out := run(t, env, "migrate").finish(t); code != 0 {
-		t.Fatal(out)
-	}
+	const half, rounds = 5000, 10
+	dsn := postgrestest.Start(t)
+	peer, r := primaryAndServer(t, dsn)
+	env := r.Env
 	others := slices.DeleteFunc(functions.Names(), func(name string) bool { return name == "invoke" })
 	rest := run(t, env, append([]string{"run"}, others...)...)
-	replica := []string{"functions", "run", "team", "--keep", "--site", site, "--url", srv.ClientURL(), "--", "perl", "-ne", team}
+	replica := []string{"functions", "run", "team", "--keep", "--", "perl", "-ne", team}
 	commands := [][]string{{"run", "invoke"}, replica, {"run", "invoke"}, replica}
-	var victims []process
-	for _, args := range commands {
+	victims := []process{run(t, env, commands[0]...)}
+	natstest.Eventually(t, "the site runs", func() bool {
+		return strings.Contains(rest.text(), "functions ready") && strings.Contains(victims[0].text(), "functions ready")
+	})
+	r.Run("functions", "add", "team", "--on", "alert")
+	for _, args := range commands[1:] {
 		victims = append(victims, run(t, env, args...))
 	}
-	api := client(t, "http://"+listen)
-	natstest.Eventually(t, "the site runs, and the peer knows it", func() bool {
-		return strings.Contains(rest.text(), "functions ready") && strings.Contains(victims[0].text(), "functions ready") &&
-			peer.link(t, 0, "link-site-a-site-r") == federation.Healthy
+	api := client(t, r.API)
+	natstest.Eventually(t, "the peer knows the site", func() bool {
+		return peer.link(t, 0, "link-site-a-site-r") == federation.Healthy
 	})
 	definition := on("team", federation.OnAlert)
 	definition.TimeoutSeconds, definition.Attempts = 3, federation.MaxFunctionAttempts

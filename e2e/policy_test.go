@@ -1,32 +1,21 @@
 package e2e_test
 
 import (
-	"context"
 	"database/sql"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
-	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
-// following lets every site apply the policies of site-a. Those in mayWiden permit it to share more.
-func following(mayWiden ...int) func(int, *settings.Settings) {
-	return func(i int, s *settings.Settings) {
-		quick(i, s)
-		s.PolicyPublisher = "site-a"
-		for _, at := range mayWiden {
-			s.PolicyMayWiden = s.PolicyMayWiden || at == i
-		}
-	}
-}
+// following lets every site apply the policies of site-a.
+var following = []string{"FEDERATION_POLICY_PUBLISHER=site-a"}
 
 // policyDir creates the directory of a policy with the given rules and the sensor file local.rules.
 func policyDir(t *testing.T, rules, sensorFile string) string {
@@ -69,7 +58,7 @@ func (m mesh) apply(t *testing.T, number int64) (stricter []federation.SiteID) {
 
 func TestPolicyRestrictsEverySiteAndWidensOnlyWithConsent(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 3, Configure: following(2)}) // only site-c permits the policy to share more
+	m := start(t, meshtest.Options{Sites: 3, Settings: following, Prepare: onlyAt(2, "FEDERATION_POLICY_MAY_WIDEN=true")})
 	m.setGate(t, 1, "site-a", federation.Outbound, federation.GateSetting{MinSeverity: federation.Critical})
 	m.publish(t, "gate: {min_severity: low, except_sources: [lab]}", "")
 	natstest.Eventually(t, "site-a and site-b are stricter than the policy", func() bool {
@@ -97,19 +86,12 @@ func TestPolicyRestrictsEverySiteAndWidensOnlyWithConsent(t *testing.T) {
 func TestChangedFileOfPolicyIsRejected(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 2, Lines: true, Configure: following()})
+	m := start(t, meshtest.Options{Sites: 2, Settings: following})
 	m.publish(t, "", "first")
 	m.apply(t, 1)
-	const link = "link-site-a-site-b"
-	line := func(mode linkproxy.LineMode) {
-		t.Helper()
-		if _, err := m.Lines.Set(t.Context(), link, linkproxy.Setting{Mode: mode}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	line(linkproxy.LineCut)
+	m.Sites[1].Line.Set(linkproxy.Cut)
 	m.publish(t, "", "second")
-	db, err := sql.Open("sqlite", strings.TrimPrefix(m.Sites[0].Settings.DatabaseURL, "sqlite:")+"?_pragma=busy_timeout(10000)")
+	db, err := sql.Open("sqlite", databaseFile(m.Sites[0])+"?_pragma=busy_timeout(10000)")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +103,7 @@ func TestChangedFileOfPolicyIsRejected(t *testing.T) {
 	if _, err := db.ExecContext(t.Context(), `UPDATE file_chunks SET data = CAST('wrong!' AS BLOB) WHERE data = CAST('second' AS BLOB)`); err != nil {
 		t.Fatal(err)
 	}
-	line(linkproxy.LinePass)
+	m.Sites[1].Line.Set(linkproxy.Pass)
 	natstest.Eventually(t, "site-b reports the changed file", func() bool {
 		all, err := m.api[1].Policy(t.Context())
 		return err == nil && strings.Contains(all.Problem, "policy 2 is not applied: local.rules") && all.Policy.Number == 1
@@ -145,49 +127,25 @@ func TestChangedFileOfPolicyIsRejected(t *testing.T) {
 func TestRestoredSiteAppliesNewestPolicy(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	o := demo.Options{Sites: 3, DataDir: t.TempDir(), Version: "0.0.1", Log: testlog.Logger(t, "sites"), Configure: following()}
-	for i, site := range []string{"site-b", "site-a"} { // a peer, and then the publisher
-		restorePolicy(t, o, site, int64(3*i+1))
+	sites := newMesh(t, meshtest.Options{Sites: 3, Settings: following})
+	for round, i := range []int{1, 0} { // a peer, and then the publisher
+		restorePolicy(t, sites, i, int64(3*round+1))
 	}
 }
 
-// restorePolicy publishes the policy with the given number and two others. A site loses and restores the second one.
-func restorePolicy(t *testing.T, o demo.Options, site string, number int64) {
+// restorePolicy publishes the policy with the given number and two others. Site i loses and restores the second one.
+func restorePolicy(t *testing.T, sites *meshtest.Mesh, i int, number int64) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
-	defer cancel()
-	run := func(use func(mesh)) {
-		t.Helper()
-		d, err := demo.Start(ctx, o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		m := mesh{Demo: d}
-		for _, s := range d.Sites {
-			m.api = append(m.api, client(t, s.API))
-		}
-		use(m)
-		if err := d.Stop(ctx); err != nil {
-			t.Fatal(err)
-		}
-	}
-	backup, database := filepath.Join(t.TempDir(), "backup.db"), filepath.Join(o.DataDir, site, "auroramesh.db")
-	run(func(m mesh) {
+	site, backup := string(meshtest.SiteID(i)), filepath.Join(t.TempDir(), "backup.db")
+	phase(t, "back up "+site, sites, func(t *testing.T, m mesh) {
 		m.publish(t, "", "before the backup of "+site)
 		m.apply(t, number)
-		copyDatabase(t, database, backup)
+		copyDatabase(t, databaseFile(m.Sites[i]), backup)
 		m.publish(t, "", "after the backup of "+site)
 		m.apply(t, number+1)
 	})
-	for _, suffix := range []string{"", "-wal", "-shm"} {
-		if err := os.RemoveAll(database + suffix); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := os.Rename(backup, database); err != nil {
-		t.Fatal(err)
-	}
-	run(func(m mesh) {
+	replaceDatabase(t, sites.Sites[i], backup)
+	phase(t, "restore "+site, sites, func(t *testing.T, m mesh) {
 		m.apply(t, number+1)
 		m.publish(t, "", "after the restore of "+site)
 		m.apply(t, number+2)

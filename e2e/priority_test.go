@@ -8,20 +8,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 func TestCriticalAlertsOvertakeOthersAfterOutage(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m, proxy := proxied(t, demo.Options{Configure: func(i int, s *settings.Settings) {
-		quick(i, s)
-		s.MinSeverity = string(federation.Low)
-	}})
+	m, proxy := proxied(t, meshtest.Options{Settings: []string{"FEDERATION_FEDERATE_MIN_SEVERITY=low"}})
 	for _, s := range []federation.Severity{federation.Critical, federation.High} { // wait until both consumers exist
 		m.raise(t, 0, alert("first "+string(s), s))
 		m.arrives(t, 1, "first "+string(s))

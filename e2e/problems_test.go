@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -17,7 +17,7 @@ import (
 func TestPeerLearnsOnlyKindOfProblem(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	walls := func(want ...string) {
 		t.Helper()
 		natstest.Eventually(t, "the walls say "+strings.Join(want, " and "), func() bool {

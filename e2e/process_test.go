@@ -1,85 +1,46 @@
 package e2e_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
-// programs is the directory of the command built for the tests.
-var programs string
-
-// binary builds the command once for all tests and returns its path.
-var binary = sync.OnceValues(func() (string, error) {
-	path := filepath.Join(programs, "auroramesh")
-	return path, sitetest.Build(path, "..", "./cmd/auroramesh")
-})
-
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "auroramesh-e2e-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	programs = dir
-	code := natstest.Main(m)
-	if err := os.RemoveAll(dir); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
-	}
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { os.Exit(natstest.Main(m)) }
 
 // process is a running command.
 type process struct {
 	*exec.Cmd
-	out *output
+	log testlog.Log
+	t   *testing.T
 }
 
-// output records the output of a process.
-type output struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
+// text returns the output of the process.
+func (p process) text() string { return p.log.Text(p.t) }
 
-func (o *output) Write(p []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.b.Write(p)
-}
-
-func (p process) text() string {
-	p.out.mu.Lock()
-	defer p.out.mu.Unlock()
-	return p.out.b.String()
-}
+// started counts the processes, so that each has a log of its own.
+var started atomic.Int64
 
 // run starts the command. If it still runs at the end of the test, it is killed.
 func run(t *testing.T, env []string, args ...string) process {
 	t.Helper()
-	path, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := process{exec.Command(path, args...), new(output)}
+	path := sitetest.Program(t)
+	p := process{Cmd: exec.Command(path, args...), log: testlog.Open(t, fmt.Sprint(args[0], "-", started.Add(1))), t: t}
 	// A demo writes a file for later commands, which must not be in the cache of the user.
 	p.Env = append(append(os.Environ(), "NO_COLOR=1", "XDG_CACHE_HOME="+t.TempDir()), env...)
-	p.Stdout, p.Stderr = p.out, p.out
+	p.Stdout, p.Stderr = p.log.File, p.log.File
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -93,9 +54,6 @@ func run(t *testing.T, env []string, args ...string) process {
 			if err := p.Wait(); err != nil && !errors.As(err, &exit) {
 				t.Error(err)
 			}
-		}
-		if t.Failed() {
-			t.Logf("%v printed:\n%s", args, p.text())
 		}
 	})
 	return p
@@ -132,31 +90,6 @@ func (p process) stop(t *testing.T) {
 	}
 }
 
-// firstPort and usedPorts are the position of [freePorts] in its range. The random start separates concurrent runs.
-var (
-	firstPort = rand.IntN(9000)
-	usedPorts atomic.Int64
-)
-
-// freePorts returns a free port. The port that is higher by the given number is free too. So that nothing takes them
-// before they are used, each call gets other ports, and all are below those of other packages and of outgoing
-// connections.
-func freePorts(t *testing.T, further int) (port int) {
-	t.Helper()
-	natstest.Eventually(t, "two ports are free", func() bool {
-		port = 10_000 + (firstPort+int(usedPorts.Add(int64(further+1)))-further)%9000
-		for _, p := range []int{port, port + further} {
-			l, err := net.Listen("tcp", address(p))
-			if err != nil {
-				return false
-			}
-			l.Close()
-		}
-		return true
-	})
-	return port
-}
-
 func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 // demoPorts contains the ports of a demo with two sites.
@@ -164,7 +97,7 @@ type demoPorts struct{ api, nats, leaf int }
 
 func freeDemoPorts(t *testing.T) demoPorts {
 	t.Helper()
-	return demoPorts{freePorts(t, 2), freePorts(t, 1), freePorts(t, 1)} // the second site has its own API and NATS
+	return demoPorts{api: sitetest.FreePorts(t, 3), nats: sitetest.FreePorts(t, 2), leaf: sitetest.FreePorts(t, 1)}
 }
 
 func (p demoPorts) args(more ...string) []string {

@@ -1,35 +1,33 @@
 package e2e_test
 
 import (
-	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/app/demo"
-	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
+	"github.com/auroramesh/auroramesh/app/meshtest"
+	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-// comparing is [quick] with a reconciliation every second instead of every 30 s.
-func comparing(i int, s *settings.Settings) {
-	quick(i, s)
-	s.ReconcileSeconds = 1
-}
+// comparing makes a site reconcile as often as it may.
+var comparing = []string{"FEDERATION_RECONCILE_INTERVAL_SECONDS=5"}
 
 // purge waits until the stream of site i contains n alerts and then deletes them. Without waiting, alerts that arrive
 // later would stay in the stream.
 func (m mesh) purge(t *testing.T, i, n int) {
 	t.Helper()
 	natstest.Eventually(t, "all alerts are in the stream", func() bool { return m.shared(t, i) == n })
-	site := m.Sites[i].ID().ID
+	site := m.Sites[i].ID
 	s, err := m.reader(t, i).JetStream().Stream(t.Context(), subject.AlertStream(site))
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +76,7 @@ func (m mesh) clean(t *testing.T, i, n int, after time.Time) (at time.Time) {
 func TestAlertsLostByStreamAreSentAgainOnce(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m, proxy := proxied(t, demo.Options{Configure: comparing})
+	m, proxy := proxied(t, meshtest.Options{Settings: comparing})
 	known := m.raise(t, 0, alert("known", federation.High))
 	there := m.arrives(t, 1, "known")[0]
 
@@ -113,30 +111,17 @@ func TestAlertsLostByStreamAreSentAgainOnce(t *testing.T) {
 func TestNewSiteReceivesAlertsDeletedFromStream(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	dir := t.TempDir()
-	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
-	defer cancel()
-	o := demo.Options{DataDir: dir, Configure: comparing, Version: "0.0.1", Log: testlog.Logger(t, "sites")}
-	d, err := demo.Start(ctx, o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	before := mesh{Demo: d}
-	for _, s := range d.Sites {
-		before.api = append(before.api, client(t, s.API))
-	}
-	for n := range 3 {
-		before.raise(t, 0, alert(fmt.Sprintf("early %d", n), federation.High))
-	}
-	before.raise(t, 0, alert("not for them", federation.Low))
-	before.arrives(t, 1, "early 2")
-	before.purge(t, 0, 3)
-	if err := d.Stop(ctx); err != nil {
-		t.Fatal(err)
-	}
-
-	o.Sites = 3
-	m := start(t, o)
+	sites := newMesh(t, meshtest.Options{Settings: comparing})
+	phase(t, "two sites", sites, func(t *testing.T, before mesh) {
+		for n := range 3 {
+			before.raise(t, 0, alert(fmt.Sprintf("early %d", n), federation.High))
+		}
+		before.raise(t, 0, alert("not for them", federation.Low))
+		before.arrives(t, 1, "early 2")
+		before.purge(t, 0, 3)
+	})
+	sites.Options.Sites = 3
+	m := startSites(t, sites)
 	natstest.Eventually(t, "the third site has the alerts", func() bool { return m.total(t, 2, "federation:site-a") == 3 })
 	if n := m.total(t, 1, "federation:site-a"); n != 3 {
 		t.Errorf("the second has %d", n)
@@ -149,7 +134,13 @@ func TestNewSiteReceivesAlertsDeletedFromStream(t *testing.T) {
 func TestPeerReceivesAlertsAfterStreamsOfOriginAreLost(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m, proxy := proxied(t, demo.Options{Configure: comparing})
+	m, proxy := proxied(t, meshtest.Options{Settings: comparing})
+	// The functions run apart from the NATS server, so that they outlive its data.
+	onlyServer := []string{"--without", strings.Join(functions.Names(), ",")}
+	m.Sites[1].Stop()
+	m.Sites[1].Serve(onlyServer...)
+	m.Sites[1].API = "http://" + m.Sites[1].StartFunctions(functions.Names()...).Addr()
+	m.api[1] = client(t, m.Sites[1].API)
 	m.raise(t, 1, alert("before", federation.High))
 	m.arrives(t, 0, "before")
 	proxy.Set(linkproxy.Cut)
@@ -158,11 +149,11 @@ func TestPeerReceivesAlertsAfterStreamsOfOriginAreLost(t *testing.T) {
 		last = m.raise(t, 1, alert(fmt.Sprintf("on the lost disk %d", n), federation.High))
 	}
 	m.published(t, 1, last)
-	if err := m.Sites[1].WipeJetStream(); err != nil {
-		t.Fatal(err)
-	}
+	m.Sites[1].Stop()
+	must(0, os.RemoveAll(filepath.Join(m.Sites[1].Dir, "jetstream")))(t)
+	m.Sites[1].Serve(onlyServer...)
 	lost := time.Now()
-	bus := natstest.Bus(t, m.Sites[1].Server(), "site-b", "reader")
+	bus := m.Sites[1].Bus(t, "site-b", "reader")
 	natstest.Eventually(t, "the streams exist again", func() bool {
 		for _, name := range []string{subject.AlertStream("site-b"), subject.EventStream("site-b"),
 			subject.TickStream("site-b"), subject.DeadLetterStream("site-b")} {
@@ -194,7 +185,7 @@ func TestPeerReceivesAlertsAfterStreamsOfOriginAreLost(t *testing.T) {
 func TestGatesApplyToReconciledAlerts(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m, proxy := proxied(t, demo.Options{Configure: comparing})
+	m, proxy := proxied(t, meshtest.Options{Settings: comparing})
 	m.setGate(t, 0, "site-b", federation.Outbound, federation.GateSetting{StripIOCs: []federation.IOCType{federation.IP}})
 	m.setGate(t, 1, "site-a", federation.Inbound, federation.GateSetting{ExceptSources: []string{"honeypot"}})
 	m.raise(t, 0, from("edr", "known", federation.High))

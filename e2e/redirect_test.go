@@ -5,7 +5,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -17,7 +17,7 @@ func TestRedirectedAnswersChangeNothing(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	const victim, peer = federation.SiteID("site-a"), federation.SiteID("site-b")
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	m.arrives(t, 1, m.raise(t, 0, alert("before", federation.High)).Title)
 	if _, err := m.api[0].SetAgents(t.Context(), federation.Agents{Total: 7, Online: 7}); err != nil {
 		t.Fatal(err)

@@ -2,14 +2,14 @@ package e2e_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // outbound returns the state of the deliveries from site i to a peer.
@@ -32,23 +32,7 @@ func (m mesh) outbound(t *testing.T, i int, peer federation.SiteID) federation.D
 func TestAlertsLostByForwardingPrimaryAreSentAgain(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	proxies := map[int]*linkproxy.Proxy{}
-	m := start(t, demo.Options{
-		Sites: 3,
-		Configure: func(i int, s *settings.Settings) {
-			comparing(i, s)
-			s.Exchange = string(federation.ExchangeHub)
-		},
-		LeafURL: func(i int, listener string) string {
-			p, err := linkproxy.Listen("127.0.0.1:0", listener)
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { _ = p.Close() })
-			proxies[i] = p
-			return p.Addr()
-		},
-	})
+	m := start(t, meshtest.Options{Sites: 3, Settings: slices.Concat(comparing, byHub)})
 	const b, c = 1, 2
 	state := func(id string) (federation.DeliveryState, string) {
 		t.Helper()
@@ -76,7 +60,7 @@ func TestAlertsLostByForwardingPrimaryAreSentAgain(t *testing.T) {
 			d.ProvedUntil.After(known.CreatedAt)
 	})
 
-	proxies[c].Set(linkproxy.Cut)
+	m.Sites[c].Line.Set(linkproxy.Cut)
 	var last federation.Alert
 	for n := range 3 {
 		last = m.raise(t, b, alert(fmt.Sprintf("withheld %d", n), federation.Critical))
@@ -95,7 +79,7 @@ func TestAlertsLostByForwardingPrimaryAreSentAgain(t *testing.T) {
 		t.Errorf("an alert that only the hub has is %s: %s", s, why)
 	}
 
-	proxies[c].Set(linkproxy.Pass)
+	m.Sites[c].Line.Set(linkproxy.Pass)
 	natstest.Eventually(t, "all alerts have arrived", func() bool { return m.total(t, c, "federation:site-b") == 4 })
 	natstest.Eventually(t, "the peer has confirmed all alerts", func() bool {
 		d := m.outbound(t, b, "site-c")

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -19,15 +19,14 @@ func TestReplacedKeyKeepsOlderEntriesAndWaitingAlerts(t *testing.T) {
 	t.Parallel()
 	const b = 1
 	ctx, dir := t.Context(), t.TempDir()
-	m := start(t, demo.Options{Configure: comparing})
-	database := strings.TrimPrefix(m.Sites[b].Settings.DatabaseURL, "sqlite:")
+	m := start(t, meshtest.Options{Settings: comparing})
 	var c federation.Case
 	natstest.Eventually(t, "site-b knows its peer and opens a case", func() bool {
 		var err error
 		c, err = m.api[b].OpenCase(ctx, ask.NewCase{Title: "Beacons", Sites: []federation.SiteID{"site-a"}})
 		return err == nil
 	})
-	copyDatabase(t, database, filepath.Join(dir, "backup.db"))
+	copyDatabase(t, databaseFile(m.Sites[b]), filepath.Join(dir, "backup.db"))
 	note := func(text string) {
 		t.Helper()
 		if _, err := m.api[b].AppendToCase(ctx, c.ID, ask.CaseInput{Kind: federation.EntryNote, Text: text}); err != nil {
@@ -49,18 +48,18 @@ func TestReplacedKeyKeepsOlderEntriesAndWaitingAlerts(t *testing.T) {
 	export := filepath.Join(dir, "case.zip")
 	command(t, "cases", "export", c.ID, export, "--api-base", m.Sites[0].API)
 
-	leave(t, m.Sites[0].Site)
+	meshtest.StopFunctions(t, m.Sites[0].Functions())
 	m.published(t, b, m.raise(t, b, alert("waiting", federation.High)))
-	leave(t, m.Sites[b].Site)
-	out := command(t, "identity", "replace", "--dir", m.Sites[b].Settings.IdentityDir)
+	meshtest.StopFunctions(t, m.Sites[b].Functions())
+	out := command(t, "identity", "replace", "--dir", m.Sites[b].Settings().IdentityDir)
 	key := m.key(t, b).Key()
 	if !strings.Contains(out, "peer-key pin SITE "+key) {
 		t.Errorf("the command prints %s", out)
 	}
-	pinning := m.process(t, 0, "access", "trust", "gateway") // site-a pins the key before it pulls the alert
+	pinning := m.Sites[0].StartFunctions("access", "trust", "gateway") // site-a pins the key before it pulls the alert
 	command(t, "peer-key", "pin", "site-b", key, "--api-base", "http://"+pinning.Addr())
-	api := "http://" + m.process(t, 0).Addr()
-	replaced := m.process(t, b)
+	api := "http://" + m.Sites[0].StartFunctions().Addr()
+	replaced := m.Sites[b].StartFunctions()
 	m.api[0], m.api[b] = client(t, api), client(t, "http://"+replaced.Addr())
 	command(t, "peer-key", "pin", "site-b", key, "--api-base", "http://"+replaced.Addr())
 	m.arrives(t, 0, "waiting")
@@ -73,16 +72,9 @@ func TestReplacedKeyKeepsOlderEntriesAndWaitingAlerts(t *testing.T) {
 	}
 	command(t, "cases", "verify", export, "--keys", keys)
 
-	leave(t, replaced)
-	for _, suffix := range []string{"", "-wal", "-shm"} {
-		if err := os.RemoveAll(database + suffix); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := os.Rename(filepath.Join(dir, "backup.db"), database); err != nil {
-		t.Fatal(err)
-	}
-	m.api[b] = client(t, "http://"+m.process(t, b).Addr())
+	meshtest.StopFunctions(t, replaced)
+	replaceDatabase(t, m.Sites[b], filepath.Join(dir, "backup.db"))
+	m.api[b] = client(t, "http://"+m.Sites[b].StartFunctions().Addr())
 	m.arrives(t, b, "before")
 	verified(b, 4)
 }

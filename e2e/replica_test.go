@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,12 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
 	natsgo "github.com/nats-io/nats.go"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/functions"
-	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/mesh/discovery"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -31,16 +28,15 @@ import (
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-// leaf runs the NATS server of a secondary site with the deployed configuration.
-func leaf(t *testing.T, id federation.SiteID, hub string) *server.Server {
+// primaryAndServer starts a primary, and lets site-r join it with the given database. Of site-r, only the NATS server
+// runs, with the functions that keep its files up to date.
+func primaryAndServer(t *testing.T, dsn string) (primary mesh, r *meshtest.Site) {
 	t.Helper()
-	o := &server.Options{}
-	if err := o.ProcessConfigString(nats.DevLeaf); err != nil {
-		t.Fatal(err)
-	}
-	o.ServerName, o.JetStreamDomain, o.StoreDir, o.Port = string(id), subject.Domain(id), t.TempDir(), server.RANDOM_PORT
-	o.LeafNode.Remotes[0].URLs = []*url.URL{{Scheme: "nats-leaf", Host: hub}}
-	return natstest.StartOptions(t, o)
+	primary, r = start(t, meshtest.Options{Sites: 1}), meshtest.NewSite(t, "site-r")
+	r.Env = append(r.Env, "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=1", "FEDERATION_DEGRADED_AFTER_SECONDS=30", "DATABASE_URL="+dsn)
+	r.Join(primary.Sites[0])
+	r.Serve("--without", strings.Join(functions.Names(), ","))
+	return primary, r
 }
 
 func TestReplicaTakesOverWhenOneIsKilled(t *testing.T) {
@@ -62,23 +58,15 @@ func TestReplicaTakesOverWhenOneIsKilled(t *testing.T) {
 
 func killOneReplica(t *testing.T, dsn string) {
 	const site = "site-r"
-	peer := start(t, demo.Options{Sites: 1})
-	srv := leaf(t, site, peer.Sites[0].Leaf)
-	api := address(freePorts(t, 1))
-	env := []string{
-		"FEDERATION_SITE_ID=" + site, "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=1", "FEDERATION_DEGRADED_AFTER_SECONDS=30",
-		"NATS_URL=" + srv.ClientURL(), "DATABASE_URL=" + dsn, "HTTP_LISTEN=" + api, "FEDERATION_IDENTITY_DIR=" + t.TempDir(),
-	}
-	if code, out := run(t, env, "migrate").finish(t); code != 0 {
-		t.Fatal(out)
-	}
+	peer, r := primaryAndServer(t, dsn)
+	env, api := r.Env, r.HTTPAddress
 	behind := slices.DeleteFunc(functions.Names(), func(name string) bool { return name == "gateway" })
 	replica := append([]string{"run"}, behind...)
 	victim, survivor := run(t, env, replica...), run(t, env, replica...)
 	run(t, env, "run", "gateway")
 
 	var heartbeats atomic.Int64
-	bus := natstest.Bus(t, srv, site, "listener")
+	bus := r.Bus(t, site, "listener")
 	must(bus.Conn().Subscribe(subject.Health(site), func(*natsgo.Msg) { heartbeats.Add(1) }))(t)
 	natstest.Eventually(t, "the site is healthy with two replicas, and the peer knows it", func() bool {
 		resp, err := http.Get("http://" + api + "/health/live")

@@ -1,19 +1,18 @@
 package e2e_test
 
 import (
-	"context"
 	"database/sql"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
-	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // One site restores a backup of its database. Afterwards all sites have the same alerts, and a sensor log that is read
@@ -31,34 +30,16 @@ func TestRestoredSiteConvergesWithPeers(t *testing.T) {
 // restoreSite tests a mesh of three sites in which site i restores its database. The last site is its peer.
 func restoreSite(t *testing.T, i int, exchange federation.Exchange) {
 	const peer = 2
-	dir := t.TempDir()
-	o := demo.Options{
-		Sites: 3, DataDir: dir, Version: "0.0.1", Log: testlog.Logger(t, "sites"),
-		Configure: func(i int, s *settings.Settings) {
-			comparing(i, s)
-			s.Exchange = string(exchange)
-		},
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
-	defer cancel()
-	d, err := demo.Start(ctx, o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := mesh{Demo: d}
-	for _, s := range d.Sites {
-		m.api = append(m.api, client(t, s.API))
-	}
+	m := start(t, meshtest.Options{Sites: 3, Settings: append([]string{"FEDERATION_EXCHANGE=" + string(exchange)}, comparing...)})
 	m.relayed(t, exchange == federation.ExchangeHub)
-	source := federation.FederatedSource + string(demo.SiteID(i))
+	source := federation.FederatedSource + string(meshtest.SiteID(i))
 	resolved := m.raise(t, i, from("edr", "resolved after the backup", federation.High))
 	retracted := m.raise(t, i, from("edr", "retracted after the backup", federation.High))
 	edited := m.raise(t, i, from("edr", "edited after the backup and after the restore", federation.High))
 	m.arrives(t, peer, edited.Title)
 
 	backup := filepath.Join(t.TempDir(), "backup.db")
-	database := filepath.Join(dir, string(demo.SiteID(i)), "auroramesh.db")
-	copyDatabase(t, database, backup)
+	copyDatabase(t, databaseFile(m.Sites[i]), backup)
 	m.change(t, i, resolved.ID, federation.AlertPatch{Status: federation.Resolved})
 	m.change(t, i, retracted.ID, federation.AlertPatch{Retraction: "a test"})
 	m.change(t, i, edited.ID, federation.AlertPatch{Description: new("before the restore")})
@@ -73,19 +54,11 @@ func restoreSite(t *testing.T, i int, exchange federation.Exchange) {
 		return got[0].Description == "before the restore" && m.titled(t, peer, retracted.Title)[0].Retraction != nil &&
 			m.titled(t, peer, resolved.Title)[0].Origin.Status == federation.Resolved
 	})
-	if err := d.Stop(ctx); err != nil {
-		t.Fatal(err)
+	for _, s := range slices.Backward(m.Sites) {
+		s.Stop()
 	}
-
-	for _, suffix := range []string{"", "-wal", "-shm"} {
-		if err := os.RemoveAll(database + suffix); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := os.Rename(backup, database); err != nil {
-		t.Fatal(err)
-	}
-	m = start(t, o)
+	replaceDatabase(t, m.Sites[i], backup)
+	m = startSites(t, m.Mesh)
 	after := m.change(t, i, edited.ID, federation.AlertPatch{Description: new("after the restore")})
 	natstest.Eventually(t, "the site has its alerts again", func() bool {
 		a, err := m.api[i].Alert(t.Context(), raised.ID)
@@ -125,4 +98,18 @@ func copyDatabase(t *testing.T, database, backup string) {
 	if err := errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// databaseFile returns the path of the SQLite database of a site.
+func databaseFile(s *meshtest.Site) string {
+	return strings.TrimPrefix(s.Settings().DatabaseURL, "sqlite:")
+}
+
+// replaceDatabase moves a backup into the place of the SQLite database of a stopped site.
+func replaceDatabase(t *testing.T, s *meshtest.Site, backup string) {
+	t.Helper()
+	for _, suffix := range []string{"", "-wal", "-shm"} {
+		must(0, os.RemoveAll(databaseFile(s)+suffix))(t)
+	}
+	must(0, os.Rename(backup, databaseFile(s)))(t)
 }

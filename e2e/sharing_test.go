@@ -7,17 +7,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 func TestAlertReachesEverySiteOnce(t *testing.T) {
-	m := start(t, demo.Options{Sites: 3})
+	m := start(t, meshtest.Options{Sites: 3})
 	raised := m.raise(t, 1, alert("beacon", federation.Critical))
 	for _, i := range []int{0, 2} { // from leaf to hub, and from leaf to leaf
 		rows := m.arrives(t, i, "beacon")
@@ -30,7 +29,7 @@ func TestAlertReachesEverySiteOnce(t *testing.T) {
 			got.Origin.AlertID != raised.ID || !got.Origin.RaisedAt.Equal(raised.CreatedAt) || got.ID == raised.ID {
 			t.Fatalf("site %d has %+v with origin %+v", i, got, got.Origin)
 		}
-		if got.Origin.ReceivedAt.Before(raised.CreatedAt) { // all sites of a demo have the same clock
+		if got.Origin.ReceivedAt.Before(raised.CreatedAt) { // the sites have the same clock
 			t.Errorf("site %d received it before it was raised", i)
 		}
 		if got.Title != raised.Title || got.Severity != raised.Severity || !slices.Equal(got.IOCs, raised.IOCs) ||
@@ -42,16 +41,16 @@ func TestAlertReachesEverySiteOnce(t *testing.T) {
 		natstest.Eventually(t, "every site sees all three online and its own links healthy", func() bool {
 			top := m.topology(t, i)
 			for _, s := range top.Sites {
-				if s.Status != federation.Online || s.Local != (s.ID == demo.SiteID(i)) {
+				if s.Status != federation.Online || s.Local != (s.ID == meshtest.SiteID(i)) {
 					return false
 				}
 			}
 			for j := range m.Sites {
-				if j != i && m.link(t, i, federation.LinkID(demo.SiteID(i), demo.SiteID(j))) != federation.Healthy {
+				if j != i && m.link(t, i, federation.LinkID(meshtest.SiteID(i), meshtest.SiteID(j))) != federation.Healthy {
 					return false
 				}
 			}
-			return top.SiteID == demo.SiteID(i) && len(top.Sites) == 3
+			return top.SiteID == meshtest.SiteID(i) && len(top.Sites) == 3
 		})
 	}
 	natstest.Eventually(t, "the link of the contract is healthy", // late echoes degrade it for a moment
@@ -67,14 +66,13 @@ func TestGateLimitsSharedSeverities(t *testing.T) {
 		{federation.Critical, []federation.Severity{federation.Critical}},
 		{federation.Low, []federation.Severity{federation.Critical, federation.High, federation.Medium, federation.Low}},
 	} {
-		name := "at least " + string(c.least)
+		name, settings := "at least "+string(c.least), []string{"FEDERATION_FEDERATE_MIN_SEVERITY=" + string(c.least)}
 		if c.least == "" {
-			name = "by default"
-		} else {
-			t.Setenv("FEDERATION_FEDERATE_MIN_SEVERITY", string(c.least))
+			name, settings = "by default", nil
 		}
 		t.Run(name, func(t *testing.T) {
-			m := start(t, demo.Options{})
+			t.Parallel()
+			m := start(t, meshtest.Options{Settings: settings})
 			var last federation.Alert
 			for _, s := range federation.Severities() {
 				last = m.raise(t, 1, alert("one of severity "+string(s), s))
@@ -104,7 +102,7 @@ func TestGateLimitsSharedSeverities(t *testing.T) {
 
 func TestRepeatedAlertIsStoredOnce(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	n := alert("only once", federation.Critical)
 	first, created, _, err := m.api[1].Raise(t.Context(), n)
 	if err != nil || !created {
@@ -132,12 +130,12 @@ func TestRepeatedAlertIsStoredOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	put("replay", federation.Share(first, m.Sites[1].ID()))
-	put("replay of the replay", federation.Share(first, m.Sites[1].ID()))
-	altered := federation.Share(first, m.Sites[1].ID())
+	put("replay", federation.Share(first, m.identity(1)))
+	put("replay of the replay", federation.Share(first, m.identity(1)))
+	altered := federation.Share(first, m.identity(1))
 	altered.Title = "the same under another title"
 	put("altered replay", altered)
-	echo := federation.Share(first, m.Sites[0].ID())
+	echo := federation.Share(first, m.identity(0))
 	echo.Title = "an echo"
 	put("echo", echo)
 	forged := federation.Share(first, federation.Identity{ID: "site-z", Name: "Z"})
@@ -160,12 +158,9 @@ func TestRepeatedAlertIsStoredOnce(t *testing.T) {
 
 func TestSiteWithoutFederationExchangesNothing(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{Configure: func(i int, s *settings.Settings) {
-		quick(i, s)
-		s.Enabled = i == 0
-	}})
+	m := start(t, meshtest.Options{Prepare: onlyAt(1, "FEDERATION_ENABLED=false")})
 	// The peer would receive all gossip that leaves the site.
-	listener := natstest.Bus(t, m.Sites[0].Server(), "site-a", "listener").Conn()
+	listener := m.Sites[0].Bus(t, "site-a", "listener").Conn()
 	sub := must(listener.SubscribeSync(subject.Health("site-b")))(t)
 	must(0, listener.Flush())(t)
 	m.published(t, 1, m.raise(t, 1, alert("kept at home", federation.Critical)))
@@ -187,7 +182,7 @@ func TestSiteWithoutFederationExchangesNothing(t *testing.T) {
 		return beats >= 3
 	})
 	// The marker is sent last and therefore arrives last. It is repeated, because it is lost while the leafnode connects.
-	marker := natstest.Bus(t, m.Sites[1].Server(), "site-b", "marker").Conn()
+	marker := m.Sites[1].Bus(t, "site-b", "marker").Conn()
 	natstest.Eventually(t, "a message reaches the peer", func() bool {
 		must(0, marker.Publish(subject.Health("site-b"), []byte("marker")))(t)
 		n, _, err := sub.Pending()

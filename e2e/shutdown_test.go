@@ -1,46 +1,16 @@
 package e2e_test
 
 import (
-	"context"
 	"encoding/json"
 	"testing"
 
 	natsgo "github.com/nats-io/nats.go"
 
-	"github.com/auroramesh/auroramesh/app/demo"
-	"github.com/auroramesh/auroramesh/app/site"
-	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
-
-// process runs functions of site i as a separate process would.
-func (m mesh) process(t *testing.T, i int, names ...string) *site.Site {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
-	defer cancel()
-	s, err := site.Start(ctx, site.Config{Settings: m.Sites[i].Settings, Version: "0.0.1", Functions: names,
-		Log: testlog.Logger(t, "sites")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { leave(t, s) })
-	if err := s.Ready(ctx); err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
-// leave stops a process of a site.
-func leave(t *testing.T, s *site.Site) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), natstest.Limit) // without a deadline, Stop has only 10 s
-	defer cancel()
-	if err := s.Stop(ctx); err != nil {
-		t.Errorf("stopping: %v", err)
-	}
-}
 
 // sees reports whether site 0 shows site-b and the link with the given states.
 func (m mesh) sees(t *testing.T, status federation.SiteStatus, reason federation.SiteReason, link federation.LinkStatus,
@@ -57,9 +27,9 @@ func (m mesh) sees(t *testing.T, status federation.SiteStatus, reason federation
 
 func TestStoppedSiteIsOfflineUntilItReturns(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{Configure: quick})
+	m := start(t, meshtest.Options{})
 	m.bothSee(t, federation.Healthy, "")
-	leave(t, m.Sites[1].Site)
+	meshtest.StopFunctions(t, m.Sites[1].Functions())
 	natstest.Eventually(t, "the peer is offline after its shutdown", func() bool {
 		return m.sees(t, federation.Offline, federation.Leaving, federation.Down, federation.PeerLeaving)
 	})
@@ -71,17 +41,17 @@ func TestStoppedSiteIsOfflineUntilItReturns(t *testing.T) {
 		h.Transitions[0].Cause != federation.PeerLeaving {
 		t.Errorf("the history is %v", h.Transitions)
 	}
-	m.process(t, 1)
+	m.Sites[1].StartFunctions()
 	natstest.Eventually(t, "the peer is online again",
 		func() bool { return m.sees(t, federation.Online, "", federation.Healthy, "") })
 }
 
 // A site announces its shutdown only when no other process of it runs.
 func TestOnlyLastProcessAnnouncesShutdown(t *testing.T) {
-	m := start(t, demo.Options{Configure: quick})
+	m := start(t, meshtest.Options{})
 	m.bothSee(t, federation.Healthy, "")
-	replica, query := m.process(t, 1, "heartbeat"), m.process(t, 1, "topologyquery")
-	nc := natstest.Bus(t, m.Sites[1].Server(), "site-b", "listener").Conn()
+	replica, query := m.Sites[1].StartFunctions("heartbeat"), m.Sites[1].StartFunctions("topologyquery")
+	nc := m.Sites[1].Bus(t, "site-b", "listener").Conn()
 	gossip, err := nc.SubscribeSync(subject.Health("site-b"))
 	if err != nil {
 		t.Fatal(err)
@@ -109,17 +79,17 @@ func TestOnlyLastProcessAnnouncesShutdown(t *testing.T) {
 			leaving = g.Leaving
 		}
 	}
-	leave(t, m.Sites[1].Site)
+	meshtest.StopFunctions(t, m.Sites[1].Functions())
 	if last("one") {
 		t.Error("the shutdown was announced while a replica of heartbeat runs")
 	}
-	leave(t, replica)
+	meshtest.StopFunctions(t, replica)
 	if last("two") {
 		t.Error("the shutdown was announced while another function runs")
 	}
-	replica = m.process(t, 1, "heartbeat")
-	leave(t, query)
-	leave(t, replica)
+	replica = m.Sites[1].StartFunctions("heartbeat")
+	meshtest.StopFunctions(t, query)
+	meshtest.StopFunctions(t, replica)
 	if !last("three") {
 		t.Error("the last process did not announce the shutdown")
 	}

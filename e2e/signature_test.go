@@ -13,7 +13,7 @@ import (
 
 	natsgo "github.com/nats-io/nats.go"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -21,7 +21,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -46,7 +45,7 @@ func trusted(t *testing.T, c *apiclient.Client, site federation.SiteID) (pinned 
 func (m mesh) counts(t *testing.T, i int, function, trigger string, reason identity.Reason, n int) {
 	t.Helper()
 	line := fmt.Sprintf("aurora_function_messages_refused_total{function=%q,reason=%q,site=%q,trigger=%q} %d\n", function,
-		reason, demo.SiteID(i), trigger, n)
+		reason, meshtest.SiteID(i), trigger, n)
 	natstest.Eventually(t, "the metrics contain "+line,
 		func() bool { return strings.Contains(metrics(t, m.Sites[i].API), line) })
 }
@@ -54,9 +53,9 @@ func (m mesh) counts(t *testing.T, i int, function, trigger string, reason ident
 // All messages between two secondaries pass through the primary, which could change or forge them.
 func TestPeerRejectsMessagesForgedByPrimary(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 3})
+	m := start(t, meshtest.Options{Sites: 3})
 	const b, c = 1, 2
-	hub := natstest.Bus(t, m.Sites[0].Server(), "site-a", "forger").Conn()
+	hub := m.Sites[0].Bus(t, "site-a", "forger").Conn()
 	forger := natstest.Key(t, "site-a")
 	if k := trusted(t, m.api[c], "site-b"); k.Key != m.key(t, b).Key() || k.PinnedBy != federation.FirstSeen ||
 		k.Refused != nil {
@@ -73,7 +72,7 @@ func TestPeerRejectsMessagesForgedByPrimary(t *testing.T) {
 		t.Fatal(err)
 	}
 	honest, err := json.Marshal(federation.Share(alert("forged", federation.Critical).Alert("01-forged", time.Now()),
-		m.Sites[b].ID()))
+		m.identity(b)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,13 +142,13 @@ func TestPeerRejectsMessagesForgedByPrimary(t *testing.T) {
 // A client with access to the NATS server of a site but without its key must not be able to share alerts.
 func TestOriginShowsRejectionOfAlertSignedWithWrongKey(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	data, err := json.Marshal(federation.Share(alert("forged", federation.Critical).Alert("01-forged", time.Now()),
-		m.Sites[1].ID()))
+		m.identity(1)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	intruder := natstest.Bus(t, m.Sites[1].Server(), "site-b", "intruder") // signs with its own key
+	intruder := m.Sites[1].Bus(t, "site-b", "intruder") // signs with its own key
 	if _, err := intruder.Store(t.Context(),
 		[]function.Message{{Subject: subject.Alert(federation.Critical), ID: "forged", Payload: data}}); err != nil {
 		t.Fatal(err)
@@ -171,15 +170,15 @@ func TestOriginShowsRejectionOfAlertSignedWithWrongKey(t *testing.T) {
 
 func TestChangedKeyIsRejectedUntilItIsPinned(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	m.raise(t, 1, alert("before", federation.Critical))
 	m.arrives(t, 0, "before")
 	old := m.key(t, 1).Key()
-	leave(t, m.Sites[1].Site)
-	if err := os.Remove(filepath.Join(m.Sites[1].Settings.IdentityDir, identity.File)); err != nil {
+	meshtest.StopFunctions(t, m.Sites[1].Functions())
+	if err := os.Remove(filepath.Join(m.Sites[1].Settings().IdentityDir, identity.File)); err != nil {
 		t.Fatal(err)
 	}
-	m.api[1] = client(t, "http://"+m.process(t, 1).Addr())
+	m.api[1] = client(t, "http://"+m.Sites[1].StartFunctions().Addr())
 	changed := m.key(t, 1).Key()
 	if changed == old {
 		t.Fatal("the site still has the old key")
@@ -218,10 +217,8 @@ func TestChangedKeyIsRejectedUntilItIsPinned(t *testing.T) {
 func TestLinkShowsRejectedSignatureAsCause(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Configure: func(i int, s *settings.Settings) {
-		quick(i, s)
-		s.DegradedSeconds = 4 // a heartbeat with a rejected signature counts as missing
-	}})
+	// A heartbeat with a rejected signature counts as missing.
+	m := start(t, meshtest.Options{Settings: []string{"FEDERATION_DEGRADED_AFTER_SECONDS=4"}})
 	m.raise(t, 1, alert("known", federation.Critical))
 	m.arrives(t, 0, "known")
 	if _, err := m.api[0].PinKey(t.Context(), "site-b", natstest.Key(t, "site-x").Key()); err != nil {

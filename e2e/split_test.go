@@ -8,11 +8,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
@@ -20,17 +19,14 @@ func TestSiteWithTwoProcessesPerFunctionWorksAndServesLinkMetrics(t *testing.T) 
 	natstest.Long(t)
 	t.Parallel()
 	dsn := postgrestest.Start(t)
-	m := start(t, demo.Options{Configure: func(i int, s *settings.Settings) {
-		quick(i, s)
-		if s.ReconcileSeconds = 2; i == 0 {
-			s.DatabaseURL = dsn
-		}
-	}})
-	leave(t, m.Sites[0].Site)
+	m := start(t, meshtest.Options{
+		Settings: comparing, Prepare: onlyAt(0, "DATABASE_URL="+dsn),
+	})
+	meshtest.StopFunctions(t, m.Sites[0].Functions())
 	var api string
 	for range 2 {
 		for _, name := range functions.Names() {
-			if addr := m.process(t, 0, name).Addr(); addr != "" {
+			if addr := m.Sites[0].StartFunctions(name).Addr(); addr != "" {
 				api = "http://" + addr
 			}
 		}
@@ -77,7 +73,7 @@ func TestSiteWithTwoProcessesPerFunctionWorksAndServesLinkMetrics(t *testing.T) 
 
 func TestProcessDoesNotCollectItsOwnLinkMetrics(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	var text string
 	natstest.Eventually(t, "an echo is counted", func() bool {
 		text = metrics(t, m.Sites[0].API)

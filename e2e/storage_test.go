@@ -14,9 +14,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/app/demo"
-	"github.com/auroramesh/auroramesh/shared/settings"
-	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
+	"github.com/auroramesh/auroramesh/app/meshtest"
+	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
 )
 
 // must returns a function that returns v, or ends the test if err is not nil.
@@ -32,37 +31,26 @@ func must[T any](v T, err error) func(*testing.T) T {
 
 // installation is a mesh of three sites whose data outlives their processes.
 type installation struct {
-	demo.Options
+	*meshtest.Mesh
 	databases []string // by site
 }
 
-// onEachDatabase runs a test with a new installation on SQLite and on PostgreSQL.
-func onEachDatabase(t *testing.T, configure func(int, *settings.Settings), test func(*testing.T, *installation)) {
+// onEachDatabase runs a test with a new installation that has these settings, on SQLite and on PostgreSQL.
+func onEachDatabase(t *testing.T, settings []string, test func(*testing.T, *installation)) {
 	t.Helper()
 	for _, kind := range []string{"sqlite", "postgres"} {
 		t.Run(kind, func(t *testing.T) {
-			in := &installation{Options: demo.Options{Sites: 3, DataDir: t.TempDir()}}
-			for range in.Sites {
-				dsn := "sqlite:" + filepath.Join(t.TempDir(), "site.db")
+			in := &installation{Mesh: newMesh(t, meshtest.Options{Sites: 3, Settings: settings})}
+			for range in.Options.Sites {
 				if kind == "postgres" {
-					dsn = postgrestest.Start(t)
+					in.databases = append(in.databases, migrated.Postgres(t))
+				} else {
+					in.databases = append(in.databases, migrated.SQLite(t, filepath.Join(t.TempDir(), "site.db")))
 				}
-				in.databases = append(in.databases, dsn)
 			}
-			in.Configure = func(i int, s *settings.Settings) {
-				configure(i, s)
-				s.DatabaseURL = in.databases[i]
-			}
+			in.Options.Prepare = func(i int, s *meshtest.Site) { s.Env = append(s.Env, "DATABASE_URL="+in.databases[i]) }
 			test(t, in)
 		})
-	}
-}
-
-// phase starts the sites, runs f and stops them. It ends the test if f fails.
-func (in *installation) phase(t *testing.T, name string, f func(*testing.T, mesh)) {
-	t.Helper()
-	if !t.Run(name, func(t *testing.T) { f(t, start(t, in.Options)) }) {
-		t.FailNow()
 	}
 }
 
@@ -108,7 +96,7 @@ func (in *installation) backUp(t *testing.T, i int) string {
 // tablesWith returns the tables of site i that contain a text.
 func (m mesh) tablesWith(t *testing.T, i int, text string) (found []string) {
 	t.Helper()
-	db, isSQLite := connect(t, m.Sites[i].Settings.DatabaseURL)
+	db, isSQLite := connect(t, m.Sites[i].Settings().DatabaseURL)
 	defer closeOrFail(t, db)
 	list := "SELECT tablename FROM pg_tables WHERE schemaname = 'public'"
 	if isSQLite {

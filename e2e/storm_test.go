@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -19,7 +19,7 @@ func TestStormIsNamedMutedAndClosedAcrossSites(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	const alerts = 600
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	here, origin := "--api-base="+m.Sites[0].API, "--api-base="+m.Sites[1].API
 	count := func(i int, text string) int {
 		return must(m.api[i].QueryAlerts(t.Context(), ask.QueryRequest{Query: "source:suricata " + text, Limit: 1}))(t).Total
@@ -86,7 +86,7 @@ func follow(t *testing.T, base, page, text string) string {
 
 func TestLinksForClosingManyAlertsLeaveOutOthers(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 1})
+	m := start(t, meshtest.Options{Sites: 1})
 	api, base := m.api[0], m.Sites[0].API
 	for i, title := range []string{"Port scan, fast", "Worm", "Beacon"} {
 		n := alert(title, federation.High)

@@ -13,10 +13,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 // terminal opens a pseudo-terminal: each end reads the output of the other.
@@ -45,12 +46,9 @@ func terminal(t *testing.T) (person, program *os.File) {
 // command asks for confirmation, and returns the text on the terminal.
 func onTerminal(t *testing.T, site, answer string, args ...string) (code int, shown string) {
 	t.Helper()
-	path, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := sitetest.Program(t)
 	person, program := terminal(t)
-	screen := &output{}
+	screen := &written{}
 	var reading sync.WaitGroup
 	reading.Go(func() { _, _ = io.Copy(screen, person) }) // ends with an error as soon as no program has the terminal
 	c := exec.CommandContext(t.Context(), path, args...)
@@ -62,7 +60,7 @@ func onTerminal(t *testing.T, site, answer string, args ...string) (code int, sh
 	}
 	if answer != "" {
 		natstest.Eventually(t, "the command asks for confirmation",
-			func() bool { return strings.HasSuffix(process{out: screen}.text(), "Continue? [y/N] ") })
+			func() bool { return strings.HasSuffix(screen.String(), "Continue? [y/N] ") })
 		if _, err := person.WriteString(answer); err != nil {
 			t.Fatal(err)
 		}
@@ -75,12 +73,12 @@ func onTerminal(t *testing.T, site, answer string, args ...string) (code int, sh
 	if err := person.Close(); err != nil {
 		t.Fatal(err)
 	}
-	return c.ProcessState.ExitCode(), strings.ReplaceAll(process{out: screen}.text(), "\r\n", "\n")
+	return c.ProcessState.ExitCode(), strings.ReplaceAll(screen.String(), "\r\n", "\n")
 }
 
 func TestSharingGateCommandAsksBeforeRemovingRestrictions(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{Sites: 1})
+	m := start(t, meshtest.Options{Sites: 1})
 	of := ask.GateOf{Peer: "site-b", Direction: federation.Outbound}
 	for name, c := range map[string]struct {
 		answer, flags string

@@ -14,11 +14,11 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // The tests of this file fail if the product takes too long. They need an idle machine, so they run one after another in
@@ -34,7 +34,7 @@ func timed(t *testing.T) {
 
 func TestTimeForAlertToReachEverySiteIsLimited(t *testing.T) {
 	timed(t)
-	m := start(t, demo.Options{Sites: 3})
+	m := start(t, meshtest.Options{Sites: 3})
 	raised := m.raise(t, 1, alert("beacon", federation.Critical))
 	for _, i := range []int{0, 2} {
 		got := m.arrives(t, i, "beacon")[0]
@@ -46,16 +46,16 @@ func TestTimeForAlertToReachEverySiteIsLimited(t *testing.T) {
 
 func TestTimeToStartAndStopDemoIsLimited(t *testing.T) {
 	timed(t)
-	for _, mode := range []linkproxy.Mode{linkproxy.Pass, linkproxy.Cut} {
+	for _, mode := range []linkproxy.LineMode{linkproxy.LinePass, linkproxy.LineCut} {
 		begun := time.Now()
-		m, proxy := proxied(t, demo.Options{})
+		d := startDemo(t, demo.Options{Lines: true})
 		if took := time.Since(begun); took > 3*time.Second {
 			t.Errorf("the start took %v", took)
 		}
-		proxy.Set(mode)
-		m.raise(t, 1, alert("last", federation.Critical))
+		must(d.Lines.Set(t.Context(), "link-site-a-site-b", linkproxy.Setting{Mode: mode}))(t)
+		must(client(t, d.Sites[1].API).RaiseRecord(t.Context(), alert("last", federation.Critical)))(t)
 		begun = time.Now()
-		if err := m.Stop(context.Background()); err != nil {
+		if err := d.Stop(context.Background()); err != nil {
 			t.Error(err)
 		}
 		if took := time.Since(begun); took > 5*time.Second {
@@ -67,7 +67,7 @@ func TestTimeToStartAndStopDemoIsLimited(t *testing.T) {
 // Alerts that were in transit when the link failed wait for an acknowledgement that cannot come.
 func TestTimeForAlertsInTransitToArriveAfterCutIsLimited(t *testing.T) {
 	timed(t)
-	m, proxy := proxied(t, demo.Options{})
+	m, proxy := proxied(t, meshtest.Options{})
 	severities := []federation.Severity{federation.Critical, federation.High}
 	for _, s := range severities {
 		m.raise(t, 0, alert("first "+string(s), s))
@@ -88,7 +88,7 @@ func TestTimeForAlertsInTransitToArriveAfterCutIsLimited(t *testing.T) {
 // the configured 40 ms.
 func TestTimeOfEchoMatchesDelayOfLink(t *testing.T) {
 	timed(t)
-	m, proxy := proxied(t, demo.Options{})
+	m, proxy := proxied(t, meshtest.Options{})
 	m.bothSee(t, federation.Healthy, "")
 	before := [2]float64{1e9, 1e9} // the fastest echo of each site without the delay, in milliseconds
 	natstest.Eventually(t, "each site has eight echoes", func() bool {
@@ -118,7 +118,7 @@ func TestTimeOfEchoMatchesDelayOfLink(t *testing.T) {
 			l := m.only(t, i)
 			own[i] = own[i] || sees(i, l.Latency)
 			v := l.PeerView
-			peers[i] = peers[i] || v != nil && v.Peer == demo.SiteID(i) && sees(1-i, v.Latency)
+			peers[i] = peers[i] || v != nil && v.Peer == meshtest.SiteID(i) && sees(1-i, v.Latency)
 		}
 		return own[0] && own[1] && peers[0] && peers[1]
 	})
@@ -177,28 +177,29 @@ func TestTimeToFailOverIsLimited(t *testing.T) {
 		for _, f := range []struct {
 			name  string
 			limit time.Duration
-			begin func(*testing.T, mesh)
+			begin func(mesh)
 		}{
-			{"killed", 10 * time.Second, func(_ *testing.T, m mesh) { m.Sites[0].StopServer() }},
-			{"stopped", 10 * time.Second, func(t *testing.T, m mesh) { leave(t, m.Sites[0].Site); m.Sites[0].StopServer() }},
-			{"silent", 20 * time.Second, func(t *testing.T, m mesh) { m.setLines(t, linkproxy.LineBlackHole, 0, 1, 2, 3) }},
-			{"one line silent", 20 * time.Second, func(t *testing.T, m mesh) { m.setLines(t, linkproxy.LineBlackHole, 0, 2) }},
+			{"killed", 10 * time.Second, func(m mesh) { m.Sites[0].Kill() }},
+			{"stopped", 10 * time.Second, func(m mesh) { m.Sites[0].Stop() }},
+			{"silent", 20 * time.Second, func(m mesh) {
+				for _, s := range m.Sites[1:] {
+					s.Line.Set(linkproxy.BlackHole)
+				}
+			}},
+			{"one line silent", 20 * time.Second, func(m mesh) { m.Sites[2].Line.Set(linkproxy.BlackHole) }},
 		} {
 			t.Run(string(mode)+"/"+f.name, func(t *testing.T) {
-				m := start(t, demo.Options{Standby: true, Lines: true,
-					Configure: func(_ int, s *settings.Settings) { s.Exchange = string(mode) }})
+				m := startSites(t, meshtest.New(t, meshtest.Options{
+					Sites: 4, Standby: true, Settings: []string{"FEDERATION_EXCHANGE=" + string(mode)},
+					Prepare: func(i int, s *meshtest.Site) { s.OwnProcess = i == 0 },
+				}))
 				m.relayed(t, mode == federation.ExchangeHub)
 				m.workTogether(t, "before")
-				f.begin(t, m)
+				f.begin(m)
 				begun := time.Now()
 				m.workTogether(t, "after")
 				if took := time.Since(begun); took > f.limit {
 					t.Errorf("the failover took %v, want at most %v", took, f.limit)
-				}
-				if primary := m.Sites[0]; !primary.Server().Running() { // the functions need their server to stop quickly
-					if err := primary.StartServer(); err != nil {
-						t.Error(err)
-					}
 				}
 			})
 		}

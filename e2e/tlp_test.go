@@ -8,7 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -23,7 +23,7 @@ func labelled(title string, l federation.TLP) federation.NewAlert {
 
 func TestTLPRedAndAmberStrictAlertsAreNotShared(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	natstest.Eventually(t, "the link is healthy",
 		func() bool { return m.link(t, 1, "link-site-a-site-b") == federation.Healthy })
 
@@ -90,7 +90,7 @@ func (m mesh) wire(t *testing.T, i int) []string {
 // remaining returns the payloads in the stream for the peers of site i, and the number of deleted messages.
 func (m mesh) remaining(t *testing.T, i int) (payloads []string, gone int) {
 	t.Helper()
-	site := m.Sites[i].ID().ID
+	site := m.Sites[i].ID
 	s, err := m.reader(t, i).JetStream().Stream(t.Context(), subject.AlertStream(site))
 	if err != nil {
 		t.Fatal(err)
@@ -110,10 +110,10 @@ func (m mesh) remaining(t *testing.T, i int) (payloads []string, gone int) {
 
 func TestPeerCannotReadEventStreamOrDeleteAlertStream(t *testing.T) {
 	t.Parallel()
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	m.published(t, 1, m.raise(t, 1, labelled("for nobody else", federation.TLPRed)))
 	read := func(i int, request string) error {
-		nc := natstest.Bus(t, m.Sites[i].Server(), m.Sites[i].ID().ID, "reader").Conn()
+		nc := m.Sites[i].Bus(t, m.Sites[i].ID, "reader").Conn()
 		_, err := nc.Request(request, []byte(`{"last_by_subj":"aurora.site.site-b.event.>"}`), natstest.Limit)
 		return err
 	}
@@ -135,7 +135,7 @@ func TestPeerCannotReadEventStreamOrDeleteAlertStream(t *testing.T) {
 func TestAlertThatBecameRedDuringCutIsNotShownAsStored(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m, proxy := proxied(t, demo.Options{})
+	m, proxy := proxied(t, meshtest.Options{})
 	m.raise(t, 1, alert("first", federation.Critical))
 	m.arrives(t, 0, "first")
 	proxy.Set(linkproxy.Cut)

@@ -15,11 +15,11 @@ import (
 func TestTourObservesAllStepsAndHealsItsLines(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, demo.Options{Names: tour.Names(), Standby: true, Lines: true,
+	d := startDemo(t, demo.Options{Names: tour.Names(), Standby: true, Lines: true,
 		Configure: func(_ int, s *settings.Settings) { s.PolicyPublisher = "frankfurt" }})
 	var fromSingapore []int
-	err := tour.Run(t.Context(), m.Lines, func(s tour.Step) error {
-		fromSingapore = append(fromSingapore, m.total(t, 0, "federation:singapore"))
+	err := tour.Run(t.Context(), d.Lines, func(s tour.Step) error {
+		fromSingapore = append(fromSingapore, total(t, client(t, d.Sites[0].API), "federation:singapore"))
 		page, err := http.Get(s.URL)
 		if err != nil {
 			return err
@@ -35,7 +35,7 @@ func TestTourObservesAllStepsAndHealsItsLines(t *testing.T) {
 	if last := fromSingapore[len(fromSingapore)-2:]; last[0] != 1 || last[1] != 2 {
 		t.Errorf("Frankfurt had %v alerts of Singapore, want the second one in the last step", fromSingapore)
 	}
-	all, err := m.Lines.Lines(t.Context())
+	all, err := d.Lines.Lines(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,8 +47,8 @@ func TestTourObservesAllStepsAndHealsItsLines(t *testing.T) {
 	// A pending problem counts too, because the console shows it if the tour is played with its pauses.
 	var left []problems.Problem
 	defer func() { t.Logf("problems at the end: %+v", left) }()
-	for i := range m.Sites {
-		bus := m.reader(t, i)
+	for _, s := range d.Sites {
+		bus := natstest.Bus(t, s.Server(), s.ID().ID, "reader")
 		natstest.Eventually(t, "no problem is left", func() bool {
 			left = problems.Read(t.Context(), bus, problems.Query{HasAll: true})
 			return len(left) == 0

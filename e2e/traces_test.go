@@ -12,10 +12,9 @@ import (
 	collector "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // span is a received span.
@@ -64,10 +63,7 @@ func collect(t *testing.T) (url string, spans func() []span) {
 func TestTraceCoversRequestAndStorageAtPeer(t *testing.T) {
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "100") // setting of the SDK, in milliseconds
 	url, spans := collect(t)
-	m := start(t, demo.Options{Configure: func(i int, s *settings.Settings) {
-		quick(i, s)
-		s.TracesEndpoint = url
-	}})
+	m := start(t, meshtest.Options{Settings: []string{"OTEL_EXPORTER_OTLP_ENDPOINT=" + url}})
 	m.raise(t, 1, alert("a secret title", federation.Critical))
 	m.arrives(t, 0, "a secret title")
 

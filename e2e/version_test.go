@@ -9,7 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -44,7 +44,7 @@ func (m mesh) change(t *testing.T, i int, id string, p federation.AlertPatch) fe
 func TestChangedAlertKeepsLocalStatusAtPeer(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m, proxy := proxied(t, demo.Options{})
+	m, proxy := proxied(t, meshtest.Options{})
 	raised := m.raise(t, 1, alert("beacon", federation.High))
 	here := m.arrives(t, 0, "beacon")[0]
 	m.change(t, 0, here.ID, federation.AlertPatch{Status: federation.Escalated})
@@ -86,7 +86,7 @@ func TestChangedAlertKeepsLocalStatusAtPeer(t *testing.T) {
 // An alert must be shared as soon as an edit makes it shareable. If an edit makes it private, it must be retracted
 // without sending the new content.
 func TestEditCanShareOrRetractAlert(t *testing.T) {
-	m := start(t, demo.Options{})
+	m := start(t, meshtest.Options{})
 	raised := m.raise(t, 1, alert("scan", federation.Low))
 	shared := m.change(t, 1, raised.ID, federation.AlertPatch{Severity: federation.High})
 	here := m.arrives(t, 0, "scan")[0]
@@ -110,7 +110,7 @@ func TestEditCanShareOrRetractAlert(t *testing.T) {
 func TestAlertThatBecomesTLPRedReachesNoFurtherPeer(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m, proxy := proxied(t, demo.Options{Configure: comparing})
+	m, proxy := proxied(t, meshtest.Options{Settings: comparing})
 	m.raise(t, 0, alert("known", federation.High))
 	m.arrives(t, 1, "known")
 
@@ -141,7 +141,7 @@ func TestAlertThatBecomesTLPRedReachesNoFurtherPeer(t *testing.T) {
 // inStream returns the number of messages in the stream of site i that contain an alert.
 func (m mesh) inStream(t *testing.T, i int, id string) (n int) {
 	t.Helper()
-	site := m.Sites[i].ID().ID
+	site := m.Sites[i].ID
 	s, err := m.reader(t, i).JetStream().Stream(t.Context(), subject.AlertStream(site))
 	if err != nil {
 		t.Fatal(err)

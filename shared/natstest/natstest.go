@@ -81,12 +81,17 @@ func RestartEmpty(t testing.TB, s *server.Server, site federation.SiteID) *serve
 // Bus connects a function of a site to a server. The connection is closed when the test ends.
 func Bus(t testing.TB, s *server.Server, site federation.SiteID, name string) *function.Bus {
 	t.Helper()
+	if simtime.Active() {
+		return BusAt(t, nats.DefaultURL, site, name, nats.InProcessServer(s)) // does not dial the URL
+	}
+	return BusAt(t, s.ClientURL(), site, name)
+}
+
+// BusAt is [Bus] for the server at a URL.
+func BusAt(t testing.TB, url string, site federation.SiteID, name string, options ...nats.Option) *function.Bus {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), Limit)
 	defer cancel()
-	url, options := s.ClientURL(), []nats.Option(nil)
-	if simtime.Active() {
-		url, options = nats.DefaultURL, append(options, nats.InProcessServer(s)) // does not dial the URL
-	}
 	b, err := function.Connect(ctx, Identity(site), name, url, slog.New(slog.DiscardHandler), options...)
 	if err != nil {
 		t.Fatalf("connecting %s: %v", name, err)

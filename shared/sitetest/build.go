@@ -1,19 +1,73 @@
 package sitetest
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
+	"testing"
+
+	"github.com/auroramesh/auroramesh/internal/kit/filelock"
 )
+
+// Program returns the path of the command, built from this source.
+func Program(t testing.TB) string {
+	t.Helper()
+	return built(t, command)
+}
+
+// NATSServer returns the path of nats-server, in the version that the command contains.
+func NATSServer(t testing.TB) string {
+	t.Helper()
+	return built(t, natsServer)
+}
+
+var (
+	command    = sync.OnceValues(func() (string, error) { return buildShared("auroramesh", "./cmd/auroramesh") })
+	natsServer = sync.OnceValues(func() (string, error) {
+		return buildShared("nats-server", "github.com/nats-io/nats-server/v2")
+	})
+)
+
+func built(t testing.TB, build func() (string, error)) string {
+	t.Helper()
+	path, err := build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// buildShared builds a program into bin/test of the repository. The tests of all packages share it, and Go links it
+// again only after a change.
+func buildShared(name, pkg string) (path string, err error) {
+	goMod, err := exec.Command("go", "env", "GOMOD").Output()
+	if err != nil {
+		return "", fmt.Errorf("finding the repository: %w", err)
+	}
+	root := filepath.Dir(strings.TrimSpace(string(goMod)))
+	path = filepath.Join(root, "bin", "test", name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
+		return "", err
+	}
+	unlock, err := filelock.Lock(path + ".lock")
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, unlock()) }()
+	return path, Build(path, root, pkg)
+}
 
 // Build builds the package pkg with the source in dir and writes the program to out.
 func Build(out, dir, pkg string, flags ...string) error {
 	// "go test" repeats a result while the files that the test has read are unchanged. It does not know what "go build"
 	// reads, so Build lists the directories of the source itself.
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && path != dir && strings.HasPrefix(d.Name(), ".") {
+		if err == nil && d.IsDir() && path != dir && (strings.HasPrefix(d.Name(), ".") || d.Name() == "bin") {
 			return fs.SkipDir
 		}
 		return err

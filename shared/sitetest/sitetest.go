@@ -1,7 +1,5 @@
-//go:build linux
-
-// Package sitetest runs sites in tests as they are deployed: each from the directory that `auroramesh authority`
-// writes, with a NATS server over TLS and its functions in processes of their own.
+// Package sitetest builds the programs of a site, and runs them as processes of a test. Package meshtest uses it to run
+// whole sites.
 package sitetest
 
 import (
@@ -41,7 +39,7 @@ type Process struct {
 
 // Start runs a program with the given environment. Its output goes to a log that a failed test keeps. dir and name
 // identify this log, so a program that is started again continues it.
-func Start(t *testing.T, dir, name string, env []string, program string, args ...string) *Process {
+func Start(t testing.TB, dir, name string, env []string, program string, args ...string) *Process {
 	t.Helper()
 	//nolint:gosec // the test names the program
 	p := &Process{
@@ -49,7 +47,7 @@ func Start(t *testing.T, dir, name string, env []string, program string, args ..
 		ended: make(chan struct{}),
 	}
 	p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = env, p.log.File, p.log.File
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	p.cmd.SysProcAttr = endWithTests()
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +63,7 @@ func Start(t *testing.T, dir, name string, env []string, program string, args ..
 func (p *Process) Name() string { return p.name }
 
 // Log returns the output of the process, and of earlier ones with the same directory and name.
-func (p *Process) Log(t *testing.T) string {
+func (p *Process) Log(t testing.TB) string {
 	t.Helper()
 	return p.log.Text(t)
 }
@@ -81,7 +79,7 @@ func (p *Process) Ended() (bool, error) {
 }
 
 // Signal sends a signal. A process that has ended already is no error.
-func (p *Process) Signal(t *testing.T, s syscall.Signal) {
+func (p *Process) Signal(t testing.TB, s syscall.Signal) {
 	t.Helper()
 	if err := p.cmd.Process.Signal(s); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		t.Errorf("sending %v to %s: %v", s, p.name, err)
@@ -89,14 +87,14 @@ func (p *Process) Signal(t *testing.T, s syscall.Signal) {
 }
 
 // Kill ends the process at once and waits until it has ended.
-func (p *Process) Kill(t *testing.T) {
+func (p *Process) Kill(t testing.TB) {
 	t.Helper()
 	p.Signal(t, syscall.SIGKILL)
 	<-p.ended
 }
 
 // Wait waits until the process has ended. The test fails if the process ended with an error.
-func (p *Process) Wait(t *testing.T) {
+func (p *Process) Wait(t testing.TB) {
 	t.Helper()
 	select {
 	case <-p.ended:
@@ -110,7 +108,7 @@ func (p *Process) Wait(t *testing.T) {
 
 // Stop ends several processes at the same time, as a service manager does. The test fails if one of them ends with an
 // error.
-func Stop(t *testing.T, processes ...*Process) {
+func Stop(t testing.TB, processes ...*Process) {
 	t.Helper()
 	for _, p := range processes {
 		p.Signal(t, syscall.SIGTERM)
@@ -121,7 +119,7 @@ func Stop(t *testing.T, processes ...*Process) {
 }
 
 // Settings returns the settings in site.env of a site directory, as NAME=VALUE.
-func Settings(t *testing.T, dir string) []string {
+func Settings(t testing.TB, dir string) []string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, "site.env"))
 	if err != nil {
@@ -148,7 +146,7 @@ func Setting(env []string, name string) string {
 }
 
 // Try runs a command to its end and returns its standard output.
-func Try(t *testing.T, env []string, program string, args ...string) ([]byte, error) {
+func Try(t testing.TB, env []string, program string, args ...string) ([]byte, error) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), program, args...) //nolint:gosec // the test names the program
 	var stderr bytes.Buffer
@@ -161,7 +159,7 @@ func Try(t *testing.T, env []string, program string, args ...string) ([]byte, er
 }
 
 // Command is [Try] for a command that must succeed.
-func Command(t *testing.T, env []string, program string, args ...string) []byte {
+func Command(t testing.TB, env []string, program string, args ...string) []byte {
 	t.Helper()
 	out, err := Try(t, env, program, args...)
 	if err != nil {
@@ -172,7 +170,7 @@ func Command(t *testing.T, env []string, program string, args ...string) []byte 
 
 // Database runs a PostgreSQL server until the test ends and returns its address. It skips the test if PostgreSQL is not
 // installed.
-func Database(t *testing.T) string {
+func Database(t testing.TB) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
@@ -190,29 +188,31 @@ var (
 	portsMu  sync.Mutex
 	nextPort = 20_000 + os.Getpid()%5000
 	// reservations has a socket for each port that this program has taken. They end with the program.
-	reservations []net.Listener
+	reservations []net.PacketConn
 )
 
 // reserve reports whether a port is free, and keeps other test programs from taking it before its site listens.
+// The reservation is the port with the same number for UDP.
 func reserve(port int) bool {
-	reservation, err := net.Listen("unix", "@auroramesh-test-port-"+strconv.Itoa(port))
+	address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
+	reservation, err := net.ListenPacket("udp", address)
 	if err != nil {
 		return false
 	}
 	reservations = append(reservations, reservation)
-	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
+	l, err := net.Listen("tcp", address)
 	return err == nil && l.Close() == nil
 }
 
 // FreeAddress returns a free address of loopback.
-func FreeAddress(t *testing.T) string {
+func FreeAddress(t testing.TB) string {
 	t.Helper()
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(FreePorts(t, 1)))
 }
 
 // FreePorts returns the first of n consecutive free ports of loopback. They are below the range from which Linux takes
 // ports for outgoing connections, so that they are still free when a program that was killed starts again.
-func FreePorts(t *testing.T, n int) int {
+func FreePorts(t testing.TB, n int) int {
 	t.Helper()
 	portsMu.Lock()
 	defer portsMu.Unlock()
@@ -233,7 +233,7 @@ func FreePorts(t *testing.T, n int) int {
 
 // StartNATS runs the NATS server of a site or relay directory with one of the configuration files in it, and returns
 // when the server accepts connections.
-func StartNATS(t *testing.T, program, dir, conf string) *Process {
+func StartNATS(t testing.TB, program, dir, conf string) *Process {
 	t.Helper()
 	p := Start(t, dir, "nats-server", nil, program, "-c", filepath.Join(dir, conf))
 	address := strings.TrimPrefix(Setting(Settings(t, dir), "NATS_URL"), "tls://")
