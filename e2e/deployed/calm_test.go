@@ -18,23 +18,12 @@ import (
 
 // addBehind lets a site with the default intervals join this primary, and returns it with its line.
 func (m *machine) addBehind(id string) (*machine, *linkproxy.Proxy) {
-	line, err := linkproxy.Listen("127.0.0.1:0", m.leafnodes)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	m.t.Cleanup(func() {
-		if err := line.Close(); err != nil {
-			m.t.Error(err)
-		}
-	})
-	other := newMachine(m.t, id).withDefaults()
-	other.run(append([]string{"join", m.invite(id, "--hub", line.Addr())}, other.addresses()...)...)
-	other.serve()
-	return other, line
+	line := natstest.LinkProxy(m.t, m.LeafnodeAddress)
+	return m.admit(newMachine(m.t, id).withDefaults(), "--hub", line.Addr()), line
 }
 
 func (m *machine) withDefaults() *machine {
-	m.env = slices.DeleteFunc(m.env, func(v string) bool { return strings.HasPrefix(v, "FEDERATION_") })
+	m.Env = slices.DeleteFunc(m.Env, func(v string) bool { return strings.HasPrefix(v, "FEDERATION_") })
 	return m
 }
 
@@ -42,7 +31,7 @@ func (m *machine) withDefaults() *machine {
 func logLacks(t *testing.T, sites []*machine, texts ...string) {
 	t.Helper()
 	for _, m := range sites {
-		for line := range strings.Lines(m.log()) {
+		for line := range strings.Lines(m.Log()) {
 			if slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(line, text) }) {
 				t.Error(line)
 			}
@@ -53,8 +42,8 @@ func logLacks(t *testing.T, sites []*machine, texts ...string) {
 func TestJoinDisturbsNoLinkAndItsSiteCanUseStandby(t *testing.T) {
 	t.Parallel()
 	berlin := newMachine(t, "berlin")
-	berlin.init()
-	berlin.serve()
+	berlin.Init()
+	berlin.Serve()
 	london := berlin.addStandby("london")
 	berlin.listsAs("current", london)
 	paris := berlin.add("paris")
@@ -71,8 +60,8 @@ func TestJoinDisturbsNoLinkAndItsSiteCanUseStandby(t *testing.T) {
 func TestLineThatTheMeshFillsStaysHealthy(t *testing.T) {
 	const alerts = 300
 	berlin := newMachine(t, "berlin").withDefaults()
-	berlin.init()
-	berlin.serve()
+	berlin.Init()
+	berlin.Serve()
 	all := []*machine{berlin}
 	var slow *machine
 	var line *linkproxy.Proxy

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
@@ -48,19 +47,6 @@ func tempFile(t *testing.T, text string) string {
 	return path
 }
 
-// replaceIn replaces texts in a file of the site.
-func (m *machine) replaceIn(name string, oldNew ...string) {
-	m.t.Helper()
-	path := filepath.Join(m.dir, name)
-	text, err := os.ReadFile(path)
-	if err == nil {
-		err = os.WriteFile(path, []byte(strings.NewReplacer(oldNew...).Replace(string(text))), 0o600)
-	}
-	if err != nil {
-		m.t.Fatal(err)
-	}
-}
-
 // awaitLink waits for a link that meets a condition, and returns it.
 func (m *machine) awaitLink(what string, ok func(federation.Link) bool) (link federation.Link) {
 	m.t.Helper()
@@ -77,11 +63,11 @@ func (m *machine) explains(reason federation.ConnectionReason, text string) {
 	link := m.awaitLink("has the reason "+string(reason), func(l federation.Link) bool {
 		return l.ConnectionError != nil && l.ConnectionError.Reason == reason
 	})
-	if out := m.run("topology"); strings.Count(out, text) != 1 {
+	if out := m.Run("topology"); strings.Count(out, text) != 1 {
 		m.t.Errorf("topology printed %s, want %q once", out, text)
 	}
 	m.fails(text, "doctor")
-	response, err := http.Get("http://" + m.http + "/links/" + link.ID)
+	response, err := http.Get("http://" + m.HTTPAddress + "/links/" + link.ID)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -93,19 +79,17 @@ func (m *machine) explains(reason federation.ConnectionReason, text string) {
 
 func TestSitesJoinThroughProxyWithoutDNSAndThroughPort443(t *testing.T) {
 	t.Parallel()
-	if os.Getenv(wanted) == "" {
-		t.Skip("SKIPPED, NOT RUN AS DEPLOYED: set " + wanted + "=1")
-	}
+	needDeployed(t)
 	tinyproxy, haproxy := testprogram.Find(t, "tinyproxy"), testprogram.Find(t, "haproxy")
 	if !inOwnNetwork(t) {
 		return
 	}
 	a := newMachine(t, "site-a")
-	a.init("--host", "hub.test")
-	a.replaceIn("nats-server.conf", "handshake_first", "# handshake_first") // as in version 0.3.0
-	a.serve()
-	_, port, _ := net.SplitHostPort(a.leafnodes)
-	sitetest.Start(t, a.home, "haproxy", a.env, haproxy, "-db", "-f", tempFile(t, `global
+	a.Init("--host", "hub.test")
+	a.ReplaceIn("nats-server.conf", "handshake_first", "# handshake_first") // as in version 0.3.0
+	a.Serve()
+	_, port, _ := net.SplitHostPort(a.LeafnodeAddress)
+	sitetest.Start(t, a.Home, "haproxy", a.Env, haproxy, "-db", "-f", tempFile(t, `global
   maxconn 100
 defaults
   mode tcp
@@ -118,9 +102,9 @@ frontend tls
   tcp-request content accept if { req.ssl_hello_type 1 }
   use_backend auroramesh if { req.ssl_sni -i hub.test localhost }
 backend auroramesh
-  server primary `+a.leafnodes+"\n"))
+  server primary `+a.LeafnodeAddress+"\n"))
 	// Only the proxy knows the name of the hub.
-	proxy := sitetest.Start(t, a.home, "tinyproxy", a.env, testprogram.Find(t, "unshare"), "--mount", "sh", "-c",
+	proxy := sitetest.Start(t, a.Home, "tinyproxy", a.Env, testprogram.Find(t, "unshare"), "--mount", "sh", "-c",
 		`mount --bind "$0" /etc/hosts && exec "$@"`, tempFile(t, "127.0.0.1 hub.test\n"),
 		tinyproxy, "-d", "-c", tempFile(t, "Listen 127.0.0.1\nPort 3128\nTimeout 60\nBasicAuth soc secret\n"))
 
@@ -135,12 +119,12 @@ backend auroramesh
 		{"--hub localhost:443 --tls-first", "", "", false},
 	} {
 		m := newMachine(t, fmt.Sprint("site-", i))
-		args := slices.Concat([]string{"join", a.invite(m.id, strings.Fields(c.invite)...)}, strings.Fields(c.join), m.addresses())
-		out := string(sitetest.Command(t, slices.Concat(m.env, strings.Fields(c.env)), m.programs.auroramesh, args...))
+		args := slices.Concat([]string{"join", a.Invite(m.ID, strings.Fields(c.invite)...)}, strings.Fields(c.join), m.AddressFlags())
+		out := string(sitetest.Command(t, slices.Concat(m.Env, strings.Fields(c.env)), sitetest.Program(m.t), args...))
 		if strings.Contains(out, "uses the proxy") != c.proxied || strings.Contains(out, "secret") {
 			t.Errorf("%+v: join printed %s", c, out)
 		}
-		m.serve()
+		m.Serve()
 		m.raise("raised at " + m.id)
 		sites = append(sites, m)
 	}
@@ -155,8 +139,8 @@ backend auroramesh
 		"wrong-password": {"HTTPS_PROXY=http://soc:wrong@127.0.0.1:3128"},
 	} {
 		m := newMachine(t, id)
-		m.env = append(m.env, env...)
-		if out := m.run("join", a.invite(id, "--hub", "hub.test:"+port)); strings.Contains(out, "uses the proxy") {
+		m.Env = append(m.Env, env...)
+		if out := m.Run("join", a.Invite(federation.SiteID(id), "--hub", "hub.test:"+port)); strings.Contains(out, "uses the proxy") {
 			t.Errorf("with %v, join printed %s, want a direct connection", env, out)
 		}
 	}
@@ -167,27 +151,27 @@ backend auroramesh
 func TestSiteExplainsWhyItCannotConnect(t *testing.T) {
 	t.Parallel()
 	a := newMachine(t, "site-a")
-	a.init()
-	a.serve()
-	b := a.add("site-b")
+	a.Init()
+	a.Serve()
+	b := a.admit(newProcess(t, "site-b")) // gets the signal for a reload
 	crosses(t, a.deployed, b.deployed, 0, "before the faults")
-	a.stop()
+	a.Stop()
 	b.explains(federation.ConnectionRefused, "connection refused")
 
-	other := strings.Replace(a.leafnodes, "127.0.0.1", "127.0.0.2", 1)
+	other := strings.Replace(a.LeafnodeAddress, "127.0.0.1", "127.0.0.2", 1)
 	move := func(from, to string) {
-		a.replaceIn("site.conf", from, to)
-		a.serve()
-		b.replaceIn("site.conf", from, to)
-		b.serving.Signal(t, syscall.SIGHUP)
+		a.ReplaceIn("site.conf", from, to)
+		a.Serve()
+		b.ReplaceIn("site.conf", from, to)
+		b.Reload()
 	}
-	move(a.leafnodes, other)
+	move(a.LeafnodeAddress, other)
 	b.explains(federation.ConnectionWrongName, "not 127.0.0.2")
 	b.awaitLink("has its present cause", func(l federation.Link) bool { return l.Cause == federation.TransportDisconnected })
-	a.stop()
-	move(other, a.leafnodes)
+	a.Stop()
+	move(other, a.LeafnodeAddress)
 	b.awaitLink("works", func(l federation.Link) bool { return l.Status == federation.Healthy && l.ConnectionError == nil })
 
-	a.run("authority", "revoke", "site-b")
+	a.Run("authority", "revoke", "site-b")
 	b.explains(federation.ConnectionRevoked, "rejects the certificate of this site")
 }

@@ -1,8 +1,8 @@
 //go:build linux
 
-// Package deployed_test runs sites as in a deployment, but without containers. Each uses the directory that `auroramesh
-// site` creates and a real NATS server with TLS. One test runs two processes of every function with PostgreSQL and
-// kills half of them. Others use relays or relay mode. The tests run only if AURORAMESH_DEPLOYED is set.
+// Package deployed_test runs sites as in a deployment, but without containers: with `auroramesh serve`, or with a NATS
+// server of their own and the directory that `auroramesh authority` creates. One test runs two processes of every
+// function with PostgreSQL and kills half of them. The tests run only if AURORAMESH_DEPLOYED is set.
 package deployed_test
 
 import (
@@ -31,6 +31,17 @@ import (
 // wanted is the environment variable that enables these tests.
 const wanted = "AURORAMESH_DEPLOYED"
 
+// root is the directory of the repository.
+const root = "../.."
+
+// needDeployed skips a test unless these tests are enabled.
+func needDeployed(t *testing.T) {
+	t.Helper()
+	if os.Getenv(wanted) == "" {
+		t.Skip("SKIPPED, NOT RUN AS DEPLOYED: set " + wanted + "=1")
+	}
+}
+
 // deployed is a site with its servers and processes.
 type deployed struct {
 	id  string
@@ -46,19 +57,19 @@ type deployed struct {
 
 // deploy starts the site in the directory dir: a NATS server with the configuration file conf, and two processes of
 // each function.
-func deploy(t *testing.T, p programs, dir, conf string) *deployed {
+func deploy(t *testing.T, dir, conf string) *deployed {
 	t.Helper()
 	d := &deployed{id: filepath.Base(dir), metrics: map[string]string{}}
-	sitetest.StartNATS(t, p.nats, dir, conf)
+	sitetest.StartNATS(t, dir, conf)
 	d.env = append(sitetest.Settings(t, dir), "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2",
 		"FEDERATION_DEGRADED_AFTER_SECONDS=10", "FEDERATION_DOWN_AFTER_SECONDS=30",
 		"DATABASE_MAX_OPEN_CONNS=2", "DATABASE_MAX_IDLE_CONNS=1", "LOG_LEVEL=warn", "LOG_FORMAT=json", "HTTP_AUTH=required")
 	// Run two migrations at the same time, as two pods would. One must wait for the other.
-	first, second := sitetest.Start(t, dir, "migrate-1", d.env, p.auroramesh, "migrate"), sitetest.Start(t, dir,
-		"migrate-2", d.env, p.auroramesh, "migrate")
+	first, second := sitetest.Start(t, dir, "migrate-1", d.env, sitetest.Program(t), "migrate"), sitetest.Start(t, dir,
+		"migrate-2", d.env, sitetest.Program(t), "migrate")
 	first.Wait(t)
 	second.Wait(t)
-	made := sitetest.Command(t, d.env, p.auroramesh, "api-key", "create", "--name", "first", "--scope", "admin", "--json")
+	made := sitetest.Command(t, d.env, sitetest.Program(t), "api-key", "create", "--name", "first", "--scope", "admin", "--json")
 	if err := json.Unmarshal(made, &d.key); err != nil {
 		t.Fatalf("%s is not a key: %v", made, err)
 	}
@@ -72,7 +83,7 @@ func deploy(t *testing.T, p programs, dir, conf string) *deployed {
 				d.url = append(d.url, "http://"+listen)
 				mine, d.api = append(mine, "HTTP_LISTEN="+listen), append(d.api, client(t, listen, d.key.Secret))
 			}
-			w := sitetest.Start(t, dir, fmt.Sprintf("%s-%d", name, replica+1), mine, p.auroramesh, "run", name)
+			w := sitetest.Start(t, dir, fmt.Sprintf("%s-%d", name, replica+1), mine, sitetest.Program(t), "run", name)
 			d.metrics[w.Name()] = "http://" + metrics
 			d.workers[replica] = append(d.workers[replica], w)
 		}
@@ -147,23 +158,17 @@ func arrives(t *testing.T, from, to *deployed, gateway int, raised federation.Al
 }
 
 func TestSitesWorkAfterHalfOfProcessesAreKilled(t *testing.T) {
-	if os.Getenv(wanted) == "" {
-		t.Skip("SKIPPED, NOT RUN AS DEPLOYED, BECAUSE 70 PROCESSES ARE SLOW: set " + wanted + "=1")
-	}
-	p, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
+	needDeployed(t)
 	dir, leafnodes := filepath.Join(t.TempDir(), "sites"), sitetest.FreeAddress(t)
-	sitetest.Command(t, nil, p.auroramesh, "authority", "init", "--primary", "site-a", "--dir", dir, "--host", "127.0.0.1",
+	sitetest.Command(t, nil, sitetest.Program(t), "authority", "init", "--primary", "site-a", "--dir", dir, "--host", "127.0.0.1",
 		"--listen", sitetest.FreeAddress(t), "--leafnode-listen", leafnodes, "--database-url", sitetest.Database(t))
-	a := deploy(t, p, filepath.Join(dir, "site-a"), nats.HubFile)
-	printed := sitetest.Command(t, nil, p.auroramesh, "authority", "enrol", "site-b", "--dir", dir, "--hub", leafnodes,
+	a := deploy(t, filepath.Join(dir, "site-a"), nats.HubFile)
+	printed := sitetest.Command(t, nil, sitetest.Program(t), "authority", "enrol", "site-b", "--dir", dir, "--hub", leafnodes,
 		"--listen", sitetest.FreeAddress(t), "--database-url", sitetest.Database(t))
 	if want := "The NATS server site-a is up to date."; !strings.Contains(string(printed), want) {
-		t.Errorf("site enrol printed %q, want %q", printed, want)
+		t.Errorf("authority enrol printed %q, want %q", printed, want)
 	}
-	b := deploy(t, p, filepath.Join(dir, "site-b"), nats.LeafFile)
+	b := deploy(t, filepath.Join(dir, "site-b"), nats.LeafFile)
 	sites := []*deployed{a, b}
 	for _, d := range sites {
 		for replica := range d.workers {
@@ -174,10 +179,10 @@ func TestSitesWorkAfterHalfOfProcessesAreKilled(t *testing.T) {
 	noteCrosses(t, b, a, crosses(t, b, a, 0, "with two of each"))
 	crosses(t, a, b, 1, "and back")
 	for _, d := range sites {
-		healthy(t, p, d)
+		healthy(t, d)
 		keysHoldEverywhere(t, d)
 	}
-	hasResult := addOwnFunction(t, p, b, filepath.Join(dir, "site-b"))
+	hasResult := addOwnFunction(t, b, filepath.Join(dir, "site-b"))
 	hasResult(0, crosses(t, a, b, 0, "for an own function"))
 
 	for _, d := range sites {
@@ -202,11 +207,11 @@ func TestSitesWorkAfterHalfOfProcessesAreKilled(t *testing.T) {
 
 // addOwnFunction adds an own function to the site in dir, and starts a replica that has only its credentials. The returned
 // function waits until a gateway shows the result for an alert of the peer.
-func addOwnFunction(t *testing.T, p programs, d *deployed, dir string) func(gateway int, raised federation.Alert) {
+func addOwnFunction(t *testing.T, d *deployed, dir string) func(gateway int, raised federation.Alert) {
 	t.Helper()
-	sitetest.Command(t, []string{"AURORAMESH_API_KEY=" + d.key.Secret, "AURORAMESH_DIR=" + dir}, p.auroramesh,
+	sitetest.Command(t, []string{"AURORAMESH_API_KEY=" + d.key.Secret, "AURORAMESH_DIR=" + dir}, sitetest.Program(t),
 		"functions", "add", "owner", "--on", "alert", "--api-base", d.url[0])
-	sitetest.Start(t, dir, "owner", []string{"PATH=" + os.Getenv("PATH")}, p.auroramesh, "functions", "run", "owner",
+	sitetest.Start(t, dir, "owner", []string{"PATH=" + os.Getenv("PATH")}, sitetest.Program(t), "functions", "run", "owner",
 		"--creds", filepath.Join(dir, "functions", "owner.json"), "--", "echo", `{"fields":{"team":"finance"}}`)
 	return func(gateway int, raised federation.Alert) {
 		t.Helper()
@@ -242,11 +247,11 @@ func noteCrosses(t *testing.T, from, to *deployed, raised federation.Alert) {
 }
 
 // healthy waits until the doctor finds no problem at a site.
-func healthy(t *testing.T, p programs, d *deployed) {
+func healthy(t *testing.T, d *deployed) {
 	t.Helper()
 	var printed string
 	natstest.Within(t, sitetest.Timeout, "the doctor finds no problem at "+d.id, func() bool {
-		out, err := sitetest.Try(t, d.env, p.auroramesh, "doctor")
+		out, err := sitetest.Try(t, d.env, sitetest.Program(t), "doctor")
 		printed = string(out)
 		if err != nil {
 			t.Logf("the doctor of %s: %v\n%s", d.id, err, printed)

@@ -5,7 +5,6 @@ package deployed_test
 import (
 	"fmt"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -19,32 +18,32 @@ func (m *machine) clone() *machine {
 	m.t.Helper()
 	m.awaitLink("is established", func(l federation.Link) bool { return l.Latency != nil && l.Latency.Echoes > 15 })
 	copied := newMachine(m.t, m.id)
-	copied.run("restore", m.backUp())
-	copied.replaceIn("site.conf", m.nats, copied.nats)
-	copied.replaceIn("site.env", m.nats, copied.nats, m.http, copied.http)
+	copied.Run("restore", m.backUp())
+	copied.ReplaceIn("site.conf", m.NATSAddress, copied.NATSAddress)
+	copied.ReplaceIn("site.env", m.NATSAddress, copied.NATSAddress, m.HTTPAddress, copied.HTTPAddress)
 	return copied
 }
 
 func TestCopyOfRunningSiteLeavesLinkToFirstMachine(t *testing.T) {
 	t.Parallel()
 	a := newMachine(t, "site-a")
-	a.init()
-	a.serve()
+	a.Init()
+	a.Serve()
 	b := a.add("site-b")
 	copied := b.clone()
-	copied.serve()
+	copied.Serve()
 	copied.explains(federation.ConnectionDuplicateSite, "machine runs this site")
 	a.explains(federation.ConnectionDuplicatePeer, "machines have connected as site-b")
-	copied.serving.Signal(t, syscall.SIGHUP) // it dials without asking
-	copied.logs(copied.serving, "keeping_link=false", 1)
+	copied.Reload() // it dials without asking
+	natstest.Eventually(t, "the copy gives up the link", func() bool { return strings.Contains(copied.Log(), "keeping_link=false") })
 	for i := range 20 {
 		a.raise(fmt.Sprint("alert ", i))
 	}
 	b.has(20)
 	copied.has(0)
 
-	b.stop()
-	copied.serving.Signal(t, syscall.SIGHUP)
+	b.Stop()
+	copied.Reload()
 	copied.awaitLink("works", func(l federation.Link) bool { return l.Status == federation.Healthy })
 }
 
@@ -63,36 +62,36 @@ func TestCopyIsFoundAtEitherHub(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			berlin := newMachine(t, "berlin")
-			berlin.init()
-			berlin.serve()
+			berlin.Init()
+			berlin.Serve()
 			london, rome := berlin.addStandby("london"), berlin.add("rome")
 			copied, hub := rome.clone(), berlin
 			if c.atStandby {
 				hub = london
 			}
-			line := natstest.LinkProxy(t, hub.leafnodes)
-			replaced := berlin.leafnodes + `", "tls://` + london.leafnodes
+			line := natstest.LinkProxy(t, hub.LeafnodeAddress)
+			replaced := berlin.LeafnodeAddress + `", "tls://` + london.LeafnodeAddress
 			if c.isFar {
-				replaced = berlin.leafnodes
+				replaced = berlin.LeafnodeAddress
 				line.Delay(150 * time.Millisecond)
 			}
-			copied.replaceIn("site.conf", replaced, line.Addr())
+			copied.ReplaceIn("site.conf", replaced, line.Addr())
 			stopLoad := func() int { return 0 }
 			if c.isCutOff {
 				line.Set(linkproxy.Cut)
 			} else {
 				stopLoad = raiseSteadily(t, berlin)
 			}
-			copied.serve("--without", "hubs")
+			copied.Serve("--without", "hubs")
 			line.Set(linkproxy.Pass)
 			copied.explains(federation.ConnectionDuplicateSite, "machine runs this site")
 			hub.prints("rome runs on two machines", "topology")
 			exchange("afterwards", stopLoad()+3, berlin, london, rome)
 			copied.has(0)
-			if log := copied.log(); !c.isCutOff && strings.Contains(log, "to=healthy") {
+			if log := copied.Log(); !c.isCutOff && strings.Contains(log, "to=healthy") {
 				t.Errorf("the copy was connected:\n%s", log)
 			}
-			if log := rome.log(); !c.isCutOff && strings.Contains(log, "another machine") {
+			if log := rome.Log(); !c.isCutOff && strings.Contains(log, "another machine") {
 				t.Errorf("the original has lost its link:\n%s", log)
 			}
 		})

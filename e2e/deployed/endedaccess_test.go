@@ -19,14 +19,14 @@ import (
 // withAdmins starts a primary that requires sign-in, and has the administrators ana and ben. It returns an API key.
 func withAdmins(t *testing.T, flags ...string) (m *machine, key string) {
 	t.Helper()
-	m = newMachine(t, "site-a")
-	m.env = append(m.env, "HTTP_AUTH=required")
-	m.init(flags...)
-	m.serve()
-	key = regexp.MustCompile(`amk_\w+`).FindString(m.run("api-key", "create", "--name", "ops", "--scope", "admin"))
-	m.run("people", "add", "ana", "--role", "admin")
-	m.run("people", "add", "ben", "--role", "admin")
-	m.api[0] = client(t, m.http, key)
+	m = newProcess(t, "site-a")
+	m.Env = append(m.Env, "HTTP_AUTH=required")
+	m.Init(flags...)
+	m.Serve()
+	key = regexp.MustCompile(`amk_\w+`).FindString(m.Run("api-key", "create", "--name", "ops", "--scope", "admin"))
+	m.Run("people", "add", "ana", "--role", "admin")
+	m.Run("people", "add", "ben", "--role", "admin")
+	m.api[0] = client(t, m.HTTPAddress, key)
 	return m, key
 }
 
@@ -51,18 +51,18 @@ func TestRestoreKeepsChangesMadeWhileSiteWasStopped(t *testing.T) {
 			m, key := withAdmins(t, flags...)
 			m.prints("with this version", "doctor")
 			backup := m.backUp()
-			m.stop()
+			m.Stop()
 			id, _ := access.IDOf(key)
-			m.run("people", "remove", "ana", "--yes")
-			m.run("api-key", "revoke", id)
-			head := regexp.MustCompile(`\d+:[0-9a-f]{64}`).FindString(m.run("audit", "verify"))
+			m.Run("people", "remove", "ana", "--yes")
+			m.Run("api-key", "revoke", id)
+			head := regexp.MustCompile(`\d+:[0-9a-f]{64}`).FindString(m.Run("audit", "verify"))
 			m.says([]string{"restore", backup}, "stays ended")
-			m.serve()
+			m.Serve()
 			m.rejectsKey("revoked")
 			m.says([]string{"audit"}, "restore site site-a: backup=20", "remove person ana")
-			m.run("invite", "site-b")
+			m.Run("invite", "site-b")
 			m.says([]string{"audit"}, "back up site site-a", "invite site site-b")
-			m.run("audit", "verify", "--noted", head)
+			m.Run("audit", "verify", "--noted", head)
 			m.prints("SIGN-IN ben admin link not used yet", "people")
 		})
 	}
@@ -78,12 +78,12 @@ func TestRestoreOverDamagedDatabaseAppliesCopyAndSuspendsTheRest(t *testing.T) {
 	if _, err := m.api[0].RemovePerson(t.Context(), "ana"); err != nil {
 		t.Fatal(err)
 	}
-	m.stop()
-	if err := os.WriteFile(filepath.Join(m.dir, "auroramesh.db"), []byte("damaged"), 0o600); err != nil {
+	m.Stop()
+	if err := os.WriteFile(filepath.Join(m.Dir, "auroramesh.db"), []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	m.says([]string{"restore", backup}, "cannot be read", "suspended")
-	m.serve()
+	m.Serve()
 	m.prints("SIGN-IN ben admin suspended", "people") // JetStream lacks the changes at a stopped site
 	m.rejectsKey("suspended")
 }
@@ -93,17 +93,17 @@ func TestRestoreWithoutPeersSuspendsAccessUntilResume(t *testing.T) {
 	m, _ := withAdmins(t)
 	backup := m.backUp()
 	m.destroy()
-	m.run("restore", backup)
-	m.serve()
-	m.stop()
+	m.Run("restore", backup)
+	m.Serve()
+	m.Stop()
 	m.says([]string{"restore", backup}, "suspended") // the new database, stream and peer confirm nothing
-	m.serve()
+	m.Serve()
 	m.add("site-b").prints("site-a .*online", "sites")
 	m.prints("API keys are suspended", "doctor")
 	m.rejectsKey("suspended")
-	m.run("people", "reset", "ben")
+	m.Run("people", "reset", "ben")
 	m.prints("ana admin suspended never ben admin link not used yet", "sharing", "resume")
-	m.run("sharing", "resume", "--yes")
+	m.Run("sharing", "resume", "--yes")
 	natstest.Eventually(t, "the key works", func() bool {
 		_, err := m.api[0].Keys(t.Context(), ask.Page{})
 		return err == nil
@@ -116,15 +116,15 @@ func TestRemovalThatNoPeerKnowsStaysInForceWhileAlertsCross(t *testing.T) {
 	b := a.add("site-b")
 	exchange("before the backup", 2, a, b)
 	backup := a.backUp()
-	b.stop()
-	a.run("people", "remove", "ana", "--yes")
+	b.Stop()
+	a.Run("people", "remove", "ana", "--yes")
 	a.destroy()
-	a.run("restore", backup)
-	a.serve()
-	b.serve()
+	a.Run("restore", backup)
+	a.Serve()
+	b.Serve()
 	old := a.api[0]
-	key := regexp.MustCompile(`amk_\w+`).FindString(a.run("api-key", "create", "--name", "new", "--scope", "admin"))
-	a.api[0] = client(t, a.http, key)
+	key := regexp.MustCompile(`amk_\w+`).FindString(a.Run("api-key", "create", "--name", "new", "--scope", "admin"))
+	a.api[0] = client(t, a.HTTPAddress, key)
 	exchange("after the restore", 4, a, b)
 	a.api[0] = old
 	a.rejectsKey("suspended")

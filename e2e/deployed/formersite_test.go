@@ -23,7 +23,7 @@ func (m *machine) blocks(labels ...string) {
 	m.t.Helper()
 	natstest.Within(m.t, sitetest.Timeout, fmt.Sprint(m.id, " blocks ", labels), func() bool {
 		var got []string
-		list := m.run("indicators", "export", "--type", "domain")
+		list := m.Run("indicators", "export", "--type", "domain")
 		for _, match := range regexp.MustCompile(`(\w+)\.bad\.example`).FindAllStringSubmatch(list, -1) {
 			got = append(got, match[1])
 		}
@@ -48,28 +48,28 @@ func (m *machine) alertID(title string) string {
 func (m *machine) erasesNote(about, text string) {
 	m.t.Helper()
 	id := regexp.MustCompile(`[0-9a-f-]{36}`).FindString
-	entry := id(regexp.MustCompile(".*" + text + ".*").FindString(m.run("erase", "list", about)))
-	erasure := id(m.run("erase", "entry", entry, "--reason", "test"))
+	entry := id(regexp.MustCompile(".*" + text + ".*").FindString(m.Run("erase", "list", about)))
+	erasure := id(m.Run("erase", "entry", entry, "--reason", "test"))
 	natstest.Within(m.t, sitetest.Timeout, "all sites confirm the erasure of "+text, func() bool {
-		return !strings.Contains(m.run("erase", "status", erasure), "waiting")
+		return !strings.Contains(m.Run("erase", "status", erasure), "waiting")
 	})
 }
 
 func TestRetirementReachesEverySiteAndKeepsIndicators(t *testing.T) {
 	t.Parallel()
-	berlin, london, paris := meshWithStandby(t)
+	berlin, london, paris := meshWithStandby(t, newMachine)
 	madrid := berlin.add("madrid")
-	madrid.run("indicators", "add", "a.bad.example", "--reason", "test")
+	madrid.Run("indicators", "add", "a.bad.example", "--reason", "test")
 	exchange("before", 4, berlin, london, paris, madrid)
 	paris.blocks("a")
-	paris.stop()
-	madrid.run("indicators", "add", "b.bad.example", "--reason", "test")
+	paris.Stop()
+	madrid.Run("indicators", "add", "b.bad.example", "--reason", "test")
 	london.blocks("a", "b")
 	berlin.fails("a site that has joined", "authority", "retire", "madird")
 	berlin.fails("is not the primary", "authority", "retire", "berlin")
 	berlin.says([]string{"authority", "retire", "madrid"}, "Confirmed by: berlin, london.", "Not confirmed yet by: paris.",
 		"auroramesh indicators adopt --site madrid")
-	paris.serve()
+	paris.Serve()
 	for _, m := range []*machine{berlin, london, paris} {
 		m.prints("All 3 sites are connected", "topology")
 		m.isHealthy()
@@ -80,19 +80,19 @@ func TestRetirementReachesEverySiteAndKeepsIndicators(t *testing.T) {
 	paris.says([]string{"indicators", "--site", "madird"}, "does not know the site")
 	paris.says([]string{"cases", "--owner", "madird"}, "does not know the site")
 	paris.fails("add --site", "indicators", "withdraw", "a.bad.example")
-	paris.run("indicators", "withdraw", "a.bad.example", "--site", "madrid")
+	paris.Run("indicators", "withdraw", "a.bad.example", "--site", "madrid")
 	paris.blocks("b")
 	london.blocks("a", "b")
-	berlin.run("authority", "retire", "madrid", "--end-indicators")
+	berlin.Run("authority", "retire", "madrid", "--end-indicators")
 	paris.blocks()
 	london.blocks()
 
-	madrid.stop()
-	madrid.run("join", berlin.invite("madrid"))
-	madrid.serve()
+	madrid.Stop()
+	madrid.Run("join", berlin.Invite("madrid"))
+	madrid.Serve()
 	exchange("after its return", 8, berlin, london, paris, madrid)
 	london.blocks("a", "b")
-	madrid.run("indicators", "add", "a.bad.example", "c.bad.example", "--reason", "seen again")
+	madrid.Run("indicators", "add", "a.bad.example", "c.bad.example", "--reason", "seen again")
 	paris.blocks("b", "c")
 }
 
@@ -108,38 +108,38 @@ func TestRebuiltSiteNeedsOneCommandAtEachPeer(t *testing.T) {
 
 func testRebuild(t *testing.T, step string) {
 	berlin, paris := newMachine(t, "berlin"), newMachine(t, "paris")
-	berlin.init("--database-url", sitetest.Database(t))
-	berlin.serve()
-	paris.run(append([]string{"join", berlin.invite("paris")}, paris.addresses()...)...)
-	paris.env = append(paris.env, "FEDERATION_POLICY_PUBLISHER=madrid")
-	paris.serve()
-	old := berlin.add("madrid")
+	berlin.Init("--database-url", sitetest.Database(t))
+	berlin.Serve()
+	paris.Join(berlin.Site)
+	paris.Env = append(paris.Env, "FEDERATION_POLICY_PUBLISHER=madrid")
+	paris.Serve()
+	old := berlin.admit(newProcess(t, "madrid"))
 	exchange("before", 3, berlin, paris, old)
 	for _, value := range []string{"a", "b", "c"} {
-		old.run("indicators", "add", value+".bad.example", "--reason", "test")
+		old.Run("indicators", "add", value+".bad.example", "--reason", "test")
 	}
 	opened, err := old.api[0].OpenCase(t.Context(), ask.NewCase{Title: "Ransomware", Sites: []federation.SiteID{"paris"}})
 	old.check(err)
 	paris.prints("Ransomware", "cases")
-	paris.run("cases", "note", opened.ID, "checked")
+	paris.Run("cases", "note", opened.ID, "checked")
 	berlin.blocks("a", "b", "c")
 	old.destroy()
-	berlin.run("authority", step, "madrid")
+	berlin.Run("authority", step, "madrid")
 	paris.prints("has no policy publisher .* Set FEDERATION_POLICY_PUBLISHER", "doctor")
 
 	madrid := newMachine(t, "madrid")
-	join := append([]string{"join", berlin.invite("madrid")}, madrid.addresses()...)
+	join := append([]string{"join", berlin.Invite("madrid")}, madrid.AddressFlags()...)
 	madrid.fails("reading the database", append(slices.Clone(join), "--database-url", "sqlite:"+t.TempDir())...)
-	out := madrid.run(join...)
+	out := madrid.Run(join...)
 	pin := regexp.MustCompile(`peer-key pin madrid \w+`).FindString(out)
-	madrid.serve()
-	madrid.run("sharing", "resume", "--yes")
+	madrid.Serve()
+	madrid.Run("sharing", "resume", "--yes")
 	berlin.gets("of the rebuilt site", madrid)
 	madrid.prints("This site is rejected by paris", "doctor")
 	paris.prints("madrid was rebuilt.* run auroramesh "+pin, "doctor")
 	paris.has(3)
 	paris.says([]string{"peer-key", "pin", "madird", strings.Fields(pin)[3]}, "reports that madrid was rebuilt")
-	paris.run(strings.Fields(pin)...)
+	paris.Run(strings.Fields(pin)...)
 	paris.has(4)
 	madrid.has(3)
 	paris.prints("All 3 sites are connected", "topology")
@@ -147,22 +147,22 @@ func testRebuild(t *testing.T, step string) {
 	if _, page := paris.page("/cases/" + opened.ID); !strings.Contains(page, "was rebuilt without this case") {
 		t.Errorf("the page of the case offers no takeover:\n%s", page)
 	}
-	paris.run("cases", "take-over", opened.ID)
+	paris.Run("cases", "take-over", opened.ID)
 	paris.fails("madrid was rebuilt", "cases", "invite", opened.ID, "madrid")
 	paris.says([]string{"cases", "note", opened.ID, "continued"}, "Sites that see it: paris.")
-	paris.run("cases", "close", opened.ID)
-	paris.run("alerts", "note", paris.alertID("before at madrid"), "entry point found")
+	paris.Run("cases", "close", opened.ID)
+	paris.Run("alerts", "note", paris.alertID("before at madrid"), "entry point found")
 	berlin.says([]string{"alerts", "timeline", berlin.alertID("before at madrid")}, "was rebuilt without it")
 	berlin.prints("entry point found", "alerts", "timeline", berlin.alertID("before at madrid"))
 	paris.erasesNote(paris.alertID("before at madrid"), "entry point found")
 	paris.erasesNote(opened.ID, "continued")
 	paris.blocks("a", "b", "c")
-	madrid.run("indicators", "add", "c.bad.example", "--reason", "test")
-	madrid.run("indicators", "withdraw", "c.bad.example")
+	madrid.Run("indicators", "add", "c.bad.example", "--reason", "test")
+	madrid.Run("indicators", "withdraw", "c.bad.example")
 	paris.blocks("a", "b")
 	madrid.blocks()
 	berlin.blocks("a", "b")
-	berlin.run("indicators", "adopt", "--site", "madrid", "--yes")
+	berlin.Run("indicators", "adopt", "--site", "madrid", "--yes")
 	madrid.blocks("a", "b")
 
 	st, since := madrid.store(), time.Now()
@@ -180,33 +180,33 @@ func testRebuild(t *testing.T, step string) {
 	for _, m := range []*machine{berlin, paris, madrid} {
 		m.isHealthy()
 	}
-	if log := madrid.log(); regexp.MustCompile(`(alert|site log) rejected`).MatchString(log) {
+	if log := madrid.Log(); regexp.MustCompile(`(alert|site log) rejected`).MatchString(log) {
 		t.Errorf("the rebuilt site has got data of the former one:\n%s", log)
 	}
 }
 
 func TestRebuiltSiteHoldsAlertsUntilResumedAndAppliesPolicy(t *testing.T) {
 	t.Parallel()
-	berlin, old, madrid := newMachine(t, "berlin"), newMachine(t, "madrid"), newMachine(t, "madrid")
-	berlin.init()
-	berlin.env = append(berlin.env, "FEDERATION_POLICY_PUBLISHER=berlin")
-	berlin.serve()
+	berlin, old, madrid := newMachine(t, "berlin"), newProcess(t, "madrid"), newMachine(t, "madrid")
+	berlin.Init()
+	berlin.Env = append(berlin.Env, "FEDERATION_POLICY_PUBLISHER=berlin")
+	berlin.Serve()
 	policy := berlin.write("policy.yaml", "name: baseline\ngate: {except_sources: [hr]}\n")
-	berlin.run("policy", "publish", filepath.Dir(policy), "--yes")
+	berlin.Run("policy", "publish", filepath.Dir(policy), "--yes")
 
-	old.says(append([]string{"join", berlin.invite("madrid")}, old.addresses()...), "berlin publishes the policy")
+	old.says(append([]string{"join", berlin.Invite("madrid")}, old.AddressFlags()...), "berlin publishes the policy")
 	old.says([]string{"sharing", "resume"}, "does not hold")
-	old.serve()
+	old.Serve()
 	old.says([]string{"policy", "status"}, "applies no policy")
 	old.prints("FEDERATION_POLICY_PUBLISHER=berlin", "doctor")
 	old.destroy()
-	berlin.run("authority", "retire", "madrid")
+	berlin.Run("authority", "retire", "madrid")
 
-	join := append([]string{"join", berlin.invite("madrid")}, madrid.addresses()...)
+	join := append([]string{"join", berlin.Invite("madrid")}, madrid.AddressFlags()...)
 	madrid.fails("invalid --policy-publisher", append(slices.Clone(join), "--policy-publisher", "Berlin!")...)
 	madrid.says(append(join, "--policy-publisher", "berlin"), "applies the policies of berlin", "sharing resume")
-	berlin.stop()
-	madrid.serve()
+	berlin.Stop()
+	madrid.Serve()
 	_, _, _, err := madrid.api[0].Raise(t.Context(),
 		federation.NewAlert{Title: "hr", Severity: federation.High, Source: "hr"})
 	madrid.check(err)
@@ -217,26 +217,26 @@ func TestRebuiltSiteHoldsAlertsUntilResumedAndAppliesPolicy(t *testing.T) {
 		t.Errorf("the holds %v suspend access: %v", holds, err)
 	}
 	madrid.says([]string{"sharing", "resume", "--yes"}, "as soon as it has the policy of berlin")
-	berlin.serve()
+	berlin.Serve()
 	berlin.prints("during the hold", "alerts", "--json")
 	berlin.gets("after the hold", madrid)
 	berlin.has(2)
 
-	madrid.stop()
-	madrid.says([]string{"join", berlin.invite("madrid", "--again")}, "applies the policies of berlin")
+	madrid.Stop()
+	madrid.says([]string{"join", berlin.Invite("madrid", "--again")}, "applies the policies of berlin")
 	madrid.says([]string{"sharing", "resume"}, "does not hold")
 }
 
 func TestOfflineSiteEndsDistrustedIndicatorsAfterRebuild(t *testing.T) {
 	t.Parallel()
 	berlin, lisbon := pairWith(t, func(*machine) []string { return nil })
-	old := berlin.add("rome")
-	old.run("indicators", "add", "planted.bad.example", "--reason", "test")
+	old := berlin.admit(newProcess(t, "rome"))
+	old.Run("indicators", "add", "planted.bad.example", "--reason", "test")
 	lisbon.blocks("planted")
-	lisbon.stop()
+	lisbon.Stop()
 	old.destroy()
-	berlin.run("authority", "retire", "rome", "--end-indicators")
+	berlin.Run("authority", "retire", "rome", "--end-indicators")
 	berlin.listsAs("current", berlin.add("rome"))
-	lisbon.serve()
+	lisbon.Serve()
 	lisbon.blocks()
 }

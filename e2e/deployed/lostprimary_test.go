@@ -16,8 +16,8 @@ import (
 // destroy kills the site and deletes its directory.
 func (m *machine) destroy() {
 	m.t.Helper()
-	m.serving.Kill(m.t)
-	if err := os.RemoveAll(m.dir); err != nil {
+	m.Kill()
+	if err := os.RemoveAll(m.Dir); err != nil {
 		m.t.Fatal(err)
 	}
 }
@@ -26,7 +26,7 @@ func (m *machine) destroy() {
 func (m *machine) backUp() string {
 	m.t.Helper()
 	file := filepath.Join(m.t.TempDir(), m.id+".tar.gz")
-	m.run("backup", file)
+	m.Run("backup", file)
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		m.t.Errorf("the backup is %v (%v), want the mode 0600", info, err)
 	}
@@ -38,13 +38,13 @@ func TestBackupBringsDeletedPrimaryBack(t *testing.T) {
 	for _, kind := range []string{"SQLite", "PostgreSQL"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			a := newMachine(t, "site-a")
+			a := newProcess(t, "site-a")
 			var database []string
 			if kind == "PostgreSQL" {
 				database = []string{"--database-url", sitetest.Database(t)}
 			}
-			a.init(database...)
-			a.serve()
+			a.Init(database...)
+			a.Serve()
 			b := a.add("site-b")
 			a.raise("of site-a before the backup")
 			b.raise("of site-b before the backup")
@@ -60,23 +60,23 @@ func TestBackupBringsDeletedPrimaryBack(t *testing.T) {
 			b.raise("of site-b without a primary")
 
 			// On the new machine, the directory has another path, and somebody has created a site.
-			fresh := newMachine(t, "site-a")
+			fresh := newProcess(t, "site-a")
 			fresh.api = a.api
-			if env := fresh.env; kind == "PostgreSQL" {
-				fresh.init()
+			if env := fresh.Env; kind == "PostgreSQL" {
+				fresh.Init()
 				fresh.fails("contains data that may be newer", "restore", backup)
-				fresh.env = append(slices.Clone(env), "DATABASE_URL="+sitetest.Database(t))
-				fresh.run("restore", backup)
-				fresh.env = env
+				fresh.Env = append(slices.Clone(env), "DATABASE_URL="+sitetest.Database(t))
+				fresh.Run("restore", backup)
+				fresh.Env = env
 			} else {
-				fresh.serve(fresh.addresses()...)
-				fresh.stop()
-				if out := fresh.run("restore", backup); !strings.Contains(out, "Kept the replaced data") {
+				fresh.Serve(fresh.AddressFlags()...)
+				fresh.Stop()
+				if out := fresh.Run("restore", backup); !strings.Contains(out, "Kept the replaced data") {
 					t.Errorf("restore printed %q, want where it keeps the single site", out)
 				}
 			}
-			fresh.serve()
-			if out := fresh.run("config", "show"); len(database) > 0 && strings.Contains(out, database[1]) {
+			fresh.Serve()
+			if out := fresh.Run("config", "show"); len(database) > 0 && strings.Contains(out, database[1]) {
 				t.Errorf("the restored site uses the database of the original: %s", out)
 			}
 			fresh.has(5)
@@ -92,17 +92,17 @@ func TestBackupBringsDeletedPrimaryBack(t *testing.T) {
 func TestRestoreChecksBackupAndKeepsNewerRestrictions(t *testing.T) {
 	t.Parallel()
 	a := newMachine(t, "site-a")
-	a.init()
-	a.serve()
+	a.Init()
+	a.Serve()
 	b := a.add("site-b")
 	crosses(t, a.deployed, b.deployed, 0, "before the backup")
 	backup := a.backUp()
-	a.run("backup", backup)
-	a.fails("is not a backup", "backup", filepath.Join(a.dir, "identity.nk"))
-	a.run("gates", "set", "site-b", "--except-sources", "hr")
-	a.run("authority", "revoke", "site-b")
+	a.Run("backup", backup)
+	a.fails("is not a backup", "backup", filepath.Join(a.Dir, "identity.nk"))
+	a.Run("gates", "set", "site-b", "--except-sources", "hr")
+	a.Run("authority", "revoke", "site-b")
 	a.raise("after the backup")
-	a.stop()
+	a.Stop()
 
 	whole, err := os.ReadFile(backup)
 	if err != nil {
@@ -122,20 +122,20 @@ func TestRestoreChecksBackupAndKeepsNewerRestrictions(t *testing.T) {
 			a.fails(want, "restore", file)
 		}
 	}
-	if err := os.Remove(filepath.Join(a.dir, "identity.nk")); err != nil {
+	if err := os.Remove(filepath.Join(a.Dir, "identity.nk")); err != nil {
 		t.Fatal(err)
 	}
-	a.run("restore", backup)
-	if kept, err := filepath.Glob(filepath.Join(a.dir, "auroramesh.db.replaced-*Z")); err != nil || len(kept) != 1 {
+	a.Run("restore", backup)
+	if kept, err := filepath.Glob(filepath.Join(a.Dir, "auroramesh.db.replaced-*Z")); err != nil || len(kept) != 1 {
 		t.Errorf("the replaced databases are %v (%v), want one", kept, err)
 	}
-	a.serve()
+	a.Serve()
 	a.has(1)
 	b.hasPinned(a)
-	if gates := a.run("gates", "list"); !strings.Contains(gates, "hr") {
+	if gates := a.Run("gates", "list"); !strings.Contains(gates, "hr") {
 		t.Errorf("the restore has lost the gate:\n%s", gates)
 	}
-	if sites := a.run("authority", "list"); !strings.Contains(sites, "revoked") {
+	if sites := a.Run("authority", "list"); !strings.Contains(sites, "revoked") {
 		t.Errorf("the restore has lost the revocation:\n%s", sites)
 	}
 }
@@ -143,14 +143,14 @@ func TestRestoreChecksBackupAndKeepsNewerRestrictions(t *testing.T) {
 func TestRestoreLeavesReplacedSigningKeyDeleted(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, "site-a")
-	m.init()
-	m.run("migrate")
-	m.run("identity", "replace", "--yes")
-	backup, former := m.backUp(), filepath.Join(m.dir, identity.FormerFile)
+	m.Init()
+	m.Run("migrate")
+	m.Run("identity", "replace", "--yes")
+	backup, former := m.backUp(), filepath.Join(m.Dir, identity.FormerFile)
 	if err := os.Remove(former); err != nil {
 		t.Fatal(err)
 	}
-	m.run("restore", backup)
+	m.Run("restore", backup)
 	if _, err := os.Stat(former); err == nil {
 		t.Error("the restore has brought the replaced key back")
 	}
@@ -158,9 +158,9 @@ func TestRestoreLeavesReplacedSigningKeyDeleted(t *testing.T) {
 
 func TestPromoteBringsMeshBackWithoutPrimary(t *testing.T) {
 	t.Parallel()
-	a := newMachine(t, "site-a")
-	a.init()
-	a.serve()
+	a := newProcess(t, "site-a")
+	a.Init()
+	a.Serve()
 	b, c := a.add("site-b"), a.add("site-c")
 	for _, m := range []*machine{a, b, c} {
 		m.raise("of " + m.id)
@@ -169,25 +169,25 @@ func TestPromoteBringsMeshBackWithoutPrimary(t *testing.T) {
 	c.has(3)
 	a.fails("already the primary", "promote", "--yes", "--host", "127.0.0.1")
 	a.destroy()
-	keys := b.run("identity", "show") + c.run("identity", "show")
+	keys := b.Run("identity", "show") + c.Run("identity", "show")
 	for _, m := range []*machine{b, c} {
 		m.raise("of " + m.id + " without a primary")
-		m.stop()
+		m.Stop()
 	}
 
 	b.fails("--host", "promote")
 	b.fails("use --yes", "promote", "--host", "127.0.0.1")
-	b.run("promote", "--yes", "--host", "127.0.0.1", "--leafnode-listen", b.leafnodes)
-	b.serve()
-	c.run("join", b.invite("site-c"))
-	c.serve()
+	b.Run("promote", "--yes", "--host", "127.0.0.1", "--leafnode-listen", b.LeafnodeAddress)
+	b.Serve()
+	c.Run("join", b.Invite("site-c"))
+	c.Serve()
 	for _, m := range []*machine{b, c} {
 		m.has(5)
-		m.run("sites", "forget", "site-a")
+		m.Run("sites", "forget", "site-a")
 	}
 	b.isHealthy()
 	c.isHealthy()
-	if now := b.run("identity", "show") + c.run("identity", "show"); now != keys {
+	if now := b.Run("identity", "show") + c.Run("identity", "show"); now != keys {
 		t.Errorf("the signing keys changed from %s to %s", keys, now)
 	}
 }

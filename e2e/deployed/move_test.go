@@ -16,39 +16,39 @@ import (
 func TestBackupMovesSiteBetweenDatabases(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, "frankfurt")
-	m.init()
-	m.serve()
+	m.Init()
+	m.Serve()
 	m.raise("on SQLite")
-	m.run("people", "add", "ana", "--role", "admin")
-	before := m.run("alerts", "--json")
-	m.stop()
-	first, withSQLite := m.backUp(), m.env
+	m.Run("people", "add", "ana", "--role", "admin")
+	before := m.Run("alerts", "--json")
+	m.Stop()
+	first, withSQLite := m.backUp(), m.Env
 
-	m.env = append(slices.Clone(m.env), "DATABASE_URL="+sitetest.Database(t))
+	m.Env = append(slices.Clone(m.Env), "DATABASE_URL="+sitetest.Database(t))
 	m.fails("restore move.tar.gz", "serve")
-	m.run("restore", first)
-	m.run("sharing", "resume", "--yes")
-	m.serve()
-	if after := m.run("alerts", "--json"); after != before || !strings.Contains(after, "on SQLite") {
+	m.Run("restore", first)
+	m.Run("sharing", "resume", "--yes")
+	m.Serve()
+	if after := m.Run("alerts", "--json"); after != before || !strings.Contains(after, "on SQLite") {
 		t.Errorf("the alerts have changed from %s to %s", before, after)
 	}
 	m.prints("ana admin link not used yet", "people")
 	m.raise("on PostgreSQL")
-	m.stop()
+	m.Stop()
 	if names, err := exec.Command("tar", "-tf", m.backUp()).Output(); err != nil ||
 		strings.Contains(string(names), "auroramesh.db") {
 		t.Errorf("the backup contains %s (%v), want no old database", names, err)
 	}
 
-	m.run("restore", first) // by mistake
-	kept, err := filepath.Glob(filepath.Join(m.dir, "replaced-*.tar.gz"))
+	m.Run("restore", first) // by mistake
+	kept, err := filepath.Glob(filepath.Join(m.Dir, "replaced-*.tar.gz"))
 	if err != nil || len(kept) != 1 {
 		t.Fatalf("the replaced databases are %v (%v), want one", kept, err)
 	}
-	m.env = withSQLite
-	m.run("restore", kept[0])
-	m.run("sharing", "resume", "--yes")
-	m.serve()
+	m.Env = withSQLite
+	m.Run("restore", kept[0])
+	m.Run("sharing", "resume", "--yes")
+	m.Serve()
 	m.raise("on SQLite again")
 	m.has(3)
 	m.prints("ana admin link not used yet", "people")

@@ -16,7 +16,7 @@ import (
 // says runs a command that must succeed, and must print each wanted text as its output or as a warning.
 func (m *machine) says(args []string, wants ...string) {
 	m.t.Helper()
-	out := sitetest.Command(m.t, m.env, "sh", append([]string{"-c", `"$0" "$@" 2>&1`, m.programs.auroramesh}, args...)...)
+	out := sitetest.Command(m.t, m.Env, "sh", append([]string{"-c", `"$0" "$@" 2>&1`, sitetest.Program(m.t)}, args...)...)
 	for _, want := range wants {
 		if !strings.Contains(string(out), want) {
 			m.t.Errorf("%s at %s printed %q, want %q", args[0], m.id, out, want)
@@ -34,18 +34,18 @@ func (m *machine) logs(p *sitetest.Process, want string, n int) {
 
 func TestOwnFunctionsFollowJoinAndPromote(t *testing.T) {
 	t.Parallel()
-	berlin, paris := newMachine(t, "berlin"), newMachine(t, "paris")
-	berlin.init()
-	berlin.serve()
-	paris.serve(append(paris.addresses(), "--site", paris.id)...)
+	berlin, paris := newMachine(t, "berlin"), newProcess(t, "paris")
+	berlin.Init()
+	berlin.Serve()
+	paris.Serve(append(paris.AddressFlags(), "--site", paris.id)...)
 	add := []string{"functions", "add", "owner", "--on", "alert"}
-	paris.run(add...)
-	paris.run("functions", "add", "remote", "--on", "alert")
-	file, copied := filepath.Join(paris.dir, "functions", "owner.json"), filepath.Join(paris.home, "copy.json")
+	paris.Run(add...)
+	paris.Run("functions", "add", "remote", "--on", "alert")
+	file, copied := filepath.Join(paris.Dir, "functions", "owner.json"), filepath.Join(paris.Home, "copy.json")
 	sitetest.Command(t, nil, "cp", file, copied)
-	sitetest.Command(t, nil, "mv", filepath.Join(paris.dir, "functions", "remote.json"), paris.home)
+	sitetest.Command(t, nil, "mv", filepath.Join(paris.Dir, "functions", "remote.json"), paris.Home)
 	start := func(name, file string) *sitetest.Process {
-		p := sitetest.Start(t, paris.home, name, paris.env, paris.programs.auroramesh,
+		p := sitetest.Start(t, paris.Home, name, paris.Env, sitetest.Program(t),
 			"functions", "run", "owner", "--creds", file, "--", "/bin/true")
 		paris.logs(p, "waiting for events", 1)
 		return p
@@ -53,12 +53,12 @@ func TestOwnFunctionsFollowJoinAndPromote(t *testing.T) {
 	local, withCopy := start("local", file), start("with-copy", copied)
 
 	for i, args := range [][]string{
-		{"join", berlin.invite("paris")},
-		{"promote", "--yes", "--host", "127.0.0.1", "--leafnode-listen", paris.leafnodes},
+		{"join", berlin.Invite("paris")},
+		{"promote", "--yes", "--host", "127.0.0.1", "--leafnode-listen", paris.LeafnodeAddress},
 	} {
 		paris.says(args, file+". Replace each copy", "remote.json was moved")
-		paris.stop()
-		paris.serve()
+		paris.Stop()
+		paris.Serve()
 		paris.logs(local, "reconnected to NATS", i+1)
 	}
 	paris.logs(withCopy, "has another authority than "+copied, 1)
@@ -76,22 +76,22 @@ func TestOwnFunctionsFollowJoinAndPromote(t *testing.T) {
 
 func TestHostNamesSurvivePromote(t *testing.T) {
 	t.Parallel()
-	berlin := newMachine(t, "berlin")
-	berlin.init()
-	berlin.serve()
+	berlin := newProcess(t, "berlin")
+	berlin.Init()
+	berlin.Serve()
 	london := berlin.add("london", "--host", "london.example")
 	paris := berlin.add("paris", "--host", "paris.example", "--host", "192.0.2.7", "--host", "hub.example")
 	berlin.listsAs("current", london, paris)
 	berlin.destroy()
-	london.stop()
-	london.run("promote", "--yes", "--host", "127.0.0.1", "--host", "hub.example", "--leafnode-listen", london.leafnodes)
-	london.serve()
-	paris.says([]string{"join", london.invite("paris")}, "not valid for hub.example.",
+	london.Stop()
+	london.Run("promote", "--yes", "--host", "127.0.0.1", "--host", "hub.example", "--leafnode-listen", london.LeafnodeAddress)
+	london.Serve()
+	paris.says([]string{"join", london.Invite("paris")}, "not valid for hub.example.",
 		"invite paris --again --host paris.example --host 192.0.2.7 --host hub.example")
 	for m, want := range map[*machine][]string{
 		london: {"hub.example", "london.example"}, paris: {"paris.example", "192.0.2.7"},
 	} {
-		site, err := enrol.Dir(m.dir).Read()
+		site, err := enrol.Dir(m.Dir).Read()
 		if err != nil {
 			t.Fatal(err)
 		}

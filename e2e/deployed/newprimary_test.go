@@ -57,7 +57,7 @@ func raiseSteadily(t *testing.T, sites ...*machine) (stop func() int) {
 // prepare runs promote --prepare, and returns the arguments of the command that it prints for the other sites.
 func (m *machine) prepare(flags ...string) []string {
 	m.t.Helper()
-	out := m.run(append([]string{"promote", "--prepare"}, flags...)...)
+	out := m.Run(append([]string{"promote", "--prepare"}, flags...)...)
 	command := regexp.MustCompile(`join --follow .*`).FindString(out)
 	if command == "" {
 		m.t.Fatalf("promote --prepare printed %q, want the command for the other sites", out)
@@ -88,9 +88,9 @@ func (m *machine) gets(title string, from *machine) {
 }
 
 func TestSixSitesChangeTheirPrimaryUnderLoad(t *testing.T) {
-	frankfurt := newMachine(t, "frankfurt")
-	frankfurt.init()
-	frankfurt.serve()
+	frankfurt := newProcess(t, "frankfurt")
+	frankfurt.Init()
+	frankfurt.Serve()
 	london := frankfurt.addStandby("london")
 	paris, madrid, rome, oslo := frankfurt.add("paris"), frankfurt.add("madrid"), frankfurt.add("rome"), frankfurt.add("oslo")
 	frankfurt.listsAs("current", london, paris, madrid, rome, oslo)
@@ -101,12 +101,12 @@ func TestSixSitesChangeTheirPrimaryUnderLoad(t *testing.T) {
 
 	follow := london.prepare()
 	for _, m := range []*machine{paris, madrid, rome, oslo} {
-		m.run(follow...)
+		m.Run(follow...)
 	}
-	oslo.stop()
+	oslo.Stop()
 	london.says([]string{"promote", "--yes"}, "Ready: madrid, oslo, paris, rome.")
-	london.stop()
-	london.serve()
+	london.Stop()
+	london.Serve()
 	london.listsAs("current", paris, madrid, rome)
 	total := stopLoad()
 	for _, m := range online {
@@ -117,35 +117,36 @@ func TestSixSitesChangeTheirPrimaryUnderLoad(t *testing.T) {
 			t.Errorf("the alerts at %s paused for %v, want at most 30 s", m.id, pause)
 		}
 	}
-	oslo.serve()
+	oslo.Serve()
 	oslo.has(total)
 	oslo.prints("FEDERATION_PRIMARY london", "config", "show")
 
-	london.run("authority", "retire", "frankfurt")
+	london.Run("authority", "retire", "frankfurt")
 	vienna := london.addStandby("vienna")
 	london.listsAs("current", paris, madrid, rome, oslo, vienna)
-	paris.dials(london.leafnodes, vienna.leafnodes)
+	paris.dials(london.LeafnodeAddress, vienna.LeafnodeAddress)
 	paris.isHealthy()
 	london.isHealthy()
-	london.stop()
+	london.Stop()
 	rome.gets("through the new standby", oslo)
 }
 
-// meshWithStandby starts the primary berlin, the standby london and the site paris.
-func meshWithStandby(t *testing.T) (berlin, london, paris *machine) {
-	berlin = newMachine(t, "berlin")
-	berlin.init()
-	berlin.serve()
-	london, paris = berlin.addStandby("london"), berlin.add("paris")
+// meshWithStandby starts the primary berlin, the standby london and the site paris. newHub returns the machines of the
+// first two.
+func meshWithStandby(t *testing.T, newHub func(*testing.T, string) *machine) (berlin, london, paris *machine) {
+	berlin = newHub(t, "berlin")
+	berlin.Init()
+	berlin.Serve()
+	london, paris = berlin.admit(newHub(t, "london"), asStandby...), berlin.add("paris")
 	berlin.listsAs("current", london, paris)
 	return berlin, london, paris
 }
 
 func TestOldPrimaryAndItsKeyGetNowhere(t *testing.T) {
 	t.Parallel()
-	berlin, london, paris := meshWithStandby(t)
+	berlin, london, paris := meshWithStandby(t, newMachine)
 	unknown := berlin.add("unknown")
-	berlin.add("rome").stop()
+	berlin.add("rome").Stop()
 	berlin.listsAs("current", london, paris, unknown)
 	paris.fails("run this command at london", "promote", "--prepare")
 	wrong := strings.Repeat("0", 64)
@@ -159,12 +160,12 @@ func TestOldPrimaryAndItsKeyGetNowhere(t *testing.T) {
 	if !maps.Equal(before, london.files()) {
 		t.Error("a rejected request has changed the standby")
 	}
-	paris.run(follow...)
-	paris.dials(london.leafnodes)
-	paris.run("promote", "--cancel")
+	paris.Run(follow...)
+	paris.dials(london.LeafnodeAddress)
+	paris.Run("promote", "--cancel")
 	london.prints(`paris joined \S+ \S+ not ready`, "promote", "--prepare")
-	paris.dials(berlin.leafnodes, london.leafnodes)
-	paris.run(follow...)
+	paris.dials(berlin.LeafnodeAddress, london.LeafnodeAddress)
+	paris.Run(follow...)
 
 	late := berlin.add("late")
 	berlin.listsAs("current", london, late)
@@ -172,8 +173,8 @@ func TestOldPrimaryAndItsKeyGetNowhere(t *testing.T) {
 	late.fails("joined after the preparation", follow...)
 	berlin.prints("paris [^a-z]*enrolled [^,]* outdated, connected to the standby", "authority", "list")
 	london.says([]string{"promote", "--yes"}, "Ready: paris.", "Not ready: rome.")
-	london.stop()
-	london.serve()
+	london.Stop()
+	london.Serve()
 	london.listsAs("current", paris)
 	london.says([]string{"authority", "list"}, "rome has not followed")
 	london.prints("berlin revoked .* unknown revoked", "authority", "list")
@@ -183,8 +184,8 @@ func TestOldPrimaryAndItsKeyGetNowhere(t *testing.T) {
 	late.has(2)
 	exchange("in the new mesh", 3, london, paris)
 	berlin.has(2)
-	paris.fails("from another mesh", "join", berlin.invite("paris", "--again"))
-	berlin.stop()
+	paris.fails("from another mesh", "join", berlin.Invite("paris", "--again"))
+	berlin.Stop()
 	unknown.explains(federation.ConnectionOtherMesh, "If the mesh has a new primary")
 }
 
@@ -192,12 +193,12 @@ func TestOldPrimaryAndItsKeyGetNowhere(t *testing.T) {
 // signature of the old primary.
 func (m *machine) rejectsCertificateOf(old, site *machine) {
 	m.t.Helper()
-	remote, err := enrol.Dir(site.dir).Remote()
+	remote, err := enrol.Dir(site.Dir).Remote()
 	m.check(err)
 	if e := hubdial.Check(m.t.Context(), remote, time.Now())[0]; e != nil {
 		m.t.Errorf("the real certificate is rejected: %s", e.Problem)
 	}
-	ca, err := tls.LoadX509KeyPair(old.dir+"/authority/ca.crt", old.dir+"/authority/ca.key")
+	ca, err := tls.LoadX509KeyPair(old.Dir+"/authority/ca.crt", old.Dir+"/authority/ca.key")
 	m.check(err)
 	forged := remote.TLSConfig.Certificates[0]
 	der, err := x509.CreateCertificate(rand.Reader, forged.Leaf, ca.Leaf, forged.Leaf.PublicKey, ca.PrivateKey)
@@ -213,9 +214,9 @@ func (m *machine) rejectsCertificateOf(old, site *machine) {
 func (m *machine) killsAfter(args []string, files ...string) {
 	m.t.Helper()
 	for _, name := range files {
-		path := filepath.Join(m.dir, name)
+		path := filepath.Join(m.Dir, name)
 		before, missing := os.Stat(path)
-		p := sitetest.Start(m.t, m.home, "killed", m.env, m.programs.auroramesh, args...)
+		p := sitetest.Start(m.t, m.Home, "killed", m.Env, sitetest.Program(m.t), args...)
 		for ended := false; !ended; { // without a pause, because a step takes a millisecond
 			if now, err := os.Stat(path); err == nil && (missing != nil || !os.SameFile(before, now)) {
 				break
@@ -228,7 +229,7 @@ func (m *machine) killsAfter(args []string, files ...string) {
 
 func TestKilledChangeOfPrimaryCanBeContinued(t *testing.T) {
 	t.Parallel()
-	berlin, london, paris := meshWithStandby(t)
+	berlin, london, paris := meshWithStandby(t, newProcess)
 	rome := berlin.add("rome")
 	berlin.listsAs("current", london, rome)
 	london.gets("before", rome)
@@ -238,20 +239,20 @@ func TestKilledChangeOfPrimaryCanBeContinued(t *testing.T) {
 	follow := london.prepare()
 	for _, m := range []*machine{paris, rome} {
 		m.killsAfter(follow, "next-primary.json")
-		m.run(follow...)
-		m.stop()
+		m.Run(follow...)
+		m.Stop()
 	}
 	london.killsAfter([]string{"promote", "--yes"}, next+"register.json", "authority/ca.key", "server.key", "ca.crt", "site.env")
 	london.prints("(is|already) the primary", "promote", "--yes")
-	london.serving.Kill(t)
-	london.serve()
+	london.Kill()
+	london.Serve()
 
 	paris.killsAfter([]string{"serve"}, "site.key")
-	paris.serve()
+	paris.Serve()
 	rome.prints("run auroramesh "+strings.Join(follow, " "), "doctor")
 	rome.killsAfter(follow, "site.key", "site.env", "site.crt", "ca.crt")
 	rome.says(follow, "follows london")
-	rome.serve()
+	rome.Serve()
 	london.listsAs("current", paris, rome)
 	exchange("after the kills", 4, london, paris, rome)
 }

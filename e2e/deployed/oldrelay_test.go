@@ -16,28 +16,28 @@ func TestRevokedSiteGetsNothingThroughRelayWithOldList(t *testing.T) {
 		t.Run(remedy, func(t *testing.T) {
 			t.Parallel()
 			berlin := newMachine(t, "berlin")
-			berlin.init()
+			berlin.Init()
 			near, far := sitetest.FreeAddress(t), sitetest.FreeAddress(t)
 			routes := []string{sitetest.FreeAddress(t), sitetest.FreeAddress(t)}
 			for i, relay := range [][2]string{{"near", near}, {"far", far}} {
-				berlin.run("authority", "relay", relay[0], "--host", "127.0.0.1", "--listen", sitetest.FreeAddress(t),
+				berlin.Run("authority", "relay", relay[0], "--host", "127.0.0.1", "--listen", sitetest.FreeAddress(t),
 					"--leafnode-listen", relay[1], "--cluster-listen", routes[i], "--route", routes[1-i])
 			}
-			berlin.run("authority", "enrol", "berlin", "--hub", near)
+			berlin.Run("authority", "enrol", "berlin", "--hub", near)
 			// The relay far runs from a copy that the authority does not know, as if on another machine.
-			authority, copied := filepath.Join(berlin.dir, "authority"), t.TempDir()
+			authority, copied := filepath.Join(berlin.Dir, "authority"), t.TempDir()
 			copyFar := func() { sitetest.Command(t, nil, "cp", "-rT", filepath.Join(authority, "far"), copied) }
-			token := berlin.invite("madrid", "--hub", far)
+			token := berlin.Invite("madrid", "--hub", far)
 			copyFar()
-			sitetest.StartNATS(t, berlin.programs.nats, filepath.Join(authority, "near"), nats.RelayFile)
-			sitetest.StartNATS(t, berlin.programs.nats, copied, nats.RelayFile)
-			berlin.serve()
+			sitetest.StartNATS(t, filepath.Join(authority, "near"), nats.RelayFile)
+			sitetest.StartNATS(t, copied, nats.RelayFile)
+			berlin.Serve()
 			madrid := newMachine(t, "madrid")
-			madrid.run(append([]string{"join", token}, madrid.addresses()...)...)
-			madrid.serve()
+			madrid.Run(append([]string{"join", token}, madrid.AddressFlags()...)...)
+			madrid.Serve()
 			paris := berlin.add("paris", "--hub", near)
 			copyFar()
-			berlin.run("authority", "apply")
+			berlin.Run("authority", "apply")
 			exchange("before", 3, berlin, paris, madrid)
 
 			berlin.prints("madrid may still be connected", "authority", "revoke", "madrid", "--yes")
@@ -47,7 +47,7 @@ func TestRevokedSiteGetsNothingThroughRelayWithOldList(t *testing.T) {
 			exchange("after the revocation", 5, berlin, paris)
 
 			rebuilt := newMachine(t, "madrid")
-			rebuilt.run(append([]string{"join", berlin.invite("madrid", "--hub", near)}, rebuilt.addresses()...)...)
+			rebuilt.Join(berlin.Site, "--hub", near)
 			berlin.prints("add --admit madrid", "authority", "apply")
 			exchange("while it waits", 7, berlin, paris)
 			berlin.listsAs("waiting", rebuilt)
@@ -55,12 +55,12 @@ func TestRevokedSiteGetsNothingThroughRelayWithOldList(t *testing.T) {
 
 			if remedy == "update" {
 				copyFar()
-				berlin.run("authority", "apply")
+				berlin.Run("authority", "apply")
 			} else {
-				madrid.stop()
+				madrid.Stop()
 				berlin.prints("near is up to date", "authority", "apply", "--admit", "madrid")
 			}
-			rebuilt.serve()
+			rebuilt.Serve()
 			berlin.listsAs("current", rebuilt)
 			rebuilt.prints("while it waits at berlin", "alerts", "--json")
 			if remedy == "update" {

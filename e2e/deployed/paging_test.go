@@ -53,18 +53,18 @@ func startPaging(t *testing.T, berlin, paris, lisbon *machine, repeat string) (p
 		t.Fatalf("Alertmanager would not use the stand-in: %s", config)
 	}
 	start := func(name string) *sitetest.Process {
-		return sitetest.Start(t, berlin.home, name, nil, testprogram.Find(t, "alertmanager", "prometheus-alertmanager"),
+		return sitetest.Start(t, berlin.Home, name, nil, testprogram.Find(t, "alertmanager", "prometheus-alertmanager"),
 			"--config.file="+berlin.write("alertmanager.yml", config), "--storage.path="+t.TempDir(),
 			"--web.listen-address="+address, "--cluster.listen-address=")
 	}
 	alertmanager := start("alertmanager")
-	berlin.init()
+	berlin.Init()
 	for _, m := range []*machine{berlin, paris, lisbon} {
 		if m != berlin {
-			m.run(append([]string{"join", berlin.invite(m.id)}, m.addresses()...)...)
+			m.Join(berlin.Site)
 		}
-		m.env = append(m.env, "NOTIFY_FILE="+m.write("notify.yaml", local(files[1][1])))
-		m.serve()
+		m.Env = append(m.Env, "NOTIFY_FILE="+m.write("notify.yaml", local(files[1][1])))
+		m.Serve()
 	}
 	return pagerDuty, func() { alertmanager.Kill(t); start("restarted") }
 }
@@ -73,7 +73,7 @@ func TestKilledSiteOpensOneIncidentUntilItsReturn(t *testing.T) {
 	t.Parallel()
 	berlin, paris, lisbon := newMachine(t, "berlin"), newMachine(t, "paris"), newMachine(t, "lisbon")
 	pagerDuty, _ := startPaging(t, berlin, paris, lisbon, "1m")
-	rome := berlin.add("rome")
+	rome := berlin.admit(newProcess(t, "rome"))
 	for _, m := range []*machine{berlin, paris, lisbon} {
 		m.prints("All 4 sites are connected", "topology")
 	}
@@ -83,7 +83,7 @@ func TestKilledSiteOpensOneIncidentUntilItsReturn(t *testing.T) {
 			return slices.Equal(slices.Collect(maps.Values(incidents(t, pagerDuty, ""))), []string{action})
 		})
 	}
-	rome.serving.Kill(t)
+	rome.Kill()
 	await("trigger")
 	pagerDuty.gets(t, "rome is cut off")
 	for _, m := range []*machine{berlin, paris, lisbon} {
@@ -94,13 +94,13 @@ func TestKilledSiteOpensOneIncidentUntilItsReturn(t *testing.T) {
 		})
 	}
 	await("trigger")
-	rome.serve()
+	rome.Serve()
 	await("resolve")
 }
 
 func TestThreeSitesPageOnceUntilSomebodyTakesAlert(t *testing.T) {
 	t.Parallel()
-	berlin, paris, lisbon := newMachine(t, "berlin"), newMachine(t, "paris"), newMachine(t, "lisbon")
+	berlin, paris, lisbon := newMachine(t, "berlin"), newMachine(t, "paris"), newProcess(t, "lisbon")
 	pagerDuty, restart := startPaging(t, berlin, paris, lisbon, "5s")
 	exchange("before", 3, berlin, paris, lisbon)
 	const title = "Ransomware on the file server"
@@ -115,7 +115,7 @@ func TestThreeSitesPageOnceUntilSomebodyTakesAlert(t *testing.T) {
 	pagerDuty.gets(t, "Alert with the label red")
 	paris.has(4)
 	berlin.has(4)
-	lisbon.serving.Kill(t)
+	lisbon.Kill()
 	isResolved := func(text string) bool {
 		all := incidents(t, pagerDuty, text)
 		if len(all) != 1 {
@@ -140,7 +140,7 @@ func TestThreeSitesPageOnceUntilSomebodyTakesAlert(t *testing.T) {
 	paris.write("notify.yaml", "targets: [")
 	natstest.Within(t, time.Minute, "the incident ends", func() bool { return isResolved(title) })
 	pagerDuty.gets(t, "The file NOTIFY_FILE is not valid (paris)")
-	berlin.run("notify", "test", "pager")
+	berlin.Run("notify", "test", "pager")
 	pagerDuty.gets(t, "AuroraTest")
 	if leaked := pagerDuty.with("secret"); len(leaked) > 0 {
 		t.Errorf("PagerDuty has got %q", leaked)

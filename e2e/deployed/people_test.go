@@ -23,14 +23,14 @@ func submit(p *browsertest.Page, action, fields, want string) {
 // The steps are those of docs/setup/access.md.
 func TestFirstAdministratorAddsPersonAndSiteInBrowser(t *testing.T) {
 	t.Parallel()
-	a, b := newMachine(t, "site-a"), newMachine(t, "site-b")
-	browser, base := browsertest.Start(t), "http://"+a.http
+	a, b := newProcess(t, "site-a"), newMachine(t, "site-b")
+	browser, base := browsertest.Start(t), "http://"+a.HTTPAddress
 	const passwords = `{password: 'four quiet herons', repeated: 'four quiet herons'}`
-	a.env = append(a.env, "HTTP_AUTH=required")
-	if out := a.serve(append(a.addresses(), "--site", a.id)...); !strings.Contains(out, "people add NAME --role admin") {
+	a.Env = append(a.Env, "HTTP_AUTH=required")
+	if out := a.Serve(append(a.AddressFlags(), "--site", a.id)...); !strings.Contains(out, "people add NAME --role admin") {
 		t.Errorf("serve does not say how to add an administrator:\n%s", out)
 	}
-	link := strings.TrimSpace(a.run("people", "add", "ana", "--role", "admin"))
+	link := strings.TrimSpace(a.Run("people", "add", "ana", "--role", "admin"))
 	p := browser.Open(t, strings.Replace(link, "localhost", "127.0.0.1", 1), browsertest.Desk)
 	p.Expect("Failed to load resource") // restarts and rejected forms
 	open := func(address, want string) {
@@ -44,20 +44,20 @@ func TestFirstAdministratorAddsPersonAndSiteInBrowser(t *testing.T) {
 	submit(p, "/sign-in/link", passwords, "Sign out")
 	open(base+"/settings", "auroramesh init site-a")
 
-	a.stop()
-	a.init()
-	a.serve()
+	a.Stop()
+	a.Init()
+	a.Serve()
 	open(base+"/settings", "off in the console")
 	const invite = `(r => { r.open('POST', '/api/v1/federation/invitations', false);
 		r.setRequestHeader('Content-Type', 'application/json'); r.send('{"site_id":"site-c"}'); return r.status })(new XMLHttpRequest)`
 	if status := browsertest.Eval[int](p, invite); status != 409 {
 		t.Errorf("an invitation without the setting returns %d", status)
 	}
-	a.stop()
-	a.env = append(a.env, "CONSOLE_MAY_INVITE=true")
-	a.serve()
+	a.Stop()
+	a.Env = append(a.Env, "CONSOLE_MAY_INVITE=true")
+	a.Serve()
 
-	key := regexp.MustCompile(`amk_\w+`).FindString(a.run("api-key", "create", "--name", "ops", "--scope", "admin"))
+	key := regexp.MustCompile(`amk_\w+`).FindString(a.Run("api-key", "create", "--name", "ops", "--scope", "admin"))
 	open(base+"/sign-in?again=1&next=/settings", "Sign in")
 	browsertest.Eval[bool](p, `!document.querySelector('form').remove()`) // leaves the form for a key
 	submit(p, "/sign-in", `{key: '`+key+`'}`, "Invite a site")
@@ -67,13 +67,13 @@ func TestFirstAdministratorAddsPersonAndSiteInBrowser(t *testing.T) {
 	submit(p, "/settings/sites", `{site_id: 'site-b', hosts: 'b.example:80'}`, "A host name")
 	submit(p, "/settings/sites", `{hosts: 'b.example'}`, "auroramesh join")
 	p.Accessible()
-	b.run(append(strings.Fields(secret())[1:], b.addresses()...)...)
-	b.serve()
-	a.api[0] = client(t, a.http, key)
+	b.Run(append(strings.Fields(secret())[1:], b.AddressFlags()...)...)
+	b.Serve()
+	a.api[0] = client(t, a.HTTPAddress, key)
 	b.raise("from the new site")
 	a.has(1)
-	p.Expect("request to another host: http://" + b.http)
-	open("http://"+b.http+"/settings/sites", "Enrolled")
+	p.Expect("request to another host: http://" + b.HTTPAddress)
+	open("http://"+b.HTTPAddress+"/settings/sites", "Enrolled")
 
 	open(base+"/settings/people", "Add a person")
 	submit(p, "/settings/people", `{name: 'ben'}`, "only to ben")
@@ -87,9 +87,9 @@ func TestFirstAdministratorAddsPersonAndSiteInBrowser(t *testing.T) {
 	open(link, "Choose a password")
 	submit(p, "/sign-in/link", passwords, "from the new site")
 
-	a.stop()
-	a.run("restore", backup)
-	a.serve()
+	a.Stop()
+	a.Run("restore", backup)
+	a.Serve()
 	open(link, "was used")
 	a.prints(`ana admin password .* ben analyst needs a new link`, "people")
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 func (m *machine) check(err error) {
@@ -28,7 +27,7 @@ func (m *machine) check(err error) {
 // write writes a file into the home directory, and returns its path.
 func (m *machine) write(name, text string) string {
 	m.t.Helper()
-	path := filepath.Join(m.home, name)
+	path := filepath.Join(m.Home, name)
 	m.check(os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
@@ -36,7 +35,7 @@ func (m *machine) write(name, text string) string {
 // page returns the status and the text of a route.
 func (m *machine) page(path string) (int, string) {
 	m.t.Helper()
-	response, err := http.Get("http://" + m.http + path)
+	response, err := http.Get("http://" + m.HTTPAddress + path)
 	m.check(err)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
@@ -55,11 +54,11 @@ func (p place) read() string {
 		_, text := p.at.page(p.path)
 		return text
 	}
-	out, err := sitetest.Try(p.at.t, p.at.env, p.at.programs.auroramesh, "doctor")
+	out, err := p.at.Try("doctor")
 	if err != nil {
-		out = append(out, err.Error()...)
+		out += err.Error()
 	}
-	text, _, _ := strings.Cut(string(out), "CHECK")
+	text, _, _ := strings.Cut(out, "CHECK")
 	return text
 }
 

@@ -10,7 +10,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -22,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -78,17 +78,17 @@ func (r *receiver) gets(t *testing.T, text string) {
 // pairWith starts a primary and a secondary. prepare returns further settings of the secondary.
 func pairWith(t *testing.T, prepare func(*machine) []string) (berlin, lisbon *machine) {
 	berlin, lisbon = newMachine(t, "berlin"), newMachine(t, "lisbon")
-	berlin.init()
-	berlin.serve()
-	lisbon.run(append([]string{"join", berlin.invite("lisbon")}, lisbon.addresses()...)...)
-	lisbon.env = append(lisbon.env, prepare(lisbon)...)
-	lisbon.serve()
+	berlin.Init()
+	berlin.Serve()
+	lisbon.Join(berlin.Site)
+	lisbon.Env = append(lisbon.Env, prepare(lisbon)...)
+	lisbon.Serve()
 	lisbon.hasNoProblem()
 	return berlin, lisbon
 }
 
 func (m *machine) databaseURL() string {
-	return sitetest.Setting(sitetest.Settings(m.t, m.dir), "DATABASE_URL")
+	return sitetest.Setting(sitetest.Settings(m.t, m.Dir), "DATABASE_URL")
 }
 
 func (m *machine) store() *store.Store {
@@ -163,7 +163,7 @@ func TestProblemsOfStateOfSiteAreShownEverywhere(t *testing.T) {
 	var valid []byte
 	berlin, m := pairWith(t, func(m *machine) []string {
 		var err error
-		valid, err = os.ReadFile(filepath.Join(m.dir, "ca.crt"))
+		valid, err = os.ReadFile(filepath.Join(m.Dir, "ca.crt"))
 		m.check(err)
 		return []string{"CERTIFICATE_FILES=" + m.write("proxy.crt", string(valid))}
 	})
@@ -186,7 +186,7 @@ func TestProblemsOfStateOfSiteAreShownEverywhere(t *testing.T) {
 		if _, text := berlin.page("/mesh"); strings.Contains(text, "Port scan") {
 			t.Error("the peer has the title of the rule")
 		}
-		m.run("mutes", "add", "--title", "Port scan", "--reason", "our scanner")
+		m.Run("mutes", "add", "--title", "Port scan", "--reason", "our scanner")
 	})
 
 	for reason, p := range map[federation.HoldReason]problems.Problem{
@@ -195,7 +195,7 @@ func TestProblemsOfStateOfSiteAreShownEverywhere(t *testing.T) {
 	} {
 		_, err = m.store().SetHold(ctx, reason, true, time.Now())
 		m.check(err)
-		m.hasProblem(berlin, p.Kind, p.Title, func() { m.run("sharing", "resume", "--yes") })
+		m.hasProblem(berlin, p.Kind, p.Title, func() { m.Run("sharing", "resume", "--yes") })
 	}
 
 	change := func(statement string) {
@@ -266,14 +266,12 @@ func TestProblemOfFullDiskIsShownEverywhere(t *testing.T) {
 func TestProblemsBetweenSitesAreShownEverywhere(t *testing.T) {
 	t.Parallel()
 	berlin, london := newMachine(t, "berlin"), newMachine(t, "london")
-	berlin.init()
-	berlin.serve()
-	firewall := natstest.LinkProxy(t, london.leafnodes)
-	_, port, _ := net.SplitHostPort(firewall.Addr())
-	token := berlin.invite("london", "--standby", "--host", "127.0.0.1", "--port", port)
-	london.run(append([]string{"join", token, "--leafnode-listen", london.leafnodes}, london.addresses()...)...)
-	london.env = append(london.env, "FEDERATION_DEGRADED_AFTER_SECONDS=10")
-	london.serve()
+	berlin.Init()
+	berlin.Serve()
+	firewall := natstest.LinkProxy(t, london.LeafnodeAddress)
+	london.Join(berlin.Site, meshtest.StandbyFlags(firewall.Addr())...)
+	london.Env = append(london.Env, "FEDERATION_DEGRADED_AFTER_SECONDS=10")
+	london.Serve()
 	paris := berlin.add("paris")
 	berlin.prints("paris .* current$", "authority", "list")
 	paris.hasNoProblem()

@@ -41,8 +41,8 @@ func forward(site net.Conn, address string, breaks bool) {
 func TestSiteConnectsAfterHubClosesDuringHandshake(t *testing.T) {
 	t.Parallel()
 	berlin, paris := newMachine(t, "berlin"), newMachine(t, "paris")
-	berlin.init()
-	berlin.serve()
+	berlin.Init()
+	berlin.Serve()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -51,11 +51,11 @@ func TestSiteConnectsAfterHubClosesDuringHandshake(t *testing.T) {
 	var toBreak atomic.Int32
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			go forward(conn, berlin.leafnodes, toBreak.Add(-1) >= 0)
+			go forward(conn, berlin.LeafnodeAddress, toBreak.Add(-1) >= 0)
 		}
 	}()
-	paris.run(append([]string{"join", berlin.invite("paris", "--hub", l.Addr().String())}, paris.addresses()...)...)
+	paris.Join(berlin.Site, "--hub", l.Addr().String())
 	toBreak.Store(3)
-	paris.serve()
+	paris.Serve()
 	exchange("after the broken handshake", 2, berlin, paris)
 }

@@ -3,7 +3,6 @@
 package deployed_test
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -19,26 +18,21 @@ import (
 // A primary with PostgreSQL forwards alerts between two secondaries. It must also forward the alerts that it has stored
 // but not yet forwarded when it is killed.
 func TestKilledPrimaryForwardsAlertsAfterRestart(t *testing.T) {
-	if os.Getenv(wanted) == "" {
-		t.Skip("SKIPPED, NOT RUN AS DEPLOYED: set " + wanted + "=1")
-	}
-	p, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
+	t.Parallel()
+	needDeployed(t)
 	const relayMode = "FEDERATION_EXCHANGE=hub"
 	dir, leafnodes := filepath.Join(t.TempDir(), "sites"), sitetest.FreeAddress(t)
-	sitetest.Command(t, nil, p.auroramesh, "authority", "init", "--primary", "site-a", "--dir", dir, "--host", "127.0.0.1",
+	sitetest.Command(t, nil, sitetest.Program(t), "authority", "init", "--primary", "site-a", "--dir", dir, "--host", "127.0.0.1",
 		"--listen", sitetest.FreeAddress(t),
 		"--http-listen", sitetest.FreeAddress(t), "--leafnode-listen", leafnodes, "--database-url", sitetest.Database(t))
 	primary := filepath.Join(dir, "site-a")
-	a := whole(t, p, primary, nats.HubFile, relayMode)
+	a := whole(t, primary, nats.HubFile, relayMode)
 	answers(t, a) // the server may reject a connection while it reloads its configuration
 	var secondaries []*deployed
 	for _, id := range []string{"site-b", "site-c"} {
-		sitetest.Command(t, nil, p.auroramesh, "authority", "enrol", id, "--dir", dir, "--hub", leafnodes, "--listen",
+		sitetest.Command(t, nil, sitetest.Program(t), "authority", "enrol", id, "--dir", dir, "--hub", leafnodes, "--listen",
 			sitetest.FreeAddress(t), "--http-listen", sitetest.FreeAddress(t))
-		secondaries = append(secondaries, whole(t, p, filepath.Join(dir, id), nats.LeafFile, relayMode))
+		secondaries = append(secondaries, whole(t, filepath.Join(dir, id), nats.LeafFile, relayMode))
 	}
 	b, c := secondaries[0], secondaries[1]
 	relayed(t, b, c)
@@ -56,7 +50,7 @@ func TestKilledPrimaryForwardsAlertsAfterRestart(t *testing.T) {
 		w.Kill(t)
 	}
 	meanwhile := raises(t, b, 0, "while the primary is away")
-	a.start(t, p, primary, nats.HubFile)
+	a.start(t, primary, nats.HubFile)
 	functions.Signal(t, syscall.SIGCONT)
 	for _, raised := range []federation.Alert{held, meanwhile} {
 		arrives(t, b, c, 0, raised)

@@ -3,8 +3,8 @@
 package deployed_test
 
 import (
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,14 +17,14 @@ import (
 
 // whole starts the site in a directory: a NATS server with the configuration file conf, and one process with all
 // functions.
-func whole(t *testing.T, p programs, dir, conf string, more ...string) *deployed {
+func whole(t *testing.T, dir, conf string, more ...string) *deployed {
 	t.Helper()
 	d := &deployed{
 		id:  filepath.Base(dir),
 		env: append(append(sitetest.Settings(t, dir), "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2", "LOG_LEVEL=warn"), more...),
 	}
-	sitetest.Command(t, d.env, p.auroramesh, "migrate")
-	d.start(t, p, dir, conf)
+	sitetest.Command(t, d.env, sitetest.Program(t), "migrate")
+	d.start(t, dir, conf)
 	for _, v := range d.env {
 		if listen, ok := strings.CutPrefix(v, "HTTP_LISTEN="); ok {
 			d.api = []*apiclient.Client{client(t, listen, "")}
@@ -34,40 +34,34 @@ func whole(t *testing.T, p programs, dir, conf string, more ...string) *deployed
 }
 
 // start starts the NATS server and the functions, also after they were killed.
-func (d *deployed) start(t *testing.T, p programs, dir, conf string) {
+func (d *deployed) start(t *testing.T, dir, conf string) {
 	t.Helper()
-	server := sitetest.StartNATS(t, p.nats, dir, conf)
-	d.workers[0] = []*sitetest.Process{server, sitetest.Start(t, dir, "functions", d.env, p.auroramesh, "run")}
+	server := sitetest.StartNATS(t, dir, conf)
+	d.workers[0] = []*sitetest.Process{server, sitetest.Start(t, dir, "functions", d.env, sitetest.Program(t), "run")}
 }
 
 // amongRelays creates an authority with site-a as the primary. site runs `auroramesh authority` on it.
-func amongRelays(t *testing.T) (p programs, dir string, site func(args ...string) string) {
+func amongRelays(t *testing.T) (dir string, site func(args ...string) string) {
 	t.Helper()
-	if os.Getenv(wanted) == "" {
-		t.Skip("SKIPPED, NOT RUN AS DEPLOYED: set " + wanted + "=1")
-	}
-	p, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
+	needDeployed(t)
 	dir = filepath.Join(t.TempDir(), "sites")
 	site = func(args ...string) string {
 		t.Helper()
-		return string(sitetest.Command(t, nil, p.auroramesh, append([]string{"site"}, append(args, "--dir", dir)...)...))
+		return string(sitetest.Command(t, nil, sitetest.Program(t), slices.Concat([]string{"authority"}, args, []string{"--dir", dir})...))
 	}
 	site("init", "--primary", "site-a")
-	return p, dir, site
+	return dir, site
 }
 
 // isRevoked checks that the revocation of site-b has reached all relays, and waits until site-a shows the reason.
 func isRevoked(t *testing.T, a *deployed, printed string, relays ...string) {
 	t.Helper()
 	if want := "Disconnected the leafnode of spiffe://auroramesh/site/site-b/"; !strings.Contains(printed, want) {
-		t.Errorf("site revoke printed %q, want %q", printed, want)
+		t.Errorf("authority revoke printed %q, want %q", printed, want)
 	}
 	for _, name := range relays {
 		if want := "The NATS server " + name + " is up to date."; !strings.Contains(printed, want) {
-			t.Errorf("site revoke printed %q, want %q", printed, want)
+			t.Errorf("authority revoke printed %q, want %q", printed, want)
 		}
 	}
 	natstest.Within(t, sitetest.Timeout, "site-a shows that site-b is rejected", func() bool {
@@ -80,7 +74,8 @@ func isRevoked(t *testing.T, a *deployed, printed string, relays ...string) {
 // Two sites are connected to two relays. Each relay is killed in turn, so that every site loses its relay once. Then
 // one site is revoked, and the other one must show the reason.
 func TestSitesReconnectAfterLossOfEachRelay(t *testing.T) {
-	p, dir, site := amongRelays(t)
+	t.Parallel()
+	dir, site := amongRelays(t)
 	hubs, routes := []string{sitetest.FreeAddress(t), sitetest.FreeAddress(t)}, []string{sitetest.FreeAddress(t),
 		sitetest.FreeAddress(t)}
 	relays := []string{"relay-1", "relay-2"}
@@ -94,9 +89,9 @@ func TestSitesReconnectAfterLossOfEachRelay(t *testing.T) {
 	}
 	var servers []*sitetest.Process
 	for _, name := range relays {
-		servers = append(servers, sitetest.StartNATS(t, p.nats, filepath.Join(dir, name), nats.RelayFile))
+		servers = append(servers, sitetest.StartNATS(t, filepath.Join(dir, name), nats.RelayFile))
 	}
-	a, b := whole(t, p, filepath.Join(dir, "site-a"), nats.LeafFile), whole(t, p, filepath.Join(dir, "site-b"),
+	a, b := whole(t, filepath.Join(dir, "site-a"), nats.LeafFile), whole(t, filepath.Join(dir, "site-b"),
 		nats.LeafFile)
 	a.sees(t, 0)
 	b.sees(t, 0)
@@ -105,7 +100,7 @@ func TestSitesReconnectAfterLossOfEachRelay(t *testing.T) {
 		servers[i].Kill(t)
 		crosses(t, b, a, 0, "without "+name)
 		crosses(t, a, b, 0, "and back without "+name)
-		servers[i] = sitetest.StartNATS(t, p.nats, filepath.Join(dir, name), nats.RelayFile)
+		servers[i] = sitetest.StartNATS(t, filepath.Join(dir, name), nats.RelayFile)
 	}
 
 	isRevoked(t, a, site("revoke", "site-b"), "relay-1", "relay-2")
@@ -114,7 +109,8 @@ func TestSitesReconnectAfterLossOfEachRelay(t *testing.T) {
 // Two regions have one relay and one site each. Alerts must reach the other region. If a site is revoked, its region
 // must disconnect and reject it, and the other region must learn of this.
 func TestRevokeUpdatesRelaysOfEveryRegion(t *testing.T) {
-	p, dir, site := amongRelays(t)
+	t.Parallel()
+	dir, site := amongRelays(t)
 	north := sitetest.FreeAddress(t)
 	for _, relay := range [][]string{
 		{"north-1", "--region", "north", "--gateway-listen", north},
@@ -127,9 +123,9 @@ func TestRevokeUpdatesRelaysOfEveryRegion(t *testing.T) {
 		site("enrol", id, "--region", region, "--listen", sitetest.FreeAddress(t), "--http-listen", sitetest.FreeAddress(t))
 	}
 	for _, name := range []string{"north-1", "south-1"} {
-		sitetest.StartNATS(t, p.nats, filepath.Join(dir, name), nats.RelayFile)
+		sitetest.StartNATS(t, filepath.Join(dir, name), nats.RelayFile)
 	}
-	a, b := whole(t, p, filepath.Join(dir, "site-a"), nats.LeafFile), whole(t, p, filepath.Join(dir, "site-b"),
+	a, b := whole(t, filepath.Join(dir, "site-a"), nats.LeafFile), whole(t, filepath.Join(dir, "site-b"),
 		nats.LeafFile)
 	a.sees(t, 0)
 	b.sees(t, 0)

@@ -24,7 +24,7 @@ var lifetime = cmp.Or(os.Getenv("AURORAMESH_TEST_CERTIFICATE_LIFETIME"), "21s")
 // certificate returns the current certificate of the site.
 func (m *machine) certificate() *x509.Certificate {
 	m.t.Helper()
-	c, err := enrol.Dir(m.dir).Certificate()
+	c, err := enrol.Dir(m.Dir).Certificate()
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -36,13 +36,13 @@ func (m *machine) useRelays() (relays []*sitetest.Process) {
 	m.t.Helper()
 	routes := []string{sitetest.FreeAddress(m.t), sitetest.FreeAddress(m.t)}
 	for i := range routes {
-		m.run("authority", "relay", fmt.Sprint("relay-", i), "--host", "127.0.0.1", "--listen", sitetest.FreeAddress(m.t),
+		m.Run("authority", "relay", fmt.Sprint("relay-", i), "--host", "127.0.0.1", "--listen", sitetest.FreeAddress(m.t),
 			"--leafnode-listen", sitetest.FreeAddress(m.t), "--cluster-listen", routes[i], "--route", routes[1-i])
 	}
-	m.run("authority", "enrol", m.id)
+	m.Run("authority", "enrol", m.id)
 	for i := range routes {
-		dir := filepath.Join(m.dir, "authority", fmt.Sprint("relay-", i))
-		relays = append(relays, sitetest.StartNATS(m.t, m.programs.nats, dir, nats.RelayFile))
+		dir := filepath.Join(m.Dir, "authority", fmt.Sprint("relay-", i))
+		relays = append(relays, sitetest.StartNATS(m.t, dir, nats.RelayFile))
 	}
 	return relays
 }
@@ -53,13 +53,13 @@ func TestMeshUnderLoadRenewsCertificatesFiveTimes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := newMachine(t, "site-a")
-			a.init("--valid", lifetime)
+			a.Init("--valid", lifetime)
 			renewing := []*machine{a}
 			if withRelays {
 				a.useRelays()
 				renewing = nil // its certificate is from `authority enrol`, and lasts a year
 			}
-			a.serve()
+			a.Serve()
 			b, c := a.add("site-b", "--valid", lifetime), a.add("site-c", "--valid", lifetime)
 			renewing = append(renewing, b, c)
 			keys := b.files()["site.key"]
@@ -79,8 +79,8 @@ func TestMeshUnderLoadRenewsCertificatesFiveTimes(t *testing.T) {
 				}
 				return done
 			})
-			b.stop() // a new connection needs the renewed certificates at both ends
-			b.serve()
+			b.Stop() // a new connection needs the renewed certificates at both ends
+			b.Serve()
 			b.raise("after a restart")
 			for _, m := range []*machine{a, b, c} {
 				m.has(raised + 1)
@@ -90,16 +90,16 @@ func TestMeshUnderLoadRenewsCertificatesFiveTimes(t *testing.T) {
 			}
 			t.Logf("%d alerts during five renewals of certificates that last %s", raised, lifetime)
 
-			a.run("authority", "revoke", "site-c")
+			a.Run("authority", "revoke", "site-c")
 			natstest.Within(t, sitetest.Timeout, "the certificate of the revoked site expires", func() bool {
 				return time.Now().After(c.certificate().NotAfter)
 			})
 			// A request that the revocation interrupts can outlast so short a certificate.
 			natstest.Within(t, sitetest.Timeout, "site-c logs that the renewal fails", func() bool {
-				log := c.log()
+				log := c.Log()
 				return strings.Contains(log, "renewing the certificate") || strings.Contains(log, "the certificate expired at")
 			})
-			if n := strings.Count(a.log(), "authentication error"); n > 2 {
+			if n := strings.Count(a.Log(), "authentication error"); n > 2 {
 				t.Errorf("the primary has logged %d rejected connections, want at most one per minute", n)
 			}
 			crosses(t, b.deployed, a.deployed, 0, "after the revocation")
@@ -110,27 +110,27 @@ func TestMeshUnderLoadRenewsCertificatesFiveTimes(t *testing.T) {
 func TestSitesWithExpiredCertificatesWorkAndRecover(t *testing.T) {
 	t.Parallel()
 	a := newMachine(t, "site-a")
-	a.init("--valid", "15s")
-	a.serve()
+	a.Init("--valid", "15s")
+	a.Serve()
 	b := a.add("site-b", "--valid", "10s")
-	b.stop()
-	a.stop()
+	b.Stop()
+	a.Stop()
 	natstest.Within(t, sitetest.Timeout, "both certificates have expired", func() bool {
 		return time.Now().After(a.certificate().NotAfter) && time.Now().After(b.certificate().NotAfter)
 	})
-	a.serve()
-	b.serve()
+	a.Serve()
+	b.Serve()
 	b.raise("with an expired certificate")
-	if out, err := sitetest.Try(t, b.env, b.programs.auroramesh, "doctor"); err == nil ||
-		!strings.Contains(string(out), "join again") {
+	if out, err := b.Try("doctor"); err == nil ||
+		!strings.Contains(out, "join again") {
 		t.Errorf("doctor printed %s with the error %v, want that the site must join again", out, err)
 	}
 	b.fails("the certificate of this site expired", "doctor")
 	natstest.Within(t, sitetest.Timeout, "the primary has renewed its own certificate", func() bool {
-		return strings.Contains(a.log(), "certificate renewed")
+		return strings.Contains(a.Log(), "certificate renewed")
 	})
-	b.stop()
-	b.run("join", a.invite("site-b"))
-	b.serve()
+	b.Stop()
+	b.Run("join", a.Invite("site-b"))
+	b.Serve()
 	a.has(1)
 }

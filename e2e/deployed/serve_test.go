@@ -9,12 +9,12 @@ import (
 	"io/fs"
 	"maps"
 	"net"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -23,55 +23,37 @@ import (
 	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
-// machine is the machine of a site that runs with `auroramesh serve`. The commands find the site in the directory of
-// the user, so they need neither flags nor settings.
+// machine is the machine of a site that runs with `auroramesh serve`, with the checks of this package.
 type machine struct {
+	*meshtest.Site
 	*deployed
-	t           *testing.T
-	programs    programs
-	home, dir   string
-	nats, http  string // addresses
-	leafnodes   string // address at a primary
-	serving     *sitetest.Process
-	timesServed int
+	t *testing.T
 }
 
-// newMachine returns a machine without a site.
+// newMachine returns a machine without a site. Its site will run in the process of the test.
 func newMachine(t *testing.T, id string) *machine {
 	t.Helper()
-	if os.Getenv(wanted) == "" {
-		t.Skip("SKIPPED, NOT RUN AS DEPLOYED: set " + wanted + "=1")
-	}
-	p, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := &machine{
-		deployed: &deployed{id: id}, t: t, programs: p, home: t.TempDir(),
-		nats: sitetest.FreeAddress(t), http: sitetest.FreeAddress(t), leafnodes: sitetest.FreeAddress(t),
-	}
-	m.dir = filepath.Join(m.home, ".config", "auroramesh", "site")
-	m.env = []string{"HOME=" + m.home, "PATH=" + os.Getenv("PATH"), "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2",
-		"FEDERATION_RECONCILE_INTERVAL_SECONDS=5"}
-	if _, err := os.Stat("/etc/auroramesh"); err == nil { // it would be found first
-		m.env = append(m.env, "AURORAMESH_DIR="+m.dir)
-	}
-	m.api = []*apiclient.Client{client(t, m.http, "")}
+	needDeployed(t)
+	m := &machine{Site: meshtest.NewSite(t, federation.SiteID(id)), deployed: &deployed{id: id}, t: t}
+	m.Env = append(m.Env, "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2", "FEDERATION_RECONCILE_INTERVAL_SECONDS=5")
+	m.api = []*apiclient.Client{client(t, m.HTTPAddress, "")}
 	return m
 }
 
-// run runs a command that must succeed, and returns its standard output.
-func (m *machine) run(args ...string) string {
-	m.t.Helper()
-	return string(sitetest.Command(m.t, m.env, m.programs.auroramesh, args...))
+// newProcess is [newMachine] for a site in a process of its own, which the test can kill or start with any flag.
+func newProcess(t *testing.T, id string) *machine {
+	t.Helper()
+	m := newMachine(t, id)
+	m.OwnProcess = true
+	return m
 }
 
 // fails runs a command that must fail with an output that contains want, and must not change the site.
 func (m *machine) fails(want string, args ...string) {
 	m.t.Helper()
 	before := m.files()
-	out, err := sitetest.Try(m.t, m.env, m.programs.auroramesh, args...)
-	if err == nil || !strings.Contains(string(out)+err.Error(), want) {
+	out, err := m.Try(args...)
+	if err == nil || !strings.Contains(out+err.Error(), want) {
 		m.t.Errorf("%s at %s printed %q with the error %v, want an error with %q", args[0], m.id, out, err, want)
 	}
 	if after := m.files(); !maps.Equal(before, after) {
@@ -94,11 +76,11 @@ func (m *machine) files() map[string]string {
 // walk calls visit for each file in the directory of the site.
 func (m *machine) walk(visit func(path string, content []byte)) {
 	m.t.Helper()
-	err := filepath.WalkDir(m.dir, func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(m.Dir, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
 			var content []byte
-			if content, err = os.ReadFile(path); err == nil {
-				visit(strings.TrimPrefix(path, m.dir+"/"), content)
+			if content, err = meshtest.ReadFile(path); err == nil {
+				visit(strings.TrimPrefix(path, m.Dir+"/"), content)
 			}
 		}
 		if errors.Is(err, fs.ErrNotExist) { // a running site deletes files
@@ -111,60 +93,18 @@ func (m *machine) walk(visit func(path string, content []byte)) {
 	}
 }
 
-func (m *machine) addresses() []string { return []string{"--listen", m.nats, "--http-listen", m.http} }
-
-// init makes the site the primary.
-func (m *machine) init(flags ...string) {
-	m.t.Helper()
-	args := append([]string{"init", m.id, "--host", "127.0.0.1", "--leafnode-listen", m.leafnodes}, m.addresses()...)
-	m.run(append(args, flags...)...)
-}
-
-// invite returns the token for a site.
-func (m *machine) invite(id string, flags ...string) string {
-	m.t.Helper()
-	out := m.run(append([]string{"invite", id}, flags...)...)
-	_, token, ok := strings.Cut(out, "\nauroramesh join ")
-	if !ok {
-		m.t.Fatalf("invite printed %q, want the command for the other site", out)
-	}
-	return strings.TrimSpace(token)
-}
-
-// add lets a new site join the mesh of this primary, and starts it.
+// add lets a new site join the mesh of this primary, and starts it. The flags are those of the invitation.
 func (m *machine) add(id string, flags ...string) *machine {
 	m.t.Helper()
-	other := newMachine(m.t, id)
-	other.run(append([]string{"join", m.invite(id, flags...)}, other.addresses()...)...)
-	other.serve()
+	return m.admit(newMachine(m.t, id), flags...)
+}
+
+// admit is [machine.add] for a given machine.
+func (m *machine) admit(other *machine, flags ...string) *machine {
+	m.t.Helper()
+	other.Join(m.Site, flags...)
+	other.Serve()
 	return other
-}
-
-// serve starts the site, and returns what it has printed until it runs.
-func (m *machine) serve(flags ...string) (printed string) {
-	m.t.Helper()
-	m.timesServed++
-	name := fmt.Sprintf("%s-%d", m.id, m.timesServed)
-	m.serving = sitetest.Start(m.t, m.home, name, m.env, m.programs.auroramesh, append([]string{"serve"}, flags...)...)
-	natstest.Within(m.t, sitetest.Timeout, m.id+" runs", func() bool {
-		if ended, err := m.serving.Ended(); ended {
-			m.t.Fatalf("%s has ended: %v", name, err)
-		}
-		printed = m.log()
-		return regexp.MustCompile(`is running.*\n(.*\n)*To `).MatchString(printed)
-	})
-	return printed
-}
-
-// log returns the output of the last `serve`.
-func (m *machine) log() string {
-	m.t.Helper()
-	return m.serving.Log(m.t)
-}
-
-func (m *machine) stop() {
-	m.t.Helper()
-	sitetest.Stop(m.t, m.serving)
 }
 
 // raise creates a shared alert.
@@ -188,7 +128,7 @@ func (m *machine) has(n int) {
 // isHealthy waits until doctor finds no problem.
 func (m *machine) isHealthy() {
 	m.t.Helper()
-	var out []byte
+	var out string
 	var err error
 	defer func() {
 		if err != nil {
@@ -196,7 +136,7 @@ func (m *machine) isHealthy() {
 		}
 	}()
 	natstest.Within(m.t, sitetest.Timeout, "doctor finds no problem at "+m.id, func() bool {
-		out, err = sitetest.Try(m.t, m.env, m.programs.auroramesh, "doctor")
+		out, err = m.Try("doctor")
 		return err == nil
 	})
 }
@@ -204,7 +144,7 @@ func (m *machine) isHealthy() {
 // hasPinned checks that the site has pinned the signing key of another site without trusting its first message.
 func (m *machine) hasPinned(other *machine) {
 	m.t.Helper()
-	key, pinned := strings.TrimSpace(other.run("identity", "show")), m.run("peer-key", "list")
+	key, pinned := strings.TrimSpace(other.Run("identity", "show")), m.Run("peer-key", "list")
 	if !regexp.MustCompile(other.id + ` .*` + key + ` .*` + string(federation.Administrator)).MatchString(pinned) {
 		m.t.Errorf("%s has not pinned the key %s of %s:\n%s", m.id, key, other.id, pinned)
 	}
@@ -212,10 +152,10 @@ func (m *machine) hasPinned(other *machine) {
 
 func TestSingleSitesBecomeMeshWithTheirData(t *testing.T) {
 	t.Parallel()
-	a, b := newMachine(t, "site-a"), newMachine(t, "site-b")
+	a, b := newProcess(t, "site-a"), newProcess(t, "site-b")
 	for _, m := range []*machine{a, b} {
-		printed := m.serve(append(m.addresses(), "--site", m.id)...)
-		_, port, _ := net.SplitHostPort(m.http)
+		printed := m.Serve(append(m.AddressFlags(), "--site", m.id)...)
+		_, port, _ := net.SplitHostPort(m.HTTPAddress)
 		for _, want := range []string{"Console: http://localhost:" + port, "auroramesh init " + m.id} {
 			if !strings.Contains(printed, want) {
 				t.Errorf("serve printed %q, want %q", printed, want)
@@ -224,22 +164,22 @@ func TestSingleSitesBecomeMeshWithTheirData(t *testing.T) {
 		m.raise("raised alone at " + m.id)
 		m.fails("cannot listen", "serve")
 		m.fails("is a single site", "invite", "site-c")
-		m.stop()
+		m.Stop()
 	}
 	a.fails("contains the site site-a, not site-x", "init", "site-x")
-	a.init()
+	a.Init()
 	a.fails("already a primary", "init", "site-a")
-	token := a.invite("site-b") // before the start
-	a.serve()
-	b.run("join", token)
-	b.serve()
+	token := a.Invite("site-b") // before the start
+	a.Serve()
+	b.Run("join", token)
+	b.Serve()
 	c := a.add("site-c")
 	c.raise("raised at site-c")
 	for _, m := range []*machine{a, b, c} {
 		m.has(3)
 		m.isHealthy()
 	}
-	if out := b.run("alerts"); !strings.Contains(out, "raised at site-c") {
+	if out := b.Run("alerts"); !strings.Contains(out, "raised at site-c") {
 		t.Errorf("the command does not find the API of site-b: %s", out)
 	}
 	b.hasPinned(a)
@@ -268,15 +208,15 @@ func TestSingleSitesBecomeMeshWithTheirData(t *testing.T) {
 
 func TestServeRequiresKeysAndTLSIfOtherMachinesReachIt(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t, "site-a")
-	_, port, _ := net.SplitHostPort(m.http)
-	printed := m.serve("--site", m.id, "--listen", m.nats, "--http-listen", "0.0.0.0:"+port, "--without", "notify")
+	m := newProcess(t, "site-a")
+	_, port, _ := net.SplitHostPort(m.HTTPAddress)
+	printed := m.Serve("--site", m.id, "--listen", m.NATSAddress, "--http-listen", "0.0.0.0:"+port, "--without", "notify")
 	key := regexp.MustCompile(`(?m)^API key: (\S+)$`).FindStringSubmatch(printed)
 	if key == nil || !strings.Contains(printed, "https://localhost:"+port) {
 		t.Fatalf("serve printed %q, want a key and an address with https", printed)
 	}
-	m.run("alerts", "--api-key", key[1])
-	if _, err := sitetest.Try(t, m.env, m.programs.auroramesh, "alerts"); err == nil ||
+	m.Run("alerts", "--api-key", key[1])
+	if _, err := m.Try("alerts"); err == nil ||
 		!strings.HasPrefix(err.Error(), fmt.Sprint("alerts: exit status ", fault.Unauthorized.ExitCode())) {
 		t.Errorf("a request without a key gives %v, want that a key is required", err)
 	}
@@ -284,8 +224,8 @@ func TestServeRequiresKeysAndTLSIfOtherMachinesReachIt(t *testing.T) {
 		t.Error("the API answers without TLS")
 	}
 	m.fails("no replica of the function notify", "doctor")
-	m.stop()
-	if printed := m.serve(); strings.Contains(printed, "API key") {
+	m.Stop()
+	if printed := m.Serve(); strings.Contains(printed, "API key") {
 		t.Errorf("the second start printed a key again: %s", printed)
 	}
 	m.isHealthy()

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/sitetest"
@@ -20,12 +21,11 @@ import (
 // addStandby lets a site join the mesh of this primary as the standby, and starts it.
 func (m *machine) addStandby(id string) *machine {
 	m.t.Helper()
-	other := newMachine(m.t, id)
-	token := m.invite(id, "--standby", "--host", "127.0.0.1")
-	other.run(append([]string{"join", token, "--leafnode-listen", other.leafnodes}, other.addresses()...)...)
-	other.serve()
-	return other
+	return m.add(id, asStandby...)
 }
+
+// asStandby has the flags of an invitation for a standby.
+var asStandby = []string{"--standby", "--host", "127.0.0.1"}
 
 // listsAs waits until `authority list` shows the sites with this state of their roster, and at the primary.
 func (m *machine) listsAs(want string, sites ...*machine) {
@@ -38,7 +38,7 @@ func (m *machine) listsAs(want string, sites ...*machine) {
 	for _, s := range sites {
 		natstest.Within(m.t, sitetest.Timeout, "the roster of "+s.id+" is "+want, func() bool {
 			var rows []row
-			if err := json.Unmarshal([]byte(m.run("authority", "list", "--json")), &rows); err != nil {
+			if err := json.Unmarshal([]byte(m.Run("authority", "list", "--json")), &rows); err != nil {
 				m.t.Fatal(err)
 			}
 			return slices.Contains(rows, row{ID: s.id, Roster: want})
@@ -51,7 +51,7 @@ func (m *machine) dials(addresses ...string) {
 	m.t.Helper()
 	want := `["tls://` + strings.Join(addresses, `", "tls://`) + `"]`
 	natstest.Within(m.t, sitetest.Timeout, m.id+" dials "+want, func() bool {
-		text, err := os.ReadFile(filepath.Join(m.dir, "site.conf"))
+		text, err := os.ReadFile(filepath.Join(m.Dir, "site.conf"))
 		return err == nil && strings.Contains(string(text), want)
 	})
 }
@@ -66,8 +66,8 @@ func (m *machine) prints(pattern string, args ...string) {
 		}
 	}()
 	natstest.Within(m.t, sitetest.Timeout, args[0]+" at "+m.id+" prints "+pattern, func() bool {
-		out, err := sitetest.Try(m.t, m.env, m.programs.auroramesh, args...)
-		if text = string(out); err != nil {
+		out, err := m.Try(args...)
+		if text = out; err != nil {
 			text += err.Error()
 		}
 		return regexp.MustCompile(pattern).MatchString(strings.Join(strings.Fields(text), " "))
@@ -88,35 +88,35 @@ func exchange(title string, total int, sites ...*machine) {
 func TestStandbyIsAddedUsedAndRemovedWithoutEditedFiles(t *testing.T) {
 	t.Parallel()
 	berlin := newMachine(t, "berlin")
-	berlin.init()
-	berlin.serve()
+	berlin.Init()
+	berlin.Serve()
 	london, paris := berlin.add("london"), berlin.add("paris")
 	berlin.listsAs("current", london, paris)
-	paris.stop()
+	paris.Stop()
 
-	london.run("join", berlin.invite("london", "--again", "--standby", "--host", "127.0.0.1"),
-		"--leafnode-listen", london.leafnodes)
+	london.Run("join", berlin.Invite("london", "--again", "--standby", "--host", "127.0.0.1"),
+		"--leafnode-listen", london.LeafnodeAddress)
 	london.prints("Restart the site", "doctor")
 	berlin.prints("the standby london has not applied", "doctor")
-	london.stop()
-	london.serve()
+	london.Stop()
+	london.Serve()
 	madrid := berlin.add("madrid")
-	madrid.dials(berlin.leafnodes, london.leafnodes)
+	madrid.dials(berlin.LeafnodeAddress, london.LeafnodeAddress)
 	berlin.listsAs("outdated", paris)
-	paris.serve("--without", "hubs")
-	paris.prints(`set AURORA_HUBS: \[.*`+london.leafnodes+`.*add no_randomize: true`, "doctor")
-	paris.stop()
-	paris.serve()
+	paris.Serve("--without", "hubs")
+	paris.prints(`set AURORA_HUBS: \[.*`+london.LeafnodeAddress+`.*add no_randomize: true`, "doctor")
+	paris.Stop()
+	paris.Serve()
 	berlin.listsAs("current", london, paris, madrid)
-	london.dials(berlin.leafnodes)
+	london.dials(berlin.LeafnodeAddress)
 
-	berlin.stop()
+	berlin.Stop()
 	exchange("without the primary", 3, london, paris, madrid)
-	berlin.serve()
+	berlin.Serve()
 	exchange("through both hubs", 7, berlin, london, paris, madrid)
 	for _, m := range []*machine{paris, madrid} {
 		natstest.Within(t, sitetest.Timeout, m.id+" returns", func() bool {
-			return strings.Contains(m.log(), "returning from the standby")
+			return strings.Contains(m.Log(), "returning from the standby")
 		})
 	}
 	berlin.listsAs("current", london, paris, madrid)
@@ -124,18 +124,18 @@ func TestStandbyIsAddedUsedAndRemovedWithoutEditedFiles(t *testing.T) {
 		m.isHealthy()
 	}
 
-	madrid.stop()
-	if out := berlin.run("authority", "remove-standby"); !strings.Contains(out, "Confirmed by: berlin, london, paris.") ||
+	madrid.Stop()
+	if out := berlin.Run("authority", "remove-standby"); !strings.Contains(out, "Confirmed by: berlin, london, paris.") ||
 		!strings.Contains(out, "Not confirmed yet by: madrid.") {
 		t.Errorf("remove-standby printed %q, want the confirmations of all but madrid", out)
 	}
-	madrid.serve()
-	paris.dials(berlin.leafnodes)
-	madrid.dials(berlin.leafnodes)
+	madrid.Serve()
+	paris.dials(berlin.LeafnodeAddress)
+	madrid.dials(berlin.LeafnodeAddress)
 	berlin.listsAs("current", london)
-	london.stop()
-	london.serve()
-	if conn, err := net.Dial("tcp", london.leafnodes); err == nil {
+	london.Stop()
+	london.Serve()
+	if conn, err := net.Dial("tcp", london.LeafnodeAddress); err == nil {
 		conn.Close()
 		t.Error("the former standby still listens")
 	}
@@ -145,38 +145,38 @@ func TestStandbyIsAddedUsedAndRemovedWithoutEditedFiles(t *testing.T) {
 func TestRevokedSiteGetsNothingThroughStandbyWithOldList(t *testing.T) {
 	t.Parallel()
 	berlin := newMachine(t, "berlin")
-	berlin.init()
-	berlin.serve()
+	berlin.Init()
+	berlin.Serve()
 	london, paris, madrid := berlin.addStandby("london"), berlin.add("paris"), berlin.add("madrid")
 	berlin.listsAs("current", london, paris, madrid)
 	exchange("before", 4, berlin, london, paris, madrid)
-	london.stop()
-	london.serve("--without", "hubs")
-	paris.stop()
-	out, err := sitetest.Try(t, berlin.env, berlin.programs.auroramesh, "authority", "revoke", "madrid", "--yes")
+	london.Stop()
+	london.Serve("--without", "hubs")
+	paris.Stop()
+	out, err := berlin.Try("authority", "revoke", "madrid", "--yes")
 	if err == nil || !strings.Contains(err.Error(), "the standby london has not confirmed") ||
-		strings.Contains(string(out), "cannot connect") {
+		strings.Contains(out, "cannot connect") {
 		t.Errorf("revoke printed %q with the error %v, want that the standby has not confirmed", out, err)
 	}
 
-	berlin.stop() // so paris learns of the revocation from london
-	paris.serve()
+	berlin.Stop() // so paris learns of the revocation from london
+	paris.Serve()
 	for _, m := range []*machine{london, paris} {
 		m.prints("madrid is revoked, but a hub still accepts it", "doctor")
 	}
 	exchange("after", 6, london, paris)
 	madrid.prints("3 of 4 sites did not answer", "search", "203.0.113.7")
-	berlin.serve()
+	berlin.Serve()
 	berlin.has(6)
 
 	rebuilt := newMachine(t, "madrid")
-	rebuilt.run(append([]string{"join", berlin.invite("madrid")}, rebuilt.addresses()...)...)
+	rebuilt.Join(berlin.Site)
 	berlin.listsAs("waiting", rebuilt)
 	madrid.raise("of the revoked site")
 	exchange("while the old certificate is accepted", 9, berlin, london, paris)
-	london.stop()
-	london.serve()
-	rebuilt.serve()
+	london.Stop()
+	london.Serve()
+	rebuilt.Serve()
 	berlin.listsAs("current", rebuilt)
 	rebuilt.prints("old certificate is accepted at berlin", "alerts", "--json")
 	madrid.has(5)
@@ -185,15 +185,13 @@ func TestRevokedSiteGetsNothingThroughStandbyWithOldList(t *testing.T) {
 func TestPrimaryNamesSitesThatDoNotReachStandby(t *testing.T) {
 	t.Parallel()
 	berlin, london := newMachine(t, "berlin"), newMachine(t, "london")
-	berlin.init()
-	berlin.serve()
+	berlin.Init()
+	berlin.Serve()
 	berlin.fails("at which the other sites reach the standby", "invite", "london", "--standby", "--host", "0.0.0.0")
-	firewall := natstest.LinkProxy(t, london.leafnodes)
+	firewall := natstest.LinkProxy(t, london.LeafnodeAddress)
 	firewall.Set(linkproxy.Cut)
-	_, port, _ := net.SplitHostPort(firewall.Addr())
-	token := berlin.invite("london", "--standby", "--host", "127.0.0.1", "--port", port)
-	london.run(append([]string{"join", token, "--leafnode-listen", london.leafnodes}, london.addresses()...)...)
-	london.serve()
+	london.Join(berlin.Site, meshtest.StandbyFlags(firewall.Addr())...)
+	london.Serve()
 	london.fails("run this command at the primary", "authority", "list")
 	berlin.add("paris")
 	berlin.prints("have not reached the standby london: paris", "doctor")
@@ -205,21 +203,21 @@ func TestPrimaryNamesSitesThatDoNotReachStandby(t *testing.T) {
 func TestSitesLearnNewNameOfPrimary(t *testing.T) {
 	t.Parallel()
 	berlin := newMachine(t, "berlin")
-	berlin.init()
-	berlin.serve()
+	berlin.Init()
+	berlin.Serve()
 	paris, madrid := berlin.add("paris"), berlin.add("madrid")
 	berlin.listsAs("current", paris, madrid)
-	madrid.stop()
-	_, port, _ := net.SplitHostPort(berlin.leafnodes)
+	madrid.Stop()
+	_, port, _ := net.SplitHostPort(berlin.LeafnodeAddress)
 
-	berlin.run("authority", "rotate", "berlin", "--host", "127.0.0.2") // at which it does not listen
-	paris.dials(berlin.leafnodes, "127.0.0.2:"+port)
+	berlin.Run("authority", "rotate", "berlin", "--host", "127.0.0.2") // at which it does not listen
+	paris.dials(berlin.LeafnodeAddress, "127.0.0.2:"+port)
 	berlin.listsAs("old address", paris)
 	paris.prints("does not reach it at 127.0.0.2", "doctor")
 
-	berlin.run("authority", "rotate", "berlin", "--host", "localhost")
+	berlin.Run("authority", "rotate", "berlin", "--host", "localhost")
 	paris.dials("localhost:" + port)
-	madrid.serve()
+	madrid.Serve()
 	madrid.dials("localhost:" + port)
 	berlin.listsAs("current", paris, madrid)
 	exchange("with the new name", 3, berlin, paris, madrid)
@@ -228,22 +226,22 @@ func TestSitesLearnNewNameOfPrimary(t *testing.T) {
 func TestRestoredPrimaryLearnsStandbyAndRevocationFromPeers(t *testing.T) {
 	t.Parallel()
 	berlin := newMachine(t, "berlin")
-	berlin.init()
-	berlin.serve()
+	berlin.Init()
+	berlin.Serve()
 	paris, madrid, rome := berlin.add("paris"), berlin.add("madrid"), berlin.add("rome")
-	backup := filepath.Join(berlin.home, "backup.tar.gz")
-	berlin.run("backup", backup)
+	backup := filepath.Join(berlin.Home, "backup.tar.gz")
+	berlin.Run("backup", backup)
 	london := berlin.addStandby("london")
 	berlin.listsAs("current", london, paris, madrid, rome)
-	berlin.run("authority", "revoke", "madrid", "--yes")
-	rome.stop()
-	berlin.stop()
-	if err := os.RemoveAll(berlin.dir); err != nil {
+	berlin.Run("authority", "revoke", "madrid", "--yes")
+	rome.Stop()
+	berlin.Stop()
+	if err := os.RemoveAll(berlin.Dir); err != nil {
 		t.Fatal(err)
 	}
-	berlin.run("restore", backup, "--yes")
+	berlin.Run("restore", backup, "--yes")
 	berlin.prints("rome is revoked", "authority", "revoke", "rome", "--yes") // signs a roster that lacks the changes
-	berlin.serve()
+	berlin.Serve()
 	berlin.listsAs("current", london, paris)
 	berlin.prints("london enrolled .* standby at .* madrid revoked .* rome revoked", "authority", "list")
 	paris.raise("after the restore")
@@ -255,18 +253,18 @@ func TestRestoredPrimaryLearnsStandbyAndRevocationFromPeers(t *testing.T) {
 func TestStandbyIsPromotedAtItsAddress(t *testing.T) {
 	t.Parallel()
 	berlin := newMachine(t, "berlin")
-	berlin.init()
-	berlin.serve()
+	berlin.Init()
+	berlin.Serve()
 	london, paris := berlin.addStandby("london"), berlin.add("paris")
 	berlin.listsAs("current", london, paris)
-	berlin.stop()
-	london.run("promote", "--host", "127.0.0.1", "--yes")
-	london.stop()
-	london.serve()
-	paris.run("join", london.invite("paris"))
-	paris.stop()
-	paris.serve()
-	paris.dials(london.leafnodes)
+	berlin.Stop()
+	london.Run("promote", "--host", "127.0.0.1", "--yes")
+	london.Stop()
+	london.Serve()
+	paris.Run("join", london.Invite("paris"))
+	paris.Stop()
+	paris.Serve()
+	paris.dials(london.LeafnodeAddress)
 	london.listsAs("current", paris)
 	exchange("in the new mesh", 2, london, paris)
 }

@@ -31,13 +31,13 @@ func startPagingPair(t *testing.T, then func(*machine), flags ...string) pagingP
 	targets := fmt.Sprintf("targets: {pager: {kind: alertmanager, url: %q, problems: true, repeat_every: 5s}}", p.pager.URL)
 	for _, m := range []*machine{p.berlin, p.paris} {
 		m.withDefaults()
-		m.env = append(m.env, "NOTIFY_FILE="+m.write("notify.yaml", targets))
+		m.Env = append(m.Env, "NOTIFY_FILE="+m.write("notify.yaml", targets))
 	}
-	p.berlin.init()
-	p.berlin.serve(flags...)
+	p.berlin.Init()
+	p.berlin.Serve(flags...)
 	then(p.berlin)
-	p.paris.run(append([]string{"join", p.berlin.invite("paris")}, p.paris.addresses()...)...)
-	p.paris.serve()
+	p.paris.Join(p.berlin.Site)
+	p.paris.Serve()
 	p.paris.hasNoProblem()
 	return p
 }
@@ -61,7 +61,7 @@ func TestEachStoppedFunctionIsOnWallAndPager(t *testing.T) {
 	}
 	pairs, running := map[string]pagingPair{}, map[string]*sitetest.Process{}
 	run := func(m *machine, name string) {
-		running[name] = sitetest.Start(t, t.TempDir(), name, m.env, m.programs.auroramesh, "run", name)
+		running[name] = sitetest.Start(t, t.TempDir(), name, m.Env, sitetest.Program(m.t), "run", name)
 	}
 	for group := range slices.Chunk(names, turns) {
 		p := startPagingPair(t, func(m *machine) {
@@ -107,17 +107,18 @@ func TestOmittedFunctionsAndTwentyRestartsOpenNoPage(t *testing.T) {
 	omitted := []string{"--without", "hubs,renewal,invoke,sources"}
 	p := startPagingPair(t, func(*machine) {}, omitted...)
 	p.paris.write("eve.json", "")
-	p.paris.env = append(p.paris.env, "SOURCES_FILE="+p.paris.write("sources.yaml", "sources: [{name: ids, file: eve.json}]"))
+	p.paris.Env = append(p.paris.Env, "SOURCES_FILE="+p.paris.write("sources.yaml", "sources: [{name: ids, file: eve.json}]"))
+	p.paris.OwnProcess = true // from its next start
 	for i := range 20 {
 		if i%2 == 0 {
-			p.paris.stop()
+			p.paris.Stop()
 		} else {
-			p.paris.serving.Kill(t)
+			p.paris.Kill()
 		}
-		p.paris.serve()
+		p.paris.Serve()
 		if i%5 == 0 {
-			p.berlin.stop()
-			p.berlin.serve(omitted...)
+			p.berlin.Stop()
+			p.berlin.Serve(omitted...)
 		}
 		exchange(fmt.Sprint("restart ", i), 2*(i+1), p.berlin, p.paris)
 	}
@@ -176,24 +177,24 @@ func TestKnownProblemLeavesHeaderAndPagerUntilItEnds(t *testing.T) {
 			return len(all) > sent && strings.Contains(all[len(all)-1], "lost_site") == isShown && strings.Contains(header, "paris") == isShown
 		})
 	}
-	p.paris.stop()
+	p.paris.Stop()
 	await(true)
 	m.fails("reason", "problems", "mark", "paris.lost_site")
 	m.fails("within the next 30 days", "problems", "mark", "paris.lost_site", "--reason", "move", "--until", "31d")
 	m.fails("there is no problem", "problems", "mark", "rome.lost_site", "--reason", "move")
-	m.run("problems", "mark", "paris.lost_site", "--reason", "new firewall", "--until", "30d")
+	m.Run("problems", "mark", "paris.lost_site", "--reason", "new firewall", "--until", "30d")
 	await(false)
 	m.prints("mark.*paris.lost_site", "audit")
-	m.stop()
-	m.serve()
+	m.Stop()
+	m.Serve()
 	m.prints("Known until .*new firewall", "problems")
-	m.run("problems", "unmark", "paris.lost_site")
+	m.Run("problems", "unmark", "paris.lost_site")
 	await(true)
 
-	m.run("problems", "mark", "paris.lost_site", "--reason", "new firewall")
-	p.paris.serve()
+	m.Run("problems", "mark", "paris.lost_site", "--reason", "new firewall")
+	p.paris.Serve()
 	m.prints("no problem", "problems")
-	p.paris.stop()
+	p.paris.Stop()
 	await(true)
 }
 

@@ -14,7 +14,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -29,8 +28,7 @@ func BenchmarkFailover(b *testing.B) {
 	if os.Geteuid() != 0 {
 		b.Skip("SKIPPED: network namespaces need root")
 	}
-	program := filepath.Join(b.TempDir(), "auroramesh")
-	check(b, sitetest.Build(program, "../..", "./cmd/auroramesh"))
+	program := sitetest.Program(b)
 	b.Run("direct", func(b *testing.B) { loseHubs(newMesh(b, program, "direct")) })
 	b.Run("relay", func(b *testing.B) { loseHubs(newMesh(b, program, "hub")) })
 }

@@ -17,7 +17,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 
@@ -39,9 +38,6 @@ type lab struct {
 	hosts   int
 }
 
-// building keeps parallel tests from compiling the same packages.
-var building sync.Mutex
-
 func newLab(t testing.TB) *lab {
 	if test, ok := t.(*testing.T); ok {
 		if os.Getenv("AURORAMESH_FAULTS") == "" {
@@ -49,11 +45,7 @@ func newLab(t testing.TB) *lab {
 		}
 		test.Parallel()
 	}
-	l := &lab{t: t, program: filepath.Join(t.TempDir(), "auroramesh"), router: newNamespace(t)}
-	building.Lock()
-	err := sitetest.Build(l.program, "../..", "./cmd/auroramesh")
-	building.Unlock()
-	check(t, err)
+	l := &lab{t: t, program: sitetest.Program(t), router: newNamespace(t)}
 	l.router.run("sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward")
 	l.router.ip("address add %s/32 dev lo", routerAddress)
 	pg := postgrestest.NewCluster(t)

@@ -77,13 +77,21 @@ func copyWithClock(from, to string, ahead time.Duration) error {
 
 // setClock steps the wall clock of the program if it runs, as NTP does. Its monotonic clock continues.
 func (p *program) setClock(ahead time.Duration) error {
-	at, err := findEpoch(p.command().Path)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err != nil || p.running == nil {
+	if p.running == nil {
+		return nil
+	}
+	return stepClock(p.command().Path, p.running.Pid, ahead)
+}
+
+// stepClock steps the wall clock of a process of the program at path.
+func stepClock(path string, pid int, ahead time.Duration) error {
+	at, err := findEpoch(path)
+	if err != nil {
 		return err
 	}
-	memory, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", p.running.Pid), os.O_WRONLY, 0)
+	memory, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", pid), os.O_WRONLY, 0)
 	if err == nil {
 		_, err = memory.WriteAt(epochBytes(ahead), at.memory)
 		err = errors.Join(err, memory.Close())

@@ -41,13 +41,13 @@ func healClock(t *testing.T, s, peer *served, ahead time.Duration, restarts bool
 	m := s.m
 	set := func(d time.Duration) {
 		if !restarts {
-			m.fatal(s.process.setClock(d))
+			s.setClock(d)
 			return
 		}
 		s.stop()
-		if s.binary = s.command; d != 0 {
-			s.binary = filepath.Join(m.dir, "wrong")
-			m.fatal(copyWithClock(s.command, s.binary, d))
+		if s.Program = sitetest.Program(t); d != 0 {
+			s.Program = filepath.Join(m.dir, "wrong")
+			m.fatal(copyWithClock(sitetest.Program(t), s.Program, d))
 		}
 		s.start()
 	}
@@ -100,11 +100,11 @@ func TestServeReplacesCertificateFromFuture(t *testing.T) {
 	}
 	servePair(t, func(s *served) {
 		wrong := filepath.Join(s.m.dir, "wrong")
-		s.m.fatal(copyWithClock(s.command, wrong, 400*24*time.Hour))
-		for i, binary := range []string{wrong, s.command} {
-			s.binary = binary
+		s.m.fatal(copyWithClock(sitetest.Program(t), wrong, 400*24*time.Hour))
+		for _, binary := range []string{wrong, sitetest.Program(t)} {
+			s.Program = binary
 			s.start()
-			natstest.Within(t, time.Minute, "it is renewed", func() bool { return s.logged("certificate renewed") > i })
+			natstest.Within(t, time.Minute, "it is renewed", func() bool { return s.logged("certificate renewed") > 0 })
 			s.stop()
 		}
 	})
@@ -117,10 +117,10 @@ func TestServeHealsAfterFullDisk(t *testing.T) {
 		if s.m.disk(s.node, "1g"); !smallDisk(s.node) {
 			t.SkipNow()
 		}
-		if _, err := sitetest.Try(t, s.env, s.command, "serve"); err == nil || !strings.Contains(err.Error(), "need 4.5 GB") {
+		if _, err := s.Try("serve"); err == nil || !strings.Contains(err.Error(), "need 4.5 GB") {
 			t.Errorf("a new site on a small disk: %v", err)
 		}
-		s.env = append(s.env, "FEDERATION_BACKLOG_MAX_MEGABYTES=16")
+		s.Env = append(s.Env, "FEDERATION_BACKLOG_MAX_MEGABYTES=16")
 	})
 	a.m.fatal(fillDisk(a.node))
 	for i := range 12 {
@@ -134,8 +134,8 @@ func TestServeHealsAfterFullDisk(t *testing.T) {
 	a.m.fatal(os.Truncate(a.ballast, 900<<20)) // less room than the limits of the streams
 	b.awaitf("SELECT 1 WHERE (SELECT count(*) FROM alerts WHERE instr(title, 'full ')) = 12")
 	a.awaitHealthy(time.Now().Add(time.Minute))
-	a.run("invite", "paris") // reloads the server
-	if a.m.verifyEffects(a.node); a.process.restarts() > 0 {
+	a.Run("invite", "paris") // reloads the server
+	if a.m.verifyEffects(a.node); !a.IsRunning() {
 		t.Error("the process has ended")
 	}
 }
@@ -150,7 +150,7 @@ func TestServeRepeatsNothingAfterRestore(t *testing.T) {
 		t.Cleanup(func() { s.m.fatal(log.Close()) })
 		file := filepath.Join(s.m.dir, "sources.yaml")
 		s.m.fatal(os.WriteFile(file, []byte("sources: [{name: ids, file: sensor.json}]"), 0o600))
-		s.env = append(s.env, "SOURCES_FILE="+file)
+		s.Env = append(s.Env, "SOURCES_FILE="+file)
 	})
 	m, backup := a.m, filepath.Join(a.m.dir, "backup.tar.gz")
 	record := func(title string, label federation.TLP) {
@@ -161,7 +161,7 @@ func TestServeRepeatsNothingAfterRestore(t *testing.T) {
 	}
 	record("in the backup", federation.TLPRed)
 	a.awaitf("SELECT 1 FROM sources WHERE last_cursor <> ''")
-	a.run("backup", backup)
+	a.Run("backup", backup)
 	record("shared record", federation.TLPAmber)
 	record("local record", federation.TLPRed)
 	for i := range 4 {
@@ -182,12 +182,11 @@ func TestServeRepeatsNothingAfterRestore(t *testing.T) {
 
 	a.stop()
 	if settableClock(nil) { // an hour passes
-		a.binary = filepath.Join(m.dir, "later")
-		m.fatal(copyWithClock(a.command, a.binary, time.Hour))
-		m.fatal(b.process.setClock(time.Hour))
-		a.command = a.binary
+		a.Program = filepath.Join(m.dir, "later")
+		m.fatal(copyWithClock(sitetest.Program(t), a.Program, time.Hour))
+		b.setClock(time.Hour)
 	}
-	a.run("restore", backup, "--yes")
+	a.Run("restore", backup, "--yes")
 	a.start()
 	a.awaitf("SELECT 1 FROM alerts WHERE title = 'local record'")
 	if after, err := a.column(t.Context(), shared); err != nil || !slices.Equal(before, after) {
@@ -198,7 +197,7 @@ func TestServeRepeatsNothingAfterRestore(t *testing.T) {
 	if n := a.effects.total(); n != 2*(all+4) {
 		t.Errorf("%d alerts have caused %d notifications and calls", all+4, n)
 	}
-	report := a.run("doctor")
+	report := a.Run("doctor")
 	for _, want := range []string{"returned: 9 from london", "read again: ids", "The last backup is", "db.replaced-"} {
 		if !strings.Contains(report, want) {
 			t.Errorf("doctor does not say %q:\n%s", want, report)
@@ -213,7 +212,7 @@ func TestServeOnNewMachineNeedsNoPersonForDecisionsOfPeer(t *testing.T) {
 	t.Parallel()
 	a, b := servePair(t, nil, "FEDERATION_POLICY_PUBLISHER=frankfurt")
 	m, backup := a.m, filepath.Join(a.m.dir, "backup.tar.gz")
-	b.run("backup", backup)
+	b.Run("backup", backup)
 	_, err := a.api.Erase(t.Context(), ask.NewErasure{Target: federation.EraseRawLog, ID: a.raise("secret"), Reason: "r"})
 	m.fatal(err)
 	b.awaitf("SELECT 1 FROM erasures WHERE first_at IS NOT NULL")
@@ -222,7 +221,7 @@ func TestServeOnNewMachineNeedsNoPersonForDecisionsOfPeer(t *testing.T) {
 
 	b.stop()
 	m.fatal(os.RemoveAll(b.dir))
-	b.run("restore", backup, "--yes")
+	b.Run("restore", backup, "--yes")
 	b.start()
 	_, _, _, err = b.api.Raise(t.Context(), m.shareable("hr"))
 	m.fatal(err)

@@ -17,7 +17,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -38,42 +37,15 @@ const root = "../.."
 // programs contains the paths of the programs that the tests run.
 type programs struct{ auroramesh, nats, check string }
 
-// built builds the programs once for all tests.
-var built = sync.OnceValues(func() (p programs, err error) {
-	dir, err := os.MkdirTemp("", "auroramesh-faults-")
-	if err != nil {
-		return p, err
-	}
-	p = programs{filepath.Join(dir, "auroramesh"), filepath.Join(dir, "nats-server"), filepath.Join(dir, "check")}
-	return p, errors.Join(sitetest.Build(p.auroramesh, root, "./cmd/auroramesh"),
-		sitetest.Build(p.nats, root, "github.com/nats-io/nats-server/v2"),
-		sitetest.Build(p.check, root, "./e2e/faults/check"))
-})
-
 // wanted skips a test unless AURORAMESH_FAULTS is set, and returns the programs.
 func wanted(t *testing.T) programs {
 	t.Helper()
 	if os.Getenv("AURORAMESH_FAULTS") == "" {
 		t.Skip("SKIPPED, NO FAULTS INJECTED, BECAUSE IT TAKES MINUTES: set AURORAMESH_FAULTS=1")
 	}
-	p, err := built()
-	if err != nil {
-		t.Fatal(err)
+	return programs{
+		auroramesh: sitetest.Program(t), nats: sitetest.NATSServer(t), check: sitetest.Shared(t, "check", "./e2e/faults/check"),
 	}
-	return p
-}
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	if os.Getenv("AURORAMESH_FAULTS") != "" {
-		if p, err := built(); err == nil {
-			if err := os.RemoveAll(filepath.Dir(p.auroramesh)); err != nil {
-				fmt.Fprintln(os.Stderr, err)
-				code = 1
-			}
-		}
-	}
-	os.Exit(code)
 }
 
 // mesh contains the sites of a test. site-a is the primary.
@@ -111,15 +83,11 @@ const usualSites = 3
 func siteID(i int) string { return fmt.Sprintf("site-%c", 'a'+i) }
 
 // builtLarge builds the command with 24 peers added to each count, and returns its path.
-var builtLarge = sync.OnceValues(func() (string, error) {
-	p, err := built()
-	if err != nil {
-		return "", err
-	}
-	path := p.auroramesh + "-large"
-	return path, sitetest.Build(path, root, "./cmd/auroramesh",
+func builtLarge(t *testing.T) string {
+	t.Helper()
+	return sitetest.Shared(t, "auroramesh-large", "./cmd/auroramesh",
 		"-ldflags=-w -X github.com/auroramesh/auroramesh/internal/rules/pace.addedPeers=24")
-})
+}
 
 // up starts a mesh and waits until all links are healthy.
 func up(t *testing.T, o options) *mesh {
@@ -169,9 +137,7 @@ func (m *mesh) fatal(err error) {
 func (m *mesh) add(o options, id string) *node {
 	m.t.Helper()
 	if slices.Contains(o.large, id) {
-		var err error
-		o.auroramesh, err = builtLarge()
-		m.fatal(err)
+		o.auroramesh = builtLarge(m.t)
 	}
 	dir, heartbeat := filepath.Join(m.dir, id), cmp.Or(o.heartbeat, 1)
 	n := &node{id: id, storeDir: filepath.Join(dir, "jetstream"), dsn: "sqlite:" + filepath.Join(dir, "site.db")}
@@ -258,11 +224,16 @@ func (m *mesh) program(dir, name string, command func() *exec.Cmd) *program {
 	p := &program{name: name, command: command, log: log}
 	m.t.Cleanup(func() {
 		m.fatal(p.kill())
-		if text := log.Text(m.t); strings.Contains(text, "panic:") || strings.Contains(text, "handler panicked") {
-			m.t.Errorf("a program panicked: see %s", log.Name())
-		}
+		failOnPanic(m.t, log.Name(), log.Text(m.t))
 	})
 	return p
+}
+
+// failOnPanic fails the test if the log of a program shows a panic.
+func failOnPanic(t *testing.T, name, log string) {
+	if strings.Contains(log, "panic:") || strings.Contains(log, "handler panicked") {
+		t.Errorf("%s has panicked", name)
+	}
 }
 
 func (m *mesh) site(id string) *node {

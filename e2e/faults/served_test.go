@@ -4,28 +4,25 @@ package faults_test
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"os/exec"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 // served is a site that was set up with init or join, and runs with `auroramesh serve`.
 type served struct {
 	*node
-	m       *mesh
-	command string // the program with the right clock
-	binary  string // the program of the next start
-	process *program
+	*meshtest.Site
+	m *mesh
 }
 
 // servePair starts a primary and a secondary site with more settings, each with a target and an own function. Unless
@@ -34,12 +31,12 @@ func servePair(t *testing.T, prepare func(*served), env ...string) (primary, sec
 	t.Helper()
 	m := &mesh{t: t, dir: t.TempDir(), load: newLoad(1), expected: newExpected()}
 	primary, secondary = m.newServed("frankfurt", env), m.newServed("london", env)
-	primary.setUp("init", primary.id, "--host", "127.0.0.1", "--leafnode-listen", address(primary.ports.leaf))
+	primary.Init()
 	if prepare != nil {
 		prepare(primary)
 	}
 	primary.start()
-	secondary.setUp("join", strings.TrimSpace(primary.run("invite", secondary.id, "--token-only")))
+	secondary.Join(primary.Site)
 	secondary.start()
 	m.addFunction(primary.node)
 	m.addFunction(secondary.node)
@@ -49,55 +46,43 @@ func servePair(t *testing.T, prepare func(*served), env ...string) (primary, sec
 
 func (m *mesh) newServed(id string, env []string) *served {
 	m.t.Helper()
-	dir, binary := filepath.Join(m.dir, id), wanted(m.t).auroramesh
-	s := &served{m: m, command: binary, binary: binary, node: &node{
-		id: id, dir: dir, storeDir: filepath.Join(dir, "jetstream"), dsn: "sqlite:" + filepath.Join(dir, "auroramesh.db"),
-		env: append([]string{"HOME=" + m.dir, "AURORAMESH_DIR=" + dir, "FEDERATION_RECONCILE_INTERVAL_SECONDS=5"}, env...),
-	}}
-	var err error
-	for _, port := range []*int{&s.ports.api, &s.ports.nats, &s.ports.leaf} {
-		*port, err = freePort(rand.IntN)
-		m.fatal(err)
+	site := meshtest.NewSite(m.t, federation.SiteID(id))
+	site.Program = wanted(m.t).auroramesh // the tests kill it, and change its clock
+	n := &node{
+		id: id, dir: site.Dir, storeDir: filepath.Join(site.Dir, "jetstream"),
+		dsn: "sqlite:" + filepath.Join(site.Dir, "auroramesh.db"),
 	}
-	s.api, err = apiclient.New("http://" + address(s.ports.api))
+	n.ports.nats = int(netip.MustParseAddrPort(site.NATSAddress).Port())
+	var err error
+	n.api, err = apiclient.New(site.API)
 	m.fatal(err)
-	m.addTarget(s.node)
-	s.process = m.program(m.dir, id, func() *exec.Cmd {
-		cmd := exec.Command(s.binary, "serve")
-		cmd.Env = s.env
-		return cmd
-	})
-	return s
+	m.addTarget(n)
+	site.Env = slices.Concat(site.Env, n.env, []string{"FEDERATION_RECONCILE_INTERVAL_SECONDS=5"}, env)
+	return &served{node: n, Site: site, m: m}
 }
 
-func (s *served) run(args ...string) string {
-	s.m.t.Helper()
-	return string(sitetest.Command(s.m.t, s.env, s.command, args...))
-}
-
-func (s *served) setUp(args ...string) {
-	s.m.t.Helper()
-	s.run(append(args, "--listen", address(s.ports.nats), "--http-listen", address(s.ports.api))...)
-	s.env = slices.Concat(sitetest.Settings(s.m.t, s.dir), s.env)
-}
-
-func (s *served) logged(text string) int {
-	s.m.t.Helper()
-	return strings.Count(s.process.log.Text(s.m.t), text)
-}
+// logged returns how often the site has logged a text since its last start.
+func (s *served) logged(text string) int { return strings.Count(s.Log(), text) }
 
 func (s *served) start() {
 	s.m.t.Helper()
-	before := s.logged(" is running.")
-	s.process.start()
-	natstest.Within(s.m.t, time.Minute, s.id+" runs", func() bool { return s.logged(" is running.") > before })
+	s.env = sitetest.Settings(s.m.t, s.Dir) // for the connection of the own function
+	s.Serve()
+	process := s.Process()
+	s.m.t.Cleanup(func() { failOnPanic(s.m.t, s.id, process.Log(s.m.t)) })
+}
+
+// setClock steps the clock of the running site.
+func (s *served) setClock(ahead time.Duration) {
+	s.m.t.Helper()
+	s.m.fatal(stepClock(s.Program, s.Process().Pid(), ahead))
 }
 
 // stop kills the site when its outbox is empty.
 func (s *served) stop() {
 	s.m.t.Helper()
 	s.awaitf("SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM outbox)")
-	s.m.fatal(s.process.kill())
+	s.Kill()
 }
 
 // awaitf waits until a query returns a row.
@@ -125,9 +110,9 @@ func (s *served) awaitHealthy(deadline time.Time) {
 	s.m.t.Helper()
 	for {
 		top, err := s.api.Topology(s.m.t.Context())
-		out := fmt.Appendf(nil, "%+v", top.Links)
+		out := fmt.Sprintf("%+v", top.Links)
 		if err == nil && len(top.Links) == 1 && top.Links[0].Status == federation.Healthy {
-			if out, err = sitetest.Try(s.m.t, s.env, s.command, "doctor"); err == nil {
+			if out, err = s.Try("doctor"); err == nil {
 				return
 			}
 		}

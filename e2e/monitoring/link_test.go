@@ -19,30 +19,38 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/auroramesh/auroramesh/app/demo"
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
 
-const link = "link-site-a-site-b"
-
-// linkOptions returns the options of two sites with a proxy between them. Site A has a small backlog and a certificate
-// that expires soon, and site B uses the name of site A.
-func linkOptions(t *testing.T) demo.Options {
+// startLinked runs two real sites and a Prometheus. Site A has a small backlog and a certificate that expires soon, and
+// site B uses the name of site A.
+func startLinked(t *testing.T) *pair {
 	t.Helper()
-	expires, databases := certificate(t, time.Hour), []string{postgrestest.Start(t), postgrestest.Start(t)}
-	return demo.Options{Lines: true, Configure: func(i int, s *settings.Settings) {
-		s.HeartbeatSeconds, s.DegradedSeconds, s.DownSeconds, s.ReconcileSeconds = 1, 600, 1200, 5
-		s.SiteName, s.BacklogMessages, s.DatabaseURL, s.PolicyPublisher = "Site A", 100, databases[i], siteB
-		if i == 0 {
-			s.CertFiles = expires
-		}
-	}}
+	m := meshtest.New(t, meshtest.Options{
+		Settings: []string{
+			"FEDERATION_HEARTBEAT_INTERVAL_SECONDS=1", "FEDERATION_DEGRADED_AFTER_SECONDS=600",
+			"FEDERATION_DOWN_AFTER_SECONDS=1200", "FEDERATION_RECONCILE_INTERVAL_SECONDS=5",
+			"FEDERATION_SITE_NAME=Site A", "FEDERATION_BACKLOG_MAX_MESSAGES=100", "FEDERATION_POLICY_PUBLISHER=" + siteB,
+		},
+		Prepare: func(i int, s *meshtest.Site) {
+			s.Env = append(s.Env, "DATABASE_URL="+postgrestest.Start(t))
+			if i == 0 {
+				s.Env = append(s.Env, "CERTIFICATE_FILES="+certificate(t, time.Hour))
+			}
+		},
+	})
+	m.Start(t)
+	p := &pair{line: m.Sites[1].Line}
+	for _, s := range m.Sites {
+		p.Sites = append(p.Sites, pairSite{API: s.API, Settings: s.Settings()})
+	}
+	return p.scrape(t)
 }
 
 var linkFaults = []fault{
@@ -51,7 +59,7 @@ var linkFaults = []fault{
 		alerts: []alert{{"AuroraAlertsLost", siteA}, {"AuroraRestoreIncomplete", siteA}},
 	},
 	{
-		name: "the link is too slow", cause: setLine(linkproxy.Setting{Mode: linkproxy.LineDelay, DelayMs: 1600}),
+		name: "the link is too slow", cause: delayLine,
 		alerts: []alert{{"AuroraLinkDegraded", siteB}},
 	},
 	{
@@ -73,41 +81,39 @@ var linkFaults = []fault{
 		alerts: []alert{{"AuroraSiteHoldsAlerts", siteA}},
 	},
 	{
-		name:   "a site uses the name of another, and a certificate expires soon", // see linkOptions
+		name:   "a site uses the name of another, and a certificate expires soon", // see startLinked
 		alerts: []alert{{"AuroraSiteViolation", siteA}, {"AuroraCertificateExpires", siteA}},
 	},
 }
 
-// setLine returns a cause that changes the link until the alerts have fired.
-func setLine(s linkproxy.Setting) func(*testing.T, *pair) func() {
-	return func(t *testing.T, p *pair) func() {
-		p.set(t, s)
-		return func() {
-			p.set(t, linkproxy.Setting{Mode: linkproxy.LinePass})
-			p.wait(t, "the link is healthy again", `sum(aurora_link_status{status="healthy"}) == 2`)
-		}
-	}
+func delayLine(t *testing.T, p *pair) func() {
+	p.line.Delay(1600 * time.Millisecond)
+	return func() { p.healLine(t) }
 }
 
-func (p *pair) set(t *testing.T, s linkproxy.Setting) {
+func cutLine(t *testing.T, p *pair) func() {
+	p.line.Set(linkproxy.Cut)
+	return func() { p.healLine(t) }
+}
+
+func (p *pair) healLine(t *testing.T) {
 	t.Helper()
-	if _, err := p.Lines.Set(t.Context(), link, s); err != nil {
-		t.Fatal(err)
-	}
+	p.line.Delay(0)
+	p.line.Set(linkproxy.Pass)
+	p.wait(t, "the link is healthy again", `sum(aurora_link_status{status="healthy"}) == 2`)
 }
 
 func interruptRepeatedly(t *testing.T, p *pair) func() {
 	for range 6 {
-		setLine(linkproxy.Setting{Mode: linkproxy.LineCut})(t, p)
+		p.line.Set(linkproxy.Cut)
 		p.wait(t, "both sites notice the interruption", `sum(aurora_link_status{status="down"}) == 2`)
-		p.set(t, linkproxy.Setting{Mode: linkproxy.LinePass})
-		p.wait(t, "both sites notice the connection", `sum(aurora_link_status{status="healthy"}) == 2`)
+		p.healLine(t)
 	}
 	return nil
 }
 
 func interruptAndRaise(t *testing.T, p *pair) func() {
-	end := setLine(linkproxy.Setting{Mode: linkproxy.LineCut})(t, p)
+	end := cutLine(t, p)
 	p.raise(t, 0, 300, "flood", federation.High)
 	return end
 }
@@ -130,7 +136,7 @@ func loseRestrictions(t *testing.T, p *pair) func() {
 
 // changePolicy changes a policy of site B before site A can read it.
 func changePolicy(t *testing.T, p *pair) func() {
-	end := setLine(linkproxy.Setting{Mode: linkproxy.LineCut})(t, p)
+	end := cutLine(t, p)
 	defer end()
 	c, err := apiclient.New(p.Sites[1].API)
 	if err != nil {

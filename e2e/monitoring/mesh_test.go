@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -34,33 +35,33 @@ type meshFault struct {
 
 var meshFaults = []meshFault{
 	{"stopped primary", "berlin", "AuroraMetricsMissing", "berlin, the primary, is stopped", "",
-		func(t *testing.T, m *mesh) func() {
-			sitetest.Stop(t, m.sites["berlin"].process)
+		func(_ *testing.T, m *mesh) func() {
+			m.sites["berlin"].Stop()
 			return func() { m.serve("berlin") }
 		}},
 	{"cut line", "tokyo", "AuroraLinkDown", "tokyo is cut off", "No connection to berlin, the primary",
 		func(_ *testing.T, m *mesh) func() {
-			m.sites["tokyo"].line.Set(linkproxy.BlackHole)
-			return func() { m.sites["tokyo"].line.Set(linkproxy.Pass) }
+			m.sites["tokyo"].Line.Set(linkproxy.BlackHole)
+			return func() { m.sites["tokyo"].Line.Set(linkproxy.Pass) }
 		}},
 	{"expired certificate", "madrid", "AuroraLinkDown", "The certificate of madrid has expired", "expired",
 		func(t *testing.T, m *mesh) func() {
-			m.join("madrid", "--valid", "30s")
+			m.rejoin("madrid", "--valid", "30s")
 			m.serve("madrid", "--without", "renewal")
 			natstest.Within(t, sitetest.Timeout, "the certificate expires", func() bool {
 				return m.holds(t, `aurora_certificate_expiry_timestamp_seconds{site="madrid"} < time()`)
 			})
 			m.serve("madrid") // TLS checks a certificate only when it connects
-			return func() { m.join("madrid"); m.serve("madrid") }
+			return func() { m.rejoin("madrid"); m.serve("madrid") }
 		}},
 	{"revoked site", "oslo", "AuroraLinkDown", "oslo is revoked", "oslo is revoked",
 		func(_ *testing.T, m *mesh) func() {
 			m.run("berlin", "authority", "revoke", "oslo", "--yes")
-			return func() { m.join("oslo"); m.serve("oslo") }
+			return func() { m.rejoin("oslo"); m.serve("oslo") }
 		}},
 	{"lossy line", "sydney", "AuroraEchoesLost", "sydney loses packets", "sydney loses packets",
 		func(t *testing.T, m *mesh) func() {
-			line := m.sites["sydney"].line
+			line := m.sites["sydney"].Line
 			return repeat(t, func(ctx context.Context) { // TCP turns lost packets into pauses
 				line.Set(linkproxy.BlackHole)
 				_ = backoff.Sleep(ctx, 2200*time.Millisecond) // fails only at the end of the fault
@@ -73,47 +74,36 @@ var meshFaults = []meshFault{
 // mesh is a mesh of real sites that Prometheus scrapes. paris notifies a webhook of its links.
 type mesh struct {
 	watcher
-	t       *testing.T
-	program string
-	sites   map[string]*realSite
+	t     *testing.T
+	sites map[string]*meshtest.Site
 
 	mu       sync.Mutex
 	messages []string
 }
 
-type realSite struct {
-	env        []string
-	nats, http string
-	line       *linkproxy.Proxy // to the primary
-	process    *sitetest.Process
-}
-
 func (m *mesh) run(id string, args ...string) string {
 	m.t.Helper()
-	return string(sitetest.Command(m.t, m.sites[id].env, m.program, args...))
+	return m.sites[id].Run(args...)
 }
 
-func (m *mesh) join(id string, flags ...string) {
+// rejoin gives a site a new certificate. The flags are those of the invitation.
+func (m *mesh) rejoin(id string, flags ...string) {
 	s := m.sites[id]
-	token := m.run("berlin", append([]string{"invite", id, "--again", "--token-only", "--hub", s.line.Addr()}, flags...)...)
-	m.run(id, "join", token, "--listen", s.nats, "--http-listen", s.http)
+	s.Join(m.sites["berlin"], append([]string{"--again", "--hub", s.Line.Addr()}, flags...)...)
 }
 
 // serve starts or restarts a site.
 func (m *mesh) serve(id string, flags ...string) {
 	s := m.sites[id]
-	if s.process != nil {
-		if ended, _ := s.process.Ended(); !ended {
-			sitetest.Stop(m.t, s.process)
-		}
+	if s.IsRunning() {
+		s.Stop()
 	}
-	s.process = sitetest.Start(m.t, m.t.TempDir(), id, s.env, m.program, append([]string{"serve"}, flags...)...)
-	natstest.Within(m.t, sitetest.Timeout, id+" runs", func() bool { return s.get("/health/ready") != "" })
+	s.Serve(flags...)
 }
 
 // get returns a page of the site, or an empty text.
-func (s *realSite) get(path string) string {
-	res, err := http.Get("http://" + s.http + path)
+func get(s *meshtest.Site, path string) string {
+	res, err := http.Get(s.API + path)
 	if err != nil {
 		return ""
 	}
@@ -126,10 +116,7 @@ func (s *realSite) get(path string) string {
 }
 
 func startMesh(t *testing.T) *mesh {
-	m := &mesh{t: t, program: filepath.Join(t.TempDir(), "auroramesh"), sites: map[string]*realSite{}}
-	if err := sitetest.Build(m.program, "../..", "./cmd/auroramesh"); err != nil {
-		t.Fatal(err)
-	}
+	m := &mesh{t: t, sites: map[string]*meshtest.Site{}}
 	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
@@ -140,26 +127,27 @@ func startMesh(t *testing.T) *mesh {
 		m.messages = append(m.messages, string(body))
 	}))
 	t.Cleanup(webhook.Close)
-	notify, leafnodes := filepath.Join(t.TempDir(), "notify.yaml"), sitetest.FreeAddress(t)
+	notify := filepath.Join(t.TempDir(), "notify.yaml")
 	text := "targets: {chat: {kind: slack, url: '" + webhook.URL + "', group_for: 1s, links: [down, degraded, healthy]}}"
 	if err := os.WriteFile(notify, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var all target
-	for _, id := range []string{"berlin", "paris", "madrid", "oslo", "sydney", "tokyo"} {
-		s := &realSite{nats: sitetest.FreeAddress(t), http: sitetest.FreeAddress(t), line: natstest.LinkProxy(t, leafnodes)}
+	sites := meshtest.New(t, meshtest.Options{
+		Names: []string{"berlin", "paris", "madrid", "oslo", "sydney", "tokyo"},
 		// The shortened rules expect a reconciliation every 30 s.
-		s.env = []string{"HOME=" + t.TempDir(), "AURORAMESH_DIR=" + t.TempDir(), "FEDERATION_RECONCILE_INTERVAL_SECONDS=5"}
-		if id == "paris" {
-			s.env = append(s.env, "NOTIFY_FILE="+notify)
-		}
-		if m.sites[id] = s; id == "berlin" {
-			m.run(id, "init", id, "--host", "127.0.0.1", "--leafnode-listen", leafnodes, "--listen", s.nats, "--http-listen", s.http)
-		} else {
-			m.join(id)
-		}
-		m.serve(id)
-		all.Targets = append(all.Targets, s.http)
+		Settings: []string{"FEDERATION_RECONCILE_INTERVAL_SECONDS=5"},
+		Prepare: func(_ int, s *meshtest.Site) {
+			s.OwnProcess = s.ID == "oslo" // which is killed
+			if s.ID == "paris" {
+				s.Env = append(s.Env, "NOTIFY_FILE="+notify)
+			}
+		},
+	})
+	sites.Start(t)
+	var all target
+	for _, s := range sites.Sites {
+		m.sites[string(s.ID)] = s
+		all.Targets = append(all.Targets, s.HTTPAddress)
 	}
 	m.watcher = watch(t, []target{all})
 	return m
@@ -203,7 +191,7 @@ func (m *mesh) fires(t *testing.T, want ...alert) {
 func (m *mesh) names(t *testing.T, id, want string) {
 	t.Helper()
 	s := m.sites[id]
-	api, err := apiclient.New("http://" + s.http)
+	api, err := apiclient.New(s.API)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -214,10 +202,10 @@ func (m *mesh) names(t *testing.T, id, want string) {
 		}) {
 			return fmt.Sprintf("%s has the findings %+v (%v), want %q", id, top.Findings, err, want)
 		}
-		texts := map[string]string{"/mesh": s.get("/mesh"), "/health": s.get("/health")}
+		texts := map[string]string{"/mesh": get(s, "/mesh"), "/health": get(s, "/health")}
 		for _, command := range []string{"topology", "doctor"} {
-			out, err := sitetest.Try(t, s.env, m.program, command)
-			texts[command] = fmt.Sprint(string(out), err)
+			out, err := s.Try(command)
+			texts[command] = fmt.Sprint(out, err)
 		}
 		for source, text := range texts {
 			if !strings.Contains(text, want) {
@@ -255,7 +243,7 @@ func TestRetiredSitesFireNothingAndKeepTheirIndicators(t *testing.T) {
 	m.run("oslo", "indicators", "add", value, "--reason", "test")
 	natstest.Within(t, sitetest.Timeout, "paris blocks the indicator of oslo", isBlocked)
 	m.fires(t)
-	m.sites["oslo"].process.Kill(t)
+	m.sites["oslo"].Kill()
 	m.run("paris", "simulate", "--scenario", "c2-beacon")
 	natstest.Within(t, sitetest.Timeout, "an old alert waits for oslo, which pages", func() bool {
 		return m.holds(t, `aurora_federation_delivery_oldest_pending_seconds{peer="oslo"} > 15

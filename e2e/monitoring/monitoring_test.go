@@ -17,8 +17,10 @@ import (
 	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/promtest"
+	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 func TestMain(m *testing.M) { os.Exit(natstest.Main(m)) }
@@ -44,10 +46,18 @@ var faults = map[string][]fault{"link": linkFaults, "site": siteFaults}
 // pair is a mesh of two sites that Prometheus scrapes.
 type pair struct {
 	watcher
-	*demo.Demo
+	Sites []pairSite
+	line  *linkproxy.Proxy // nil with a demo
+	demo  *demo.Demo       // nil with real sites
 }
 
-// start runs two sites and a Prometheus until the test ends. The parameter targets has further processes of the sites.
+type pairSite struct {
+	API      string
+	Settings settings.Settings
+}
+
+// start runs the two sites of a demo and a Prometheus until the test ends. A test can break the NATS server of such a
+// site under its running functions, which serve would repair. processes starts further processes of the sites.
 func start(t *testing.T, o demo.Options, processes func(*testing.T, *demo.Demo) []target) *pair {
 	t.Helper()
 	o.Version, o.Log = "0.0.1", testlog.Logger(t, "sites")
@@ -64,14 +74,24 @@ func start(t *testing.T, o demo.Options, processes func(*testing.T, *demo.Demo) 
 			t.Logf("stopping the sites: %v", err) // their server or database may be gone
 		}
 	})
-	var targets []target
+	p := &pair{demo: d}
 	for _, s := range d.Sites {
-		targets = append(targets, target{[]string{strings.TrimPrefix(s.API, "http://")}, map[string]string{"site": string(s.ID().ID)}})
+		p.Sites = append(p.Sites, pairSite{API: s.API, Settings: s.Settings})
 	}
+	var further []target
 	if processes != nil {
-		targets = append(targets, processes(t, d)...)
+		further = processes(t, d)
 	}
-	p := &pair{watch(t, targets), d}
+	return p.scrape(t, further...)
+}
+
+// scrape starts Prometheus for the sites and further targets, and waits until it has a healthy link.
+func (p *pair) scrape(t *testing.T, targets ...target) *pair {
+	t.Helper()
+	for _, s := range p.Sites {
+		targets = append(targets, target{[]string{strings.TrimPrefix(s.API, "http://")}, map[string]string{"site": s.Settings.SiteID}})
+	}
+	p.watcher = watch(t, targets)
 	p.wait(t, "both sites are scraped", `count(count by (site) (aurora_component_up)) == 2`)
 	p.wait(t, "the link is healthy", `sum(aurora_link_status{status="healthy"}) == 2`)
 	return p
@@ -161,7 +181,7 @@ func alone(t *testing.T) {
 func TestFaultsOfLinkRaiseAlerts(t *testing.T) {
 	alone(t)
 	t.Parallel()
-	start(t, linkOptions(t), nil).run(t, linkFaults)
+	startLinked(t).run(t, linkFaults)
 }
 
 func TestFaultsOfSiteRaiseAlerts(t *testing.T) {
@@ -176,7 +196,7 @@ func TestOneCauseFiresOneAlert(t *testing.T) {
 		{name: "database", cause: stopDatabase, alerts: []alert{{"AuroraComponentDown", siteB}}},
 		{name: "site", cause: stopSite, alerts: []alert{{"AuroraMetricsMissing", siteB}}},
 		{name: "NATS server", alerts: []alert{{"AuroraComponentDown", siteB}}, cause: func(t *testing.T, p *pair) func() {
-			p.Sites[1].Server().Shutdown()
+			p.demo.Sites[1].Server().Shutdown()
 			return p.requestSites(t)
 		}},
 	} {

@@ -70,7 +70,7 @@ var siteFaults = []fault{
 	{
 		name: "a function stops, and another is slow", cause: func(t *testing.T, p *pair) func() {
 			stopSecondProcess(t)
-			nc := natstest.Bus(t, p.Sites[0].Server(), siteA, "client").Conn()
+			nc := natstest.Bus(t, p.demo.Sites[0].Server(), siteA, "client").Conn()
 			for range 11_000 {
 				if err := nc.Publish("assets", []byte("{}")); err != nil {
 					t.Fatal(err)
@@ -86,7 +86,7 @@ var siteFaults = []fault{
 	{
 		name: "an own function has no replica", cause: func(t *testing.T, p *pair) func() {
 			f := federation.OwnFunction{Name: "owner", On: []federation.FunctionTrigger{federation.OnDemand}}
-			bus := natstest.Bus(t, p.Sites[0].Server(), siteA, "client")
+			bus := natstest.Bus(t, p.demo.Sites[0].Server(), siteA, "client")
 			if _, err := function.Ask(t.Context(), bus, siteA, ask.SaveFunction, ask.FunctionDefinition{OwnFunction: f}); err != nil {
 				t.Fatal(err)
 			}
@@ -123,7 +123,7 @@ var siteFaults = []fault{
 	},
 	{
 		name: "a handler panics", cause: func(t *testing.T, p *pair) func() {
-			if _, err := function.Ask(t.Context(), natstest.Bus(t, p.Sites[0].Server(), siteA, "client"), siteA, broken, ask.None{}); err == nil {
+			if _, err := function.Ask(t.Context(), natstest.Bus(t, p.demo.Sites[0].Server(), siteA, "client"), siteA, broken, ask.None{}); err == nil {
 				t.Error("the handler that panics succeeded")
 			}
 			return nil
@@ -132,7 +132,7 @@ var siteFaults = []fault{
 	},
 	{
 		name: "a peer sends an invalid alert", cause: func(t *testing.T, p *pair) func() {
-			js := natstest.Bus(t, p.Sites[1].Server(), siteB, "client").JetStream()
+			js := natstest.Bus(t, p.demo.Sites[1].Server(), siteB, "client").JetStream()
 			if _, err := js.Publish(t.Context(), subject.Alert(federation.High), []byte("{")); err != nil {
 				t.Fatal(err)
 			}
@@ -158,7 +158,7 @@ var siteFaults = []fault{
 	},
 	{
 		name: "JetStream is down", cause: func(t *testing.T, p *pair) func() {
-			if err := p.Sites[0].Server().DisableJetStream(); err != nil {
+			if err := p.demo.Sites[0].Server().DisableJetStream(); err != nil {
 				t.Fatal(err)
 			}
 			p.raise(t, 0, 1, "not published", federation.High)
@@ -175,7 +175,7 @@ var siteFaults = []fault{
 func stopSite(t *testing.T, p *pair) func() {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	_ = p.Sites[1].Stop(ctx) // it cannot end its work without the database
+	_ = p.demo.Sites[1].Stop(ctx) // it cannot end its work without the database
 	return nil
 }
 
@@ -275,7 +275,7 @@ func repeat(t *testing.T, f func(context.Context)) (stop func()) {
 // lockKeys locks the API keys of site B while eight clients request them.
 func lockKeys(t *testing.T, p *pair) func() {
 	unlock := p.lock(t, "api_keys IN ACCESS EXCLUSIVE MODE")
-	bus := natstest.Bus(t, p.Sites[1].Server(), siteB, "client")
+	bus := natstest.Bus(t, p.demo.Sites[1].Server(), siteB, "client")
 	ends := []func(){unlock}
 	for range 8 {
 		ends = append(ends, repeat(t, func(ctx context.Context) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"sync"
 	"testing"
 
 	"github.com/auroramesh/auroramesh/infra/nats"
@@ -179,28 +178,19 @@ func enrol(t *testing.T, r *release, binary string, secondaries ...string) strin
 	return dir
 }
 
-// natsServer builds the NATS server that the current version is tested with and returns its path.
-var natsServer = sync.OnceValues(func() (string, error) {
-	path := filepath.Join(workDir, "nats-server")
-	return path, sitetest.Build(path, root, "github.com/nats-io/nats-server/v2")
-})
-
 // startSite migrates the database of a site directory and starts its NATS server and functions. Further settings, as
 // NAME=VALUE, replace those in site.env.
 func startSite(t *testing.T, binary, dir string, settings ...string) *site {
 	t.Helper()
-	program, err := natsServer()
-	if err != nil {
-		t.Fatal(err)
-	}
 	conf := nats.LeafFile
 	if filepath.Base(dir) == "site-a" {
 		conf = nats.HubFile
 	}
 	s := &site{id: filepath.Base(dir), dir: dir, env: append(sitetest.Settings(t, dir), append(settings, "LOG_LEVEL=warn")...)}
-	s.nats = sitetest.StartNATS(t, program, dir, conf)
+	s.nats = sitetest.StartNATS(t, dir, conf)
 	sitetest.Command(t, s.env, binary, "migrate")
 	s.functions = sitetest.Start(t, dir, "functions", s.env, binary, "run")
+	var err error
 	if s.api, err = apiclient.New("http://" + sitetest.Setting(s.env, "HTTP_LISTEN")); err != nil {
 		t.Fatal(err)
 	}

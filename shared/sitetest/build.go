@@ -17,34 +17,31 @@ import (
 // Program returns the path of the command, built from this source.
 func Program(t testing.TB) string {
 	t.Helper()
-	return built(t, command)
+	return Shared(t, "auroramesh", "./cmd/auroramesh")
 }
 
 // NATSServer returns the path of nats-server, in the version that the command contains.
 func NATSServer(t testing.TB) string {
 	t.Helper()
-	return built(t, natsServer)
+	return Shared(t, "nats-server", "github.com/nats-io/nats-server/v2")
 }
 
-var (
-	command    = sync.OnceValues(func() (string, error) { return buildShared("auroramesh", "./cmd/auroramesh") })
-	natsServer = sync.OnceValues(func() (string, error) {
-		return buildShared("nats-server", "github.com/nats-io/nats-server/v2")
-	})
-)
+// builds has the build of each program of [Shared] by its name.
+var builds sync.Map
 
-func built(t testing.TB, build func() (string, error)) string {
+// Shared builds a package of the repository with flags of `go build`, and returns the path bin/test/NAME. The tests of
+// all packages share this file, and Go links it again only after a change.
+func Shared(t testing.TB, name, pkg string, flags ...string) string {
 	t.Helper()
-	path, err := build()
+	build, _ := builds.LoadOrStore(name, sync.OnceValues(func() (string, error) { return buildShared(name, pkg, flags) }))
+	path, err := build.(func() (string, error))() //nolint:errcheck // the map has only this type
 	if err != nil {
 		t.Fatal(err)
 	}
 	return path
 }
 
-// buildShared builds a program into bin/test of the repository. The tests of all packages share it, and Go links it
-// again only after a change.
-func buildShared(name, pkg string) (path string, err error) {
+func buildShared(name, pkg string, flags []string) (path string, err error) {
 	goMod, err := exec.Command("go", "env", "GOMOD").Output()
 	if err != nil {
 		return "", fmt.Errorf("finding the repository: %w", err)
@@ -59,7 +56,7 @@ func buildShared(name, pkg string) (path string, err error) {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	return path, Build(path, root, pkg)
+	return path, Build(path, root, pkg, flags...)
 }
 
 // Build builds the package pkg with the source in dir and writes the program to out.

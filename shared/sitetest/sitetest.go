@@ -62,6 +62,9 @@ func Start(t testing.TB, dir, name string, env []string, program string, args ..
 // Name returns the name that Start was given.
 func (p *Process) Name() string { return p.name }
 
+// Pid returns the ID of the process.
+func (p *Process) Pid() int { return p.cmd.Process.Pid }
+
 // Log returns the output of the process, and of earlier ones with the same directory and name.
 func (p *Process) Log(t testing.TB) string {
 	t.Helper()
@@ -233,9 +236,9 @@ func FreePorts(t testing.TB, n int) int {
 
 // StartNATS runs the NATS server of a site or relay directory with one of the configuration files in it, and returns
 // when the server accepts connections.
-func StartNATS(t testing.TB, program, dir, conf string) *Process {
+func StartNATS(t testing.TB, dir, conf string) *Process {
 	t.Helper()
-	p := Start(t, dir, "nats-server", nil, program, "-c", filepath.Join(dir, conf))
+	p := Start(t, dir, "nats-server", nil, NATSServer(t), "-c", filepath.Join(dir, conf))
 	address := strings.TrimPrefix(Setting(Settings(t, dir), "NATS_URL"), "tls://")
 	plaintest.Within(t, Timeout, "the NATS server of "+dir+" accepts connections", func() bool {
 		c, err := net.Dial("tcp", address)
