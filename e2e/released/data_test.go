@@ -88,18 +88,6 @@ func recordOutages(t *testing.T, sites []*site, start func(i int) *site) {
 	}
 }
 
-// serveSite runs the directory of a stopped site with `auroramesh serve`.
-func serveSite(t *testing.T, binary string, stopped *site) *site {
-	t.Helper()
-	s := &site{id: stopped.id, dir: stopped.dir, env: stopped.env, api: stopped.api}
-	s.functions = sitetest.Start(t, s.dir, "functions", s.env, binary, "serve", "--dir", s.dir)
-	natstest.Within(t, sitetest.Timeout, s.id+" answers", func() bool {
-		_, err := s.api.Topology(t.Context())
-		return err == nil
-	})
-	return s
-}
-
 // acceptsKey restarts the functions of an upgraded site so that they require keys, and raises an alert with a key.
 func (s *site) acceptsKey(t *testing.T, key string) {
 	t.Helper()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -154,6 +155,7 @@ type site struct {
 	api       *apiclient.Client
 	nats      *sitetest.Process
 	functions *sitetest.Process
+	machine   *meshtest.Site // runs the commands init, invite, join and serve
 }
 
 // authorityCommand returns the name that the command "authority" has in the release.
@@ -187,6 +189,7 @@ func startSite(t *testing.T, binary, dir string, settings ...string) *site {
 		conf = nats.HubFile
 	}
 	s := &site{id: filepath.Base(dir), dir: dir, env: append(sitetest.Settings(t, dir), append(settings, "LOG_LEVEL=warn")...)}
+	s.machine = meshtest.NewSite(t, federation.SiteID(s.id))
 	s.nats = sitetest.StartNATS(t, dir, conf)
 	sitetest.Command(t, s.env, binary, "migrate")
 	s.functions = sitetest.Start(t, dir, "functions", s.env, binary, "run")

@@ -15,7 +15,7 @@ func TestUpgradeIsUndoneWithMuteRuleOfPeer(t *testing.T) {
 	t.Parallel()
 	released, current := newest.binary(t), currentBinary(t)
 	a := serveSite(t, released, initSite(t, newest, released))
-	b := serveSite(t, released, joinSite(t, newest, released, a.run(t, released, "invite", "site-b", "--token-only")))
+	b := serveSite(t, released, joinSite(t, newest, released, a, "site-b"))
 	a = a.restart(t, current)
 	hidden := a.waitForCopy(t, b.raiseFor(t, "Scan before"))
 	rule := must(a.api.AddMuteRule(t.Context(), federation.NewMuteRule{

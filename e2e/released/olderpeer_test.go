@@ -39,8 +39,8 @@ func TestOlderPeerGetsOnlyRestrictionsUntilItsUpgrade(t *testing.T) {
 				return serveSite(t, released, s)
 			}
 			a := start(initSite(t, r, released))
-			b := start(joinSite(t, r, released, a.run(t, released, "invite", "site-b", "--token-only")))
-			old := start(joinSite(t, r, released, a.run(t, released, "invite", "site-c", "--token-only")))
+			b := start(joinSite(t, r, released, a, "site-b"))
+			old := start(joinSite(t, r, released, a, "site-c"))
 			if old.waitForHealthyLinks(t, 2); exchange == "relay" {
 				b.awaitRelayTo(t, old)
 			}

@@ -31,8 +31,8 @@ func TestRollingUpgradeOfWorkingMeshLosesAndDoublesNothing(t *testing.T) {
 		return serveSite(t, released, s)
 	}
 	primary := start(initSite(t, newest, released))
-	standby := start(createSite(t, newest, released, primary.inviteStandby(t, released, "site-b")))
-	secondary := start(joinSite(t, newest, released, primary.run(t, released, "invite", "site-c", "--token-only")))
+	standby := start(joinSite(t, newest, released, primary, "site-b", asStandby...))
+	secondary := start(joinSite(t, newest, released, primary, "site-c"))
 	primary.waitForRoster(t, released, standby, secondary)
 	sites := []*site{secondary, primary, standby}
 	for _, s := range sites {

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/app/meshtest"
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -40,7 +42,7 @@ func TestReleasedAndCurrentSitesJoinEachOther(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := serveSite(t, binary[0], initSite(t, newest, binary[0]))
-			b := serveSite(t, binary[1], joinSite(t, newest, binary[1], a.run(t, binary[0], "invite", "site-b", "--token-only")))
+			b := serveSite(t, binary[1], joinSite(t, newest, binary[1], a, "site-b"))
 			a.waitForHealthyLinks(t, 1)
 			b.waitForHealthyLinks(t, 1)
 			a.erasesAt(t, b)
@@ -62,8 +64,8 @@ func TestPartlyUpgradedMeshSharesAlertsAfterEachSiteIsKilled(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			sites := []*site{serveSite(t, binary[0], initSite(t, newest, binary[0]))}
 			for i := 1; i <= 6; i++ {
-				token := sites[0].run(t, binary[0], "invite", fmt.Sprintf("site-%c", 'a'+i), "--token-only")
-				sites = append(sites, serveSite(t, binary[i%2], joinSite(t, newest, binary[i%2], token)))
+				joined := joinSite(t, newest, binary[i%2], sites[0], meshtest.SiteID(i))
+				sites = append(sites, serveSite(t, binary[i%2], joined))
 			}
 			// After each restart, the next site raises an alert. The primary is killed last.
 			for i, s := range slices.Backward(sites) {
@@ -99,7 +101,7 @@ func upgradeServedSites(t *testing.T, r *release, released, current string, from
 	a := initSite(t, r, released, "--database-url", sitetest.Database(t))
 	a.run(t, released, "identity", "replace", "--yes")
 	a = serveSite(t, released, a)
-	b := joinSite(t, r, released, a.run(t, released, "invite", "site-b", "--token-only"))
+	b := joinSite(t, r, released, a, "site-b")
 	sites := []*site{a, serveSite(t, released, b)}
 	recordOutages(t, sites, func(i int) *site { return serveSite(t, released, sites[i]) })
 	for _, s := range sites {
@@ -140,7 +142,7 @@ func upgradeServedSites(t *testing.T, r *release, released, current string, from
 		s.waitForResult(t, must(s.api.RaiseRecord(t.Context(), alert))(t).Alert.ID)
 	}
 	// The authority of the released version admits a further site.
-	c := joinSite(t, r, current, sites[0].run(t, current, "invite", "site-c", "--token-only"))
+	c := joinSite(t, r, current, sites[0], "site-c")
 	serveSite(t, current, c).waitForHealthyLinks(t, 2)
 
 	// The upgrade does not change whether peers may close alerts, but the setting does.
@@ -158,7 +160,7 @@ func TestUpgradeIsUndoneByStartingReleasedVersion(t *testing.T) {
 	t.Parallel()
 	released, current := newest.binary(t), currentBinary(t)
 	a := serveSite(t, released, initSite(t, newest, released, "--database-url", sitetest.Database(t)))
-	b := joinSite(t, newest, released, a.run(t, released, "invite", "site-b", "--token-only"))
+	b := joinSite(t, newest, released, a, "site-b")
 	sites := []*site{a, serveSite(t, released, b)}
 	recordOutages(t, sites, func(i int) *site { return serveSite(t, released, sites[i]) })
 	checkData := fillAndRemember(t, newest, sites)
@@ -215,25 +217,41 @@ func (s *site) loseAllButJetStream(t *testing.T) {
 // initSite creates the directory of the primary site-a, with further flags of "auroramesh init".
 func initSite(t *testing.T, r *release, binary string, flags ...string) *site {
 	t.Helper()
-	args := []string{"init", "site-a", "--host", "127.0.0.1", "--leafnode-listen", sitetest.FreeAddress(t)}
-	return createSite(t, r, binary, append(args, flags...))
+	m := meshtest.NewSite(t, "site-a")
+	m.Program = binary
+	m.Init(flags...)
+	return siteOn(t, r, m)
 }
 
-// joinSite creates the directory of the site for which the token is.
-func joinSite(t *testing.T, r *release, binary, token string) *site {
+// joinSite creates the directory of a site that a running primary invites with these flags.
+func joinSite(t *testing.T, r *release, binary string, primary *site, id federation.SiteID, flags ...string) *site {
 	t.Helper()
-	return createSite(t, r, binary, []string{"join", token})
+	m := meshtest.NewSite(t, id)
+	m.Program = binary
+	m.Join(primary.machine, flags...)
+	return siteOn(t, r, m)
 }
 
-// createSite runs a command that creates the directory of a site. The site has the source of [writeSources].
-func createSite(t *testing.T, r *release, binary string, args []string) *site {
+// asStandby are the flags that invite a standby.
+var asStandby = []string{"--standby", "--host", "127.0.0.1"}
+
+// siteOn returns the new site of a machine. It has the source of [writeSources].
+func siteOn(t *testing.T, r *release, m *meshtest.Site) *site {
 	t.Helper()
-	s, api := &site{dir: filepath.Join(t.TempDir(), "site")}, sitetest.FreeAddress(t)
-	s.run(t, binary, append(args, "--listen", sitetest.FreeAddress(t), "--http-listen", api)...)
-	s.env = slices.Concat(sitetest.Settings(t, s.dir), r.settings(), []string{
+	env := slices.Concat(sitetest.Settings(t, m.Dir), r.settings(), []string{
 		"SOURCES_FILE=" + writeSources(t, t.TempDir()), "FEDERATION_HEARTBEAT_INTERVAL_SECONDS=2", "LOG_LEVEL=warn",
 	})
-	s.id, s.api = sitetest.Setting(s.env, "FEDERATION_SITE_ID"), must(apiclient.New("http://"+api))(t)
+	return &site{id: string(m.ID), dir: m.Dir, env: env, api: must(apiclient.New(m.API))(t), machine: m}
+}
+
+// serveSite runs the directory of a stopped site with `auroramesh serve`.
+func serveSite(t *testing.T, binary string, stopped *site) *site {
+	t.Helper()
+	s := &site{id: stopped.id, dir: stopped.dir, env: stopped.env, api: stopped.api, machine: stopped.machine}
+	s.machine.Program = binary
+	s.machine.Env = slices.Concat(s.env, []string{sitedir.Variable + "=" + s.dir})
+	s.machine.Serve()
+	s.functions = s.machine.Process()
 	return s
 }
 
@@ -289,8 +307,8 @@ func TestThreeSitesOpenNoPageInRollingUpgrade(t *testing.T) {
 		return serveSite(t, released, s)
 	}
 	sites := []*site{start(initSite(t, newest, released))}
-	for _, id := range []string{"site-b", "site-c"} {
-		sites = append(sites, start(joinSite(t, newest, released, sites[0].run(t, released, "invite", id, "--token-only"))))
+	for _, id := range []federation.SiteID{"site-b", "site-c"} {
+		sites = append(sites, start(joinSite(t, newest, released, sites[0], id)))
 	}
 	for i, s := range slices.Backward(sites) {
 		s.waitForHealthyLinks(t, 2)

@@ -86,23 +86,7 @@ func forEachRelease(t *testing.T, test func(t *testing.T, r *release)) {
 	}
 }
 
-// workDir holds the binaries of the current source. TestMain creates and deletes it.
-var workDir string
-
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "auroramesh-released-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	workDir = dir
-	code := natstest.Main(m)
-	if err := os.RemoveAll(dir); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
-	}
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { os.Exit(natstest.Main(m)) }
 
 // source returns a directory with the source of the release. All tests share it, so they must not change it. If the git
 // history lacks the release, source skips the test, or lets it fail if AURORAMESH_RELEASED or CI is set.
@@ -147,17 +131,8 @@ func currentBinary(t *testing.T) string {
 	if !thorough() {
 		t.Skipf("SKIPPED, NOT RUN WITH THE CURRENT VERSION: it takes minutes; set %s=1", envReleased)
 	}
-	path, err := buildCurrent()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return sitetest.Program(t)
 }
-
-var buildCurrent = sync.OnceValues(func() (string, error) {
-	path := filepath.Join(workDir, "auroramesh")
-	return path, sitetest.Build(path, root, "./cmd/auroramesh")
-})
 
 var errNoHistory = errors.New("the git history lacks a released commit; in a shallow clone, run git fetch --unshallow")
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
@@ -16,9 +17,9 @@ func TestUpgradedHubsServeReleasedSite(t *testing.T) {
 	t.Parallel()
 	released, current := newest.binary(t), currentBinary(t)
 	a := serveSite(t, current, initSite(t, newest, current))
-	standby := serveSite(t, current, createSite(t, newest, current, a.inviteStandby(t, current, "site-b")))
-	behind := serveSite(t, current, joinSite(t, newest, current, a.run(t, current, "invite", "site-c", "--token-only")))
-	old := serveSite(t, released, joinSite(t, newest, released, a.run(t, current, "invite", "site-d", "--token-only")))
+	standby := serveSite(t, current, joinSite(t, newest, current, a, "site-b", asStandby...))
+	behind := serveSite(t, current, joinSite(t, newest, current, a, "site-c"))
+	old := serveSite(t, released, joinSite(t, newest, released, a, "site-d"))
 	a.waitForRoster(t, current, standby, behind, old)
 
 	a.stop(t)
@@ -43,9 +44,8 @@ func TestUpgradedMeshGetsStandbyAndFailsOver(t *testing.T) {
 	t.Parallel()
 	forEachServingRelease(t, func(t *testing.T, r *release, released, current string) {
 		sites := []*site{serveSite(t, released, initSite(t, r, released))}
-		for _, id := range []string{"site-b", "site-c", "site-d"} {
-			token := sites[0].run(t, released, "invite", id, "--token-only")
-			sites = append(sites, serveSite(t, released, joinSite(t, r, released, token)))
+		for i := 1; i <= 3; i++ {
+			sites = append(sites, serveSite(t, released, joinSite(t, r, released, sites[0], meshtest.SiteID(i))))
 		}
 		for _, s := range sites {
 			s.waitForHealthyLinks(t, 3)
@@ -56,7 +56,8 @@ func TestUpgradedMeshGetsStandbyAndFailsOver(t *testing.T) {
 		for i, s := range sites {
 			sites[i] = serveSite(t, current, s)
 		}
-		sites[1].run(t, current, sites[0].inviteStandby(t, current, "site-b", "--again")...)
+		token := sites[0].machine.Invite("site-b", append(asStandby, "--again")...)
+		sites[1].run(t, current, "join", token, "--leafnode-listen", sites[1].machine.LeafnodeAddress)
 		sites[1].stop(t)
 		sites[1] = serveSite(t, current, sites[1])
 		sites[0].waitForRoster(t, current, sites[1:]...)
@@ -81,8 +82,8 @@ func TestReleasedAndCurrentSitesFailOverToEachOther(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a := serveSite(t, binary[0], initSite(t, newest, binary[0]))
 			sites := []*site{
-				serveSite(t, binary[1], createSite(t, newest, binary[1], a.inviteStandby(t, binary[0], "site-b"))),
-				serveSite(t, binary[0], joinSite(t, newest, binary[0], a.run(t, binary[0], "invite", "site-c", "--token-only"))),
+				serveSite(t, binary[1], joinSite(t, newest, binary[1], a, "site-b", asStandby...)),
+				serveSite(t, binary[0], joinSite(t, newest, binary[0], a, "site-c")),
 			}
 			a.waitForRoster(t, binary[0], sites...)
 			a.functions.Kill(t)
@@ -94,13 +95,6 @@ func TestReleasedAndCurrentSitesFailOverToEachOther(t *testing.T) {
 			sites[1].exchangesAlertsWith(t, sites)
 		})
 	}
-}
-
-// inviteStandby returns the arguments with which a site joins the primary s as the standby.
-func (s *site) inviteStandby(t *testing.T, binary, id string, flags ...string) []string {
-	t.Helper()
-	args := append([]string{"invite", id, "--standby", "--host", "127.0.0.1", "--token-only"}, flags...)
-	return []string{"join", s.run(t, binary, args...), "--leafnode-listen", sitetest.FreeAddress(t)}
 }
 
 // waitForRoster waits until the sites have applied the roster of the primary s, and are connected to it.
