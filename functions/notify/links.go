@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
-	"github.com/auroramesh/auroramesh/internal/mesh/findings"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -107,7 +106,6 @@ func (n notify) watchLinks(ctx context.Context) (isPending bool, _ error) {
 	if err != nil {
 		return false, err
 	}
-	topology = findings.Explain(topology)
 	changes := linkChanges(topology, reported)
 	for _, c := range n.links.settled(changes, n.now().UTC()) {
 		if err := n.reportLink(ctx, file, c, reported[c.ID]); err != nil {

@@ -5,28 +5,28 @@ tests:
   - name: AuroraLinkDown fires
     interval: 1m
     input_series:
-      - {series: 'aurora_link_status{site="site-a",peer="site-b",status="down",instance="1"}', values: '0x3 1x30'}
-      - {series: 'aurora_link_status{site="site-a",peer="site-b",status="down",instance="2"}', values: '0x3 1x30'}
+      - {series: 'aurora_link_finding{site="site-a",subject="site-b",role="secondary",kind="stopped",status="down",instance="1"}', values: '_x3 1x30'}
+      - {series: 'aurora_link_finding{site="site-a",subject="site-b",role="secondary",kind="stopped",status="down",instance="2"}', values: '_x3 1x30'}
     alert_rule_test:
       - eval_time: 10m
         alertname: AuroraLinkDown
         exp_alerts:
-          - exp_labels: {severity: 'page', site: 'site-a', peer: 'site-b'}
+          - exp_labels: {severity: 'page', site: 'site-b', peer: 'site-b', kind: 'stopped'}
             exp_annotations:
-              summary: 'The link from site-a to site-b is down.'
-              action: 'Run auroramesh topology for the cause. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh authority retire site-b at the primary.'
+              summary: 'site-b is stopped.'
+              action: 'Check that site-b runs and that its line works, and run auroramesh doctor there. The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh authority retire site-b at the primary.'
   - name: AuroraLinkDegraded fires
     interval: 1m
     input_series:
-      - {series: 'aurora_link_status{site="site-a",peer="site-b",status="degraded"}', values: '1x60'}
+      - {series: 'aurora_link_finding{site="site-a",subject="site-b",role="secondary",kind="heartbeat_late",status="degraded"}', values: '1x60'}
     alert_rule_test:
       - eval_time: 20m
         alertname: AuroraLinkDegraded
         exp_alerts:
-          - exp_labels: {severity: 'ticket', site: 'site-a', peer: 'site-b'}
+          - exp_labels: {severity: 'ticket', site: 'site-b', peer: 'site-b', kind: 'heartbeat_late'}
             exp_annotations:
-              summary: 'The link from site-a to site-b has been degraded for ten minutes.'
-              action: 'Run auroramesh topology for the cause, and auroramesh links history for the time at which it started.'
+              summary: 'The links of site-b have been degraded for ten minutes: heartbeat late.'
+              action: 'Run auroramesh doctor at site-b, and auroramesh topology at another site.'
   - name: AuroraLinkFlaps fires
     interval: 1m
     input_series:
@@ -494,6 +494,7 @@ tests:
       - {series: 'aurora_schedule_last_success_timestamp_seconds{site="site-a",function="heartbeat",trigger="beat"}', values: '0+60x5 300x130'}
       - {series: 'aurora_schedule_interval_seconds{site="site-a",function="heartbeat",trigger="beat"}', values: '15x135'}
       - {series: 'aurora_link_status{site="site-b",peer="site-a",status="down"}', values: '0x5 1x130'}
+      - {series: 'aurora_link_finding{site="site-b",subject="site-a",role="secondary",kind="cut_off",status="down"}', values: '_x5 1x130'}
       - {series: 'aurora_link_echo_loss_ratio{site="site-b",peer="site-a"}', values: '0x5 1x130'}
       - {series: 'aurora_federation_delivery_oldest_pending_seconds{site="site-b",peer="site-a"}', values: '0x5 0+60x130'}
       - {series: 'aurora_federation_reconciliation_age_seconds{site="site-b",peer="site-a",direction="inbound"}', values: '0x5 0+60x130'}
@@ -517,6 +518,7 @@ tests:
       - {series: 'aurora_schedule_last_success_timestamp_seconds{site="site-a",function="heartbeat",trigger="beat"}', values: '0+60x5 300x130'}
       - {series: 'aurora_schedule_interval_seconds{site="site-a",function="heartbeat",trigger="beat"}', values: '15x135'}
       - {series: 'aurora_link_status{site="site-b",peer="site-a",status="down"}', values: '0x5 1x130'}
+      - {series: 'aurora_link_finding{site="site-b",subject="site-a",role="secondary",kind="cut_off",status="down"}', values: '_x5 1x130'}
       - {series: 'aurora_link_echo_loss_ratio{site="site-b",peer="site-a"}', values: '0x5 1x130'}
       - {series: 'aurora_federation_delivery_oldest_pending_seconds{site="site-b",peer="site-a"}', values: '0x5 0+60x130'}
       - {series: 'aurora_federation_reconciliation_age_seconds{site="site-b",peer="site-a",direction="inbound"}', values: '0x5 0+60x130'}
@@ -532,6 +534,7 @@ tests:
       - {series: 'up{job="auroramesh",site="site-a",function="ledger"}', values: '1x5 0x130'}
       - {series: 'aurora_component_up{site="site-a",component="nats"}', values: '1x5 stale'}
       - {series: 'aurora_link_status{site="site-b",peer="site-a",status="down"}', values: '0x5 1x130'}
+      - {series: 'aurora_link_finding{site="site-b",subject="site-a",role="secondary",kind="cut_off",status="down"}', values: '_x5 1x130'}
       - {series: 'aurora_link_echo_loss_ratio{site="site-b",peer="site-a"}', values: '0x5 1x130'}
       - {series: 'aurora_federation_delivery_oldest_pending_seconds{site="site-b",peer="site-a"}', values: '0x5 0+60x130'}
       - {series: 'aurora_federation_reconciliation_age_seconds{site="site-b",peer="site-a",direction="inbound"}', values: '0x5 0+60x130'}
@@ -540,10 +543,11 @@ tests:
         eval_time: 2h
         exp_samples:
           - {labels: '{alertname="AuroraMetricsMissing", site="site-a"}', value: 1}
-  - name: a stopped site that Prometheus does not scrape fires one alert at a peer
+  - name: a stopped site that Prometheus does not scrape fires one alert
     interval: 1m
     input_series:
       - {series: 'aurora_link_status{site="site-b",peer="site-a",status="down"}', values: '0x5 1x130'}
+      - {series: 'aurora_link_finding{site="site-b",subject="site-a",role="secondary",kind="cut_off",status="down"}', values: '_x5 1x130'}
       - {series: 'aurora_link_echo_loss_ratio{site="site-b",peer="site-a"}', values: '0x5 1x130'}
       - {series: 'aurora_federation_delivery_oldest_pending_seconds{site="site-b",peer="site-a"}', values: '0x5 0+60x130'}
       - {series: 'aurora_federation_reconciliation_age_seconds{site="site-b",peer="site-a",direction="inbound"}', values: '0x5 0+60x130'}
@@ -551,7 +555,7 @@ tests:
       - expr: count by (alertname, site, component, function) (count_over_time(ALERTS{alertstate="firing"}[3h]))
         eval_time: 2h
         exp_samples:
-          - {labels: '{alertname="AuroraLinkDown", site="site-b"}', value: 1}
+          - {labels: '{alertname="AuroraLinkDown", site="site-a"}', value: 1}
   - name: a stopped function fires one alert
     interval: 1m
     input_series:

@@ -99,7 +99,7 @@ func batchOfAlertsIsRaised(t *testing.T, f dbtest.Fixture) {
 
 	var records []string
 	for _, r := range dbtest.Must(s.Audit(t.Context(), 0, 10))(t) {
-		records = append(records, fmt.Sprint(r.ID, " ", r.Result, " ", r.Target))
+		records = append(records, fmt.Sprint(r.EntryID(), " ", r.Result, " ", r.Target))
 	}
 	record := func(a federation.Alert, created bool) string {
 		if created {

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/micro"
 
 	natsconf "github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/mesh/discovery"
@@ -181,9 +180,7 @@ func localDiscovery(_ context.Context, p *probe) []Finding {
 
 // siteID checks that no two sites have the same ID. If functions with the same site ID run at several NATS servers,
 // they belong to different sites. Each server of a site answers an echo, so the check also covers the known peers.
-// Functions of older versions name their server only in discovery.
 func siteID(ctx context.Context, p *probe) []Finding {
-	const ping = "$SRV.PING"
 	sites := []federation.SiteID{p.bus.Site().ID}
 	if p.passed["migrations"] {
 		peers, err := p.store.Peers(ctx, sites[0])
@@ -192,7 +189,7 @@ func siteID(ctx context.Context, p *probe) []Finding {
 		}
 		sites = append(sites, peers...)
 	}
-	subjects := []string{ping}
+	var subjects []string
 	for _, id := range sites {
 		subjects = append(subjects, subject.Echo(id))
 	}
@@ -205,12 +202,6 @@ func siteID(ctx context.Context, p *probe) []Finding {
 	add := func(id, server string) {
 		if id != "" && server != "" && !slices.Contains(servers[id], server) {
 			servers[id] = append(servers[id], server)
-		}
-	}
-	for _, data := range answers[ping] {
-		var pong micro.Ping
-		if json.Unmarshal(data, &pong) == nil {
-			add(pong.Metadata["site"], pong.Metadata["server"])
 		}
 	}
 	for _, id := range sites {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -26,7 +27,7 @@ type outage struct {
 // showAway writes the notice. It is empty if no problem needs attention.
 func (k *Console) showAway(w http.ResponseWriter, r *http.Request) {
 	found := k.problems(r.Context())
-	t, err := k.topology(r.Context())
+	t, err := call(r.Context(), k, ask.Topology, ask.None{})
 	if err != nil && len(found) == 0 { // otherwise, a problem names the cause
 		k.showError(w, r, "map", "Mesh", err)
 		return

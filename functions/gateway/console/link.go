@@ -76,7 +76,7 @@ func (k *Console) showLink(w http.ResponseWriter, r *http.Request) {
 		k.showError(w, r, "link", title, err)
 		return
 	}
-	t, err := k.topology(r.Context())
+	t, err := call(r.Context(), k, ask.Topology, ask.None{})
 	if err != nil {
 		k.showError(w, r, "link", title, err)
 		return

@@ -27,7 +27,7 @@ const (
 )
 
 func (k *Console) showMatrix(w http.ResponseWriter, r *http.Request) {
-	t, err := k.topology(r.Context())
+	t, err := call(r.Context(), k, ask.Topology, ask.None{})
 	if err != nil {
 		k.showError(w, r, "matrix", "Latency matrix", err)
 		return

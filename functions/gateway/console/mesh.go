@@ -41,7 +41,7 @@ func (k *Console) readMesh(r *http.Request) (mesh, error) {
 	)
 	all.Go(func() {
 		var t federation.Topology
-		if t, err = k.topology(r.Context()); err != nil {
+		if t, err = call(r.Context(), k, ask.Topology, ask.None{}); err != nil {
 			return
 		}
 		m.setTopology(t)
@@ -66,12 +66,6 @@ func (k *Console) readMesh(r *http.Request) (mesh, error) {
 // problems returns the problems of all sites, as far as the client may see them.
 func (k *Console) problems(ctx context.Context) []problems.Problem {
 	return problems.ForCaller(ctx, problems.Read(ctx, k.Bus, problems.Query{}))
-}
-
-// topology returns the topology with its findings, which a function of an older version does not send.
-func (k *Console) topology(ctx context.Context) (federation.Topology, error) {
-	t, err := call(ctx, k, ask.Topology, ask.None{})
-	return findings.Explain(t), err
 }
 
 func (m *mesh) setTopology(t federation.Topology) {

@@ -63,7 +63,7 @@ func (k *Console) showReport(w http.ResponseWriter, r *http.Request) {
 		Summary: shiftreport.Summarise(report), OpenTotal: shiftreport.Sum(report.Open),
 	}
 	present := mesh{Problems: k.problems(r.Context()), now: k.Now()}
-	if present.Topology, err = k.topology(r.Context()); err != nil {
+	if present.Topology, err = call(r.Context(), k, ask.Topology, ask.None{}); err != nil {
 		present.Problems = append(present.Problems, problems.OfFailedCheck("links", err))
 	}
 	if principal, _ := access.PrincipalOf(r.Context()); !principal.May(access.SitesRead) {

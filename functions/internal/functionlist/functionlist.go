@@ -104,41 +104,18 @@ func statusOf(name string, stats []micro.Stats, now time.Time) federation.Functi
 		}
 		replicas[cmp.Or(service.Metadata[function.MetadataReplica], service.ID)] = true
 		for _, e := range service.Endpoints {
-			c := countsOf(service, e)
-			s.Calls, s.Errors = s.Calls+c.Calls, s.Errors+c.Errors
-			s.PerMinute += float64(c.Calls) / max(now.Sub(service.Started).Minutes(), 1)
+			if e.Name == function.HealthEndpoint(name).Name { // health checks are not work
+				continue
+			}
+			s.Calls += int64(e.NumRequests)
+			s.Errors += int64(e.NumErrors)
+			s.PerMinute += float64(e.NumRequests) / max(now.Sub(service.Started).Minutes(), 1)
 		}
 	}
 	if s.Replicas = len(replicas); s.Replicas == 0 {
 		s.State, s.Problem = federation.FunctionNoReplica, "no replica runs: start one with `auroramesh run "+name+"`"
 	}
 	return s
-}
-
-type counts struct {
-	Calls  int64 `json:"calls"`
-	Errors int64 `json:"errors"`
-}
-
-// countsOf returns the counts of an endpoint. Health checks are not work. In version 0.3.0, streams and schedules have
-// no row of their own, and only the data of this endpoint has their counts.
-func countsOf(service micro.Stats, e *micro.EndpointStats) (sum counts) {
-	if e.Name != function.HealthEndpoint(service.Name).Name {
-		return counts{int64(e.NumRequests), int64(e.NumErrors)}
-	}
-	var data struct {
-		Triggers map[string]counts `json:"triggers"`
-	}
-	if json.Unmarshal(e.Data, &data) != nil {
-		return sum // an older version has none
-	}
-	for _, row := range service.Endpoints {
-		delete(data.Triggers, row.Name)
-	}
-	for _, c := range data.Triggers {
-		sum.Calls, sum.Errors = sum.Calls+c.Calls, sum.Errors+c.Errors
-	}
-	return sum
 }
 
 // describeTimeout limits the request for one description.

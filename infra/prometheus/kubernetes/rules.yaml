@@ -49,7 +49,6 @@ spec:
               unless (auroramesh:reported{role="primary"} and on (site, status) auroramesh:blamed{role!="primary"})
               unless (auroramesh:reported{kind="lossy", role!="primary"} and on (kind) auroramesh:reported{role="primary"}))
         # One series per failed site or relay, with the most specific kind that any site reports.
-        # Sites of version 0.3.0 and older have no findings. Their links count if Prometheus scrapes no newer site.
         - record: auroramesh:cause
           expr: |
             max by (site, peer, kind, status) (label_replace(label_replace(auroramesh:finding{kind="revoked"}
@@ -65,8 +64,6 @@ spec:
               or on (subject) auroramesh:finding{kind="delivery_stalled"}
               or on (subject) auroramesh:finding,
               "site", "$1", "subject", "(.+)"), "peer", "$1", "subject", "(.+)"))
-            or max by (site, peer, status) (aurora_link_status{status!="healthy"}) == 1
-              unless on () last_over_time(aurora_link_follows[10m])
         # The link is down, and the alert for its cause has fired.
         - record: auroramesh:link_down
           expr: |
@@ -93,15 +90,13 @@ spec:
           labels: {severity: page}
           annotations:
             summary: >-
-              {{ if eq $labels.kind "" }}The link from {{ $labels.site }} to {{ $labels.peer }} is down
-              {{- else if eq $labels.kind "certificate_expired" }}The certificate of {{ $labels.site }} has expired
+              {{ if eq $labels.kind "certificate_expired" }}The certificate of {{ $labels.site }} has expired
               {{- else if eq $labels.kind "no_hub" }}Sites have no connection to their hub {{ $labels.site }}
               {{- else if eq $labels.kind "duplicate" }}{{ $labels.site }} runs on two machines
               {{- else if eq $labels.kind "heartbeat_late" }}Heartbeats are missing because of {{ $labels.site }}
               {{- else }}{{ $labels.site }} is {{ reReplaceAll "_" " " $labels.kind }}{{ end }}.
             action: >-
-              {{ if eq $labels.kind "" }}Run auroramesh topology for the cause.
-              {{- else if match "expired|revoked" $labels.kind }}To connect it again, run auroramesh invite {{ $labels.site }} --again at the primary, and auroramesh join there.
+              {{ if match "expired|revoked" $labels.kind }}To connect it again, run auroramesh invite {{ $labels.site }} --again at the primary, and auroramesh join there.
               {{- else if eq $labels.kind "duplicate" }}Stop one of them.
               {{- else }}Check that {{ $labels.site }} runs and that its line works, and run auroramesh doctor there.{{ end }}
               The alerts wait at their site and are delivered when the link works again. If the site is gone for good, run auroramesh authority retire {{ $labels.peer }} at the primary.
@@ -116,11 +111,9 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: >-
-              {{ if eq $labels.kind "" }}The link from {{ $labels.site }} to {{ $labels.peer }} has been degraded for ten minutes
-              {{- else }}The links of {{ $labels.site }} have been degraded for ten minutes: {{ reReplaceAll "_" " " $labels.kind }}{{ end }}.
+              The links of {{ $labels.site }} have been degraded for ten minutes: {{ reReplaceAll "_" " " $labels.kind }}.
             action: >-
-              {{ if eq $labels.kind "" }}Run auroramesh topology for the cause, and auroramesh links history for the time at which it started.
-              {{- else if eq $labels.kind "clock_skew" }}Set the clocks by NTP.
+              {{ if eq $labels.kind "clock_skew" }}Set the clocks by NTP.
               {{- else }}Run auroramesh doctor at {{ $labels.site }}, and auroramesh topology at another site.{{ end }}
         - record: auroramesh:link_flaps
           expr: |

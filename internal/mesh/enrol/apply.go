@@ -83,7 +83,7 @@ func applyAt(ctx context.Context, nc system, acc nats.Access, granted grant, dir
 		return nil, fmt.Errorf("reloading the configuration of the server %s: %w", nc.name, err)
 	}
 	valid, wanted := usersOf(acc), grantOf(acc)
-	mayWait := wanted.onlyAdds(granted) && reconnectsItself(ctx, nc, acc)
+	mayWait := wanted.onlyAdds(granted) // the standby gets the permissions of new sites itself, when it needs them
 	closed, err := disconnect(ctx, nc, func(user string) bool {
 		return !valid[user] || !mayWait && wanted.affects(granted, authority.SiteOf(user))
 	})

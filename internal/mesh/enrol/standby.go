@@ -20,7 +20,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // standbyListener replaces the start of the block leafnodes at a standby. The primary sends the permissions of all
@@ -176,22 +175,3 @@ func (g grant) onlyAdds(old grant) bool {
 		!slices.ContainsFunc(old, func(site string) bool { return !slices.Contains(g, site) })
 }
 
-// reconnectsItself reports whether the standby gets the permissions of new sites itself, when it needs them. The
-// versions after 0.5.0 do so, and only these receive [subject.HealthFor]. After an error, it returns false.
-func reconnectsItself(ctx context.Context, nc system, acc nats.Access) bool {
-	var interested struct {
-		Conns []struct {
-			User string `json:"authorized_user"`
-		} `json:"connections"`
-	}
-	question := map[string]any{"auth": true, "acc": "AURORA", "filter_subject": subject.HealthFor(acc.Standby, acc.Own)}
-	if request(ctx, nc, "CONNZ", question, &interested) != nil {
-		return false
-	}
-	for _, c := range interested.Conns {
-		if authority.SiteOf(c.User) == acc.Standby {
-			return true
-		}
-	}
-	return false
-}

@@ -16,13 +16,8 @@ type List struct {
 	Total, Unlisted int
 }
 
-// newList returns a list of the rows, or of the alerts if the report is from version 0.4.0 or older.
-func newList(rows []federation.ReportRow, alerts []federation.ReportAlert, total int) List {
-	if rows == nil {
-		for _, a := range alerts {
-			rows = append(rows, federation.ReportRow{Alert: a, Alerts: 1, FirstAt: a.CreatedAt})
-		}
-	}
+// newList returns a list of the rows of total alerts.
+func newList(rows []federation.ReportRow, total int) List {
 	listed := 0
 	for _, row := range rows {
 		listed += row.Alerts
@@ -47,9 +42,9 @@ func Summarise(r federation.ShiftReport) (s Summary) {
 		s.Outcome.Settled += o.Settled
 		s.Outcome.Muted += o.Muted
 	}
-	s.Open = newList(r.OpenRows, r.OpenAlerts, len(r.OpenAlerts)+r.UnlistedOpen())
-	s.Closed = newList(r.ClosedRows, r.ClosedAlerts, Sum(r.Closed))
-	s.Settled = newList(r.SettledRows, nil, s.Outcome.Settled)
+	s.Open = newList(r.OpenRows, len(r.OpenAlerts)+r.UnlistedOpen())
+	s.Closed = newList(r.ClosedRows, Sum(r.Closed))
+	s.Settled = newList(r.SettledRows, s.Outcome.Settled)
 	if r.Outcomes != nil && !r.Partial {
 		s.EarlierOpen, s.EarlierClosed = Sum(r.Open)-s.Outcome.Open, Sum(r.Closed)-s.Outcome.Closed
 	}

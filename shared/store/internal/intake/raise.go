@@ -164,9 +164,7 @@ func (s Tables) raise(ctx context.Context, p *sqldb.Pipe, own federation.SiteID,
 
 // auditResult returns the audit record of a request to raise an alert, after adding the HTTP status.
 func auditResult(record access.Entry, stored StoredRecord) access.Entry {
-	if record.Verb != "" { // an older gateway sends no activity
-		record.Activity = record.Of(stored.Alert.ID)
-	}
+	record.Activity = record.Of(stored.Alert.ID)
 	switch {
 	case stored.Outcome == federation.Created:
 		record.Result, record.Target = http.StatusCreated, record.Target+"/"+stored.Alert.ID

@@ -139,9 +139,9 @@ func (c RestoreCommand) Run(ctx context.Context, env *program.Env) error {
 		fmt.Fprintf(env.Err, "warning: %s\n", text)
 	}
 	if done.Authority {
-		fmt.Fprintf(env.Out, "The list of sites is that of the backup. The site learns later changes from its peers, unless all "+
-			"run version 0.3.0 or older. So that a revoked site cannot connect first, revoke each site again that was "+
-			"revoked later, before the start.\n  %s\n", sitedir.Command("authority list"))
+		fmt.Fprintf(env.Out, "The list of sites is that of the backup. The site learns later changes from its peers. "+
+			"So that a revoked site cannot connect first, revoke each site again that was revoked later, before the "+
+			"start.\n  %s\n", sitedir.Command("authority list"))
 	}
 	printAccess(env, done.Access)
 	if c, err := dir.Cluster(); err == nil && c.IsManaged() { // the start reports an error

@@ -15,7 +15,8 @@ func TestReportCountsUnlistedAlerts(t *testing.T) {
 		Open: []federation.ReportCount{
 			{Name: "critical", Alerts: 15}, {Name: "high", Alerts: 122}, {Name: "low", Alerts: 9},
 		},
-		OpenAlerts: make([]federation.ReportAlert, 115), ToOwner: federation.ReportMedian{Alerts: 1, Seconds: new(1.0)},
+		OpenAlerts: make([]federation.ReportAlert, 115), OpenRows: []federation.ReportRow{{Alerts: 115}},
+		ToOwner: federation.ReportMedian{Alerts: 1, Seconds: new(1.0)},
 	})
 	for _, want := range []string{"22 more, not listed (137 in all)", "of 1 alert)"} {
 		if err != nil || !strings.Contains(out.String(), want) {
