@@ -2,6 +2,7 @@ package repocheck_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,7 +15,15 @@ import (
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 )
 
-const passedTest = "--- PASS: TestOne (0.00s)"
+// passedTests returns the output of a run in which all tests pass that .ci/run requires.
+func passedTests(t *testing.T) string {
+	t.Helper()
+	var out strings.Builder
+	for _, name := range append(threatTests(t), "TestJoinedSitesUseStandbyWhilePrimaryIsAway") {
+		fmt.Fprintf(&out, "--- PASS: %s (0.00s)\n", name)
+	}
+	return out.String()
+}
 
 // runCI runs .ci/run with testdata/standin for the programs that it calls, and returns its exit code and output.
 func runCI(t *testing.T, fail, result string, args ...string) (code int, out string) {
@@ -43,7 +52,7 @@ func runCI(t *testing.T, fail, result string, args ...string) (code int, out str
 // passedSteps returns the steps that a successful run of .ci/run has timed.
 func passedSteps(t *testing.T, args ...string) (names []string) {
 	t.Helper()
-	code, out := runCI(t, "", passedTest, args...)
+	code, out := runCI(t, "", passedTests(t), args...)
 	if code != 0 {
 		t.Fatalf("exit code %d:\n%s", code, out)
 	}
@@ -102,7 +111,7 @@ func TestCIFailsIfCommandOfStepFails(t *testing.T) {
 		{"containers", "docker info", "containers"},
 		{"debian_package", "docker info", "debian_package"},
 	} {
-		code, out := runCI(t, c.command, passedTest, strings.Fields(c.argument)...)
+		code, out := runCI(t, c.command, passedTests(t), strings.Fields(c.argument)...)
 		if code == 0 || !strings.Contains(out, "== "+c.step+" FAILED") {
 			t.Errorf("if %q fails, the exit code is %d, want a failure of %s:\n%s", c.command, code, c.step, out)
 		}
@@ -113,12 +122,21 @@ func TestCIFailsIfTestsOfStepDoNotRun(t *testing.T) {
 	t.Parallel()
 	for _, result := range []string{
 		"testing: warning: no tests to run",
-		passedTest + "\n--- SKIP: TestTwo (0.00s)",
-		"    source_test.go:9: SKIPPED, NOT RUN WITH VERSION 0.1.0\n" + passedTest, // in a subtest
+		passedTests(t) + "--- SKIP: TestTwo (0.00s)",
+		"    source_test.go:9: SKIPPED, NOT RUN WITH VERSION 0.1.0\n" + passedTests(t), // in a subtest
 	} {
 		if code, out := runCI(t, "", result, "faults"); code == 0 {
 			t.Errorf("the step passed:\n%s", out)
 		}
+	}
+}
+
+func TestCIFailsIfTestOfThreatDoesNotRun(t *testing.T) {
+	t.Parallel()
+	missing := threatTests(t)[0]
+	code, out := runCI(t, "", strings.ReplaceAll(passedTests(t), missing, "TestOther"))
+	if code == 0 || !strings.Contains(out, "must run these tests whole:\n"+missing+"\n") {
+		t.Errorf("exit code %d, want a failure that names %s:\n%s", code, missing, out)
 	}
 }
 
@@ -137,7 +155,7 @@ func TestCISkipsOnlyTestsThatHavePassedWhole(t *testing.T) {
 
 func TestCIRejectsUnknownStepBeforeItRunsAny(t *testing.T) {
 	t.Parallel()
-	code, out := runCI(t, "", passedTest, "format", "fautls")
+	code, out := runCI(t, "", passedTests(t), "format", "fautls")
 	if code != 2 || !strings.HasPrefix(out, `invalid step "fautls"`) || !strings.Contains(out, " faults ") {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}

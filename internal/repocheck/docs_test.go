@@ -79,6 +79,31 @@ func TestMetricsInCodeAreDocumented(t *testing.T) {
 	}
 }
 
+// threatTests returns the tests that docs/design/security.md names. The standard steps of .ci/run must run each one.
+func threatTests(t *testing.T) (names []string) {
+	t.Helper()
+	for _, m := range regexp.MustCompile("`(Test\\w+)").FindAllStringSubmatch(read(t, "docs/design/security.md"), -1) {
+		names = append(names, m[1])
+	}
+	return names
+}
+
+func TestEachThreatNamesTest(t *testing.T) {
+	threats := 0
+	for _, table := range strings.Split(read(t, "docs/design/security.md"), "\n| Threat |")[1:] {
+		table, _, _ = strings.Cut(table, "\n\n")
+		for _, row := range strings.Split(table, "\n")[2:] {
+			threats++
+			if !strings.Contains(row, "| `Test") {
+				t.Errorf("docs/design/security.md names no test in the row %s", row)
+			}
+		}
+	}
+	if threats < 30 {
+		t.Errorf("docs/design/security.md has only %d threats", threats)
+	}
+}
+
 // docs/design/security.md names the tests that check its statements. TestThreatModelRefersToExistingTests finds renamed
 // ones.
 func TestThreatModelRefersToExistingTests(t *testing.T) {
