@@ -21,6 +21,7 @@ import (
 )
 
 func TestStartRetriesOnlyTimeoutsOfDatabase(t *testing.T) {
+	t.Parallel()
 	listener, dsn := slowPostgres(t)
 	s, err := settings.Load(map[string]string{
 		"NATS_URL": natstest.Start(t, "site-a").ClientURL(), "FEDERATION_SITE_ID": "site-a", "DATABASE_URL": dsn,

@@ -16,6 +16,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/ingest"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
 	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -35,7 +36,7 @@ type sensorSite struct {
 // newSensorSite creates the database of a site, but does not start the site.
 func newSensorSite(t *testing.T) sensorSite {
 	t.Helper()
-	s := sensorSite{address: sitetest.FreeAddress(t), dsn: "sqlite:" + filepath.Join(t.TempDir(), "site.db")}
+	s := sensorSite{address: sitetest.FreeAddress(t), dsn: migrated.SQLite(t, filepath.Join(t.TempDir(), "site.db"))}
 	var err error
 	if s.store, err = store.Open(t.Context(), s.dsn); err != nil {
 		t.Fatal(err)
@@ -45,9 +46,6 @@ func newSensorSite(t *testing.T) sensorSite {
 			t.Error(err)
 		}
 	})
-	if _, err := s.store.Migrate(t.Context()); err != nil {
-		t.Fatal(err)
-	}
 	return s
 }
 

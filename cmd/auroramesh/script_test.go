@@ -30,6 +30,7 @@ func TestCommandsPassTheirScripts(t *testing.T) {
 			e.Defer(func() { l.Close() })
 			go hangUp(l)
 			e.Vars = append(e.Vars, "NO_COLOR=1", "NO_NATS="+l.Addr().String(), "CLOSED="+closed)
+			e.Setenv("GOGC", "1000") // the commands are short, and would spend a third of their time on garbage
 			return nil
 		},
 	})

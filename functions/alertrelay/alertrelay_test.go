@@ -409,6 +409,7 @@ func TestStarvedSitePublishesOneBatchAtATime(t *testing.T) {
 }
 
 func TestHangingBatchDoesNotBlockOutbox(t *testing.T) {
+	t.Parallel()
 	s := site{t, storetest.Open(t), natstest.Bus(t, natstest.Start(t, own), own, "test")}
 	if _, err := s.bus.JetStream().CreateStream(t.Context(), stream.Alerts(own, stream.Limits{})); err != nil {
 		t.Fatal(err)

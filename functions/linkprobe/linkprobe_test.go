@@ -15,6 +15,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/linkprobe"
 	conf "github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -23,7 +24,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-func TestMain(m *testing.M) { os.Exit(natstest.Main(m)) }
+func TestMain(m *testing.M) { os.Exit(plaintest.MainWide(m)) }
 
 // ages are so long that heartbeats have no effect on the status of a link.
 var ages = federation.Thresholds{Degraded: time.Hour, Down: 2 * time.Hour}

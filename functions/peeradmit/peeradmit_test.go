@@ -125,6 +125,7 @@ func equal(t *testing.T, what string, got, want any) {
 }
 
 func TestNewPeerGetsCriticalAndOtherAlertsSeparately(t *testing.T) {
+	t.Parallel()
 	s := natstest.Start(t, own)
 	js := natstest.Bus(t, s, own, "origin").JetStream()
 	publish(t, js, federation.Critical, federation.Low, federation.High, federation.Critical)
@@ -142,6 +143,7 @@ func TestNewPeerGetsCriticalAndOtherAlertsSeparately(t *testing.T) {
 }
 
 func TestPeerGetsEachAlertOnceAfterItsConsumerIsSplit(t *testing.T) {
+	t.Parallel()
 	s := natstest.Start(t, own)
 	js := natstest.Bus(t, s, own, "origin").JetStream()
 	publish(t, js, federation.Critical, federation.High, federation.Critical, federation.High)
@@ -172,6 +174,7 @@ func TestPeerGetsEachAlertOnceAfterItsConsumerIsSplit(t *testing.T) {
 
 // The other lane no longer has critical alerts, so its position says nothing about them.
 func TestRecreatedCriticalConsumerStartsAtBeginningOfStream(t *testing.T) {
+	t.Parallel()
 	s := natstest.Start(t, own)
 	js := natstest.Bus(t, s, own, "origin").JetStream()
 	publish(t, js, federation.Critical, federation.High)
@@ -186,6 +189,7 @@ func TestRecreatedCriticalConsumerStartsAtBeginningOfStream(t *testing.T) {
 
 // A change of a gate is confirmed if this request succeeds. The peer would then still pull with its old filter.
 func TestRequestFailsWhileFiltersCannotChange(t *testing.T) {
+	t.Parallel()
 	st, s := storetest.Open(t), natstest.Start(t, own)
 	storetest.AddPeer(t, st, own, peer, time.Now())
 	bus := natstest.Bus(t, s, own, "peeradmit")

@@ -17,6 +17,7 @@ import (
 
 // Site-a forwards entries of site-b and site-c to site-b, which has pinned new keys for both.
 func TestForwardedEntryWithReplacedKeyIsNotAcceptedAsSigned(t *testing.T) {
+	t.Parallel()
 	s, ctx, now := start(t), t.Context(), time.Now().UTC().Truncate(time.Second)
 	a, b := s.stores["site-a"], s.stores["site-b"]
 	storetest.AddPeer(t, b, "site-b", "site-c", now)
@@ -74,6 +75,7 @@ func TestForwardedEntryWithReplacedKeyIsNotAcceptedAsSigned(t *testing.T) {
 }
 
 func TestSiteSignsOlderEntriesWithItsPresentKeyWhenItSendsThem(t *testing.T) {
+	t.Parallel()
 	s := start(t)
 	if err := s.write("site-a", alertID, ask.TimelineInput{Kind: federation.EntryNote, Text: "older"}); err != nil {
 		t.Fatal(err)

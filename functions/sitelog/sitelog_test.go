@@ -88,6 +88,7 @@ func (s twoSites) timeline(site federation.SiteID, id string) ask.AlertTimeline 
 }
 
 func TestNoteReachesPeerWithVerifiedSignature(t *testing.T) {
+	t.Parallel()
 	s := start(t)
 	if err := s.write("site-b", "copy", ask.TimelineInput{Kind: federation.EntryNote, Text: "the host is isolated"}); err != nil {
 		t.Fatal(err)
@@ -101,6 +102,7 @@ func TestNoteReachesPeerWithVerifiedSignature(t *testing.T) {
 }
 
 func TestBothOwnersAreShownAfterOutage(t *testing.T) {
+	t.Parallel()
 	s := start(t)
 	for site, id := range map[federation.SiteID]string{"site-a": alertID, "site-b": "copy"} {
 		if err := s.write(site, id, ask.TimelineInput{Kind: federation.EntryOwner, Owner: new("ana of " + string(site))}); err != nil {
@@ -126,6 +128,7 @@ func TestBothOwnersAreShownAfterOutage(t *testing.T) {
 }
 
 func TestSecondRequestWithSameIDAddsNoEntry(t *testing.T) {
+	t.Parallel()
 	s := start(t)
 	n := ask.TimelineInput{Kind: federation.EntryNote, Text: "once", ID: "0195512a-f400-7000-8000-000000000001"}
 	for range 2 {
@@ -139,6 +142,7 @@ func TestSecondRequestWithSameIDAddsNoEntry(t *testing.T) {
 }
 
 func TestOfferedCaseIsAcceptedByPeer(t *testing.T) {
+	t.Parallel()
 	s := start(t)
 	s.announce("site-a", "site-b") // so that site-a knows that site-b has cases
 	c, err := function.Ask(t.Context(), s.clients["site-a"], "site-a", ask.OpenCase, ask.NewCase{Title: "Beacon", Alerts: []string{alertID}})

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/auroramesh/auroramesh/functions/staleness"
+	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -38,7 +39,6 @@ type stalenessSite struct {
 // startStaleness runs a site that got the last heartbeat of site-b at noon.
 func startStaleness(t *testing.T, heartbeatInterval time.Duration) *stalenessSite {
 	t.Helper()
-	t.Parallel()
 	server := natstest.Start(t, own)
 	s := &stalenessSite{T: t, store: storetest.Open(t), bus: natstest.Bus(t, server, own, "test")}
 	storetest.AddPeer(t, s.store, own, "site-b", noon)
@@ -110,31 +110,35 @@ func (s *stalenessSite) events() (changes []string) {
 }
 
 func TestMissingHeartbeatsLowerTheStatusInSteps(t *testing.T) {
-	s := startStaleness(t, time.Second)
-	for _, step := range []struct {
-		name      string
-		sinceNoon time.Duration
-		want      []string
-	}{
-		{"before the first threshold", stalenessThresholds.Degraded - time.Second, nil},
-		{"after the first threshold", stalenessThresholds.Degraded, []string{
-			"link-transition healthy degraded", "site-transition online degraded"}},
-		{"without another change", stalenessThresholds.Degraded + time.Second, nil},
-		{"after the second threshold", stalenessThresholds.Down, []string{
-			"link-transition degraded down", "site-transition degraded offline"}},
-	} {
-		wakeUps, want := s.check(step.sinceNoon), min(len(step.want), 1)
-		if diff := cmp.Diff(step.want, s.events()); diff != "" {
-			t.Errorf("%s: events (-want +got):\n%s", step.name, diff)
+	simtime.Run(t, func(t *testing.T) {
+		s := startStaleness(t, time.Second)
+		for _, step := range []struct {
+			name      string
+			sinceNoon time.Duration
+			want      []string
+		}{
+			{"before the first threshold", stalenessThresholds.Degraded - time.Second, nil},
+			{"after the first threshold", stalenessThresholds.Degraded, []string{
+				"link-transition healthy degraded", "site-transition online degraded"}},
+			{"without another change", stalenessThresholds.Degraded + time.Second, nil},
+			{"after the second threshold", stalenessThresholds.Down, []string{
+				"link-transition degraded down", "site-transition degraded offline"}},
+		} {
+			wakeUps, want := s.check(step.sinceNoon), min(len(step.want), 1)
+			if diff := cmp.Diff(step.want, s.events()); diff != "" {
+				t.Errorf("%s: events (-want +got):\n%s", step.name, diff)
+			}
+			if wakeUps != want {
+				t.Errorf("%s: alertrelay was woken %d times, want %d", step.name, wakeUps, want)
+			}
 		}
-		if wakeUps != want {
-			t.Errorf("%s: alertrelay was woken %d times, want %d", step.name, wakeUps, want)
-		}
-	}
+	})
 }
 
 func TestCheckIntervalIsAtMostFiveSeconds(t *testing.T) {
-	if got := startStaleness(t, time.Minute).trigger().Detail; got != "5s" {
-		t.Errorf("got the interval %s, want 5s", got)
-	}
+	simtime.Run(t, func(t *testing.T) {
+		if got := startStaleness(t, time.Minute).trigger().Detail; got != "5s" {
+			t.Errorf("got the interval %s, want 5s", got)
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/auroramesh/auroramesh/infra/prometheus"
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/shared/promtest"
 )
 
@@ -65,8 +66,12 @@ func TestRulesUseExistingMetricsAndDescribeAction(t *testing.T) {
 	}
 }
 
-func TestAlertRulesPassPromtoolTests(t *testing.T) {
+func TestPromtoolAcceptsConfigurationAndRules(t *testing.T) {
 	promtest.Run(t, ".", "check", "config", "prometheus.yml")
 	promtest.Run(t, ".", "check", "rules", "--lint-fatal", "rules.yaml")
+}
+
+func TestAlertRulesPassPromtoolTests(t *testing.T) {
+	plaintest.Long(t)
 	promtest.Run(t, ".", "test", "rules", "rules_test.yaml")
 }

@@ -106,6 +106,7 @@ func TestHeaderIsNotSentToAnotherHost(t *testing.T) {
 }
 
 func TestMessagesContainNoSecret(t *testing.T) {
+	t.Parallel()
 	base := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/echo":

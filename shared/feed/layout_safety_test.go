@@ -38,6 +38,7 @@ func TestMisleadingLayoutLosesAndInventsNoValue(t *testing.T) {
 }
 
 func TestSourceThatCannotBeReadWholeIsRejected(t *testing.T) {
+	t.Parallel()
 	const bundle = `{"type":"bundle","id":"bundle--1","objects":[]}`
 	for text, want := range map[string]string{
 		"[" + bundle + "," + bundle + "]": "2 bundles", strings.Repeat("\n", 1_000_001): "lines",

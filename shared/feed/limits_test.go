@@ -55,6 +55,7 @@ func TestEndlessSourceOfEachFormatIsRefusedEarly(t *testing.T) {
 }
 
 func TestEndlessLineIsRefused(t *testing.T) {
+	t.Parallel()
 	for _, start := range []string{"", `{"x":"`, "PK\x03\x04"} {
 		text := io.MultiReader(strings.NewReader(start), &numbered{line: strings.Repeat("a", 4096)})
 		_, err := feed.Source{Location: "-", Stdin: text}.Read(t.Context())
@@ -96,6 +97,7 @@ func TestManyLongReasonsCostNoValue(t *testing.T) {
 }
 
 func TestLongSourceKeepsItsRowsAndGetsItsLastLabel(t *testing.T) {
+	t.Parallel()
 	const count = 1000
 	note := strings.Repeat("ü", 300)
 	for _, c := range [][3]string{

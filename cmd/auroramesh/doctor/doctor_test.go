@@ -28,6 +28,7 @@ import (
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -42,7 +43,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-func TestMain(m *testing.M) { os.Exit(natstest.Main(m)) }
+func TestMain(m *testing.M) { os.Exit(plaintest.MainWide(m)) }
 
 // config returns the configuration for a site with these settings.
 func config(s settings.Settings) Config {
@@ -363,16 +364,20 @@ func TestExamineReportsUnusableJetStream(t *testing.T) {
 	if !bare.ReadyForConnections(natstest.Limit) {
 		t.Fatal("the server does not start")
 	}
-	optional := []string{"migrations", "functions", "streams"}
-	awaitReport(t, config(load(t, map[string]string{"NATS_URL": bare.ClientURL()})),
-		map[string]string{"jetstream": "JetStream does not answer"}, optional...)
 	full := natstest.Start(t, "site-a")
 	natstest.FailWrite(t, full, natstest.Bus(t, full, "site-a", "test"))
-	awaitReport(t, config(load(t, map[string]string{"NATS_URL": full.ClientURL()})),
-		map[string]string{"jetstream": "accepts no writes"}, optional...)
 	other := natstest.Start(t, "site-x")
-	awaitReport(t, config(load(t, map[string]string{"NATS_URL": other.ClientURL()})),
-		map[string]string{"domain": `the JetStream domain "site-x"`}, optional...)
+	for _, c := range []struct{ name, url, check, want string }{
+		{"disabled", bare.ClientURL(), "jetstream", "JetStream does not answer"},
+		{"full", full.ClientURL(), "jetstream", "accepts no writes"},
+		{"other domain", other.ClientURL(), "domain", `the JetStream domain "site-x"`},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			awaitReport(t, config(load(t, map[string]string{"NATS_URL": c.url})),
+				map[string]string{c.check: c.want}, "migrations", "functions", "streams")
+		})
+	}
 }
 
 // joined starts a hub and a leafnode that has the given JetStream domain.

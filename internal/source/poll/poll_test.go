@@ -129,6 +129,7 @@ func TestDoubtfulResponseFailsPollWithoutSecrets(t *testing.T) {
 }
 
 func TestFailedDetailsFailPollButStopNoRecord(t *testing.T) {
+	t.Parallel()
 	const details = `details: {request: {url: "${url}/hosts/${record.id}"}, from: host, into: more.host}`
 	got, _, err := pollOnce(t, ownAPI+details, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.EscapedPath() {

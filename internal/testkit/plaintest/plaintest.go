@@ -14,8 +14,14 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/fallback"
 )
 
-// The fallback timers would do the work of a missing wake-up long before [Eventually] reaches its [Limit].
-func init() { fallback.Suspend() }
+func init() {
+	// The fallback timers would do the work of a missing wake-up long before Eventually reaches its limit.
+	fallback.Suspend()
+	// Tests have small heaps and much garbage. This is the value that .ci/run sets.
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(300)
+	}
+}
 
 // EnvLong is the environment variable that enables the long tests.
 const EnvLong = "AURORAMESH_LONG"
