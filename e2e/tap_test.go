@@ -97,7 +97,7 @@ func (p *tap) relay(near net.Conn, s, primary *meshtest.Site) {
 			return
 		}
 		near = tls.Server(near, &tls.Config{Certificates: ofPrimary, MinVersion: tls.VersionTLS13})
-		far = tls.Client(far, &tls.Config{Certificates: ofSite, InsecureSkipVerify: true}) //nolint:gosec // the test runs the primary
+		far = tls.Client(far, &tls.Config{Certificates: ofSite, InsecureSkipVerify: true}) // the test runs the primary
 	}
 	ended := make(chan error, 2)
 	for from, to := range map[net.Conn]net.Conn{near: far, far: near} {

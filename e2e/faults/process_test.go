@@ -26,7 +26,6 @@ type program struct {
 	running *os.Process // nil if it does not run
 	end     context.CancelFunc
 	ended   chan struct{}
-	again   int // number of restarts
 }
 
 // start starts the program unless it runs.
@@ -50,9 +49,6 @@ func (p *program) keep(ctx context.Context, ended chan<- struct{}) {
 			return
 		}
 		fmt.Fprintf(p.log, "== %s ended by itself: %v\n", p.name, err)
-		p.mu.Lock()
-		p.again++
-		p.mu.Unlock()
 		if backoff.Sleep(ctx, 250*time.Millisecond) != nil {
 			return
 		}
@@ -118,11 +114,4 @@ func (p *program) tell(s syscall.Signal) error {
 		return err
 	}
 	return nil
-}
-
-// restarts returns how often the program has ended by itself.
-func (p *program) restarts() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.again
 }

@@ -91,7 +91,7 @@ var changedMember = regexp.MustCompile(`^(?:\(\*)?(\w+)(?:\[[^]]*\])?\)?\.(\w+)[
 // isFreeMethod reports whether a message of apidiff about a package concerns a method that may change.
 func (p promise) isFreeMethod(path, message string) bool {
 	m := changedMember.FindStringSubmatch(message)
-	return m != nil && p.freeMethods[path+"."+m[1]+"."+m[2]]
+	return len(m) == 3 && p.freeMethods[path+"."+m[1]+"."+m[2]]
 }
 
 func (p promise) addExported(o types.Object) {

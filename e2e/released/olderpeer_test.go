@@ -291,7 +291,10 @@ func (s *site) namesOlderPeer(t *testing.T, binary string) {
 	} {
 		natstest.Within(t, sitetest.Timeout, path+" of "+s.id+" has "+want, func() bool {
 			request := must(http.NewRequestWithContext(t.Context(), http.MethodGet, s.api.Base()+path, nil))(t)
-			response := must(http.DefaultClient.Do(request))(t)
+			response, err := http.DefaultClient.Do(request)
+			if err != nil {
+				t.Fatal(err)
+			}
 			defer response.Body.Close()
 			return bytes.Contains(must(io.ReadAll(response.Body))(t), []byte(want))
 		})

@@ -23,7 +23,8 @@ func (o observer) addProblemOutputs(id string) {
 		items, _ := list["items"].([]any)
 		items = slices.DeleteFunc(items, func(p any) bool { // a busy machine can cause other problems
 			problem, _ := p.(map[string]any)
-			return problem["id"] != id || problem["pending"] == true
+			isPending, _ := problem["pending"].(bool)
+			return problem["id"] != id || isPending
 		})
 		list["items"] = items
 		return len(items) == 1

@@ -62,7 +62,7 @@ func (s *suspendedTimer) reasons() uint64 {
 	}
 	for _, m := range s.r.meters {
 		if m.kind != "reply" {
-			n += uint64(m.health().Errors)
+			n += m.health().Errors
 		}
 	}
 	return n

@@ -174,4 +174,3 @@ func (g grant) onlyAdds(old grant) bool {
 	return len(old) > 0 && len(g) > len(old) && g[0] == old[0] &&
 		!slices.ContainsFunc(old, func(site string) bool { return !slices.Contains(g, site) })
 }
-

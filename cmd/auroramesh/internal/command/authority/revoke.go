@@ -31,14 +31,13 @@ func (c *revokeCmd) Run(ctx context.Context, env *program.Env) error {
 	if err := c.Confirm(ctx, env, "Disconnect "+c.SiteID+" and reject its certificates?"); err != nil {
 		return err
 	}
-	_, err := c.disconnect(ctx, env, "revoked", activity.RevokeSite, enrol.Revoke)
-	return err
+	return c.disconnect(ctx, env, "revoked", activity.RevokeSite, enrol.Revoke)
 }
 
 // disconnect calls revoke, and informs the hubs and the sites. It fails if a hub cannot be updated, because the site
 // may then still be connected.
 func (c *revokeCmd) disconnect(ctx context.Context, env *program.Env, state string, words access.Activity,
-	revoke func(*authority.Authority, federation.SiteID, time.Time) error) (enrol.Published, error) {
+	revoke func(*authority.Authority, federation.SiteID, time.Time) error) error {
 	var errHubs error
 	err := c.open(func(a *authority.Authority) error {
 		isStandby := a.Standby().Site == federation.SiteID(c.SiteID)
@@ -55,7 +54,7 @@ func (c *revokeCmd) disconnect(ctx context.Context, env *program.Env, state stri
 		return nil
 	})
 	if err != nil {
-		return enrol.Published{}, err
+		return err
 	}
 	done, err := c.confirm(ctx, env, c.NATS)
 	if standby := done.Standby.Site; standby != "" && !done.Peer(standby).Confirms(done.Roster) {
@@ -65,10 +64,10 @@ func (c *revokeCmd) disconnect(ctx context.Context, env *program.Env, state stri
 	}
 	if err := errors.Join(errHubs, err); err != nil {
 		fmt.Fprintf(env.Out, "%s is %s.\n", c.SiteID, state)
-		return done, err
+		return err
 	}
 	fmt.Fprintf(env.Out, "%s is %s and cannot connect any more.\n", c.SiteID, state)
-	return done, nil
+	return nil
 }
 
 type retireCmd struct {
@@ -99,7 +98,7 @@ func (c *retireCmd) Run(ctx context.Context, env *program.Env) error {
 	retire := func(a *authority.Authority, site federation.SiteID, now time.Time) error {
 		return enrol.Retire(a, site, roster.Retirement{At: now.UTC(), EndsIndicators: c.EndIndicators})
 	}
-	_, err := c.disconnect(ctx, env, "retired", words, retire)
+	err := c.disconnect(ctx, env, "retired", words, retire)
 	if err == nil {
 		fmt.Fprintf(env.Out, "%s. To list its cases at a site: auroramesh cases --owner %s\n", indicators, c.SiteID)
 		if !c.EndIndicators {
