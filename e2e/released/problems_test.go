@@ -3,6 +3,7 @@
 package released_test
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"testing"
@@ -30,8 +31,19 @@ func (o observer) addProblemOutputs(id string) {
 		return len(items) == 1
 	})
 	o.found.addAll(sectionOutput, outputOf("problems list", string(must(json.Marshal(list))(o.T))))
+	o.awaitProblemInHeartbeat()
 	o.change("problems mark", id, "--reason", "a test", "--until", "1d")
 	o.change("problems unmark", id)
+}
+
+// awaitProblemInHeartbeat waits until a heartbeat of site-a names a problem. None does in the first seconds of a site.
+func (o observer) awaitProblemInHeartbeat() {
+	conn := o.connect(0)
+	defer conn.Close()
+	beats := must(conn.SubscribeSync("aurora.federation.health.site-a"))(o.T)
+	natstest.Within(o, sitetest.Timeout, "a heartbeat names a problem", func() bool {
+		return bytes.Contains(must(beats.NextMsg(sitetest.Timeout))(o.T).Data, []byte(`"problems":`))
+	})
 }
 
 // addMachines adds the JSON output of "machines list", which needs a site with a directory.

@@ -142,8 +142,8 @@ func upgradeServedSites(t *testing.T, r *release, released, current string, from
 		s.waitForResult(t, must(s.api.RaiseRecord(t.Context(), alert))(t).Alert.ID)
 	}
 	// The authority of the released version admits a further site.
-	c := joinSite(t, r, current, sites[0], "site-c")
-	serveSite(t, current, c).waitForHealthyLinks(t, 2)
+	c := serveSite(t, current, joinSite(t, r, current, sites[0], "site-c"))
+	c.waitForHealthyLinks(t, 2)
 
 	// The upgrade does not change whether peers may close alerts, but the setting does.
 	for _, s := range sites {
