@@ -52,6 +52,7 @@ func (m mesh) counts(t *testing.T, i int, function, trigger string, reason ident
 
 // All messages between two secondaries pass through the primary, which could change or forge them.
 func TestPeerRejectsMessagesForgedByPrimary(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	m := start(t, meshtest.Options{Sites: 3})
 	const b, c = 1, 2

@@ -14,6 +14,7 @@ import (
 )
 
 func TestKnownProblemLeavesOnlyOwnHeader(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	s := startWith(t, func(int, *settings.Settings) {})
 	_, err := s.a.SaveFunction(t.Context(), federation.OwnFunction{Name: "owner", On: []federation.FunctionTrigger{federation.OnDemand}})

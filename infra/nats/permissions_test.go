@@ -109,6 +109,7 @@ func msg(subj, reply, text string) string {
 // A site may only publish its own messages. The primary closes the connection after each rejected message and logs the
 // reason.
 func TestPrimaryRejectsPublishingOutsideOfPermissions(t *testing.T) {
+	natstest.Long(t)
 	t.Parallel()
 	r, pairs := newRealm(t, "site-b", "site-c")
 	s := createStream(t, r.hub.end, "site-b", "site-c")
