@@ -36,6 +36,7 @@ func (u *uplink) askBeforeStart(ctx context.Context, s enrol.Site, c enrol.Clust
 	}
 	// The start of the server reports an invalid file.
 	if remote, err := u.dir.Remote(); err == nil && u.machine.FindsOther(ctx, remote, r.Standby.Site) {
+		u.log.WarnContext(ctx, "starting without a link, because another machine runs this site")
 		u.gaveUp = true
 		notify(u.older)
 	}

@@ -82,7 +82,10 @@ func TestCopyIsFoundAtEitherHub(t *testing.T) {
 			} else {
 				stopLoad = raiseSteadily(t, berlin)
 			}
-			copied.Serve("--without", "hubs")
+			// A copy that connects first gives up soon, and takes an alert only now and then.
+			if log := copied.Serve("--without", "hubs"); !c.isCutOff && !strings.Contains(log, "starting without a link") {
+				t.Errorf("the copy has not found the original before its start:\n%s", log)
+			}
 			line.Set(linkproxy.Pass)
 			copied.explains(federation.ConnectionDuplicateSite, "machine runs this site")
 			hub.prints("rome runs on two machines", "topology")
