@@ -32,7 +32,9 @@ func deliveryDocs() map[string]schemaDocs {
 				"confirmed as stored or rejected. Only if the primary forwards the alerts"),
 			"reachable": doc("Whether the JetStream of the origin responded or, for inbound alerts that the primary " +
 				"forwards, that of the primary"),
-			"detail": doc("Why figures are missing; absent if none are"),
+			"hold": doc("Why this site sends the peer no alerts for now, e.g. older_peer or rules_lost; absent if it does. "+
+				"The alerts that wait count neither as pending nor as lost", length(1, 40)),
+			"detail": doc("Why figures are missing, or else why alerts wait; absent if neither is the case"),
 			"shared": doc("Number of alerts in the stream of the origin that its gate admits. Null for inbound, because a " +
 				"site cannot read the stream of a peer"),
 			"acknowledged": doc("How many of the shared alerts the peer has acknowledged, after it stored or rejected them. " +

@@ -216,13 +216,21 @@ func (l ledger) outboundDeliveries(ctx context.Context, _ ask.None) (federation.
 	return d, err
 }
 
-// complete adds the last reconciliations, the numbers of alerts, and the backlog to the deliveries.
+// complete adds the holds, the last reconciliations, the numbers of alerts, and the backlog to the deliveries.
 func (l ledger) complete(ctx context.Context, s snapshot, rows []federation.Delivery) (federation.Deliveries, error) {
 	counts, err := l.lastDay(ctx, s)
 	if err != nil {
 		return federation.Deliveries{}, err
 	}
+	gates, err := l.store.Gates(ctx, l.bus.Site().ID, federation.Outbound, l.gate)
+	if err != nil {
+		return federation.Deliveries{}, err
+	}
 	for i, d := range rows {
+		if hold := gates.For(d.Peer).Hold; hold != "" && d.Direction == federation.Outbound {
+			rows[i].Hold = hold
+			rows[i].Detail = cmp.Or(d.Detail, hold.Effect())
+		}
 		if r, found := s.reconciliation(d.Peer, d.Direction); found {
 			rows[i].Reconciliation = &r
 		}

@@ -302,6 +302,26 @@ func TestOutboundDeliveryCountsPendingAndAcknowledgedAlerts(t *testing.T) {
 		"shared 4, acknowledged 3, rejected 0, stored 3, pending 1, redelivered 0, oldest 90 s")
 }
 
+func TestOutboundDeliveryNamesHoldUntilItEnds(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, startPrimary(t), time.Now)
+	admit(t, s.bus, own, peer)
+	storetest.AddOlderPeer(t, s.store, own, peer, time.Now())
+	out, in := s.deliveries(t, peer)
+	equal(t, "hold", out.Hold, federation.HoldOlderPeer)
+	equal(t, "detail", out.Detail, "the peer runs version 0.5.0 or older, so alerts wait for its upgrade")
+	equal(t, "inbound hold", in.Hold, federation.HoldReason(""))
+
+	storetest.AddPeer(t, s.store, own, peer, time.Now())
+	out = s.outbound(t)
+	equal(t, "hold and detail after the upgrade", string(out.Hold)+out.Detail, "")
+
+	if _, err := s.store.SetHold(t.Context(), federation.HoldLost, true, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	equal(t, "hold of the whole site", s.outbound(t).Hold, federation.HoldLost)
+}
+
 func TestDeliveriesContainBacklog(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, startPrimary(t), time.Now)

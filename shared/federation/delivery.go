@@ -29,7 +29,9 @@ type Delivery struct {
 	// UnreachableSince is the time of the last heartbeat of the peer, for an inbound delivery whose link is down, or
 	// degraded and not Reachable. The figures then omit the last alerts of the peer, unless a hub has forwarded them.
 	UnreachableSince *time.Time `json:"unreachable_since,omitempty"`
-	// Detail explains why figures are missing.
+	// Hold is set if the alerts for the peer wait at this site. Neither Pending nor Reconciliation counts them.
+	Hold HoldReason `json:"hold,omitempty"`
+	// Detail explains why figures are missing, or else the hold.
 	Detail string `json:"detail,omitempty"`
 	// Shared counts the messages in the origin's stream that the peer's gate admits. Each version of an alert is one
 	// message, and so is each repetition. (Reconciliation counts alerts instead.) Expired messages are not included.

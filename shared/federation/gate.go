@@ -84,10 +84,8 @@ func (g Gate) decide(s Severity, t TLP, source string) Decision {
 	case len(g.Sources) > 0 && !slices.Contains(g.Sources, source):
 		return reject(RuleSource, "source %s is not one of the shared sources: %s", source,
 			strings.Join(g.Sources, ", "))
-	case g.IsForOlderPeer():
-		return reject(RuleHolding, "the peer runs version 0.5.0 or older, so alerts wait for its upgrade")
 	case g.Hold != "":
-		return reject(RuleHolding, "this site holds its alerts, because %s", g.Hold.Cause())
+		return reject(RuleHolding, "%s", g.Hold.Effect())
 	}
 	return Decision{Admitted: true, Rule: RuleAdmitted,
 		Reason: fmt.Sprintf("severity %s is at least %s, and tlp %s may be shared", s, g.MinSeverity, t)}

@@ -57,6 +57,14 @@ func (r HoldReason) Cause() string {
 	return "of the reason " + string(r) // of a newer version
 }
 
+// Effect says that alerts wait, and why.
+func (r HoldReason) Effect() string {
+	if r == HoldOlderPeer {
+		return "the peer runs version 0.5.0 or older, so alerts wait for its upgrade"
+	}
+	return "this site holds its alerts, because " + r.Cause()
+}
+
 // Solution returns what ends the hold, for the operator of the site.
 func (r HoldReason) Solution() string {
 	switch r {

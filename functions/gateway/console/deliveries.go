@@ -139,7 +139,7 @@ func newDeliveriesPage(d federation.Deliveries, m mesh) deliveriesPage {
 	p := deliveriesPage{Backlog: d.Backlog}
 	rows, left := limitRows(d.Deliveries, needsAttention)
 	p.Left = left
-	var waiting, missing, unreachable int
+	var waiting, missing, unreachable, held int
 	for _, d := range d.Deliveries {
 		if d.Direction == federation.Outbound && d.Pending != nil {
 			waiting += *d.Pending
@@ -149,6 +149,9 @@ func newDeliveriesPage(d federation.Deliveries, m mesh) deliveriesPage {
 		}
 		if isUnreachable(d) {
 			unreachable++
+		}
+		if d.Hold != "" {
+			held++
 		}
 	}
 	for _, d := range rows {
@@ -166,6 +169,12 @@ func newDeliveriesPage(d federation.Deliveries, m mesh) deliveriesPage {
 	}
 	if missing > 0 {
 		parts[0] = plural(missing, "alert") + " missing at the last reconciliation"
+	}
+	if held > 0 {
+		if missing == 0 {
+			parts = nil // a reconciliation does not count the alerts that wait
+		}
+		parts = slices.Insert(parts, 0, "This site holds its alerts for "+plural(held, "peer"))
 	}
 	if waiting > 0 {
 		parts = append(parts, plural(waiting, "message")+" in the backlog")

@@ -38,6 +38,6 @@ func limitRows[T any](all []T, urgent func(T) bool) (rows []T, hidden int) {
 // needsAttention reports whether a delivery has pending, lost, duplicated or extra alerts, or cannot be checked.
 func needsAttention(d federation.Delivery) bool {
 	r := d.Reconciliation
-	return isUnreachable(d) || d.Pending == nil || *d.Pending > 0 || d.Gap != nil ||
+	return isUnreachable(d) || d.Pending == nil || *d.Pending > 0 || d.Gap != nil || d.Hold != "" ||
 		r != nil && r.Lost+r.Duplicated+r.Extra > 0
 }

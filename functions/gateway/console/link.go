@@ -219,7 +219,7 @@ func notSharedText(n federation.NotShared) string {
 	case federation.RuleTLP:
 		return "not shared: restricted by the TLP label"
 	case federation.RuleHolding:
-		return "not shared yet: the site holds its alerts"
+		return "not shared yet: held by this site"
 	case federation.RuleMuted:
 		return "not shared: muted"
 	case federation.RuleMinSeverity:
