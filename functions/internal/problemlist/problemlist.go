@@ -98,13 +98,14 @@ func (l *list) check(ctx context.Context) []problems.Problem {
 	return all[:min(len(all), maxProblems)]
 }
 
-// answer hides the pending problems that are normal for some seconds, or during the start.
+// answer hides the pending problems that are normal for some seconds, or during the start. It shows an older peer at
+// once, because operators check a site right after its upgrade.
 func (l *list) answer(ctx context.Context, q problems.Query) (federation.SiteProblems, error) {
 	all, err := l.cache.list(ctx, q)
 	isElection := problems.Has(problems.At(l.own, all.Items), problems.Machine)
 	isStart := time.Since(l.startedAt) < problems.RestartTime
 	all.Items = slices.DeleteFunc(slices.Clone(all.Items), func(p problems.Problem) bool {
-		return !q.HasAll && p.Pending && p.Known == nil &&
+		return !q.HasAll && p.Pending && p.Known == nil && p.Kind != problems.OlderPeer &&
 			(isStart || p.Kind == problems.Failing || p.Kind == problems.Setup || p.Kind == problems.Unchecked && isElection)
 	})
 	return all, err

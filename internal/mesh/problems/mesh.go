@@ -116,8 +116,8 @@ func OfOlderPeers(t federation.Topology) (all []Problem) {
 		if isOlder[s.ID] && !s.Revoked {
 			all = append(all, Problem{
 				Kind: OlderPeer, Subject: string(s.ID), Title: s.Name + " runs version 0.5.0 or older",
-				Detail: "This site stores its alerts, but sends it only retractions, stricter labels and erasures. " +
-					"Alerts, notes, cases, indicators and policies wait.",
+				Detail: fmt.Sprintf("This site stores the alerts of %s, but sends it only retractions, labels that forbid "+
+					"sharing, and erasures. Alerts, notes, cases, indicators and policies wait.", s.ID),
 				NextStep: fmt.Sprintf("Upgrade %s. It then gets the rest by itself.", s.ID),
 			})
 		}

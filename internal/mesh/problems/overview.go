@@ -35,8 +35,8 @@ func WithoutSymptoms(own federation.SiteID, all []Problem) []Problem {
 		Database, JetStream, Function, Disk, Certificate, SourcesFile, TargetsFile, Mappings, Hold, Suspended,
 	}
 	return slices.DeleteFunc(all, func(p Problem) bool {
-		if p.Site != own { // an Alertmanager that all sites share may be down
-			return p.Kind == CannotNotify && Has(here, CannotNotify)
+		if p.Site != own { // all sites see the same older peer, and an Alertmanager that they share may be down
+			return (p.Kind == CannotNotify || p.Kind == OlderPeer) && Has(here, p.Kind)
 		}
 		_, isStopped := Find(here, Problem{Site: own, Kind: Function, Subject: p.Subject})
 		return Has(here, Database) && !slices.Contains(withoutDatabase, p.Kind) ||

@@ -37,6 +37,17 @@ func TestOverviewBeginsWithOwnProblemsAndOmitsSymptoms(t *testing.T) {
 	}
 }
 
+func TestOlderPeerIsListedOnce(t *testing.T) {
+	atBerlin := Problem{Site: "berlin", Kind: OlderPeer, Subject: "london"}
+	atRome := Problem{Site: "rome", Kind: OlderPeer}
+	if got := WithoutSymptoms("berlin", []Problem{atBerlin, atRome}); len(got) != 1 || got[0].Site != "berlin" {
+		t.Errorf("got %+v, want only the problem of berlin", got)
+	}
+	if got := WithoutSymptoms("berlin", []Problem{atRome}); len(got) != 1 {
+		t.Errorf("got %+v, want the problem of rome, which reaches a site that berlin does not", got)
+	}
+}
+
 func TestOnlyConnectedOlderPeerIsProblem(t *testing.T) {
 	top := federation.Topology{SiteID: "berlin", Sites: []federation.Site{{ID: "berlin", Local: true}}}
 	add := func(s federation.Site, status federation.LinkStatus, reach *federation.Reach) {
