@@ -88,8 +88,8 @@ func (s intakeSite) raiseAll(items ...ask.RaiseRequest) []answer {
 			continue
 		}
 		err := json.Unmarshal(r.Alert, &answers[i].alert)
-		if a := answers[i].alert; err != nil || a.ID != r.ID || a.TLP != r.TLP {
-			s.Fatalf("the answer for alert %s (%s) has %s: %v", r.ID, r.TLP, r.Alert, err)
+		if a := answers[i].alert; err != nil || a.ID != r.ID {
+			s.Fatalf("the answer for alert %s has %s: %v", r.ID, r.Alert, err)
 		}
 	}
 	return answers

@@ -102,7 +102,7 @@ func (i intake) raiseAll(ctx context.Context, batch ask.RaiseBatch) (ask.RaiseBa
 			continue
 		}
 		results[n] = ask.RaiseResult{
-			Alert: data, ID: r.Alert.ID, TLP: r.Alert.TLP, Created: r.Outcome == federation.Created, Outcome: r.Outcome,
+			Alert: data, ID: r.Alert.ID, Created: r.Outcome == federation.Created, Outcome: r.Outcome,
 			Unreadable: batch.Items[n].Alert.IOCs.Unreadable,
 		}
 	}

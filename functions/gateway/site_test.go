@@ -206,7 +206,7 @@ func newWholeSite(t *testing.T) *site {
 			if err != nil {
 				return ask.RaiseBatchResult{}, err
 			}
-			raised.Items[i] = ask.RaiseResult{Alert: data, ID: first.ID, TLP: first.TLP, Created: !duplicate, Outcome: federation.Created}
+			raised.Items[i] = ask.RaiseResult{Alert: data, ID: first.ID, Created: !duplicate, Outcome: federation.Created}
 			if duplicate {
 				raised.Items[i].Outcome = federation.Occurred
 			}

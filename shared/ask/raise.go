@@ -58,11 +58,9 @@ type RaiseBatchResult struct {
 // RaiseResult is the result for one alert. If Problem is set, the alert was not stored.
 type RaiseResult struct {
 	// Alert is the stored [federation.Alert]. It is encoded as JSON, because most callers only forward it. It is nil if
-	// it does not fit in this response. ID and TLP are always set for a stored alert. The gateway of version 0.1.0 reads
-	// TLP.
+	// it does not fit in this response. ID is always set for a stored alert.
 	Alert json.RawMessage `json:"alert,omitempty"`
 	ID    string          `json:"id,omitempty"`
-	TLP   federation.TLP  `json:"tlp,omitempty"`
 	// Created, Outcome and Unreadable have the same meaning as in [SingleRaiseResult].
 	Created    bool               `json:"created,omitempty"`
 	Outcome    federation.Outcome `json:"outcome,omitempty"`

@@ -41,11 +41,11 @@ type EntriesRequest struct {
 	Recovery int64 `json:"recovery"`
 	// Forwarded is always set. Without it, version 0.6.0 omits the entries of other sites about cases.
 	Forwarded bool `json:"forwarded,omitempty"`
-	// Reader asks also for the entries that the site forwards in place of their origin. Version 0.4.0 would reject them.
+	// Reader asks also for the entries that the site forwards in place of their origin.
 	Reader *audience.Reader `json:"reader,omitempty"`
-	// Loss limits the entries that Recovery asks for. Version 0.5.0 and older ignore it.
+	// Loss limits the entries that Recovery asks for.
 	Loss loggap.Loss `json:"loss,omitzero"`
-	// MaxBytes asks for a smaller page, unless it is 0. Version 0.5.0 and older ignore it.
+	// MaxBytes asks for a smaller page, unless it is 0.
 	MaxBytes int `json:"max_bytes,omitempty"`
 }
 

@@ -150,7 +150,7 @@ func (a *Authority) Join(r JoinRequest, now time.Time, accept func() error) ([]b
 			"If %s needs a new one, run `auroramesh invite %s --again` at the primary", r.Site, r.Site)
 	}
 	if i.Standby && r.StandbyPort == 0 {
-		return nil, fault.New(fault.Forbidden, "the invitation is for a standby, which needs a newer version than 0.3.0: "+
+		return nil, fault.New(fault.Forbidden, "the invitation is for a standby, but the request names no port: "+
 			"upgrade %s, and run the command again", r.Site)
 	}
 	user := func(string) string { return User(r.Site, i.Serial) }

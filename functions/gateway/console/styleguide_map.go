@@ -30,7 +30,7 @@ func (k *Console) guideMaps() guideSection {
 			}
 		})},
 		{"this site cut off", guideShape(5, []int{0, 1, 3, 4}, withStandby)},
-		{"relays and a site of version 0.3.0", guideShape(mapCards, nil, func(i int, s *federation.Site) {
+		{"relays and a site without a known hub", guideShape(mapCards, nil, func(i int, s *federation.Site) {
 			if i < mapCards-1 {
 				s.Hub = []federation.SiteID{"relay-eu", "relay-us"}[i/6%2]
 			}

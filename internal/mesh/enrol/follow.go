@@ -238,8 +238,7 @@ func (d Dir) Disconnect(ctx context.Context, site federation.SiteID, id uint64) 
 	return wrap(kick(ctx, nc, id), "closing the link to the hub")
 }
 
-// followFirstRoster writes the roster that a site has got when it joined, with the listener of a standby. A primary of
-// version 0.3.0 sends none.
+// followFirstRoster writes the roster that a site has got when it joined, with the listener of a standby.
 func (d Dir) followFirstRoster(ctx context.Context, t Token, r roster.Roster, listen string, now time.Time) error {
 	err := rewrite(d.File(nats.LeafFile), func(text string) string { return withListener(text, listen) })
 	if err := errors.Join(err, d.writeRoster(r)); err != nil {

@@ -164,7 +164,7 @@ func (s Tables) NextNotifications(ctx context.Context, target, id string, at tim
 			m.Rejections, m.AcceptedBy = r.Rejections, strings.FieldsFunc(r.AcceptedBy, func(c rune) bool { return c == '\n' })
 		}
 		if len(m.AcceptedBy) > 0 {
-			// A replica of version 0.2.0 puts held and new notifications into one message, which no recipient has.
+			// Version 0.2.0 has stored held and new notifications as one message, which no recipient has.
 			isMixed, err := within(tx.NewSelect().Model((*notificationRow)(nil))).
 				Where("accepted_by <> ?", strings.Join(m.AcceptedBy, "\n")).Exists(ctx)
 			if err != nil {
