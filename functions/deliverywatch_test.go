@@ -1,8 +1,10 @@
 package functions_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"log/slog"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -117,6 +119,34 @@ func (s deliveryWatchSite) share(t *testing.T, severity federation.Severity, n i
 			t.Fatal(err)
 		}
 	}
+	s.awaitConsumers(t, subject.Alert(severity))
+}
+
+// awaitConsumers waits until each consumer for a subject has noticed the last message of the stream. The server informs
+// them only after it has acknowledged the message.
+func (s deliveryWatchSite) awaitConsumers(t *testing.T, subj string) {
+	t.Helper()
+	natstest.Eventually(t, "the consumers count the alerts", func() bool {
+		alerts, err := s.bus.JetStream().Stream(t.Context(), subject.AlertStream(s.id))
+		if err != nil {
+			t.Fatal(err)
+		}
+		consumers, err := stream.Consumers(t.Context(), alerts)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range consumers {
+			filters := c.Config.FilterSubjects
+			if len(filters) == 0 {
+				filters = []string{cmp.Or(c.Config.FilterSubject, ">")}
+			}
+			matches := slices.ContainsFunc(filters, func(filter string) bool { return subject.Matches(filter, subj) })
+			if matches && c.NumPending == 0 && c.Delivered.Stream < alerts.CachedInfo().State.LastSeq {
+				return false
+			}
+		}
+		return true
+	})
 }
 
 func (s deliveryWatchSite) consumer(t *testing.T, name string) jetstream.Consumer {
