@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -85,6 +86,87 @@ func restoreSite(t *testing.T, i int, exchange federation.Exchange) {
 	if n := m.total(t, peer, source); n != 5 {
 		t.Errorf("the peer has %d alerts of the site, want 5", n)
 	}
+}
+
+// Nobody touches the alerts after the restore. A restored restriction must not give their old content a new version.
+func TestRestoreUndoesNoEditOfRestrictedAlert(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	m := start(t, meshtest.Options{Settings: comparing})
+	restrictions := map[string]federation.AlertPatch{
+		"severity": {Severity: federation.Critical}, "label": {TLP: federation.TLPGreen},
+		"red": {TLP: federation.TLPRed}, "retraction": {Retraction: "a mistake"}, "control": {Status: federation.Triaged},
+	}
+	ids := map[string]string{}
+	for name := range restrictions {
+		ids[name] = m.raise(t, 0, from("edr", name, federation.High)).ID
+		m.arrives(t, 1, name)
+	}
+	backup := filepath.Join(t.TempDir(), "backup.db")
+	copyDatabase(t, databaseFile(m.Sites[0]), backup)
+	versions := map[string]int{}
+	for name, restriction := range restrictions {
+		m.change(t, 0, ids[name], federation.AlertPatch{Description: new("corrected"), Status: federation.Resolved})
+		natstest.Eventually(t, "the peer has the edit", func() bool { return m.titled(t, 1, name)[0].Description != "" })
+		versions[name] = m.change(t, 0, ids[name], restriction).Version
+		natstest.Eventually(t, "the peer has the restriction", func() bool {
+			return m.titled(t, 1, name)[0].Version == versions[name]
+		})
+	}
+
+	m.restore(t, 0, backup)
+	for name, id := range ids {
+		own, atPeer := must(m.api[0].Alert(t.Context(), id))(t), m.titled(t, 1, name)[0]
+		if atPeer.Description != "corrected" || atPeer.Version != versions[name] {
+			t.Errorf("%s: the peer has version %d with %q, want %d", name, atPeer.Version, atPeer.Description, versions[name])
+		}
+		if isClosed := own.Status == federation.Resolved; isClosed == (name == "control") {
+			t.Errorf("%s: the origin has the status %s", name, own.Status)
+		}
+		if !own.Withheld() && own.Description != "corrected" {
+			t.Errorf("%s: the origin has the description %q", name, own.Description)
+		}
+	}
+}
+
+// The peer has compared the old alerts shortly before the restore.
+func TestRecoveryEndsOnlyAfterOldAlertsHaveReturned(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	sites := newMesh(t, meshtest.Options{Settings: comparing})
+	var id string
+	onDay(t, sites, -30, 2, func(t *testing.T, m mesh) {
+		id = m.raise(t, 0, alert("old", federation.High)).ID
+		m.arrives(t, 1, "old")
+	})
+	sites.Options.Prepare = func(_ int, s *meshtest.Site) { s.Now = nil }
+	m := startSites(t, sites)
+	peer := m.storeOf(t, 1)
+	natstest.Eventually(t, "the peer has compared the old alerts", func() bool {
+		at, _, err := peer.LastCatchUp(t.Context(), "site-a")
+		return err == nil && time.Since(at) < time.Minute
+	})
+	backup := filepath.Join(t.TempDir(), "backup.db")
+	copyDatabase(t, databaseFile(m.Sites[0]), backup)
+	m.change(t, 0, id, federation.AlertPatch{Status: federation.Resolved})
+	m.raise(t, 0, alert("new", federation.High)) // its loss shows that the database went back
+	m.arrives(t, 1, "new")
+
+	m.restore(t, 0, backup)
+	if got := must(m.api[0].Alert(t.Context(), id))(t); got.Status != federation.Resolved {
+		t.Errorf("the old alert is %s after the recovery, want resolved", got.Status)
+	}
+}
+
+// restore replaces the database of site i by a backup while its peers run, and waits for the end of its recovery.
+func (m mesh) restore(t *testing.T, i int, backup string) {
+	t.Helper()
+	m.Sites[i].Stop()
+	replaceDatabase(t, m.Sites[i], backup)
+	m.Sites[i].Serve()
+	natstest.Eventually(t, "the recovery has finished", func() bool {
+		return strings.Contains(m.Sites[i].Log(), "recovery finished")
+	})
 }
 
 // copyDatabase makes a backup of the SQLite database of a running site.

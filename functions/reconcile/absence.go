@@ -27,8 +27,10 @@ type oldAlerts struct {
 	gap    *federation.DeliveryGap
 }
 
-// compareOld requests the changes of old alerts that this site has missed, and stores what it lacks for good.
-func (r reconciler) compareOld(ctx context.Context, o origin, result *federation.Reconciliation) (err error) {
+// compareOld requests the changes of old alerts that this site has missed, and stores what it lacks for good. It
+// does nothing soon after its last run, unless the origin is recovering.
+func (r reconciler) compareOld(ctx context.Context, o origin, isRecovering bool,
+	result *federation.Reconciliation) (err error) {
 	c := oldAlerts{reconciler: r, origin: o, result: result}
 	c.since, c.gap, err = r.store.LastCatchUp(ctx, o.id)
 	switch {
@@ -40,7 +42,8 @@ func (r reconciler) compareOld(ctx context.Context, o origin, result *federation
 		c.gap = nil
 	}
 	hasWrongClock := result.From.After(result.Until)
-	if err != nil || hasWrongClock || result.Until.Sub(c.since).Abs() < fullInterval/2 {
+	isRecent := result.Until.Sub(c.since).Abs() < fullInterval/2
+	if err != nil || hasWrongClock || (isRecent && !isRecovering) {
 		return err
 	}
 	if c.since.After(result.Until) { // a clock was ahead
@@ -75,7 +78,7 @@ func (c *oldAlerts) compareAll(ctx context.Context) error {
 		}
 		after = *page.Next
 	}
-	if c.result.Lost+c.result.Pending > missing { // the copies are about to change
+	if c.result.Lost+c.result.Pending > missing && lostSince.IsZero() { // the copies are about to change
 		return nil
 	}
 	// A gate or an older version can have hidden the closure of an alert that is still in the queue.

@@ -103,6 +103,9 @@ func (r reconciler) digest(ctx context.Context, q ask.DigestQuestion) (ask.Diges
 		until = settled // the peer's clock may be ahead
 	}
 	answer, shared := ask.DigestAnswer{From: from, Until: until, ListsChanges: true}, federation.Digests{}
+	if answer.IsRecovering, err = r.recovery.AwaitsReturn(ctx, to.peer); err != nil {
+		return ask.DigestAnswer{}, err
+	}
 	span := federation.Span{After: federation.Mark{At: from}, Until: until}
 	err = r.store.EachShared(ctx, span, 0, func(a federation.Alert) {
 		if to.gate.WithoutHold().Admits(a).Admitted {

@@ -70,6 +70,9 @@ func (r reconciler) run(ctx context.Context, o origin, from time.Time) error {
 	if err != nil {
 		return err
 	}
+	if start := r.backfillStart(); answer.IsRecovering && from.After(start) {
+		return r.run(ctx, o, start)
+	}
 	result.From, result.Compared = later(from, answer.From), answer.Compared
 	if !answer.Until.IsZero() && answer.Until.Before(until) {
 		until, result.Until = answer.Until, answer.Until
@@ -85,7 +88,7 @@ func (r reconciler) run(ctx context.Context, o origin, from time.Time) error {
 	// The old alerts follow the whole backfill period of one of the sites. An older origin cannot list them.
 	isWholePeriod := !from.After(r.backfillStart()) || result.From.After(from)
 	if isWholePeriod && answer.ListsChanges {
-		if err := r.compareOld(ctx, o, &result); err != nil {
+		if err := r.compareOld(ctx, o, answer.IsRecovering, &result); err != nil {
 			return err
 		}
 	}

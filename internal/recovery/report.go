@@ -48,8 +48,23 @@ func (s Site) awaitedPeers(ctx context.Context, upTo time.Time) ([]federation.Si
 	return slices.DeleteFunc(peers, func(peer federation.SiteID) bool {
 		in := results[store.PeerDirection{Peer: peer, Direction: federation.Inbound}]
 		out := results[store.PeerDirection{Peer: peer, Direction: federation.Outbound}]
-		return in.Until.After(upTo) && in.Lost == 0 && out.Until.After(upTo) && out.Extra == 0
+		return in.Until.After(upTo) && in.Lost == 0 && hasReturnedAll(out, upTo)
 	}), err
+}
+
+// hasReturnedAll reports whether an outbound reconciliation shows that the peer has no newer alerts from up to a time.
+func hasReturnedAll(out federation.Reconciliation, upTo time.Time) bool {
+	return out.Until.After(upTo) && out.Extra == 0
+}
+
+// AwaitsReturn reports whether an open recovery waits for a peer to return the alerts of this site.
+func (s Site) AwaitsReturn(ctx context.Context, peer federation.SiteID) (bool, error) {
+	last, err := s.Last(ctx)
+	if err != nil || !last.IsOpen() {
+		return false, err
+	}
+	out, err := s.store.LastReconciliation(ctx, peer, federation.Outbound)
+	return !hasReturnedAll(out, last.NoticedAt), err
 }
 
 // Report describes a recovery in sentences.

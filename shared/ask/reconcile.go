@@ -125,6 +125,9 @@ type DigestAnswer struct {
 	Unchanged bool `json:"unchanged,omitempty"`
 	// ListsChanges is set if the origin also reconciles the alerts before From. Version 0.5.0 and older do not.
 	ListsChanges bool `json:"lists_changes,omitempty"`
+	// IsRecovering is set if the origin waits for the peer to return lost alerts. The peer then compares all alerts, also
+	// the old ones, before it reports its result.
+	IsRecovering bool `json:"recovering,omitempty"`
 }
 
 // MaxHeld is the highest number of alerts in one page of a reconciliation.

@@ -25,7 +25,7 @@ const (
 	// countInterval is the shortest interval between two versions that differ only in the number of occurrences.
 	countInterval = time.Minute
 	// MaxShareDelay is the longest delay before a version is shared. A later time shows that the clock was set back,
-	// so such a version is due at once.
+	// so such a version is due at once, unless it has the [RecoveryDelay].
 	MaxShareDelay = 2 * countInterval
 )
 
@@ -279,7 +279,7 @@ func (a *Alert) scheduleShare(at time.Time) {
 
 // NextVersion returns the alert with a new version number if a new version is due.
 func (a Alert) NextVersion(at time.Time) (next Alert, due bool) {
-	if a.ShareAt == nil || a.ShareAt.After(at) && a.ShareAt.Sub(at) <= MaxShareDelay {
+	if a.ShareAt == nil || a.ShareAt.After(at) {
 		return a, false
 	}
 	a.Version = a.nextVersion(at)

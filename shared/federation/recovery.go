@@ -171,15 +171,19 @@ func (a Alert) Restriction() AlertRestriction {
 // ReturnTime is the time within which the peers return the versions that a restored site has lost.
 const ReturnTime = 15 * time.Minute
 
+// RecoveryDelay is the delay of a version that waits for the end of a recovery, and is due at once afterwards. Until
+// then the content of the alert may be old, and a new version would replace the newer content at the peers.
+const RecoveryDelay = 100 * 365 * 24 * time.Hour
+
 // Restrict returns a local alert with decisions that a restore had undone. It keeps its version, so that the peers
-// still return the newer one. If none does, they get the decisions after [ReturnTime].
+// still return the newer one. If none does, they get the decisions after the recovery.
 func (a Alert) Restrict(r AlertRestriction, now time.Time) Alert {
 	a.TLP, a.Retraction = r.TLP, cmp.Or(r.Retraction, a.Retraction)
 	if r.Severity != "" {
 		a.Severity = r.Severity
 		a.noteEdit(AlertPatch{Severity: r.Severity}, a)
 	}
-	a.scheduleShare(now.UTC().Truncate(time.Microsecond).Add(ReturnTime))
+	a.ShareAt = new(now.UTC().Truncate(time.Microsecond).Add(RecoveryDelay))
 	return a
 }
 

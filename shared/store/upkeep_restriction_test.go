@@ -75,6 +75,15 @@ func returnedAlertGetsItsLabelAndRetraction(t *testing.T, f dbtest.Fixture) {
 		dbtest.Equal(t, a.Title+": withheld", a.Withheld(), isRestricted)
 		dbtest.Equal(t, a.Title+": the peers get a new version", a.ShareAt != nil, isRestricted)
 	}
+	due := func(finishedAt time.Time) int {
+		dbtest.Must(0, s.ChangeRecoveryState(t.Context(), func(state *store.RecoveryState) {
+			state.Last = store.Recovery{NoticedAt: now, FinishedAt: finishedAt}
+		}))(t)
+		share := func(federation.Gates, federation.Alert) ([]store.Outgoing, error) { return nil, nil }
+		return dbtest.Must(s.ShareDueAlerts(t.Context(), dbtest.Own.ID, dbtest.EveryGate, now.Add(time.Hour), 10, share))(t)
+	}
+	dbtest.Equal(t, "versions during the recovery", due(time.Time{}), 0)
+	dbtest.Equal(t, "versions after the recovery", due(now), 2)
 }
 
 func lostErasedAlertDoesNotReturnFromLog(t *testing.T, f dbtest.Fixture) {

@@ -17,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/mutedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -197,10 +198,9 @@ func (s Tables) ShareDueAlerts(ctx context.Context, own federation.SiteID, gate 
 		}
 		n = len(rows)
 		for i := range rows {
-			a, isDue := rows[i].Alert().NextVersion(at)
-			if !isDue {
-				continue
-			}
+			a := rows[i].Alert()
+			a.ShareAt = &at // it can be in the future: see lockDueAlerts
+			a, _ = a.NextVersion(at)
 			messages, err := share(gates, a)
 			if err != nil {
 				return err
@@ -226,18 +226,24 @@ func (s Tables) HasPendingVersions(ctx context.Context) (bool, error) {
 	return !first.IsZero(), sqldb.Failed("looking for pending versions of alerts", err)
 }
 
-// lockDueAlerts returns up to limit alerts whose next version is due. It uses one query for each end of the index.
+// lockDueAlerts returns up to limit alerts whose next version is due. Those with a time beyond
+// [federation.MaxShareDelay] are due too, unless they wait for a recovery. It uses one query for each end of the index.
 func lockDueAlerts(ctx context.Context, db bun.IDB, at time.Time, limit int) ([]alertdb.Row, error) {
-	lock := func(where string, t time.Time, n int) (rows []alertdb.Row, err error) {
-		q := db.NewSelect().Model(&rows).Where(where, sqldb.Stamp(t)).Order("share_at").Limit(int64(n))
-		err = sqldb.ForUpdateSkipping(q).Scan(ctx)
-		return rows, err
-	}
-	due, err := lock("share_at <= ?", at, limit)
-	if err != nil || len(due) == limit {
+	var due, ahead []alertdb.Row
+	q := db.NewSelect().Model(&due).Where("share_at <= ?", sqldb.Stamp(at)).Order("share_at").Limit(int64(limit))
+	if err := sqldb.ForUpdateSkipping(q).Scan(ctx); err != nil || len(due) == limit {
 		return due, err
 	}
-	ahead, err := lock("share_at > ?", at.Add(federation.MaxShareDelay), limit-len(due))
+	isRecovering, err := recoverydb.IsRecovering(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+	q = db.NewSelect().Model(&ahead).Where("share_at > ?", sqldb.Stamp(at.Add(federation.MaxShareDelay))).
+		Order("share_at").Limit(int64(limit - len(due)))
+	if isRecovering {
+		q = q.Where("share_at < ?", sqldb.Stamp(at.Add(federation.RecoveryDelay/2)))
+	}
+	err = sqldb.ForUpdateSkipping(q).Scan(ctx)
 	return append(due, ahead...), err
 }
 

@@ -101,6 +101,13 @@ func (s Tables) ChangeRecoveryState(ctx context.Context, change func(*State)) er
 // again. The operations of this store wait for the check and fail if it does, so it must use another store.
 func (s Tables) OnNewServer(check func() error) { s.db.Server.OnChange(check) }
 
+// IsRecovering reports whether the peers may still return versions of alerts that the database has lost.
+func IsRecovering(ctx context.Context, tx bun.IDB) (bool, error) {
+	row := stateRow{One: 1}
+	err := tx.NewSelect().Model(&row).WherePK().Scan(ctx)
+	return row.State.V.IsRestored || row.State.V.Last.IsOpen(), err
+}
+
 // rereadTime is the time after a recovery in which lost records are expected again.
 const rereadTime = 48 * time.Hour
 

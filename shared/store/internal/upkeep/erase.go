@@ -222,7 +222,7 @@ func restoreErasure(ctx context.Context, tx bun.Tx, own federation.SiteID, r rec
 		return fmt.Errorf("the copy of the erasure %s is not valid", e.ID)
 	}
 	return withEraser(ctx, tx, own, e.About, at, func(x *eraser) error {
-		x.key, x.shareAt = cmp.Or(r.AlertKey, x.key), at.Add(federation.ReturnTime)
+		x.key, x.shareAt = cmp.Or(r.AlertKey, x.key), at.Add(federation.RecoveryDelay)
 		if err := logsync.StoreLost(ctx, tx, x.head, own, e, at); err != nil {
 			return err
 		}
