@@ -70,7 +70,10 @@ func (s Tables) EndPeerIndicators(ctx context.Context, peer federation.SiteID, a
 			if err := nameInAudit(ctx, tx, peer, ended); err != nil {
 				return err
 			}
-			return replaceIndicators(ctx, tx, rows)
+			if err := replaceIndicators(ctx, tx, rows); err != nil {
+				return err
+			}
+			return recordDecision(ctx, tx, idsOf(peer, ended), "", at)
 		})
 	})
 	return ended, err

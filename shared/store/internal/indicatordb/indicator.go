@@ -134,7 +134,10 @@ func (s Tables) WithdrawIndicators(ctx context.Context, own federation.SiteID, a
 			if err := nameInAudit(ctx, tx, own, withdrawn); err != nil {
 				return err
 			}
-			return appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, withdrawn, at)
+			if err := appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, withdrawn, at); err != nil {
+				return err
+			}
+			return recordDecision(ctx, tx, idsOf(own, withdrawn), "", at)
 		})
 	})
 	return withdrawn, err

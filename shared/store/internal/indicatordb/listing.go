@@ -137,14 +137,24 @@ func additions(own federation.SiteID, all []federation.Indicator, stored map[str
 func appendChanged(ctx context.Context, tx bun.Tx, head *logdb.Head, own federation.SiteID,
 	stored map[string]indicatorRow, changed []federation.Indicator, at time.Time) error {
 	var restricted []federation.Indicator
+	wasShared := map[federation.TLP][]string{} // IDs by their new label
 	for _, i := range changed {
 		r, isStored := stored[indicatorID(own, i.Type, i.Value)]
-		if !i.TLP.Shareable() && (!isStored || r.TLP.Shareable()) {
-			restricted = append(restricted, i)
+		if i.TLP.Shareable() || (isStored && !r.TLP.Shareable()) {
+			continue
+		}
+		restricted = append(restricted, i)
+		if isStored {
+			wasShared[i.TLP] = append(wasShared[i.TLP], r.ID)
 		}
 	}
 	if err := recallValues(ctx, tx, head, own, restricted, at); err != nil {
 		return err
+	}
+	for tlp, ids := range wasShared {
+		if err := recordDecision(ctx, tx, ids, tlp, at); err != nil {
+			return err
+		}
 	}
 	return appendIndicators(ctx, tx, head, own, federation.EntryIndicator, changed, at)
 }

@@ -63,5 +63,8 @@ func ApplyReceived(ctx context.Context, tx bun.Tx, head *logdb.Head, own federat
 	if err := appendIndicators(ctx, tx, head, own, federation.EntryIndicatorWithdrawn, withdrawn, at); err != nil {
 		return err
 	}
-	return appendIndicators(ctx, tx, head, own, federation.EntryIndicator, added, at)
+	if err := appendIndicators(ctx, tx, head, own, federation.EntryIndicator, added, at); err != nil {
+		return err
+	}
+	return repeatDecisions(ctx, tx, head, own, entries, at)
 }

@@ -108,7 +108,10 @@ func (s Tables) AddMuteRule(ctx context.Context, id string, n federation.NewMute
 		case rules >= federation.MaxMuteRules:
 			return fault.New(fault.Conflict, "this site has %d mute rules, the highest number: delete one first", rules)
 		}
-		return row.insert(p)
+		if err := row.insert(p); err != nil {
+			return err
+		}
+		return record(ctx, tx, id, new(row.rule()), at)
 	})
 	return row.rule(), err
 }
@@ -132,10 +135,18 @@ func (s Tables) DeleteMuteRule(ctx context.Context, id string, at time.Time) (fe
 		case row.Policy > 0:
 			return fault.New(fault.Conflict, "the mute rule belongs to policy %d: publish a policy without it", row.Policy)
 		}
-		row.Next, row.DeletedAt = nil, sqldb.Stamp(at)
-		return row.update(p, "next", "deleted_at")
+		if err := row.markDeleted(p, at); err != nil {
+			return err
+		}
+		return record(ctx, tx, id, nil, at)
 	})
 	return row.rule(), err
+}
+
+// markDeleted queues the statement that ends the rule.
+func (r *muteRow) markDeleted(p *sqldb.Pipe, at time.Time) error {
+	r.Next, r.DeletedAt = nil, sqldb.Stamp(at)
+	return r.update(p, "next", "deleted_at")
 }
 
 // AddActiveQuery adds the query of the mute rules that hide local alerts at the given time to a pipe. The rules are

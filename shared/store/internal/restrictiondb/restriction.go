@@ -27,6 +27,9 @@ const (
 	KeyOffer    = "offer/"    // ID of a case
 	KeyErasure  = "erasure/"  // ID of its entry
 	KeyFunction = "function/" // name of an own function
+	KeyMute     = "mute/"     // ID of a mute rule of this site
+
+	KeyIndicators = "indicators/" // a random ID, because each of these decisions adds to the earlier ones
 
 	KeyPeerErasure = KeyErasure + "peer/" // ID of an entry that a peer has written
 
@@ -117,6 +120,21 @@ func NewestOf[State any](ctx context.Context, tx bun.IDB, prefix string, ids []s
 			return nil, fmt.Errorf("decoding the restriction %s: %w", r.Key, err)
 		}
 		states[r.Key[len(prefix):]] = state
+	}
+	return states, nil
+}
+
+// AllOf returns the states in all changes whose key has a prefix that ends with a slash, oldest first.
+func AllOf[State any](ctx context.Context, tx bun.IDB, prefix string) ([]State, error) {
+	var rows []row
+	if err := tx.NewSelect().Model(&rows).Where("key LIKE ?", prefix+"%").Order("number").Scan(ctx); err != nil {
+		return nil, err
+	}
+	states := make([]State, len(rows))
+	for i, r := range rows {
+		if err := json.Unmarshal([]byte(r.Body), &states[i]); err != nil {
+			return nil, fmt.Errorf("decoding the restriction %s: %w", r.Key, err)
+		}
 	}
 	return states, nil
 }

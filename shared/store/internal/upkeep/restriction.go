@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,8 +14,10 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/functiondb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/indicatordb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/intake"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/mutedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
@@ -25,15 +28,11 @@ import (
 func (s Tables) ImportRestriction(ctx context.Context, own federation.SiteID, r restrictiondb.Restriction,
 	at time.Time) (isApplied bool, err error) {
 	doing := "applying the restriction " + r.Key
-	person, isPerson := strings.CutPrefix(r.Key, restrictiondb.KeyPerson)
-	if isPerson || strings.HasPrefix(r.Key, restrictiondb.KeyErasure) { // the site log needs a transaction without a pipe
+	if writesLog(r) {
 		err = s.db.Write(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
 			return restrictiondb.Import(ctx, tx, r, func() error {
 				isApplied = true
-				if isPerson {
-					return withState(r, func(p accessdb.PersonState) error { return restorePerson(ctx, tx, own, person, p, at) })
-				}
-				return withState(r, func(e recordedErasure) error { return restoreErasure(ctx, tx, own, e, at) })
+				return applyToLog(ctx, tx, own, r, at)
 			})
 		})
 		return isApplied, err
@@ -49,6 +48,25 @@ func (s Tables) ImportRestriction(ctx context.Context, own federation.SiteID, r 
 		})
 	})
 	return isApplied, err
+}
+
+// writesLog reports whether a restriction can add entries to the site log, which needs a transaction without a pipe.
+func writesLog(r restrictiondb.Restriction) bool {
+	kind, _, _ := strings.Cut(r.Key, "/")
+	return slices.Contains([]string{restrictiondb.KeyPerson, restrictiondb.KeyErasure, restrictiondb.KeyIndicators},
+		kind+"/")
+}
+
+// applyToLog is [applyRestriction] for a restriction for which [writesLog] is true.
+func applyToLog(ctx context.Context, tx bun.Tx, own federation.SiteID, r restrictiondb.Restriction,
+	at time.Time) error {
+	switch kind, of, _ := strings.Cut(r.Key, "/"); kind + "/" {
+	case restrictiondb.KeyPerson:
+		return withState(r, func(p accessdb.PersonState) error { return restorePerson(ctx, tx, own, of, p, at) })
+	case restrictiondb.KeyIndicators:
+		return withState(r, func(d indicatordb.Decision) error { return indicatordb.Restore(ctx, tx, own, d, at) })
+	}
+	return withState(r, func(e recordedErasure) error { return restoreErasure(ctx, tx, own, e, at) })
 }
 
 func applyRestriction(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, r restrictiondb.Restriction,
@@ -68,6 +86,8 @@ func applyRestriction(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, r restrict
 		return err
 	case restrictiondb.KeyFunction:
 		return withState(r, func(f *federation.OwnFunction) error { return functiondb.Restore(ctx, tx, of, f, r.At()) })
+	case restrictiondb.KeyMute:
+		return withState(r, func(rule *federation.MuteRule) error { return mutedb.Restore(ctx, p, of, rule, r.At()) })
 	case restrictiondb.KeyStatement:
 		return withState(r, func(signed federation.Entry) error { return audiencedb.SaveStatement(ctx, tx, signed) })
 	case restrictiondb.KeyAlert:
