@@ -81,7 +81,7 @@ func (m mesh) hasEntries(t *testing.T, title string, n int) {
 	}
 }
 
-func TestRetractedAlertHasSameTimelineAtAllSites(t *testing.T) {
+func TestOriginGetsEntriesOfRetractedAlertAndSendsNone(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	m := start(t, meshtest.Options{Sites: 3})
@@ -91,5 +91,11 @@ func TestRetractedAlertHasSameTimelineAtAllSites(t *testing.T) {
 	m.change(t, 0, a.ID, federation.AlertPatch{Retraction: "a test"})
 	m.note(t, 1, atPeer.ID, "we see it too")
 	m.note(t, 0, a.ID, "you are right")
-	m.hasEntries(t, a.Title, 2)
+	entries := func(i int) int { return len(must(m.api[i].Timeline(t.Context(), m.titled(t, i, a.Title)[0].ID))(t).Items) }
+	natstest.Eventually(t, "the origin has both notes", func() bool { return entries(0) == 2 })
+	m.note(t, 0, m.raise(t, 0, alert("Marker", federation.High)).ID, "later")
+	m.hasEntries(t, "Marker", 1)
+	if atAuthor, atThird := entries(1), entries(2); atAuthor != 1 || atThird != 0 {
+		t.Errorf("the author of one note has %d entries, and the third site %d, want 1 and 0", atAuthor, atThird)
+	}
 }

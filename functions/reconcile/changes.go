@@ -44,7 +44,9 @@ func (r reconciler) listChanges(ctx context.Context, q absence.Query) (page abse
 	var stored []federation.Held
 	severities := map[string]federation.Severity{}
 	add := func(a federation.Alert, isDeleted bool) {
-		if !to.gate.WithoutHold().Admits(a).Admitted || to.joinedAfter(a) {
+		isTakenBack := len(q.Copies) > 0 && to.gate.TakesBack(a) // the peer has named the alert
+		isAdmitted := to.gate.WithoutHold().Admits(a).Admitted
+		if (!isAdmitted && !isTakenBack) || to.joinedAfter(a) {
 			return
 		}
 		c := absence.Change{Held: a.Held(), IsRetracted: a.Withheld()}

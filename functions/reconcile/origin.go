@@ -152,10 +152,11 @@ func (r reconciler) compare(ctx context.Context, q ask.CompareQuestion) (ask.Com
 	now := r.now()
 	err = r.store.EachShared(ctx, q.Span, ask.MaxHeld, func(a federation.Alert) {
 		read, last = read+1, a.Held().Mark()
-		isExcluded[a.ID] = !to.gate.WithoutHold().Admits(a).Admitted
+		isTakenBack := to.gate.TakesBack(a) // it counts as missing only if the peer has an earlier version
+		isExcluded[a.ID] = !isTakenBack && !to.gate.WithoutHold().Admits(a).Admitted
 		if now.Sub(a.CreatedAt).Abs() >= settleTime && !isExcluded[a.ID] {
 			page.Held = append(page.Held, a.Held())
-			isHeld[a.ID] = !to.gate.Admits(a).Admitted
+			isHeld[a.ID] = !isTakenBack && !to.gate.Admits(a).Admitted
 			severities[a.ID] = a.SharedSeverity
 		}
 	})
@@ -363,9 +364,16 @@ func (r reconciler) resend(ctx context.Context, q ask.AlertIDs) (ask.Resent, err
 // shared with this peer. This check is necessary, because a peer can request any ID.
 func (r reconciler) resentMessage(to receiver, a federation.Alert, at time.Time) (store.Outgoing, bool, error) {
 	admitted := audience.Of(to.gates, a, to.peer)
-	a, d := federation.PeerAudience(to.gate).Version(a)
+	switch version, d := federation.PeerAudience(to.gate).Version(a); {
+	case d.Admitted:
+		a = version
+	case to.gate.TakesBack(a):
+		a = a.WithoutReason()
+	default:
+		return store.Outgoing{}, false, nil
+	}
 	isTooOld := a.CreatedAt.Before(r.backfillStart()) && to.joinedAfter(a)
-	if !d.Admitted || a.SharedSeverity == "" || isTooOld {
+	if a.SharedSeverity == "" || isTooOld {
 		return store.Outgoing{}, false, nil
 	}
 	site := r.bus.Site()

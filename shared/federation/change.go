@@ -241,6 +241,14 @@ func (a Alert) Withheld() bool { return a.withheld() != nil }
 // labelRetraction is the reason that peers see if a shared alert later gets a label that forbids sharing.
 const labelRetraction = "its label no longer lets it leave its site"
 
+// WithoutReason returns a retracted alert for a peer that must learn nothing new but the retraction.
+func (a Alert) WithoutReason() Alert {
+	if a.Retraction != nil {
+		a.Retraction = &Retraction{At: a.Retraction.At, Reason: "its origin does not share the reason with this site"}
+	}
+	return a
+}
+
 // withheld returns the retraction to send instead of the content, or nil if the content may leave.
 func (a Alert) withheld() *Retraction {
 	switch {

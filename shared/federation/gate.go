@@ -108,6 +108,10 @@ func (g Gate) Admits(a Alert) Decision {
 	return g.Decide(a.SharedSeverity, label, a.Source)
 }
 
+// TakesBack reports whether a peer that has a local alert must learn of its retraction, or of its label that forbids
+// sharing, even if the gate has since excluded the alert.
+func (g Gate) TakesBack(a Alert) bool { return !g.Closed && a.Withheld() && a.SharedSeverity.Valid() }
+
 // Equal reports whether two gates have the same rules, whether or not they come from a policy.
 func (g Gate) Equal(h Gate) bool {
 	return g.MinSeverity == h.MinSeverity && g.Closed == h.Closed && g.Hold == h.Hold &&

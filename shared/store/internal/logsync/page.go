@@ -12,7 +12,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
-	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
@@ -128,7 +127,7 @@ func conditions(ctx context.Context, tx bun.IDB, peer federation.SiteID, gate fe
 			caseIDs = append(caseIDs, id)
 		}
 	}
-	alerts, err := localAlerts(ctx, tx, peer, rows)
+	alerts, err := localAlerts(ctx, tx, rows)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -141,28 +140,15 @@ func conditions(ctx context.Context, tx bun.IDB, peer federation.SiteID, gate fe
 	return admits, participates, err
 }
 
-// localAlerts returns the alerts of this site that entries are about, as the gate of a peer must judge them. A peer
-// keeps an alert that is retracted, so it still gets the timeline. A later peer has never had the alert.
-func localAlerts(ctx context.Context, tx bun.IDB, peer federation.SiteID,
-	rows []logdb.Row) (map[string]federation.Alert, error) {
+// localAlerts returns the alerts of this site that entries are about, with the fields that a gate needs.
+func localAlerts(ctx context.Context, tx bun.IDB, rows []logdb.Row) (map[string]federation.Alert, error) {
 	var ids []string
 	for _, r := range rows {
 		if r.AboutSite == "" && r.About != r.AboutID {
 			ids = append(ids, r.AboutID)
 		}
 	}
-	alerts, err := gateColumns(ctx, tx, sqldb.Distinct(ids))
-	if err != nil || len(alerts) == 0 {
-		return nil, err
-	}
-	joinedAt, isKnown, err := meshdb.FirstSeen(ctx, tx, peer)
-	for id, a := range alerts {
-		if a.Retraction != nil && isKnown && joinedAt.Before(a.Retraction.At) {
-			a.Retraction = nil
-			alerts[id] = a
-		}
-	}
-	return alerts, err
+	return gateColumns(ctx, tx, sqldb.Distinct(ids))
 }
 
 // IsAdmitted reports whether a peer with the given gate may have an alert and its entries.

@@ -74,7 +74,7 @@ func (s step) run(ctx context.Context) (rows []logdb.Row, isDone bool, err error
 	if rows, isDone, err = search(ctx); err != nil || s.Gate == nil {
 		return rows, isDone, err
 	}
-	alerts, err := localAlerts(ctx, s.tx, s.peer, rows)
+	alerts, err := localAlerts(ctx, s.tx, rows)
 	return slices.DeleteFunc(rows, func(r logdb.Row) bool {
 		if r.AboutSite != "" { // no gate applies, so the peer lacks only those that it has skipped
 			return r.Position > s.floor || s.Except != nil
