@@ -73,7 +73,7 @@ func TestCaseIsCorrectedAndClosedWithItsAlerts(t *testing.T) {
 func TestClosedCaseClosesUntouchedAlertsAtTheirOrigins(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, meshtest.Options{Sites: 3})
+	m := start(t, meshtest.Options{Sites: 3, Prepare: onlyAt(2, "FEDERATION_PEERS_MAY_CLOSE=true")})
 	m.awaitPeers(t)
 	ids := map[string]string{"Not shared": m.raise(t, 0, alert("Not shared", federation.Info)).ID}
 	for _, title := range []string{"Noted before", "Noted later", "Reopened"} {
@@ -130,19 +130,50 @@ func TestClosedCaseClosesUntouchedAlertsAtTheirOrigins(t *testing.T) {
 	}
 }
 
-func TestSiteCanIgnoreRequestsToCloseItsAlerts(t *testing.T) {
+func TestCaseOfPeerClosesAlertOnlyIfOriginPermitsIt(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	m := start(t, meshtest.Options{Settings: []string{"FEDERATION_PEERS_MAY_CLOSE=false"}})
-	atOrigin := m.raise(t, 0, alert("Beacon", federation.High)).ID
-	id := m.openCase(t, 1, ask.NewCase{Title: "Beacons", Alerts: []string{m.arrives(t, 1, "Beacon")[0].ID}})
-	command(t, "alerts", "show", atOrigin[28:], "--api-base="+m.Sites[1].API) // the short ID is the same at each site
-	command(t, "cases", "close", id, "--at-origins", "--api-base="+m.Sites[1].API)
-	natstest.Eventually(t, "the origin has decided", func() bool {
-		return strings.Contains(m.Sites[0].Log(), "request to close an alert ignored")
-	})
-	if got := m.arrives(t, 0, "Beacon")[0].Status; got != federation.New {
-		t.Errorf("the alert is %s", got)
+	for name, c := range map[string]struct {
+		setting              string
+		isInvited, isOffered bool
+		want                 federation.AlertStatus
+	}{
+		"by default":            {want: federation.New},
+		"origin is invited":     {isInvited: true, want: federation.New},
+		"case was offered":      {isOffered: true, want: federation.Resolved},
+		"peer covers":           {setting: "FEDERATION_COVERED_BY=site-b", want: federation.Resolved},
+		"any peer may close":    {setting: "FEDERATION_PEERS_MAY_CLOSE=1", want: federation.Resolved},
+		"offered, but none may": {setting: "FEDERATION_PEERS_MAY_CLOSE=false", isOffered: true, want: federation.New},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := start(t, meshtest.Options{Prepare: onlyAt(0, strings.Fields(c.setting)...)})
+			m.awaitPeers(t)
+			atOrigin := m.raise(t, 0, alert("Beacon", federation.Critical)).ID
+			n := ask.NewCase{Title: "Beacons", Alerts: []string{m.arrives(t, 1, "Beacon")[0].ID}}
+			if c.isInvited {
+				n.Sites = []federation.SiteID{"site-a"}
+			}
+			var id string
+			if c.isOffered {
+				id = m.openCase(t, 0, ask.NewCase{Title: "Beacons", Alerts: []string{atOrigin}})
+				m.addToCase(t, 0, id, offerTo(1))
+				m.addToCase(t, 1, id, ask.CaseInput{Kind: federation.EntryAccepted})
+			} else {
+				id = m.openCase(t, 1, n)
+			}
+			command(t, "alerts", "show", atOrigin[28:], "--api-base="+m.Sites[1].API) // the short ID is the same at each site
+			command(t, "cases", "close", id, "--at-origins", "--api-base="+m.Sites[1].API)
+			var got federation.AlertStatus
+			natstest.Eventually(t, "the origin has decided", func() bool {
+				isIgnored := strings.Contains(m.Sites[0].Log(), "request to close an alert ignored")
+				got = m.arrives(t, 0, "Beacon")[0].Status
+				return isIgnored || got != federation.New
+			})
+			if got != c.want {
+				t.Errorf("the alert is %s, want %s", got, c.want)
+			}
+		})
 	}
 }
 

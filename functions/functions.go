@@ -64,6 +64,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/linkmetrics"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/internal/recovery"
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/certificate"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -168,7 +169,8 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return search.New(e.Settings.Gate(), e.Settings.ReportNotShared, e.Store, b, e.Log, e.Now)
 		}},
 		{Name: "timeline", Signs: true, New: func(e Env, b *function.Bus) function.Function {
-			return timeline.New(timeline.Config{IgnoresPeerClosures: !e.Settings.PeersMayClose}, e.Store, b, e.Log, e.Now)
+			c := timeline.Config{IgnoresPeerClosures: e.Settings.Closers() == assignment.NoPeer}
+			return timeline.New(c, e.Store, b, e.Log, e.Now)
 		}},
 		{Name: "policy", Signs: true, New: func(e Env, b *function.Bus) function.Function {
 			c := policy.Config{Gate: e.Settings.Gate(), ReportNotShared: e.Settings.ReportNotShared}
@@ -182,7 +184,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 		}},
 		{Name: "sitelog", Signs: true, New: func(e Env, b *function.Bus) function.Function {
 			c := sitelog.Config{Gate: e.Settings.Gate(), MaxFileBytes: int64(e.Settings.FilesMaxMB) << 20}
-			c.PeersMayClose, c.PeersMayCloseIsDefault = e.Settings.PeersMayClose, !e.Settings.PeersMayCloseSet
+			c.Closers = e.Settings.Closers()
 			c.CoveredBy = e.Settings.CoveredBy
 			c.Period = max(e.Settings.Backfill(), e.Settings.Backlog().Age)
 			return sitelog.New(c, e.Store, b, e.Registerer, e.Log, e.Now)

@@ -19,7 +19,7 @@ import (
 func TestAnalystsSeeRejectedOwnerAndClosureThatDoesNotCount(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
-	s := startWith(t, func(_ int, s *settings.Settings) { s.PeersMayClose = false })
+	s := startWith(t, func(_ int, s *settings.Settings) { s.PeersMayClose = "false" })
 	raise(t, s.b, "Scan", federation.Medium)
 	raise(t, s.b, "Beacon", federation.Critical)
 	s.awaitFromPeer(t, "Beacon")

@@ -52,9 +52,9 @@ func (s *site) checkClosingBy(t *testing.T, peer *site, want bool) {
 	if closed != want {
 		t.Errorf("%s has closed its alert for %s: %t, want %t", s.id, peer.id, closed, want)
 	}
-	note := "Peers may not close alerts of this site, because it was upgraded"
+	note := "Only a cover, the owner of an alert, and a site that was offered its case"
 	if want {
-		note = "Peers may close"
+		note = "Each peer may close"
 	}
 	out, err := sitetest.Try(t, s.env, currentBinary(t), "doctor", "--json", "--dir", s.dir)
 	if !strings.Contains(string(out), note) {

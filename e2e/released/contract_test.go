@@ -27,7 +27,9 @@ const contractFile = "testdata/contract.json"
 
 // deliberateChanges lists the changes of the contract. The key is the section and the name as the test prints them, such
 // as "settings HTTP_LISTEN". Empty the list after a release.
-var deliberateChanges = changes{}
+var deliberateChanges = changes{
+	"settings FEDERATION_PEERS_MAY_CLOSE": "the default is named, so that one attacked site cannot silence the others",
+}
 
 func TestCurrentVersionKeepsReleasedContract(t *testing.T) {
 	t.Parallel()

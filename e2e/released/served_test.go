@@ -145,11 +145,11 @@ func upgradeServedSites(t *testing.T, r *release, released, current string, from
 	c := serveSite(t, current, joinSite(t, r, current, sites[0], "site-c"))
 	c.waitForHealthyLinks(t, 2)
 
-	// The upgrade does not change whether peers may close alerts, but the setting does.
+	// The case of a peer closes alerts only with the setting, whichever version a site has run before.
 	for _, s := range sites {
-		s.checkClosingBy(t, c, r.atLeast("0.4.0"))
+		s.checkClosingBy(t, c, false)
 	}
-	c.checkClosingBy(t, sites[0], true)
+	c.checkClosingBy(t, sites[0], false)
 	sites[1].env = append(sites[1].env, "FEDERATION_PEERS_MAY_CLOSE=true")
 	sites[1].restart(t, current).checkClosingBy(t, sites[0], true)
 }

@@ -34,24 +34,20 @@ func (l siteLog) closeRequested(ctx context.Context) error {
 
 func (l siteLog) closeForPeer(ctx context.Context, c assignment.Closure) error {
 	peer, first := string(c.Request.Site), c.Alerts[0].ID
-	permitted, err := l.closing.Permits(ctx)
-	if err != nil {
-		return err
+	if !l.closers.Permits(c) {
+		l.log.InfoContext(ctx, "request to close an alert ignored", "peer", peer, "alert", first, "alerts", len(c.Alerts))
+		return nil
 	}
 	name, action := peer, "close with its case"
 	u := ask.AlertsUpdate{Status: c.To, Reason: "Closed with its case at " + peer, ReadAt: map[string]time.Time{}}
-	if c.Request.Kind == federation.EntryStatus { // an assignment or a cover is the consent, unless the setting forbids it
-		permitted, action, u.Reason = l.closing.Setting, "set the status of its owner", "Set by its owner at "+peer
+	if c.Request.Kind == federation.EntryStatus {
+		action, u.Reason = "set the status of its owner", "Set by its owner at "+peer
 		if slices.Contains(l.cover.Sites(), c.Request.Site) {
 			action, u.Reason = "set the status of a covering site", "Set at "+peer+", which covers for this site"
 		}
 		if u.Reason = cmp.Or(reasonOf(c.Request), u.Reason); c.Request.Verified { // the new entry counts as verified
 			name = people.AtSite(c.Request.Person, peer)
 		}
-	}
-	if !permitted {
-		l.log.InfoContext(ctx, "request to close an alert ignored", "peer", peer, "alert", first, "alerts", len(c.Alerts))
-		return nil
 	}
 	for _, a := range c.Alerts {
 		u.IDs, u.ReadAt[a.ID] = append(u.IDs, a.ID), a.UpdatedAt

@@ -20,7 +20,6 @@ import (
 	"cmp"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
-	"github.com/auroramesh/auroramesh/internal/mesh/peerclose"
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -49,12 +48,8 @@ type Config struct {
 	// MaxFileBytes is the size of all files above which the site rejects uploads, and fetches a file only when
 	// somebody opens it; 0: no limit.
 	MaxFileBytes int64
-	// PeersMayClose lets a peer close the untouched alerts of this site together with their case, and
-	// those that this site has assigned to its people.
-	PeersMayClose bool
-	// PeersMayCloseIsDefault means that the operator has not chosen PeersMayClose. Cases then close nothing at a site
-	// that was upgraded from version 0.3.0 or older without running 0.4.0.
-	PeersMayCloseIsDefault bool
+	// Closers says which peers can close the alerts of this site.
+	Closers assignment.Closers
 	// CoveredBy lists the peers whose people can close the alerts of this site, separated by commas.
 	CoveredBy string
 	// Period is the age up to which a peer can get an alert that does not change. A new peer and a wider gate get no
@@ -69,7 +64,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 		period: c.Period, cover: assignment.Cover(c.CoveredBy),
 		transfers: newTransfers(), catchUp: &catchUp{startedAt: time.Now()}, unpinned: new(sync.Map),
 		turns: new(turns), windows: new(sync.Map), announcedAt: new(atomic.Pointer[time.Time]),
-		closing: peerclose.Rule{Setting: c.PeersMayClose, IsDefault: c.PeersMayCloseIsDefault, Migrations: st.Migrations},
+		closers: c.Closers,
 		rejected: prometheus.NewCounter(prometheus.CounterOpts{Name: "aurora_log_entries_rejected_total",
 			Help: "Entries of the site log that a peer sent without permission."}),
 		received: prometheus.NewCounter(prometheus.CounterOpts{Name: "aurora_log_entries_received_total",
@@ -104,7 +99,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 }
 
 type siteLog struct {
-	closing            peerclose.Rule
+	closers            assignment.Closers
 	cover              assignment.Cover
 	gate               federation.Gate
 	maxFileBytes       int64

@@ -33,6 +33,9 @@ func (s Settings) check(wrong *fault.Fields) {
 		}
 		wrong.Add(v.Name, value, v.Allowed)
 	}
+	if !s.Closers().Valid() {
+		add("PeersMayClose", s.PeersMayClose)
+	}
 	if !federation.SiteID(s.SiteID).Valid() {
 		add("SiteID", s.SiteID)
 	}

@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strconv"
 	"time"
 
 	"github.com/caarlos0/env/v11"
 
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -35,13 +37,11 @@ type Settings struct {
 	PolicyPublisher string `env:"FEDERATION_POLICY_PUBLISHER" example:"site-a" allowed:"1 to 63 of a-z, 0-9 and '-', the first not '-'" help:"ID of the site that publishes the policy for this site. It can be this site itself. Default: this site applies no policy."`
 	PolicyMayWiden  bool   `env:"FEDERATION_POLICY_MAY_WIDEN" envDefault:"false" example:"true" allowed:"true or false" help:"Let the policy share more alerts than the settings of this site do. Its minimum severity then replaces FEDERATION_FEDERATE_MIN_SEVERITY, and its severity rules can raise a severity. The gates for single peers still apply."`
 
-	ReportNotShared bool `env:"FEDERATION_REPORT_NOT_SHARED" envDefault:"true" example:"false" allowed:"true or false" help:"When another site searches for a value, report how many matching alerts this site does not share with it. Alerts with the label amber+strict or red never count."`
-	PeersMayClose   bool `env:"FEDERATION_PEERS_MAY_CLOSE" envDefault:"true" example:"false" allowed:"true or false" help:"Close the untouched alerts of this site when another site closes their case and asks for it, and an alert when the person of another site closes it to whom this site has assigned it. For cases, the default is false at a site that was upgraded from version 0.3.0 or older without running 0.4.0. auroramesh doctor shows which applies."`
+	ReportNotShared bool `env:"FEDERATION_REPORT_NOT_SHARED" envDefault:"true" example:"false" allowed:"true or false" help:"When another site searches for a value, report how many matching alerts are not severe enough for its gate. Alerts of excluded sensors, and those with the label amber+strict or red, never count."`
+
+	PeersMayClose string `env:"FEDERATION_PEERS_MAY_CLOSE" envDefault:"named" example:"false" allowed:"named, true or false" help:"Whose closures close the alerts of this site. named: those of a site that covers for this one, of the person to whom this site has assigned the alert, and of a case that this site has offered to the site that closes it. true: also those of the cases of all other sites, if nobody here has touched the alert. false: none."`
 
 	CoveredBy string `env:"FEDERATION_COVERED_BY" example:"frankfurt,lisbon" allowed:"IDs of sites, separated by commas" help:"The sites that cover for this one, for example at night. If a person there closes an alert of this site, it is closed here too, and leaves all queues. FEDERATION_PEERS_MAY_CLOSE=false overrides this."`
-
-	// PeersMayCloseSet reports whether the environment contains FEDERATION_PEERS_MAY_CLOSE.
-	PeersMayCloseSet bool
 
 	ReconcileSeconds int `env:"FEDERATION_RECONCILE_INTERVAL_SECONDS" envDefault:"30" allowed:"a whole number from 5 to 3600" help:"Time between two comparisons of the alerts with those of each other site, in seconds."`
 	BackfillHours    int `env:"FEDERATION_BACKFILL_HOURS" envDefault:"168" allowed:"a whole number from 1 to 8760" help:"The sites compare their alerts of this many hours, and send missing ones again. A new site gets no older alerts."`
@@ -135,7 +135,9 @@ func Load(environ map[string]string) (Settings, error) {
 	}
 	s.DatabaseMaxOpenSet = environ["DATABASE_MAX_OPEN_CONNS"] != ""
 	s.DatabaseMaxIdleSet = environ["DATABASE_MAX_IDLE_CONNS"] != ""
-	s.PeersMayCloseSet = environ["FEDERATION_PEERS_MAY_CLOSE"] != ""
+	if mayClose, err := strconv.ParseBool(s.PeersMayClose); err == nil {
+		s.PeersMayClose = strconv.FormatBool(mayClose)
+	}
 	s.check(&wrong)
 	return s, wrong.Err("the settings are not valid")
 }
@@ -147,6 +149,9 @@ func (s Settings) Identity(version string) federation.Identity {
 		Version: version, Exchange: federation.Exchange(s.Exchange),
 	}
 }
+
+// Closers returns which peers can close the alerts of this site.
+func (s Settings) Closers() assignment.Closers { return assignment.Closers(s.PeersMayClose) }
 
 // Heartbeat returns the interval between heartbeats.
 func (s Settings) Heartbeat() time.Duration { return time.Duration(s.HeartbeatSeconds) * time.Second }

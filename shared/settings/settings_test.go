@@ -99,7 +99,7 @@ func TestLoadReturnsDefaultsForUnsetAndEmptyVariables(t *testing.T) {
 	want := settings.Settings{
 		Enabled: true, SiteID: "site-a", SiteName: "site-a", SiteTier: "secondary", IdentityDir: "data/identity",
 		HeartbeatSeconds: 15, DegradedSeconds: 45, DownSeconds: 120, MinSeverity: "high", Exchange: "direct",
-		ReconcileSeconds: 30, BackfillHours: 168, ReportNotShared: true, PeersMayClose: true,
+		ReconcileSeconds: 30, BackfillHours: 168, ReportNotShared: true, PeersMayClose: "named",
 		BacklogMessages: 1_000_000, BacklogMegabytes: 2048, BacklogHours: 168, StalledSeconds: 30,
 		DatabaseMaxOpen: 10, DatabaseMaxIdle: 5, DatabaseLifetimeSeconds: 1800, DatabaseIdleSeconds: 300,
 		DatabaseStatementSeconds: 30, DatabaseLockSeconds: 10,

@@ -1,10 +1,12 @@
 package store_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
@@ -36,7 +38,7 @@ func originObeysOnlyPermittedRequests(t *testing.T, f dbtest.Fixture) {
 	storeLog(t, s, entries)
 	gates := dbtest.Must(s.Gates(ctx, own, federation.Outbound, federation.Gate{MinSeverity: federation.High}))(t)
 	run := func(result error) (titles []string) {
-		err := s.CloseRequested(ctx, own, gates, func(_ federation.Entry, a federation.Alert, _ federation.AlertStatus) error {
+		err := closeRequested(ctx, s, own, gates, func(_ federation.Entry, a federation.Alert, _ federation.AlertStatus) error {
 			titles = append(titles, a.Title)
 			return result
 		})
@@ -48,4 +50,12 @@ func originObeysOnlyPermittedRequests(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "failed attempt", run(errors.New("stopped")), []string{"permitted"})
 	dbtest.Equal(t, "next attempt", run(nil), []string{"permitted"})
 	dbtest.Equal(t, "afterwards", len(run(nil)), 0)
+}
+
+// closeRequested is DecideClosures for single alerts, at a site for which no peer covers.
+func closeRequested(ctx context.Context, s *store.Store, own federation.SiteID, gates federation.Gates,
+	closeAlert func(request federation.Entry, a federation.Alert, to federation.AlertStatus) error) error {
+	return s.DecideClosures(ctx, own, "", gates, 1, func(c assignment.Closure) error {
+		return closeAlert(c.Request, c.Alerts[0], c.To)
+	})
 }

@@ -61,8 +61,8 @@ func init() {
 	moreCalls["RequestClosing"] = opened(func(ctx context.Context, s *store.Store, _ string) error {
 		return s.RequestClosing(ctx, dbtest.Own.ID, withAlert, dbtest.T0)
 	})
-	moreCalls["CloseRequested"] = opened(func(ctx context.Context, s *store.Store, _ string) error {
-		return s.CloseRequested(ctx, dbtest.Own.ID, federation.Gates{}, nil)
+	moreCalls["DecideClosures"] = opened(func(ctx context.Context, s *store.Store, _ string) error {
+		return closeRequested(ctx, s, dbtest.Own.ID, federation.Gates{}, nil)
 	})
 }
 

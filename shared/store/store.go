@@ -86,7 +86,7 @@
 // [SourceTables] is [sourcedb.Tables], for sources of records and their rejected records: ClaimSource,
 // DeleteRejectedRecords, RejectedRecords, ReportSource, Sources.
 //
-// [CaseTables] is [casedb.Tables], for cases: AlertsOfCase, Case, CaseEntries, Cases, CloseRequested,
+// [CaseTables] is [casedb.Tables], for cases: AlertsOfCase, Case, CaseEntries, Cases,
 // DecideClosures, DeleteClosedCases, FindCases, HasLostOffer, InRestrictedCases, RelatedCases, RequestClosing,
 // VoidEntries, WriteCase.
 //

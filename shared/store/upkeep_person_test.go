@@ -68,7 +68,7 @@ func closureOfChosenOwnerIsRequest(t *testing.T, f dbtest.Fixture) {
 	gates := dbtest.Must(s.Gates(ctx, dbtest.Own.ID, federation.Outbound, federation.Gate{MinSeverity: federation.High}))(t)
 	var closed []string
 	for range 2 {
-		dbtest.Equal(t, "deciding", s.CloseRequested(ctx, dbtest.Own.ID, gates,
+		dbtest.Equal(t, "deciding", closeRequested(ctx, s, dbtest.Own.ID, gates,
 			func(_ federation.Entry, a federation.Alert, _ federation.AlertStatus) error {
 				closed = append(closed, a.Title)
 				return nil

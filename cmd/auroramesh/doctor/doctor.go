@@ -123,7 +123,7 @@ var checks = []check{
 	{"hold", []string{"database", "migrations"}, holds},
 	{"policy", []string{"database", "migrations"}, policy},
 	{"block-lists", []string{"functions", "database", "migrations"}, blockLists},
-	{"closing", []string{"database", "migrations"}, closing},
+	{"closing", nil, closing},
 	{"notifications", []string{"database", "migrations"}, notifications},
 }
 

@@ -102,4 +102,25 @@ type Closure struct {
 	Request federation.Entry // about the first alert
 	To      federation.AlertStatus
 	Alerts  []federation.Alert
+	// IsOfNamedSite is set if the origin has named the site that asks: for the owner of the alerts, as its cover, or by
+	// offering it their case.
+	IsOfNamedSite bool
+}
+
+// Closers says whose closures count at the origin of an alert. It is the value of FEDERATION_PEERS_MAY_CLOSE.
+type Closers string
+
+// The values of [Closers].
+const (
+	NoPeer     Closers = "false"
+	NamedPeers Closers = "named" // see [Closure.IsOfNamedSite]
+	AnyPeer    Closers = "true"  // also the case of a site that the origin has not named
+)
+
+// Valid reports whether the value is known.
+func (who Closers) Valid() bool { return who == NoPeer || who == NamedPeers || who == AnyPeer }
+
+// Permits reports whether a closure counts.
+func (who Closers) Permits(c Closure) bool {
+	return who == AnyPeer || (who == NamedPeers && c.IsOfNamedSite)
 }

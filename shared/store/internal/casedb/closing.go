@@ -125,6 +125,25 @@ func requestClosing(ctx context.Context, tx bun.Tx, head *logdb.Head, own federa
 	return logdb.SetStrayAt(ctx, tx, e.ID, at) // otherwise retention would never delete it
 }
 
+// isOfNamedSite returns [assignment.Closure.IsOfNamedSite] for a request. A change of the status is a request only if
+// it comes from an owner or a cover.
+func isOfNamedSite(ctx context.Context, tx bun.IDB, own federation.SiteID, cover assignment.Cover,
+	e federation.Entry) (bool, error) {
+	if e.Kind == federation.EntryStatus || slices.Contains(cover.Sites(), e.Site) {
+		return true, nil
+	}
+	var r closeRequest
+	if isValid := json.Unmarshal(e.Body, &r) == nil && uuid.Validate(r.Case) == nil; !isValid {
+		return false, nil
+	}
+	entries, err := CaseEntries(ctx, tx, r.Case)
+	return slices.ContainsFunc(entries, func(entry federation.Entry) bool {
+		var offer federation.OfferBody
+		isOwnOffer := entry.Kind == federation.EntryOffered && entry.Site == own
+		return isOwnOffer && json.Unmarshal(entry.Body, &offer) == nil && offer.To == e.Site
+	}), err
+}
+
 // requestedStatus returns the status that a request asks for, or nothing if the alert is to stay as it is.
 func requestedStatus(ctx context.Context, tx bun.IDB, own federation.SiteID, cover assignment.Cover,
 	gate federation.Gate,

@@ -87,10 +87,14 @@ func (s Tables) decide(ctx context.Context, own federation.SiteID, cover assignm
 		if err != nil {
 			return nil, err
 		}
+		isNamed, err := isOfNamedSite(ctx, s.db.Reader, own, cover, r.Entry())
+		if err != nil {
+			return nil, err
+		}
 		key := fmt.Sprintln(to, r.Site, r.Person, r.Verified, r.Body)
 		d, isKnown := all[key]
 		if !isKnown {
-			d.Request, d.To = r.Entry(), to
+			d.Closure = assignment.Closure{Request: r.Entry(), To: to, IsOfNamedSite: isNamed}
 		}
 		d.Alerts, d.requests = append(d.Alerts, a), append(d.requests, r.ID)
 		if all[key] = d; to != "" {
@@ -98,12 +102,4 @@ func (s Tables) decide(ctx context.Context, own federation.SiteID, cover assignm
 		}
 	}
 	return all, nil
-}
-
-// CloseRequested is [Tables.DecideClosures] for single alerts, at a site for which no peer covers.
-func (s Tables) CloseRequested(ctx context.Context, own federation.SiteID, gates federation.Gates,
-	closeAlert func(request federation.Entry, a federation.Alert, to federation.AlertStatus) error) error {
-	return s.DecideClosures(ctx, own, "", gates, 1, func(c assignment.Closure) error {
-		return closeAlert(c.Request, c.Alerts[0], c.To)
-	})
 }

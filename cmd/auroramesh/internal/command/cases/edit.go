@@ -76,7 +76,7 @@ type closeCmd struct {
 	resultFlags
 	Reason     string `placeholder:"TEXT" help:"Result, for the timeline of a case that is still open."`
 	WithAlerts bool   `help:"Also close the alerts of the case at this site."`
-	AtOrigins  bool   `help:"Like --with-alerts, and ask the sites that raised the alerts to close the untouched ones."`
+	AtOrigins  bool   `help:"Like --with-alerts, and ask the sites that raised the alerts to close the untouched ones. By default, a site does so only if it has offered you the case, or you cover for it."`
 }
 
 func (*closeCmd) Help() string {
