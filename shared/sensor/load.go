@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"net"
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
@@ -20,7 +19,7 @@ type Loaded struct {
 	IsEmptyPage bool
 
 	options Options
-	text    net.Buffers
+	text    chunks
 	err     error // why the stream cannot be decoded at all
 }
 
@@ -63,6 +62,7 @@ func (l *Loaded) Read(ctx context.Context) iter.Seq2[Record, error] {
 			return
 		}
 		s := l.options.newSplitter(contextReader{ctx, &l.text})
+		s.source = &l.text
 		s.buf = make([]byte, 0, l.Largest)
 		for rec, err := range l.options.records(s) {
 			if ctx.Err() != nil {

@@ -72,7 +72,7 @@ type Record struct {
 	Text string
 	// Unresolved is a marking of the record that is no known label. The alert is then amber+strict or red.
 	Unresolved string
-	// Warning names the fields of the record that could not be read and are not part of the alert, or is empty.
+	// Warning names the parts of the record or of its document that could not be read, or is empty.
 	Warning string
 	// Former is the alert of the newest released version that may read the record in another way, or nil. Alert.Former
 	// is its fingerprint. See also [Record.Identify].
@@ -84,7 +84,7 @@ type Record struct {
 
 // Read returns the records of r in order. It decompresses gzip, bzip2 and zstd, and converts UTF-16. An error ends the
 // stream: either r failed, or the start of the next record cannot be found after a syntax error. The error names the
-// line.
+// line. The records of a [List] wait for the end of their document, which can have a label.
 func Read(r io.Reader, o Options) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		text, encoded := limited(r, o.MaxBytes), false
@@ -95,7 +95,11 @@ func Read(r io.Reader, o Options) iter.Seq2[Record, error] {
 				return
 			}
 		}
-		for rec, err := range o.records(o.newSplitter(text)) {
+		stream := &spool{r: text}
+		defer stream.close()
+		s := o.newSplitter(stream)
+		s.source = stream
+		for rec, err := range o.records(s) {
 			if encoded {
 				rec.Next = Position{}
 			}
@@ -128,6 +132,9 @@ func (o Options) records(s *splitter) iter.Seq2[Record, error] {
 				rec = o.convert(v.data, v.raw)
 				if rec.Line, rec.Next = v.line, v.next; rec.Refused != nil {
 					rec.Text = excerpt(v.data, v.raw)
+				}
+				if rec.Alert != nil && s.listWarning != "" {
+					rec.Warning = strings.TrimSuffix(s.listWarning+"; "+rec.Warning, "; ")
 				}
 			}
 			if !yield(rec, err) || err != nil {

@@ -70,9 +70,14 @@ type splitter struct {
 	depth  int  // the number of objects around it
 	table  *table
 	// around contains the labels of the present table or list, which apply to all its records.
-	around     label.Found
-	options    Options
-	unfinished []unfinishedLine // at most one per stream of a container, the oldest first
+	around label.Found
+	// source is the stream behind r. It is nil if countOnly is set, because counting needs no labels.
+	source         source
+	hasLookedAhead bool   // around contains the labels after the present list too
+	listWarning    string // about all records of the present list, or empty
+	keepsTail      bool   // buf gets the text between the end of a list and the end of its document
+	options        Options
+	unfinished     []unfinishedLine // at most one per stream of a container, the oldest first
 }
 
 func (o Options) newSplitter(r io.Reader) *splitter {
@@ -123,7 +128,15 @@ func (s *splitter) next() (value, error) {
 		var v value
 		var err error
 		switch s.shape {
-		case Array, List:
+		case List:
+			if s.source != nil && !s.hasLookedAhead {
+				s.hasLookedAhead = true
+				if err := s.addLabelsAfterList(); err != nil {
+					return value{}, err
+				}
+			}
+			v, err = s.element()
+		case Array:
 			v, err = s.element()
 		case Objects:
 			if err = s.skipComma(); err == nil {
@@ -348,6 +361,8 @@ func (s *splitter) element() (value, error) {
 // endObject skips the rest of the objects around a list. It returns errListEnd, because more objects can follow.
 func (s *splitter) endObject() error {
 	s.shape, s.around = "", label.Found{}
+	s.hasLookedAhead, s.listWarning = false, ""
+	s.buf = s.buf[:0]
 	b := brackets{depth: s.depth}
 	for b.depth > 0 {
 		c, err := s.r.ReadByte()
@@ -359,6 +374,9 @@ func (s *splitter) endObject() error {
 		}
 		s.count(c)
 		b.add(c)
+		if s.keepsTail && len(s.buf) < MaxRecord {
+			s.buf = append(s.buf, c)
+		}
 	}
 	return errListEnd
 }
