@@ -77,13 +77,13 @@ func searchDocs() map[string]schemaDocs {
 			"exact_only": doc("Never present"),
 			"on_hold":    doc("Present if the site has not searched because it holds its alerts"),
 			"alerts":     doc("Number of matching alerts", upTo(federation.MaxFound)),
-			"not_shared": doc(
-				"Number of matching alerts that the site does not share with this one; null if the site does not " +
-					"report it"),
-			"first_at": doc("When the first of the alerts was stored, or null"),
-			"last_at":  doc("When the last of the alerts was stored, or null"),
-			"newest":   doc("The newest alerts", maxItems(federation.MaxNewestFound)),
-			"since":    doc("When the last heartbeat of an unreachable site arrived"),
+			"not_shared": doc("Number of matching alerts that are not severe enough for the gate of the site; null if " +
+				"the site does not report it"),
+			"excludes_sensors": doc("Present if the gate of the site excludes sensors, whose alerts are never counted"),
+			"first_at":         doc("When the first of the alerts was stored, or null"),
+			"last_at":          doc("When the last of the alerts was stored, or null"),
+			"newest":           doc("The newest alerts", maxItems(federation.MaxNewestFound)),
+			"since":            doc("When the last heartbeat of an unreachable site arrived"),
 		},
 		"FoundAlert": {
 			"id": doc("ID at the site that raised the alert", length(1, federation.MaxAlertID)),

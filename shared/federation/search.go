@@ -93,9 +93,11 @@ type Found struct {
 	// Alerts is the number of matching alerts that the site shares with the site that asks. If the site has not searched,
 	// it is the number of alerts that the site had shared before.
 	Alerts int `json:"alerts"`
-	// NotShared is the number of matching alerts that the site does not share. It is nil if unknown. Alerts whose label
-	// forbids sharing are never counted here.
+	// NotShared is the number of matching alerts that are not severe enough for the gate of the site. It is nil if
+	// unknown. It never counts alerts whose label forbids sharing, or whose sensor the gate excludes.
 	NotShared *int `json:"not_shared"`
+	// ExcludesSensors is set if the gate of the site excludes sensors, whether or not one of their alerts matches.
+	ExcludesSensors bool `json:"excludes_sensors,omitempty"`
 	// First and Last are the times of the first and the last record of the counted alerts.
 	First *time.Time `json:"first_at"`
 	Last  *time.Time `json:"last_at"`
@@ -148,7 +150,8 @@ func NewFound(site SiteID, alerts []Alert, more bool) Found {
 
 // Answer returns the part of a search result that a peer may see. The parameter gate is the gate for the peer, alerts
 // are the matching alerts of this site, newest first, and more reports whether further alerts match. The result
-// contains neither the content nor the number of alerts whose label forbids sharing.
+// counts an alert that is not shared only if the gate keeps it back as noise. Otherwise a peer could list the values
+// of excluded alerts by searching for each.
 func (g Gate) Answer(site SiteID, alerts []Alert, more, reportNotShared bool) Found {
 	var admitted []Alert
 	notShared := 0
@@ -156,13 +159,24 @@ func (g Gate) Answer(site SiteID, alerts []Alert, more, reportNotShared bool) Fo
 		switch seen, d := PeerAudience(g).See(a); {
 		case d.Admitted:
 			admitted = append(admitted, seen)
-		case d.isCounted():
+		case d.isCounted() && g.isNoise(a):
 			notShared++
 		}
 	}
 	f := NewFound(site, admitted, more)
+	f.ExcludesSensors = len(g.Sources)+len(g.ExceptSources) > 0
 	if reportNotShared {
 		f.NotShared = &notShared
 	}
 	return f
+}
+
+// isNoise reports whether an alert is not severe enough for the gate, and is from a sensor that the gate admits.
+func (g Gate) isNoise(a Alert) bool {
+	isSensorAdmitted := g.decide(Critical, TLPClear, a.Source).Rule != RuleSource
+	severity := a.Severity
+	if a.SharedSeverity.Valid() {
+		severity = a.SharedSeverity
+	}
+	return isSensorAdmitted && severity.Rank() < g.MinSeverity.Rank()
 }

@@ -213,6 +213,9 @@ func (k *Console) newAnswer(f federation.Found, names map[federation.SiteID]stri
 	switch f.State {
 	case federation.SearchComplete:
 		row.Icon, row.Text = "check", "Complete"
+		if f.ExcludesSensors {
+			row.Text = "Complete, without the sensors that its gate excludes"
+		}
 	case federation.SearchPartial:
 		row.Icon, row.Class, row.Text = "slow", "warn", "Partial: counted the newest "+count(federation.MaxFound)+" matches"
 		if f.Indexing {

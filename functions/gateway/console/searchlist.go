@@ -131,7 +131,7 @@ func (k *Console) newListRow(p searchPage, result listsearch.Result, names map[f
 	}
 	for _, f := range result.Unknown() {
 		answer := k.newAnswer(f, names, p.Period)
-		if f.State == federation.SearchComplete {
+		if f.State == federation.SearchComplete && !f.ExcludesSensors {
 			answer.Text = "Shares no such alert. It does not count unshared ones for a network larger than /24 or a " +
 				"public suffix, or if it has switched this off"
 		}

@@ -46,7 +46,8 @@ func hasSeen(f federation.Found) bool { return f.Alerts > 0 || f.NotShared != ni
 func (r Result) Unknown() (all []federation.Found) {
 	for i, f := range r.Items {
 		isLocal := i == 0 && r.Cases != nil
-		if !hasSeen(f) && (f.State != federation.SearchComplete || f.NotShared == nil && !isLocal) {
+		countsAll := isLocal || (f.NotShared != nil && !f.ExcludesSensors)
+		if !hasSeen(f) && (f.State != federation.SearchComplete || !countsAll) {
 			all = append(all, f)
 		}
 	}

@@ -72,14 +72,17 @@ func (s Tables) FindForPeer(ctx context.Context, own federation.SiteID, gate fed
 	reportNotShared = reportNotShared && !q.IsWide()
 	f := s.hitFilter("", since)
 	seen := s.alertOfMark(since).Where("a.tlp IN ?", bun.Tuple(peer.Labels())).Where("a.retracted_at IS NULL")
-	if !reportNotShared {
-		seen = seen.Where("COALESCE(NULLIF(a.shared_severity, ''), a.severity) IN ?", bun.Tuple(gate.Severities()))
-		if len(gate.Sources) > 0 {
-			seen = seen.Where("a.source IN ?", bun.Tuple(gate.Sources))
-		}
-		if len(gate.ExceptSources) > 0 {
-			seen = seen.Where("a.source NOT IN ?", bun.Tuple(gate.ExceptSources))
-		}
+	admitted := bun.Tuple(gate.Severities())
+	if reportNotShared { // a muted alert counts only if it is not severe enough either
+		seen = seen.Where("(COALESCE(a.shared_severity, '') <> ? OR a.severity NOT IN ?)", federation.MutedSeverity, admitted)
+	} else {
+		seen = seen.Where("COALESCE(NULLIF(a.shared_severity, ''), a.severity) IN ?", admitted)
+	}
+	if len(gate.Sources) > 0 {
+		seen = seen.Where("a.source IN ?", bun.Tuple(gate.Sources))
+	}
+	if len(gate.ExceptSources) > 0 {
+		seen = seen.Where("a.source NOT IN ?", bun.Tuple(gate.ExceptSources))
 	}
 	if f.Alert = seen; len(peer.HiddenTypes()) > 0 {
 		f.Marks = append(f.Marks, bun.SafeQuery("m.kind NOT IN ?", bun.Tuple(peer.HiddenTypes())))

@@ -98,6 +98,7 @@ func incomplete(r ask.SearchResult) error {
 func searchTable(w io.Writer, r ask.SearchResult) error {
 	t := output.NewTable(w, "SITE", "ANSWER", "ALERTS", "NOT SHARED", "FIRST", "LAST")
 	searched, earlier := 0, []string{}
+	var excluding []string
 	for i, f := range r.Items {
 		notShared := output.Count(f.NotShared)
 		switch {
@@ -105,6 +106,9 @@ func searchTable(w io.Writer, r ask.SearchResult) error {
 			searched++
 		case f.Alerts > 0:
 			earlier = append(earlier, string(f.Site))
+		}
+		if f.ExcludesSensors {
+			excluding = append(excluding, string(f.Site))
 		}
 		if f.NotShared == nil && i > 0 {
 			notShared = "unknown"
@@ -119,6 +123,10 @@ func searchTable(w io.Writer, r ask.SearchResult) error {
 	if err == nil && len(earlier) > 0 {
 		_, err = fmt.Fprintf(w, "Of %s, the table counts the alerts that had been shared before.\n",
 			output.Plain(strings.Join(earlier, ", ")))
+	}
+	if err == nil && len(excluding) > 0 {
+		_, err = fmt.Fprintf(w, "Of %s, the table omits the sensors that a gate excludes.\n",
+			output.Plain(strings.Join(excluding, ", ")))
 	}
 	if err != nil {
 		return err
