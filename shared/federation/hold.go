@@ -42,7 +42,7 @@ func (r HoldReason) Worse(o HoldReason) HoldReason {
 func (r HoldReason) Cause() string {
 	switch r {
 	case HoldLost:
-		return "it has lost changes of its people, sessions, gates, keys or labels in a restore"
+		return "it has lost changes of its people, sessions, gates, keys, labels, mute rules or indicators in a restore"
 	case HoldRebuilt:
 		return "it was rebuilt without the sharing rules of the former site"
 	case HoldRestored:
