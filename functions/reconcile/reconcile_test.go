@@ -185,9 +185,14 @@ func TestReconcileKeepsRangeUntilNothingIsMissing(t *testing.T) {
 	if _, err := to.ReceiveAlerts(t.Context(), []federation.Alert{received}, nil); err != nil {
 		t.Fatal(err)
 	}
+	natstest.Eventually(t, "nothing is missing", func() bool {
+		next()
+		return last.Pending == 0
+	})
+	raise(t, from, "new", federation.High, time.Minute) // without a change, a site only confirms its last result
 	natstest.Eventually(t, "the range is short again", func() bool {
 		next()
-		return last.Pending == 0 && last.From.After(old.CreatedAt)
+		return last.From.After(old.CreatedAt)
 	})
 }
 
