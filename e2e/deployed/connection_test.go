@@ -73,7 +73,7 @@ func (m *machine) explains(reason federation.ConnectionReason, text string) {
 	}
 	defer response.Body.Close()
 	if page, err := io.ReadAll(response.Body); err != nil || !strings.Contains(string(page), text) {
-		m.t.Errorf("the page of the link lacks %q: %v", text, err)
+		m.t.Errorf("the page of the link lacks %q: %v, %s\n%s", text, err, response.Status, page)
 	}
 }
 

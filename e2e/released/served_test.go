@@ -142,7 +142,9 @@ func upgradeServedSites(t *testing.T, r *release, released, current string, from
 		s.waitForResult(t, must(s.api.RaiseRecord(t.Context(), alert))(t).Alert.ID)
 	}
 	// The authority of the released version admits a further site.
-	c := serveSite(t, current, joinSite(t, r, current, sites[0], "site-c"))
+	c := joinSite(t, r, current, sites[0], "site-c")
+	c.env = append(c.env, "LOG_LEVEL=info")
+	c = serveSite(t, current, c)
 	c.waitForHealthyLinks(t, 2)
 
 	// The case of a peer closes alerts only with the setting, whichever version a site has run before.
