@@ -13,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/internal/dbtest"
+	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func TestRecallsOnEveryDatabase(t *testing.T) {
@@ -20,6 +21,7 @@ func TestRecallsOnEveryDatabase(t *testing.T) {
 		redValueReachesNoFurtherSiteInAnyOrder,
 		noPeerGetsRecalledValue,
 		valueThatOlderVersionHasRelabelledIsRecalled,
+		rebuiltSiteWithdrawsIndicatorThatWasForwardedLate,
 		siteRecallsOnlyItsOwnEntries,
 	)
 }
@@ -147,6 +149,27 @@ func indicatorEntry(t *testing.T, site federation.SiteID, order int64, kind fede
 	return federation.Entry{
 		ID: dbtest.NewID(t), Site: site, Kind: kind, About: federation.AboutIndicators(site), Order: order, At: dbtest.T0,
 		Person: "ana", TLP: federation.TLPAmber, Body: dbtest.Must(federation.Marshal(b))(t),
+	}
+}
+
+func rebuiltSiteWithdrawsIndicatorThatWasForwardedLate(t *testing.T, f dbtest.Fixture) {
+	s, own, ctx := f.Migrated(t), dbtest.Own.ID, t.Context()
+	entry := func(key string, order int64, kind federation.EntryKind, value string) federation.Entry {
+		e := indicatorEntry(t, "site-b", order, kind, recall.Body{}, value)
+		e.Key = key
+		return e
+	}
+	storetest.AddPeer(t, s, own, "site-b", dbtest.T0)
+	dbtest.Must(s.PinKey(ctx, own, "site-b", "former", dbtest.T0))(t)
+	known := entry("former", 5, federation.EntryIndicator, "203.0.113.1")
+	storeEach(t, s, own, known)
+	dbtest.Equal(t, "rebuilt", dbtest.Must(s.AcceptRebuilt(ctx, own, "site-b", "new", dbtest.T0))(t), true)
+
+	for n, late := range []federation.Entry{known, entry("former", 6, federation.EntryIndicator, "203.0.113.2")} {
+		value := late.Indicators()[0].Value
+		storeEach(t, s, own, late, entry("new", int64(n+1), federation.EntryIndicatorWithdrawn, value))
+		active := dbtest.Must(s.ActiveIndicators(ctx, []string{value}, dbtest.Days(1)))(t)
+		dbtest.Equal(t, "active indicators for "+value, len(active), 0)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/indicatordb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -197,6 +198,9 @@ func (s Tables) storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, o
 	if err := indicatordb.Apply(ctx, tx, head, own, repeated, at); err != nil {
 		return nil, err
 	}
+	if err := forgetFormerOrders(ctx, tx, repeated); err != nil {
+		return nil, err
+	}
 	var rows []logdb.Row
 	for _, e := range entries {
 		isErased := erased[e.About] == federation.EraseAlert && e.Kind != federation.EntryErasure
@@ -232,10 +236,39 @@ func (s Tables) storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, o
 	if err := indicatordb.ApplyReceived(ctx, tx, head, own, stored, at); err != nil {
 		return nil, err
 	}
+	if err := forgetFormerOrders(ctx, tx, stored); err != nil {
+		return nil, err
+	}
 	if err := casedb.Apply(ctx, tx, head, own, stored, at); err != nil {
 		return nil, err
 	}
 	return stored, policydb.EndOldPolicies(ctx, tx, stored, at)
+}
+
+// forgetFormerOrders lets a rebuilt site replace the indicators in entries of its former site, which a peer has
+// forwarded after the rebuild. Their order would otherwise outrank the new entries, which count from 1.
+func forgetFormerOrders(ctx context.Context, tx bun.Tx, applied []federation.Entry) error {
+	ofIndicators := slices.DeleteFunc(slices.Clone(applied), func(e federation.Entry) bool {
+		_, isOfIndicators := e.IndicatorAuthor()
+		return !isOfIndicators
+	})
+	if len(ofIndicators) == 0 {
+		return nil
+	}
+	rebuilt, err := meshdb.ReadRebuilds(ctx, tx)
+	if err != nil {
+		return err
+	}
+	for site := range rebuilt {
+		isFormer := func(e federation.Entry) bool { return e.Site == site && rebuilt.IsFormerEntry(e) }
+		if !slices.ContainsFunc(ofIndicators, isFormer) {
+			continue
+		}
+		if err := indicatordb.RestartOrders(ctx, tx, site); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // place gives a position to a received entry that other peers read from this site at all times. Entries about the
