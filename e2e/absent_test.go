@@ -91,7 +91,9 @@ func TestOriginGetsEntriesOfRetractedAlertAndSendsNone(t *testing.T) {
 	m.change(t, 0, a.ID, federation.AlertPatch{Retraction: "a test"})
 	m.note(t, 1, atPeer.ID, "we see it too")
 	m.note(t, 0, a.ID, "you are right")
-	entries := func(i int) int { return len(must(m.api[i].Timeline(t.Context(), m.titled(t, i, a.Title)[0].ID))(t).Items) }
+	entries := func(i int) int {
+		return len(must(m.api[i].Timeline(t.Context(), m.titled(t, i, a.Title)[0].ID))(t).Items)
+	}
 	natstest.Eventually(t, "the origin has both notes", func() bool { return entries(0) == 2 })
 	m.note(t, 0, m.raise(t, 0, alert("Marker", federation.High)).ID, "later")
 	m.hasEntries(t, "Marker", 1)
