@@ -370,6 +370,14 @@ func TestGaugesListConsumersAgainOnlyAfterNewAlert(t *testing.T) {
 	s := newSite(t, server, time.Now)
 	storetest.AddPeers(t, s.store, own, 1, time.Now())
 	admit(t, bus, own, peer)
+	// A scheduled tick would replace that of the test, which then counts as acknowledged before it is handled.
+	ticks, err := bus.JetStream().Stream(t.Context(), subject.TickStream(own))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := ticks.Purge(t.Context(), jetstream.WithPurgeSubject(subject.Schedule(own, "ledger", "measure"))); err != nil {
+		t.Fatal(err)
+	}
 	measure := func() {
 		t.Helper()
 		tick, err := bus.JetStream().Publish(t.Context(), subject.Tick(own, "ledger", "measure"), nil)

@@ -46,7 +46,13 @@ func HasRaceDetector() bool {
 func Main(m *testing.M) int { return runParallel(m, "4") }
 
 // MainWide is [Main] with sixteen tests at the same time. Use it if they start single functions, and no whole sites.
-func MainWide(m *testing.M) int { return runParallel(m, "16") }
+// Under the race detector it is [Main], because these tests then compute more than they wait.
+func MainWide(m *testing.M) int {
+	if HasRaceDetector() {
+		return Main(m)
+	}
+	return runParallel(m, "16")
+}
 
 func runParallel(m *testing.M, limit string) int {
 	flag.Parse()
