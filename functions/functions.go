@@ -260,7 +260,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 				Certificates: certificate.Split(e.Settings.CertFiles, e.Settings.HTTPCert), Registry: e.Registry,
 				Log: e.Log, Now: e.Now, CertFile: e.Settings.HTTPCert, KeyFile: e.Settings.HTTPKey,
 				Proxies: e.Settings.TrustedProxies(), Tokens: issuer, SignIn: signIn(e, issuer), StyleGuide: e.Settings.StyleGuide,
-				Mappings: e.Settings.Mappings, Home: e.Settings.IngestHome,
+				Mappings: e.Settings.Mappings, Home: e.Settings.IngestHome, IdentityDir: e.Settings.IdentityDir,
 				HeartbeatInterval: e.Settings.Heartbeat(), Links: e.Links, Readiness: e.Readiness,
 			})
 		}},

@@ -259,6 +259,7 @@ func (o Options) environ(i int, dir, natsURL string) map[string]string {
 		"NATS_URL":                natsURL,
 		"DATABASE_URL":            "sqlite:" + filepath.Join(dir, "auroramesh.db"),
 		"FEDERATION_IDENTITY_DIR": filepath.Join(dir, "identity"),
+		"HTTP_AUTH":               "none",
 		"CONSOLE_STYLEGUIDE":      "true",
 		"HTTP_LISTEN":             net.JoinHostPort("127.0.0.1", strconv.Itoa(port)),
 	}

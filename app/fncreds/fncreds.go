@@ -154,7 +154,7 @@ func open(dir enrol.Dir, name string) (site enrol.Site, url string, err error) {
 		return site, "", fault.New(fault.Invalid,
 			"invalid function name %q: use up to 64 lower-case letters, digits, - and _", name)
 	}
-	variables, _, err := sitedir.Read(dir)
+	variables, err := sitedir.Read(dir)
 	if err != nil {
 		return site, "", err
 	}

@@ -53,6 +53,14 @@ type Site struct {
 	serving *serving // the last start, or nil
 }
 
+// noSignIn lets the clients of a test use the API without a key.
+const noSignIn = "HTTP_AUTH=none"
+
+// UseDefaultSignIn makes the site protect its API as it does without HTTP_AUTH.
+func (s *Site) UseDefaultSignIn() {
+	s.Env = slices.DeleteFunc(s.Env, func(pair string) bool { return pair == noSignIn })
+}
+
 // NewSite returns a machine without a site.
 func NewSite(t testing.TB, id federation.SiteID) *Site {
 	t.Helper()
@@ -62,7 +70,7 @@ func NewSite(t testing.TB, id federation.SiteID) *Site {
 	}
 	s.Dir = filepath.Join(s.Home, ".config", "auroramesh", "site")
 	s.API = "http://" + s.HTTPAddress
-	s.Env = []string{"HOME=" + s.Home, "PATH=" + os.Getenv("PATH")}
+	s.Env = []string{"HOME=" + s.Home, "PATH=" + os.Getenv("PATH"), noSignIn}
 	// The directory of the package would be found first, and other systems have another directory for users.
 	if _, err := os.Stat("/etc/auroramesh"); err == nil || runtime.GOOS != "linux" {
 		s.Env = append(s.Env, sitedir.Variable+"="+s.Dir)
@@ -172,7 +180,7 @@ func (s *Site) variables() map[string]string {
 // Settings returns the settings with which the site would start now.
 func (s *Site) Settings() settings.Settings {
 	s.t.Helper()
-	variables, _, err := sitedir.ReadWith(enrol.Dir(s.Dir), s.variables())
+	variables, err := sitedir.ReadWith(enrol.Dir(s.Dir), s.variables())
 	s.check(err)
 	all, err := settings.Load(variables)
 	s.check(err)

@@ -1,79 +1,67 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"strconv"
+	"slices"
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/app/sitedir"
+	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
-	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // command returns a command line for this site, for the operator to copy.
 func (s *service) command(args string) string { return sitedir.CommandWith(s.variables, args) }
 
-// printAccess prints how to get access to a site that requires it.
-func (s *service) printAccess(ctx context.Context) error {
-	if access.Mode(s.functions.Settings.HTTPAuth) != access.Required {
-		return nil
+// signIn says how the operator gets into the console. At most one field is set.
+type signIn struct {
+	linkPath string
+	command  string // prints a link
+}
+
+// signIn returns how to get into the console. It is the zero value if an administrator has a password, or needs none.
+func (s *service) signIn(ctx context.Context) (way signIn, err error) {
+	if !access.Mode(s.functions.Settings.HTTPAuth).HasSignIn() {
+		return way, nil
 	}
-	return sitedb.With(ctx, s.functions.Settings, func(st *store.Store) error {
-		if s.isSecured {
-			if err := s.printFirstKey(ctx, st); err != nil {
-				return err
-			}
+	err = sitedb.With(ctx, s.functions.Settings, func(st *store.Store) error {
+		all, err := st.Accounts(ctx)
+		if err != nil {
+			return err
 		}
-		return s.printFirstAdmin(ctx, st)
+		canSignIn := func(a people.Account) bool { return a.Role == role.Admin && a.HasPassword }
+		hasPeople := len(all.Items) > 0 || s.functions.Settings.OIDCIssuer != ""
+		switch {
+		case s.IsTerminal && !hasPeople:
+			way.linkPath, err = sitedb.OwnerLink(ctx, st, sitedir.UserName(s.variables), time.Now())
+		case !slices.ContainsFunc(all.Items, canSignIn):
+			way.command = s.command("console")
+		}
+		return err
 	})
-}
-
-// printFirstKey creates and prints a key with the scope admin, unless the site has ever had a key.
-func (s *service) printFirstKey(ctx context.Context, st *store.Store) error {
-	keys, err := st.Keys(ctx, federation.Page{Limit: 1})
-	if err != nil || keys.Total > 0 {
-		return err
-	}
-	first := access.NewKey{Name: "first key", Scopes: []access.Scope{access.Admin}}
-	key, err := sitedb.CreateKey(ctx, st, first, time.Now())
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(s.Out, "API key: %s\nSave the key now: the site stores only its hash and cannot show it again.\n",
-		key.Secret)
-	return nil
-}
-
-// printFirstAdmin says how to get the link for an administrator, unless one can sign in.
-func (s *service) printFirstAdmin(ctx context.Context, st *store.Store) error {
-	all, err := st.Accounts(ctx)
-	if err != nil {
-		return err
-	}
-	command := "people add NAME --role admin"
-	for _, a := range all.Items {
-		if a.Role == role.Admin && a.HasPassword {
-			return nil
-		} else if a.Role == role.Admin {
-			command = "people reset " + strconv.Quote(a.Name)
-		}
-	}
-	fmt.Fprintf(s.Out, "No administrator has a password yet. To get the link for one: %s\n", s.command(command))
-	return nil
+	return way, err
 }
 
 // printStart prints the address of the console and the next step. listen is empty if another process is the gateway.
-func (s *service) printStart(listen string) {
+func (s *service) printStart(listen string, way signIn) {
 	own := s.machine.site
 	fmt.Fprintf(s.Out, "%s is running.", own.ID)
 	if listen != "" {
 		fmt.Fprintf(s.Out, " Console: %s", sitedir.URL(s.functions.Settings, listen))
 	}
 	fmt.Fprintln(s.Out)
+	switch {
+	case way.linkPath != "":
+		base := sitedir.URL(s.functions.Settings, cmp.Or(listen, s.functions.Settings.HTTPListen))
+		fmt.Fprintf(s.Out, "Sign in once with this link: %s%s\n", base, way.linkPath)
+	case way.command != "":
+		fmt.Fprintf(s.Out, "This command prints a link that signs you in: %s\n", way.command)
+	}
 	switch {
 	case own.Single:
 		fmt.Fprintf(s.Out, "To start a mesh here: auroramesh init %s --host NAME\n"+

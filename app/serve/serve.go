@@ -36,8 +36,10 @@ type Config struct {
 	// Without names the functions that the site does not run.
 	Without []string
 	Version string
-	// Out gets the texts for the operator, such as the first API key. Log gets the log.
+	// Out gets the texts for the operator, such as the address of the console. Log gets the log.
 	Out, Log io.Writer
+	// IsTerminal says that only the operator reads Out, so that it may get a link that signs in.
+	IsTerminal bool
 	// Now is the clock of the functions. Default: [time.Now].
 	Now func() time.Time
 	// Reload makes the NATS server read its files again.
@@ -85,7 +87,6 @@ type service struct {
 	variables map[string]string
 	functions site.Config
 	log       *slog.Logger // names the site, as the functions do themselves
-	isSecured bool         // see [sitedir.ReadWith]
 	disk      diskWatch
 }
 
@@ -95,7 +96,7 @@ func load(c Config) (s *service, err error) {
 	if s.machine, err = openMachine(c.Dir, c.Started); err != nil {
 		return nil, err
 	}
-	if s.variables, s.isSecured, err = sitedir.ReadWith(c.Dir, c.Variables); err != nil {
+	if s.variables, err = sitedir.ReadWith(c.Dir, c.Variables); err != nil {
 		return nil, err
 	}
 	if s.functions, err = site.Configure(s.variables, c.Version, c.Log); err != nil {
@@ -174,7 +175,8 @@ func (s *service) run(ctx context.Context) error {
 	if err := s.migrate(ctx); err != nil {
 		return err
 	}
-	if err := s.printAccess(ctx); err != nil {
+	signIn, err := s.signIn(ctx)
+	if err != nil {
 		return err
 	}
 	var watching sync.WaitGroup
@@ -194,7 +196,7 @@ func (s *service) run(ctx context.Context) error {
 		watching.Go(func() { fail(link.watch(ctx, server)) })
 	}
 	err = site.Run(ctx, config, func(running *site.Site) {
-		s.printStart(running.Addr())
+		s.printStart(running.Addr(), signIn)
 		m.reportStarted(s.log)
 		if s.OnRunning != nil {
 			s.OnRunning(running)

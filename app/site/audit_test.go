@@ -28,7 +28,7 @@ func start(t *testing.T, functions ...string) runningSite {
 	dsn := "sqlite:" + filepath.Join(t.TempDir(), "site.db")
 	s, err := settings.Load(map[string]string{
 		"NATS_URL": natstest.Start(t, "site-a").ClientURL(), "FEDERATION_SITE_ID": "site-a", "HTTP_LISTEN": "127.0.0.1:0",
-		"DATABASE_URL": dsn, "FEDERATION_IDENTITY_DIR": t.TempDir(),
+		"DATABASE_URL": dsn, "HTTP_AUTH": "none", "FEDERATION_IDENTITY_DIR": t.TempDir(),
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -79,6 +79,7 @@ func startFromDirectory(t *testing.T, dir, url string) *apiclient.Client {
 		}
 	}
 	env["NATS_URL"] = url
+	env["HTTP_AUTH"] = "none"
 	s, err := settings.Load(env)
 	if err != nil {
 		t.Fatal(err)

@@ -122,7 +122,7 @@ func Environ() (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, _, err := Read(dir)
+	all, err := Read(dir)
 	notNeeded := errors.Is(err, fs.ErrPermission) && isSet(own, "DATABASE_URL", "FEDERATION_IDENTITY_DIR")
 	if !named && (fault.Is(err, fault.NotFound) || notNeeded) {
 		return own, nil
@@ -140,36 +140,37 @@ func Settings() (settings.Settings, error) {
 }
 
 // Read is [ReadWith] for the variables of the process.
-func Read(dir enrol.Dir) (all map[string]string, secured bool, err error) {
+func Read(dir enrol.Dir) (map[string]string, error) {
 	return ReadWith(dir, OwnVariables())
 }
 
 // ReadWith returns the variables in own, completed by those in the site.env of a directory. If other machines can reach
-// the API and HTTP_AUTH is not set, the variables require keys and TLS, and secured is true.
-func ReadWith(dir enrol.Dir, own map[string]string) (all map[string]string, secured bool, err error) {
+// the API and HTTP_AUTH is not set, the variables require keys and TLS.
+func ReadWith(dir enrol.Dir, own map[string]string) (map[string]string, error) {
 	text, err := os.ReadFile(dir.File(enrol.EnvFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, false, noSite(dir)
+		return nil, noSite(dir)
 	}
 	if err != nil {
-		return nil, false, fmt.Errorf("reading the settings of the site: %w", err)
+		return nil, fmt.Errorf("reading the settings of the site: %w", err)
 	}
-	if all, err = Merge(string(text), own); err != nil {
-		return nil, false, fmt.Errorf("%s: %w", dir.File(enrol.EnvFile), err)
+	all, err := Merge(string(text), own)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", dir.File(enrol.EnvFile), err)
 	}
 	all[Variable] = string(dir)
 	if listen := all["HTTP_LISTEN"]; listen == "" || settings.Loopback(listen) || isSet(all, "HTTP_AUTH") {
-		return all, false, nil
+		return all, nil
 	}
 	all["HTTP_AUTH"] = string(access.Required)
 	if all["HTTP_TLS_CERT_FILE"] == "" {
 		s, err := dir.Read()
 		if err != nil {
-			return nil, false, err
+			return nil, err
 		}
 		all["HTTP_TLS_CERT_FILE"], all["HTTP_TLS_KEY_FILE"] = s.CertFile, s.KeyFile
 	}
-	return all, true, nil
+	return all, nil
 }
 
 // Export puts variables into the environment of the process, for the libraries that read their own, such as

@@ -31,7 +31,7 @@ var running = []summary{
 	{"invite", "Print the command with which another site joins."},
 	{"join", "Join a mesh with an invitation."},
 	{"serve", "Run a site."},
-	{"people", "Add the people who sign in to the console."},
+	{"console", "Print a link that signs you in to the console."},
 	{"backup", "Write a site to one file."},
 }
 

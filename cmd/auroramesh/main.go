@@ -28,6 +28,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/cases"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/completion"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/config"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/console"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/contexts"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/deadletters"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/command/deliveries"
@@ -94,6 +95,7 @@ type cli struct {
 	Invite   setup.InviteCommand   `cmd:"" group:"site" help:"Print the command with which another site joins the mesh."`
 	Join     setup.JoinCommand     `cmd:"" group:"site" help:"Join a mesh with the token of an invitation."`
 	Machines machines.Command      `cmd:"" group:"site" help:"Run this site on several machines, and show their state."`
+	Console  console.Command       `cmd:"" group:"site" help:"Print a link that signs you in to the console."`
 	People   people.Command        `cmd:"" group:"site" help:"Add the people who sign in to the console, and change their roles."`
 	Backup   backup.Command        `cmd:"" group:"site" help:"Write the database, keys and settings of a site to one file."`
 	Restore  backup.RestoreCommand `cmd:"" group:"site" help:"Restore a site from its backup."`

@@ -31,7 +31,7 @@ func startOpenSite(t *testing.T) openSite {
 	storetest.OpenAt(t, path)
 	natsURL := natstest.Start(t, "site-a").ClientURL()
 	all, err := settings.Load(map[string]string{
-		"NATS_URL": natsURL, "FEDERATION_SITE_ID": "site-a",
+		"NATS_URL": natsURL, "FEDERATION_SITE_ID": "site-a", "HTTP_AUTH": "none",
 		"DATABASE_URL": "sqlite:" + path, "HTTP_LISTEN": "127.0.0.1:0", "FEDERATION_IDENTITY_DIR": t.TempDir(),
 	})
 	if err != nil {

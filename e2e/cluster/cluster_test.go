@@ -175,6 +175,7 @@ func start(t *testing.T, id federation.SiteID, env map[string]string) *apiclient
 		"HTTP_RATE_LIMIT_PER_SECOND": "0",
 	}
 	maps.Copy(environ, env)
+	environ["HTTP_AUTH"] = "none"
 	s, err := settings.Load(environ)
 	if err != nil {
 		t.Fatal(err)

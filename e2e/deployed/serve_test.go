@@ -210,23 +210,21 @@ func TestServeRequiresKeysAndTLSIfOtherMachinesReachIt(t *testing.T) {
 	t.Parallel()
 	m := newProcess(t, "site-a")
 	_, port, _ := net.SplitHostPort(m.HTTPAddress)
+	m.UseDefaultSignIn()
 	printed := m.Serve("--site", m.id, "--listen", m.NATSAddress, "--http-listen", "0.0.0.0:"+port, "--without", "notify")
-	key := regexp.MustCompile(`(?m)^API key: (\S+)$`).FindStringSubmatch(printed)
-	if key == nil || !strings.Contains(printed, "https://localhost:"+port) {
-		t.Fatalf("serve printed %q, want a key and an address with https", printed)
+	if strings.Contains(printed, "amk_") || !strings.Contains(printed, "https://localhost:"+port) {
+		t.Fatalf("serve printed %q, want an address with https and no key", printed)
 	}
-	m.Run("alerts", "--api-key", key[1])
-	if _, err := m.Try("alerts"); err == nil ||
-		!strings.HasPrefix(err.Error(), fmt.Sprint("alerts: exit status ", fault.Unauthorized.ExitCode())) {
-		t.Errorf("a request without a key gives %v, want that a key is required", err)
+	m.Run("alerts")
+	if _, err := m.Try("simulate", "--api-key", "made-up"); err == nil ||
+		!strings.HasPrefix(err.Error(), fmt.Sprint("simulate: exit status ", fault.Unauthorized.ExitCode())) {
+		t.Errorf("a sensor without a key gives %v, want that a key is required", err)
 	}
 	if _, err := m.api[0].Topology(t.Context()); err == nil || fault.Is(err, fault.Unauthorized) {
 		t.Error("the API answers without TLS")
 	}
 	m.fails("no replica of the function notify", "doctor")
 	m.Stop()
-	if printed := m.Serve(); strings.Contains(printed, "API key") {
-		t.Errorf("the second start printed a key again: %s", printed)
-	}
+	m.Serve()
 	m.isHealthy()
 }

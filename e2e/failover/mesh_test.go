@@ -115,7 +115,8 @@ func newMesh(b *testing.B, program, exchange string) *mesh {
 	for i, id := range []string{"berlin", "london", "paris", "madrid"} {
 		s, home := &site{id: id, program: program}, b.TempDir()
 		s.namespace, s.address = m.router.attach(i + 1)
-		s.env = append(s.env, "HOME="+home, "AURORAMESH_DIR="+filepath.Join(home, "site"), "FEDERATION_EXCHANGE="+exchange)
+		s.env = append(s.env, "HOME="+home, "AURORAMESH_DIR="+filepath.Join(home, "site"), "FEDERATION_EXCHANGE="+exchange,
+			"HTTP_AUTH=none")
 		s.log = testlog.Open(b, id).File
 		s.api = newClient(s.namespace)
 		switch i {

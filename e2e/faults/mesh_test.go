@@ -169,6 +169,7 @@ func (m *mesh) add(o options, id string) *node {
 		"FEDERATION_DEGRADED_AFTER_SECONDS=" + strconv.Itoa(3*heartbeat),
 		"FEDERATION_DOWN_AFTER_SECONDS=" + strconv.Itoa(6*heartbeat),
 		"NATS_URL=nats://" + address(n.ports.nats), "DATABASE_URL=" + n.dsn, "HTTP_LISTEN=" + address(n.ports.api),
+		"HTTP_AUTH=none",
 		"LOG_LEVEL=warn",
 		"FEDERATION_RECONCILE_INTERVAL_SECONDS=" + strconv.Itoa(cmp.Or(o.compare, 30)),
 		"FEDERATION_IDENTITY_DIR=" + filepath.Join(dir, "identity"), // outside of the data that faults change

@@ -32,8 +32,13 @@ func TestPackageMakesMeshWithThreeCommandsPerSite(t *testing.T) {
 		t.Errorf("the authority does not list site-c: %s", out)
 	}
 
-	out := a.asAnalyst(t, commands(t, "docs/setup/install.md", "Open the console to other machines")[0])
-	key := find(t, `Key: +(\S+)`, out)
+	a.shows(t, "/sign-in/owner?token=", "sudo auroramesh console")
+	if out := a.asAnalyst(t, "auroramesh alerts 2>&1 || true"); !strings.Contains(out, "sudo") {
+		t.Errorf("without sudo, the command does not name the remedy: %s", out)
+	}
+	a.asAnalyst(t, commands(t, "docs/setup/install.md", "Open the console to other machines")[0])
+	a.shows(t, "site-b", "sudo auroramesh topology")
+	key := find(t, `Key: +(\S+)`, a.asAnalyst(t, "sudo auroramesh api-key create --name ops --scope admin"))
 	const get = "sudo curl -sS -o /dev/null -w '%{http_code}' --cacert /etc/auroramesh/ca.crt " +
 		"https://hub.example.org:8000/api/v1/alerts"
 	if got := b.asAnalyst(t, get+"; "+get+" -H 'Authorization: Bearer "+key+"'"); got != "401200" {
@@ -52,7 +57,7 @@ func TestSiteJoinsWithOneProcessPerFunction(t *testing.T) {
 	b := a.addFromPackage(t, network, "site-b")
 	b.asAnalyst(t, change)
 	b.asAnalyst(t, raise("From site-b"))
-	a.shows(t, "From site-b", "auroramesh alerts --source federation:site-b")
+	a.shows(t, "From site-b", "sudo auroramesh alerts --source federation:site-b")
 	a.hasForm(t, perFunction)
 	b.hasForm(t, perFunction)
 }

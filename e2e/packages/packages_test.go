@@ -25,6 +25,7 @@ func (m machine) installReleased(t *testing.T) {
 	m.asAnalyst(t, "sudo apt -qq -y install "+file+`
 auroramesh authority init --primary site-a --host hub.example.org --at /etc/auroramesh \
 	--store-dir /var/lib/auroramesh/jetstream --database-url sqlite:/var/lib/auroramesh/auroramesh.db
+echo HTTP_AUTH=none >>sites/site-a/site.env
 sudo cp -rT sites/site-a /etc/auroramesh
 sudo chown -R auroramesh: /etc/auroramesh
 sudo systemctl enable --now auroramesh-nats auroramesh.target`)

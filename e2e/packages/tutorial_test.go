@@ -56,7 +56,7 @@ suricata -i lo -S /home/analyst/tutorial.rules -D icmp`)
 	m.asAnalyst(t, "ping -c 1 127.0.0.1")
 	shows("aiting", "sudo journalctl -u auroramesh-ingest")
 	m.sh(t, "systemctl start auroramesh")
-	peer.shows(t, "Tutorial: ping", "auroramesh alerts --source federation:site-a")
+	peer.shows(t, "Tutorial: ping", "sudo auroramesh alerts --source federation:site-a")
 	if got := m.sh(t, "systemctl show --value -p NRestarts auroramesh-ingest"); got != "0" {
 		t.Errorf("the service was restarted %s times, want 0", got)
 	}

@@ -29,6 +29,7 @@ const contractFile = "testdata/contract.json"
 // as "settings HTTP_LISTEN". Empty the list after a release.
 var deliberateChanges = changes{
 	"settings FEDERATION_PEERS_MAY_CLOSE": "the default is named, so that one attacked site cannot silence the others",
+	"settings HTTP_AUTH":                  "the default is local, so that other users of the machine are no administrators",
 }
 
 func TestCurrentVersionKeepsReleasedContract(t *testing.T) {

@@ -118,7 +118,7 @@ func upgradeDemo(t *testing.T, r *release) {
 	released, current := r.binary(t), currentBinary(t)
 	dir := t.TempDir()
 	// In HOME, the demo stores the address with which `auroramesh line` controls it.
-	env := append(r.settings(), "HOME="+t.TempDir())
+	env := append(r.settings(), "HOME="+t.TempDir(), "HTTP_AUTH=none")
 	start := func(binary string) ([]*site, *sitetest.Process) {
 		api, nats := sitetest.FreePorts(t, 3), sitetest.FreePorts(t, 2)
 		p := sitetest.Start(t, dir, filepath.Base(binary), env, binary, "demo", "--data-dir", filepath.Join(dir, "data"),

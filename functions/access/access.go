@@ -63,6 +63,7 @@ func New(c Config, st *store.Store, log *slog.Logger, now func() time.Time) func
 			function.Reply(admin.ChangeCredentials, a.changeCredentials, function.Parallel(1)),
 			function.Reply(admin.GetOwnAccount, a.ownAccount, function.Parallel(1)),
 			function.Reply(admin.OpenLastingSession, a.openLastingSession, function.Parallel(1)),
+			function.Reply(admin.UseOwnerLink, a.useOwnerLink, function.Parallel(1)),
 			function.Reply(ask.AppendAudit, a.appendAudit),
 			function.Reply(ask.ListAudit, a.listAudit),
 			function.Reply(ask.VerifyAudit, a.verifyAudit, function.Timeout(verifyTimeout)),
@@ -87,7 +88,7 @@ func (a access) authenticate(ctx context.Context, p ask.KeyProof) (sharedaccess.
 		return key, err
 	}
 	if err != nil || subtle.ConstantTimeCompare([]byte(hash), []byte(p.Hash)) != 1 {
-		return key, fault.New(fault.Unauthorized, "invalid API key")
+		return key, fault.New(fault.Unauthorized, sharedaccess.UnknownKey)
 	}
 	if err := key.Good(a.now()); err != nil {
 		return key, err

@@ -64,6 +64,12 @@ func (a access) openIssuerSession(ctx context.Context, r ask.IssuerSession) (ask
 	return s, nil
 }
 
+func (a access) useOwnerLink(ctx context.Context, link ask.SessionProof) (s ask.Session, err error) {
+	s = ask.Session{Secret: sharedaccess.NewSession(), Until: a.now().Add(a.SessionLifetime)}
+	s.Principal, err = a.store.UseOwnerLink(ctx, link.Hash, sharedaccess.Hash(s.Secret), a.now(), s.Until)
+	return s, err
+}
+
 // newSession returns a session with the full lifetime for a principal whose credentials are
 // already verified. It also stores the principal in the audit record of the request.
 func (a access) newSession(ctx context.Context, p sharedaccess.Principal) ask.Session {

@@ -7,6 +7,7 @@
 package alertintake
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -150,7 +151,7 @@ func (i intake) prepare(request ask.RaiseRequest) (store.NewRecord, error) {
 	if err != nil {
 		return store.NewRecord{}, fmt.Errorf("encoding a record: %w", err)
 	}
-	record.Tracking.Sender = request.Sender
+	record.Tracking.Sender = cmp.Or(request.Sender, federation.TrustedSender)
 	if err := i.checkSize(record.Alert); err != nil {
 		return store.NewRecord{}, err
 	}

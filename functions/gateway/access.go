@@ -21,7 +21,7 @@ const (
 
 func (g *gateway) registerAccess(api huma.API) {
 	op := operation(http.MethodGet, "/api/v1/access/me", "get-me", tagAccess, "Show the current principal",
-		"Returns the principal of this request and its scopes. A site without authentication grants every request all "+
+		"Returns the principal of this request and its scopes. With HTTP_AUTH=none, a request without a key has all "+
 			"scopes.")
 	huma.Register(api, op, func(ctx context.Context, _ *struct{}) (*answer[access.Principal], error) {
 		p, ok := access.PrincipalOf(ctx)

@@ -221,6 +221,9 @@ func newRaiseRequest(ctx context.Context, n federation.NewAlert) ask.RaiseReques
 	request := ask.RaiseRequest{Alert: n, Trace: traceparent.Parent(ctx)}
 	if p, _ := access.PrincipalOf(ctx); !p.May(access.AlertsWrite) {
 		request.Sender = p.ID
+		if p.IsKeyless() {
+			request.Sender = federation.KeylessSender
+		}
 	}
 	return request
 }

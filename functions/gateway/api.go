@@ -125,7 +125,7 @@ func operation(method, path, id, tag, summary, description string, errors ...int
 var securitySchemes = map[string]*huma.SecurityScheme{
 	"bearer": {Type: "http", Scheme: "bearer",
 		Description: "An API key, or an access token of the OIDC issuer of the site. " +
-			"A site without authentication needs none"},
+			"A sensor on the machine of the site needs none by default"},
 	"apiKey": {Type: "apiKey", In: "header", Name: "X-API-Key", Description: "An API key"},
 	"basic": {Type: "http", Scheme: "basic",
 		Description: "An API key with only the scope alerts:raise as the password, with any user name"},

@@ -64,6 +64,7 @@ var routeActivities = map[string]access.Activity{
 
 	"POST /sign-in":                           activity.SignIn,
 	"GET /sign-in/callback":                   activity.SignIn,
+	"GET /sign-in/owner":                      activity.SignIn,
 	"POST /sign-in/link":                      activity.SetPassword,
 	"POST /account/password":                  activity.SetPassword,
 	"POST /account/factor":                    activity.SetFactor,

@@ -129,6 +129,7 @@ func TestEachChangingRouteRecordsVerbAndObject(t *testing.T) {
 	w.access()
 	// TestSignInAtIssuerIsAudited calls this route, which needs an issuer.
 	w.visited["GET /sign-in/callback"] = true
+	w.visited["GET /sign-in/owner"] = true // it needs a command; see TestLinkOfOwnerSignsInOnceAtEachSiteOfMachine
 	for _, route := range gateway.Patterns() {
 		isAudited, hasWords := gateway.AuditOf(route)
 		changes := !strings.HasPrefix(route, "GET ") && !slices.Contains(unchangingRoutes, route)

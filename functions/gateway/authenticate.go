@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
-	"github.com/auroramesh/auroramesh/functions/gateway/internal/signin"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/identity"
 )
 
 // apiKeyHeader can contain an API key. Authorization: Bearer is also accepted.
@@ -20,18 +20,33 @@ const apiKeyHeader = "X-API-Key" //nolint:gosec // the name of a header, no key
 // authenticate returns the principal of a request. The error is [fault.Unauthorized] if the credential is missing or
 // not valid, and [fault.Unavailable] if it cannot be checked.
 func (g *gateway) authenticate(r *http.Request) (access.Principal, error) {
-	if g.Auth != access.Required {
-		return access.LocalNamed(personName(r)), nil
-	}
-	c, err := credentialOf(r)
+	c, err := g.credentialOf(r)
 	if err != nil {
-		return access.Principal{}, err
+		return g.keyless(r, err)
 	}
-	check := func(ctx context.Context) (ask.AuthenticatedPrincipal, error) { return g.checkCredential(ctx, c) }
-	return g.credentials.getOrCheck(r.Context(), c.hash, check)
+	if c.kind != access.KindKey && !g.Auth.HasSignIn() {
+		return g.keyless(r, nil)
+	}
+	var p access.Principal
+	if c.kind == access.KindLocal {
+		p, err = g.checkOwnerToken(r, c.token)
+	} else {
+		check := func(ctx context.Context) (ask.AuthenticatedPrincipal, error) { return g.checkCredential(ctx, c) }
+		p, err = g.credentials.getOrCheck(r.Context(), c.hash, check)
+	}
+	if err == nil {
+		g.keylessClients.accept(r)
+		return p, nil
+	}
+	f := fault.Of(err)
+	isOwnKey := c.kind == access.KindKey && f.Message != access.UnknownKey // a revoked key stays rejected in each mode
+	if f.Code != fault.Unauthorized || isOwnKey {
+		return p, err
+	}
+	return g.keyless(r, err)
 }
 
-// personHeader contains the name of the person, for sites without authentication. Browsers send it in the cookie
+// personHeader contains the name of the person, for requests without a key. Browsers send it in the cookie
 // [console.PersonCookie] instead. The value is URL-encoded.
 const personHeader = "Aurora-Person"
 
@@ -48,16 +63,16 @@ func personName(r *http.Request) string {
 	return name
 }
 
-// credential is an API key, an access token or a session. For keys and sessions it holds only the hash, so that the
-// secret never leaves the gateway.
+// credential is an API key, an access token, an owner token or a session. For keys and sessions it holds only the
+// hash, so that the secret never leaves the gateway.
 type credential struct {
 	kind  access.Kind
 	keyID string // only of an API key
-	token string // only of an access token
+	token string // only of an access token or an owner token
 	hash  string
 }
 
-func credentialOf(r *http.Request) (credential, error) {
+func (g *gateway) credentialOf(r *http.Request) (credential, error) {
 	if keys := webhookKeys(r); len(keys) > 0 {
 		return webhookCredential(r, keys)
 	}
@@ -81,13 +96,16 @@ func credentialOf(r *http.Request) (credential, error) {
 	case bearer != "":
 		key = bearer
 	}
+	if strings.HasPrefix(bearer, identity.OwnerPrefix) {
+		return credential{kind: access.KindLocal, token: bearer}, nil
+	}
 	if bearer != "" && !strings.HasPrefix(bearer, access.KeyPrefix) && strings.Count(bearer, ".") == 2 {
 		return credential{kind: access.KindToken, token: bearer, hash: access.Hash(bearer)}, nil
 	}
 	if key != "" {
 		return keyCredential(key)
 	}
-	for _, name := range []string{signin.SessionCookie(true), signin.SessionCookie(false)} {
+	for _, name := range []string{g.cookie.Name(true), g.cookie.Name(false)} {
 		if c, err := r.Cookie(name); err == nil && c.Value != "" {
 			return credential{kind: access.KindSession, hash: access.Hash(c.Value)}, nil
 		}

@@ -28,7 +28,7 @@ func (g *gateway) authorise(rule routeRule, next http.Handler) http.Handler {
 		if err != nil {
 			f := fault.Of(err)
 			if rule.page && f.Code == fault.Unauthorized {
-				c, err := credentialOf(r)
+				c, err := g.credentialOf(r)
 				signin.Redirect(w, r, err == nil && c.kind == access.KindSession)
 				return
 			}
@@ -60,12 +60,12 @@ func (g *gateway) authorise(rule routeRule, next http.Handler) http.Handler {
 		}
 		ctx := audittrail.WithAddress(access.WithPrincipal(r.Context(), p), connOf(r).address)
 		if rule.scope == access.Admin || rule.page {
-			if c, err := credentialOf(r); err == nil && c.kind == access.KindSession {
+			if c, err := g.credentialOf(r); err == nil && c.kind == access.KindSession {
 				ctx = admin.WithSession(ctx, c.hash)
-				signin.RenewCookie(w, r, connOf(r).secure, g.credentials.timeLeft(c.hash))
+				g.cookie.Renew(w, r, connOf(r).secure, g.credentials.timeLeft(c.hash))
 			}
 		}
-		if rule.streaming && g.Auth == access.Required {
+		if rule.streaming && p.Kind != access.KindLocal {
 			watched, stop := context.WithCancel(ctx)
 			defer stop()
 			go g.watchPermission(watched, stop, r, rule)

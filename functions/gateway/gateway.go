@@ -93,6 +93,9 @@ type Config struct {
 	Now      func() time.Time
 	// Auth sets whether requests must be authenticated. The zero value means [access.None].
 	Auth access.Mode
+	// IdentityDir is the directory with the key by which the gateway recognises the commands of the owner. If the gateway
+	// cannot read the key, these need an API key.
+	IdentityDir string
 	// RatePerSecond limits the requests of each principal. 0 means no limit.
 	RatePerSecond int
 	// CertFile and KeyFile are the files with the TLS certificate and its key. If they are empty, the gateway serves plain
@@ -122,9 +125,9 @@ type Config struct {
 func New(c Config) function.Function {
 	loopback := onlyLoopback(c.Listen)
 	switch {
-	case c.Auth != access.Required && loopback: // the default
+	case !c.Auth.HasSignIn() && loopback:
 		c.Log.Info("API accepts unauthenticated requests from this machine", "listen", c.Listen, "http_auth", c.Auth)
-	case c.Auth != access.Required:
+	case !c.Auth.HasSignIn():
 		c.Log.Warn("API accepts unauthenticated requests", "listen", c.Listen, "http_auth", c.Auth)
 	case c.CertFile == "" && !loopback && len(c.Proxies) == 0:
 		c.Log.Warn("API keys accepted without TLS; terminate TLS before the gateway", "listen", c.Listen)
@@ -154,7 +157,9 @@ func newGateway(c Config) *gateway {
 		metrics: newMetrics(c.Registry, c.Site.ID), streams: &streamCounter{by: map[string]int{}}, routes: newRoutes(),
 		credentials: newCredentialCache(c.Now), mappings: mappingdir.New(c.Mappings, c.Log),
 		requests: newRateLimiter(c.RatePerSecond, c.Now), senders: newSenders(c),
-		bodies: semaphore.NewWeighted(bodyMemory), decoding: semaphore.NewWeighted(decodingMemory),
+		cookie: signin.CookieOf(c.Auth, c.Site.ID), started: time.Now(),
+		keylessClients: &keylessClients{rejected: map[keylessClient]time.Time{}},
+		bodies:         semaphore.NewWeighted(bodyMemory), decoding: semaphore.NewWeighted(decodingMemory),
 	}
 	g.audit = &batcher[access.Entry, struct{}]{
 		timeoutError: g.timeoutError(ask.AppendAudit.Function), send: g.writeAudit,
@@ -222,6 +227,10 @@ type gateway struct {
 	mappings     *mappingdir.Dir
 	bodies       *semaphore.Weighted // see [bodyMemory]
 	decoding     *semaphore.Weighted // see [decodingMemory]
+
+	started        time.Time // by the clock of the machine
+	cookie         signin.Cookie
+	keylessClients *keylessClients
 }
 
 // withCallTimeout returns a context for calling a function. All calls of one request share [CallTimeout]. For an event

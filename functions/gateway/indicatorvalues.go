@@ -30,10 +30,10 @@ func acceptsPassword(r *http.Request) bool {
 }
 
 // seesRestricted reports whether a client gets indicators that must not leave the site. With the scope
-// alerts:read, the API shows them anyway.
+// alerts:read, the API shows them anyway. A client without a key is another product, which nobody has given this right.
 func seesRestricted(ctx context.Context) bool {
 	p, _ := access.PrincipalOf(ctx)
-	return p.May(access.AlertsRead)
+	return p.May(access.AlertsRead) && !p.IsKeyless()
 }
 
 // taxiiIndicators returns a page of the indicators that a TAXII client may read.

@@ -219,6 +219,7 @@ var routeRules = map[string]routeRule{
 	"POST /sign-in":           {public: true, audited: true, status: http.StatusSeeOther},
 	"GET /sign-in/link":       public,
 	"POST /sign-in/link":      {public: true, audited: true, status: http.StatusSeeOther},
+	"GET /sign-in/owner":      {public: true, audited: true},
 	"POST /sign-out":          {public: true, audited: true, status: http.StatusSeeOther},
 	"GET /person":             public,
 	"POST /person":            public, // it changes only a cookie of the browser

@@ -41,7 +41,7 @@ func (s signInGateway) CountAttempt(r *http.Request) int {
 func (s signInGateway) ForgetSessions(p access.Principal) { s.g.credentials.forgetPrincipal(p.ID) }
 
 func (s signInGateway) CloseSession(r *http.Request) error {
-	if c, err := credentialOf(r); err == nil && c.kind == access.KindSession {
+	if c, err := s.g.credentialOf(r); err == nil && c.kind == access.KindSession {
 		defer s.g.credentials.forget(c.hash)
 		_, err := call(r.Context(), s.g, ask.CloseSession, ask.SessionProof{Hash: c.hash})
 		return err

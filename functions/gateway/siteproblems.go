@@ -45,7 +45,7 @@ func (g *gateway) registerProblems(api huma.API) {
 }
 
 func (g *gateway) ownProblems(context.Context, ask.None) ([]problems.Problem, error) {
-	return g.files().Problems, nil
+	return append(g.files().Problems, g.keylessClients.problems(g.now())...), nil
 }
 
 // files checks the certificates and the mappings. Other processes may not have these files.

@@ -35,7 +35,7 @@ func (t timeline) checkOwner(ctx context.Context, q admin.OwnerQuestion) (admin.
 		return answer, nil
 	}
 	var c people.Colleagues // without sign-in, everybody can act
-	if q.Sender.Kind != access.KindLocal {
+	if !q.Sender.IsKeyless() {
 		var err error
 		if c, err = t.store.Colleagues(ctx, t.now()); err != nil {
 			return answer, err

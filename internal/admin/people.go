@@ -35,6 +35,9 @@ var (
 	UseLink = function.Endpoint[LinkUse, ask.Session]{
 		Function: "access", Name: "uselink", Doc: "set the password and second factor of a person, and open a session",
 	}
+	UseOwnerLink = function.Endpoint[ask.SessionProof, ask.Session]{
+		Function: "access", Name: "useownerlink", Doc: "open a session with the unused link of an owner",
+	}
 	SignIn = function.Endpoint[Attempt, ask.Session]{
 		Function: "access", Name: "signin", Doc: "check a password and a code, and open a session",
 	}

@@ -21,6 +21,9 @@ const (
 	// KeyPrefix starts every API key, so that secret scanners recognise one.
 	KeyPrefix = "amk_"
 
+	// UnknownKey is the message of the error for a text that is no key of the site.
+	UnknownKey = "invalid API key"
+
 	idBytes     = 8
 	secretBytes = 32
 )

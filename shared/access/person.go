@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"unicode"
@@ -35,6 +36,13 @@ func LocalNamed(name string) Principal {
 	if name != "" {
 		p.Name = name
 	}
+	return p
+}
+
+// Owner returns the principal of somebody who can read the directory of the site. name may be empty.
+func Owner(name string) Principal {
+	p := LocalNamed(cmp.Or(strings.TrimSpace(name), "owner"))
+	p.ID = "owner"
 	return p
 }
 

@@ -10,7 +10,7 @@ type Kind string
 
 // The kinds of principals.
 const (
-	// KindLocal is any client of a site that requires no authentication.
+	// KindLocal is a client without a key, or a command that can read the directory of the site.
 	KindLocal Kind = "local"
 	// KindKey is the holder of an API key.
 	KindKey Kind = "key"
@@ -41,9 +41,15 @@ type Principal struct {
 	Scopes []Scope `json:"scopes"`
 }
 
+// keylessID is the ID of the principal of all requests without a credential.
+const keylessID = "local"
+
+// IsKeyless reports whether p has sent no credential of this site.
+func (p Principal) IsKeyless() bool { return p.Kind == KindLocal && p.ID == keylessID }
+
 // Local returns the principal for all requests to a site without authentication.
 func Local() Principal {
-	return Principal{Kind: KindLocal, ID: "local", Name: nobody, Scopes: Scopes()}
+	return Principal{Kind: KindLocal, ID: keylessID, Name: nobody, Scopes: Scopes()}
 }
 
 // May reports whether p has the scope s or a scope that includes it.

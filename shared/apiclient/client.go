@@ -13,6 +13,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"net"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -40,6 +41,7 @@ type Client struct {
 	agent    string
 	key      string
 	person   string
+	newKey   func() string // nil if key applies
 }
 
 // Option configures a [Client].
@@ -81,6 +83,20 @@ func RootCAs(pool *x509.CertPool) Option {
 
 // APIKey sets the API key.
 func APIKey(key string) Option { return func(c *Client) { c.key = key } }
+
+// OnThisMachine makes the client send the result of newKey with each request, instead of an API key. The client then
+// connects only to the address HOST:PORT, whatever proxies, redirects or the DNS say.
+func OnThisMachine(address string, newKey func() string) Option {
+	return func(c *Client) {
+		if t, ok := c.http.Transport.(*http.Transport); ok {
+			c.newKey = newKey
+			t.Proxy = nil
+			t.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
+				return new(net.Dialer).DialContext(ctx, network, address)
+			}
+		}
+	}
+}
 
 // Retry describes a failed attempt before the next one starts.
 type Retry struct {

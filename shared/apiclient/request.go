@@ -128,8 +128,12 @@ func (c *Client) request(ctx context.Context, method, path string, q url.Values,
 		return nil, fmt.Errorf("making the request to %s: %w", address, err)
 	}
 	req.Header.Set("User-Agent", c.agent)
-	if c.key != "" {
-		req.Header.Set("Authorization", "Bearer "+c.key)
+	key := c.key
+	if c.newKey != nil {
+		key = c.newKey()
+	}
+	if key != "" {
+		req.Header.Set("Authorization", "Bearer "+key)
 	}
 	if c.person != "" {
 		req.Header.Set("Aurora-Person", url.PathEscape(c.person))

@@ -60,10 +60,19 @@ func (r Record) Match(c Candidates, now time.Time) *Alert {
 	return c.Closed
 }
 
+// The values of [Tracking.Sender] that are no ID of a key.
+const (
+	TrustedSender = "*"     // it may change all alerts
+	KeylessSender = "local" // it runs on the machine of the site, and has no key
+)
+
 // isPermitted reports whether the sender of the record may add it to an alert. A sender that may only raise alerts must
 // not close or rewrite somebody else's alert, nor increase its severity, with which it could pass a sharing gate.
 func (r Record) isPermitted(a Alert) bool {
-	if r.Tracking.Sender == "" || r.Tracking.Sender == a.Tracking.Sender {
+	sender, raisedBy := r.Tracking.Sender, a.Tracking.Sender
+	// Up to version 0.6.0, a sensor without a key had all rights, and left no mark on its alerts.
+	mayBeOwn := sender == KeylessSender && raisedBy == ""
+	if sender == "" || sender == TrustedSender || sender == raisedBy || mayBeOwn {
 		return true
 	}
 	rewrites := r.ID != "" && r.ID == a.Tracking.Finding && !a.IsClosed()

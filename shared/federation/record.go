@@ -123,7 +123,7 @@ type Tracking struct {
 	// Reported is the highest severity of all records.
 	Reported Severity `json:"reported,omitempty"`
 	// Sender is the ID of the key or token that sent the first record, if it may only raise alerts. The records of such
-	// a sender close, rewrite and raise the severity of its own alerts only.
+	// a sender close, rewrite and raise the severity of its own alerts only. All others are [TrustedSender].
 	Sender string `json:"sender,omitempty"`
 	// Edited lists the fields that a person has set. Records do not change these fields.
 	Edited []string `json:"edited,omitempty"`

@@ -122,10 +122,10 @@ func (s Settings) check(wrong *fault.Fields) {
 	switch {
 	case !access.Mode(s.HTTPAuth).Valid():
 		add("HTTPAuth", s.HTTPAuth)
-	case s.HTTPAuth == string(access.None) && validAddress(s.HTTPListen) && !Loopback(s.HTTPListen):
-		wrong.Add("HTTP_LISTEN", s.HTTPListen, "a loopback address such as 127.0.0.1:8000, because the API has no "+
-			"authentication; for another address set HTTP_AUTH=required and create a key with auroramesh api-key create, or set "+
-			"HTTP_AUTH=insecure if something else protects the API")
+	case access.Mode(s.HTTPAuth).NeedsLoopback() && validAddress(s.HTTPListen) && !Loopback(s.HTTPListen):
+		wrong.Add("HTTP_LISTEN", s.HTTPListen, "a loopback address such as 127.0.0.1:8000, because the API accepts "+
+			"requests without a key; for another address set HTTP_AUTH=required and create a key with auroramesh api-key "+
+			"create, or set HTTP_AUTH=insecure if something else protects the API")
 	}
 	if s.HTTPCert == "" && s.HTTPKey != "" {
 		add("HTTPCert", "")

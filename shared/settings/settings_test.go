@@ -105,7 +105,7 @@ func TestLoadReturnsDefaultsForUnsetAndEmptyVariables(t *testing.T) {
 		DatabaseStatementSeconds: 30, DatabaseLockSeconds: 10,
 		RetentionHistoryDays: 90, RetentionRefusedDays: 90,
 		NATSURL: "nats://127.0.0.1:4222", DatabaseURL: "sqlite:data/auroramesh.db", HTTPListen: "127.0.0.1:8000",
-		HTTPAuth: "none", HTTPRate: 200, SessionHours: 12,
+		HTTPAuth: "local", HTTPRate: 200, SessionHours: 12,
 		LogLevel: "info", LogFormat: "text",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -121,14 +121,15 @@ func Stop(t testing.TB, processes ...*Process) {
 	}
 }
 
-// Settings returns the settings in site.env of a site directory, as NAME=VALUE.
+// Settings returns the settings in site.env of a site directory, as NAME=VALUE. Unless the file says otherwise, the
+// API needs no key.
 func Settings(t testing.TB, dir string) []string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, "site.env"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var env []string
+	env := []string{"HTTP_AUTH=none"}
 	for line := range strings.Lines(string(text)) {
 		name, value, ok := strings.Cut(strings.TrimSpace(line), "=")
 		if ok && !strings.HasPrefix(name, "#") {

@@ -34,7 +34,7 @@
 // AddPerson, AppendAudit, Audit, AuditHead, AuditStart, ChangeCredentials, CheckKeySuspension, CheckRecentSignIn,
 // CloseSession, Colleagues, CountAttempt, CreateKey, Credentials, DeleteAudit, DeleteSessions, FindAudit,
 // IssuerSession, Key, Keys, OpenIssuerSession, OpenPersonSession, OpenSession, PersonSession, RemovePerson,
-// ResetPerson, RevokeKey, Session, SetRole, UseKey, UseLink, VerifyAudit.
+// ResetPerson, RevokeKey, Session, SetRole, UseKey, UseLink, UseOwnerLink, VerifyAudit.
 //
 // [OutboxTables] is [outboxdb.Tables], for messages to publish, and where alerts were published: DeleteForwardRecords,
 // OldestQueuedAlert, Outbox, OutboxDepth, OwnSharing, Places, Published, QueuedAlerts, Sharing, Sharings.

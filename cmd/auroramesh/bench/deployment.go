@@ -106,6 +106,7 @@ func (d *deployment) start(ctx context.Context, s *deployedSite) (err error) {
 	if s.functions, err = startSelf(ctx, append([]string{
 		"FEDERATION_SITE_ID=" + string(s.ID), "FEDERATION_SITE_TIER=" + string(s.Tier), "NATS_URL=" + s.addresses.Client,
 		"DATABASE_URL=" + s.dsn, "HTTP_LISTEN=127.0.0.1:0", "FEDERATION_IDENTITY_DIR=" + s.identityDir(), "LOG_LEVEL=error",
+		"HTTP_AUTH=none",
 	}, s.settings...), "run"); err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func (b *testbed) startGossip(ctx context.Context, n int) (g *gossipTest, err er
 	}
 	if g.functions, _, err = startWorker(ctx, []string{
 		"FEDERATION_SITE_ID=" + string(primary), "FEDERATION_SITE_TIER=primary", "NATS_URL=" + url, "DATABASE_URL=" + dsn,
-		"HTTP_LISTEN=127.0.0.1:0", "FEDERATION_IDENTITY_DIR=" + filepath.Join(g.dir, "identity"),
+		"HTTP_LISTEN=127.0.0.1:0", "HTTP_AUTH=none", "FEDERATION_IDENTITY_DIR=" + filepath.Join(g.dir, "identity"),
 		"FEDERATION_RECONCILE_INTERVAL_SECONDS=3600",
 	}, siteWorker, filepath.Join(cmp.Or(b.Profiles, g.dir), "gossip-functions")); err != nil {
 		return g, err

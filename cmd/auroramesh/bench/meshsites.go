@@ -172,7 +172,7 @@ func (m *servedMesh) create(ctx context.Context, command ...string) (*servedSite
 	}
 	s := &servedSite{id: servedID(len(m.sites))}
 	s.env = append([]string{
-		"AURORAMESH_DIR=" + filepath.Join(m.dir, string(s.id)), "LOG_LEVEL=warn",
+		"AURORAMESH_DIR=" + filepath.Join(m.dir, string(s.id)), "LOG_LEVEL=warn", "HTTP_AUTH=none",
 	}, slices.Concat(m.settings, m.settingsOf[len(m.sites)])...)
 	if !m.isDefault {
 		s.env = append(s.env, "FEDERATION_EXCHANGE=hub")

@@ -59,7 +59,7 @@ func (k *Console) ownersAtPeers(ctx context.Context, alertID string) (names []st
 }
 
 func (k *Console) signedInColleagues(r *http.Request) (people.Colleagues, error) {
-	if p, _ := access.PrincipalOf(r.Context()); p.Kind == access.KindLocal {
+	if p, _ := access.PrincipalOf(r.Context()); p.IsKeyless() {
 		return people.Colleagues{}, nil
 	}
 	return call(r.Context(), k, admin.Colleagues, ask.None{})

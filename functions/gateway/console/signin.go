@@ -10,6 +10,8 @@ type SignIn struct {
 	Error  string // why the last attempt failed
 	Issuer string // path that starts the sign-in at the OIDC issuer; empty if the site has none
 	Focus  bool   // whether the first field gets the focus
+	// IsLocal is whether the site serves only its own machine, so that the person can probably run a command there.
+	IsLocal bool
 	// HasEnded is whether the person had a session.
 	HasEnded bool
 	// Name is the name in the last attempt, and WithKey whether that attempt used an API key.

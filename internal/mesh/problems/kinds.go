@@ -35,6 +35,7 @@ const (
 	Failing      federation.ProblemKind = "failing"
 	CannotNotify federation.ProblemKind = "cannot_notify"
 	Mappings     federation.ProblemKind = "mappings"
+	KeyNeeded    federation.ProblemKind = "key_needed"
 	Audit        federation.ProblemKind = "audit"
 	Setup        federation.ProblemKind = "setup"
 	Machine      federation.ProblemKind = "machine"
@@ -47,8 +48,8 @@ const (
 var Kinds = []federation.ProblemKind{
 	Database, JetStream, Lost, Function, Hold, Stalled, Rejected, Rebuilt, OlderPeer, Failing, Delivery, Source,
 	SourcesFile, TargetsFile, Target, CannotNotify, TargetBehind,
-	Machine, Link, Storm, Disk, Audit, OwnFunction, DeadLetters, Mappings, Suspended, SecondHub, Publisher, Certificate,
-	Setup, Unchecked,
+	Machine, Link, Storm, Disk, Audit, OwnFunction, DeadLetters, Mappings, KeyNeeded, Suspended, SecondHub, Publisher,
+	Certificate, Setup, Unchecked,
 }
 
 var phrases = map[federation.ProblemKind]string{
@@ -62,6 +63,7 @@ var phrases = map[federation.ProblemKind]string{
 	JetStream: "cannot use JetStream", Function: "has a stopped function", Failing: "has work that keeps failing",
 	CannotNotify: "cannot report its problems", Mappings: "has an invalid mapping", Audit: "has a broken audit log",
 	Setup: "is not set up correctly", Machine: "has lost a machine", OlderPeer: "waits for the upgrade of a peer",
+	KeyNeeded: "rejects a program without a key",
 }
 
 // Phrase returns the words that follow the name of a site with a problem of this kind.

@@ -78,6 +78,7 @@ var (
 var (
 	SignIn             = words("open", "session")
 	SignOut            = words("close", "session")
+	CreateOwnerLink    = words("create", "session")
 	SetPassword        = words("set", "password")
 	SetFactor          = words("set", "second factor")
 	RemoveFactor       = words("remove", "second factor")

@@ -19,6 +19,8 @@ import (
 const (
 	// LinkPath is the page on which a person uses a link.
 	LinkPath = "/sign-in/link"
+	// OwnerLinkPath is the page on which somebody who can read the directory of the site signs in with a link.
+	OwnerLinkPath = "/sign-in/owner"
 	// LinkLifetime is the time after which an unused link expires.
 	LinkLifetime = 24 * time.Hour
 	// RecentSignIn is the time after signing in within which an administrator may invite and revoke sites.
@@ -115,3 +117,7 @@ type Colleagues struct {
 	// HasAccounts is false for a site without people, at which any name is accepted.
 	HasAccounts bool `json:"has_accounts"`
 }
+
+// OwnerLinkHash returns the stored form of the token in the link of an owner. It is never that of a session, so a
+// session cannot be extended as if it were a link.
+func OwnerLinkHash(token string) string { return access.Hash("link " + token) }

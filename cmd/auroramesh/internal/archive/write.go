@@ -67,7 +67,7 @@ type Manifest struct {
 // with the reason.
 func Write(ctx context.Context, file string, dir enrol.Dir, version string, bar *output.Progress) (omitted []string,
 	err error) {
-	variables, _, err := sitedir.Read(dir)
+	variables, err := sitedir.Read(dir)
 	if err != nil {
 		return nil, err
 	}

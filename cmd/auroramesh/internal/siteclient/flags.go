@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/user"
 	"sync"
 	"time"
 
@@ -23,10 +22,10 @@ import (
 // Flags select the site to which a command sends requests.
 type Flags struct {
 	APIBase    string        `name:"api-base" env:"AURORAMESH_API_BASE,AURORA_API" placeholder:"URL" help:"Address of the site (${env}, or its older name AURORA_API). Default: the site on this machine, or http://localhost:8000."`
-	APIKey     string        `name:"api-key" env:"AURORAMESH_API_KEY" placeholder:"KEY" help:"API key, if the site requires one (${env}). Other users of this machine can see a flag, but not a variable or a file."`
+	APIKey     string        `name:"api-key" env:"AURORAMESH_API_KEY" placeholder:"KEY" help:"API key, unless you can read the directory of the site (${env}). Other users of this machine can see a flag, but not a variable or a file."`
 	APIKeyFile string        `name:"api-key-file" env:"AURORAMESH_API_KEY_FILE" placeholder:"FILE" help:"File with the API key (${env})."`
 	Context    string        `name:"context" env:"AURORAMESH_CONTEXT" placeholder:"NAME" predict:"context" help:"Site that was saved with auroramesh context add (${env})."`
-	As         string        `name:"as" env:"AURORAMESH_AS" placeholder:"NAME" help:"Your name in timelines, if the site requires no API key (${env}; default: your user name)."`
+	As         string        `name:"as" env:"AURORAMESH_AS" placeholder:"NAME" help:"Your name in timelines, if you use no API key (${env}; default: your user name)."`
 	Timeout    time.Duration `name:"timeout" default:"30s" placeholder:"TIME" help:"${timeout_help=Time limit for each request} (default ${default})."`
 }
 
@@ -40,19 +39,25 @@ func (s Flags) Client(env *program.Env, opts ...apiclient.Option) (*apiclient.Cl
 		return nil, err
 	}
 	// The API may answer although its directory cannot be read, so that is an error only if the user has named it.
-	local, roots, err := sitedir.API()
+	local, err := sitedir.FindAPI()
 	if err != nil && to.url == "" && os.Getenv(sitedir.Variable) != "" {
 		return nil, err
 	}
-	to.url = cmp.Or(to.url, local, apiclient.DefaultBase)
-	if roots != nil {
-		opts = append(opts, apiclient.RootCAs(roots))
+	to.url = cmp.Or(to.url, local.URL, apiclient.DefaultBase)
+	if local.Roots != nil {
+		opts = append(opts, apiclient.RootCAs(local.Roots))
+	}
+	if to.key == "" && local.IsAt(to.url) {
+		// Without the key of the site, a user can still send records. For all else, the site names the remedy.
+		if asOwner, err := local.AsOwner(); err == nil {
+			opts = append(opts, asOwner)
+		}
 	}
 	if s.Timeout > 0 {
 		opts = append(opts, apiclient.Timeout(s.Timeout))
 	}
 	standard := []apiclient.Option{apiclient.UserAgent("auroramesh/" + env.Version), apiclient.APIKey(to.key),
-		apiclient.Person(cmp.Or(s.As, userName())), reportRetry(env.Err, time.Now())}
+		apiclient.Person(s.name()), reportRetry(env.Err, time.Now())}
 	return apiclient.New(to.url, append(standard, opts...)...)
 }
 
@@ -70,14 +75,8 @@ func reportRetry(w io.Writer, start time.Time) apiclient.Option {
 	})
 }
 
-// userName returns the name of the system user, or an empty text if it is unknown.
-func userName() string {
-	u, err := user.Current()
-	if err != nil {
-		return ""
-	}
-	return u.Username
-}
+// name returns the name that the user has without an API key. It is empty if it is unknown.
+func (s Flags) name() string { return cmp.Or(s.As, sitedir.UserName(sitedir.OwnVariables())) }
 
 // OwnName returns the name under which the site knows the user.
 func (s Flags) OwnName(ctx context.Context, client *apiclient.Client) (string, error) {
@@ -86,7 +85,7 @@ func (s Flags) OwnName(ctx context.Context, client *apiclient.Client) (string, e
 		return "", err
 	}
 	if me.Kind == access.KindLocal {
-		return cmp.Or(s.As, userName()), nil
+		return s.name(), nil
 	}
 	return me.Name, nil
 }

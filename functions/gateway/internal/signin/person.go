@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
-	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -16,7 +15,7 @@ const personAge = 365 * 24 * time.Hour
 
 func (h *Handlers) registerPerson(handle func(string, func(http.ResponseWriter, *http.Request))) {
 	handle("GET "+console.PersonPath, func(w http.ResponseWriter, r *http.Request) {
-		if h.Auth == access.Required {
+		if h.Auth.HasSignIn() {
 			http.Redirect(w, r, "/", http.StatusSeeOther)
 			return
 		}
@@ -28,7 +27,7 @@ func (h *Handlers) registerPerson(handle func(string, func(http.ResponseWriter, 
 
 // setPerson stores the name of a person in a cookie. An empty name removes it, and the console does not ask again.
 func (h *Handlers) setPerson(w http.ResponseWriter, r *http.Request) {
-	if h.Auth == access.Required {
+	if h.Auth.HasSignIn() {
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 		return
 	}
@@ -53,7 +52,7 @@ func (h *Handlers) setPerson(w http.ResponseWriter, r *http.Request) {
 // browser opens the page from outside the console, so a browser without cookies can still use the console. Only sites
 // without authentication ask.
 func (h *Handlers) AskForPerson(page http.HandlerFunc) http.HandlerFunc {
-	if h.Auth == access.Required {
+	if h.Auth.HasSignIn() {
 		return page
 	}
 	return func(w http.ResponseWriter, r *http.Request) {

@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
 	"github.com/auroramesh/auroramesh/internal/admin"
@@ -19,7 +18,6 @@ import (
 const (
 	signInPath  = "/sign-in"
 	signOutPath = "/sign-out"
-	sessionName = "auroramesh_session"
 )
 
 // Register calls handle with each route.
@@ -27,7 +25,7 @@ func (h *Handlers) Register(handle func(string, func(http.ResponseWriter, *http.
 	h.registerPerson(handle)
 	h.registerAccount(handle)
 	handle("GET "+signInPath, func(w http.ResponseWriter, r *http.Request) {
-		if _, ok := access.PrincipalOf(r.Context()); ok && (!r.URL.Query().Has("again") || h.Auth != access.Required) {
+		if _, ok := access.PrincipalOf(r.Context()); ok && (!r.URL.Query().Has("again") || !h.Auth.HasSignIn()) {
 			next := localPath(r.URL.Query().Get("next"))
 			http.Redirect(w, r, next, http.StatusSeeOther) //nolint:gosec // a local path
 			return
@@ -37,6 +35,7 @@ func (h *Handlers) Register(handle func(string, func(http.ResponseWriter, *http.
 	handle("POST "+signInPath, h.signIn)
 	handle("GET "+people.LinkPath, h.showLink)
 	handle("POST "+people.LinkPath, h.useLink)
+	handle("GET "+people.OwnerLinkPath, h.useOwnerLink)
 	handle("POST "+signOutPath, h.signOut)
 	handle("GET "+beginPath, h.beginSignIn)
 	handle("GET "+callbackPath, h.finishSignIn)
@@ -45,6 +44,7 @@ func (h *Handlers) Register(handle func(string, func(http.ResponseWriter, *http.
 // showSignIn shows the sign-in page, with an error if message is not empty.
 func (h *Handlers) showSignIn(w http.ResponseWriter, r *http.Request, status int, next, message string) {
 	p := console.SignIn{Next: localPath(next), Error: message, HasEnded: r.URL.Query().Has("ended")}
+	p.IsLocal = h.Auth == access.OwnMachine
 	if h.Issuer != nil {
 		p.Issuer = beginPath + "?next=" + url.QueryEscape(p.Next)
 		if r.URL.Query().Has("again") {
@@ -92,7 +92,7 @@ func (h *Handlers) signIn(w http.ResponseWriter, r *http.Request) {
 
 // readSignInForm parses the form of an attempt to sign in. If it returns false, it has written the response.
 func (h *Handlers) readSignInForm(w http.ResponseWriter, r *http.Request) bool {
-	if h.Auth != access.Required {
+	if !h.Auth.HasSignIn() {
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 		return false
 	}
@@ -148,37 +148,9 @@ func (h *Handlers) signOut(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, signInPath, http.StatusSeeOther)
 }
 
-// cookie returns the session cookie. A browser sends it only with requests from pages of this site, and only over TLS
-// if the client used TLS to sign in.
+// cookie returns the session cookie for the client of a request.
 func (h *Handlers) cookie(r *http.Request, secret string) *http.Cookie {
-	return newCookie(secret, h.Gateway.IsSecure(r))
-}
-
-// maxCookieAge is the time after which browsers delete a cookie, even if it expires later.
-const maxCookieAge = 400 * 24 * time.Hour
-
-// RenewCookie sends the cookie of a request again if its session has more time left than browsers keep a cookie.
-func RenewCookie(w http.ResponseWriter, r *http.Request, tls bool, left time.Duration) {
-	if old, err := r.Cookie(SessionCookie(tls)); err == nil && left > maxCookieAge {
-		c := newCookie(old.Value, tls) //nolint:gosec // Secure is set for TLS
-		c.MaxAge = int(maxCookieAge.Seconds())
-		http.SetCookie(w, c)
-	}
-}
-
-func newCookie(secret string, tls bool) *http.Cookie {
-	return &http.Cookie{ //nolint:gosec // Secure is set for TLS
-		Name: SessionCookie(tls), Value: secret, Path: "/", HttpOnly: true, Secure: tls, SameSite: http.SameSiteStrictMode,
-	}
-}
-
-// SessionCookie returns the name of the session cookie. With TLS the name has the prefix __Host-. Browsers accept a
-// cookie with this prefix only from the host itself and only over TLS.
-func SessionCookie(tls bool) string {
-	if tls {
-		return "__Host-" + sessionName
-	}
-	return sessionName
+	return CookieOf(h.Auth, h.Site).with(secret, h.Gateway.IsSecure(r))
 }
 
 // localPath returns the given path if it belongs to this site, and "/" otherwise. It prevents redirects to other sites.

@@ -216,7 +216,11 @@ type issuerSessionRow struct {
 	IssuedIn      suspension               `bun:"issued_in"`
 }
 
-// OpenIssuerSession stores a session of a user who signed in through the OIDC issuer.
+func (r issuerSessionRow) principal() access.Principal {
+	return access.Principal{Kind: access.KindSession, ID: r.Subject, Name: r.Name, Scopes: r.Scopes}
+}
+
+// OpenIssuerSession stores a session of a user who has no account: the OIDC issuer or a command has vouched for them.
 func (s Tables) OpenIssuerSession(ctx context.Context, hash string, p access.Principal, at, until time.Time) error {
 	row := issuerSessionRow{
 		Hash: hash, Subject: p.ID, Name: p.Name, Scopes: p.Scopes, CreatedAt: sqldb.Stamp(at), ExpiresAt: sqldb.Stamp(until),
@@ -247,8 +251,7 @@ func (s Tables) IssuerSession(ctx context.Context, hash string) (p access.Princi
 	if err == nil {
 		err = checkSuspension(ctx, s.db.Reader, row.IssuedIn)
 	}
-	return access.Principal{Kind: access.KindSession, ID: row.Subject, Name: row.Name, Scopes: row.Scopes},
-		row.ExpiresAt.Time, sqldb.Failed("reading a session", err)
+	return row.principal(), row.ExpiresAt.Time, sqldb.Failed("reading a session", err)
 }
 
 // CloseSession deletes a session of any kind, if it exists. A restore does not undo this.

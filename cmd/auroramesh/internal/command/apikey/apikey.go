@@ -33,7 +33,7 @@ type Command struct {
 // Help returns the details for --help.
 func (*Command) Help() string { return keyHelp }
 
-var keyHelp = `Programs and people need a key for the API of a site with HTTP_AUTH=required.
+var keyHelp = `Programs need a key for the API, except for sensors on the machine of the site.
 Scopes: ` + access.ScopeNames() + `.
 admin includes all. Give sensors alerts:raise, with which they can read nothing.
 

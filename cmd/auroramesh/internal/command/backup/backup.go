@@ -61,7 +61,7 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 // note changes the state of the site for doctor. It is no error if that fails, because the work of the command is done.
 func note(ctx context.Context, env *program.Env, dir enrol.Dir, change func(*store.RecoveryState)) {
 	var s settings.Settings
-	variables, _, err := sitedir.Read(dir)
+	variables, err := sitedir.Read(dir)
 	if err == nil {
 		s, err = settings.Load(variables)
 	}

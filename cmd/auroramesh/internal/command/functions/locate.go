@@ -3,7 +3,6 @@ package functions
 import (
 	"context"
 	"net"
-	"net/url"
 	"os"
 	"strings"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // location says where the site behind an API runs. At most one of its parts is set.
@@ -31,7 +29,7 @@ func locate(ctx context.Context, flags siteclient.Flags, client *apiclient.Clien
 	if demo, err := demofile.Read(); err == nil {
 		for id, variables := range demo.Sites {
 			// The file of a demo that was killed may name the port of another site.
-			if isSameLocalAPI(client.Base(), "http://"+variables["HTTP_LISTEN"]) && isListening(ctx, demo.Control) {
+			if sitedir.IsSameHost(client.Base(), "http://"+variables["HTTP_LISTEN"]) && isListening(ctx, demo.Control) {
 				return location{demoSite: id, demoURL: variables["NATS_URL"]}
 			}
 		}
@@ -40,11 +38,11 @@ func locate(ctx context.Context, flags siteclient.Flags, client *apiclient.Clien
 	if err != nil {
 		return location{unknown: err}
 	}
-	local, _, err := sitedir.API()
+	local, err := sitedir.FindAPI()
 	switch {
 	case err != nil:
 		return location{unknown: err}
-	case flags.APIBase == "" && flags.Context == "" && local != "", isSameLocalAPI(client.Base(), local):
+	case flags.APIBase == "" && flags.Context == "" && local.URL != "", local.IsAt(client.Base()):
 		return location{dir: dir}
 	case os.Getenv(sitedir.Variable) == "":
 		return location{unknown: fault.New(fault.NotFound, "the site in %s does not have the address %s", dir, client.Base())}
@@ -57,14 +55,6 @@ func locate(ctx context.Context, flags siteclient.Flags, client *apiclient.Clien
 		return location{unknown: err}
 	}
 	return location{dir: dir}
-}
-
-// isSameLocalAPI reports whether two URLs have the same host and port. All names of loopback count as the same host.
-func isSameLocalAPI(a, b string) bool {
-	x, errX := url.Parse(a)
-	y, errY := url.Parse(b)
-	return errX == nil && errY == nil && x.Port() == y.Port() &&
-		(x.Host == y.Host || settings.Loopback(x.Host) && settings.Loopback(y.Host))
 }
 
 // isListening reports whether a server accepts connections at the address of an HTTP URL without a path.

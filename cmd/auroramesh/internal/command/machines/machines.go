@@ -48,7 +48,7 @@ func openSite() (s site, err error) {
 	if s.dir, s.Site, err = sitedir.Open(); err != nil {
 		return s, err
 	}
-	if s.variables, _, err = sitedir.Read(s.dir); err != nil {
+	if s.variables, err = sitedir.Read(s.dir); err != nil {
 		return s, err
 	}
 	if s.settings, err = settings.Load(s.variables); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/serve"
 	"github.com/auroramesh/auroramesh/app/sitedir"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteflags"
 	"github.com/auroramesh/auroramesh/internal/kit/owner"
@@ -41,8 +42,8 @@ In an empty directory, it creates a single site. "auroramesh init" makes this si
 the primary of a mesh, and "auroramesh join" a secondary. The flags for addresses and
 for the database apply only to a new site.
 
-If other machines can reach the API, it requires keys and TLS, and prints the first
-key once. "auroramesh people add" lets people sign in with a password.`
+On a terminal, it prints a link that signs you in, until the site has people.
+"auroramesh console" prints another. If other machines can reach the API, it uses TLS.`
 }
 
 // Run prepares the process, and runs the site until ctx ends.
@@ -62,7 +63,7 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	own := sitedir.OwnVariables()
 	return serve.Run(ctx, serve.Config{
 		Dir: dir, Variables: own, Without: c.Without, Version: env.Version,
-		Out: env.Out, Log: env.Err, Reload: hangUp, Started: systemd.Ready,
+		Out: env.Out, Log: env.Err, Reload: hangUp, Started: systemd.Ready, IsTerminal: output.IsTerminal(env.Out),
 		Export: func(all map[string]string) error { return sitedir.Export(all, own) },
 	})
 }

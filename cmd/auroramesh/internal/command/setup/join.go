@@ -215,7 +215,7 @@ func (c JoinCommand) readToken(ctx context.Context, env *program.Env) (enrol.Tok
 }
 
 func settingsOf(dir enrol.Dir) (settings.Settings, error) {
-	variables, _, err := sitedir.Read(dir)
+	variables, err := sitedir.Read(dir)
 	if err != nil {
 		return settings.Settings{}, err
 	}

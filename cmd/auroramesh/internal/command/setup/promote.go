@@ -90,7 +90,7 @@ func (c PromoteCommand) checkFlags(dir enrol.Dir, prepared enrol.Prepared) error
 
 func (c PromoteCommand) promote(ctx context.Context, env *program.Env, dir enrol.Dir, was enrol.Site, p enrol.Promotion,
 	prepared enrol.Prepared) error {
-	variables, _, err := sitedir.Read(dir)
+	variables, err := sitedir.Read(dir)
 	if err != nil {
 		return err
 	}

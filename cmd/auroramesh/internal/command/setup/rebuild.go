@@ -25,7 +25,7 @@ func settingsBeforeJoin(dir enrol.Dir, was enrol.Site, id federation.SiteID, url
 	variables := sitedir.OwnVariables()
 	if was.ID != "" {
 		var err error
-		if variables, _, err = sitedir.Read(dir); err != nil {
+		if variables, err = sitedir.Read(dir); err != nil {
 			return settings.Settings{}, err
 		}
 	} else if variables["DATABASE_URL"+settings.FileSuffix] == "" {

@@ -55,7 +55,7 @@ func (*listCmd) Help() string {
   rejecting   In the last hour, a record or a request was rejected.
 
 A key that has sent records in the last 30 days appears as key:NAME. Other requests appear as http:token or
-http:session, or as http:local at a site without sign-in. An invalid file appears as SOURCES_FILE.
+http:session, or as http:local if they have no key. An invalid file appears as SOURCES_FILE.
 
 For a list of indicators, the counts are those of values, and the last record is the last change. Invalid lines do not
 change its state.
