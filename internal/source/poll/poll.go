@@ -76,7 +76,7 @@ func (c Client) Poll(ctx context.Context, at Position, memory *Memory, handle Ha
 	if memory.handled == nil {
 		memory.handled = map[recordHash]bool{}
 	}
-	start := at.Covered.Add(-c.Overlap).Truncate(time.Second)
+	start, sweep := at.start(c.Overlap, p.began)
 	err := p.readPages(ctx, cmp.Or(at.Resume, start), c.API.Changed != "")
 	if errors.Is(err, errUnsorted) {
 		p.at.Resume = time.Time{}
@@ -92,7 +92,9 @@ func (c Client) Poll(ctx context.Context, at Position, memory *Memory, handle Ha
 		p.found.reached = p.began
 	}
 	p.found.reached = later(p.found.reached, p.began.Add(-maxSilence))
-	return p.at.completed(p.found, c.Overlap), nil
+	next := p.at.completed(p.found, c.Overlap)
+	next.Sweep = sweep
+	return next, nil
 }
 
 func later(a, b time.Time) time.Time {

@@ -1,6 +1,9 @@
 package poll
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // maxSilence is how long the position waits at the last record of a quiet product. With the longest overlap, this must
 // be less than the 30 days for which a site recognises a record.
@@ -13,8 +16,36 @@ type Position struct {
 	// Resume is the time of change at which an interrupted poll continues. It is zero after a complete poll.
 	Resume time.Time `json:"resume,omitzero"`
 	// IsFirst is set until the first poll ends. Its records are history, and no sign of an outage.
-	IsFirst bool `json:"is_first,omitempty"`
-	Gap     Gap  `json:"gap,omitzero"`
+	IsFirst bool  `json:"is_first,omitempty"`
+	Gap     Gap   `json:"gap,omitzero"`
+	Sweep   Sweep `json:"sweep,omitzero"`
+}
+
+// Once per sweepEvery, a poll begins sweepPeriod earlier. It finds the records that have appeared up to a day late.
+const (
+	sweepEvery  = 24 * time.Hour
+	sweepPeriod = 2 * sweepEvery
+)
+
+// Sweep says when a poll looks back further than the overlap.
+type Sweep struct {
+	// At is when the last sweep or the first poll began, by the clock of the site.
+	At time.Time `json:"at"`
+	// Floor is where the first poll began. The source does not want older records.
+	Floor time.Time `json:"floor"`
+}
+
+// start returns the time of change at which a poll begins, and the sweep after it.
+func (p Position) start(overlap time.Duration, now time.Time) (time.Time, Sweep) {
+	start := p.Covered.Add(-overlap).Truncate(time.Second)
+	switch {
+	case p.Sweep.At.IsZero():
+		return start, Sweep{At: now, Floor: start}
+	case now.Sub(p.Sweep.At).Abs() < sweepEvery:
+		return start, p.Sweep
+	}
+	earlier := later(p.Covered.Add(-sweepPeriod).Truncate(time.Second), p.Sweep.Floor)
+	return slices.MinFunc([]time.Time{start, earlier}, time.Time.Compare), Sweep{At: now, Floor: p.Sweep.Floor}
 }
 
 // Gap is a leap in the times of the records, as after an outage. A product can publish new records before its backlog,

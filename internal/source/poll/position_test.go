@@ -102,9 +102,20 @@ func TestLateBacklogArrivesAfterOutage(t *testing.T) {
 			p.put(1, 4*time.Hour, 0)
 			p.expectAll(10 * time.Minute)
 		}
-		if p.expectAll(20 * time.Minute); p.at != (poll.Position{Covered: newest.UTC()}) {
+		if p.expectAll(20 * time.Minute); p.at != (poll.Position{Covered: newest.UTC(), Sweep: p.at.Sweep}) {
 			t.Errorf("after the backlog, the position is %+v, want %s", p.at, newest)
 		}
+	})
+}
+
+func TestRecordThatAppearsHoursLateArrivesWithinDay(t *testing.T) {
+	eachProduct(t, func(t *testing.T, p *poller) {
+		for range 24 { // without a gap
+			p.put(1, 0, 0)
+			p.expectAll(5 * time.Minute)
+		}
+		p.put(1, time.Hour, 0)
+		p.expectAll(24 * time.Hour)
 	})
 }
 
