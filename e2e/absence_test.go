@@ -35,7 +35,7 @@ func TestSiteHasTheSameWorkAfterThirtyDaysOfAbsence(t *testing.T) {
 	onDay(t, sites, -60, 1, func(t *testing.T, m mesh) { raise(t, m, "before the join") })
 	onDay(t, sites, -31, 2, func(t *testing.T, m mesh) {
 		raise(t, m, "closed", "deleted", "retracted", "stays open")
-		natstest.Eventually(t, "site-b has the alerts", func() bool { return len(m.work(t, 1)) == 4 })
+		natstest.Eventually(t, "site-b has the alerts", func() bool { return len(m.work(t, 1)) == 5 })
 	})
 	onDay(t, sites, -20, 1, func(t *testing.T, m mesh) {
 		resolve(t, m, "deleted")
@@ -51,7 +51,7 @@ func TestSiteHasTheSameWorkAfterThirtyDaysOfAbsence(t *testing.T) {
 		succeeds(t)(m.api[0].Update(ctx, ids["retracted"], federation.AlertPatch{Retraction: "a test"}))
 	})
 	onDay(t, sites, 0, 2, func(t *testing.T, m mesh) {
-		m.awaitWork(t, 1, "raised meanwhile", "stays open")
+		m.awaitWork(t, 1, "before the join", "raised meanwhile", "stays open")
 		m.hasEntries(t, "raised meanwhile", 1)
 		var in federation.Delivery
 		natstest.Eventually(t, "site-b misses no further alert", func() bool {
@@ -61,8 +61,8 @@ func TestSiteHasTheSameWorkAfterThirtyDaysOfAbsence(t *testing.T) {
 			return in.Gap != nil && in.Reconciliation != nil && in.Reconciliation.Lost+in.Reconciliation.Pending == 0
 		})
 		want := "lacks 1 closed alert of " + m.titled(t, 0, "missed")[0].CreatedAt.Format(time.DateOnly)
-		if _, page := get(t, m.Sites[1].API+"/deliveries"); !strings.Contains(page, want) || *in.Stored != 5 {
-			t.Errorf("site-b has %d alerts and %s, want 5 and a page that says %q", *in.Stored, in.Gap, want)
+		if _, page := get(t, m.Sites[1].API+"/deliveries"); !strings.Contains(page, want) || *in.Stored != 6 {
+			t.Errorf("site-b has %d alerts and %s, want 6 and a page that says %q", *in.Stored, in.Gap, want)
 		}
 		succeeds(t)(m.api[0].Erase(ctx, ask.NewErasure{Target: federation.EraseAlert, ID: ids["deleted"], Reason: "a request"}))
 		natstest.Eventually(t, "site-b erases the alert that its origin has deleted", func() bool {

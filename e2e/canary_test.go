@@ -217,9 +217,10 @@ func (c *canaries) useFeatures(t *testing.T) {
 	later := c.raise(t, holder, canary(gatedText+"-in-a-case", "hr", federation.High, ""))
 	id := c.openCase(t, holder, ask.NewCase{Title: "Relabelled", Alerts: []string{later.ID}})
 	c.change(t, holder, later.ID, federation.AlertPatch{TLP: federation.TLPRed})
-	_, inviteLater := api.AppendToCase(t.Context(), id, ask.CaseInput{Kind: federation.EntryInvited, Site: "site-c"})
+	invitation := ask.CaseInput{Kind: federation.EntryInvited, Site: "site-c"}
+	must(api.AppendToCase(t.Context(), id, invitation))(t) // it omits the alert, so it needs no confirmation
 	for what, err := range map[string]error{
-		"search": search, "search for an indicator": searchIndicator, "watch": watch, "case": invite, "invitation": inviteLater,
+		"search": search, "search for an indicator": searchIndicator, "watch": watch, "case": invite,
 	} {
 		if err == nil {
 			t.Errorf("%s: restricted data left without a confirmation", what)
@@ -281,6 +282,7 @@ func (c *canaries) askForEverything(t *testing.T) {
 		old.Copies = append(old.Copies, federation.Held{ID: id, RaisedAt: from})
 	}
 	must(asPeer(t, bus, absence.Changes, old))(t)
+	must(asPeer(t, bus, absence.Open, absence.OpenQuery{Before: federation.Mark{At: now}}))(t)
 	must(asPeer(t, bus, ask.ReconcileConclude, federation.Reconciliation{At: now, From: from, Until: now}))(t)
 	must(asPeer(t, bus, ask.ReconcileHeld, ask.AlertIDs{IDs: c.alerts}))(t)
 	must(asPeer(t, bus, ask.ReconcileToken, ask.TokenOffer{Token: "none"}))(t)
@@ -374,7 +376,8 @@ func (c *canaries) checkEndpoints(t *testing.T) {
 		var stats micro.Stats
 		must(0, json.Unmarshal(must(msg, err)(t).Data, &stats))(t)
 		for _, e := range stats.Endpoints {
-			if strings.HasPrefix(e.Subject, "aurora.federation.") && strings.Contains(e.Subject, string(meshtest.SiteID(holder))) {
+			isForPeers := strings.HasPrefix(e.Subject, "aurora.federation.") && !subject.Signed(e.Subject) // no heartbeat
+			if isForPeers && strings.Contains(e.Subject, string(meshtest.SiteID(holder))) {
 				requests[e.Subject] += e.NumRequests
 				timeout = time.Second
 			}

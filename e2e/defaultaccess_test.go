@@ -53,23 +53,15 @@ func newKey(t *testing.T, s *meshtest.Site, scope access.Scope) access.MadeKey {
 func TestOtherUserOfMachineOnlyRaisesAlertsAndReadsHealth(t *testing.T) {
 	t.Parallel()
 	s := start(t, defaultAccess(1)).Sites[0]
-	var api struct {
-		Paths map[string]map[string]json.RawMessage `json:"paths"`
-	}
-	_, text := get(t, s.API+"/openapi.json")
-	must(0, json.Unmarshal([]byte(text), &api))(t)
 	var open []string
-	for path, methods := range api.Paths {
-		for method := range methods {
-			method = strings.ToUpper(method)
-			url := s.API + strings.NewReplacer("{", "", "}", "").Replace(path)
-			if status, _ := exchangeHTTP(t, http.DefaultClient, method, url, "{}"); status != http.StatusUnauthorized {
-				open = append(open, method+" "+path)
-			}
+	for _, route := range routesOf(t, s) {
+		method, path, _ := strings.Cut(route, " ")
+		url := s.API + strings.NewReplacer("{", "", "}", "").Replace(path)
+		if status, _ := exchangeHTTP(t, http.DefaultClient, method, url, "{}"); status != http.StatusUnauthorized {
+			open = append(open, route)
 		}
 	}
 	open = slices.DeleteFunc(open, func(route string) bool { return strings.Contains(route, " /services/collector") })
-	slices.Sort(open)
 	want := []string{
 		"GET /api/v1/access/me", "GET /health", "GET /health/live", "GET /health/ready", "GET /metrics",
 		"POST /api/v1/alerts", "POST /api/v1/alerts/batch", "POST /api/v1/ingest",
@@ -217,11 +209,10 @@ func TestTAXIIOmitsRedValuesWithoutRightInEachMode(t *testing.T) {
 	must(m.api[0].AddIndicators(t.Context(), ask.NewIndicators{Reason: "advisory", Items: []ask.IndicatorInput{
 		{Value: "red.example.org", TLP: federation.TLPRed}, {Value: "amber.example.org"},
 	}}))(t)
-	const path = "/taxii2/mesh/collections/6f2c5f4e-3f0d-5f0a-8d6e-4a1b0c7d9e21/objects/"
 	keys := map[string]bool{"": false, newKey(t, s, access.IndicatorsRead).Secret: false, newKey(t, s, access.Admin).Secret: true}
 	for _, mode := range access.Modes() {
 		s.Env = append(s.Env, "HTTP_AUTH="+string(mode))
-		url := "http://" + s.StartFunctions("gateway").Addr() + path
+		url := "http://" + s.StartFunctions("gateway").Addr() + taxiiObjects
 		for key, seesRed := range keys {
 			_, body := exchangeHTTP(t, http.DefaultClient, http.MethodGet, url, "", "X-API-Key", key)
 			seesAmber := key != "" || !mode.HasSignIn()

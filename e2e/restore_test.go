@@ -8,12 +8,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // One site restores a backup of its database. Afterwards all sites have the same alerts, and a sensor log that is read
@@ -194,4 +196,62 @@ func replaceDatabase(t *testing.T, s *meshtest.Site, backup string) {
 		must(0, os.RemoveAll(databaseFile(s)+suffix))(t)
 	}
 	must(0, os.Rename(backup, databaseFile(s)))(t)
+}
+
+// The peer is away at the restore, so the edit overtakes the version with the closure.
+func TestEarlyEditAfterRestoreKeepsClosure(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	m := start(t, meshtest.Options{Settings: comparing})
+	id := m.raise(t, 0, from("edr", "closed", federation.High)).ID
+	m.arrives(t, 1, "closed")
+	backup := filepath.Join(t.TempDir(), "backup.db")
+	copyDatabase(t, databaseFile(m.Sites[0]), backup)
+	m.change(t, 0, id, federation.AlertPatch{Status: federation.Resolved})
+	m.hasEntries(t, "closed", 1)
+	m.Sites[1].Stop()
+	m.Sites[0].Stop()
+	replaceDatabase(t, m.Sites[0], backup)
+	m.Sites[0].Serve()
+	m.change(t, 0, id, federation.AlertPatch{Description: new("edited")})
+	m.Sites[1].Serve()
+	natstest.Eventually(t, "both sites have the edit and the closure", func() bool {
+		own, atPeer := must(m.api[0].Alert(t.Context(), id))(t), m.titled(t, 1, "closed")[0]
+		return own.Status == federation.Resolved && atPeer.Origin.Status == own.Status && atPeer.Description == "edited"
+	})
+}
+
+// One alert has a restored restriction, and the other one a version that was pending in the backup.
+func TestRestoreUndoesNoEditAtPeerThatIsAwayForLong(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	var ahead atomic.Int64
+	m := start(t, meshtest.Options{Settings: comparing, Prepare: func(_ int, s *meshtest.Site) {
+		s.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+	}})
+	rated := m.raise(t, 0, from("edr", "rated", federation.High)).ID
+	pending := m.raise(t, 0, beacon("host-1", federation.High))
+	m.arrives(t, 1, pending.Title)
+	m.raise(t, 0, beacon("host-2", federation.High)) // its version is due in ten seconds
+	backup := filepath.Join(t.TempDir(), "backup.db")
+	copyDatabase(t, databaseFile(m.Sites[0]), backup)
+	m.change(t, 0, rated, federation.AlertPatch{Description: new("corrected"), Severity: federation.Critical})
+	m.change(t, 0, pending.ID, federation.AlertPatch{Description: new("corrected")})
+	isCorrected := func(i int) bool {
+		return m.titled(t, i, "rated")[0].Description == "corrected" && m.titled(t, i, pending.Title)[0].Description == "corrected"
+	}
+	natstest.Eventually(t, "the peer has the edits", func() bool { return isCorrected(1) })
+	m.Sites[1].Stop()
+	m.Sites[0].Stop()
+	replaceDatabase(t, m.Sites[0], backup)
+	ahead.Store(int64(3 * time.Minute))
+	m.Sites[0].Serve()
+	ahead.Store(int64(federation.ReturnTime + 4*time.Minute))
+	natstest.Eventually(t, "the recovery has finished", func() bool { return strings.Contains(m.Sites[0].Log(), "recovery finished") })
+	succeeds(t)(m.storeOf(t, 0).ShareDueAlerts(t.Context(), "site-a", federation.Gate{}, m.Sites[0].Now(), 10,
+		func(_ federation.Gates, a federation.Alert) ([]store.Outgoing, error) {
+			return nil, fmt.Errorf("the alert %q gets a version", a.Title)
+		}))
+	m.Sites[1].Serve()
+	natstest.Eventually(t, "both sites have the edits", func() bool { return isCorrected(0) && isCorrected(1) })
 }

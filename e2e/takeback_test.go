@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
@@ -75,5 +76,41 @@ func TestPeerThatWasAwayGetsNoEntriesOfAlertThatWasTakenBack(t *testing.T) {
 	found := filesWith(t, m.Sites[1:], []string{"withheld-text", "control-text"})
 	if len(found) != 1 || len(found["control-text"]) == 0 {
 		t.Errorf("want only the control in the files of the peer: %v", found)
+	}
+}
+
+func TestPeerShowsOwnerWhoTookAlertWhileItWasRed(t *testing.T) {
+	t.Parallel()
+	m := start(t, meshtest.Options{})
+	assign := func(id, owner string) {
+		in := ask.TimelineInput{Kind: federation.EntryOwner, Owner: &owner, TakeOver: true}
+		succeeds(t)(m.api[0].AppendTimeline(t.Context(), id, in))
+	}
+	for _, last := range []string{"Cleo", ""} {
+		a := m.raise(t, 0, from("edr", "owned by "+last, federation.High))
+		atPeer := m.arrives(t, 1, a.Title)[0].ID
+		owners := func(i int, id string) (names string) {
+			for _, o := range must(m.api[i].Timeline(t.Context(), id))(t).Owners {
+				names += o.Person
+			}
+			return names
+		}
+		assign(a.ID, "Ana")
+		natstest.Eventually(t, "the peer has the first owner", func() bool { return owners(1, atPeer) == "Ana" })
+		m.change(t, 0, a.ID, federation.AlertPatch{TLP: federation.TLPRed})
+		assign(a.ID, "Ben")
+		assign(a.ID, last)
+		m.change(t, 0, a.ID, federation.AlertPatch{TLP: federation.TLPAmber})
+		natstest.Eventually(t, "both sites have the last owner", func() bool {
+			return owners(0, a.ID) == last && owners(1, atPeer) == last
+		})
+	}
+
+	a := m.raise(t, 0, labelled("private", federation.TLPRed))
+	in := ask.TimelineInput{Kind: federation.EntryOwner, Owner: new("Dora"), ThisSiteOnly: true}
+	succeeds(t)(m.api[0].AppendTimeline(t.Context(), a.ID, in))
+	m.change(t, 0, a.ID, federation.AlertPatch{TLP: federation.TLPAmber})
+	if entries := must(m.api[0].Timeline(t.Context(), a.ID))(t).Items; len(entries) != 1 {
+		t.Errorf("an owner for this site only was repeated: %+v", entries)
 	}
 }

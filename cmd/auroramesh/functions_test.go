@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/demofile"
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
@@ -201,9 +202,9 @@ func useEmptyHome(t *testing.T) {
 }
 
 // awaitSite waits until a site answers at a URL.
-func awaitSite(t *testing.T, url string) openSite {
+func awaitSite(t *testing.T, url string, options ...apiclient.Option) openSite {
 	t.Helper()
-	client, err := apiclient.New(url)
+	client, err := apiclient.New(url, options...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -241,7 +242,15 @@ func TestReplicaUsesCredentialsOfSiteUntilTheyAreRevoked(t *testing.T) {
 	sitetest.Command(t, os.Environ(), "auroramesh", "init", "site-a", "--host", "localhost",
 		"--http-listen", address(0), "--listen", address(1), "--leafnode-listen", address(2))
 	sitetest.Start(t, t.TempDir(), "serve", os.Environ(), "auroramesh", "serve")
-	s := awaitSite(t, "http://"+address(0))
+	api, err := sitedir.FindAPI()
+	if err != nil {
+		t.Fatal(err)
+	}
+	asOwner, err := api.AsOwner()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := awaitSite(t, "http://"+address(0), asOwner)
 	s.functions(3, "hello has no credentials", "run", "hello", "--", "cat")
 	s.functions(0, filepath.Join(dir, "functions", "hello.json"), "add", "hello", "--on", "demand")
 	replica := s.startReplica("hello", "auroramesh", "functions", "run", "hello", "--", "echo", `{"report":"hi"}`)

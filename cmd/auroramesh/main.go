@@ -84,7 +84,7 @@ type cli struct {
 	Sources     sources.Command     `cmd:"" group:"daily" help:"Show, check and test the sources of records."`
 	Sharing     sharingCmd          `cmd:"" group:"daily" help:"Preview which peers get an alert, and resume sharing after a restore."`
 	Mutes       mutes.Command       `cmd:"" group:"daily" help:"Hide known noise from the queue until a date."`
-	Erase       erase.Command       `cmd:"" group:"daily" help:"Erase a note, a file, a raw log or an alert at all sites."`
+	Erase       erase.Command       `cmd:"" group:"daily" help:"Erase a note, a file, a raw log, an alert or an indicator at all sites."`
 	Deliveries  deliveries.Command  `cmd:"" group:"daily" help:"Show which alerts each peer has stored, and the backlog."`
 	Report      report.Command      `cmd:"" group:"daily" help:"Summarise the alerts and link failures of a shift."`
 	Functions   functions.Command   `cmd:"" group:"daily" help:"List the functions of a site, and add and run your own."`

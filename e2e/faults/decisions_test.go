@@ -275,7 +275,8 @@ func (e *expected) withdraw(site, id string, isRestored bool) {
 	}
 }
 
-// erase raises an alert with a note, and later erases the note, the raw log or the whole alert.
+// erase raises an alert with a note, and later erases the note, the raw log or the whole alert. Or it adds an
+// indicator, and erases that.
 func (a analyst) erase(ctx context.Context, round int) error {
 	targets := federation.ErasureTargets()
 	target, secret := targets[(round+slices.Index(a.sites, a.at))%len(targets)], a.expected.canary()
@@ -287,6 +288,8 @@ func (a analyst) erase(ctx context.Context, round int) error {
 		alert.RawLog, note.Text = federation.RawLog(text), "see the raw log"
 	case federation.EraseAlert:
 		alert.Title, alert.Description, alert.RawLog = text, text, federation.RawLog(text)
+	case federation.EraseIndicator:
+		note.Text = "see the indicator"
 	}
 	id, ok := a.raise(ctx, alert)
 	erasure := ask.NewErasure{Target: target, ID: id, Reason: "it contains a password"}
@@ -297,6 +300,9 @@ func (a analyst) erase(ctx context.Context, round int) error {
 		}
 		return err
 	})
+	if ok && target == federation.EraseIndicator {
+		erasure.ID, ok = a.addIndicator(ctx, secret+".example")
+	}
 	if a.wait(); !ok {
 		return nil
 	}
@@ -310,6 +316,22 @@ func (a analyst) erase(ctx context.Context, round int) error {
 		}
 	})
 	return err
+}
+
+// addIndicator adds an indicator, and returns its STIX ID. ok is false if the site may lack it.
+func (a analyst) addIndicator(ctx context.Context, value string) (id string, ok bool) {
+	ok = a.at.create(func() error {
+		_, err := a.at.api.AddIndicators(ctx, ask.NewIndicators{Reason: "advisory", Items: []ask.IndicatorInput{{Value: value}}})
+		if err != nil {
+			return err
+		}
+		found, err := a.at.api.Indicators(ctx, federation.IndicatorQuery{Text: value})
+		for _, i := range found.Items {
+			id = i.STIXID
+		}
+		return err
+	})
+	return id, ok && id != ""
 }
 
 // unlessDone returns nil for a conflict, which a site reports if an earlier attempt has succeeded. The checks at the

@@ -74,8 +74,8 @@
 //   - If a gate admits a source again, or a mute rule is deleted, the peers get the stored alert.
 //   - An alert that is retracted, erased or labelled red stays so at its site, and is retracted at each peer that has
 //     it.
-//   - No table of any site contains the text of an erased note, raw log or alert. The suite does not search the
-//     streams.
+//   - No table of any site contains the text of an erased note, raw log, alert or indicator. The suite does not search
+//     the streams.
 //   - All sites agree on the state of an added or withdrawn indicator. No table of another site contains a red one.
 //   - A guest joins after two thirds of the faults. It gets the earlier alerts and entries, the indicators and the
 //     policy, and nothing that is excluded.

@@ -159,7 +159,8 @@ func checkMesh(t *testing.T, dirs string, all ...machine) {
 	for _, from := range all {
 		for _, to := range all {
 			if to != from {
-				to.shows(t, "From "+from.site, "auroramesh alerts --source federation:"+from.site)
+				list := "auroramesh alerts --source federation:" + from.site
+				to.shows(t, "From "+from.site, list+" || sudo "+list) // the package needs sudo
 			}
 		}
 	}

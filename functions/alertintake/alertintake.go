@@ -120,6 +120,7 @@ type result struct {
 func (i intake) storeValid(ctx context.Context, requests []ask.RaiseRequest) []result {
 	results := make([]result, len(requests))
 	valid := make([]store.NewRecord, 0, len(requests))
+	validRequests := make([]ask.RaiseRequest, 0, len(requests))
 	var indexes []int // of the valid requests
 	for n, request := range requests {
 		if len(requests) == 1 {
@@ -130,7 +131,13 @@ func (i intake) storeValid(ctx context.Context, requests []ask.RaiseRequest) []r
 			results[n].err = err
 			continue
 		}
-		valid, indexes = append(valid, r), append(indexes, n)
+		valid, validRequests, indexes = append(valid, r), append(validRequests, request), append(indexes, n)
+	}
+	if err := i.relabel(ctx, validRequests, valid); err != nil {
+		for _, n := range indexes {
+			results[n].err = err
+		}
+		return results
 	}
 	for n, r := range i.storeTogether(ctx, valid) {
 		results[indexes[n]] = r

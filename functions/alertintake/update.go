@@ -63,6 +63,9 @@ func (i intake) change(ctx context.Context, ids []string, patch federation.Alert
 	for _, r := range results {
 		if r.IsChanged && r.Alert.Origin == nil {
 			i.countDecisions(gates, r.Alert)
+			if patch.Edits() && r.Alert.Withheld() { // cases can have copies
+				i.bus.WakeSoon(ask.Erasures, "erasures")
+			}
 		}
 	}
 	outbox.Wake(ctx, i.bus, i.log)

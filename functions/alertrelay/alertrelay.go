@@ -222,12 +222,16 @@ func (r relay) publish(ctx context.Context, queued []store.Queued) (done []store
 			queued, failed = slices.DeleteFunc(queued, isForAllPeers), errors.Join(failed, err)
 		}
 	}
+	gates, err := r.gatesFor(ctx, queued)
+	if err != nil {
+		return nil, err
+	}
 	msgs, sent := make([]function.Message, 0, len(queued)), make([]store.Queued, 0, len(queued))
 	for _, q := range queued {
 		switch {
 		case q.AlertID != "" && blocked[q.AlertID]:
 			continue
-		case q.Subject == "": // it only withdraws older versions
+		case q.Subject == "", isRejected(gates, q): // without a subject, it only withdraws older versions
 			done = append(done, store.Confirmed{Queued: q})
 			continue
 		}
@@ -242,7 +246,7 @@ func (r relay) publish(ctx context.Context, queued []store.Queued) (done []store
 			done = append(done, store.Confirmed{Queued: q, Sequence: sequences[i]})
 		}
 	}
-	return done, errors.Join(failed, err)
+	return done, errors.Join(failed, err, r.withdrawOvertaken(ctx, gates, sent, sequences))
 }
 
 // withMACs returns a copy of the messages in which each alert of this site has its MAC. It uses all processors, because

@@ -126,11 +126,16 @@ func newEvents(own federation.SiteID, now time.Time, arrived []store.ReceivedAle
 	last store.Recovery) (events []store.Outgoing) {
 	created := make([]federation.Alert, 0, len(arrived))
 	var ofStatus []federation.Event
+	var backfilled []string
 	for i := range arrived {
 		a := &arrived[i]
 		if a.Arrival == store.Stored {
 			// A muted alert has its event when it returns to the queue. An erasure can overtake its alert.
 			if a.Alert.IsMuted() || a.Alert.Erased == federation.EraseAlert {
+				continue
+			}
+			if a.Alert.IsBackfilled() {
+				backfilled = append(backfilled, a.Alert.ID)
 				continue
 			}
 			created = append(created, a.Alert)
@@ -146,7 +151,8 @@ func newEvents(own federation.SiteID, now time.Time, arrived []store.ReceivedAle
 			events = append(events, store.EventMessage(own, updated, a.Alert.ID))
 		}
 	}
-	return slices.Concat(store.StoredMessages(own, now, created), events, store.StatusMessages(own, ofStatus))
+	return slices.Concat(store.StoredMessages(own, now, created), events, store.StatusMessages(own, ofStatus),
+		store.TimelineMessages(own, now, backfilled, "backfilled"))
 }
 
 // decide returns the decision of the inbound gate for each alert. If another version of an alert is already stored, or

@@ -12,7 +12,8 @@ import (
 const erasuresPath = "/api/v1/erasures"
 
 func (g *gateway) registerErasures(api huma.API) {
-	op := operation(http.MethodPost, erasuresPath, "erase", tagAlerts, "Erase a note, a file, a raw log or an alert",
+	op := operation(http.MethodPost, erasuresPath, "erase", tagAlerts,
+		"Erase a note, a file, a raw log, an alert or an indicator",
 		"Removes the content at every site that may have it. This cannot be undone. The author of an entry, the origin of "+
 			"an alert and the owner of a case may do so; other sites can erase their own copy. A second request returns the "+
 			"same erasure. "+federation.ErasureLimits, http.StatusNotFound, http.StatusConflict)
@@ -31,23 +32,24 @@ func (g *gateway) registerErasures(api huma.API) {
 
 // erasureDocs documents the schemas of erasures.
 func erasureDocs() map[string]schemaDocs {
-	target := doc("entry for a note, a file or the copy of an alert in a case; raw_log; or alert",
+	target := doc("entry for a note, a file or the copy of an alert in a case; raw_log; alert; or indicator",
 		oneOf(federation.ErasureTargets()))
 	reason := doc("Why the content is erased. Every site that gets the erasure sees it", length(1, federation.MaxReason))
 	return map[string]schemaDocs{
 		"NewErasure": {
 			"target": target, "reason": reason,
-			"id":             doc("ID of the entry, or of the alert at this site", length(1, federation.MaxAlertID)),
+			"id": doc("ID of the entry or of the alert at this site, or stix_id of the indicator",
+				length(1, federation.MaxAlertID)),
 			"this_site_only": doc("Erase only the copy of this site"),
 		},
 		"Erasure": {
 			"id": doc("ID of the erasure, and of its entry in the timeline", length(36, 36)), "target": target,
-			"about":   doc("The alert (alert/SITE/ID) or the case (case/ID)", length(0, 200)),
+			"about":   doc("The alert (alert/SITE/ID), the case (case/ID) or the indicators (indicators/SITE)", length(0, 200)),
 			"reason":  reason,
 			"person":  doc("Who ordered the erasure", length(0, ask.MaxOwner)),
 			"at":      doc("When it was ordered"),
 			"sites":   doc("The sites that may have the content, this site first"),
-			"warning": doc("Which of the content remains", length(0, 500)),
+			"warning": doc("Which of the content remains", length(0, 10_000)),
 		},
 		"SiteErasure": {
 			"site_id": siteIDDoc(), "at": doc("When the site answered"),

@@ -44,7 +44,7 @@ func (g *gateway) registerEvents(api huma.API) {
 	op := operation(http.MethodGet, eventsPath, "stream-events", tagEvents, "Stream events",
 		"Streams server-sent events: new and changed alerts, changed cases, and status changes of links and sites. The ID of "+
 			"an event is its position in the event stream of the site. A client that reconnects with the last ID that it received gets "+
-			"all events since then. The site keeps events for 24 hours; for older ones, an event \"gap\" contains the range "+
+			"all events since then. The site keeps events for 7 days; for older ones, an event \"gap\" contains the range "+
 			"of missing IDs. Without an ID, the client gets new events only. The first block contains the current ID and no "+
 			"event, so that a client that has received no event can reconnect without loss, too. One key or person can have "+
 			strconv.Itoa(MaxEventStreamsPerKey)+" streams at the same time.")

@@ -46,10 +46,11 @@ func indicatorImportDocs() schemaDocs {
 		"items": doc("All values of the list. For a longer list, use sha256", maxItems(ask.MaxIndicators)),
 		"sha256": doc("SHA-256 of an uploaded file with up to 150,000 items, one JSON object per line. The file may "+
 			"be compressed with gzip", pattern("^[0-9a-f]{64}$")),
-		"empty": doc("Set this instead of items and sha256 if all values of the list have ended"),
-		"keep":  doc("Values that are not withdrawn although they are missing in the list", maxItems(ask.MaxIndicators)),
-		"until": doc("End for the values that have none of their own"),
-		"tlp":   doc("Label for the values that have none of their own", oneOf(federation.TLPs())),
+		"empty":            doc("Set this instead of items and sha256 if all values of the list have ended"),
+		"keep":             doc("Values that are not withdrawn although they are missing in the list", maxItems(ask.MaxIndicators)),
+		"until":            doc("End for the values that have none of their own"),
+		"tlp":              doc("Label for the values that have none of their own", oneOf(federation.TLPs())),
+		"share_restricted": doc("Also import the values that occur here only in alerts that must not leave the site"),
 		"confirm": doc("Permit an import that withdraws at least 10 values and more than half of the list. Otherwise " +
 			"the response has the status 409"),
 		"private": doc("Put private and reserved addresses into block lists too, and import whole ranges such as 10.0.0.0/8"),
@@ -64,6 +65,7 @@ func indicatorsImportedDocs() schemaDocs {
 		"values":     doc("Number of distinct values in the list", atLeast(0)),
 		"added":      doc("Number of indicators that this request has added, changed or extended", atLeast(0)),
 		"withdrawn":  doc("Number of indicators that this request has withdrawn", atLeast(0)),
+		"restricted": doc("Number of values that this request did not add; see share_restricted", atLeast(0)),
 		"excluded":   doc("Number of values that this request did not add, because a person has withdrawn them", atLeast(0)),
 		"private":    doc("Number of whole private and reserved ranges that were left out", atLeast(0)),
 		"watch_only": doc("Number of values that stay out of block lists until they are confirmed", atLeast(0)),

@@ -90,6 +90,7 @@ func indicatorDocs() map[string]schemaDocs {
 	kind := doc("Type of an IOC, technique or asset. Without it, the type is inferred", oneOf(federation.IndicatorTypes()))
 	return map[string]schemaDocs{
 		"Indicator": {
+			"stix_id": doc("ID of the indicator in TAXII, and for an erasure", length(0, 64)),
 			"site_id": siteIDDoc(), "type": doc("Type of an IOC, technique or asset", length(1, 40)),
 			"value":  doc("The value in the form in which alerts contain it", length(1, federation.MaxIOCValue)),
 			"reason": reason, "tlp": tlp, "until": doc(until),

@@ -40,6 +40,7 @@ func seesRestricted(ctx context.Context) bool {
 func (g *gateway) taxiiIndicators(ctx context.Context,
 	q federation.IndicatorQuery) (ask.List[federation.Indicator], error) {
 	q.Labels = federation.OutsideAudience(seesRestricted(ctx)).Labels()
+	q.HasRevocations = true
 	return call(ctx, g, blocklist.Collection, q)
 }
 

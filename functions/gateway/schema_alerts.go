@@ -139,6 +139,7 @@ func alertDocs() map[string]schemaDocs {
 			"source":      doc("Sensor or rule that raised the alert at its origin"),
 			"muted":       doc("Whether a mute rule hides the alert at its origin"),
 			"excluded_at": doc("Since when this site knows that the gate of the origin lets no further versions pass"),
+			"backfilled":  doc("The alert was old when this site joined or a wider gate admitted it, so it notifies nobody"),
 		},
 	}
 }

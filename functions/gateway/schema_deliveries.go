@@ -14,8 +14,9 @@ func deliveryDocs() map[string]schemaDocs {
 		"DeliveryGap": {
 			"from": doc("When the first missing alert was raised"), "until": doc("When the last one was raised"),
 			"found_at": doc("When this site found the gap"),
-			"closed": doc("Number of the missing alerts, which are all closed. Absent if the peer runs version 0.5.0 or " +
-				"older; open alerts can then be missing too"),
+			"closed": doc("Number of the missing closed alerts. This field and open are absent if the peer runs version " +
+				"0.5.0 or older; any alert can then be missing"),
+			"open": doc("Number of the oldest open alerts, which the peer has not offered because it has too many"),
 		},
 		"Delivery": {
 			"gap": doc("Alerts of the peer that this site has missed in absences beyond the backfill period. " +

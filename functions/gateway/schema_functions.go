@@ -49,7 +49,7 @@ func functionDocs() map[string]schemaDocs {
 			"waiting":           doc("Number of events without a result"),
 			"waiting_since":     doc("Time of the oldest waiting event, except those of a replay"),
 			"dead_letters":      doc("Number of events that have become dead letters"),
-			"expired":           doc("Number of events that have waited for longer than 24 hours"),
+			"expired":           doc("Number of events that have waited for longer than 7 days"),
 			"withheld":          doc("Number of events that the function was not allowed to see"),
 			"last_success_at":   doc("When a call last succeeded"),
 			"last_error":        doc("Error of the last failed call"),

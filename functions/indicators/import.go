@@ -3,6 +3,7 @@ package indicators
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/indicator/indicatorimport"
@@ -23,7 +24,7 @@ const (
 
 // importList replaces the indicators of a list with its current values.
 func (w watcher) importList(ctx context.Context, n ask.IndicatorImport) (ask.IndicatorsImported, error) {
-	site := &ownSite{w: w, list: n.List, private: n.Private}
+	site := &ownSite{w: w, list: n.List, private: n.Private, sharesRestricted: n.SharesRestricted}
 	end := w.now().Add(importWriteTime)
 	compare := func() (plan indicatorimport.Plan, err error) {
 		if n.SHA256 != "" {
@@ -44,7 +45,7 @@ func (w watcher) importList(ctx context.Context, n ask.IndicatorImport) (ask.Ind
 		} else {
 			result, err = plan.Apply(ctx, site, func() bool { return w.now().After(end) })
 		}
-		result.Excluded = site.excluded
+		result.Excluded, result.Restricted = site.excluded, site.restricted
 		return result, cmp.Or(err, ctx.Err()) // after its time limit, the client repeats the request
 	})
 }
@@ -72,6 +73,33 @@ type ownSite struct {
 	list     string
 	private  bool // see [ask.IndicatorImport.Private]
 	excluded int  // values that were not added, because a person has withdrawn them
+
+	sharesRestricted bool // see [ask.IndicatorImport.SharesRestricted]
+	restricted       int  // values that were not added without it
+}
+
+// withoutRestricted removes the new indicators that would share a value which occurs here only in alerts that must not
+// leave the site.
+func (s *ownSite) withoutRestricted(ctx context.Context, all []federation.Indicator) ([]federation.Indicator, error) {
+	if s.sharesRestricted {
+		return all, nil
+	}
+	own := s.w.bus.Site().ID
+	labelled, err := s.w.store.WithStoredLabels(ctx, own, all)
+	if err != nil {
+		return nil, err
+	}
+	var terms []federation.SearchTerm
+	for _, i := range labelled {
+		if i.TLP.Shareable() && i.STIXID == "" {
+			terms = append(terms, federation.IndicatorTerm(i.Type, i.Value))
+		}
+	}
+	restricted, err := s.w.store.OnlyInRestrictedAlerts(ctx, terms)
+	s.restricted += len(restricted)
+	return slices.DeleteFunc(all, func(i federation.Indicator) bool {
+		return len(restricted) > 0 && slices.Contains(restricted, federation.IndicatorTerm(i.Type, i.Value))
+	}), err
 }
 
 // Indicators implements [indicatorimport.Site].
@@ -97,6 +125,9 @@ func (s *ownSite) EachListed(ctx context.Context, list string, visit func(federa
 func (s *ownSite) AddIndicators(ctx context.Context, n ask.NewIndicators) (ask.IndicatorsAdded, error) {
 	all, err := s.w.read(n, s.private)
 	if err != nil {
+		return ask.IndicatorsAdded{}, err
+	}
+	if all, err = s.withoutRestricted(ctx, all); err != nil {
 		return ask.IndicatorsAdded{}, err
 	}
 	added, excluded, err := s.w.store.ImportIndicators(ctx, s.w.bus.Site().ID, all, s.w.now())

@@ -25,7 +25,7 @@ import (
 
 const (
 	// consumerTime is the time after which the server deletes an unused consumer. It is longer than events are stored.
-	consumerTime = 48 * time.Hour
+	consumerTime = 8 * 24 * time.Hour
 	// clockMargin covers the difference between the clocks of this function and of the NATS server.
 	clockMargin = 5 * time.Minute
 	// sightingPeriod is the time in which a function that may raise alerts gets one sighting per indicator and site.
@@ -59,9 +59,12 @@ func (v invoker) source(ctx context.Context) ([]function.Source, error) {
 	s := function.Source{Site: v.site, Stream: subject.EventStream(v.site), Consumer: subject.InvokeConsumer}
 	existing, err := v.bus.JetStream().Consumer(ctx, s.Stream, s.Consumer)
 	newest := subject.Event(v.site, federation.AlertsUpdated)
-	if err == nil && !slices.Contains(existing.CachedInfo().Config.FilterSubjects, newest) { // of version 0.4.0 or older
+	if err == nil && existing.CachedInfo().Config.InactiveThreshold < consumerTime { // of version 0.6.0 or older
 		c := existing.CachedInfo().Config
-		c.FilterSubjects = append(c.FilterSubjects, newest)
+		c.InactiveThreshold = consumerTime
+		if !slices.Contains(c.FilterSubjects, newest) { // of version 0.4.0 or older
+			c.FilterSubjects = append(c.FilterSubjects, newest)
+		}
 		_, err = v.bus.JetStream().UpdateConsumer(ctx, s.Stream, c)
 	}
 	if errors.Is(err, jetstream.ErrConsumerNotFound) {

@@ -45,7 +45,7 @@ const (
 	storedFor = 30 * 24 * time.Hour
 	// consumerTime is the time after which the server deletes the consumer of events if the function does not run. It is
 	// longer than events are stored.
-	consumerTime = 48 * time.Hour
+	consumerTime = 8 * 24 * time.Hour
 )
 
 // New returns the notify function for the site to which bus is connected. The parameter path is the file with the
@@ -113,6 +113,11 @@ func (n notify) source(ctx context.Context) ([]function.Source, error) {
 	site := n.bus.Site().ID
 	s := function.Source{Site: site, Stream: subject.EventStream(site), Consumer: subject.NotifyConsumer}
 	c, err := n.bus.JetStream().Consumer(ctx, s.Stream, s.Consumer)
+	if err == nil && c.CachedInfo().Config.InactiveThreshold < consumerTime { // of version 0.6.0 or older
+		config := c.CachedInfo().Config
+		config.InactiveThreshold = consumerTime
+		c, err = n.bus.JetStream().UpdateConsumer(ctx, s.Stream, config)
+	}
 	newest := subject.Event(site, federation.CaseUpdated)
 	if errors.Is(err, jetstream.ErrConsumerNotFound) ||
 		err == nil && !slices.Contains(c.CachedInfo().Config.FilterSubjects, newest) {

@@ -17,7 +17,7 @@ const (
 	maxHold = 10 * time.Minute
 	// giveUpAfter is the age of its newest notification at which a message is dropped. No answer drops it earlier:
 	// a paused workflow or a full mailbox answers as if the message were invalid.
-	giveUpAfter = 24 * time.Hour
+	giveUpAfter = 7 * 24 * time.Hour
 	// maxPause limits the pause between two messages to a person; see [pauseAfter].
 	maxPause = 2 * time.Minute
 )

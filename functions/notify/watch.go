@@ -102,7 +102,7 @@ func (n notify) addUnowned(ctx context.Context, file *target.File, t *target.Tar
 	}
 	var all []federation.Notification
 	for _, a := range alerts {
-		if len(owners[a.ID]) > 0 || federation.WorkClosedAtOrigin.Matches(a) {
+		if len(owners[a.ID]) > 0 || federation.WorkClosedAtOrigin.Matches(a) || a.IsBackfilled() {
 			continue
 		}
 		one, err := file.AlertNotification(t, n.bus.Site().ID, federation.NotifyUnowned, a, n.now())

@@ -2,8 +2,8 @@
 //
 // Every known peer has one consumer per lane: one for critical alerts and one for all others. The sharing gate for the
 // peer is the subject filter of these consumers, so an alert that is not shared never leaves this site. If the gate
-// changes, the filters change before the request is answered. An alert that a peer has acknowledged is stored there or
-// is a dead letter.
+// changes, the filters change before the request is answered, and the backlog loses the alerts that it rejects
+// (withdraw.go). An alert that a peer has acknowledged is stored there or is a dead letter.
 //
 // In relay mode a peer gets the alerts of this site from the primary and has no consumer here. See relay.go, and
 // failover.go for the loss of the primary. The consumers of a peer with an older version are in older.go.
@@ -255,11 +255,12 @@ func (a admitter) ensureConsumer(ctx context.Context, peer federation.SiteID, r 
 		AckWait:        ackWait,
 		MaxAckPending:  maxAckPending,
 		MaxDeliver:     -1, // without limit: the peer ends the delivery of an alert that it cannot store
+		Metadata:       map[string]string{gateKey: gateMark(r.gate)},
 	}
 	current := existing[lane.Consumer]
 	switch start, wasHeld := holdStart(current); {
 	case r.gate.IsForOlderPeer():
-		want.Metadata = holdMetadata(current)
+		maps.Copy(want.Metadata, holdMetadata(current))
 	case wasHeld: // the consumer has passed the alerts that have waited, and cannot go back
 		if err := js.DeleteConsumer(ctx, name, lane.Consumer); err != nil {
 			return err
@@ -277,11 +278,23 @@ func (a admitter) ensureConsumer(ctx context.Context, peer federation.SiteID, r 
 		}
 		return err
 	}
-	if isUpToDate(current.Config, want) {
-		return nil
-	}
 	want.DeliverPolicy = current.Config.DeliverPolicy
 	want.OptStartSeq, want.OptStartTime = current.Config.OptStartSeq, current.Config.OptStartTime
+	applied := current.Config.Metadata[gateKey]
+	if applied != want.Metadata[gateKey] { // the mark changes last, so that an interrupted change is repeated
+		filtered := want
+		filtered.Metadata = maps.Clone(want.Metadata)
+		filtered.Metadata[gateKey] = "changing"
+		c, err := js.UpdateConsumer(ctx, name, filtered)
+		if err != nil {
+			return err
+		}
+		if err := a.applyToBacklog(ctx, peer, r.gate, lane, c.CachedInfo()); err != nil {
+			return err
+		}
+	} else if isUpToDate(current.Config, want) {
+		return nil
+	}
 	_, err := js.UpdateConsumer(ctx, name, want)
 	return err
 }

@@ -28,22 +28,22 @@ type oldAlerts struct {
 }
 
 // compareOld requests the changes of old alerts that this site has missed, and stores what it lacks for good. It
-// does nothing soon after its last run, unless the origin is recovering.
-func (r reconciler) compareOld(ctx context.Context, o origin, isRecovering bool,
+// does nothing soon after its last run, unless the origin is recovering, or this site needs the open alerts.
+func (r reconciler) compareOld(ctx context.Context, o origin, isRecovering, needsOpen bool,
 	result *federation.Reconciliation) (err error) {
 	c := oldAlerts{reconciler: r, origin: o, result: result}
 	c.since, c.gap, err = r.store.LastCatchUp(ctx, o.id)
 	switch {
 	case c.gap == nil:
 		c.since = cmp.Or(c.since, o.ownJoin)
-	case c.gap.Closed == 0: // version 0.6.0 has stored it for an older origin, which can now fill it
+	case c.gap.Closed+c.gap.Open == 0: // version 0.6.0 has stored it for an older origin, which can now fill it
 		c.since, c.gap = c.gap.From, nil
 	case r.now().Sub(c.gap.FoundAt) > gapShownFor:
 		c.gap = nil
 	}
 	hasWrongClock := result.From.After(result.Until)
 	isRecent := result.Until.Sub(c.since).Abs() < fullInterval/2
-	if err != nil || hasWrongClock || (isRecent && !isRecovering) {
+	if err != nil || hasWrongClock || (isRecent && !isRecovering && !needsOpen) {
 		return err
 	}
 	if c.since.After(result.Until) { // a clock was ahead
@@ -52,6 +52,11 @@ func (r reconciler) compareOld(ctx context.Context, o origin, isRecovering bool,
 	complete, recent, begun := result.Until, result.Lost+result.Pending, r.now()
 	if err := c.compareAll(ctx); err != nil || result.Lost+result.Pending > recent {
 		return err // the next reconciliation repeats it
+	}
+	if needsOpen { // after the changes, because the alerts from an absence are news
+		if err := cmp.Or(c.compareExcluded(ctx), c.compareOpen(ctx)); err != nil || result.Lost+result.Pending > recent {
+			return err
+		}
 	}
 	if recent > 0 { // these may become old before they arrive
 		complete = later(c.since, result.From)
@@ -109,10 +114,10 @@ func (c *oldAlerts) request(ctx context.Context, after federation.Mark,
 	if err != nil {
 		return page, err
 	}
-	return page, cmp.Or(c.comparePage(ctx, page.Changes), c.returnLost(ctx, c.origin.id, page.Lost))
+	return page, cmp.Or(c.comparePage(ctx, page.Changes, false), c.returnLost(ctx, c.origin.id, page.Lost))
 }
 
-func (c *oldAlerts) comparePage(ctx context.Context, changes []absence.Change) error {
+func (c *oldAlerts) comparePage(ctx context.Context, changes []absence.Change, areBackfilled bool) error {
 	ids := make([]string, len(changes))
 	for i, change := range changes {
 		ids[i] = change.ID
@@ -141,7 +146,7 @@ func (c *oldAlerts) comparePage(ctx context.Context, changes []absence.Change) e
 			missing = append(missing, change.Held)
 		}
 	}
-	return c.requestMissing(ctx, c.origin, missing, c.result)
+	return c.requestMissing(ctx, c.origin, missing, areBackfilled, c.result)
 }
 
 // widenGap makes the gap contain a time.

@@ -41,7 +41,6 @@ func (r reconciler) listChanges(ctx context.Context, q absence.Query) (page abse
 	if q.Changed.After.At.Before(to.joinedAt) {
 		q.Changed.After = federation.Mark{At: to.joinedAt}
 	}
-	var stored []federation.Held
 	severities := map[string]federation.Severity{}
 	add := func(a federation.Alert, isDeleted bool) {
 		isTakenBack := len(q.Copies) > 0 && to.gate.TakesBack(a) // the peer has named the alert
@@ -54,30 +53,43 @@ func (r reconciler) listChanges(ctx context.Context, q absence.Query) (page abse
 			c.DeletedAs = a.Status
 		} else {
 			c.IsForAll = !a.Withheld() && (!a.IsClosed() && !a.IsMuted() || !a.UpdatedAt.Before(q.RaisedBefore))
-			stored, severities[a.ID] = append(stored, c.Held), a.SharedSeverity
+			severities[a.ID] = a.SharedSeverity
 		}
 		page.Changes = append(page.Changes, c)
 	}
 	if len(q.Copies) > 0 {
-		page.Lost, err = r.compareCopies(ctx, q.Copies, page.LostSince, add)
+		page.Lost, page.Admitted, err = r.compareCopies(ctx, to, q.Copies, page.LostSince, add)
 	} else {
 		page.Next, err = r.store.OldChanges(ctx, q.RaisedBefore, q.Changed, add)
 	}
 	if err != nil {
 		return page, err
 	}
-	sent, err := r.withoutPending(ctx, to, stored, severities)
-	ids := idsOf(sent)
-	for i, c := range page.Changes {
-		page.Changes[i].IsPending = c.DeletedAs == "" && !slices.Contains(ids, c.ID)
-	}
-	return page, err
+	return page, r.markPending(ctx, to, page.Changes, severities)
 }
 
-// compareCopies calls newer for each alert whose copy is outdated, and returns the IDs of those that this site has lost
-// since a time, which may be zero. A missing alert from before that time was deleted on purpose.
-func (r reconciler) compareCopies(ctx context.Context, copies []federation.Held, lostSince time.Time,
-	newer func(a federation.Alert, isDeleted bool)) (lost []string, err error) {
+// markPending sets [absence.Change.IsPending]. severities has those with which the alerts were published.
+func (r reconciler) markPending(ctx context.Context, to receiver, changes []absence.Change,
+	severities map[string]federation.Severity) error {
+	var stored []federation.Held
+	for _, c := range changes {
+		if c.DeletedAs == "" {
+			stored = append(stored, c.Held)
+		}
+	}
+	sent, err := r.withoutPending(ctx, to, stored, severities)
+	ids := idsOf(sent)
+	for i, c := range changes {
+		changes[i].IsPending = c.DeletedAs == "" && !slices.Contains(ids, c.ID)
+	}
+	return err
+}
+
+// compareCopies calls newer for each alert whose copy is outdated. It returns the IDs of those that this site has lost
+// since a time, which may be zero, and of those that the gate admits. A missing alert from before that time was deleted
+// on purpose.
+func (r reconciler) compareCopies(ctx context.Context, to receiver, copies []federation.Held, lostSince time.Time,
+	newer func(a federation.Alert, isDeleted bool)) (lost, admitted []string, err error) {
 	versions, isLost := map[string]int{}, map[string]bool{}
 	for _, h := range copies {
 		versions[h.ID], isLost[h.ID] = h.Version, !h.RaisedAt.Before(lostSince)
@@ -86,8 +98,12 @@ func (r reconciler) compareCopies(ctx context.Context, copies []federation.Held,
 		if isLost[a.ID] = a.Version < versions[a.ID] && !isDeleted; a.Version > versions[a.ID] {
 			newer(a, isDeleted)
 		}
+		if federation.PeerAudience(to.gate.WithoutHold()).Sees(a) {
+			admitted = append(admitted, a.ID)
+		}
 	})
-	return slices.DeleteFunc(idsOf(copies), func(id string) bool { return lostSince.IsZero() || !isLost[id] }), err
+	lost = slices.DeleteFunc(idsOf(copies), func(id string) bool { return lostSince.IsZero() || !isLost[id] })
+	return lost, admitted, err
 }
 
 // routedMember is [reconciler.routedReceiver] for old alerts. If one of two sites has joined while the other was away,
@@ -105,7 +121,9 @@ func (r reconciler) routedMember(ctx context.Context) (receiver, error) {
 	if err != nil {
 		return to, err
 	}
-	member, ok := roster.Load(text, ca).Sites[string(to.peer)]
+	members := roster.Load(text, ca)
+	member, isEnrolled := members.Sites[string(to.peer)]
+	ok := isEnrolled || members.Primary == to.peer // the site that has founded the mesh was never enrolled
 	if both := later(member.EnrolledAt, to.ownJoin); ok && both.Before(to.joinedAt) {
 		to.joinedAt = both
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
-func TestPeerGetsOldAlertsOnlyFromTheTimeInWhichBothAreMembers(t *testing.T) {
+func TestPeerGetsOldClosedAlertsOnlyFromTheTimeInWhichBothAreMembers(t *testing.T) {
 	t.Parallel()
 	const day = 24 * time.Hour
 	for enrolled, want := range map[time.Duration]string{0: "", 15 * day: "late", 90 * day: "early late"} {
@@ -35,9 +35,9 @@ func TestPeerGetsOldAlertsOnlyFromTheTimeInWhichBothAreMembers(t *testing.T) {
 		if err := errors.Join(err, a.Close(), st.ReplaceRoster(t.Context(), "", row, now)); err != nil {
 			t.Fatal(err)
 		}
-		raise(t, st, "alone", federation.High, 40*day)
-		raise(t, st, "early", federation.High, 20*day)
-		raise(t, st, "late", federation.High, 10*day)
+		raiseClosed(t, st, "alone", federation.High, 40*day)
+		raiseClosed(t, st, "early", federation.High, 20*day)
+		raiseClosed(t, st, "late", federation.High, 10*day)
 		raise(t, st, "low", federation.Low, 10*day)
 		c.CAFile = filepath.Join(dir, authority.CertFile)
 		start(t, s, origin, st, c)

@@ -103,6 +103,10 @@ func (r reconciler) digest(ctx context.Context, q ask.DigestQuestion) (ask.Diges
 		until = settled // the peer's clock may be ahead
 	}
 	answer, shared := ask.DigestAnswer{From: from, Until: until, ListsChanges: true}, federation.Digests{}
+	answer.ListsOpen = true
+	if answer.WidenedAt, err = r.store.WidenedAt(ctx, to.peer); err != nil {
+		return ask.DigestAnswer{}, err
+	}
 	if answer.IsRecovering, err = r.recovery.AwaitsReturn(ctx, to.peer); err != nil {
 		return ask.DigestAnswer{}, err
 	}
@@ -345,7 +349,9 @@ func (r reconciler) resend(ctx context.Context, q ask.AlertIDs) (ask.Resent, err
 	}
 	var answer ask.Resent
 	at := r.now()
-	message := func(a federation.Alert) (store.Outgoing, bool, error) { return r.resentMessage(to, a, at) }
+	message := func(a federation.Alert) (store.Outgoing, bool, error) {
+		return r.resentMessage(to, a, q.AreBackfilled, at)
+	}
 	for ids := range slices.Chunk(q.IDs, resendBatch) {
 		n, err := r.store.Resend(ctx, to.peer, ids, at, message)
 		if err != nil {
@@ -362,7 +368,8 @@ func (r reconciler) resend(ctx context.Context, q ask.AlertIDs) (ask.Resent, err
 
 // resentMessage returns the message that sends an alert to one peer again. It returns false if the alert must not be
 // shared with this peer. This check is necessary, because a peer can request any ID.
-func (r reconciler) resentMessage(to receiver, a federation.Alert, at time.Time) (store.Outgoing, bool, error) {
+func (r reconciler) resentMessage(to receiver, a federation.Alert, isBackfilled bool,
+	at time.Time) (store.Outgoing, bool, error) {
 	admitted := audience.Of(to.gates, a, to.peer)
 	switch version, d := federation.PeerAudience(to.gate).Version(a); {
 	case d.Admitted:
@@ -372,13 +379,14 @@ func (r reconciler) resentMessage(to receiver, a federation.Alert, at time.Time)
 	default:
 		return store.Outgoing{}, false, nil
 	}
-	isTooOld := a.CreatedAt.Before(r.backfillStart()) && to.joinedAfter(a)
+	isOpen := !a.IsClosed() && !a.IsMuted() && !a.Withheld()
+	isTooOld := !isOpen && a.CreatedAt.Before(r.backfillStart()) && to.joinedAfter(a)
 	if a.SharedSeverity == "" || isTooOld {
 		return store.Outgoing{}, false, nil
 	}
 	site := r.bus.Site()
 	shared := federation.Share(a, site)
-	shared.Audience = admitted
+	shared.Audience, shared.IsBackfilled = admitted, isBackfilled
 	payload, err := federation.Marshal(shared)
 	if err != nil {
 		return store.Outgoing{}, false, fmt.Errorf("encoding a shared alert: %w", err)

@@ -244,12 +244,12 @@ func TestCompareFindsDifferencesWithinBackfillPeriod(t *testing.T) {
 	}
 }
 
-func TestResendSendsOnlyAdmittedAlertsOfBackfillPeriod(t *testing.T) {
+func TestResendSendsNoExcludedAlertAndNoOldClosedOne(t *testing.T) {
 	t.Parallel()
 	o := newOrigin(t)
 	raise(t, o.store, "shared", federation.High, time.Minute)
 	raise(t, o.store, "low", federation.Low, time.Minute)
-	raise(t, o.store, "old", federation.High, 26*time.Hour)
+	raiseClosed(t, o.store, "old", federation.High, 26*time.Hour)
 	ids := ask.AlertIDs{IDs: []string{"shared", "low", "old", "unknown", "shared"}}
 	for _, want := range []int{1, 0} { // the second request comes too soon
 		got, err := function.Ask(t.Context(), o.peer, origin, ask.ReconcileResend(peer), ids)

@@ -70,7 +70,11 @@ func (r reconciler) run(ctx context.Context, o origin, from time.Time) error {
 	if err != nil {
 		return err
 	}
-	if start := r.backfillStart(); answer.IsRecovering && from.After(start) {
+	needsOpen, err := r.needsOpen(ctx, o, answer)
+	if err != nil {
+		return err
+	}
+	if start := r.backfillStart(); (answer.IsRecovering || needsOpen) && from.After(start) {
 		return r.run(ctx, o, start)
 	}
 	result.From, result.Compared = later(from, answer.From), answer.Compared
@@ -88,7 +92,7 @@ func (r reconciler) run(ctx context.Context, o origin, from time.Time) error {
 	// The old alerts follow the whole backfill period of one of the sites. An older origin cannot list them.
 	isWholePeriod := !from.After(r.backfillStart()) || result.From.After(from)
 	if isWholePeriod && answer.ListsChanges {
-		if err := r.compareOld(ctx, o, answer.IsRecovering, &result); err != nil {
+		if err := r.compareOld(ctx, o, answer.IsRecovering, needsOpen, &result); err != nil {
 			return err
 		}
 	}
@@ -162,7 +166,7 @@ func (r reconciler) compareSpan(ctx context.Context, o origin, span federation.S
 			return err
 		}
 		result.Pending, result.Extra = result.Pending+answer.Pending, result.Extra+answer.Extra
-		if err := r.requestMissing(ctx, o, answer.Missing, result); err != nil {
+		if err := r.requestMissing(ctx, o, answer.Missing, false, result); err != nil {
 			return err
 		}
 		if err := r.returnLost(ctx, o.id, answer.Lost); err != nil {
@@ -185,7 +189,7 @@ func (r reconciler) compareSpan(ctx context.Context, o origin, span federation.S
 // In relay mode, it requests nothing while the primary still has alerts for this site. The missing alerts may be among
 // these, so they count as pending. It asks the primary before it reads the database, so that it finds an alert that
 // arrives in between.
-func (r reconciler) requestMissing(ctx context.Context, o origin, missing []federation.Held,
+func (r reconciler) requestMissing(ctx context.Context, o origin, missing []federation.Held, areBackfilled bool,
 	result *federation.Reconciliation) error {
 	if len(missing) == 0 {
 		return nil
@@ -208,7 +212,8 @@ func (r reconciler) requestMissing(ctx context.Context, o origin, missing []fede
 		result.Pending += len(ids)
 		return nil
 	}
-	answer, err := call(ctx, r, o.id, ask.ReconcileResend(r.bus.Site().ID), ask.AlertIDs{IDs: ids})
+	request := ask.AlertIDs{IDs: ids, AreBackfilled: areBackfilled}
+	answer, err := call(ctx, r, o.id, ask.ReconcileResend(r.bus.Site().ID), request)
 	if err != nil {
 		return err
 	}

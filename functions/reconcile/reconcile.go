@@ -18,7 +18,8 @@
 //  4. resend: the origin sends them again.
 //  5. return: the receiver returns alerts that the origin has lost.
 //  6. changes: the origin lists the older alerts that have changed, for example during an absence; see absence.go.
-//  7. conclude: both sites store the result.
+//  7. open: after a join or a wider gate, the origin lists the older alerts that are still open; see open.go.
+//  8. conclude: both sites store the result.
 //
 // While an origin is away, the site reconciles its alerts with the primary and the standby: see lost.go and holder.go.
 package reconcile
@@ -100,6 +101,7 @@ func New(c Config, st *store.Store, bus *function.Bus, reg prometheus.Registerer
 			function.Reply(ask.ReconcileCompare(ask.AnyPeer), r.compare),
 			function.Reply(ask.ReconcileResend(ask.AnyPeer), r.resend),
 			function.Reply(absence.Changes(ask.AnyPeer), r.listChanges),
+			function.Reply(absence.Open(ask.AnyPeer), r.listOpen, function.Timeout(stepTimeout)),
 			function.Reply(ask.ReconcileConclude(ask.AnyPeer), r.conclude),
 			function.Reply(ask.ReconcileReturn(ask.AnyPeer), r.recoverAlerts),
 			function.Reply(ask.ReconcileHeld(ask.AnyPeer), r.held),

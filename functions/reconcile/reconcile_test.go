@@ -102,6 +102,16 @@ func raise(t *testing.T, st *store.Store, id string, s federation.Severity, ago 
 	return a
 }
 
+// raiseClosed stores an alert that was resolved at once.
+func raiseClosed(t *testing.T, st *store.Store, id string, s federation.Severity, ago time.Duration) {
+	t.Helper()
+	a := raise(t, st, id, s, ago)
+	_, err := st.UpdateAlert(t.Context(), "", id, federation.AlertPatch{Status: federation.Resolved}, a.CreatedAt, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // queuedAlerts returns the message IDs of the alerts in the outbox.
 func queuedAlerts(t *testing.T, st *store.Store) []string {
 	t.Helper()
@@ -163,8 +173,12 @@ func TestReconcileKeepsRangeUntilNothingIsMissing(t *testing.T) {
 		t.Helper()
 		natstest.Eventually(t, "there is another reconciliation", func() bool {
 			r, _ := lastResult(t, to, origin, federation.Inbound)
-			another := r.At.After(last.At)
-			last = r
+			// The full reconciliation can run beside a scheduled one, and end after it with an older result.
+			startedAt := r.Until.Add(10 * time.Second)
+			another := r.At.After(last.At) && startedAt.After(last.At)
+			if another {
+				last = r
+			}
 			return another
 		})
 	}

@@ -85,6 +85,9 @@ func (r reconciler) isUnchanged(ctx context.Context, o origin, from time.Time, l
 	if err != nil || !answer.Unchanged {
 		return false
 	}
+	if needsOpen, err := r.needsOpen(ctx, o, answer); err != nil || needsOpen {
+		return false
+	}
 	if err := r.confirm(ctx, o.id, federation.Inbound); err != nil {
 		r.log.WarnContext(ctx, "failed to store the times of reconciliations", "error", err)
 		return false

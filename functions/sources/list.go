@@ -41,6 +41,7 @@ func (w *worker) importList(ctx context.Context, c cursor) error {
 		if err != nil || d.IsUnchanged {
 			return c, d.Pause, err
 		}
+		d.Import.SharesRestricted = true // the values come from the feed, and reveal nothing about this site
 		result, err := w.sendList(ctx, d.Import)
 		if err == nil {
 			c.ETag, c.Covered, c.Note = d.ETag, now, listNote(d, result)

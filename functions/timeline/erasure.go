@@ -46,8 +46,14 @@ func (t timeline) erasure(ctx context.Context, of ask.ErasureID) (federation.Era
 }
 
 // applyErasures removes the content of each erasure that is due from the tables and the streams, and confirms it.
+// It first orders the erasures of the copies in cases whose alerts must not leave any more.
 func (t timeline) applyErasures(ctx context.Context) error {
 	own := t.bus.Site().ID
+	upto, err := t.store.TakeBackCopies(ctx, own, t.takenBack.Load(), t.now())
+	if err != nil {
+		return err
+	}
+	t.takenBack.Store(upto)
 	for {
 		at := t.now()
 		due, ok, err := t.store.EraseDue(ctx, own, at)
@@ -109,8 +115,13 @@ func (t timeline) eraseInStreams(ctx context.Context, due store.DueErasure) (err
 	} else if !since.IsZero() {
 		since = since.Add(-clockMargin)
 	}
+	isErased := func(message []byte) bool { return store.IsErasedIn(message, due.Entry) }
 	for _, name := range []string{subject.AlertStream(own), subject.EventStream(own), subject.DeadLetterStream(own)} {
-		err = errors.Join(err, stream.Erase(ctx, t.bus.JetStream(), name, since, due.IsErasedIn))
+		err = errors.Join(err, stream.Erase(ctx, t.bus.JetStream(), name, since, isErased))
+	}
+	if origin, _, _ := due.Alert(); origin == own {
+		hasReason := func(message []byte) bool { return store.HasErasedReason(message, due.Entry) }
+		err = errors.Join(err, stream.Erase(ctx, t.bus.JetStream(), subject.RestrictionStream(own), since, hasReason))
 	}
 	return err
 }

@@ -13,8 +13,8 @@ import (
 // maxNamedCopies is the highest number of alerts that the error of [timeline.checkCopies] names.
 const maxNamedCopies = 10
 
-// checkCopies returns a Conflict error if a further site would get copies of alerts that were relabelled or retracted
-// after they were added to the case.
+// checkCopies returns a Conflict error if a further site would get copies of alerts that have got a stricter label
+// than that of the case. It gets no copies of alerts that must not leave their site.
 func (t timeline) checkCopies(ctx context.Context, caseID string, invited federation.SiteID) error {
 	c, err := t.store.Case(ctx, caseID)
 	if err != nil || c.Participates(invited) || c.IsLocal() {
@@ -35,7 +35,7 @@ func (t timeline) checkCopies(ctx context.Context, caseID string, invited federa
 		case fault.Is(err, fault.NotFound): // this site has only the copy
 		case err != nil:
 			return err
-		case !d.Admitted:
+		case !d.Admitted && !a.Withheld():
 			restricted = append(restricted, "the alert "+a.ID+" "+d.Reason)
 		}
 	}

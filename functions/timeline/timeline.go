@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
@@ -31,7 +32,7 @@ type Config struct {
 
 // New returns the timeline function for the site to which bus is connected.
 func New(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
-	t := timeline{c, tablesOf(st), bus, log, now}
+	t := timeline{Config: c, store: tablesOf(st), bus: bus, log: log, now: now, takenBack: new(atomic.Int64)}
 	return function.Function{
 		Name:        "timeline",
 		Description: "Returns the timelines of alerts and cases, adds entries to them, and erases content.",
@@ -58,6 +59,9 @@ func New(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now fun
 
 type timeline struct {
 	Config
+	// takenBack is the number of the last restriction that was applied to the copies in cases.
+	takenBack *atomic.Int64
+
 	store tables
 	bus   *function.Bus
 	log   *slog.Logger
@@ -213,5 +217,6 @@ func newOwner(owner string, self assignment.Person, request ask.NewTimelineEntry
 	if !request.KeepOwners {
 		body.Replaces = federation.ReplacedOwners(existing)
 	}
+	body.ThisSiteOnly = n.ThisSiteOnly
 	return store.NewEntry{ID: n.ID, Kind: federation.EntryOwner, Body: body, ThisSiteOnly: n.ThisSiteOnly}, nil
 }

@@ -17,14 +17,21 @@ import (
 )
 
 // finish ends the open recovery and reports it, when all peers have returned their alerts or the time for that is over.
+// Afterwards, it removes the silent peers that have returned theirs.
 func (s Site) finish(ctx context.Context) error {
 	last, err := s.Last(ctx)
-	if err != nil || !last.IsOpen() {
+	if err != nil || (!last.IsOpen() && len(last.Silent) == 0) {
 		return err
 	}
 	silent, err := s.awaitedPeers(ctx, last.NoticedAt)
-	if err != nil || len(silent) > 0 && s.now().Sub(last.NoticedAt).Abs() < federation.ReturnTime {
+	if err != nil {
 		return err
+	}
+	if !last.IsOpen() {
+		return s.keepSilent(ctx, last, silent)
+	}
+	if len(silent) > 0 && s.now().Sub(last.NoticedAt).Abs() < federation.ReturnTime {
+		return nil
 	}
 	err = s.store.ChangeRecoveryState(ctx, func(state *store.RecoveryState) {
 		if state.Last.IsOpen() && state.Last.NoticedAt.Equal(last.NoticedAt) {
@@ -36,6 +43,19 @@ func (s Site) finish(ctx context.Context) error {
 		s.log.WarnContext(ctx, "recovery finished", "report", strings.Join(Report(last), " "))
 	}
 	return err
+}
+
+// keepSilent removes the silent peers of a finished recovery that are not awaited any more.
+func (s Site) keepSilent(ctx context.Context, last store.Recovery, awaited []federation.SiteID) error {
+	hasReturned := func(peer federation.SiteID) bool { return !slices.Contains(awaited, peer) }
+	if !slices.ContainsFunc(last.Silent, hasReturned) {
+		return nil
+	}
+	return s.store.ChangeRecoveryState(ctx, func(state *store.RecoveryState) {
+		if state.Last.NoticedAt.Equal(last.NoticedAt) {
+			state.Last.Silent = slices.DeleteFunc(state.Last.Silent, hasReturned)
+		}
+	})
 }
 
 // awaitedPeers returns the peers without a reconciliation in both directions that finds no loss up to the given time.
@@ -57,10 +77,10 @@ func hasReturnedAll(out federation.Reconciliation, upTo time.Time) bool {
 	return out.Until.After(upTo) && out.Extra == 0
 }
 
-// AwaitsReturn reports whether an open recovery waits for a peer to return the alerts of this site.
+// AwaitsReturn reports whether the last recovery waits for a peer to return the alerts of this site.
 func (s Site) AwaitsReturn(ctx context.Context, peer federation.SiteID) (bool, error) {
 	last, err := s.Last(ctx)
-	if err != nil || !last.IsOpen() {
+	if err != nil || (!last.IsOpen() && !slices.Contains(last.Silent, peer)) {
 		return false, err
 	}
 	out, err := s.store.LastReconciliation(ctx, peer, federation.Outbound)

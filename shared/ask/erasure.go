@@ -12,7 +12,7 @@ import (
 // Endpoints of the function "timeline" for erasures.
 var (
 	Erase = function.Endpoint[NewErasure, federation.Erasure]{
-		Function: Erasures, Name: "erase", Doc: "erase a note, a file, a raw log or an alert at all sites",
+		Function: Erasures, Name: "erase", Doc: "erase a note, a file, a raw log, an alert or an indicator at all sites",
 	}
 	GetErasure = function.Endpoint[ErasureID, federation.Erasure]{
 		Function: Erasures, Name: "erasure", Doc: "return which sites have confirmed an erasure",
@@ -22,7 +22,7 @@ var (
 // NewErasure is a request to erase content.
 type NewErasure struct {
 	Target federation.ErasureTarget `json:"target"`
-	// ID is that of the entry, or that of the alert at this site.
+	// ID is that of the entry, that of the alert at this site, or the STIX ID of the indicator.
 	ID     string `json:"id"`
 	Reason string `json:"reason"`
 	// ThisSiteOnly erases only the copy of this site.
@@ -36,7 +36,7 @@ func (n NewErasure) Validate() error {
 		wrong.Add("target", string(n.Target), federation.ErasureTargetForm)
 	}
 	if n.ID == "" || !validText(n.ID, federation.MaxAlertID) {
-		wrong.Add("id", n.ID, "the ID of an entry or an alert")
+		wrong.Add("id", n.ID, "the ID of an entry or an alert, or the STIX ID of an indicator")
 	}
 	if strings.TrimSpace(n.Reason) == "" || !validText(n.Reason, federation.MaxReason) {
 		wrong.Add("reason", n.Reason, "1 to "+itoa(federation.MaxReason)+" characters"+lengthOf(n.Reason))

@@ -36,6 +36,9 @@ type IndicatorImport struct {
 	TLP   federation.TLP `json:"tlp,omitempty"`
 	// Confirm permits an import that withdraws more than half of the list.
 	Confirm bool `json:"confirm,omitempty"`
+	// SharesRestricted also imports the values that occur here only in alerts that must not leave the site. Without it,
+	// the import leaves them out, because all sites would receive them.
+	SharesRestricted bool `json:"share_restricted,omitempty"`
 	// Private lets private and reserved addresses into block lists, and imports whole ranges such as 10.0.0.0/8.
 	Private bool `json:"private,omitempty"`
 	// DryRun changes nothing. The result says what the import would change.
@@ -51,6 +54,8 @@ type IndicatorsImported struct {
 	Withdrawn int `json:"withdrawn"`
 	// Excluded is the number of values that the import did not add, because a person has withdrawn them.
 	Excluded int `json:"excluded"`
+	// Restricted is the number of values that the import did not add; see [IndicatorImport.SharesRestricted].
+	Restricted int `json:"restricted,omitempty"`
 	// More is set if the import is not complete. To continue, send the same request with Skip set to Next.
 	More bool `json:"more"`
 	Next int  `json:"next"`

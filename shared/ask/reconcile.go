@@ -128,6 +128,10 @@ type DigestAnswer struct {
 	// IsRecovering is set if the origin waits for the peer to return lost alerts. The peer then compares all alerts, also
 	// the old ones, before it reports its result.
 	IsRecovering bool `json:"recovering,omitempty"`
+	// ListsOpen is set if the origin lists its open alerts of any age. Version 0.6.0 and older do not.
+	ListsOpen bool `json:"lists_open,omitempty"`
+	// WidenedAt is when the gate for the peer has last become wider, or zero.
+	WidenedAt time.Time `json:"widened_at,omitzero"`
 }
 
 // MaxHeld is the highest number of alerts in one page of a reconciliation.
@@ -189,6 +193,8 @@ func (r ReturnedAlerts) Validate() error {
 // AlertIDs lists alerts by the IDs that they have at the site that answers.
 type AlertIDs struct {
 	IDs []string `json:"ids"`
+	// AreBackfilled asks to send the alerts with [federation.SharedAlert.IsBackfilled].
+	AreBackfilled bool `json:"backfilled,omitempty"`
 }
 
 // Validate returns an error for too many IDs and for IDs that no alert can have.

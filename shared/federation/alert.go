@@ -354,6 +354,9 @@ type Origin struct {
 	// ExcludedAt is when this site learned that the gate of the origin excludes the alert, or nil. From then on, it gets
 	// no further versions.
 	ExcludedAt *time.Time `json:"excluded_at,omitempty"`
+	// IsBackfilled is set if the alert was old already when this site joined, or a wider gate admitted it. It causes no
+	// notification and no page, until its severity rises.
+	IsBackfilled bool `json:"backfilled,omitempty"`
 }
 
 // Alert returns the new alert as it is stored in the local queue. id is a UUIDv7.
@@ -444,3 +447,6 @@ func (a Alert) Brief() Alert {
 	}
 	return a
 }
+
+// IsBackfilled reports whether an alert of a peer has [Origin.IsBackfilled].
+func (a Alert) IsBackfilled() bool { return a.Origin != nil && a.Origin.IsBackfilled }

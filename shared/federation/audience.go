@@ -83,9 +83,19 @@ func (u Audience) Version(a Alert) (Alert, Decision) {
 		return Alert{}, d
 	}
 	if len(u.gate.StripIOCs) > 0 {
-		a.IOCs = u.gate.Strip(a.IOCs)
+		a = u.gate.withoutIOCs(a)
 	}
 	return a, d
+}
+
+// Passes reports whether a peer may still get a message that was made for it earlier, and is published with the given
+// severity. Taking an alert back always passes, and a hold does not apply to the backlog.
+func (u Audience) Passes(s SharedAlert, published Severity) bool {
+	if s.Retraction != nil {
+		return true
+	}
+	isAdmitted := u.gate.WithoutHold().Decide(published, s.TLP, s.Source).Admitted
+	return isAdmitted && len(u.gate.Stripped(s.IOCs.Items)) == 0
 }
 
 // isCounted reports whether the count of alerts that are not shared may include an alert with this decision. It

@@ -192,6 +192,7 @@ func (a *Alert) noteEdit(p AlertPatch, was Alert) {
 	}{
 		{"title", p.Title != nil}, {"description", p.Description != nil}, {"severity", p.Severity != ""},
 		{"asset_type", p.AssetType != nil}, {"iocs", p.IOCs != nil}, {"mitre_techniques", p.MitreTechniques != nil},
+		{"tlp", a.TLP != was.TLP},
 	} {
 		if f.isSet && !slices.Contains(t.Edited, f.name) {
 			t.Edited = append(t.Edited, f.name)
@@ -241,10 +242,13 @@ func (a Alert) Withheld() bool { return a.withheld() != nil }
 // labelRetraction is the reason that peers see if a shared alert later gets a label that forbids sharing.
 const labelRetraction = "its label no longer lets it leave its site"
 
+// hiddenReason is the reason that a peer sees behind a gate.
+const hiddenReason = "its origin does not share the reason with this site"
+
 // WithoutReason returns a retracted alert for a peer that must learn nothing new but the retraction.
 func (a Alert) WithoutReason() Alert {
 	if a.Retraction != nil {
-		a.Retraction = &Retraction{At: a.Retraction.At, Reason: "its origin does not share the reason with this site"}
+		a.Retraction = &Retraction{At: a.Retraction.At, Reason: hiddenReason}
 	}
 	return a
 }
@@ -269,12 +273,13 @@ func (a Alert) Supersede(next Alert) (Alert, bool) {
 	}
 	was := a
 	if next.Retraction == nil {
-		a = next.without(was.Erased)
+		a = next
 		a.Erased = was.Erased
 	}
 	a.ID, a.Status, a.CreatedAt, a.DedupHash = was.ID, was.Status, was.CreatedAt, was.DedupHash
 	a.ClosedAt, a.Attention, a.Audience = was.ClosedAt, was.Attention, next.Audience
 	a.Version, a.Retraction, a.UpdatedAt, a.OriginMAC = next.Version, next.Retraction, next.UpdatedAt, next.OriginMAC
+	a = a.without(a.Erased)
 	switch {
 	case a.Retraction != nil, a.Erased == EraseAlert:
 		a.Attention = nil
@@ -288,6 +293,7 @@ func (a Alert) Supersede(next Alert) (Alert, bool) {
 	}
 	origin := *next.Origin
 	origin.ReceivedAt = was.Origin.ReceivedAt
+	origin.IsBackfilled = was.Origin.IsBackfilled && a.Severity.Rank() <= was.Severity.Rank()
 	if next.Retraction != nil {
 		origin.Source = was.Origin.Source
 	}

@@ -70,14 +70,16 @@ type Delivery struct {
 }
 
 // DeliveryGap is a period of which a site lacks alerts of a peer, because they had no contact for longer than the
-// backfill period.
+// backfill period, or the peer has too many old open alerts.
 type DeliveryGap struct {
 	From    time.Time `json:"from"`
 	Until   time.Time `json:"until"`
 	FoundAt time.Time `json:"found_at"`
-	// Closed is the number of the missing alerts, which are all closed. It is 0 if version 0.6.0 has found the gap
-	// while the peer ran an older version. Open alerts can then be missing too, until the upgrade of the peer.
+	// Closed is the number of the missing closed alerts. Open is the number of the oldest open alerts, which the peer
+	// has not offered. Both are 0 if version 0.6.0 has found the gap while the peer ran an older version. Any alert can
+	// then be missing, until the upgrade of the peer.
 	Closed int `json:"closed,omitempty"`
+	Open   int `json:"open,omitempty"`
 }
 
 // String returns a phrase such as "lacks 3 closed alerts of 2027-01-02 to 2027-01-05".
@@ -86,13 +88,21 @@ func (g DeliveryGap) String() string {
 	if last := g.Until.UTC().Format(time.DateOnly); last != days {
 		days += " to " + last
 	}
-	switch g.Closed {
-	case 0:
-		return "may lack open and closed alerts of " + days
-	case 1:
-		return "lacks 1 closed alert of " + days
+	count := func(n int, state string) string {
+		if n == 1 {
+			return "1 " + state + " alert"
+		}
+		return itoa(n) + " " + state + " alerts"
 	}
-	return "lacks " + itoa(g.Closed) + " closed alerts of " + days
+	switch {
+	case g.Open > 0 && g.Closed > 0:
+		return "lacks " + count(g.Closed, "closed") + " and up to " + count(g.Open, "open") + " of " + days
+	case g.Open > 0:
+		return "lacks up to " + count(g.Open, "open") + " of " + days
+	case g.Closed > 0:
+		return "lacks " + count(g.Closed, "closed") + " of " + days
+	}
+	return "may lack open and closed alerts of " + days
 }
 
 // AlertCounts counts the alerts of a delivery that the origin raised in the last 24 hours. Each alert counts once,

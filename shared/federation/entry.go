@@ -71,6 +71,8 @@ type OwnerBody struct {
 	Owner string `json:"owner"`
 	// Replaces contains the IDs of the entries whose owners this entry replaces.
 	Replaces []string `json:"replaces,omitempty"`
+	// ThisSiteOnly is set if the author has chosen this, so that it also holds if the label of the alert changes.
+	ThisSiteOnly bool `json:"this_site_only,omitempty"`
 }
 
 // StatusBody is the body of an [EntryStatus]. It describes a change of the status at the site of the entry.

@@ -24,19 +24,25 @@ const (
 	EraseEntry  ErasureTarget = "entry"   // a note, a file, or the copy of an alert in a case
 	EraseRawLog ErasureTarget = "raw_log" // the raw logs of an alert and its records
 	EraseAlert  ErasureTarget = "alert"   // the content of an alert, and its timeline
+	// EraseIndicator removes an indicator with its sightings.
+	EraseIndicator ErasureTarget = "indicator"
 )
 
 // ErasureTargets returns every target.
-func ErasureTargets() []ErasureTarget { return []ErasureTarget{EraseEntry, EraseRawLog, EraseAlert} }
+func ErasureTargets() []ErasureTarget {
+	return []ErasureTarget{EraseEntry, EraseRawLog, EraseAlert, EraseIndicator}
+}
 
 // ErasureTargetForm lists the targets for error messages.
-const ErasureTargetForm = "entry, raw_log or alert"
+const ErasureTargetForm = "entry, raw_log, alert or indicator"
 
-// ErasureBody is the body of an [EntryErasure], which is about the alert or case with the content.
+// ErasureBody is the body of an [EntryErasure], which is about the alert, the case or the indicators with the content.
 type ErasureBody struct {
 	Target ErasureTarget `json:"target"`
 	Reason string        `json:"reason"`
 	Entry  *ErasedEntry  `json:"entry,omitempty"` // set for [EraseEntry]
+	// Indicator is set for [EraseIndicator]. It is a hash of the site, the type and the value.
+	Indicator string `json:"indicator,omitempty"`
 }
 
 // ErasedEntry contains the fields that remain of an entry. Its own signature covers the erased body, so the erasure
@@ -80,6 +86,10 @@ func (e Entry) isErasureResultFor(author SiteID) bool {
 func (e Entry) Erasure() (b ErasureBody, ok bool) {
 	if e.Kind != EntryErasure || !e.read(&b) {
 		return b, false
+	}
+	if b.Target == EraseIndicator {
+		_, hasAuthor := e.IndicatorAuthor()
+		return b, hasAuthor && entryIDPattern.MatchString(b.Indicator)
 	}
 	if b.Target != EraseEntry {
 		_, _, isAlert := e.Alert()
@@ -129,9 +139,12 @@ func (r ErasedEntry) Remains(erasure Entry) Entry {
 // IsErased reports whether the content of the entry was erased.
 func (e Entry) IsErased() bool { return bytes.HasPrefix(e.Body, []byte(`{"erased":"`)) }
 
-// MayErase reports whether all sites obey an erasure by the given site: if it wrote the entry, raised the alert, or
-// owned the case. The parameter owner is the owner of the case, or empty.
+// MayErase reports whether all sites obey an erasure by the given site: if it wrote the entry, raised the alert, added
+// the indicator, or owned the case. The parameter owner is the owner of the case, or empty.
 func (b ErasureBody) MayErase(site SiteID, about string, owner SiteID) bool {
+	if b.Target == EraseIndicator {
+		return about == AboutIndicators(site)
+	}
 	origin, _, isAlert := Entry{About: about}.Alert()
 	return b.Target == EraseEntry && b.Entry.Site == site || isAlert && origin == site || owner == site
 }
@@ -159,10 +172,30 @@ func (e Entry) IsErasedIn(message []byte) bool {
 		return m.FailedFor == e.About
 	case m.Alert != nil:
 		return AboutOf(origin, *m.Alert) == e.About &&
-			(m.Alert.RawLog != "" || b.Target == EraseAlert && m.Alert.Erased != EraseAlert)
+			(m.Alert.RawLog != "" || b.Target == EraseAlert && !m.Alert.isWhollyErased())
 	}
-	return m.OriginSite == origin && m.OriginID == id && (m.RawLog != "" || b.Target == EraseAlert && m.Retraction == nil)
+	hasContent := m.Retraction == nil || m.Retraction.HasOwnReason()
+	return m.OriginSite == origin && m.OriginID == id && (m.RawLog != "" || b.Target == EraseAlert && hasContent)
 }
+
+// erasedReason replaces the reason for the retraction of an erased alert.
+const erasedReason = "its content was erased"
+
+// HasOwnReason reports whether a person has written the reason, so that an erasure must remove it. r may be nil.
+func (r *Retraction) HasOwnReason() bool {
+	return r != nil && r.Reason != erasedReason && r.Reason != labelRetraction && r.Reason != hiddenReason
+}
+
+// Erased returns the retraction without a reason that a person has written. r may be nil.
+func (r *Retraction) Erased() *Retraction {
+	if !r.HasOwnReason() {
+		return r
+	}
+	return &Retraction{At: r.At, Reason: erasedReason}
+}
+
+// isWhollyErased reports whether an alert has no content left. Version 0.6.0 keeps the reason of a retraction.
+func (a Alert) isWhollyErased() bool { return a.Erased == EraseAlert && !a.Retraction.HasOwnReason() }
 
 // erasedTitle replaces the title of an erased alert.
 const erasedTitle = "Erased alert"
@@ -170,18 +203,21 @@ const erasedTitle = "Erased alert"
 // Erase returns the alert without its raw log or its whole content. If that is a change of a local alert, the peers
 // get its next version at the time shareAt, so that peers that do not know erasures drop as much as they can.
 func (a Alert) Erase(target ErasureTarget, at, shareAt time.Time) Alert {
-	if a.Erased == target || a.Erased == EraseAlert {
+	if a.isWhollyErased() || (a.Erased != "" && target != EraseAlert) {
 		return a
 	}
 	at = at.UTC().Truncate(time.Microsecond)
 	if a.Origin == nil {
 		a = a.Postpone(shareAt)
+		if target == EraseAlert && a.SharedSeverity.Valid() && a.Retraction.HasOwnReason() { // the peers have the reason
+			a.scheduleShare(shareAt.UTC().Truncate(time.Microsecond))
+		}
 	}
 	a.Erased, a.UpdatedAt = target, at
 	switch {
 	case target != EraseAlert:
 	case a.Origin == nil && a.Retraction == nil:
-		a.Retraction, a.Attention = &Retraction{At: at, Reason: "its content was erased"}, nil
+		a.Retraction, a.Attention = &Retraction{At: at, Reason: erasedReason}, nil
 	case a.Origin != nil && !a.IsClosed(): // only the origin can retract it
 		a.setStatus(Resolved, at)
 	}
@@ -196,6 +232,7 @@ func (a Alert) without(target ErasureTarget) Alert {
 	if target == EraseAlert {
 		a.Title, a.Description, a.AssetType, a.ExternalID, a.AssetsTotal = erasedTitle, "", "", "", 0
 		a.AffectedAssets, a.IOCs, a.MitreTechniques, a.Tracking.Removed = []string{}, []IOC{}, []string{}, nil
+		a.Retraction = a.Retraction.Erased()
 	}
 	return a
 }

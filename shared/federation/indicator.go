@@ -13,6 +13,8 @@ import (
 // Indicator is a value that all sites watch for until its end date. Site, Type and Value identify it.
 type Indicator struct {
 	Site SiteID `json:"site_id"` // the site that added it
+	// STIXID identifies a stored indicator in TAXII and for an erasure.
+	STIXID string `json:"stix_id,omitempty"`
 	// Type is an [IOCType], [Technique] or [Asset].
 	Type   string `json:"type"`
 	Value  string `json:"value"`
@@ -163,6 +165,9 @@ type IndicatorQuery struct {
 	IDs   []string `json:"ids,omitempty"`
 	// Labels selects the indicators with these labels; see [Audience.Labels]. Empty: all.
 	Labels []TLP `json:"labels,omitempty"`
+	// HasRevocations adds a placeholder for each indicator that was erased, or has got a label that forbids sharing. It is
+	// withdrawn, and has the STIX ID of that indicator.
+	HasRevocations bool `json:"revocations,omitempty"`
 }
 
 // Validate returns an error for an unknown state and for values that no indicator has.

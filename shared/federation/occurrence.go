@@ -69,14 +69,19 @@ const (
 // isPermitted reports whether the sender of the record may add it to an alert. A sender that may only raise alerts must
 // not close or rewrite somebody else's alert, nor increase its severity, with which it could pass a sharing gate.
 func (r Record) isPermitted(a Alert) bool {
-	sender, raisedBy := r.Tracking.Sender, a.Tracking.Sender
-	// Up to version 0.6.0, a sensor without a key had all rights, and left no mark on its alerts.
-	mayBeOwn := sender == KeylessSender && raisedBy == ""
-	if sender == "" || sender == TrustedSender || sender == raisedBy || mayBeOwn {
+	if r.isOwnSender(a) {
 		return true
 	}
 	rewrites := r.ID != "" && r.ID == a.Tracking.Finding && !a.IsClosed()
 	return !r.Closed && !rewrites && r.Severity.Rank() <= a.Severity.Rank()
+}
+
+// isOwnSender reports whether the sender of the record has raised an alert, or may change all alerts.
+func (r Record) isOwnSender(a Alert) bool {
+	sender, raisedBy := r.Tracking.Sender, a.Tracking.Sender
+	// Up to version 0.6.0, a sensor without a key had all rights, and left no mark on its alerts.
+	mayBeOwn := sender == KeylessSender && raisedBy == ""
+	return sender == "" || sender == TrustedSender || sender == raisedBy || mayBeOwn
 }
 
 // countsAsClosed reports whether the record is added to the closed alert instead of creating a new alert. The record

@@ -53,7 +53,7 @@ const (
 	MaxFunctionAttempts     = 20
 	MaxOwnFunctions         = 100
 	// FunctionCallExpiry is how long an event waits for its function.
-	FunctionCallExpiry = 24 * time.Hour
+	FunctionCallExpiry = 7 * 24 * time.Hour
 )
 
 // OwnFunction defines a function that the users of a site have written. The function invoke sends it the events.

@@ -167,14 +167,14 @@ func (t *PolicyTrial) MatchNetworks(network NetworkMatcher) { t.mute = t.mute.Wi
 // Add counts one alert of the site, for the people of this site.
 func (t *PolicyTrial) Add(a Alert) { t.add(a, t.severity, t.mute) }
 
-// AddFor counts one alert of the site for a peer, as a search would. An alert that only a gate keeps back counts if
+// AddFor counts one alert of the site for a peer, as a search would. An alert that is not severe enough counts if
 // reportNotShared is set. It is compared with the gates but not with the rules, whose patterns could narrow down its
 // content.
 func (t *PolicyTrial) AddFor(peer Audience, a Alert, reportNotShared bool) {
 	switch seen, d := peer.See(a); {
 	case d.Admitted:
 		t.Add(seen)
-	case d.isCounted() && reportNotShared:
+	case d.isCounted() && reportNotShared && peer.gate.isNoise(a):
 		t.add(a, SeverityRules{}, nil)
 	}
 }

@@ -72,6 +72,27 @@ func (n NewAlert) Record(id string, at time.Time) (Record, error) {
 	return r, err
 }
 
+// ShareableIDs returns the values of [Record.ID] that the event has with each label that permits sharing.
+func (n NewAlert) ShareableIDs() (ids []string, err error) {
+	for _, n.TLP = range ShareableTLPs() {
+		r, err := n.Record("", time.Time{})
+		if err != nil {
+			return nil, err
+		}
+		if ids = append(ids, r.ID); n.ExternalID != "" { // the ID then does not depend on the label
+			break
+		}
+	}
+	return ids, nil
+}
+
+// Relabels reports whether a record whose label forbids sharing gives this label to the alert of the same event. The
+// label that a person has chosen stays.
+func (r Record) Relabels(a Alert) bool {
+	isChosen := a.isEdited("tlp") || a.MatchKey == r.MatchKey // the alert was raised with the label of the record
+	return !a.Withheld() && !isChosen && r.isOwnSender(a)
+}
+
 // Fingerprint returns a text with the hashes and the time by which a site recognises the record; see
 // [NewAlert.Former]. It is empty if the record has neither an external ID nor an observation time.
 func (n NewAlert) Fingerprint() (string, error) {

@@ -152,6 +152,13 @@ func (a *Alert) noteChangedFields(was *Alert, at time.Time) {
 	}
 }
 
+// HasLostStatus reports whether a later edit of a restored local alert has overtaken the version with a change of its
+// status at the given time. No peer returns that version any more.
+func (a Alert) HasLostStatus(changedAt time.Time) bool {
+	isEditedSince := slices.ContainsFunc(slices.Collect(maps.Values(a.Tracking.ChangedAt)), changedAt.Before)
+	return isEditedSince && a.RecoveredFrom == "" && a.Tracking.ChangedAt["status"].Before(changedAt)
+}
+
 // AlertRestriction contains the fields with which a person decides where a local alert may go.
 type AlertRestriction struct {
 	TLP        TLP         `json:"tlp"`
@@ -179,6 +186,7 @@ const RecoveryDelay = 100 * 365 * 24 * time.Hour
 // still return the newer one. If none does, they get the decisions after the recovery.
 func (a Alert) Restrict(r AlertRestriction, now time.Time) Alert {
 	a.TLP, a.Retraction = r.TLP, cmp.Or(r.Retraction, a.Retraction)
+	a = a.without(a.Erased)
 	if r.Severity != "" {
 		a.Severity = r.Severity
 		a.noteEdit(AlertPatch{Severity: r.Severity}, a)

@@ -28,6 +28,9 @@ type SharedAlert struct {
 	AssetsTotal int        `json:"assets_total,omitempty"`
 	// Muted is set if a mute rule has hidden the alert at its origin after it was shared.
 	Muted bool `json:"muted,omitempty"`
+	// IsBackfilled is set if the receiver has requested the alert only because it is still open; see
+	// [Origin.IsBackfilled].
+	IsBackfilled bool `json:"backfilled,omitempty"`
 	// Retraction is set if the content of the alert may no longer leave the site. The message then has no content.
 	Retraction *Retraction `json:"retraction,omitempty"`
 	// Relay permits the primary to forward the alert. If it is nil, the primary must not forward the alert.
@@ -35,8 +38,9 @@ type SharedAlert struct {
 	// Audience names the peers that may get this message from other sites. It is nil in a copy without some IOCs, and
 	// if the origin runs version 0.4.0 or older.
 	Audience *AlertAudience `json:"audience,omitempty"`
-	// OriginMAC is a message authentication code of all fields but Muted, Relay and Audience. Only the origin has the
-	// key. If a peer returns the alert, the origin can verify that it had shared the alert with exactly this content.
+	// OriginMAC is a message authentication code of all fields but Muted, IsBackfilled, Relay and Audience. Only the
+	// origin has the key.
+	// If a peer returns the alert, the origin can verify that it had shared the alert with exactly this content.
 	// Version 0.1.0 does not send this field.
 	OriginMAC string `json:"origin_mac,omitempty"`
 	NewAlert
@@ -167,7 +171,7 @@ func (s SharedAlert) Received(id string, at time.Time) Alert {
 	a.Origin = &Origin{
 		SiteID: s.OriginSite, SiteName: s.OriginName, AlertID: s.OriginID,
 		RaisedAt: s.RaisedAt.UTC().Truncate(time.Microsecond), ReceivedAt: a.CreatedAt, Status: s.Status,
-		Source: s.Source, Muted: s.Muted,
+		Source: s.Source, Muted: s.Muted, IsBackfilled: s.IsBackfilled,
 	}
 	a.Origin.UpdatedAt = a.Origin.RaisedAt
 	if s.UpdatedAt != nil {

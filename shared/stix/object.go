@@ -1,6 +1,7 @@
 package stix
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/rules/label"
@@ -27,7 +28,8 @@ type Object struct {
 // ObjectOf returns an indicator as a STIX object. Its type must be one of [Types].
 func ObjectOf(i federation.Indicator) Object {
 	o := Object{
-		Type: "indicator", SpecVersion: "2.1", ID: ID(i), Created: milliseconds(i.Created), Modified: milliseconds(i.Updated),
+		Type: "indicator", SpecVersion: "2.1", ID: cmp.Or(i.STIXID, ID(i)),
+		Created: milliseconds(i.Created), Modified: milliseconds(i.Updated),
 		Revoked: i.Withdrawn, Name: i.Value, Description: i.Reason, Pattern: patternOf(i.Type, i.Value), PatternType: "stix",
 		ValidFrom: milliseconds(i.Created),
 	}

@@ -37,6 +37,7 @@ var rulesDigests = map[int]string{
 	4: "9791822372e1cba7",
 	5: "64e3b6f3188ff43d",
 	6: "47cc23ab317bf49c",
+	7: "ef87bcc25fc0f037",
 }
 
 func TestChangedRulesHaveNewNumber(t *testing.T) {

@@ -401,3 +401,22 @@ func init() {
 		})
 	}
 }
+
+func init() {
+	type call = func(context.Context, *store.Store) error
+	moreCalls["UnmarkExcluded"] = []call{func(ctx context.Context, s *store.Store) error {
+		return s.UnmarkExcluded(ctx, "site-b", []string{"1"})
+	}}
+	moreCalls["ExcludedCopies"] = []call{func(ctx context.Context, s *store.Store) error {
+		_, err := s.ExcludedCopies(ctx, "site-c")
+		return err
+	}}
+	moreCalls["AlertsOfFindings"] = []call{func(ctx context.Context, s *store.Store) error {
+		_, err := s.AlertsOfFindings(ctx, []string{"1"})
+		return err
+	}}
+	moreCalls["TakeBackCopies"] = []call{func(ctx context.Context, s *store.Store) error {
+		_, err := s.TakeBackCopies(ctx, "site-a", 0, dbtest.T0)
+		return err
+	}}
+}

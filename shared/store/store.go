@@ -48,8 +48,8 @@
 // TrustedKeys, TrustedKeysOf, UnconfirmedKeys, UnpinKey, Violations.
 //
 // [AlertTables] is [alertdb.Tables], for single alerts with their records and assets: AddMarkKeys, AdvanceTotals,
-// Alert, AlertAssets, AlertByOrigin, AlertsByOrigin, AlertsOf, CountAlertsOf, DeleteFindings, FindStored,
-// IDsWithSource, LocalVersions, MarkExcluded, Occurrences.
+// Alert, AlertAssets, AlertByOrigin, AlertsByOrigin, AlertsOf, AlertsOfFindings, CountAlertsOf, DeleteFindings,
+// FindStored, IDsWithSource, LocalVersions, MarkExcluded, Occurrences, UnmarkExcluded.
 //
 // [FunctionTables] is [functiondb.Tables], for own functions, their calls and their results: AddCalls, AddResults,
 // AddScheduledCall, ClaimFunction, DeleteCalls, DueCalls, ExpireCalls, FunctionCall, FunctionStatuses, IsCurrent,
@@ -68,7 +68,8 @@
 // [DeliveryTables] is [deliverydb.Tables], for rejections, reconciliations, stalled deliveries and drills:
 // BacklogDrops, ChangedCopies, ConfirmReconciliations, CountExcluded, CountPeerRejections, CountReceived,
 // CountRejectedByPeers, CountShareable, CountSharedBetween, CountUnacknowledged, DeletePeerRejections,
-// DeleteRejectedAlerts, DeliveryGaps, DeliveryWatches, Drills, EachReceived, EachShared, ForgetResends, LastCatchUp,
+// DeleteRejectedAlerts, DeliveryGaps, DeliveryWatches, Drills, EachOpenShared, EachReceived, EachShared,
+// ExcludedCopies, ForgetResends, LastCatchUp,
 // LastReconciliation, LocalStates, NewestShared, OldChanges, OpenCopies, PeerRejections, ReceivedVersions,
 // Reconciliations, RecordCatchUp, RecordDeliveryRepair, RecordDrop, RecordExcluded, RecordPeerRejections,
 // RecordReconciliation, RejectedAlerts, RejectingPeers, Resend, SaveDeliveryWatches, SaveDrill, SaveRejectedAlerts,
@@ -76,7 +77,7 @@
 //
 // [AudienceTables] is [audiencedb.Tables], for the work without the origin of an alert: Absent, AsReader,
 // AudienceStatement, CompareGates, EachSigned, LimitSigned, Presence,
-// ReceiveStatements, SignedMessages, StateAudiences, StatementSince.
+// ReceiveStatements, SignedMessages, StateAudiences, StatementSince, WidenedAt.
 //
 // [NotifyTables] is [notifydb.Tables], for notifications and their targets: AddNotifications, ChangeTarget,
 // DeleteNotifications, FinishAttempt, FinishMessage, HasPendingNotifications, KnownProblems, LastRecordOf,
@@ -120,7 +121,7 @@
 // [UpkeepTables] is [upkeep.Tables], for deleting sites and old alerts, lost restrictions and the shift report:
 // AcceptRebuilt, AwaitRebuilt, ChangePerson, CountRows, DeleteAlertsClosedAtOrigin, DeleteClosedAlerts,
 // DeleteMutedAlerts, Erase, EraseDue, Erasure, FinishErasure, ForgetSite, ImportReceipts, ImportRestriction,
-// MigrateReporting, RetireSite, ShiftReport, StartRestrictions.
+// MigrateReporting, RetireSite, ShiftReport, StartRestrictions, TakeBackCopies.
 package store
 
 import (

@@ -284,3 +284,19 @@ type (
 	// ChangedAlert is its result for one of them.
 	ChangedAlert = intake.ChangedAlert
 )
+
+// IsErasedIn reports whether a message of a stream contains content that an erasure removes.
+func IsErasedIn(message []byte, erasure federation.Entry) bool {
+	return erasure.IsErasedIn(message) || indicatordb.IsErasedIn(message, erasure)
+}
+
+// HasErasedReason reports whether the copy of a restriction has a reason that an erasure removes.
+func HasErasedReason(message []byte, erasure federation.Entry) bool {
+	return upkeep.HasErasedReason(message, erasure)
+}
+
+// TimelineMessages returns the messages with the events about alerts that cause no notification and no call. The
+// parameter batch is unique for the transaction.
+func TimelineMessages(own federation.SiteID, at time.Time, alertIDs []string, batch string) []Outgoing {
+	return outboxdb.TimelineMessages(own, at, alertIDs, batch)
+}

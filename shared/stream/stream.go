@@ -50,7 +50,7 @@ func Alerts(site federation.SiteID, l Limits) jetstream.StreamConfig {
 // Events returns the configuration of the stream with a site's events, from which a reconnecting client resumes.
 func Events(site federation.SiteID) jetstream.StreamConfig {
 	c := base(subject.EventStream(site), "events of "+string(site)+", for the console and the API",
-		Limits{MaxAge: 24 * time.Hour, MaxBytes: 256 << 20})
+		Limits{MaxAge: 7 * 24 * time.Hour, MaxBytes: 256 << 20})
 	c.Subjects = []string{subject.Events(site)}
 	c.Duplicates = 10 * time.Minute
 	c.AllowAtomicPublish = true

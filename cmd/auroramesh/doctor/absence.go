@@ -14,7 +14,7 @@ func absence(ctx context.Context, p *probe) (findings []Finding) {
 		return unreadable("the gaps of deliveries", err)
 	}
 	for _, peer := range slices.Sorted(maps.Keys(gaps)) {
-		if g := gaps[peer]; g.Closed > 0 || p.Now().Sub(g.FoundAt) > droppedRecently {
+		if g := gaps[peer]; g.Closed+g.Open > 0 || p.Now().Sub(g.FoundAt) > droppedRecently {
 			p.notes = append(p.notes, fmt.Sprintf("After a long time without %s, this site %s.", peer, g))
 		} else {
 			findings = append(findings, Finding{

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -36,12 +35,6 @@ func notifications(ctx context.Context, p *probe) []Finding {
 	for _, t := range states {
 		groupFor := time.Duration(file.Targets[t.Name].GroupFor)
 		findings = append(findings, asFindings(problems.OfTarget(t, groupFor, p.Now()))...)
-		if t.LastDroppedAt != nil && p.Now().Sub(*t.LastDroppedAt) < droppedRecently {
-			findings = append(findings, Finding{
-				fmt.Sprintf("notifications for %s were dropped, last at %s", t.Name, t.LastDroppedAt.UTC().Format(time.DateTime)),
-				"Look at the alerts of that time in the console. The log of the function notify contains the reason.",
-			})
-		}
 	}
 	return findings
 }

@@ -2,8 +2,6 @@ package doctor
 
 import (
 	"context"
-	"fmt"
-	"time"
 
 	"github.com/auroramesh/auroramesh/app/fncreds"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
@@ -12,9 +10,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
-
-// expiredFor is the time for which expired events are reported.
-const expiredFor = 24 * time.Hour
 
 // ownFunctions checks that each own function does its work, and has lost no events recently.
 func ownFunctions(ctx context.Context, p *probe) []Finding {
@@ -28,7 +23,7 @@ func ownFunctions(ctx context.Context, p *probe) []Finding {
 			findings = append(findings, wrong...)
 			continue
 		}
-		findings = append(findings, ownFunctionFindings(f, p.Now())...)
+		findings = append(findings, asFindings(problems.OfFunction(f, p.Now()))...)
 	}
 	return findings
 }
@@ -48,17 +43,4 @@ func outdatedCredentials(p *probe, f federation.FunctionStatus) []Finding {
 			"Repeat auroramesh functions add "+f.Name+" with all its flags. Then replace each copy of the file, and start it.")
 	}
 	return nil
-}
-
-func ownFunctionFindings(f federation.FunctionStatus, now time.Time) (findings []Finding) {
-	findings = asFindings(problems.OfFunction(f))
-	if at := f.LastExpiredAt; at != nil && now.Sub(*at) < expiredFor {
-		findings = append(findings, Finding{
-			fmt.Sprintf("the own function %s has missed events that expired, the last one at %s; expired events: %d", f.Name,
-				at.UTC().Format(time.RFC3339), f.Expired),
-			"Run it over the alerts that it has missed: auroramesh functions replay " + f.Name + " --query 'received:>3d'. " +
-				"This finding ends a day after the last event has expired.",
-		})
-	}
-	return findings
 }

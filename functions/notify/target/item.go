@@ -64,7 +64,8 @@ const maxValues = 10
 // Matches reports whether the rule selects an alert. No rule selects a muted one.
 func (r AlertRule) Matches(a federation.Alert) bool {
 	a.Source = a.Sensor() // sources names only sensors, and origins names this site only as "local"
-	return !a.IsMuted() && query.OfSensors(r.MinSeverity, r.Sources, r.Origins).MatchesEvent("", a)
+	isQuiet := a.IsMuted() || a.IsBackfilled()
+	return !isQuiet && query.OfSensors(r.MinSeverity, r.Sources, r.Origins).MatchesEvent("", a)
 }
 
 // WantsLink reports whether the target is notified of a new status of a link.

@@ -85,6 +85,7 @@ func sum(earlier, part ask.IndicatorsImported) ask.IndicatorsImported {
 	part.Added += earlier.Added
 	part.Withdrawn += earlier.Withdrawn
 	part.Excluded += earlier.Excluded
+	part.Restricted += earlier.Restricted
 	if p := part.Preview; p != nil {
 		before := cmp.Or(earlier.Preview, &ask.ImportPreview{})
 		first := func(a, b []string) []string { return slices.Concat(a, b)[:min(len(a)+len(b), maxNamed)] }

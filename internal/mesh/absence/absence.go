@@ -4,9 +4,11 @@ package absence
 
 import (
 	"cmp"
+	"strconv"
 	"time"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -48,6 +50,8 @@ type Page struct {
 	LostSince time.Time `json:"lost_since,omitzero"`
 	// Lost has the IDs of the copies that the peer is to return.
 	Lost []string `json:"lost,omitempty"`
+	// Admitted has the IDs of the copies that the gate admits.
+	Admitted []string `json:"admitted,omitempty"`
 }
 
 // Change is the newest version of an alert.
@@ -60,4 +64,41 @@ type Change struct {
 	IsRetracted bool `json:"retracted,omitempty"`
 	// DeletedAs is the last status of an alert that retention has deleted, so that the origin cannot send it.
 	DeletedAs federation.AlertStatus `json:"deleted_as,omitempty"`
+}
+
+// MaxOpen is the highest number of old open alerts that an origin lists.
+const MaxOpen = 10_000
+
+// Open returns the endpoint at which an origin lists its open alerts for a peer, newest first.
+func Open(peer federation.SiteID) function.Endpoint[OpenQuery, OpenPage] {
+	const name = "open"
+	return function.Endpoint[OpenQuery, OpenPage]{
+		Function: ask.Reconcile, Name: name, Doc: "list the open alerts that are older than the backfill period",
+		Asker:   subject.ReconcilePeer,
+		Subject: func(origin federation.SiteID) string { return subject.Reconcile(origin, peer, name) },
+	}
+}
+
+// OpenQuery selects the open alerts that were raised before a position.
+type OpenQuery struct {
+	Before federation.Mark `json:"before"`
+	Listed int             `json:"listed"` // number of the alerts on the earlier pages
+}
+
+// Validate returns an error for values that no site sends.
+func (q OpenQuery) Validate() error {
+	var wrong fault.Fields
+	if q.Listed < 0 || q.Listed > MaxOpen {
+		wrong.Add("listed", strconv.Itoa(q.Listed), "a whole number up to "+strconv.Itoa(MaxOpen))
+	}
+	return cmp.Or(wrong.Err("the request is not valid"),
+		ask.CompareQuestion{Span: federation.Span{After: q.Before, Until: q.Before.At}}.Validate())
+}
+
+// OpenPage is a part of the open alerts.
+type OpenPage struct {
+	Alerts []Change         `json:"alerts"`
+	Next   *federation.Mark `json:"next,omitempty"` // nil on the last page
+	// Omitted describes the alerts beyond [MaxOpen], on the last page.
+	Omitted *federation.DeliveryGap `json:"omitted,omitempty"`
 }

@@ -59,7 +59,7 @@ func (p *probe) ownFunctions(ctx context.Context) (all []problem, _ error) {
 	}
 	list, err := function.Ask(ctx, p.Bus, p.own, ask.OwnFunctions, ask.FunctionsRequest{})
 	for _, f := range list.Items {
-		all = append(all, problems.OfFunction(f)...)
+		all = append(all, problems.OfFunction(f, p.Now())...)
 	}
 	return p.unlessStopped(ctx, ask.Invoke, all, err)
 }

@@ -121,15 +121,32 @@ func OfSilentSensor(name, target string, last time.Time) Problem {
 	}
 }
 
-// OfFunction returns a problem if an own function does not do its work.
-func OfFunction(f federation.FunctionStatus) []Problem {
+// givenUpFor is how long a notification or a call that was given up stays a problem.
+const givenUpFor = 24 * time.Hour
+
+// givenUp returns a sentence with the number of notifications or calls that were given up, if the last one is recent.
+func givenUp(what string, total int64, last *time.Time, now time.Time) string {
+	if last == nil || now.Sub(*last) > givenUpFor {
+		return ""
+	}
+	return fmt.Sprintf(" %s that were given up after seven days: %d.", what, total)
+}
+
+// OfFunction returns a problem if an own function does not do its work, or has recently missed events.
+func OfFunction(f federation.FunctionStatus, now time.Time) []Problem {
+	missed := givenUp("Events", f.Expired, f.LastExpiredAt, now)
 	p := Problem{
 		Kind: OwnFunction, Subject: f.Name, Title: "The own function " + f.Name,
-		Detail: fmt.Sprintf("Waiting events: %d.", f.Waiting),
+		Detail: fmt.Sprintf("Waiting events: %d.", f.Waiting) + missed,
 	}
 	switch f.State {
 	case federation.FunctionOK:
-		return nil
+		if missed == "" {
+			return nil
+		}
+		p.Title += " has missed events"
+		p.NextStep = "Run it over the alerts that it has missed: auroramesh functions replay " + f.Name +
+			" --query 'received:>14d'. This problem ends a day after the last event has expired."
 	case federation.FunctionNoReplica:
 		p.Title += " has no replica"
 		p.NextStep = "Start it: auroramesh functions run " + f.Name + " -- COMMAND. If it is not needed any more, " +
@@ -154,6 +171,7 @@ func OfTarget(t federation.NotificationTarget, groupFor time.Duration, now time.
 		Subject: t.Name, Title: "Notifications for " + t.Name, Detail: "The target does not accept them.",
 		NextStep: "Check the target with auroramesh notify test " + t.Name + ". The site keeps trying.",
 	}
+	dropped := givenUp("Notifications", int64(t.Dropped), t.LastDroppedAt, now)
 	switch oldest := t.OldestPendingAt; {
 	case t.FailingSince != nil:
 		p.Kind, p.Title, p.Since, p.Quote = Target, p.Title+" fail", *t.FailingSince, t.Error
@@ -161,9 +179,13 @@ func OfTarget(t federation.NotificationTarget, groupFor time.Duration, now time.
 		p.Kind, p.Title = TargetBehind, p.Title+" are late"
 		p.Detail = "The oldest has waited for " + meshmap.Duration(now.Sub(*oldest)) + "."
 		p.NextStep = "Check that the target answers quickly, or select fewer alerts for it."
+	case dropped != "":
+		p.Kind, p.Title, p.Since = Target, p.Title+" were given up", *t.LastDroppedAt
+		p.Detail, p.NextStep = "The target accepts new ones.", "Check the queue for alerts that nobody has seen."
 	default:
 		return nil
 	}
+	p.Detail += dropped
 	if t.Pending > 0 {
 		p.Detail += fmt.Sprintf(" Pending notifications: %d.", t.Pending)
 	}

@@ -20,9 +20,21 @@ type Rules struct {
 type rule struct {
 	Gate  federation.Gate `json:"gate"`
 	Since int64           `json:"since"` // number of the last change that made the gate stricter
+	// Widened is the number of the last change after which the gate admits more, or 0.
+	Widened int64 `json:"widened,omitempty"`
 }
 
-func (r rule) equal(o rule) bool { return r.Since == o.Since && r.Gate.Equal(o.Gate) }
+func (r rule) equal(o rule) bool {
+	return r.Since == o.Since && r.Widened == o.Widened && r.Gate.Equal(o.Gate)
+}
+
+// WidenedAt returns when the gate of a peer has last become wider, or zero.
+func (r Rules) WidenedAt(peer federation.SiteID) time.Time {
+	if number := r.of(peer).Widened; number > 0 {
+		return time.UnixMicro(number).UTC()
+	}
+	return time.Time{}
+}
 
 func (r Rules) of(peer federation.SiteID) rule {
 	if own, ok := r.Peers[peer]; ok {
@@ -42,7 +54,11 @@ func (r Rules) Next(gates federation.Gates, at time.Time) Rules {
 		if isLost || isStricter(now, was.Gate) {
 			was.Since = next.Number
 		}
-		return rule{now.WithoutHold(), was.Since}
+		if r.Number > 0 && AdmitsMore(now, was.Gate) {
+			was.Widened = next.Number
+		}
+		was.Gate = now.WithoutHold()
+		return was
 	}
 	next.Default = change(r.Default, gates.Default)
 	for _, peer := range slices.AppendSeq(slices.Collect(maps.Keys(gates.Peers)), maps.Keys(r.Peers)) {

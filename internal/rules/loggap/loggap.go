@@ -127,6 +127,15 @@ func (g *Gaps) Join(floor int64, gate federation.Gate, since, at time.Time) {
 	}
 }
 
+// ForgetGates handles a restore of this site. The peer may have alerts through gates that the backup does not know.
+func (g *Gaps) ForgetGates(at time.Time) {
+	widest := FormerGate{Gate: federation.Gate{MinSeverity: federation.Info}, Until: at, Position: g.Confirmed}
+	for _, f := range g.Former {
+		widest.Position = min(widest.Position, f.Position)
+	}
+	g.Former = []FormerGate{widest}
+}
+
 // StartReturn starts the task for a restored peer again. It runs last, because it takes longest.
 func (g *Gaps) StartReturn(after int64) {
 	if len(g.Tasks) > 0 && g.Tasks[0].Kind == Return {

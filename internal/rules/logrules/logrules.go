@@ -19,7 +19,8 @@ import (
 //	4  version 0.4.0: the own values of a case
 //	5  version 0.5.0: indicators that are only watched, or confirmed for block lists
 //	6  recalls of indicators, the mute rules of a policy that match networks, and who has added an alert to a case
-const Current = 6
+//	7  the erasure of an indicator, and the owners that stay at their site
+const Current = 7
 
 // OfCases is the newest number that has changed how a case is merged. A case names this number, so that an older
 // version can verify it although other rules have changed.

@@ -73,6 +73,7 @@ type tracking struct {
 	Erased        federation.ErasureTarget  `json:"erased,omitempty"`
 	OriginMuted   bool                      `json:"origin_muted,omitempty"`
 	ExcludedAt    *time.Time                `json:"excluded_at,omitempty"`
+	IsBackfilled  bool                      `json:"backfilled,omitempty"`
 	Audience      *federation.AlertAudience `json:"audience,omitempty"`
 }
 
@@ -102,6 +103,7 @@ func RowOf(a federation.Alert) Row {
 	if o := a.Origin; o != nil {
 		r.OriginSite, r.OriginName, r.OriginAlertID, r.OriginStatus = &o.SiteID, &o.SiteName, &o.AlertID, &o.Status
 		r.OriginSource, r.Tracking.V.OriginMuted, r.Tracking.V.ExcludedAt = &o.Source, o.Muted, o.ExcludedAt
+		r.Tracking.V.IsBackfilled = o.IsBackfilled
 		r.RaisedAt, r.ReceivedAt, r.OriginUpdatedAt = sqldb.Stamp(o.RaisedAt), sqldb.Stamp(o.ReceivedAt),
 			sqldb.Stamp(o.UpdatedAt)
 	}
@@ -137,7 +139,7 @@ func (r Row) Alert() federation.Alert {
 		a.Origin = &federation.Origin{
 			SiteID: *r.OriginSite, SiteName: *r.OriginName, AlertID: *r.OriginAlertID, Status: *r.OriginStatus,
 			RaisedAt: r.RaisedAt.Time, ReceivedAt: r.ReceivedAt.Time, UpdatedAt: r.OriginUpdatedAt.Time,
-			Muted: r.Tracking.V.OriginMuted, ExcludedAt: r.Tracking.V.ExcludedAt,
+			Muted: r.Tracking.V.OriginMuted, ExcludedAt: r.Tracking.V.ExcludedAt, IsBackfilled: r.Tracking.V.IsBackfilled,
 		}
 		if r.OriginSource != nil {
 			a.Origin.Source = *r.OriginSource

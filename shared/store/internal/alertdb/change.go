@@ -81,8 +81,8 @@ func Replace(ctx context.Context, tx bun.IDB, p *sqldb.Pipe, at time.Time, chang
 // SaveStatus writes the columns that a change of the status changes at a locked alert.
 func SaveStatus(ctx context.Context, tx bun.IDB, a federation.Alert) error {
 	row := RowOf(a)
-	_, err := tx.NewUpdate().Model(&row).Column("status", "closed_at", "updated_at", "tracking", "attention_at").WherePK().
-		Exec(ctx)
+	_, err := tx.NewUpdate().Model(&row).
+		Column("status", "closed_at", "updated_at", "tracking", "attention_at", "share_at").WherePK().Exec(ctx)
 	return err
 }
 
@@ -198,9 +198,25 @@ func SaveErased(ctx context.Context, tx bun.IDB, a federation.Alert) error {
 	return err
 }
 
+// IsExcluded selects the alerts that have the mark of [Tables.MarkExcluded].
+func IsExcluded() sqldb.Condition { return bun.SafeQuery("tracking LIKE ?", `%"excluded_at"%`) }
+
+// IsBackfilled selects the alerts with [federation.Origin.IsBackfilled].
+func IsBackfilled() sqldb.Condition { return bun.SafeQuery("a.tracking LIKE ?", `%"backfilled":true%`) }
+
 // MarkExcluded stores that an origin sends no further versions of the alerts with the given IDs there. It writes only
 // those that lack this mark. The next version of an alert removes it.
 func (s Tables) MarkExcluded(ctx context.Context, origin federation.SiteID, ids []string, at time.Time) error {
+	return s.setExcluded(ctx, origin, ids, bun.SafeQuery("NOT (?)", IsExcluded()), &at)
+}
+
+// UnmarkExcluded undoes [Tables.MarkExcluded].
+func (s Tables) UnmarkExcluded(ctx context.Context, origin federation.SiteID, ids []string) error {
+	return s.setExcluded(ctx, origin, ids, IsExcluded(), nil)
+}
+
+func (s Tables) setExcluded(ctx context.Context, origin federation.SiteID, ids []string, differs sqldb.Condition,
+	at *time.Time) error {
 	if len(ids) == 0 {
 		return nil
 	}
@@ -211,12 +227,12 @@ func (s Tables) MarkExcluded(ctx context.Context, origin federation.SiteID, ids 
 	return s.db.Write(ctx, "marking excluded alerts of "+string(origin), func(ctx context.Context, tx bun.Tx) error {
 		var rows []Row
 		q := tx.NewSelect().Model(&rows).Column("id", "tracking").Where("dedup_hash IN ?", bun.Tuple(hashes)).
-			Where("tracking NOT LIKE ?", `%"excluded_at"%`).Order("origin_alert_id")
+			Where("?", differs).Order("origin_alert_id")
 		if err := sqldb.ForUpdateSkipping(q).Scan(ctx); err != nil {
 			return err
 		}
 		for _, r := range rows {
-			r.Tracking.V.ExcludedAt = &at
+			r.Tracking.V.ExcludedAt = at
 			if _, err := tx.NewUpdate().Model(&r).Column("tracking").WherePK().Exec(ctx); err != nil {
 				return err
 			}

@@ -51,6 +51,12 @@ func (s Tables) CompareGates(ctx context.Context, own federation.SiteID, gates f
 	return now, err
 }
 
+// WidenedAt returns when [Tables.CompareGates] has last found that the gate of a peer admits more, or zero.
+func (s Tables) WidenedAt(ctx context.Context, peer federation.SiteID) (time.Time, error) {
+	rules, _, err := restrictiondb.Newest[audience.Rules](ctx, s.db.Reader, restrictiondb.KeyAudience)
+	return rules.WidenedAt(peer), sqldb.Failed("reading the earlier gates", err)
+}
+
 // StateAudiences makes a new statement of this site if its gates, its hold, its peers or its key have changed. The site
 // log then gets a new position, so that the peers read the statement after the next heartbeat. If it only adds a
 // peer, and that heartbeat contains it, the position stays.

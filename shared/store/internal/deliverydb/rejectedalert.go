@@ -55,7 +55,7 @@ func DeleteGateRejections(ctx context.Context, tx bun.IDB, origin federation.Sit
 		return nil
 	}
 	_, err := tx.NewDelete().Model((*RejectedRow)(nil)).Where("origin_site = ?", origin).
-		Where("rule <> ?", RuleDeadLetter).Exec(ctx)
+		Where("rule NOT IN (?, ?)", RuleDeadLetter, RuleRetention).Exec(ctx)
 	return err
 }
 
@@ -141,7 +141,7 @@ func (s Tables) DeleteRejectedAlerts(ctx context.Context, before, comparedFrom t
 	err = s.db.Write(ctx, "deleting old rejected alerts", func(ctx context.Context, tx bun.Tx) error {
 		n, err = sqldb.DeleteSome[RejectedRow](ctx, tx, func(q *bun.SelectQuery) *bun.SelectQuery {
 			return q.Where("at < ?", sqldb.Stamp(before)).Where("raised_at < ?", sqldb.Stamp(comparedFrom)).
-				Order("at").Limit(int64(limit))
+				Where("rule <> ?", RuleRetention).Order("at").Limit(int64(limit))
 		})
 		return err
 	})

@@ -68,7 +68,7 @@ func (r indicatorRow) indicator() federation.Indicator {
 		Site: r.Site, Type: r.Type, Value: r.Value, Reason: r.Reason, List: r.List, TLP: r.TLP, Person: r.Person,
 		Verified: r.Verified, Until: r.Until.Time, Withdrawn: r.Withdrawn, Created: r.CreatedAt.Time,
 		Updated: r.UpdatedAt.Time, Added: r.AddedAt.Time, Sightings: []federation.Sighting{}, WatchOnly: r.WatchOnly,
-		Confirmed: r.Confirmed,
+		Confirmed: r.Confirmed, STIXID: r.STIXID,
 	}
 }
 
@@ -101,13 +101,18 @@ func (s Tables) AddIndicators(ctx context.Context, own federation.SiteID, all []
 	return changed, err
 }
 
-// WithStoredLabels returns the indicators with the labels that [Tables.AddIndicators] would give them.
+// WithStoredLabels returns the indicators with the labels that [Tables.AddIndicators] would give them. Those that
+// the peers have already also get their STIX ID.
 func (s Tables) WithStoredLabels(ctx context.Context, own federation.SiteID,
 	all []federation.Indicator) ([]federation.Indicator, error) {
 	stored, err := readIndicators(ctx, s.db.Reader, own, all)
 	all = slices.Clone(all)
 	for n, i := range all {
-		all[n].TLP = cmp.Or(i.TLP, stored[indicatorID(own, i.Type, i.Value)].TLP).OrDefault()
+		r := stored[indicatorID(own, i.Type, i.Value)]
+		all[n].TLP = cmp.Or(i.TLP, r.TLP).OrDefault()
+		if r.TLP.Shareable() {
+			all[n].STIXID = r.STIXID
+		}
 	}
 	return all, sqldb.Failed("reading the labels of indicators", err)
 }
@@ -214,6 +219,7 @@ func applyChanges(ctx context.Context, tx bun.Tx, head *logdb.Head, own federati
 		return err
 	}
 	isChanged := map[string]bool{}
+	var revocations []indicatorRow
 	for _, e := range entries {
 		for _, i := range changesIn(e) {
 			r := indicatorRowOf(i)
@@ -233,6 +239,9 @@ func applyChanges(ctx context.Context, tx bun.Tx, head *logdb.Head, own federati
 				} else if was.isForgotten() || was.EntryID == endedHere { // STIX revokes for ever, so the indicator needs a new ID
 					r.CreatedAt = sqldb.Stamp(at)
 				}
+			}
+			if exists && was.TLP.Shareable() && !r.TLP.Shareable() { // most TAXII clients do not see it any more
+				revocations, r.CreatedAt = append(revocations, was.revocation(head, at)), sqldb.Stamp(at)
 			}
 			if r.UpdatedAt.Before(r.CreatedAt.Time) { // the clock of the site was set back
 				r.UpdatedAt = r.CreatedAt
@@ -258,7 +267,7 @@ func applyChanges(ctx context.Context, tx bun.Tx, head *logdb.Head, own federati
 			rows[i].SearchAt = sqldb.Stamp(at)
 		}
 	}
-	return replaceIndicators(ctx, tx, rows)
+	return replaceIndicators(ctx, tx, append(rows, revocations...))
 }
 
 // replaceIndicators stores rows, and replaces existing ones.

@@ -67,6 +67,9 @@ func selectIndicators(sel *bun.SelectQuery, q federation.IndicatorQuery, at time
 	default:
 		sel = sel.Where("NOT withdrawn").Where("until > ?", sqldb.Stamp(at))
 	}
+	if isActive := q.State == "" || q.State == federation.IndicatorsActive; !isActive && !q.HasRevocations {
+		sel = sel.Where("?", isNoRevocation())
+	}
 	if q.Site != "" {
 		sel = sel.Where("site = ?", q.Site)
 	}

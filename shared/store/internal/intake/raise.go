@@ -227,21 +227,32 @@ func (s Tables) HasPendingVersions(ctx context.Context) (bool, error) {
 }
 
 // lockDueAlerts returns up to limit alerts whose next version is due. Those with a time beyond
-// [federation.MaxShareDelay] are due too, unless they wait for a recovery. It uses one query for each end of the index.
+// [federation.MaxShareDelay] are due too. It uses one query for each end of the index.
+//
+// After a restore, a version of old content would replace the newer one at the peers. So the versions that were pending
+// in the backup, and those of restored restrictions, wait until all peers have returned their alerts. A restriction
+// without content waits only for the end of the recovery.
 func lockDueAlerts(ctx context.Context, db bun.IDB, at time.Time, limit int) ([]alertdb.Row, error) {
-	var due, ahead []alertdb.Row
-	q := db.NewSelect().Model(&due).Where("share_at <= ?", sqldb.Stamp(at)).Order("share_at").Limit(int64(limit))
-	if err := sqldb.ForUpdateSkipping(q).Scan(ctx); err != nil || len(due) == limit {
-		return due, err
-	}
-	isRecovering, err := recoverydb.IsRecovering(ctx, db)
+	state, err := recoverydb.ReadState(ctx, db)
 	if err != nil {
 		return nil, err
 	}
+	var due, ahead []alertdb.Row
+	q := db.NewSelect().Model(&due).Where("share_at <= ?", sqldb.Stamp(at)).Order("share_at").Limit(int64(limit))
+	if state.Last.IsOpen() || len(state.Last.Silent) > 0 {
+		q = q.Where("(share_at >= ?0 OR updated_at >= ?0) IS TRUE", sqldb.Stamp(state.Last.NoticedAt)) // or changed since
+	}
+	if err := sqldb.ForUpdateSkipping(q).Scan(ctx); err != nil || len(due) == limit {
+		return due, err
+	}
 	q = db.NewSelect().Model(&ahead).Where("share_at > ?", sqldb.Stamp(at.Add(federation.MaxShareDelay))).
 		Order("share_at").Limit(int64(limit - len(due)))
-	if isRecovering {
-		q = q.Where("share_at < ?", sqldb.Stamp(at.Add(federation.RecoveryDelay/2)))
+	isNotRestored := bun.SafeQuery("share_at < ?", sqldb.Stamp(at.Add(federation.RecoveryDelay/2)))
+	if state.IsRecovering() {
+		q = q.Where("?", isNotRestored)
+	} else if len(state.Last.Silent) > 0 {
+		q = q.Where("(? OR retracted_at IS NOT NULL OR tlp IN (?, ?)) IS TRUE", isNotRestored, federation.TLPAmberStrict,
+			federation.TLPRed)
 	}
 	err = sqldb.ForUpdateSkipping(q).Scan(ctx)
 	return append(due, ahead...), err

@@ -174,6 +174,9 @@ func (u *update) save(ctx context.Context) error {
 	if err := logdb.ShareEntries(ctx, u.tx, u.changes...); err != nil {
 		return err
 	}
+	if err := logdb.ShareOwners(ctx, u.tx, u.Own, u.changes, u.At); err != nil {
+		return err
+	}
 	if err := logdb.AppendStatuses(ctx, u.p, u.Own, u.statuses, u.At); err != nil {
 		return err
 	}

@@ -97,6 +97,7 @@ func noteJoin(ctx context.Context, tx bun.Tx, row *logdb.PeerRow, period time.Du
 func noteRestore(ctx context.Context, tx bun.Tx, row *logdb.PeerRow, read int64, at time.Time) error {
 	g := &row.Gaps.V
 	g.Tasks = append(g.Tasks, loggap.Task{Kind: loggap.Range, After: g.Confirmed, Upto: read})
+	g.ForgetGates(at)
 	g.Loss = loggap.Loss{After: g.Confirmed, Previous: row.Recovery}
 	row.Sent, row.Recovery = read, at.UnixMicro()
 	// Ask the peer now for the lost entries, even if its log has not changed.

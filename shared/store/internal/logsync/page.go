@@ -3,6 +3,7 @@ package logsync
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 
 	"github.com/uptrace/bun"
@@ -103,12 +104,50 @@ func nextOffers(ctx context.Context, tx bun.Tx, own federation.SiteID, row *logd
 	if err := applyRebuilds(ctx, tx, own, peer, q.Reader, offers); err != nil {
 		return nil, err
 	}
+	isTakenBack, err := takenBackCopies(ctx, tx, own, offers)
+	if err != nil {
+		return nil, err
+	}
 	for i, o := range offers {
-		if isWithheld(o.Entry(), gate) {
+		if isWithheld(o.Entry(), gate) || isTakenBack[o.ID] {
 			offers[i].isForPeer, offers[i].isDeferred = false, false
 		}
 	}
 	return offers, nil
+}
+
+// takenBackCopies returns the IDs of those offers for the peer that copy an alert to a case, although this site knows
+// that the alert must not leave its origin any more. The origin then erases these entries.
+func takenBackCopies(ctx context.Context, tx bun.IDB, own federation.SiteID, offers []offer) (map[string]bool, error) {
+	entriesOf := map[string][]string{} // by the ID of a local alert, or by the dedup hash of another one
+	var ids, hashes []string
+	for _, o := range offers {
+		var b federation.CaseAlertBody
+		if !o.isForPeer || o.Kind != federation.EntryCaseAlert || json.Unmarshal([]byte(o.Body), &b) != nil || b.Copy == nil {
+			continue
+		}
+		key := b.ID
+		if b.Origin == own {
+			ids = append(ids, key)
+		} else {
+			key = federation.ReplayHash(b.Origin, b.ID)
+			hashes = append(hashes, key)
+		}
+		entriesOf[key] = append(entriesOf[key], o.ID)
+	}
+	if len(entriesOf) == 0 {
+		return map[string]bool{}, nil
+	}
+	var rows []alertdb.Row
+	err := tx.NewSelect().Model(&rows).Column("id", "dedup_hash", "tlp", "retraction", "retracted_at").
+		Where("?", alertdb.IsAmong(ids, hashes)).Scan(ctx)
+	isTakenBack := map[string]bool{}
+	for _, r := range rows {
+		for _, id := range slices.Concat(entriesOf[r.ID], entriesOf[r.DedupHash]) {
+			isTakenBack[id] = !federation.CaseAudience(federation.TLPAmber).Sees(r.Alert())
+		}
+	}
+	return isTakenBack, err
 }
 
 // isWithheld reports whether a peer with the given gate must not get an entry, whatever other rules permit. A fallback

@@ -16,14 +16,14 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
-// isReturnedStatus reports whether an entry from a peer is a status change that this site has made at an alert of
-// another site, and then lost. It counts as stray until [Tables.RestoreStatuses] has applied it.
+// isReturnedStatus reports whether an entry from a peer is a status change that this site has made and then lost. It
+// counts as stray until [Tables.RestoreStatuses] has applied it.
 func isReturnedStatus(own federation.SiteID, r logdb.Row) bool {
-	return r.Site == own && r.Kind == federation.EntryStatus && r.AboutSite != ""
+	return r.Site == own && r.Kind == federation.EntryStatus
 }
 
-// RestoreStatuses sets the status of each alert of a peer for which entries have returned after a restore. The last
-// change at this site counts.
+// RestoreStatuses sets the status of each alert for which entries have returned after a restore. The last change at
+// this site counts.
 func (s Tables) RestoreStatuses(ctx context.Context, own federation.SiteID, at time.Time) error {
 	var rows []logdb.Row
 	if err := s.db.Reader.NewSelect().Model(&rows).Column("id", "about", "about_site", "about_id").
@@ -37,7 +37,7 @@ func (s Tables) RestoreStatuses(ctx context.Context, own federation.SiteID, at t
 			return sqldb.Failed("looking for returned statuses", err)
 		}
 		for _, r := range some {
-			if !present[r.About] || r.AboutSite == "" {
+			if !present[r.About] {
 				continue
 			}
 			if err := s.db.Write(ctx, "restoring the status of an alert", func(ctx context.Context, tx bun.Tx) error {
@@ -53,6 +53,9 @@ func (s Tables) RestoreStatuses(ctx context.Context, own federation.SiteID, at t
 func restoreStatus(ctx context.Context, tx bun.Tx, own federation.SiteID, r logdb.Row, at time.Time) error {
 	var row alertdb.Row
 	q := tx.NewSelect().Model(&row).Where("dedup_hash = ?", federation.ReplayHash(r.AboutSite, r.AboutID))
+	if r.AboutSite == "" {
+		q = tx.NewSelect().Model(&row).Where("id = ?", r.AboutID)
+	}
 	if err := sqldb.ForUpdate(q).Scan(ctx); err != nil {
 		return err
 	}
@@ -67,10 +70,14 @@ func restoreStatus(ctx context.Context, tx bun.Tx, own federation.SiteID, r logd
 		}
 	}
 	var change federation.StatusBody
-	if json.Unmarshal(last.Body, &change) == nil && change.To.Valid() && change.To != row.Status {
+	isDifferent := json.Unmarshal(last.Body, &change) == nil && change.To.Valid() && change.To != row.Status
+	if isDifferent && (r.AboutSite != "" || row.Alert().HasLostStatus(last.At)) {
 		a, err := row.Alert().Apply(federation.AlertPatch{Status: change.To}, sqldb.Latest(last.At, row.UpdatedAt.Time))
 		if err != nil {
 			return err
+		}
+		if a.Origin == nil { // SaveStatus keeps the version
+			a = a.Postpone(at)
 		}
 		event := federation.Event{Kind: federation.AlertUpdated, At: sqldb.Stamp(at).Time, Alert: &a}
 		if err := errors.Join(alertdb.SaveStatus(ctx, tx, a),

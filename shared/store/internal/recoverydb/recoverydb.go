@@ -80,9 +80,8 @@ type stateRow struct {
 
 // RecoveryState returns the state.
 func (s Tables) RecoveryState(ctx context.Context) (State, error) {
-	row := stateRow{One: 1}
-	err := s.db.Reader.NewSelect().Model(&row).WherePK().Scan(ctx)
-	return row.State.V, sqldb.Failed("reading the state of the recovery", err)
+	state, err := ReadState(ctx, s.db.Reader)
+	return state, sqldb.Failed("reading the state of the recovery", err)
 }
 
 // ChangeRecoveryState locks the state, calls change and stores the result.
@@ -101,19 +100,21 @@ func (s Tables) ChangeRecoveryState(ctx context.Context, change func(*State)) er
 // again. The operations of this store wait for the check and fail if it does, so it must use another store.
 func (s Tables) OnNewServer(check func() error) { s.db.Server.OnChange(check) }
 
-// IsRecovering reports whether the peers may still return versions of alerts that the database has lost.
-func IsRecovering(ctx context.Context, tx bun.IDB) (bool, error) {
+// ReadState returns the state within a transaction.
+func ReadState(ctx context.Context, tx bun.IDB) (State, error) {
 	row := stateRow{One: 1}
 	err := tx.NewSelect().Model(&row).WherePK().Scan(ctx)
-	return row.State.V.IsRestored || row.State.V.Last.IsOpen(), err
+	return row.State.V, err
 }
+
+// IsRecovering reports whether the site waits for its peers to return the versions of alerts that it has lost.
+func (s State) IsRecovering() bool { return s.IsRestored || s.Last.IsOpen() }
 
 // rereadTime is the time after a recovery in which lost records are expected again.
 const rereadTime = 48 * time.Hour
 
 // MayReread reports whether new alerts can come from records whose alerts went back with the database.
 func MayReread(ctx context.Context, tx bun.IDB, at time.Time) (bool, error) {
-	row := stateRow{One: 1}
-	err := tx.NewSelect().Model(&row).WherePK().Scan(ctx)
-	return at.Sub(row.State.V.Last.NoticedAt).Abs() < rereadTime, err
+	state, err := ReadState(ctx, tx)
+	return at.Sub(state.Last.NoticedAt).Abs() < rereadTime, err
 }

@@ -139,6 +139,45 @@ func AllOf[State any](ctx context.Context, tx bun.IDB, prefix string) ([]State, 
 	return states, nil
 }
 
+// Since returns the changes after a number whose key has a prefix, oldest first, and the last number that it has read.
+func Since(ctx context.Context, tx bun.IDB, prefix string, after int64) (all []Restriction, upto int64, err error) {
+	err = tx.NewSelect().Model((*row)(nil)).ColumnExpr("COALESCE(MAX(number), 0)").Scan(ctx, &upto)
+	if err != nil || upto == after {
+		return nil, after, err
+	}
+	if upto < after { // the database has gone back
+		after = 0
+	}
+	all, err = list(ctx, tx.NewSelect().Where("number > ? AND number <= ?", after, upto).Where("key LIKE ?", prefix+"%"))
+	return all, upto, err
+}
+
+// Rewrite replaces the state in those changes with a key for which change returns true. They are then copied again.
+func Rewrite[State any](ctx context.Context, tx bun.IDB, key string, change func(*State) bool) error {
+	var rows []row
+	if err := tx.NewSelect().Model(&rows).Where("key = ?", key).Scan(ctx); err != nil {
+		return err
+	}
+	for _, r := range rows {
+		var state State
+		if err := json.Unmarshal([]byte(r.Body), &state); err != nil {
+			return fmt.Errorf("decoding the restriction %s: %w", key, err)
+		}
+		if !change(&state) {
+			continue
+		}
+		body, err := json.Marshal(state)
+		if err != nil {
+			return fmt.Errorf("encoding the restriction %s: %w", key, err)
+		}
+		r.Body, r.Sequence = string(body), 0
+		if err := sqldb.Update(ctx, tx, &r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Import stores a change that was read from a copy. It calls apply if the database lacked the change, and has no
 // later one with the same key.
 func Import(ctx context.Context, tx bun.IDB, r Restriction, apply func() error) error {

@@ -5,6 +5,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/uptrace/bun"
+
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/querydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
@@ -31,7 +33,8 @@ type RuleCount struct {
 
 // CountRules is [Tables.TallyRows] with a count for each title. isComplete is false if some alerts are not counted.
 func (s Tables) CountRules(ctx context.Context, of querydb.Selection) (all []RuleCount, isComplete bool, err error) {
-	tallies, isComplete, err := s.tally(ctx, of, maxTallies, func(l federation.TLP) federation.TLP { return l })
+	sameLabel := func(l federation.TLP) federation.TLP { return l }
+	tallies, isComplete, err := s.tally(ctx, of, bun.SafeQuery("1 = 1"), maxTallies, sameLabel)
 	for _, t := range tallies {
 		for _, c := range t.Titles {
 			all = append(all, RuleCount{t.Origin, t.Sensor, c.Title, t.Severity, t.TLP, c.Alerts, c.AlertID, c.Since})

@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/internal/rules/rulename"
 	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/querydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/stormdb"
@@ -41,11 +42,12 @@ type tally struct {
 	assets     map[string]bool
 }
 
-// TallyRows counts the selected alerts by rule or storm, except those that their origin has muted. isComplete is false
-// if only the newest alerts are counted.
+// TallyRows counts the selected alerts by rule or storm, except those that are backfilled, or that their origin has
+// muted. isComplete is false if only the newest alerts are counted.
 func (s Tables) TallyRows(ctx context.Context,
 	of querydb.Selection) (all []alertrule.Tally, isComplete bool, err error) {
-	return s.tally(ctx, of, maxTitles, func(l federation.TLP) federation.TLP {
+	isNews := bun.SafeQuery("NOT (?)", alertdb.IsBackfilled())
+	return s.tally(ctx, of, isNews, maxTitles, func(l federation.TLP) federation.TLP {
 		if l.Shareable() {
 			return federation.TLPAmber
 		}
@@ -53,7 +55,7 @@ func (s Tables) TallyRows(ctx context.Context,
 	})
 }
 
-func (s Tables) tally(ctx context.Context, of querydb.Selection, titles int,
+func (s Tables) tally(ctx context.Context, of querydb.Selection, also sqldb.Condition, titles int,
 	labelOf func(federation.TLP) federation.TLP) (all []alertrule.Tally, isComplete bool, err error) {
 	found := map[tallyKey]*tally{}
 	err = s.db.Read(ctx, "counting alerts by rule", func(ctx context.Context, tx bun.Tx) error {
@@ -62,7 +64,7 @@ func (s Tables) tally(ctx context.Context, of querydb.Selection, titles int,
 			return err
 		}
 		isComplete, err = querydb.EachWindow(ctx, s.db, tx, of, func(alerts *bun.SelectQuery) (bool, error) {
-			err := eachTallied(ctx, of.Own, storms, alerts, func(k tallyKey, a tallied) {
+			err := eachTallied(ctx, of.Own, storms, alerts.Where("?", also), func(k tallyKey, a tallied) {
 				if k.label = labelOf(k.label); found[k] == nil {
 					found[k] = &tally{titles: map[string]alertrule.TitleCount{}, assets: map[string]bool{}}
 				}

@@ -3,6 +3,7 @@ package upkeep
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/casedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/functiondb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/indicatordb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logsync"
 	"github.com/auroramesh/auroramesh/shared/store/internal/notifydb"
@@ -93,10 +95,15 @@ func (x *eraser) obeys(ctx context.Context, e federation.Entry) (bool, error) {
 func (x *eraser) erase(ctx context.Context, e federation.Entry) error {
 	b, _ := e.Erasure()
 	var err error
-	if b.Target == federation.EraseEntry {
+	switch b.Target {
+	case federation.EraseEntry:
 		err = x.eraseEntry(ctx, e, b.Entry.Remains(e))
-	} else if err = logdb.SaveErasureKey(ctx, x.tx, e.ID, x.key); err == nil {
-		err = x.eraseAlert(ctx, e, b.Target)
+	case federation.EraseIndicator:
+		err = indicatordb.Erase(ctx, x.tx, x.head, x.own, e, x.at)
+	case federation.EraseRawLog, federation.EraseAlert:
+		if err = logdb.SaveErasureKey(ctx, x.tx, e.ID, x.key); err == nil {
+			err = x.eraseAlert(ctx, e, b.Target)
+		}
 	}
 	if err != nil {
 		return err
@@ -162,6 +169,9 @@ func (x *eraser) eraseAlert(ctx context.Context, e federation.Entry, target fede
 		if err != nil {
 			return err
 		}
+		if err := eraseReason(ctx, x.tx, id); err != nil {
+			return err
+		}
 	} else if err := x.eraseFunctionNotes(ctx, e); err != nil {
 		return err
 	}
@@ -169,7 +179,7 @@ func (x *eraser) eraseAlert(ctx context.Context, e federation.Entry, target fede
 		return nil
 	}
 	erased := x.alert.Erase(target, x.at, x.shareAt)
-	if erased.Erased == x.alert.Erased {
+	if erased.Erased == x.alert.Erased && erased.Retraction == x.alert.Retraction {
 		return nil
 	}
 	x.alert = &erased
@@ -183,6 +193,26 @@ func (x *eraser) eraseAlert(ctx context.Context, e federation.Entry, target fede
 		return err
 	}
 	return x.announce(ctx, e)
+}
+
+// eraseReason removes the reason of a retraction from the restrictions of a local alert.
+func eraseReason(ctx context.Context, tx bun.IDB, id string) error {
+	return restrictiondb.Rewrite(ctx, tx, restrictiondb.KeyAlert+id, func(r *federation.AlertRestriction) bool {
+		hasReason := r.Retraction.HasOwnReason()
+		r.Retraction = r.Retraction.Erased()
+		return hasReason
+	})
+}
+
+// HasErasedReason reports whether the copy of a restriction, as JSON, has a reason that an erasure removes.
+func HasErasedReason(message []byte, erasure federation.Entry) bool {
+	_, id, _ := erasure.Alert()
+	var change restrictiondb.Restriction
+	var r federation.AlertRestriction
+	b, _ := erasure.Erasure()
+	isOfAlert := json.Unmarshal(message, &change) == nil && change.Key == restrictiondb.KeyAlert+id
+	return b.Target == federation.EraseAlert && isOfAlert && json.Unmarshal(change.Body, &r) == nil &&
+		r.Retraction.HasOwnReason()
 }
 
 // eraseFunctionNotes erases the notes of own functions about an alert, because they can quote its raw log. It keeps

@@ -25,7 +25,7 @@ import (
 // NewErasure is the order of a person to erase content.
 type NewErasure struct {
 	Target federation.ErasureTarget
-	ID     string // of the entry, or of the alert at this site
+	ID     string // of the entry or of the alert at this site, or the STIX ID of the indicator
 	Reason string
 	// ThisSiteOnly erases only the copy of this site, which needs no right to the content.
 	ThisSiteOnly bool
@@ -36,17 +36,26 @@ type NewErasure struct {
 func (s Tables) Erase(ctx context.Context, own federation.SiteID, n NewErasure,
 	at time.Time) (federation.Erasure, error) {
 	var id string
-	var remaining int
-	err := s.db.Write(ctx, "erasing "+n.ID, func(ctx context.Context, tx bun.Tx) error {
+	var warnings []string
+	err := s.db.Write(ctx, "erasing "+n.ID, func(ctx context.Context, tx bun.Tx) (err error) {
+		if n.Target == federation.EraseIndicator {
+			id, err = orderIndicator(ctx, tx, own, n, at)
+			return err
+		}
 		about, err := aboutOf(ctx, tx, own, n)
 		if err != nil {
 			return err
 		}
 		return withEraser(ctx, tx, own, about, at, func(x *eraser) (err error) {
-			if id, err = x.order(ctx, about, n); err == nil && n.Target == federation.EraseAlert {
-				err = x.orderCopies(ctx, about, n)
+			if warnings, err = x.remainingIndicators(ctx, n); err != nil {
+				return err
 			}
-			remaining = x.remaining
+			if id, err = x.order(ctx, about, n); err == nil && n.Target == federation.EraseAlert {
+				err = x.orderCopies(ctx, about, n, func(federation.Entry) bool { return true })
+			}
+			if x.remaining > 0 {
+				warnings = append(warnings, federation.ErasureFileRemains)
+			}
 			return err
 		})
 	})
@@ -54,9 +63,7 @@ func (s Tables) Erase(ctx context.Context, own federation.SiteID, n NewErasure,
 		return federation.Erasure{}, err
 	}
 	erasure, err := s.Erasure(ctx, own, id)
-	if remaining > 0 {
-		erasure.Warning = federation.ErasureFileRemains
-	}
+	erasure.Warning = strings.Join(warnings, " ")
 	return erasure, err
 }
 
@@ -143,6 +150,12 @@ func (x *eraser) order(ctx context.Context, about string, n NewErasure) (string,
 			return e.ID, nil
 		}
 	}
+	return x.write(ctx, about, b, label)
+}
+
+// write writes an erasure, removes its content, and returns its ID.
+func (x *eraser) write(ctx context.Context, about string, b federation.ErasureBody,
+	label federation.TLP) (string, error) {
 	body, err := federation.Marshal(b)
 	if err != nil {
 		return "", fmt.Errorf("encoding an erasure: %w", err)
@@ -225,8 +238,9 @@ func erasable(e federation.Entry, entries []federation.Entry) (*federation.Erase
 	return e.Erasable()
 }
 
-// orderCopies erases the copies of an alert in all cases.
-func (x *eraser) orderCopies(ctx context.Context, about string, n NewErasure) error {
+// orderCopies erases the selected copies of an alert in all cases.
+func (x *eraser) orderCopies(ctx context.Context, about string, n NewErasure,
+	selected func(federation.Entry) bool) error {
 	var cases []string
 	if err := x.tx.NewSelect().Model((*casedb.CaseAlertRow)(nil)).Distinct().Column("case_id").
 		Where("about IN (?, ?)", about, casedb.AboutRemoved(about)).Scan(ctx, &cases); err != nil {
@@ -242,7 +256,7 @@ func (x *eraser) orderCopies(ctx context.Context, about string, n NewErasure) er
 		for _, e := range entries {
 			var b federation.CaseAlertBody
 			if e.Kind != federation.EntryCaseAlert || json.Unmarshal(e.Body, &b) != nil || b.Origin != e.Site ||
-				b.Copy == nil && !e.IsErased() || federation.AboutAlert(b.Origin, b.ID) != about {
+				b.Copy == nil && !e.IsErased() || federation.AboutAlert(b.Origin, b.ID) != about || !selected(e) {
 				continue
 			}
 			n.Target, n.ID = federation.EraseEntry, e.ID

@@ -67,6 +67,9 @@ func (s Tables) deleteAlerts(ctx context.Context, index bun.Safe, condition stri
 		if err := deliverydb.RememberDeleted(ctx, tx, ids); err != nil {
 			return err
 		}
+		if err := deliverydb.RememberOpenCopies(ctx, tx, ids); err != nil {
+			return err
+		}
 		if err := outboxdb.DeletePublished(ctx, tx, ids); err != nil {
 			return err
 		}

@@ -1,4 +1,4 @@
-// Package erase implements "auroramesh erase": remove a note, a file, a raw log or an alert at all sites.
+// Package erase implements "auroramesh erase": remove a note, a file, a raw log, an alert or an indicator at all sites.
 package erase
 
 import (
@@ -23,11 +23,12 @@ import (
 
 // Command contains the subcommands of "auroramesh erase".
 type Command struct {
-	List   listCmd   `cmd:"" help:"List the notes, files and erasures of an alert or a case, with their IDs."`
-	Entry  entryCmd  `cmd:"" help:"Erase a note, a file, or the copy of an alert in a case."`
-	RawLog rawLogCmd `cmd:"" help:"Erase the raw logs of an alert."`
-	Alert  alertCmd  `cmd:"" help:"Erase an alert with its timeline, its files and its copies in cases."`
-	Status statusCmd `cmd:"" help:"Show which sites have confirmed an erasure."`
+	List      listCmd      `cmd:"" help:"List the notes, files and erasures of an alert or a case, with their IDs."`
+	Entry     entryCmd     `cmd:"" help:"Erase a note, a file, or the copy of an alert in a case."`
+	RawLog    rawLogCmd    `cmd:"" help:"Erase the raw logs of an alert."`
+	Alert     alertCmd     `cmd:"" help:"Erase an alert with its timeline, its files and its copies in cases."`
+	Indicator indicatorCmd `cmd:"" help:"Erase an indicator with its sightings."`
+	Status    statusCmd    `cmd:"" help:"Show which sites have confirmed an erasure."`
 }
 
 // Help returns the details for --help.

@@ -89,7 +89,7 @@ type fieldFlags struct {
 	MinSeverity   *federation.Severity `predict:"severity" placeholder:"WORD" help:"Lowest severity that passes: critical, high, medium, low or info."`
 	Sources       words                `placeholder:"A,B" help:"Sensors that pass, such as suricata; no others do."`
 	ExceptSources words                `placeholder:"A,B" help:"Sensors that do not pass."`
-	StripIOCs     words                `name:"strip-iocs" placeholder:"ip,domain" help:"Types of IOC to remove from the alerts."`
+	StripIOCs     words                `name:"strip-iocs" placeholder:"ip,domain" help:"Types of IOC to remove from the alerts and their texts."`
 }
 
 // patch returns the change that the given flags describe.

@@ -26,23 +26,24 @@ import (
 
 type importCmd struct {
 	siteclient.Flags
-	Source        string   `arg:"" help:"File, folder or URL: text, CSV, JSON Lines, a MISP feed or event, a STIX bundle, or a TAXII 2.1 collection. - is standard input."`
-	Name          string   `name:"list" required:"" placeholder:"NAME" help:"Name of the list. The next import with this name withdraws the values that are missing."`
-	Format        string   `placeholder:"WORD" help:"Format, if it is not recognised: text, csv, misp, stix or taxii."`
-	Column        string   `placeholder:"NAME" help:"Column of a CSV file with the values: its name or its number. Default: a column such as value or indicator, or else all columns such as domain and ip, or else the column with clearly the most values. Columns of hashes or defanged values count too."`
-	Until         string   `placeholder:"TIME" help:"End for values without one, also for active ones, for example 30d (default: by type, as for indicators add)."`
-	TLP           string   `name:"tlp" placeholder:"WORD" help:"Label for values without one (default: the stored label, or amber)."`
-	Marking       []string `sep:"none" placeholder:"MARKING=LABEL" help:"Label for a marking that is unknown, or none if it restricts nothing."`
-	User          string   `placeholder:"NAME" help:"User name for the URL."`
-	Password      string   `env:"AURORAMESH_IMPORT_PASSWORD" placeholder:"TEXT" help:"Password for the URL (${env})."`
-	Token         string   `env:"AURORAMESH_IMPORT_TOKEN" placeholder:"TEXT" help:"Bearer token for the URL (${env})."`
-	Header        []string `env:"AURORAMESH_IMPORT_HEADER" sep:"none" placeholder:"NAME:VALUE" help:"Header for the URL, or @FILE with one header per line (${env})."`
-	MaxAge        string   `placeholder:"AGE" help:"Skip the values that the source last changed or saw longer ago, for example 180d. Without it, the import warns of addresses older than a year."`
-	AllAttributes bool     `help:"Also import the attributes of MISP that lack to_ids."`
-	KeepAllowed   bool     `help:"Also import the rows with a word such as allowed or benign, for example those of a log."`
-	Private       bool     `help:"Put private and reserved addresses into block lists too, and import whole ranges such as 10.0.0.0/8."`
-	DryRun        bool     `help:"Show what the import would change, and change nothing."`
-	Yes           bool     `short:"y" help:"Permit an import that withdraws more than half of the list."`
+	Source          string   `arg:"" help:"File, folder or URL: text, CSV, JSON Lines, a MISP feed or event, a STIX bundle, or a TAXII 2.1 collection. - is standard input."`
+	Name            string   `name:"list" required:"" placeholder:"NAME" help:"Name of the list. The next import with this name withdraws the values that are missing."`
+	Format          string   `placeholder:"WORD" help:"Format, if it is not recognised: text, csv, misp, stix or taxii."`
+	Column          string   `placeholder:"NAME" help:"Column of a CSV file with the values: its name or its number. Default: a column such as value or indicator, or else all columns such as domain and ip, or else the column with clearly the most values. Columns of hashes or defanged values count too."`
+	Until           string   `placeholder:"TIME" help:"End for values without one, also for active ones, for example 30d (default: by type, as for indicators add)."`
+	TLP             string   `name:"tlp" placeholder:"WORD" help:"Label for values without one (default: the stored label, or amber)."`
+	Marking         []string `sep:"none" placeholder:"MARKING=LABEL" help:"Label for a marking that is unknown, or none if it restricts nothing."`
+	User            string   `placeholder:"NAME" help:"User name for the URL."`
+	Password        string   `env:"AURORAMESH_IMPORT_PASSWORD" placeholder:"TEXT" help:"Password for the URL (${env})."`
+	Token           string   `env:"AURORAMESH_IMPORT_TOKEN" placeholder:"TEXT" help:"Bearer token for the URL (${env})."`
+	Header          []string `env:"AURORAMESH_IMPORT_HEADER" sep:"none" placeholder:"NAME:VALUE" help:"Header for the URL, or @FILE with one header per line (${env})."`
+	MaxAge          string   `placeholder:"AGE" help:"Skip the values that the source last changed or saw longer ago, for example 180d. Without it, the import warns of addresses older than a year."`
+	AllAttributes   bool     `help:"Also import the attributes of MISP that lack to_ids."`
+	KeepAllowed     bool     `help:"Also import the rows with a word such as allowed or benign, for example those of a log."`
+	Private         bool     `help:"Put private and reserved addresses into block lists too, and import whole ranges such as 10.0.0.0/8."`
+	DryRun          bool     `help:"Show what the import would change, and change nothing."`
+	ShareRestricted bool     `help:"Also import values that occur here only in amber+strict or red alerts. All sites receive them."`
+	Yes             bool     `short:"y" help:"Permit an import that withdraws more than half of the list."`
 }
 
 func (*importCmd) Help() string {
@@ -105,7 +106,7 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env, client *apiclient
 		return err
 	}
 	request.List, request.Until, request.TLP, request.Confirm = c.Name, until, tlp, c.Yes
-	request.Private, request.DryRun = c.Private, c.DryRun
+	request.Private, request.DryRun, request.SharesRestricted = c.Private, c.DryRun, c.ShareRestricted
 	result, err := client.ImportIndicators(ctx, request)
 	if fault.Is(err, fault.Conflict) {
 		if problem, ok := strings.CutSuffix(fault.Of(err).Message, indicatorimport.HowToConfirm); ok {
@@ -119,6 +120,10 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env, client *apiclient
 		fmt.Fprintf(env.Err, "left out: values that a person has withdrawn (indicators add restores them): %d\n",
 			result.Excluded)
 	}
+	if result.Restricted > 0 {
+		fmt.Fprintf(env.Err, "left out: values that occur here only in alerts that must not leave this site "+
+			"(--share-restricted sends them to all sites, --tlp red only watches them): %d\n", result.Restricted)
+	}
 	for _, line := range indicatorimport.Notes(result, "--private") {
 		fmt.Fprintln(env.Err, output.Plain(line))
 	}
@@ -126,7 +131,8 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env, client *apiclient
 		writePreview(env.Out, result)
 	}
 	return env.Printf("%d values: %d added or extended, %d withdrawn, %d rejected, %d skipped.\n",
-		result.Values, result.Added, result.Withdrawn, len(list.Rejected), list.Skipped+result.Excluded+result.Private)
+		result.Values, result.Added, result.Withdrawn, len(list.Rejected),
+		list.Skipped+result.Excluded+result.Restricted+result.Private)
 }
 
 // writePreview writes the changes of a dry run.
