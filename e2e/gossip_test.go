@@ -121,7 +121,7 @@ func open(t *testing.T, dsn string) *store.Store {
 func (g *gossiping) beating(t *testing.T, st *store.Store, id federation.SiteID) *function.Running {
 	t.Helper()
 	bus := natstest.Bus(t, g.server, id, "heartbeat")
-	return runs(t, bus, heartbeat.New(g.every, true, []string{"healthsink"}, federation.Gate{MinSeverity: federation.High},
+	return runs(t, bus, heartbeat.New(g.every, true, []string{"healthsink"}, federation.Gate{MinSeverity: federation.High}, federation.SharingState{},
 		g.ages, st, bus, g.clock))
 }
 

@@ -245,7 +245,8 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return healthsink.New(federation.SiteID(e.Settings.Primary), e.Settings.Thresholds(), e.Store, b, e.Now)
 		}},
 		{Name: "heartbeat", Signs: true, New: func(e Env, b *function.Bus) function.Function {
-			return heartbeat.New(e.Settings.Heartbeat(), e.Settings.Enabled, expected(e.Settings), e.Settings.Gate(),
+			closing := federation.SharingState{PeersMayClose: e.Settings.PeersMayClose, CoveredBy: e.Settings.CoveredBy}
+			return heartbeat.New(e.Settings.Heartbeat(), e.Settings.Enabled, expected(e.Settings), e.Settings.Gate(), closing,
 				e.Settings.Thresholds(), e.Store, b, e.Now)
 		}},
 		{

@@ -79,12 +79,12 @@ func TestCaseMovesToOtherSite(t *testing.T) {
 	a.Do(chromedp.Navigate(s.Sites[0].API + path + "/offer"))
 	a.Await("the form says what the other site will see", `document.querySelector('#live')?.textContent.includes('Site B takes part already')`)
 	a.Expect("422") // the browser logs rejected requests
-	browsertest.Eval[bool](a, fill("#change", `{assessment: 'One host contacts the address.', last_action: 'ws-017 isolated.', next_step: 'Examine the memory image.'}`))
-	a.Await("the form names the missing text and keeps the others", `document.activeElement.id === 'blockers' && document.querySelector('#blockers-hint').textContent.includes('Required') &&
-		document.querySelector('#assessment').value === 'One host contacts the address.'`)
+	browsertest.Eval[bool](a, fill("#change", `{last_action: 'ws-017 isolated.', next_step: 'Examine the memory image.'}`))
+	a.Await("the form names the missing text and keeps the others", `document.activeElement.id === 'assessment' && document.querySelector('#assessment-hint').textContent.includes('Required') &&
+		document.querySelector('#last_action').value === 'ws-017 isolated.'`)
 	a.Accessible()
 	picture(t, a, "case-offer")
-	browsertest.Eval[bool](a, fill("#change", `{blockers: 'none'}`))
+	browsertest.Eval[bool](a, fill("#change", `{assessment: 'One host contacts the address.'}`))
 	a.Await("the case is offered", `location.pathname === '`+path+`' && document.querySelector('.handover').textContent.includes('No answer')`)
 	a.Accessible()
 	picture(t, a, "case-offered")

@@ -41,7 +41,8 @@ func TestAnalystsSeeRejectedOwnerAndClosureThatDoesNotCount(t *testing.T) {
 	lead.Keys("Aanalyst@site-a\r")
 	lead.Await("the assignment warns", outcome+`.includes('closure will not count')`)
 	analyst := queueOf(t, browsertest.Start(t), "analyst", s.Sites[0].API, "Beacon", laptop)
-	analyst.Await("the alert is theirs", panelText+`.includes('to close it too') && !document.querySelector('#panel [data-do=assign]')`)
+	analyst.Await("the alert is theirs", panelText+`.includes('has assigned the alert to you') && `+hasText("#panel .where", "here only")+
+		` && !document.querySelector('#panel [data-do=assign]')`)
 	analyst.Keys("r")
 	lead.Await("the origin sees the closure", markedRow+`.textContent.includes('resolved at site-a') && `+
 		panelText+`.includes('Close it here too')`)

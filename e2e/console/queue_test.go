@@ -92,7 +92,7 @@ func (s *sites) queueHasFilters(t *testing.T) {
 	p.Click("#views summary")
 	p.Do(chromedp.SendKeys(chromedp.CSS("#views input"), "Mine\r"))
 	p.Do(chromedp.Navigate(s.Sites[0].API + "/alerts?sort=rule"))
-	p.Await("the alerts are grouped by rule", `document.querySelector('[name=sort]').value === 'rule' && `+rows+`.length > 1 && `+isLive)
+	p.Await("the alerts are grouped by rule", `document.querySelector('[name=group]').value === 'rule' && `+rows+`.length > 1 && `+isLive)
 	p.Click("#views summary")
 	p.Click("#views .view a")
 	p.Await("the saved view opens", `location.search === '?hide=settled&severity=critical'`)

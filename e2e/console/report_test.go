@@ -27,7 +27,10 @@ func TestReportAndNotificationsWorkInBrowser(t *testing.T) {
 func (s *sites) reportIsPrintable(t *testing.T) {
 	for _, size := range []browsertest.Size{browsertest.Desk, browsertest.Phone} {
 		p := s.browser.Open(t, s.Sites[0].API+"/report", size)
-		text := p.Text()
+		if size == browsertest.Desk && !browsertest.Eval[bool](p, `document.querySelector('#open a').getBoundingClientRect().bottom < 600`) {
+			t.Error("the open work is not on the first screen")
+		}
+		text := expandedText(p)
 		for _, want := range []string{"Shift report of Site A", "Open beacon", "Closed scan", "known scanner", "Median until closed"} {
 			if !strings.Contains(text, want) {
 				t.Errorf("the report does not contain %q:\n%s", want, text)
@@ -81,4 +84,10 @@ func (s *sites) browserNotifies(t *testing.T) {
 	s.offerIsNoticed(t, p)
 	p.Click("#notifications")
 	natstest.Eventually(t, "no tab listens", func() bool { return listening() == 0 })
+}
+
+// expandedText opens all parts of a report, and returns its text.
+func expandedText(p *browsertest.Page) string {
+	browsertest.Eval[bool](p, `[...document.querySelectorAll('details.part')].every((part) => part.open = true)`)
+	return p.Text()
 }

@@ -35,7 +35,7 @@ func TestReportHasStormDuringAndAfterIt(t *testing.T) {
 		t.Helper()
 		p := s.browser.Open(t, s.Sites[0].API+"/report", size)
 		for _, want := range texts {
-			if text := p.Text(); !strings.Contains(text, want) {
+			if text := expandedText(p); !strings.Contains(text, want) {
 				t.Errorf("the report does not contain %q:\n%s", want, text)
 			}
 		}

@@ -63,7 +63,7 @@ func TestStormFoldsWhileItArrivesAndIsClosedByKeys(t *testing.T) {
 	p.Await("the console asks", `document.querySelector('#many[open] h2')?.textContent === 'Mark 700 alerts as resolved?'`)
 	picture(t, p, "storm-question")
 	raiseNoise(t, s.b, 701, 707)
-	p.Await("the storm goes on", foldSize+` === '707 alerts'`)
+	p.Await("the row keeps its alerts", foldSize+` === '700 alerts' && `+hasText("#fresh", "7 new alerts"))
 	p.Keys("\r")
 	p.Await("only the confirmed alerts are closed", outcome+`.startsWith('700 alerts marked as resolved.') && `+foldSize+` === '7 alerts'`)
 	p.Keys("u")
@@ -98,7 +98,7 @@ func TestSmallFoldIsChangedLikeSelectedAlerts(t *testing.T) {
 	p.Keys(".")
 	p.Await("only the fold is left", rows+`.length === 1 && `+foldOwners+` === ''`)
 	p.Keys("+")
-	p.Await("a case gets all of them", `location.pathname === '/cases/new' && new URLSearchParams(location.search).getAll('id').length === 8`)
+	p.Await("a case gets all of them", `location.pathname === '/cases/new' && document.querySelectorAll('#open [name=id]').length === 8`)
 }
 
 func TestLargeGroupIsTakenAndItsOriginAcceptsVerdict(t *testing.T) {
@@ -126,8 +126,9 @@ func TestLargeGroupIsTakenAndItsOriginAcceptsVerdict(t *testing.T) {
 			return err == nil && found.Total == 300
 		})
 	}
-	p := open(0, "/alerts?sort=asset")
-	p.Await("the row names its values", cursor+` === 'Alerts with the asset shop-01' && `+hasText("#live .folded", "300 IOCs"))
+	p := open(0, "/alerts?group=asset")
+	p.Await("the row names its values", cursor+` === 'Possible exploit of the web shop' && `+hasText("#live .folded", "shop-01")+` && `+
+		hasText("#live .folded", "300 IOCs"))
 	confirm(p, "a", "Assign 300 alerts to you?")
 	p.Await("they are taken", outcome+`.startsWith('300 alerts assigned to you.') && `+foldOwners+` === 'ana'`)
 	p.Accessible()

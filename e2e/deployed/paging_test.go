@@ -146,3 +146,32 @@ func TestThreeSitesPageOnceUntilSomebodyTakesAlert(t *testing.T) {
 		t.Errorf("PagerDuty has got %q", leaked)
 	}
 }
+
+func TestStormOfManyRulesOpensElevenIncidents(t *testing.T) {
+	t.Parallel()
+	berlin, paris, lisbon := newMachine(t, "berlin"), newMachine(t, "paris"), newMachine(t, "lisbon")
+	pagerDuty, _ := startPaging(t, berlin, paris, lisbon, "5s")
+	exchange("before", 3, berlin, paris, lisbon)
+	var storm []federation.NewAlert
+	for i := range 600 {
+		title := "Probe of tool " + string([]rune{'a' + rune(i%26), 'a' + rune(i/26)})
+		storm = append(storm, federation.NewAlert{Title: title, Source: "ids", Severity: federation.Critical, AffectedAssets: []string{"api"}})
+	}
+	for some := range slices.Chunk(storm, 20) {
+		_, err := lisbon.api[0].RaiseRecords(t.Context(), some)
+		lisbon.check(err)
+	}
+	for _, m := range []*machine{berlin, paris, lisbon} {
+		m.has(603)
+		st, since := m.store(), time.Now()
+		natstest.Eventually(t, m.id+" has paged for the whole storm", func() bool {
+			states, err := st.NotificationTargets(t.Context(), []string{"pager"})
+			return err == nil && states[0].LastSentAt != nil && states[0].LastSentAt.After(since.Add(5*time.Second))
+		})
+	}
+	pagerDuty.gets(t, "Alerts with the asset api")
+	all := slices.Collect(maps.Values(incidents(t, pagerDuty, "AuroraAlert")))
+	if !slices.Equal(all, slices.Repeat([]string{"trigger"}, 11)) {
+		t.Errorf("the incidents have the last actions %q, want 11 that are open", all)
+	}
+}

@@ -3,6 +3,7 @@
 package released_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -53,4 +54,41 @@ func TestUpgradeDoesNotWidenMuteRuleForNetwork(t *testing.T) {
 	check("with the stored rule", false)
 	must(s.api.AddMuteRule(t.Context(), rule))(t)
 	check("with a new rule", true)
+}
+
+func TestLimitOfMuteRuleIsNeverDropped(t *testing.T) {
+	t.Parallel()
+	released, current := newest.binary(t), currentBinary(t)
+	start := func(s *site) *site {
+		s.env = append(s.env, "FEDERATION_POLICY_PUBLISHER=site-a")
+		return serveSite(t, released, s)
+	}
+	a := start(initSite(t, newest, released))
+	b := start(joinSite(t, newest, released, a, "site-b"))
+	until := time.Now().Add(time.Hour)
+	must(a.api.AddMuteRule(t.Context(), federation.NewMuteRule{Title: "Stored*", Reason: "noise", Until: until}))(t)
+	a = a.restart(t, current)
+	a.waitForHealthyLinks(t, 1)
+	isMuted := func(s *site, title string, severity federation.Severity) bool {
+		return must(s.api.RaiseRecord(t.Context(), alertTitled(title, severity)))(t).IsMuted()
+	}
+	if !isMuted(a, "Stored rule", federation.Critical) {
+		t.Error("the rule of the released version hides no critical alert")
+	}
+
+	file := a.upload(t, "policy.yaml",
+		"name: limits\nmute: [{title: Scan*, max_severity: low, reason: noise, until: "+until.UTC().Format(time.RFC3339)+"}]\n")
+	files := []federation.PolicyFile{{Path: file.Name, SHA256: file.SHA256, Size: file.Size}}
+	if _, err := a.api.PublishPolicy(t.Context(), files); err == nil || !strings.Contains(err.Error(), "first upgrade site-b") {
+		t.Fatalf("publishing for a released site gives %v", err)
+	}
+	b = b.restart(t, current)
+	natstest.Within(t, sitetest.Timeout, "the publisher knows of the upgrade", func() bool {
+		_, err := a.api.TryPolicy(t.Context(), files)
+		return err == nil
+	})
+	b.awaitPolicy(t, must(a.api.PublishPolicy(t.Context(), files))(t).Policy.Number)
+	if !isMuted(b, "Scan of ports", federation.Low) || isMuted(b, "Scan for backups", federation.Medium) {
+		t.Error("the rule of the policy does not hide exactly the low alert")
+	}
 }

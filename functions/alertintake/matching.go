@@ -23,7 +23,7 @@ func (i intake) updateMatching(ctx context.Context, u ask.MatchingUpdate) (ask.M
 		return result, err
 	}
 	if u.SeenAt != nil {
-		r.Query = "updated:<=" + u.SeenAt.UTC().Format(time.RFC3339Nano) + " " + terms.String()
+		r.Query = "received:<=" + u.SeenAt.UTC().Format(time.RFC3339Nano) + " " + terms.String()
 	}
 	page, err := queueview.ReadBatch(ctx, i.bus, r)
 	if err != nil {
@@ -31,19 +31,29 @@ func (i intake) updateMatching(ctx context.Context, u ask.MatchingUpdate) (ask.M
 	}
 	result.Next = page.Next.String()
 	change := ask.AlertsUpdate{Status: u.Status, Reason: u.Reason, Duplicate: u.Duplicate, ReadAt: map[string]time.Time{}}
+	change.Seen = map[string]federation.Seen{}
+	hasChanged := map[string]bool{}
 	for _, a := range page.Items {
-		if a.Status != u.Status {
+		switch hasChanged[a.ID] = u.SeenAt != nil && a.UpdatedAt.After(*u.SeenAt); {
+		case a.Status == u.Status:
+			result.Unchanged++
+		case hasChanged[a.ID]: // the change fails, and says whether the severity has risen
+			change.IDs, change.ReadAt[a.ID] = append(change.IDs, a.ID), *u.SeenAt
+		default:
 			change.IDs, change.ReadAt[a.ID] = append(change.IDs, a.ID), a.UpdatedAt
+			if u.Seen != nil {
+				change.Seen[a.ID] = *u.Seen
+			}
 		}
 	}
-	if result.Unchanged = len(page.Items) - len(change.IDs); len(change.IDs) == 0 {
+	if len(change.IDs) == 0 {
 		return result, nil
 	}
 	done, err := i.updateAll(ctx, change)
 	for _, item := range done.Items {
 		if item.Problem == "" {
 			result.Changed++
-		} else {
+		} else if item.Worse != "" || !hasChanged[item.ID] {
 			result.Failed = append(result.Failed, item)
 		}
 	}

@@ -50,7 +50,8 @@ func (i intake) relabel(ctx context.Context, requests []ask.RaiseRequest, record
 		}
 	}
 	for label, alerts := range byLabel {
-		if _, err := i.change(ctx, alerts, federation.AlertPatch{TLP: label}, nil); err != nil {
+		change := store.AlertChanges{IDs: alerts, Patch: federation.AlertPatch{TLP: label}}
+		if _, err := i.change(ctx, change, nil); err != nil {
 			return err
 		}
 	}

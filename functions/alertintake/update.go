@@ -1,6 +1,7 @@
 package alertintake
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -16,8 +17,9 @@ func (i intake) update(ctx context.Context, u ask.AlertUpdate) (federation.Alert
 	readAt := map[string]time.Time{}
 	if u.ReadAt != nil {
 		readAt[u.ID] = *u.ReadAt
+		u.Patch.Seen = cmp.Or(u.Patch.Seen, &federation.Seen{Severity: federation.Critical}) // the caller has this version
 	}
-	results, err := i.change(ctx, []string{u.ID}, u.Patch, readAt)
+	results, err := i.change(ctx, store.AlertChanges{IDs: []string{u.ID}, Patch: u.Patch}, readAt)
 	if err != nil {
 		return federation.Alert{}, err
 	}
@@ -26,26 +28,27 @@ func (i intake) update(ctx context.Context, u ask.AlertUpdate) (federation.Alert
 
 // updateAll changes the status of several alerts. If it rejects the change of one, it still changes the others.
 func (i intake) updateAll(ctx context.Context, u ask.AlertsUpdate) (ask.AlertsUpdated, error) {
-	results, err := i.change(ctx, u.IDs, u.Patch(), u.ReadAt)
+	results, err := i.change(ctx, store.AlertChanges{IDs: u.IDs, Patch: u.Patch(), Seen: u.Seen}, u.ReadAt)
 	all := ask.AlertsUpdated{Items: make([]ask.AlertUpdated, len(results))}
 	for n, r := range results {
 		if all.Items[n].ID = u.IDs[n]; r.Err != nil {
-			all.Items[n].Problem = i.problem(ctx, r.Err).Message
+			all.Items[n].Problem, all.Items[n].Worse = i.problem(ctx, r.Err).Message, r.Worse
 		}
 	}
 	return all, err
 }
 
 // change applies a patch to alerts in one transaction. It rejects those that have changed since their time in readAt.
-func (i intake) change(ctx context.Context, ids []string, patch federation.AlertPatch,
+func (i intake) change(ctx context.Context, c store.AlertChanges,
 	readAt map[string]time.Time) ([]store.ChangedAlert, error) {
 	gates, err := i.store.Gates(ctx, i.bus.Site().ID, federation.Outbound, i.gate)
 	if err != nil {
 		return nil, err
 	}
+	patch := c.Patch
 	patch.Reason, patch.Duplicate = patch.StatusReason(), false
 	results, err := i.store.UpdateAlerts(ctx, store.AlertChanges{
-		Own: i.bus.Site().ID, IDs: ids, Patch: patch, At: i.now(), WithEvents: true,
+		Own: i.bus.Site().ID, IDs: c.IDs, Patch: patch, Seen: c.Seen, At: i.now(), WithEvents: true,
 		Messages: func(before, after federation.Alert) ([]store.Outgoing, error) {
 			if read, ok := readAt[before.ID]; ok && before.UpdatedAt.After(read) {
 				return nil, fault.New(fault.Conflict,

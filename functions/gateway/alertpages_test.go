@@ -109,7 +109,7 @@ func (s analyst) previewsMostSevere(t *testing.T) {
 	for i := range federation.MaxMuteExamples {
 		s.raise(t, fmt.Sprint("Noise ", i), "low", `"description":""`)
 	}
-	r := s.page(t, "/mutes/new?use=title&title=Noise*")
+	r := s.page(t, "/mutes/new?use=title&title=Noise*&max_severity=all")
 	contains(t, r, http.StatusOK, "Critical</span> 1</span>", "Low</span> 8</span>")
 	if _, list, _ := strings.Cut(string(r.body), `<a class="line" href="/alerts/`); !strings.HasPrefix(list, worst) {
 		t.Errorf("the critical alert is not the first: %s", list)

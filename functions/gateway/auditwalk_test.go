@@ -178,7 +178,7 @@ func (w *auditWalk) alerts() {
 
 	w.ids["DAY"] = time.Now().UTC().AddDate(0, 0, 2).Format(time.DateOnly)
 	w.step("POST /api/v1/mutes", `{"title":"classified x","reason":"classified","until":"$UNTIL"}`, "add mute rule $M: fields=title; until=$UNTIL")
-	w.step("POST /mutes", "use=title&title=classified+y&reason=classified&until=$DAY", "add mute rule $N: fields=title; until="+w.ids["DAY"]+"T23:59:59Z")
+	w.step("POST /mutes", "use=title&title=classified+y&reason=classified&until=$DAY", "add mute rule $N: fields=title; until="+w.ids["DAY"]+"T23:59:59Z; max_severity=high")
 	w.step("DELETE /api/v1/mutes/$M", "", "delete mute rule $M")
 	w.step("POST /mutes/delete", "id=$N", "delete mute rule $N")
 }

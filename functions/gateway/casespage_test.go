@@ -154,15 +154,15 @@ func TestOfferFormKeepsInputAfterError(t *testing.T) {
 	path := "/cases/" + caseID + "/offer"
 	contains(t, s.do(t, http.MethodGet, path+"?to=site-c", ""), http.StatusOK, `<option value="site-c" selected>Site C (unreachable)`,
 		`<option value="site-d">Site D<`, "Site C</bdi> will see 0 alerts")
-	fields := []string{"to", "site-b", "assessment", "One host <1>", "last_action", "Isolated", "next_step", "Image"}
-	contains(t, s.submit(t, path, fields...), http.StatusUnprocessableEntity, "One host <1></textarea>", "Isolated</textarea>", `<option value="site-b" selected`,
-		"Required. Write “none” if nothing blocks the case.")
+	fields := []string{"to", "site-b", "last_action", "Isolated <1>", "next_step", "Image"}
+	contains(t, s.submit(t, path, fields...), http.StatusUnprocessableEntity, "Isolated <1></textarea>", `<option value="site-b" selected`,
+		"Required.")
 	c.refuses = fault.New(fault.Conflict, "site-b has not answered")
-	fields = append(fields, "blockers", "none")
-	contains(t, s.submit(t, path, fields...), http.StatusConflict, "Site-b has not answered.", "none</textarea>")
+	fields = append(fields, "assessment", "One host")
+	contains(t, s.submit(t, path, fields...), http.StatusConflict, "Site-b has not answered.", "One host</textarea>")
 	c.refuses = nil
 	r := s.submit(t, path, fields...)
-	if contains(t, r, http.StatusSeeOther); c.added.Offer == nil || c.added.Offer.NextStep != "Image" {
+	if contains(t, r, http.StatusSeeOther); c.added.Offer == nil || c.added.Offer.NextStep != "Image" || c.added.Offer.Blockers != "–" {
 		t.Errorf("the function got %+v", c.added)
 	}
 	contains(t, s.do(t, http.MethodGet, r.header.Get("Location"), ""), http.StatusOK, "The case is offered.")
@@ -184,7 +184,6 @@ func TestFormsOfCaseAddTheirEntries(t *testing.T) {
 			`{"kind":"task","task":{"task":"` + task + `","text":"Isolate","person":"Mara","done":true}}`},
 		"task assigned": {"", []string{"kind", "task", "task", task, "do", "assign", "person", "Sef"},
 			`{"kind":"task","task":{"task":"` + task + `","text":"Isolate","person":"Sef","done":false}}`},
-		"alerts":   {"", []string{"kind", "alert", "id", "alert-1@2026-01-31T12:00:00Z"}, `{"kind":"alert","alert_ids":["alert-1"]}`},
 		"accepted": {"", []string{"kind", "accepted"}, `{"kind":"accepted"}`},
 		"rejected": {"", []string{"kind", "rejected", "reason", "Night shift"}, `{"kind":"rejected","reason":"Night shift"}`},
 		"reopened": {"", []string{"kind", "changed"}, `{"kind":"changed","change":{"closed":false}}`},

@@ -56,6 +56,9 @@ func muteDocs() map[string]schemaDocs {
 			"origin": doc("ID of the peer whose alerts the rule hides; absent for the alerts of this site"),
 			"reason": doc("Why the alerts need no attention", length(1, federation.MaxReason)),
 			"until":  doc("When the rule stops hiding new alerts, at most 90 days ahead"),
+			"max_severity": doc("Highest severity that the rule hides, or all. The default of a request is high, or "+
+				"critical if the title matches a critical alert. The default in a policy is all",
+				oneOf(append(federation.Severities(), federation.AllSeverities))),
 			"networks": doc("Set by the site if a network in asset or ioc matches its addresses, as in a query. " +
 				"Absent in rules of version 0.5.0 and older. A request need not set it"),
 		}
@@ -71,6 +74,7 @@ func muteDocs() map[string]schemaDocs {
 	rule["warning"] = doc("Set if the source of a rule of this site matches no known sensor, " +
 		"or if its network matches no address")
 	rule["hint"] = doc("Set if a rule that was just added has no origin, but matches only alerts of peers")
+	rule["notice"] = doc("Set if the site has chosen max_severity for a rule that was just added")
 	rule["applying"] = doc("Whether the site still compares older open alerts with the rule")
 	return map[string]schemaDocs{
 		"NewMuteRule": fields(), "MuteRule": rule, "MuteRuleList": {"items": doc("The rules, newest first")},

@@ -110,7 +110,8 @@ func policyDocs() map[string]schemaDocs {
 			"changes":  doc("Differences from the policy before, or all rules if this site does not have it"),
 		},
 		"SitePolicy": {
-			"site_id": siteIDDoc(), "site_name": doc("Display name of the site"), "publisher": publisher,
+			"mute_limits": doc("Whether the site knows max_severity in mute rules"),
+			"site_id":     siteIDDoc(), "site_name": doc("Display name of the site"), "publisher": publisher,
 			"number":   doc("Number of the policy that the site applies; absent: none", atLeast(0)),
 			"sha256":   doc("Start of the SHA-256 of the policy", length(0, 64)),
 			"stricter": doc("Whether the site's own gates reject alerts or remove IOCs that the policy permits"),

@@ -105,6 +105,8 @@ func queryDocs() map[string]schemaDocs {
 			"severity": doc("Their highest severity", oneOf(federation.Severities())),
 		},
 		"MatchingUpdate": {
+			"seen": doc("The worst that you have seen of the alerts. Without it, a closure lists those under failed whose " +
+				"severity has risen since somebody at this site last worked on them"),
 			"query":     doc("Terms that select the alerts", length(1, query.MaxLength)),
 			"status":    doc("The new status", oneOf(federation.AlertStatuses())),
 			"reason":    doc("Reason, for the timelines", length(0, federation.MaxReason)),
@@ -118,7 +120,8 @@ func queryDocs() map[string]schemaDocs {
 			"failed":    doc("The alerts that could not be changed"),
 			"next":      doc("Present if the change is not complete"),
 		},
-		"AlertUpdated": {"id": doc("ID of the alert"), "problem": doc("Why it was not changed")},
+		"AlertUpdated": {"id": doc("ID of the alert"), "problem": doc("Why it was not changed"),
+			"worse": doc("How the alert has become worse, if that is why it was not closed")},
 		"Related": {
 			"values":   doc("The IOCs and assets that were looked up"),
 			"skipped":  doc("Number of further IOCs and assets of the alert"),

@@ -73,6 +73,8 @@ func reportDocs() map[string]schemaDocs {
 			"muted":    doc("Alerts that a mute rule hides, and that were not closed", atLeast(0)),
 		},
 		"ReportRow": {
+			"rules": doc("Number of different rules, if the row has the storm of an IOC or an asset", atLeast(0)),
+			"term":  doc("The term of a query with that IOC or asset"),
 			"alert": doc("The newest alert of the row"), "alerts": doc("Number of alerts", atLeast(1)),
 			"first_at": doc("When this site stored the oldest one"),
 		},

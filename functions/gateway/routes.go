@@ -238,6 +238,7 @@ var routeRules = map[string]routeRule{
 	"GET /assets/live.js":     public,
 	"GET /assets/map.js":      public,
 	"GET /assets/fold.js":     public,
+	"GET /assets/question.js": public,
 	"GET /assets/morph.js":    public,
 	"GET /assets/queue.js":    public,
 	"GET /assets/alert.js":    public,

@@ -103,8 +103,16 @@ func alertDocs() map[string]schemaDocs {
 		"change",
 		length(1, federation.MaxRetraction))
 
+	patch["seen"] = doc("What you have seen of the alert that you close or retract. If it is worse, the response has " +
+		"the status 409. Without it and If-Match, this happens only if the severity has risen since the alert was " +
+		"raised, or since somebody at this site last worked on it")
 	return map[string]schemaDocs{
 		"NewAlert": newAlert, "Alert": alert, "RaisedAlert": raised, "AlertPatch": patch,
+		"Seen": {
+			"severity":       doc("The closure covers no higher severity", oneOf(federation.Severities())),
+			"assets_total":   doc("The closure covers no further assets. If absent, this site does not check them", atLeast(0)),
+			"accepts_assets": doc("The closure also covers further assets, here and at the origin"),
+		},
 		"ListAlert": listDocs("The alerts of this page, in the requested order"),
 		"Retraction": {
 			"at": doc("When the origin retracted the alert, by its clock"), "reason": doc("Reason that the origin gave"),

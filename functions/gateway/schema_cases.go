@@ -139,6 +139,8 @@ func caseDocs() map[string]schemaDocs {
 			"follows": follows, "alert_ids": alertIDs, "site_ids": doc("Sites to invite"),
 		},
 		"CaseInput": {
+			"seen": doc("For close_alerts: what you have seen of each alert, by its ID at this site. An alert that is worse " +
+				"stays open, and the response has the status 409"),
 			"kind": doc("What to add. With taken_over, this site becomes the owner in place of a deleted "+
 				"site or, with confirm, of one whose link is down", oneOf([]federation.EntryKind{
 				federation.EntryNote, federation.EntryEvidence, federation.EntryCaseAlert, federation.EntryInvited,

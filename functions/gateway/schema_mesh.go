@@ -17,7 +17,9 @@ func meshDocs() map[string]schemaDocs {
 		"ListSite": listDocs("The sites of this page"),
 		"ListLink": listDocs("The links of this page"),
 		"SharingState": {
-			"hold": doc("Why the site sends no alerts, e.g. rules_lost or no_policy; absent if it shares as usual", length(1, 40)),
+			"peers_may_close": doc("FEDERATION_PEERS_MAY_CLOSE of the site; absent if it runs version 0.6.0"),
+			"covered_by":      doc("FEDERATION_COVERED_BY of the site"),
+			"hold":            doc("Why the site sends no alerts, e.g. rules_lost or no_policy; absent if it shares as usual", length(1, 40)),
 		},
 		"Site": {
 			"sharing": doc("Whether a peer holds its alerts; absent for this site, and for peers of version 0.2.0 or older"),

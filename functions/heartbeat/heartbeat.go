@@ -40,10 +40,14 @@ const (
 
 // New returns the heartbeat function for the site to which bus is connected. If federated is false, heartbeat publishes
 // nothing and only writes to the database of the site. functions are the names of all functions of the site, and gate
-// is its default outbound gate.
-func New(interval time.Duration, federated bool, functions []string, gate federation.Gate, t federation.Thresholds,
-	st *store.Store, bus *function.Bus, now func() time.Time) function.Function {
-	h := heartbeat{interval, federated, functions, gate, t, tablesOf(st), bus, now, &sending{startedAt: time.Now()}}
+// is its default outbound gate. closing has the fields of the heartbeat that say whose closures count.
+func New(interval time.Duration, federated bool, functions []string, gate federation.Gate,
+	closing federation.SharingState, t federation.Thresholds, st *store.Store, bus *function.Bus,
+	now func() time.Time) function.Function {
+	h := heartbeat{
+		interval: interval, federated: federated, functions: functions, gate: gate, closing: closing, thresholds: t,
+		store: tablesOf(st), bus: bus, now: now, sending: &sending{startedAt: time.Now()},
+	}
 	triggers := []function.Trigger{
 		function.OnDue(interval, h.beat, function.Named("beat"),
 			function.Woken(pace.Rounds(now, h.extraBeat), function.CancelOnStop()),
@@ -73,6 +77,7 @@ type heartbeat struct {
 	federated  bool
 	functions  []string
 	gate       federation.Gate
+	closing    federation.SharingState
 	thresholds federation.Thresholds
 	store      tables
 	bus        *function.Bus
@@ -172,7 +177,8 @@ func (h heartbeat) addState(ctx context.Context, g *federation.Gossip, routes st
 	gates federation.Gates) (err error) {
 	// Peers that are not listed continue to exchange alerts directly.
 	g.PassesFor = routes.ForwardsFor[:min(len(routes.ForwardsFor), federation.MaxPassesFor)]
-	g.Sharing = &federation.SharingState{Hold: gates.Default.Hold}
+	g.Sharing = new(h.closing)
+	g.Sharing.Hold = gates.Default.Hold
 	roster, errRoster := h.store.RosterState(ctx)
 	if errRoster == nil {
 		g.Roster = &roster

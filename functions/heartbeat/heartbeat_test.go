@@ -66,7 +66,7 @@ func startHeartbeatEvery(t testing.TB, interval time.Duration) *heartbeatSite {
 	}
 	gate := federation.Gate{MinSeverity: federation.High}
 	natstest.Run(t, s.bus,
-		heartbeat.New(interval, true, []string{"heartbeat"}, gate, heartbeatThresholds, s.store, s.bus, s.now))
+		heartbeat.New(interval, true, []string{"heartbeat"}, gate, federation.SharingState{}, heartbeatThresholds, s.store, s.bus, s.now))
 	if _, err := s.published.NextMsg(natstest.Limit); err != nil { // a new schedule ticks immediately
 		t.Fatal(err)
 	}
@@ -338,7 +338,7 @@ func TestExtraHeartbeatDoesNotOvertakeScheduledOne(t *testing.T) {
 		}
 		return time.Date(2026, 3, 1, 12, 0, int(n), 0, time.UTC)
 	}
-	natstest.Run(t, bus, heartbeat.New(interval, true, nil, federation.Gate{MinSeverity: federation.High},
+	natstest.Run(t, bus, heartbeat.New(interval, true, nil, federation.Gate{MinSeverity: federation.High}, federation.SharingState{},
 		heartbeatThresholds, storetest.Open(t), bus, now))
 	natstest.Eventually(t, "the scheduled heartbeat has begun", func() bool { return readings.Load() > 0 })
 	time.AfterFunc(300*time.Millisecond, func() { close(resume) }) // the chance to overtake

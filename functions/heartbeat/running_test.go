@@ -22,7 +22,7 @@ func TestPeerListsOnlyItsBuiltInFunctions(t *testing.T) {
 		natstest.Bus(t, hub, "site-a", "heartbeat"), natstest.Bus(t, leaf, "site-b", "heartbeat"),
 		natstest.Bus(t, leaf, "site-b", "heartbeat"),
 	} {
-		natstest.Run(t, bus, heartbeat.New(interval, true, []string{"heartbeat"}, federation.Gate{}, heartbeatThresholds,
+		natstest.Run(t, bus, heartbeat.New(interval, true, []string{"heartbeat"}, federation.Gate{}, federation.SharingState{}, heartbeatThresholds,
 			storetest.Open(t), bus, time.Now))
 	}
 	natstest.Run(t, natstest.Bus(t, leaf, "site-b", "owner"), function.Function{Name: "owner"})

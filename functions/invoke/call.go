@@ -29,6 +29,9 @@ const (
 // call makes one attempt.
 func (v invoker) call(ctx context.Context, f federation.OwnFunction, j job) store.Attempt {
 	a := store.Attempt{Call: j.call, TLP: j.event.TLP}
+	if j.event.Alert != nil {
+		a.Seen = new(j.event.Alert.Seen())
+	}
 	if j.withheld != "" {
 		a.State, a.Error = federation.CallWithheld, j.withheld
 		return a

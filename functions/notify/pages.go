@@ -44,7 +44,7 @@ func (all *pagers) of(t *target.Target) *pager {
 type pager struct {
 	target *target.Target
 	// Only the goroutine that sends to the target uses these.
-	ofAlerts []target.Page
+	ofAlerts round
 	failures int
 
 	mu       sync.Mutex
@@ -85,7 +85,7 @@ func (n notify) page(ctx context.Context, file *target.File, t *target.Target) e
 		p.ofAlerts = found
 	}
 	p.mu.Lock()
-	pages := slices.Concat(p.ofAlerts, p.ended)
+	pages := slices.Concat(p.ofAlerts.pages, p.ended)
 	p.ended = nil
 	p.mu.Unlock()
 	for _, problem := range n.problems.lasting(n.bus.Site().ID, t) {
@@ -112,27 +112,25 @@ func (n notify) page(ctx context.Context, file *target.File, t *target.Target) e
 	}))
 }
 
-// alertPages returns the pages for the alerts that the target selects and nobody has taken, given the open ones.
-func (n notify) alertPages(ctx context.Context, file *target.File, t *target.Target,
-	open []target.Page) ([]target.Page, error) {
+// alertPages returns the pages for the alerts that the target selects and nobody has taken, given the last ones.
+func (n notify) alertPages(ctx context.Context, file *target.File, t *target.Target, last round) (round, error) {
 	rule, own := t.Alerts, n.bus.Site().ID
 	if rule == nil {
-		return nil, nil
+		return round{}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*searchTime)
 	defer cancel()
 	state, errState := query.ParseStored(alertrule.Untaken, n.now())
 	terms, err := query.ParseStored(rule.Query, n.now())
 	if err := cmp.Or(err, errState); err != nil {
-		return nil, err
+		return round{}, err
 	}
 	terms = slices.Concat(query.OfSensors(rule.MinSeverity, rule.Sources, rule.Origins), state, terms)
-	n.recordStorms(ctx)
-	rows, isComplete, err := n.store.TallyRows(ctx, store.Selection{Query: terms, Own: own, Time: searchTime})
+	rules, isComplete, err := n.store.TallyRules(ctx, store.Selection{Query: terms, Own: own, Time: searchTime})
 	if err != nil {
-		return nil, err
+		return round{}, err
 	}
-	pages, omitted := pagesOf(file, t, rows, open, isComplete)
+	next, omitted := newPageMaker(file, t, last, n.pagesOfOthers(ctx, t, rules)).pagesOf(rules, isComplete)
 	if !isComplete {
 		omitted = federation.Critical // it is not known
 	}
@@ -141,16 +139,20 @@ func (n notify) alertPages(ctx context.Context, file *target.File, t *target.Tar
 			Title: tooMany, Severity: omitted, TLP: federation.TLPGreen,
 		})
 		further.URL = file.Console
-		pages = append(pages, further)
+		next.pages = append(next.pages, further)
 	}
-	return pages, nil
+	return next, nil
 }
 
-// recordStorms finds a new storm before each of its rules gets a page. A failed or locked database must not stop pages.
-func (n notify) recordStorms(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, searchTime/2)
-	defer cancel()
-	if err := n.store.RecordStorms(ctx, n.bus.Site().ID, n.now()); err != nil {
-		n.log.WarnContext(ctx, "failed to record storms", "error", err)
+// pagesOfOthers returns the pages that an Alertmanager has, so that this site continues those of its peers, and its own
+// from before a restart. Without them, it still pages for each alert.
+func (n notify) pagesOfOthers(ctx context.Context, t *target.Target, rules []alertrule.Tally) []target.Page {
+	if len(rules) == 0 || (len(rules) == 1 && rules[0].Alerts == 1) { // there is nothing to choose
+		return nil
 	}
+	pages, err := t.OpenPages(ctx)
+	if err != nil {
+		n.log.DebugContext(ctx, "failed to read the open pages", "target", t.Name, "error", err)
+	}
+	return pages
 }

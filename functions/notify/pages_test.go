@@ -2,6 +2,7 @@ package notify
 
 import (
 	"fmt"
+	"log/slog"
 	"net/url"
 	"strings"
 	"testing"
@@ -22,7 +23,8 @@ import (
 
 func TestOnlyMatchingAlertsThatNobodyHasTakenArePaged(t *testing.T) {
 	st, ctx, now := storetest.Open(t), t.Context(), time.Now()
-	n := notify{store: tablesOf(st), bus: natstest.Bus(t, natstest.Start(t, "site-a"), "site-a", "notify"), now: time.Now}
+	n := notify{store: tablesOf(st), bus: natstest.Bus(t, natstest.Start(t, "site-a"), "site-a", "notify"), now: time.Now,
+		log: slog.New(slog.DiscardHandler)}
 	fromPeer := func(o federation.Origin) func(*federation.Alert) {
 		return func(a *federation.Alert) {
 			o.SiteID, o.SiteName, o.AlertID, o.Source, o.RaisedAt, o.ReceivedAt = "site-b", "B", a.ID, "edr", now, now
@@ -59,7 +61,8 @@ func TestOnlyMatchingAlertsThatNobodyHasTakenArePaged(t *testing.T) {
 		t.Fatal(err)
 	}
 	rule := &target.AlertRule{MinSeverity: federation.Critical, Sources: []string{"EDR"}, Query: "-title:lab"}
-	pages, err := n.alertPages(ctx, &target.File{Console: "https://soc.example"}, &target.Target{Alerts: rule}, nil)
+	found, err := n.alertPages(ctx, &target.File{Console: "https://soc.example"}, &target.Target{Alerts: rule}, round{})
+	pages := found.pages
 	if err != nil || strings.Contains(fmt.Sprint(pages), "secret") {
 		t.Fatalf("got %v, %v", pages, err)
 	}
@@ -76,9 +79,15 @@ func TestOnlyMatchingAlertsThatNobodyHasTakenArePaged(t *testing.T) {
 func tallyOf(title string, s federation.Severity, at int) alertrule.Tally {
 	return alertrule.Tally{
 		Origin: "london", Sensor: "edr", Severity: s, TLP: federation.TLPAmber, Alerts: 1,
-		Shared: alertrule.Shared{Field: query.Rule, Value: title},
-		Titles: []alertrule.TitleCount{{Title: title, Alerts: 1, Since: time.Unix(int64(at), 0)}},
+		Shared:  alertrule.Shared{Field: query.Rule, Value: title},
+		Counted: []alertrule.Counted{{Title: title, OriginID: title, Alerts: 1, Since: time.Unix(int64(at), 0)}},
 	}
+}
+
+func pagesOf(file *target.File, t *target.Target, rules []alertrule.Tally, open []target.Page,
+	areComplete bool) ([]target.Page, federation.Severity) {
+	next, omitted := newPageMaker(file, t, round{pages: open}, nil).pagesOf(rules, areComplete)
+	return next.pages, omitted
 }
 
 func TestWorstAndOpenPagesStayIfThereAreTooMany(t *testing.T) {
@@ -105,9 +114,9 @@ func TestPageLinksToConsoleThatHasItsAlerts(t *testing.T) {
 		row.IsLocal = isLocal
 		pages, _ := pagesOf(&target.File{Console: "https://own.example"}, &target.Target{Console: "https://on-call.example/"},
 			[]alertrule.Tally{row}, nil, true)
-		want += "/alerts?query=" +
+		want += "/alerts?paged=1&query=" +
 			url.QueryEscape(`rule:"Worm on …" source:edr origin:london severity:critical status:needs_work`) + "&sort=rule"
-		if len(pages) != 2 || pages[0].URL != want || pages[1].URL != want ||
+		if len(pages) != 1 || pages[0].URL != want ||
 			pages[0].Annotations["summary"] != "Critical: Worm on ws-1 (edr at london), 1 of 300 alerts on 299 hosts" {
 			t.Errorf("got %+v, want the link %s", pages, want)
 		}

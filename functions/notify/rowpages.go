@@ -3,6 +3,7 @@ package notify
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -20,7 +21,45 @@ const tooMany = "Too many alerts without an owner to page for each rule"
 // labelsOf returns a text that is equal for the pages that are one alert in Alertmanager.
 func labelsOf(p target.Page) string { return fmt.Sprintf("%q", p.Labels) }
 
-// rowPage is a page with the row of the queue for which it stands.
+// pageScope has the fields in which the alerts of one page are equal.
+type pageScope struct {
+	origin   federation.SiteID
+	sensor   string
+	severity federation.Severity
+	label    federation.TLP
+}
+
+// scopedAlert identifies an alert as long as it has the same severity.
+type scopedAlert struct {
+	pageScope
+	originID string
+}
+
+// round has the pages for the alerts at one time.
+type round struct {
+	pages []target.Page
+	named map[scopedAlert]pageName
+}
+
+// pageMaker makes the pages of one round.
+type pageMaker struct {
+	file   *target.File
+	target *target.Target
+	last   round
+	isOpen map[string]bool // by [labelsOf], the pages of all senders
+	next   round
+}
+
+func newPageMaker(file *target.File, t *target.Target, last round, ofOthers []target.Page) *pageMaker {
+	m := &pageMaker{file: file, target: t, last: last, isOpen: map[string]bool{}}
+	m.next.named = map[scopedAlert]pageName{}
+	for _, p := range slices.Concat(last.pages, ofOthers) {
+		m.isOpen[labelsOf(p)] = true
+	}
+	return m
+}
+
+// rowPage is a page with the row of the queue that its link opens.
 type rowPage struct {
 	target.Page
 	row    alertrule.Tally
@@ -28,73 +67,107 @@ type rowPage struct {
 	term   string // selects the alerts of the row among those of its origin and severity
 }
 
-// pagesOf returns the open pages that are still needed, those of the worst and newest rows, and the highest severity of
-// the others, if there are any. Unless the rows are complete, all open pages count as needed.
-func pagesOf(file *target.File, t *target.Target, rows []alertrule.Tally, open []target.Page,
-	areComplete bool) (pages []target.Page, omitted federation.Severity) {
-	isOpen := map[string]bool{}
-	for _, p := range open {
-		isOpen[labelsOf(p)] = true
+// pagesOf returns the open pages that are still needed, those of the worst and newest rules, and the highest severity
+// of the others, if there are any. Unless the rules are complete, all pages of the last round count as needed.
+func (m *pageMaker) pagesOf(rules []alertrule.Tally, areComplete bool) (_ round, omitted federation.Severity) {
+	scopes := map[pageScope][]*alertrule.Tally{}
+	for i, r := range rules {
+		scope := pageScope{r.Origin, r.Sensor, r.Severity, r.TLP}
+		scopes[scope] = append(scopes[scope], &rules[i])
 	}
-	slices.SortFunc(rows, func(a, b alertrule.Tally) int {
-		return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), b.Titles[0].Since.Compare(a.Titles[0].Since))
+	var needed []*rowPage
+	for scope, some := range scopes {
+		needed = append(needed, m.pagesIn(scope, some)...)
+	}
+	slices.SortStableFunc(needed, func(a, b *rowPage) int {
+		return cmp.Or(b.row.Severity.Rank()-a.row.Severity.Rank(), b.StartsAt.Compare(a.StartsAt))
 	})
 	var chosen []*rowPage
 	byLabels := map[string]*rowPage{}
-	for _, row := range rows {
-		for _, p := range pagesOfRow(file, t, row, isOpen) {
-			switch key := labelsOf(p.Page); {
-			case byLabels[key] != nil:
-				byLabels[key].join(p)
-			case len(chosen) < maxPages || isOpen[key] && len(chosen) < maxOpen:
-				byLabels[key], chosen = p, append(chosen, p)
-			default:
-				omitted = cmp.Or(omitted, row.Severity)
-			}
+	for _, p := range needed {
+		switch key := labelsOf(p.Page); {
+		case byLabels[key] != nil:
+			byLabels[key].join(p)
+		case len(chosen) < maxPages || (m.isOpen[key] && len(chosen) < maxOpen):
+			byLabels[key], chosen = p, append(chosen, p)
+		default:
+			omitted = cmp.Or(omitted, p.row.Severity)
 		}
 	}
 	for _, p := range chosen {
-		pages = append(pages, p.describe(file, t))
+		m.next.pages = append(m.next.pages, p.describe(m.file, m.target))
 	}
-	for _, p := range open {
-		if !areComplete && byLabels[labelsOf(p)] == nil && p.Labels["title"] != tooMany && len(pages) < maxOpen {
-			pages = append(pages, p)
+	for _, p := range m.last.pages {
+		isMissing := byLabels[labelsOf(p)] == nil && p.Labels["title"] != tooMany
+		if !areComplete && isMissing && len(m.next.pages) < maxOpen {
+			m.next.pages = append(m.next.pages, p)
 		}
 	}
-	return pages, omitted
+	return m.next, omitted
 }
 
-// pagesOfRow returns a page for each of the oldest titles of a row, and one for the others. While that one is open, no
-// title leaves it, or each alert that somebody closes would page for the next.
-func pagesOfRow(file *target.File, t *target.Target, row alertrule.Tally, isOpen map[string]bool) (all []*rowPage) {
-	page := func(c alertrule.TitleCount) *rowPage {
-		a := federation.Alert{Title: c.Title, Source: row.Sensor, Severity: row.Severity, TLP: row.TLP, CreatedAt: c.Since}
-		term := row.Shared.Term() + " " + query.Is(query.Source, row.Sensor)
-		return &rowPage{file.AlertPage(t, row.Origin, a), row, c.Alerts, term}
+// pagesIn returns the pages for the alerts of some rules.
+func (m *pageMaker) pagesIn(scope pageScope, rules []*alertrule.Tally) (all []*rowPage) {
+	page := func(title string, first alertrule.Counted) target.Page {
+		return m.file.AlertPage(m.target, scope.origin, federation.Alert{
+			Title: title, Source: scope.sensor, Severity: scope.severity, TLP: scope.label, CreatedAt: first.Since,
+		})
 	}
-	rest := page(alertrule.TitleCount{Title: row.Shared.Heading(), Alerts: row.Alerts, Since: row.Titles[0].Since})
-	if !federation.OutsideAudience(bool(t.Restricted)).SeesLabel(row.TLP) {
-		rest.term = query.Is(query.TLP, string(row.TLP))
-		return []*rowPage{rest}
-	}
-	for _, c := range row.Titles[:min(len(row.Titles), alertrule.MaxPaged)] {
-		if p := page(c); !isOpen[labelsOf(rest.Page)] || isOpen[labelsOf(p.Page)] {
-			all, rest.alerts = append(all, p), rest.alerts-c.Alerts
+	if !federation.OutsideAudience(bool(m.target.Restricted)).SeesLabel(scope.label) { // all have the same labels
+		for _, r := range rules {
+			all = append(all, &rowPage{page(r.Shared.Value, r.Counted[0]), *r, r.Alerts, query.Is(query.TLP, string(r.TLP))})
 		}
+		return all
 	}
-	if rest.alerts > 0 {
-		all = append(all, rest)
+	alerts := assignPages(rules, func(id string) pageName { return m.last.named[scopedAlert{scope, id}] },
+		func(title string) bool { return m.isOpen[labelsOf(page(title, alertrule.Counted{}))] })
+	byPage := map[pageName][]*pagedAlert{}
+	for _, a := range alerts {
+		m.next.named[scopedAlert{scope, a.OriginID}], byPage[a.page] = a.page, append(byPage[a.page], a)
+	}
+	for name, some := range byPage {
+		p := &rowPage{Page: page(name.title, some[0].Counted), row: *some[0].rule}
+		if name.shared != (alertrule.Shared{}) {
+			p.row = rowWith(commonValue(name, some), alerts)
+		}
+		for _, a := range some {
+			p.alerts += a.Alerts
+		}
+		if p.term = query.Is(query.Source, scope.sensor); p.row.Shared.Field != query.Source {
+			p.term = p.row.Shared.Term() + " " + p.term
+		}
+		all = append(all, p)
 	}
 	return all
 }
 
-// join adds a page with the same labels. Restricted alerts share them, and so can a storm and a rule.
+// rowWith counts those of the alerts that have a result of [commonValue].
+func rowWith(value alertrule.Shared, alerts []*pagedAlert) alertrule.Tally {
+	first := alerts[0].rule
+	row := alertrule.Tally{Origin: first.Origin, Sensor: first.Sensor, Severity: first.Severity, TLP: first.TLP}
+	assets := map[alertrule.Shared]bool{}
+	for _, a := range alerts {
+		if value.Field != query.Source && len(alertrule.InBoth([]alertrule.Shared{value}, a.Values)) == 0 {
+			continue
+		}
+		row.Alerts, row.IsLocal = row.Alerts+a.Alerts, row.IsLocal || a.rule.IsLocal
+		row.Spread.IsPartial = row.Spread.IsPartial || a.Alerts > 1
+		for _, v := range a.Values {
+			assets[v.Folded()] = true
+		}
+	}
+	maps.DeleteFunc(assets, func(v alertrule.Shared, _ bool) bool { return v.Field != query.Asset })
+	row.Shared, row.Spread.Assets = value, len(assets)
+	return row
+}
+
+// join adds a page with the same labels. Restricted alerts share them, and so can alerts with different labels.
 func (p *rowPage) join(other *rowPage) {
 	p.alerts, p.row.Alerts = p.alerts+other.alerts, p.row.Alerts+other.row.Alerts
 	p.StartsAt, p.row.IsLocal = other.StartsAt, p.row.IsLocal || other.row.IsLocal
 	p.row.Spread = alertrule.Spread{Assets: max(p.row.Spread.Assets, other.row.Spread.Assets), IsPartial: true}
 	if p.term != other.term {
-		p.term, p.row.Shared.Field = query.Is(query.Source, p.row.Sensor), query.IOC
+		p.term, p.row.Shared.Field = query.Is(query.Source, p.row.Sensor), query.Source
 	}
 }
 
@@ -116,11 +189,15 @@ func (p *rowPage) describe(file *target.File, t *target.Target) target.Page {
 		console = file.Console
 	}
 	if p.URL = ""; console != "" {
+		group := p.row.Shared.Field
+		if group == query.Source {
+			group = query.Rule
+		}
 		terms := []string{
 			p.term, alertrule.OriginTerm(p.row.Origin), query.Is(query.Severity, string(p.row.Severity)), alertrule.NeedsWork,
 		}
 		p.URL = strings.TrimSuffix(console, "/") + "/alerts?" +
-			url.Values{"query": {strings.Join(terms, " ")}, "sort": {string(p.row.Shared.Field)}}.Encode()
+			url.Values{"query": {strings.Join(terms, " ")}, "sort": {string(group)}, alertrule.PagedParameter: {"1"}}.Encode()
 	}
 	return p.Page
 }

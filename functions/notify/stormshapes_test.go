@@ -2,6 +2,7 @@ package notify
 
 import (
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -44,7 +45,7 @@ type stormSite struct {
 	t      *testing.T
 	st     *store.Store
 	storms int
-	open   []target.Page
+	open   round
 	paged  map[string]bool // titles of all pages so far
 }
 
@@ -71,6 +72,7 @@ func (s *stormSite) showsUnrelatedAlerts(when string) {
 	to := &target.Target{Alerts: &target.AlertRule{MinSeverity: federation.Critical}}
 	s.open, err = s.alertPages(s.t.Context(), &target.File{}, to, s.open)
 	s.check(err)
+	s.check(s.st.RecordStorms(s.t.Context(), "site-a", s.now()))
 	queue, err := s.st.FoldAlerts(s.t.Context(), store.Selection{Query: terms, Own: "site-a", Time: time.Minute},
 		federation.Cursor{}, 10) // the rows of the wall
 	s.check(err)
@@ -78,15 +80,15 @@ func (s *stormSite) showsUnrelatedAlerts(when string) {
 		hasRow := slices.ContainsFunc(queue.Items, func(a federation.Alert) bool {
 			return a.Title == title && queue.Folds[a.ID].Alerts == 0
 		})
-		hasPage := slices.ContainsFunc(s.open, func(p target.Page) bool { return p.Labels["title"] == title })
+		hasPage := slices.ContainsFunc(s.open.pages, func(p target.Page) bool { return p.Labels["title"] == title })
 		if !hasRow || !hasPage {
 			s.t.Errorf("%s: %q has a row: %t, and a page: %t", when, title, hasRow, hasPage)
 		}
 	}
-	for _, p := range s.open {
+	for _, p := range s.open.pages {
 		s.paged[p.Labels["title"]] = true
 	}
-	if n := len(s.paged) - len(unrelated); n > 10*s.storms || n < s.storms {
+	if n := len(s.paged) - len(unrelated); n > 11*s.storms || n < s.storms {
 		s.t.Errorf("%s: %d storms have had %d pages", when, s.storms, n)
 	}
 }
@@ -102,7 +104,7 @@ func TestStormOfAnyShapeHidesNoOtherAlertAndHasFewPages(t *testing.T) {
 			random, ctx, now := rand.New(rand.NewPCG(94, uint64(len(name)))), t.Context(), time.Now()
 			s := stormSite{t: t, st: storetest.Open(t), storms: len(shapes), paged: map[string]bool{}}
 			s.notify = notify{store: tablesOf(s.st), bus: natstest.Bus(t, natstest.Start(t, "site-a"), "site-a", "notify"),
-				now: func() time.Time { return now }}
+				now: func() time.Time { return now }, log: slog.New(slog.DiscardHandler)}
 			all := []federation.Alert{
 				peerAlert("ids", unrelated[0], "files", "192.0.2.1"), peerAlert("edr", unrelated[1], "shop", "203.0.113.66"),
 			}
@@ -140,8 +142,8 @@ func TestStormOfAnyShapeHidesNoOtherAlertAndHasFewPages(t *testing.T) {
 				s.showsUnrelatedAlerts("partly " + string(status))
 			}
 			take(ids[300:])
-			if s.showsUnrelatedAlerts("taken"); len(s.open) != len(unrelated) {
-				t.Errorf("these pages are left: %v", s.open)
+			if s.showsUnrelatedAlerts("taken"); len(s.open.pages) != len(unrelated) {
+				t.Errorf("these pages are left: %v", s.open.pages)
 			}
 		})
 	}

@@ -54,6 +54,12 @@ func (p policy) add(ctx context.Context, n federation.NewMuteRule) (federation.M
 	if err != nil {
 		return federation.MuteRule{}, err
 	}
+	var notice string
+	if n.MaxSeverity == "" {
+		if n.MaxSeverity, notice, err = p.defaultLimit(ctx, n); err != nil {
+			return federation.MuteRule{}, err
+		}
+	}
 	id, err := uuid.NewV7()
 	if err != nil {
 		return federation.MuteRule{}, fmt.Errorf("creating the ID of a mute rule: %w", err)
@@ -73,7 +79,7 @@ func (p policy) add(ctx context.Context, n federation.NewMuteRule) (federation.M
 			rule = r
 		}
 	}
-	rule.Warning = cmp.Or(mute.Warning(rule), sensorname.Check{Known: sensors}.Mute(n))
+	rule.Warning, rule.Notice = cmp.Or(mute.Warning(rule), sensorname.Check{Known: sensors}.Mute(n)), notice
 	if rule.Hidden == 0 && rule.Origin == "" {
 		preview, err := p.preview(ctx, ask.MutePattern{Rule: n})
 		if err != nil {
@@ -84,6 +90,16 @@ func (p policy) add(ctx context.Context, n federation.NewMuteRule) (federation.M
 		}
 	}
 	return rule, nil
+}
+
+// defaultLimit returns the highest severity of a rule that names none, and a sentence that says so.
+func (p policy) defaultLimit(ctx context.Context, n federation.NewMuteRule) (federation.Severity, string, error) {
+	if strings.Trim(n.Title, "* ") != "" {
+		if matches, err := p.store.MatchesCritical(ctx, n); err != nil || matches {
+			return federation.Critical, "The rule also hides critical alerts, because it names the title of one", err
+		}
+	}
+	return federation.High, "The rule hides no critical alerts, because its highest severity is high by default", nil
 }
 
 // checkOrigin returns an error if the origin of a rule is set, and is no known peer.
@@ -117,6 +133,11 @@ func (p policy) preview(ctx context.Context, m ask.MutePattern) (federation.Mute
 		return federation.MutePreview{}, err
 	}
 	rule := mute.New(m.Rule)
+	if rule.MaxSeverity == "" {
+		if rule.MaxSeverity, _, err = p.defaultLimit(ctx, rule); err != nil {
+			return federation.MutePreview{}, err
+		}
+	}
 	preview, err := p.store.PreviewMuteRule(ctx, rule, p.now().Add(-previewPeriod))
 	preview.Warning = cmp.Or(mute.Warning(federation.MuteRule{NewMuteRule: rule}),
 		sensorname.Check{Known: sensors}.Mute(rule))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -57,11 +58,36 @@ func (p policy) readNew(ctx context.Context,
 	if err != nil {
 		return federation.Policy{}, nil, err
 	}
-	return p.read(ctx, files.Files, func(data []byte) (federation.Policy, error) {
+	rules, named, err := p.read(ctx, files.Files, func(data []byte) (federation.Policy, error) {
 		rules, err := policyfile.ReadNewRules(data, p.now())
 		mute.NewInPolicy(rules.Mute, inForce.Rules.Mute)
 		return rules, err
 	}, true)
+	if err != nil {
+		return rules, named, err
+	}
+	return rules, named, p.checkLimits(ctx, rules)
+}
+
+// checkLimits returns a Conflict error if a mute rule has a highest severity that a following site cannot read.
+func (p policy) checkLimits(ctx context.Context, rules federation.Policy) error {
+	i := slices.IndexFunc(rules.Mute, func(r federation.NewMuteRule) bool { return r.MaxSeverity != "" })
+	if i < 0 {
+		return nil
+	}
+	own := p.bus.Site().ID
+	sites, err := p.store.Sites(ctx, own)
+	var older []string
+	for _, s := range sites {
+		if follows := s.Policy != nil && s.Policy.Publisher == own; follows && !s.Policy.KnowsLimits && !s.Revoked {
+			older = append(older, string(s.ID))
+		}
+	}
+	if err != nil || len(older) == 0 {
+		return err
+	}
+	return fault.New(fault.Conflict, "mute[%d] has max_severity, which version 0.6.0 does not know: first upgrade %s, or "+
+		"add the rule at each upgraded site with auroramesh mutes add", i, strings.Join(older, ", "))
 }
 
 // try returns the effect of a policy at each site.

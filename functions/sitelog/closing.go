@@ -3,6 +3,7 @@ package sitelog
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
+	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // closeRequested closes the untouched alerts of this site that peers have closed with their cases, and those that
@@ -27,14 +29,19 @@ func (l siteLog) closeRequested(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return l.store.DecideClosures(ctx, own, l.cover, gates, ask.MaxUpdates, func(c assignment.Closure) error {
+	settings := store.Deciding{Own: own, Cover: l.cover, Closers: l.closers, Gates: gates, At: l.now()}
+	declined, err := l.store.DecideClosures(ctx, settings, ask.MaxUpdates, func(c assignment.Closure) error {
 		return l.closeForPeer(ctx, c)
 	})
+	if declined > 0 {
+		err = errors.Join(err, l.announce(ctx))
+	}
+	return err
 }
 
 func (l siteLog) closeForPeer(ctx context.Context, c assignment.Closure) error {
 	peer, first := string(c.Request.Site), c.Alerts[0].ID
-	if !l.closers.Permits(c) {
+	if !c.IsPermitted {
 		l.log.InfoContext(ctx, "request to close an alert ignored", "peer", peer, "alert", first, "alerts", len(c.Alerts))
 		return nil
 	}
@@ -49,8 +56,9 @@ func (l siteLog) closeForPeer(ctx context.Context, c assignment.Closure) error {
 			name = people.AtSite(c.Request.Person, peer)
 		}
 	}
+	u.Seen = map[string]federation.Seen{}
 	for _, a := range c.Alerts {
-		u.IDs, u.ReadAt[a.ID] = append(u.IDs, a.ID), a.UpdatedAt
+		u.IDs, u.ReadAt[a.ID], u.Seen[a.ID] = append(u.IDs, a.ID), a.UpdatedAt, a.Seen()
 	}
 	record := access.NewChangeRecord(access.Entry{
 		ID: uuid.NewString(), At: l.now(), Kind: access.KindPeer, Who: peer, Name: name, From: peer,

@@ -286,8 +286,9 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 				// publishes the events; entries may go on to other peers
 				return err
 			}
-			if slices.ContainsFunc(stored, func(e federation.Entry) bool { return e.Site == l.bus.Site().ID }) {
-				if err := l.store.RestoreStatuses(ctx, l.bus.Site().ID, l.now()); err != nil {
+			own := l.bus.Site().ID
+			if slices.ContainsFunc(stored, func(e federation.Entry) bool { return e.Site == own || e.Decline().Site == own }) {
+				if err := cmp.Or(l.store.RestoreStatuses(ctx, own, l.now()), l.bus.Wake(ask.AlertRelay)); err != nil {
 					return err
 				}
 			}

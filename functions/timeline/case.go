@@ -256,8 +256,9 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 	}
 	c.Rebuilt = rebuilt
 	t.announce(ctx)
+	var worse []ask.AlertUpdated
 	if in.CloseAlerts && c.Closed {
-		if err := t.closeAlerts(ctx, c); err != nil {
+		if worse, err = t.closeAlerts(ctx, c, in.Seen); err != nil {
 			return c, alertsStayOpen(err)
 		}
 	}
@@ -267,7 +268,7 @@ func (t timeline) appendToCase(ctx context.Context, n ask.NewCaseEntry) (federat
 		}
 		t.announce(ctx)
 	}
-	return c, nil
+	return c, worseAlertsStayOpen(worse)
 }
 
 // links returns the link to each known peer. A missing link counts as down.

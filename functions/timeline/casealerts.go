@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -43,33 +44,55 @@ func (w caseChange) removals() ([]store.NewEntry, error) {
 	return all, nil
 }
 
-// closeAlerts closes those alerts of a closed case that are open at this site.
-func (t timeline) closeAlerts(ctx context.Context, c federation.Case) error {
+// closeAlerts closes those alerts of a closed case that are open at this site. It returns those that stay open, because
+// they are worse than what was seen of them.
+func (t timeline) closeAlerts(ctx context.Context, c federation.Case,
+	seen map[string]federation.Seen) (worse []ask.AlertUpdated, err error) {
 	open, err := t.openAlerts(ctx, c)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// Sites that do not participate in the case read the reason, so it omits the title.
-	update := ask.AlertsUpdate{Status: c.Verdict.AlertStatus(), Reason: "Closed with its case"}
+	update := ask.AlertsUpdate{Status: c.Verdict.AlertStatus(), Reason: "Closed with its case", Seen: seen}
 	if c.Verdict != "" {
 		update.Reason += ": " + c.Verdict.Words()
 	}
 	for update.IDs = range slices.Chunk(open, ask.MaxUpdates) {
 		audited, err := withNextRecord(ctx, activity.OfPatch(update.Patch()).With("case", c.ID))
 		if err != nil {
-			return err
+			return nil, err
 		}
 		done, err := function.Ask(audited, t.bus, t.bus.Site().ID, ask.UpdateAlerts, update)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for _, a := range done.Items {
-			if a.Problem != "" {
-				return fault.New(fault.Conflict, "alert %s: %s", a.ID, a.Problem)
+			if a.Worse != "" {
+				worse = append(worse, a)
+			} else if a.Problem != "" {
+				return nil, fault.New(fault.Conflict, "alert %s: %s", a.ID, a.Problem)
 			}
 		}
 	}
-	return nil
+	return worse, nil
+}
+
+// worseAlertsStayOpen returns the error that lists the result of [timeline.closeAlerts], or nil if it is empty.
+func worseAlertsStayOpen(worse []ask.AlertUpdated) error {
+	if len(worse) == 0 {
+		return nil
+	}
+	const listed = 20
+	var reasons []string
+	for _, a := range worse[:min(len(worse), listed)] {
+		reasons = append(reasons, a.ID+" ("+a.Worse+")")
+	}
+	if len(worse) > listed {
+		reasons = append(reasons, fmt.Sprintf("and %d more", len(worse)-listed))
+	}
+	return fault.New(fault.Conflict, "the case is closed, but these alerts have become worse, and stay open: %s. Look at "+
+		"them, and close each with auroramesh alerts set-status ID STATUS --seen SEVERITY, or in the console",
+		strings.Join(reasons, ", "))
 }
 
 // openAlerts returns the IDs at this site of the alerts of a case that are not closed here.

@@ -127,6 +127,8 @@ type CaseInput struct {
 	// CloseAlerts also closes the alerts of the case at this site. It needs a change that closes the case. If the case
 	// is closed already, each participating site can use it, and the case stays as it is.
 	CloseAlerts bool `json:"close_alerts,omitempty"`
+	// Seen has what the person has seen of the alerts that CloseAlerts closes, by their ID at this site.
+	Seen map[string]federation.Seen `json:"seen,omitempty"`
 	// CloseAtOrigins also asks the other sites that raised these alerts to close those on which nobody works there. It
 	// needs CloseAlerts, and only the owner of the case can use it.
 	CloseAtOrigins bool `json:"close_at_origins,omitempty"`
@@ -219,6 +221,9 @@ func (n CaseInput) Validate() error {
 		} else if err := validate(); err != nil {
 			wrong = append(wrong, fault.Of(err).Fields...)
 		}
+	}
+	for id, seen := range n.Seen {
+		seen.Check(&wrong, "seen."+id)
 	}
 	hasValues := n.checkValues(&wrong)
 	switch n.Kind {

@@ -88,6 +88,8 @@ type MatchingUpdate struct {
 	Duplicate bool                   `json:"duplicate,omitempty"`
 	// SeenAt is when the caller has looked at the matches. Alerts that have arrived or changed since keep their status.
 	SeenAt *time.Time `json:"seen_at,omitempty"`
+	// Seen is the worst that the author of a closure has seen of an alert, or nil.
+	Seen *federation.Seen `json:"seen,omitempty"`
 	// After continues a change: see [MatchingUpdated].
 	After string `json:"after,omitempty"`
 }
@@ -98,6 +100,7 @@ func (u MatchingUpdate) Validate() error {
 	if strings.TrimSpace(u.Query) == "" {
 		wrong.Add("query", u.Query, "at least one term; status:all selects every alert")
 	}
+	u.Seen.Check(&wrong, "seen")
 	if u.SeenAt != nil && !sound(*u.SeenAt) {
 		wrong.Add("seen_at", u.SeenAt.String(), "a time from 1970 to 9999")
 	}

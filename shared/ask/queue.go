@@ -54,6 +54,8 @@ type AlertsUpdate struct {
 	Duplicate bool `json:"duplicate,omitempty"`
 	// ReadAt contains, by alert ID, the updated_at value that the caller has read; see [AlertUpdate].
 	ReadAt map[string]time.Time `json:"read_at,omitempty"`
+	// Seen contains, by alert ID, what the author of a closure has seen.
+	Seen map[string]federation.Seen `json:"seen,omitempty"`
 }
 
 // Validate returns an error for an empty or too long list, IDs that no alert can have, and an unknown status.
@@ -100,4 +102,6 @@ type AlertUpdated struct {
 	// Problem is the reason why the alert was not changed. It is empty on success, even if the alert already had the
 	// requested status.
 	Problem string `json:"problem,omitempty"`
+	// Worse is set if the alert was not closed because it is worse than what was seen of it. It says how.
+	Worse string `json:"worse,omitempty"`
 }

@@ -35,6 +35,8 @@ type AlertPatch struct {
 	Reason string `json:"reason,omitempty"`
 	// Duplicate closes the alert as a duplicate of another one. It needs the status [Resolved].
 	Duplicate bool `json:"duplicate,omitempty"`
+	// Seen is what the author of a closure or a retraction has seen, or nil.
+	Seen *Seen `json:"seen,omitempty"`
 }
 
 // duplicateMark begins the reason of an alert that was closed as a duplicate.
@@ -77,7 +79,7 @@ func setIfGiven[T any](to, from *T) {
 
 // Edits reports whether the patch changes more than the status. Only the origin may make such changes.
 func (p AlertPatch) Edits() bool {
-	p.Status, p.Reason, p.Duplicate = "", "", false
+	p.Status, p.Reason, p.Duplicate, p.Seen = "", "", false, nil
 	return !reflect.ValueOf(p).IsZero()
 }
 
@@ -109,6 +111,7 @@ func (p AlertPatch) Validate() error {
 	if p.Reason != "" && p.Status == "" {
 		wrong.Add("reason", p.Reason, "only together with status")
 	}
+	p.Seen.Check(&wrong, "seen")
 	checkText(&wrong, "retraction", p.Retraction, 0, MaxRetraction)
 	if p.Retraction != "" && strings.TrimSpace(p.Retraction) == "" {
 		wrong.Add("retraction", p.Retraction, "at least one character that is not a space")
@@ -151,6 +154,12 @@ func (a Alert) Apply(p AlertPatch, at time.Time) (Alert, error) {
 		return was, nil
 	}
 	a.UpdatedAt = at
+	if p.Edits() {
+		a.noteSeverity(was, at)
+	}
+	if p.Edits() && p.TLP == "" { // the editor has seen the alert, but a label can come from a sensor
+		a.Tracking.RoseAt = time.Time{}
+	}
 	if a.Origin == nil {
 		a.noteChangedFields(&was, at)
 	}
@@ -280,6 +289,7 @@ func (a Alert) Supersede(next Alert) (Alert, bool) {
 	a.ClosedAt, a.Attention, a.Audience = was.ClosedAt, was.Attention, next.Audience
 	a.Version, a.Retraction, a.UpdatedAt, a.OriginMAC = next.Version, next.Retraction, next.UpdatedAt, next.OriginMAC
 	a = a.without(a.Erased)
+	a.noteSeverity(was, next.UpdatedAt)
 	switch {
 	case a.Retraction != nil, a.Erased == EraseAlert:
 		a.Attention = nil

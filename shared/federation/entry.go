@@ -190,6 +190,8 @@ func (o *Owner) noteStatus(e Entry) {
 	isOwn := e.Site == o.Site && strings.EqualFold(e.Person, o.Person) ||
 		strings.HasSuffix(strings.ToLower(o.Person), "@"+string(e.Site))
 	switch {
+	case e.Decline().Site == o.ClosedAtSite && o.ClosedAtSite != "":
+		o.ClosedAtSite = ""
 	case e.Kind != EntryStatus || json.Unmarshal(e.Body, &body) != nil:
 	case body.To.closes() && isOwn && o.ClosedAtSite == "":
 		o.ClosedAtSite = e.Site

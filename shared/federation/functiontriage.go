@@ -50,6 +50,20 @@ func (r FunctionResult) WithoutDecided(own SiteID, a Alert, entries []Entry) (_ 
 	return r, skipped
 }
 
+// WithoutOutdated returns the result for an alert that has become worse since its event, and a sentence about each part
+// that it omits. Such a result neither closes the alert nor lowers its severity.
+func (r FunctionResult) WithoutOutdated(a Alert, worsening string) (_ FunctionResult, skipped []string) {
+	if r.Severity != "" && r.Severity.Rank() < a.Severity.Rank() {
+		skipped = append(skipped, "The severity "+string(r.Severity)+" was not set, because "+worsening+".")
+		r.Severity = ""
+	}
+	if r.Status.closes() {
+		skipped = append(skipped, "The status "+string(r.Status)+" was not set, because "+worsening+".")
+		r.Status = ""
+	}
+	return r, skipped
+}
+
 // ApplyTriage returns the alert with the severity and status of a result. Unlike [Alert.Apply], it does not record them
 // as the decision of a person.
 func (a Alert) ApplyTriage(r FunctionResult, at time.Time) (Alert, error) {
@@ -57,6 +71,7 @@ func (a Alert) ApplyTriage(r FunctionResult, at time.Time) (Alert, error) {
 	if err != nil || reflect.DeepEqual(after, a) {
 		return a, err
 	}
+	after.noteSeverity(a, after.UpdatedAt)
 	after.Tracking.Edited = a.Tracking.Edited
 	after.Tracking.IsRated = a.Tracking.IsRated || r.Severity != ""
 	return after, nil

@@ -148,6 +148,10 @@ func (g Gossip) Validate() error {
 	if s := g.Sharing; s != nil && s.Hold != "" && !causePattern.MatchString(string(s.Hold)) {
 		wrong.Add("sharing.hold", string(s.Hold), "1 to 40 of a-z and '_'")
 	}
+	if s := g.Sharing; s != nil {
+		checkText(&wrong, "sharing.peers_may_close", s.PeersMayClose, 0, 40)
+		checkText(&wrong, "sharing.covered_by", s.CoveredBy, 0, MaxDescription)
+	}
 	if len(g.Problems) > maxProblemKinds {
 		wrong.Add("problems", itoa(len(g.Problems))+" entries", "at most "+itoa(maxProblemKinds)+" entries")
 	}

@@ -98,6 +98,9 @@ func (r HoldReason) In(holds []Hold) bool {
 // SharingState is what a site reports about its sharing. A site that reports it also keeps tokens and obeys erasures.
 type SharingState struct {
 	Hold HoldReason `json:"hold,omitempty"`
+	// PeersMayClose and CoveredBy are the settings that say whose closures count at the site. Version 0.6.0 sends none.
+	PeersMayClose string `json:"peers_may_close,omitempty"`
+	CoveredBy     string `json:"covered_by,omitempty"`
 }
 
 // IsForOlderPeer reports whether the gate has the hold [HoldOlderPeer].

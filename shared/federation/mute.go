@@ -19,6 +19,8 @@ const (
 	// MutedSeverity is the value of [Alert.SharedSeverity] while a mute rule keeps an alert that was never shared. No gate
 	// admits it.
 	MutedSeverity Severity = "muted"
+	// AllSeverities is the value of [NewMuteRule.MaxSeverity] for a rule without a limit.
+	AllSeverities Severity = "all"
 	// mutedKey begins the match key of every muted alert. A record therefore joins only alerts that are muted like it.
 	mutedKey = "muted:"
 )
@@ -32,6 +34,9 @@ type NewMuteRule struct {
 	IOC    string    `json:"ioc,omitempty"`
 	Reason string    `json:"reason"`
 	Until  time.Time `json:"until"` // the rule hides alerts that arrive before this time
+	// MaxSeverity is the highest severity that the rule hides. If a request has none, the site chooses it. In a policy,
+	// an empty one means [AllSeverities].
+	MaxSeverity Severity `json:"max_severity,omitempty"`
 	// Origin makes the rule hide the alerts of that peer instead, at this site only. Source is then their sensor.
 	Origin SiteID `json:"origin,omitempty"`
 	// Networks is set if a network in Asset or IOC matches its addresses. The site sets it when the rule is added or
@@ -55,6 +60,8 @@ type MuteRule struct {
 	Policy int64 `json:"policy,omitempty"`
 	// Hint warns that a new rule without an origin matches only alerts of peers. It is not stored.
 	Hint string `json:"hint,omitempty"`
+	// Notice says which limit the site has chosen for a new rule. It is not stored.
+	Notice string `json:"notice,omitempty"`
 	// Warning says that the source of the rule matches no known sensor, or that its network matches no address. It is
 	// not stored.
 	Warning string `json:"warning,omitempty"`
@@ -66,6 +73,14 @@ func (n NewMuteRule) Fields() []MuteField {
 		{"ioc", n.IOC, MaxIOCValue}, {"origin", string(n.Origin), MaxSource}}
 	return slices.DeleteFunc(all, func(f MuteField) bool { return f.Pattern == "" })
 }
+
+// Covers reports whether the rule can hide an alert with a severity.
+func (n NewMuteRule) Covers(s Severity) bool {
+	return !n.MaxSeverity.Valid() || s.Rank() <= n.MaxSeverity.Rank()
+}
+
+// HasLimit reports whether there is a severity that the rule does not hide.
+func (n NewMuteRule) HasLimit() bool { return !n.Covers(Critical) }
 
 // MuteField is a field of a mute rule that an alert must match.
 type MuteField struct {
@@ -80,6 +95,9 @@ func (n NewMuteRule) Canonical() NewMuteRule {
 	}
 	if !strings.Contains(n.IOC, "*") {
 		n.IOC = mutedIOC(n.IOC)
+	}
+	if strings.EqualFold(string(n.MaxSeverity), string(AllSeverities)) {
+		n.MaxSeverity = AllSeverities
 	}
 	n.Until = n.Until.UTC().Truncate(time.Microsecond)
 	return n
@@ -111,6 +129,9 @@ func (n NewMuteRule) checkPattern(wrong *fault.Fields) {
 	}
 	if n.Origin != "" && !n.Origin.Valid() {
 		wrong.Add("origin", string(n.Origin), "the ID of a peer, without *")
+	}
+	if limit := n.Canonical().MaxSeverity; limit != "" && limit != AllSeverities && !limit.Valid() {
+		wrong.Add("max_severity", string(limit), "all, "+SeverityForm)
 	}
 	n.Origin = "" // alone, it would hide a whole site
 	isSpecific := false
@@ -157,6 +178,7 @@ type muteMatcher struct {
 	id                        string
 	source, title, asset, ioc string // in lower case
 	origin                    SiteID
+	limit                     int // rank of the highest severity; 0: none
 	hasNetworks               bool
 	assetNetwork, iocNetwork  *muteNetwork // pointers keep the type comparable
 }
@@ -176,7 +198,7 @@ func NewMuteRules(rules []MuteRule) MuteRules {
 	for i, r := range rules {
 		all[i] = muteMatcher{
 			id: r.ID, source: strings.ToLower(r.Source), title: strings.ToLower(r.Title), asset: strings.ToLower(r.Asset),
-			ioc: strings.ToLower(r.IOC), origin: r.Origin, hasNetworks: r.Networks,
+			ioc: strings.ToLower(r.IOC), origin: r.Origin, hasNetworks: r.Networks, limit: r.MaxSeverity.Rank(),
 		}
 	}
 	return all
@@ -238,6 +260,7 @@ func (m MuteRules) index(a Alert, former Tracking) int {
 		isOther := func(asset string) bool { return !isAsset(asset) }
 		switch {
 		case r.origin != origin,
+			r.limit > 0 && a.Severity.Rank() > r.limit,
 			r.source != "" && !matchesPattern(r.source, source),
 			r.title != "" && !matchesPattern(r.title, title) && !matchesPattern(r.title, formerTitle),
 			r.asset != "" && !slices.ContainsFunc(assets, isAsset),

@@ -100,7 +100,11 @@ func (r Record) countsAsClosed(c Candidates, now time.Time) bool {
 	if !c.Finding.Open && c.Finding.Precedes(r) && !r.ChangedAt.Before(closedAt) {
 		return false
 	}
-	if r.Severity.Rank() > max(a.Severity.Rank(), a.Tracking.Reported.Rank()) {
+	covered := a.Severity.Rank()
+	if a.isEdited("severity") || a.Tracking.IsRated { // whoever has lowered it knew what the sensor reports
+		covered = max(covered, a.Tracking.Reported.Rank())
+	}
+	if r.Severity.Rank() > covered {
 		return false
 	}
 	for _, asset := range r.AffectedAssets {
@@ -256,6 +260,7 @@ func (a *Alert) noteChange(before Alert, at time.Time) {
 		!slices.Equal(a.MitreTechniques, before.MitreTechniques)
 	if isChanged {
 		a.UpdatedAt = at
+		a.noteSeverity(before, at)
 		a.noteChangedFields(&before, at)
 	}
 	if before.Status != New && !a.IsMuted() {

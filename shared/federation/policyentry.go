@@ -134,6 +134,8 @@ type PolicyState struct {
 	// Pending means that the site cannot apply the newest policy of the publisher, for example because a file was changed
 	// on its way. Sites that do not know the field ignore it.
 	Pending bool `json:"pending,omitempty"`
+	// KnowsLimits means that the site reads [NewMuteRule.MaxSeverity]. Version 0.6.0 rejects a policy with this field.
+	KnowsLimits bool `json:"mute_limits,omitempty"`
 }
 
 // policyDigestStart is the length of [PolicyState.SHA256].
@@ -143,7 +145,7 @@ const policyDigestStart = 12
 func NewPolicyState(publisher SiteID, number int64, digest string, gates Gates) PolicyState {
 	return PolicyState{
 		Publisher: publisher, Number: number, SHA256: digest[:min(len(digest), policyDigestStart)],
-		Stricter: gates.AreStricter(),
+		Stricter: gates.AreStricter(), KnowsLimits: true,
 	}
 }
 

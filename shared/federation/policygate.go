@@ -319,5 +319,8 @@ func (n NewMuteRule) describe(now time.Time) string {
 	if !n.Until.After(now) {
 		end = " has ended on "
 	}
+	if n.HasLimit() {
+		end = ", up to the severity " + string(n.MaxSeverity) + "," + end
+	}
 	return describeFields(n.Fields()) + end + n.Until.Format("2 Jan 2006") + " (" + n.Reason + ")"
 }

@@ -143,6 +143,10 @@ type Tracking struct {
 	IsIOC bool `json:"is_ioc,omitempty"`
 	// Reported is the highest severity of all records.
 	Reported Severity `json:"reported,omitempty"`
+	// Lowest is the lowest severity that the alert has had at this site, or empty if it has had only one. RoseAt is the
+	// time of [Alert.RoseAt]. The alerts of peers have both too.
+	Lowest Severity  `json:"lowest,omitempty"`
+	RoseAt time.Time `json:"rose_at,omitzero"`
 	// Sender is the ID of the key or token that sent the first record, if it may only raise alerts. The records of such
 	// a sender close, rewrite and raise the severity of its own alerts only. All others are [TrustedSender].
 	Sender string `json:"sender,omitempty"`

@@ -111,6 +111,7 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 	}
 	next.MutedBy, next.Erased = a.MutedBy, a.Erased
 	next.DedupHash, next.MatchKey, next.PreviousID, next.Tracking = a.DedupHash, a.MatchKey, a.PreviousID, a.Tracking
+	next.noteSeverity(a, next.UpdatedAt)
 	if a.SharedSeverity.Rank() > next.SharedSeverity.Rank() {
 		next.SharedSeverity = a.SharedSeverity
 	}

@@ -95,6 +95,9 @@ type ReportRow struct {
 	Alert   ReportAlert `json:"alert"` // the newest one
 	Alerts  int         `json:"alerts"`
 	FirstAt time.Time   `json:"first_at"` // when the site stored the oldest one
+	// Rules and Term are set for the storm of an IOC or an asset: the number of its rules, and the term with that value.
+	Rules int    `json:"rules,omitempty"`
+	Term  string `json:"term,omitempty"`
 }
 
 // ReportIncident is a time in which a site had a [SiteProblem], or in which this site was down.

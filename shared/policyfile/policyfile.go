@@ -55,6 +55,8 @@ type muteRule struct {
 	IOC    string `yaml:"ioc"`
 	Reason string `yaml:"reason"`
 	Until  end    `yaml:"until"`
+
+	MaxSeverity federation.Severity `yaml:"max_severity"`
 	// Origin is read only so that the error can say what to do instead.
 	Origin federation.SiteID `yaml:"origin"`
 }
@@ -109,7 +111,7 @@ func ReadRules(data []byte) (federation.Policy, error) {
 	for _, r := range f.Mute {
 		p.Mute = append(p.Mute, federation.NewMuteRule{
 			Source: r.Source, Title: r.Title, Asset: r.Asset, IOC: r.IOC, Reason: r.Reason, Until: time.Time(r.Until),
-			Origin: r.Origin,
+			Origin: r.Origin, MaxSeverity: r.MaxSeverity,
 		})
 	}
 	p = p.Canonical()

@@ -55,7 +55,9 @@ func originObeysOnlyPermittedRequests(t *testing.T, f dbtest.Fixture) {
 // closeRequested is DecideClosures for single alerts, at a site for which no peer covers.
 func closeRequested(ctx context.Context, s *store.Store, own federation.SiteID, gates federation.Gates,
 	closeAlert func(request federation.Entry, a federation.Alert, to federation.AlertStatus) error) error {
-	return s.DecideClosures(ctx, own, "", gates, 1, func(c assignment.Closure) error {
+	settings := store.Deciding{Own: own, Closers: assignment.AnyPeer, Gates: gates, At: dbtest.T0}
+	_, err := s.DecideClosures(ctx, settings, 1, func(c assignment.Closure) error {
 		return closeAlert(c.Request, c.Alerts[0], c.To)
 	})
+	return err
 }

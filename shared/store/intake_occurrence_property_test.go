@@ -36,7 +36,7 @@ func TestAlertInvariantsHoldForRandomRecords(t *testing.T) {
 			return raised.Records[0]
 		}
 		change := func(id string, p federation.AlertPatch) {
-			now = now.Add(time.Second)
+			now, p.Seen = now.Add(time.Second), &federation.Seen{Severity: federation.Critical}
 			if _, err := s.UpdateAlert(t.Context(), "", id, p, now, nil); err != nil {
 				rt.Fatal(err)
 			}

@@ -391,11 +391,11 @@ func callsWithoutOrigin(own, received federation.Alert) map[string][]func(contex
 
 func init() {
 	for _, text := range []string{"status:new -origin:peers received:>10m", "severity:high status:new owner:none"} {
-		moreCalls["CountRules"] = append(moreCalls["CountRules"], func(ctx context.Context, s *store.Store) error {
+		moreCalls["TallyRules"] = append(moreCalls["TallyRules"], func(ctx context.Context, s *store.Store) error {
 			defer smallWindows(s)()
 			terms, err := query.ParseStored(text, dbtest.After(time.Hour))
 			if err == nil {
-				_, _, err = s.CountRules(ctx, store.Selection{Query: terms, Own: dbtest.Own.ID})
+				_, _, err = s.TallyRules(ctx, store.Selection{Query: terms, Own: dbtest.Own.ID})
 			}
 			return err
 		})

@@ -16,7 +16,8 @@ import (
 )
 
 func TestStormsOnEveryDatabase(t *testing.T) {
-	dbtest.Run(t, stormIsCountedExactlyAndCatchUpIsNone, stormOfAddressHasOnlyAlertsOfItsTime, recordsOfScannerMakeStorm)
+	dbtest.Run(t, stormIsCountedExactlyAndCatchUpIsNone, stormOfAddressHasOnlyAlertsOfItsTime, recordsOfScannerMakeStorm,
+		stormWithoutSeverityIsDivided)
 }
 
 func init() {
@@ -55,8 +56,9 @@ func stormIsCountedExactlyAndCatchUpIsNone(t *testing.T, f dbtest.Fixture) {
 		dbtest.DB(s).SearchLimits.Counted = window
 		dbtest.Equal(t, "storms", must(s.Storms(t.Context(), dbtest.T0, 5))(t),
 			[]alertrule.Storm{
-				{Rule: storm, Shared: alertrule.Shared{Field: query.Rule, Value: "scan"}, OriginName: "Peer", Alerts: 28},
-				{Rule: earlier, Shared: alertrule.Shared{Field: query.Rule, Value: "worm"}, Alerts: 6},
+				{Rule: storm, Shared: alertrule.Shared{Field: query.Rule, Value: "scan"}, OriginName: "Peer", Alerts: 28,
+					Severity: federation.High},
+				{Rule: earlier, Shared: alertrule.Shared{Field: query.Rule, Value: "worm"}, Alerts: 6, Severity: federation.High},
 			})
 	}
 }
@@ -85,9 +87,8 @@ func stormOfAddressHasOnlyAlertsOfItsTime(t *testing.T, f dbtest.Fixture) {
 	if len(page.Items) != 3 || fold.Alerts != 1003 || fold.Shared.Term() != "ioc:=203.0.113.66" || fold.Spread.IOCs != 1 {
 		t.Fatalf("the page has %d rows, and the fold %+v", len(page.Items), fold)
 	}
-	rows, _, err := s.TallyRows(t.Context(), watching(t, alertrule.Untaken))
-	if ids := idsMatching(t, s, fold.Query); err != nil || len(rows) != 3 || len(ids) != fold.Alerts {
-		t.Errorf("%s selects %d alerts, and the pager has %d rows: %v", fold.Query, len(ids), len(rows), err)
+	if ids := idsMatching(t, s, fold.Query); len(ids) != fold.Alerts || fold.Rules != 300 || fold.Rarest[0].Alerts != 3 {
+		t.Errorf("%s selects %d alerts of %d rules, the rarest first: %v", fold.Query, len(ids), fold.Rules, fold.Rarest)
 	}
 	must(s.UpdateAlerts(t.Context(), store.AlertChanges{
 		Own: dbtest.Own.ID, IDs: idsMatching(t, s, fold.Query), Patch: federation.AlertPatch{Status: federation.Resolved}, At: dbtest.T0,
@@ -106,4 +107,27 @@ func recordsOfScannerMakeStorm(t *testing.T, f dbtest.Fixture) {
 		must(0, s.RecordStorms(t.Context(), dbtest.Own.ID, dbtest.T0))(t)
 		dbtest.Equal(t, "storms", len(must(s.Storms(t.Context(), dbtest.T0, alertrule.StormAlerts))(t)), i/50)
 	}
+}
+
+func stormWithoutSeverityIsDivided(t *testing.T, f dbtest.Fixture) {
+	s := f.Migrated(t)
+	var all []federation.Alert
+	for i := range 527 {
+		severity := federation.Low
+		if i >= 520 {
+			severity = federation.Critical
+		}
+		rule := alertrule.Rule{Origin: "site-b", Sensor: "ids", Title: fmt.Sprint("probe ", i%100)}
+		all = append(all, noise(t, rule, severity, "203.0.113.66", dbtest.T0))
+	}
+	storeNoise(t, s, all...)
+	must(0, s.RecordStorms(t.Context(), dbtest.Own.ID, dbtest.T0))(t)
+	rows := func() int {
+		return len(must(s.FoldAlerts(t.Context(), watching(t, "status:needs_work"), federation.Cursor{}, 50))(t).Items)
+	}
+	dbtest.Equal(t, "rows", rows(), 7+1)
+	must(dbtest.DB(s).Writer.ExecContext(t.Context(), "UPDATE storms SET severity = ''"))(t) // as version 0.6.0 stores it
+	dbtest.Equal(t, "rows of the old storm", rows(), 1+1)
+	must(0, s.RecordStorms(t.Context(), dbtest.Own.ID, dbtest.After(time.Hour)))(t)
+	dbtest.Equal(t, "rows after the upgrade", rows(), 7+1)
 }

@@ -91,8 +91,8 @@
 // DecideClosures, DeleteClosedCases, FindCases, HasLostOffer, InRestrictedCases, RelatedCases, RequestClosing,
 // VoidEntries, WriteCase.
 //
-// [RuleTables] is [ruledb.Tables], for the rules that raise alerts: CountRules, FoldAlerts, GroupRows, NameRules,
-// RecordStorms, Storms, TallyRows, WorkOn.
+// [RuleTables] is [ruledb.Tables], for the rules that raise alerts: FoldAlerts, GroupRows, NameRules,
+// RecordStorms, Storms, TallyRules, WorkOn.
 //
 // [QueryTables] is [querydb.Tables], for queries and related alerts: AlertSources, CaseOfAlerts, GroupAlerts,
 // IndexWords, MatchingIDs, People, QueryAlerts, RelatedAlerts, ResultColumns.

@@ -24,7 +24,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/querydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/recoverydb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
-	"github.com/auroramesh/auroramesh/shared/store/internal/ruledb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sourcedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/upkeep"
@@ -172,6 +171,9 @@ type SourceClaim = sourcedb.Claim
 // CaseRequest is a request to write entries about a case.
 type CaseRequest = casedb.CaseRequest
 
+// Deciding has the settings with which a site decides about the closures of its peers.
+type Deciding = casedb.Deciding
+
 // CaseFilter selects a page of cases.
 type CaseFilter = casedb.CaseFilter
 
@@ -268,9 +270,6 @@ type ReceivedBatch = intake.ReceivedBatch
 
 // SignedQuery is [audiencedb.SignedQuery].
 type SignedQuery = audiencedb.SignedQuery
-
-// RuleCount counts alerts with the same rule, severity and label.
-type RuleCount = ruledb.RuleCount
 
 // StatusMessages returns the messages for events that report nothing but a new status of their alerts, other than new.
 func StatusMessages(own federation.SiteID, events []federation.Event) []Outgoing {

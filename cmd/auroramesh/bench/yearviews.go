@@ -89,7 +89,7 @@ func countUntaken(ctx context.Context, st *store.Store, own federation.SiteID) (
 		return 0, err
 	}
 	terms = append(query.OfSensors(federation.High, nil, nil), terms...)
-	counts, isComplete, err := st.TallyRows(ctx, store.Selection{Query: terms, Own: own})
+	counts, isComplete, err := st.TallyRules(ctx, store.Selection{Query: terms, Own: own})
 	if err == nil && !isComplete {
 		err = errors.New("it is incomplete")
 	}

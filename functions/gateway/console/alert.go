@@ -130,6 +130,9 @@ func (k *Console) showAlert(w http.ResponseWriter, r *http.Request) {
 	principal, _ := access.PrincipalOf(r.Context())
 	p := alertPage{alertRow: newAlertRow(a, v.MayWrite), HiddenAssets: a.AssetsTotal - len(a.AffectedAssets),
 		Me: principal.Person().Name, IsMine: k.isOnlyOwner(a, principal.Person().Name)}
+	rows := []alertRow{p.alertRow}
+	k.markClosing(r, rows)
+	p.alertRow = rows[0]
 	names := k.siteNames(r)
 	var parts sync.WaitGroup // each sets its own fields
 	parts.Go(func() { p.IOCs = k.iocRows(r.Context(), a.IOCs, names) })

@@ -30,6 +30,9 @@ type alertRow struct {
 	IsSettled bool
 	// Time is the time of the last record, unless the list is in the order of receipt.
 	Time time.Time
+	// Where says where a closure counts, and Workers who else works on the alert. [Console.markClosing] sets both.
+	Where   string
+	Workers []string
 	// Fold is set if the row stands for many alerts, of which this one is an example.
 	Fold *foldRow
 }

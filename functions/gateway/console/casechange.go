@@ -19,7 +19,9 @@ import (
 // page again with the error and the text of the person.
 func (k *Console) changeCase(w http.ResponseWriter, r *http.Request) {
 	input, done, err := k.caseInput(r)
-	if err == nil {
+	if err == nil && input.Kind == federation.EntryCaseAlert {
+		err = k.addSelected(r, r.PathValue("id"))
+	} else if err == nil {
 		err = k.appendCase(r.Context(), r.PathValue("id"), input)
 	}
 	if err == nil && input.Kind == federation.EntryAccepted && readerName(r) != "" {
@@ -70,7 +72,7 @@ func (k *Console) caseInput(r *http.Request) (input ask.CaseInput, done string, 
 			done, err = k.checkInCase(r, &input.Task.Person)
 		}
 	case federation.EntryCaseAlert:
-		input.Alerts, done = selectedIDs(r.PostForm), "alerts"
+		done = "alerts"
 	case federation.EntryAlertRemoved:
 		input.Alerts, done = selectedIDs(r.PostForm), string(input.Kind)
 	case federation.EntryChanged:
@@ -100,7 +102,8 @@ func (k *Console) closingAlerts(r *http.Request) (ask.CaseInput, error) {
 		err = fault.New(fault.Conflict, "the case is open again")
 	}
 	change := &federation.ChangedBody{Closed: new(true)}
-	return ask.CaseInput{Kind: federation.EntryChanged, Change: change, CloseAlerts: true}, err
+	seen := readSaw(r.PostForm["saw"], false)
+	return ask.CaseInput{Kind: federation.EntryChanged, Change: change, CloseAlerts: true, Seen: seen}, err
 }
 
 // selectedIDs returns the IDs of the alerts that a form of the queue contains.
@@ -192,6 +195,7 @@ func (k *Console) submitCaseForm(w http.ResponseWriter, r *http.Request) {
 	}
 	f.Failed = k.explain(r, f.Fields, err)
 	f.showNewer(err)
+	f.showWorse(err, input.Seen)
 	if f.Blocked != "" && input.CloseAlerts { // the case is closed, but not all of its alerts
 		f.Blocked = f.Failed
 	}
@@ -205,6 +209,9 @@ func (k *Console) submitCaseForm(w http.ResponseWriter, r *http.Request) {
 	k.renderCaseForm(w, r, fault.Of(err).Code.HTTPStatus(), f)
 }
 
+// notGiven stands for an empty text of an offer, which version 0.6.0 would reject.
+const notGiven = "–"
+
 // formInput returns the entry that one of the forms describes.
 func formInput(name string, values url.Values) ask.CaseInput {
 	get := func(name string) string { return strings.TrimSpace(values.Get(name)) }
@@ -212,8 +219,9 @@ func formInput(name string, values url.Values) ask.CaseInput {
 	switch name {
 	case "offer":
 		input.Kind = federation.EntryOffered
+		optional := func(name string) string { return cmp.Or(get(name), notGiven) }
 		input.Offer = &federation.OfferBody{To: federation.SiteID(get("to")), Assessment: get("assessment"),
-			LastAction: get("last_action"), NextStep: get("next_step"), Blockers: get("blockers")}
+			LastAction: optional("last_action"), NextStep: optional("next_step"), Blockers: optional("blockers")}
 	case "invite":
 		input.Kind, input.Site = federation.EntryInvited, federation.SiteID(get("site_id"))
 	case "edit":
@@ -221,7 +229,7 @@ func formInput(name string, values url.Values) ask.CaseInput {
 	case "close":
 		input = changeInput(values)
 		input.Change.Closed, input.CloseAlerts = new(true), values.Has("close_alerts")
-		input.CloseAtOrigins = values.Has("close_at_origins")
+		input.CloseAtOrigins, input.Seen = values.Has("close_at_origins"), readSaw(values["saw"], values.Has("confirm"))
 	case "values":
 		input.Kind, input.AddValues = federation.EntryNote, enteredValues(values)
 	}

@@ -83,6 +83,7 @@ type caseForm struct {
 	CloseAlerts bool   // whether the person has chosen that
 	SeenAlerts  string // IDs of the alerts that the case had when the person opened the form
 	alerts      []caseAlertRow
+	Saw         []string // see [sawOf]
 
 	NewAtOrigins   int      // number of alerts of other sites that are new there
 	CloseAtOrigins bool     // whether the person has chosen to close them too
@@ -100,8 +101,8 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 	}
 	sites := k.siteBook(r)
 	f := caseForm{Case: c.Case, Name: r.PathValue("form"), EntryID: cmp.Or(values.Get("entry"), uuid.NewString())}
-	text := func(name, label, hint, missing string) formField {
-		return formField{Name: name, Label: label, Value: values.Get(name), Hint: hint, Missing: missing,
+	text := func(name, label, hint string, isOptional bool) formField {
+		return formField{Name: name, Label: label, Value: values.Get(name), Hint: hint, Optional: isOptional,
 			Rows: 3, Max: federation.MaxHandOver}
 	}
 	reason := formField{Name: "reason", Label: "Reason", Value: values.Get("reason"), Max: federation.MaxReason,
@@ -112,10 +113,10 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 		f.Text = "This site owns the case until the other site accepts."
 		f.Fields = []formField{
 			siteField("to", values.Get("to"), sites, nil),
-			text("assessment", "Assessment", "What happened, and how sure you are.", ""),
-			text("last_action", "Last action", "With its time.", ""),
-			text("next_step", "Next step", "The first thing for the other site to do.", ""),
-			text("blockers", "Blockers", "What prevents or delays the work.", "Write “none” if nothing blocks the case."),
+			text("assessment", "Assessment", "What happened, and how sure you are.", false),
+			text("last_action", "Last action", "Optional. With its time.", true),
+			text("next_step", "Next step", "Optional. The first thing for the other site to do.", true),
+			text("blockers", "Blockers", "Optional. What prevents or delays the work.", true),
 		}
 		if o := c.Offer; o != nil && o.State == federation.OfferOpen {
 			f.Blocked = sites.name(o.To) + " has not answered the last offer. A new offer is possible after its answer."
@@ -136,6 +137,9 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 		f.Heading, f.Button, f.Fields = "Close the case", "Close case", append(resultFields(c.Case, values), reason)
 		f.alerts = k.caseAlerts(r.Context(), c.Case, sites, false)
 		f.OpenAlerts, f.SeenAlerts = countOpen(f.alerts), entered(values, wasPrefix+"alerts", alertIDs(c.Case))
+		if f.Saw = values["saw"]; r.Method == http.MethodGet {
+			f.Saw = sawOfOpen(f.alerts)
+		}
 		f.CloseAlerts = r.Method == http.MethodGet || values.Has("close_alerts")
 		f.NewAtOrigins = countNewAtOrigins(f.alerts)
 		// After a hand-over, the former owner expects this site to finish the work.

@@ -139,6 +139,11 @@ func (k *Console) saveCaseForm(r *http.Request, input ask.CaseInput) error {
 		return fault.New(fault.Invalid, "enter at least one IOC or asset")
 	case input.CloseAtOrigins && !input.CloseAlerts:
 		return fault.New(fault.Invalid, "to close the alerts at other sites, also close them at this site")
+	case input.CloseAlerts:
+		if err := k.checkNotWorse(r, input.Seen); err != nil {
+			return err
+		}
+		return k.appendCase(r.Context(), r.PathValue("id"), input)
 	case name != "indicators":
 		return k.appendCase(r.Context(), r.PathValue("id"), input)
 	case len(iocs) == 0:

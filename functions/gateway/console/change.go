@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/gateway/internal/audittrail"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -27,6 +29,7 @@ type outcomePage struct {
 	Wrong bool // whether nothing was changed
 
 	Changes []alertChange
+	Worse   []worseAlert
 }
 
 // alertChange is a change of one alert. The script of the page needs it for further changes, and to undo it.
@@ -43,6 +46,12 @@ type alertChange struct {
 // ChangesJSON returns the changes as JSON.
 func (p outcomePage) ChangesJSON() (string, error) {
 	data, err := json.Marshal(p.Changes)
+	return string(data), err
+}
+
+// WorseJSON returns the alerts that have become worse as JSON.
+func (p outcomePage) WorseJSON() (string, error) {
+	data, err := json.Marshal(p.Worse)
 	return string(data), err
 }
 
@@ -90,6 +99,7 @@ func (k *Console) changeStatus(w http.ResponseWriter, r *http.Request) {
 			u.ReadAt[id] = at
 		}
 	}
+	u.Seen = readSaw(r.PostForm["saw"], r.PostForm.Has("accepts_assets"))
 	attempt := activity.ChangeAlert
 	if u.Status.Valid() {
 		attempt = activity.OfPatch(u.Patch())
@@ -168,14 +178,33 @@ func (p *outcomePage) describe(r *http.Request, alerts int, done string) {
 	}
 }
 
-// setStatus changes the status of one alert, unless it has changed since the version that the person has seen.
+// setStatus changes the status of one alert, unless it has changed since the version that the person has seen. A closure
+// that says what the person has seen fails only if the alert is worse, or if somebody else has changed its status.
 func (k *Console) setStatus(r *http.Request, p *outcomePage, a federation.Alert, u ask.AlertsUpdate) error {
 	one := ask.AlertUpdate{ID: a.ID, Patch: u.Patch()}
 	if at, ok := u.ReadAt[a.ID]; ok {
 		one.ReadAt = &at
 	}
+	if saw, ok := u.Seen[a.ID]; ok {
+		one.Patch.Seen = &saw
+	}
+	hasChanged := one.ReadAt != nil && a.UpdatedAt.After(*one.ReadAt)
+	if hasChanged && assignment.Closes(u.Status) && !a.IsClosed() {
+		if err := k.explainConflict(r, a.ID, *one.ReadAt, nil); err != nil {
+			return err
+		}
+		if one.Patch.Seen == nil {
+			return p.addWorse(a, fmt.Sprintf("it has changed meanwhile, and is %s with %s", a.Severity,
+				plural(a.AssetsTotal, "asset")))
+		}
+	}
+	if one.Patch.Seen != nil && !a.IsClosed() {
+		one.ReadAt = nil // a busy alert changes all the time
+	}
 	after, err := call(r.Context(), k, ask.UpdateAlert, one)
 	switch {
+	case fault.Is(err, fault.Conflict) && one.Patch.Seen != nil && one.ReadAt == nil:
+		return p.addWorse(a, cmp.Or(one.Patch.Seen.Worsening(a), "it has become worse just now"))
 	case fault.Is(err, fault.Conflict) && one.ReadAt != nil && len(p.Failed) == 0: // the page shows only the first reason
 		return k.explainConflict(r, a.ID, *one.ReadAt, err)
 	case err != nil:
@@ -187,6 +216,12 @@ func (k *Console) setStatus(r *http.Request, p *outcomePage, a federation.Alert,
 		p.Changes = append(p.Changes, alertChange{ID: a.ID, From: seen(a), To: seen(after), Was: a.Status})
 	}
 	return nil
+}
+
+// addWorse adds an alert that stays open for a reason, and returns its error.
+func (p *outcomePage) addWorse(a federation.Alert, reason string) error {
+	p.Worse = append(p.Worse, worseAlert{Text: a.Title + ": " + reason, Version: seen(a), Saw: sawOf(a)})
+	return fault.New(fault.Conflict, "%s", reason)
 }
 
 // explainConflict returns an error that names the last person who changed the status of an alert after the given time.

@@ -55,12 +55,9 @@ func (k *Console) closureText(a federation.Alert, me string, items []ask.Timelin
 		return ""
 	}
 	origin := a.Origin.SiteName
-	switch {
-	case !assignment.IsOpenAtOrigin(a):
-		return origin + " has assigned the alert to you."
-	case assignment.Closes(a.Status):
+	if assignment.IsOpenAtOrigin(a) && assignment.Closes(a.Status) {
 		return "The closure has not counted at " + origin + " so far. If the link works, ask there: the alert may have " +
 			"changed, or the site does not let peers close its alerts."
 	}
-	return origin + " has assigned the alert to you. If you close it, this site asks " + origin + " to close it too."
+	return origin + " has assigned the alert to you."
 }

@@ -133,6 +133,7 @@ func (k *Console) Routes() map[string]http.HandlerFunc {
 		"GET /assets/console.js":   asset("console.js", "text/javascript; charset=utf-8"),
 		"GET /assets/live.js":      asset("live.js", "text/javascript; charset=utf-8"),
 		"GET /assets/fold.js":      asset("fold.js", "text/javascript; charset=utf-8"),
+		"GET /assets/question.js":  asset("question.js", "text/javascript; charset=utf-8"),
 		"GET /assets/morph.js":     asset("morph.js", "text/javascript; charset=utf-8"),
 		"GET /assets/map.js":       asset("map.js", "text/javascript; charset=utf-8"),
 		"GET /assets/queue.js":     asset("queue.js", "text/javascript; charset=utf-8"),

@@ -2,10 +2,13 @@ package console
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/functions/internal/queueview"
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -26,6 +29,13 @@ type matchingPage struct {
 	// Watched is the number of matches with an indicator, and Unwatched is the query for the others.
 	Watched   federation.QueryTotal
 	Unwatched string
+
+	// Rules has the first rules of the matches, Owners the people who work on these, and Taken is the number of all
+	// matches on which somebody works.
+	Rules        []alertrule.Fold
+	HasMoreRules bool
+	Owners       []string
+	Taken        string
 
 	// Note says why some alerts were not assigned, or warns about their owner.
 	Note string
@@ -58,6 +68,7 @@ func (k *Console) showMatchingForm(w http.ResponseWriter, r *http.Request, statu
 			p.Of = groups.Total
 		}
 		k.countWatched(r, &p)
+		k.addRules(r, &p)
 		p.Statuses = append(statusChoices(federation.AlertStatus(p.Status)),
 			choice{statusDuplicate, "Duplicate", p.Status == statusDuplicate})
 	}
@@ -80,6 +91,21 @@ func (k *Console) countWatched(r *http.Request, p *matchingPage) {
 	}
 }
 
+// addRules names the rules of the matches, and the work on them. If they are not available, the form still works.
+func (k *Console) addRules(r *http.Request, p *matchingPage) {
+	p.Taken = k.countMatches(r, query.Is(query.State, query.Taken)+" "+p.Query)
+	request := ask.QueryRequest{Query: p.Query, Me: readerName(r), Limit: alertrule.MaxRarest, Brief: true}
+	groups, err := call(r.Context(), k, queueview.Grouped, queueview.GroupRequest{QueryRequest: request, By: query.Rule})
+	if err != nil {
+		k.Log.WarnContext(r.Context(), "failed to list the rules of matching alerts", "error", err)
+	}
+	p.Rules, p.HasMoreRules = groups.Rows, err != nil || !groups.Next.IsZero()
+	for _, rule := range groups.Rows {
+		p.Owners = append(p.Owners, rule.Owners...)
+	}
+	p.Owners = slices.Compact(slices.Sorted(slices.Values(p.Owners)))
+}
+
 // changeMatching changes matching alerts for a limited time. The page that it shows continues the change.
 func (k *Console) changeMatching(w http.ResponseWriter, r *http.Request) {
 	p := matchingPage{
@@ -98,6 +124,7 @@ func (k *Console) changeMatching(w http.ResponseWriter, r *http.Request) {
 	if p.Status == statusDuplicate {
 		u.Status, u.Duplicate = federation.Resolved, true
 	}
+	u.Seen = &federation.Seen{Severity: federation.Critical} // the page has shown the severities at the time SeenAt
 	seenAt, err := time.Parse(time.RFC3339Nano, p.SeenAt)
 	switch u.SeenAt = &seenAt; {
 	case err != nil:

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/netip"
@@ -54,6 +55,7 @@ type muteForm struct {
 	Fields       []muteInput
 	Reason       string
 	Until        string // a day, which is included
+	MaxSeverity  federation.Severity
 	Last         string // the last day that is allowed
 	Errors       map[string]string
 	Preview      *federation.MutePreview
@@ -77,6 +79,7 @@ var muteLabels = [][2]string{
 func readMuteForm(values url.Values) muteForm {
 	f := muteForm{
 		Alert: values.Get("alert"), Reason: values.Get("reason"), Until: values.Get("until"), Errors: map[string]string{},
+		MaxSeverity: cmp.Or(federation.Severity(values.Get("max_severity")), federation.High),
 	}
 	for _, l := range muteLabels {
 		f.Fields = append(f.Fields, muteInput{
@@ -89,6 +92,7 @@ func readMuteForm(values url.Values) muteForm {
 // fill sets the form to the narrowest rule that hides an alert, with the given one of its IOCs.
 func (f *muteForm) fill(a federation.Alert, ioc federation.IOC) {
 	values := map[string][]string{"source": {a.Sensor()}, "title": {a.Title}, "asset": a.AffectedAssets}
+	f.MaxSeverity = a.Severity
 	if a.Origin != nil {
 		values["origin"] = []string{string(a.Origin.SiteID)}
 	}
@@ -138,6 +142,14 @@ func (k *Console) outsideIOC(a federation.Alert) federation.IOC {
 	return mainIOC(outside)
 }
 
+// Limits returns the choices for the highest severity.
+func (f muteForm) Limits() (all []choice) {
+	for _, s := range slices.Backward(append([]federation.Severity{federation.AllSeverities}, federation.Severities()...)) {
+		all = append(all, choice{string(s), capitalise(string(s)), s == f.MaxSeverity})
+	}
+	return all
+}
+
 // IsWide reports whether the rule names neither an asset nor an IOC.
 func (f muteForm) IsWide() bool {
 	rule := f.rule()
@@ -168,7 +180,7 @@ func (f muteForm) Severities() (all []federation.AlertGroup) {
 
 // rule returns the mute rule that the form describes. It ends at the end of the chosen day.
 func (f muteForm) rule() federation.NewMuteRule {
-	n := federation.NewMuteRule{Reason: f.Reason}
+	n := federation.NewMuteRule{Reason: f.Reason, MaxSeverity: f.MaxSeverity}
 	to := map[string]*string{
 		"source": &n.Source, "title": &n.Title, "asset": &n.Asset, "ioc": &n.IOC, "origin": (*string)(&n.Origin),
 	}
@@ -186,6 +198,7 @@ func (f muteForm) rule() federation.NewMuteRule {
 // muteValues returns the parameters from which [readMuteForm] makes the form of a rule.
 func muteValues(n federation.NewMuteRule) url.Values {
 	values := url.Values{"reason": {n.Reason}, "until": {n.Until.Format(time.DateOnly)}}
+	values.Set("max_severity", string(n.MaxSeverity))
 	for _, f := range n.Fields() {
 		values.Add("use", f.Name)
 		values.Set(f.Name, f.Pattern)

@@ -31,6 +31,11 @@ type newCasePage struct {
 // IsLocal reports whether one of the alerts must not leave this site, so that the case cannot either.
 func (p newCasePage) IsLocal() bool { return !p.Strictest.OrDefault().Shareable() }
 
+// TakesAlerts reports whether the case will assign alerts to the reader: see [Console.takeAlertsOfPeers].
+func (p newCasePage) TakesAlerts() bool {
+	return slices.ContainsFunc(p.Alerts, alertRow.IsPagedElsewhere)
+}
+
 // maxOpenCases is the number of open cases to which the page offers to add alerts.
 const maxOpenCases = 20
 
@@ -59,15 +64,9 @@ func (k *Console) readNewCase(r *http.Request, values url.Values) (newCasePage, 
 	}
 	sites := k.siteBook(r)
 	severity, label, title := federation.Medium, federation.TLPAmber, ""
-	if ids := selectedIDs(values); len(ids) > 0 {
-		request := ask.WorkRequest{IDs: ids}
-		found, err := callValid(r.Context(), k, ask.PageWork, request)
-		if err != nil {
-			return p, err
-		}
-		for _, a := range found.Items {
-			p.Alerts = append(p.Alerts, newAlertRow(a, true))
-		}
+	var err error
+	if p.Alerts, err = k.selectedAlerts(r, values); err != nil {
+		return p, err
 	}
 	if id := values.Get("follows"); id != "" {
 		c, err := call(r.Context(), k, ask.GetCase, ask.CaseID{ID: id})
@@ -78,7 +77,7 @@ func (k *Console) readNewCase(r *http.Request, values url.Values) (newCasePage, 
 	}
 	if len(p.Alerts) > 0 {
 		first := slices.MaxFunc(p.Alerts, func(a, b alertRow) int { return a.Severity.Rank() - b.Severity.Rank() })
-		severity, title, label = first.Severity, first.Title, first.TLP.OrDefault()
+		severity, title, label = first.Severity, caseTitle(first, p.Alerts), first.TLP.OrDefault()
 		for _, a := range p.Alerts {
 			if tlp := a.TLP.OrDefault(); tlp.Stricter(label) {
 				label = tlp
@@ -117,13 +116,25 @@ func (k *Console) readNewCase(r *http.Request, values url.Values) (newCasePage, 
 // person has entered.
 func (k *Console) openCase(w http.ResponseWriter, r *http.Request) {
 	const title = "Open a case"
-	n := ask.NewCase{ID: r.PostForm.Get("case"), Title: r.PostForm.Get("title"), Alerts: selectedIDs(r.PostForm),
+	ids := selectedIDs(r.PostForm)
+	first := min(len(ids), ask.MaxCaseAlerts)
+	n := ask.NewCase{ID: r.PostForm.Get("case"), Title: r.PostForm.Get("title"), Alerts: ids[:first],
 		Follows:  r.PostForm.Get("follows"),
 		Severity: federation.Severity(r.PostForm.Get("severity")), TLP: federation.TLP(r.PostForm.Get("tlp"))}
 	for _, site := range r.PostForm["site"] {
 		n.Sites = append(n.Sites, federation.SiteID(site))
 	}
-	opened, err := callValid(r.Context(), k, ask.OpenCase, n)
+	rows, err := k.selectedAlerts(r, r.PostForm)
+	var opened federation.Case
+	if err == nil {
+		opened, err = callValid(r.Context(), k, ask.OpenCase, n)
+	}
+	if err == nil {
+		err = k.addAlerts(r.Context(), opened.ID, ids[first:])
+	}
+	if err == nil {
+		err = k.takeAlertsOfPeers(r, rows)
+	}
 	if err == nil {
 		http.Redirect(w, r, casePath(opened.ID, "opened"), http.StatusSeeOther)
 		return

@@ -42,6 +42,8 @@ type queuePage struct {
 	Hints                                      []string // how the query was probably meant
 	Fields                                     string   // JSON of the fields and values that the search field completes
 	Statuses, Owners, Origins, Periods, Orders []choice
+	Groupings                                  []choice
+	HasFilters                                 bool // whether the reader has chosen one, or an order
 	IsGrouped                                  bool
 	// Columns are the fields of own functions that the list shows, and ColumnChoices all that it can show.
 	Columns       []string
@@ -88,6 +90,10 @@ func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 	const title = "Alerts"
 	at, v := k.Now(), k.view(r, "queue", title, nil)
 	request, invalid := readQueueRequest(r.URL.Query(), readerName(r), at)
+	hasFilters := request.hasFilters()
+	if request.isPaged && invalid == nil {
+		request = k.ofPage(r, request)
+	}
 	watched := make(chan string, 1)
 	go func() { watched <- k.countMatches(r, defaultStatus+" "+query.Is(query.State, query.Watched)) }()
 	counts, err := call(r.Context(), k, ask.CountWork, ask.None{})
@@ -101,7 +107,7 @@ func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 		Owners: ownerChoices(request), Periods: timeChoices(request), Orders: orderChoices(request),
 		ExportCSV: request.exportHref("csv"), ExportJSON: request.exportHref("json"), Columns: request.columns,
 		IsByReceipt: request.sort == sortNewest, Hints: request.terms.Hints(), HidesSettled: request.hidesSettled,
-		IsGrouped: request.group != "",
+		IsGrouped: request.group != "", Groupings: groupChoices(request), HasFilters: hasFilters,
 	}
 	if k.StyleGuide { // the demo sets it; a real site would share the sample alerts
 		p.Base = k.Base
@@ -128,6 +134,21 @@ func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 	p.Work = workFigures(counts, <-watched, request, at)
 	v.Data = p
 	k.show(w, r, status, "queue", v)
+}
+
+// ofPage returns the request for the alerts for which a page stands, whatever their status is at this site. If there are
+// none, the request stays as it is, so that the list shows who has taken them.
+func (k *Console) ofPage(r *http.Request, request queueRequest) queueRequest {
+	paged := request
+	more, err := query.Parse(query.Is(query.Status, query.AnyStatus)+" "+query.Is(query.State, query.Unattended),
+		k.Now(), request.me)
+	if paged.terms = append(request.terms.Without(query.Status), more...); err != nil {
+		return request
+	}
+	if k.countMatches(r, paged.text()) == "0" {
+		return request
+	}
+	return paged
 }
 
 // countMatches returns the number of alerts that match a query, or "?" if it is not available.
@@ -185,6 +206,7 @@ func (k *Console) addMatches(r *http.Request, request queueRequest, p *queuePage
 			}
 		}
 	}
+	k.markClosing(r, rows, p.Shown)
 	if err := cmp.Or(k.markWatched(ctx, rows), k.markWatched(ctx, p.Shown)); err != nil {
 		p.WatchedFailed = k.errorText(r, err)
 	}
@@ -200,8 +222,10 @@ func (k *Console) addMatches(r *http.Request, request queueRequest, p *queuePage
 		p.Groups = groupBySeverity(rows, page, request)
 	}
 	p.describe(page, request, mayWrite)
-	if rule, ok := alertrule.Selected(request.terms, k.Site.ID); ok && p.ChangeHref != "" && !p.IsGrouped {
-		p.MuteHref = muteHref(rule.Origin, rule.Sensor, alertrule.Shared{Field: query.Rule, Value: rule.Title})
+	if rule, ok := alertrule.Selected(request.terms, k.Site.ID); ok && p.ChangeHref != "" && !p.IsGrouped &&
+		len(rows) > 0 {
+		highest := slices.MaxFunc(rows, func(a, b alertRow) int { return a.Severity.Rank() - b.Severity.Rank() }).Severity
+		p.MuteHref = muteHref(rule.Origin, rule.Sensor, alertrule.Shared{Field: query.Rule, Value: rule.Title}, highest)
 	}
 	return nil
 }

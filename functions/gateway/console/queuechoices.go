@@ -56,12 +56,16 @@ func ownerChoices(r queueRequest) []choice {
 }
 
 func orderChoices(r queueRequest) []choice {
-	all := []choice{
+	return []choice{
 		{"", "Severity", false}, {sortNewest, "Newest", r.sort == sortNewest}, {sortSeen, "Last seen", r.sort == sortSeen},
 		{sortSeenOldest, "Last seen, oldest first", r.sort == sortSeenOldest},
 	}
+}
+
+func groupChoices(r queueRequest) []choice {
+	all := []choice{{"", "Nothing", false}}
 	for _, by := range queueview.GroupFields() {
-		all = append(all, choice{string(by), "Group by " + alertrule.Shared{Field: by}.Noun(), r.group == by})
+		all = append(all, choice{string(by), upperFirst(alertrule.Shared{Field: by}.Noun()), r.group == by})
 	}
 	return all
 }

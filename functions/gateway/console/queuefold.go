@@ -49,7 +49,8 @@ func newFoldRow(a alertRow, f alertrule.Fold, r queueRequest, seenAt time.Time) 
 		origins, sensor = map[federation.SiteID]string{origin.SiteID: origin.SiteName}, a.Sensor()
 	}
 	for _, id := range slices.Sorted(maps.Keys(origins)) {
-		row.Mutes = append(row.Mutes, choice{Value: muteHref(id, sensor, f.Shared), Name: cmp.Or(origins[id], "this site")})
+		href := muteHref(id, sensor, f.Shared, a.Severity)
+		row.Mutes = append(row.Mutes, choice{Value: href, Name: cmp.Or(origins[id], "this site")})
 		if id != "" {
 			row.Peers = append(row.Peers, origins[id])
 		}
@@ -57,15 +58,57 @@ func newFoldRow(a alertRow, f alertrule.Fold, r queueRequest, seenAt time.Time) 
 	for _, example := range f.Examples {
 		row.Rows = append(row.Rows, newAlertRow(example, false))
 	}
-	a.Fold, a.Work, a.Title = row, f.Work, f.Shared.Heading()
+	a.Fold, a.Work, a.Title, a.Time = row, f.Work, titleOf(f), cmp.Or(f.LastSeen, a.Time)
 	if f.Spread.Assets > 1 || a.Asset == "" && f.Spread.Assets > 0 {
 		a.Asset = row.Assets()
 	}
 	if f.Spread.IOCs > 1 {
 		a.IOC = federation.IOC{Value: row.IOCs()}
 	}
+	if f.Shared.Field == query.Asset {
+		a.Asset = f.Shared.Value
+	}
+	if f.Shared.Field == query.IOC {
+		a.IOC = federation.IOC{Value: f.Shared.Value}
+	}
 	return a
 }
+
+// titleOf returns the name of the only rule of a fold, or else the title of its worst and rarest alerts.
+func titleOf(f alertrule.Fold) string {
+	if f.Shared.Field == query.Rule || len(f.Rarest) == 0 {
+		return f.Shared.Heading()
+	}
+	return ruleTitle(f.Rarest[0])
+}
+
+// ruleTitle returns the title of a single alert, and the name of the rule for several.
+func ruleTitle(c alertrule.RuleCount) string {
+	if c.Alerts == 1 {
+		return c.Title
+	}
+	return rulename.Of(c.Title)
+}
+
+// RuleCounts returns [alertrule.Fold.Rarest] with the titles that the panel shows.
+func (f *foldRow) RuleCounts() []alertrule.RuleCount {
+	all := slices.Clone(f.Rarest)
+	for i, c := range all {
+		all[i].Title = ruleTitle(c)
+	}
+	return all
+}
+
+// OtherRules returns the number of rules other than that of the title, such as "6 other rules", or an empty text.
+func (f *foldRow) OtherRules() string {
+	if f.Rules < 2 {
+		return ""
+	}
+	return plural(f.Rules-1, "other rule")
+}
+
+// UnlistedRules returns the number of rules that are not in RuleCounts.
+func (f *foldRow) UnlistedRules() int { return max(f.Rules-len(f.Rarest), 0) }
 
 // Assets returns the number of different assets, such as "300 assets".
 func (f *foldRow) Assets() string { return f.different(f.Spread.Assets, "asset") }
@@ -80,10 +123,10 @@ func (f *foldRow) different(n int, noun string) string {
 	return plural(n, noun)
 }
 
-// muteHref returns the path of the form that mutes some alerts. It suggests the end of tomorrow, because the mute rule
-// also hides an attack that these alerts would show.
-func muteHref(origin federation.SiteID, sensor string, s alertrule.Shared) string {
-	rule := federation.NewMuteRule{Origin: origin, Source: sensor}
+// muteHref returns the path of the form that mutes some alerts up to their severity. It suggests the end of tomorrow,
+// because the mute rule also hides an attack of this severity that these alerts would show.
+func muteHref(origin federation.SiteID, sensor string, s alertrule.Shared, highest federation.Severity) string {
+	rule := federation.NewMuteRule{Origin: origin, Source: sensor, MaxSeverity: highest}
 	switch s.Field { //nolint:exhaustive // alerts share nothing else
 	case query.IOC:
 		rule.IOC = s.Value

@@ -10,6 +10,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/internal/queueview"
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
+	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -50,6 +51,7 @@ type queueRequest struct {
 	group      query.Field // by which the alerts are grouped, or empty
 	// isList is set if the script asks for the alerts of a folded row.
 	isList  bool
+	isPaged bool     // see [alertrule.PagedParameter]
 	columns []string // names of the fields of own functions that the list shows
 	// hidesSettled is set without filters and with hide=settled. Other addresses can be saved views of version 0.3.0
 	// or older, which must keep showing all open alerts.
@@ -58,7 +60,8 @@ type queueRequest struct {
 
 // readQueueRequest reads the parameters of the queue page. A filter replaces the terms of its field in the query.
 func readQueueRequest(values url.Values, me string, now time.Time) (r queueRequest, err error) {
-	r = queueRequest{me: me, sort: cmp.Or(values.Get("sort"), sortSeverity), Case: values.Get("case")}
+	r = queueRequest{me: me, sort: cmp.Or(values.Get("group"), values.Get("sort"), sortSeverity)}
+	r.Case, r.isPaged = values.Get("case"), values.Has(alertrule.PagedParameter)
 	r.hidesSettled = values.Get("hide") == "settled" // also for an invalid query, which the reader then corrects
 	if r.isList = values.Has("list"); slices.Contains(queueview.GroupFields(), query.Field(r.sort)) {
 		r.group = query.Field(r.sort)
@@ -100,6 +103,12 @@ func readQueueRequest(values url.Values, me string, now time.Time) (r queueReque
 		return r, err
 	}
 	return r, r.page().Validate()
+}
+
+// hasFilters reports whether the reader has chosen a filter or an order, unlike in the link of a page.
+func (r queueRequest) hasFilters() bool {
+	isSorted := r.sort != sortSeverity && r.group == ""
+	return !r.isPaged && (isSorted || len(r.terms.Of(query.Status, query.Owner, query.Origin, query.Received)) > 0)
 }
 
 // impliedStatus returns the status of a list for which the reader has chosen none.

@@ -129,7 +129,11 @@ func (p reportPage) Href(row federation.ReportRow) string {
 	if a.SiteID != p.SiteID {
 		rule.Origin = a.SiteID
 	}
-	return "/alerts?query=" + url.QueryEscape(fmt.Sprintf("%s %s %s received:>%s received:<%s", rule.Terms(),
+	terms := rule.Terms()
+	if row.Term != "" {
+		terms = row.Term + " " + rule.SensorTerms()
+	}
+	return "/alerts?query=" + url.QueryEscape(fmt.Sprintf("%s %s %s received:>%s received:<%s", terms,
 		query.Is(query.Severity, string(a.Severity)), query.Is(query.Status, query.AnyStatus),
 		row.FirstAt.Add(-time.Second).Format(time.RFC3339), a.CreatedAt.Add(time.Second).Format(time.RFC3339)))
 }

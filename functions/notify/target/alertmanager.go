@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +20,7 @@ import (
 
 const (
 	alertsPath    = "/api/v2/alerts"
+	alertName     = "AuroraAlert"
 	defaultRepeat = Age(time.Minute)
 	// lifeRepeats is the number of repetitions for which a page lasts, as in Prometheus.
 	lifeRepeats = 4
@@ -35,7 +39,7 @@ type Page struct {
 func (f *File) AlertPage(t *Target, origin federation.SiteID, a federation.Alert) Page {
 	item := f.alertItem(t, origin, federation.NotifyAlert, a, a.CreatedAt)
 	labels := map[string]string{
-		"alertname": "AuroraAlert", "site": string(origin), "title": oneLine(item.Alert.Title),
+		"alertname": alertName, "site": string(origin), "title": oneLine(item.Alert.Title),
 		"severity": string(a.Severity),
 	}
 	if item.Alert.Source != "" {
@@ -53,6 +57,43 @@ func testPage(m Message) Page {
 		},
 		Annotations: map[string]string{"summary": m.title()}, URL: m.URL,
 	}
+}
+
+func alertsURL(address string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(address, "/"), alertsPath) + alertsPath
+}
+
+// Limits of [Target.OpenPages]. The time is short, because a page waits for it.
+const (
+	openPagesTime  = 2 * time.Second
+	openPagesBytes = 32 << 20
+)
+
+// OpenPages returns the pages for alerts that an Alertmanager has from all senders. It asks the first address.
+func (t *Target) OpenPages(ctx context.Context) (pages []Page, err error) {
+	ctx, cancel := context.WithTimeout(ctx, openPagesTime)
+	defer cancel()
+	var address string
+	if len(t.URLs) > 0 {
+		address = t.URLs[0]
+	} else if address, err = t.address(); err != nil {
+		return nil, err
+	}
+	filter := url.Values{"filter": {`alertname="` + alertName + `"`}}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, alertsURL(address)+"?"+filter.Encode(), nil)
+	if err != nil {
+		return nil, errors.New("the address is not valid")
+	}
+	resp, err := t.do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("the receiver answered %s", resp.Status)
+	}
+	err = json.NewDecoder(io.LimitReader(resp.Body, openPagesBytes)).Decode(&pages)
+	return pages, err
 }
 
 // SendPages sends pages to each address of an Alertmanager. It ends only those whose end has passed, because another
@@ -77,8 +118,7 @@ func (t *Target) SendPages(ctx context.Context, site federation.Identity, pages 
 		return fmt.Errorf("encoding pages: %w", err)
 	}
 	post := func(address string) error {
-		address = strings.TrimSuffix(strings.TrimSuffix(address, "/"), alertsPath) + alertsPath
-		return t.postTo(ctx, address, body, Message{Site: site}, now)
+		return t.postTo(ctx, alertsURL(address), body, Message{Site: site}, now)
 	}
 	if len(t.URLs) == 0 {
 		address, err := t.address()

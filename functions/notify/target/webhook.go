@@ -55,13 +55,6 @@ func (t *Target) postTo(ctx context.Context, address string, body []byte, m Mess
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "auroramesh/"+m.Site.Version)
 	req.Header.Set("Webhook-Id", m.ID)
-	if t.AuthorizationFile != "" {
-		value, err := readSecret(t.AuthorizationFile)
-		if err != nil {
-			return &SendError{Reason: "authorization_file cannot be read: " + err.Error()}
-		}
-		req.Header.Set("Authorization", value)
-	}
 	if t.SecretFile != "" {
 		key, err := signingKey(t.SecretFile)
 		if err != nil {
@@ -71,12 +64,9 @@ func (t *Target) postTo(ctx context.Context, address string, body []byte, m Mess
 		req.Header.Set("Webhook-Timestamp", at)
 		req.Header.Set("Webhook-Signature", sign(key, m.ID, at, body))
 	}
-	resp, err := client.Do(req)
+	resp, err := t.do(req)
 	if err != nil {
-		if u, ok := errors.AsType[*url.Error](err); ok { // its text contains the address
-			err = u.Err
-		}
-		return &SendError{Reason: err.Error()}
+		return err
 	}
 	defer resp.Body.Close()
 	answer := readAnswer(resp.Body, req.Header.Get("Authorization"))
@@ -99,6 +89,25 @@ func (t *Target) postTo(ctx context.Context, address string, body []byte, m Mess
 	wait, _ := retryafter.Of(resp.Header, now)
 	failed.RetryAfter = min(wait, maxRetryAfter)
 	return failed
+}
+
+// do sends a request with the authorization of the target. Its error does not contain the address.
+func (t *Target) do(req *http.Request) (*http.Response, error) {
+	if t.AuthorizationFile != "" {
+		value, err := readSecret(t.AuthorizationFile)
+		if err != nil {
+			return nil, &SendError{Reason: "authorization_file cannot be read: " + err.Error()}
+		}
+		req.Header.Set("Authorization", value)
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		if u, ok := errors.AsType[*url.Error](err); ok { // its text contains the address
+			err = u.Err
+		}
+		return nil, &SendError{Reason: err.Error()}
+	}
+	return resp, nil
 }
 
 // readAnswer returns the first 200 bytes of a response, for an error. It masks the token in the value of the header

@@ -141,7 +141,7 @@ func Cause(p Problem) string {
 	case p.Quote == "":
 		return p.Detail
 	case p.Kind == Storm:
-		return p.Detail + " Rule: " + p.Quote
+		return p.Detail + " " + StormLabel(p) + ": " + p.Quote
 	}
 	return p.Detail + " Error: " + p.Quote
 }

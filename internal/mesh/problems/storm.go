@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 
@@ -29,7 +30,8 @@ func OfStorms(storms []alertrule.Storm) (all []Problem) {
 			Quote: s.Shared.Value + " (" + s.Sensor + ")", Query: s.Query(),
 		}
 		if s.Shared.Field != query.Rule {
-			p.Detail = fmt.Sprintf("One %s is in %d alerts of ten minutes that need work.", s.Shared.Noun(), s.Alerts)
+			p.Detail = fmt.Sprintf("One %s is in %d %s alerts of ten minutes that need work.", s.Shared.Noun(), s.Alerts,
+				s.Severity)
 		}
 		if n := rules[s.Origin]; n > 1 {
 			p.Detail += fmt.Sprintf(" It is the largest of %d storms.", n)
@@ -48,4 +50,15 @@ func WithoutRepeatedStorms(all []Problem) []Problem {
 		return p.Kind == Storm && p.Query == "" &&
 			slices.ContainsFunc(At(p.Site, all), func(o Problem) bool { return o.Kind == Storm && o.Query != "" })
 	})
+}
+
+// StormLabel says what the quote of a storm is: its rule, its IOC or its asset.
+func StormLabel(p Problem) string {
+	switch field, _, _ := strings.Cut(p.Query, ":"); query.Field(field) { //nolint:exhaustive // a storm has no other
+	case query.IOC:
+		return "IOC"
+	case query.Asset:
+		return "Asset"
+	}
+	return "Rule"
 }

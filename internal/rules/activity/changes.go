@@ -71,7 +71,8 @@ func OfErasure(target federation.ErasureTarget) access.Activity {
 func OfMuteRule(n federation.NewMuteRule) access.Activity {
 	return AddMuteRule.With("fields", setFields(map[string]bool{
 		"source": n.Source != "", "title": n.Title != "", "asset": n.Asset != "", "ioc": n.IOC != "",
-	})...).With("origin", string(n.Origin)).With("until", Time(&n.Until))
+	})...).With("origin", string(n.Origin)).With("until", Time(&n.Until)).
+		With("max_severity", string(n.MaxSeverity))
 }
 
 // OfNewKey returns the activity for a new API key.

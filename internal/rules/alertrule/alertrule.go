@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -82,6 +83,20 @@ func (s Shared) Term() string {
 	return query.Equals(query.Title, s.Value)
 }
 
+// Folded returns the value in lower case, in which equal ones are the same.
+func (s Shared) Folded() Shared { return Shared{s.Field, strings.ToLower(s.Value)} }
+
+// InBoth returns those of the first values that are among the others too.
+func InBoth(first, others []Shared) (both []Shared) {
+	for _, v := range first {
+		isEqual := func(o Shared) bool { return o.Field == v.Field && strings.EqualFold(o.Value, v.Value) }
+		if slices.ContainsFunc(others, isEqual) {
+			both = append(both, v)
+		}
+	}
+	return both
+}
+
 // Noun returns "rule", "IOC" or "asset".
 func (s Shared) Noun() string {
 	if s.Field == query.IOC {
@@ -119,7 +134,8 @@ func isSingle(q query.Query) bool {
 	return len(q) == 1 && !q[0].Not && len(q[0].Values) == 1 && len(q[0].Patterns) == 0
 }
 
-// A storm is more than StormAlerts new alerts of one sensor within StormPeriod that share a rule, an IOC or an asset.
+// A storm is more than StormAlerts new alerts of one sensor within StormPeriod that share a rule, or that share a
+// severity and an IOC or an asset.
 const (
 	StormPeriod = 10 * time.Minute
 	StormAlerts = 500
@@ -131,17 +147,23 @@ type Storm struct {
 	Shared     Shared
 	OriginName string // empty: this site
 	Alerts     int    // those since the start of the period that need work
+	// Severity is the one that most of them have.
+	Severity federation.Severity
 }
 
-// Query selects its alerts without an owner, also the muted ones. The peers keep those in their queues until the origin
-// closes them.
+// Query selects its alerts that have its severity and no owner, also the muted ones. The peers keep those in their
+// queues until the origin closes them.
 func (s Storm) Query() string {
-	return s.Shared.Term() + " " + s.SensorTerms() + " owner:none " + NeedsWork + "," + string(federation.WorkMuted)
+	return s.Shared.Term() + " " + s.SensorTerms() + " " + query.Is(query.Severity, string(s.Severity)) +
+		" owner:none " + NeedsWork + "," + string(federation.WorkMuted)
 }
 
 const (
 	// NeedsWork selects the alerts of the queue.
 	NeedsWork = "status:" + string(federation.WorkNeeded)
+	// PagedParameter marks the address of the queue in the link of a page. The console then replaces the status in its
+	// query by [query.Unattended]. That of version 0.6.0 ignores the parameter, and would reject this term.
+	PagedParameter = "paged"
 	// Untaken selects the alerts for which a person is paged. The first term lets the search start from the open work.
 	Untaken = NeedsWork + " status:new -is:taken,retracted -status:closed_at_origin"
 )

@@ -12,7 +12,7 @@ const (
 	MaxUnfolded = 5
 	// MaxWatched is the same for those with an indicator. Without it, a scan from a listed network would fill the queue.
 	MaxWatched = 20
-	// MaxPaged is the number of titles of a row that have their own pages. Its other titles share one.
+	// MaxPaged is the number of titles of a rule that have their own pages. Its other titles share one.
 	MaxPaged = 5
 )
 
@@ -48,10 +48,24 @@ type Fold struct {
 	Work   Work   `json:"work"`
 	Spread Spread `json:"spread"`
 	Rules  int    `json:"rules,omitempty"` // the number of different ones, if there can be several
+	// Rarest are some of these rules: the most severe first, and among them those with the fewest alerts.
+	Rarest []RuleCount `json:"rarest,omitempty"`
+	// LastSeen is the time of the newest record of its alerts. It is zero if that is the time of the first example.
+	LastSeen time.Time `json:"last_seen,omitzero"`
 	// Owners work on its alerts. In a [Groups], they can be those of only some alerts.
 	Owners []string `json:"owners,omitempty"`
 	// Origins has the names of the sites that have raised its alerts. The ID and the name of this site are empty.
 	Origins map[federation.SiteID]string `json:"origins,omitempty"`
+}
+
+// MaxRarest is the highest number of rules in [Fold.Rarest].
+const MaxRarest = 12
+
+// RuleCount counts the alerts of a fold with one rule.
+type RuleCount struct {
+	Title    string              `json:"title"` // of its worst and newest alert
+	Severity federation.Severity `json:"severity"`
+	Alerts   int                 `json:"alerts"`
 }
 
 // Page is a page of the queue. Its totals count alerts, not rows.
@@ -83,8 +97,8 @@ func NamesOwners(q query.Query) bool {
 	return len(owner) > 0 && (!isSingle(owner) || owner[0].Values[0] != query.Nobody)
 }
 
-// Tally counts the alerts of a rule or a storm with one severity, for the pages about them. Alerts that must not leave
-// their site have one for each label.
+// Tally counts the alerts of a rule with one severity, for the pages about them. Alerts that must not leave their
+// site have one for each label.
 type Tally struct {
 	Origin   federation.SiteID
 	Sensor   string
@@ -94,15 +108,15 @@ type Tally struct {
 	Alerts   int
 	Spread   Spread // without IOCs
 	IsLocal  bool   // no other site has some of the alerts
-	// Titles are the oldest ones, in an order on which all sites agree.
-	Titles []TitleCount
+	// Counted are its oldest alerts, in an order on which all sites agree. A last item stands for all others.
+	Counted []Counted
 }
 
-// TitleCount counts the alerts of a [Tally] with one title.
-type TitleCount struct {
-	Title  string
-	Alerts int
-	// The oldest alert has these IDs here and at its origin, and this site has stored it at the time Since.
-	AlertID, OriginID string
-	Since             time.Time
+// Counted is an alert of a [Tally], or many of them.
+type Counted struct {
+	Title, OriginID string
+	Alerts          int
+	Values          []Shared // the IOCs and then the assets that all of them have
+	// The origin has stored the first of them at the time RaisedAt, and this site at the time Since.
+	RaisedAt, Since time.Time
 }

@@ -28,6 +28,30 @@ type MarkedStatus struct {
 	ByKey bool `json:"by_key,omitempty"`
 	// ByProgram is set for any API key at a site whose people have accounts. Version 0.5.0 does not write it.
 	ByProgram bool `json:"by_program,omitempty"`
+	// Seen is set if the change closes the alert of a peer. Version 0.6.0 does not write it.
+	Seen *Seen `json:"seen,omitempty"`
+}
+
+// Seen is what a site has had of the alert of a peer when it closed the alert.
+type Seen struct {
+	federation.Seen
+	// OriginOrder is the highest order among the entries of the origin about the alert.
+	OriginOrder int64 `json:"origin_order,omitempty"`
+}
+
+// SeenIn returns [MarkedStatus.Seen] of an entry, which can be nil.
+func SeenIn(change federation.Entry) *Seen {
+	var body MarkedStatus
+	if json.Unmarshal(change.Body, &body) != nil {
+		return nil
+	}
+	return body.Seen
+}
+
+// WithoutSeen returns the start of the body of a closure, which is the same for the alerts of one change.
+func WithoutSeen(body string) string {
+	start, _, _ := strings.Cut(body, `,"seen":`)
+	return start
 }
 
 // Cover lists the peers that cover for a site, separated by commas.
@@ -58,8 +82,8 @@ func IsOpenAtOrigin(a federation.Alert) bool {
 	return a.Origin != nil && a.Retraction == nil && !Closes(a.Origin.Status)
 }
 
-// lastStatus returns the last change of the status at a site, or an empty entry.
-func lastStatus(site federation.SiteID, timeline []federation.Entry) federation.Entry {
+// LastStatus returns the last change of the status at a site, or an empty entry.
+func LastStatus(site federation.SiteID, timeline []federation.Entry) federation.Entry {
 	for _, e := range slices.Backward(timeline) {
 		if e.Site == site && e.Kind == federation.EntryStatus {
 			return e
@@ -68,33 +92,90 @@ func lastStatus(site federation.SiteID, timeline []federation.Entry) federation.
 	return federation.Entry{}
 }
 
-// StatusAtOrigin returns the status that an alert gets at its origin because of a change of the status at a peer, or
-// nothing. The person whom the origin has chosen can close the alert, and correct or undo this closure. So can the
-// people of a peer that covers for it.
-func StatusAtOrigin(origin federation.SiteID, cover Cover, a federation.Alert, timeline []federation.Entry,
-	change federation.Entry) federation.AlertStatus {
-	author, to := Person{change.Person, change.Site}, StatusOf(change).To
-	if !to.Valid() || to == a.Status || to != StatusOf(lastStatus(change.Site, timeline)).To ||
-		!mayDecide(origin, cover, timeline, change) {
-		return ""
+// Work is an alert at its origin, with the work on it.
+type Work struct {
+	Origin   federation.SiteID
+	Alert    federation.Alert
+	Timeline []federation.Entry
+	// IsInOtherCase is set if the alert is in an open case in which the author of a closure does not participate.
+	IsInOtherCase bool
+}
+
+// Status returns the status that the alert gets because of a change of the status at a peer, or nothing. The person
+// whom the origin has chosen can close the alert, and correct or undo this closure. So can the people of a peer that
+// covers for it. declined is the reason if such a closure does not count, because its author has not seen enough.
+func (w Work) Status(cover Cover, change federation.Entry) (to federation.AlertStatus, declined string) {
+	to = StatusOf(change).To
+	isLatest := to == StatusOf(LastStatus(change.Site, w.Timeline)).To
+	if !to.Valid() || to == w.Alert.Status || !isLatest || !mayDecide(w.Origin, cover, w.Timeline, change) {
+		return "", ""
 	}
-	// The origin writes such a change in the name of the person or, if they had not signed in, of their site.
-	isForAuthor := func(e federation.Entry) bool {
-		return e.Person == string(author.Site) || author.IsNamed(e.Person, origin)
-	}
-	if Closes(a.Status) {
-		if last := lastStatus(origin, timeline); isForAuthor(last) && StatusOf(last).To == a.Status {
-			return to
+	if Closes(w.Alert.Status) {
+		if last := LastStatus(w.Origin, w.Timeline); w.isFor(change, last) && StatusOf(last).To == w.Alert.Status {
+			return to, ""
 		}
+		return "", ""
+	}
+	if !Closes(to) {
+		return "", ""
+	}
+	if declined = w.unseen(change); declined != "" {
+		return "", declined
+	}
+	return to, ""
+}
+
+// isFor reports whether the origin has written an entry for the author of a change. It does so in the name of the
+// person or, if they had not signed in, of their site.
+func (w Work) isFor(change, e federation.Entry) bool {
+	return e.Person == string(change.Site) || Person{change.Person, change.Site}.IsNamed(e.Person, w.Origin)
+}
+
+// unseen says what the author of a closure has not seen, or returns an empty text.
+func (w Work) unseen(change federation.Entry) string {
+	author := Person{change.Person, change.Site}
+	isChosen := author.IsChosenBy(w.Origin, w.Timeline)
+	seen := SeenIn(change)
+	if seen == nil { // the entry of version 0.6.0 shows only that its author knew the alert, and their assignment
+		seen = &Seen{Seen: w.Alert.LeastSeen()}
+		if !w.isTaken(author) {
+			seen.OriginOrder = change.Order - 1
+		}
+	}
+	if worse := seen.Worsening(w.Alert); worse != "" {
+		return worse
+	}
+	hasUnseenWork := w.IsInOtherCase && !isChosen
+	for _, e := range w.Timeline {
+		if e.Site != w.Origin || e.Order <= seen.OriginOrder || e.IsByFunction() || w.isFor(change, e) {
+			continue
+		}
+		switch owner := ownerIn(e); {
+		case author.IsNamed(owner, w.Origin): // the earlier work was handed over
+			hasUnseenWork = false
+		case owner != "", e.Kind == federation.EntryStatus:
+			hasUnseenWork = true
+		}
+	}
+	if hasUnseenWork {
+		return "somebody at " + string(w.Origin) + " has begun to work on the alert"
+	}
+	return ""
+}
+
+// isTaken reports whether the alert has a status beyond new, or another owner than a person.
+func (w Work) isTaken(except Person) bool {
+	isOther := func(o federation.Owner) bool { return !except.Is(o) }
+	return w.Alert.Status != federation.New || slices.ContainsFunc(federation.Owners(w.Timeline), isOther)
+}
+
+// ownerIn returns the name to which an entry assigns its alert, or an empty text.
+func ownerIn(e federation.Entry) string {
+	var body federation.OwnerBody
+	if e.Kind != federation.EntryOwner || json.Unmarshal(e.Body, &body) != nil {
 		return ""
 	}
-	isReopened := slices.ContainsFunc(timeline, func(e federation.Entry) bool { // which the author had not seen
-		return e.Site == origin && e.Order >= change.Order && Closes(StatusOf(e).From) && !isForAuthor(e)
-	})
-	if !Closes(to) || isReopened || a.Attention != nil && a.Attention.At.After(change.At) {
-		return ""
-	}
-	return to
+	return body.Owner
 }
 
 // Closure is a status that alerts get at their origin, because one author has asked for it with the same words.
@@ -102,9 +183,8 @@ type Closure struct {
 	Request federation.Entry // about the first alert
 	To      federation.AlertStatus
 	Alerts  []federation.Alert
-	// IsOfNamedSite is set if the origin has named the site that asks: for the owner of the alerts, as its cover, or by
-	// offering it their case.
-	IsOfNamedSite bool
+	// IsPermitted is the result of [Closers.Permits].
+	IsPermitted bool
 }
 
 // Closers says whose closures count at the origin of an alert. It is the value of FEDERATION_PEERS_MAY_CLOSE.
@@ -113,14 +193,14 @@ type Closers string
 // The values of [Closers].
 const (
 	NoPeer     Closers = "false"
-	NamedPeers Closers = "named" // see [Closure.IsOfNamedSite]
+	NamedPeers Closers = "named" // the site of the owner, a cover, or a site that was offered the case
 	AnyPeer    Closers = "true"  // also the case of a site that the origin has not named
 )
 
 // Valid reports whether the value is known.
 func (who Closers) Valid() bool { return who == NoPeer || who == NamedPeers || who == AnyPeer }
 
-// Permits reports whether a closure counts.
-func (who Closers) Permits(c Closure) bool {
-	return who == AnyPeer || (who == NamedPeers && c.IsOfNamedSite)
+// Permits reports whether the closure of a site counts, given whether the origin has named that site.
+func (who Closers) Permits(isNamed bool) bool {
+	return who == AnyPeer || (who == NamedPeers && isNamed)
 }

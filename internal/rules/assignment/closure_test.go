@@ -3,7 +3,6 @@ package assignment_test
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/auroramesh/auroramesh/internal/rules/assignment"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -49,7 +48,7 @@ func TestOnlyPersonChosenByOriginChangesItsStatus(t *testing.T) {
 		"undone":                   {entries{chosen, closure, status(6, "origin", "analyst@peer", open, closed), undo}, closed, open},
 		"closed by the origin":     {entries{chosen, closure, status(6, "origin", "lead", open, closed), undo}, closed, ""},
 	} {
-		got := assignment.StatusAtOrigin("origin", "", federation.Alert{Status: c.from}, c.timeline, c.timeline[len(c.timeline)-1])
+		got := statusAtOrigin("", federation.Alert{Status: c.from}, c.timeline, c.timeline[len(c.timeline)-1])
 		if got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
@@ -58,15 +57,25 @@ func TestOnlyPersonChosenByOriginChangesItsStatus(t *testing.T) {
 	byProgram, byFunction := closure, status(5, "peer", "function:triage", open, closed)
 	byProgram.Body, byFunction.Verified = []byte(`{"from":"new","to":"resolved","by_program":true}`), true
 	for i, e := range (entries{closure, byKey, byProgram, byFunction, status(5, "third", "analyst", open, closed)}) {
-		if got := assignment.StatusAtOrigin("origin", "other, peer", a, entries{e}, e); (got == closed) != (i == 0) {
+		if got := statusAtOrigin("other, peer", a, entries{e}, e); (got == closed) != (i == 0) {
 			t.Errorf("with a covering peer, %s of %s at %s gives %q", e.Body, e.Person, e.Site, got)
 		}
 	}
-	if got := assignment.StatusAtOrigin("origin", "", a, entries{chosen, closure, undo}, closure); got != "" {
+	if got := statusAtOrigin("", a, entries{chosen, closure, undo}, closure); got != "" {
 		t.Errorf("a closure that was undone gives %q", got)
 	}
-	a.Attention = &federation.Attention{At: closure.At.Add(time.Second)}
-	if got := assignment.StatusAtOrigin("origin", "", a, entries{chosen, closure}, closure); got != "" {
-		t.Errorf("an alert that has spread since the closure gets %q", got)
+	a.Severity, a.Tracking.Lowest = federation.Critical, federation.High
+	if got := statusAtOrigin("", a, entries{chosen, closure}, closure); got != "" {
+		t.Errorf("an alert whose severity has risen gets %q from an entry without values", got)
 	}
+	a = federation.Alert{Status: federation.Investigating}
+	if got := statusAtOrigin("peer", a, entries{status(1, "origin", "lead", open, a.Status), closure}, closure); got != "" {
+		t.Errorf("an alert on which its origin works gets %q from an entry without values", got)
+	}
+}
+
+func statusAtOrigin(cover assignment.Cover, a federation.Alert, timeline []federation.Entry,
+	change federation.Entry) federation.AlertStatus {
+	to, _ := assignment.Work{Origin: "origin", Alert: a, Timeline: timeline}.Status(cover, change)
+	return to
 }

@@ -49,6 +49,8 @@ const (
 	Watched   = "watched"
 	Retracted = "retracted"
 	Taken     = "taken" // somebody works on the alert
+	// Unattended is an alert for which its origin can page: it is new there, and has no owner.
+	Unattended = "unattended"
 	// AtPeer follows the status with which a peer has closed an open alert of this site.
 	AtPeer = "_at_peer"
 	// EvenMuted precedes a status in [Term.Values] that also selects muted alerts.
@@ -83,7 +85,8 @@ var specs = []Spec{
 	{Seen, ages, "<>", false},
 	{Updated, ages, "<>", false},
 	{State, []string{
-		Watched, Retracted, Taken, string(federation.Resolved) + AtPeer, string(federation.FalsePositive) + AtPeer,
+		Watched, Retracted, Taken, Unattended, string(federation.Resolved) + AtPeer,
+		string(federation.FalsePositive) + AtPeer,
 	}, "", true},
 	{ID, nil, "", false},
 	{Verdict, textutil.Strings(federation.VerdictLevels()), "<>=", true},

@@ -17,11 +17,14 @@ const Gap = "…"
 
 // Of returns the name of the rule that has raised an alert with this title. A name is its own name.
 func Of(title string) string {
+	if strings.ContainsAny(title, `/\`) {
+		title = home.ReplaceAllString(title, "${1}"+Gap+"${2}")
+	}
 	var name strings.Builder
 	words, copied := split(title), 0
 	for i, w := range words {
-		if w.varies(textAt(words, i-1), textAt(words, i+1)) {
-			name.WriteString(title[copied:w.start] + Gap)
+		if w.varies(textAt(words, i-1), textAt(words, i+1)) || (i == 0 && w.isLeadingHost(title)) {
+			name.WriteString(title[copied:w.start] + w.keptStart(words) + Gap)
 			copied = w.start + len(w.text)
 		}
 	}

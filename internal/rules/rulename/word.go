@@ -19,6 +19,13 @@ var (
 	term = regexp.MustCompile(`^(?i:(cve|can|ms|kb|cwe|capec|zdi|talos|apt|apt-c|ta|t|unc|uac|fin|dev|storm|sha|md|aes|` +
 		`rsa|rc|utf|rfc|base|win|x|ec|s|c|o|office|pop|ssh|tls|ssl|http|smb|rundll|regsvr|stage|phase|type|level|rule|` +
 		`sid|(ip|icmp|smb|snmp|ssl|tls|ntlm|ike|dhcp|nfs)?v)-?\d[\d.-]*)$`)
+	// teamHost matches the terms that are the names of machines after "on", such as fin-017.
+	teamHost = regexp.MustCompile(`^(?i:apt|ta|unc|uac|fin|dev|storm|win|office|stage|[cstx])-\d{2,}$`)
+	// leadingHost matches a machine with which a title can begin, such as LONWS0101.
+	leadingHost = regexp.MustCompile(`^([A-Z][A-Z-]{2,}|[a-z][a-z-]{2,})\d{2,}$`)
+	// home matches a home directory. Its groups are the texts before and after the name of the user.
+	home = regexp.MustCompile(`((?:^|[\s"'(=\[])/(?:home|Users)/|\b[A-Za-z]:[\\/]+(?i:users)[\\/]+)` +
+		`[\pL\d_.$@~-]+(?: [\pL\d_.-]+)?([\\/])`)
 	name     = regexp.MustCompile(`^[\pL\d][\pL\d_.\\$-]*$`)
 	numbered = regexp.MustCompile(`^\pL[\pL\d-]*(\d\$?|-[\pL\d]*\d[\pL\d]*)$`)
 	// machine matches the names that need no word before them, such as ws-017.
@@ -52,6 +59,8 @@ func (w word) varies(before, after string) bool {
 		isClientPort := before == "port" && len(w.text) == 5
 		isCode := before == "event" || before == "id" || before == "rule"
 		return isClientPort || slices.Contains(counters, before) || slices.Contains(units, after) && !isCode
+	case (before == "on" || slices.Contains(machines, before)) && teamHost.MatchString(w.text):
+		return true
 	case term.MatchString(w.text), w.text == "DB2":
 		return after == "affects" // a scanner lists the vulnerabilities of a package
 	case isAddress(w.text), identifier.MatchString(w.text), isDomain(w.text), machine.MatchString(w.text):
@@ -65,6 +74,22 @@ func (w word) varies(before, after string) bool {
 			isLast && host == w.text && name.MatchString(host) && strings.Contains(host, "-")
 	}
 	return false
+}
+
+// isLeadingHost reports whether the first word of a title is a machine, as in "LONWS0101: disk wiped".
+func (w word) isLeadingHost(title string) bool {
+	return strings.HasPrefix(title[w.start+len(w.text):], ": ") && leadingHost.MatchString(w.text) &&
+		!term.MatchString(w.text)
+}
+
+// keptStart returns the start of a varying word that stays in the name. In a title with an address and an instance of
+// AWS, only their order says which of them attacks.
+func (w word) keptStart(all []word) string {
+	const instance = "i-"
+	if strings.HasPrefix(w.text, instance) && slices.ContainsFunc(all, func(o word) bool { return isAddress(o.text) }) {
+		return instance
+	}
+	return ""
 }
 
 func isAddress(text string) bool {

@@ -109,7 +109,7 @@ func TestLateBacklogArrivesAfterOutage(t *testing.T) {
 }
 
 func TestRecordThatAppearsHoursLateArrivesWithinDay(t *testing.T) {
-	eachProduct(t, func(t *testing.T, p *poller) {
+	eachProduct(t, func(_ *testing.T, p *poller) {
 		for range 24 { // without a gap
 			p.put(1, 0, 0)
 			p.expectAll(5 * time.Minute)

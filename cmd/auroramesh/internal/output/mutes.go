@@ -27,5 +27,8 @@ func DescribeMute(n federation.NewMuteRule) string {
 	for _, f := range n.Fields() {
 		fields = append(fields, f.Name+"="+Short(f.Pattern, 60))
 	}
+	if n.HasLimit() {
+		fields = append(fields, "max_severity="+string(n.MaxSeverity))
+	}
 	return strings.Join(fields, " ")
 }

@@ -28,8 +28,9 @@ function follow(link) {
 
 export function start() {
   const rows = () => [$('alert')];
-  const changes = new Changes({ rowsOf: rows, done: () => refresh() });
+  const changes = new Changes({ rowsOf: rows, done: () => { refresh(); changes.look(rows()); } });
   changes.start(rows);
+  changes.look(rows());
   showPlace();
   listen((e) => {
     const may = document.querySelector('[data-change]');

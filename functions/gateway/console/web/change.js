@@ -2,6 +2,7 @@
 
 import { draftKey, removeFromDraft, returnToDraft } from '/assets/drafts.js';
 import { needsSignIn } from '/assets/live.js';
+import { alerts, closes, confirm, workOfOthers } from '/assets/question.js';
 
 const $ = (id) => document.getElementById(id);
 const listKey = 'aurora-list', reasonsKey = 'aurora-reasons';
@@ -72,10 +73,14 @@ export class Changes {
   #past = []; // how to undo the last changes: for each one a list of requests
   #rowsOf; #done;
   #versions = new Map(); // by the version of an alert, the one that an own change has made of it
+  #saw = new Map(); // by the ID of an alert, its severity and assets when the person turned to it
   #queue = Promise.resolve(); // one change after the other, in the order of the keys
 
   /** rowsOf returns the elements of alerts by ID, and done runs after a change with the IDs of the changed alerts. */
   constructor({ rowsOf, done }) { this.#rowsOf = rowsOf; this.#done = done; }
+
+  /** Keeps what some rows show now, until the person turns to others. A closure covers only these values. */
+  look(rows) { this.#saw = new Map(rows.map(({ dataset: { id, saw } }) => [id, this.#saw.get(id) ?? saw])); }
 
   /** Shows a text in the fixed place for results, with buttons after it. */
   say(text, wrong = false, ...buttons) {
@@ -131,7 +136,7 @@ export class Changes {
       for (const { from, to } of changes) if (from && from !== to) this.#versions.set(from, to);
       this.say(said.textContent, said.classList.contains('failed'));
       const saved = said.textContent.startsWith('Not changed') ? [] : ids.map((id) => id.split('@')[0]).filter((id) => !failed.includes(id));
-      return { saved, changes, owned: said.dataset.owned.split(' ').filter(Boolean) };
+      return { saved, changes, owned: said.dataset.owned.split(' ').filter(Boolean), worse: JSON.parse(said.dataset.worse) ?? [] };
     } catch {
       this.say('Change not confirmed: the site did not answer. Check the alert when the site is back.', true, this.#button('Try again', again));
       return null;
@@ -149,15 +154,39 @@ export class Changes {
   /** Sets the status of alerts. Resolves to whether all of them have it. */
   async status(status, reason, rows) {
     if (!rows.length) return false;
-    const seen = rows.map((r) => r.dataset.seen ?? r.querySelector('input').value);
-    return this.#inTurn(async () => {
-      const result = await this.#send('/alerts/status', seen, { status, reason }, () => this.status(status, reason, rows));
-      if (!result) return false;
-      if (result.saved.length) showReasons(reason);
-      this.#offerUndo(result.changes, (was, some) => ['/alerts/status', some.map((c) => c.to), { status: was, reason: 'Undone' }]);
-      this.#done(result.saved);
-      return result.saved.length === rows.length;
-    });
+    const versions = rows.map((r) => r.dataset.seen ?? r.querySelector('input').value), fields = { status, reason };
+    if (closes(status)) {
+      fields.saw = rows.filter((r) => r.dataset.saw).map((r) => this.#saw.get(r.dataset.id) ?? r.dataset.saw);
+      if (!await this.#confirmClosing(rows)) return false;
+    }
+    return this.#inTurn(() => this.#setStatus(versions, fields));
+  }
+
+  /** Asks before a closure includes several rules of folded rows, or the work of other people. */
+  async #confirmClosing(rows) {
+    const rules = Map.groupBy(rows.filter((r) => 'inFold' in r.dataset), (r) => r.dataset.name), others = workOfOthers(rows);
+    if (rules.size < 2 && !others) return true;
+    const lines = [...rules].sort(([, a], [, b]) => a.length - b.length).map(([name, some]) => `${name}: ${alerts(some.length)}`);
+    const isConfirmed = await confirm(`Close ${alerts(rows.length)}${rules.size > 1 ? ` of ${rules.size} rules` : ''}?`, lines, others, 'Close');
+    if (!isConfirmed) this.say('Nothing changed.');
+    return isConfirmed;
+  }
+
+  /** Sends a status. If alerts have become worse, it shows how, and asks whether to close them too. */
+  async #setStatus(versions, fields) {
+    const result = await this.#send('/alerts/status', versions, fields, () => this.#inTurn(() => this.#setStatus(versions, fields)));
+    if (!result) return false;
+    if (result.saved.length) showReasons(fields.reason);
+    this.#offerUndo(result.changes, (was, some) => ['/alerts/status', some.map((c) => c.to), { status: was, reason: 'Undone' }]);
+    for (const id of result.saved) this.#saw.delete(id);
+    this.#done(result.saved);
+    const { worse, saved } = result, them = worse.length === 1 ? 'it' : 'them';
+    if (!worse.length) return saved.length === versions.length;
+    const question = `${alerts(worse.length)} ${worse.length === 1 ? 'has' : 'have'} changed since you selected ${them}`;
+    const note = `If you close ${them} anyway, this also covers further assets, but no higher severity.`;
+    if (!await confirm(question, worse.map((a) => a.text), note, 'Close anyway', true)) return false;
+    const areClosed = await this.#setStatus(worse.map((a) => a.version), { ...fields, saw: worse.map((a) => a.saw), accepts_assets: '1' });
+    return areClosed && saved.length + worse.length === versions.length;
   }
 
   /** Makes the person the owner of alerts, unless the fields name another one. Resolves to whether the site accepts the name. */
@@ -259,6 +288,7 @@ export class Changes {
     });
     document.addEventListener('focusin', (e) => { if (e.target.name === 'colleague') showPeople(e.target.form); });
     document.addEventListener('click', (e) => {
+      if (e.target.closest('[data-close]')) e.target.closest('dialog').close();
       if (e.target.closest('#bulk [data-do=assign]')) this.assign(chosen());
       const assigning = e.target.closest('summary')?.closest('.assigning:not([open])');
       if (assigning) { e.preventDefault(); openMenu(assigning); }

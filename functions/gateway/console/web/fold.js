@@ -2,16 +2,15 @@
 // their query, after a confirmation and with a progress bar.
 
 import { needsSignIn } from '/assets/live.js';
+import { alerts, ask, closes, number, workOfOthers } from '/assets/question.js';
 
 export const maxListed = 200; // number of alerts that one request can name
-export const maxInCase = 100; // the same for a case
+export const maxInCase = 500; // the same for a case
 
 export const isFold = (row) => 'fold' in row.dataset;
 
 /** Returns the number of alerts for which rows stand. */
 export const alertsIn = (rows) => rows.reduce((n, row) => n + Number(row.dataset.fold ?? 1), 0);
-
-export const number = (n) => n.toLocaleString('en');
 
 async function load(path, body) {
   let response;
@@ -32,34 +31,35 @@ async function load(path, body) {
   return page;
 }
 
-/** Returns rows with each fold replaced by the rows of the alerts that it has counted. */
-export async function unfold(rows) {
+/** Returns the rows of up to maxListed alerts that match a query. */
+async function list(query) {
+  const page = await load(`/alerts?${new URLSearchParams({ query, list: 1, part: 'live' })}`);
+  return [...page.querySelectorAll('tr[data-id]')];
+}
+
+/**
+ * Returns rows with each fold replaced by the rows of the alerts that it has counted. With isClosing, these count as seen
+ * when the fold was, so that the site reports those that have changed since.
+ */
+export async function unfold(rows, isClosing) {
   const all = await Promise.all(rows.map(async (row) => {
     if (!isFold(row)) return [row];
-    const page = await load(`/alerts?${new URLSearchParams({ query: row.dataset.query, list: 1, part: 'live' })}`); // up to maxListed rows
-    return [...page.querySelectorAll('tr[data-id]')];
+    const { query, seenAt } = row.dataset, members = await list(query);
+    for (const { dataset } of isClosing ? members : []) {
+      Object.assign(dataset, { inFold: '', seen: `${dataset.id}@${seenAt}`, saw: '' });
+    }
+    return members;
   }));
   return [...new Map(all.flat().map((row) => [row.dataset.id, row])).values()];
 }
 
-/** Asks a question about rows. Resolves to false if the person cancels, and otherwise leaves the dialog open. */
-export function confirmMany(rows, question, note, answer) {
-  const dialog = document.getElementById('many');
-  const [yes, no] = dialog.querySelectorAll('button'), bar = dialog.querySelector('progress');
-  const show = (isRunning) => {
-    [yes.hidden, bar.hidden, no.textContent] = [isRunning, !isRunning, isRunning ? 'Stop' : 'Cancel'];
-  };
-  dialog.querySelector('h2').textContent = question;
-  dialog.querySelector('#many-rules').textContent = [...new Set(rows.map((row) => row.querySelector('.title a').textContent))].join('\n');
-  dialog.querySelector('#many-note').textContent = note;
-  dialog.querySelector('[role=status]').textContent = '';
-  yes.textContent = answer;
-  show(false);
-  dialog.showModal();
-  return new Promise((resolve) => {
-    yes.onclick = () => { show(true); resolve(true); };
-    dialog.onclose = () => { if (!dialog.open) resolve(false); };
-  });
+/** Returns a line for each rule of a row. */
+export function rulesOf(row) {
+  const panel = row.querySelector('template')?.content, items = [...panel?.querySelectorAll('.rules li') ?? []];
+  if (!items.length) return [row.querySelector('.title a').textContent];
+  const lines = items.map((li) => `${li.querySelector('.line').textContent}: ${li.querySelector('.end').textContent}`);
+  const more = Number(row.dataset.rules) - items.length;
+  return more > 0 ? [...lines, `and ${number(more)} more rules`] : lines;
 }
 
 const ownersOf = (fold) => fold.owners.split('\n').filter(Boolean);
@@ -71,13 +71,15 @@ const ownersOf = (fold) => fold.owners.split('\n').filter(Boolean);
 export async function changeFolds(rows, question, change) {
   const dialog = document.getElementById('many'), bar = dialog.querySelector('progress');
   const folds = rows.filter(isFold).map((row) => ({ ...row.dataset })); // as confirmed, even if the rows grow
-  const total = alertsIn(rows), others = [...new Set(folds.flatMap(ownersOf))].filter((name) => name !== document.getElementById('bulk').dataset.me);
+  const total = alertsIn(rows), inFolds = alertsIn(rows.filter(isFold)), lines = rows.flatMap(rulesOf);
   Object.assign(bar, { max: total, value: 0 });
   const counts = { changed: 0, failed: 0, done: 0 };
-  const note = `${others.length ? `This includes the alerts of ${others.join(', ')}. ` : ''}A change of so many alerts has no undo. It omits the alerts that arrive from now on. If you stop, you can repeat it later.`;
-  const paging = change.status && folds.some((fold) => 'paged' in fold) ? 'Other sites keep paging for these alerts, unless you assign them first, or close them at a site that covers for their origin. ' : '';
-  if (!await confirmMany(rows, question, paging + note, 'Change all')) return { changed: 0, problem: 'Cancelled.' };
+  const isPaged = (fold) => 'paged' in fold && !(closes(change.status) && fold.where.startsWith('here and at'));
+  const paging = change.status && folds.some(isPaged) ? 'Other sites keep paging for these alerts, unless you assign them first. ' : '';
   try {
+    const taken = closes(change.status) ? await Promise.all(folds.map((fold) => list(`${fold.query} is:taken`))) : [];
+    const note = `${workOfOthers([...rows, ...taken.flat()])}A change of so many alerts has no undo. It omits the alerts that have arrived since you selected them. If you stop, you can repeat it later.`;
+    if (!await ask(question, lines, paging + note, 'Change all')) return { changed: 0, problem: 'Cancelled.' };
     let warning = '';
     for (const fold of folds) {
       let after = '';
@@ -92,6 +94,7 @@ export async function changeFolds(rows, question, change) {
         dialog.querySelector('[role=status]').textContent = `${number(counts.done)} of ${number(total)}`;
       } while (after);
     }
+    if (change.status && counts.done < inFolds) warning = `${alerts(inFolds - counts.done)} changed meanwhile, and kept their status`;
     return { changed: counts.changed, warning, problem: counts.failed ? `${number(counts.failed)} not changed: ${warning || 'they have changed meanwhile'}.` : '' };
   } catch (e) {
     return { changed: counts.changed, problem: `${e.message} Repeat the change for the rest.` };

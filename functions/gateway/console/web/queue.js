@@ -6,13 +6,15 @@ import { needsSignIn, setAddress, onLive, painted, refresh, reload } from '/asse
 import { Changes, closeMenu, openMenu, remember } from '/assets/change.js';
 import { complete } from '/assets/complete.js';
 import { showDrafts } from '/assets/drafts.js';
-import { alertsIn, changeFolds, confirmMany, isFold, maxInCase, maxListed, number, unfold } from '/assets/fold.js';
+import { alertsIn, changeFolds, isFold, maxInCase, maxListed, rulesOf, unfold } from '/assets/fold.js';
 import { isField, keysAreOn, leave, listen } from '/assets/keys.js';
 import { checkLength } from '/assets/limit.js';
+import { closes, confirm, number } from '/assets/question.js';
 
 const $ = (id) => document.getElementById(id);
 const rows = () => [...document.querySelectorAll('#live .queue tr[data-id]')];
 const selected = () => rows().filter((r) => r.querySelector('input')?.checked);
+const inFocus = () => rows().filter((r) => r.dataset.id === here || r.querySelector('input')?.checked);
 const alertIDs = () => rows().filter((r) => !isFold(r)).map((r) => r.dataset.id);
 const wide = () => $('panel').offsetParent !== null;
 const inPanel = () => $('panel').querySelector('#alert')?.dataset.id; // ID of the alert that the panel shows
@@ -36,7 +38,7 @@ class QueueChanges extends Changes {
   /** Changes few alerts with the function ofSingles, and large folds by their queries. */
   async #change(some, fields, question, done, ofSingles) {
     if (!some.some(isFold)) return ofSingles(some);
-    if (alertsIn(some) <= maxListed) return this.withAlerts(some, ofSingles);
+    if (alertsIn(some) <= maxListed) return this.#withAlerts(some, closes(fields.status), ofSingles);
     const { changed, problem, warning } = await changeFolds(some, question(number(alertsIn(some))), fields);
     const singles = some.filter((r) => !isFold(r));
     if (changed) { some.filter(isFold).forEach(endFold); showNew(); }
@@ -59,9 +61,9 @@ class QueueChanges extends Changes {
   }
 
   /** Runs a function with a row for each single alert, and then shows what has become of the folds. */
-  async withAlerts(some, run) {
+  async #withAlerts(some, isClosing, run) {
     try {
-      const result = await run(await unfold(some));
+      const result = await run(await unfold(some, isClosing));
       clear(some.map((r) => r.dataset.id));
       showNew();
       return result;
@@ -100,6 +102,7 @@ function update(live, next) {
     next.querySelector('#shown')?.closest('table').remove();
     const before = [...known.keys()].slice(0, at);
     morph(live, next);
+    changes.look([]);
     setFresh([]);
     if (!rows().length) { here = null; $('panel').querySelector('.mute')?.closest('#alert').remove(); } // a fold has no page
     found(before);
@@ -113,9 +116,9 @@ function update(live, next) {
   const fresh = matching.filter((row, i) => !known.has(row.dataset.id) && (i < end || isRecent(row)));
   const ids = new Set(sent.map((r) => r.dataset.id));
   for (const [id, row] of known) if (isFold(row) && !ids.has(id)) endFold(row);
-  for (const row of sent) if (known.has(row.dataset.id)) updateRow(known.get(row.dataset.id), row);
+  const joined = sent.filter((row) => known.has(row.dataset.id)).flatMap((row) => updateRow(known.get(row.dataset.id), row));
   for (const group of next.querySelectorAll('.group[id]')) if ($(group.id)) morph($(group.id), group);
-  setFresh(fresh.filter((row) => !isFold(row) || !foldIn(row)));
+  setFresh([...joined, ...fresh.filter((row) => !isFold(row) || !foldIn(row))]);
   showSelection();
 }
 
@@ -140,13 +143,26 @@ function endFold(row) {
   if (row.dataset.id === here) loadPanelSoon();
 }
 
+/**
+ * Updates a row, and returns no rows. But a fold keeps its alerts while it is selected or has the cursor. The result is then
+ * a row for those that have joined it.
+ */
 function updateRow(from, to) {
+  if (isFold(from) && inFocus().includes(from)) {
+    const more = to.dataset.fold - from.dataset.fold;
+    if (more > 0 || Number(to.dataset.received) > Number(from.dataset.received)) {
+      to.dataset.fold = Math.max(more, 1);
+      return [to];
+    }
+    to.dataset.seenAt = from.dataset.seenAt;
+  }
   const box = to.querySelector('input');
   if (box && from.querySelector('input')?.checked) box.setAttribute('checked', '');
   if (from.classList.contains('here')) { to.classList.add('here'); to.setAttribute('aria-current', 'true'); }
   const changed = isFold(from) || from.querySelector('input')?.value !== box?.value || from.dataset.owner !== to.dataset.owner;
   morph(from, to);
   if (changed && from.dataset.id === here) loadPanelSoon();
+  return [];
 }
 
 function setFresh(fresh) {
@@ -196,6 +212,7 @@ function mark(i) {
     here = row.dataset.id;
     loadPanel();
   }
+  showSelection();
   return row;
 }
 
@@ -257,7 +274,10 @@ function loadPanelSoon() {
 
 function showSelection() {
   const n = alertsIn(selected()), bar = $('bulk');
+  changes.look(inFocus());
   if (!bar) return;
+  const places = new Set(chosen().map((r) => r.dataset.where));
+  bar.querySelector('.where').textContent = places.size > 1 ? 'here, and where this site covers' : [...places][0] ?? '';
   $('selected').textContent = n === 0 ? 'None selected' : `${number(n)} selected`;
   for (const b of bar.querySelectorAll(':scope > button')) b.disabled = n === 0;
   const take = bar.querySelector('[data-do=assign]');
@@ -386,21 +406,15 @@ function openMute() {
   location.href = forms[0]?.getAttribute('href') ?? `/mutes/new?alert=${encodeURIComponent(here)}`;
 }
 
-/** Sends the form of the selection with the alerts of its folded rows. */
-async function submitUnfolded(button) {
+/** Sends the form of the selection with the queries of its folded rows. */
+async function submitFolds(button) {
   const n = alertsIn(selected()), note = `A case takes up to ${maxInCase} alerts at once. The others stay as they are. If the row pages, assign it too.`;
-  if (n > maxInCase && !await confirmMany(selected(), `Add ${maxInCase} of ${number(n)} alerts to a case?`, note, `Add ${maxInCase}`)) return;
-  $('many').close();
-  changes.withAlerts(selected(), (all) => {
-    clear();
-    const isInCase = (r) => Number(r.querySelector('.in-case') !== null);
-    const fields = all.sort((a, b) => isInCase(a) - isInCase(b)).slice(0, maxInCase).map((r) => Object.assign(r.querySelector('input').cloneNode(), { type: 'hidden' }));
-    $('bulk').append(...fields);
-    leave();
-    button.disabled = false;
-    $('bulk').requestSubmit(button);
-    for (const field of fields) field.remove();
-  });
+  if (n > maxInCase && !await confirm(`Add ${maxInCase} of ${number(n)} alerts to a case?`, selected().flatMap(rulesOf), note, `Add ${maxInCase}`)) return;
+  const fields = selected().filter(isFold).map((r) => Object.assign(document.createElement('input'), { type: 'hidden', name: 'fold', value: r.dataset.query }));
+  $('bulk').append(...fields);
+  leave();
+  $('bulk').requestSubmit(button);
+  for (const field of fields) field.remove();
 }
 
 function addToCase() {
@@ -448,14 +462,12 @@ export function start() {
   });
   $('single-keys').checked = keysAreOn();
   document.addEventListener('click', (e) => {
-    const row = e.target.closest('#live tr[data-id]'), step = e.target.closest('[data-move]');
+    const row = e.target.closest('#live tr[data-id]');
     if (e.target.closest('#fresh')) showNew();
     if (e.target.matches('#panel [data-key=edit]')) e.target.search = new URLSearchParams({ back: location.pathname + location.search });
-    if (e.target.matches('#bulk [data-leave]') && selected().some(isFold)) { e.preventDefault(); submitUnfolded(e.target); }
+    if (e.target.matches('#bulk [data-leave]') && selected().some(isFold)) { e.preventDefault(); submitFolds(e.target); }
     if (e.target.closest('[data-clear]')) clear();
-    if (e.target.closest('[data-close]')) e.target.closest('dialog').close();
     if (e.target.closest('[data-help]')) $('help').showModal();
-    if (step) move(Number(step.dataset.move));
     if (e.target.closest('.take')) { changes.assign([row]); return; }
     if (e.target.closest('.accept')) { changes.accept([row]); return; }
     if (e.target.dataset.press) { clear(); actions(e)[e.target.dataset.press](); }

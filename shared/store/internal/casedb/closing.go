@@ -1,6 +1,7 @@
 package casedb
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -25,6 +26,7 @@ type closeRequest struct {
 	Close federation.AlertStatus `json:"close"`          // the first field marks the request
 	Case  string                 `json:"case,omitempty"` // only if the origin participates
 	federation.NoteBody
+	Seen *federation.Seen `json:"seen,omitempty"` // version 0.6.0 does not write it
 }
 
 const closePrefix = `{"close":`
@@ -101,6 +103,8 @@ func requestClosing(ctx context.Context, tx bun.Tx, head *logdb.Head, own federa
 	case stored == nil:
 	case stored.OriginStatus == nil || *stored.OriginStatus != federation.New:
 		return nil
+	case !assignment.Closes(stored.Status): // it has become worse
+		return nil
 	default:
 		e.TLP = stored.TLP
 	}
@@ -111,6 +115,12 @@ func requestClosing(ctx context.Context, tx bun.Tx, head *logdb.Head, own federa
 		return err
 	}
 	r := closeRequest{Close: c.Verdict.AlertStatus()}
+	switch closure := assignment.SeenIn(assignment.LastStatus(own, entries)); {
+	case stored == nil:
+		r.Seen = new(a.Copy.Seen())
+	case closure != nil:
+		r.Seen = &closure.Seen
+	}
 	r.Text = fmt.Sprintf("The case with this alert is closed. Asked %s to close the alert as %s, unless somebody works "+
 		"on it there.", a.Origin, strings.ReplaceAll(string(r.Close), "_", " "))
 	if c.Participates(a.Origin) {
@@ -125,8 +135,8 @@ func requestClosing(ctx context.Context, tx bun.Tx, head *logdb.Head, own federa
 	return logdb.SetStrayAt(ctx, tx, e.ID, at) // otherwise retention would never delete it
 }
 
-// isOfNamedSite returns [assignment.Closure.IsOfNamedSite] for a request. A change of the status is a request only if
-// it comes from an owner or a cover.
+// isOfNamedSite reports whether this site has named the site of a request: for the owner of the alert, as its cover, or
+// by offering it the case. A change of the status is a request only if it comes from an owner or a cover.
 func isOfNamedSite(ctx context.Context, tx bun.IDB, own federation.SiteID, cover assignment.Cover,
 	e federation.Entry) (bool, error) {
 	if e.Kind == federation.EntryStatus || slices.Contains(cover.Sites(), e.Site) {
@@ -144,34 +154,67 @@ func isOfNamedSite(ctx context.Context, tx bun.IDB, own federation.SiteID, cover
 	}), err
 }
 
-// requestedStatus returns the status that a request asks for, or nothing if the alert is to stay as it is.
+// requestedStatus returns the status that a request asks for, or nothing if the alert is to stay as it is. declined is
+// the reason if the alert stays open only because the author of the request has not seen enough.
 func requestedStatus(ctx context.Context, tx bun.IDB, own federation.SiteID, cover assignment.Cover,
-	gate federation.Gate,
-	e federation.Entry, a federation.Alert) (federation.AlertStatus, error) {
-	if e.Kind == federation.EntryStatus {
-		timeline, err := logdb.EntriesAbout(ctx, tx, e.About)
-		if err != nil || a.Origin != nil || !federation.PeerAudience(gate).Sees(a) {
-			return "", err
-		}
-		return assignment.StatusAtOrigin(own, cover, a, timeline, e), nil
+	gate federation.Gate, e federation.Entry, a federation.Alert) (to federation.AlertStatus, declined string, err error) {
+	if a.Origin != nil {
+		return "", "", nil
 	}
+	if e.Kind != federation.EntryStatus {
+		return statusOfCase(ctx, tx, own, gate, e, a)
+	}
+	if !federation.PeerAudience(gate).Sees(a) {
+		return "", "", nil
+	}
+	work := assignment.Work{Origin: own, Alert: a}
+	if work.Timeline, err = logdb.EntriesAbout(ctx, tx, e.About); err != nil {
+		return "", "", err
+	}
+	if work.IsInOtherCase, err = isInCaseWithout(ctx, tx, e.About, e.Site); err != nil {
+		return "", "", err
+	}
+	to, declined = work.Status(cover, e)
+	return to, declined, nil
+}
+
+// isInCaseWithout reports whether an alert is in an open case in which a site does not participate.
+func isInCaseWithout(ctx context.Context, tx bun.IDB, about string, site federation.SiteID) (bool, error) {
+	var ids []string
+	err := tx.NewSelect().TableExpr("case_alerts AS ca").Column("case_id").Where("about = ?", about).
+		Where("taken_at IS NOT NULL AND NOT (SELECT closed FROM cases WHERE cases.id = ca.case_id)").Scan(ctx, &ids)
+	if err != nil {
+		return false, err
+	}
+	for _, id := range ids {
+		entries, err := CaseEntries(ctx, tx, id)
+		if c, _ := federation.MergeCase(entries); err != nil || !c.Participates(site) {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// statusOfCase is [requestedStatus] for a [closeRequest].
+func statusOfCase(ctx context.Context, tx bun.IDB, own federation.SiteID, gate federation.Gate, e federation.Entry,
+	a federation.Alert) (to federation.AlertStatus, declined string, err error) {
 	var r closeRequest
 	isValid := json.Unmarshal(e.Body, &r) == nil && assignment.Closes(r.Close)
-	hasFiredAgain := a.Occurrences > 1 && a.LastSeenAt != nil && a.LastSeenAt.After(e.At)
-	if !isValid || a.Origin != nil || a.Status != federation.New || hasFiredAgain {
-		return "", nil
+	if !isValid || a.Status != federation.New {
+		return "", "", nil
 	}
-	maySee := federation.PeerAudience(gate).Sees(a)
+	isAdmitted := federation.PeerAudience(gate).Sees(a)
+	maySee := isAdmitted
 	var handedOver time.Time
 	if r.Case != "" {
 		if uuid.Validate(r.Case) != nil {
-			return "", nil
+			return "", "", nil
 		}
 		entries, err := CaseEntries(ctx, tx, r.Case)
 		c, _ := federation.MergeCase(entries)
 		i := slices.IndexFunc(c.Alerts, func(in federation.CaseAlert) bool { return in.Origin == own && in.ID == a.ID })
 		if err != nil || i < 0 || !c.Closed || c.Owner != e.Site {
-			return "", err
+			return "", "", err
 		}
 		maySee = maySee || c.Alerts[i].Copy != nil && federation.CaseAudience(c.TLP).Sees(a)
 		for _, offer := range entries {
@@ -184,10 +227,19 @@ func requestedStatus(ctx context.Context, tx bun.IDB, own federation.SiteID, cov
 	// Work from before a hand-over went with the case. A change of the status always counts, so that an alert stays
 	// open after somebody has reopened it.
 	isTouched := slices.ContainsFunc(timeline, func(e federation.Entry) bool {
-		return e.Site == own && !e.IsByFunction() && (e.Kind == federation.EntryStatus || e.At.After(handedOver))
+		return e.Site == own && !e.IsByFunction() && !e.IsDecline() &&
+			(e.Kind == federation.EntryStatus || e.At.After(handedOver))
 	})
 	if err != nil || !maySee || isTouched {
-		return "", err
+		return "", "", err
 	}
-	return r.Close, nil
+	worse := cmp.Or(r.Seen, new(a.LeastSeen())).Worsening(a)
+	hasFiredAgain := a.Occurrences > 1 && a.LastSeenAt != nil && a.LastSeenAt.After(e.At)
+	switch {
+	case worse != "" && isAdmitted:
+		return "", worse, nil
+	case worse != "" || hasFiredAgain:
+		return "", "", nil
+	}
+	return r.Close, "", nil
 }

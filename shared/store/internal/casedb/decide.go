@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -18,51 +19,74 @@ import (
 
 const closing = "closing alerts for peers"
 
+// Deciding has the settings with which a site decides about the closures of its peers.
+type Deciding struct {
+	Own     federation.SiteID
+	Cover   assignment.Cover
+	Closers assignment.Closers
+	Gates   federation.Gates // the outbound ones
+	At      time.Time
+}
+
 // DecideClosures decides once about each request of a peer to close an alert of this site. It calls obey for those that
-// this site obeys, with up to limit alerts at once. Requests wait if obey fails, and after a restore until their alert
-// has returned and the site shares alerts again. The gates are the outbound ones.
+// this site obeys, with up to limit alerts at once, and returns the number of those that it has answered with a
+// [federation.Decline]. Requests wait if obey fails, and after a restore until their alert has returned and the site
+// shares alerts again.
 //
-// A request is the note of [Tables.RequestClosing], or a change of the status that [assignment.StatusAtOrigin] accepts.
-func (s Tables) DecideClosures(ctx context.Context, own federation.SiteID, cover assignment.Cover,
-	gates federation.Gates, limit int, obey func(assignment.Closure) error) error {
+// A request is the note of [Tables.RequestClosing], or a change of the status that [assignment.Work.Status] accepts.
+func (s Tables) DecideClosures(ctx context.Context, d Deciding, limit int,
+	obey func(assignment.Closure) error) (declined int, failed error) {
+	own := d.Own
 	var ids []string
 	if err := s.db.Reader.NewSelect().Model((*logdb.Row)(nil)).Column("id").
 		Where("stray_at > ?", sqldb.Stamp(time.Unix(0, 0))).Where("about = ? || about_id", federation.AboutAlert(own, "")).
 		Where("kind = ? AND body LIKE ? OR kind = ? AND site <> ?", federation.EntryNote, closePrefix+"%",
 			federation.EntryStatus, own).
 		Where("EXISTS (SELECT 1 FROM alerts WHERE alerts.id = sl.about_id)").Scan(ctx, &ids); err != nil {
-		return sqldb.Failed(closing, err)
+		return 0, sqldb.Failed(closing, err)
 	}
-	var failed error
 	for some := range slices.Chunk(ids, limit) {
-		decisions, err := s.decide(ctx, own, cover, gates, some)
+		decisions, err := s.decide(ctx, d, some)
 		if err != nil {
-			return sqldb.Failed(closing, err)
+			return declined, sqldb.Failed(closing, err)
 		}
-		for _, d := range decisions {
-			if err = nil; d.To != "" {
-				err = obey(d.Closure)
+		for _, next := range decisions {
+			if err = nil; next.To != "" {
+				err = obey(next.Closure)
 			}
 			if err == nil {
-				err = s.db.Write(ctx, closing, func(ctx context.Context, tx bun.Tx) error {
-					return logdb.ClearStray(ctx, tx, d.requests)
-				})
+				err = s.db.Write(ctx, closing, func(ctx context.Context, tx bun.Tx) error { return next.save(ctx, tx, d) })
 			}
-			failed = cmp.Or(failed, err)
+			declined, failed = declined+len(next.declines), cmp.Or(failed, err)
 		}
 	}
-	return failed
+	return declined, failed
 }
 
 // decision is the answer to the entries with some IDs. It has no status if they change nothing.
 type decision struct {
 	assignment.Closure
 	requests []string
+	declines map[string]federation.Decline // by the ID of the alert
+}
+
+// save marks the requests as decided, and writes the declines.
+func (next decision) save(ctx context.Context, tx bun.Tx, d Deciding) error {
+	alerts, err := alertdb.LockAll(ctx, tx, slices.Sorted(maps.Keys(next.declines)))
+	if err != nil {
+		return err
+	}
+	for _, a := range alerts {
+		note := logdb.NewEntry{Kind: federation.EntryNote, Body: next.declines[a.ID]}
+		if _, err := logdb.AppendAboutAlert(ctx, tx, d.Own, a, note, d.At); err != nil {
+			return err
+		}
+	}
+	return logdb.ClearStray(ctx, tx, next.requests)
 }
 
 // decide returns the decisions about the requests with the given IDs that need not wait.
-func (s Tables) decide(ctx context.Context, own federation.SiteID, cover assignment.Cover, gates federation.Gates,
-	ids []string) (map[string]decision, error) {
+func (s Tables) decide(ctx context.Context, d Deciding, ids []string) (map[string]decision, error) {
 	var rows []logdb.Row
 	if err := s.db.Reader.NewSelect().Model(&rows).Where("?", sqldb.In("id", ids)).Scan(ctx); err != nil ||
 		len(rows) == 0 {
@@ -78,26 +102,36 @@ func (s Tables) decide(ctx context.Context, own federation.SiteID, cover assignm
 	}
 	all := map[string]decision{}
 	for _, r := range rows {
-		gate := gates.For(r.Site)
+		gate, request := d.Gates.For(r.Site), r.Entry()
 		a, exists := alerts[r.AboutID]
 		if !exists || gate.Hold != "" {
 			continue
 		}
-		to, err := requestedStatus(ctx, s.db.Reader, own, cover, gate, r.Entry(), a)
+		to, declined, err := requestedStatus(ctx, s.db.Reader, d.Own, d.Cover, gate, request, a)
 		if err != nil {
 			return nil, err
 		}
-		isNamed, err := isOfNamedSite(ctx, s.db.Reader, own, cover, r.Entry())
+		isNamed, err := isOfNamedSite(ctx, s.db.Reader, d.Own, d.Cover, request)
 		if err != nil {
 			return nil, err
 		}
-		key := fmt.Sprintln(to, r.Site, r.Person, r.Verified, r.Body)
-		d, isKnown := all[key]
+		isPermitted := d.Closers.Permits(isNamed)
+		if !isPermitted {
+			declined = ""
+		}
+		key := fmt.Sprintln(to, r.Site, r.Person, r.Verified, assignment.WithoutSeen(r.Body))
+		next, isKnown := all[key]
 		if !isKnown {
-			d.Closure = assignment.Closure{Request: r.Entry(), To: to, IsOfNamedSite: isNamed}
+			next.Closure = assignment.Closure{Request: request, To: to, IsPermitted: isPermitted}
+			next.declines = map[string]federation.Decline{}
 		}
-		d.Alerts, d.requests = append(d.Alerts, a), append(d.requests, r.ID)
-		if all[key] = d; to != "" {
+		if declined != "" {
+			text := fmt.Sprintf("The closure at %s does not count at %s, because %s.", r.Site, d.Own, declined)
+			order := max(r.Order, next.declines[a.ID].Order)
+			next.declines[a.ID] = federation.Decline{Site: r.Site, Order: order, NoteBody: federation.NoteBody{Text: text}}
+		}
+		next.Alerts, next.requests = append(next.Alerts, a), append(next.requests, r.ID)
+		if all[key] = next; to != "" {
 			delete(alerts, a.ID) // a further request about it waits, because it depends on the result
 		}
 	}

@@ -286,7 +286,7 @@ func storedAlerts(ctx context.Context, tx bun.IDB,
 		}
 		var rows []*alertdb.Row
 		if err := tx.NewSelect().Model(&rows).
-			Column("id", "title", "tlp", "iocs", "affected_assets", "origin_site", "origin_alert_id", "origin_status").
+			Column("id", "title", "tlp", "iocs", "affected_assets", "origin_site", "origin_alert_id", "origin_status", "status").
 			Where("id IN ?", bun.Tuple(ids)).WhereOr("dedup_hash IN ?", bun.Tuple(hashes)).Scan(ctx); err != nil {
 			return nil, err
 		}

@@ -26,7 +26,7 @@ func (s Tables) EachOpenShared(ctx context.Context, before federation.Mark, f fu
 	if err != nil {
 		return sqldb.Failed(doing, err)
 	}
-	defer rows.Close()
+	defer rows.Close() //nolint:errcheck // the query only reads
 	for rows.Next() {
 		var r alertdb.Row
 		if err := rows.Scan(&r.ID, &r.Version, &r.Severity, &r.SharedSeverity, &r.TLP, &r.Source, &r.CreatedAt); err != nil {

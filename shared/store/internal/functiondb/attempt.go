@@ -23,6 +23,8 @@ type Attempt struct {
 	Error    string                    `json:"error,omitempty"`
 	TLP      federation.TLP            `json:"tlp,omitempty"` // of the event
 	Result   federation.FunctionResult `json:"result,omitzero"`
+	// Seen has the values of the alert in the event, if it has one.
+	Seen *federation.Seen `json:"seen,omitempty"`
 	// Skipped has a sentence for each part of the result that was not applied.
 	Skipped []string `json:"-"`
 }

@@ -29,9 +29,10 @@ func excludeFromImports(ctx context.Context, tx bun.Tx, own federation.SiteID, w
 		return err
 	}
 	until, byList := map[string]time.Time{}, map[string][]string{}
-	for n, id := range ids {
-		if withdrawn[n].List != "" {
-			until[id] = withdrawn[n].Until
+	for n, indicator := range withdrawn {
+		id := ids[n]
+		if indicator.List != "" {
+			until[id] = indicator.Until
 		}
 		for _, l := range listings[id] {
 			if byList[l.List] = append(byList[l.List], id); l.Until.After(at) {

@@ -177,6 +177,15 @@ func (t triage) apply(ctx context.Context, p *sqldb.Pipe) (skipped []string, err
 		return nil, err
 	}
 	r, skipped := t.result.Result.WithoutDecided(t.own, alert, entries)
+	worse, err := worsening(ctx, tx, t.own, alert, t.result.Seen)
+	if err != nil {
+		return nil, err
+	}
+	if worse != "" {
+		var outdated []string
+		r, outdated = r.WithoutOutdated(alert, worse)
+		skipped = append(skipped, outdated...)
+	}
 	if r.Severity != "" || r.Status != "" {
 		after, err := alert.ApplyTriage(r, t.at)
 		if err != nil {
@@ -184,6 +193,9 @@ func (t triage) apply(ctx context.Context, p *sqldb.Pipe) (skipped []string, err
 		}
 		u, err := newUpdate(ctx, p, AlertChanges{Own: t.own, At: t.at, Messages: t.messages})
 		if err != nil {
+			return nil, err
+		}
+		if after, err = u.unmuteIfRisen(ctx, alert, after); err != nil {
 			return nil, err
 		}
 		if alert, err = u.add(row, after); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/mutedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/outboxdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
@@ -49,6 +50,8 @@ type AlertChanges struct {
 	IDs   []string
 	Patch federation.AlertPatch
 	At    time.Time
+	// Seen has what the author of a closure has seen, by the ID of the alert. Patch.Seen applies to the other alerts.
+	Seen map[string]federation.Seen
 	// Messages is the parameter out. If it returns an error, only that alert stays unchanged.
 	Messages func(before, after federation.Alert) ([]outboxdb.Outgoing, error)
 	// WithEvents adds the events about the changed alerts to the outbox.
@@ -60,6 +63,8 @@ type ChangedAlert struct {
 	Alert     federation.Alert
 	IsChanged bool
 	Err       error
+	// Worse says how the alert is worse than what was seen of it, if that is why its closure was rejected.
+	Worse string
 }
 
 // UpdateAlerts is [Tables.UpdateAlert] for several alerts in one transaction. It returns one result per ID.
@@ -136,12 +141,44 @@ func (u *update) apply(ctx context.Context, row alertdb.Row) (r ChangedAlert, er
 	case reflect.DeepEqual(r.Alert, before):
 		err = u.confirmStatus(ctx, before)
 	default:
+		if r.Alert.IsClosed() && !before.IsClosed() {
+			worse, err := worsening(ctx, u.tx, u.Own, before, u.seenOf(before))
+			if err != nil || worse != "" {
+				return ChangedAlert{Err: worseError(before, worse), Worse: worse}, err
+			}
+		}
+		if r.Alert, err = u.unmuteIfRisen(ctx, before, r.Alert); err != nil {
+			return r, err
+		}
 		r.Alert, r.Err = u.add(row, r.Alert)
 		if r.IsChanged = r.Err == nil; r.IsChanged {
 			r.Alert = alertdb.RowOf(r.Alert).Alert() // with the times as they are stored
 		}
 	}
 	return r, err
+}
+
+// seenOf returns what the author of the change has seen of an alert, or nil.
+func (u *update) seenOf(a federation.Alert) *federation.Seen {
+	if seen, ok := u.Seen[a.ID]; ok {
+		return &seen
+	}
+	return u.Patch.Seen
+}
+
+// unmuteIfRisen returns a muted alert to the queue if a change has raised its severity above the limit of its rule.
+func (u *update) unmuteIfRisen(ctx context.Context, before, after federation.Alert) (federation.Alert, error) {
+	if !after.IsMuted() || after.Severity.Rank() <= before.Severity.Rank() {
+		return after, nil
+	}
+	rules, err := mutedb.Rules(ctx, u.tx)
+	isExceeded := slices.ContainsFunc(rules, func(r federation.MuteRule) bool {
+		return r.ID == after.MutedBy && !r.Covers(after.Severity)
+	})
+	if isExceeded {
+		after = after.Unmute(u.At)
+	}
+	return after, err
 }
 
 // add collects the new state of a locked alert with its entry and messages, and returns it as it will be stored.
@@ -245,7 +282,9 @@ func hasReason(patch federation.AlertPatch) bool {
 }
 
 func (u *update) addStatus(from federation.AlertStatus, a federation.Alert) {
-	u.statuses = append(u.statuses, logdb.StatusChange{Alert: a, Body: federation.StatusBody{
-		From: from, To: a.Status, Reason: strings.TrimSpace(u.Patch.Reason),
-	}})
+	seen := u.seenOf(a)
+	u.statuses = append(u.statuses, logdb.StatusChange{
+		Alert: a, AcceptsAssets: seen != nil && seen.AcceptsAssets,
+		Body: federation.StatusBody{From: from, To: a.Status, Reason: strings.TrimSpace(u.Patch.Reason)},
+	})
 }

@@ -51,6 +51,8 @@ func AppendAboutAlert(ctx context.Context, tx bun.IDB, own federation.SiteID, a 
 type StatusChange struct {
 	Alert federation.Alert
 	Body  federation.StatusBody
+	// AcceptsAssets is that of [federation.Seen].
+	AcceptsAssets bool
 }
 
 // AppendStatuses queues the statement that adds an entry for each change. The alerts must differ.
@@ -63,15 +65,24 @@ func AppendStatuses(ctx context.Context, p *sqldb.Pipe, own federation.SiteID, c
 	if err != nil {
 		return err
 	}
-	var body assignment.MarkedStatus // only the origin of an alert needs its marks
+	var marks assignment.MarkedStatus // only the origin of an alert needs them
+	var originOrders map[string]int64
 	if slices.ContainsFunc(changes, func(c StatusChange) bool { return c.Alert.Origin != nil }) {
-		if body.ByProgram, body.ByKey, err = accessdb.IsKeyAmongPeople(ctx, tx); err != nil {
+		if marks.ByProgram, marks.ByKey, err = accessdb.IsKeyAmongPeople(ctx, tx); err != nil {
+			return err
+		}
+		if originOrders, err = ordersOfOrigins(ctx, tx, changes); err != nil {
 			return err
 		}
 	}
 	entries := make([]federation.Entry, len(changes))
 	for i, c := range changes {
+		body := marks
 		body.StatusBody = c.Body
+		if c.Alert.Origin != nil && assignment.Closes(c.Body.To) {
+			body.Seen = &assignment.Seen{Seen: c.Alert.Seen(), OriginOrder: originOrders[federation.AboutOf(own, c.Alert)]}
+			body.Seen.AcceptsAssets = c.AcceptsAssets
+		}
 		if entries[i], err = (NewEntry{Kind: federation.EntryStatus, Body: body}).about(own, c.Alert); err != nil {
 			return err
 		}
@@ -82,6 +93,27 @@ func AppendStatuses(ctx context.Context, p *sqldb.Pipe, own federation.SiteID, c
 			return err
 		}
 		return sqldb.AddInsert(p, rows, "")
+	})
+}
+
+// ordersOfOrigins returns the highest order among the entries of the origin for each alert of a peer, by
+// [federation.Entry.About].
+func ordersOfOrigins(ctx context.Context, tx bun.IDB, changes []StatusChange) (map[string]int64, error) {
+	var ids []string
+	for _, c := range changes {
+		if c.Alert.Origin != nil {
+			ids = append(ids, c.Alert.Origin.AlertID)
+		}
+	}
+	orders := map[string]int64{}
+	q := tx.NewSelect().Model((*Row)(nil)).ColumnExpr("about, ord").Where("?", sqldb.In("about_id", ids)).
+		Where("(site = about_site) IS TRUE")
+	return orders, sqldb.ReadRows(q.Rows(ctx))(func(scan func(...any) error) error {
+		var about string
+		var order int64
+		err := scan(&about, &order)
+		orders[about] = max(orders[about], order)
+		return err
 	})
 }
 

@@ -222,7 +222,7 @@ func (s Tables) storeEntries(ctx context.Context, tx bun.Tx, head *logdb.Head, o
 		return nil, err
 	}
 	for i, r := range rows {
-		if !present[r.About] || isReturnedStatus(own, r) || requests[r.ID] {
+		if !present[r.About] || restoresStatus(own, stored[i]) || requests[r.ID] {
 			rows[i].StrayAt = logdb.StrayTime(stored[i], at)
 		}
 		if r.AboutSite == peer {

@@ -2,13 +2,13 @@ package logsync
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
@@ -16,18 +16,21 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
 
-// isReturnedStatus reports whether an entry from a peer is a status change that this site has made and then lost. It
-// counts as stray until [Tables.RestoreStatuses] has applied it.
-func isReturnedStatus(own federation.SiteID, r logdb.Row) bool {
-	return r.Site == own && r.Kind == federation.EntryStatus
+// restoresStatus reports whether an entry from a peer can change the status of its alert at this site. It is a change
+// that this site has made and then lost, or the decline of its closure. It counts as stray until
+// [Tables.RestoreStatuses] has applied it.
+func restoresStatus(own federation.SiteID, e federation.Entry) bool {
+	return (e.Site == own && e.Kind == federation.EntryStatus) || e.Decline().Site == own
 }
 
-// RestoreStatuses sets the status of each alert for which entries have returned after a restore. The last change at
-// this site counts.
+// RestoreStatuses sets the status of each alert for which entries have returned after a restore, and reopens the alerts
+// whose closure their origin has declined. The last change at this site counts.
 func (s Tables) RestoreStatuses(ctx context.Context, own federation.SiteID, at time.Time) error {
 	var rows []logdb.Row
 	if err := s.db.Reader.NewSelect().Model(&rows).Column("id", "about", "about_site", "about_id").
-		Where("stray_at > ?", sqldb.Stamp(time.Unix(0, 0))).Where("site = ?", own).Where("kind = ?", federation.EntryStatus).
+		Where("stray_at > ?", sqldb.Stamp(time.Unix(0, 0))).
+		Where("(site = ? AND kind = ?) OR (site = about_site AND kind = ? AND body LIKE ?)", own, federation.EntryStatus,
+			federation.EntryNote, federation.DeclinePrefix+`"`+string(own)+`"%`).
 		Scan(ctx); err != nil {
 		return sqldb.Failed("looking for returned statuses", err)
 	}
@@ -69,10 +72,8 @@ func restoreStatus(ctx context.Context, tx bun.Tx, own federation.SiteID, r logd
 			last = e
 		}
 	}
-	var change federation.StatusBody
-	isDifferent := json.Unmarshal(last.Body, &change) == nil && change.To.Valid() && change.To != row.Status
-	if isDifferent && (r.AboutSite != "" || row.Alert().HasLostStatus(last.At)) {
-		a, err := row.Alert().Apply(federation.AlertPatch{Status: change.To}, sqldb.Latest(last.At, row.UpdatedAt.Time))
+	if to := statusAfter(last, row.Alert(), entries); to != row.Status {
+		a, err := row.Alert().Apply(federation.AlertPatch{Status: to}, sqldb.Latest(last.At, row.UpdatedAt.Time))
 		if err != nil {
 			return err
 		}
@@ -81,9 +82,27 @@ func restoreStatus(ctx context.Context, tx bun.Tx, own federation.SiteID, r logd
 		}
 		event := federation.Event{Kind: federation.AlertUpdated, At: sqldb.Stamp(at).Time, Alert: &a}
 		if err := errors.Join(alertdb.SaveStatus(ctx, tx, a),
-			outboxdb.Enqueue(ctx, tx, at, outboxdb.EventMessage(own, event, a.ID, last.ID))); err != nil {
+			outboxdb.Enqueue(ctx, tx, at, outboxdb.EventMessage(own, event, a.ID, r.ID))); err != nil {
 			return err
 		}
 	}
 	return logdb.SetStrayAt(ctx, tx, r.ID, time.Time{})
+}
+
+// statusAfter returns the status that an alert has after the last change of its status at this site.
+func statusAfter(last federation.Entry, a federation.Alert, timeline []federation.Entry) federation.AlertStatus {
+	to, seen := assignment.StatusOf(last).To, assignment.SeenIn(last)
+	isDeclined := assignment.Closes(to) && slices.ContainsFunc(timeline, func(e federation.Entry) bool {
+		return e.Decline().Site == last.Site && e.Decline().Order >= last.Order
+	})
+	hasRisen := seen != nil && a.Severity.Rank() > seen.Severity.Rank() // this has reopened it without an entry
+	switch {
+	case !to.Valid(), a.Erased == federation.EraseAlert, a.Origin == nil && !a.HasLostStatus(last.At):
+		return a.Status
+	case !isDeclined && !hasRisen:
+		return to
+	case assignment.Closes(a.Status):
+		return federation.New
+	}
+	return a.Status
 }

@@ -1,6 +1,7 @@
 package mutedb
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -36,6 +37,8 @@ type muteRow struct {
 	Policy        int64             `bun:"policy"`
 	Origin        federation.SiteID `bun:"origin"`
 	Networks      bool              `bun:"networks"`
+
+	MaxSeverity federation.Severity `bun:"max_severity"` // empty: all
 }
 
 // newMuteRow returns the row of a new rule. Unless it has ended, [Tables.ApplyMuteRules] compares the open alerts with
@@ -43,7 +46,7 @@ type muteRow struct {
 func newMuteRow(id string, n federation.NewMuteRule, at time.Time) muteRow {
 	r := muteRow{
 		ID: id, Origin: n.Origin, Source: n.Source, Title: n.Title, Asset: n.Asset, IOC: n.IOC, AddedAt: sqldb.Stamp(at),
-		Networks: n.Networks,
+		Networks: n.Networks, MaxSeverity: n.MaxSeverity,
 	}
 	r.renew(n, at)
 	return r
@@ -61,7 +64,7 @@ func (r muteRow) rule() federation.MuteRule {
 	return federation.MuteRule{
 		ID: r.ID, NewMuteRule: federation.NewMuteRule{
 			Source: r.Source, Title: r.Title, Asset: r.Asset, IOC: r.IOC, Reason: r.Reason, Until: r.Until.Time,
-			Origin: r.Origin, Networks: r.Networks,
+			Origin: r.Origin, Networks: r.Networks, MaxSeverity: cmp.Or(r.MaxSeverity, federation.AllSeverities),
 		},
 		AddedAt: r.AddedAt.Time, Person: r.Person, Verified: r.Verified, Hidden: r.Hidden,
 		Applying: r.Next != nil, Policy: r.Policy,
@@ -157,10 +160,10 @@ func AddActiveQuery(p *sqldb.Pipe, at time.Time) *[]federation.MuteRule {
 
 func addActiveQuery(p *sqldb.Pipe, table string, at time.Time) *[]federation.MuteRule {
 	rules := new([]federation.MuteRule)
-	const columns = "id, source, title, asset, ioc, origin, networks"
+	const columns = "id, source, title, asset, ioc, origin, networks, max_severity"
 	read := func(scan func(...any) error) error {
 		var r federation.MuteRule
-		err := scan(&r.ID, &r.Source, &r.Title, &r.Asset, &r.IOC, &r.Origin, &r.Networks)
+		err := scan(&r.ID, &r.Source, &r.Title, &r.Asset, &r.IOC, &r.Origin, &r.Networks, &r.MaxSeverity)
 		*rules = append(*rules, r)
 		return err
 	}
@@ -187,6 +190,16 @@ func AddHidden(p *sqldb.Pipe, hidden map[string]int) {
 			},
 		})
 	}
+}
+
+// MatchesCritical reports whether a rule without a limit would hide a critical alert, also a closed or muted one. It
+// examines the same alerts as [Tables.PreviewMuteRule].
+func (s Tables) MatchesCritical(ctx context.Context, n federation.NewMuteRule) (matches bool, err error) {
+	n.MaxSeverity = federation.AllSeverities
+	rule := mute.Rules([]federation.MuteRule{{ID: "preview", NewMuteRule: n}})
+	_, err = listdb.Each(ctx, s.db, listdb.OfOrigin(n.Origin), federation.Cursor{}, s.db.SearchLimits.Counted,
+		"severity = 'critical'", func(a federation.Alert) { matches = matches || rule.Match(a) != "" })
+	return matches, err
 }
 
 // PreviewMuteRule returns which alerts a mute rule would hide. It examines the newest

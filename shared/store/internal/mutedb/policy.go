@@ -1,6 +1,7 @@
 package mutedb
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -61,6 +62,7 @@ func ReplacePolicyRules(ctx context.Context, tx bun.IDB, policy PolicyRules, at 
 // IndexOfPattern returns the index of the first rule that matches the same alerts as r, or -1.
 func IndexOfPattern(rules []federation.NewMuteRule, r federation.MuteRule) int {
 	return slices.IndexFunc(rules, func(n federation.NewMuteRule) bool {
-		return n.Source == r.Source && n.Title == r.Title && n.Asset == r.Asset && n.IOC == r.IOC && n.Networks == r.Networks
+		hasSameFields := n.Source == r.Source && n.Title == r.Title && n.Asset == r.Asset && n.IOC == r.IOC
+		return hasSameFields && n.Networks == r.Networks && cmp.Or(n.MaxSeverity, federation.AllSeverities) == r.MaxSeverity
 	})
 }

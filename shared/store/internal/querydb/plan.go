@@ -434,6 +434,8 @@ func (p *plan) hasState(ctx context.Context, states []string) (condition, cost, 
 			all, highest = append(all, where("? LIKE ?", workdb.PeerVerdict(p.Own), status+" %")), scanned
 		} else if state == query.Taken {
 			all, highest = append(all, fixed(workdb.IsTaken(p.Own))), scanned
+		} else if state == query.Unattended {
+			all, highest = append(all, fixed(workdb.IsUnattended(p.Own))), scanned
 		}
 	}
 	if slices.Contains(states, query.Watched) {

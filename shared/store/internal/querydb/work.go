@@ -23,6 +23,10 @@ func (p *plan) findWork(ctx context.Context) (err error) {
 		p.work, err = workdb.OpenOnlyAtOrigin(ctx, p.tx, p.limits.Counted)
 		return err
 	}
+	if slices.ContainsFunc(p.Query, isUnattended) {
+		p.work, p.startsFromWork, err = workdb.Unfinished(ctx, p.tx, p.Own, p.limits.Counted)
+		return err
+	}
 	limit := p.limits.Rows // among more alerts, the indexes of words and values are quicker
 	switch inCells := p.Query.Of(query.Status, query.Severity, query.TLP, query.Origin, query.Source, query.Wildcards); {
 	case !slices.ContainsFunc(p.Query, isNeeded), len(p.Query.Of(query.ID)) > 0,
@@ -37,6 +41,10 @@ func (p *plan) findWork(ctx context.Context) (err error) {
 }
 
 func isNeeded(t query.Term) bool { return isOnly(t, federation.WorkNeeded) }
+
+func isUnattended(t query.Term) bool {
+	return t.Field == query.State && !t.Not && slices.Equal(t.Values, []string{query.Unattended})
+}
 
 // isInStorm selects the alerts of the storms with the given IDs.
 func (p *plan) isInStorm(ctx context.Context, ids []string) (condition, cost, error) {

@@ -21,7 +21,7 @@ type member struct {
 	ruleKey
 	alertrule.Work
 	id, originName      string
-	at                  sqldb.Timestamp
+	at, lastSeen        sqldb.Timestamp
 	owners              []string // sorted
 	hasEnded, isWatched bool
 	storms              []string // IDs, in the order of [stormdb.All]
@@ -53,7 +53,7 @@ func idsOf(all []*member) []string {
 
 // readMembers reads the alerts a of a query, without their indicators and storms.
 func readMembers(ctx context.Context, own federation.SiteID, alerts *bun.SelectQuery) (all []*member, err error) {
-	alerts = alerts.ColumnExpr("a.id, a.created_at, a.severity, COALESCE(a.origin_name, ''), "+ruleColumns).
+	alerts = alerts.ColumnExpr("a.id, a.created_at, a.last_seen_at, a.severity, COALESCE(a.origin_name, ''), "+ruleColumns).
 		ColumnExpr(workdb.HasEnded+" IS TRUE, ?, ?", workdb.IsTaken(own), workdb.PeerVerdict(own)).
 		ColumnExpr("(SELECT '[' || string_agg(sl.body, ',') || ']' FROM site_log AS sl WHERE " + workdb.IsAboutAlert +
 			" AND (" + workdb.NamesOwner + ") IS TRUE)")
@@ -63,8 +63,8 @@ func readMembers(ctx context.Context, own federation.SiteID, alerts *bun.SelectQ
 			verdict     string
 			assignments []byte
 		)
-		err := scan(&m.id, &m.at, &m.Severity, &m.originName, &m.Rule, &m.Source, &m.Sensor, &m.hasEnded, &m.IsTaken,
-			&verdict, &assignments)
+		err := scan(&m.id, &m.at, &m.lastSeen, &m.Severity, &m.originName, &m.Rule, &m.Source, &m.Sensor, &m.hasEnded,
+			&m.IsTaken, &verdict, &assignments)
 		status, site, _ := strings.Cut(verdict, " ")
 		m.Verdict, m.ClosedAt, m.owners = federation.AlertStatus(status), federation.SiteID(site), ownersIn(assignments)
 		all = append(all, &m)

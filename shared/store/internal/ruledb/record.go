@@ -21,7 +21,7 @@ const (
 	// maxStorms limits the recorded storms, because a query can name each of them.
 	maxStorms = 100
 	// maxStrayTitles is the number of other titles that can share a value with the storm of a rule, and still keep their
-	// own rows. With their pages, the alerts of this value have ten.
+	// own rows.
 	maxStrayTitles = 4
 	// maxWeight is the number of the records of one alert that count towards the storm of an IOC.
 	maxWeight = 10
@@ -86,6 +86,9 @@ func (r *recorder) update(ctx context.Context, own federation.SiteID) (err error
 	if r.storms, err = stormdb.All(ctx, r.tx); err != nil {
 		return err
 	}
+	if err := r.divide(ctx); err != nil {
+		return err
+	}
 	for i, s := range r.storms {
 		newest := s
 		newest.StoredFrom = sqldb.Stamp(r.since)
@@ -95,7 +98,7 @@ func (r *recorder) update(ctx context.Context, own federation.SiteID) (err error
 		}
 		if until.After(s.Until.Time) && !from.After(s.Until.Time) {
 			r.storms[i].Until = sqldb.Stamp(until)
-			r.changed = append(r.changed, r.storms[i])
+			r.changed = append(slices.DeleteFunc(r.changed, func(c stormdb.Row) bool { return c.ID == s.ID }), r.storms[i])
 		} else if r.now.After(s.Until.Time) {
 			if isOpen, err := needingWork(r.tx, own, s).Exists(ctx); err != nil {
 				return err
@@ -104,6 +107,31 @@ func (r *recorder) update(ctx context.Context, own federation.SiteID) (err error
 			}
 		}
 	}
+	return nil
+}
+
+// divide replaces each storm without a severity by one for each severity that is itself a storm.
+func (r *recorder) divide(ctx context.Context) error {
+	var all []stormdb.Row
+	for _, s := range r.storms {
+		if s.Severity != "" {
+			all = append(all, s)
+			continue
+		}
+		r.ended = append(r.ended, s.ID)
+		for _, severity := range federation.Severities() {
+			part := s
+			part.ID, part.Severity = shortHash(s.ID+string(severity)), severity
+			from, _, err := densePeriod(ctx, part, part.Alerts(r.tx))
+			if err != nil {
+				return err
+			}
+			if !from.IsZero() {
+				all, r.changed = append(all, part), append(r.changed, part)
+			}
+		}
+	}
+	r.storms = all
 	return nil
 }
 
@@ -159,7 +187,7 @@ func (r *recorder) findNext(ctx context.Context, rules []group) (bool, error) {
 			continue
 		}
 		s.From, s.Until = sqldb.Stamp(from), sqldb.Stamp(until)
-		s.ID = shortHash(fmt.Sprintln(s.Origin, s.Sensor, s.Field, s.Value, from.UnixMicro()))
+		s.ID = shortHash(fmt.Sprintln(s.Origin, s.Sensor, s.Field, s.Value, s.Severity, from.UnixMicro()))
 		s.FoundAt = sqldb.Stamp(r.now.Add(time.Duration(len(r.storms)) * time.Microsecond))
 		r.storms, r.changed = append(r.storms, s), append(r.changed, s)
 		return true, nil
@@ -186,8 +214,8 @@ func isOneRule(ctx context.Context, s stormdb.Row, alerts *bun.SelectQuery) (boo
 	return largest.Alerts > alertrule.StormAlerts && stray <= maxStrayTitles, nil
 }
 
-// frequentValues returns the values that enough recent alerts of a sensor share, the most frequent first, and an IOC
-// before an asset. It reads only a part of the largest rule, which could hide the others.
+// frequentValues returns the values that enough recent alerts of a sensor and a severity share, the most frequent
+// first, and an IOC before an asset. It reads only a part of the largest rule, which could hide the others.
 func (r *recorder) frequentValues(ctx context.Context, rules []group) (all []stormdb.Row, err error) {
 	largest, total := rules[0], 0
 	var others []int64
@@ -201,7 +229,7 @@ func (r *recorder) frequentValues(ctx context.Context, rules []group) (all []sto
 		return nil, nil
 	}
 	some := func(limit int64, rules ...int64) *bun.SelectQuery {
-		return recent(r.tx, r.since).Column("id", "created_at", "rule", "occurrences").Limit(limit).
+		return recent(r.tx, r.since).Column("id", "created_at", "rule", "occurrences", "severity").Limit(limit).
 			Where("a.rule IN ? AND ? AND ?", bun.Tuple(rules), largest.hasSensor(), r.isFree())
 	}
 	alerts := r.tx.NewSelect().TableExpr("(SELECT * FROM (?) AS l UNION ALL SELECT * FROM (?) AS o) AS s",
@@ -209,7 +237,7 @@ func (r *recorder) frequentValues(ctx context.Context, rules []group) (all []sto
 	err = alertdb.WithMarks(r.tx, alerts).Where("m.kind <> ?", federation.Technique).
 		ColumnExpr("CASE WHEN ? THEN ? ELSE ? END AS field, min(m.value) AS value", alertdb.IsOfField(query.IOC), query.IOC,
 			query.Asset).
-		GroupExpr("1, m.head").
+		Column("a.severity").GroupExpr("1, m.head, a.severity").
 		Having("sum(?) > ? AND min(a.rule) <> max(a.rule)", weight(alertdb.IsOfField(query.IOC)), alertrule.StormAlerts).
 		OrderExpr("count(*) DESC, 1 DESC, 2").Scan(ctx, &all)
 	for i := range all {

@@ -29,6 +29,8 @@ type row struct {
 	plain *ruleKey
 	// terms select the alerts of a fold among those with its [alertrule.Fold.Shared].
 	terms string
+	// rarest has the ID of one alert for each item of [alertrule.Fold.Rarest].
+	rarest []string
 }
 
 func singles(members []*member) (rows []row) {
@@ -44,19 +46,40 @@ func newFold(members []*member) row {
 		Alerts: len(members), Work: members[0].Work, Shared: alertrule.Shared{Field: query.Rule},
 		Origins: map[federation.SiteID]string{},
 	}
-	owners, rules := map[string]bool{}, map[int64]bool{}
+	owners := map[string]bool{}
 	for _, m := range members {
 		f.Newest, f.Work.IsTaken = sqldb.Latest(f.Newest, m.at.Time), f.Work.IsTaken && m.IsTaken
 		if f.Origins[m.rule().Origin] = m.originName; m.Verdict != f.Work.Verdict {
 			f.Work.Verdict, f.Work.ClosedAt = "", ""
 		}
-		rules[m.Rule] = true
+		f.LastSeen = sqldb.Latest(f.LastSeen, m.lastSeen.Time)
 		for _, name := range m.owners {
 			owners[name] = true
 		}
 	}
-	f.Owners, f.Rules = slices.Sorted(maps.Keys(owners)), len(rules)
-	return row{ids: idsOf(members), fold: f}
+	f.Owners = slices.Sorted(maps.Keys(owners))
+	r := row{ids: idsOf(members), fold: f}
+	r.countRules(members)
+	return r
+}
+
+// countRules sets the rules of a fold from its sorted members, without their titles.
+func (r *row) countRules(members []*member) {
+	var first []*member
+	counts := map[int64]int{}
+	for _, m := range members {
+		if counts[m.Rule]++; counts[m.Rule] == 1 {
+			first = append(first, m)
+		}
+	}
+	slices.SortStableFunc(first, func(a, b *member) int {
+		return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), counts[a.Rule]-counts[b.Rule])
+	})
+	r.fold.Rules = len(first)
+	for _, m := range first[:min(len(first), alertrule.MaxRarest)] {
+		r.fold.Rarest = append(r.fold.Rarest, alertrule.RuleCount{Severity: m.Severity, Alerts: counts[m.Rule]})
+		r.rarest = append(r.rarest, m.id)
+	}
 }
 
 // after returns the rows that follow a position, in their order. It overwrites rows.
@@ -92,7 +115,7 @@ func describe(ctx context.Context, tx bun.IDB, rows []row) ([]federation.Alert, 
 	examples := func(r row) []string { return r.ids[:min(len(r.ids), alertrule.MaxUnfolded)] }
 	var ids []string
 	for _, r := range rows {
-		ids = append(ids, examples(r)...)
+		ids = slices.Concat(ids, examples(r), r.rarest)
 	}
 	var stored []alertdb.Row
 	if err := withIDs(tx, ids).ExcludeColumn("raw_log").Scan(ctx, &stored); err != nil {
@@ -110,6 +133,9 @@ func describe(ctx context.Context, tx bun.IDB, rows []row) ([]federation.Alert, 
 		}
 		for _, id := range examples(r) {
 			f.Examples = append(f.Examples, alerts[id])
+		}
+		for n, id := range r.rarest {
+			f.Rarest[n].Title = alerts[id].Title
 		}
 		if f.Shared.Field == query.Rule {
 			f.Shared.Value = rulename.Of(first[i].Title)

@@ -73,9 +73,19 @@ func countStorm(ctx context.Context, s alertrule.Storm, alerts func() *bun.Selec
 		s.Title = rulename.Of(beyondLimit[0].Title)
 		s.Shared = alertrule.Shared{Field: query.Rule, Value: s.Title}
 	}
-	n, err := alerts().Count(ctx)
-	s.OriginName, s.Alerts = beyondLimit[0].OriginName, int(n)
-	return s, err
+	var counts []federation.AlertGroup
+	err := alerts().ColumnExpr("a.severity, count(*) AS alerts").GroupExpr("a.severity").Scan(ctx, &counts)
+	if err != nil || len(counts) == 0 {
+		return s, err
+	}
+	for _, c := range counts {
+		s.Alerts += c.Alerts
+	}
+	largest := slices.MaxFunc(counts, func(a, b federation.AlertGroup) int {
+		return cmp.Or(a.Alerts-b.Alerts, b.Severity.Rank()-a.Severity.Rank())
+	})
+	s.OriginName, s.Severity = beyondLimit[0].OriginName, largest.Severity
+	return s, nil
 }
 
 // recent starts a query of the pending alerts that have arrived since a time, in the index of the rules.

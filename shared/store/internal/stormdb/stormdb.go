@@ -16,7 +16,7 @@ import (
 // RaisedAt is the time at which its origin has stored the alert a.
 const RaisedAt = "COALESCE(a.raised_at, a.created_at)"
 
-// Row is a storm. It has the alerts with a value that one sensor has raised in a period.
+// Row is a storm. It has the alerts with a value and a severity that one sensor has raised in a period.
 type Row struct {
 	bun.BaseModel `bun:"table:storms"`
 	ID            string            `bun:"id,pk"`
@@ -28,6 +28,8 @@ type Row struct {
 	Until         sqldb.Timestamp   `bun:"raised_until"`
 	StoredFrom    sqldb.Timestamp   `bun:"stored_from"` // keeps its queries out of the history of the value
 	FoundAt       sqldb.Timestamp   `bun:"found_at"`
+	// Severity is empty if version 0.6.0 has stored the storm, until the site has divided it.
+	Severity federation.Severity `bun:"severity"`
 }
 
 // All returns the storms. An alert of several belongs to the first one.
@@ -46,8 +48,9 @@ func Save(ctx context.Context, tx bun.IDB, changed []Row, ended []string) error 
 	return err
 }
 
-func (r Row) isOfSensor() sqldb.Condition {
-	return bun.SafeQuery("COALESCE(NULLIF(a.origin_source, ''), a.source) = ?", r.Sensor)
+func (r Row) hasSensorAndSeverity() sqldb.Condition {
+	return bun.SafeQuery("COALESCE(NULLIF(a.origin_source, ''), a.source) = ? AND ? IN ('', a.severity)", r.Sensor,
+		r.Severity)
 }
 
 func (r Row) isInPeriod() sqldb.Condition {
@@ -62,14 +65,14 @@ func (r Row) isMark() sqldb.Condition {
 // Has returns the condition that the alert a belongs to the storm. It chooses no index of the alerts.
 func (r Row) Has() sqldb.Condition {
 	return bun.SafeQuery(`(? AND ? AND (SELECT 1 FROM alert_marks AS m WHERE m.created_at = a.created_at AND
-		m.alert_id = a.id AND (?) IS TRUE LIMIT 1) IS NOT NULL)`, r.isOfSensor(), r.isInPeriod(), r.isMark())
+		m.alert_id = a.id AND (?) IS TRUE LIMIT 1) IS NOT NULL)`, r.hasSensorAndSeverity(), r.isInPeriod(), r.isMark())
 }
 
 // WithValue starts a query of the alerts a of the sensor with the value, among the newest limit of its origin.
 func (r Row) WithValue(tx bun.IDB, limit int64) *bun.SelectQuery {
 	marks := tx.NewSelect().Model((*alertdb.MarkRow)(nil)).Column("alert_id").Where("?", r.isMark()).
 		OrderExpr("m.created_at DESC").Limit(limit)
-	return tx.NewSelect().Model((*alertdb.Row)(nil)).Where("a.id IN (?) AND ?", marks, r.isOfSensor())
+	return tx.NewSelect().Model((*alertdb.Row)(nil)).Where("a.id IN (?) AND ?", marks, r.hasSensorAndSeverity())
 }
 
 // Alerts starts a query of the alerts a of the storm.

@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/stormdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/workdb"
 )
 
@@ -266,7 +267,11 @@ func readOpen(ctx context.Context, tx bun.Tx, r *federation.ShiftReport, limit i
 				return err
 			}
 			folded := alerts().Where("severity = ?", severity).Limit(int64(foldedFactor * limit))
-			if err := f.read(ctx, folded, federation.EntryOwner); err != nil {
+			storms, err := stormdb.All(ctx, tx)
+			if err != nil {
+				return err
+			}
+			if err := f.read(ctx, folded, federation.EntryOwner, storms); err != nil {
 				return err
 			}
 			for _, row := range found {

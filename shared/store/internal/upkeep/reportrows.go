@@ -3,10 +3,12 @@ package upkeep
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/rules/assignment"
 	"github.com/auroramesh/auroramesh/internal/rules/rulename"
 
 	"github.com/uptrace/bun"
@@ -15,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/stormdb"
 )
 
 // foldedFactor says how many times more alerts a list examines than a figure, so that it reaches behind a storm.
@@ -22,7 +25,8 @@ const foldedFactor = 4
 
 // foldKey is equal for the alerts that can share a row of a report.
 type foldKey struct {
-	rule                  alertrule.Rule
+	rule                  alertrule.Rule // without a title in a storm
+	storm                 alertrule.Shared
 	severity, tlp, status string
 	entry                 string // the last assignment or close, because a row names one owner or reason
 }
@@ -32,17 +36,26 @@ type fold struct {
 	id           string // of the newest alert
 	rank, alerts int
 	first, last  time.Time
+	storm        alertrule.Shared
+	rules        map[string]bool // of a storm
 }
 
 // folds has the rows of each key: one per alert, or one for all if they are more than [alertrule.MaxUnfolded].
 type folds map[foldKey][]fold
 
 func (f folds) add(k foldKey, id string, at time.Time) {
-	next := fold{id: id, rank: federation.Severity(k.severity).Rank(), alerts: 1, first: at, last: at}
+	next := fold{id: id, rank: federation.Severity(k.severity).Rank(), alerts: 1, first: at, last: at, storm: k.storm}
+	if k.storm.Field != "" {
+		next.rules, k.rule.Title = map[string]bool{k.rule.Title: true}, ""
+	}
 	rows := f[k]
 	if len(rows) == alertrule.MaxUnfolded || len(rows) == 1 && rows[0].alerts > 1 {
 		for _, r := range rows {
 			next.alerts += r.alerts
+			if len(r.rules) > len(next.rules) { // the smaller set is copied
+				r.rules, next.rules = next.rules, r.rules
+			}
+			maps.Copy(next.rules, r.rules)
 			if r.first.Before(next.first) {
 				next.first = r.first
 			}
@@ -56,20 +69,27 @@ func (f folds) add(k foldKey, id string, at time.Time) {
 }
 
 // read adds the selected alerts. Those whose last entries of the given kind differ get different rows.
-func (f folds) read(ctx context.Context, alerts *bun.SelectQuery, kind federation.EntryKind) error {
+func (f folds) read(ctx context.Context, alerts *bun.SelectQuery, kind federation.EntryKind,
+	storms []stormdb.Row) error {
 	alerts = alerts.ColumnExpr("id, created_at, COALESCE(origin_site, ''), COALESCE(origin_source, source), title").
 		ColumnExpr(`severity, tlp, status, COALESCE((SELECT sl.site || sl.person || sl.body FROM site_log AS sl
 			WHERE sl.about_id = COALESCE(a.origin_alert_id, a.id) AND sl.about_site = COALESCE(a.origin_site, '')
-			AND (sl.kind = ?) IS TRUE ORDER BY sl.ord DESC, sl.site LIMIT 1), '')`, kind)
+			AND (sl.kind = ?) IS TRUE ORDER BY sl.ord DESC, sl.site LIMIT 1), '')`, kind).
+		ColumnExpr("?", stormdb.IDOfAlert(storms))
 	return sqldb.ReadRows(alerts.Rows(ctx))(func(scan func(...any) error) error {
 		var (
-			k  foldKey
-			id string
-			at sqldb.Timestamp
+			k           foldKey
+			id, stormID string
+			at          sqldb.Timestamp
 		)
-		err := scan(&id, &at, &k.rule.Origin, &k.rule.Sensor, &k.rule.Title, &k.severity, &k.tlp, &k.status, &k.entry)
+		err := scan(&id, &at, &k.rule.Origin, &k.rule.Sensor, &k.rule.Title, &k.severity, &k.tlp, &k.status, &k.entry,
+			&stormID)
+		if i := slices.IndexFunc(storms, func(s stormdb.Row) bool { return s.ID == stormID }); i >= 0 {
+			k.storm = alertrule.Shared{Field: storms[i].Field, Value: storms[i].Value}
+		}
 		if err == nil {
 			k.entry, _, _ = strings.Cut(k.entry, `,"replaces":`) // these IDs of an assignment differ for each alert
+			k.entry = assignment.WithoutSeen(k.entry)
 			k.rule.Title = k.rule.Name()
 			f.add(k, id, at.Time)
 		}
@@ -106,7 +126,11 @@ func (f folds) rows(ctx context.Context, tx bun.Tx, r *federation.ShiftReport,
 				return nil, err
 			}
 		}
-		rows = append(rows, federation.ReportRow{Alert: shown, Alerts: one.alerts, FirstAt: one.first})
+		row := federation.ReportRow{Alert: shown, Alerts: one.alerts, FirstAt: one.first}
+		if len(one.rules) > 1 {
+			row.Rules, row.Term = len(one.rules), one.storm.Term()
+		}
+		rows = append(rows, row)
 	}
 	return rows, nil
 }
@@ -116,7 +140,7 @@ func readClosedRows(ctx context.Context, tx bun.Tx, r *federation.ShiftReport, l
 	f, statuses := folds{}, map[string]int{}
 	alerts := tx.NewSelect().Model((*alertdb.Row)(nil)).Where("?", closedIn(r.ReportPeriod)).
 		OrderExpr("updated_at DESC, id DESC").Limit(int64(foldedFactor * limit))
-	if err := f.read(ctx, alerts, federation.EntryStatus); err != nil {
+	if err := f.read(ctx, alerts, federation.EntryStatus, nil); err != nil {
 		return err
 	}
 	for k, rows := range f {
@@ -134,7 +158,7 @@ func readSettledRows(ctx context.Context, tx bun.Tx, r *federation.ShiftReport, 
 	received := ofPeriod(tx, r.ReportPeriod, foldedFactor*limit).ColumnExpr("? AS outcome", outcome(r)).Column("id",
 		"created_at", "origin_site", "origin_alert_id", "origin_source", "source", "title", "severity", "tlp", "status")
 	alerts := tx.NewSelect().TableExpr("(?) AS a", received).Where("outcome = ?", federation.WorkSettled)
-	if err := f.read(ctx, alerts, federation.EntryOwner); err != nil {
+	if err := f.read(ctx, alerts, federation.EntryOwner, nil); err != nil {
 		return err
 	}
 	r.SettledRows, err = f.rows(ctx, tx, r, federation.MaxReportAlerts)

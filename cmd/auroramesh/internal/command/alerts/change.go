@@ -17,6 +17,19 @@ import (
 // changeFlags select the site for the commands that change an alert or its timeline.
 type changeFlags struct{ siteclient.Flags }
 
+// seenFlag is the flag of the commands that can close an alert.
+type seenFlag struct {
+	Seen string `predict:"severity" placeholder:"SEVERITY" help:"The severity that you have seen. Closes an alert that has risen to it, but none that is more severe."`
+}
+
+// seen returns the value of the flag for a request, or nil.
+func (f seenFlag) seen() *federation.Seen {
+	if f.Seen == "" {
+		return nil
+	}
+	return &federation.Seen{Severity: federation.ParseSeverity(f.Seen)}
+}
+
 // change updates an alert and returns the new version. If asJSON is set, change also prints it as JSON.
 func (s changeFlags) change(ctx context.Context, env *program.Env, id string, p federation.AlertPatch,
 	asJSON bool) (federation.Alert, error) {
@@ -37,6 +50,7 @@ func (s changeFlags) change(ctx context.Context, env *program.Env, id string, p 
 type statusCmd struct {
 	changeFlags
 	output.JSONFlag
+	seenFlag
 	ID     string `arg:"" name:"id" idof:"alert" help:"ID of the alert, or its end."`
 	Status string `predict:"status" arg:"" help:"new, triaged, investigating, escalated, resolved or false_positive."`
 	Reason string `placeholder:"TEXT" help:"Reason, for the timeline of the alert."`
@@ -56,6 +70,7 @@ func (c *statusCmd) Run(ctx context.Context, env *program.Env) error {
 		return fault.New(fault.Invalid, "the order of the arguments is: set-status ID STATUS")
 	}
 	patch := federation.AlertPatch{Status: federation.AlertStatus(c.Status), Reason: c.Reason, Duplicate: c.Duplicate}
+	patch.Seen = c.seen()
 	a, err := c.change(ctx, env, c.ID, patch, c.JSON)
 	if err != nil || c.JSON {
 		return err
@@ -67,6 +82,7 @@ func (c *statusCmd) Run(ctx context.Context, env *program.Env) error {
 type editCmd struct {
 	changeFlags
 	output.JSONFlag
+	seenFlag
 	ID          string   `arg:"" name:"id" idof:"alert" help:"ID of an alert of this site."`
 	Status      string   `predict:"status" placeholder:"WORD" help:"new, triaged, investigating, escalated, resolved or false_positive."`
 	Title       *string  `placeholder:"TEXT" help:"New title."`
@@ -93,7 +109,7 @@ func (c *editCmd) Run(ctx context.Context, env *program.Env) error {
 	p := federation.AlertPatch{
 		Status: federation.AlertStatus(c.Status), Title: c.Title, Description: c.Description,
 		Severity: federation.Severity(c.Severity),
-		TLP:      federation.ParseTLP(c.TLP), AssetType: c.AssetType,
+		TLP:      federation.ParseTLP(c.TLP), AssetType: c.AssetType, Seen: c.seen(),
 	}
 	if c.Assets != nil {
 		p.AffectedAssets = &c.Assets
@@ -122,9 +138,10 @@ func (c *editCmd) Run(ctx context.Context, env *program.Env) error {
 type retractCmd struct {
 	changeFlags
 	output.JSONFlag
+	seenFlag
 	prompt.YesFlag
 	ID     string `arg:"" name:"id" idof:"alert" help:"ID of an alert of this site."`
-	Reason string `arg:"" help:"Reason, for the analysts of all sites. It cannot be erased."`
+	Reason string `arg:"" help:"Reason, for the analysts of all sites."`
 }
 
 func (*retractCmd) Help() string {
@@ -140,7 +157,7 @@ func (c *retractCmd) Run(ctx context.Context, env *program.Env) error {
 	if err := c.Confirm(ctx, env, "A retraction is final, here and at every peer. Retract the alert?"); err != nil {
 		return err
 	}
-	a, err := c.change(ctx, env, c.ID, federation.AlertPatch{Retraction: c.Reason}, c.JSON)
+	a, err := c.change(ctx, env, c.ID, federation.AlertPatch{Retraction: c.Reason, Seen: c.seen()}, c.JSON)
 	if err != nil || c.JSON {
 		return err
 	}

@@ -115,6 +115,7 @@ func whyPartial(t federation.QueryTotal) string {
 }
 
 type statusAllCmd struct {
+	seenFlag
 	siteclient.Flags
 	output.JSONFlag
 	prompt.YesFlag
@@ -135,7 +136,7 @@ Example:
 // Run changes the status of all matching alerts.
 func (c *statusAllCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
 	u := ask.MatchingUpdate{
-		Query: c.Query, Status: federation.AlertStatus(c.Status), Reason: c.Reason, Duplicate: c.Duplicate,
+		Query: c.Query, Status: federation.AlertStatus(c.Status), Reason: c.Reason, Duplicate: c.Duplicate, Seen: c.seen(),
 	}
 	if err := u.Validate(); err != nil {
 		return err
@@ -171,6 +172,11 @@ func (c *statusAllCmd) Run(ctx context.Context, env *program.Env, client *apicli
 		err = output.WriteJSON(env.Out, all)
 	} else {
 		_, err = fmt.Fprintf(env.Out, "%d of %s changed to %s.\n", all.Changed, count, c.Status)
+	}
+	if len(all.Failed) > 1 && !c.JSON {
+		for _, a := range all.Failed {
+			fmt.Fprintf(env.Err, "%s: %s\n", output.Plain(a.ID), output.Plain(cmp.Or(a.Worse, a.Problem)))
+		}
 	}
 	if len(all.Failed) > 0 {
 		return fault.New(fault.Conflict, "%d alerts were not changed, among them %s: %s", len(all.Failed),

@@ -72,6 +72,8 @@ type addCmd struct {
 	Origin string `placeholder:"SITE" help:"Hide the alerts of this peer, at this site only. Default: the alerts of this site."`
 	Reason string `placeholder:"TEXT" help:"Why the alerts need no attention (required)."`
 	Until  string `default:"30d" placeholder:"END" help:"Last day, such as 2027-01-23, or a period of at most 90 days, such as 12h or 30d (default ${default})."`
+
+	MaxSeverity string `predict:"severity" placeholder:"WORD" help:"Highest severity that the rule hides, or all. Default: high, or critical if --title matches a critical alert."`
 }
 
 func (*addCmd) Help() string {
@@ -91,6 +93,7 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 		return err
 	}
 	n := federation.NewMuteRule{Source: c.Source, Title: c.Title, Asset: c.Asset, IOC: c.IOC, Reason: c.Reason}
+	n.MaxSeverity = federation.ParseSeverity(c.MaxSeverity)
 	if n.Origin = federation.SiteID(c.Origin); until != nil {
 		n.Until = *until
 	}
@@ -107,6 +110,9 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Cl
 	}
 	if r.Hint != "" {
 		fmt.Fprintf(env.Err, "%s (--origin).\n", output.Plain(r.Hint))
+	}
+	if r.Notice != "" {
+		fmt.Fprintf(env.Err, "%s (--max-severity).\n", output.Plain(r.Notice))
 	}
 	if c.JSON {
 		return output.WriteJSON(env.Out, r)

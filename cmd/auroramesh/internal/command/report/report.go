@@ -166,7 +166,7 @@ func writeLists(w io.Writer, r federation.ShiftReport, s shiftreport.Summary) er
 		total, unlisted int
 		write           func(io.Writer) error
 	}{
-		{len(r.Cases), 0, caseTable(w, r.Cases).Print}, {s.Open.Total, s.Open.Unlisted, open.Print},
+		{s.Open.Total, s.Open.Unlisted, open.Print}, {len(r.Cases), 0, caseTable(w, r.Cases).Print},
 		{s.Closed.Total, s.Closed.Unlisted, closed.Print}, {s.Settled.Total, s.Settled.Unlisted, settled.Print},
 		{len(r.LinkFailures), 0, links.Print},
 		{len(r.Incidents) + r.UnlistedIncidents, r.UnlistedIncidents, incidents.Print},
@@ -190,6 +190,9 @@ func writeLists(w io.Writer, r federation.ShiftReport, s shiftreport.Summary) er
 
 func rowTitle(row federation.ReportRow) string {
 	title := output.Short(row.Alert.MarkedTitle(), 64)
+	if row.Rules > 1 {
+		return fmt.Sprintf("%d alerts of %d rules, such as: %s", row.Alerts, row.Rules, title)
+	}
 	if row.Alerts > 1 {
 		return fmt.Sprintf("%d alerts: %s", row.Alerts, title)
 	}
