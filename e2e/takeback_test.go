@@ -114,3 +114,26 @@ func TestPeerShowsOwnerWhoTookAlertWhileItWasRed(t *testing.T) {
 		t.Errorf("an owner for this site only was repeated: %+v", entries)
 	}
 }
+
+func TestFirstStricterGateAfterRestartStopsWaitingAlerts(t *testing.T) {
+	natstest.Long(t)
+	t.Parallel()
+	m := start(t, meshtest.Options{})
+	m.awaitPeers(t)
+	m.setGate(t, 0, "site-b", federation.Outbound, federation.GateSetting{ExceptSources: []string{"lab"}})
+	m.raise(t, 0, from("edr", "first", federation.High))
+	m.arrives(t, 1, "first")
+	m.Sites[0].Stop()
+	m.Sites[0].Serve()
+	m.awaitPeers(t)
+	m.Sites[1].Stop()
+	for _, source := range []string{"hr", "edr"} {
+		m.published(t, 0, m.raise(t, 0, from(source, "of "+source, federation.High)))
+	}
+	m.setGate(t, 0, "site-b", federation.Outbound, federation.GateSetting{ExceptSources: []string{"hr", "lab"}})
+	m.Sites[1].Serve()
+	m.arrives(t, 1, "of edr")
+	if leaked := m.titled(t, 1, "of hr"); len(leaked) > 0 {
+		t.Errorf("the peer has got %q", leaked[0].Title)
+	}
+}

@@ -289,7 +289,7 @@ func (a admitter) ensureConsumer(ctx context.Context, peer federation.SiteID, r 
 		if err != nil {
 			return err
 		}
-		if err := a.applyToBacklog(ctx, peer, r.gate, lane, c.CachedInfo()); err != nil {
+		if err := a.applyToBacklog(ctx, peer, r.gate, lane, c); err != nil {
 			return err
 		}
 	} else if isUpToDate(current.Config, want) {

@@ -36,9 +36,11 @@ func gateMark(g federation.Gate) string {
 // applyToBacklog withdraws the waiting alerts of a lane that a gate rejects. The consumer must have the filter of this
 // gate already.
 func (a admitter) applyToBacklog(ctx context.Context, peer federation.SiteID, gate federation.Gate, lane subject.Lane,
-	c *jetstream.ConsumerInfo) error {
-	if c.NumPending == 0 && c.NumAckPending == 0 {
-		return nil
+	consumer jetstream.Consumer) error {
+	// The first update after a restart of the server returns the state that the consumer had at the start.
+	c, err := consumer.Info(ctx)
+	if err != nil || (c.NumPending == 0 && c.NumAckPending == 0) {
+		return err
 	}
 	alerts, err := a.bus.JetStream().Stream(ctx, c.Stream)
 	if err != nil {
