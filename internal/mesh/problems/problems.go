@@ -142,6 +142,8 @@ func Cause(p Problem) string {
 		return p.Detail
 	case p.Kind == Storm:
 		return p.Detail + " " + StormLabel(p) + ": " + p.Quote
+	case p.Kind == KeyNeeded:
+		return p.Detail + " Program: " + p.Quote
 	}
 	return p.Detail + " Error: " + p.Quote
 }

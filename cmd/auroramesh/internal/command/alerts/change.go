@@ -131,6 +131,10 @@ func (c *editCmd) Run(ctx context.Context, env *program.Env) error {
 	if err != nil || c.JSON {
 		return err
 	}
+	if p.TLP != "" && !p.TLP.Shareable() {
+		fmt.Fprintln(env.Err, "Other sites see the alert as retracted, and shared cases lose their copy. Indicators with "+
+			"its values stay shared: change them with auroramesh indicators.")
+	}
 	return env.Printf("%s is version %d: %s, %s, %s\n", output.Plain(a.ID), a.Version,
 		output.Plain(string(a.Severity)), output.Plain(string(a.Status)), output.Plain(a.Title))
 }
