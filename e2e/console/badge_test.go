@@ -125,6 +125,9 @@ func TestAlertsOfPeersHaveBadgeAtEveryWidth(t *testing.T) {
 			} {
 				p.Do(chromedp.Navigate(s.Sites[0].API + list.path))
 				p.Await(list.name+" has rows", fmt.Sprintf(`document.fonts.status === 'loaded' && document.querySelector(%q)`, list.rows))
+				if list.name == "report" {
+					expandedText(p)
+				}
 				for _, width := range []int64{360, 412, 768, 769, 900, 1025, 1093, 1229, 1280, 1440, 1728, 1920, 2560} {
 					p.Do(chromedp.EmulateViewport(width, 800))
 					if faults := browsertest.Eval[string](p, fmt.Sprintf("%s(%q)", rowFaults, list.rows)); faults != "" {

@@ -144,6 +144,14 @@ func TestConsoleAsksBeforeItClosesWorseAlertOrWorkOfOthers(t *testing.T) {
 	n.await(frankfurt, "status:new", 1)
 	p.Click("#many .primary")
 	n.await(london, "status:false_positive", 1)
+	natstest.Eventually(t, "the copy has the status of its origin", func() bool {
+		return n.await(frankfurt, "status:all", 1)[0].Origin.Status == federation.FalsePositive
+	})
+	p.Keys("u")
+	n.await(london, "status:new", 1)
+	p.Await("the closure is undone", rows+`[0].dataset.status === 'new' && `+outcome+`.startsWith('Undone')`)
+	n.check(n.api[london].UpdateMatching(t.Context(), ask.MatchingUpdate{Query: "status:new", Status: federation.FalsePositive}))
+	n.check(n.api[frankfurt].UpdateMatching(t.Context(), ask.MatchingUpdate{Query: "status:new", Status: federation.FalsePositive}))
 
 	n.check(n.api[london].RaiseRecord(t.Context(), ransomware(18, federation.High)))
 	id := n.await(london, "status:new", 1)[0].ID
@@ -213,4 +221,11 @@ func TestCaseOfCoveringSiteTakesWholeRowAndEndsItsPage(t *testing.T) {
 	n.await(frankfurt, "status:new", 300)
 	p.Click("#change .primary")
 	n.await(frankfurt, "status:resolved", 300)
+}
+
+// showFilters shows the filters and the menus of the queue, unless they are shown already.
+func showFilters(p *browsertest.Page) {
+	if !browsertest.Eval[bool](p, `document.querySelector('#filters .more').open`) {
+		p.Click("#filters .more summary")
+	}
 }

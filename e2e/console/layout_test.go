@@ -59,6 +59,8 @@ func TestQueueShowsWholeTitlesAndTimesOfEvents(t *testing.T) {
 		p.Await("its indicator is counted", `document.querySelector('#work').textContent.includes('1 with an indicator')`)
 		p.Await("the row has the time of the last record", textOf(".here .time")+` === '13 Apr 2015 03:00:00'`)
 		p.Await("the panel has the short ID", textOf("#panel .short-id")+` === '`+worst.ID[28:]+`'`)
+		p.Await("the panel counts the related alerts", textOf(".related summary")+`.includes('8, up to ')`)
+		p.Click("#panel .related summary")
 		p.Await("the worst related alert is first, and the rest is counted", textOf(".related .state-of")+
 			` === 'new, from this site, 20 Apr 2015 03:00:00' && `+textOf(".unlisted")+` === '3 more: 3 low'`)
 		if faults := browsertest.Eval[string](p, queueFaults); faults != "" {

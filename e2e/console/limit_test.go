@@ -55,6 +55,7 @@ func TestTooLongTextIsRejectedAndKept(t *testing.T) {
 
 	p.Do(chromedp.Navigate(s.Sites[0].API + "/alerts"))
 	p.Await("the queue is live", isLive)
+	showFilters(p)
 	p.Click("#views summary")
 	pasteInto(p, "#views input", strings.Repeat("v", 41))
 	p.Keys("\r")

@@ -170,7 +170,7 @@ func TestStormOfManyRulesOpensElevenIncidents(t *testing.T) {
 		})
 	}
 	pagerDuty.gets(t, "Alerts with the asset api")
-	all := slices.Collect(maps.Values(incidents(t, pagerDuty, "AuroraAlert")))
+	all := slices.Collect(maps.Values(incidents(t, pagerDuty, "(ids at lisbon)")))
 	if !slices.Equal(all, slices.Repeat([]string{"trigger"}, 11)) {
 		t.Errorf("the incidents have the last actions %q, want 11 that are open", all)
 	}

@@ -19,7 +19,12 @@ import (
 
 // deliberateDifferences lists the results that differ from those of the newest release. The key is the name of the
 // result as the test prints it. Empty the list after a release.
-var deliberateDifferences = changes{}
+var deliberateDifferences = changes{
+	"cef.more.log alert Adware.Toolbar, muted":       limitedMute,
+	"splunk.webhook.json alert Malware found, muted": limitedMute,
+}
+
+const limitedMute = "a new mute rule hides no critical alert that its author has not seen"
 
 func TestSameInputGivesResultsOfNewestRelease(t *testing.T) {
 	t.Parallel()

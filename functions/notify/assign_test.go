@@ -37,7 +37,7 @@ func talliesOf(hits []hit, isTaken func(i int) bool) []alertrule.Tally {
 		c.Values = append(c.Values, alertrule.Shared{Field: query.Asset, Value: h.host})
 		name := rulename.Of(h.title)
 		r := tallyOf(name, federation.Critical, 0)
-		r.Counted, r.Alerts = append(rules[name].Counted, c), rules[name].Alerts+1
+		r.Counted, r.Alerts = slices.Concat(rules[name].Counted, []alertrule.Counted{c}), rules[name].Alerts+1
 		rules[name] = r
 	}
 	return slices.Collect(maps.Values(rules))

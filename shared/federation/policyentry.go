@@ -145,7 +145,7 @@ const policyDigestStart = 12
 func NewPolicyState(publisher SiteID, number int64, digest string, gates Gates) PolicyState {
 	return PolicyState{
 		Publisher: publisher, Number: number, SHA256: digest[:min(len(digest), policyDigestStart)],
-		Stricter: gates.AreStricter(), KnowsLimits: true,
+		Stricter: gates.AreStricter(),
 	}
 }
 

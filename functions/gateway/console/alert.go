@@ -176,6 +176,21 @@ func (p alertPage) ShortID() string {
 	return shortid.Of(p.ID)
 }
 
+// RelatedSummary returns the number of related alerts with their highest severity, such as "3, up to critical".
+func (p alertPage) RelatedSummary() string {
+	switch {
+	case p.RelatedFailed != "":
+		return "not available"
+	case len(p.Related.Alerts) == 0:
+		return "none"
+	}
+	n := len(p.Related.Alerts)
+	for _, unlisted := range p.Related.Unlisted {
+		n += unlisted
+	}
+	return count(n) + ", up to " + string(p.Related.Alerts[0].Severity)
+}
+
 func statusChoices(selected federation.AlertStatus) (all []choice) {
 	for _, s := range federation.AlertStatuses() {
 		all = append(all, choice{string(s), capitalise(string(s)), s == selected})

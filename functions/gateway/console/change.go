@@ -178,8 +178,8 @@ func (p *outcomePage) describe(r *http.Request, alerts int, done string) {
 	}
 }
 
-// setStatus changes the status of one alert, unless it has changed since the version that the person has seen. A closure
-// that says what the person has seen fails only if the alert is worse, or if somebody else has changed its status.
+// setStatus changes the status of one alert, unless it has changed since the version that the person has seen. A
+// closure with the values that they have seen fails only if the alert is worse, or somebody has changed its status.
 func (k *Console) setStatus(r *http.Request, p *outcomePage, a federation.Alert, u ask.AlertsUpdate) error {
 	one := ask.AlertUpdate{ID: a.ID, Patch: u.Patch()}
 	if at, ok := u.ReadAt[a.ID]; ok {
@@ -189,16 +189,18 @@ func (k *Console) setStatus(r *http.Request, p *outcomePage, a federation.Alert,
 		one.Patch.Seen = &saw
 	}
 	hasChanged := one.ReadAt != nil && a.UpdatedAt.After(*one.ReadAt)
-	if hasChanged && assignment.Closes(u.Status) && !a.IsClosed() {
+	if hasChanged && assignment.Closes(u.Status) != assignment.Closes(a.Status) { // it closes or reopens the alert
 		if err := k.explainConflict(r, a.ID, *one.ReadAt, nil); err != nil {
 			return err
 		}
-		if one.Patch.Seen == nil {
+		if !assignment.Closes(u.Status) { // for example, its origin has followed the closure
+			one.ReadAt = nil
+		} else if one.Patch.Seen == nil {
 			return p.addWorse(a, fmt.Sprintf("it has changed meanwhile, and is %s with %s", a.Severity,
 				plural(a.AssetsTotal, "asset")))
 		}
 	}
-	if one.Patch.Seen != nil && !a.IsClosed() {
+	if one.Patch.Seen != nil && !assignment.Closes(a.Status) {
 		one.ReadAt = nil // a busy alert changes all the time
 	}
 	after, err := call(r.Context(), k, ask.UpdateAlert, one)

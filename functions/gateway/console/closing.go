@@ -36,7 +36,9 @@ func readSaw(values []string, acceptsAssets bool) map[string]federation.Seen {
 		id, rest, _ := strings.Cut(value, seenSeparator)
 		severity, number, _ := strings.Cut(rest, seenSeparator)
 		if assets, err := strconv.Atoi(number); err == nil {
-			all[id] = federation.Seen{Severity: federation.Severity(severity), AssetsTotal: &assets, AcceptsAssets: acceptsAssets}
+			all[id] = federation.Seen{
+				Severity: federation.Severity(severity), AssetsTotal: &assets, AcceptsAssets: acceptsAssets,
+			}
 		}
 	}
 	return all

@@ -144,10 +144,17 @@ func (k *Console) outsideIOC(a federation.Alert) federation.IOC {
 
 // Limits returns the choices for the highest severity.
 func (f muteForm) Limits() (all []choice) {
-	for _, s := range slices.Backward(append([]federation.Severity{federation.AllSeverities}, federation.Severities()...)) {
+	limits := append([]federation.Severity{federation.AllSeverities}, federation.Severities()...)
+	for _, s := range slices.Backward(limits) {
 		all = append(all, choice{string(s), capitalise(string(s)), s == f.MaxSeverity})
 	}
 	return all
+}
+
+// HidesAnyCritical reports whether the rule hides critical alerts whatever their title is.
+func (f muteForm) HidesAnyCritical() bool {
+	rule := f.rule()
+	return !rule.HasLimit() && strings.Trim(rule.Title, "* ") == ""
 }
 
 // IsWide reports whether the rule names neither an asset nor an IOC.
@@ -253,7 +260,7 @@ func (k *Console) addMute(w http.ResponseWriter, r *http.Request) {
 	rule := f.rule()
 	added, err := callValid(r.Context(), k, peermute.AddEndpoint(rule), rule)
 	if err == nil {
-		http.Redirect(w, r, "/policy?added="+url.QueryEscape(added.ID)+"#mutes", http.StatusSeeOther)
+		http.Redirect(w, r, "/policy?added="+url.QueryEscape(added.ID), http.StatusSeeOther)
 		return
 	}
 	problem := fault.Of(err)

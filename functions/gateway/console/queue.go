@@ -136,8 +136,8 @@ func (k *Console) showQueue(w http.ResponseWriter, r *http.Request) {
 	k.show(w, r, status, "queue", v)
 }
 
-// ofPage returns the request for the alerts for which a page stands, whatever their status is at this site. If there are
-// none, the request stays as it is, so that the list shows who has taken them.
+// ofPage returns the request for the alerts for which a page stands, whatever their status is at this site. If there
+// are none, the request stays as it is, so that the list shows who has taken them.
 func (k *Console) ofPage(r *http.Request, request queueRequest) queueRequest {
 	paged := request
 	more, err := query.Parse(query.Is(query.Status, query.AnyStatus)+" "+query.Is(query.State, query.Unattended),

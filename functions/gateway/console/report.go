@@ -138,6 +138,18 @@ func (p reportPage) Href(row federation.ReportRow) string {
 		row.FirstAt.Add(-time.Second).Format(time.RFC3339), a.CreatedAt.Add(time.Second).Format(time.RFC3339)))
 }
 
+// firstOpenRows is the number of rows with open alerts that the page shows without a click.
+const firstOpenRows = 12
+
+// OpenParts returns the first rows with open alerts, and the others if there are any.
+func (p reportPage) OpenParts() [][]federation.ReportRow {
+	rows := p.Summary.Open.Rows
+	if len(rows) <= firstOpenRows {
+		return [][]federation.ReportRow{rows}
+	}
+	return [][]federation.ReportRow{rows[:firstOpenRows], rows[firstOpenRows:]}
+}
+
 // FollowsDowntime is [shiftreport.FollowsDowntime] for the template.
 func (p reportPage) FollowsDowntime(f federation.LinkFailure) bool {
 	return shiftreport.FollowsDowntime(p.ShiftReport, f)

@@ -153,7 +153,8 @@ func (w Work) unseen(change federation.Entry) string {
 		switch owner := ownerIn(e); {
 		case author.IsNamed(owner, w.Origin): // the earlier work was handed over
 			hasUnseenWork = false
-		case owner != "", e.Kind == federation.EntryStatus:
+		case owner != "", e.Kind == federation.EntryStatus, e.Kind == federation.EntryEvidence,
+			e.Kind == federation.EntryNote && !e.IsDecline():
 			hasUnseenWork = true
 		}
 	}

@@ -45,6 +45,7 @@ func TestOnlyPersonChosenByOriginChangesItsStatus(t *testing.T) {
 		"triaged":                  {entries{chosen, status(5, "peer", "analyst", open, federation.Triaged)}, open, ""},
 		"reopened before":          {entries{chosen, status(4, "origin", "lead", closed, open), closure}, open, closed},
 		"reopened meanwhile":       {entries{chosen, status(5, "origin", "lead", closed, open), closure}, open, ""},
+		"note meanwhile":           {entries{chosen, {Order: 5, Site: "origin", Kind: federation.EntryNote}, closure}, open, ""},
 		"undone":                   {entries{chosen, closure, status(6, "origin", "analyst@peer", open, closed), undo}, closed, open},
 		"closed by the origin":     {entries{chosen, closure, status(6, "origin", "lead", open, closed), undo}, closed, ""},
 	} {

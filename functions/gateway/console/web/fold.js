@@ -78,7 +78,8 @@ export async function changeFolds(rows, question, change) {
   const paging = change.status && folds.some(isPaged) ? 'Other sites keep paging for these alerts, unless you assign them first. ' : '';
   try {
     const taken = closes(change.status) ? await Promise.all(folds.map((fold) => list(`${fold.query} is:taken`))) : [];
-    const note = `${workOfOthers([...rows, ...taken.flat()])}A change of so many alerts has no undo. It omits the alerts that have arrived since you selected them. If you stop, you can repeat it later.`;
+    const where = closes(change.status) ? `This closes them ${[...new Set(folds.map((fold) => fold.where))].join(', or ')}. ` : '';
+    const note = `${where}${workOfOthers([...rows, ...taken.flat()])}A change of so many alerts has no undo. It omits the alerts that have arrived since you selected them. If you stop, you can repeat it later.`;
     if (!await ask(question, lines, paging + note, 'Change all')) return { changed: 0, problem: 'Cancelled.' };
     let warning = '';
     for (const fold of folds) {

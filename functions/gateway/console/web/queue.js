@@ -9,7 +9,7 @@ import { showDrafts } from '/assets/drafts.js';
 import { alertsIn, changeFolds, isFold, maxInCase, maxListed, rulesOf, unfold } from '/assets/fold.js';
 import { isField, keysAreOn, leave, listen } from '/assets/keys.js';
 import { checkLength } from '/assets/limit.js';
-import { closes, confirm, number } from '/assets/question.js';
+import { alerts, closes, confirm, number } from '/assets/question.js';
 
 const $ = (id) => document.getElementById(id);
 const rows = () => [...document.querySelectorAll('#live .queue tr[data-id]')];
@@ -63,7 +63,10 @@ class QueueChanges extends Changes {
   /** Runs a function with a row for each single alert, and then shows what has become of the folds. */
   async #withAlerts(some, isClosing, run) {
     try {
-      const result = await run(await unfold(some, isClosing));
+      const counted = alertsIn(some), all = await unfold(some, isClosing), result = await run(all);
+      if (result && all.length < counted && some.length === 1) {
+        $('outcome').firstChild.append(` ${alerts(counted - all.length)} had left the row, for example with a higher severity: not changed.`);
+      }
       clear(some.map((r) => r.dataset.id));
       showNew();
       return result;

@@ -69,6 +69,7 @@ func (p Policy) State(publisher federation.SiteID, gates federation.Gates) feder
 		state = federation.NewPolicyState(publisher, p.Number, p.SHA256, gates)
 	}
 	state.Pending = publisher != "" && p.Problem != ""
+	state.KnowsLimits = publisher != ""
 	return state
 }
 

@@ -178,6 +178,9 @@ func (c *statusAllCmd) Run(ctx context.Context, env *program.Env, client *apicli
 			fmt.Fprintf(env.Err, "%s: %s\n", output.Plain(a.ID), output.Plain(cmp.Or(a.Worse, a.Problem)))
 		}
 	}
+	if len(all.Failed) == 1 {
+		return fault.New(fault.Conflict, "the alert %s was not changed: %s", all.Failed[0].ID, all.Failed[0].Problem)
+	}
 	if len(all.Failed) > 0 {
 		return fault.New(fault.Conflict, "%d alerts were not changed, among them %s: %s", len(all.Failed),
 			all.Failed[0].ID, all.Failed[0].Problem)
