@@ -2,14 +2,13 @@ package federation_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 func TestSensorWithoutKeyClosesOnlyItsOwnAlertsAndThoseFromBeforeUpgrade(t *testing.T) {
 	event := federation.NewAlert{Title: "Beacon", Source: "edr", Severity: federation.High, ExternalID: "1", Closed: true}
-	r, err := event.Record("1", time.Now())
+	r, err := event.Record("1", noon)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -19,7 +18,7 @@ func TestSensorWithoutKeyClosesOnlyItsOwnAlertsAndThoseFromBeforeUpgrade(t *test
 		"": true, federation.KeylessSender: true, federation.TrustedSender: false, "a key": false,
 	} {
 		stored.Tracking.Sender = raisedBy
-		if got := r.Match(federation.Candidates{SameFinding: &stored}, time.Now()) != nil; got != want {
+		if got := r.Match(federation.Candidates{SameFinding: &stored}, noon) != nil; got != want {
 			t.Errorf("the record joins an alert of the sender %q: %t, want %t", raisedBy, got, want)
 		}
 	}
