@@ -120,8 +120,7 @@ func (c *canaries) store(t *testing.T) {
 		c.setGate(t, holder, peer, federation.Outbound,
 			federation.GateSetting{ExceptSources: []string{"hr"}, StripIOCs: []federation.IOCType{federation.Email, federation.Mutex}})
 	}
-	must(c.api[holder].AddMuteRule(t.Context(),
-		federation.NewMuteRule{Source: "scanner", Reason: gatedText, Until: time.Now().Add(time.Hour)}))(t)
+	must(c.api[holder].AddMuteRule(t.Context(), muteRule("scanner", gatedText)))(t)
 	domain := func(value string) federation.IOC { return federation.IOC{Type: federation.Domain, Value: value} }
 	retracted := c.raise(t, holder, canary("retracted", "edr", federation.Info, "", domain(retractedGuess)))
 	c.change(t, holder, retracted.ID, federation.AlertPatch{Retraction: gatedText})

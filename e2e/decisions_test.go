@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -67,8 +66,7 @@ var decisions = map[string]decision{
 	"mute": {"POST /api/v1/mutes", string(federation.RuleMuted), func(t *testing.T, d *decider, text string) func() {
 		d.later = append(d.later, func() { d.raiseEverywhere(t, canary(text, "scanner", federation.Critical, ""), false) })
 		return func() {
-			rule := federation.NewMuteRule{Source: "scanner", Reason: text, Until: time.Now().Add(time.Hour)}
-			succeeds(t)(d.api[holder].AddMuteRule(t.Context(), rule))
+			succeeds(t)(d.api[holder].AddMuteRule(t.Context(), muteRule("scanner", text)))
 		}
 	}},
 	"label":      {"PATCH /api/v1/alerts/{id}", string(federation.RuleTLP), patched(federation.AlertPatch{TLP: federation.TLPRed})},

@@ -2,7 +2,6 @@ package e2e_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -20,8 +19,7 @@ func TestAlertThatHasLeftCountsAsSharedAndPeerLearnsOfLaterRules(t *testing.T) {
 		m.arrives(t, 1, "muted")
 		m.setGate(t, 0, "site-b", federation.Outbound, federation.GateSetting{MinSeverity: federation.Critical})
 		m.raise(t, 0, from("edr", "not shared", federation.High))
-		must(m.api[0].AddMuteRule(t.Context(),
-			federation.NewMuteRule{Source: "scanner", Reason: "noise", Until: time.Now().Add(time.Hour)}))(t)
+		must(m.api[0].AddMuteRule(t.Context(), muteRule("scanner", "noise")))(t)
 		natstest.Eventually(t, "the peer knows why it gets no updates", func() bool {
 			return m.titled(t, 1, "excluded")[0].Origin.ExcludedAt != nil && m.titled(t, 1, "muted")[0].Origin.Muted
 		})

@@ -139,7 +139,9 @@ func TestPeerReceivesAlertsAfterStreamsOfOriginAreLost(t *testing.T) {
 	onlyServer := []string{"--without", strings.Join(functions.Names(), ",")}
 	m.Sites[1].Stop()
 	m.Sites[1].Serve(onlyServer...)
-	m.Sites[1].API = "http://" + m.Sites[1].StartFunctions(functions.Names()...).Addr()
+	running := m.Sites[1].StartFunctions(functions.Names()...)
+	defer meshtest.StopFunctions(t, running) // before the last start of their server ends
+	m.Sites[1].API = "http://" + running.Addr()
 	m.api[1] = client(t, m.Sites[1].API)
 	m.raise(t, 1, alert("before", federation.High))
 	m.arrives(t, 0, "before")

@@ -13,12 +13,20 @@ import (
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
+// muteRule returns a rule that hides all alerts of a sensor, also the critical ones.
+func muteRule(source, reason string) federation.NewMuteRule {
+	return federation.NewMuteRule{
+		Source: source, Reason: reason, Until: time.Now().Add(time.Hour), MaxSeverity: federation.Critical,
+	}
+}
+
 func TestRestoreUndoesNoChangeOfMuteRules(t *testing.T) {
 	natstest.Long(t)
 	t.Parallel()
 	m, ctx := start(t, meshtest.Options{Settings: comparing}), t.Context()
 	mute := func(source string, origin federation.SiteID) string {
-		rule := federation.NewMuteRule{Source: source, Origin: origin, Reason: "noise", Until: time.Now().Add(time.Hour)}
+		rule := muteRule(source, "noise")
+		rule.Origin = origin
 		return must(m.api[0].AddMuteRule(ctx, rule))(t).ID
 	}
 	m.awaitPeers(t)

@@ -95,8 +95,11 @@ func closingWays() []closingWay {
 		{"case with values", true, both, closeWithCase(true)},
 		{"own function", true, []int{0}, func(p *closingPlay, a federation.Alert, meanwhile func()) error {
 			p.duringCall.Store(a.ID, meanwhile)
-			_, err := p.api[0].CallFunction(p.t.Context(), ask.FunctionTarget{Name: "triage", AlertID: a.ID})
-			return err
+			call := must(p.api[0].CallFunction(p.t.Context(), ask.FunctionTarget{Name: "triage", AlertID: a.ID}))(p.t)
+			natstest.Eventually(p.t, "the call has ended", func() bool { // or the function could see a later record
+				return must(p.api[0].FunctionCall(p.t.Context(), "triage", call.ID))(p.t).State != federation.CallWaiting
+			})
+			return nil
 		}},
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -266,7 +267,12 @@ func newWholeSite(t *testing.T) *site {
 		return ask.List[federation.Alert]{Skip: f.Skip, Limit: f.Limit, LookedTo: f.After.String()}, f.Validate()
 	})
 	answers(t, s, ask.PageAlerts, func(q ask.AlertQuery) (ask.AlertPage, error) { return ask.AlertPage{}, q.Validate() })
-	answers(t, s, ask.PageWork, func(q ask.WorkRequest) (ask.WorkPage, error) { return ask.WorkPage{}, q.Validate() })
+	answers(t, s, ask.PageWork, func(q ask.WorkRequest) (ask.WorkPage, error) {
+		if slices.Contains(q.IDs, "alert-1") {
+			return ask.WorkPage{Items: []federation.Alert{{ID: "alert-1", Severity: federation.High, Status: federation.New}}}, nil
+		}
+		return ask.WorkPage{}, q.Validate()
+	})
 	answers(t, s, ask.CountWork, noOpenAlerts)
 	answers(t, s, ask.QueryAlerts, func(q ask.QueryRequest) (federation.QueryPage, error) {
 		return federation.QueryPage{}, q.Validate()

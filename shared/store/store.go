@@ -102,8 +102,8 @@
 // IndicatorsInAlerts, ListedIndicators, MatchedIndicators, PreviewImport, PreviewRemoval, RemoveFromList,
 // RenewArrivals, SearchIndicatorsAgain, StoreSightings, WithStoredLabels, WithdrawIndicators.
 //
-// [MuteTables] is [mutedb.Tables], for mute rules: AddMuteRule, ApplyMuteRules, DeleteMuteRule, MuteRules,
-// PreviewMuteRule.
+// [MuteTables] is [mutedb.Tables], for mute rules: AddMuteRule, ApplyMuteRules, DeleteMuteRule, MatchesCritical,
+// MuteRules, PreviewMuteRule.
 //
 // [PolicyTables] is [policydb.Tables], for the policy in force and the gates of the peers: ApplyPolicy,
 // CheckPolicyHold, DeleteGate, DeletePolicy, EndPolicy, FollowPolicy, Gates, HighestPolicy, Inbound, NewestPolicy,
