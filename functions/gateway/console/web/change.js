@@ -13,6 +13,7 @@ export function closeMenu() {
   const menu = document.querySelector('.menu[open]');
   if (!menu) return false;
   menu.open = false;
+  document.activeElement.blur(); // without a selection, the summary is hidden, and the field would read the next key
   menu.querySelector('summary').focus();
   return true;
 }
