@@ -70,13 +70,14 @@ func (s SharedAlert) Recovered(from SiteID, admitted Severity) (Record, error) {
 	if a.Retraction = received.Retraction; a.Retraction != nil && a.Retraction.Reason == labelRetraction {
 		a.Retraction, a.TLP = nil, TLPRed // the peer does not know which of the two strict labels it was
 	}
+	a.noteStatusKnown(a.UpdatedAt)
 	a.noteShared(a.UpdatedAt)
 	return r, nil
 }
 
 // Recover returns a local alert after a peer has returned a version of it, and whether that changes the local alert.
-// For each field, the later change counts. The stricter label and a retraction always remain. If the result differs
-// from the returned version, it gets a higher version number, so that the peers get it.
+// For each field, the later change counts, but the assets of both remain. So do the stricter label and a retraction. If
+// the result differs from the returned version, it gets a higher version number, so that the peers get it.
 func (a Alert) Recover(returned Alert) (Alert, bool) {
 	if returned.Version <= a.Version {
 		return a, false
@@ -97,6 +98,10 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 			f.set(&next, a)
 		}
 	}
+	isClosedUnseen := next.Status.closes() && !a.Status.closes() && a.mayBeWorseSince(returned.UpdatedAt)
+	if isClosedUnseen {
+		next.Status, next.ClosedAt = a.Status, nil
+	}
 	if a.TLP.OrDefault().Stricter(next.TLP.OrDefault()) {
 		next.TLP = a.TLP
 	}
@@ -111,6 +116,7 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 	}
 	next.MutedBy, next.Erased = a.MutedBy, a.Erased
 	next.DedupHash, next.MatchKey, next.PreviousID, next.Tracking = a.DedupHash, a.MatchKey, a.PreviousID, a.Tracking
+	next.noteStatusKnown(returned.UpdatedAt)
 	next.noteSeverity(a, next.UpdatedAt)
 	if a.SharedSeverity.Rank() > next.SharedSeverity.Rank() {
 		next.SharedSeverity = a.SharedSeverity
@@ -135,11 +141,17 @@ var mergedFields = []struct {
 	{"asset_type", func(a, b *Alert) bool { return a.AssetType != b.AssetType },
 		func(to *Alert, from Alert) { to.AssetType = from.AssetType }},
 	{"affected_assets", func(a, b *Alert) bool { return !slices.Equal(a.AffectedAssets, b.AffectedAssets) },
-		func(to *Alert, from Alert) { to.AffectedAssets, to.AssetsTotal = from.AffectedAssets, from.AssetsTotal }},
+		(*Alert).mergeAssets},
 	{"iocs", func(a, b *Alert) bool { return !slices.Equal(a.IOCs, b.IOCs) },
 		func(to *Alert, from Alert) { to.IOCs = from.IOCs }},
 	{"mitre_techniques", func(a, b *Alert) bool { return !slices.Equal(a.MitreTechniques, b.MitreTechniques) },
 		func(to *Alert, from Alert) { to.MitreTechniques = from.MitreTechniques }},
+}
+
+// mergeAssets gives a returned version the assets of the local alert, and keeps those that nobody has removed.
+func (a *Alert) mergeAssets(local Alert) {
+	local.addAssets(a.AffectedAssets, func(asset string) bool { return slices.Contains(local.AffectedAssets, asset) })
+	a.AffectedAssets, a.AssetsTotal = local.AffectedAssets, local.AssetsTotal
 }
 
 // noteChangedFields stores the time for each field in which a local alert differs from its earlier state.
@@ -153,11 +165,36 @@ func (a *Alert) noteChangedFields(was *Alert, at time.Time) {
 	}
 }
 
-// HasLostStatus reports whether a later edit of a restored local alert has overtaken the version with a change of its
-// status at the given time. No peer returns that version any more.
-func (a Alert) HasLostStatus(changedAt time.Time) bool {
-	isEditedSince := slices.ContainsFunc(slices.Collect(maps.Values(a.Tracking.ChangedAt)), changedAt.Before)
-	return isEditedSince && a.RecoveredFrom == "" && a.Tracking.ChangedAt["status"].Before(changedAt)
+// noteStatusKnown stores that the status of a local alert contains all changes up to a time, so that their entries
+// cannot set it back.
+func (a *Alert) noteStatusKnown(upTo time.Time) {
+	if a.Tracking.ChangedAt["status"].Before(upTo) {
+		changed := map[string]time.Time{}
+		maps.Copy(changed, a.Tracking.ChangedAt)
+		changed["status"] = upTo
+		a.Tracking.ChangedAt = changed
+	}
+}
+
+// RestoreStatus returns a restored local alert after the entry about a change of its status has returned. The alert
+// stays as it is if it has a later status, or if a closure would cover a severity or assets that came after it.
+func (a Alert) RestoreStatus(to AlertStatus, changedAt, now time.Time) Alert {
+	isSuperseded := !a.Tracking.ChangedAt["status"].Before(changedAt)
+	if isSuperseded || a.Status == to || (to.closes() && a.mayBeWorseSince(changedAt)) {
+		return a
+	}
+	was := a
+	a.setStatus(to, changedAt)
+	a.noteChangedFields(&was, changedAt)
+	if changedAt.After(a.UpdatedAt) {
+		a.UpdatedAt = changedAt
+	}
+	return a.Postpone(now.Add(RecoveryDelay)) // a peer may still return the version with this change
+}
+
+// mayBeWorseSince reports whether the severity or the assets of a local alert have changed after a time.
+func (a Alert) mayBeWorseSince(at time.Time) bool {
+	return a.Tracking.ChangedAt["severity"].After(at) || a.Tracking.ChangedAt["affected_assets"].After(at)
 }
 
 // AlertRestriction contains the fields with which a person decides where a local alert may go.

@@ -63,6 +63,7 @@ func TestRecoveredAlertEqualsLostOne(t *testing.T) {
 	got := recovered(t, returned(t, lost))
 	want := lost
 	want.RecoveredFrom = "site-a"
+	want.Tracking.ChangedAt = map[string]time.Time{"status": noon} // no earlier entry may change it
 	if diff := cmp.Diff(want, got.Alert); diff != "" {
 		t.Error(diff)
 	}

@@ -72,14 +72,11 @@ func restoreStatus(ctx context.Context, tx bun.Tx, own federation.SiteID, r logd
 			last = e
 		}
 	}
-	if to := statusAfter(last, row.Alert(), entries); to != row.Status {
-		a, err := row.Alert().Apply(federation.AlertPatch{Status: to}, sqldb.Latest(last.At, row.UpdatedAt.Time))
-		if err != nil {
-			return err
-		}
-		if a.Origin == nil { // SaveStatus keeps the version
-			a = a.Postpone(at)
-		}
+	a, err := afterStatusEntry(row.Alert(), last, entries, at)
+	if err != nil {
+		return err
+	}
+	if a.Status != row.Status {
 		event := federation.Event{Kind: federation.AlertUpdated, At: sqldb.Stamp(at).Time, Alert: &a}
 		if err := errors.Join(alertdb.SaveStatus(ctx, tx, a),
 			outboxdb.Enqueue(ctx, tx, at, outboxdb.EventMessage(own, event, a.ID, r.ID))); err != nil {
@@ -87,6 +84,16 @@ func restoreStatus(ctx context.Context, tx bun.Tx, own federation.SiteID, r logd
 		}
 	}
 	return logdb.SetStrayAt(ctx, tx, r.ID, time.Time{})
+}
+
+// afterStatusEntry returns an alert with the status that the last change at this site gives it.
+func afterStatusEntry(a federation.Alert, last federation.Entry, timeline []federation.Entry,
+	now time.Time) (federation.Alert, error) {
+	to := statusAfter(last, a, timeline)
+	if a.Origin == nil {
+		return a.RestoreStatus(to, last.At, now), nil
+	}
+	return a.Apply(federation.AlertPatch{Status: to}, sqldb.Latest(last.At, a.UpdatedAt))
 }
 
 // statusAfter returns the status that an alert has after the last change of its status at this site.
@@ -97,7 +104,7 @@ func statusAfter(last federation.Entry, a federation.Alert, timeline []federatio
 	})
 	hasRisen := seen != nil && a.Severity.Rank() > seen.Severity.Rank() // this has reopened it without an entry
 	switch {
-	case !to.Valid(), a.Erased == federation.EraseAlert, a.Origin == nil && !a.HasLostStatus(last.At):
+	case !to.Valid(), a.Erased == federation.EraseAlert:
 		return a.Status
 	case !isDeclined && !hasRisen:
 		return to
