@@ -47,7 +47,7 @@ func (t *onTrigger[M]) start(r *Running, m *meter) error {
 	if t.coalesce {
 		return r.subscribeBatches(m, t.subject, t.options, func(all []*nats.Msg) { t.handle(r, m, messageOf(all[0])) })
 	}
-	return r.addEndpoint(m, r.queue(), 1, map[string]string{"trigger": "on"}, func(req micro.Request) {
+	return r.addEndpoint(m, r.queueOf(m), 1, map[string]string{"trigger": "on"}, func(req micro.Request) {
 		t.handle(r, m, message{req.Subject(), nats.Header(req.Headers()), req.Data()})
 	})
 }

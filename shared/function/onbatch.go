@@ -117,7 +117,7 @@ func (t *onBatchTrigger[M]) reject(r *Running, m *meter, subj string, err error)
 // apart, so a message after a longer pause is handled immediately. This is an ordinary queue subscription, because an
 // endpoint of the micro service gets one message per call.
 func (r *Running) subscribeBatches(m *meter, subj string, o options, handle func([]*nats.Msg)) error {
-	sub, err := r.bus.nc.QueueSubscribeSync(subj, r.queue())
+	sub, err := r.bus.nc.QueueSubscribeSync(subj, r.queueOf(m))
 	if err != nil {
 		return fmt.Errorf("subscribing to %s: %w", subj, err)
 	}

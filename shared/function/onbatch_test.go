@@ -170,3 +170,26 @@ func TestMessagesDroppedWhileBatchIsHandledAreCounted(t *testing.T) {
 		t.Errorf("%d were handled in %d calls, %d dropped", n, calls, overflow())
 	}
 }
+
+func TestEachTriggerOfFunctionGetsEachMessageOfItsSubject(t *testing.T) {
+	t.Parallel()
+	s := natstest.Start(t, site)
+	var single, batched, third atomic.Int64
+	count := func(n *atomic.Int64) func(context.Context, number) error {
+		return func(context.Context, number) error { n.Add(1); return nil }
+	}
+	for range 2 {
+		start(t, s, function.Function{Name: "counter", Triggers: []function.Trigger{
+			function.On("numbers", count(&single), function.Named("single")),
+			function.OnBatch("numbers", func(_ context.Context, received []function.Received[number]) error {
+				batched.Add(int64(len(received)))
+				return nil
+			}, function.Named("batched")),
+			function.On("numbers", count(&third), function.Named("third")),
+		}})
+	}
+	send(t, natstest.Bus(t, s, site, "sender"), 0, 50)
+	natstest.Eventually(t, "each trigger has got each message once", func() bool {
+		return single.Load() == 50 && batched.Load() == 50 && third.Load() == 50
+	})
+}

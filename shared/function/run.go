@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -165,6 +166,18 @@ func (r *Running) NotReady(ctx context.Context) error {
 
 // queue returns the queue group that all replicas of the function share.
 func (r *Running) queue() string { return string(r.bus.site.ID) + "_" + r.fn.Name }
+
+// queueOf returns the queue group of a trigger for messages. Only one member of a group gets a message, so each further
+// trigger on the same subject has its own group.
+func (r *Running) queueOf(m *meter) string {
+	overlaps := func(other *meter) bool {
+		return other.kind == m.kind && (subject.Matches(other.detail, m.detail) || subject.Matches(m.detail, other.detail))
+	}
+	if r.meters[slices.IndexFunc(r.meters, overlaps)] == m {
+		return r.queue()
+	}
+	return r.queue() + "_" + m.trigger
+}
 
 // ServerName returns the cluster name of the connected server, or its own name outside a cluster.
 // All functions of one site get the same name.
