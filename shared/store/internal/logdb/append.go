@@ -33,11 +33,12 @@ func (n NewEntry) about(own federation.SiteID, a federation.Alert) (federation.E
 	return e, nil
 }
 
-// AppendAboutAlert adds an entry about an alert within a transaction that has locked the alert.
+// AppendAboutAlert adds an entry about an alert within a transaction that has locked the alert. It skips an erased
+// alert.
 func AppendAboutAlert(ctx context.Context, tx bun.IDB, own federation.SiteID, a federation.Alert, n NewEntry,
 	at time.Time) (federation.Entry, error) {
 	e, err := n.about(own, a)
-	if err != nil {
+	if err != nil || a.Erased == federation.EraseAlert {
 		return e, err
 	}
 	err = WithHead(ctx, tx, func(head *Head) (err error) {
@@ -55,9 +56,13 @@ type StatusChange struct {
 	AcceptsAssets bool
 }
 
-// AppendStatuses queues the statement that adds an entry for each change. The alerts must differ.
+// AppendStatuses queues the statement that adds an entry for each change, except for an erased alert. The alerts must
+// differ.
 func AppendStatuses(ctx context.Context, p *sqldb.Pipe, own federation.SiteID, changes []StatusChange,
 	at time.Time) error {
+	changes = slices.DeleteFunc(slices.Clone(changes), func(c StatusChange) bool {
+		return c.Alert.Erased == federation.EraseAlert
+	})
 	if len(changes) == 0 {
 		return nil
 	}
