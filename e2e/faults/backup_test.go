@@ -6,11 +6,9 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	_ "github.com/jackc/pgx/v5/stdlib" // registers the driver "pgx"
 )
@@ -19,8 +17,6 @@ import (
 type backups struct {
 	// phase increases before each backup and after each restore. So a change in an even phase is in every later backup.
 	phase atomic.Int64
-	// keepsCopy is set if JetStream keeps its data around the current restore.
-	keepsCopy atomic.Bool
 	// hasLostStreams is set if JetStream has lost data at any time.
 	hasLostStreams atomic.Bool
 	// files is locked while the database is replaced.
@@ -38,21 +34,7 @@ func (b *backups) replace(swap func() error) error {
 // isSafe reports whether no restore can undo a change that began in the given phase and has ended.
 func (b *backups) isSafe(phase int64) bool { return phase%2 == 0 && b.phase.Load() == phase }
 
-// isRestore reports whether the fault replaces a database by a backup.
-func (p planned) isRestore() bool {
-	return p.kind == "restored" || p.kind == "restored-server" || p.kind == "failover"
-}
-
 func (p planned) losesStreams() bool { return p.kind == "jetstream-deleted" || p.kind == "power-lost" }
-
-// keepsJetStream reports whether JetStream loses no data from the backup until the restored site has read that data.
-func (p planned) keepsJetStream(all []planned) bool {
-	const before, after = 5 * time.Second, 40 * time.Second // the database can be stopped for 30 s after the restore
-	return !slices.ContainsFunc(all, func(q planned) bool {
-		return q.site == p.site && q.losesStreams() &&
-			q.at < p.at+p.lasts+after && p.at < q.at+q.lasts+before
-	})
-}
 
 // query reads from the database of the site, and calls row with the values of each row as texts.
 func (n *node) query(ctx context.Context, query string, row func(values []string)) (err error) {

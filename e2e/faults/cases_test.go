@@ -34,7 +34,7 @@ func (l *load) cases(ctx context.Context, n *node, sites []*node, e *expected) {
 			_, err = n.api.AppendToCase(context.WithoutCancel(ctx), c.ID, in)
 			if invites := in.Kind == federation.EntryInvited || in.Kind == federation.EntryOffered; invites &&
 				!n.backups.isSafe(phase) {
-				e.with(func() { e.invited = append(e.invited, string(peer)+" "+c.ID) })
+				e.add("invited", string(peer), c.ID)
 			}
 		}
 		if err != nil { // the site is down, or has received another entry meanwhile

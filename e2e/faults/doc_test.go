@@ -1,11 +1,12 @@
 //go:build linux
 
-// Package faults_test is the fault suite. It disturbs a mesh, in direct and in relay mode, and checks that each alert
-// is stored once at exactly the sites that should have it.
+// Package faults_test is the fault suite. It disturbs a mesh, in direct and in relay mode, and checks the guarantee in
+// two ways. Schedules of faults under load show that each alert is stored once at exactly the sites that should have
+// it. Histories apply many features and faults to a few alerts: see histories/README.md.
 //
-// A primary with PostgreSQL and two secondary sites with SQLite run as real processes, connected through proxies. Each
-// raises 20 alerts per second with all severities and labels, every tenth twice. They also write notes, attach files,
-// offer cases and make decisions.
+// For a schedule, a primary with PostgreSQL and two secondary sites with SQLite run as real processes, connected through
+// proxies. Each raises 20 alerts per second with all severities and labels, every tenth twice. They also write notes,
+// attach files and offer cases.
 //
 //	AURORAMESH_FAULTS=1 go test -v -count=1 -timeout 40m ./e2e/faults
 //
@@ -62,32 +63,10 @@
 // with four and six such sites, and less load per site. Some of them run a build that adds 24 to its number of peers.
 // This tests the rates and timeouts of a large mesh, but not its load.
 //
-// # Decisions
+// # A guest
 //
-// Each site makes each kind of decision up to 20 times. Each decision has its own source, alert or value, so that its
-// result does not depend on timing. The suite requires these results:
-//
-//   - If a gate for one peer excludes a source, this peer gets no alert with the source and no note about one. The
-//     other peers get them.
-//   - If a mute rule or a policy excludes a source, no peer gets such an alert or note. All sites apply the last
-//     policy.
-//   - If a gate admits a source again, or a mute rule is deleted, the peers get the stored alert.
-//   - An alert that is retracted, erased or labelled red stays so at its site, and is retracted at each peer that has
-//     it.
-//   - No table of any site contains the text of an erased note, raw log, alert or indicator. The suite does not search
-//     the streams.
-//   - All sites agree on the state of an added or withdrawn indicator. No table of another site contains a red one.
-//   - A guest joins after two thirds of the faults. It gets the earlier alerts and entries, the indicators and the
-//     policy, and nothing that is excluded.
-//   - The guest is lost after the faults, and the others forget it. They still exchange their alerts.
-//
-// Each site raises an alert with an excluded source every second, and with each such source after the faults. In relay
-// mode, only the primary changes gates and policies contain mute rules, because a secondary site whose gate excludes
-// sources sends directly.
-//
-// The suite repeats a request until it is accepted, and a decision after a restore unless JetStream has a copy. It runs
-// "auroramesh sharing resume" only if a restored site has lost decisions; other holds must end by themselves. An alert
-// withdrawn between backup and restore is checked only at its own site, because the retraction can take 15 minutes.
+// A guest joins after two thirds of the faults, and must get the earlier alerts and entries. It is lost after the faults,
+// and the others forget it. They must still exchange their alerts.
 //
 // # A lost site
 //

@@ -78,8 +78,7 @@ func execute(ctx context.Context, dsn string, statements ...string) error {
 // Each replica lacks a gate that was confirmed just before the failover, and the notifications and calls of 30 alerts.
 func TestTenFailoversLeakNothingAndNeedNoPerson(t *testing.T) {
 	const failovers = 10
-	m := up(t, options{programs: wanted(t), postgres: true, seed: 1, compare: 5, decisions: true})
-	m.needsNoPerson.Store(true)
+	m := up(t, options{programs: wanted(t), postgres: true, seed: 1, compare: 5, isWhole: true})
 	a, b, enough := m.sites[0], m.sites[1], m.raising(rate/2)
 	var gate federation.GateSetting
 	for i := range failovers {
@@ -91,12 +90,12 @@ func TestTenFailoversLeakNothingAndNeedNoPerson(t *testing.T) {
 		gate.ExceptSources = append(gate.ExceptSources, source)
 		_, err = a.api.SetGate(t.Context(), ask.GateOf{Peer: federation.SiteID(b.id), Direction: federation.Outbound}, gate)
 		m.fatal(err)
-		m.expected.exclude(a.id, b.id, source)
+		m.expected.add("excluded", b.id, source)
 		probing, stop := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		wg.Go(func() {
 			for backoff.Sleep(probing, 50*time.Millisecond) == nil {
-				m.load.raise(t.Context(), a, m.shareable(source), 1)
+				m.load.raise(t.Context(), a, shareable(source), 1)
 			}
 		})
 		m.fatal(end())

@@ -105,9 +105,6 @@ func (m *mesh) suffer(all []planned) {
 			if p.losesStreams() {
 				n.backups.hasLostStreams.Store(true)
 			}
-			if p.isRestore() {
-				n.backups.keepsCopy.Store(p.keepsJetStream(all))
-			}
 			end, err := named(p.kind).begin(m.t.Context(), m, n, rand.New(rand.NewPCG(p.draw, 3)))
 			if err != nil {
 				m.t.Errorf("failed to start %s at %s: %v", p.kind, p.site, err)
@@ -157,7 +154,7 @@ func TestSixSitesWithStandbyLoseNoAlert(t *testing.T) {
 
 func runDirect(t *testing.T, o options) {
 	p, w := wanted(t), wishes(t)
-	o.programs, o.postgres, o.seed, o.decisions = p, true, w.seed, true
+	o.programs, o.postgres, o.seed, o.isWhole = p, true, w.seed, true
 	m := up(t, o)
 	all := m.draw(w)
 	m.disturb(w, all, m.raising(rate))
@@ -179,7 +176,7 @@ func TestAdmittedAlertsReachPeersOnceInRelayMode(t *testing.T) {
 
 func runRelayed(t *testing.T, hasStandby bool) {
 	p, w := wanted(t), wishes(t)
-	m := up(t, options{programs: p, postgres: true, seed: w.seed, compare: 5, decisions: true, standby: hasStandby})
+	m := up(t, options{programs: p, postgres: true, seed: w.seed, compare: 5, isWhole: true, standby: hasStandby})
 	all := m.draw(w)
 	enough := m.raising(rate)
 	m.switchTo(federation.ExchangeHub)
@@ -194,7 +191,7 @@ func runRelayed(t *testing.T, hasStandby bool) {
 	m.verify(w, len(all))
 }
 
-// disturb injects the faults while the sites make decisions and the guest joins. Then it calls enough to end the load.
+// disturb injects the faults while the guest joins. Then it calls enough to end the load.
 func (m *mesh) disturb(w wish, all []planned, enough func()) {
 	m.t.Helper()
 	if m.hasStandby {
@@ -204,12 +201,11 @@ func (m *mesh) disturb(w wish, all []planned, enough func()) {
 		defer m.logHubs(m.sites[2])()
 		defer m.awaitHub(m.sites[2], m.sites[0])
 	}
-	decided, joined := m.deciding(w.length), m.joining(w.length*2/3)
+	joined := m.joining(w.length * 2 / 3)
 	_, stop := m.watchOverdue()
 	m.suffer(all)
 	stop()
 	enough()
-	decided()
 	joined()
 }
 
@@ -234,7 +230,6 @@ func (m *mesh) verify(w wish, faults int) {
 	m.t.Logf("seed %d: %d faults in %v; %d alerts accepted, %d requests failed", w.seed, faults, w.length, answered,
 		failed)
 	m.openFiles()
-	m.verifyDecisions()
 	for _, n := range m.sites {
 		if n != m.guest {
 			m.verifyEffects(n)

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -196,8 +198,7 @@ func (l *load) note(ctx context.Context, n *node, alertID string, note ask.Timel
 	}
 }
 
-// newest returns the newest alerts of the load at a site. It omits the alerts of decisions, whose timelines may be
-// erased.
+// newest returns the newest alerts of the load at a site.
 func (l *load) newest(ctx context.Context, n *node) ([]federation.Alert, error) {
 	page, err := n.api.Alerts(ctx, ask.AlertFilter{Page: ask.Page{Limit: 20}})
 	return slices.DeleteFunc(page.Items, func(a federation.Alert) bool { return !strings.HasPrefix(a.Title, l.name) }), err
@@ -261,4 +262,9 @@ func (l *load) notedIDs() []byte {
 		}
 	}
 	return b.Bytes()
+}
+
+// shareable returns a new alert that the default gate admits.
+func shareable(source string) federation.NewAlert {
+	return federation.NewAlert{Title: "about " + uuid.NewString(), Source: source, Severity: federation.High, TLP: federation.TLPAmber}
 }

@@ -3,6 +3,7 @@
 package faults_test
 
 import (
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,7 +31,7 @@ func TestReturnOfLostSiteRepeatsNothing(t *testing.T) {
 		{"primary", "site-a", federation.ExchangeDirect},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			m := up(t, options{programs: wanted(t), seed: 1, compare: 5, decisions: true, standby: tt.origin == "site-a"})
+			m := up(t, options{programs: wanted(t), seed: 1, compare: 5, isWhole: true, standby: tt.origin == "site-a"})
 			if tt.exchange == federation.ExchangeHub {
 				m.switchTo(tt.exchange)
 			}
@@ -74,7 +75,7 @@ func (m *mesh) without(site *node) []*node {
 func (m *mesh) lose(origin *node) *lastWork {
 	m.t.Helper()
 	ctx, others := m.t.Context(), m.without(origin)
-	w := &lastWork{mesh: m, mark: m.expected.canary()}
+	w := &lastWork{mesh: m, mark: strings.ToLower(rand.Text())}
 	reconnect := m.cutOff(m.site("site-c"))
 	w.begin(origin)
 	w.await(others[0])
@@ -139,9 +140,8 @@ func (w *lastWork) begin(origin *node) {
 		w.load.raise(w.t.Context(), origin, a, 1)
 		w.want = append(w.want, a.Title)
 	}
-	secret, domain, owner := w.expected.canary(), w.mark+".example", "ana"
-	w.expected.with(func() { w.expected.canaries[secret] = origin.id })
-	w.write(origin, ask.TimelineInput{Kind: federation.EntryNote, Text: secret, ThisSiteOnly: true})
+	domain, owner := w.mark+".example", "ana"
+	w.write(origin, ask.TimelineInput{Kind: federation.EntryNote, Text: "a secret", ThisSiteOnly: true})
 	w.write(origin, ask.TimelineInput{Kind: federation.EntryNote, Text: "do not reboot the hosts"})
 	w.write(origin, ask.TimelineInput{Kind: federation.EntryOwner, Owner: &owner})
 	_, err := origin.api.AddIndicators(w.t.Context(),

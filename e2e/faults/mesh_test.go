@@ -17,7 +17,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -54,12 +53,10 @@ type mesh struct {
 	dir        string
 	check      string
 	sites      []*node
-	guest      *node // joins late and leaves; nil without the option decisions
+	guest      *node // joins late and leaves; nil without the option isWhole
 	load       *load
 	expected   *expected
 	hasStandby bool
-
-	needsNoPerson atomic.Bool // set if no fault of the test can lose a restriction
 }
 
 // options contains the options of a mesh.
@@ -69,7 +66,7 @@ type options struct {
 	seed      uint64
 	without   []string // functions that no site runs
 	compare   int      // reconciliation interval in seconds; 0: the default
-	decisions bool     // the sites follow a policy, and have an operator and a guest
+	isWhole   bool     // each site has a target and an own function, and a guest can join
 	standby   bool     // the sites are set up with init, invite and join, and site-b is the standby
 	sites     int      // without the guest; 0: usualSites
 	heartbeat int      // interval in seconds; 0: 1
@@ -103,9 +100,8 @@ func up(t *testing.T, o options) *mesh {
 	for i := range m.load.sites {
 		m.sites = append(m.sites, m.add(o, siteID(i)))
 	}
-	if o.decisions {
+	if o.isWhole {
 		m.guest = m.add(o, siteID(len(m.sites)))
-		m.operate(o.auroramesh)
 	}
 	for _, n := range m.sites {
 		if err := each(n.everything(), start); err != nil {
@@ -118,7 +114,7 @@ func up(t *testing.T, o options) *mesh {
 			return err == nil && len(top.Links) == len(m.sites)-1 &&
 				!slices.ContainsFunc(top.Links, func(l federation.Link) bool { return l.Status != federation.Healthy })
 		})
-		if o.decisions {
+		if o.isWhole {
 			m.addFunction(n)
 		}
 	}
@@ -177,8 +173,7 @@ func (m *mesh) add(o options, id string) *node {
 	if o.sites > usualSites { // saves processor time
 		n.env = append(n.env, "GOMAXPROCS=1", "GOGC=300")
 	}
-	if o.decisions {
-		n.env = append(n.env, "FEDERATION_POLICY_PUBLISHER="+publisher)
+	if o.isWhole {
 		m.addTarget(n)
 	}
 	natstest.Within(m.t, time.Minute, "the database of "+id+" is migrated", func() bool {
@@ -253,7 +248,7 @@ type verdict struct {
 
 // judge runs the check on the databases of the sites.
 func (m *mesh) judge(more ...string) (out []byte, err error) {
-	lists, args := m.expected.lists(), slices.Clone(more)
+	lists, args := m.expected.all(), slices.Clone(more)
 	lists["answered"], lists["noted"] = m.load.answers(), m.load.notedIDs()
 	for flag, list := range lists {
 		path := filepath.Join(m.dir, flag)

@@ -1,7 +1,9 @@
 package gateway
 
 import (
+	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/auroramesh/auroramesh/shared/access"
 )
@@ -313,6 +315,12 @@ var routeRules = map[string]routeRule{
 	"GET /cases/{id}/export":  {scope: access.AlertsRead, page: true, streaming: true},
 	"GET /cases/{id}/{form}":  page(access.AlertsWrite),
 	"POST /cases/{id}/{form}": form,
+}
+
+// ChangingRoutes returns the patterns of the routes that change something, sorted.
+func ChangingRoutes() []string {
+	patterns := slices.Sorted(maps.Keys(routeRules))
+	return slices.DeleteFunc(patterns, func(pattern string) bool { return !routeRules[pattern].audited })
 }
 
 // routes is a mux that only accepts routes with a rule in [routeRules].

@@ -41,12 +41,20 @@ func Shared(t testing.TB, name, pkg string, flags ...string) string {
 	return path
 }
 
-func buildShared(name, pkg string, flags []string) (path string, err error) {
+// repository returns the root directory of the source.
+func repository() (string, error) {
 	goMod, err := exec.Command("go", "env", "GOMOD").Output()
 	if err != nil {
 		return "", fmt.Errorf("finding the repository: %w", err)
 	}
-	root := filepath.Dir(strings.TrimSpace(string(goMod)))
+	return filepath.Dir(strings.TrimSpace(string(goMod))), nil
+}
+
+func buildShared(name, pkg string, flags []string) (path string, err error) {
+	root, err := repository()
+	if err != nil {
+		return "", err
+	}
 	path = filepath.Join(root, "bin", "test", name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		return "", err

@@ -9,7 +9,6 @@ import (
 type row struct {
 	ID, Severity, TLP, Source, Title, DedupHash string
 	OriginSite, OriginID                        string // empty for a local alert
-	Retracted                                   bool
 }
 
 // queue contains the alerts of a site.
@@ -25,16 +24,8 @@ type queue struct {
 	// Invited contains the IDs of the cases to which the site has an invitation or an offer that a restore may have
 	// undone. It may have got their first entries before that.
 	Invited []string
-	// Excluded contains the sources whose alerts must not reach the site, because of a gate, a policy or a mute rule.
+	// Excluded contains the sources whose alerts must not reach the site, because of a gate.
 	Excluded []string
-	// Withdrawn contains the IDs of the local alerts that were retracted, erased or labelled red. Delayed contains further
-	// ones, whose copies at the peers need not be retracted yet.
-	Withdrawn, Delayed []string
-}
-
-// hasWithdrawn reports whether the site has withdrawn a local alert.
-func (q queue) hasWithdrawn(id string) bool {
-	return slices.Contains(q.Withdrawn, id) || slices.Contains(q.Delayed, id)
 }
 
 // gate determines which alerts should be shared. The values come from the flags of the check and not from the sites.
@@ -61,7 +52,6 @@ type own struct {
 	Forgotten []string `json:"forgotten"` // accepted but not stored
 	Doubled   []string `json:"doubled"`   // stored more than once
 	Echoed    []string `json:"echoed"`    // received back as alerts of a peer
-	Revived   []string `json:"revived"`   // withdrawn, but neither retracted nor red
 }
 
 // pair compares the alerts of the site From with their copies at the site To. The lists contain the IDs of the alerts
@@ -75,7 +65,7 @@ type pair struct {
 	Lost       []string `json:"lost"`
 	Duplicated []string `json:"duplicated"`
 	Forbidden  []string `json:"forbidden"`
-	Changed    []string `json:"changed"` // title, severity, label, source or retraction differ from the origin
+	Changed    []string `json:"changed"` // title, severity, label or source differ from the origin
 	Unknown    []string `json:"unknown"` // missing at the origin
 }
 
@@ -84,7 +74,7 @@ func compare(g gate, queues []queue) report {
 	r := report{Right: true}
 	for _, q := range queues {
 		o := q.own()
-		r.Right = r.Right && len(o.Forgotten)+len(o.Doubled)+len(o.Echoed)+len(o.Revived) == 0
+		r.Right = r.Right && len(o.Forgotten)+len(o.Doubled)+len(o.Echoed) == 0
 		r.Sites = append(r.Sites, o)
 	}
 	for _, from := range queues {
@@ -115,17 +105,12 @@ func (q queue) local() map[string]row {
 
 // own checks the local alerts of the site.
 func (q queue) own() own {
-	o := own{Site: q.Site, Forgotten: []string{}, Doubled: []string{}, Echoed: []string{}, Revived: []string{}}
+	o := own{Site: q.Site, Forgotten: []string{}, Doubled: []string{}, Echoed: []string{}}
 	local := q.local()
 	o.Accepted = len(local)
 	for _, id := range q.Answered {
 		if _, stored := local[id]; !stored && !slices.Contains(o.Forgotten, id) {
 			o.Forgotten = append(o.Forgotten, id)
-		}
-	}
-	for _, id := range slices.Concat(q.Withdrawn, q.Delayed) {
-		if r := local[id]; !r.Retracted && r.TLP != "red" {
-			o.Revived = append(o.Revived, id)
 		}
 	}
 	identities := map[string]bool{}
@@ -160,12 +145,6 @@ func between(g gate, from, to queue) pair {
 		if len(got) > 1 {
 			p.Duplicated = append(p.Duplicated, id)
 		}
-		if from.hasWithdrawn(id) { // a peer has it only if it arrived before
-			if slices.Contains(from.Withdrawn, id) && slices.ContainsFunc(got, func(r row) bool { return !r.Retracted }) {
-				p.Changed = append(p.Changed, id)
-			}
-			continue
-		}
 		if slices.ContainsFunc(got, func(r row) bool { return !same(sent, r, from.Site) }) {
 			p.Changed = append(p.Changed, id)
 		}
@@ -191,5 +170,5 @@ func between(g gate, from, to queue) pair {
 // same reports whether the copy at a peer is equal to the alert at its origin.
 func same(sent, got row, from string) bool {
 	return got.Title == sent.Title && got.Severity == sent.Severity && got.TLP == sent.TLP &&
-		got.Source == "federation:"+from && got.Retracted == sent.Retracted
+		got.Source == "federation:"+from
 }

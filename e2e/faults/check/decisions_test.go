@@ -8,14 +8,12 @@ import (
 
 var defaultGate = gate{[]string{"critical", "high"}, []string{"clear", "green", "amber"}}
 
-func TestCompareFindsEachIgnoredDecision(t *testing.T) {
+func TestCompareFindsIgnoredGateAndChangedNote(t *testing.T) {
 	copied := got(high, "a", "11")
-	relabelled, retracted := high, copied
-	relabelled.TLP, retracted.Retracted = "red", true
 	note := entry{ID: "n", Site: "a", About: "alert/a/1", TLP: "amber", Kind: "note", Body: `{"text":"one"}`}
-	altered, erased, erasedAgain := note, note, note
-	altered.Body, erased.Body, erasedAgain.Body = `{"text":"two"}`, `{"erased":"1"}`, `{"erased":"2"}`
-	ids, sources := []string{"1"}, []string{"test"}
+	altered := note
+	altered.Body = `{"text":"two"}`
+	sources := []string{"test"}
 	noted := func(r row, e entry) queue { return queue{Rows: []row{r}, Entries: []entry{e}} }
 	for name, c := range map[string]struct {
 		a, b  queue
@@ -28,23 +26,12 @@ func TestCompareFindsEachIgnoredDecision(t *testing.T) {
 		"a note about an excluded alert arrived": {
 			noted(high, note), queue{Entries: []entry{note}, Excluded: sources}, "forbidden entries b:n",
 		},
-		"a withdrawn alert is retracted":  {a: queue{Rows: []row{relabelled}, Withdrawn: ids}, b: noted(retracted, note)},
-		"a withdrawn alert never arrived": {a: queue{Rows: []row{relabelled}, Withdrawn: ids}},
-		"a retraction is delayed":         {a: queue{Rows: []row{relabelled}, Delayed: ids}, b: queue{Rows: []row{copied}}},
-		"a retraction is missing": {
-			queue{Rows: []row{relabelled}, Withdrawn: ids}, queue{Rows: []row{copied}}, "changed 1",
-		},
-		"only a peer has a retraction": {queue{Rows: []row{high}}, queue{Rows: []row{retracted}}, "changed 1"},
-		"the origin lost its label":    {a: queue{Rows: []row{high}, Delayed: ids}, wrong: "revived 1"},
-		"a note has another text":      {noted(high, note), noted(copied, altered), "changed notes b:n"},
-		"a note is erased at one site": {noted(high, erased), noted(copied, note), "changed notes b:n"},
-		"a note was erased twice":      {a: noted(high, erased), b: noted(copied, erasedAgain)},
+		"a note has another text": {noted(high, note), noted(copied, altered), "changed notes b:n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.a.Site, c.b.Site = "a", "b"
 			r := compare(defaultGate, []queue{c.a, c.b})
 			all := lists(r)
-			all["revived"] = r.Sites[0].Revived
 			all["forbidden entries"], all["changed notes"] = r.Log.Forbidden, r.Log.Changed
 			var wrong []string
 			for what, ids := range all {

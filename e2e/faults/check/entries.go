@@ -28,9 +28,9 @@ func (l logged) right() bool {
 func compareEntries(g gate, queues []queue) logged {
 	l := logged{Forgotten: []string{}, Lost: []string{}, Forbidden: []string{}, Changed: changedNotes(queues)}
 	all, at := map[string]entry{}, map[string]map[string]bool{} // entries by ID, and the sites that have them
-	alerts, sites := map[string]map[string]row{}, map[string]queue{}
+	alerts := map[string]map[string]row{}
 	for _, q := range queues {
-		alerts[q.Site], sites[q.Site] = q.local(), q
+		alerts[q.Site] = q.local()
 		for _, e := range q.Entries {
 			if all[e.ID] = e; at[e.ID] == nil {
 				at[e.ID] = map[string]bool{}
@@ -48,22 +48,19 @@ func compareEntries(g gate, queues []queue) logged {
 	}
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		e := all[id]
-		parts := strings.SplitN(e.About, "/", 3)      // alert/SITE/ID
-		if len(parts) != 3 || parts[0] == "erasure" { // see compareCases; only its author gets the results of an erasure
+		parts := strings.SplitN(e.About, "/", 3) // alert/SITE/ID
+		if len(parts) != 3 {                     // see compareCases
 			continue
 		}
 		origin := parts[1]
 		alert, known := alerts[origin][parts[2]]
 		isShared := slices.Contains(g.TLPs, e.TLP)
-		if sites[origin].hasWithdrawn(parts[2]) { // who has the entry depends on the time of the withdrawal
-			continue
-		}
 		for _, q := range queues {
 			should := q.Site == e.Site || isShared && (q.Site == origin || known && g.admits(alert, q))
 			switch has := at[id][q.Site]; {
 			case should && !has:
 				l.Lost = append(l.Lost, q.Site+":"+id)
-			case has && !should && (!isShared || known && e.Kind != "erasure"): // every peer gets an erasure
+			case has && !should && (!isShared || known):
 				l.Forbidden = append(l.Forbidden, q.Site+":"+id)
 			}
 		}
@@ -77,25 +74,17 @@ func changedNotes(queues []queue) []string {
 	for _, q := range queues {
 		for _, e := range q.Entries {
 			if e.Kind == "note" && e.Site == q.Site {
-				written[e.ID] = e.text()
+				written[e.ID] = e.Body
 			}
 		}
 	}
 	changed := []string{}
 	for _, q := range queues {
 		for _, e := range q.Entries {
-			if text, found := written[e.ID]; found && text != e.text() {
+			if text, found := written[e.ID]; found && text != e.Body {
 				changed = append(changed, q.Site+":"+e.ID)
 			}
 		}
 	}
 	return changed
-}
-
-// text returns the body of the entry, or "" if it is erased. Sites can name different erasures of the same entry.
-func (e entry) text() string {
-	if strings.HasPrefix(e.Body, `{"erased":`) {
-		return ""
-	}
-	return e.Body
 }

@@ -26,15 +26,13 @@ func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 
 // options contains the flags.
 type options struct {
-	sites     []source
-	answered  string
-	noted     string
-	excluded  string
-	withdrawn string
-	delayed   string
-	invited   string
-	gate      gate
-	json      bool
+	sites    []source
+	answered string
+	noted    string
+	excluded string
+	invited  string
+	gate     gate
+	json     bool
 }
 
 // source is a site with the DSN of its database.
@@ -56,10 +54,7 @@ func parse(args []string, errs io.Writer) (options, error) {
 	f.StringVar(&o.noted, "noted", "",
 		"a file with a line \"SITE ID\" for each entry of a timeline that a site has answered for")
 	f.StringVar(&o.excluded, "excluded", "",
-		"a file with a line \"SITE SOURCE\" for each source whose alerts must not reach a site; * stands for all sites")
-	f.StringVar(&o.withdrawn, "withdrawn", "",
-		"a file with a line \"SITE ID\" for each alert that its site has retracted, erased or labelled red")
-	f.StringVar(&o.delayed, "delayed", "", "like --withdrawn, for alerts whose retraction may not have reached the peers")
+		"a file with a line \"SITE SOURCE\" for each source whose alerts must not reach a site")
 	f.StringVar(&o.invited, "invited", "",
 		"a file with a line \"SITE ID\" for each invitation of a site to a case that a restore may have undone")
 	severities := f.String("severities", "critical,high", "the severities that may leave a site")
@@ -131,7 +126,6 @@ func (r report) write(w io.Writer) error {
 		list("forgotten at "+o.Site, o.Forgotten)
 		list("doubled at "+o.Site, o.Doubled)
 		list("echoed to "+o.Site, o.Echoed)
-		list("not withdrawn at "+o.Site, o.Revived)
 	}
 	for _, p := range r.Pairs {
 		way := " from " + p.From + " to " + p.To

@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	_ "github.com/jackc/pgx/v5/stdlib" // registers the driver "pgx"
@@ -16,7 +15,7 @@ import (
 )
 
 const question = `SELECT id, severity, tlp, source, title, dedup_hash, coalesce(origin_site, ''),
-	coalesce(origin_alert_id, ''), retracted_at IS NOT NULL FROM alerts`
+	coalesce(origin_alert_id, '') FROM alerts`
 
 const logQuestion = `SELECT id, site, about, tlp, kind,
 	CASE WHEN kind IN ('invited', 'offered', 'note') THEN body ELSE '' END FROM site_log`
@@ -33,10 +32,8 @@ func readAll(ctx context.Context, o options) ([]queue, error) {
 		return nil, err
 	}
 	excluded, errExcluded := readAnswered(o.excluded)
-	withdrawn, errWithdrawn := readAnswered(o.withdrawn)
-	delayed, errDelayed := readAnswered(o.delayed)
 	invited, errInvited := readAnswered(o.invited)
-	if err := errors.Join(errExcluded, errWithdrawn, errDelayed, errInvited); err != nil {
+	if err := errors.Join(errExcluded, errInvited); err != nil {
 		return nil, err
 	}
 	var queues []queue
@@ -49,8 +46,7 @@ func readAll(ctx context.Context, o options) ([]queue, error) {
 			return nil, fmt.Errorf("reading the site log of %s: %w", s.site, err)
 		}
 		rows, err := read(ctx, s.dsn, question, func(scan func(...any) error) (r row, err error) {
-			return r, scan(&r.ID, &r.Severity, &r.TLP, &r.Source, &r.Title, &r.DedupHash, &r.OriginSite, &r.OriginID,
-				&r.Retracted)
+			return r, scan(&r.ID, &r.Severity, &r.TLP, &r.Source, &r.Title, &r.DedupHash, &r.OriginSite, &r.OriginID)
 		})
 		if err != nil {
 			return nil, fmt.Errorf("reading the alerts of %s: %w", s.site, err)
@@ -63,8 +59,7 @@ func readAll(ctx context.Context, o options) ([]queue, error) {
 		}
 		queues = append(queues, queue{
 			Site: s.site, Rows: rows, Answered: answered[s.site], Entries: entries, Noted: noted[s.site], Cases: cases,
-			Excluded: slices.Concat(excluded[s.site], excluded["*"]), Withdrawn: withdrawn[s.site], Delayed: delayed[s.site],
-			Invited: invited[s.site],
+			Excluded: excluded[s.site], Invited: invited[s.site],
 		})
 		delete(answered, s.site)
 	}
