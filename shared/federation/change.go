@@ -251,7 +251,7 @@ func (a Alert) Withheld() bool { return a.withheld() != nil }
 // labelRetraction is the reason that peers see if a shared alert later gets a label that forbids sharing.
 const labelRetraction = "its label no longer lets it leave its site"
 
-// hiddenReason is the reason that a peer sees behind a gate.
+// hiddenReason is the reason that a peer sees behind a gate, or if the label of the alert forbids sharing.
 const hiddenReason = "its origin does not share the reason with this site"
 
 // WithoutReason returns a retracted alert for a peer that must learn nothing new but the retraction.
@@ -265,6 +265,8 @@ func (a Alert) WithoutReason() Alert {
 // withheld returns the retraction to send instead of the content, or nil if the content may leave.
 func (a Alert) withheld() *Retraction {
 	switch {
+	case a.Retraction.HasOwnReason() && !a.TLP.OrDefault().Shareable(): // the label also covers the reason
+		return a.WithoutReason().Retraction
 	case a.Retraction != nil:
 		return a.Retraction
 	case !a.TLP.OrDefault().Shareable():
