@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -111,7 +112,11 @@ func (r reconciler) digest(ctx context.Context, q ask.DigestQuestion) (ask.Diges
 		return ask.DigestAnswer{}, err
 	}
 	span := federation.Span{After: federation.Mark{At: from}, Until: until}
+	withheld := map[int64]bool{} // by hour
 	err = r.store.EachShared(ctx, span, 0, func(a federation.Alert) {
+		if a.Withheld() {
+			withheld[federation.HourOf(a.CreatedAt)] = true
+		}
 		if to.gate.WithoutHold().Admits(a).Admitted {
 			shared.Add(a.Held())
 			if !a.Withheld() {
@@ -123,15 +128,33 @@ func (r reconciler) digest(ctx context.Context, q ask.DigestQuestion) (ask.Diges
 		return ask.DigestAnswer{}, err
 	}
 	first := federation.HourOf(from)
-	for _, hour := range shared.Differ(q.Digests) {
-		if hour >= first {
-			answer.Hours = append(answer.Hours, hour)
+	answer.Hours = slices.DeleteFunc(shared.Differ(q.Digests), func(hour int64) bool { return hour < first })
+	if answer.IsRecovering {
+		if answer.Hours, err = r.withLostHours(ctx, answer, withheld); err != nil {
+			return ask.DigestAnswer{}, err
 		}
 	}
 	if q.IsCheck && len(answer.Hours) == 0 {
 		answer.Unchanged, err = r.hasNoNews(ctx, to)
 	}
 	return answer, err
+}
+
+// withLostHours adds the hours in which the peer may have a lost version of a withheld alert, which no digest shows:
+// those with such alerts, and those of the lost period.
+func (r reconciler) withLostHours(ctx context.Context, answer ask.DigestAnswer,
+	withheld map[int64]bool) ([]int64, error) {
+	lost, err := r.recovery.Last(ctx)
+	if err != nil {
+		return nil, err
+	}
+	hours := slices.AppendSeq(answer.Hours, maps.Keys(withheld))
+	last := min(federation.HourOf(lost.NoticedAt), federation.HourOf(answer.Until))
+	for hour := federation.HourOf(later(lost.From, answer.From)); hour <= last; hour++ {
+		hours = append(hours, hour)
+	}
+	slices.Sort(hours)
+	return slices.Compact(hours), nil
 }
 
 // compare handles the second step. It compares one page of alerts and returns those that the peer does not have and
