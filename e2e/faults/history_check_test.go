@@ -94,8 +94,10 @@ type judge struct {
 	views     views
 	dead      string // a site that does not run, or ""
 	isRelayed bool
-	findings  []string
-	isFinal   bool // a finding cannot end by waiting
+	// isLateSiteReleased is set if the late site has begun with the newest release.
+	isLateSiteReleased bool
+	findings           []string
+	isFinal            bool // a finding cannot end by waiting
 }
 
 func (j *judge) findf(promise, format string, args ...any) {
@@ -103,7 +105,10 @@ func (j *judge) findf(promise, format string, args ...any) {
 }
 
 func (r *run) judge(dead string) *judge {
-	j := &judge{model: r.model, views: r.views(), dead: dead, isRelayed: r.has("relay", "")}
+	j := &judge{
+		model: r.model, views: r.views(), dead: dead,
+		isRelayed: r.has("relay", ""), isLateSiteReleased: r.has("released", lateSite),
+	}
 	j.judgeLeaks()
 	j.judgeProblems()
 	if dead != "" && r.restored.site != "" { // the recovery can wait for the dead site

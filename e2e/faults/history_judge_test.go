@@ -134,6 +134,9 @@ func (j *judge) judgeWithoutOrigin(a *knownAlert) {
 func (j *judge) judgeCopy(a *knownAlert, own *shownAlert, site string) {
 	here := j.views.copyAt(site, a)
 	isOldAndClosed := a.isOld && (a.wasFinished || closes(string(own.Status)))
+	// monitoring.md: the newest release neither sends nor requests the old alerts that a gate has excluded.
+	hasRelease := j.isLateSiteReleased && (site == lateSite || a.origin == lateSite)
+	isForNewerSites := a.isOld && hasRelease && (here == nil || here.Origin.ExcludedAt != nil)
 	switch {
 	case here != nil && own.isTakenBack():
 		// sharing.md: behind a gate, an old alert is not marked at a peer that has closed it.
@@ -141,7 +144,7 @@ func (j *judge) judgeCopy(a *knownAlert, own *shownAlert, site string) {
 		if here.Retraction == nil && !isMissed {
 			j.findf(notTaken, "%s of %s at %s", a.name, a.origin, site)
 		}
-	case !j.mustHave(a, site):
+	case !j.mustHave(a, site), isForNewerSites:
 	case here != nil:
 		j.compare(a, a.origin, site)
 	case !isOldAndClosed && !a.expiresAt[site]:

@@ -345,6 +345,12 @@ func (m *model) wentBack(r restoration, peers views) {
 		}
 		m.lostFiles[f.sha256] = true
 	}
+	for _, a := range m.alerts { // the title does not tell, because a later alert can have the same one
+		isAtPeer := slices.ContainsFunc(peers.sites(), func(site string) bool { return peers.copyAt(site, a) != nil })
+		if first := a.facts[0]; first.site == r.site && first.number >= r.backupAt && !isAtPeer {
+			first.isDoubtful = true
+		}
+	}
 	m.restored = r
 }
 
