@@ -176,7 +176,7 @@ func (u *update) unmuteIfRisen(ctx context.Context, before, after federation.Ale
 		return r.ID == after.MutedBy && !r.Covers(after.Severity)
 	})
 	if isExceeded {
-		after = after.Unmute(u.At)
+		after, _ = after.Unmute(u.At).NextVersion(u.At) // the version of the change is still that of a muted alert
 	}
 	return after, err
 }
