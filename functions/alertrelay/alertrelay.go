@@ -70,7 +70,7 @@ func New(gate federation.Gate, limits stream.Limits, st *store.Store, bus *funct
 	afterStart := sync.OnceFunc(r.wakeOthers)
 	sweep := func(ctx context.Context) error {
 		afterStart()
-		return r.emptyOutbox(ctx)
+		return errors.Join(r.emptyOutbox(ctx), r.recordLostPositions(ctx))
 	}
 	onDisconnect := func(ctx context.Context, _ json.RawMessage) error { return onWake(ctx) }
 	return function.Function{
@@ -90,6 +90,7 @@ func New(gate federation.Gate, limits stream.Limits, st *store.Store, bus *funct
 type relay struct {
 	store   tables
 	filters *filterCheck
+	lost    *lostPositions
 	bus     *function.Bus
 	now     func() time.Time
 	// busy has a value while a batch is published. Otherwise the sweep and a wake-up would publish the same messages.
@@ -104,7 +105,7 @@ type relay struct {
 func newRelay(gate federation.Gate, st *store.Store, bus *function.Bus, now func() time.Time) relay {
 	return relay{
 		store: tablesOf(st), filters: &filterCheck{gate: gate, store: tablesOf(st), bus: bus}, bus: bus, now: now,
-		busy: make(chan struct{}, 1), maxWait: time.Second, isStarved: starved.Process,
+		lost: &lostPositions{}, busy: make(chan struct{}, 1), maxWait: time.Second, isStarved: starved.Process,
 		wakeOthers: func() {
 			bus.WakeSoon(ask.SiteLog, "exchange")
 			bus.WakeSoon("alertintake", "share")
@@ -320,6 +321,9 @@ func (r relay) currentAlert(ctx context.Context, m store.Confirmed) (federation.
 // withdraw deletes all versions of an alert that are older than the given version from the stream, so that no peer
 // reads them later. After limit versions, it returns errMoreVersions.
 func (r relay) withdraw(ctx context.Context, alertID string, version, limit int) error {
+	if err := r.recordLostPositions(ctx); err != nil {
+		return err
+	}
 	positions, err := r.store.Places(ctx, alertID, version)
 	if err != nil || len(positions) == 0 {
 		return err
@@ -336,7 +340,7 @@ func (r relay) withdraw(ctx context.Context, alertID string, version, limit int)
 		case err != nil:
 			return fmt.Errorf("reading a published version of alert %s: %w", alertID, err)
 		}
-		if r.sharedAlertID(msg) != alertID { // the stream was recreated and counts from 1 again
+		if r.identify(msg.Data).AlertID != alertID { // the stream was recreated and counts from 1 again
 			continue
 		}
 		if limit--; limit < 0 {
@@ -349,18 +353,21 @@ func (r relay) withdraw(ctx context.Context, alertID string, version, limit int)
 	return nil
 }
 
-// sharedAlertID returns the ID that the outbox uses for the alert in a stream message. It returns an empty string if
-// the payload is invalid.
-func (r relay) sharedAlertID(msg *jetstream.RawStreamMsg) string {
+// identify returns the fields with which the outbox names the alert in a stream message. They are empty if the payload
+// is invalid.
+func (r relay) identify(payload []byte) store.Outgoing {
 	var alert struct {
-		Site federation.SiteID `json:"origin_site"`
-		ID   string            `json:"origin_alert_id"`
+		Site    federation.SiteID `json:"origin_site"`
+		ID      string            `json:"origin_alert_id"`
+		Version int               `json:"alert_version"`
 	}
-	if err := json.Unmarshal(msg.Data, &alert); err != nil {
-		return ""
+	if err := json.Unmarshal(payload, &alert); err != nil {
+		return store.Outgoing{}
 	}
+	m := store.Outgoing{AlertID: alert.ID, Version: max(alert.Version, 1)}
 	if alert.Site != r.bus.Site().ID {
-		return federation.ForwardedAlertID(alert.Site, alert.ID)
+		m.AlertID = federation.ForwardedAlertID(alert.Site, alert.ID)
+		m.Proof = &federation.Proof{Site: alert.Site}
 	}
-	return alert.ID
+	return m
 }

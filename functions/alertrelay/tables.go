@@ -7,8 +7,9 @@ type tables struct {
 	store.OutboxTables
 	store.AlertTables
 	store.PolicyTables
+	store.RecoveryTables
 }
 
 func tablesOf(st *store.Store) tables {
-	return tables{st.OutboxTables, st.AlertTables, st.PolicyTables}
+	return tables{st.OutboxTables, st.AlertTables, st.PolicyTables, st.RecoveryTables}
 }

@@ -156,6 +156,18 @@ func ForwardTarget(signed string) (s federation.Severity, peer federation.SiteID
 	return "", "", false
 }
 
+// AlertRecipient returns the only peer that gets an alert with a subject, or "" if it is for all peers.
+func AlertRecipient(subj string) federation.SiteID {
+	for _, s := range federation.Severities() {
+		for _, prefix := range []string{AlertTo(s, ""), AlertVia(s, "")} {
+			if peer, ok := strings.CutPrefix(subj, prefix); ok {
+				return federation.SiteID(peer)
+			}
+		}
+	}
+	return ""
+}
+
 // AnySite is the wildcard that stands for all sites in a subject.
 const AnySite federation.SiteID = "*"
 
