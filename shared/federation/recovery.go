@@ -224,6 +224,9 @@ const RecoveryDelay = 100 * 365 * 24 * time.Hour
 // still return the newer one. If none does, they get the decisions after the recovery.
 func (a Alert) Restrict(r AlertRestriction, now time.Time) Alert {
 	a.TLP, a.Retraction = r.TLP, cmp.Or(r.Retraction, a.Retraction)
+	if a.Retraction != nil && a.Retraction.At.After(a.UpdatedAt) { // retention counts from this change
+		a.UpdatedAt = a.Retraction.At
+	}
 	a = a.without(a.Erased)
 	if r.Severity != "" {
 		a.Severity = r.Severity

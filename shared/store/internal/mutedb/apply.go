@@ -110,6 +110,7 @@ func muteAll(ctx context.Context, tx bun.IDB, ids []string, rule federation.Mute
 		if a := r.Alert(); !a.IsClosed() && !a.IsMuted() {
 			if id := rule.Match(a); id != "" {
 				a.Tracking.MutedSince = sqldb.Latest(sqldb.Stamp(at).Time, a.CreatedAt)
+				a.UpdatedAt = sqldb.Latest(a.Tracking.MutedSince, a.UpdatedAt)              // retention counts from this change
 				muted = append(muted, alertdb.RowOf(a.Mute(id, shared[a.ID]).Postpone(at))) // peers that have it learn of it
 			}
 		}
