@@ -133,14 +133,13 @@ type shownAlert struct {
 
 // view is all that a site shows.
 type view struct {
-	isReleased      bool
-	alerts          map[string][]shownAlert     // by the ID at the origin
-	cases           map[string]ask.CaseDocument // by ID
-	blocked         []string
-	policy          string
-	problems        []federation.SiteProblem
-	isLateSiteKnown bool
-	texts           map[string]string // the texts of steps, each with a place where it is
+	isReleased bool
+	alerts     map[string][]shownAlert     // by the ID at the origin
+	cases      map[string]ask.CaseDocument // by ID
+	blocked    []string
+	policy     string
+	problems   []federation.SiteProblem
+	texts      map[string]string // the texts of steps, each with a place where it is
 }
 
 // views are the views of the working sites, by their ID.
@@ -205,7 +204,6 @@ func (r *run) view(site *historySite) *view {
 	var problems federation.SiteProblems
 	r.mustGet(site, "/api/v1/problems", &problems)
 	v.problems = problems.Items
-	v.isLateSiteKnown = r.get(site, "/api/v1/sites/"+lateSite, nil)
 	return v
 }
 

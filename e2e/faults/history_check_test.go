@@ -4,6 +4,7 @@ package faults_test
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -91,7 +92,8 @@ func (r *run) resumeLostRules(all views) {
 // judge compares what the sites show with the model.
 type judge struct {
 	*model
-	views     views
+	all       views  // of the working sites
+	views     views  // without the sites that have never met the dead one
 	dead      string // a site that does not run, or ""
 	isRelayed bool
 	// isLateSiteReleased is set if the late site has begun with the newest release.
@@ -106,9 +108,11 @@ func (j *judge) findf(promise, format string, args ...any) {
 
 func (r *run) judge(dead string) *judge {
 	j := &judge{
-		model: r.model, views: r.views(), dead: dead,
+		model: r.model, all: r.views(), dead: dead,
 		isRelayed: r.has("relay", ""), isLateSiteReleased: r.has("released", lateSite),
 	}
+	j.views = maps.Clone(j.all)
+	maps.DeleteFunc(j.views, func(site string, _ *view) bool { return r.hasNeverMet(site, dead) })
 	j.judgeLeaks()
 	j.judgeProblems()
 	if dead != "" && r.restored.site != "" { // the recovery can wait for the dead site
@@ -131,10 +135,18 @@ func (r *run) judge(dead string) *judge {
 	return j
 }
 
+// hasNeverMet reports whether the late site has joined too late for a site to learn of a dead one, whose data it then
+// does not get (lost-site.md). The primary knows each site that it has invited, unless a restore has undone this.
+func (r *run) hasNeverMet(site, dead string) bool {
+	isLate := dead != "" && (site == lateSite || dead == lateSite)
+	hasInvited := site == primarySite && r.restored.site != primarySite
+	return isLate && !hasInvited && !r.get(r.sites[site], "/api/v1/sites/"+dead, nil)
+}
+
 // judgeThoroughly adds the checks that take long: the tables and the files.
 func (r *run) judgeThoroughly(j *judge) *judge {
 	for _, site := range r.workingSites() {
-		r.addTables(site, j.views[site.id])
+		r.addTables(site, j.all[site.id])
 	}
 	if j.judgeLeaks(); j.dead != "" {
 		return j
@@ -165,7 +177,7 @@ func (r *run) judgeFile(j *judge, a *knownAlert, f *fact, site *historySite) {
 
 func (j *judge) judgeLeaks() {
 	erased := j.erasedTexts()
-	for site, v := range j.views {
+	for site, v := range j.all {
 		for text, place := range v.texts {
 			// erasure.md: version 0.6.0 rejects the erasure of an indicator.
 			keepsValue := v.isReleased && strings.HasPrefix(text, "value")
@@ -220,8 +232,7 @@ func (j *judge) judgeProblems() {
 				j.findf(silent, "%s names %s: %s. %s", site, p.Kind, p.Title, p.Detail)
 			}
 		}
-		isUnknown := j.dead == lateSite && !v.isLateSiteKnown && site != primarySite // no heartbeat has ever arrived
-		if j.dead != "" && !namesDead && !isUnknown {
+		if j.dead != "" && !namesDead {
 			j.findf(silent, "%s names no problem of the dead site %s", site, j.dead)
 		}
 	}
