@@ -144,14 +144,19 @@ func TestConsoleAsksBeforeItClosesWorseAlertOrWorkOfOthers(t *testing.T) {
 	n.await(frankfurt, "status:new", 1)
 	p.Click("#many .primary")
 	n.await(london, "status:false_positive", 1)
-	natstest.Eventually(t, "the copy has the status of its origin", func() bool {
-		return n.await(frankfurt, "status:all", 1)[0].Origin.Status == federation.FalsePositive
-	})
+	awaitCopy := func(status federation.AlertStatus) { // a version that arrives during a change makes it fail
+		natstest.Eventually(t, "the copy has the status of its origin", func() bool {
+			return n.await(frankfurt, "status:all", 1)[0].Origin.Status == status
+		})
+	}
+	awaitCopy(federation.FalsePositive)
 	p.Keys("u")
 	n.await(london, "status:new", 1)
 	p.Await("the closure is undone", rows+`[0].dataset.status === 'new' && `+outcome+`.startsWith('Undone')`)
-	n.check(n.api[london].UpdateMatching(t.Context(), ask.MatchingUpdate{Query: "status:new", Status: federation.FalsePositive}))
-	n.check(n.api[frankfurt].UpdateMatching(t.Context(), ask.MatchingUpdate{Query: "status:new", Status: federation.FalsePositive}))
+	awaitCopy(federation.New)
+	closeAll := ask.MatchingUpdate{Query: "status:new", Status: federation.FalsePositive}
+	n.check(n.api[frankfurt].UpdateMatching(t.Context(), closeAll))
+	n.await(london, "status:false_positive", 1)
 
 	n.check(n.api[london].RaiseRecord(t.Context(), ransomware(18, federation.High)))
 	id := n.await(london, "status:new", 1)[0].ID
