@@ -5,6 +5,7 @@ package faults_test
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -143,13 +144,21 @@ func (r *run) hasNeverMet(site, dead string) bool {
 	return isLate && !hasInvited && !r.get(r.sites[site], "/api/v1/sites/"+dead, nil)
 }
 
-// judgeThoroughly adds the checks that take long: the tables and the files.
+var emptyOutbox = regexp.MustCompile(`(?m)^aurora_outbox_messages\S* 0$`)
+
+// judgeThoroughly adds the checks that take long: the tables, the outbox and the files.
 func (r *run) judgeThoroughly(j *judge) *judge {
 	for _, site := range r.workingSites() {
 		r.addTables(site, j.all[site.id])
 	}
 	if j.judgeLeaks(); j.dead != "" {
 		return j
+	}
+	for _, site := range r.workingSites() { // a message that stays becomes a problem only after the check
+		var metrics []byte
+		if r.mustGet(site, "/metrics", &metrics); !emptyOutbox.Match(metrics) {
+			j.findf(silent, "%s has messages in its outbox", site.id)
+		}
 	}
 	for _, a := range r.alerts {
 		for _, f := range a.did("attach") {

@@ -59,9 +59,9 @@ func promiseOf(finding string) string {
 // TestShortenHistory is a command. It prints each shorter history that breaks the same promise, so you can end it
 // early.
 func TestShortenHistory(t *testing.T) {
-	path := os.Getenv("AURORAMESH_HISTORY")
+	path := os.Getenv("AURORAMESH_FAULTS_HISTORY")
 	if path == "" {
-		t.Skip("set AURORAMESH_HISTORY to the file of a history that fails")
+		t.Skip("set AURORAMESH_FAULTS_HISTORY to the file of a history that fails")
 	}
 	build, h := wanted(t).auroramesh, readHistory(t, path)
 	finding := ""

@@ -95,7 +95,8 @@ func (o outcome) require(t *testing.T) {
 	file := testlog.Open(t, filepath.Join(t.TempDir(), "history"))
 	fmt.Fprint(file, o.text)
 	t.Errorf("broken promises:\n%s\n\nthe history:\n%s\nTo shorten it, run:\n"+
-		"AURORAMESH_FAULTS=1 AURORAMESH_HISTORY=%s go test -v -timeout 2h -parallel 4 -run ShortenHistory ./e2e/faults",
+		"AURORAMESH_FAULTS=1 AURORAMESH_FAULTS_HISTORY=%s "+
+		"go test -v -timeout 2h -parallel 4 -run ShortenHistory ./e2e/faults",
 		strings.Join(o.wrong, "\n"), o.text, file.Name())
 }
 
@@ -115,9 +116,9 @@ func readHistory(t *testing.T, path string) history {
 func TestRandomHistoriesKeepPromises(t *testing.T) {
 	t.Parallel()
 	build, first := wanted(t).auroramesh, wishes(t).seed
-	count, err := strconv.ParseUint(cmp.Or(os.Getenv("AURORAMESH_HISTORIES"), "1"), 10, 64)
+	count, err := strconv.ParseUint(cmp.Or(os.Getenv("AURORAMESH_FAULTS_HISTORIES"), "1"), 10, 64)
 	if err != nil {
-		t.Fatalf("AURORAMESH_HISTORIES: %v", err)
+		t.Fatalf("AURORAMESH_FAULTS_HISTORIES: %v", err)
 	}
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -139,7 +140,7 @@ func keptHistories(t *testing.T) []string {
 func TestKeptHistoriesKeepPromises(t *testing.T) {
 	t.Parallel()
 	build, files := wanted(t).auroramesh, keptHistories(t)
-	if path := os.Getenv("AURORAMESH_HISTORY"); path != "" {
+	if path := os.Getenv("AURORAMESH_FAULTS_HISTORY"); path != "" {
 		play(t, readHistory(t, path), build, false).require(t)
 		return
 	}
