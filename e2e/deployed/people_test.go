@@ -27,8 +27,8 @@ func TestFirstAdministratorAddsPersonAndSiteInBrowser(t *testing.T) {
 	browser, base := browsertest.Start(t), "http://"+a.HTTPAddress
 	const passwords = `{password: 'four quiet herons', repeated: 'four quiet herons'}`
 	a.Env = append(a.Env, "HTTP_AUTH=required")
-	if out := a.Serve(append(a.AddressFlags(), "--site", a.id)...); !strings.Contains(out, "people add NAME --role admin") {
-		t.Errorf("serve does not say how to add an administrator:\n%s", out)
+	if out := a.Serve(append(a.AddressFlags(), "--site", a.id)...); !strings.Contains(out, "auroramesh console") {
+		t.Errorf("serve does not say how to sign in:\n%s", out)
 	}
 	link := strings.TrimSpace(a.Run("people", "add", "ana", "--role", "admin"))
 	p := browser.Open(t, strings.Replace(link, "localhost", "127.0.0.1", 1), browsertest.Desk)
