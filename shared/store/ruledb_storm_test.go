@@ -128,6 +128,12 @@ func stormWithoutSeverityIsDivided(t *testing.T, f dbtest.Fixture) {
 	dbtest.Equal(t, "rows", rows(), 7+1)
 	must(dbtest.DB(s).Writer.ExecContext(t.Context(), "UPDATE storms SET severity = ''"))(t) // as version 0.6.0 stores it
 	dbtest.Equal(t, "rows of the old storm", rows(), 1+1)
+	storedID := func() (id string) {
+		must(0, dbtest.DB(s).Writer.QueryRowContext(t.Context(), "SELECT id FROM storms").Scan(&id))(t)
+		return id
+	}
+	must(dbtest.DB(s).Writer.ExecContext(t.Context(), "UPDATE storms SET id = '0123456789abcdef'"))(t)
 	must(0, s.RecordStorms(t.Context(), dbtest.Own.ID, dbtest.After(time.Hour)))(t)
 	dbtest.Equal(t, "rows after the upgrade", rows(), 7+1)
+	dbtest.Equal(t, "ID after the upgrade", storedID(), "0123456789abcdef")
 }

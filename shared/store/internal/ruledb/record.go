@@ -110,7 +110,8 @@ func (r *recorder) update(ctx context.Context, own federation.SiteID) (err error
 	return nil
 }
 
-// divide replaces each storm without a severity by one for each severity that is itself a storm.
+// divide replaces each storm without a severity by one for each severity that is itself a storm. The lowest
+// of them keeps the ID, which links and saved queries name.
 func (r *recorder) divide(ctx context.Context) error {
 	var all []stormdb.Row
 	for _, s := range r.storms {
@@ -119,6 +120,7 @@ func (r *recorder) divide(ctx context.Context) error {
 			continue
 		}
 		r.ended = append(r.ended, s.ID)
+		var parts []stormdb.Row
 		for _, severity := range federation.Severities() {
 			part := s
 			part.ID, part.Severity = shortHash(s.ID+string(severity)), severity
@@ -127,9 +129,14 @@ func (r *recorder) divide(ctx context.Context) error {
 				return err
 			}
 			if !from.IsZero() {
-				all, r.changed = append(all, part), append(r.changed, part)
+				parts = append(parts, part)
 			}
 		}
+		if len(parts) > 0 {
+			parts[len(parts)-1].ID = s.ID
+		}
+		all = append(all, parts...)
+		r.changed = append(r.changed, parts...)
 	}
 	r.storms = all
 	return nil
