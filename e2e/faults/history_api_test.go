@@ -139,7 +139,7 @@ type view struct {
 	blocked    []string
 	policy     string
 	problems   []federation.SiteProblem
-	texts      map[string]string // the texts of steps, each with a place where it is
+	texts      map[string]string // by the text of a step, one place that has it
 }
 
 // views are the views of the working sites, by their ID.

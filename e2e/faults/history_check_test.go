@@ -32,12 +32,12 @@ func (r *run) check(s step) bool {
 	dead := ""
 	if s.is("lose") && r.sites[s.site] != nil {
 		dead = s.site
-		r.mend(s)
+		r.repair(s)
 		r.kill(s)
 	}
 	for id := range r.sites {
 		if id != dead {
-			r.mend(step{site: id})
+			r.repair(step{site: id})
 		}
 	}
 	began, rightSince, skips := time.Now(), time.Now(), 0

@@ -159,7 +159,7 @@ func (d *drawer) isPossible(s step) bool {
 	switch {
 	case s.peer != "" && s.peer == s.site:
 		return false
-	case s.is("mend"):
+	case s.is("repair"):
 		return true
 	case s.is("join"):
 		return !slices.Contains(d.members, lateSite)
@@ -184,7 +184,7 @@ func (d *drawer) add(s step) {
 	switch sites := d.participants[s.inCase]; {
 	case s.kind.class == ofLastingFault:
 		d.faulty = append(d.faulty, s)
-	case s.is("mend"):
+	case s.is("repair"):
 		d.faulty = d.faulty[1:]
 	case s.is("join"):
 		d.members = append(d.members, lateSite)

@@ -24,7 +24,7 @@ type siteSet map[string]bool
 
 type gateOf struct{ site, peer, direction string }
 
-// sight is what somebody has seen of an alert.
+// sight is the severity and the number of assets that a person or a function has seen.
 type sight struct {
 	severity federation.Severity
 	assets   int

@@ -166,7 +166,7 @@ func (r *run) join(step) bool {
 	if r.sites[lateSite] != nil {
 		return false
 	}
-	r.mend(step{site: primarySite})
+	r.repair(step{site: primarySite})
 	r.mesh.Prepare(r.t, 3)
 	r.start(r.sites[lateSite])
 	return true
@@ -244,8 +244,8 @@ func (r *run) cut(s step) bool {
 	return true
 }
 
-// mend ends all faults of a site.
-func (r *run) mend(s step) bool {
+// repair ends all faults of a site.
+func (r *run) repair(s step) bool {
 	site := r.sites[s.site]
 	if site == nil {
 		return false

@@ -15,7 +15,7 @@ type stepClass int
 
 const (
 	ofWork         stepClass = iota
-	ofLastingFault           // lasts until the step mend, or the next check
+	ofLastingFault           // lasts until the step repair, or the next check
 	ofBriefFault
 	ofRepair
 )
@@ -136,7 +136,7 @@ func init() {
 		event("lose-streams", "site", 1, ofBriefFault, (*run).restart),                   // without the files of JetStream
 		event("restore", "site", 4, ofBriefFault, (*run).restore),                        // its last backup
 		{"wipe", "site", 1, ofBriefFault, []string{putGate, deleteMute}, (*run).restore}, // the same on a new machine
-		event("mend", "faulty", 6, ofRepair, (*run).mend),
+		event("repair", "faulty", 6, ofRepair, (*run).repair),
 		work("age", "", 0, (*run).age),        // three days pass
 		work("lose", "site", 0, (*run).check), // a check while this site is dead
 		work("check", "", 0, (*run).check),    // ends all faults, and waits until the promises hold

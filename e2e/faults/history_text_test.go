@@ -23,7 +23,7 @@ var historySites = []string{primarySite, standbySite, coveredSite, lateSite}
 // step is one line of a history. It has the fields that the form of its kind names.
 type step struct {
 	kind *stepKind
-	// site is where the step happens. peer is another site.
+	// site runs the step, and peer is another site.
 	site, peer string
 	// alert, inCase and value are the texts of the earlier steps that have created them.
 	alert, inCase, value string
