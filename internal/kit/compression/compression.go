@@ -2,6 +2,7 @@
 package compression
 
 import (
+	"bufio"
 	"bytes"
 	"compress/bzip2"
 	"compress/gzip"
@@ -65,6 +66,20 @@ func (f Format) NewReader(r io.Reader, maxWindow uint64) (io.Reader, error) {
 		return nil, fault.New(fault.Invalid, "damaged %s file: %v", f.Name, err)
 	}
 	return &reader{content, f.Name}, nil
+}
+
+// Gunzip returns the content of r, whether it is compressed with gzip or not. It reports whether it is.
+func Gunzip(r io.Reader) (content io.Reader, isCompressed bool, err error) {
+	buffered := bufio.NewReader(r)
+	head, err := buffered.Peek(2)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, false, err
+	}
+	if f, _ := Detect(head); f.Name == "gzip" {
+		content, err = gzip.NewReader(buffered)
+		return content, true, err
+	}
+	return buffered, false, nil
 }
 
 // openZstd decompresses on the goroutine of the caller, so that the result needs no Close.
