@@ -200,9 +200,11 @@ func TestOpenAPIDocumentIsValid(t *testing.T) {
 func TestOpenAPIDescribesAllFieldsOfNewAlerts(t *testing.T) {
 	doc := document(t, newWholeSite(t))
 	fields := at(t, doc, "components", "schemas", "NewAlert", "properties").(object)
-	want := []string{"affected_assets", "asset_type", "changed_at", "closed", "description", "external_id", "former",
+	want := []string{"affected_assets", "asset_type", "changed_at", "closed", "description", "ended_at",
+		"external_id", "former",
 		"former_assets", "former_iocs", "former_title",
-		"incident", "iocs", "mitre_techniques", "observed_at", "older", "raw_log", "severity", "source", "title", "tlp"}
+		"incident", "inner", "iocs", "mitre_techniques", "observed_at", "older", "raw_log", "series", "severity",
+		"source", "title", "tlp"}
 	if diff := cmp.Diff(want, slices.Sorted(maps.Keys(fields))); diff != "" {
 		t.Errorf("fields (-want +got):\n%s", diff)
 	}

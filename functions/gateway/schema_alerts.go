@@ -43,6 +43,10 @@ func alertDocs() map[string]schemaDocs {
 		"not an event in a log. An incident with a new ID never joins a closed alert")
 	newAlert["changed_at"] = doc("When the sensor last changed the finding with this external_id. The record with the " +
 		"latest time counts, so a finding that the sensor has reopened returns to the queue")
+	newAlert["series"] = doc("The condition of which the record is one event, such as the fingerprint of Alertmanager. " +
+		"A closed record also closes the open events of its series that were observed before ended_at")
+	newAlert["ended_at"] = doc("When the event of a closed record with a series has ended")
+	newAlert["inner"] = doc("The record of another product inside this one")
 	newAlert["former"] = doc("Set by auroramesh ingest: identifies the same record as a released version reads it, " +
 		"so that the site recognises records from before its upgrade. Other clients omit it")
 	newAlert["older"] = doc("Like former, for up to eight older versions")
@@ -107,6 +111,13 @@ func alertDocs() map[string]schemaDocs {
 		"the status 409. Without it and If-Match, this happens only if the severity has risen since the alert was " +
 		"raised, or since somebody at this site last worked on it")
 	return map[string]schemaDocs{
+		"InnerRecord": {
+			"title": doc("Product and title of the inner record. Records with different inner titles are different alerts",
+				length(0, federation.MaxInnerTitle)),
+			"incident": doc("ID of the inner record, if it is an incident. A new one never joins a closed alert",
+				length(0, federation.MaxExternalID)),
+			"closed": doc("Whether the inner record needs no action. The record then may join a closed alert"),
+		},
 		"NewAlert": newAlert, "Alert": alert, "RaisedAlert": raised, "AlertPatch": patch,
 		"Seen": {
 			"severity":       doc("The closure covers no higher severity", oneOf(federation.Severities())),

@@ -172,6 +172,12 @@ type NewAlert struct {
 	// ChangedAt is when the sensor last changed the finding with this ExternalID, or nil if unknown. The record with the
 	// latest time has the present state, even if an earlier record had the same content.
 	ChangedAt *time.Time `json:"changed_at,omitempty"`
+	// Series names the condition of which the record is one event, such as the fingerprint of Alertmanager, or is empty.
+	// A closed record also closes the open events of its series that were observed before EndedAt.
+	Series  string     `json:"series,omitempty"`
+	EndedAt *time.Time `json:"ended_at,omitempty"`
+	// Inner describes the record of another product inside this one.
+	Inner InnerRecord `json:"inner,omitzero"`
 	// Former is the [NewAlert.Fingerprint] of the same sensor record as a released version reads it, or empty. With it, a
 	// site recognises a record that it has stored before its upgrade, although the title, the ID or the assets differ.
 	Former string `json:"former,omitempty"`
@@ -238,6 +244,12 @@ func (n NewAlert) check(wrong *fault.Fields) {
 	}
 	checkText(wrong, "raw_log", string(n.RawLog), 0, MaxRawLog)
 	checkText(wrong, "external_id", n.ExternalID, 0, MaxExternalID)
+	checkText(wrong, "series", n.Series, 0, MaxExternalID)
+	checkText(wrong, "inner.title", n.Inner.Title, 0, MaxInnerTitle)
+	checkText(wrong, "inner.incident", n.Inner.Incident, 0, MaxExternalID)
+	if n.EndedAt != nil && !validTime(*n.EndedAt) {
+		wrong.Add("ended_at", n.EndedAt.String(), timeForm)
+	}
 	if n.Former != "" && parseFingerprint(n.Former, time.Time{}) == nil {
 		wrong.Add("former", n.Former, "the value that auroramesh ingest has set, or none")
 	}
@@ -364,6 +376,8 @@ func (n NewAlert) Alert(id string, at time.Time) Alert {
 	a := n.row(id, at)
 	a.DedupHash = hash("alert", a.ID)
 	a.MatchKey, a.Tracking.IsIOC = matchKey(a)
+	a.MatchKey += n.Inner.key()
+	a.Tracking.noteInnerIncident(n.Inner)
 	a.Tracking.Open, a.Tracking.Reported = 1, a.Severity
 	a.Tracking.FormerTitle, a.Tracking.FormerAssets, a.Tracking.FormerIOCs = n.FormerTitle, n.FormerAssets, n.FormerIOCs
 	a.updateSharedSeverity()

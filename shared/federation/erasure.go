@@ -172,10 +172,16 @@ func (e Entry) IsErasedIn(message []byte) bool {
 		return m.FailedFor == e.About
 	case m.Alert != nil:
 		return AboutOf(origin, *m.Alert) == e.About &&
-			(m.Alert.RawLog != "" || b.Target == EraseAlert && !m.Alert.isWhollyErased())
+			(hasRawLog(m.Alert.RawLog, m.Alert.Description) || b.Target == EraseAlert && !m.Alert.isWhollyErased())
 	}
 	hasContent := m.Retraction == nil || m.Retraction.HasOwnReason()
-	return m.OriginSite == origin && m.OriginID == id && (m.RawLog != "" || b.Target == EraseAlert && hasContent)
+	isAbout := m.OriginSite == origin && m.OriginID == id
+	return isAbout && (hasRawLog(string(m.RawLog), m.Description) || b.Target == EraseAlert && hasContent)
+}
+
+// hasRawLog reports whether an alert has content that the erasure of its raw log removes.
+func hasRawLog(rawLog, description string) bool {
+	return rawLog != "" || firstDescription(description) != description
 }
 
 // erasedReason replaces the reason for the retraction of an erased alert.
@@ -228,6 +234,7 @@ func (a Alert) Erase(target ErasureTarget, at, shareAt time.Time) Alert {
 func (a Alert) without(target ErasureTarget) Alert {
 	if target != "" {
 		a.RawLog, a.Tracking.FormerTitle, a.Tracking.FormerAssets, a.Tracking.FormerIOCs = "", "", nil, nil
+		a.Description = firstDescription(a.Description) // the others quote their raw logs, or parts of them
 	}
 	if target == EraseAlert {
 		a.Title, a.Description, a.AssetType, a.ExternalID, a.AssetsTotal = erasedTitle, "", "", "", 0

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/auroramesh/auroramesh/internal/kit/defang"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -197,7 +198,7 @@ func NewMuteRules(rules []MuteRule) MuteRules {
 	all := make(MuteRules, len(rules))
 	for i, r := range rules {
 		all[i] = muteMatcher{
-			id: r.ID, source: strings.ToLower(r.Source), title: strings.ToLower(r.Title), asset: strings.ToLower(r.Asset),
+			id: r.ID, source: strings.ToLower(r.Source), title: foldTitle(r.Title), asset: strings.ToLower(r.Asset),
 			ioc: strings.ToLower(r.IOC), origin: r.Origin, hasNetworks: r.Networks, limit: r.MaxSeverity.Rank(),
 		}
 	}
@@ -222,7 +223,8 @@ func (m MuteRules) WithNetworks(network NetworkMatcher) MuteRules {
 // Match returns the ID of the first rule that matches the values that an alert shows, or an empty string.
 //
 // If other assets have joined the alert through further records, an asset must match all of them. Otherwise the rule
-// for a scanner would hide the other hosts that contact the same address.
+// for a scanner would hide the other hosts that contact the same address. No asset matches a [PossibleProxy], because
+// the rule for a proxy would hide all attacks behind it.
 func (m MuteRules) Match(a Alert) string {
 	if i := m.index(a, Tracking{}); i >= 0 {
 		return m[i].id
@@ -240,10 +242,12 @@ func (m MuteRules) index(a Alert, former Tracking) int {
 	if !slices.ContainsFunc(m, func(r muteMatcher) bool { return r.origin == origin }) {
 		return -1
 	}
-	source, title := strings.ToLower(a.Sensor()), strings.ToLower(a.Title)
-	formerTitle := strings.ToLower(former.FormerTitle)
+	source, title := strings.ToLower(a.Sensor()), foldTitle(a.Title)
+	formerTitle := foldTitle(former.FormerTitle)
+	proxies := a.possibleProxies()
+	hosts := slices.DeleteFunc(slices.Clone(a.AffectedAssets), func(s string) bool { return slices.Contains(proxies, s) })
 	var assets, iocs []string
-	for _, asset := range slices.Concat(a.AffectedAssets, former.FormerAssets) {
+	for _, asset := range slices.Concat(hosts, former.FormerAssets) {
 		assets = append(assets, strings.ToLower(asset))
 	}
 	for _, i := range a.IOCs {
@@ -252,7 +256,7 @@ func (m MuteRules) index(a Alert, former Tracking) int {
 	for _, value := range former.FormerIOCs {
 		iocs = append(iocs, strings.ToLower(value))
 	}
-	present := assets[:len(a.AffectedAssets)]
+	present := assets[:len(hosts)]
 	hasJoined := a.Occurrences > 1 && (a.Tracking.IsIOC || a.Origin != nil)
 	for i, r := range m {
 		isAsset := func(asset string) bool { return matchesPattern(r.asset, asset) || r.assetNetwork.has(asset) }
@@ -264,13 +268,24 @@ func (m MuteRules) index(a Alert, former Tracking) int {
 			r.source != "" && !matchesPattern(r.source, source),
 			r.title != "" && !matchesPattern(r.title, title) && !matchesPattern(r.title, formerTitle),
 			r.asset != "" && !slices.ContainsFunc(assets, isAsset),
-			r.asset != "" && hasJoined && (slices.ContainsFunc(present, isOther) || a.AssetsTotal > len(present)),
+			r.asset != "" && hasJoined && (slices.ContainsFunc(present, isOther) || a.AssetsTotal > len(a.AffectedAssets)),
 			r.ioc != "" && !slices.ContainsFunc(iocs, isIOC):
 		default:
 			return i
 		}
 	}
 	return -1
+}
+
+// foldTitle returns a title in lower case, with plain spaces in place of others. A title that is copied from a web page
+// can have no-break spaces.
+func foldTitle(title string) string {
+	return strings.Map(func(c rune) rune {
+		if unicode.IsSpace(c) {
+			return ' '
+		}
+		return unicode.ToLower(c)
+	}, title)
 }
 
 // matchesPattern reports whether a text matches a pattern, in which "*" stands for any text.

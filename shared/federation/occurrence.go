@@ -85,8 +85,9 @@ func (r Record) isOwnSender(a Alert) bool {
 }
 
 // countsAsClosed reports whether the record is added to the closed alert instead of creating a new alert. The record
-// must have been observed before the alert was closed, or soon after the alert was closed as a false positive. It must
-// not have a higher severity or a new asset, nor report another incident, or one that was reopened since.
+// must have been observed before the alert was closed, or soon after the alert was closed as a false positive. A
+// closed inner record counts at any time. The record must not have a higher severity or a new asset, nor report another
+// incident, or one that was reopened since.
 func (r Record) countsAsClosed(c Candidates, now time.Time) bool {
 	a := c.Closed
 	closedAt := a.closedAt()
@@ -94,7 +95,8 @@ func (r Record) countsAsClosed(c Candidates, now time.Time) bool {
 	if a.MatchKey == "" { // stored by version 0.1.0, which named only the first host
 		return before
 	}
-	if r.Incident && c.SameFinding == nil && r.ID != a.Tracking.Finding { // the alert outlasts the stored findings
+	hasNewInner := r.Inner.Incident != "" && !r.Inner.Closed && !a.Tracking.hasInnerIncident(r.Inner)
+	if (r.Incident || hasNewInner) && c.SameFinding == nil && r.ID != a.Tracking.Finding { // the alert outlasts the stored findings
 		return false
 	}
 	if !c.Finding.Open && c.Finding.Precedes(r) && !r.ChangedAt.Before(closedAt) {
@@ -112,7 +114,8 @@ func (r Record) countsAsClosed(c Candidates, now time.Time) bool {
 			return false
 		}
 	}
-	return before || a.Status == FalsePositive && a.Tracking.IsIOC && now.Sub(closedAt) < falsePositivePeriod
+	isKnownNoise := a.Status == FalsePositive && a.Tracking.IsIOC && now.Sub(closedAt) < falsePositivePeriod
+	return before || isKnownNoise || r.Inner.Closed
 }
 
 // closedAt returns when the alert was closed or retracted.
@@ -182,6 +185,10 @@ func (a Alert) AddRecord(r Record, finding Finding, hasAsset func(asset string) 
 	if !same && len(r.IOCs) > 0 && !a.isEdited("iocs") {
 		a.IOCs = first(CanonicalIOCs(slices.Concat(a.IOCs, r.IOCs)), MaxIOCs)
 	}
+	if !same {
+		a.addDescription(r)
+	}
+	a.Tracking.noteInnerIncident(r.Inner)
 	if !a.isEdited("mitre_techniques") {
 		a.MitreTechniques = union(a.MitreTechniques, r.MitreTechniques, MaxTechniques)
 	}

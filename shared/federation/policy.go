@@ -180,10 +180,12 @@ func NewSeverityRules(rules []SeverityRule) SeverityRules {
 // severity of the alert.
 //
 // The values that only released versions find in the record count if they lead to a higher severity. The alert does not
-// show them, so they never lower it.
+// show them, so they never lower it. The same holds for a [PossibleProxy].
 func (r SeverityRules) Severity(a Alert) Severity {
 	shown := r.firstMatch(a, Tracking{})
-	if t := a.Tracking; t.FormerTitle != "" || len(t.FormerAssets)+len(t.FormerIOCs) > 0 {
+	t := a.Tracking
+	t.FormerAssets = slices.Concat(t.FormerAssets, a.possibleProxies())
+	if t.FormerTitle != "" || len(t.FormerAssets)+len(t.FormerIOCs) > 0 {
 		if former := r.firstMatch(a, t); former.Rank() > shown.Rank() {
 			return former
 		}

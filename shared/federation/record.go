@@ -28,6 +28,11 @@ type Record struct {
 	Incident bool
 	// ChangedAt orders the records with the same ID; see [NewAlert.ChangedAt]. It is not part of Hash, and can be nil.
 	ChangedAt *time.Time
+	// Series is the hash of source and [NewAlert.Series], or empty. EndedAt can be nil.
+	Series  string
+	EndedAt *time.Time
+	// Inner is [NewAlert.Inner].
+	Inner InnerRecord
 	// Former is the record as a released version has read it, or nil if that is the same. See [NewAlert.Former] and
 	// [IOCInput.Repaired]. It may have only the fields by which a site recognises it. Its own Former is that of an
 	// older version.
@@ -37,6 +42,7 @@ type Record struct {
 // Record returns the new alert as a record. id is the UUIDv7 of the alert that the record may create.
 func (n NewAlert) Record(id string, at time.Time) (Record, error) {
 	r := Record{Alert: n.Alert(id, at), Closed: n.Closed, Incident: n.Incident && n.ExternalID != ""}
+	r.Series, r.EndedAt, r.Inner = n.seriesHash(), n.EndedAt, n.Inner
 	content := r.Alert.content()
 	content.ExternalID, content.Closed = n.ExternalID, n.Closed
 	if n.ExternalID != "" {
@@ -49,7 +55,7 @@ func (n NewAlert) Record(id string, at time.Time) (Record, error) {
 	r.Hash = hash("record", string(data))
 	switch {
 	case n.ExternalID != "":
-		r.ID = hash("finding", strings.ToLower(n.Source), n.ExternalID)
+		r.ID = n.findingID()
 	case n.ObservedAt != nil:
 		r.ID = r.Hash
 	}
@@ -72,6 +78,9 @@ func (n NewAlert) Record(id string, at time.Time) (Record, error) {
 	return r, err
 }
 
+// findingID returns [Record.ID] for an alert with an external ID.
+func (n NewAlert) findingID() string { return hash("finding", strings.ToLower(n.Source), n.ExternalID) }
+
 // ShareableIDs returns the values of [Record.ID] that the event has with each label that permits sharing.
 func (n NewAlert) ShareableIDs() (ids []string, err error) {
 	for _, n.TLP = range ShareableTLPs() {
@@ -89,7 +98,8 @@ func (n NewAlert) ShareableIDs() (ids []string, err error) {
 // Relabels reports whether a record whose label forbids sharing gives this label to the alert of the same event. The
 // label that a person has chosen stays.
 func (r Record) Relabels(a Alert) bool {
-	isChosen := a.isEdited("tlp") || a.MatchKey == r.MatchKey // the alert was raised with the label of the record
+	wasRaisedWithLabel := a.MatchKey == r.MatchKey || a.MatchKey == r.OuterKey()
+	isChosen := a.isEdited("tlp") || wasRaisedWithLabel
 	return !a.Withheld() && !isChosen && r.isOwnSender(a)
 }
 
@@ -104,7 +114,7 @@ func (n NewAlert) Fingerprint() (string, error) {
 	if r.ObservedAt != nil {
 		observed = strconv.FormatInt(r.ObservedAt.UnixMicro(), 10)
 	}
-	return strings.Join([]string{r.ID, r.Hash, r.MatchKey, observed}, "."), nil
+	return strings.Join([]string{r.ID, r.Hash, r.OuterKey(), observed}, "."), nil
 }
 
 // maxOlder is the maximum length of [NewAlert.Older].
@@ -139,6 +149,8 @@ type Tracking struct {
 	Finding string `json:"finding,omitempty"`
 	// Open is the number of findings that the sensor has not closed. Each record without an ID counts as one finding.
 	Open int `json:"open,omitempty"`
+	// InnerIncidents has hashes of the last incidents inside the records; see [InnerRecord.Incident].
+	InnerIncidents []string `json:"inner_incidents,omitempty"`
 	// IsIOC reports whether the subject of the alert consists of IOCs; see [matchKey].
 	IsIOC bool `json:"is_ioc,omitempty"`
 	// Reported is the highest severity of all records.
@@ -147,6 +159,8 @@ type Tracking struct {
 	// time of [Alert.RoseAt]. The alerts of peers have both too.
 	Lowest Severity  `json:"lowest,omitempty"`
 	RoseAt time.Time `json:"rose_at,omitzero"`
+	// Highest is the highest severity that the alert has had before it was lowered, or empty.
+	Highest Severity `json:"highest,omitempty"`
 	// Sender is the ID of the key or token that sent the first record, if it may only raise alerts. The records of such
 	// a sender close, rewrite and raise the severity of its own alerts only. All others are [TrustedSender].
 	Sender string `json:"sender,omitempty"`
@@ -247,6 +261,7 @@ type Finding struct {
 	Hashes     []string   // hashes of the last records
 	Open       bool       // whether the last record needs action
 	SeenAt     time.Time
+	Series     string // see [Record.Series]
 }
 
 // maxFindingHashes is the highest number of record hashes that a site stores per finding. Records that are older than
@@ -294,6 +309,7 @@ func (f Finding) With(r Record, alertID string, at time.Time) Finding {
 		f.ObservedAt = at
 	}
 	f.ID, f.AlertID, f.Open, f.ChangedAt, f.SeenAt = r.ID, alertID, !r.Closed, r.ChangedAt, at
+	f.Series = r.Series
 	return f
 }
 

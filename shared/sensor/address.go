@@ -90,6 +90,7 @@ func (d *draft) host(s string, own bool) {
 	case name == d.behindProxy:
 		d.ioc(federation.Domain, name)
 	case own || !strings.Contains(name, ".") || isInternalName(name), d.home.HasName(name) && d.corrects():
+		d.guessed = append(d.guessed, name)
 		d.asset(name)
 	default:
 		d.ioc(federation.Domain, name)

@@ -117,6 +117,17 @@ func (m *Mapping) mappings() []mapping[node] {
 			return closed
 		})
 	})
+	add(m.Series, "series", "a closed record also closes the open events of its series", func(record node, d *draft) {
+		d.Series = oneLine(m.Series.value(record), federation.MaxExternalID)
+	})
+	add(m.EndedAt, "ended_at", "of a closed record; later events stay open", func(record node, d *draft) {
+		if d.Closed && !strings.HasPrefix(m.EndedAt.value(record), "0001-") { // Go writes no time in this way
+			d.EndedAt = m.EndedAt.time(record, d, "ended_at", "the record closes only its own event")
+		}
+	})
+	add(m.InnerTitle, "inner", "see *A record inside an alert*", func(record node, d *draft) {
+		d.addThreatName(m.InnerTitle.value(record))
+	})
 	add(m.TLP, "tlp", "", m.TLP.setTLP)
 	add(m.Description, "description", "", func(record node, d *draft) {
 		d.Description = m.Description.expand(strings.Join(m.Description.values(record), "\n"), record)

@@ -18,7 +18,7 @@ const maxCarriers = 3
 // addCarried reads the first alert that a record carries with its own format, and adds it to the draft. A carried
 // record that cannot be read never costs the alert around it.
 func (o Options) addCarried(d *draft, r *record, f format) {
-	if len(f.carries) == 0 || o.carriers == maxCarriers || o.version != current || d.isExport {
+	if len(f.carries) == 0 || o.carriers == maxCarriers || o.version >= version050 || d.isExport {
 		return
 	}
 	o.Format, o.carriers = Auto, o.carriers+1
@@ -70,6 +70,9 @@ func (o Options) readCarried(r *record, outer *draft) (*draft, error) {
 	if err != nil || f.apply == nil {
 		return nil, err
 	}
+	if m := f.mapping.in(o.version); m != f.mapping {
+		f = m.format()
+	}
 	d := o.newDraft()
 	d.own = maps.Clone(outer.own)
 	skipped := d.mapRecord(r, f)
@@ -81,20 +84,33 @@ func (o Options) readCarried(r *record, outer *draft) (*draft, error) {
 	}
 	d.addLabels(r, f, label.Found{})
 	o.addCarried(d, r, f)
+	d.isCorrected060 = differs060(r, f, d)
 	return d, nil
 }
 
 // merge adds a carried alert. The title and the source stay, because rules and gates name them.
 func (d *draft) merge(inner *draft) {
+	proxies := inner.addedProxies()
 	n := inner.finish()
-	if n.Severity.Rank() > d.Severity.Rank() {
+	d.isCorrected060 = d.isCorrected060 || inner.isCorrected060
+	if (n.Closed || n.Inner.Closed) && d.corrects060() {
+		d.Inner.Closed = true
+		d.details = append(d.details, "closed at its sensor")
+	}
+	if n.Severity.Rank() > d.Severity.Rank() && (!n.Closed || !d.corrects060()) {
 		d.Severity = n.Severity
+	}
+	if d.Inner.Incident = n.Inner.Incident; n.Incident && d.version == current {
+		d.Inner.Incident = n.ExternalID
 	}
 	if n.TLP != "" && n.TLP.Stricter(d.TLP.OrDefault()) {
 		d.TLP, d.unresolved = n.TLP, cmp.Or(d.unresolved, inner.unresolved)
 	}
 	if !strings.Contains(d.Title, n.Title) {
-		d.detail(n.Source, n.Title)
+		d.innerTitles = append(d.innerTitles, n.Source+" "+n.Title)
+	}
+	if len(inner.innerTitles) > 0 && d.corrects060() {
+		d.innerTitles = append(d.innerTitles, inner.innerTitles...)
 	}
 	// The format of the carried record knows its proxies and resolvers.
 	d.IOCs.Items = slices.DeleteFunc(d.IOCs.Items, func(i federation.IOC) bool {
@@ -102,11 +118,23 @@ func (d *draft) merge(inner *draft) {
 		return isAddress && slices.Contains(inner.ignored, a)
 	})
 	d.AffectedAssets = slices.DeleteFunc(d.AffectedAssets, func(name string) bool {
-		return slices.Contains(n.IOCs.Items, federation.IOC{Type: federation.Domain, Value: name})
+		// An attacker can request the name of an agent.
+		isRequested := slices.Contains(n.IOCs.Items, federation.IOC{Type: federation.Domain, Value: name})
+		return isRequested && (slices.Contains(d.guessed, name) || !d.corrects060())
 	})
 	d.IOCs.Items = append(d.IOCs.Items, n.IOCs.Items...)
-	d.AffectedAssets = append(d.AffectedAssets, n.AffectedAssets...)
+	isProxy := func(asset string) bool { return slices.Contains(proxies, asset) }
+	d.AffectedAssets = append(d.AffectedAssets, slices.DeleteFunc(n.AffectedAssets, isProxy)...)
+	d.proxies = append(d.proxies, proxies...)
 	d.MitreTechniques = append(d.MitreTechniques, n.MitreTechniques...)
+}
+
+// addThreatName adds the name that an antivirus has given to a finding, unless the title has it.
+func (d *draft) addThreatName(name string) {
+	name = oneLine(name, federation.MaxTitle)
+	if !isPlaceholder(name) && !strings.Contains(d.Title, name) && d.corrects060() {
+		d.innerTitles = append(d.innerTitles, "threat "+name)
+	}
 }
 
 // The beginnings of records after their syslog header. A relay can have taken the name of the format for a program.
@@ -124,6 +152,8 @@ func isQuoted(line string, v value) bool {
 	case v.raw == nil:
 		begins = objectFirst
 	case v.mapping != nil && !slices.Contains(builtIn(), v.mapping): // its pattern says where a record begins
+		return false
+	case v.mapping != nil && Format(v.mapping.Format) == wazuhSyslog: // so does this one
 		return false
 	case v.mapping != nil:
 		begins = fieldFirst

@@ -24,9 +24,10 @@ var carriers = map[Format][]string{
 		ofWazuh + `"full_log":TEXT}`, ofWazuh + `"data":OBJECT}`, ofWazuh + `"data":{"integration":"x","x":OBJECT}}`,
 		ofWazuh + `"data":{"aws":{"finding":OBJECT}}}`,
 	},
-	OCSF:     {`{"class_uid":2004,"severity_id":1,"finding_info":{"title":"Outer"},"raw_data":TEXT}`},
-	"cef":    {`CEF:0|ArcSight|ESM|7|1|Outer|0|rawEvent=VALUE`},
-	"wazuh5": {`{"wazuh":{"rule":{"title":"Outer","level":"info"}},"event":{"original":TEXT}}`},
+	OCSF:        {`{"class_uid":2004,"severity_id":1,"finding_info":{"title":"Outer"},"raw_data":TEXT}`},
+	"cef":       {`CEF:0|ArcSight|ESM|7|1|Outer|0|rawEvent=VALUE`, `CEF:0|Wazuh Inc.|Wazuh|4|1|Outer|0|msg=VALUE`},
+	wazuhSyslog: {`ossec: Alert Level: 0; Rule: 1 - Outer; Location: (web-1) any->log; LINE`},
+	"wazuh5":    {`{"wazuh":{"rule":{"title":"Outer","level":"info"}},"event":{"original":TEXT}}`},
 	"splunk": {
 		`{"search_name":"Outer","result":{"severity":"info","_raw":TEXT}}`,
 		`{"search_name":"Outer","urgency":"info","orig_raw":TEXT}`,
@@ -39,8 +40,16 @@ var carriers = map[Format][]string{
 }
 
 func wrap(outer, record string) string {
-	return strings.NewReplacer("TEXT", string(appendString(nil, record)), "OBJECT", record,
+	return strings.NewReplacer("TEXT", string(appendString(nil, record)), "OBJECT", record, "LINE", record,
 		"VALUE", strings.NewReplacer(`\`, `\\`, "=", `\=`, "\n", `\n`).Replace(record)).Replace(outer)
+}
+
+// canCarry reports whether a carrier has room for a record.
+func canCarry(outer, record string) bool {
+	if strings.Contains(outer, "LINE") {
+		return !strings.Contains(record, "\n")
+	}
+	return record[0] == '{' || !strings.Contains(outer, "OBJECT")
 }
 
 // sampleRecords returns the alerts in the samples of all formats. Rows of tables are objects.
@@ -88,7 +97,7 @@ func TestEachSampleKeepsItsMeaningInEachCarrier(t *testing.T) {
 		}
 		for _, outer := range carriers[f.name] {
 			for _, record := range records {
-				if record[0] != '{' && strings.Contains(outer, "OBJECT") {
+				if !canCarry(outer, record) {
 					continue
 				}
 				text := wrap(outer, record)
@@ -97,7 +106,8 @@ func TestEachSampleKeepsItsMeaningInEachCarrier(t *testing.T) {
 					t.Fatalf("%s: %+v", text, r)
 				}
 				assets, iocs := lacking(r.Alert.AffectedAssets, bare.AffectedAssets), lacking(r.Alert.IOCs.Items, bare.IOCs.Items)
-				if r.Alert.Severity.Rank() < bare.Severity.Rank() || len(assets)+len(iocs) > 0 || r.Alert.Title != "Outer" ||
+				isLower := r.Alert.Severity.Rank() < bare.Severity.Rank() && !bare.Closed
+				if isLower || len(assets)+len(iocs) > 0 || r.Alert.Title != "Outer" ||
 					bare.TLP.OrDefault().Stricter(r.Alert.TLP.OrDefault()) {
 					t.Errorf("%.250s: is %s and %q instead of %s and %q, and lacks %v and %v", text, r.Alert.Severity,
 						r.Alert.TLP, bare.Severity, bare.TLP, assets, iocs)

@@ -38,7 +38,7 @@ func TestContactOfOwnHostWithCommandServerIsHighAtEachFirewall(t *testing.T) {
 		},
 	}
 	for _, m := range builtIn() {
-		if isFirewall := m.Line != nil && m.Title.isSet(); isFirewall && records[m.Format] == nil {
+		if isFirewall := m.Line != nil && m.Title.isSet() && !m.Carries.isSet(); isFirewall && records[m.Format] == nil {
 			t.Errorf("the test has no record of %s", m.Format)
 		}
 		for _, record := range records[m.Format] {

@@ -1,6 +1,7 @@
 package sensor
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -15,16 +16,23 @@ type connection struct {
 	forwardedFor     string   // as in the header X-Forwarded-For
 	queries          []string // the names for which the client has asked the server
 	rated            string   // the host or URL that the firewall has found on a list or in a malicious category
+	proxied          string   // the host or URL of a request in which the firewall has seen the form for a proxy
 	requested        []string // the host and the URL of a web request
 	port, method     string   // of the server, and of the request
 	asksProxy        bool     // the request has a form that only a proxy gets
 	// trustsProxy is set if the client is a proxy whenever the record has forwarded addresses.
 	trustsProxy bool
+	// isUnconfigured is set if the sensor only logs the header, and nobody has told it that its clients are proxies.
+	isUnconfigured bool
 }
 
 // addClients adds the clients behind a proxy, and reports whether they replace the client of the connection. Anybody
-// can write the header, so a foreign client stays an IOC, and cannot name an asset.
+// can write the header, so a foreign client stays an IOC, and cannot name an asset. An own client stays as a possible
+// proxy.
 func (c connection) addClients(d *draft) (isProxy bool) {
+	if c.isUnconfigured && c.forwardedFor != "" && !d.isOwnText(c.client) && d.corrects060() {
+		c.trustsProxy = false
+	}
 	isTrusted := c.trustsProxy || d.isOwnText(c.client)
 	isProxy = c.trustsProxy && c.forwardedFor != ""
 	for text := range strings.SplitSeq(c.forwardedFor, ",") {
@@ -32,6 +40,9 @@ func (c connection) addClients(d *draft) (isProxy bool) {
 			d.address(text)
 			isProxy = isProxy || isTrusted && (d.isOwn(a) || d.isOwnText(c.server))
 		}
+	}
+	if isProxy {
+		d.keepProxy(c.client)
 	}
 	return isProxy
 }
@@ -71,11 +82,15 @@ func (c connection) behindWebProxy(d *draft, site string) string {
 	return name
 }
 
-// addRequested replaces a web proxy with the site for which it was asked. A rating shows a proxy, and so do the form
-// and the port of the request.
+// addRequested adds the site for which a web proxy was asked. The client chooses the form of its request, so the server
+// is left out only if its port or a rating shows that it is a proxy.
 func (c connection) addRequested(d *draft) {
-	if c.behindWebProxy(d, c.rated) != "" && d.corrects040() {
+	if c.behindWebProxy(d, cmp.Or(c.rated, c.proxied)) != "" && d.corrects040() {
 		d.webProxy = c.server
+		isRated := c.rated != "" && c.port != "80" && c.port != "443"
+		if !isRated && c.port != proxyPort {
+			d.keepProxy(c.server)
+		}
 		return
 	}
 	if !c.asksProxy && c.port != proxyPort && !strings.EqualFold(c.method, "CONNECT") {
@@ -85,6 +100,9 @@ func (c connection) addRequested(d *draft) {
 		if name := c.behindWebProxy(d, site); name != "" && d.corrects050() {
 			d.behindProxy = name
 			d.ignore(c.server)
+			if c.port != proxyPort {
+				d.keepProxy(c.server)
+			}
 			d.endpoint(append([]string{name}, c.requested...))
 			return
 		}
@@ -109,6 +127,20 @@ func (c connection) addTo(d *draft) {
 	if c.addQueries(d); c.hasResolver(d) {
 		d.ignore(c.server)
 	}
+}
+
+// keepProxy makes an own address an asset, even if the draft ignores it. Only text that an attacker can write says that
+// it stands for another host.
+func (d *draft) keepProxy(address string) {
+	if a, ok := parseAddress(address); ok && d.isOwn(a) && d.corrects060() {
+		d.proxies = append(d.proxies, a.String())
+	}
+}
+
+// addedProxies returns the possible proxies that are no assets for another reason.
+func (d *draft) addedProxies() []string {
+	isAsset := func(address string) bool { return slices.Contains(d.AffectedAssets, address) }
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(d.proxies))), isAsset)
 }
 
 // ignore makes [draft.address] ignore an address.
@@ -146,6 +178,7 @@ type connectionRule struct {
 	ForwardedFor     rule `yaml:"forwarded_for"`
 	Query            rule `yaml:"query"`
 	Rated            rule `yaml:"rated"`
+	Proxied          rule `yaml:"proxied"`
 	Requested        rule `yaml:"requested"`
 	Port             rule `yaml:"port"`
 	Method           rule `yaml:"method"`
@@ -154,7 +187,7 @@ type connectionRule struct {
 // UnmarshalYAML implements yaml.Unmarshaler.
 func (r *connectionRule) UnmarshalYAML(node *yaml.Node) error {
 	if err := checkKeys(node, "client", "server", "translated_server", "forwarded_for", "query", "rated",
-		"requested", "port", "method"); err != nil {
+		"proxied", "requested", "port", "method"); err != nil {
 		return err
 	}
 	type plain connectionRule
@@ -172,6 +205,6 @@ func (r *connectionRule) addTo(record node, d *draft) {
 		client: r.Client.value(record), server: r.Server.value(record), queries: r.Query.values(record),
 		translatedServer: r.TranslatedServer.value(record), forwardedFor: strings.Join(r.ForwardedFor.values(record), ","),
 		rated: r.Rated.value(record), requested: r.Requested.values(record), port: r.Port.value(record),
-		method: r.Method.value(record),
+		method: r.Method.value(record), proxied: r.Proxied.value(record),
 	}.addTo(d)
 }

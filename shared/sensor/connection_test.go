@@ -7,12 +7,12 @@ import (
 
 func TestFirewallsAgreeOnAttackerAndVictim(t *testing.T) {
 	t.Parallel()
-	const usual = "[10.1.0.7] [203.0.113.9]"
+	const usual, withProxy = "[10.1.0.7] [203.0.113.9]", "[10.1.0.2 10.1.0.7] [203.0.113.9]"
 	for _, c := range []struct{ name, src, dst, nat, xff, want string }{
 		{"published server", "203.0.113.9", "198.51.100.10", "10.1.0.7", "", usual},
 		{"sinkhole", "10.1.0.7", "203.0.113.9", "10.9.9.9", "", usual},
-		{"load balancer", "10.1.0.2", "10.1.0.7", "", "203.0.113.9", usual},
-		{"outbound proxy", "10.1.0.2", "203.0.113.9", "", "10.1.0.7", usual},
+		{"load balancer", "10.1.0.2", "10.1.0.7", "", "203.0.113.9", withProxy},
+		{"outbound proxy", "10.1.0.2", "203.0.113.9", "", "10.1.0.7", withProxy},
 		{"no address", "10.1.0.7", "203.0.113.9", "", "unknown", usual},
 		{"forged asset", "203.0.113.9", "10.1.0.7", "", "10.9.9.9", usual},
 		{"forged attacker", "203.0.113.9", "10.1.0.7", "", "192.0.2.1", "[10.1.0.7] [192.0.2.1 203.0.113.9]"},

@@ -23,10 +23,10 @@ var releasedMappings = sync.OnceValue(func() map[version]map[*Mapping]*Mapping {
 	if err := yaml.Unmarshal(correctionsFile, &changes); err != nil {
 		panic(err) // every test finds this
 	}
-	names := map[version]string{version050: "0.5.0", version040: "0.4.0", version030: "0.3.0"}
-	all := map[version]map[*Mapping]*Mapping{version050: {}, version040: {}, version030: {}}
+	names := map[version]string{version060: "0.6.0", version050: "0.5.0", version040: "0.4.0", version030: "0.3.0"}
+	all := map[version]map[*Mapping]*Mapping{version060: {}, version050: {}, version040: {}, version030: {}}
 	for _, next := range builtIn() {
-		for v := version050; v <= version030; v++ {
+		for v := version060; v <= version030; v++ {
 			if keys, ok := changes[names[v]][next.Format]; ok {
 				all[v][next] = next.withKeys(keys)
 				next = all[v][next]
@@ -53,7 +53,7 @@ func (m *Mapping) withKeys(keys yaml.Node) *Mapping {
 
 // in returns the mapping as a version has it. m can be nil.
 func (m *Mapping) in(v version) *Mapping {
-	for next := version050; next <= v; next++ {
+	for next := version060; next <= v; next++ {
 		m = cmp.Or(releasedMappings()[next][m], m)
 	}
 	return m
@@ -65,10 +65,40 @@ func hasOtherKeys(r *record, f format, v version) bool {
 	return m != nil && matches(r.root, m.when)
 }
 
+// corrects060 is like [draft.corrects] for a correction that all versions up to 0.6.0 lack.
+func (d *draft) corrects060() bool {
+	d.isCorrected060 = true
+	return d.version == current
+}
+
+// wazuhSyslog is a format that version 0.6.0 lacks. That version can find the record of another product in such a line.
+const wazuhSyslog Format = "wazuhsyslog"
+
+// differs060 reports whether version 0.6.0 may create another alert from a record. now is its draft.
+func differs060(r *record, f format, now *draft) bool {
+	return now.isCorrected060 || f.name == wazuhSyslog || hasOtherKeys(r, f, version060)
+}
+
+// record060 is like [Options.record040].
+func (o Options) record060(data, raw []byte, r *record, f format, now *draft) (released Record, differs bool) {
+	if !differs060(r, f, now) {
+		return released, false
+	}
+	o.version = version060
+	if f.name == wazuhSyslog && raw != nil && r.envelope == nil {
+		line := o.parse(raw)
+		if line.err != nil {
+			return released, true
+		}
+		data, raw = line.data, line.raw
+	}
+	return o.convert(data, raw), true
+}
+
 // corrects050 is like [draft.corrects] for a correction that all versions up to 0.5.0 lack.
 func (d *draft) corrects050() bool {
 	d.isCorrected050 = true
-	return d.version == current
+	return d.version < version050
 }
 
 // addEVE050 adds an alert of Suricata to one of Wazuh, as versions up to 0.5.0 do.

@@ -1,5 +1,21 @@
 # The keys of the built-in mappings that have changed after a version, with their values in that version. "when" selects
 # the records whose alerts can differ; without it, all can. See former.go.
+0.6.0:
+  cef:
+    when: [deviceProduct=Wazuh|OSSEC*]
+    affected_assets: []
+    carries: rawEvent
+  elastic:
+    when: [winlog.event_data.Threat Name|winlog.event_data.threat_name]
+    inner_title: []
+  securityonion:
+    when: [event_data.winlog.event_data.Threat Name|event_data.winlog.event_data.threat_name]
+    inner_title: []
+  splunk:
+    when: [Threat_Name|result.Threat_Name]
+    fields:
+      query: {from: query|result.query, pattern: '^[\w-]+(?:\.[\w-]+)+\.?$'}
+    inner_title: []
 0.5.0:
   elastic:
     when: [url.domain|threat.enrichments.matched.atomic]

@@ -4,13 +4,10 @@ import (
 	"bufio"
 	"bytes"
 	"io"
-	"unicode/utf8"
-
-	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/auroramesh/auroramesh/internal/kit/compression"
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
+	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
 // bufferSize is the size of read buffers in bytes.
@@ -39,13 +36,16 @@ func decode(r io.Reader, maxBytes int64, reserve func(int) error) (text io.Reade
 func decodeLayer(r *bufio.Reader, reserve func(int) error) (io.Reader, error) {
 	// Peek waits until a growing file has enough bytes, and the shortest record has two.
 	head, _ := r.Peek(2) // the reader keeps the error for its next call
-	if order, ok := utf16Order(head); ok {
-		return transform.NewReader(r, unicode.UTF16(order, unicode.UseBOM).NewDecoder()), nil
-	}
-	if len(head) == 0 || bytes.IndexByte([]byte("{[< \t\r\n"), head[0]) >= 0 {
+	if len(head) < 2 || (bytes.IndexByte([]byte("{[< \t\r\n"), head[0]) >= 0 && head[1] != 0) {
 		return nil, nil //nolint:nilnil // plain text is no error
 	}
 	head, _ = r.Peek(compression.HeadSize)
+	if textfile.IsUTF16(head) {
+		return textfile.NewReader(r), nil
+	}
+	if err := textfile.Check(head); err != nil {
+		return nil, fault.New(fault.Invalid, "%v", err)
+	}
 	c, ok := compression.Detect(head)
 	if !ok {
 		return nil, nil //nolint:nilnil // plain text is no error
@@ -59,30 +59,10 @@ func decodeLayer(r *bufio.Reader, reserve func(int) error) (io.Reader, error) {
 	return c.NewReader(r, compression.SmallWindow)
 }
 
-// utf16Order returns the byte order of a text in UTF-16, which begins with a byte order mark or with a bracket.
-func utf16Order(head []byte) (order unicode.Endianness, ok bool) {
-	switch string(head) {
-	case "\xFF\xFE", "{\x00", "[\x00":
-		return unicode.LittleEndian, true
-	case "\xFE\xFF", "\x00{", "\x00[":
-		return unicode.BigEndian, true
-	}
-	return unicode.LittleEndian, false
-}
-
-// asUTF8 returns a text in which each byte that is no valid UTF-8 is read as Windows-1252, which includes the letters
-// of Latin-1. Released versions leave the text unchanged.
+// asUTF8 is [textfile.Repair]. Versions up to 0.3.0 leave the text unchanged.
 func asUTF8(text []byte, v version) []byte {
-	if v > version040 || utf8.Valid(text) {
+	if v > version040 {
 		return text
 	}
-	valid := make([]byte, 0, 2*len(text))
-	for len(text) > 0 {
-		c, size := utf8.DecodeRune(text)
-		if size == 1 {
-			c = charmap.Windows1252.DecodeByte(text[0])
-		}
-		valid, text = utf8.AppendRune(valid, c), text[size:]
-	}
-	return valid
+	return textfile.Repair(text)
 }

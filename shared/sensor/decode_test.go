@@ -52,14 +52,13 @@ func TestReadDecodesCompressedFilesAndUTF16(t *testing.T) {
 		in   string
 		want []string
 	}{
-		"gzip":                  {compress(t, openGzip, text), both},
-		"gzip in two parts":     {compress(t, openGzip, text[:50]) + compress(t, openGzip, text[50:]), both},
-		"bzip2":                 {string(bzip2), []string{"1 a"}},
-		"zstd":                  {compress(t, func(w io.Writer) io.WriteCloser { z, _ := zstd.NewWriter(w); return z }, text), both},
-		"UTF-16 as on Windows":  {inUTF16(binary.LittleEndian, "\uFEFF"+text), both},
-		"UTF-16, big-endian":    {inUTF16(binary.BigEndian, "\uFEFF"+text), both},
-		"UTF-16 without a mark": {inUTF16(binary.LittleEndian, text), both},
-		"UTF-16 in gzip":        {compress(t, openGzip, inUTF16(binary.LittleEndian, "\uFEFF"+text)), both},
+		"gzip":                 {compress(t, openGzip, text), both},
+		"gzip in two parts":    {compress(t, openGzip, text[:50]) + compress(t, openGzip, text[50:]), both},
+		"bzip2":                {string(bzip2), []string{"1 a"}},
+		"zstd":                 {compress(t, func(w io.Writer) io.WriteCloser { z, _ := zstd.NewWriter(w); return z }, text), both},
+		"UTF-16 as on Windows": {inUTF16(binary.LittleEndian, "\uFEFF"+text), both},
+		"UTF-16, big-endian":   {inUTF16(binary.BigEndian, "\uFEFF"+text), both},
+		"UTF-16 in gzip":       {compress(t, openGzip, inUTF16(binary.LittleEndian, "\uFEFF"+text)), both},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for how, r := range map[string]io.Reader{
@@ -76,6 +75,17 @@ func TestReadDecodesCompressedFilesAndUTF16(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestReadNamesMissingByteOrderMark(t *testing.T) {
+	for _, text := range []string{nativeRecord("a"), "CEF:0|V|P|1|1|x|5|"} {
+		for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
+			_, err := readAll(strings.NewReader(inUTF16(order, text)), Options{})
+			if err == nil || !strings.Contains(err.Error(), "without a byte order mark") {
+				t.Errorf("%s in %s: got %v", text, order, err)
+			}
+		}
 	}
 }
 

@@ -47,6 +47,9 @@ type draft struct {
 	ignored     []netip.Addr        // of proxies, resolvers and NAT
 	webProxy    string              // the address of an own server that only stands for the requested site
 	behindProxy string              // the name of that site
+	proxies     []string            // own addresses that may stand for other hosts; they become assets
+	guessed     []string            // names that are assets only because of the address of their host
+	innerTitles []string            // the products and the titles of the records inside this one
 	candidates  int                 // the number of values that were read as IOCs, assets or techniques
 	details     []string            // texts that are added to the description
 	err         error               // the first invalid field
@@ -58,8 +61,8 @@ type draft struct {
 	isFormer    bool                // the record is read as in version 0.2.0
 	isCorrected bool                // version 0.2.0 reads the record in another way
 	version     version             // whose rules apply
-	// These are set if version 0.3.0, 0.4.0 or 0.5.0 reads the record in another way.
-	isCorrected030, isCorrected040, isCorrected050 bool
+	// These are set if version 0.3.0, 0.4.0, 0.5.0 or 0.6.0 reads the record in another way.
+	isCorrected030, isCorrected040, isCorrected050, isCorrected060 bool
 	// trace is called after each [mapping] with the fields that it reads. It can be nil.
 	trace func(from string)
 }
@@ -99,11 +102,11 @@ func (d *draft) finish() federation.NewAlert {
 	}
 	n.Title = oneLine(n.Title, federation.MaxTitle)
 	n.Source = oneLine(n.Source, federation.MaxSource)
-	n.Description = truncate(n.Description, federation.MaxDescription)
-	if details := oneLine(strings.Join(d.details, ", "), federation.MaxDescription); n.Description == "" {
-		n.Description = details
-	} else if details != "" {
-		n.Description = truncate(n.Description+"\n"+details, federation.MaxDescription)
+	proxies := d.addedProxies()
+	n.Description = d.description(proxies)
+	n.AffectedAssets = append(n.AffectedAssets, proxies...)
+	if d.version == current {
+		n.Inner.Title = oneLine(strings.Join(d.innerTitles, ", "), federation.MaxInnerTitle)
 	}
 	slices.Sort(n.AffectedAssets)
 	n.AffectedAssets = first(slices.Compact(n.AffectedAssets), federation.MaxAssets)
@@ -118,6 +121,27 @@ func (d *draft) finish() federation.NewAlert {
 	slices.Sort(n.MitreTechniques)
 	n.MitreTechniques = first(slices.Compact(n.MitreTechniques), federation.MaxTechniques)
 	return n
+}
+
+// description returns the description with its details. If it is too long, the marks of proxies and the inner titles
+// stay, because the site depends on them.
+func (d *draft) description(proxies []string) string {
+	var last []string
+	for _, address := range proxies {
+		last = append(last, federation.PossibleProxy+address)
+	}
+	last = append(last, d.innerTitles...)
+	text := truncate(d.Description, federation.MaxDescription)
+	details := oneLine(strings.Join(slices.Concat(d.details, last), ", "), federation.MaxDescription)
+	if text != "" && details != "" {
+		text += "\n"
+	}
+	text += details
+	if len(last) == 0 || utf8.RuneCountInString(text) < federation.MaxDescription || !d.corrects060() {
+		return truncate(text, federation.MaxDescription)
+	}
+	end := "\n" + oneLine(strings.Join(last, ", "), 2*federation.MaxInnerTitle)
+	return truncate(text, federation.MaxDescription-utf8.RuneCountInString(end)) + end
 }
 
 // rawLog returns the raw log of a record: its original text raw, or its compact JSON if raw is nil.

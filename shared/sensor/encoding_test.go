@@ -108,7 +108,7 @@ func TestEachEncodingOfPaloAltoGivesSameAlert(t *testing.T) {
 		attack(2, foreign, own, "", ""):              "low" + both,
 		attack(3, foreign, own, "", ""):              "medium" + both,
 		attack(4, foreign, "198.51.100.10", own, ""): "high" + both,
-		attack(5, "10.1.0.2", own, "", foreign):      "critical" + both,
+		attack(5, "10.1.0.2", own, "", foreign):      "critical 10:00:00 [10.1.0.2 10.1.0.7] [203.0.113.9]",
 
 		outbound("spyware", "sinkhole", "bad.example", "Suspicious Domain(12000000)", "any", 3):       query,
 		outbound("spyware", "drop", "", "Suspicious DNS Query (generic:bad.example)(4001)", "any", 3): query,

@@ -84,8 +84,10 @@ func (e *Explanation) begin(r *record, f format, mappings []*Mapping, d *draft) 
 func (d *draft) values() map[string][]string {
 	values := map[string][]string{
 		"title": {d.Title}, "severity": {string(d.Severity)}, "source": {d.Source}, "external_id": {d.ExternalID},
-		"tlp": {string(d.TLP)}, "asset_type": {d.AssetType}, "affected_assets": d.AffectedAssets,
+		"tlp": {string(d.TLP)}, "asset_type": {d.AssetType},
+		"affected_assets":  slices.Concat(d.AffectedAssets, d.proxies),
 		"mitre_techniques": d.MitreTechniques, "description": append([]string{d.Description}, d.details...),
+		"series": {d.Series}, "inner": d.innerTitles,
 	}
 	for _, i := range d.IOCs.Items {
 		values["iocs"] = append(values["iocs"], string(i.Type)+" "+i.Value)
@@ -95,6 +97,9 @@ func (d *draft) values() map[string][]string {
 	}
 	if d.ChangedAt != nil {
 		values["changed_at"] = []string{d.ChangedAt.Format(time.RFC3339Nano)}
+	}
+	if d.EndedAt != nil {
+		values["ended_at"] = []string{d.EndedAt.Format(time.RFC3339Nano)}
 	}
 	if d.Closed {
 		values["closed"] = []string{"true"}
@@ -154,7 +159,7 @@ func (m *Mapping) paths() []path {
 		m.Title, m.Severity, m.Source, m.Description, m.ObservedAt, m.ExternalID, m.Closed, m.TLP, m.AssetType,
 		m.AffectedAssets, m.Hosts, m.Sensor, m.IOCs, m.MitreTechniques, m.Accounts, m.Workloads, m.OwnHosts, m.ChangedAt,
 		m.MISPAttributes, m.Connection.Client, m.Connection.Server, m.Connection.added(), m.Connection.Port,
-		m.Connection.Method, m.Carries,
+		m.Connection.Method, m.Carries, m.InnerTitle, m.Series, m.EndedAt,
 	} {
 		for r := &r; r != nil; r = r.Otherwise {
 			all = slices.Concat(all, r.paths(), r.With, r.ZoneFrom)

@@ -17,13 +17,14 @@ import (
 // the fingerprints of those results. ADR 34 says when the rules of a version are deleted.
 //
 // To correct a mapping, add the released value of each changed key to corrections.yaml. In Go, guard a correction with
-// [draft.corrects050]. The folder former has the mappings of version 0.2.0: never add or edit a file there.
+// [draft.corrects060]. The folder former has the mappings of version 0.2.0: never add or edit a file there.
 
 // version names the rules by which a record is read. An older version has a higher number.
 type version int
 
 const (
 	current version = iota
+	version060
 	version050
 	version040
 	version030
@@ -97,7 +98,13 @@ func (o Options) alert020(data, raw []byte, r *record, f format, now *draft) *fe
 // addFormer adds the alerts that released versions create from the record, if they may differ. For the parameters, see
 // [Options.alert020].
 func (o Options) addFormer(result *Record, data, raw []byte, r *record, f format, now *draft) error {
-	if o.version == current && (now.isCorrected050 || hasOtherKeys(r, f, version050)) {
+	if o.version == current {
+		if released, ok := o.record060(data, raw, r, f, now); ok {
+			result.follow(released)
+			return result.setFingerprints()
+		}
+	}
+	if o.version < version050 && (now.isCorrected050 || hasOtherKeys(r, f, version050)) {
 		o.version = version050
 		result.follow(o.convert(data, raw))
 		return result.setFingerprints()

@@ -135,7 +135,11 @@ func TestCorrectedRecordsKeepFingerprintsOfVersion040(t *testing.T) {
 	}
 	var got []string
 	for line := range strings.Lines(string(log)) {
-		got = append(got, prefix(onlyRecord(t, line).Alert.Former, 12))
+		n := onlyRecord(t, line).Alert
+		if strings.Contains(n.Description, federation.PossibleProxy) { // its newest former reading is that of 0.6.0
+			n.Former = n.Older[0]
+		}
+		got = append(got, prefix(n.Former, 12))
 	}
 	if diff := gocmp.Diff(want, got); diff != "" {
 		t.Error(diff)

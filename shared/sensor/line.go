@@ -35,7 +35,8 @@ func (o Options) parseByMapping(line []byte) (v value, ok bool) {
 	isAuto := o.Format == "" || o.Format == Auto
 	for _, mappings := range [][]*Mapping{o.Mappings, builtInForLines()} {
 		for _, m := range mappings {
-			if !isAuto && o.Format != Format(m.Format) {
+			isUnknown := o.version != current && Format(m.Format) == wazuhSyslog
+			if isUnknown || (!isAuto && o.Format != Format(m.Format)) {
 				continue
 			}
 			m = m.in(o.version)

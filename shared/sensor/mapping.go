@@ -63,6 +63,8 @@ type Mapping struct {
 	ObservedAt      rule     `yaml:"observed_at"`
 	ExternalID      rule     `yaml:"external_id"` // all fields together; if one is missing, the record has no ID
 	ChangedAt       rule     `yaml:"changed_at"`  // orders the records with the same ID
+	Series          rule     `yaml:"series"`      // see [federation.NewAlert.Series]
+	EndedAt         rule     `yaml:"ended_at"`
 	Closed          rule     `yaml:"closed"`
 	TLP             rule     `yaml:"tlp"`
 	AssetType       rule     `yaml:"asset_type"`
@@ -82,6 +84,8 @@ type Mapping struct {
 	CommandServer []string `yaml:"command_server"`
 	// Carries names the fields that can have the record of another product.
 	Carries rule `yaml:"carries"`
+	// InnerTitle is the name of a finding that the title lacks, such as that of a virus.
+	InnerTitle rule `yaml:"inner_title"`
 
 	encoded                     []format // of Encodings
 	when, only, routine, unless []condition

@@ -9,6 +9,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
@@ -166,9 +167,8 @@ func (s *splitter) next() (value, error) {
 
 // detectShape detects the shape from the first record or line. If it has only skipped a line, the shape stays empty.
 func (s *splitter) detectShape() error {
-	if mark, err := s.r.Peek(3); err == nil && string(mark) == "\uFEFF" {
-		s.discard(3)
-	}
+	head, _ := s.r.Peek(3)             // the reader keeps the error for its next call
+	s.discard(textfile.MarkSize(head)) // here, because the offsets of the records count it
 	c, err := s.skipSpace()
 	if err != nil {
 		return err

@@ -106,7 +106,7 @@ func TestSuricataFindsClientBehindProxy(t *testing.T) {
 	} {
 		n := mapAlert(t, in)
 		expectIOCs(t, n, "ip", "203.0.113.1")
-		expectAssets(t, n, "10.0.0.10")
+		expectAssets(t, n, "10.0.0.10", "10.0.0.2")
 	}
 	n := mapAlert(t, eveAlertRecord(reverse+`"xff":"203.0.113.1, 203.0.113.2"`))
 	expectIOCs(t, n, "ip", "203.0.113.1", "ip", "203.0.113.2")

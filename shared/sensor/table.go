@@ -10,8 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
-
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -102,9 +101,7 @@ func (t *table) headerLines() string {
 
 func (t *table) cells(line string) ([]string, error) {
 	if !utf8.ValidString(line) { // Excel writes CSV in this encoding unless told otherwise
-		if text, err := charmap.Windows1252.NewDecoder().String(line); err == nil {
-			line = text
-		}
+		line = string(textfile.AppendWindows1252(nil, []byte(line)))
 	}
 	if t.zeek {
 		return strings.Split(line, string(t.separator)), nil

@@ -110,6 +110,8 @@ var wazuhDataMappings = []mapping[wazuhAlert]{
 				addHashes(d, f.value)
 			}
 		}),
+	dataMapping([]string{"eventdata.threat Name", "eventdata.threatName"}, "inner", "see *A record inside an alert*",
+		func(d *draft, f wazuhField) { d.addThreatName(f.value) }),
 	dataMapping([]string{"cve"}, "iocs (cve)", "", func(d *draft, f wazuhField) { d.ioc(federation.CVE, f.value) }),
 	dataMapping([]string{"targetObject"}, "iocs (registry_key)", "", func(d *draft, f wazuhField) {
 		d.ioc(federation.RegistryKey, f.value)

@@ -35,6 +35,7 @@ func setID(n *federation.NewAlert, file string, r sensor.Record) error {
 	hashed := *n
 	// The ID must equal that of version 0.4.0, which lacks these fields.
 	hashed.FormerTitle, hashed.FormerAssets, hashed.FormerIOCs = "", nil, nil
+	hashed.Inner = federation.InnerRecord{}
 	content, err := json.Marshal(hashed)
 	if err != nil {
 		return fmt.Errorf("encoding a record: %w", err)

@@ -6,6 +6,9 @@ note: |-
   site skips [routine events](#routine-events). It does not use externalId as the ID of a record, because firewalls
   write the number of a session there. A key with the name of a header field becomes, for example, extension.name.
 when: [deviceVendor, deviceProduct, signatureId|name]
+fields:
+  wazuh_agent: {from: "[deviceProduct=Wazuh|OSSEC*].Location", pattern: '^\(?([^()>]+?)(?:\) |->)'}
+  wazuh_agent_ip: {from: "[deviceProduct=Wazuh|OSSEC*].Location", pattern: '^\([^)]+\) ([0-9a-fA-F.:]+)->'}
 only:
   - "[severity!=9|10|very*high|critical].name!=traffic|traffic:*|accept|allow"
   - "[severity=0|1|2|3|low|unknown].name!=traffic*"
@@ -49,6 +52,7 @@ observed_at: {from: rt|end|start|syslog_time|*eventtime, zone_from: dtz}
 tlp: {from: tlp, note: an own field with this name}
 description: msg|reason
 details: {vendor: deviceVendor, product: deviceProduct, signature: signatureId, category: cat, action: act, protocol: proto, port: dpt, file: filePath|fname}
+affected_assets: {from: [wazuh_agent, wazuh_agent_ip], note: "for Wazuh, the agent in `Location`"}
 connection:
   client: src|c6a2|sourceAddress|src_ip
   server: dst|c6a3|destinationAddress|dst_ip
@@ -66,4 +70,4 @@ programs:
 sensor: dvchost|dvc|syslog_host
 accounts: [suser|sourceUserName|username, duser|destinationUserName]
 iocs: oldFileHash
-carries: rawEvent
+carries: [rawEvent, "[deviceProduct=Wazuh|OSSEC*].msg"]

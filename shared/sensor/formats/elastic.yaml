@@ -31,3 +31,4 @@ accounts: [user.name, user.target.name]
 mitre_techniques: [kibana.alert.rule.threat.technique.subtechnique.id, kibana.alert.rule.threat.technique.id, threat.technique.subtechnique.id, threat.technique.id]
 iocs: threat.enrichments.matched.atomic
 carries: [event.original, kibana.alert.original_event.original, message]
+inner_title: winlog.event_data.Threat Name|winlog.event_data.threat_name

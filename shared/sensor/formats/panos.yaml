@@ -223,7 +223,8 @@ connection:
   translated_server: natdst
   forwarded_for: ["[list!].xff", "[list!].xff_ip", forwarded_user]
   query: [domain, queried]
-  rated: "[subtype=url].misc|[app=http-proxy][misc=*.*/*].misc"
+  rated: "[subtype=url].misc"
+  proxied: "[app=http-proxy][misc=*.*/*].misc"
   requested: "[misc=*.*/*].misc"
   port: dport
 hosts:

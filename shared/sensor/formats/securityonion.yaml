@@ -22,3 +22,4 @@ programs:
   - {in: [event_data.file, event_data.process], hashes: hash.*, path: executable|path|name}
 accounts: event_data.user.name
 carries: [event_data.event.original, event_data.message]
+inner_title: event_data.winlog.event_data.Threat Name|event_data.winlog.event_data.threat_name

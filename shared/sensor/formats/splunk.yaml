@@ -42,3 +42,4 @@ mitre_techniques:
   - annotations.mitre_attack|annotations.mitre_attack.mitre_technique_id
   - result.annotations.mitre_attack|result.annotations.mitre_attack.mitre_technique_id
 carries: [orig_raw|result.orig_raw, _raw|result._raw]
+inner_title: Threat_Name|result.Threat_Name

@@ -141,6 +141,7 @@ type FindingRow struct {
 	Hashes        sqldb.List[string] `bun:"hashes"`
 	Open          bool               `bun:"open"`
 	SeenAt        sqldb.Timestamp    `bun:"seen_at"`
+	Series        string             `bun:"series"`
 }
 
 // OccurrenceRow is one sensor record of an alert.
@@ -166,6 +167,14 @@ type AssetRow struct {
 func findingRowOf(f federation.Finding) FindingRow {
 	return FindingRow{
 		ID: f.ID, AlertID: f.AlertID, ObservedAt: sqldb.StampOf(f.ObservedAt), Hashes: f.Hashes, Open: f.Open,
-		ChangedAt: sqldb.StampOf(f.ChangedAt), SeenAt: sqldb.Stamp(f.SeenAt),
+		ChangedAt: sqldb.StampOf(f.ChangedAt), SeenAt: sqldb.Stamp(f.SeenAt), Series: f.Series,
+	}
+}
+
+// Finding returns the finding that the row stores.
+func (r FindingRow) Finding() federation.Finding {
+	return federation.Finding{
+		ID: r.ID, AlertID: r.AlertID, ObservedAt: r.ObservedAt.Pointer(), Hashes: r.Hashes, Open: r.Open,
+		ChangedAt: r.ChangedAt.Pointer(), SeenAt: r.SeenAt.Time, Series: r.Series,
 	}
 }

@@ -69,7 +69,7 @@ func SaveRecords(p *sqldb.Pipe, changes []RecordChange, changedFindings []federa
 		sqldb.AddInsert(p, created, ""), mark(p, created...), sqldb.AddInsert(p, hidden, ""),
 		sqldb.AddUpdate(p, counted, countColumns...), sqldb.AddUpdate(p, edited, contentColumns...),
 		sqldb.AddInsert(p, findings,
-			sqldb.ReplaceOn("id", "alert_id", "observed_at", "changed_at", "hashes", "open", "seen_at")),
+			sqldb.ReplaceOn("id", "alert_id", "observed_at", "changed_at", "hashes", "open", "seen_at", "series")),
 		sqldb.AddInsert(p, occurrences, sqldb.ReplaceOn("alert_id, slot", "number", "at", "assets", "raw_log")),
 		sqldb.AddInsert(p, assets, extendAssetTimes),
 	)

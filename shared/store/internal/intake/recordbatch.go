@@ -58,18 +58,17 @@ func readBatch(ctx context.Context, tx bun.IDB, all []NewRecord, candidates []st
 		assets = append(assets, r.Record.AffectedAssets...)
 	}
 	if len(ids) > 0 {
-		var rows []alertdb.FindingRow
-		if err := tx.NewSelect().Model(&rows).Where("id IN ?", bun.Tuple(sqldb.Distinct(ids))).Scan(ctx); err != nil {
+		if err := b.readFindings(ctx, tx.NewSelect().Where("id IN ?", bun.Tuple(sqldb.Distinct(ids)))); err != nil {
 			return nil, err
 		}
-		for _, r := range rows {
-			b.findings[r.ID] = federation.Finding{
-				ID: r.ID, AlertID: r.AlertID, ObservedAt: r.ObservedAt.Pointer(), Hashes: r.Hashes, Open: r.Open,
-				ChangedAt: r.ChangedAt.Pointer(), SeenAt: r.SeenAt.Time,
-			}
-		}
+	}
+	if err := b.readSeries(ctx, tx, all); err != nil {
+		return nil, err
 	}
 	if err := readCandidates(ctx, tx, b, candidates); err != nil {
+		return nil, err
+	}
+	if err := b.readFirstEvents(ctx, tx, all); err != nil {
 		return nil, err
 	}
 	return b, b.readHiddenAssets(ctx, tx, sqldb.Distinct(assets))
@@ -81,6 +80,9 @@ func addCandidatesQuery(p *sqldb.Pipe, all []NewRecord) *[]string {
 	keys, hashes := make([]string, len(all)), make([]string, len(all))
 	for i, r := range all {
 		keys[i], hashes[i] = r.Record.MatchKey, federation.DedupHash(r.Record.Title, r.Record.Source, r.Record.IOCs)
+		if outer := r.Record.OuterKey(); outer != r.Record.MatchKey {
+			keys = append(keys, outer)
+		}
 	}
 	keys, hashes = sqldb.Distinct(keys), sqldb.Distinct(hashes)
 	query := func(inKeys, inHashes string) string {
@@ -164,6 +166,9 @@ func (b *recordBatch) readErasures(ctx context.Context, tx bun.IDB, all []NewRec
 func erasureKeys(r *federation.Record) (keys []string) {
 	for ; r != nil; r = r.Former {
 		keys = append(keys, r.ErasureKey())
+		if r.Inner.Title != "" {
+			keys = append(keys, federation.Alert{MatchKey: r.OuterKey()}.ErasureKey())
+		}
 	}
 	return keys
 }
@@ -178,7 +183,11 @@ func (b *recordBatch) hasAsset(a *batchAlert, asset string) bool {
 func (b *recordBatch) add(i int, r federation.Record) (*batchAlert, federation.Outcome) {
 	finding, isKnown := b.findings[r.ID]
 	of := b.alerts[finding.AlertID]
-	if r.ID != "" && isKnown && finding.Has(r) {
+	if r.ID != "" && isKnown && (finding.Has(r) || r.IsLate(finding)) {
+		if finding.Open && r.Series != "" { // an event that lasts must not expire before its end
+			finding.Series, finding.SeenAt = r.Series, r.CreatedAt
+			b.findings[r.ID], b.seen[r.ID] = finding, true
+		}
 		if finding.Precedes(r) { // a state from before this record may still arrive, and must not count
 			finding.ChangedAt, finding.SeenAt = r.ChangedAt, r.CreatedAt
 			b.findings[r.ID], b.seen[r.ID] = finding, true
@@ -199,12 +208,16 @@ func (b *recordBatch) add(i int, r federation.Record) (*batchAlert, federation.O
 			return nil, federation.KnownAgain
 		}
 	}
+	ended := b.endSeries(i, r)
 	a := b.match(r, of)
 	if a != nil && a.Erased == federation.EraseAlert { // a new event must not vanish in it
 		a = nil
 	}
 	if r.Closed && (a == nil || a != of || a.IsClosed()) {
 		b.remember(finding, r, finding.AlertID)
+		if ended != nil {
+			return ended, federation.Occurred
+		}
 		return nil, federation.Skipped
 	}
 	if a == nil {
@@ -244,16 +257,24 @@ func (b *recordBatch) match(r federation.Record, sameFinding *batchAlert) *batch
 	}, r.CreatedAt)]
 }
 
-// newest returns the newest alert that has the match key of record r, or nil if there is none. If listdb.ClosedStatuses
-// is set, it considers only closed alerts, otherwise only open alerts.
+// newest returns the newest alert that has the match key of record r, or nil if there is none. If isClosed is
+// set, it considers only closed alerts, otherwise only open alerts.
 func (b *recordBatch) newest(r federation.Record, isClosed bool) *batchAlert {
 	for _, a := range slices.Backward(b.byKey[r.MatchKey]) {
 		if a.IsClosed() == isClosed {
 			return a
 		}
 	}
+	if r.Inner.Title != "" {
+		for _, a := range slices.Backward(b.byKey[r.OuterKey()]) {
+			if a.IsClosed() == isClosed && a.ShowsInner(r) {
+				return a
+			}
+		}
+	}
 	old := b.byHash[federation.DedupHash(r.Title, r.Source, r.IOCs)]
-	if old != nil && old.IsClosed() == isClosed && old.IsMuted() == r.IsMuted() && old.IsSameSubject(r) {
+	if old != nil && old.IsClosed() == isClosed && old.IsMuted() == r.IsMuted() && old.IsSameSubject(r) &&
+		(r.Inner.Title == "" || old.ShowsInner(r)) {
 		return old
 	}
 	return nil

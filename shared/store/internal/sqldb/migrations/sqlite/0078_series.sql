@@ -1,0 +1,3 @@
+-- The hash of the series to which the event belongs, such as the fingerprint of Alertmanager. Empty: none.
+ALTER TABLE findings ADD COLUMN series TEXT NOT NULL DEFAULT '';
+CREATE INDEX findings_series ON findings (series) WHERE series <> '' AND open;
