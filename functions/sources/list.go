@@ -37,7 +37,7 @@ func (w *worker) importList(ctx context.Context, c cursor) error {
 		if now.Sub(c.Covered).Abs() >= refresh {
 			c.ETag = ""
 		}
-		d, err := w.Download(ctx, c.ETag, &cache, now)
+		d, err := w.Download(ctx, c.ETag, &cache, w.site.indicators, now)
 		if err != nil || d.IsUnchanged {
 			return c, d.Pause, err
 		}
@@ -86,15 +86,21 @@ func whenAvailable[T any](ctx context.Context, request func() (T, error)) (T, er
 	}
 }
 
-// flagsAsSettings replaces the flags of an import with the settings of a source.
-var flagsAsSettings = strings.NewReplacer("--keep-allowed", "keep_allowed: true", "--all-attributes",
-	"all_attributes: true", "--max-age", "max_age", "--column", "column:")
+// indicators returns a page of the indicators of the site.
+func (s *sources) indicators(ctx context.Context, q federation.IndicatorQuery) (ask.List[federation.Indicator], error) {
+	return whenAvailable(ctx, func() (ask.List[federation.Indicator], error) {
+		return function.Ask(ctx, s.bus, s.bus.Site().ID, ask.ListIndicators, q)
+	})
+}
 
 // listNote says which values an import has left out or kept out of block lists, and which setting changes that.
 func listNote(d source.Download, result ask.IndicatorsImported) string {
 	parts := indicatorimport.Notes(result, "private: true")
 	for _, o := range d.Omitted {
-		parts = append(parts, fmt.Sprintf("left out: %s: %d", flagsAsSettings.Replace(o.What), o.Count))
+		parts = append(parts, fmt.Sprintf("left out: %s: %d", source.FlagsAsSettings.Replace(o.What), o.Count))
+	}
+	for _, warning := range d.Warnings {
+		parts = append(parts, source.FlagsAsSettings.Replace(warning))
 	}
 	return strings.Join(parts, "; ")
 }

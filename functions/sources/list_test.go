@@ -109,3 +109,23 @@ func TestListNamesSettingsForValuesThatItOmitsOrOnlyWatches(t *testing.T) {
 		t.Errorf("got %d indicators, such as %+v", n, first)
 	}
 }
+
+func TestListKeepsItsColumnAfterItsValuesHaveEnded(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "{name: trap, every: 1s, indicators: trap.csv}")
+	write(t, s.path("trap.csv"), "time,attacker,trap\n2026-12-01,203.0.113.1,198.51.100.1\n2026-12-01,203.0.113.2,198.51.100.1\n")
+	s.start("indicators", "sitelog", "sources")
+	if got := s.awaitState("trap", federation.SourceFailing); !strings.HasSuffix(got.Problem, "choose one with the field column") {
+		t.Errorf("a new list has the problem %q", got.Problem)
+	}
+	s.configure("{name: trap, every: 1s, indicators: trap.csv, column: attacker}")
+	natstest.Eventually(t, "the list is imported", func() bool { n, _ := s.indicators(); return n == 2 })
+	s.configure("")
+	natstest.Eventually(t, "the source has stopped", func() bool {
+		all, err := s.store.Sources(t.Context())
+		return err == nil && !all[0].ClaimedUntil.After(s.now())
+	})
+	s.advance(31 * 24 * time.Hour)
+	s.configure("{name: trap, every: 1s, indicators: trap.csv}")
+	natstest.Eventually(t, "the values are active again", func() bool { n, _ := s.indicators(); return n == 2 })
+}

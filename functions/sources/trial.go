@@ -57,13 +57,13 @@ func (s *sources) testSource(ctx context.Context, of admin.Named) (admin.TestRes
 // sample describes the first records or values of a source. A rejected record is an error.
 func (s *sources) sample(ctx context.Context, src source.Source) (samples []string, err error) {
 	if src.Kind() == federation.SourceIndicators {
-		d, err := src.Download(ctx, "", nil, s.now())
+		d, err := src.Download(ctx, "", nil, s.indicators, s.now())
 		for _, item := range d.Items[:min(len(d.Items), maxSamples)] {
 			samples = append(samples, item.Value)
 		}
 		return samples, err
 	}
-	if info, err := os.Stat(src.File); err == nil && !info.Mode().IsRegular() { // a pipe would lose its records
+	if info, err := os.Stat(src.File); err == nil && !info.Mode().IsRegular() && !info.IsDir() { // such as a pipe
 		return nil, fmt.Errorf("%s is not a regular file", src.File)
 	}
 	mappings, _ := s.mappings.Read() // /health shows the invalid ones

@@ -3,10 +3,12 @@ package source
 import (
 	"context"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/indicator/indicatorimport"
+	"github.com/auroramesh/auroramesh/internal/kit/cafile"
 	"github.com/auroramesh/auroramesh/internal/kit/retryafter"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -31,8 +33,9 @@ type Download struct {
 }
 
 // Download reads the list of a source of indicators, unless it still has the given ETag, which may be empty. It returns
-// an error if the result is unlikely to be the list. The cache can be nil.
-func (s Source) Download(ctx context.Context, etag string, cache *feed.Cache, now time.Time) (d Download, err error) {
+// an error if the result is unlikely to be the list. The cache can be nil. indicators lists those of the site.
+func (s Source) Download(ctx context.Context, etag string, cache *feed.Cache, indicators indicatorimport.Lister,
+	now time.Time) (d Download, err error) {
 	transport, header, err := s.connection()
 	if err != nil {
 		return d, err
@@ -44,12 +47,13 @@ func (s Source) Download(ctx context.Context, etag string, cache *feed.Cache, no
 	d.List, err = feed.Source{
 		Location: s.Indicators, Format: s.Format, Column: s.Column, Client: &http.Client{Transport: watched}, Now: now,
 		MaxAge: s.MaxAge.Duration(), AllAttributes: s.AllAttributes, KeepAllowed: s.KeepAllowed, Cache: cache,
-	}.WithMarkings(label.ParseMarkings(new(fault.Fields), s.Markings)).WithHeader(header).Read(ctx)
+	}.WithMarkings(label.ParseMarkings(new(fault.Fields), s.Markings)).WithHeader(header).
+		WithStored(indicatorimport.Stored(ctx, indicators, s.Name)).Read(ctx)
 	switch {
 	case watched.isUnchanged:
 		return Download{IsUnchanged: true}, nil
 	case err != nil:
-		return Download{Pause: watched.pause}, err
+		return Download{Pause: watched.pause}, settingsError{cafile.WithRemedy(err, "ca_file")}
 	case len(d.Rejected) > len(d.Items)+d.Skipped: // such as an error page that names a domain
 		return d, fault.New(fault.Invalid, "%s has more invalid lines (%d) than values (%d); nothing was changed",
 			s.Location(), len(d.Rejected), len(d.Items)+d.Skipped)
@@ -62,6 +66,18 @@ func (s Source) Download(ctx context.Context, etag string, cache *feed.Cache, no
 	}
 	return d, err
 }
+
+// FlagsAsSettings replaces the flags of an import with the settings of a source.
+var FlagsAsSettings = strings.NewReplacer("--keep-allowed", "keep_allowed: true", "--all-attributes",
+	"all_attributes: true", "--max-age", "max_age", "--format ", "format: ", "with --column", "with the field column",
+	"--column", "column:")
+
+// settingsError is an error of an import that names the settings of a source instead of flags.
+type settingsError struct{ error }
+
+func (e settingsError) Error() string { return FlagsAsSettings.Replace(e.error.Error()) }
+
+func (e settingsError) Unwrap() error { return e.error }
 
 // watchedTransport makes requests conditional, and notes what the responses say about caching and pauses.
 type watchedTransport struct {

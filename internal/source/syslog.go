@@ -5,12 +5,14 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
 
+	"github.com/auroramesh/auroramesh/internal/kit/cafile"
 	"github.com/auroramesh/auroramesh/internal/source/syslog"
 	"github.com/auroramesh/auroramesh/shared/certfile"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -75,9 +77,11 @@ func (s Source) serverTLS(log *slog.Logger) (c *tls.Config, err error) {
 	// Most senders never read. If one closes its connection with an unread ticket, its system discards its last messages.
 	if c.SessionTicketsDisabled = true; s.ClientCAFile != "" {
 		c.ClientAuth = tls.RequireAndVerifyClientCert
-		c.ClientCAs, err = readAuthorities("client_ca_file", s.ClientCAFile)
+		if c.ClientCAs, err = cafile.Read(s.ClientCAFile); err != nil {
+			return nil, fmt.Errorf("reading client_ca_file: %w", err)
+		}
 	}
-	return c, err
+	return c, nil
 }
 
 // ConvertMessage converts a message of a syslog source.

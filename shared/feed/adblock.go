@@ -24,6 +24,21 @@ func isFilterRule(line string) bool {
 	return strings.ContainsAny(strings.TrimPrefix(line, "*."), "|^$*") || strings.IndexAny(line, "/.-_&?") == 0
 }
 
+// urlStartForm matches the scheme, which may be missing, and the host of a URL with a path.
+var urlStartForm = regexp.MustCompile(`^(h[tx]{2}ps?://)?\w[^\s/|^$*]*[./][^\s/|^$*]*/`)
+
+// ruleOptions matches the options at the end of a rule.
+var ruleOptions = regexp.MustCompile(`\$(~?(all|doc|document|script|image|important|third-party|3p|popup|badfilter|` +
+	`xmlhttprequest|subdocument|match-case|(domain|from|client)=[^,]*),?)+$`)
+
+// isPlainURL reports whether a line that has the signs of a rule is a URL nevertheless. In a list that consists mostly
+// of rules, it needs a scheme.
+func isPlainURL(line string, isMostlyFilter bool) bool {
+	start := urlStartForm.FindStringSubmatch(line)
+	isRule := strings.Contains(line, "^") || strings.HasSuffix(line, "|") || ruleOptions.MatchString(line)
+	return start != nil && !isRule && (start[1] != "" || !isMostlyFilter)
+}
+
 // addFilterRule adds the host or the URL that the rule of an ad blocker blocks.
 func (l *List) addFilterRule(s Source, e entry, line string) {
 	switch m := plainRule.FindStringSubmatch(line); {

@@ -2,6 +2,7 @@ package feed
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -102,16 +103,64 @@ func (t *table) chooseValues() (_ []int, err error) {
 	if len(main) == 0 && len(typed) == 1 && t.contents[typed[0]].hasReferences() {
 		for _, i := range others {
 			if c := t.contents[i]; i != typed[0] && 2*c.values > c.filled && !c.hasReferences() && !slices.Contains(marked, i) {
-				return nil, t.unsure(typed[0], i)
+				chosen, err := t.chooseStored(typed[0], i)
+				return withColumns(chosen, marked), err
 			}
+		}
+	}
+	if addresses, domains, ok := t.findProviders(typed); ok && len(main) == 0 {
+		if typed, err = t.keepStored(typed, addresses, domains); err != nil {
+			return nil, err
 		}
 	}
 	for _, chosen := range [][]int{main, typed, {t.column(valueColumns...)}} {
 		if len(chosen) > 0 && chosen[0] >= 0 {
-			return slices.Compact(slices.Sorted(slices.Values(slices.Concat(chosen, marked)))), nil
+			return withColumns(chosen, marked), nil
 		}
 	}
 	return nil, nil
+}
+
+func withColumns(columns, further []int) []int {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(columns, further))))
+}
+
+// networkColumn matches the name of a column that describes the network of an address.
+var networkColumn = regexp.MustCompile(
+	`(^|[_.-])(isp|asn?|as_?(name|number|org\w*)|autonomous_?system\w*|org|organi[sz]ation|provider|usage_?type|hoster|` +
+		`rdns|ptr|reverse(_?dns)?)($|[_.-])`)
+
+// findProviders finds a column of addresses and one of plain domains among the given ones, in a table that describes
+// the networks of its addresses. Such a domain is often that of the provider.
+func (t *table) findProviders(columns []int) (addresses, domains int, ok bool) {
+	addresses, domains = -1, -1
+	for _, i := range slices.Backward(columns) {
+		switch c := t.contents[i]; {
+		case c.first.kind == ipKind:
+			addresses = i
+		case c.first.kind == domainKind && c.marked == 0:
+			domains = i
+		}
+	}
+	return addresses, domains, addresses >= 0 && domains >= 0 && slices.ContainsFunc(t.names, networkColumn.MatchString)
+}
+
+// namedColumns returns the columns that [Source.Column] names, or nil if one of them does not exist.
+func (t *table) namedColumns() (columns []int) {
+	if i := t.column(columnName(t.source.Column)); i >= 0 && strings.Contains(t.source.Column, ",") {
+		return []int{i}
+	}
+	for name := range strings.SplitSeq(t.source.Column, ",") {
+		i := t.column(columnName(name))
+		if n, err := strconv.Atoi(name); err == nil && n >= 1 {
+			i = n - 1
+		}
+		if i < 0 {
+			return nil
+		}
+		columns = append(columns, i)
+	}
+	return columns
 }
 
 // chooseByContent returns the column whose values agree best with the column of types, or else the one with the most
@@ -132,13 +181,13 @@ func (t *table) chooseByContent(columns, marked []int) ([]int, error) {
 	for _, i := range columns[1:] {
 		isClose := t.contents[i].values > 0 && 5*scores[i] >= 4*scores[best]
 		if isClose && !slices.Contains(marked, i) && !slices.Contains(marked, best) {
-			return nil, t.unsure(best, i)
+			return t.chooseStored(best, i)
 		}
 	}
 	// The link to a report follows its values. These can look worse, if they share a host or have placeholders.
 	if i := slices.IndexFunc(t.contents, columnContent.hasLinks); t.contents[best].hasLinks() && i < best &&
 		t.kindOf(t.name(i)) != contextKind && !slices.Contains(marked, best) {
-		return nil, t.unsure(i, best)
+		return t.chooseStored(i, best)
 	}
 	return []int{best}, nil
 }
@@ -182,14 +231,11 @@ func (t *table) findColumns() error {
 			t.kind = i
 		}
 	}
-	if n, err := strconv.Atoi(s.Column); err == nil && n >= 1 {
-		t.values = []int{n - 1}
-	} else if i := t.column(columnName(s.Column)); s.Column != "" && i >= 0 {
-		t.values = []int{i}
-	} else if s.Column == "" {
-		if t.values, err = t.chooseValues(); err != nil {
-			return err
-		}
+	var err error
+	if s.Column != "" {
+		t.values = t.namedColumns()
+	} else if t.values, err = t.chooseValues(); err != nil {
+		return err
 	}
 	if len(t.values) == 0 {
 		return fault.New(fault.Invalid,

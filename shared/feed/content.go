@@ -3,15 +3,12 @@ package feed
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"io"
 	"regexp"
 	"slices"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/encoding/unicode"
-
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -35,10 +32,9 @@ type content struct {
 	head   []byte // the first block
 
 	r           io.Reader
-	utf16       *limitedReader // has the bytes of a text in UTF-16, or is nil
-	block, rest []byte         // converted but unread, and not converted yet
-	lines       int            // line ends in all converted blocks
-	err         error          // Read repeats it, because a decoder of JSON can ignore it once
+	block, rest []byte // converted but unread, and not converted yet
+	lines       int    // line ends in all converted blocks
+	err         error  // Read repeats it, because a decoder of JSON can ignore it once
 	hasEnded    bool
 	usesCR      bool
 }
@@ -46,7 +42,7 @@ type content struct {
 // newContent returns an error for binary data and for a web page, which a server sends instead of the list if it wants
 // a sign-in.
 func (s Source) newContent(packed io.Reader) (*content, error) {
-	const useList = "use text, CSV, MISP or STIX, also in gzip or ZIP"
+	const useList = "use text, CSV, MISP or STIX, also in gzip, bzip2, zstd or ZIP"
 	r, name, err := s.unpack(s.limited(packed, maxFile, "bytes"))
 	if err != nil {
 		return nil, err
@@ -55,16 +51,13 @@ func (s Source) newContent(packed io.Reader) (*content, error) {
 	if err != nil {
 		return nil, s.readError(err)
 	}
-	limited := s.limited(r, maxFile, "bytes")
-	c := &content{source: s, name: name, r: limited}
-	if order := utf16Order(start); order != nil {
-		decoder := unicode.UTF16(unicode.Endianness(order == binary.LittleEndian), unicode.IgnoreBOM).NewDecoder()
-		c.r, c.utf16 = decoder.Reader(limited), limited
+	if err := textfile.Check(start); err != nil {
+		return nil, fault.New(fault.Invalid, "%s: %v", s.Name(), err)
 	}
+	c := &content{source: s, name: name, r: textfile.NewReader(s.limited(r, maxFile, "bytes"))}
 	if err := c.fill(); err != nil {
 		return nil, err
 	}
-	c.block = bytes.TrimPrefix(c.block, []byte("\uFEFF"))
 	c.head = c.block
 	switch start := c.head[:min(len(c.head), sniffLength)]; {
 	case bytes.HasPrefix(start, []byte("%PDF")):
@@ -86,8 +79,8 @@ func (c *content) fill() error {
 	if err != nil {
 		return c.source.readError(err)
 	}
-	if c.hasEnded = n < blockSize; c.hasEnded && c.utf16 != nil && c.utf16.size%2 != 0 {
-		return fault.New(fault.Invalid, "%s is incomplete: it ends inside a character of UTF-16", c.source.Name())
+	if c.hasEnded = n < blockSize; c.hasEnded && bytes.HasSuffix(buffer.Bytes(), []byte(string(utf8.RuneError))) {
+		return fault.New(fault.Invalid, "%s is incomplete: it ends inside a character", c.source.Name())
 	}
 	data := buffer.Bytes()
 	if c.usesCR || c.lines == 0 && bytes.IndexByte(data, '\n') < 0 && bytes.IndexByte(data, '\r') >= 0 {
@@ -147,31 +140,5 @@ func cleanText(data []byte) []byte {
 	if bytes.IndexByte(data, '\x1b') >= 0 {
 		data = colourCode.ReplaceAll(data, nil)
 	}
-	if utf8.Valid(data) {
-		return data
-	}
-	var text []byte
-	for len(data) > 0 {
-		r, size := utf8.DecodeRune(data)
-		if r == utf8.RuneError && size == 1 {
-			r = charmap.Windows1252.DecodeByte(data[0])
-		}
-		text, data = utf8.AppendRune(text, r), data[size:]
-	}
-	return text
-}
-
-// utf16Order returns the byte order of a text that begins with a byte order mark or with two ASCII characters in
-// UTF-16, and otherwise nil.
-func utf16Order(data []byte) binary.ByteOrder {
-	if len(data) < 4 {
-		return nil
-	}
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		first, second := order.Uint16(data), order.Uint16(data[2:])
-		if first == 0xFEFF || min(first, second) >= '\t' && max(first, second) < utf8.RuneSelf {
-			return order
-		}
-	}
-	return nil
+	return textfile.Repair(data)
 }

@@ -63,9 +63,10 @@ func parseEnd(text string, ofColumn dayOrder) (time.Time, bool) {
 	if strings.IndexAny(text, "/.") == len("2006") {
 		text = strings.Replace(text, text[4:5], "-", 2)
 	}
-	for _, layout := range []string{
-		"2006-1-2", "20060102", "2 Jan 2006", "Jan 2, 2006", "2-Jan-2006", "2-Jan-06", "2 January 2006", "January 2, 2006",
-	} {
+	if end, ok := period.EndOfDay(text); ok {
+		return end, true
+	}
+	for _, layout := range []string{"20060102", "2-Jan-06"} {
 		if day, err := time.Parse(layout, text); err == nil {
 			return period.EndOfDay(day.Format(time.DateOnly))
 		}

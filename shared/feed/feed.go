@@ -57,6 +57,8 @@ type List struct {
 	Damaged []Item
 	// Old is the number of IP addresses that the source last changed more than a year ago.
 	Old int
+	// Warnings name values that were read, but may not be meant as indicators.
+	Warnings []string
 }
 
 // Omission counts the parts of a source that were left out for one reason. First is the place of the first one.
@@ -128,7 +130,7 @@ type Source struct {
 	Stdin    io.Reader
 	// Format is one of [Formats]. If it is empty, the content decides.
 	Format         string
-	Column         string // of the values in a CSV file; a name or a number from 1
+	Column         string // of the values in a CSV file; a name or a number from 1, or several with commas
 	User, Password string // for the URL
 	Client         *http.Client
 	Now            time.Time
@@ -143,6 +145,7 @@ type Source struct {
 	// These are pointers, so that sources stay comparable.
 	markings *label.Markings
 	header   *http.Header
+	stored   *StoredValues
 	usage    *usage // of the present call of Read
 }
 
@@ -294,6 +297,8 @@ func (l *List) add(s Source, e entry, values []value) {
 		switch {
 		case isAddress && isPlaceholder(v.text):
 			l.reject(e.where, v.text, "not the address of a particular host or network")
+		case v.kind == fileKind && isPattern(v.text):
+			l.skip(e.where, patterns)
 		case s.isTooOld(e.changed):
 			l.skipEnded(e.where, oldValues)
 		default:

@@ -153,8 +153,11 @@ func TestArchivesAndEncodingsAreUnpacked(t *testing.T) {
 	_, _ = compressed.Write([]byte("a.example\n"))
 	_, _ = archive.Close(), compressed.Close()
 	utf16 := strings.Join(strings.Split("a.example\r\n", ""), "\x00") + "\x00"
-	for _, text := range []string{zipped.String(), gzipped.String(), "\xff\xfe" + utf16, utf16, "a.example caf\xe9"} {
+	for _, text := range []string{zipped.String(), gzipped.String(), "\xff\xfe" + utf16, "a.example caf\xe9"} {
 		expectValues(t, feed.Source{}, [][2]string{{text, "a.example"}})
+	}
+	if got := readWith(t, utf16, "", ""); !strings.Contains(got, "without a byte order mark") {
+		t.Errorf("UTF-16 without a mark: got %s", got)
 	}
 }
 

@@ -41,22 +41,30 @@ type textReader struct {
 	list   List
 	zone   zone
 	// isReport is set if the text defangs values or has references. Its plain links are then probably harmless.
-	isReport     bool
-	namesFiles   bool           // it has hashes or names of programs
-	isFilter     bool           // it has rules of an ad blocker
-	sentences    int            // lines with several words and no value
-	firstFile    string         // the place of the first file name
-	inReferences bool           // the last heading announced references
-	tlp          federation.TLP // from a line without values; it applies to the whole text
+	isReport       bool
+	namesFiles     bool           // it has hashes or names of programs
+	isFilter       bool           // it has rules of an ad blocker
+	isMostlyFilter bool           // most of its lines are such rules
+	separator      string         // see [findSeparator]
+	sentences      int            // lines with several words and no value
+	firstFile      string         // the place of the first file name
+	inReferences   bool           // the last heading announced references
+	tlp            federation.TLP // from a line without values; it applies to the whole text
 }
 
 // readText reads the values in the lines of a text.
 func (s Source) readText(c *content) (List, error) {
 	r := textReader{source: s}
 	err := c.eachBlock(func(lines []byte, first int) ([]byte, error) {
-		r.isFilter = r.isFilter || adBlockRule.Match(lines)
-		return nil, r.readLines(strings.Split(string(lines), "\n"), first)
+		all, rules := strings.Split(string(lines), "\n"), len(adBlockRule.FindAllIndex(lines, -1))
+		r.isFilter = r.isFilter || rules > 0
+		r.isMostlyFilter = r.isMostlyFilter || 2*rules >= len(all)-1 || strings.HasPrefix(all[0], "[Adblock")
+		if r.separator == "" && !r.isFilter {
+			r.separator = findSeparator(all)
+		}
+		return nil, r.readLines(all, first)
 	})
+	r.omitLikePatterns()
 	if r.sentences >= notesFrom {
 		r.omitFiles()
 	}
@@ -116,6 +124,21 @@ func (r *textReader) omitFiles() {
 	}
 }
 
+// omitLikePatterns removes the paths if most of them were regular expressions. The others only lack the signs of one.
+func (r *textReader) omitLikePatterns() {
+	i := slices.IndexFunc(r.list.Omitted, func(o Omission) bool { return o.What == patterns })
+	if i < 0 {
+		return
+	}
+	others := slices.DeleteFunc(slices.Clone(r.list.Items), func(i Item) bool { return i.Type == fileKind })
+	if paths := len(r.list.Items) - len(others); paths < r.list.Omitted[i].Count {
+		for range paths {
+			r.list.skip(r.firstFile, patterns)
+		}
+		r.list.Items = others
+	}
+}
+
 // isWrapped reports whether the query of a URL continues on the next line.
 func isWrapped(line, next string) bool {
 	return strings.ContainsAny(line[len(line)-1:], "?&") && strings.Contains(line, "//") &&
@@ -147,7 +170,7 @@ func (r *textReader) readLine(where, line string) {
 		}
 		return
 	}
-	if r.isFilter && isFilterRule(line) {
+	if r.isFilter && isFilterRule(line) && !isPlainURL(line, r.isMostlyFilter) {
 		r.list.addFilterRule(r.source, e, line)
 		return
 	}
@@ -160,6 +183,7 @@ func (r *textReader) readLine(where, line string) {
 		r.list.addCell(r.source, e, ipKind, text)
 		return
 	}
+	text = withTabs(text, r.separator)
 	s := r.scanLine(text)
 	if s.isFirst && len(s.values) == 1 && s.values[0].kind == urlKind && s.inNotes == 0 && !r.isReport &&
 		strings.Contains(text, " ") && !strings.HasSuffix(s.values[0].text, "/") && isOneURL(text) {

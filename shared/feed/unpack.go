@@ -3,32 +3,36 @@ package feed
 import (
 	"archive/zip"
 	"bytes"
-	"compress/gzip"
 	"fmt"
 	"io"
 	"regexp"
 	"slices"
-	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/kit/compression"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
 // accompanyingFile matches the files of an archive that are not the list.
 var accompanyingFile = regexp.MustCompile(`(?i)/$|(^|/)(__MACOSX/|\.|readme|licen[sc]e)`)
 
-// unpack returns the content and the name of the file in a gzip or ZIP archive. It returns other data and their name
-// unchanged.
+// compressedSuffix matches the extension of a compressed file.
+var compressedSuffix = regexp.MustCompile(`\.(gz|bz2|zst)$`)
+
+// unpack returns the content and the name of a compressed file, or of the file in a ZIP archive. It returns other data
+// and their name unchanged.
 func (s Source) unpack(packed io.Reader) (r io.Reader, name string, err error) {
 	damaged := func(err error) error { return fault.New(fault.Invalid, "%s is a damaged archive: %v", s.Name(), err) }
-	switch start, packed, err := peek(packed); {
-	case err != nil:
+	start, packed, err := peek(packed)
+	if err != nil {
 		return nil, "", s.readError(err)
-	case bytes.HasPrefix(start, []byte("\x1f\x8b")):
-		if r, err = gzip.NewReader(packed); err != nil {
+	}
+	switch format, _ := compression.Detect(start); {
+	case format.Memory > 0:
+		if r, err = format.NewReader(packed, compression.SmallWindow); err != nil {
 			return nil, "", damaged(err)
 		}
-		return r, strings.TrimSuffix(s.path(), ".gz"), nil
-	case bytes.HasPrefix(start, []byte("PK\x03\x04")):
+		return r, compressedSuffix.ReplaceAllString(s.path(), ""), nil
+	case format.Name == "ZIP":
 		data, err := io.ReadAll(s.limited(packed, maxZIP, "bytes as a ZIP archive"))
 		if err != nil {
 			return nil, "", s.readError(err)
@@ -51,9 +55,9 @@ func (s Source) unpack(packed io.Reader) (r io.Reader, name string, err error) {
 	}
 }
 
-// peek returns the first four bytes of r, and a reader for all of it.
+// peek returns the first bytes of r, and a reader for all of it.
 func peek(r io.Reader) (start []byte, whole io.Reader, err error) {
-	start, err = io.ReadAll(io.LimitReader(r, 4))
+	start, err = io.ReadAll(io.LimitReader(r, compression.HeadSize))
 	return start, io.MultiReader(bytes.NewReader(start), r), err
 }
 

@@ -17,6 +17,7 @@ import (
 const (
 	endedValues = "values whose end has passed"
 	oldValues   = "values that are older than --max-age"
+	patterns    = "regular expressions for paths"
 	unknownType = "of a type that alerts do not contain"
 )
 
@@ -46,6 +47,8 @@ func (v value) hasFixedForm() bool {
 
 var (
 	defanging = regexp.MustCompile(`(?i)[\[({](\.|dot|@|at|:|://)[\])}]|\bhxxps?\b`)
+	// halfDefanged matches a dot with only one of its brackets.
+	halfDefanged = regexp.MustCompile(`(\w)(?:\[\.|\.\])\b`)
 	// fieldSeparator matches what separates a value from its note, or the cells of a table in a text.
 	fieldSeparator = regexp.MustCompile(`\t|\s{2,}|\s(?:[-–—=|;]+|<-+|[-=]+>|//)\s|[,;:|]\s|\s[(|]`)
 	fileExtension  = regexp.MustCompile(`\.[A-Za-z][A-Za-z0-9]{1,4}$`)
@@ -59,6 +62,9 @@ var (
 
 // readValue reads a text that is exactly one value.
 func readValue(kind, text string) (v value, ok bool) {
+	if strings.ContainsAny(text, "[]") && !strings.Contains(text, `\`) {
+		text = halfDefanged.ReplaceAllString(text, "$1[.]")
+	}
 	v.kind, v.text, ok = federation.ReadIndicator(kind, text)
 	v.isDefanged = strings.ContainsAny(text, "[({xX") && defanging.MatchString(text)
 	if !ok && kind == "" && (v.isDefanged || slices.Contains(overlayDomains, path.Ext(text))) {
@@ -134,7 +140,8 @@ func scanText(text string) (s scan) {
 // readName reads a value without a fixed form at the beginning of a text: a path, a file name, a registry key, a user
 // agent, a CVE or a technique.
 func readName(text string) (value, bool) {
-	if v, ok := readValue("", text); ok && v.kind == string(federation.UserAgent) {
+	agent, _, _ := strings.Cut(text, "\t")
+	if v, ok := readValue("", agent); ok && v.kind == string(federation.UserAgent) {
 		return v, true
 	}
 	for _, at := range fieldSeparator.FindAllStringIndex(text, -1) {
@@ -159,6 +166,11 @@ func readCell(kind, text string) []value {
 	text = strings.TrimSpace(text)
 	if networks, isRange := readRange(text); isRange && !strings.Contains(text, "\n") {
 		return networks
+	}
+	if kind == urlKind && !strings.ContainsAny(text, "/?") { // a column of URLs can have hosts
+		if v, ok := readValue("", text); ok && (v.kind == domainKind || v.kind == ipKind) {
+			return []value{v}
+		}
 	}
 	typed, isTyped := value{}, false
 	if kind != "" {
@@ -185,10 +197,25 @@ func readCell(kind, text string) []value {
 	case len(s.values) > 0 || kind != "":
 		return s.values
 	}
+	if first, _, _ := strings.Cut(text, "  "); !strings.ContainsAny(first, `\/`) {
+		text = strings.Join(strings.Fields(text), " ") // two spaces in a cell do not end the program of a command
+	}
 	if v, ok := readName(text); ok {
 		return []value{v}
 	}
 	return nil
+}
+
+var (
+	// escapedText matches a text in which each backslash escapes a character, as in a regular expression.
+	escapedText = regexp.MustCompile(`^([^\\]|\\[^A-Za-z0-9]|\\[dsw])*$`)
+	// patternSign matches an escaped dot, a repetition, a range of characters or the end of a text.
+	patternSign = regexp.MustCompile(`(^|[^\\])(\\\\)*\\\.|\.[*+]|[\])][*+?{]|\[(\^|\w-\w)|\(\w+\|\w|\\\\.*\$($|;)`)
+)
+
+// isPattern reports whether a path is a regular expression. No alert would match it.
+func isPattern(path string) bool {
+	return strings.Contains(path, `\`) && escapedText.MatchString(path) && patternSign.MatchString(path)
 }
 
 // isOneURL reports whether a cell is a URL without a note. Spaces belong to the URL if they are in the name of a file.

@@ -23,14 +23,20 @@ func Parse(text string, limit time.Duration) (d time.Duration, ok bool) {
 	return d, err == nil && 0 < d && d <= limit
 }
 
-// EndOfDay returns the last second, in UTC, of a day such as 2027-01-31, so that a period until this day includes it.
-// ok is false for any other text.
+// dayLayouts are the notations of a day that mean the same in each country.
+var dayLayouts = []string{
+	"2006-1-2", "2006/1/2", "2006.1.2", "2 Jan 2006", "Jan 2, 2006", "2-Jan-2006", "2 January 2006", "January 2, 2006",
+}
+
+// EndOfDay returns the last second, in UTC, of a day such as 2027-01-31 or 31 Jan 2027, so that a period until this day
+// includes it. ok is false for any other text.
 func EndOfDay(text string) (end time.Time, ok bool) {
-	day, err := time.Parse(time.DateOnly, text)
-	if err != nil {
-		return time.Time{}, false
+	for _, layout := range dayLayouts {
+		if day, err := time.Parse(layout, text); err == nil {
+			return day.AddDate(0, 0, 1).Add(-time.Second), true
+		}
 	}
-	return day.AddDate(0, 0, 1).Add(-time.Second), true
+	return time.Time{}, false
 }
 
 // ParseEnd returns the end of a period that is given as a day (see [EndOfDay]) or as a time in RFC 3339. ok is false

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
+	"github.com/auroramesh/auroramesh/internal/kit/compression"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/feed"
@@ -43,7 +44,7 @@ func Encode(items []ask.IndicatorInput) ([]byte, error) {
 // Decode reads and validates a file with one item per line, which may be compressed with gzip. It returns an error if
 // the file is empty, damaged or too large, because importing a part of a list would withdraw the rest.
 func Decode(r io.Reader) ([]ask.IndicatorInput, error) {
-	plain, err := decompress(r)
+	plain, _, err := compression.Gunzip(r)
 	if err != nil {
 		return nil, readError(err)
 	}
@@ -77,18 +78,6 @@ func Decode(r io.Reader) ([]ask.IndicatorInput, error) {
 		return nil, badfield.Error(invalidFile, "sha256", "an empty file", "a file with at least one value")
 	}
 	return items, nil
-}
-
-// decompress returns the content of r, whether it is compressed with gzip or not.
-func decompress(r io.Reader) (io.Reader, error) {
-	buffered := bufio.NewReader(r)
-	switch start, err := buffered.Peek(2); {
-	case err != nil && !errors.Is(err, io.EOF):
-		return nil, err
-	case string(start) == "\x1f\x8b":
-		return gzip.NewReader(buffered)
-	}
-	return buffered, nil
 }
 
 // readError returns an Invalid error for a failure of gzip, and an error of the site unchanged.

@@ -98,7 +98,7 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 			gone[key{was.Type, was.Value}] = true
 		}
 	}
-	if err := eachActive(ctx, site, n.List, compare); err != nil {
+	if err := eachImported(ctx, site.Indicators, n.List, federation.IndicatorsActive, compare); err != nil {
 		return Plan{}, err
 	}
 	if s, ok := site.(SharingSite); ok {
@@ -106,7 +106,13 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 			return Plan{}, err
 		}
 	}
-	needsConfirm := len(gone) >= guardFrom && 2*len(gone) > before && !n.Confirm
+	missing := 0
+	for k := range gone {
+		if !isCorrected(k, index) {
+			missing++
+		}
+	}
+	needsConfirm := missing >= guardFrom && 2*missing > before && !n.Confirm
 	if needsConfirm && !n.DryRun {
 		return Plan{}, fault.New(fault.Conflict,
 			"the import would withdraw %d of the %d values of the list; nothing was changed. If that is right, %s",
@@ -178,12 +184,13 @@ func distinct(items []ask.IndicatorInput) (all []ask.IndicatorInput, index map[k
 	return all, index, nil
 }
 
-// eachActive calls visit for each active indicator that the site has imported from a list.
-func eachActive(ctx context.Context, site Site, list string, visit func(federation.Indicator)) error {
+// eachImported calls visit for each indicator in a state that the site has imported from a list.
+func eachImported(ctx context.Context, indicators Lister, list string, state federation.IndicatorState,
+	visit func(federation.Indicator)) error {
 	after := time.Unix(0, 0)
 	for {
-		page, err := site.Indicators(ctx, federation.IndicatorQuery{
-			Page: ask.Page{Limit: ask.MaxLimit}, List: list, Site: federation.OriginLocal, After: &after,
+		page, err := indicators(ctx, federation.IndicatorQuery{
+			Page: ask.Page{Limit: ask.MaxLimit}, List: list, Site: federation.OriginLocal, After: &after, State: state,
 		})
 		if err != nil {
 			return err

@@ -208,3 +208,22 @@ func TestLongImportComparesOnceAndCountsChangesOfLostResponses(t *testing.T) {
 		t.Errorf("%d comparisons, %d added, %d withdrawn, %d active", comparisons, added, withdrawn, len(s.active))
 	}
 }
+
+func TestCorrectedValuesNeedNoConfirmation(t *testing.T) {
+	for _, forms := range [][2]string{
+		{"http://bad-%d.example", "bad-%d.example"}, {"https://bad.example/%d%%7CNote", "https://bad.example/%d"},
+	} {
+		var garbled, corrected []ask.IndicatorInput
+		for i := range 20 {
+			garbled = append(garbled, ask.IndicatorInput{Value: fmt.Sprintf(forms[0], i)})
+			corrected = append(corrected, ask.IndicatorInput{Value: fmt.Sprintf(forms[1], i)})
+		}
+		s := siteWith(t, garbled)
+		if _, err := s.importBatch(t, ask.IndicatorImport{Items: addresses(0, 20)}, noon); !fault.Is(err, fault.Conflict) {
+			t.Errorf("%s: other values give %v", forms[0], err)
+		}
+		if r, err := s.importBatch(t, ask.IndicatorImport{Items: corrected}, noon); err != nil || r.Added != 20 {
+			t.Errorf("%s: got %+v, %v", forms[0], r, err)
+		}
+	}
+}

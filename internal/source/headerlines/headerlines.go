@@ -11,7 +11,7 @@ import (
 // Add adds the headers in a text to h. It reports whether each line is a header or empty.
 func Add(h http.Header, text string) bool {
 	isValid := true
-	for line := range strings.Lines(strings.TrimPrefix(text, "\uFEFF")) {
+	for line := range strings.Lines(text) {
 		name, value, ok := strings.Cut(strings.TrimSpace(line), ":")
 		switch value = strings.TrimSpace(value); {
 		case !ok && name == "":

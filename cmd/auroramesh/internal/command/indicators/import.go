@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,8 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/internal/indicator/indicatorimport"
+	"github.com/auroramesh/auroramesh/internal/kit/cafile"
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/internal/source/headerlines"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
@@ -29,7 +30,7 @@ type importCmd struct {
 	Source          string   `arg:"" help:"File, folder or URL: text, CSV, JSON Lines, a MISP feed or event, a STIX bundle, or a TAXII 2.1 collection. - is standard input."`
 	Name            string   `name:"list" required:"" placeholder:"NAME" help:"Name of the list. The next import with this name withdraws the values that are missing."`
 	Format          string   `placeholder:"WORD" help:"Format, if it is not recognised: text, csv, misp, stix or taxii."`
-	Column          string   `placeholder:"NAME" help:"Column of a CSV file with the values: its name or its number. Default: a column such as value or indicator, or else all columns such as domain and ip, or else the column with clearly the most values. Columns of hashes or defanged values count too."`
+	Column          string   `placeholder:"NAME" help:"Column of a CSV file with the values: its name or its number, or several with commas. Default: a column such as value or indicator, or else all columns such as domain and ip, or else the column with clearly the most values. Columns of hashes or defanged values count too. If two columns fit, the stored values of the list decide."`
 	Until           string   `placeholder:"TIME" help:"End for values without one, also for active ones, for example 30d (default: by type, as for indicators add)."`
 	TLP             string   `name:"tlp" placeholder:"WORD" help:"Label for values without one (default: the stored label, or amber)."`
 	Marking         []string `sep:"none" placeholder:"MARKING=LABEL" help:"Label for a marking that is unknown, or none if it restricts nothing."`
@@ -37,6 +38,7 @@ type importCmd struct {
 	Password        string   `env:"AURORAMESH_IMPORT_PASSWORD" placeholder:"TEXT" help:"Password for the URL (${env})."`
 	Token           string   `env:"AURORAMESH_IMPORT_TOKEN" placeholder:"TEXT" help:"Bearer token for the URL (${env})."`
 	Header          []string `env:"AURORAMESH_IMPORT_HEADER" sep:"none" placeholder:"NAME:VALUE" help:"Header for the URL, or @FILE with one header per line (${env})."`
+	CAFile          string   `name:"ca-file" placeholder:"FILE" help:"PEM file with the authority of the certificate of the URL (default: those of the system)."`
 	MaxAge          string   `placeholder:"AGE" help:"Skip the values that the source last changed or saw longer ago, for example 180d. Without it, the import warns of addresses older than a year."`
 	AllAttributes   bool     `help:"Also import the attributes of MISP that lack to_ids."`
 	KeepAllowed     bool     `help:"Also import the rows with a word such as allowed or benign, for example those of a log."`
@@ -84,18 +86,24 @@ func (c *importCmd) Run(ctx context.Context, env *program.Env, client *apiclient
 		wrong.Add("max-age", c.MaxAge, "an age such as 12h or 180d")
 	}
 	header := c.header(&wrong)
+	transport, err := cafile.Transport(c.CAFile)
+	if err != nil {
+		wrong.Add("ca-file", c.CAFile, "a file with a certificate in PEM: "+err.Error())
+	}
 	if err := wrong.Err("the flags are not valid"); err != nil {
 		return err
 	}
+	defer transport.CloseIdleConnections()
 	readCtx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	source := feed.Source{
 		Location: c.Source, Stdin: env.In, Format: c.Format, Column: c.Column, User: c.User, Password: c.Password,
-		Client: http.DefaultClient, Now: now, MaxAge: maxAge, AllAttributes: c.AllAttributes, KeepAllowed: c.KeepAllowed,
-	}.WithMarkings(markings).WithHeader(header)
+		Client: &http.Client{Transport: transport}, Now: now, MaxAge: maxAge,
+		AllAttributes: c.AllAttributes, KeepAllowed: c.KeepAllowed,
+	}.WithMarkings(markings).WithHeader(header).WithStored(indicatorimport.Stored(ctx, client.Indicators, c.Name))
 	list, err := source.Read(readCtx)
 	if err != nil {
-		return fmt.Errorf("%w; nothing was changed", err)
+		return fmt.Errorf("%w; nothing was changed", cafile.WithRemedy(err, "--ca-file"))
 	}
 	if err := rejectedValues(env.Err, list.Rejected); err != nil {
 		return err
@@ -158,9 +166,9 @@ func (c *importCmd) header(wrong *fault.Fields) http.Header {
 	var lines []string
 	for _, text := range c.Header {
 		if name, ok := strings.CutPrefix(text, "@"); ok {
-			data, err := os.ReadFile(name)
+			data, err := textfile.Read(name)
 			if err != nil {
-				wrong.Add("header", text, "a file that can be read")
+				wrong.Add("header", text, "a file that can be read: "+err.Error())
 			}
 			text = string(data)
 		}
@@ -181,6 +189,7 @@ func (c *importCmd) warn(w io.Writer, list feed.List) {
 	for _, o := range list.Omitted {
 		fmt.Fprintf(w, "left out: %s: %d, first at %s\n", o.What, o.Count, output.Short(o.First, 80))
 	}
+	output.WriteWarnings(w, list.Warnings...)
 	for _, marking := range list.Unresolved {
 		fmt.Fprintln(w, "auroramesh:", label.Warning(output.Short(marking, 100)))
 	}

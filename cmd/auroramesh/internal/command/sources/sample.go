@@ -16,6 +16,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/internal/source"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/sensor"
@@ -194,7 +195,10 @@ func (s *sample) finish() error {
 
 // testList shows the first values of a list of indicators.
 func (c *testCmd) testList(ctx context.Context, env *program.Env, src source.Source) error {
-	d, err := src.Download(ctx, "", nil, time.Now())
+	withoutSite := func(context.Context, federation.IndicatorQuery) (ask.List[federation.Indicator], error) {
+		return ask.List[federation.Indicator]{}, errors.New("only the site has them, so see `auroramesh sources`")
+	}
+	d, err := src.Download(ctx, "", nil, withoutSite, time.Now())
 	for _, r := range d.Rejected[:min(len(d.Rejected), c.Records)] {
 		fmt.Fprintf(env.Err, "%s: %s is %s\n", output.Plain(r.Where), output.Short(r.Value, 80), output.Plain(r.Why))
 	}
