@@ -18,6 +18,8 @@ type cursor struct {
 	Of string `json:"of"`
 	// Mark is the position in a log.
 	Mark logfile.Mark `json:"mark,omitzero"`
+	// Folder has the positions in the files of a folder or a wildcard.
+	Folder logfile.Progress `json:"folder,omitzero"`
 	// Position is that of a poll. For a list, its field Covered is the time of the last import.
 	poll.Position
 	ETag string `json:"etag,omitempty"` // of the imported list

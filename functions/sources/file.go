@@ -23,6 +23,9 @@ func (w *worker) follow(ctx context.Context, c cursor) error {
 	if err != nil {
 		return err
 	}
+	if folder, ok := logfile.FolderAt(w.File); ok {
+		return w.followFolder(ctx, folder, o, c)
+	}
 	if err := w.CheckFiles(); err != nil {
 		return err
 	}
@@ -63,19 +66,7 @@ func (w *worker) readFile(ctx context.Context, f *logfile.File, o sensor.Options
 	// An error in the file comes at once, and the problem must then stay. So only a record or a wait ends the problem.
 	waiting := time.AfterFunc(2*followInterval, func() { w.setProblem(nil) })
 	defer waiting.Stop()
-	var broken error // it is set before Collect returns without an error
-	records := func(yield func(record) bool) {
-		broken = function.CatchPanic(func() error { // Collect runs this in a goroutine of its own
-			for r, err := range f.Records(o) {
-				where := filepath.Base(f.Name) + ", line " + strconv.Itoa(r.Line)
-				if err != nil || !yield(record{Record: r, where: where}) {
-					return err
-				}
-			}
-			return nil
-		})
-	}
-	err := raisebatch.Collect(ctx, records, func(batch []record) error {
+	broken, err := collect(ctx, f, o, func(batch []record) error {
 		waiting.Stop()
 		if _, err := w.raise(ctx, batch); err != nil {
 			return err
@@ -92,6 +83,26 @@ func (w *worker) readFile(ctx context.Context, f *logfile.File, o sensor.Options
 		return nil
 	}
 	return fmt.Errorf("%s: %w", f.Name, broken)
+}
+
+// collect passes the records of a file to store in batches. broken is the reason why its rest cannot be read.
+func collect(ctx context.Context, f *logfile.File, o sensor.Options, store func([]record) error) (broken, err error) {
+	var errRead error // it is set before Collect returns without an error
+	records := func(yield func(record) bool) {
+		errRead = function.CatchPanic(func() error { // Collect runs this in a goroutine of its own
+			for r, err := range f.Records(o) {
+				where := filepath.Base(f.Name) + ", line " + strconv.Itoa(r.Line)
+				if err != nil || !yield(record{Record: r, where: where}) {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	if err := raisebatch.Collect(ctx, records, store); err != nil {
+		return nil, err
+	}
+	return errRead, nil
 }
 
 // noteGap reports a part of a log that cannot be read.

@@ -77,9 +77,6 @@ func (s *Source) check(wrong *fault.Fields, dir string) {
 			wrong.Add("tlp", text, federation.TLPForm)
 		}
 	}
-	if strings.Contains(s.File, "*") {
-		wrong.Add("file", s.File, "the path of one log, without wildcards; its rotated files are found without them")
-	}
 	if (s.User == "") != (s.PasswordFile == "") {
 		wrong.Add("password_file", "", "is required together with user")
 	}

@@ -30,7 +30,6 @@ func TestReadNamesFieldValueAndWhatIsAllowed(t *testing.T) {
 		"{name: a, file: a, timezone: Berlin}":   `timezone "Berlin": use a time zone such as Europe/Berlin`,
 		"{name: a, file: a, silent_after: 60}":   `silent_after "60": use a duration from 1s to 365d`,
 		"{name: a, file: a}, {name: b, file: a}": "use another file than the source a",
-		"{name: a, file: 'logs/*.json'}":         "without wildcards",
 		"{name: a, file: a, min_severity: hgh}":  `min_severity "hgh": use critical`,
 		"{name: a, file: a, exclude: ['']}":      "exclude: must have no blank text",
 		"{name: a, path: a}":                     "sources[0].path: is unknown: use name, file,",

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/source/logfile"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -28,14 +29,18 @@ func (s Source) CheckFiles() (err error) {
 	return err
 }
 
-// checkLog returns an error unless path is a regular file that can be read. Opening a pipe would block.
+// checkLog returns an error unless path names a regular file or a folder that can be read. Opening a pipe would block.
 func checkLog(path string) error {
+	if folder, ok := logfile.FolderAt(path); ok {
+		_, err := folder.List()
+		return err
+	}
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
 	if !info.Mode().IsRegular() {
-		return fmt.Errorf("%s is not a regular file: name the current file of one log", path)
+		return fmt.Errorf("%s is not a regular file: name the current file of a log, a folder or a wildcard", path)
 	}
 	f, err := os.Open(path)
 	if err != nil {

@@ -3,9 +3,11 @@ package source
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/source/logfile"
 	"github.com/auroramesh/auroramesh/internal/source/poll"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/sensor"
@@ -27,7 +29,24 @@ func (s Source) Sample(ctx context.Context, o sensor.Options, now func() time.Ti
 			})
 		return err
 	}
-	f, err := os.Open(s.File)
+	folder, ok := logfile.FolderAt(s.File)
+	if !ok {
+		return sampleFile(ctx, s.File, o, add)
+	}
+	all, err := folder.List()
+	if err == nil && len(all) == 0 {
+		return fmt.Errorf("%s has no file with content yet", s.File)
+	}
+	for _, e := range all {
+		if err := sampleFile(ctx, e.Path, o, add); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+func sampleFile(ctx context.Context, path string, o sensor.Options, add func(sensor.Record) error) error {
+	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}

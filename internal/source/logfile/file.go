@@ -30,6 +30,7 @@ type File struct {
 	part     *part
 	unpacked io.Reader // the content of a compressed part
 	offset   int64
+	end      int64       // the offset at which reading stops; 0: none
 	hasData  bool        // the byte before offset is not NUL
 	isLast   bool        // the log ends with this file
 	isFinal  bool        // the next end of the file is its last one
@@ -73,6 +74,9 @@ func (f *File) read(p []byte) (int, error) {
 	for f.gap == nil {
 		if f.part.isPacked() {
 			return f.readPacked(p)
+		}
+		if f.end > 0 {
+			p = p[:max(0, min(int64(len(p)), f.end-f.offset))]
 		}
 		n, err := f.part.file.ReadAt(p, f.offset)
 		if err != nil && !errors.Is(err, io.EOF) {
