@@ -133,15 +133,17 @@ func (p policy) receive(ctx context.Context, body federation.PolicyBody) (federa
 			return federation.Policy{}, fmt.Errorf("%s: %w", f.Path, err)
 		}
 	}
-	rules, _, err := p.read(ctx, body.Files, policyfile.ReadRules, false)
+	rules, _, err := p.read(ctx, body.Files, policyfile.ReadRules, nil)
 	mute.SetNetworkRules(rules.Mute, body.NetworkRules)
 	return rules, err
 }
 
 // read loads policy.yaml from the stored files and parses it with parse. It returns the rules, and the files to which
-// the rules refer. The error is Invalid if a file is missing or not valid.
+// the rules refer. The error is Invalid if a file is missing or not valid. It calls checkList, unless it is nil, for
+// each allow list.
 func (p policy) read(ctx context.Context, files []federation.PolicyFile,
-	parse func([]byte) (federation.Policy, error), isNew bool) (federation.Policy, []federation.PolicyFile, error) {
+	parse func([]byte) (federation.Policy, error),
+	checkList func(path string, data []byte) error) (federation.Policy, []federation.PolicyFile, error) {
 	byPath := map[string]federation.PolicyFile{}
 	for _, f := range files {
 		byPath[f.Path] = f
@@ -171,8 +173,8 @@ func (p policy) read(ctx context.Context, files []federation.PolicyFile,
 		if data, err = filetransfer.ReadAll(ctx, p.bus, byPath[path].SHA256, policyfile.MaxListSize); err != nil {
 			return federation.Policy{}, nil, fmt.Errorf("reading %s: %w", path, err)
 		}
-		if err = lists.Add(path, data); err == nil && isNew {
-			err = policyfile.CheckNewAllowList(path, data)
+		if err = lists.Add(path, data); err == nil && checkList != nil {
+			err = checkList(path, data)
 		}
 		if err != nil {
 			return federation.Policy{}, nil, err

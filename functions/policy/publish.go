@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/mute"
 	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
@@ -47,56 +48,88 @@ func (p policy) checkPublisher() error {
 	}
 }
 
-// readNew returns the rules of a new policy and the files that belong to it. It returns a Conflict error unless this
-// site publishes policies.
-func (p policy) readNew(ctx context.Context,
-	files ask.PolicyFiles) (federation.Policy, []federation.PolicyFile, error) {
+// newPolicy is a policy that may be published.
+type newPolicy struct {
+	rules    federation.Policy
+	files    []federation.PolicyFile // those that belong to it
+	warnings []string
+}
+
+// readNew reads and checks a new policy. It returns a Conflict error unless this site publishes policies.
+func (p policy) readNew(ctx context.Context, files ask.PolicyFiles) (n newPolicy, err error) {
 	if err := p.checkPublisher(); err != nil {
-		return federation.Policy{}, nil, err
+		return n, err
 	}
 	inForce, err := p.store.Policy(ctx)
 	if err != nil {
-		return federation.Policy{}, nil, err
+		return n, err
 	}
-	rules, named, err := p.read(ctx, files.Files, func(data []byte) (federation.Policy, error) {
+	var unreadable, remedy string // what version 0.6.0 cannot read, and what to do instead of upgrading
+	parse := func(data []byte) (federation.Policy, error) {
 		rules, err := policyfile.ReadNewRules(data, p.now())
 		mute.NewInPolicy(rules.Mute, inForce.Rules.Mute)
+		if i := slices.IndexFunc(rules.Mute, func(r federation.NewMuteRule) bool { return r.MaxSeverity != "" }); i >= 0 {
+			unreadable = fmt.Sprintf("mute[%d] has max_severity", i)
+			remedy = "add the rule at each upgraded site with auroramesh mutes add"
+		} else if err == nil && policyfile.SpelledEnd(data) != "" {
+			unreadable = fmt.Sprintf("until has the notation %q", policyfile.SpelledEnd(data))
+			remedy = "write a day as 2027-01-31"
+		}
 		return rules, err
-	}, true)
-	if err != nil {
-		return rules, named, err
 	}
-	return rules, named, p.checkLimits(ctx, rules)
+	checkList := func(path string, data []byte) error {
+		if textfile.IsUTF16(data) {
+			unreadable, remedy = path+" is in UTF-16", "save it as UTF-8"
+		}
+		before, err := p.storedFile(ctx, inForce.Files, path)
+		if err != nil {
+			return err
+		}
+		warnings, err := policyfile.CheckNewAllowList(path, data, before)
+		n.warnings = append(n.warnings, warnings...)
+		return err
+	}
+	if n.rules, n.files, err = p.read(ctx, files.Files, parse, checkList); err != nil || unreadable == "" {
+		return n, err
+	}
+	older, err := p.olderFollowers(ctx)
+	if err != nil || len(older) == 0 {
+		return n, err
+	}
+	return n, fault.New(fault.Conflict, "%s, which version 0.6.0 does not know: first upgrade %s, or %s", unreadable,
+		strings.Join(older, ", "), remedy)
 }
 
-// checkLimits returns a Conflict error if a mute rule has a highest severity that a following site cannot read.
-func (p policy) checkLimits(ctx context.Context, rules federation.Policy) error {
-	i := slices.IndexFunc(rules.Mute, func(r federation.NewMuteRule) bool { return r.MaxSeverity != "" })
-	if i < 0 {
-		return nil
+// storedFile returns the content of an allow list among the files of a policy, or nil if it has none with this path.
+func (p policy) storedFile(ctx context.Context, files []federation.PolicyFile, path string) ([]byte, error) {
+	for _, f := range files {
+		if f.Path == path && f.Size <= policyfile.MaxListSize {
+			return filetransfer.ReadAll(ctx, p.bus, f.SHA256, policyfile.MaxListSize)
+		}
 	}
+	return nil, nil
+}
+
+// olderFollowers returns the sites with version 0.6.0 that apply the policies of this one.
+func (p policy) olderFollowers(ctx context.Context) (older []string, err error) {
 	own := p.bus.Site().ID
 	sites, err := p.store.Sites(ctx, own)
-	var older []string
 	for _, s := range sites {
 		if follows := s.Policy != nil && s.Policy.Publisher == own; follows && !s.Policy.KnowsLimits && !s.Revoked {
 			older = append(older, string(s.ID))
 		}
 	}
-	if err != nil || len(older) == 0 {
-		return err
-	}
-	return fault.New(fault.Conflict, "mute[%d] has max_severity, which version 0.6.0 does not know: first upgrade %s, or "+
-		"add the rule at each upgraded site with auroramesh mutes add", i, strings.Join(older, ", "))
+	return older, err
 }
 
 // try returns the effect of a policy at each site.
 func (p policy) try(ctx context.Context, files ask.PolicyFiles) (ask.TriedPolicy, error) {
 	own := p.bus.Site().ID
-	rules, named, err := p.readNew(ctx, files)
+	n, err := p.readNew(ctx, files)
 	if err != nil {
 		return ask.TriedPolicy{}, err
 	}
+	rules, named := n.rules, n.files
 	inForce, err := p.store.Policy(ctx)
 	if err != nil {
 		return ask.TriedPolicy{}, err
@@ -115,8 +148,9 @@ func (p policy) try(ctx context.Context, files ask.PolicyFiles) (ask.TriedPolicy
 	}
 	tried := ask.TriedPolicy{
 		Number: highest + 1, Rules: rules, Replaces: inForce.Number, Files: named,
-		Changes: append(rules.ChangesFrom(inForce.Rules, p.now()), rules.ChangedFiles(inForce.Files, named)...),
-		Sites:   make([]ask.TriedSite, len(sites)), Warnings: sensorname.Check{Known: sensors}.Policy(rules),
+		Changes:  append(rules.ChangesFrom(inForce.Rules, p.now()), rules.ChangedFiles(inForce.Files, named)...),
+		Sites:    make([]ask.TriedSite, len(sites)),
+		Warnings: append(n.warnings, sensorname.Check{Known: sensors}.Policy(rules)...),
 	}
 	gates, err := p.store.Gates(ctx, p.bus.Site().ID, federation.Outbound, p.gate)
 	if err != nil {
@@ -199,10 +233,11 @@ func (p policy) answerTry(ctx context.Context, q ask.PolicyRules) (federation.Po
 
 // publish publishes a policy, and applies it to this site.
 func (p policy) publish(ctx context.Context, files ask.PolicyFiles) (ask.PolicyOverview, error) {
-	rules, named, err := p.readNew(ctx, files)
+	n, err := p.readNew(ctx, files)
 	if err != nil {
 		return ask.PolicyOverview{}, err
 	}
+	rules, named := n.rules, n.files
 	access.ChangeRecordOf(ctx).SetObjectIDs(activity.Policy, rules.Name)
 	body := federation.PolicyBody{Name: rules.Name, Files: named, NetworkRules: mute.NetworkRules(rules.Mute)}
 	if _, err := p.store.PublishPolicyBody(ctx, p.bus.Site().ID, body, p.now()); err != nil {

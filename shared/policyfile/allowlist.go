@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"fmt"
 	"iter"
 	"net/netip"
 	"regexp"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -34,13 +36,13 @@ func (a *AllowLists) Add(name string, data []byte) error {
 	if a.values == nil {
 		a.values, a.networks, a.domains = map[string]string{}, map[netip.Prefix]string{}, map[string]string{}
 	}
+	data = textfile.Convert(data)
 	if w, ok := readWarningList(data); ok {
 		a.addWarningList(name, w)
 		return nil
 	}
 	var wrong fault.Fields
-	// some editors add a byte order mark
-	lines := bufio.NewScanner(bytes.NewReader(bytes.TrimPrefix(data, []byte("\uFEFF"))))
+	lines := bufio.NewScanner(bytes.NewReader(data))
 	lines.Buffer(nil, 1<<20)
 	for n := 1; lines.Scan(); n++ {
 		text := lines.Text()
@@ -135,30 +137,62 @@ var markupLine = regexp.MustCompile(`^[{}\]"<|]|^\[($|["{])|^[^\s/\\]+[,;\t]|^(0
 var inexactLine = regexp.MustCompile(`^(\*\.|[-*•]\s|[45]\d\d:? [A-Z][a-z])|^([\d.]{7,}|[\da-fA-F]*:[\da-fA-F:]+) *- *[\da-fA-F.:]+$`)
 
 // CheckNewAllowList returns an error for a list that [AllowLists.Add] accepts, but that would protect less than its
-// author expects. A policy that is in force can have such a list.
-func CheckNewAllowList(name string, data []byte) error {
+// author expects. inForce is the same list in the policy in force, or nil. Its lines only cause warnings, so that they
+// do not block a change of other rules.
+func CheckNewAllowList(name string, data, inForce []byte) (warnings []string, err error) {
+	known := map[fault.Field]bool{}
+	for f := range uselessLines(name, inForce) {
+		known[f] = true
+	}
 	var wrong fault.Fields
-	if w, ok := readWarningList(data); ok {
-		for _, text := range w.List {
-			if _, err := w.compile(text); err != nil && len(wrong) < maxLineErrors {
-				wrong.Add(name, text, "a regular expression of RE2")
+	for f := range uselessLines(name, data) {
+		if !known[f] && len(wrong) < maxLineErrors {
+			wrong.Add(f.Name, f.Value, f.Allowed)
+		} else if known[f] && len(warnings) < maxLineErrors {
+			warnings = append(warnings, fmt.Sprintf("%s: %.100q allows nothing: use %s", name, f.Value, f.Allowed))
+		}
+	}
+	return warnings, wrong.Err("the allow list is not valid")
+}
+
+// uselessLines returns the lines of a list that do not mean what they seem to mean.
+func uselessLines(name string, data []byte) iter.Seq[fault.Field] {
+	return func(yield func(fault.Field) bool) {
+		text, err := textfile.Decode(data)
+		if err != nil {
+			yield(fault.Field{Name: name, Allowed: "another encoding: " + err.Error()})
+			return
+		}
+		if w, ok := readWarningList(text); ok {
+			for _, entry := range w.List {
+				_, err := w.compile(entry)
+				if err != nil && !yield(fault.Field{Name: name, Value: entry, Allowed: "a regular expression of RE2"}) {
+					return
+				}
+			}
+			return
+		}
+		const oneValue = "one value, or a network such as 10.0.0.0/8; for subdomains, use a warning list of MISP"
+		balance, example := 0, ""
+		for line := range strings.Lines(string(text)) {
+			line, _, _ = strings.Cut(line, "#")
+			switch line = strings.TrimSpace(line); {
+			case markupLine.MatchString(line):
+				balance, example = balance+1, cmp.Or(example, line)
+			case inexactLine.MatchString(line):
+				if !yield(fault.Field{Name: name, Value: line, Allowed: oneValue}) {
+					return
+				}
+			case strings.Contains(line, "\r"):
+				yield(fault.Field{Name: name, Allowed: "lines that end with LF or CRLF, and not with CR alone"})
+				return
+			case line != "":
+				balance--
 			}
 		}
-		return wrong.Err("the allow list is not valid")
-	}
-	balance, example := 0, ""
-	for line := range strings.Lines(strings.TrimPrefix(string(data), "\uFEFF")) {
-		line, _, _ = strings.Cut(line, "#")
-		if line = strings.TrimSpace(line); markupLine.MatchString(line) {
-			balance, example = balance+1, cmp.Or(example, line)
-		} else if inexactLine.MatchString(line) && len(wrong) < maxLineErrors {
-			wrong.Add(name, line, "one value, or a network such as 10.0.0.0/8; for subdomains, use a warning list of MISP")
-		} else if line != "" {
-			balance--
+		if balance > 0 {
+			const perLine = "one value per line, or the file list.json of a warning list of MISP"
+			yield(fault.Field{Name: name, Value: example, Allowed: perLine})
 		}
 	}
-	if balance > 0 {
-		wrong.Add(name, example, "one value per line, or the file list.json of a warning list of MISP")
-	}
-	return wrong.Err("the allow list is not valid")
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"time"
 
+	"go.yaml.in/yaml/v4"
+
 	"github.com/auroramesh/auroramesh/internal/kit/yamldoc"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -68,10 +70,26 @@ type end time.Time
 func (e *end) UnmarshalText(text []byte) error {
 	at, ok := period.ParseEnd(string(text))
 	if !ok {
-		return errors.New("a day such as 2027-01-31, or a time in RFC 3339")
+		return errors.New("a day such as 2027-01-31 or 31 Jan 2027, or a time in RFC 3339")
 	}
 	*e = end(at)
 	return nil
+}
+
+// SpelledEnd returns the first end in a valid policy.yaml that is not in the notation of RFC 3339, or an empty string.
+// A site with version 0.6.0 cannot read it.
+func SpelledEnd(data []byte) string {
+	var f struct{ Mute []struct{ Until string } }
+	if yaml.Unmarshal(data, &f) != nil {
+		return ""
+	}
+	for _, r := range f.Mute {
+		_, errDay := time.Parse(time.DateOnly, r.Until)
+		if _, errTime := time.Parse(time.RFC3339, r.Until); errDay != nil && errTime != nil {
+			return r.Until
+		}
+	}
+	return ""
 }
 
 // ReadNewRules reads and checks the content of policy.yaml before it is published. In contrast to [ReadRules], it also

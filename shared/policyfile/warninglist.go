@@ -1,7 +1,6 @@
 package policyfile
 
 import (
-	"bytes"
 	"encoding/json"
 	"regexp"
 	"strings"
@@ -19,7 +18,7 @@ type pattern struct {
 }
 
 func readWarningList(data []byte) (w warningList, ok bool) {
-	err := json.Unmarshal(bytes.TrimPrefix(data, []byte("\uFEFF")), &w)
+	err := json.Unmarshal(data, &w)
 	return w, err == nil && w.List != nil
 }
 

@@ -96,7 +96,8 @@ func TestAllowListsProtectHostsButNotTheirFiles(t *testing.T) {
 		`{"type":"string","list":["exact.example",".dotted.example"]}`, `{"type":"substring","list":["part.example"]}`,
 		`{"type":"regex","list":["/^abuse\\@.*$/i"]}`,
 	} {
-		if err := cmp.Or(lists.Add("list", []byte(text)), policyfile.CheckNewAllowList("list", []byte(text))); err != nil {
+		_, errNew := policyfile.CheckNewAllowList("list", []byte(text), nil)
+		if err := cmp.Or(lists.Add("list", []byte(text)), errNew); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -115,9 +116,13 @@ func TestAllowListsProtectHostsButNotTheirFiles(t *testing.T) {
 	for _, text := range []string{
 		`["a.example"]`, "1,a.example\n2,b.example", "<html>", `{"type":"regex","list":["/(?<!a)/"]}`, "404: Not Found",
 		"a.example\n*.b.example", "a.example\n- b.example", "a.example\n192.0.2.1 - 192.0.2.9", "2001:db8::1-2001:db8::9",
+		"a\x00.\x00b\x00", "a.example\rb.example",
 	} {
-		if policyfile.CheckNewAllowList("list", []byte(text)) == nil {
+		if _, err := policyfile.CheckNewAllowList("list", []byte(text), []byte("a.example\n*.c.example")); err == nil {
 			t.Errorf("%s passes as an allow list", text)
+		}
+		if warnings, err := policyfile.CheckNewAllowList("list", []byte(text), []byte(text)); err != nil || len(warnings) == 0 {
+			t.Errorf("%s is in force, and gives %v and the warnings %q", text, err, warnings)
 		}
 	}
 }
