@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
+	"github.com/auroramesh/auroramesh/internal/kit/cafile"
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/kit/yamldoc"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -65,6 +67,8 @@ type Target struct {
 	SecretFile string `yaml:"secret_file"`
 	// AuthorizationFile contains the value of the header Authorization, such as "Bearer TOKEN".
 	AuthorizationFile string `yaml:"authorization_file"`
+	// CAFile contains the authorities of the certificate of the receiver. The default is those of the system.
+	CAFile string `yaml:"ca_file"`
 
 	// Server is the SMTP server as HOST:PORT.
 	Server       string   `yaml:"server"`
@@ -223,7 +227,7 @@ func (t *Target) checkAddress(add func(field, value, allowed string), dir string
 	const fileForm = "the path of a readable file that is not empty"
 	paths := map[string]*string{
 		"url_file": &t.URLFile, "secret_file": &t.SecretFile, "password_file": &t.PasswordFile,
-		"authorization_file": &t.AuthorizationFile,
+		"authorization_file": &t.AuthorizationFile, "ca_file": &t.CAFile,
 	}
 	for _, field := range slices.Sorted(maps.Keys(paths)) {
 		path := paths[field]
@@ -233,10 +237,16 @@ func (t *Target) checkAddress(add func(field, value, allowed string), dir string
 		if !filepath.IsAbs(*path) {
 			*path = filepath.Join(dir, *path)
 		}
-		if secret, err := readSecret(*path); err != nil {
+		if secret, err := textfile.ReadSecret(*path); errors.Is(err, textfile.ErrNoMark) {
+			add(field, *path, "another encoding: "+textfile.ErrNoMark.Error())
+		} else if err != nil {
 			add(field, *path, fileForm)
 		} else if path == &t.AuthorizationFile && oneLine(secret) != secret {
 			add(field, *path, "a file with one line, such as Bearer TOKEN")
+		} else if path == &t.CAFile {
+			if _, err := cafile.Read(*path); err != nil {
+				add(field, *path, "a file with a certificate in PEM")
+			}
 		}
 	}
 	foreign := map[string]string{
@@ -287,7 +297,7 @@ func (t *Target) checkURL(add func(field, value, allowed string)) {
 	case t.URL != "" && !isURL(t.URL):
 		add("url", t.URL, form)
 	case t.URLFile != "":
-		if address, err := readSecret(t.URLFile); err == nil && !isURL(address) { // the address is a secret
+		if address, err := textfile.ReadSecret(t.URLFile); err == nil && !isURL(address) { // the address is a secret
 			add("url_file", t.URLFile, "a file that contains "+form)
 		}
 	}
@@ -341,17 +351,4 @@ func (t *Target) checkRules(add func(field, value, allowed string)) {
 func isURL(text string) bool {
 	u, err := url.Parse(text)
 	return err == nil && (u.Scheme == "https" || u.Scheme == "http") && u.Hostname() != "" && u.Fragment == ""
-}
-
-// readSecret returns the content of a file without the spaces around it.
-func readSecret(path string) (string, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return "", err
-	}
-	text := strings.TrimSpace(string(data))
-	if text == "" {
-		return "", errors.New("the file " + path + " is empty")
-	}
-	return text, nil
 }

@@ -15,6 +15,8 @@ import (
 	gomail "github.com/wneessen/go-mail"
 	"github.com/wneessen/go-mail/smtp"
 
+	"github.com/auroramesh/auroramesh/internal/kit/cafile"
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 )
 
@@ -39,7 +41,7 @@ func (t *Target) sendMail(ctx context.Context, m Message, now time.Time) error {
 		c, err = t.openSession(ctx, host, startTLS)
 	}
 	if err != nil {
-		err = mailError("connecting", err)
+		err = mailError("connecting", cafile.WithRemedy(err, "ca_file"))
 	} else if err = t.authenticate(ctx, c, host); err != nil {
 		err = mailError("authentication", err)
 	} else {
@@ -55,6 +57,11 @@ func (t *Target) sendMail(ctx context.Context, m Message, now time.Time) error {
 // openSession connects, greets the server and starts TLS. The certificate must be valid for host. The parameter mode is
 // a value of [Target.TLS]. The connection is closed when ctx ends.
 func (t *Target) openSession(ctx context.Context, host, mode string) (*smtp.Client, error) {
+	roots, err := cafile.Read(t.CAFile)
+	if err != nil {
+		return nil, fmt.Errorf("ca_file: %w", err)
+	}
+	config := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12, RootCAs: roots}
 	raw, err := new(net.Dialer).DialContext(ctx, "tcp", t.Server)
 	if err != nil {
 		return nil, err
@@ -63,7 +70,7 @@ func (t *Target) openSession(ctx context.Context, host, mode string) (*smtp.Clie
 	conn, policy := raw, gomail.TLSMandatory
 	switch mode {
 	case implicitTLS:
-		secure := tls.Client(raw, &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12})
+		secure := tls.Client(raw, config)
 		if err := secure.HandshakeContext(ctx); err != nil {
 			raw.Close()
 			return nil, err
@@ -75,6 +82,7 @@ func (t *Target) openSession(ctx context.Context, host, mode string) (*smtp.Clie
 	options := []gomail.Option{
 		gomail.WithDialContextFunc(func(context.Context, string, string) (net.Conn, error) { return conn, nil }),
 		gomail.WithTLSPolicy(policy), gomail.WithTimeout(t.Timeout()), gomail.WithHELO(t.greeting(conn)),
+		gomail.WithTLSConfig(config),
 	}
 	client, err := gomail.NewClient(host, options...)
 	if err != nil {
@@ -89,7 +97,7 @@ func (t *Target) authenticate(ctx context.Context, c *smtp.Client, host string) 
 	if t.Username == "" {
 		return nil
 	}
-	password, err := readSecret(t.PasswordFile)
+	password, err := textfile.ReadSecret(t.PasswordFile)
 	if err != nil {
 		return fmt.Errorf("password_file: %w", err)
 	}

@@ -16,7 +16,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/cafile"
 	"github.com/auroramesh/auroramesh/internal/kit/retryafter"
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -39,7 +41,7 @@ func (t *Target) address() (string, error) {
 	if t.URLFile == "" {
 		return t.URL, nil
 	}
-	address, err := readSecret(t.URLFile)
+	address, err := textfile.ReadSecret(t.URLFile)
 	if err != nil {
 		return "", &SendError{Reason: "url_file cannot be read: " + err.Error()}
 	}
@@ -94,18 +96,27 @@ func (t *Target) postTo(ctx context.Context, address string, body []byte, m Mess
 // do sends a request with the authorization of the target. Its error does not contain the address.
 func (t *Target) do(req *http.Request) (*http.Response, error) {
 	if t.AuthorizationFile != "" {
-		value, err := readSecret(t.AuthorizationFile)
+		value, err := textfile.ReadSecret(t.AuthorizationFile)
 		if err != nil {
 			return nil, &SendError{Reason: "authorization_file cannot be read: " + err.Error()}
 		}
 		req.Header.Set("Authorization", value)
 	}
-	resp, err := client.Do(req)
+	own := *client
+	if t.CAFile != "" { // it is read each time, like the secrets, so that a new file needs no restart
+		transport, err := cafile.Transport(t.CAFile)
+		if err != nil {
+			return nil, &SendError{Reason: "ca_file cannot be read: " + err.Error()}
+		}
+		transport.DisableKeepAlives = true
+		own.Transport = transport
+	}
+	resp, err := own.Do(req)
 	if err != nil {
 		if u, ok := errors.AsType[*url.Error](err); ok { // its text contains the address
 			err = u.Err
 		}
-		return nil, &SendError{Reason: err.Error()}
+		return nil, &SendError{Reason: cafile.WithRemedy(err, "ca_file").Error()}
 	}
 	return resp, nil
 }
@@ -128,7 +139,7 @@ const minKey = 24
 
 // signingKey returns the key in a file. Its text is "whsec_" followed by the key in base64.
 func signingKey(path string) ([]byte, error) {
-	text, err := readSecret(path)
+	text, err := textfile.ReadSecret(path)
 	if err != nil {
 		return nil, errors.New("the path of a readable file with the signing key")
 	}

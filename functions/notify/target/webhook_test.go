@@ -1,10 +1,18 @@
 package target_test
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -54,4 +62,37 @@ func TestErrorOmitsTokenThatReceiverRepeats(t *testing.T) {
 	if err == nil || strings.Contains(err.Error(), "s3") || !strings.Contains(err.Error(), "no Bearer ***") {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestWebhookTrustsAuthorityInCAFile(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	config, file := ownAuthority(t)
+	server.TLS = config
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	if err := send(t, &receiver{Server: server}, "kind: slack", beacon); err == nil || !strings.Contains(err.Error(), "in ca_file") {
+		t.Errorf("without the file: got %v, want the remedy", err)
+	}
+	if err := send(t, &receiver{Server: server}, "kind: slack, ca_file: "+file, beacon); err != nil {
+		t.Error(err)
+	}
+}
+
+// ownAuthority returns the settings of a server on loopback whose certificate no system trusts, and a file with it.
+func ownAuthority(t *testing.T) (config *tls.Config, file string) {
+	t.Helper()
+	public, private, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
+	der, err := x509.CreateCertificate(rand.Reader, c, c, public, private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file = filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}}}, file
 }
