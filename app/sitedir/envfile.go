@@ -20,7 +20,7 @@ var unescape = strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\$`, `$`)
 func Merge(text string, own map[string]string) (map[string]string, error) {
 	all := map[string]string{}
 	maps.Copy(all, own)
-	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
+	for i, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}

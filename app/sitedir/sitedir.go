@@ -147,7 +147,7 @@ func Read(dir enrol.Dir) (map[string]string, error) {
 // ReadWith returns the variables in own, completed by those in the site.env of a directory. If other machines can reach
 // the API and HTTP_AUTH is not set, the variables require keys and TLS.
 func ReadWith(dir enrol.Dir, own map[string]string) (map[string]string, error) {
-	text, err := os.ReadFile(dir.File(enrol.EnvFile))
+	text, err := enrol.ReadSettings(dir.File(enrol.EnvFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, noSite(dir)
 	}

@@ -1,6 +1,7 @@
 package sitedir_test
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -10,11 +11,13 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/app/sitedir"
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
 func TestMergeReadsFileAsShellDoesAndPrefersVariables(t *testing.T) {
-	text := "\ufeff# comment\r\nA=1\r\n export B='x # y' # note\nC=\"a \\\"b\\\"\"\nD=p#q # note\nE=\nOWN=file\n" +
+	text := "# comment\r\nA=1\r\n export B='x # y' # note\nC=\"a \\\"b\\\"\"\nD=p#q # note\nE=\nOWN=file\n" +
 		"DATABASE_URL=sqlite:x\nOIDC_CLIENT_SECRET_FILE=/secret\nEMPTY=file"
 	own := map[string]string{"OWN": "variable", "DATABASE_URL_FILE": "/url", "OIDC_CLIENT_SECRET": "s", "EMPTY": ""}
 	want := maps.Clone(own)
@@ -108,6 +111,23 @@ func TestExportFollowsFileAndRevivesNoVariableOfProcess(t *testing.T) {
 	for name, want := range map[string]string{"HTTPS_PROXY": "http://new", "NO_PROXY": "", "LISTEN_PID": ""} {
 		if got := os.Getenv(name); got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestSettingsAreReadAsEditorsSaveThem(t *testing.T) {
+	for name, text := range map[string]string{
+		"mark": "\ufeffA=1\r\nB=2\r\n", "CR": "# comment\rA=1\rB=2\r", "UTF-16": "\xFF\xFEA\x00=\x001\x00\n\x00B\x00=\x002\x00",
+		"UTF-16 without a mark": "A\x00=\x001\x00",
+	} {
+		dir := enrol.Dir(t.TempDir())
+		if err := os.WriteFile(dir.File(enrol.EnvFile), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		all, err := sitedir.ReadWith(dir, nil)
+		isRead := err == nil && all["A"] == "1" && all["B"] == "2"
+		if lacksMark := strings.HasSuffix(name, "without a mark"); isRead == lacksMark || errors.Is(err, textfile.ErrNoMark) != lacksMark {
+			t.Errorf("%s: got %q, %v", name, all, err)
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	fastjson "github.com/go-json-experiment/json/v1"
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/kit/timetext"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
@@ -120,13 +121,15 @@ func readBody(r io.Reader, length string) ([]byte, error) {
 	declared, _ := strconv.ParseUint(length, 10, 63) // if it is not a number, the buffer starts small and grows
 	body := bytes.NewBuffer(make([]byte, 0, min(declared, maxPreallocated)+bytes.MinRead))
 	_, err := body.ReadFrom(r)
-	data := bytes.TrimPrefix(body.Bytes(), []byte("\uFEFF")) // a byte order mark, which Windows tools write
+	data, errText := textfile.Decode(body.Bytes())
 	var over *http.MaxBytesError
 	switch {
 	case errors.As(err, &over):
 		return nil, fault.New(fault.TooLarge, "the body exceeds the limit of %d bytes", over.Limit)
 	case err != nil:
 		return nil, fault.New(fault.Malformed, "the body is incomplete or damaged")
+	case errText != nil:
+		return nil, fault.New(fault.Malformed, "%v", errText)
 	case !utf8.Valid(data):
 		return nil, fault.New(fault.Malformed, "the body is not valid UTF-8")
 	case len(bytes.TrimSpace(data)) == 0:

@@ -1,12 +1,13 @@
 package settings
 
 import (
+	"errors"
 	"fmt"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
@@ -79,7 +80,11 @@ func withFiles(environ map[string]string, wrong *fault.Fields) map[string]string
 			wrong.Add(name, path, "no value if "+v.Name+" is set: only one of the two can apply")
 			continue
 		}
-		data, err := os.ReadFile(path)
+		data, err := textfile.Read(path)
+		if errors.Is(err, textfile.ErrNoMark) {
+			wrong.Add(name, path, "another encoding: "+textfile.ErrNoMark.Error())
+			continue
+		}
 		if err != nil || len(data) > maxFile {
 			wrong.Add(name, path, fmt.Sprintf("the path of a file of at most %d bytes that this process can read", maxFile))
 			continue

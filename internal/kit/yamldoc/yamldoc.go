@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -45,6 +46,9 @@ func Parse(r io.Reader, name string) (*yaml.Node, error) {
 	}
 	if len(data) > MaxSize {
 		return nil, fault.New(fault.Invalid, "%s is too large: use at most %d bytes", name, MaxSize)
+	}
+	if data, err = textfile.Decode(data); err != nil {
+		return nil, fault.New(fault.Invalid, "%s cannot be read: %s", name, err)
 	}
 	if countSigns(data) > maxSigns {
 		return nil, fault.New(fault.Invalid, "%s has too many of the characters %s: use at most %d", name, signs, maxSigns)

@@ -152,7 +152,7 @@ func MovePaths(text, from, to string) string {
 
 // rewrite replaces a file if change returns another text.
 func rewrite(path string, change func(string) string) error {
-	text, err := os.ReadFile(path)
+	text, err := ReadSettings(path)
 	if err != nil {
 		return fmt.Errorf("reading a file of the site: %w", err)
 	}

@@ -259,7 +259,7 @@ func writeFiles(dir string, ca []byte, confName, conf string, before, after file
 		{nats.SiteFile, before.conf, after.conf, confVariable}, // the last one, because readLayout finds the layout in it
 	} {
 		path := filepath.Join(dir, f.name)
-		text, err := os.ReadFile(path)
+		text, err := ReadSettings(path)
 		if errors.Is(err, os.ErrNotExist) {
 			if err := authority.Write(path, []byte(f.after), 0o600); err != nil {
 				return err

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
@@ -45,10 +46,21 @@ func variables(text string, form *regexp.Regexp) []variable {
 	return all
 }
 
+// ReadSettings returns the text of a file that people may edit, such as site.env.
+func ReadSettings(path string) ([]byte, error) {
+	text, err := textfile.Read(path)
+	return WithNewlines(text), err
+}
+
+// WithNewlines returns a text whose lines end with LF instead of CRLF or CR.
+func WithNewlines(text []byte) []byte {
+	return []byte(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)))
+}
+
 // values returns the values of the variables in a file, without quotes. The key is the name of the variable. If the
 // file does not exist, the map is empty.
 func values(path string, form *regexp.Regexp) (map[string]string, error) {
-	text, err := os.ReadFile(path)
+	text, err := ReadSettings(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("reading the settings of a server: %w", err)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/kit/owner"
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -70,7 +71,7 @@ func (b *Backup) Plan(ctx context.Context, dir enrol.Dir, keepDatabase bool) (*P
 	if was.ID != "" && was.ID != b.Site && !p.displace {
 		return nil, fault.New(fault.Conflict, "%s contains the site %s, but the backup is of %s", dir, was.ID, b.Site)
 	}
-	text, err := os.ReadFile(dir.File(enrol.EnvFile))
+	text, err := enrol.ReadSettings(dir.File(enrol.EnvFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -198,7 +199,7 @@ func (b *Backup) loadSettings(text []byte, dir enrol.Dir) (settings.Settings, er
 	const urlFile = "DATABASE_URL" + settings.FileSuffix
 	if _, err := os.Stat(all[urlFile]); errors.Is(err, fs.ErrNotExist) { //nolint:gosec // a setting of the user
 		if url, ok := b.files[strings.TrimPrefix(all[urlFile], string(dir)+"/")]; ok {
-			all["DATABASE_URL"], all[urlFile] = strings.TrimSpace(string(url)), ""
+			all["DATABASE_URL"], all[urlFile] = strings.TrimSpace(string(textfile.Convert(url))), ""
 		}
 	}
 	all["HTTP_AUTH"] = "required" // fits every address
@@ -232,6 +233,9 @@ var databaseLine = regexp.MustCompile(`(?m)^\s*(export\s+)?DATABASE_URL(_FILE)?=
 // content returns a file of the backup, with the paths that it needs in dir, and with the database in DATABASE_URL.
 func (b *Backup) content(name string, dir enrol.Dir) []byte {
 	text := string(b.files[name])
+	if filepath.Base(name) == enrol.EnvFile {
+		text = string(enrol.WithNewlines(textfile.Convert(b.files[name])))
+	}
 	if base := filepath.Base(name); (base == enrol.EnvFile || base == nats.SiteFile) && string(dir) != b.Dir {
 		text = b.movePaths(text, dir)
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/kit/atomicfile"
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -37,7 +38,7 @@ func ReadContexts() (map[string]SavedSite, error) {
 		return nil, err
 	}
 	all := map[string]SavedSite{}
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return all, nil
 	}

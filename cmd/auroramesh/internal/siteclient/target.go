@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -55,7 +56,7 @@ func ReadKey(key, file string) (string, error) {
 	if key != "" || file == "" {
 		return key, nil
 	}
-	data, err := os.ReadFile(file)
+	data, err := textfile.Read(file)
 	var wrong fault.Fields
 	if err != nil {
 		wrong.Add("api-key-file", file, "a file that can be read ("+reason(err)+")")

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/rules/entrytext"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -76,7 +76,7 @@ func (c *verifyCmd) keys(ctx context.Context, env *program.Env) (casefile.Keys, 
 	var all ask.TrustOverview
 	switch {
 	case c.Keys != "":
-		data, err := os.ReadFile(c.Keys)
+		data, err := textfile.Read(c.Keys)
 		if err != nil {
 			return nil, fmt.Errorf("reading the keys: %w", err)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/mesh/listsearch"
 	"github.com/auroramesh/auroramesh/internal/rules/valuelist"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -22,6 +23,9 @@ const maxListSize = 2 << 20
 // searchList searches for the values in standard input, and shows one row per value.
 func (c *Command) searchList(ctx context.Context, env *program.Env, q ask.SearchQuery, find listsearch.Find) error {
 	text, err := io.ReadAll(io.LimitReader(env.In, maxListSize+1))
+	if err == nil && len(text) <= maxListSize {
+		text, err = textfile.Decode(text)
+	}
 	if err != nil {
 		return fmt.Errorf("reading the list: %w", err)
 	}

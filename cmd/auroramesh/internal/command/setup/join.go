@@ -17,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteflags"
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -204,6 +205,9 @@ func (c JoinCommand) readToken(ctx context.Context, env *program.Env) (enrol.Tok
 		in = f
 	}
 	text, err := io.ReadAll(io.LimitReader(in, maxTokenFile))
+	if err == nil {
+		text, err = textfile.Decode(text)
+	}
 	if err != nil {
 		return enrol.Token{}, fmt.Errorf("reading the token: %w", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
+	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -90,7 +91,7 @@ func readAlert(in io.Reader, path string) (n federation.NewAlert, err error) {
 		defer f.Close()
 		in = f
 	}
-	dec := json.NewDecoder(in)
+	dec := json.NewDecoder(textfile.NewReader(in))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&n); err != nil {
 		if errors.Is(err, io.EOF) {
