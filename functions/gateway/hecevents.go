@@ -2,12 +2,11 @@ package gateway
 
 import (
 	"bufio"
-	"bytes"
-	"compress/gzip"
 	"errors"
 	"io"
 	"net/http"
 
+	"github.com/auroramesh/auroramesh/internal/kit/compression"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -35,18 +34,14 @@ type eventLines struct {
 
 // newEventLines returns the events of a body, which may be compressed with gzip.
 func newEventLines(body io.Reader, isDocker bool) *eventLines {
-	e := &eventLines{in: bufio.NewReader(body), isDocker: isDocker}
-	head, err := e.in.Peek(2)
-	if !errors.Is(err, io.EOF) {
-		e.err = err
+	plain, isCompressed, err := compression.Gunzip(body)
+	if err != nil {
+		return &eventLines{err: err}
 	}
-	if bytes.Equal(head, []byte{0x1f, 0x8b}) {
-		var plain *gzip.Reader
-		if plain, e.err = gzip.NewReader(e.in); e.err == nil {
-			e.in = bufio.NewReader(http.MaxBytesReader(nil, plain, MaxIngest))
-		}
+	if isCompressed {
+		plain = http.MaxBytesReader(nil, io.NopCloser(plain), MaxIngest)
 	}
-	return e
+	return &eventLines{in: bufio.NewReader(plain), isDocker: isDocker}
 }
 
 // Read implements io.Reader.

@@ -1,12 +1,11 @@
 package gateway
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"fmt"
 	"net/http"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -98,20 +97,20 @@ func (g *gateway) serveIndicatorValues(w http.ResponseWriter, r *http.Request, l
 	lines := list.Lines(values)
 	tag := fmt.Sprintf(`"%.16x"`, sha256.Sum256(lines))
 	w.Header().Set("Etag", "W/"+tag) // weak, because the header of a zone contains the time
-	if known := r.Header.Get("If-None-Match"); known == "*" || strings.Contains(known, tag) {
-		w.WriteHeader(http.StatusNotModified)
-		return
-	}
-	body := append([]byte(list.Header(g.now())), lines...)
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.Header().Set("Content-Length", strconv.Itoa(len(body))) // so that the client notices a broken connection
-	w.WriteHeader(http.StatusOK)
-	for part := range slices.Chunk(body, 64<<10) {
-		if _, err := client.Write(part); err != nil {
-			return // the client is gone
-		}
-	}
+	body := append([]byte(list.Header(g.now())), lines...)
+	r.Header.Del("Range")
+	http.ServeContent(guardedResponse{w, client}, r, "", time.Time{}, bytes.NewReader(body))
 }
+
+// guardedResponse is a response whose body is written through a guard.
+type guardedResponse struct {
+	http.ResponseWriter
+	guard slowClientGuard
+}
+
+// Write implements io.Writer.
+func (g guardedResponse) Write(p []byte) (int, error) { return g.guard.Write(p) }
 
 // indicatorValues returns the values of all pages of a list.
 func (g *gateway) indicatorValues(ctx context.Context, list blocklist.List) (values []string, err error) {

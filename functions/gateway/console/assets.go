@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"html/template"
 	"net/http"
+	"path"
 	"regexp"
 	"strings"
 )
@@ -42,15 +43,34 @@ func read(name string) []byte {
 
 var importedScript = regexp.MustCompile(`'/assets/([a-z]+\.js)'`)
 
+// addAssets adds the routes of all scripts, style sheets and fonts.
+func addAssets(routes map[string]http.HandlerFunc) {
+	files, err := web.ReadDir("web")
+	if err != nil {
+		panic(err) // every test finds this
+	}
+	for _, f := range files {
+		switch name := f.Name(); path.Ext(name) {
+		case ".js":
+			routes["GET /assets/"+name] = asset(name, "text/javascript; charset=utf-8")
+		case ".css":
+			routes["GET /assets/"+name] = asset(name, "text/css; charset=utf-8")
+		case ".woff2":
+			routes["GET /assets/"+name] = font(name)
+		}
+	}
+}
+
 // asset returns the handler of a script or a style sheet. Without the current version in the address, browsers do not
-// keep the response.
+// keep the response. The media type is fixed, because package mime takes it from the settings of the machine.
 func asset(name, media string) http.HandlerFunc {
-	respond := content(importedScript.ReplaceAll(read(name), []byte("'"+assetPath("$1")+"'")), media)
+	data := importedScript.ReplaceAll(read(name), []byte("'"+assetPath("$1")+"'"))
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("v") == assetVersion {
 			w.Header().Set("Cache-Control", keep)
 		}
-		respond(w, r)
+		w.Header().Set("Content-Type", media)
+		send(w, r, http.StatusOK, data)
 	}
 }
 

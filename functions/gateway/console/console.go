@@ -12,7 +12,6 @@ package console
 
 import (
 	"bytes"
-	"compress/gzip"
 	"context"
 	"embed"
 	"fmt"
@@ -21,10 +20,10 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/klauspost/compress/gzhttp"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/internal/audittrail"
 	"github.com/auroramesh/auroramesh/functions/internal/functionlist"
@@ -93,7 +92,7 @@ func New(c Config) *Console {
 
 // Routes returns the handlers of all pages, forms and assets by mux pattern.
 func (k *Console) Routes() map[string]http.HandlerFunc {
-	return k.withForms(map[string]http.HandlerFunc{
+	routes := k.withForms(map[string]http.HandlerFunc{
 		"GET /{$}":                 k.showStart,
 		"GET /mesh":                k.showMap,
 		"GET /matrix":              k.showMatrix,
@@ -127,25 +126,6 @@ func (k *Console) Routes() map[string]http.HandlerFunc {
 		"GET /drills/{run}":        k.showDrill,
 		"POST /deliveries/letters": k.handleDeadLetter,
 		"GET /styleguide":          k.showStyleGuide,
-		"GET /assets/console.css":  asset("console.css", "text/css; charset=utf-8"),
-		"GET /assets/sans.woff2":   font("sans.woff2"),
-		"GET /assets/mono.woff2":   font("mono.woff2"),
-		"GET /assets/console.js":   asset("console.js", "text/javascript; charset=utf-8"),
-		"GET /assets/live.js":      asset("live.js", "text/javascript; charset=utf-8"),
-		"GET /assets/fold.js":      asset("fold.js", "text/javascript; charset=utf-8"),
-		"GET /assets/question.js":  asset("question.js", "text/javascript; charset=utf-8"),
-		"GET /assets/morph.js":     asset("morph.js", "text/javascript; charset=utf-8"),
-		"GET /assets/map.js":       asset("map.js", "text/javascript; charset=utf-8"),
-		"GET /assets/queue.js":     asset("queue.js", "text/javascript; charset=utf-8"),
-		"GET /assets/alert.js":     asset("alert.js", "text/javascript; charset=utf-8"),
-		"GET /assets/mute.js":      asset("mute.js", "text/javascript; charset=utf-8"),
-		"GET /assets/search.js":    asset("search.js", "text/javascript; charset=utf-8"),
-		"GET /assets/change.js":    asset("change.js", "text/javascript; charset=utf-8"),
-		"GET /assets/complete.js":  asset("complete.js", "text/javascript; charset=utf-8"),
-		"GET /assets/drafts.js":    asset("drafts.js", "text/javascript; charset=utf-8"),
-		"GET /assets/keys.js":      asset("keys.js", "text/javascript; charset=utf-8"),
-		"GET /assets/notify.js":    asset("notify.js", "text/javascript; charset=utf-8"),
-		"GET /assets/report.css":   asset("report.css", "text/css; charset=utf-8"),
 
 		"GET /indicators":           k.showIndicators,
 		"POST /indicators":          k.addIndicators,
@@ -155,21 +135,16 @@ func (k *Console) Routes() map[string]http.HandlerFunc {
 		"GET /functions":                   k.showFunctions,
 		"POST /functions/calls":            k.callFunction,
 		"GET /functions/{name}/calls/{id}": k.showCall,
-		"GET /assets/functions.js":         asset("functions.js", "text/javascript; charset=utf-8"),
 
 		"GET /work":              k.showMyWork,
 		"GET /cases/{id}/report": k.showCaseReport,
-		"GET /assets/record.js":  asset("record.js", "text/javascript; charset=utf-8"),
-		"GET /assets/zone.js":    asset("zone.js", "text/javascript; charset=utf-8"),
 
-		"POST /search":              k.streamSearch,
-		"GET /assets/searchlist.js": asset("searchlist.js", "text/javascript; charset=utf-8"),
+		"POST /search": k.streamSearch,
 
 		"GET /sources":          withoutResult(k.showSources),
 		"GET /sources/rejected": k.showRejected,
 
 		"GET /settings":                             openSettings,
-		"GET /assets/settings.js":                   asset("settings.js", "text/javascript; charset=utf-8"),
 		"GET /settings/sites":                       withoutResult(k.showCertificates),
 		"POST /settings/sites":                      settingsForm(k.inviteSite, k.showCertificates),
 		"POST /settings/sites/{name}/revoke":        settingsForm(k.revokeSite, k.showCertificates),
@@ -200,55 +175,17 @@ func (k *Console) Routes() map[string]http.HandlerFunc {
 		"POST /cases/{id}":        k.changeCase,
 		"GET /cases/{id}/{form}":  k.showCaseForm,
 		"POST /cases/{id}/{form}": k.submitCaseForm,
-		"GET /assets/case.js":     asset("case.js", "text/javascript; charset=utf-8"),
-		"GET /assets/upload.js":   asset("upload.js", "text/javascript; charset=utf-8"),
-
-		"GET /assets/limit.js": asset("limit.js", "text/javascript; charset=utf-8"),
 	})
+	addAssets(routes)
+	return routes
 }
 
-// content returns a handler that sends data, compressed if the client accepts that.
-func content(data []byte, media string) http.HandlerFunc {
-	compressed := sync.OnceValue(func() []byte { return compress(data, gzip.BestCompression) })
-	return func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", media)
-		send(w, r, http.StatusOK, data, compressed)
-	}
-}
-
-// send writes a response. If the client accepts gzip, it calls compressed and sends the result instead of data.
-func send(w http.ResponseWriter, r *http.Request, status int, data []byte, compressed func() []byte) {
-	w.Header().Set("Vary", "Accept-Encoding")
-	if acceptsGzip(r.Header.Get("Accept-Encoding")) {
-		w.Header().Set("Content-Encoding", "gzip")
-		data = compressed()
-	}
-	w.WriteHeader(status)
-	_, _ = w.Write(data) // the client may be gone
-}
-
-// acceptsGzip reports whether the value of an Accept-Encoding header allows gzip.
-func acceptsGzip(header string) bool {
-	for option := range strings.SplitSeq(header, ",") {
-		coding, weight, _ := strings.Cut(option, ";")
-		if strings.TrimSpace(coding) == "gzip" {
-			q, err := strconv.ParseFloat(strings.TrimPrefix(strings.TrimSpace(weight), "q="), 64)
-			return err != nil || q > 0
-		}
-	}
-	return false
-}
-
-func compress(data []byte, level int) []byte {
-	var out bytes.Buffer
-	z, err := gzip.NewWriterLevel(&out, level)
-	if err == nil {
-		_, err = z.Write(data)
-	}
-	if err != nil || z.Close() != nil {
-		panic("compressing into memory failed")
-	}
-	return out.Bytes()
+// send writes a response, compressed if the client accepts that.
+func send(w http.ResponseWriter, r *http.Request, status int, data []byte) {
+	gzhttp.GzipHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(status)
+		_, _ = w.Write(data) // the client may be gone
+	}))(w, r)
 }
 
 // mainClasses are the classes of the main element by page.
@@ -361,7 +298,7 @@ func (k *Console) write(w http.ResponseWriter, r *http.Request, status int, name
 		panic(fmt.Errorf("rendering %s: %w", name, err)) // a defect in a template
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	send(w, r, status, out.Bytes(), func() []byte { return compress(out.Bytes(), gzip.BestSpeed) })
+	send(w, r, status, out.Bytes())
 }
 
 // errorPage is the data of an error page.
