@@ -251,6 +251,10 @@ func (r reconciler) recoverAlerts(ctx context.Context, q ask.ReturnedAlerts) (as
 	if err := r.checkBeforeReturn(ctx, from.peer); err != nil || r.waitsForWholeCopies(from) {
 		return ask.None{}, err
 	}
+	rules, err := r.store.CompareGates(ctx, r.bus.Site().ID, from.gates, r.now())
+	if err != nil {
+		return ask.None{}, err
+	}
 	var returned []federation.Record
 	for _, s := range q.Items {
 		if !r.bus.IsOwnAlert(s) {
@@ -258,7 +262,7 @@ func (r reconciler) recoverAlerts(ctx context.Context, q ask.ReturnedAlerts) (as
 				"peer", from.peer, "alert", s.OriginID, "version", s.AlertVersion)
 			continue
 		}
-		record, err := s.Recovered(from.peer, from.gate.MinSeverity)
+		record, err := s.Recovered(from.peer, rules.ProvenSeverity(from.peer, s.RaisedAt))
 		if err != nil {
 			return ask.None{}, fmt.Errorf("decoding a returned alert: %w", err)
 		}

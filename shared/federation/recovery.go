@@ -19,7 +19,7 @@ func Returned(a Alert) SharedAlert {
 		UpdatedAt: &a.Origin.UpdatedAt, Occurrences: a.Occurrences, FirstSeenAt: a.FirstSeenAt, LastSeenAt: a.LastSeenAt,
 		AssetsTotal: a.AssetsTotal, Retraction: a.Retraction, OriginMAC: a.OriginMAC, NewAlert: a.content(),
 	}
-	s.Source = a.Origin.Source
+	s.Source, s.Highest = a.Origin.Source, a.Tracking.Highest
 	return s
 }
 
@@ -49,7 +49,8 @@ func (s SharedAlert) Authenticated() []byte {
 }
 
 // Recovered converts an alert that a peer has returned to the form in which its origin would have stored the alert. The
-// parameter from is the peer. The parameter admitted is the lowest severity that the outbound gate for the peer admits.
+// parameter from is the peer. The parameter admitted is a severity that the alert must have had to pass the gate for
+// the peer, or is empty.
 func (s SharedAlert) Recovered(from SiteID, admitted Severity) (Record, error) {
 	r, err := s.Record(s.OriginID, s.RaisedAt)
 	if err != nil {
@@ -64,8 +65,10 @@ func (s SharedAlert) Recovered(from SiteID, admitted Severity) (Record, error) {
 	if a.Status.closes() {
 		a.ClosedAt = &received.Origin.UpdatedAt
 	}
-	if admitted.Rank() > a.SharedSeverity.Rank() { // the severity was lowered after the peer had got the alert
-		a.SharedSeverity = admitted
+	for _, earlier := range []Severity{admitted, s.Highest} {
+		if earlier.Rank() > a.SharedSeverity.Rank() { // the severity was lowered after the alert had been shared
+			a.SharedSeverity = earlier
+		}
 	}
 	if a.Retraction = received.Retraction; a.Retraction != nil && a.Retraction.Reason == labelRetraction {
 		a.Retraction, a.TLP = nil, TLPRed // the peer does not know which of the two strict labels it was

@@ -72,11 +72,16 @@ func (a Alert) hasRaisedAttention() bool {
 	return a.Attention != nil && a.Attention.Reason == AttentionSeverity
 }
 
-// noteSeverity updates [Tracking.Lowest] and [Tracking.RoseAt] after a change. was is the alert before it.
+// noteSeverity updates [Tracking.Lowest], [Tracking.Highest] and [Tracking.RoseAt] after a change. was is the alert
+// before it.
 func (a *Alert) noteSeverity(was Alert, at time.Time) {
 	a.Tracking.Lowest, a.Tracking.RoseAt = was.Tracking.Lowest, was.Tracking.RoseAt
+	a.Tracking.Highest = was.Tracking.Highest
 	if a.Severity == was.Severity {
 		return
+	}
+	if was.Severity.Rank() > max(a.Severity.Rank(), a.Tracking.Highest.Rank()) {
+		a.Tracking.Highest = was.Severity
 	}
 	a.Tracking.Lowest = was.LeastSeen().Severity
 	if a.Severity.Rank() < a.Tracking.Lowest.Rank() {

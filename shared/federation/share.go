@@ -31,6 +31,8 @@ type SharedAlert struct {
 	// IsBackfilled is set if the receiver has requested the alert only because it is still open; see
 	// [Origin.IsBackfilled].
 	IsBackfilled bool `json:"backfilled,omitempty"`
+	// Highest is set only in an alert that a peer returns; see [Tracking.Highest].
+	Highest Severity `json:"highest_severity,omitempty"`
 	// Retraction is set if the content of the alert may no longer leave the site. The message then has no content.
 	Retraction *Retraction `json:"retraction,omitempty"`
 	// Relay permits the primary to forward the alert. If it is nil, the primary must not forward the alert.
@@ -38,8 +40,8 @@ type SharedAlert struct {
 	// Audience names the peers that may get this message from other sites. It is nil in a copy without some IOCs, and
 	// if the origin runs version 0.4.0 or older.
 	Audience *AlertAudience `json:"audience,omitempty"`
-	// OriginMAC is a message authentication code of all fields but Muted, IsBackfilled, Relay and Audience. Only the
-	// origin has the key.
+	// OriginMAC is a message authentication code of all fields but Muted, IsBackfilled, Highest, Relay and Audience.
+	// Only the origin has the key.
 	// If a peer returns the alert, the origin can verify that it had shared the alert with exactly this content.
 	// Version 0.1.0 does not send this field.
 	OriginMAC string `json:"origin_mac,omitempty"`

@@ -36,6 +36,15 @@ func (r Rules) WidenedAt(peer federation.SiteID) time.Time {
 	return time.Time{}
 }
 
+// ProvenSeverity returns the severity that an alert must have had if a peer has got it. It is empty if the gate has
+// become stricter since the alert was raised, because the present gate then proves nothing.
+func (r Rules) ProvenSeverity(peer federation.SiteID, raisedAt time.Time) federation.Severity {
+	if own := r.of(peer); own.Since <= raisedAt.UnixMicro() {
+		return own.Gate.MinSeverity
+	}
+	return ""
+}
+
 func (r Rules) of(peer federation.SiteID) rule {
 	if own, ok := r.Peers[peer]; ok {
 		return own
