@@ -54,6 +54,12 @@ func (t timeline) applyErasures(ctx context.Context) error {
 		return err
 	}
 	t.takenBack.Store(upto)
+	if !t.hasRetried.Load() {
+		if err := t.store.RetryRejectedErasures(ctx); err != nil {
+			return err
+		}
+		t.hasRetried.Store(true)
+	}
 	for {
 		at := t.now()
 		due, ok, err := t.store.EraseDue(ctx, own, at)

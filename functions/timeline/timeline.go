@@ -32,7 +32,8 @@ type Config struct {
 
 // New returns the timeline function for the site to which bus is connected.
 func New(c Config, st *store.Store, bus *function.Bus, log *slog.Logger, now func() time.Time) function.Function {
-	t := timeline{Config: c, store: tablesOf(st), bus: bus, log: log, now: now, takenBack: new(atomic.Int64)}
+	t := timeline{Config: c, store: tablesOf(st), bus: bus, log: log, now: now}
+	t.takenBack, t.hasRetried = new(atomic.Int64), new(atomic.Bool)
 	return function.Function{
 		Name:        "timeline",
 		Description: "Returns the timelines of alerts and cases, adds entries to them, and erases content.",
@@ -61,6 +62,8 @@ type timeline struct {
 	Config
 	// takenBack is the number of the last restriction that was applied to the copies in cases.
 	takenBack *atomic.Int64
+	// hasRetried is set when this process has made the rejected erasures due.
+	hasRetried *atomic.Bool
 
 	store tables
 	bus   *function.Bus

@@ -63,7 +63,7 @@
 // AppendEntries, AppendEntry, ClaimLog, DeleteIncompleteFile, DeleteUnusedFiles, EndForwarding, EntriesAbout,
 // FileBytes, FileChunk, FileSize, FinishFile, ForwardAfter, ForwardEntries, GatesSeen, HasNewErasures, HasUnforwarded,
 // HasUnforwardedAfter, IsAnnouncedRead, LogPosition, LogReaders, OwnersOf, ReadLogsAgain,
-// RecordLogPositions, StoreFilePart, UnreadLogs.
+// RecordLogPositions, RetryRejectedErasures, StoreFilePart, UnreadLogs.
 //
 // [DeliveryTables] is [deliverydb.Tables], for rejections, reconciliations, stalled deliveries and drills:
 // BacklogDrops, ChangedCopies, ConfirmReconciliations, CountExcluded, CountPeerRejections, CountReceived,

@@ -47,6 +47,19 @@ func SaveErasure(ctx context.Context, tx bun.IDB, row ErasureRow, columns ...str
 	return err
 }
 
+// RetryRejectedErasures makes the erasures due that this site has not obeyed. An older version may have rejected them.
+func (s Tables) RetryRejectedErasures(ctx context.Context) error {
+	const doing, isRejected = "retrying the rejected erasures", "target = '' AND checked_at IS NOT NULL"
+	exists, err := s.db.Reader.NewSelect().Model((*ErasureRow)(nil)).Where(isRejected).Exists(ctx)
+	if err != nil || !exists {
+		return sqldb.Failed(doing, err)
+	}
+	return s.db.Write(ctx, doing, func(ctx context.Context, tx bun.Tx) error {
+		_, err := tx.NewUpdate().Model((*ErasureRow)(nil)).Set("due_at = checked_at").Where(isRejected).Exec(ctx)
+		return err
+	})
+}
+
 // SaveErasureKey stores the key of an erased alert, unless the erasure has one. An alert that a peer has returned after
 // its erasure has another key than its records.
 func SaveErasureKey(ctx context.Context, tx bun.IDB, id, key string) error {
