@@ -24,7 +24,13 @@ func sibling(text, prefix string) string {
 
 // sensorRecord returns the record of the step s about the subject of the step first.
 func (r *run) sensorRecord(first, s step) federation.NewAlert {
+	inner := federation.InnerRecord{Title: "ids Beacon"}
+	description := "seen on " + sibling(s.text, "host") + "\n" + inner.Title
+	if site := r.sites[s.site]; site != nil && site.isReleased {
+		inner = federation.InnerRecord{}
+	}
 	return federation.NewAlert{
+		Description: description, Inner: inner,
 		Title: first.text, Source: first.source, TLP: federation.TLP(first.label),
 		IOCs:     federation.IOCInput{Items: []federation.IOC{{Type: "domain", Value: domain(sibling(first.text, "ioc"))}}},
 		Severity: federation.Severity(s.severity), ExternalID: uuid.NewString(), ObservedAt: new(r.now()),

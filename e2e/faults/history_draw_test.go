@@ -14,7 +14,7 @@ import (
 // A random history has historyRounds rounds of roundSteps steps. Each round ends with a check.
 const (
 	historyRounds = 2
-	roundSteps    = 105
+	roundSteps    = 120
 	// faultEvery is the number of steps after which a fault begins or ends at the latest.
 	faultEvery = 10
 	// mostFaulty limits the faults at the same time.

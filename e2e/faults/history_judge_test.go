@@ -46,7 +46,8 @@ func (a *shownAlert) state(hasErasedLog bool) map[string]string {
 	}
 	return map[string]string{
 		"version": fmt.Sprint(a.Version), "title": a.Title, "severity": string(a.Severity), "label": string(a.TLP),
-		"assets": fmt.Sprint(a.AffectedAssets), "retraction": fmt.Sprint(a.Retraction != nil), "status": string(status),
+		"description": a.Description,
+		"assets":      fmt.Sprint(a.AffectedAssets), "retraction": fmt.Sprint(a.Retraction != nil), "status": string(status),
 		"exclusion": fmt.Sprint(a.Origin != nil && a.Origin.ExcludedAt != nil), "owners": fmt.Sprint(owners),
 		"timeline": strings.Join(entries, " "),
 	}
