@@ -20,6 +20,8 @@ func (g *gateway) registerIndicators(api huma.API) {
 	op.Parameters = append(pageParams(),
 		inQuery("q", "Part of the value, of the reason or of the name of the list", textOf(federation.MaxIOCValue)),
 		inQuery("list", "Name of the import that maintains the indicators", textOf(federation.MaxIndicatorList)),
+		inQuery("listed_in", "Like list, but with the values of the import that a person or another list maintains",
+			textOf(federation.MaxIndicatorList)),
 		&huma.Param{
 			Name: "state", In: "query", Description: "active; ended: withdrawn or past their end date, for 30 days; or all",
 			Schema: &huma.Schema{
@@ -44,6 +46,9 @@ func (g *gateway) registerIndicators(api huma.API) {
 		q := federation.IndicatorQuery{
 			Page: in.page(), Text: in.text("q"), List: in.text("list"), State: federation.IndicatorState(in.text("state")),
 			Site: federation.SiteID(in.text("site")),
+		}
+		if list := in.text("listed_in"); list != "" {
+			q.List, q.WithShared = list, true
 		}
 		if in.text("type") != "" {
 			q.Types = strings.Split(in.text("type"), ",")

@@ -128,8 +128,8 @@ func TestIndicatorFormKeepsInputAfterError(t *testing.T) {
 	const values = "203.0.113.7\r\n\r\n203.0.113.0/33"
 	contains(t, s.submit(t, "/indicators", "values", values, "reason", ""), http.StatusUnprocessableEntity,
 		"203.0.113.7\n\n203.0.113.0/33</textarea>", "Line 3", "203.0.113.0/33</bdi></code> is not valid", "Required: why")
-	contains(t, s.submit(t, "/indicators", "values", "203.0.113.7", "reason", "advisory", "until", "31.1.2027"), http.StatusUnprocessableEntity,
-		`value="advisory"`, `value="31.1.2027"`, "A date such as")
+	contains(t, s.submit(t, "/indicators", "values", "203.0.113.7", "reason", "advisory", "until", "1/2/2027"), http.StatusUnprocessableEntity,
+		`value="advisory"`, `value="1/2/2027"`, "A date such as")
 	contains(t, s.submit(t, "/indicators", "values", " ", "reason", "advisory"), http.StatusUnprocessableEntity, "Enter 1 to 500 values")
 
 	contains(t, s.submit(t, "/indicators", "values", restricted, "reason", "advisory"), http.StatusConflict, "Confirm "+restricted, "Add them anyway", `value="advisory"`)

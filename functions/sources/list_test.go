@@ -129,3 +129,19 @@ func TestListKeepsItsColumnAfterItsValuesHaveEnded(t *testing.T) {
 	s.configure("{name: trap, every: 1s, indicators: trap.csv}")
 	natstest.Eventually(t, "the values are active again", func() bool { n, _ := s.indicators(); return n == 2 })
 }
+
+func TestListKeepsItsColumnIfAnotherListMaintainsItsValues(t *testing.T) {
+	t.Parallel()
+	const big = "{name: big, indicators: big.txt}, "
+	s := newSite(t, big)
+	write(t, s.path("big.txt"), "203.0.113.1\n203.0.113.2\n")
+	table := "time,attacker,trap\n2026-12-01,203.0.113.1,198.51.100.1\n2026-12-01,203.0.113.2,198.51.100.1\n"
+	write(t, s.path("trap.csv"), table)
+	s.start("indicators", "sitelog", "sources")
+	s.await("big", "it is imported", func(o federation.SourceStatus) bool { return o.New == 2 })
+	s.configure(big + "{name: trap, indicators: trap.csv, column: attacker}")
+	s.await("trap", "it is imported", func(o federation.SourceStatus) bool { return o.New+o.Known == 2 })
+	write(t, s.path("trap.csv"), table+"2026-12-02,203.0.113.3,198.51.100.1\n")
+	s.configure(big + "{name: trap, indicators: trap.csv}")
+	natstest.Eventually(t, "the new attacker is imported", func() bool { n, _ := s.indicators(); return n == 3 })
+}

@@ -19,6 +19,10 @@ func (c *Client) Indicators(ctx context.Context, of federation.IndicatorQuery) (
 		"q": of.Text, "list": of.List, "state": string(of.State), "site": string(of.Site),
 		"type": strings.Join(of.Types, ","),
 	})
+	if of.WithShared {
+		q.Del("list")
+		q.Set("listed_in", of.List)
+	}
 	if of.After != nil {
 		q.Set("after", of.After.UTC().Format(time.RFC3339Nano))
 	}

@@ -158,6 +158,8 @@ type IndicatorQuery struct {
 	State IndicatorState `json:"state,omitempty"`   // default: [IndicatorsActive]
 	Site  SiteID         `json:"site_id,omitempty"` // the site that added them; [OriginLocal]: this site; empty: any
 	List  string         `json:"list,omitempty"`    // the import that maintains them; empty: any
+	// WithShared adds the values of List whose indicators a person or another list maintains.
+	WithShared bool `json:"with_shared,omitempty"`
 	// After selects the indicators that arrived after this time, in the order of their arrival. The page has no total.
 	After *time.Time `json:"after,omitempty"`
 	// Types and IDs limit a page of the TAXII collection to types of indicators and to STIX IDs. Empty: all.

@@ -197,8 +197,19 @@ func (t *table) unsure(a, b int) error {
 	example := func(column int) string {
 		return t.source.secretHider().Replace(cmp.Or(t.contents[column].first.text, t.rows[0].cell(column)))
 	}
-	return fault.New(fault.Invalid, "%s can have its values in column %d, such as %.80q, or in column %d, such as %.80q: "+
-		"choose one with --column", t.source.Name(), a+1, example(a), b+1, example(b))
+	return fault.New(fault.Invalid, "%s can have its values in column %s, such as %.80q, or in column %s, such as %.80q: "+
+		"choose one with --column", t.source.Name(), t.label(a), example(a), t.label(b), example(b))
+}
+
+// plainName matches a name that needs no quotes in a command.
+var plainName = regexp.MustCompile(`^[a-z][a-z0-9_.-]{0,30}$`)
+
+// label returns the text by which --column selects a column: its name, or else its number.
+func (t *table) label(column int) string {
+	if name := t.name(column); plainName.MatchString(name) && t.column(name) == column {
+		return t.source.secretHider().Replace(name)
+	}
+	return strconv.Itoa(column + 1)
 }
 
 // agreement returns the number of the first rows in which a column has a value of the type that the row states.

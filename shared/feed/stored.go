@@ -1,9 +1,9 @@
 package feed
 
 import (
+	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 )
 
 // StoredValues calls visit for each value that the site has from earlier imports of a list, also if it has ended.
@@ -66,6 +66,8 @@ func (t *table) chooseStored(a, b int) ([]int, error) {
 		return []int{a}, nil
 	case second.hasKind && !first.hasKind:
 		return []int{b}, nil
+	case first.hasKind:
+		return nil, t.unsureWithout(a, b, errors.New("neither column has more of them"))
 	}
 	return nil, t.unsure(a, b)
 }
@@ -80,16 +82,14 @@ func (t *table) keepStored(columns []int, addresses, domains int) ([]int, error)
 	switch hasAddresses, hasDomains := found[0].hasKind, found[1].hasKind; {
 	case err != nil:
 		return nil, t.unsureWithout(addresses, domains, err)
-	case hasAddresses && hasDomains:
-		t.list.Warnings = append(t.list.Warnings, fmt.Sprintf("the list keeps the domains of column %d, which may only "+
-			"name the providers of its addresses: to withdraw them, use --column %d", domains+1, addresses+1))
+	case hasDomains:
+		t.list.Warnings = append(t.list.Warnings, fmt.Sprintf("the list keeps the domains of column %s, which may only "+
+			"name the providers of its addresses: to withdraw them, use --column %s", t.label(domains), t.label(addresses)))
 		return columns, nil
 	case hasAddresses:
 		return slices.DeleteFunc(columns, func(i int) bool { return i == domains }), nil
-	case hasDomains:
-		return slices.DeleteFunc(columns, func(i int) bool { return i == addresses }), nil
 	}
-	both := strconv.Itoa(addresses+1) + "," + strconv.Itoa(domains+1)
+	both := t.label(addresses) + "," + t.label(domains)
 	return nil, fmt.Errorf("%w, or both with --column %s", t.unsure(addresses, domains), both)
 }
 

@@ -50,7 +50,7 @@ func TestStoredValuesChooseColumn(t *testing.T) {
 		{honeypot, "", "", asks},
 		{honeypot, "", "203.0.113.2", addresses},
 		{honeypot, "", "198.51.100.1", "198.51.100.1"},
-		{honeypot, "", "192.0.2.1", asks},
+		{honeypot, "", "192.0.2.1", "neither column has more of them"},
 		{honeypot, "", "?", "the stored values of the list cannot decide it: not allowed"},
 		{unnamed, "", "", asks},
 		{unnamed, "", "b.example", "a.example b.example"},
@@ -58,10 +58,10 @@ func TestStoredValuesChooseColumn(t *testing.T) {
 		{reverse, "", "203.0.113.1", addresses},
 		{oneHost, "", "", asks},
 		{oneHost, "", "https://yesterday.example/1", "https://files.example/1 https://files.example/2"},
-		{providers, "", "", asks + ", or both with --column 1,3"},
+		{providers, "", "", asks + ", or both with --column ipaddress,domain"},
 		{providers, "", "192.0.2.1", addresses},
-		{providers, "", "203.0.113.1 one.example", "two.example the list keeps the domains of column 3, which may only name " +
-			"the providers of its addresses: to withdraw them, use --column 1"},
+		{providers, "", "203.0.113.1 one.example", "two.example the list keeps the domains of column domain, which may only name " +
+			"the providers of its addresses: to withdraw them, use --column ipaddress"},
 		{providers, "1,domain", "", "203.0.113.1 one.example 203.0.113.2 two.example"},
 		{strings.Replace(providers, "isp", "note", 1), "", "", "203.0.113.1 one.example 203.0.113.2 two.example"},
 	} {
@@ -95,6 +95,7 @@ func TestValuesKeepTheirMeaning(t *testing.T) {
 		`\\a\.exe;80` + "\n" + `\\[a-z]\.dll$;45` + "\n" + `\\b.exe;80` + "\na.example\n": "a.example",
 		"URLs,Note\nhttps://cdn.bad.]example/a.exe,x\nc2.example:6606,y\n":                "https://cdn.bad.example/a.exe c2.example",
 		"Type,Data\nSTRING,tool.exe  get it\nFILENAME,a.exe\n":                            "a.exe rejected:tool.exe  get it",
+		"a.exe\ntool.exe   -hidden x\n":                                                   "a.exe rejected:tool.exe   -hidden x",
 		`C:\Users\a\.ssh\key` + "\n" + `\\.\pipe\evil` + "\n":                             `C:\Users\a\.ssh\key \\.\pipe\evil`,
 		"||a.example^\nhttp://b.example/$a.exe\nhttp://b.example/*\nc.example/x$y\nhttp://d.example/a.js$script,domain=e.example\n": "a.example " +
 			"http://b.example/$a.exe http://b.example/* http://c.example/x$y rejected:http://d.example/a.js$script,domain=e.example",
@@ -102,5 +103,12 @@ func TestValuesKeepTheirMeaning(t *testing.T) {
 		if got := readWith(t, text, "", ""); !strings.EqualFold(got, want) {
 			t.Errorf("%q: got %s, want %s", text, got, want)
 		}
+	}
+}
+
+func TestURLThatMayContainSeparatorIsNamed(t *testing.T) {
+	_, list := values(t, feed.Source{Location: file(t, "list.txt", "a.example,C2\nhttps://b.example/?x=1,2,Stager\nhttps://c.example/,C2\n")})
+	if len(list.Omitted) != 1 || list.Omitted[0].First != "line 2" || list.Omitted[0].Count != 1 {
+		t.Errorf("got %+v", list.Omitted)
 	}
 }

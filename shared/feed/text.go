@@ -46,6 +46,7 @@ type textReader struct {
 	isFilter       bool           // it has rules of an ad blocker
 	isMostlyFilter bool           // most of its lines are such rules
 	separator      string         // see [findSeparator]
+	notes          int            // the most separators in a line that begins with no URL
 	sentences      int            // lines with several words and no value
 	firstFile      string         // the place of the first file name
 	inReferences   bool           // the last heading announced references
@@ -183,8 +184,14 @@ func (r *textReader) readLine(where, line string) {
 		r.list.addCell(r.source, e, ipKind, text)
 		return
 	}
+	notes := strings.Count(withTabs(text, r.separator), "\t") - strings.Count(text, "\t")
 	text = withTabs(text, r.separator)
 	s := r.scanLine(text)
+	if isURL := s.isFirst && len(s.values) > 0 && s.values[0].kind == urlKind; !isURL {
+		r.notes = max(r.notes, notes)
+	} else if notes > max(r.notes, 1) {
+		r.list.omit(where, "text after "+r.separator+" that may be part of its URL (quote the URL, and use --format csv)")
+	}
 	if s.isFirst && len(s.values) == 1 && s.values[0].kind == urlKind && s.inNotes == 0 && !r.isReport &&
 		strings.Contains(text, " ") && !strings.HasSuffix(s.values[0].text, "/") && isOneURL(text) {
 		r.list.reject(where, text, "a URL with a space, or one with a note: write %20 for a space, and # before a note")

@@ -147,6 +147,10 @@ func readName(text string) (value, bool) {
 	for _, at := range fieldSeparator.FindAllStringIndex(text, -1) {
 		// A bracket can be part of a folder, as in "Program Files (x86)".
 		if text[at[1]-1] != '(' || !strings.ContainsAny(text[at[1]:], `\/`) {
+			next, _, _ := strings.Cut(text[at[1]:], " ")
+			if option.MatchString(next) { // the text is a command, whose program is usually harmless
+				return value{}, false
+			}
 			text = text[:at[0]]
 			break
 		}

@@ -12,7 +12,8 @@ func TestEndIncludesLastSecondOfDay(t *testing.T) {
 		"2027-01-31":                "2027-01-31T23:59:59Z",
 		"2027-01-31T08:00:00+01:00": "2027-01-31T08:00:00+01:00",
 		"2027-02-30":                "",
-		"31.1.2027":                 "",
+		"31.1.2027":                 "2027-01-31T23:59:59Z",
+		"1/2/2027":                  "",
 		"":                          "",
 	} {
 		if end, ok := period.ParseEnd(text); ok != (want != "") || ok && end.Format(time.RFC3339) != want {

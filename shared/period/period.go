@@ -25,7 +25,8 @@ func Parse(text string, limit time.Duration) (d time.Duration, ok bool) {
 
 // dayLayouts are the notations of a day that mean the same in each country.
 var dayLayouts = []string{
-	"2006-1-2", "2006/1/2", "2006.1.2", "2 Jan 2006", "Jan 2, 2006", "2-Jan-2006", "2 January 2006", "January 2, 2006",
+	"2006-1-2", "2006/1/2", "2006.1.2", "2.1.2006",
+	"2 Jan 2006", "Jan 2, 2006", "2-Jan-2006", "2 January 2006", "January 2, 2006",
 }
 
 // EndOfDay returns the last second, in UTC, of a day such as 2027-01-31 or 31 Jan 2027, so that a period until this day

@@ -98,7 +98,7 @@ func Compare(ctx context.Context, site Site, n ask.IndicatorImport, now time.Tim
 			gone[key{was.Type, was.Value}] = true
 		}
 	}
-	if err := eachImported(ctx, site.Indicators, n.List, federation.IndicatorsActive, compare); err != nil {
+	if err := eachImported(ctx, site.Indicators, federation.IndicatorQuery{List: n.List}, compare); err != nil {
 		return Plan{}, err
 	}
 	if s, ok := site.(SharingSite); ok {
@@ -184,14 +184,13 @@ func distinct(items []ask.IndicatorInput) (all []ask.IndicatorInput, index map[k
 	return all, index, nil
 }
 
-// eachImported calls visit for each indicator in a state that the site has imported from a list.
-func eachImported(ctx context.Context, indicators Lister, list string, state federation.IndicatorState,
+// eachImported calls visit for each indicator of this site that a query for a list selects.
+func eachImported(ctx context.Context, indicators Lister, q federation.IndicatorQuery,
 	visit func(federation.Indicator)) error {
 	after := time.Unix(0, 0)
 	for {
-		page, err := indicators(ctx, federation.IndicatorQuery{
-			Page: ask.Page{Limit: ask.MaxLimit}, List: list, Site: federation.OriginLocal, After: &after, State: state,
-		})
+		q.Limit, q.Site, q.After = ask.MaxLimit, federation.OriginLocal, &after
+		page, err := indicators(ctx, q)
 		if err != nil {
 			return err
 		}

@@ -16,9 +16,8 @@ type Lister func(context.Context, federation.IndicatorQuery) (ask.List[federatio
 // Stored returns the values that a site has imported from a list, including those that have ended.
 func Stored(ctx context.Context, indicators Lister, list string) feed.StoredValues {
 	return func(visit func(kind, value string)) error {
-		return eachImported(ctx, indicators, list, federation.IndicatorsAll, func(i federation.Indicator) {
-			visit(i.Type, i.Value)
-		})
+		q := federation.IndicatorQuery{List: list, WithShared: true, State: federation.IndicatorsAll}
+		return eachImported(ctx, indicators, q, func(i federation.Indicator) { visit(i.Type, i.Value) })
 	}
 }
 

@@ -73,7 +73,9 @@ func selectIndicators(sel *bun.SelectQuery, q federation.IndicatorQuery, at time
 	if q.Site != "" {
 		sel = sel.Where("site = ?", q.Site)
 	}
-	if q.List != "" {
+	if q.List != "" && q.WithShared {
+		sel = sel.Where("(list = ?0 OR id IN (SELECT indicator_id FROM indicator_listings WHERE list = ?0))", q.List)
+	} else if q.List != "" {
 		sel = sel.Where("list = ?", q.List)
 	}
 	if len(q.Types) > 0 {
