@@ -41,15 +41,22 @@ func (w *worker) followFolder(ctx context.Context, folder logfile.Folder, o sens
 
 // readEntry reads the new records of one file, and moves the cursor.
 func (w *worker) readEntry(ctx context.Context, e logfile.Entry, f *logfile.File, o sensor.Options, c *cursor) error {
+	var stored sensor.Position
 	broken, err := collect(ctx, f, o, func(batch []record) error {
 		if _, err := w.raise(ctx, batch); err != nil {
 			return err
 		}
-		c.Folder.Move(f, batch[len(batch)-1].Next)
+		if stored = batch[len(batch)-1].Next; f.Size < 0 { // moving in a compressed file is slow
+			return nil
+		}
+		c.Folder.Move(f, stored)
 		return w.moveCursor(*c)
 	})
 	if err != nil {
 		return err
+	}
+	if f.Size < 0 {
+		c.Folder.Move(f, stored)
 	}
 	isRead, gap := f.IsRead(e)
 	if !isRead || (broken != nil && !e.IsSettled()) { // the sensor is still writing a record

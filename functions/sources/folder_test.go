@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,4 +83,15 @@ func TestDamagedFileDoesNotStopItsFolder(t *testing.T) {
 	if got := s.awaitState("eve", federation.SourceIncomplete); got.Gaps != 1 {
 		t.Errorf("got %+v", got)
 	}
+}
+
+func TestExportsWithSameStartAreBothRead(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "{name: exports, file: 'export-*.log'}")
+	start := strings.Replace(cef(1), "dst=", "rt=1796119200000 msg="+strings.Repeat("x", 5000)+" dst=", 1) + "\n"
+	s.appendTo("export-1.log", start+cef(2)+"\n")
+	s.start("alertintake", "sources")
+	s.awaitAlerts(1, 2)
+	s.appendTo("export-2.log", start+cef(3)+"\n")
+	s.awaitAlerts(1, 3)
 }

@@ -1,7 +1,9 @@
 package source
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"strings"
@@ -36,6 +38,9 @@ func checkLog(path string) error {
 		return err
 	}
 	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) && strings.ContainsAny(path, "?[%") {
+		return fmt.Errorf("%w; the only wildcard is *", err)
+	}
 	if err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 
-// Folder reads the files that match a pattern, and their rotated files. It recognises a file by its first bytes, so it
+// Folder reads the files that match a pattern, and their rotated files. It recognises a file by its content, so it
 // reads no record twice if a file is renamed, copied or compressed.
 type Folder struct{ Pattern string }
 
@@ -35,12 +35,31 @@ func FolderAt(path string) (f Folder, ok bool) {
 // Progress says how far the files of a [Folder] have been read.
 type Progress struct {
 	// Marks are the positions in the files that were read last, oldest first.
-	Marks []Mark `json:"marks,omitempty"`
+	Marks []folderMark `json:"marks,omitempty"`
 	// Done has the [Entry.state] of each file that was read to its end.
 	Done []string `json:"done,omitempty"`
 }
 
+// folderMark is a mark that also knows the bytes before its position, because two exports can have the same start.
+type folderMark struct {
+	Mark
+	Tail string `json:"tail"`
+}
+
+// tail returns a hash of the last bytes before an offset.
+func (p *part) tail(offset int64) (string, error) {
+	size := min(offset, maxHead)
+	text, err := p.text(offset - size)
+	if err != nil {
+		return "", err
+	}
+	data, err := io.ReadAll(io.LimitReader(text, size))
+	return hash(data)[:shortHash], err
+}
+
 const (
+	// shortHash is the length of the hashes in [Progress].
+	shortHash = 12
 	// maxMarks limits [Progress.Marks]. An older file is read from its start if it changes.
 	maxMarks = 500
 	// SettleTime is the time after its last change from which a file counts as complete.
@@ -55,7 +74,7 @@ type Entry struct {
 
 // state returns a hash that changes with the file.
 func (e Entry) state() string {
-	return hash(fmt.Append(nil, e.Path, " ", e.info.Size(), " ", e.info.ModTime().UnixNano()))[:12]
+	return hash(fmt.Append(nil, e.Path, " ", e.info.Size(), " ", e.info.ModTime().UnixNano()))[:shortHash]
 }
 
 // IsSettled reports whether the file has not changed for [SettleTime].
@@ -121,7 +140,7 @@ func (p *Progress) Unread(all []Entry) (unread []Entry) {
 // Finish notes that a file needs no reading until it changes.
 func (p *Progress) Finish(e Entry) { p.Done = append(p.Done, e.state()) }
 
-// Move notes that the records of a file before a position are stored.
+// Move notes that the records of a file before a position are stored. For a compressed file, it reads up to there.
 func (p *Progress) Move(f *File, to sensor.Position) {
 	if to.Offset == 0 { // a file in UTF-16 has no positions
 		return
@@ -129,8 +148,21 @@ func (p *Progress) Move(f *File, to sensor.Position) {
 	mark := f.Mark(to)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	p.Marks = append(slices.DeleteFunc(p.Marks, f.part.begins), mark)
+	tail, err := f.part.tail(to.Offset)
+	if err != nil { // the file is read again from its earlier mark, and that reading reports the error
+		return
+	}
+	p.Marks = append(slices.DeleteFunc(p.Marks, f.part.has), folderMark{mark, tail})
 	p.Marks = p.Marks[max(0, len(p.Marks)-maxMarks):]
+}
+
+// has reports whether a file has the content that was read up to a mark.
+func (p *part) has(m folderMark) bool {
+	if !p.begins(m.Mark) {
+		return false
+	}
+	tail, err := p.tail(m.Offset)
+	return err == nil && tail == m.Tail
 }
 
 // Open returns a file once, from its mark on. Unless the file is settled, it ends after its last complete line. The
@@ -166,7 +198,7 @@ func (p *Progress) Open(ctx context.Context, e Entry) iter.Seq2[*File, error] {
 // position returns where the reading of a file continues.
 func (p *Progress) position(file *part) (from sensor.Position) {
 	for _, m := range p.Marks {
-		if file.begins(m) && m.Offset > from.Offset {
+		if m.Offset > from.Offset && file.has(m) {
 			from = m.Position
 		}
 	}
