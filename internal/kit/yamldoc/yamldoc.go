@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
 
@@ -57,13 +58,29 @@ func Parse(r io.Reader, name string) (*yaml.Node, error) {
 	if err := yaml.NewDecoder(bytes.NewReader(data)).Decode(&document); errors.Is(err, io.EOF) {
 		return nil, fault.New(fault.Invalid, "%s is empty", name)
 	} else if err != nil {
-		return nil, fault.New(fault.Invalid, "%s is not YAML: %s", name, strings.TrimPrefix(err.Error(), "yaml: "))
+		return nil, fault.New(fault.Invalid, "%s is not YAML: %s%s", name, strings.TrimPrefix(err.Error(), "yaml: "),
+			likelyCause(data))
 	}
 	top := document.Content[0]
 	if err := new(size).add(top, 1); err != nil {
 		return nil, fault.New(fault.Invalid, "%s %s; an alias (*name) counts as all that it repeats", name, err)
 	}
 	return top, nil
+}
+
+// likelyCause names the first invisible character that YAML may not allow, or returns an empty string.
+func likelyCause(data []byte) string {
+	for i, line := range strings.Split(string(data), "\n") {
+		switch {
+		case !utf8.ValidString(line):
+			return fmt.Sprintf("; line %d has another encoding: save the file as UTF-8", i+1)
+		case strings.HasPrefix(strings.TrimLeft(line, " "), "\t"):
+			return fmt.Sprintf("; line %d is indented with a tab: use spaces", i+1)
+		case strings.HasPrefix(strings.TrimLeft(line, " "), "\u00A0"), strings.Contains(line, ":\u00A0"):
+			return fmt.Sprintf("; line %d has a no-break space: use a space", i+1)
+		}
+	}
+	return ""
 }
 
 // CheckSingle returns an Invalid fault if a file contains a second document, because [Parse] reads only the first one.
