@@ -96,7 +96,8 @@ func (r Record) countsAsClosed(c Candidates, now time.Time) bool {
 		return before
 	}
 	hasNewInner := r.Inner.Incident != "" && !r.Inner.Closed && !a.Tracking.hasInnerIncident(r.Inner)
-	if (r.Incident || hasNewInner) && c.SameFinding == nil && r.ID != a.Tracking.Finding { // the alert outlasts the stored findings
+	isNewFinding := c.SameFinding == nil && r.ID != a.Tracking.Finding // the alert outlasts the stored findings
+	if (r.Incident || hasNewInner) && isNewFinding {
 		return false
 	}
 	if !c.Finding.Open && c.Finding.Precedes(r) && !r.ChangedAt.Before(closedAt) {

@@ -22,6 +22,8 @@ type connection struct {
 	asksProxy        bool     // the request has a form that only a proxy gets
 	// trustsProxy is set if the client is a proxy whenever the record has forwarded addresses.
 	trustsProxy bool
+	// mayBeClientPort is set if only its lower port has made a host the server. A client can choose such a port.
+	mayBeClientPort bool
 	// isUnconfigured is set if the sensor only logs the header, and nobody has told it that its clients are proxies.
 	isUnconfigured bool
 }
@@ -100,7 +102,7 @@ func (c connection) addRequested(d *draft) {
 		if name := c.behindWebProxy(d, site); name != "" && d.corrects050() {
 			d.behindProxy = name
 			d.ignore(c.server)
-			if c.port != proxyPort {
+			if c.port != proxyPort || c.mayBeClientPort {
 				d.keepProxy(c.server)
 			}
 			d.endpoint(append([]string{name}, c.requested...))

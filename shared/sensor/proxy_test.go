@@ -100,3 +100,10 @@ func TestForgedHeaderHidesNoClientOfSuricata(t *testing.T) {
 		}
 	}
 }
+
+func TestClientWithPortOfProxyStaysAsset(t *testing.T) {
+	request := strings.NewReplacer("50000", proxyPort, "PORT", "8080").Replace(proxyRequests[Suricata][0])
+	if got := onlyRecord(t, request).Alert.AffectedAssets; !slices.Equal(got, []string{"10.1.0.7", "10.1.0.9"}) {
+		t.Errorf("got the assets %v", got)
+	}
+}

@@ -358,8 +358,8 @@ func (e *eve) connection() connection {
 			e.FirstProto == "http" && e.AppProto == "tls",
 		client: string(client), server: string(server),
 		forwardedFor: string(cmp.Or(e.Alert.XFF, e.HTTP.XFF, e.XFF)), trustsProxy: true,
-		isUnconfigured: e.Alert.XFF == "" && e.XFF == "",
-		queries:        slices.DeleteFunc(names, func(name string) bool { return name == "" }),
+		isUnconfigured: e.Alert.XFF == "" && e.XFF == "", mayBeClientPort: e.Direction == "" && server != e.DestIP,
+		queries: slices.DeleteFunc(names, func(name string) bool { return name == "" }),
 	}
 }
 
