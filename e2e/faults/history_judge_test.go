@@ -74,7 +74,9 @@ func (j *judge) mustHave(a *knownAlert, site string) bool {
 		return own != nil
 	}
 	isAgainstPolicy := own.Source == "lab" && j.excludesLab(j.views[a.origin].policy)
-	isExcluded := own.isTakenBack() || own.MutedBy != "" || isAgainstPolicy
+	// alerts.md: the closed alerts of a deleted mute rule are not shared.
+	isMuted := own.MutedBy != "" || (a.wasClosedWhileMuted && closes(string(own.Status)))
+	isExcluded := own.isTakenBack() || isMuted || isAgainstPolicy
 	return !isExcluded && passes(j.gates[gateOf{a.origin, site, "outbound"}], own.Source, rank[string(own.Severity)])
 }
 
@@ -140,8 +142,8 @@ func (j *judge) judgeCopy(a *knownAlert, own *shownAlert, site string) {
 	isForNewerSites := a.isOld && hasRelease && (here == nil || here.Origin.ExcludedAt != nil)
 	switch {
 	case here != nil && own.isTakenBack():
-		// sharing.md: behind a gate, an old alert is not marked at a peer that has closed it.
-		isMissed := a.isOld && closes(string(here.Status))
+		// sharing.md: behind a gate, the newest release misses the retraction of an old closed alert.
+		isMissed := a.isOld && hasRelease && (closes(string(here.Status)) || closes(string(here.Origin.Status)))
 		if here.Retraction == nil && !isMissed {
 			j.findf(notTaken, "%s of %s at %s", a.name, a.origin, site)
 		}

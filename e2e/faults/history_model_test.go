@@ -59,6 +59,8 @@ type knownAlert struct {
 	readers          siteSet // the peers that were ever allowed to get it
 	facts            []*fact
 	looks            map[string]sight // by site
+	// wasClosedWhileMuted is set if the alert was closed when its mute rule was deleted.
+	wasClosedWhileMuted bool
 	// isWorseSinceRestore is set if a change during a recovery can have kept a lost closure from returning.
 	isWorseSinceRestore bool
 	// isOld is set by the step age, and wasFinished if the alert needed no work then. expiresAt has the sites whose
@@ -232,8 +234,14 @@ func (m *model) acceptRule(s step) {
 	}
 }
 
-func (m *model) unmuted(site string) {
+// unmuted notes the end of the mute rules of a site, which have hidden the given alerts.
+func (m *model) unmuted(site string, muted []federation.Alert) {
 	delete(m.mutedUpTo, site)
+	for _, own := range muted {
+		if a := m.withID(own.ID); a != nil && closes(string(own.Status)) {
+			a.wasClosedWhileMuted = true
+		}
+	}
 	for _, a := range m.alerts {
 		a.isMuted = a.isMuted && a.origin != site
 	}
@@ -346,7 +354,9 @@ func (m *model) wentBack(r restoration, peers views) {
 		m.lostFiles[f.sha256] = true
 	}
 	for _, a := range m.alerts { // the title does not tell, because a later alert can have the same one
-		isAtPeer := slices.ContainsFunc(peers.sites(), func(site string) bool { return peers.copyAt(site, a) != nil })
+		isAtPeer := slices.ContainsFunc(peers.sites(), func(site string) bool {
+			return peers.copyAt(site, a) != nil && !a.expiresAt[site]
+		})
 		if first := a.facts[0]; first.site == r.site && first.number >= r.backupAt && !isAtPeer {
 			first.isDoubtful = true
 		}

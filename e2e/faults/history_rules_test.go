@@ -4,6 +4,7 @@ package faults_test
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -108,12 +109,13 @@ func (r *run) unmute(s step) bool {
 	}
 	var rules ask.MuteRuleList
 	r.mustGet(r.sites[s.site], "/api/v1/mutes", &rules)
+	muted := slices.DeleteFunc(r.alertsOf(r.sites[s.site]), func(a federation.Alert) bool { return a.MutedBy == "" })
 	for _, rule := range rules.Items {
 		if !r.send(s, request{route: deleteMute, path: []string{rule.ID}}) {
 			r.t.Fatalf("%s does not delete its mute rule: %s", s.site, r.remark)
 		}
 	}
-	r.unmuted(s.site)
+	r.unmuted(s.site, muted)
 	r.acceptRule(s)
 	return len(rules.Items) > 0
 }

@@ -75,6 +75,10 @@ func (c *oldAlerts) compareAll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		takenBack, err := c.store.CopiesByHash(ctx, c.origin.id, page.TakenBack, c.result.From)
+		if err := cmp.Or(err, c.compareEach(ctx, takenBack)); err != nil {
+			return err
+		}
 		if lostSince = cmp.Or(lostSince, page.LostSince); page.Next == nil {
 			break
 		}

@@ -22,11 +22,16 @@ const returnsFor = time.Hour
 // rosterDelay is the longest time between the first heartbeat of a peer and the roster that names it.
 const rosterDelay = 2 * time.Minute
 
-// listChanges returns the changes of old alerts that a peer may get. It gets none from before it joined.
+// listChanges returns the changes of old alerts that a peer may get. Of the time before it joined, it learns only
+// about the copies that it names, which a backlog can have brought.
 func (r reconciler) listChanges(ctx context.Context, q absence.Query) (page absence.Page, err error) {
 	to, errPeer := r.routedMember(ctx)
 	restore, err := r.recovery.Last(ctx)
 	if err := cmp.Or(errPeer, err); err != nil {
+		return page, err
+	}
+	rules, err := r.store.CompareGates(ctx, r.bus.Site().ID, to.gates, r.now())
+	if err != nil {
 		return page, err
 	}
 	if to.gate.IsForOlderPeer() { // it has been upgraded, but its heartbeat has not arrived yet
@@ -43,13 +48,18 @@ func (r reconciler) listChanges(ctx context.Context, q absence.Query) (page abse
 	}
 	severities := map[string]federation.Severity{}
 	add := func(a federation.Alert, isDeleted bool) {
-		isTakenBack := len(q.Copies) > 0 && to.gate.TakesBack(a) // the peer has named the alert
-		isAdmitted := to.gate.WithoutHold().Admits(a).Admitted
-		if (!isAdmitted && !isTakenBack) || to.joinedAfter(a) {
+		isNamed, isAdmitted := len(q.Copies) > 0, to.gate.WithoutHold().Admits(a).Admitted
+		isTakenBack, isBeforeJoin := to.gate.TakesBack(a), to.joinedAfter(a)
+		switch {
+		case isNamed && isTakenBack:
+		case isTakenBack && !isAdmitted && rules.IsStricterSince(to.peer, a.CreatedAt):
+			page.TakenBack = append(page.TakenBack, federation.ReplayHash(r.bus.Site().ID, a.ID))
+			return
+		case !isAdmitted, isBeforeJoin && (!isNamed || !a.IsClosed()):
 			return
 		}
 		c := absence.Change{Held: a.Held(), IsRetracted: a.Withheld()}
-		if isDeleted {
+		if isDeleted || (isBeforeJoin && !isTakenBack) {
 			c.DeletedAs = a.Status
 		} else {
 			c.IsForAll = !a.Withheld() && (!a.IsClosed() && !a.IsMuted() || !a.UpdatedAt.Before(q.RaisedBefore))
@@ -103,6 +113,9 @@ func (r reconciler) compareCopies(ctx context.Context, to receiver, copies []fed
 		}
 	})
 	lost = slices.DeleteFunc(idsOf(copies), func(id string) bool { return lostSince.IsZero() || !isLost[id] })
+	if err == nil {
+		lost, err = r.store.WithoutErasedAlerts(ctx, r.bus.Site().ID, lost)
+	}
 	return lost, admitted, err
 }
 

@@ -57,3 +57,35 @@ func TestPeerGetsOldClosedAlertsOnlyFromTheTimeInWhichBothAreMembers(t *testing.
 		}
 	}
 }
+
+// The backlog of a hub can bring a joining site the first version of an alert, but not its end.
+func TestJoinedPeerLearnsEndOfItsCopies(t *testing.T) {
+	t.Parallel()
+	const age = 10 * 24 * time.Hour
+	s, st, now := natstest.Start(t, origin), newStore(t, origin, "site-c"), time.Now()
+	storetest.AddPeer(t, st, origin, peer, now)
+	raiseClosed(t, st, "closed", federation.High, age)
+	a := raise(t, st, "retracted", federation.High, age)
+	if _, err := st.UpdateAlert(t.Context(), "", a.ID, federation.AlertPatch{Retraction: "a test"}, a.CreatedAt,
+		nil); err != nil {
+		t.Fatal(err)
+	}
+	start(t, s, origin, st, rarely)
+
+	bus, got := natstest.Bus(t, s, peer, "test"), map[string]absence.Change{}
+	page, err := function.Ask(t.Context(), bus, origin, absence.Changes(peer), absence.Query{
+		RaisedBefore: now, Changed: federation.Span{After: federation.Mark{At: now.Add(-2 * age)}, Until: now},
+		Copies: []federation.Held{{ID: "closed", Version: 1}, {ID: "retracted", Version: 1}},
+	})
+	for _, change := range page.Changes {
+		got[change.ID] = change
+	}
+	if err != nil || got["closed"].DeletedAs != federation.Resolved || !got["retracted"].IsRetracted {
+		t.Errorf("the origin lists %+v: %v", got, err)
+	}
+	sent, err := function.Ask(t.Context(), bus, origin, ask.ReconcileResend(peer),
+		ask.AlertIDs{IDs: []string{"closed", "retracted"}})
+	if err != nil || sent.Resent != 1 {
+		t.Errorf("the origin sends %d alerts, want only the retraction: %v", sent.Resent, err)
+	}
+}

@@ -230,7 +230,7 @@ func (r reconciler) recordExcluded(ctx context.Context, peer federation.SiteID, 
 
 // lostHere returns the IDs of the alerts that this site has lost. Its input is [federation.Difference.Ahead]. An alert
 // is lost if the database of this site does not contain it, or only in an older version. The other alerts are not lost;
-// the current gate excludes them.
+// the current gate excludes them. Neither is an erased alert lost, because no peer has anything to return.
 func (r reconciler) lostHere(ctx context.Context, ahead []federation.Held) (ids []string, err error) {
 	versions, err := r.store.LocalVersions(ctx, idsOf(ahead))
 	for _, h := range ahead {
@@ -238,7 +238,10 @@ func (r reconciler) lostHere(ctx context.Context, ahead []federation.Held) (ids 
 			ids = append(ids, h.ID)
 		}
 	}
-	return ids, err
+	if err != nil {
+		return nil, err
+	}
+	return r.store.WithoutErasedAlerts(ctx, r.bus.Site().ID, ids)
 }
 
 // recoverAlerts stores alerts that this site has lost and that a peer returns. This happens after this site has
@@ -261,6 +264,9 @@ func (r reconciler) recoverAlerts(ctx context.Context, q ask.ReturnedAlerts) (as
 			r.log.WarnContext(ctx, "returned alert rejected, because this site has not shared it in this form",
 				"peer", from.peer, "alert", s.OriginID, "version", s.AlertVersion)
 			continue
+		}
+		if s.LastContent != nil && (s.Retraction == nil || !r.bus.IsOwnAlert(s.BeforeRetraction())) {
+			s.LastContent = nil
 		}
 		record, err := s.Recovered(from.peer, rules.ProvenSeverity(from.peer, s.RaisedAt))
 		if err != nil {
@@ -398,17 +404,17 @@ func (r reconciler) resend(ctx context.Context, q ask.AlertIDs) (ask.Resent, err
 func (r reconciler) resentMessage(to receiver, a federation.Alert, isBackfilled bool,
 	at time.Time) (store.Outgoing, bool, error) {
 	admitted := audience.Of(to.gates, a, to.peer)
+	isOpen := !a.IsClosed() && !a.IsMuted() && !a.Withheld()
+	isTooOld := !isOpen && a.CreatedAt.Before(r.backfillStart()) && to.joinedAfter(a)
 	switch version, d := federation.PeerAudience(to.gate).Version(a); {
-	case d.Admitted:
+	case d.Admitted && !isTooOld:
 		a = version
 	case to.gate.TakesBack(a):
 		a = a.WithoutReason()
 	default:
 		return store.Outgoing{}, false, nil
 	}
-	isOpen := !a.IsClosed() && !a.IsMuted() && !a.Withheld()
-	isTooOld := !isOpen && a.CreatedAt.Before(r.backfillStart()) && to.joinedAfter(a)
-	if a.SharedSeverity == "" || isTooOld {
+	if a.SharedSeverity == "" {
 		return store.Outgoing{}, false, nil
 	}
 	site := r.bus.Site()

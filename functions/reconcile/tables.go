@@ -12,11 +12,12 @@ type tables struct {
 	store.PolicyTables
 	store.AudienceTables
 	store.IntakeTables
+	store.LogTables
 }
 
 func tablesOf(st *store.Store) tables {
 	return tables{
 		st.RestrictionTables, st.OutboxTables, st.MeshTables, st.AlertTables, st.DeliveryTables, st.PolicyTables,
-		st.AudienceTables, st.IntakeTables,
+		st.AudienceTables, st.IntakeTables, st.LogTables,
 	}
 }

@@ -286,6 +286,10 @@ func (a Alert) Supersede(next Alert) (Alert, bool) {
 	if next.Retraction == nil {
 		a = next
 		a.Erased = was.Erased
+	} else if was.Retraction == nil {
+		a.Tracking.LastContent = &ContentProof{
+			Version: was.Version, Status: was.Origin.Status, UpdatedAt: was.Origin.UpdatedAt, MAC: was.OriginMAC,
+		}
 	}
 	a.ID, a.Status, a.CreatedAt, a.DedupHash = was.ID, was.Status, was.CreatedAt, was.DedupHash
 	a.ClosedAt, a.Attention, a.Audience = was.ClosedAt, was.Attention, next.Audience

@@ -161,6 +161,9 @@ type Tracking struct {
 	RoseAt time.Time `json:"rose_at,omitzero"`
 	// Highest is the highest severity that the alert has had before it was lowered, or empty.
 	Highest Severity `json:"highest,omitempty"`
+	// MACWithoutLog and LastContent are those of an alert from a peer; see [SharedAlert].
+	MACWithoutLog string        `json:"mac_without_log,omitempty"`
+	LastContent   *ContentProof `json:"last_content,omitempty"`
 	// Sender is the ID of the key or token that sent the first record, if it may only raise alerts. The records of such
 	// a sender close, rewrite and raise the severity of its own alerts only. All others are [TrustedSender].
 	Sender string `json:"sender,omitempty"`

@@ -17,9 +17,40 @@ func Returned(a Alert) SharedAlert {
 		Version: SharedAlertVersion, OriginSite: a.Origin.SiteID, OriginName: a.Origin.SiteName,
 		OriginID: a.Origin.AlertID, RaisedAt: a.Origin.RaisedAt, AlertVersion: a.Version, Status: a.Origin.Status,
 		UpdatedAt: &a.Origin.UpdatedAt, Occurrences: a.Occurrences, FirstSeenAt: a.FirstSeenAt, LastSeenAt: a.LastSeenAt,
-		AssetsTotal: a.AssetsTotal, Retraction: a.Retraction, OriginMAC: a.OriginMAC, NewAlert: a.content(),
+		AssetsTotal: a.AssetsTotal, Retraction: a.Retraction, OriginMAC: a.returnedMAC(), NewAlert: a.content(),
 	}
 	s.Source, s.Highest = a.Origin.Source, a.Tracking.Highest
+	if a.Retraction != nil {
+		s.LastContent = a.Tracking.LastContent
+	}
+	if s.LastContent != nil && a.Erased != "" && a.Tracking.MACWithoutLog != "" {
+		proof := *s.LastContent
+		proof.MAC, s.LastContent = a.Tracking.MACWithoutLog, &proof
+	}
+	return s
+}
+
+// returnedMAC returns the code that fits what is left of an alert from a peer.
+func (a Alert) returnedMAC() string {
+	if a.Retraction == nil && a.Erased != "" {
+		return cmp.Or(a.Tracking.MACWithoutLog, a.OriginMAC)
+	}
+	return a.OriginMAC
+}
+
+// ContentProof has the fields of the last version before a retraction that the retraction has replaced at a peer. With
+// them, the origin can verify the content that the peer still has.
+type ContentProof struct {
+	Version   int         `json:"version"`
+	Status    AlertStatus `json:"status"`
+	UpdatedAt time.Time   `json:"updated_at"`
+	MAC       string      `json:"mac"`
+}
+
+// BeforeRetraction returns the version that LastContent describes, which must not be nil.
+func (s SharedAlert) BeforeRetraction() SharedAlert {
+	c := s.LastContent
+	s.Retraction, s.AlertVersion, s.Status, s.UpdatedAt, s.OriginMAC = nil, c.Version, c.Status, &c.UpdatedAt, c.MAC
 	return s
 }
 
@@ -61,7 +92,7 @@ func (s SharedAlert) Recovered(from SiteID, admitted Severity) (Record, error) {
 	a.Version, a.Status, a.UpdatedAt = received.Version, received.Origin.Status, received.Origin.UpdatedAt
 	a.Occurrences, a.AssetsTotal = received.Occurrences, received.AssetsTotal
 	a.FirstSeenAt, a.LastSeenAt = received.FirstSeenAt, received.LastSeenAt
-	a.RecoveredFrom, a.Tracking.Finding = from, r.ID
+	a.RecoveredFrom, a.Tracking.Finding, a.Tracking.LastContent = from, r.ID, s.LastContent
 	if a.Status.closes() {
 		a.ClosedAt = &received.Origin.UpdatedAt
 	}
@@ -86,7 +117,11 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 		return a, false
 	}
 	next := returned
-	if returned.Withheld() { // its content is older than that of this site
+	hasNewerContent := returned.Tracking.LastContent != nil && returned.Tracking.LastContent.Version > a.Version
+	if returned.Withheld() && hasNewerContent && !a.TLP.OrDefault().Shareable() {
+		next.TLP = a.TLP // the peer does not know which of the two strict labels it was
+	}
+	if returned.Withheld() && !hasNewerContent {
 		next = a
 		next.Version, next.Status, next.ClosedAt = returned.Version, returned.Status, returned.ClosedAt
 		next.UpdatedAt, next.Retraction, next.Attention = returned.UpdatedAt, returned.Retraction, nil

@@ -116,8 +116,8 @@ func TestNewerChangeWinsAfterRestore(t *testing.T) {
 		isShared bool
 	}{
 		"edit after the backup":          {backup, []federation.Alert{backup, edited}, true, "edited after the backup", true},
-		"retraction after the backup":    {backup, []federation.Alert{backup, edited, retracted}, true, backup.Title, false},
-		"strict label after the backup":  {backup, []federation.Alert{backup, edited, red}, true, backup.Title, false},
+		"retraction after the backup":    {backup, []federation.Alert{backup, edited, retracted}, true, edited.Title, false},
+		"strict label after the backup":  {backup, []federation.Alert{backup, edited, red}, true, edited.Title, false},
 		"same version":                   {edited, []federation.Alert{backup, edited}, false, "edited after the backup", true},
 		"edit after the restore":         {since, []federation.Alert{backup, retracted}, false, "edited after the restore", true},
 		"newer edit with a lower number": {slow, []federation.Alert{backup, edited}, true, "edited after the restore", true},

@@ -40,12 +40,24 @@ type SharedAlert struct {
 	// Audience names the peers that may get this message from other sites. It is nil in a copy without some IOCs, and
 	// if the origin runs version 0.4.0 or older.
 	Audience *AlertAudience `json:"audience,omitempty"`
-	// OriginMAC is a message authentication code of all fields but Muted, IsBackfilled, Highest, Relay and Audience.
+	// OriginMAC is a message authentication code of the fields in [SharedAlert.Authenticated].
 	// Only the origin has the key.
 	// If a peer returns the alert, the origin can verify that it had shared the alert with exactly this content.
 	// Version 0.1.0 does not send this field.
 	OriginMAC string `json:"origin_mac,omitempty"`
+	// MACWithoutLog is the OriginMAC of [SharedAlert.WithoutLog]. With it, a peer can return the alert after the erasure
+	// of its raw log, even if a gate has excluded the later versions. It is empty if the alert has no raw log.
+	MACWithoutLog string `json:"mac_without_log,omitempty"`
+	// LastContent is set only in a retraction that a peer returns.
+	LastContent *ContentProof `json:"last_content,omitempty"`
 	NewAlert
+}
+
+// WithoutLog returns the message as a peer has it after the erasure of its raw log. ok is false if that is the same.
+func (s SharedAlert) WithoutLog() (_ SharedAlert, ok bool) {
+	ok = hasRawLog(string(s.RawLog), s.Description)
+	s.RawLog, s.Description = "", firstDescription(s.Description)
+	return s, ok
 }
 
 // retractedTitle and retractedSource replace the title and source of a retracted alert. Peers never store them: a peer
@@ -98,6 +110,7 @@ func (s SharedAlert) Validate() error {
 	checkText(&wrong, "origin_name", s.OriginName, 0, MaxSiteName)
 	checkText(&wrong, "origin_alert_id", s.OriginID, 1, MaxAlertID)
 	checkText(&wrong, "origin_mac", s.OriginMAC, 0, maxMAC)
+	checkText(&wrong, "mac_without_log", s.MACWithoutLog, 0, maxMAC)
 	if !validTime(s.RaisedAt) {
 		wrong.Add("raised_at", s.RaisedAt.String(), timeForm)
 	}
@@ -169,7 +182,7 @@ func (s SharedAlert) Received(id string, at time.Time) Alert {
 	}
 	a.Source = FederatedSource + string(s.OriginSite)
 	a.DedupHash = ReplayHash(s.OriginSite, s.OriginID)
-	a.OriginMAC = s.OriginMAC
+	a.OriginMAC, a.Tracking.MACWithoutLog = s.OriginMAC, s.MACWithoutLog
 	a.Origin = &Origin{
 		SiteID: s.OriginSite, SiteName: s.OriginName, AlertID: s.OriginID,
 		RaisedAt: s.RaisedAt.UTC().Truncate(time.Microsecond), ReceivedAt: a.CreatedAt, Status: s.Status,

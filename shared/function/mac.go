@@ -17,7 +17,11 @@ func (b *Bus) AddMAC(encoded []byte) []byte {
 	if b.own == nil || !isObject || fastjson.Unmarshal(encoded, &s) != nil || s.OriginSite != b.site.ID {
 		return encoded
 	}
-	return fmt.Appendf(bytes.Clone(object), `,"origin_mac":%q}`, b.own.MAC(s.Authenticated()))
+	object = bytes.Clone(object)
+	if bare, ok := s.WithoutLog(); ok {
+		object = fmt.Appendf(object, `,"mac_without_log":%q`, b.own.MAC(bare.Authenticated()))
+	}
+	return fmt.Appendf(object, `,"origin_mac":%q}`, b.own.MAC(s.Authenticated()))
 }
 
 // IsOwnAlert reports whether an alert that a peer returned was shared by this site and has not been changed since.

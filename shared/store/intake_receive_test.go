@@ -116,6 +116,8 @@ func newerVersionFromPeerWins(t *testing.T, f dbtest.Fixture) {
 	want := version(4, "third")
 	want.ID, want.Status, want.CreatedAt, want.Retraction = first.ID, federation.Escalated,
 		first.CreatedAt, taken.Retraction
+	third := version(3, "third").Origin
+	want.Tracking.LastContent = &federation.ContentProof{Version: 3, Status: third.Status, UpdatedAt: third.UpdatedAt}
 	dbtest.Equal(t, "the row", dbtest.Must(s.Alert(t.Context(), first.ID))(t), want)
 }
 

@@ -411,6 +411,14 @@ func init() {
 		_, err := s.ExcludedCopies(ctx, "site-c")
 		return err
 	}}
+	moreCalls["CopiesByHash"] = []call{func(ctx context.Context, s *store.Store) error {
+		_, err := s.CopiesByHash(ctx, "site-c", []string{federation.ReplayHash("site-c", "1")}, dbtest.T0)
+		return err
+	}}
+	moreCalls["WithoutErasedAlerts"] = []call{func(ctx context.Context, s *store.Store) error {
+		_, err := s.WithoutErasedAlerts(ctx, "site-a", []string{"1"})
+		return err
+	}}
 	moreCalls["AlertsOfFindings"] = []call{func(ctx context.Context, s *store.Store) error {
 		_, err := s.AlertsOfFindings(ctx, []string{"1"})
 		return err

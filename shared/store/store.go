@@ -63,10 +63,10 @@
 // AppendEntries, AppendEntry, ClaimLog, DeleteIncompleteFile, DeleteUnusedFiles, EndForwarding, EntriesAbout,
 // FileBytes, FileChunk, FileSize, FinishFile, ForwardAfter, ForwardEntries, GatesSeen, HasNewErasures, HasUnforwarded,
 // HasUnforwardedAfter, IsAnnouncedRead, LogPosition, LogReaders, OwnersOf, ReadLogsAgain,
-// RecordLogPositions, RetryRejectedErasures, StoreFilePart, UnreadLogs.
+// RecordLogPositions, RetryRejectedErasures, StoreFilePart, UnreadLogs, WithoutErasedAlerts.
 //
 // [DeliveryTables] is [deliverydb.Tables], for rejections, reconciliations, stalled deliveries and drills:
-// BacklogDrops, ChangedCopies, ConfirmReconciliations, CountExcluded, CountPeerRejections, CountReceived,
+// BacklogDrops, ChangedCopies, ConfirmReconciliations, CopiesByHash, CountExcluded, CountPeerRejections, CountReceived,
 // CountRejectedByPeers, CountShareable, CountSharedBetween, CountUnacknowledged, DeletePeerRejections,
 // DeleteRejectedAlerts, DeliveryGaps, DeliveryWatches, Drills, EachOpenShared, EachReceived, EachShared,
 // ExcludedCopies, ForgetResends, LastCatchUp,

@@ -52,6 +52,9 @@ type Page struct {
 	Lost []string `json:"lost,omitempty"`
 	// Admitted has the IDs of the copies that the gate admits.
 	Admitted []string `json:"admitted,omitempty"`
+	// TakenBack has the [federation.ReplayHash] of alerts that are taken back, and that a stricter gate excludes. It tells
+	// only a peer with a copy which alert is meant. That peer then names its copy.
+	TakenBack []string `json:"taken_back,omitempty"`
 }
 
 // Change is the newest version of an alert.
@@ -62,7 +65,8 @@ type Change struct {
 	// IsPending is set if the version is on its way, and IsRetracted if it has no content.
 	IsPending   bool `json:"pending,omitempty"`
 	IsRetracted bool `json:"retracted,omitempty"`
-	// DeletedAs is the last status of an alert that retention has deleted, so that the origin cannot send it.
+	// DeletedAs is the last status of an alert that the origin does not send, because retention has deleted it, or
+	// because it was closed before the peer joined.
 	DeletedAs federation.AlertStatus `json:"deleted_as,omitempty"`
 }
 

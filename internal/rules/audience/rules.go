@@ -39,10 +39,15 @@ func (r Rules) WidenedAt(peer federation.SiteID) time.Time {
 // ProvenSeverity returns the severity that an alert must have had if a peer has got it. It is empty if the gate has
 // become stricter since the alert was raised, because the present gate then proves nothing.
 func (r Rules) ProvenSeverity(peer federation.SiteID, raisedAt time.Time) federation.Severity {
-	if own := r.of(peer); own.Since <= raisedAt.UnixMicro() {
-		return own.Gate.MinSeverity
+	if r.IsStricterSince(peer, raisedAt) {
+		return ""
 	}
-	return ""
+	return r.of(peer).Gate.MinSeverity
+}
+
+// IsStricterSince reports whether the gate of a peer has become stricter after a time.
+func (r Rules) IsStricterSince(peer federation.SiteID, at time.Time) bool {
+	return r.of(peer).Since > at.UnixMicro()
 }
 
 func (r Rules) of(peer federation.SiteID) rule {

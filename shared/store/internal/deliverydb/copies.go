@@ -38,6 +38,17 @@ func (s Tables) ChangedCopies(ctx context.Context, origin federation.SiteID, rai
 	return s.copies(ctx, q, origin, raisedBefore)
 }
 
+// CopiesByHash returns the alerts of an origin that were raised before a time, by their [federation.ReplayHash].
+func (s Tables) CopiesByHash(ctx context.Context, origin federation.SiteID, hashes []string,
+	raisedBefore time.Time) ([]federation.Held, error) {
+	if len(hashes) == 0 {
+		return nil, nil
+	}
+	q := s.db.Reader.NewSelect().Model((*alertdb.Row)(nil)).Where("?", sqldb.In("dedup_hash", hashes))
+	held, _, err := s.copies(ctx, q, origin, raisedBefore)
+	return held, err
+}
+
 // copies omits the alerts from before a rebuild of the origin.
 func (s Tables) copies(ctx context.Context, q *bun.SelectQuery, origin federation.SiteID,
 	raisedBefore time.Time) (held []federation.Held, last federation.Mark, err error) {

@@ -2,6 +2,7 @@ package logdb
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/uptrace/bun"
@@ -66,6 +67,20 @@ func SaveErasureKey(ctx context.Context, tx bun.IDB, id, key string) error {
 	_, err := tx.NewUpdate().Model(&ErasureRow{ID: id, MatchKey: key}).Column("match_key").WherePK().
 		Where("match_key = ''").Exec(ctx)
 	return err
+}
+
+// WithoutErasedAlerts returns those IDs of local alerts that this site has not erased as a whole.
+func (s Tables) WithoutErasedAlerts(ctx context.Context, own federation.SiteID, ids []string) ([]string, error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	abouts := make([]string, len(ids))
+	for i, id := range ids {
+		abouts[i] = federation.AboutAlert(own, id)
+	}
+	parts, err := ErasedParts(ctx, s.db.Reader, abouts)
+	isErased := func(id string) bool { return parts[federation.AboutAlert(own, id)] == federation.EraseAlert }
+	return slices.DeleteFunc(slices.Clone(ids), isErased), sqldb.Failed("reading the erasures of alerts", err)
 }
 
 // ErasedParts returns which part of each of the given alerts this site has erased, by [federation.Entry.About].
