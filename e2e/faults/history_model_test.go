@@ -61,7 +61,7 @@ type knownAlert struct {
 	looks            map[string]sight // by site
 	// wasClosedWhileMuted is set if the alert was closed when its mute rule was deleted.
 	wasClosedWhileMuted bool
-	// isWorseSinceRestore is set if a change during a recovery can have kept a lost closure from returning.
+	// isWorseSinceRestore is set if a closure may not have seen a change, because a recovery has merged both.
 	isWorseSinceRestore bool
 	// isOld is set by the step age, and wasFinished if the alert needed no work then. expiresAt has the sites whose
 	// retention may delete it.
@@ -183,7 +183,10 @@ func (m *model) accept(s step, a *knownAlert) *fact {
 	if !s.is("note", "private", "attach", "take", "add", "erase-entry") {
 		m.changedEarly(a)
 	}
-	a.isWorseSinceRestore = a.isWorseSinceRestore || (a.origin == m.restored.site && s.severity != "")
+	isLostChange := func(f *fact) bool { return f.severity != "" && f.number > m.restored.backupAt }
+	if a.origin == m.restored.site && (s.severity != "" || slices.ContainsFunc(a.facts[min(len(a.facts), 1):], isLostChange)) {
+		a.isWorseSinceRestore = true
+	}
 	a.facts = append(a.facts, f)
 	return f
 }

@@ -140,6 +140,10 @@ func (a Alert) Recover(returned Alert) (Alert, bool) {
 	if isClosedUnseen {
 		next.Status, next.ClosedAt = a.Status, nil
 	}
+	isWorse := next.Severity.Rank() > a.Severity.Rank() || next.AssetsTotal > a.AssetsTotal
+	if isWorse && a.Status.closes() && !returned.Status.closes() { // its closer has seen only the restored version
+		next.Status, next.ClosedAt = returned.Status, nil
+	}
 	if a.TLP.OrDefault().Stricter(next.TLP.OrDefault()) {
 		next.TLP = a.TLP
 	}

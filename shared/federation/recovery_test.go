@@ -160,3 +160,19 @@ func TestReturnedVersionMergesByField(t *testing.T) {
 		}
 	}
 }
+
+func TestClosureAfterRestoreDoesNotCoverWorseReturnedVersion(t *testing.T) {
+	backup := federation.NewAlert{Title: "Beacon", Severity: federation.Low, Source: "edr"}.Alert("1", noon)
+	closed, err := backup.Apply(federation.AlertPatch{Status: federation.Resolved}, noon.Add(time.Hour))
+	if err != nil {
+		t.Fatal(err)
+	}
+	closed.Version = backup.Version // a site that holds its alerts postpones the next version
+	for want, lost := range map[federation.AlertStatus]federation.AlertPatch{
+		federation.New: {Severity: federation.Critical}, federation.Resolved: {Title: new("Beacon of a laptop")},
+	} {
+		if got, _ := closed.Recover(mustApply(t, backup, lost)); got.Status != want {
+			t.Errorf("after the return of %+v, the alert is %s, want %s", lost, got.Status, want)
+		}
+	}
+}
