@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/starved"
+	"github.com/auroramesh/auroramesh/internal/mesh/findings"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -64,8 +65,8 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, s
 			// The hub and the heartbeats still watch this link.
 		case s.behind[peer]:
 			every := longest
-			if s.link.Probe.ServerAnswers || !s.hubReports() && !isSteady(l) {
-				every = often // the hub does not watch this link, or sends no report of a lossy line
+			if s.link.Probe.ServerAnswers || !s.hubReports() && !isSteady(l) || findings.IsLossy(l) {
+				every = often // the hub does not watch this link, sends no report of a lossy line, or only echoes end a finding
 			}
 			// These links share a round, and so a transaction. The first echo stores the longer interval.
 			shift := federation.Shift(own, own, every)
@@ -88,9 +89,11 @@ func needsCheck(l federation.Link) bool {
 	return l.Probe.State != "" && !l.Probe.Path.Applies() && (l.Probe.State != federation.Answered || l.Probe.Doubted())
 }
 
-// canWait reports whether a starved site may postpone the regular echo of a link. A fault needs echoes to stay visible.
+// canWait reports whether a starved site may postpone the regular echo of a link. A fault needs echoes to stay visible,
+// and to end.
 func canWait(l federation.Link, now time.Time) bool {
-	return l.Status == federation.Healthy && !l.Probe.Path.Applies() && now.Sub(l.Probe.At).Abs() < starved.MaxDelay
+	isFine := l.Status == federation.Healthy && !l.Probe.Path.Applies() && !findings.IsLossy(l)
+	return isFine && now.Sub(l.Probe.At).Abs() < starved.MaxDelay
 }
 
 // starvedInterval is the time between two echoes of a starved site on a link that otherwise gets one per second.

@@ -117,6 +117,9 @@ func (p *peer) isInGap() bool {
 	return p.isMissing() && (p.isUnsteady() || p.link.Probe.Path.Applies() && p.link.Probe.State == federation.Answered)
 }
 
+// IsLossy reports whether the own echoes of a link show that it loses packets.
+func IsLossy(l federation.Link) bool { return (&peer{link: &l}).isLossy() }
+
 // Losses returns the share of lost echoes for each peer of a hub whose line is lossy.
 func Losses(hub federation.SiteID, links []federation.Link) map[federation.SiteID]float64 {
 	losses := map[federation.SiteID]float64{}
