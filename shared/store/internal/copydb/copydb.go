@@ -20,7 +20,7 @@ import (
 
 // copySettings let a transaction of PostgreSQL take long, and read all values exactly.
 const copySettings = `SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0;
-	SET LOCAL bytea_output = hex; SET LOCAL extra_float_digits = 3`
+	SET LOCAL tcp_user_timeout = 0; SET LOCAL bytea_output = hex; SET LOCAL extra_float_digits = 3`
 
 // table describes a table in PostgreSQL.
 type table struct {

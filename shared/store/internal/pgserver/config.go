@@ -17,6 +17,9 @@ const (
 	// idleInTransaction is the timeout after which the server ends a transaction of a hanging process and releases
 	// its locks. Until then, no other process can store an alert.
 	idleInTransaction = 10 * time.Second
+	// lostClient is the time after which the server closes the connection of a machine that does not answer. The timeout
+	// above does not run between the first and the last message of a batch.
+	lostClient = 8 * time.Second
 )
 
 // milliseconds formats d for a PostgreSQL setting.
@@ -41,6 +44,8 @@ func Configure(config *pgx.ConnConfig, statement, lock, idle time.Duration) {
 	for name, value := range map[string]string{
 		"application_name": "auroramesh", "TimeZone": "UTC", "statement_timeout": milliseconds(statement),
 		"lock_timeout": milliseconds(lock), "idle_in_transaction_session_timeout": milliseconds(idle),
+		"tcp_keepalives_idle": "4s", "tcp_keepalives_interval": "2s", "tcp_keepalives_count": "2",
+		"tcp_user_timeout": milliseconds(lostClient), // keepalives are not sent while an answer is unconfirmed
 	} { // the DSN can override each setting, for example with "?statement_timeout=60s"
 		if _, set := config.RuntimeParams[name]; !set {
 			config.RuntimeParams[name] = value

@@ -21,7 +21,10 @@ import (
 )
 
 // lateSettings are the settings that PgBouncer does not accept in the first message of a connection.
-var lateSettings = []string{"statement_timeout", "lock_timeout", "idle_in_transaction_session_timeout", "bytea_output"}
+var lateSettings = []string{
+	"statement_timeout", "lock_timeout", "idle_in_transaction_session_timeout", "bytea_output",
+	"tcp_keepalives_idle", "tcp_keepalives_interval", "tcp_keepalives_count", "tcp_user_timeout",
+}
 
 // The keys in the custom data of a connection.
 const (
