@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -130,7 +131,7 @@ const tickWait = 5 * time.Second
 //
 // A lost tick costs nothing, because the next one follows. A single server therefore does not sync ticks, and keeps the
 // consumers of short intervals in memory: they would cause most disk writes of an idle site. A cluster keeps all of it
-// in memory. The server cannot change this for an existing stream or consumer.
+// on the disk: a restarted server has lost a log in memory, and its vote then counts only if all servers vote.
 func (t *everyTrigger) provision(ctx context.Context, r *Running) (jetstream.Consumer, error) {
 	site := r.bus.site.ID
 	isSingle := r.bus.hasSingleServer()
@@ -150,14 +151,18 @@ func (t *everyTrigger) provision(ctx context.Context, r *Running) (jetstream.Con
 		DeliverPolicy: jetstream.DeliverNewPolicy,
 	}
 	switch c, err := r.bus.js.Consumer(ctx, subject.TickStream(site), config.Durable); {
-	case err == nil:
+	case err == nil && c.CachedInfo().Config.MemoryStorage && isWhole(c.CachedInfo().Cluster):
+		if err := r.bus.js.DeleteConsumer(ctx, subject.TickStream(site), config.Durable); err != nil {
+			return nil, fmt.Errorf("replacing the consumer for ticks: %w", err)
+		}
+	case err == nil: // the server cannot change the storage
 		config.MemoryStorage = c.CachedInfo().Config.MemoryStorage
 	case errors.Is(err, jetstream.ErrConsumerNotFound):
-		config.MemoryStorage = !isSingle || t.interval <= time.Minute
+		config.MemoryStorage = isSingle && t.interval <= time.Minute
 	default:
 		return nil, fmt.Errorf("finding the consumer for ticks: %w", err)
 	}
-	if config.MemoryStorage { // a restarted server sends an overdue tick before the consumer exists again
+	if config.MemoryStorage || !isSingle { // a restarted server sends an overdue tick before the consumer exists again
 		config.DeliverPolicy = jetstream.DeliverAllPolicy
 	}
 	c, err := r.bus.js.CreateOrUpdateConsumer(ctx, subject.TickStream(site), config)
@@ -171,25 +176,33 @@ func (t *everyTrigger) provision(ctx context.Context, r *Running) (jetstream.Con
 // server can have one too.
 func (b *Bus) hasSingleServer() bool { return b.replicas <= 1 && len(b.nc.Servers()) == 1 }
 
-// ensureTicks creates or updates the stream of ticks. A stream that is not synced cannot get replicas, so it is
-// replaced if the site needs them.
+// isWhole reports whether a stream or consumer has replicas, and all answer. Only then is it certain that the
+// cluster can create it again.
+func isWhole(c *jetstream.ClusterInfo) bool {
+	isBehind := func(p *jetstream.PeerInfo) bool { return p.Offline || p.Active > tickWait }
+	return c != nil && len(c.Replicas) > 0 && !slices.ContainsFunc(c.Replicas, isBehind)
+}
+
+// ensureTicks creates or updates the stream of ticks. If the site needs replicas, it replaces a stream that is not
+// synced, which cannot get any, and one in memory.
 func (r *Running) ensureTicks(ctx context.Context, isSingle bool) error {
 	want := stream.Ticks(r.bus.site.ID)
 	if isSingle {
 		want.PersistMode = jetstream.AsyncPersistMode
-	} else {
-		want.Storage = jetstream.MemoryStorage
 	}
-	err := r.ensureStream(ctx, want)
-	if err == nil || r.bus.replicas <= 1 {
-		return err
+	if r.bus.replicas <= 1 {
+		return r.ensureStream(ctx, want)
 	}
-	s, readErr := r.bus.js.Stream(ctx, want.Name)
-	if readErr != nil || s.CachedInfo().Config.PersistMode != jetstream.AsyncPersistMode {
-		return err
-	}
-	if err := r.bus.js.DeleteStream(ctx, want.Name); err != nil {
-		return fmt.Errorf("replacing the stream %s: %w", want.Name, err)
+	ctx, cancel := context.WithTimeout(ctx, tickWait)
+	defer cancel()
+	if s, err := r.bus.js.Stream(ctx, want.Name); err == nil { // ensureStream reports an error
+		info := s.CachedInfo()
+		isInMemory := info.Config.Storage == jetstream.MemoryStorage && isWhole(info.Cluster)
+		if isInMemory || info.Config.PersistMode == jetstream.AsyncPersistMode {
+			if err := r.bus.js.DeleteStream(ctx, want.Name); err != nil {
+				return fmt.Errorf("replacing the stream %s: %w", want.Name, err)
+			}
+		}
 	}
 	return r.ensureStream(ctx, want)
 }
