@@ -76,7 +76,7 @@ type meter struct {
 	kind, detail      string
 	metrics           *Metrics
 	running           prometheus.Gauge // this and the next two are set by resolve
-	seconds           prometheus.Observer
+	seconds           func() prometheus.Observer
 	ok                prometheus.Counter
 
 	requests atomic.Int64 // over HTTP, including rejected ones
@@ -97,7 +97,9 @@ type meter struct {
 // for which an alert rule exists, because Prometheus misses the first increase of a counter that does not start at 0.
 func (m *meter) resolve() {
 	m.running = m.metrics.inFlight.WithLabelValues(m.function, m.trigger)
-	m.seconds = m.metrics.seconds.WithLabelValues(m.function, m.trigger)
+	m.seconds = sync.OnceValue(func() prometheus.Observer { // it has many series, and most triggers are rarely called
+		return m.metrics.seconds.WithLabelValues(m.function, m.trigger)
+	})
 	m.ok = m.metrics.calls.WithLabelValues(m.function, m.trigger, outcome(nil))
 	m.metrics.calls.WithLabelValues(m.function, m.trigger, outcome(&panicError{}))
 	if m.kind == "consume" {
@@ -117,7 +119,7 @@ func (m *meter) call(ctx context.Context, limit time.Duration, handler func(cont
 	defer func() {
 		m.running.Dec()
 		took := time.Since(start)
-		m.seconds.Observe(took.Seconds())
+		m.seconds().Observe(took.Seconds())
 		m.busy.Add(int64(took))
 		if err == nil {
 			m.ok.Inc()
@@ -142,7 +144,7 @@ func CatchPanic(f func() error) (err error) {
 
 // countCached counts a request that got the cached response.
 func (m *meter) countCached() {
-	m.seconds.Observe(0)
+	m.seconds().Observe(0)
 	m.ok.Inc()
 	m.mu.Lock()
 	defer m.mu.Unlock()
