@@ -42,6 +42,7 @@ type Bus struct {
 	// large has the endpoints whose responses are requested in parts.
 	large  largeResponses
 	tracer trace.Tracer
+	aside  barrier   // see [Running.StandAside]
 	armed  *sync.Map // has the subjects of the ticks that [Bus.WakeSoon] will send
 	// unsupportedBatches has the streams that do not support atomic batches, with the time of their last rejection.
 	unsupportedBatches sync.Map

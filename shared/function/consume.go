@@ -319,7 +319,7 @@ func (t *consumeTrigger[M]) prepare(r *Running, m *meter, s Source, msgs []*deli
 
 // deliver calls the handler with a batch and then acknowledges, rejects, retries or dead-letters each message.
 func (t *consumeTrigger[M]) deliver(r *Running, m *meter, s Source, msgs []*delivery, batch []M) {
-	base := context.WithValue(r.base, sourceKey{}, s)
+	base := context.WithValue(r.handlers.Load().ctx, sourceKey{}, s)
 	rejected, err := t.call(base, r, m, msgs, batch)
 	if err == nil {
 		m.sources.over(r, t.name, s)

@@ -117,6 +117,11 @@ func (t *onBatchTrigger[M]) reject(r *Running, m *meter, subj string, err error)
 // apart, so a message after a longer pause is handled immediately. This is an ordinary queue subscription, because an
 // endpoint of the micro service gets one message per call.
 func (r *Running) subscribeBatches(m *meter, subj string, o options, handle func([]*nats.Msg)) error {
+	return r.join(func() error { return r.readBatches(m, subj, o, handle) })
+}
+
+// readBatches does the work of subscribeBatches until the replica drains or stands aside.
+func (r *Running) readBatches(m *meter, subj string, o options, handle func([]*nats.Msg)) error {
 	sub, err := r.bus.nc.QueueSubscribeSync(subj, r.queueOf(m))
 	if err != nil {
 		return fmt.Errorf("subscribing to %s: %w", subj, err)
@@ -126,9 +131,11 @@ func (r *Running) subscribeBatches(m *meter, subj string, o options, handle func
 		return fmt.Errorf("subscribing to %s: %w", subj, err)
 	}
 	in := batchReader{meter: m, sub: sub, options: o}
-	ctx, stop := r.untilDraining()
+	ctx, stop := r.untilDraining(r.base)
+	ctx, endTurn := r.bus.aside.during(ctx)
 	r.loops.Go(func() {
 		defer stop()
+		defer endTurn()
 		for {
 			msg, err := in.next(func() (*nats.Msg, error) { return sub.NextMsgWithContext(ctx) })
 			if err != nil {

@@ -1,7 +1,6 @@
 package function
 
 import (
-	"context"
 	"sync"
 	"time"
 )
@@ -9,17 +8,16 @@ import (
 // outage is a time in which a check of the function fails, e.g. because its database is down. It stops all pulls of a
 // trigger: their messages go back to the consumers, and no new ones are requested until all checks succeed.
 type outage struct {
-	mu      sync.Mutex
-	cancels map[*context.CancelFunc]bool // of the contexts that end when the next outage begins
-	over    chan struct{}                // closed at the end of the outage; nil without one
+	barrier
+	checking sync.Mutex
 }
 
 // begins reports whether an error was caused by an outage. To find out, it runs the checks of the function. If a check
 // fails, it starts an outage.
 func (o *outage) begins(r *Running, trigger string, cause error) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.over != nil {
+	o.checking.Lock()
+	defer o.checking.Unlock()
+	if o.isClosed() {
 		return true
 	}
 	failed := r.check(r.base)
@@ -27,11 +25,7 @@ func (o *outage) begins(r *Running, trigger string, cause error) bool {
 		return false
 	}
 	r.log.Warn("dependency failed, pausing", "trigger", trigger, "error", failed, "cause", withoutValues(cause))
-	o.over = make(chan struct{})
-	for cancel := range o.cancels {
-		(*cancel)()
-	}
-	clear(o.cancels)
+	o.close()
 	r.loops.Go(func() { o.watch(r, trigger) })
 	return true
 }
@@ -45,45 +39,5 @@ func (o *outage) watch(r *Running, trigger string) {
 			break
 		}
 	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	close(o.over)
-	o.over = nil
-}
-
-// during returns a context that ends when the next outage begins. The caller must call stop when it no longer needs the
-// context.
-func (o *outage) during(ctx context.Context) (up context.Context, stop func()) {
-	up, cancel := context.WithCancel(ctx)
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.over != nil {
-		cancel()
-		return up, func() {}
-	}
-	if o.cancels == nil {
-		o.cancels = map[*context.CancelFunc]bool{}
-	}
-	o.cancels[&cancel] = true
-	return up, func() {
-		cancel()
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		delete(o.cancels, &cancel)
-	}
-}
-
-// wait waits for the end of an outage. It returns false if ctx ends first.
-func (o *outage) wait(ctx context.Context) bool {
-	o.mu.Lock()
-	over := o.over
-	o.mu.Unlock()
-	if over == nil {
-		return ctx.Err() == nil
-	}
-	select {
-	case <-over:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
+	o.open()
 }

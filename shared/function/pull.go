@@ -43,15 +43,14 @@ type pulling struct {
 	open     func(msgs []*delivery) (handle func()) // called for the next batch while the previous one is handled
 }
 
-// pull requests messages from a consumer and handles them in batches, in order and one batch at a time, until ctx ends
-// or the consumer is lost. It reads at most two batches ahead. When ctx ends, pull finishes the current batch and
+// pullUntil requests messages from a consumer and handles them in batches, in order and one batch at a time, until ctx
+// ends or the consumer is lost. It reads at most two batches ahead. When ctx ends, it finishes the current batch and
 // returns the other messages to the consumer.
-func (r *Running) pull(ctx context.Context, m *meter, p pulling) error {
+func (r *Running) pullUntil(ctx context.Context, p pulling) error {
 	q, err := newPuller(ctx, r, p)
 	if err != nil {
 		return err
 	}
-	m.setTrouble(nil)
 	var unread []*delivery
 	var batches sync.WaitGroup
 	unsubscribed := make(chan struct{})

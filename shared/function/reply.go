@@ -131,7 +131,7 @@ func (t *replyTrigger) serve(r *Running, m *meter, req micro.Request) {
 		reject(err)
 		return
 	}
-	base := context.WithValue(WithRequestID(r.base, id), subjectKey{}, req.Subject())
+	base := context.WithValue(WithRequestID(r.handlers.Load().ctx, id), subjectKey{}, req.Subject())
 	if t.endpoint.Asker == nil {
 		if base, req, err = receiveChangeRecord(base, in.header, req); err != nil {
 			reject(err)
@@ -151,6 +151,9 @@ func (t *replyTrigger) serve(r *Running, m *meter, req micro.Request) {
 		}
 		return r.bus.around(ctx, handle)
 	})
+	if errors.Is(err, context.Canceled) && r.IsAside() {
+		err = fault.New(fault.Unavailable, "a machine of %s has failed: repeat the request", r.bus.site.ID)
+	}
 	if err != nil {
 		r.respondError(req, id, t.name, err, sign)
 		return

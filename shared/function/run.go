@@ -25,19 +25,23 @@ import (
 
 // Running is one running replica of a function. [Start] returns it.
 type Running struct {
-	id         string // distinguishes the replicas
-	fn         Function
-	bus        *Bus
-	log        *slog.Logger
-	metrics    *Metrics
-	meters     []*meter
-	service    micro.Service
-	extraStats []*nats.Subscription  // see subscribeExtraStats
-	atWorkers  atomic.Int64          // requests that the workers of endpoints have not yet answered
-	schemas    *jsonschema.Generator // only during the start
-	addr       string                // of the HTTP trigger, empty without one
+	id        string // distinguishes the replicas
+	fn        Function
+	bus       *Bus
+	log       *slog.Logger
+	metrics   *Metrics
+	meters    []*meter
+	atWorkers atomic.Int64          // requests that the workers of endpoints have not yet answered
+	schemas   *jsonschema.Generator // only during the start
+	addr      string                // of the HTTP trigger, empty without one
 
-	base     context.Context // of every handler; ends when the time for draining is over
+	changing    sync.Mutex           // guards the next three fields after the start
+	service     micro.Service        // nil while the replica stands aside
+	extraStats  []*nats.Subscription // see subscribeExtraStats
+	memberships []func() error       // see join
+	handlers    atomic.Pointer[handlers]
+
+	base     context.Context // ends when the time for draining is over
 	cancel   context.CancelFunc
 	draining chan struct{} // closed when the function stops accepting work
 	loops    sync.WaitGroup
@@ -54,6 +58,7 @@ func Start(fn Function, bus *Bus, metrics *Metrics, log *slog.Logger) (*Running,
 		id: uuid.NewString(), fn: fn, bus: bus, metrics: metrics, log: log.With("function", fn.Name),
 		base: base, cancel: cancel, draining: make(chan struct{}),
 	}
+	r.renewHandlers()
 	if err := r.start(); err != nil {
 		stopped, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
@@ -88,14 +93,14 @@ func (r *Running) start() error {
 	if err := startTriggers(true); err != nil { // the metadata of the service has the port that they get
 		return err
 	}
-	if err := r.addService(); err != nil {
+	if err := r.join(r.addService); err != nil {
 		return err
 	}
 	if err := startTriggers(false); err != nil {
 		return err
 	}
 	r.schemas = nil
-	if err := r.subscribeExtraStats(); err != nil {
+	if err := r.join(r.subscribeExtraStats); err != nil {
 		return err
 	}
 	// The server must know the subscriptions before Start returns. If the connection is lost, the client sends them
@@ -273,9 +278,9 @@ func (r *Running) checkStreams(ctx context.Context) (time.Duration, error) {
 	return streamCheckInterval, nil
 }
 
-// untilDraining returns a context that ends when the function starts to drain.
-func (r *Running) untilDraining() (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(r.base)
+// untilDraining returns a context that also ends when the function starts to drain.
+func (r *Running) untilDraining(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		select {
 		case <-r.draining:
@@ -288,10 +293,10 @@ func (r *Running) untilDraining() (context.Context, context.CancelFunc) {
 
 // handlerContext returns the context of one handler call. The caller must call done when the handler has returned.
 func (o options) handlerContext(r *Running) (ctx context.Context, done context.CancelFunc) {
-	if o.cancelOnStop {
-		return r.untilDraining()
+	if ctx = r.handlers.Load().ctx; o.cancelOnStop {
+		return r.untilDraining(ctx)
 	}
-	return r.base, func() {}
+	return ctx, func() {}
 }
 
 // pause waits for d. It returns false as soon as the function drains.
@@ -307,7 +312,7 @@ func (r *Running) pause(d time.Duration) bool {
 // supervise calls work in a loop until the function drains. The pause between two calls doubles from 100 ms to 2 s.
 // Meanwhile, the health response shows the last error. The context of each call ends when the function drains.
 func (r *Running) supervise(m *meter, work func(context.Context) error) {
-	ctx, stop := r.untilDraining()
+	ctx, stop := r.untilDraining(r.base)
 	m.setTrouble(errors.New("starting"))
 	r.loops.Go(func() {
 		defer stop()
@@ -354,7 +359,9 @@ func (r *Running) stop(ctx context.Context) error {
 	defer r.cancel()
 	release := context.AfterFunc(ctx, r.cancel)
 	defer release()
-	close(r.draining)
+	r.changing.Lock()
+	close(r.draining) // from now on, the service does not change
+	r.changing.Unlock()
 
 	var failed []error
 	if err := r.stopService(ctx); err != nil {

@@ -56,13 +56,15 @@ func (r *Running) addEndpoint(m *meter, queue string, workers int, meta map[stri
 	if workers = max(workers, 1); workers > 1 {
 		handler = r.startWorkers(workers, handler)
 	}
-	err := r.service.AddEndpoint(m.trigger, micro.HandlerFunc(handler), micro.WithEndpointSubject(m.detail),
-		micro.WithEndpointQueueGroup(queue), micro.WithEndpointMetadata(meta),
-		micro.WithEndpointPendingLimits(workers*maxWaiting, workers*maxWaitingBytes))
-	if err != nil {
-		return fmt.Errorf("adding the endpoint %q: %w", m.trigger, err)
-	}
-	return nil
+	return r.join(func() error {
+		err := r.service.AddEndpoint(m.trigger, micro.HandlerFunc(handler), micro.WithEndpointSubject(m.detail),
+			micro.WithEndpointQueueGroup(queue), micro.WithEndpointMetadata(meta),
+			micro.WithEndpointPendingLimits(workers*maxWaiting, workers*maxWaitingBytes))
+		if err != nil {
+			return fmt.Errorf("adding the endpoint %q: %w", m.trigger, err)
+		}
+		return nil
+	})
 }
 
 // startWorkers starts n workers, because micro calls the handler of an endpoint for one request at a time. It returns
@@ -92,16 +94,25 @@ func (r *Running) startWorkers(n int, handle func(micro.Request)) func(micro.Req
 	}
 }
 
-// stopService stops the service. It waits until each request that the server has sent to this replica is answered or
-// at a worker, or until ctx ends.
-func (r *Running) stopService(ctx context.Context) error {
-	if r.service == nil { // the start has failed
-		return nil
+// leaveService stops the service, if there is one. It returns before its subscriptions are drained.
+func (r *Running) leaveService() (failed error) {
+	if r.service != nil {
+		failed = r.service.Stop()
 	}
-	failed := r.service.Stop() // returns before the subscriptions are drained
 	for _, sub := range r.extraStats {
 		failed = errors.Join(failed, sub.Unsubscribe())
 	}
+	r.service, r.extraStats = nil, nil
+	return failed
+}
+
+// stopService stops the service. It waits until each request that the server has sent to this replica is answered or
+// at a worker, or until ctx ends.
+func (r *Running) stopService(ctx context.Context) error {
+	if r.service == nil { // the start has failed, or the replica stands aside
+		return nil
+	}
+	failed := r.leaveService()
 	// After the flush, the client has all requests. The barrier follows them through the subscriptions.
 	if r.bus.nc.IsConnected() {
 		if err := r.bus.nc.FlushTimeout(flushTimeout(ctx)); r.bus.nc.IsConnected() {

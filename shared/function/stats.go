@@ -55,11 +55,11 @@ func (r *Running) endpointData(name string) (data endpointData) {
 // the totals of `nats micro stats` include all work. A request for one replica gets only the answer of micro, because
 // its sender reads one answer.
 func (r *Running) subscribeExtraStats() error {
-	all := micro.APIPrefix + "." + micro.StatsVerb.String()
+	service, all := r.service, micro.APIPrefix+"."+micro.StatsVerb.String()
 	for _, subj := range []string{all, all + "." + r.fn.Name} {
 		sub, err := r.bus.nc.Subscribe(subj, func(msg *nats.Msg) {
-			stats := r.uncounted()
-			if len(stats.Endpoints) == 0 || r.service.Stopped() { // a stopped service has lost its counts
+			stats := r.uncounted(service)
+			if len(stats.Endpoints) == 0 || service.Stopped() { // a stopped service has lost its counts
 				return
 			}
 			data, err := json.Marshal(stats)
@@ -80,8 +80,8 @@ func (r *Running) subscribeExtraStats() error {
 
 // uncounted returns the work that micro has not counted: the errors of endpoints, the time of their workers, and the
 // calls of all other triggers. A trigger that has no subject gets that of the health endpoint, which describes it.
-func (r *Running) uncounted() micro.Stats {
-	stats := r.service.Stats()
+func (r *Running) uncounted(service micro.Service) micro.Stats {
+	stats := service.Stats()
 	counted := stats.Endpoints
 	stats.Endpoints = nil
 	healthSubject := untypedEndpoint(HealthEndpoint(r.fn.Name)).subjectAt(r.bus.site.ID)
