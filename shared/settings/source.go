@@ -1,8 +1,10 @@
 package settings
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -31,6 +33,8 @@ type Effective struct {
 	Name  string `json:"name"`
 	Value string `json:"value"` // with secrets redacted
 	From  string `json:"from"`  // default, environment, or "file PATH"
+	// AfterRestart is the value in the files of a running site, if it differs.
+	AfterRestart *string `json:"after_restart,omitempty"`
 }
 
 // Explain returns all settings as [Load] reads them, with the source of each.
@@ -55,16 +59,62 @@ func Explain(environ map[string]string) ([]Effective, error) {
 
 // Effective returns all settings with secrets redacted. The field From is empty.
 func (s Settings) Effective() []Effective {
-	fields := reflect.ValueOf(s)
 	var all []Effective
 	for _, v := range Variables() {
-		value := Redact(fmt.Sprint(fields.FieldByName(v.field).Interface()))
+		value := Redact(s.value(v))
 		if v.secret && value != "" {
 			value = redacted
 		}
 		all = append(all, Effective{Name: v.Name, Value: value})
 	}
 	return all
+}
+
+func (s Settings) value(v Variable) string {
+	return fmt.Sprint(reflect.ValueOf(s).FieldByName(v.field).Interface())
+}
+
+// Shared returns the values that all machines of a site must share, by name. A secret has its hash.
+func (s Settings) Shared() map[string]string {
+	all := map[string]string{}
+	for _, v := range Variables() {
+		switch {
+		case v.local:
+		case v.secret:
+			all[v.Name] = fmt.Sprintf("%x", sha256.Sum256([]byte(s.value(v))))
+		default:
+			all[v.Name] = s.value(v)
+		}
+	}
+	return all
+}
+
+// Differences returns the names of the settings that have another value in o.
+func (s Settings) Differences(o Settings) (names []string) {
+	for _, v := range Variables() {
+		if s.value(v) != o.value(v) {
+			names = append(names, v.Name)
+		}
+	}
+	return names
+}
+
+// LoadForData is [Load] for a command that must be able to save the data of a site despite a mistake in its settings.
+// It fails only if it cannot tell where the data is. Any other wrong setting gets its default, and is in ignored.
+func LoadForData(environ map[string]string) (s Settings, ignored, err error) {
+	if s, ignored = Load(environ); ignored == nil {
+		return s, nil, nil
+	}
+	environ = maps.Clone(environ)
+	for _, f := range fault.Of(ignored).Fields {
+		switch strings.TrimSuffix(f.Name, FileSuffix) {
+		case "DATABASE_URL", "FEDERATION_SITE_ID", "FEDERATION_IDENTITY_DIR":
+			return s, nil, ignored
+		}
+		delete(environ, f.Name)
+	}
+	s, _ = Load(environ) // a default may not fit another setting, which is as harmless
+	return s, ignored, nil
 }
 
 // withFiles returns environ with the values of those settings that are in files; see [FileSuffix].

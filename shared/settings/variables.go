@@ -18,6 +18,7 @@ type Variable struct {
 	Example string `json:"example"` // an accepted value
 	field   string
 	secret  bool // the whole value is secret
+	local   bool // the machines of a site may have different values
 }
 
 // redacted replaces secrets.
@@ -35,7 +36,7 @@ func Variables() []Variable {
 			Name: f.Tag.Get("env"), Type: f.Type.String(), Default: f.Tag.Get("envDefault"),
 			Allowed: f.Tag.Get("allowed"), Help: f.Tag.Get("help"),
 			Example: cmp.Or(f.Tag.Get("example"), f.Tag.Get("envDefault")),
-			field:   f.Name, secret: f.Tag.Get("secret") == "true",
+			field:   f.Name, secret: f.Tag.Get("secret") == "true", local: f.Tag.Get("local") == "true",
 		})
 	}
 	return vs

@@ -71,7 +71,7 @@ func Write(ctx context.Context, file string, dir enrol.Dir, version string, bar 
 	if err != nil {
 		return nil, err
 	}
-	s, err := settings.Load(variables)
+	s, _, err := settings.LoadForData(variables)
 	if err != nil {
 		return nil, err
 	}

@@ -20,9 +20,13 @@ func Settings() (settings.Settings, error) {
 	return settings.Load(all)
 }
 
-// With opens the database at DATABASE_URL and calls do with it.
+// With opens the database at DATABASE_URL and calls do with it. A mistake in another setting does not prevent that.
 func With(ctx context.Context, do func(*store.Store) error) error {
-	s, err := Settings()
+	all, err := environ()
+	if err != nil {
+		return err
+	}
+	s, _, err := settings.LoadForData(all)
 	if err != nil {
 		return err
 	}

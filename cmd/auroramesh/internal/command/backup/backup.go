@@ -61,9 +61,13 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 // note changes the state of the site for doctor. It is no error if that fails, because the work of the command is done.
 func note(ctx context.Context, env *program.Env, dir enrol.Dir, change func(*store.RecoveryState)) {
 	var s settings.Settings
+	var ignored error
 	variables, err := sitedir.Read(dir)
 	if err == nil {
-		s, err = settings.Load(variables)
+		s, ignored, err = settings.LoadForData(variables)
+	}
+	if ignored != nil {
+		fmt.Fprintf(env.Err, "warning: the site cannot start like this: %v\n", ignored)
 	}
 	if err == nil {
 		err = sitedb.With(ctx, s, func(st *store.Store) error { return st.ChangeRecoveryState(ctx, change) })
