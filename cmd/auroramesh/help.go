@@ -20,18 +20,18 @@ var daily = []summary{
 	{"cases", "Work on cases together with other sites."},
 	{"indicators", "Manage the values for which all sites watch."},
 	{"ingest", "Create alerts from the files of sensors."},
-	{"sources", "Show whether records arrive."},
+	{"sources, notify", "Show whether records arrive and notifications leave."},
 	{"topology", "Show the sites and their links."},
-	{"doctor", "Find problems of a site, and their solutions."},
+	{"problems, doctor", "Show the problems of a site, and find their causes."},
 }
 
 var running = []summary{
 	{"demo", "Try a mesh of several sites in one process."},
 	{"init", "Make this site the primary of a new mesh."},
-	{"invite", "Print the command with which another site joins."},
-	{"join", "Join a mesh with an invitation."},
-	{"serve", "Run a site."},
-	{"console", "Print a link that signs you in to the console."},
+	{"invite, join", "Invite a site, and join a mesh with the invitation."},
+	{"serve, console", "Run a site, and print a link that signs you in."},
+	{"config", "Show the settings, and whether they need a restart."},
+	{"machines", "Run a site on several machines, and show their state."},
 	{"backup", "Write a site to one file."},
 }
 
@@ -46,7 +46,7 @@ func printHelp(o kong.HelpOptions, ctx *kong.Context) error {
 	list := func(heading string, commands []summary) {
 		fmt.Fprintf(ctx.Stdout, "\n%s\n", heading)
 		for _, c := range commands {
-			fmt.Fprintf(ctx.Stdout, "  %-12s%s\n", c.command, c.text)
+			fmt.Fprintf(ctx.Stdout, "  %-18s%s\n", c.command, c.text)
 		}
 	}
 	fmt.Fprintln(ctx.Stdout, "Usage: auroramesh <command> [flags]")

@@ -16,8 +16,10 @@ func TestShortHelpFitsOneScreenAndListsRealCommands(t *testing.T) {
 		t.Errorf("the help is larger than a screen:\n%s", &short)
 	}
 	for _, c := range slices.Concat(daily, running) {
-		if line := "\n  " + c.command + " "; !strings.Contains(all.String(), line) || !strings.Contains(short.String(), line) {
-			t.Errorf("%s is not in both lists", c.command)
+		for name := range strings.SplitSeq(c.command, ", ") {
+			if !strings.Contains(all.String(), "\n  "+name+" ") || !strings.Contains(short.String(), "\n  "+c.command+" ") {
+				t.Errorf("%s is not in both lists", name)
+			}
 		}
 	}
 }
