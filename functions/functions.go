@@ -91,6 +91,8 @@ type Env struct {
 	Links *linkmetrics.Process
 	// Readiness is nil at a site on one machine.
 	Readiness *machines.Readiness
+	// Statuses is nil unless the process speaks for one of several machines.
+	Statuses *machines.Statuses
 }
 
 // Entry describes one function.
@@ -229,7 +231,7 @@ func init() { // the gateway entry refers to list, which would be an initializat
 			return retention.New(c, e.Store, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "notify", New: func(e Env, b *function.Bus) function.Function {
-			return notify.New(e.Settings.NotifyFile, e.Store, b, e.Registerer, e.Log, e.Now)
+			return notify.New(e.Settings.NotifyFile, e.Statuses, e.Store, b, e.Registerer, e.Log, e.Now)
 		}},
 		{Name: "invoke", Optional: true, New: func(e Env, b *function.Bus) function.Function {
 			return invoke.New(namesOf(list), e.Store, b, e.Registerer, e.Log, e.Now)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
@@ -12,11 +11,15 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/diskspace"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
+	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/settings"
@@ -39,14 +42,24 @@ var errWrites = errors.New("JetStream has failed, and its disk accepts writes ag
 type diskWatch struct {
 	log      *slog.Logger
 	restarts int // since JetStream last worked
+	isFailed atomic.Bool
+}
+
+// status returns the result of the last check.
+func (d *diskWatch) status() machines.Check {
+	if d.isFailed.Load() {
+		return "JetStream has stopped after a failed write"
+	}
+	return machines.Works
 }
 
 // watch runs until ctx ends, or returns errWrites. dir is the directory of JetStream.
 func (d *diskWatch) watch(ctx context.Context, srv *server.Server, dir string) error {
 	pause := func() time.Duration { return backoff.Aligned(backoff.Delay(d.restarts, diskInterval, maxRestartPause)) }
+	defer d.isFailed.Store(false)
 	// One failed check can be a consumer that is being deleted.
 	for failed := 0; backoff.Sleep(ctx, pause()) == nil; {
-		if !hasFailed(srv) {
+		if d.isFailed.Store(hasFailed(srv)); !d.isFailed.Load() {
 			failed, d.restarts = 0, 0
 			continue
 		}
@@ -93,25 +106,36 @@ func hasStreams(dir string) bool {
 }
 
 // checkRoom returns an error if the streams of a new site do not fit on the disk.
-func checkRoom(srv *server.Server, s settings.Settings) error {
-	site, config := federation.SiteID(s.SiteID), srv.JetStreamConfig()
-	if config == nil {
-		return fmt.Errorf("%w: JetStream is not enabled", errNATS)
+func checkRoom(own enrol.Site, s settings.Settings) error {
+	opts, err := serverOptions(own)
+	if err != nil || opts.StoreDir == "" || hasStreams(opts.StoreDir) {
+		return err
+	}
+	site, dir, room := federation.SiteID(s.SiteID), opts.StoreDir, opts.JetStreamMaxStore
+	if room <= 0 {
+		free, _, err := diskspace.Of(dir)
+		if errors.Is(err, fs.ErrNotExist) && os.MkdirAll(dir, 0o700) == nil {
+			free, _, err = diskspace.Of(dir)
+		}
+		if err != nil {
+			return nil //nolint:nilerr // some systems cannot tell, and the server reports a directory that it cannot use
+		}
+		room = int64(free / 4 * 3) //nolint:gosec // no disk is that large
 	}
 	size := func() int64 {
 		return stream.Alerts(site, stream.Above(s.Backlog())).MaxBytes + stream.Events(site).MaxBytes +
 			stream.DeadLetters(site).MaxBytes + stream.Refusals(site).MaxBytes
 	}
-	needed, dir := size(), filepath.Dir(config.StoreDir)
-	if needed <= config.MaxStore || hasStreams(dir) {
+	needed := size()
+	if needed <= room {
 		return nil
 	}
 	const smallestBacklog = 16
-	for size() > config.MaxStore && s.BacklogMegabytes > smallestBacklog {
+	for size() > room && s.BacklogMegabytes > smallestBacklog {
 		s.BacklogMegabytes = max(s.BacklogMegabytes/2, smallestBacklog)
 	}
 	const gb = 1e9 * 3 / 4 // the server uses three quarters of the free space
 	return fault.New(fault.Unavailable, "the streams of this site need %.1f GB of free space in %s, but have %.1f GB; "+
 		"with FEDERATION_BACKLOG_MAX_MEGABYTES=%d in site.env, they need %.1f GB", float64(needed)/gb+0.05, dir,
-		float64(config.MaxStore)/gb, s.BacklogMegabytes, float64(size())/gb+0.05)
+		float64(room)/gb, s.BacklogMegabytes, float64(size())/gb+0.05)
 }

@@ -27,6 +27,15 @@ import (
 
 var errNATS = errors.New("the NATS server failed")
 
+// serverOptions reads the configuration of the NATS server of a site.
+func serverOptions(s enrol.Site) (*server.Options, error) {
+	opts, err := server.ProcessConfigFile(s.NATSFile)
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "the configuration of the NATS server is not valid: %v", err)
+	}
+	return opts, nil
+}
+
 // startNATS starts the NATS server of a site with the files in its directory. A value from reload reloads them. If
 // the server fails later, it calls fail with an error that wraps errNATS. link receives the errors in its log.
 func startNATS(s enrol.Site, log *slog.Logger, fail func(error), link *uplink,
@@ -36,9 +45,9 @@ func startNATS(s enrol.Site, log *slog.Logger, fail func(error), link *uplink,
 	if err != nil {
 		return nil, nil, fmt.Errorf("reading the list of sites: %w", err)
 	}
-	opts, err := server.ProcessConfigFile(s.NATSFile)
+	opts, err := serverOptions(s)
 	if err != nil {
-		return nil, nil, fault.New(fault.Invalid, "the configuration of the NATS server is not valid: %v", err)
+		return nil, nil, err
 	}
 	// The server opens its data before its port, and two servers would damage the data.
 	if err := checkFree(opts.Host, opts.Port); err != nil {

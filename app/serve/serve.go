@@ -24,6 +24,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/starved"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
+	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
@@ -108,6 +109,7 @@ func load(c Config) (s *service, err error) {
 		}
 	}
 	s.functions.Now = c.Now
+	s.functions.Reread = func() (map[string]string, error) { return sitedir.ReadWith(c.Dir, c.Variables) }
 	s.log = s.functions.Log.With("site", s.functions.Settings.SiteID)
 	s.disk.log = s.log
 	s.functions.Functions, err = functionsWithout(s.functions.Settings, c.Without)
@@ -144,6 +146,9 @@ func needsRestart(err error) bool {
 // run runs the NATS server and the functions until ctx ends, or until they need a restart.
 func (s *service) run(ctx context.Context) error {
 	m, config := s.machine, s.functions
+	if err := checkRoom(m.site, config.Settings); err != nil { // before the others restart for this machine
+		return m.giveUp(ctx, s.log, err)
+	}
 	if err := m.awaitOthers(ctx, s.Out, s.log); err != nil {
 		return err
 	}
@@ -162,7 +167,9 @@ func (s *service) run(ctx context.Context) error {
 	}
 	stop = sync.OnceFunc(stop)
 	defer stop()
-	if err = checkRoom(server, config.Settings); err == nil {
+	if server.JetStreamConfig() == nil {
+		err = fmt.Errorf("%w: JetStream is not enabled", errNATS)
+	} else {
 		err = m.joinCluster(ctx, s.log, server)
 	}
 	if err != nil {
@@ -171,6 +178,13 @@ func (s *service) run(ctx context.Context) error {
 	}
 	config.Server = server
 	config.HubLags = link.hubLags.Load
+	config.CheckServer = func() (streams, hub machines.Check) {
+		if m.site.IsLeafnode() {
+			hub = link.status()
+		}
+		return s.disk.status(), hub
+	}
+	config.StepDown = func() error { return stepDown(server) }
 	storeDir := filepath.Dir(server.StoreDir())
 	if err := s.migrate(ctx); err != nil {
 		return err

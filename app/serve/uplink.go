@@ -18,6 +18,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/duplicate"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
+	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -51,6 +52,7 @@ type uplink struct {
 	pacer    hubdial.Pacer
 	lag      hubdial.Lag
 	hubLags  atomic.Bool // at the last check
+	isUp     atomic.Bool // at the last check
 	machine  *duplicate.Machine
 	conn     *natsgo.Conn // to the own server, for the machine
 
@@ -71,6 +73,14 @@ func (u *uplink) onError(line string) {
 	if strings.Contains(line, "Leafnode Error '"+server.DuplicateRemoteLeafnodeConnection.String()) {
 		notify(u.replaced)
 	}
+}
+
+// status returns the result of the last check.
+func (u *uplink) status() machines.Check {
+	if u.isUp.Load() {
+		return machines.Works
+	}
+	return "its NATS server has no connection to a hub"
 }
 
 // watch runs until ctx ends, or until the site must stop or restart.
@@ -108,7 +118,8 @@ func (u *uplink) check(ctx context.Context, srv *server.Server) error {
 	if err != nil {
 		return fmt.Errorf("listing the leafnodes: %w", err)
 	}
-	if i := slices.IndexFunc(leafnodes.Leafs, func(l *server.LeafInfo) bool { return l.IsSpoke }); i >= 0 {
+	i := slices.IndexFunc(leafnodes.Leafs, func(l *server.LeafInfo) bool { return l.IsSpoke })
+	if u.isUp.Store(i >= 0); i >= 0 {
 		u.up, u.down, u.accepted, u.gaveUp = u.up+1, 0, 0, false
 		u.writeFailed.Store(false)
 		u.lag.Observe(leafnodes.Leafs[i], u.pacer.Peers(), time.Now())

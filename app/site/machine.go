@@ -35,6 +35,7 @@ func readinessOf(s settings.Settings, st *store.Store) *machines.Readiness {
 		return nil
 	}
 	r := &machines.Readiness{Size: s.Replicas, Site: s.Identity("").ID, Servers: enrol.Dir(s.Dir).Servers}
+	r.Statuses = &machines.Statuses{Size: s.Replicas, Own: machines.Name(s.Machine)}
 	if st != nil {
 		r.Database = st.Ready
 	}

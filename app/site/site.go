@@ -52,6 +52,12 @@ type Config struct {
 	Server nats.InProcessConnProvider
 	// HubLags reports whether the hub of the site answers late, so that routine work should wait. It may be nil.
 	HubLags func() bool
+	// CheckServer checks the JetStream and the leafnode of Server. It may be nil.
+	CheckServer func() (streams, hub machines.Check)
+	// StepDown ends the leaderships of Server. It is set if CheckServer is.
+	StepDown func() error
+	// Reread returns the variables that the process would have after a restart. It may be nil.
+	Reread func() (map[string]string, error)
 }
 
 // Site is a running process of a site.
@@ -110,7 +116,10 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 			labelled.MustRegister(poolMetrics(st))
 		}
 	}
-	s.readiness = readinessOf(c.Settings, st)
+	var statuses *machines.Statuses
+	if s.readiness = readinessOf(c.Settings, st); s.readiness != nil && machines.Speaks(namesOf(chosen)) {
+		statuses = s.readiness.Statuses
+	}
 	tracer, sendSpans, err := tracing.Open(ctx, c.Settings.TracesEndpoint, id, log)
 	if err != nil {
 		return s, err
@@ -150,6 +159,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 	var first *function.Bus
 	var confirm func(context.Context, func(context.Context) error) error
 	links := linkmetrics.New(registry, namesOf(chosen), log)
+	links.IsOneOfSeveral = c.Settings.Replicas > 1
 	for _, e := range chosen {
 		bus, err := function.Connect(ctx, id, e.Name, url, log, slices.Concat(opts, inboxOf(id.ID, e.Name))...)
 		if err != nil {
@@ -178,7 +188,7 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 			bus.SetKeys(own, peers)
 		}
 		env := functions.Env{Settings: c.Settings, Store: st, Registry: registry, Registerer: labelled,
-			Log: log.With("function", e.Name), Now: c.Now, Links: links, Readiness: s.readiness}
+			Log: log.With("function", e.Name), Now: c.Now, Links: links, Readiness: s.readiness, Statuses: statuses}
 		r, err := function.Start(e.New(env, bus), bus, metrics, log)
 		if err != nil {
 			bus.Conn().Close()
@@ -204,6 +214,14 @@ func Start(ctx context.Context, c Config) (s *Site, err error) {
 			return s, err
 		}
 		s.stopFirst.add("ending the metrics of links", stop)
+	}
+	if machines.Speaks(namesOf(chosen)) {
+		w := &statusWatch{Config: c, bus: first, store: st, log: log, statuses: statuses, chosen: chosen, running: s.running}
+		stop, err := w.speak(ctx, own)
+		if err != nil {
+			return s, err
+		}
+		s.stopFirst.add("ending the reports of the machine", stop)
 	}
 	s.started.Store(&s.running)
 	return s, nil

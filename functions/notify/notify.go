@@ -15,6 +15,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/internal/admin"
+	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/recovery/clock"
@@ -37,6 +39,7 @@ import (
 
 const (
 	watchInterval = 15 * time.Second // between two searches for alerts without an owner and silent sources
+	eventsAtOnce  = 200
 	// alertsAtOnce is about the number of alerts whose notifications are stored in one transaction.
 	alertsAtOnce = 2000
 	// sameTime is the highest difference between the time of an event and that of the change of its alert.
@@ -49,9 +52,9 @@ const (
 )
 
 // New returns the notify function for the site to which bus is connected. The parameter path is the file with the
-// targets. If it is empty, the function sends nothing.
-func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registerer, log *slog.Logger,
-	now func() time.Time) function.Function {
+// targets. If it is empty, the function sends nothing. statuses is nil at a site on one machine.
+func New(path string, statuses *machines.Statuses, st *store.Store, bus *function.Bus, reg prometheus.Registerer,
+	log *slog.Logger, now func() time.Time) function.Function {
 	n := notify{file: newWatchedFile(path, log), store: tablesOf(st), bus: bus, log: log, now: now}
 	n.recovery, n.clock = recovery.New(st, bus, log, now), clock.New(st, now)
 	f := function.Function{
@@ -76,10 +79,12 @@ func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registe
 	n.senders = &senders{busy: map[string]bool{}, log: log}
 	n.problems, n.pagers = new(problemWatch), &pagers{byName: map[string]*pager{}}
 	n.links, n.startedAt = new(linkWatch), time.Now()
+	n.statuses, n.hasOwnWork = statuses, new(atomic.Bool)
 	f.Triggers = append(f.Triggers,
 		function.Background(n.senders.run, function.Named("senders")),
-		function.ConsumeEach(n.source, 10*time.Second, n.collect, function.Named("events"),
-			function.Batch(200, 100*time.Millisecond)),
+		function.Background(n.runLocally, function.Named("pages")),
+		function.ConsumeEach(n.source(subject.NotifyConsumer), 10*time.Second, n.collect, function.Named("events"),
+			function.Batch(eventsAtOnce, 100*time.Millisecond)),
 		function.OnDue(pace.Idle, bus.UntilDone("notify", "send", n.send), function.Named("send"),
 			function.Timeout(time.Minute), function.AsFallback()),
 		function.OnDue(pace.Idle, bus.UntilDone("notify", "links", n.watchLinks), function.Named("links"),
@@ -87,6 +92,10 @@ func New(path string, st *store.Store, bus *function.Bus, reg prometheus.Registe
 		function.Every(watchInterval, n.watchProblems, function.Named("report")), // never waits for the writes of watch
 		function.Every(watchInterval, n.watch, function.Named("watch"), function.Timeout(time.Minute)),
 	)
+	if statuses != nil {
+		f.Triggers = append(f.Triggers, function.ConsumeEach(n.source(machineConsumer(statuses.Own)), 10*time.Second,
+			n.collectForOwnTargets, function.Named("machine"), function.Batch(eventsAtOnce, time.Second)))
+	}
 	return f
 }
 
@@ -104,14 +113,21 @@ type notify struct {
 	problems  *problemWatch // nil without a file
 	pagers    *pagers       // nil without a file
 	senders   *senders      // nil without a file
+
+	statuses   *machines.Statuses
+	hasOwnWork *atomic.Bool // notifications may wait that only this machine can send
 }
 
-// source returns the consumer of the events and creates it if it is missing. The first one starts with new events, and
-// one for a stream that was lost with its first event. One that an earlier version has created gets the missing
-// subjects.
-func (n notify) source(ctx context.Context) ([]function.Source, error) {
+func (n notify) source(consumer string) func(context.Context) ([]function.Source, error) {
+	return func(ctx context.Context) ([]function.Source, error) { return n.ensureConsumer(ctx, consumer) }
+}
+
+// ensureConsumer returns a consumer of the events and creates it if it is missing. The first one starts with new
+// events, and one for a stream that was lost with its first event. One that an earlier version has created gets the
+// missing subjects.
+func (n notify) ensureConsumer(ctx context.Context, name string) ([]function.Source, error) {
 	site := n.bus.Site().ID
-	s := function.Source{Site: site, Stream: subject.EventStream(site), Consumer: subject.NotifyConsumer}
+	s := function.Source{Site: site, Stream: subject.EventStream(site), Consumer: name}
 	c, err := n.bus.JetStream().Consumer(ctx, s.Stream, s.Consumer)
 	if err == nil && c.CachedInfo().Config.InactiveThreshold < consumerTime { // of version 0.6.0 or older
 		config := c.CachedInfo().Config

@@ -157,7 +157,7 @@ func (s *site) write(t testing.TB, targets string) {
 func (s *site) start(t testing.TB) *function.Bus {
 	t.Helper()
 	bus := natstest.Bus(t, s.server, "site-a", "notify")
-	natstest.Run(t, bus, notify.New(s.file, s.store, bus, prometheus.NewRegistry(), slog.New(slog.DiscardHandler), s.now))
+	natstest.Run(t, bus, notify.New(s.file, nil, s.store, bus, prometheus.NewRegistry(), slog.New(slog.DiscardHandler), s.now))
 	return bus
 }
 
@@ -395,7 +395,7 @@ func TestEventsWaitUntilFileIsCorrect(t *testing.T) {
 	r := newReceiver(t)
 	s := newSite(t, "{tickets: {kind: json}}")
 	bus := natstest.Bus(t, s.server, "site-a", "notify")
-	running, err := function.Start(notify.New(s.file, s.store, bus, prometheus.NewRegistry(), slog.New(slog.DiscardHandler), s.now), bus,
+	running, err := function.Start(notify.New(s.file, nil, s.store, bus, prometheus.NewRegistry(), slog.New(slog.DiscardHandler), s.now), bus,
 		function.NewMetrics(prometheus.NewRegistry()), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)

@@ -80,14 +80,21 @@ func (n notify) page(ctx context.Context, file *target.File, t *target.Target) e
 	if !p.startIfDue() {
 		return nil
 	}
-	found, errRead := n.alertPages(ctx, file, t, p.ofAlerts)
-	if errRead == nil { // a failed database must not end the pages
-		p.ofAlerts = found
+	var errRead error
+	isAside := n.bus.IsAside() // another replica then pages for the alerts, and knows better which are still open
+	if !isAside {
+		var found round
+		if found, errRead = n.alertPages(ctx, file, t, p.ofAlerts); errRead == nil { // a failed database ends no page
+			p.ofAlerts = found
+		}
 	}
 	p.mu.Lock()
-	pages := slices.Concat(p.ofAlerts.pages, p.ended)
+	pages := p.ended
 	p.ended = nil
 	p.mu.Unlock()
+	if !isAside {
+		pages = slices.Concat(p.ofAlerts.pages, pages)
+	}
 	for _, problem := range n.problems.lasting(n.bus.Site().ID, t) {
 		pages = append(pages, file.ProblemPage(problem))
 	}
@@ -100,6 +107,9 @@ func (n notify) page(ctx context.Context, file *target.File, t *target.Target) e
 		if p.failures++; p.failures == 1 {
 			n.log.Warn("failed to send notifications, retrying", "target", t.Name, "error", failure)
 		}
+	}
+	if isAside {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaseMargin) // a locked database must not delay the next pages
 	defer cancel()

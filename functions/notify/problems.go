@@ -17,7 +17,8 @@ import (
 // problemWatch has the problems that this replica has read the last two times. A change counts when both agree, so that
 // a restart or a single failed attempt notifies nobody.
 type problemWatch struct {
-	reader problems.Watch // only for the trigger report
+	reading sync.Mutex
+	reader  problems.Watch // reading guards it
 
 	mu          sync.Mutex
 	before, now []problems.Problem
@@ -42,6 +43,13 @@ func (w *problemWatch) observe(found []problems.Problem, at time.Time) {
 	}
 }
 
+// isOverdue reports whether no list was recorded for longer than an interval, counted from a time on.
+func (w *problemWatch) isOverdue(from time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return min(time.Since(w.readAt), time.Since(from)) > watchInterval+time.Second/2
+}
+
 // lasting returns the problems that a target must get. A peer has already waited before it has reported its own.
 func (w *problemWatch) lasting(own federation.SiteID, t *target.Target) []problems.Problem {
 	w.mu.Lock()
@@ -58,17 +66,30 @@ func (w *problemWatch) hasEnded(own federation.SiteID, p problems.Problem) bool 
 	return w.reads > 1 && problems.HasEnded(own, w.before, p) && problems.HasEnded(own, w.now, p)
 }
 
-// watchProblems notifies the targets when a problem begins and ends.
-func (n notify) watchProblems(ctx context.Context) (failed error) {
-	file, err := n.file.read()
-	if err != nil || !slices.ContainsFunc(file.Sorted(), func(t *target.Target) bool { return bool(t.Problems) }) {
-		return nil //nolint:nilerr // as in send
+// readProblems records the present problems, if a target wants them, and updates the pagers.
+func (n notify) readProblems(ctx context.Context, file *target.File) {
+	if !slices.ContainsFunc(file.Sorted(), func(t *target.Target) bool { return bool(t.Problems) }) {
+		return
 	}
+	n.problems.reading.Lock()
+	defer n.problems.reading.Unlock()
 	n.problems.observe(problems.WithoutQuotes(n.problems.reader.Read(ctx, n.bus, false)), time.Now())
 	for _, t := range file.Sorted() {
 		if t.Kind == target.Alertmanager {
 			n.updatePager(file, t)
-		} else if t.Problems {
+		}
+	}
+}
+
+// watchProblems notifies the targets when a problem begins and ends.
+func (n notify) watchProblems(ctx context.Context) (failed error) {
+	file, err := n.file.read()
+	if err != nil {
+		return nil //nolint:nilerr // as in send
+	}
+	n.readProblems(ctx, file)
+	for _, t := range file.Sorted() {
+		if t.Kind != target.Alertmanager && t.Problems {
 			failed = errors.Join(failed, n.reportProblems(ctx, file, t))
 		}
 	}

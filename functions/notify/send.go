@@ -32,30 +32,35 @@ func (n notify) queue(ctx context.Context, own federation.SiteID, all []federati
 	return n.store.QueueNotifications(ctx, own, all)
 }
 
-// send starts an attempt for each target that has none running. It returns the errors of earlier attempts.
-// An Alertmanager always has pending work, because its pages expire unless they are repeated.
+// send starts an attempt for each target that has none running, except for an Alertmanager. It returns the errors of
+// earlier attempts.
 func (n notify) send(ctx context.Context) (isPending bool, _ error) {
 	file, err := n.file.read()
 	if err != nil {
 		return false, nil //nolint:nilerr // watch logs it at a slower pace, and the health of the function shows it
 	}
-	for _, t := range file.Sorted() {
-		n.senders.start(t.Name, func(ctx context.Context) (bool, error) {
-			isFull, err := n.sendTo(ctx, file, t)
-			if err != nil || !isFull {
-				return false, err
-			}
-			present, err := n.file.read()
-			return present == file, err
-		})
+	queued := slices.DeleteFunc(file.Sorted(), func(t *target.Target) bool { return t.Kind == target.Alertmanager })
+	for _, t := range queued {
+		n.startSender(file, t)
 	}
-	isPending = slices.ContainsFunc(file.Sorted(), func(t *target.Target) bool { return t.Kind == target.Alertmanager })
-	for _, t := range file.Sorted() {
+	for _, t := range queued {
 		if !isPending && err == nil {
 			isPending, err = n.store.HasPendingNotifications(ctx, t.Name)
 		}
 	}
 	return isPending, errors.Join(err, n.senders.takeErrors())
+}
+
+// startSender starts an attempt for a target, unless one is running.
+func (n notify) startSender(file *target.File, t *target.Target) {
+	n.senders.start(t.Name, func(ctx context.Context) (bool, error) {
+		isFull, err := n.sendTo(ctx, file, t)
+		if err != nil || !isFull {
+			return false, err
+		}
+		present, err := n.file.read()
+		return present == file, err
+	})
 }
 
 // sendTo sends one message if one is due. A failed attempt is no error: it is stored in the state of the target.

@@ -14,6 +14,9 @@ import (
 // a duplicate.
 const stopGrace = 3 * time.Second
 
+// maxErrors limits the errors that wait for a tick.
+const maxErrors = 20
+
 // senders runs at most one goroutine per target, so that no target waits for another one.
 type senders struct {
 	log     *slog.Logger
@@ -67,7 +70,7 @@ func (s *senders) start(target string, send func(context.Context) (more bool, er
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.busy, target)
-		if err != nil {
+		if err != nil && len(s.failed) < maxErrors {
 			s.failed = append(s.failed, err)
 		}
 	})

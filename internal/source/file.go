@@ -174,3 +174,20 @@ func (s Source) Location() string {
 	}
 	return s.File + s.Syslog + s.Poll
 }
+
+// SharedFiles returns the paths of the files that each machine of the site needs for the sources, by a description.
+// Each machine may have its own certificate.
+func (f *File) SharedFiles() map[string]string {
+	all := map[string]string{}
+	for _, s := range f.Sources {
+		for field, path := range map[string]string{
+			"ca_file": s.CAFile, "client_ca_file": s.ClientCAFile, "headers_file": s.HeadersFile,
+			"password_file": s.PasswordFile, "client_secret_file": s.ClientSecretFile,
+		} {
+			if path != "" && s.Host == "" {
+				all[field+" of the source "+s.Name] = path
+			}
+		}
+	}
+	return all
+}

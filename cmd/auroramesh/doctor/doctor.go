@@ -25,7 +25,9 @@ const checkTimeout = 10 * time.Second
 // Config describes the site to examine.
 type Config struct {
 	Settings settings.Settings
-	Version  string
+	// Unknown are the variables that look like settings, but are none.
+	Unknown []settings.UnknownVariable
+	Version string
 	// NATS contains additional options for the NATS connection, such as credentials.
 	NATS []nats.Option
 	// OpenStore opens the database of the site.
@@ -90,6 +92,7 @@ type probe struct {
 var checks = []check{
 	{"nats", nil, connect},
 	{"machines", []string{"nats"}, nil},
+	{"settings", nil, checkSettings},
 	{"jetstream", []string{"nats"}, nil},
 	{"domain", []string{"nats", "jetstream"}, nil},
 	{"permissions", []string{"nats"}, permissions},

@@ -40,7 +40,6 @@ func Triggers(site *health.Site) []function.Trigger {
 	l.cache.check = l.check
 	return []function.Trigger{
 		function.Reply(problems.List, l.answer), function.Background(l.keep, function.Named("checks")),
-		function.Background(site.AnswerMachines, function.Named("settings")),
 		function.Reply(problems.Mark, l.mark, function.Parallel(1)),
 		function.Reply(problems.Unmark, l.unmark, function.Parallel(1)),
 	}

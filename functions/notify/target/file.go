@@ -225,10 +225,7 @@ func (f *File) check(wrong *fault.Fields, dir string) {
 // checkAddress checks where the target is.
 func (t *Target) checkAddress(add func(field, value, allowed string), dir string) {
 	const fileForm = "the path of a readable file that is not empty"
-	paths := map[string]*string{
-		"url_file": &t.URLFile, "secret_file": &t.SecretFile, "password_file": &t.PasswordFile,
-		"authorization_file": &t.AuthorizationFile, "ca_file": &t.CAFile,
-	}
+	paths := t.paths()
 	for _, field := range slices.Sorted(maps.Keys(paths)) {
 		path := paths[field]
 		if *path == "" {
@@ -351,4 +348,25 @@ func (t *Target) checkRules(add func(field, value, allowed string)) {
 func isURL(text string) bool {
 	u, err := url.Parse(text)
 	return err == nil && (u.Scheme == "https" || u.Scheme == "http") && u.Hostname() != "" && u.Fragment == ""
+}
+
+// paths returns the fields that name a file.
+func (t *Target) paths() map[string]*string {
+	return map[string]*string{
+		"url_file": &t.URLFile, "secret_file": &t.SecretFile, "password_file": &t.PasswordFile,
+		"authorization_file": &t.AuthorizationFile, "ca_file": &t.CAFile,
+	}
+}
+
+// SharedFiles returns the paths of the files that each machine of the site needs for the targets, by a description.
+func (f *File) SharedFiles() map[string]string {
+	all := map[string]string{}
+	for name, t := range f.Targets {
+		for field, path := range t.paths() {
+			if *path != "" {
+				all[field+" of the target "+name] = *path
+			}
+		}
+	}
+	return all
 }

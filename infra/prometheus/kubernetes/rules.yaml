@@ -381,6 +381,15 @@ spec:
           annotations:
             summary: "{{ $labels.site }} sends no alerts to a peer that runs version 0.5.0 or older."
             action: "Upgrade that peer. auroramesh doctor at {{ $labels.site }} names it."
+        - alert: AuroraSiteProblem
+          expr: |
+            max by (site, kind) (aurora_problems{kind="settings"}) > 0
+              unless on (site) last_over_time(auroramesh:site_down[2m])
+          for: 1m
+          labels: {severity: page, kind: settings}
+          annotations:
+            summary: "The machines of {{ $labels.site }} have different settings."
+            action: "Run auroramesh doctor at {{ $labels.site }}, which names the machine and the setting."
         - alert: AuroraAPIFails
           expr: |
             sum by (site) (rate(aurora_http_requests_total{code=~"5.."}[5m])) / sum by (site) (rate(aurora_http_requests_total[5m])) > 0.05

@@ -33,6 +33,10 @@ type Machine struct {
 	State        MachineState `json:"state"`
 	HasAuthority bool         `json:"has_authority"`
 	Detail       string       `json:"detail,omitempty"`
+	// Database, Disk and Hub are ok or fails, or empty if that is unknown. A disk can also be low.
+	Database string `json:"database,omitempty"`
+	Disk     string `json:"disk,omitempty"`
+	Hub      string `json:"hub,omitempty"`
 }
 
 // Machines asks the machines of a site for their state, through the server of this one.
@@ -49,7 +53,10 @@ func (d Dir) Machines(ctx context.Context, s Site, url string) (all []Machine, _
 	}
 	for _, srv := range x.servers {
 		r, hasReport := x.reportOf(srv.name)
-		m := Machine{machines.HostOf(srv.name), srv.id == nc.id, r.Version, MachineReady, r.HasAuthority, r.Error}
+		m := Machine{
+			Name: machines.HostOf(srv.name), IsOwn: srv.id == nc.id, Version: r.Version, State: MachineReady,
+			HasAuthority: r.HasAuthority, Detail: r.Error,
+		}
 		switch errStreams := checkStreams(ctx, srv, current); {
 		case !hasReport && len(x.servers)+len(x.Missing) > 1:
 			m.State, m.Detail = MachineStarting, "its NATS server answers, but not its function hubs"

@@ -45,7 +45,7 @@ var checks = []check{
 	{name: "files", run: knownTo("gateway")},
 	{name: "dead-letters", run: (*probe).deadLetters},
 	{name: "disks", run: (*probe).disks},
-	{name: "settings", run: (*probe).settings, title: "The machines have different settings"},
+	{name: "settings", run: (*probe).settings},
 	{name: "domain", run: (*probe).domain, title: "The JetStream domain is wrong"},
 	{name: "streams", run: (*probe).streams, title: "A stream differs from the settings"},
 	{name: "consumers", run: (*probe).consumers, title: "A peer lacks its consumer"},
@@ -103,6 +103,7 @@ type probe struct {
 	Result
 	own      federation.SiteID
 	topology func() (federation.Topology, error)
+	reports  func() ([]machines.Report, error) // none at a site on one machine
 }
 
 // Run runs the checks with the given names, or else all that are due and those of the links.
@@ -116,6 +117,12 @@ func (s *Site) Run(ctx context.Context, names ...string) (r Result) {
 		}
 		return findings.Explain(t), err
 	})
+	reports := sync.OnceValues(func() ([]machines.Report, error) {
+		if s.Settings.Replicas <= 1 {
+			return nil, nil
+		}
+		return machines.Reports(ctx, s.Bus.Conn(), own)
+	})
 	var running sync.WaitGroup
 	var probes []*probe
 	for _, c := range checks {
@@ -123,7 +130,7 @@ func (s *Site) Run(ctx context.Context, names ...string) (r Result) {
 		if end, _ := end.(time.Time); !slices.Contains(names, c.name) && (names != nil || time.Now().Before(end)) {
 			continue
 		}
-		p := &probe{Site: s, own: own, topology: topology}
+		p := &probe{Site: s, own: own, topology: topology, reports: reports}
 		if probes = append(probes, p); c.usesStore {
 			p.run(ctx, c)
 		} else {

@@ -1,76 +1,71 @@
 package health
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
+	"strings"
+	"time"
 
-	"github.com/nats-io/nats.go"
-
-	"github.com/auroramesh/auroramesh/internal/mesh/discovery"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
-	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/subject"
+	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 )
 
-// machineSettings has the settings that decide what a machine reads, shares and notifies. Any machine can get an alert,
-// so one that lacks a target would drop its share of the notifications.
-type machineSettings struct {
-	Machine string            `json:"machine"`
-	Values  map[string]string `json:"values"` // for a file, the hash of its content
-}
-
-func (s *Site) settingsSubject() string {
-	return subject.Function(s.Bus.Site().ID, ask.Topology.Function, "settings")
-}
-
-// AnswerMachines gives the settings of this process to the check of each machine, until ctx ends.
-func (s *Site) AnswerMachines(ctx context.Context) error {
-	hash := func(path string) string {
-		text, err := os.ReadFile(path)
-		return fmt.Sprintf("%t %x", err == nil, sha256.Sum256(text))
-	}
-	sub, err := s.Bus.Conn().Subscribe(s.settingsSubject(), func(msg *nats.Msg) {
-		if !subject.IsInbox(msg.Reply, s.Bus.Site().ID) {
-			return
-		}
-		// This fails only without a connection, which the bus logs.
-		_ = s.Bus.Publish(ctx, msg.Reply, machineSettings{machines.Name(s.Settings.Machine), map[string]string{
-			"NOTIFY_FILE": hash(s.Settings.NotifyFile), "SOURCES_FILE": hash(s.Settings.SourcesFile),
-			"FEDERATION_FEDERATE_MIN_SEVERITY": s.Settings.MinSeverity,
-			"FEDERATION_COVERED_BY":            s.Settings.CoveredBy,
-			"FEDERATION_POLICY_PUBLISHER":      s.Settings.PolicyPublisher,
-		}})
-	})
-	if err != nil {
-		return fmt.Errorf("subscribing to the requests for settings: %w", err)
-	}
-	<-ctx.Done()
-	return sub.Unsubscribe()
-}
+// changeTime is the time that an operator has to give a changed setting to all machines.
+const changeTime = 10 * time.Minute
 
 // settings checks that all machines of the site have the same settings.
-func (p *probe) settings(ctx context.Context) ([]problem, error) {
-	if p.Settings.Replicas <= 1 {
-		return nil, nil
-	}
-	answers, err := discovery.Gather(ctx, p.Bus.Conn(), p.settingsSubject())
-	all := make([]machineSettings, len(answers[p.settingsSubject()]))
-	for i, data := range slices.SortedFunc(slices.Values(answers[p.settingsSubject()]), bytes.Compare) {
-		if err := json.Unmarshal(data, &all[i]); err != nil {
-			return nil, fmt.Errorf("reading the settings of a machine: %w", err)
+func (p *probe) settings(context.Context) ([]problem, error) {
+	reports, err := p.reports()
+	return OfSettings(reports, time.Now()), err
+}
+
+// OfSettings returns a problem if machines differ in a setting that they must share.
+func OfSettings(reports []machines.Report, now time.Time) []problem {
+	names := map[string]bool{}
+	for _, r := range reports {
+		for name := range r.Values {
+			names[name] = true
 		}
-		for _, name := range slices.Sorted(maps.Keys(all[0].Values)) {
-			if value, ok := all[i].Values[name]; ok && value != all[0].Values[name] {
-				return found(fmt.Sprintf("%s differs between %s and %s, so it applies only to a part of the alerts", name,
-					all[0].Machine, all[i].Machine), "Make it equal on all machines: see auroramesh machines set --help."), nil
+	}
+	var differences []string
+	isUrgent := false
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		byValue := map[string][]string{}
+		for i, r := range reports {
+			value, ok := r.Values[name]
+			if !ok { // the version, or another setting, differs
+				continue
 			}
+			byValue[value] = append(byValue[value], r.Machine)
+			isUrgent = isUrgent || slices.ContainsFunc(reports[:i], func(o machines.Report) bool {
+				other, ok := o.Values[name]
+				hasLasted := now.Sub(r.Since[name]) >= changeTime && now.Sub(o.Since[name]) >= changeTime
+				return ok && other != value && hasLasted && r.Version != "" && o.Version == r.Version
+			})
+		}
+		if len(byValue) > 1 {
+			differences = append(differences, describeDifference(name, byValue))
 		}
 	}
-	return nil, err
+	if differences == nil {
+		return nil
+	}
+	all := found(strings.Join(differences, "; "), "Make it equal on all machines: see auroramesh machines set --help.")
+	if all[0].Title = "The machines have different settings"; isUrgent {
+		all[0].Kind = problems.Settings
+	}
+	return all
+}
+
+// describeDifference names first the machines with the rarest value.
+func describeDifference(name string, byValue map[string][]string) string {
+	groups := slices.SortedFunc(maps.Values(byValue), func(a, b []string) int {
+		if len(a) != len(b) {
+			return len(a) - len(b)
+		}
+		return slices.Compare(a, b)
+	})
+	return fmt.Sprintf("%s on %s differs from that on %s", name, list(groups[0]), list(slices.Concat(groups[1:]...)))
 }

@@ -4,16 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/auroramesh/auroramesh/internal/kit/diskspace"
-	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -73,37 +68,6 @@ func (p *probe) deadLetters(ctx context.Context) ([]problem, error) {
 		return nil, fault.New(fault.Unavailable, "JetStream does not answer: %v", err)
 	}
 	return problems.OfDeadLetters(letters.CachedInfo().State.Msgs), nil
-}
-
-// disks checks the disks of SQLite and JetStream, as far as this process can see them.
-func (p *probe) disks(context.Context) (all []problem, _ error) {
-	isElsewhere := func(err error) bool {
-		return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported)
-	}
-	var dirs []string
-	if path, isFile := strings.CutPrefix(p.Settings.DatabaseURL, "sqlite:"); isFile && path != ":memory:" {
-		dirs = append(dirs, filepath.Dir(path))
-	}
-	if p.Settings.Dir != "" {
-		// Without these files, the NATS server has its own configuration, or runs on another machine.
-		if server, err := enrol.Dir(p.Settings.Dir).Read(); err == nil {
-			dirs = append(dirs, cmp.Or(server.StoreDir, p.Settings.Dir))
-		}
-	}
-	var full []uint64 // sizes, which show that two directories are on one disk
-	for _, dir := range dirs {
-		free, size, err := diskspace.Of(dir)
-		if isElsewhere(err) {
-			continue
-		}
-		if err != nil {
-			return nil, fault.New(fault.Unavailable, "the free space of %s is unknown: %v", dir, err)
-		}
-		if found := problems.OfDisk(dir, free, size); found != nil && !slices.Contains(full, size) {
-			all, full = append(all, found...), append(full, size)
-		}
-	}
-	return all, nil
 }
 
 func (p *probe) database(ctx context.Context) ([]problem, error) {

@@ -47,6 +47,10 @@ var (
 
 // Process is one process of a site.
 type Process struct {
+	// IsOneOfSeveral is set at a site on several machines. Prometheus scrapes each of them, so one that has all sources
+	// serves only its own metrics.
+	IsOneOfSeveral bool
+
 	id        string
 	registry  prometheus.Gatherer
 	functions []string // the sources that run in this process
@@ -55,7 +59,7 @@ type Process struct {
 
 // New returns the process that has the metrics in registry and runs the given functions.
 func New(registry prometheus.Gatherer, functions []string, log *slog.Logger) *Process {
-	return &Process{strings.ToLower(rand.Text()[:8]), registry, sourcesIn(functions), log}
+	return &Process{id: strings.ToLower(rand.Text()[:8]), registry: registry, functions: sourcesIn(functions), log: log}
 }
 
 func sourcesIn(functions []string) []string {
@@ -111,6 +115,9 @@ func (p *Process) Gatherer(bus *function.Bus, functions []string) prometheus.Gat
 	elsewhere := slices.DeleteFunc(sourcesIn(functions), func(name string) bool {
 		return slices.Contains(p.functions, name)
 	})
+	if p.IsOneOfSeveral && len(elsewhere) == 0 {
+		return p.registry
+	}
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		answered := make(chan []*nats.Msg, 1)
 		go func() {

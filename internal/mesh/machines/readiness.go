@@ -25,6 +25,7 @@ type Readiness struct {
 	Servers func(federation.SiteID) ([]string, error)
 	// Database checks the database. It is nil if the process uses none.
 	Database func(context.Context) error
+	Statuses *Statuses
 
 	presence             Presence
 	wasAsked, isStopping atomic.Bool
@@ -43,8 +44,9 @@ func (r *Readiness) Check(ctx context.Context, js jetstream.JetStream) error {
 	if err != nil {
 		return err
 	}
-	present, _, err := r.presence.Check(ctx, js, r.Site, names, Majority(r.Size))
-	if err != nil || len(present) < Majority(r.Size) {
+	needed := Majority(r.Size) + len(r.Statuses.WithoutStreams(time.Now()))
+	present, _, err := r.presence.Check(ctx, js, r.Site, names, needed)
+	if err != nil || len(present) < needed {
 		return fault.New(fault.Unavailable, "this machine does not reach a majority of the machines of its site")
 	}
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)

@@ -38,7 +38,8 @@ func AwaitAll(ctx context.Context, nc *nats.Conn, size int) error {
 			return nil
 		}
 		if backoff.Sleep(ctx, 250*time.Millisecond) != nil {
-			return fmt.Errorf("the %d machines do not all reach each other: %w", size, err)
+			return fmt.Errorf("not all %d machines take part; one has stopped, lacks disk space or cannot be reached: %w",
+				size, err)
 		}
 	}
 }

@@ -39,6 +39,7 @@ const (
 	Audit        federation.ProblemKind = "audit"
 	Setup        federation.ProblemKind = "setup"
 	Machine      federation.ProblemKind = "machine"
+	Settings     federation.ProblemKind = "settings"
 	Lost         federation.ProblemKind = "lost_site"
 	Delivery     federation.ProblemKind = "delivery"
 	Link         federation.ProblemKind = "link"
@@ -47,7 +48,7 @@ const (
 // Kinds lists all kinds, worst first.
 var Kinds = []federation.ProblemKind{
 	Database, JetStream, Lost, Function, Hold, Stalled, Rejected, Rebuilt, OlderPeer, Failing, Delivery, Source,
-	SourcesFile, TargetsFile, Target, CannotNotify, TargetBehind,
+	SourcesFile, TargetsFile, Settings, Target, CannotNotify, TargetBehind,
 	Machine, Link, Storm, Disk, Audit, OwnFunction, DeadLetters, Mappings, KeyNeeded, Suspended, SecondHub, Publisher,
 	Certificate, Setup, Unchecked,
 }
@@ -62,8 +63,8 @@ var phrases = map[federation.ProblemKind]string{
 	Rebuilt: "must confirm a new key", Publisher: "has no policy publisher",
 	JetStream: "cannot use JetStream", Function: "has a stopped function", Failing: "has work that keeps failing",
 	CannotNotify: "cannot report its problems", Mappings: "has an invalid mapping", Audit: "has a broken audit log",
-	Setup: "is not set up correctly", Machine: "has lost a machine", OlderPeer: "waits for the upgrade of a peer",
-	KeyNeeded: "rejects a program without a key",
+	Setup: "is not set up correctly", Machine: "has a failed machine", OlderPeer: "waits for the upgrade of a peer",
+	KeyNeeded: "rejects a program without a key", Settings: "has machines with different settings",
 }
 
 // Phrase returns the words that follow the name of a site with a problem of this kind.

@@ -2,20 +2,24 @@
 package config
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 
+	"github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
+	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
 // Command contains the subcommands of "auroramesh config".
 type Command struct {
-	Show           showCmd      `cmd:"" help:"Check the settings of this environment and print them."`
+	Show           showCmd      `cmd:"" help:"Check the settings and print them. A running site gives its own."`
 	Reference      listCmd      `cmd:"" help:"List every setting, its default and what is allowed."`
 	LocalDiscovery discoveryCmd `cmd:"" help:"Keep the discovery of NATS micro within this site."`
 	Markdown       markdownCmd  `cmd:"" hidden:"" help:"Print the table of docs/reference/configuration.md."`
@@ -23,7 +27,7 @@ type Command struct {
 
 type showCmd struct{ output.JSONFlag }
 
-func (c showCmd) Run(env *program.Env) error {
+func (c showCmd) Run(ctx context.Context, env *program.Env) error {
 	variables, err := sitedir.Environ()
 	if _, isUnreadable := errors.AsType[*fs.PathError](err); isUnreadable && os.Getenv(sitedir.Variable) == "" {
 		fmt.Fprintf(env.Err, "warning: the settings of the site do not apply: %v\n", err)
@@ -41,6 +45,14 @@ func (c showCmd) Run(env *program.Env) error {
 			all[i].From = "directory " + variables[sitedir.Variable]
 		}
 	}
+	if err := useRunning(ctx, all, variables); err != nil {
+		return err
+	}
+	for _, e := range all {
+		if e.AfterRestart != nil {
+			fmt.Fprintf(env.Err, "warning: a restart is pending: %s changes from %q to %q\n", e.Name, e.Value, *e.AfterRestart)
+		}
+	}
 	for _, v := range settings.Unknown(variables) {
 		fmt.Fprintln(env.Err, "warning: "+v.String())
 	}
@@ -52,6 +64,34 @@ func (c showCmd) Run(env *program.Env) error {
 		t.Row(e.Name, e.Value, e.From)
 	}
 	return t.Print(env.Out)
+}
+
+// useRunning replaces the values in all by those of the running site, except those that the environment of this command
+// sets.
+func useRunning(ctx context.Context, all []settings.Effective, variables map[string]string) error {
+	s, err := settings.Load(variables)
+	if err != nil || s.Dir == "" {
+		return err
+	}
+	nc, err := site.Dial(s)
+	if err != nil {
+		return nil //nolint:nilerr // a stopped site has only the values in its files
+	}
+	defer nc.Close()
+	running, err := machines.RunningOf(ctx, nc, s)
+	for _, r := range running.Settings {
+		i := slices.IndexFunc(all, func(e settings.Effective) bool { return e.Name == r.Name })
+		if i < 0 || all[i].From == settings.FromEnvironment {
+			continue
+		}
+		if slices.Contains(running.Pending, r.Name) {
+			all[i].AfterRestart = new(all[i].Value)
+		}
+		if all[i].AfterRestart != nil || all[i].Value != r.Value {
+			all[i].Value, all[i].From = r.Value, "running site"
+		}
+	}
+	return err
 }
 
 type listCmd struct{ output.JSONFlag }

@@ -50,7 +50,7 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 		return err
 	}
 	report := doctor.Examine(ctx, doctor.Config{
-		Settings: s, Version: env.Version, NATS: opts, Now: time.Now,
+		Settings: s, Unknown: settings.Unknown(variables), Version: env.Version, NATS: opts, Now: time.Now,
 		OpenStore: func(ctx context.Context) (*store.Store, error) { return site.OpenStore(ctx, s) },
 	})
 	failed := 0

@@ -73,7 +73,10 @@ func (c listCmd) Run(ctx context.Context, env *program.Env) error {
 	slices.SortStableFunc(all, func(a, b enrol.Machine) int {
 		return slices.Index(s.cluster.Hosts, a.Name) - slices.Index(s.cluster.Hosts, b.Name)
 	})
-	t := output.NewTable(env.Out, "MACHINE", "VERSION", "STATE", "AUTHORITY", "DETAIL")
+	if err := s.addParts(ctx, all); err != nil {
+		return err
+	}
+	t := output.NewTable(env.Out, "MACHINE", "VERSION", "STATE", "DATABASE", "DISK", "HUB", "AUTHORITY", "DETAIL")
 	var notReady []string
 	for _, m := range all {
 		name, authority := output.Plain(m.Name), "-"
@@ -86,7 +89,8 @@ func (c listCmd) Run(ctx context.Context, env *program.Env) error {
 		if m.HasAuthority {
 			authority = "yes"
 		}
-		t.Row(name, cmp.Or(output.Plain(m.Version), "-"), string(m.State), authority, cmp.Or(output.Plain(m.Detail), "-"))
+		t.Row(name, cmp.Or(output.Plain(m.Version), "-"), string(m.State), cmp.Or(m.Database, "-"), cmp.Or(m.Disk, "-"),
+			cmp.Or(m.Hub, "-"), authority, cmp.Or(output.Plain(m.Detail), "-"))
 	}
 	if t.HideEmptyColumns(); c.JSON {
 		err = output.WriteJSON(env.Out, all)

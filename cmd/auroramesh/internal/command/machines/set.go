@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -86,8 +87,28 @@ func (c setCmd) Run(ctx context.Context, env *program.Env) error {
 	for _, text := range omitted {
 		fmt.Fprintf(env.Err, "warning: not in the files: %s\n", text)
 	}
+	warnOfCertificate(env, s, next)
 	c.printSteps(env, s, next, hosts, isRunning)
 	return nil
+}
+
+// warnOfCertificate says if other programs cannot verify the machines of a secondary under their names.
+func warnOfCertificate(env *program.Env, s site, next enrol.Cluster) {
+	cert, err := enrol.ReadCertificate(cmp.Or(s.settings.HTTPCert, s.CertFile))
+	if err != nil || settings.Loopback(cmp.Or(next.HTTPListen, s.settings.HTTPListen)) {
+		return // the start of the site reports an error
+	}
+	isNamed := func(host string) bool { return cert.VerifyHostname(host) == nil }
+	missing := slices.DeleteFunc(slices.Clone(next.Hosts), isNamed)
+	if len(missing) == 0 {
+		return
+	}
+	fmt.Fprintf(env.Err, "warning: the certificate of the API lacks %s, so Prometheus cannot scrape each machine.\n",
+		strings.Join(missing, ", "))
+	if s.settings.HTTPCert == "" || s.settings.HTTPCert == s.CertFile {
+		fmt.Fprintf(env.Err, "Run this at the primary, join with its token here, and repeat this command:\n"+
+			"  auroramesh invite %s --again --host %s\n", s.ID, strings.Join(next.Hosts, " --host "))
+	}
 }
 
 // replacedBy returns the running machines that the next cluster lacks, or nil.

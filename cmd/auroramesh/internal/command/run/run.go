@@ -14,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/functions"
 	"github.com/auroramesh/auroramesh/functions/gateway"
+	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/systemd"
 )
@@ -52,7 +53,11 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
-	if err := sitedir.Export(variables, sitedir.OwnVariables()); err != nil {
+	own := sitedir.OwnVariables()
+	if dir := enrol.Dir(variables[sitedir.Variable]); dir != "" {
+		config.Reread = func() (map[string]string, error) { return sitedir.ReadWith(dir, own) }
+	}
+	if err := sitedir.Export(variables, own); err != nil {
 		return err
 	}
 	config.Functions = c.Functions
