@@ -19,10 +19,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
+	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/sitetest"
 	"github.com/auroramesh/auroramesh/shared/store/postgrestest"
 )
@@ -36,6 +38,8 @@ type lab struct {
 	program string
 	router  namespace
 	hosts   int
+	// withOwnDisk names the hosts that get a file system that a test can fill.
+	withOwnDisk []string
 }
 
 func newLab(t testing.TB) *lab {
@@ -86,13 +90,25 @@ type host struct {
 	// api is for a site whose API listens on loopback.
 	api     *apiclient.Client
 	process *exec.Cmd // or nil
+	// moreTargets are lines for the file that [newTraffic] writes.
+	moreTargets string
 }
 
 func (l *lab) newHost(name string) *host {
 	l.hosts++
 	h := &host{lab: l, home: l.t.TempDir(), logFile: testlog.Open(l.t, name).Name()}
+	if slices.Contains(l.withOwnDisk, name) {
+		check(l.t, syscall.Mount("tmpfs", h.home, "tmpfs", 0, wholeDisk))
+		l.t.Cleanup(func() { check(l.t, syscall.Unmount(h.home, syscall.MNT_DETACH)) })
+	}
 	h.namespace, h.address = l.router.attach(l.hosts)
-	h.dir, h.api = filepath.Join(h.home, "site"), newClient(h.namespace)
+	h.dir = filepath.Join(h.home, "site")
+	h.api = clientThrough(h.namespace, &http.Transport{DialContext: h.dial}, func(r *httputil.ProxyRequest) {
+		r.SetURL(&url.URL{Scheme: "http", Host: "127.0.0.1:8000"})
+		if key, err := identity.Load(h.dir); err == nil { // without a site, the request fails anyway
+			r.Out.Header.Set("Authorization", "Bearer "+key.OwnerToken(time.Now()))
+		}
+	})
 	h.env = append(h.env, "HOME="+h.home, "AURORAMESH_DIR="+h.dir)
 	l.t.Cleanup(func() { h.end(syscall.SIGKILL) })
 	return h
@@ -208,7 +224,8 @@ func (c cluster) balance() *apiclient.Client {
 	dir, ca := first.t.TempDir(), first.read(filepath.Join(first.dir, "ca.crt"))
 	first.write(dir+"/console.pem", first.read(s.CertFile)+first.read(s.KeyFile))
 	first.write(dir+"/ca.crt", ca)
-	first.write(dir+"/haproxy.cfg", strings.NewReplacer("/etc/haproxy", dir, "one.example.org", c[0].address,
+	first.write(dir+"/haproxy.cfg", strings.NewReplacer("/etc/haproxy", dir, "SITE_ID", string(s.ID),
+		"one.example.org", c[0].address,
 		"two.example.org", c[1].address, "three.example.org", c[2].address).Replace(first.read("../../infra/haproxy/haproxy.cfg")))
 	start(first.t, first.router.command("/usr/sbin/haproxy", "-f", dir+"/haproxy.cfg"), 0)
 	api := c.client(first.router, "127.0.0.1:443")

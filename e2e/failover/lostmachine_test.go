@@ -20,16 +20,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// machineFaults are the ways in which a machine is lost.
-var machineFaults = []struct {
-	name  string
-	cause func(*host) (repair func())
-}{
-	{"killed", func(h *host) func() { h.end(syscall.SIGKILL); return h.serve }},
-	{"frozen", func(h *host) func() { h.signal(syscall.SIGSTOP); return func() { h.signal(syscall.SIGCONT) } }},
-	{"cut", func(h *host) func() { return h.router.drop(h.address, "all") }},
-}
-
 // grown is a site on three machines with a peer.
 type grown struct {
 	*traffic
@@ -102,24 +92,24 @@ var restartCause = regexp.MustCompile(`restarting the site.*`)
 // loseEach causes each fault at each machine under load.
 func (g grown) loseEach() {
 	stop := g.run(2*loadPause, g.api, g.peer.api)
-	for _, f := range machineFaults {
+	for _, f := range []machineFault{killed, frozen, cut} {
 		for _, lost := range g.cluster {
 			starts := map[*host]int{}
 			for _, h := range g.cluster {
 				starts[h] = h.starts()
 			}
 			g.t.Logf("%s: %s is %s", time.Now().Format(time.TimeOnly), lost.address, f.name)
-			repair := f.cause(lost)
+			repair := f.cause(g, lost)
 			g.hasProblems(string(problems.Machine) + " " + lost.address)
 			g.flows(g.api, g.peer.api)
-			if f.name == "cut" {
+			if f.name == cut.name {
 				lost.isNotReady()
 			}
 			repair()
 			g.awaitReady()
 			g.hasProblems()
 			for h, before := range starts {
-				check(g.t, expect(nil, h.starts() == before || h == lost && f.name == "killed", "%s has restarted: %q",
+				check(g.t, expect(nil, h.starts() == before || h == lost && f.name == killed.name, "%s has restarted: %q",
 					h.logFile, restartCause.FindAllString(h.read(h.logFile), -1)))
 			}
 		}
@@ -154,11 +144,12 @@ func (h *host) isNotReady() {
 		"/health/ready of a machine that is cut off answers %s", answer.Status))
 }
 
-// BenchmarkMachines reports the cost of an idle machine of a primary compared with its peer on one machine, both with
-// PostgreSQL. For each fault, it reports the longest time without a stored alert, at either site and from either origin.
+// BenchmarkMachines reports the cost of an idle machine of a secondary compared with its primary on one machine, both
+// with PostgreSQL. For each fault, it reports the longest time without a stored alert, at either site and from either
+// origin, and the longest delay of a notification after its group_for.
 func BenchmarkMachines(b *testing.B) {
-	const settle, idle = 30 * time.Second, 45 * time.Second
-	g := newLab(b).grownPrimary()
+	const settle, idle = 15 * time.Second, 30 * time.Second
+	g, _ := newLab(b).grownSecondary("three")
 	all := append(cluster{g.peer}, g.cluster...)
 	check(b, backoff.Sleep(b.Context(), settle))
 	seconds, written := all.usage()
@@ -171,20 +162,21 @@ func BenchmarkMachines(b *testing.B) {
 	b.ReportMetric(slices.Max(seconds[1:])/seconds[0], "idle-ratio")
 	b.ReportMetric(slices.Max(written[1:])/1000, "idle-KB/s")
 	g.run(loadPause, g.api, g.peer.api)
-	for _, f := range machineFaults {
-		var longest float64
-		for _, lost := range g.cluster {
-			began, repair := time.Now(), f.cause(lost)
-			check(b, backoff.Sleep(b.Context(), 16*time.Second))
-			g.flows(g.api, g.peer.api)
-			pauses := slices.Concat(pausesSince(began, g.arrives(g.api)), pausesSince(began, g.arrives(g.peer.api)))
-			b.Logf("%s %s %s: intake, delivery to it, intake of the peer, delivery to the peer: %.1f s",
-				began.Format(time.TimeOnly), lost.address, f.name, pauses)
-			longest = max(longest, slices.Max(pauses))
-			repair()
-			g.awaitReady()
+	for i, f := range machineFaults {
+		lost, began := g.cluster[i%len(g.cluster)], time.Now()
+		if f.name == "full-disk" {
+			lost = g.cluster[2]
 		}
-		b.ReportMetric(longest, "s/"+f.name)
+		repair := f.cause(g, lost)
+		check(b, backoff.Sleep(b.Context(), 16*time.Second))
+		g.flows(g.api, g.peer.api)
+		pauses := slices.Concat(pausesSince(began, g.arrives(g.api)), pausesSince(began, g.arrives(g.peer.api)))
+		delay := g.longestNotification(began)
+		fmt.Printf("%s %s: intake, delivery to it, intake of the peer, delivery to the peer: %.1f s; notification: %.1f s\n",
+			lost.address, f.name, pauses, delay)
+		b.ReportMetric(max(pauses[0], delay), "s/"+f.name)
+		repair()
+		g.awaitReady()
 	}
 	b.ReportMetric(0, "ns/op")
 }

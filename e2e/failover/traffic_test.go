@@ -34,6 +34,8 @@ type traffic struct {
 	accepted map[string]time.Time       // by title, when the request began
 	notified map[string]map[string]bool // by title, the IDs of the messages
 	rejected []error
+	// notifiedAt has the time of the first notification, by title.
+	notifiedAt map[string]time.Time
 }
 
 var loadTitle = regexp.MustCompile(`load-\d+-end`)
@@ -41,6 +43,7 @@ var loadTitle = regexp.MustCompile(`load-\d+-end`)
 // newTraffic lets a site that has not started yet notify each alert.
 func newTraffic(h *host) *traffic {
 	tr := &traffic{lab: h.lab, accepted: map[string]time.Time{}, notified: map[string]map[string]bool{}}
+	tr.notifiedAt = map[string]time.Time{}
 	target := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil { // the sender was killed
@@ -50,6 +53,7 @@ func newTraffic(h *host) *traffic {
 		defer tr.mu.Unlock()
 		for _, title := range loadTitle.FindAllString(string(body), -1) {
 			tr.notified[title][r.Header.Get("Webhook-Id")] = true
+			tr.notifiedAt[title] = cmp.Or(tr.notifiedAt[title], time.Now())
 		}
 	}))
 	check(h.t, errors.Join(target.Listener.Close(), h.router.within(func() (err error) {
@@ -60,7 +64,8 @@ func newTraffic(h *host) *traffic {
 	h.t.Cleanup(target.Close)
 	env, targets := filepath.Join(h.dir, "site.env"), filepath.Join(h.dir, "notify.yaml")
 	h.write(filepath.Join(h.dir, "hook.secret"), "whsec_"+base64.StdEncoding.EncodeToString([]byte(rand.Text())))
-	h.write(targets, "targets:\n  hook: {kind: json, url: '"+target.URL+"', secret_file: hook.secret, alerts: {min_severity: critical}}\n")
+	h.write(targets, "targets:\n  hook: {kind: json, url: '"+target.URL+"', secret_file: hook.secret, alerts: {min_severity: critical}}\n"+
+		h.moreTargets)
 	h.write(env, h.read(env)+"NOTIFY_FILE="+targets+"\n")
 	return tr
 }
@@ -149,4 +154,17 @@ func (tr *traffic) flows(sites ...*apiclient.Client) {
 		tr.await(func() error { return expect(nil, tr.raise(api), "a site accepts no alert") })
 	}
 	tr.arrives(sites...)
+}
+
+// longestNotification returns the longest delay in seconds of the notification about a request since a time.
+func (tr *traffic) longestNotification(since time.Time) (longest float64) {
+	const groupFor = 5 * time.Second // the default
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	for title, at := range tr.notifiedAt {
+		if began := tr.accepted[title]; began.After(since) {
+			longest = max(longest, (at.Sub(began) - groupFor).Seconds())
+		}
+	}
+	return longest
 }
