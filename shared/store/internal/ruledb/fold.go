@@ -66,6 +66,9 @@ func (s Tables) FoldAlerts(ctx context.Context, of querydb.Selection, after fede
 				return err
 			}
 		}
+		if err := sqldb.PreferIndexes(ctx, tx); err != nil {
+			return err
+		}
 		if ok, err := f.readExceptions(ctx); err != nil || !ok {
 			return err
 		}

@@ -43,3 +43,13 @@ func AvoidSorting(ctx context.Context, tx bun.IDB) (err error) {
 	}
 	return err
 }
+
+// PreferIndexes makes PostgreSQL read an index instead of its table until the transaction ends, in one process and
+// without compiling. For a pass over most rows, it would otherwise read the table, which is several times as large.
+func PreferIndexes(ctx context.Context, tx bun.IDB) (err error) {
+	if dialectOf(tx.NewSelect()).Name == postgres.Name {
+		_, err = tx.ExecContext(ctx, "SELECT set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true), "+
+			"set_config('max_parallel_workers_per_gather', '0', true)")
+	}
+	return err
+}
