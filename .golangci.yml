@@ -150,6 +150,10 @@ linters:
       - linters: [forbidigo]
         text: a test waits for a condition
         path-except: _test\.go$
+      # casePath returns a path below /cases/ for each input, which the analysis cannot see.
+      - linters: [gosec]
+        text: ^G710
+        source: casePath\(
       # Tests run programs that they have built and read files that they have written.
       - path: _test\.go$
         linters: [gosec, unparam]

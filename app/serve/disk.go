@@ -120,7 +120,7 @@ func checkRoom(own enrol.Site, s settings.Settings) error {
 		if err != nil {
 			return nil //nolint:nilerr // some systems cannot tell, and the server reports a directory that it cannot use
 		}
-		room = int64(free / 4 * 3) //nolint:gosec // no disk is that large
+		room = int64(free / 4 * 3)
 	}
 	size := func() int64 {
 		return stream.Alerts(site, stream.Above(s.Backlog())).MaxBytes + stream.Events(site).MaxBytes +

@@ -96,7 +96,7 @@ func (c Config) runningSettings() machines.Running {
 func (w *statusWatch) report(key *identity.Identity, startedAt time.Time) machines.Report {
 	r := machines.Report{Status: *w.own.Load(), Values: w.Settings.Shared(), Since: map[string]time.Time{}}
 	if key != nil {
-		r.Values["the signing key"] = string(key.Key())
+		r.Values["the signing key"] = key.Key()
 	}
 	for name := range r.Values {
 		r.Since[name] = startedAt

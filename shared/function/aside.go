@@ -17,8 +17,9 @@ type handlers struct {
 }
 
 func (r *Running) renewHandlers() {
-	ctx, cancel := context.WithCancel(r.base)
-	r.handlers.Store(&handlers{ctx, cancel})
+	var h handlers
+	h.ctx, h.cancel = context.WithCancel(r.base)
+	r.handlers.Store(&h)
 }
 
 // join calls subscribe, which makes the replica a member of a queue group, now and after each time aside.

@@ -234,13 +234,14 @@ func (t *Target) checkAddress(add func(field, value, allowed string), dir string
 		if !filepath.IsAbs(*path) {
 			*path = filepath.Join(dir, *path)
 		}
-		if secret, err := textfile.ReadSecret(*path); errors.Is(err, textfile.ErrNoMark) {
+		switch secret, err := textfile.ReadSecret(*path); {
+		case errors.Is(err, textfile.ErrNoMark):
 			add(field, *path, "another encoding: "+textfile.ErrNoMark.Error())
-		} else if err != nil {
+		case err != nil:
 			add(field, *path, fileForm)
-		} else if path == &t.AuthorizationFile && oneLine(secret) != secret {
+		case path == &t.AuthorizationFile && oneLine(secret) != secret:
 			add(field, *path, "a file with one line, such as Bearer TOKEN")
-		} else if path == &t.CAFile {
+		case path == &t.CAFile:
 			if _, err := cafile.Read(*path); err != nil {
 				add(field, *path, "a file with a certificate in PEM")
 			}

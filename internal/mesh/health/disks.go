@@ -31,7 +31,7 @@ func (p *probe) disks(context.Context) (all []problem, _ error) {
 }
 
 // OfDisks returns a problem for each disk of a machine that is nearly full. The only machine of a site has no name.
-func OfDisks(r machines.Report) (all []problem) {
+func OfDisks(r machines.Report) (all []problems.Problem) {
 	for _, d := range r.Disks {
 		for _, p := range problems.OfDisk(d.Dir, d.Free, d.Size) {
 			if r.Machine != "" {

@@ -28,7 +28,7 @@ func (p *probe) machines(ctx context.Context) ([]problem, error) {
 
 // OfMachines returns a problem for each machine that lacks a part. If all lack the database or the hub, other checks
 // report that.
-func OfMachines(reports []machines.Report) (all []problem) {
+func OfMachines(reports []machines.Report) (all []problems.Problem) {
 	hasDatabase := slices.ContainsFunc(reports, func(r machines.Report) bool { return r.Database == machines.Works })
 	hasHub := slices.ContainsFunc(reports, func(r machines.Report) bool { return r.Hub == machines.Works })
 	for _, r := range reports {

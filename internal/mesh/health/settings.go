@@ -22,7 +22,7 @@ func (p *probe) settings(context.Context) ([]problem, error) {
 }
 
 // OfSettings returns a problem if machines differ in a setting that they must share.
-func OfSettings(reports []machines.Report, now time.Time) []problem {
+func OfSettings(reports []machines.Report, now time.Time) []problems.Problem {
 	names := map[string]bool{}
 	for _, r := range reports {
 		for name := range r.Values {

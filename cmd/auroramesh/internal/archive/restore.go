@@ -197,7 +197,7 @@ func (b *Backup) loadSettings(text []byte, dir enrol.Dir) (settings.Settings, er
 			!slices.Contains([]string{"FEDERATION_IDENTITY_DIR", "HTTP_LISTEN", "NATS_URL"}, name)
 	})
 	const urlFile = "DATABASE_URL" + settings.FileSuffix
-	if _, err := os.Stat(all[urlFile]); errors.Is(err, fs.ErrNotExist) { //nolint:gosec // a setting of the user
+	if _, err := os.Stat(all[urlFile]); errors.Is(err, fs.ErrNotExist) {
 		if url, ok := b.files[strings.TrimPrefix(all[urlFile], string(dir)+"/")]; ok {
 			all["DATABASE_URL"], all[urlFile] = strings.TrimSpace(string(textfile.Convert(url))), ""
 		}
