@@ -114,9 +114,8 @@ func copyStream(ctx context.Context, from, to *nats.Conn, name string, replicas 
 		return err
 	}
 	info.Config.Replicas = replicas
-	var restore server.JSApiStreamRestoreResponse
-	if err := call(ctx, to, fmt.Sprintf(server.JSApiStreamRestoreT, name),
-		server.JSApiStreamRestoreRequest{Config: info.Config, State: info.State}, &restore); err != nil {
+	destination, err := beginRestore(ctx, to, server.JSApiStreamRestoreRequest{Config: info.Config, State: info.State})
+	if err != nil {
 		return err
 	}
 	if err := call(ctx, from, fmt.Sprintf(server.JSApiStreamSnapshotT, name),
@@ -131,12 +130,25 @@ func copyStream(ctx context.Context, from, to *nats.Conn, name string, replicas 
 		if cause := chunk.Header.Get("Description"); cause != "" {
 			return errors.New(cause)
 		}
-		err = send(ctx, to, restore.DeliverSubject, chunk.Data, &server.ApiResponse{})
+		err = send(ctx, to, destination, chunk.Data, &server.ApiResponse{})
 		if err == nil && chunk.Reply != "" {
 			err = chunk.Respond(nil)
 		}
 		if err != nil || len(chunk.Data) == 0 {
 			return err
+		}
+	}
+}
+
+// beginRestore returns the subject for the snapshot. It waits until the cluster can place the stream, because the
+// leader of a new cluster forgets a machine for a moment when their route is replaced.
+func beginRestore(ctx context.Context, to *nats.Conn, request server.JSApiStreamRestoreRequest) (string, error) {
+	for began := time.Now(); ; {
+		var answer server.JSApiStreamRestoreResponse
+		err := call(ctx, to, fmt.Sprintf(server.JSApiStreamRestoreT, request.Config.Name), request, &answer)
+		if !server.IsNatsErr(err, server.JSClusterNoPeersErrF) || time.Since(began) > requestTimeout ||
+			backoff.Sleep(ctx, 250*time.Millisecond) != nil {
+			return answer.DeliverSubject, err
 		}
 	}
 }

@@ -2,6 +2,7 @@ package machines
 
 import (
 	"crypto/rand"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -32,25 +33,56 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func startCluster(t *testing.T) (all []*server.Server) {
+func startCluster(t *testing.T, names ...string) (all []*server.Server) {
 	closed := must(net.Listen("tcp", "127.0.0.1:0")) // JetStream needs a route at each server
 	check(t, closed.Close())
 	seed := closed.Addr()
-	for _, name := range []string{"one", "two", "three"} {
-		srv := must(server.NewServer(&server.Options{
-			ServerName: name, Host: "127.0.0.1", Port: -1, NoSigs: true, JetStream: true, StoreDir: t.TempDir(),
-			Cluster: server.ClusterOpts{Name: "berlin", Host: "127.0.0.1", Port: -1},
-			Routes:  server.RoutesFromStr("nats://" + seed.String()),
-		}))
-		srv.Start()
-		t.Cleanup(func() { srv.Shutdown(); srv.WaitForShutdown() })
-		if !srv.ReadyForConnections(time.Minute) {
-			t.Fatal("a server does not start")
-		}
-		all = append(all, srv)
+	for _, name := range names {
+		all = append(all, startMachine(t, name, seed))
 		seed = all[0].ClusterAddr()
 	}
 	return all
+}
+
+func startMachine(t *testing.T, name string, seed net.Addr) *server.Server {
+	srv := must(server.NewServer(&server.Options{
+		ServerName: name, Host: "127.0.0.1", Port: -1, NoSigs: true, JetStream: true, StoreDir: t.TempDir(),
+		Cluster: server.ClusterOpts{Name: "berlin", Host: "127.0.0.1", Port: -1},
+		Routes:  server.RoutesFromStr("nats://" + seed.String()),
+	}))
+	srv.Start()
+	t.Cleanup(func() { srv.Shutdown(); srv.WaitForShutdown() })
+	if !srv.ReadyForConnections(time.Minute) {
+		t.Fatal("a server does not start")
+	}
+	return srv
+}
+
+func TestCopyWaitsForMachineThatLeaderDoesNotKnow(t *testing.T) {
+	natstest.Long(t)
+	ctx, dir := t.Context(), t.TempDir()
+	nc, stop, err := openStore(dir)
+	check(t, err)
+	must(must(jetstream.New(nc)).CreateStream(ctx, jetstream.StreamConfig{Name: "S"}))
+	stop()
+	servers := startCluster(t, "one", "two")
+	nc = must(nats.Connect(servers[0].ClientURL()))
+	defer nc.Close()
+	check(t, AwaitAll(ctx, nc, len(servers)))
+
+	requests := make(chan *nats.Msg, 100)
+	must(nc.ChanSubscribe(fmt.Sprintf(server.JSApiStreamRestoreT, "S"), requests))
+	copied := make(chan error, 1)
+	go func() { copied <- CopyStreams(ctx, dir, nc, 3, "", slog.New(slog.DiscardHandler)) }()
+	for range 2 {
+		select {
+		case <-requests:
+		case err := <-copied:
+			t.Fatalf("the copy has ended without the third machine: %v", err)
+		}
+	}
+	startMachine(t, "three", servers[0].ClusterAddr())
+	check(t, <-copied)
 }
 
 func TestCopiedStreamIsEqualOnAllMachinesAndNamesLostOne(t *testing.T) {
@@ -70,7 +102,7 @@ func TestCopiedStreamIsEqualOnAllMachinesAndNamesLostOne(t *testing.T) {
 	}
 	stop()
 
-	servers := startCluster(t)
+	servers := startCluster(t, "one", "two", "three")
 	nc = must(nats.Connect(servers[0].ClientURL()))
 	defer nc.Close()
 	check(t, AwaitAll(ctx, nc, len(servers)))
@@ -85,7 +117,8 @@ func TestCopiedStreamIsEqualOnAllMachinesAndNamesLostOne(t *testing.T) {
 		t.Errorf("the consumer continues at %d, want %d", next, handled+1)
 	}
 
-	r := Readiness{Size: len(servers), Site: "berlin", Servers: func(federation.SiteID) ([]string, error) { return nil, nil }}
+	r := Readiness{Size: len(servers), Site: "berlin", Statuses: &Statuses{},
+		Servers: func(federation.SiteID) ([]string, error) { return nil, nil }}
 	check(t, r.Check(ctx, js))
 	servers[2].Shutdown()
 	check(t, r.Check(ctx, js))
