@@ -23,14 +23,6 @@ type Check string
 // Works is the result of a successful check.
 const Works Check = "ok"
 
-// CheckOf returns the result of a check that has ended with err.
-func CheckOf(err error) Check {
-	if err != nil {
-		return Check(err.Error())
-	}
-	return Works
-}
-
 // Fails reports whether the check has failed.
 func (c Check) Fails() bool { return c != "" && c != Works }
 
