@@ -18,7 +18,7 @@ type handlers struct {
 
 func (r *Running) renewHandlers() {
 	var h handlers
-	h.ctx, h.cancel = context.WithCancel(r.base)
+	h.ctx, h.cancel = context.WithCancel(r.base) //nolint:gosec // StandAside or the end of base cancels it
 	r.handlers.Store(&h)
 }
 
