@@ -22,9 +22,24 @@ import (
 var deliberateDifferences = changes{
 	"cef.more.log alert Adware.Toolbar, muted":       limitedMute,
 	"splunk.webhook.json alert Malware found, muted": limitedMute,
+
+	"corrected050.log alert A #5, affected_assets":            possibleProxy,
+	"corrected050.log alert A #5, description":                possibleProxy,
+	"muted.log alert Sample.Injection, affected_assets":       possibleProxy,
+	"muted.log alert Sample.Injection, description":           possibleProxy,
+	"muted.log alert Sample.Injection, external_id":           "it is a hash of the alert; the site knows the former one too",
+	"panos.proxy.json alert Behind proxy(4), affected_assets": possibleProxy,
+	"panos.proxy.json alert Behind proxy(4), description":     possibleProxy,
+
+	"corrected050.log alert Worm #2, description":               furtherDescription,
+	"fastlog.success.log alert ET MALWARE Checkin, description": furtherDescription,
 }
 
-const limitedMute = "a new mute rule hides no critical alert that its author has not seen"
+const (
+	limitedMute        = "a new mute rule hides no critical alert that its author has not seen"
+	possibleProxy      = "a header that an attacker can write does not hide an own host"
+	furtherDescription = "an alert shows the descriptions of the records that have joined it"
+)
 
 func TestSameInputGivesResultsOfNewestRelease(t *testing.T) {
 	t.Parallel()

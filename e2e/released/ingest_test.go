@@ -22,6 +22,9 @@ func TestLogOfReleasedVersionGivesNoDuplicatesAfterUpgrade(t *testing.T) {
 		if r.atLeast("0.4.0") {
 			files = append(files, must(filepath.Abs("testdata/inputs/records/firewalls.log"))(t))
 		}
+		if r.atLeast("0.6.0") { // one of its records has only its position as its ID, and is read in another way now
+			files = append(files, must(filepath.Abs("testdata/inputs/records/muted.log"))(t))
+		}
 		ingest := func(binary string, s *site) (summary struct{ Read, Known int }) {
 			args := append([]string{"ingest", "--json", "--api-base", s.api.Base()}, files...)
 			out, errs, code := newProgram(t, binary).run(t, args...)
