@@ -56,7 +56,7 @@ func (r *run) addToCase(s step) bool {
 		return false
 	}
 	r.copyInto(r.cases[s.inCase], a)
-	r.accept(s, a)
+	r.accept(s, a).sight = sightOf(here)
 	return true
 }
 

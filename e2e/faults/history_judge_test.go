@@ -123,7 +123,10 @@ func (j *judge) judgeWithoutOrigin(a *knownAlert) {
 	for _, site := range j.views.sites() {
 		for _, other := range j.views.sites() {
 			if site < other && reaches(site, other) && reaches(other, site) {
-				j.compare(a, site, other)
+				// guarantee.md: while the origin is away, a site gets no old alerts.
+				if !a.isOld || j.views.copyAt(site, a).Version == j.views.copyAt(other, a).Version {
+					j.compare(a, site, other)
+				}
 			}
 			_, hasInboundGate := j.gates[gateOf{other, a.origin, "inbound"}]
 			isHub := site == primarySite || site == standbySite
@@ -257,6 +260,12 @@ func (j *judge) wasAlwaysShared(a *knownAlert) bool {
 func (j *judge) closures(a *knownAlert, sites ...string) (sights []sight) {
 	for _, f := range a.did("status", "bulk", "close-case") {
 		if slices.Contains(sites, f.site) && (f.is("close-case") || closes(f.choice)) {
+			sights = append(sights, f.sight)
+		}
+	}
+	for _, f := range a.did("add") { // a closer without the alert sees the copy in the case
+		closesCase := func(c *fact) bool { return c.is("close-case") && slices.Contains(sites, c.site) }
+		if slices.ContainsFunc(j.cases[f.inCase].facts, closesCase) {
 			sights = append(sights, f.sight)
 		}
 	}
