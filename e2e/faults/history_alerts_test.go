@@ -110,6 +110,9 @@ func (r *run) edit(s step) bool {
 	if !r.send(s, request{path: []string{here.ID}, body: patch}) {
 		return false
 	}
+	if s.is("rate") && here.MutedBy != "" && here.IsClosed() {
+		a.wasClosedWhileMuted = true
+	}
 	r.accept(s, a).sight = sightOf(here)
 	return true
 }

@@ -89,7 +89,7 @@ func (j *judge) judgeAlert(a *knownAlert) {
 	}
 	own := j.views.copyAt(a.origin, a)
 	switch {
-	case a.origin == j.dead:
+	case j.views[a.origin] == nil: // it is dead, or has never met the dead site
 		j.judgeWithoutOrigin(a)
 	case own == nil:
 		isAtPeer := slices.ContainsFunc(j.views.sites(), func(site string) bool { return j.views.copyAt(site, a) != nil })

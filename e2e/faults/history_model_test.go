@@ -45,6 +45,7 @@ type fact struct {
 	// staysHere is set for an entry that may never leave its site. isBlocked is set if it puts a value on block lists.
 	staysHere, isBlocked bool
 	sight                sight // of a closure
+	isLooser             bool  // than the label before it
 	entryID, sha256      string
 	erasure              *fact // of this entry
 }
@@ -59,7 +60,7 @@ type knownAlert struct {
 	readers          siteSet // the peers that were ever allowed to get it
 	facts            []*fact
 	looks            map[string]sight // by site
-	// wasClosedWhileMuted is set if the alert was closed when its mute rule was deleted.
+	// wasClosedWhileMuted is set if the alert was closed when its mute rule was deleted or exceeded.
 	wasClosedWhileMuted bool
 	// isWorseSinceRestore is set if a closure may not have seen a change, because a recovery has merged both.
 	isWorseSinceRestore bool
@@ -176,6 +177,7 @@ func (m *model) accept(s step, a *knownAlert) *fact {
 	isRedEntry := s.site == a.origin && a.label == "red" && s.is("note", "attach", "status", "bulk")
 	f.staysHere = s.is("private") || (isRedEntry && !m.isUnguarded(a.origin))
 	if s.is("label") {
+		f.isLooser = federation.TLP(a.label).Stricter(federation.TLP(s.choice))
 		a.label = s.choice
 	}
 	a.peak = max(a.peak, rank[s.severity])
@@ -350,7 +352,8 @@ func (m *model) wentBack(r restoration, peers views) {
 			"unwatch", "gate", "reset", "open-gates", "mute", "policy") || (f.is("rewatch") && !f.isBlocked)
 		r.isUnguarded = r.isUnguarded || (isRestriction && r.isWiped)
 		if isRestriction {
-			f.isDoubtful = f.isDoubtful || r.isWiped || f.is("policy")
+			// recovery.md: if an alert returns, the stricter label remains.
+			f.isDoubtful = f.isDoubtful || r.isWiped || f.is("policy") || f.isLooser
 		} else {
 			f.isDoubtful = f.isDoubtful || f.text == "" || !isShown(f.text)
 		}
