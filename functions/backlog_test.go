@@ -1,6 +1,7 @@
 package functions_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -341,4 +342,34 @@ func TestBacklogDeletesOnlyAlertsAboveItsAge(t *testing.T) {
 	natstest.Eventually(t, "the alerts that the peer lacks count as dropped", func() bool {
 		return cmp.Equal(s.dropped(t), map[federation.Severity]int{federation.Critical: 2})
 	})
+}
+
+// writerFunc is a function as an io.Writer.
+type writerFunc func(line []byte)
+
+func (f writerFunc) Write(line []byte) (int, error) {
+	f(line)
+	return len(line), nil
+}
+
+func TestDroppedAlertsAreRecordedIfTheRunEnds(t *testing.T) {
+	t.Parallel()
+	s := newBacklogSite(t)
+	s.share(t, subject.Alert(federation.Info), 30, 0)
+	deleted, ended := make(chan struct{}), make(chan struct{})
+	log := slog.New(slog.NewTextHandler(writerFunc(func([]byte) { // the warning comes between deletion and count
+		close(deleted)
+		<-ended
+	}), &slog.HandlerOptions{Level: slog.LevelWarn}))
+	f := backlog.New(federation.BacklogBound{Messages: 10}, s.store, s.bus, s.reg, log, time.Now)
+	r, err := function.Start(f, s.bus, function.NewMetrics(s.reg), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-deleted
+	expired, cancel := context.WithCancel(t.Context())
+	cancel()
+	t.Log("stopped without patience:", r.Stop(expired))
+	close(ended)
+	natstest.Eventually(t, "the dropped alerts are recorded", func() bool { return s.dropped(t)[federation.Info] == 20 })
 }

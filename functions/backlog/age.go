@@ -48,6 +48,8 @@ func (b backlog) enforceAge(ctx context.Context) error {
 		}
 		return !isYoung(m.Timestamp) && c.messages < maxExpired, nil
 	})
+	ctx, cancel := untilCounted(ctx)
+	defer cancel()
 	if err == nil && c.messages > 0 {
 		err = alerts.Purge(ctx, jetstream.WithPurgeSequence(c.before))
 	}

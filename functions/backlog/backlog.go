@@ -162,6 +162,8 @@ func lowestSeverity(state jetstream.StreamState) candidates {
 // purge deletes the candidates whose sequence is lower than the sequence of the cut. Alerts that are published in the
 // meantime have higher sequences and remain.
 func (b backlog) purge(ctx context.Context, alerts jetstream.Stream, s candidates, c cut) error {
+	ctx, cancel := untilCounted(ctx)
+	defer cancel()
 	filters := s.filters
 	if s.severity == "" {
 		filters = []string{""} // the sequence alone suffices, which is much cheaper for the server
@@ -178,6 +180,12 @@ func (b backlog) purge(ctx context.Context, alerts jetstream.Stream, s candidate
 	b.log.WarnContext(ctx, "backlog limit exceeded, dropped undelivered alerts", "severity", s.severity, "alerts",
 		c.messages)
 	return b.countDrop(ctx, s.severity, c.messages)
+}
+
+// untilCounted returns the context for a deletion and its count. The end of the run must not come between them, because
+// no later run can count alerts that are gone.
+func untilCounted(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), timeout)
 }
 
 // severityOf returns the severity in the subject of an alert.
