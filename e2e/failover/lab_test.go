@@ -35,7 +35,7 @@ const routerAddress = "10.1.0.1"
 // lab is a network of machines, each in its own namespace.
 type lab struct {
 	t       testing.TB
-	program string
+	program string // of new hosts
 	router  namespace
 	hosts   int
 	// withOwnDisk names the hosts that get a file system that a test can fill.
@@ -86,7 +86,7 @@ func (l *lab) await(try func() error) {
 type host struct {
 	*lab
 	namespace
-	address, home, dir, logFile string
+	program, address, home, dir, logFile string
 	// api is for a site whose API listens on loopback.
 	api     *apiclient.Client
 	process *exec.Cmd // or nil
@@ -96,7 +96,7 @@ type host struct {
 
 func (l *lab) newHost(name string) *host {
 	l.hosts++
-	h := &host{lab: l, home: l.t.TempDir(), logFile: testlog.Open(l.t, name).Name()}
+	h := &host{lab: l, program: l.program, home: l.t.TempDir(), logFile: testlog.Open(l.t, name).Name()}
 	if slices.Contains(l.withOwnDisk, name) {
 		check(l.t, syscall.Mount("tmpfs", h.home, "tmpfs", 0, wholeDisk))
 		l.t.Cleanup(func() { check(l.t, syscall.Unmount(h.home, syscall.MNT_DETACH)) })

@@ -20,6 +20,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
+	"github.com/auroramesh/auroramesh/shared/sitetest"
 )
 
 func TestChangesReachAllMachinesWithoutFurtherStep(t *testing.T) {
@@ -163,6 +164,38 @@ func TestMachinesRestartInTurnWithoutRejectedRequestAndAreReplaced(t *testing.T)
 	madrid.serve()
 	g.flows(g.client(five.namespace, "127.0.0.1:8000"), g.peer.api, madrid.api)
 	one.refuses("another machine of this site has the authority", "invite", "oslo")
+}
+
+func TestMachinesOfNewestReleaseAreUpgradedInTurnAndGoBack(t *testing.T) {
+	l := newLab(t)
+	current := l.program
+	var err error
+	l.program, err = sitetest.Releases[len(sitetest.Releases)-1].Build()
+	check(t, err)
+	g := l.grownPrimary()
+	for _, h := range g.cluster {
+		h.end(syscall.SIGTERM)
+		h.program = current
+		h.serve()
+		g.awaitReady()
+		h.end(syscall.SIGKILL) // the others must work with what it has changed
+		g.acceptsAndNotifies()
+		h.serve()
+		g.awaitReady()
+	}
+	g.cluster[1].end(syscall.SIGKILL)
+	rebooted.cause(g, g.cluster[2])()
+	g.acceptsAndNotifies()
+
+	for _, h := range g.cluster {
+		h.end(syscall.SIGTERM)
+	}
+	for _, h := range g.cluster {
+		h.program = l.program
+		h.start("serve")
+	}
+	g.awaitReady()
+	g.acceptsAndNotifies()
 }
 
 func TestStandbyOnThreeMachinesServesSitesWithoutOneOfThem(t *testing.T) {

@@ -111,6 +111,11 @@ func (g grown) worksWithout(bad []*host) {
 		}
 		return nil
 	})
+	g.acceptsAndNotifies()
+}
+
+func (g grown) acceptsAndNotifies() {
+	g.t.Helper()
 	g.await(func() error {
 		g.mu.Lock()
 		g.raised += notifiedEvery - g.raised%notifiedEvery // so that the next alert is notified

@@ -162,7 +162,7 @@ func (t *everyTrigger) provision(ctx context.Context, r *Running) (jetstream.Con
 	default:
 		return nil, fmt.Errorf("finding the consumer for ticks: %w", err)
 	}
-	if config.MemoryStorage || !isSingle { // a restarted server sends an overdue tick before the consumer exists again
+	if config.MemoryStorage { // a restarted server sends an overdue tick before the consumer exists again
 		config.DeliverPolicy = jetstream.DeliverAllPolicy
 	}
 	c, err := r.bus.js.CreateOrUpdateConsumer(ctx, subject.TickStream(site), config)
