@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/notify"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -42,6 +44,11 @@ func TestTargetOfOneMachineGetsEachAlertAlsoAfterItsAbsence(t *testing.T) {
 	}
 	added.await(t, titles...)
 	natstest.Eventually(t, "the result is stored", func() bool { return s.state(t, "added").Sent == len(titles) })
+
+	list, err := function.Ask(t.Context(), two, "site-a", ask.NotificationTargets, ask.None{})
+	if err != nil || !strings.Contains(strings.Join(list.Warnings, " "), "another machine has other ones") {
+		t.Errorf("the state of the targets has the warnings %q: %v", list.Warnings, err)
+	}
 
 	two.Conn().Close()
 	s.raise(t, federation.Critical, "meanwhile")

@@ -56,7 +56,7 @@ const (
 func New(path string, statuses *machines.Statuses, st *store.Store, bus *function.Bus, reg prometheus.Registerer,
 	log *slog.Logger, now func() time.Time) function.Function {
 	n := notify{file: newWatchedFile(path, log), store: tablesOf(st), bus: bus, log: log, now: now}
-	n.recovery, n.clock = recovery.New(st, bus, log, now), clock.New(st, now)
+	n.statuses, n.recovery, n.clock = statuses, recovery.New(st, bus, log, now), clock.New(st, now)
 	f := function.Function{
 		Name:        "notify",
 		Description: "Sends notifications about alerts, sources and links to chats, webhooks and mailboxes.",
@@ -79,7 +79,7 @@ func New(path string, statuses *machines.Statuses, st *store.Store, bus *functio
 	n.senders = &senders{busy: map[string]bool{}, log: log}
 	n.problems, n.pagers = new(problemWatch), &pagers{byName: map[string]*pager{}}
 	n.links, n.startedAt = new(linkWatch), time.Now()
-	n.statuses, n.hasOwnWork = statuses, new(atomic.Bool)
+	n.hasOwnWork = new(atomic.Bool)
 	f.Triggers = append(f.Triggers,
 		function.Background(n.senders.run, function.Named("senders")),
 		function.Background(n.runLocally, function.Named("pages")),
@@ -321,6 +321,10 @@ func (n notify) targets(ctx context.Context, _ ask.None) (ask.TargetList, error)
 		list.Warnings = append(list.Warnings, "the present file is not in force: "+problem)
 	} else if file.Ignored != nil {
 		list.Warnings = append(list.Warnings, "only the first document is in force: "+file.Ignored.Error())
+	}
+	if now := time.Now(); n.statuses != nil && !n.statuses.HaveTargets(machines.HashOf(n.file.path), now, now) {
+		list.Warnings = append(list.Warnings, "these are the targets of the machine "+n.statuses.Own+
+			"; another machine has other ones, or is away: notifications for a target that only it has wait for it")
 	}
 	peers, err := n.store.Peers(ctx, n.bus.Site().ID)
 	if err != nil {
