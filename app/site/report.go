@@ -118,7 +118,7 @@ func (w *statusWatch) report(key *identity.Identity, startedAt time.Time) machin
 
 // sharedFiles returns the paths of the files that all machines must share, by a description.
 func sharedFiles(s settings.Settings) map[string]string {
-	all := map[string]string{"NOTIFY_FILE": s.NotifyFile, "SOURCES_FILE": s.SourcesFile}
+	all := map[string]string{"the text of NOTIFY_FILE": s.NotifyFile, "the text of SOURCES_FILE": s.SourcesFile}
 	if targets, err := target.Read(s.NotifyFile); err == nil {
 		maps.Copy(all, targets.SharedFiles())
 	}

@@ -55,6 +55,7 @@ func OfSettings(reports []machines.Report, now time.Time) []problems.Problem {
 	all := found(strings.Join(differences, "; "), "Make it equal on all machines: see auroramesh machines set --help.")
 	if all[0].Title = "The machines have different settings"; isUrgent {
 		all[0].Kind = problems.Settings
+		all[0].Detail += " This has lasted for ten minutes."
 	}
 	return all
 }

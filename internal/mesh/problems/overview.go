@@ -54,6 +54,9 @@ var checksOf = map[string]string{
 func HasEnded(own federation.SiteID, all []Problem, p Problem) bool {
 	_, isListed := Find(all, p)
 	return !isListed && !IsUnanswered(all) && !slices.ContainsFunc(all, func(o Problem) bool {
+		if o.Site == p.Site && o.Title == p.Title && IsUrgent(o.Kind) && !IsUrgent(p.Kind) { // it has become worse
+			return true
+		}
 		if IsOfLink(o) || o.Site != own {
 			return o.Kind == Lost && p.Site != own && (o.Site == p.Site || o.Affected > 0)
 		}

@@ -62,6 +62,14 @@ func TestHiddenProblemHasNotEnded(t *testing.T) {
 	}
 }
 
+func TestProblemThatBecomesUrgentHasNotEnded(t *testing.T) {
+	early := Identify("berlin", Problem{Kind: Setup, Title: "Different settings"})
+	lasting := Identify("berlin", Problem{Kind: Settings, Title: early.Title})
+	if HasEnded("berlin", []Problem{lasting}, early) || !HasEnded("berlin", []Problem{early}, lasting) {
+		t.Error("only the urgent problem must end while the other one is listed")
+	}
+}
+
 func TestPeerNamesItsFunctionButCannotDeclareLostSite(t *testing.T) {
 	kinds := KindsOf([]Problem{OfStopped("gateway"), {Kind: Unchecked, Pending: true}, {Kind: Lost}})
 	got := OfPeers([]federation.Site{{ID: "rome", Name: "Rome", Problems: kinds}})
