@@ -56,6 +56,12 @@ func TestCommandsTellRunningSettingsFromEditedOnes(t *testing.T) {
 	}
 
 	add("FEDERATION_BACKFILL_HOURS=week")
+	for command, want := range map[string]string{"config show": "RETENTION_HISTORY_DAYS", "doctor": "jetstream"} {
+		out, err := withWarnings(strings.Fields(command)...)
+		if err == nil || !strings.Contains(out, want) || !strings.Contains(out, `"week"`) {
+			t.Errorf("with a wrong setting, %s ends with %v, want %q and the value:\n%s", command, err, want, out)
+		}
+	}
 	backup := filepath.Join(t.TempDir(), "berlin.tar.gz")
 	if out, err := withWarnings("backup", backup); err != nil || !strings.Contains(out, "FEDERATION_BACKFILL_HOURS") {
 		t.Errorf("with a wrong setting, backup ends with %v:\n%s", err, out)

@@ -102,19 +102,26 @@ func (s Settings) Differences(o Settings) (names []string) {
 // LoadForData is [Load] for a command that must be able to save the data of a site despite a mistake in its settings.
 // It fails only if it cannot tell where the data is. Any other wrong setting gets its default, and is in ignored.
 func LoadForData(environ map[string]string) (s Settings, ignored, err error) {
-	if s, ignored = Load(environ); ignored == nil {
-		return s, nil, nil
+	if environ, ignored, err = WithoutWrong(environ); err == nil {
+		s, _ = Load(environ) // a default may not fit another setting, which is as harmless
 	}
-	environ = maps.Clone(environ)
+	return s, ignored, err
+}
+
+// WithoutWrong returns the variables that [LoadForData] uses, and its errors.
+func WithoutWrong(environ map[string]string) (valid map[string]string, ignored, err error) {
+	if _, ignored = Load(environ); ignored == nil {
+		return environ, nil, nil
+	}
+	valid = maps.Clone(environ)
 	for _, f := range fault.Of(ignored).Fields {
 		switch strings.TrimSuffix(f.Name, FileSuffix) {
 		case "DATABASE_URL", "FEDERATION_SITE_ID", "FEDERATION_IDENTITY_DIR":
-			return s, nil, ignored
+			return nil, nil, ignored
 		}
-		delete(environ, f.Name)
+		delete(valid, f.Name)
 	}
-	s, _ = Load(environ) // a default may not fit another setting, which is as harmless
-	return s, ignored, nil
+	return valid, ignored, nil
 }
 
 // withFiles returns environ with the values of those settings that are in files; see [FileSuffix].

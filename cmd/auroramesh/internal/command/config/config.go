@@ -2,6 +2,7 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,17 +37,21 @@ func (c showCmd) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
-	all, err := settings.Explain(variables)
+	variables, wrong, err := settings.WithoutWrong(variables)
 	if err != nil {
 		return err
+	}
+	all, err := settings.Explain(variables)
+	if err != nil {
+		return cmp.Or(wrong, err)
 	}
 	for i, e := range all {
 		if e.From == settings.FromEnvironment && os.Getenv(e.Name) == "" {
 			all[i].From = "directory " + variables[sitedir.Variable]
 		}
 	}
-	if err := useRunning(ctx, all, variables); err != nil {
-		return err
+	if isRunning, err := useRunning(ctx, all, variables); err != nil || wrong != nil && !isRunning {
+		return cmp.Or(wrong, err)
 	}
 	for _, e := range all {
 		if e.AfterRestart != nil {
@@ -57,25 +62,25 @@ func (c showCmd) Run(ctx context.Context, env *program.Env) error {
 		fmt.Fprintln(env.Err, "warning: "+v.String())
 	}
 	if c.JSON {
-		return output.WriteJSON(env.Out, all)
+		return cmp.Or(output.WriteJSON(env.Out, all), wrong)
 	}
 	t := output.NewTable(env.Out, "VARIABLE", "VALUE", "FROM")
 	for _, e := range all {
 		t.Row(e.Name, e.Value, e.From)
 	}
-	return t.Print(env.Out)
+	return cmp.Or(t.Print(env.Out), wrong)
 }
 
 // useRunning replaces the values in all by those of the running site, except those that the environment of this command
 // sets.
-func useRunning(ctx context.Context, all []settings.Effective, variables map[string]string) error {
+func useRunning(ctx context.Context, all []settings.Effective, variables map[string]string) (isRunning bool, _ error) {
 	s, err := settings.Load(variables)
 	if err != nil || s.Dir == "" {
-		return err
+		return false, err
 	}
 	nc, err := site.Dial(s)
 	if err != nil {
-		return nil //nolint:nilerr // a stopped site has only the values in its files
+		return false, nil //nolint:nilerr // a stopped site has only the values in its files
 	}
 	defer nc.Close()
 	running, err := machines.RunningOf(ctx, nc, s)
@@ -91,7 +96,7 @@ func useRunning(ctx context.Context, all []settings.Effective, variables map[str
 			all[i].Value, all[i].From = r.Value, "running site"
 		}
 	}
-	return err
+	return len(running.Settings) > 0, err
 }
 
 type listCmd struct{ output.JSONFlag }

@@ -41,18 +41,19 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
-	s, err := settings.Load(variables)
+	s, wrong, err := settings.LoadForData(variables)
 	if err != nil {
 		return err
 	}
 	opts, err := site.NATSOptions(s)
 	if err != nil {
-		return err
+		return cmp.Or(wrong, err)
 	}
 	report := doctor.Examine(ctx, doctor.Config{
 		Settings: s, Unknown: settings.Unknown(variables), Version: env.Version, NATS: opts, Now: time.Now,
 		OpenStore: func(ctx context.Context) (*store.Store, error) { return site.OpenStore(ctx, s) },
 	})
+	report.Healthy = report.Healthy && wrong == nil
 	failed := 0
 	for _, r := range report.Checks {
 		if r.Status == doctor.Failed {
@@ -66,8 +67,8 @@ func (c Command) Run(ctx context.Context, env *program.Env) error {
 	} else if err := printReport(env, report); err != nil {
 		return err
 	}
-	if report.Healthy {
-		return nil
+	if wrong != nil || report.Healthy {
+		return wrong
 	}
 	if failed == 0 {
 		return fault.New(fault.Unavailable, "the site has a problem: %s", output.Plain(report.Problems[0].Title))
