@@ -201,7 +201,11 @@ func (j *judge) judgeEntries(a *knownAlert) {
 	for _, site := range j.views.sites() {
 		here := j.views.copyAt(site, a)
 		mayBeReopened := site != a.origin && (!isPlain || a.origin == coveredSite || len(a.did("close-case")) > 0)
-		if here == nil || mayBeReopened || (site == a.origin && a.isWorseSinceRestore) {
+		// guarantee.md: peers return what they have, which can be a version without the entry of its status.
+		hasLostEntry := here != nil && site == a.origin && slices.ContainsFunc(a.did("status", "bulk"), func(f *fact) bool {
+			return f.site == site && f.isDoubtful && f.choice == string(here.Status) && here.countEntries(f) == 0
+		})
+		if here == nil || mayBeReopened || hasLostEntry || (site == a.origin && a.isWorseSinceRestore) {
 			continue
 		}
 		if last, ok := here.lastStatusOf(site); ok && !strings.Contains(string(last.Body), `"to":"`+string(here.Status)+`"`) {

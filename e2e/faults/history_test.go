@@ -123,7 +123,10 @@ func TestRandomHistoriesKeepPromises(t *testing.T) {
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			play(t, drawHistory(seed), build, false).require(t)
+			o := play(t, drawHistory(seed), build, false)
+			if o.require(t); !t.Failed() && (len(o.done) < 150 || o.done.count(step.isFault) < 10) {
+				t.Errorf("want at least 150 possible steps with 10 faults:\n%s", o.text)
+			}
 		})
 	}
 }
@@ -141,7 +144,14 @@ func TestKeptHistoriesKeepPromises(t *testing.T) {
 	t.Parallel()
 	build, files := wanted(t).auroramesh, keptHistories(t)
 	if path := os.Getenv("AURORAMESH_FAULTS_HISTORY"); path != "" {
-		play(t, readHistory(t, path), build, false).require(t)
+		h := readHistory(t, path)
+		if len(h) == 0 || !h[len(h)-1].is("check", "lose") {
+			t.Fatalf("%s proves nothing: end it with check", path)
+		}
+		o := play(t, h, build, false)
+		if o.require(t); !t.Failed() && len(o.done) < len(h) {
+			t.Logf("the promises hold, but some steps were not possible:\n%s", o.text)
+		}
 		return
 	}
 	for _, path := range files {
