@@ -32,7 +32,7 @@ var breakages = map[string]breakage{
 	}
 	sequences, err := r.bus.Store(ctx, msgs)`},
 	// A batch is acknowledged before it is stored.
-	"acknowledgement": {"shared/function/consume.go", "base := context.WithValue(r.base, sourceKey{}, s)", `base := context.WithValue(r.base, sourceKey{}, s)
+	"acknowledgement": {"shared/function/consume.go", "sourceKey{}, s)", `sourceKey{}, s)
 	for _, msg := range msgs {
 		_ = msg.ack()
 	}`},
