@@ -1,6 +1,6 @@
 # One image for every function: the function is the command, e.g. `run heartbeat`. `serve` runs a whole site.
 # Releases and the check for vulnerabilities also use this version of Go: the newest patch of the one in go.mod.
-FROM golang:1.26.12-alpine AS build
+FROM golang:1.27.5-alpine AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/auroramesh/auroramesh/app/meshtest"
@@ -77,7 +77,7 @@ func (in *installation) backUp(t *testing.T, i int) string {
 		copyDatabase(t, path, backup)
 		return "sqlite:" + backup
 	}
-	address, name := must(url.Parse(in.databases[i]))(t), "backup_"+uuid.NewString()[:8]
+	address, name := must(url.Parse(in.databases[i]))(t), "backup_"+uuid.New().String()[:8]
 	db, _ := connect(t, in.databases[i])
 	// PostgreSQL copies only a database without other sessions. Those of a real site end with its process, but this site
 	// ran in the process of the test.

@@ -10,8 +10,7 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/app/demo"
 	"github.com/auroramesh/auroramesh/app/meshtest"
@@ -211,7 +210,7 @@ func TestTimeToFailOverIsLimited(t *testing.T) {
 func (m mesh) workTogether(t *testing.T, title string) {
 	t.Helper()
 	const c, d = 2, 3
-	ctx, begun, id := t.Context(), time.Now(), uuid.NewString()
+	ctx, begun, id := t.Context(), time.Now(), uuid.New().String()
 	await := func(what string, arrived func() bool) {
 		t.Helper()
 		natstest.Eventually(t, what, arrived)

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/alertintake"
@@ -131,7 +131,7 @@ func newAlert(title string, severity federation.Severity) federation.NewAlert {
 // raiseRequest returns a new alert with the audit record of its request.
 func raiseRequest(title string, severity federation.Severity) ask.RaiseRequest {
 	return ask.RaiseRequest{Alert: newAlert(title, severity), Audit: &access.Entry{
-		ID: uuid.NewString(), At: time.Now(), Kind: access.KindLocal, Who: "local",
+		ID: uuid.New().String(), At: time.Now(), Kind: access.KindLocal, Who: "local",
 		Action: "POST /api/v1/alerts", Target: "/api/v1/alerts",
 	}}
 }

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/prometheus/client_golang/prometheus"
@@ -115,7 +115,7 @@ func (s deliveryWatchSite) share(t *testing.T, severity federation.Severity, n i
 			t.Fatal(err)
 		}
 		if _, err := s.bus.Store(t.Context(),
-			[]function.Message{{Subject: subject.Alert(severity), ID: uuid.NewString(), Payload: data}}); err != nil {
+			[]function.Message{{Subject: subject.Alert(severity), ID: uuid.New().String(), Payload: data}}); err != nil {
 			t.Fatal(err)
 		}
 	}

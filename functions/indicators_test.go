@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/indicators"
@@ -80,10 +80,10 @@ func (s twoSites) exchange() {
 func (s twoSites) raise(site federation.SiteID, severity federation.Severity, tlp federation.TLP) {
 	s.Helper()
 	n := federation.NewAlert{
-		Title: "Beacon " + uuid.NewString(), Severity: severity, TLP: tlp, Source: "suricata", AffectedAssets: []string{"ws-" + uuid.NewString()},
+		Title: "Beacon " + uuid.New().String(), Severity: severity, TLP: tlp, Source: "suricata", AffectedAssets: []string{"ws-" + uuid.New().String()},
 		IOCs: federation.IOCInput{Items: []federation.IOC{{Type: federation.IP, Value: address}}},
 	}
-	if _, _, err := s.stores[site].RaiseAlert(s.Context(), n.Alert(uuid.Must(uuid.NewV7()).String(), time.Now()), nil); err != nil {
+	if _, _, err := s.stores[site].RaiseAlert(s.Context(), n.Alert(uuid.NewV7().String(), time.Now()), nil); err != nil {
 		s.Fatal(err)
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"log/slog"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/policy"
@@ -40,7 +40,7 @@ func (s policySite) client() *function.Bus { return s.bus }
 func (s policySite) raise(host string) federation.Alert {
 	s.Helper()
 	n := federation.NewAlert{Title: "port scan", Severity: federation.High, Source: "ids", AffectedAssets: []string{host}}
-	a, _, err := s.store.RaiseAlert(s.Context(), n.Alert(uuid.Must(uuid.NewV7()).String(), time.Now()), nil)
+	a, _, err := s.store.RaiseAlert(s.Context(), n.Alert(uuid.NewV7().String(), time.Now()), nil)
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -102,7 +102,7 @@ func TestScheduleAppliesRuleAfterInterruption(t *testing.T) {
 	noise := s.raise("scan-02")
 	// The function was killed after it had stored the rule.
 	rule := federation.NewMuteRule{Asset: "scan-02", Reason: "scan", Until: time.Now().Add(time.Hour)}
-	if _, err := s.store.AddMuteRule(t.Context(), uuid.NewString(), rule, time.Now()); err != nil {
+	if _, err := s.store.AddMuteRule(t.Context(), uuid.New().String(), rule, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	natstest.Eventually(t, "the rule to hide the open alert", func() bool { return s.isMuted(noise) })

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/auroramesh/auroramesh/functions/search"
@@ -47,10 +47,10 @@ func newMesh(t *testing.T, reportNotShared bool) searchMesh {
 func (m searchMesh) raise(st *store.Store, severity federation.Severity, tlp federation.TLP) federation.Alert {
 	m.Helper()
 	n := federation.NewAlert{
-		Title: "Beacon " + uuid.NewString(), Severity: severity, TLP: tlp, Source: "suricata", AffectedAssets: []string{"ws-" + uuid.NewString()},
+		Title: "Beacon " + uuid.New().String(), Severity: severity, TLP: tlp, Source: "suricata", AffectedAssets: []string{"ws-" + uuid.New().String()},
 		IOCs: federation.IOCInput{Items: []federation.IOC{{Type: federation.IP, Value: address}}},
 	}
-	a, _, err := st.RaiseAlert(m.Context(), n.Alert(uuid.Must(uuid.NewV7()).String(), time.Now()), nil)
+	a, _, err := st.RaiseAlert(m.Context(), n.Alert(uuid.NewV7().String(), time.Now()), nil)
 	if err != nil {
 		m.Fatal(err)
 	}
@@ -205,7 +205,7 @@ func TestAssetThatNearlyIsHashIsFoundIfAlertHasIt(t *testing.T) {
 	}
 	for _, st := range []*store.Store{m.a, m.b} {
 		n := federation.NewAlert{Title: "Beacon", Severity: federation.High, Source: "edr", AffectedAssets: []string{name}}
-		if _, _, err := st.RaiseAlert(t.Context(), n.Alert(uuid.Must(uuid.NewV7()).String(), time.Now()), nil); err != nil {
+		if _, _, err := st.RaiseAlert(t.Context(), n.Alert(uuid.NewV7().String(), time.Now()), nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -140,7 +140,7 @@ func (s *service) serve(ctx context.Context) error {
 }
 
 func needsRestart(err error) bool {
-	return errors.Is(err, errStuck) || errors.Is(err, errWrites) || errors.Is(err, errNewPrimary)
+	return errors.Is(err, errWrites) || errors.Is(err, errNewPrimary)
 }
 
 // run runs the NATS server and the functions until ctx ends, or until they need a restart.

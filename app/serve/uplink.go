@@ -32,15 +32,7 @@ const (
 	// establishedAfter is the number of such intervals with a connection after which no other machine can be running
 	// this site: it would have taken the connection back.
 	establishedAfter = 10
-	// stuckAfter is the number of times in a row that a hub accepts the site after a failed write, while the leafnode
-	// stays disconnected.
-	stuckAfter = 4
 )
-
-// errStuck says that only a restart connects the site. Before version 2.15.4, nats-server never dials again if a write
-// fails while it negotiates the compression, and rejects a reload that enables the remote again. [hubdial.Pacer]
-// prevents this, except with a proxy.
-var errStuck = errors.New("the NATS server has stopped dialling its hubs")
 
 // uplink watches the connection of a site to its hub, and stores why it fails.
 type uplink struct {
@@ -60,16 +52,10 @@ type uplink struct {
 	established, gaveUp bool
 	waits               bool // the leafnode is disabled until the cluster has its streams
 	stored              *federation.ConnectionError
-
-	writeFailed atomic.Bool // since the last connection
-	accepted    int         // see stuckAfter
 }
 
 // onError receives the errors that the NATS server logs. They are its only report of an error from the hub.
 func (u *uplink) onError(line string) {
-	if strings.Contains(line, "Error flushing") {
-		u.writeFailed.Store(true)
-	}
 	if strings.Contains(line, "Leafnode Error '"+server.DuplicateRemoteLeafnodeConnection.String()) {
 		notify(u.replaced)
 	}
@@ -90,7 +76,7 @@ func (u *uplink) watch(ctx context.Context, srv *server.Server) error {
 	if err := u.listen(srv); err != nil {
 		return fmt.Errorf("%w: %w", errNATS, err)
 	}
-	for u.accepted < stuckAfter {
+	for {
 		var err error
 		select {
 		case <-ctx.Done():
@@ -108,7 +94,6 @@ func (u *uplink) watch(ctx context.Context, srv *server.Server) error {
 			u.log.WarnContext(ctx, "failed to check the connection to the hub", "error", err)
 		}
 	}
-	return errStuck
 }
 
 // check stores why the site has no connection, or deletes this error if it has one.
@@ -120,8 +105,7 @@ func (u *uplink) check(ctx context.Context, srv *server.Server) error {
 	}
 	i := slices.IndexFunc(leafnodes.Leafs, func(l *server.LeafInfo) bool { return l.IsSpoke })
 	if u.isUp.Store(i >= 0); i >= 0 {
-		u.up, u.down, u.accepted, u.gaveUp = u.up+1, 0, 0, false
-		u.writeFailed.Store(false)
+		u.up, u.down, u.gaveUp = u.up+1, 0, false
 		u.lag.Observe(leafnodes.Leafs[i], u.pacer.Peers(), time.Now())
 		if u.up >= establishedAfter {
 			u.established = true
@@ -146,12 +130,8 @@ func (u *uplink) check(ctx context.Context, srv *server.Server) error {
 	}
 	results := hubdial.Check(ctx, remote, time.Now())
 	if len(results) == 0 || slices.Contains(results, nil) { // the leafnode is about to connect
-		if !u.pacer.HasDialled() && u.writeFailed.Load() {
-			u.accepted++
-		}
 		return u.record(ctx, nil)
 	}
-	u.accepted = 0
 	// A standby with another authority explains more than the lost primary.
 	if last := len(results) - 1; results[last].Reason == federation.ConnectionOtherMesh {
 		results[0], results[last] = results[last], results[0]

@@ -4,12 +4,10 @@ package sitedb
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"os/user"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -35,10 +33,7 @@ func With(ctx context.Context, s settings.Settings, do func(*store.Store) error)
 
 // AuditEntry returns the audit record for a command that changes the database directly.
 func AuditEntry(action, target string, a access.Activity, at time.Time) (access.Entry, error) {
-	id, err := uuid.NewV7()
-	if err != nil {
-		return access.Entry{}, fmt.Errorf("creating an ID: %w", err)
-	}
+	id := uuid.NewV7()
 	by := Operator()
 	return access.Entry{ID: id.String(), At: at, Kind: by.Kind, Who: by.ID, Name: by.Name, From: "the database",
 		Action: action, Target: target, Result: 200, Activity: a}, nil

@@ -6,8 +6,7 @@ import (
 	"context"
 	"fmt"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -23,7 +22,7 @@ func (l *load) cases(ctx context.Context, n *node, sites []*node, e *expected) {
 		if err != nil {
 			continue
 		}
-		id := uuid.NewString()
+		id := uuid.New().String()
 		if page.Total < 3 || page.Total < 30 && l.draw(10) == 0 {
 			_, err = n.api.OpenCase(context.WithoutCancel(ctx), ask.NewCase{ID: id, Title: fmt.Sprintf("%s: case %d of %s", l.name, i, n.id)})
 		} else {
@@ -63,7 +62,7 @@ func (l *load) step(own, peer federation.SiteID, c federation.Case) ask.CaseInpu
 		// A request that has timed out may still open the case first. The site writes no entry for a request that changes
 		// nothing, so this one also sets a new summary.
 		return ask.CaseInput{Kind: federation.EntryChanged, Change: &federation.ChangedBody{
-			Closed: new(false), Summary: new(uuid.NewString()),
+			Closed: new(false), Summary: new(uuid.New().String()),
 		}}
 	case c.Closed:
 		return note

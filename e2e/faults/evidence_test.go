@@ -9,8 +9,7 @@ import (
 	"io"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -44,12 +43,12 @@ func (l *load) evidence(ctx context.Context, n *node) {
 
 // attach uploads a new file and adds an entry that names it.
 func (l *load) attach(ctx context.Context, n *node, toCase bool) (sha256 string, err error) {
-	content := bytes.Repeat([]byte(uuid.NewString()), evidenceSize/36+1)[:evidenceSize]
+	content := bytes.Repeat([]byte(uuid.New().String()), evidenceSize/36+1)[:evidenceSize]
 	f, err := n.api.UploadFile(ctx, bytes.NewReader(content), evidenceSize)
 	if err != nil {
 		return "", err
 	}
-	id, body := uuid.NewString(), &federation.EvidenceBody{Name: "beacon.pcap", SHA256: f.SHA256, Size: f.Size}
+	id, body := uuid.New().String(), &federation.EvidenceBody{Name: "beacon.pcap", SHA256: f.SHA256, Size: f.Size}
 	if toCase {
 		page, err := n.api.Cases(ctx, ask.CaseQuery{})
 		if err != nil || len(page.Items) == 0 {

@@ -5,8 +5,7 @@ package faults_test
 import (
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -33,7 +32,7 @@ func (r *run) sensorRecord(first, s step) federation.NewAlert {
 		Description: description, Inner: inner,
 		Title: first.text, Source: first.source, TLP: federation.TLP(first.label),
 		IOCs:     federation.IOCInput{Items: []federation.IOC{{Type: "domain", Value: domain(sibling(first.text, "ioc"))}}},
-		Severity: federation.Severity(s.severity), ExternalID: uuid.NewString(), ObservedAt: new(r.now()),
+		Severity: federation.Severity(s.severity), ExternalID: uuid.New().String(), ObservedAt: new(r.now()),
 		AffectedAssets: []string{sibling(s.text, "host")}, RawLog: federation.RawLog(sibling(s.text, "log")),
 	}
 }
@@ -160,7 +159,7 @@ func (r *run) write(s step) bool {
 		return false
 	}
 	entry := ask.TimelineInput{
-		ID: uuid.NewString(), Kind: federation.EntryNote, Text: s.text, ThisSiteOnly: s.is("private"),
+		ID: uuid.New().String(), Kind: federation.EntryNote, Text: s.text, ThisSiteOnly: s.is("private"),
 	}
 	var file ask.File
 	switch {

@@ -4,8 +4,7 @@ package faults_test
 
 import (
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -14,7 +13,7 @@ import (
 // This file contains the steps on cases and indicators.
 
 func (r *run) openCase(s step) bool {
-	id := uuid.NewString()
+	id := uuid.New().String()
 	body := ask.NewCase{ID: id, Title: s.text, Sites: []federation.SiteID{federation.SiteID(s.peer)}}
 	if !r.send(s, request{body: body}) {
 		return false
@@ -27,7 +26,7 @@ func (r *run) openCase(s step) bool {
 // appendToCase sends an entry for the case of a step.
 func (r *run) appendToCase(s step, input ask.CaseInput) bool {
 	c := r.cases[s.inCase]
-	input.ID = uuid.NewString()
+	input.ID = uuid.New().String()
 	if c == nil || !r.send(s, request{route: postCaseEntry, path: []string{c.id}, body: input}) {
 		return false
 	}
@@ -98,7 +97,7 @@ func (r *run) watch(s step) bool {
 	items := []ask.IndicatorInput{{Value: domain(name), Type: "domain", TLP: federation.TLP(label)}}
 	q := request{body: ask.NewIndicators{Items: items, Reason: "an advisory", Confirm: true}}
 	if s.is("import") {
-		q.body = ask.IndicatorImport{List: uuid.NewString(), Items: items}
+		q.body = ask.IndicatorImport{List: uuid.New().String(), Items: items}
 	}
 	if !r.send(s, q) {
 		return false

@@ -11,8 +11,7 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -266,5 +265,5 @@ func (l *load) notedIDs() []byte {
 
 // shareable returns a new alert that the default gate admits.
 func shareable(source string) federation.NewAlert {
-	return federation.NewAlert{Title: "about " + uuid.NewString(), Source: source, Severity: federation.High, TLP: federation.TLPAmber}
+	return federation.NewAlert{Title: "about " + uuid.New().String(), Source: source, Severity: federation.High, TLP: federation.TLPAmber}
 }

@@ -126,7 +126,7 @@ func jsonTags(t types.Type) map[string]string {
 func writeModule(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
-	files["go.mod"] = "module " + strings.TrimSuffix(modulePath, "/") + "\ngo 1.26\n"
+	files["go.mod"] = "module " + strings.TrimSuffix(modulePath, "/") + "\ngo 1.27\n"
 	for name, text := range files {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {

@@ -3,8 +3,7 @@ package access
 import (
 	"cmp"
 	"context"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
@@ -104,7 +103,7 @@ func (a access) lacksFactor(account people.Account) bool {
 // reject audits a failed attempt and returns its error. The record omits an unknown name, which may be a password.
 func (a access) reject(ctx context.Context, t admin.Attempt, account people.Account, reason string) error {
 	if _, err := a.store.AppendAudit(ctx, []sharedaccess.Entry{{
-		ID: uuid.NewString(), At: a.now(), Kind: sharedaccess.KindSession, Who: cmp.Or(account.ID, "unknown"),
+		ID: uuid.New().String(), At: a.now(), Kind: sharedaccess.KindSession, Who: cmp.Or(account.ID, "unknown"),
 		Name: cmp.Or(account.Name, "(unknown name)"), From: t.Address, Action: "POST /sign-in", Target: "/sign-in",
 		Result: fault.Unauthorized.HTTPStatus(), RequestID: function.RequestID(ctx), Activity: activity.SignIn,
 	}}); err != nil {

@@ -12,8 +12,8 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/internal/owncall"
@@ -150,10 +150,7 @@ func (i intake) prepare(request ask.RaiseRequest) (store.NewRecord, error) {
 	if err := request.Alert.Validate(); err != nil {
 		return store.NewRecord{}, err
 	}
-	id, err := uuid.NewV7()
-	if err != nil {
-		return store.NewRecord{}, fmt.Errorf("creating an alert ID: %w", err)
-	}
+	id := uuid.NewV7()
 	record, err := request.Alert.Record(id.String(), i.now())
 	if err != nil {
 		return store.NewRecord{}, fmt.Errorf("encoding a record: %w", err)

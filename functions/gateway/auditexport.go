@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
-
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -79,7 +79,7 @@ func (g *gateway) auditedHourly(a access.Activity, next http.Handler) http.Handl
 		e := g.newAuditEntry(r, s.principal)
 		e.Result, e.Activity = s.status, a.Of(e.ObjectIDs)
 		same := fmt.Appendln(nil, e.At.Truncate(time.Hour).Unix(), e.Kind, e.Who, e.Name, e.From, e.Target)
-		e.ID = uuid.NewSHA1(uuid.Nil, same).String() // the log stores each ID once
+		e.ID = uuids.OfName(uuid.Nil(), same).String() // the log stores each ID once
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), auditTimeout)
 		defer cancel()
 		if _, err := g.audit.do(ctx, e); err != nil {

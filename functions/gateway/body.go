@@ -17,7 +17,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/danielgtaylor/huma/v2"
-	fastjson "github.com/go-json-experiment/json/v1"
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
@@ -232,8 +231,8 @@ func decode[T validator](data []byte, schema *huma.Schema, v *T) error {
 			wrong.Add(name, "", "is required: "+describeValue(schema.Properties[name]))
 		}
 	}
-	if err := fastjson.Unmarshal(data, v); err != nil {
-		if t, ok := errors.AsType[*fastjson.UnmarshalTypeError](err); ok {
+	if err := json.Unmarshal(data, v); err != nil {
+		if t, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 			wrong.Add(t.Field, t.Value, "a value of the type in the schema")
 			return wrong.Err(message)
 		}
@@ -276,7 +275,7 @@ func topLevel(data []byte) ([]member, error) {
 // splitMembers is the fast path of topLevel and takes a fifth of the time of decodeMembers. It supports only valid
 // objects whose names contain no escapes, and returns false for all other data.
 func splitMembers(data []byte) (members []member, ok bool) {
-	if !fastjson.Valid(data) { // the code below relies on valid JSON
+	if !json.Valid(data) { // the code below relies on valid JSON
 		return nil, false
 	}
 	data = bytes.Trim(data, jsonSpace)

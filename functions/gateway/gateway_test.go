@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"uuid"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
@@ -246,7 +246,7 @@ func TestRequestIDReachesTheFunctionAndTheClient(t *testing.T) {
 			if tt.kept != (got == tt.sent) {
 				t.Errorf("sent %q, got %q", tt.sent, got)
 			}
-			if id, err := uuid.Parse(got); !tt.kept && (err != nil || id.Version() != 7) {
+			if id, err := uuid.Parse(got); !tt.kept && (err != nil || id[6]>>4 != 7) {
 				t.Errorf("%q is not a UUIDv7", got)
 			}
 			s.mu.Lock()

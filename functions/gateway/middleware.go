@@ -14,8 +14,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
@@ -112,7 +112,7 @@ func (g *gateway) observe(next http.Handler) http.Handler {
 		start := time.Now()
 		id := r.Header.Get(requestIDHeader)
 		if !requestIDPattern.MatchString(id) {
-			id = newRequestID()
+			id = uuid.NewV7().String()
 		}
 		s := &requestState{ResponseWriter: w, clientConn: clientConnOf(r, g.Proxies), callDeadline: start.Add(CallTimeout)}
 		r = r.WithContext(context.WithValue(function.WithRequestID(r.Context(), id), requestStateKey{}, s))
@@ -176,14 +176,6 @@ func (g *gateway) record(r *http.Request, s *requestState, duration time.Duratio
 		attrs = append(attrs, slog.Any("error", *cause))
 	}
 	g.log.LogAttrs(r.Context(), level, "request", attrs...)
-}
-
-func newRequestID() string {
-	id, err := uuid.NewV7()
-	if err != nil { // the system has no random numbers; the request is still served
-		return uuid.Nil.String()
-	}
-	return id.String()
 }
 
 // checkOrigin rejects requests that a browser sends on behalf of a foreign web page. It rejects writes from another

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/internal/recovery"
 	"github.com/auroramesh/auroramesh/internal/recovery/clock"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
@@ -144,7 +144,7 @@ func (v invoker) callFor(f store.Function, c store.Call) store.Call {
 		c.ID = fmt.Sprintf("%s/%d/%s/%s", s.Site, c.Event.Time.Truncate(sightingPeriod).Unix(), s.Type, s.Value)
 	}
 	key := fmt.Sprint(v.site, "/", f.Name, "/", f.CreatedAt.UnixMicro(), "/", c.ID)
-	c.Function, c.ID = f.Name, uuid.NewSHA1(uuid.NameSpaceURL, []byte(key)).String()
+	c.Function, c.ID = f.Name, uuids.OfName(uuids.URLs, []byte(key)).String()
 	return c
 }
 

@@ -5,8 +5,7 @@ import (
 	"maps"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -50,7 +49,7 @@ type worker struct {
 // newWorker returns a worker and the function that runs it until ctx ends or it is stopped.
 func (v invoker) newWorker(ctx context.Context, name string) (w *worker, run func()) {
 	w = &worker{
-		invoker: v, name: name, id: uuid.NewString(), woken: make(chan struct{}, 1), mayHaveMore: true,
+		invoker: v, name: name, id: uuid.New().String(), woken: make(chan struct{}, 1), mayHaveMore: true,
 		busy: map[string]bool{}, ended: make(chan store.Attempt, federation.MaxFunctionParallel),
 		saved: make(chan struct{}, 1),
 	}

@@ -4,8 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -19,7 +18,7 @@ func TestOfferAndAssignedTaskNotifyTargetsThatAskForThem(t *testing.T) {
 	s := newSite(t, "{offers: {"+hook+", offers: true}, tasks: {"+hook+", assignments: true}}", offers, tasks)
 	s.start(t)
 	s.awaitConsumer(t)
-	id := uuid.Must(uuid.NewV7()).String()
+	id := uuid.NewV7().String()
 	write := func(entries ...store.NewEntry) {
 		t.Helper()
 		if _, err := s.store.WriteCase(t.Context(), "site-a", store.CaseRequest{Case: id}, s.now(),
@@ -33,7 +32,7 @@ func TestOfferAndAssignedTaskNotifyTargetsThatAskForThem(t *testing.T) {
 	write(store.NewEntry{ID: id, Kind: federation.EntryOpened, TLP: federation.TLPAmber,
 		Body: federation.OpenedBody{Title: "Beacons", Severity: federation.High}},
 		store.NewEntry{Kind: federation.EntryTask,
-			Body: federation.TaskBody{Task: uuid.NewString(), Text: "examine the image", Person: "ana"}})
+			Body: federation.TaskBody{Task: uuid.New().String(), Text: "examine the image", Person: "ana"}})
 	write(store.NewEntry{Kind: federation.EntryOffered, Body: federation.OfferBody{
 		To: "site-b", Assessment: "infected", LastAction: "isolated", NextStep: "clean", Blockers: "none"}})
 	natstest.Eventually(t, "both targets are notified", func() bool {

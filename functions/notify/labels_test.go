@@ -6,8 +6,7 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -46,14 +45,14 @@ func TestWaitingNotificationOmitsContentThatHasBecomeRestricted(t *testing.T) {
 			Found:     federation.Sighting{Site: "site-a", State: federation.SearchComplete, Alerts: 1},
 		}}, s.now()))
 	}
-	id := uuid.Must(uuid.NewV7()).String()
+	id := uuid.NewV7().String()
 	check(s.store.WriteCase(t.Context(), "site-a", store.CaseRequest{Case: id}, s.now(),
 		func(*federation.Case, []federation.Alert) ([]store.NewEntry, error) {
 			return []store.NewEntry{
 				{ID: id, Kind: federation.EntryOpened, TLP: federation.TLPRed,
 					Body: federation.OpenedBody{Title: "secret case", Severity: federation.High}},
 				{Kind: federation.EntryTask, TLP: federation.TLPRed,
-					Body: federation.TaskBody{Task: uuid.NewString(), Text: "secret task", Person: "secret person"}},
+					Body: federation.TaskBody{Task: uuid.New().String(), Text: "secret task", Person: "secret person"}},
 			}, nil
 		}))
 	s.raise(t, federation.High, "secret-alert.example", "secret-retracted", "open")

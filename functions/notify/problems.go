@@ -6,8 +6,7 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
@@ -157,7 +156,7 @@ func (n notify) sendUnstored(ctx context.Context, file *target.File, t *target.T
 		return err
 	}
 	m, err := file.NewMessage(n.bus.Site(), federation.NotificationMessage{
-		ID: "msg_" + uuid.NewString(), Count: 1, At: one.At, First: []federation.Notification{one},
+		ID: "msg_" + uuid.New().String(), Count: 1, At: one.At, First: []federation.Notification{one},
 		Groups: []federation.NotificationGroup{{Kind: one.Kind, Label: one.Label, Count: 1}},
 	})
 	if err == nil {

@@ -3,11 +3,9 @@ package notify
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -71,10 +69,7 @@ func (n notify) sendTo(ctx context.Context, file *target.File, t *target.Target)
 	if t.Kind == target.Alertmanager {
 		return false, n.page(ctx, file, t)
 	}
-	id, err := uuid.NewV7()
-	if err != nil {
-		return false, fmt.Errorf("creating the ID of a message: %w", err)
-	}
+	id := uuid.NewV7()
 	now := n.now()
 	most, shown := t.Limits()
 	next, state, err := n.store.NextNotifications(ctx, t.Name, "msg_"+id.String(), now, store.NotificationLimits{

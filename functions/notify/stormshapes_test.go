@@ -7,8 +7,7 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/functions/notify/target"
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
@@ -59,8 +58,8 @@ func peerAlert(sensor, title, host, address string) federation.Alert {
 	a := federation.NewAlert{
 		Title: title, Source: sensor, Severity: federation.Critical, AffectedAssets: []string{host},
 		IOCs: federation.IOCInput{Items: []federation.IOC{{Type: federation.IP, Value: address}}},
-	}.Alert(uuid.Must(uuid.NewV7()).String(), time.Now())
-	return federation.Share(a, federation.Identity{ID: "london", Name: "London"}).Received(uuid.NewString(), time.Now())
+	}.Alert(uuid.NewV7().String(), time.Now())
+	return federation.Share(a, federation.Identity{ID: "london", Name: "London"}).Received(uuid.New().String(), time.Now())
 }
 
 var unrelated = []string{"Unrelated before", "Unrelated of another sensor", "Unrelated during"}

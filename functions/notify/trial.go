@@ -3,8 +3,7 @@ package notify
 import (
 	"context"
 	"fmt"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -25,7 +24,7 @@ func (n notify) testTarget(ctx context.Context, of admin.Named) (admin.TestResul
 	}
 	ctx, cancel := context.WithTimeout(ctx, admin.TestTime)
 	defer cancel()
-	if err := t.Send(ctx, file.TestMessage(n.bus.Site(), "test_"+uuid.NewString(), n.now()), n.now()); err != nil {
+	if err := t.Send(ctx, file.TestMessage(n.bus.Site(), "test_"+uuid.New().String(), n.now()), n.now()); err != nil {
 		return admin.TestResult{Text: fmt.Sprintf("The test of %s has failed: %v", t.Name, err)}, nil
 	}
 	return admin.TestResult{Works: true, Text: t.Name + " accepted the message."}, nil

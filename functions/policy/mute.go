@@ -3,12 +3,10 @@ package policy
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
@@ -60,10 +58,7 @@ func (p policy) add(ctx context.Context, n federation.NewMuteRule) (federation.M
 			return federation.MuteRule{}, err
 		}
 	}
-	id, err := uuid.NewV7()
-	if err != nil {
-		return federation.MuteRule{}, fmt.Errorf("creating the ID of a mute rule: %w", err)
-	}
+	id := uuid.NewV7()
 	access.ChangeRecordOf(ctx).SetObjectIDs(activity.MuteRule, id.String())
 	rule, err := p.store.AddMuteRule(ctx, id.String(), n, p.now())
 	if err != nil {

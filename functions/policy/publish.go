@@ -7,10 +7,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/google/uuid"
 
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
@@ -217,10 +216,7 @@ func (p policy) answerTry(ctx context.Context, q ask.PolicyRules) (federation.Po
 	if gates.For(peer).Hold != "" {
 		return federation.PolicyEffect{}, fault.New(fault.Unavailable, "%s holds its alerts", own)
 	}
-	id, err := uuid.NewV7()
-	if err != nil {
-		return federation.PolicyEffect{}, fmt.Errorf("creating the ID of an audit record: %w", err)
-	}
+	id := uuid.NewV7()
 	if _, err := p.store.AppendAudit(ctx, []access.Entry{{
 		ID: id.String(), At: p.now(), Kind: access.KindPeer, Who: string(peer), Name: "somebody at " + string(peer),
 		From: string(peer), Action: "policy try", Target: q.Rules.Name, Result: http.StatusOK,

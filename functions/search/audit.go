@@ -3,12 +3,10 @@ package search
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/match"
@@ -69,11 +67,8 @@ func (s search) record(ctx context.Context, by access.Principal, from, action st
 	if isRestricted {
 		term.Value = activity.NotRecorded
 	}
-	id, err := uuid.NewV7()
-	if err != nil {
-		return fmt.Errorf("creating the ID of an audit record: %w", err)
-	}
-	_, err = s.store.AppendAudit(ctx, []access.Entry{{
+	id := uuid.NewV7()
+	_, err := s.store.AppendAudit(ctx, []access.Entry{{
 		ID: id.String(), At: s.now(), Kind: by.Kind, Who: by.ID, Name: by.Name, From: cmp.Or(from, by.ID),
 		Action: action, Target: term.Value, Result: http.StatusOK, RequestID: function.RequestID(ctx),
 		Activity: activity.SearchAlerts,

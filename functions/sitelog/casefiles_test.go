@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/sitelog"
@@ -37,7 +37,7 @@ func startWithOffer(t *testing.T, c sitelog.Config, sizes []int,
 	before func(*offeredCase, ask.PeerFileQuery) error) *offeredCase {
 	t.Helper()
 	server, now := natstest.Start(t, "site-a"), time.Now()
-	o := &offeredCase{store: storetest.Open(t), client: natstest.Bus(t, server, "site-a", "test"), id: uuid.NewString()}
+	o := &offeredCase{store: storetest.Open(t), client: natstest.Bus(t, server, "site-a", "test"), id: uuid.New().String()}
 	storetest.AddPeer(t, o.store, "site-a", "site-b", now)
 	add := func(id string, kind federation.EntryKind, body any) {
 		data, err := federation.Marshal(body)
@@ -48,14 +48,14 @@ func startWithOffer(t *testing.T, c sitelog.Config, sizes []int,
 			About: federation.AboutCase(o.id), Order: int64(len(o.entries) + 1), TLP: federation.TLPAmber})
 	}
 	add(o.id, federation.EntryOpened, federation.OpenedBody{Title: "Beacons", Severity: federation.High})
-	add(uuid.NewString(), federation.EntryOffered, federation.OfferBody{To: "site-a"})
+	add(uuid.New().String(), federation.EntryOffered, federation.OfferBody{To: "site-a"})
 	files := map[string][]byte{}
 	for _, size := range sizes {
 		data := randomData(size)
 		hash := sha256.Sum256(data)
 		sum := hex.EncodeToString(hash[:])
 		files[sum], o.sums = data, append(o.sums, sum)
-		add(uuid.NewString(), federation.EntryEvidence, federation.EvidenceBody{Name: "dump", SHA256: sum, Size: int64(size)})
+		add(uuid.New().String(), federation.EntryEvidence, federation.EvidenceBody{Name: "dump", SHA256: sum, Size: int64(size)})
 	}
 	if _, err := o.store.StoreEntries(t.Context(), "site-a", "site-b", 0, store.EntriesPage{Entries: o.entries, Upto: 1},
 		now, func(federation.Entry, int64) error { return nil }); err != nil {

@@ -8,8 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/assignment"
@@ -61,7 +60,7 @@ func (l siteLog) closeForPeer(ctx context.Context, c assignment.Closure) error {
 		u.IDs, u.ReadAt[a.ID], u.Seen[a.ID] = append(u.IDs, a.ID), a.UpdatedAt, a.Seen()
 	}
 	record := access.NewChangeRecord(access.Entry{
-		ID: uuid.NewString(), At: l.now(), Kind: access.KindPeer, Who: peer, Name: name, From: peer,
+		ID: uuid.New().String(), At: l.now(), Kind: access.KindPeer, Who: peer, Name: name, From: peer,
 		Action: action, Target: first, Result: http.StatusOK, RequestID: function.RequestID(ctx),
 		Activity: activity.OfPatch(federation.AlertPatch{Status: c.To}).Of(first),
 	})

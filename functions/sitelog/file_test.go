@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/sitelog"
@@ -104,7 +104,7 @@ func startWithPeers(t *testing.T, data []byte, peers map[federation.SiteID]func(
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := federation.Entry{ID: uuid.NewString(), Site: "site-b", Kind: federation.EntryEvidence, About: federation.AboutAlert("site-a", alertID), Order: 1,
+	e := federation.Entry{ID: uuid.New().String(), Site: "site-b", Kind: federation.EntryEvidence, About: federation.AboutAlert("site-a", alertID), Order: 1,
 		At: now, TLP: federation.TLPAmber, Body: body}
 	if _, err := st.StoreEntries(t.Context(), "site-a", "site-b", 0, store.EntriesPage{Entries: []federation.Entry{e}, Upto: 1}, now,
 		func(federation.Entry, int64) error { return nil }); err != nil {

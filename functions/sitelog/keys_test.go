@@ -4,8 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -29,7 +28,7 @@ func TestForwardedEntryWithReplacedKeyIsNotAcceptedAsSigned(t *testing.T) {
 			}
 		}
 	}
-	id := uuid.NewString()
+	id := uuid.New().String()
 	_, err := a.WriteCase(ctx, "site-a", store.CaseRequest{Case: id, ID: id}, now,
 		func(*federation.Case, []federation.Alert) ([]store.NewEntry, error) {
 			return []store.NewEntry{
@@ -42,7 +41,7 @@ func TestForwardedEntryWithReplacedKeyIsNotAcceptedAsSigned(t *testing.T) {
 		t.Fatal(err)
 	}
 	note := func(site federation.SiteID, about string, key *identity.Identity) federation.Entry {
-		e := federation.Entry{ID: uuid.NewString(), Site: site, Kind: federation.EntryNote, About: about, Order: 5, At: now,
+		e := federation.Entry{ID: uuid.New().String(), Site: site, Kind: federation.EntryNote, About: about, Order: 5, At: now,
 			TLP: federation.TLPAmber, Body: json.RawMessage(`{"text":"a note"}`)}
 		s.clients["site-a"].SetKeys(key, nil)
 		if err := s.clients["site-a"].SignEntry(&e); err != nil {

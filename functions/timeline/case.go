@@ -6,8 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
@@ -98,21 +97,10 @@ func canonical(id string) string {
 	return parsed.String()
 }
 
-func newID() (string, error) {
-	id, err := uuid.NewV7()
-	if err != nil {
-		return "", fmt.Errorf("creating an ID: %w", err)
-	}
-	return id.String(), nil
-}
-
 func (t timeline) openCase(ctx context.Context, n ask.NewCase) (federation.Case, error) {
 	own, id := t.bus.Site().ID, canonical(n.ID)
 	if id == "" {
-		var err error
-		if id, err = newID(); err != nil {
-			return federation.Case{}, err
-		}
+		id = uuid.NewV7().String()
 	}
 	sites := slices.DeleteFunc(distinct(n.Sites), func(site federation.SiteID) bool { return site == own })
 	if err := t.checkPeers(ctx, "site_ids", sites); err != nil {

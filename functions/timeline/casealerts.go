@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -58,10 +59,7 @@ func (t timeline) closeAlerts(ctx context.Context, c federation.Case,
 		update.Reason += ": " + c.Verdict.Words()
 	}
 	for update.IDs = range slices.Chunk(open, ask.MaxUpdates) {
-		audited, err := withNextRecord(ctx, activity.OfPatch(update.Patch()).With("case", c.ID))
-		if err != nil {
-			return nil, err
-		}
+		audited := withNextRecord(ctx, activity.OfPatch(update.Patch()).With("case", c.ID))
 		done, err := function.Ask(audited, t.bus, t.bus.Site().ID, ask.UpdateAlerts, update)
 		if err != nil {
 			return nil, err
@@ -129,15 +127,14 @@ func (t timeline) storedAlerts(ctx context.Context, origin federation.SiteID,
 
 // withNextRecord returns ctx with an audit record for a further change by the same request. The record also tells the
 // next function who the person is, and one that is stored already is not sent again.
-func withNextRecord(ctx context.Context, a access.Activity) (context.Context, error) {
+func withNextRecord(ctx context.Context, a access.Activity) context.Context {
 	record := access.ChangeRecordOf(ctx)
 	if record == nil {
-		return ctx, nil
+		return ctx
 	}
-	id, err := newID()
 	e := record.Entry()
-	e.ID, e.Target, e.Activity = id, e.Target+"#alerts", a
-	return access.WithChangeRecord(ctx, access.NewChangeRecord(e)), err
+	e.ID, e.Target, e.Activity = uuid.NewV7().String(), e.Target+"#alerts", a
+	return access.WithChangeRecord(ctx, access.NewChangeRecord(e))
 }
 
 // alertsStayOpen returns the error for a case that is closed although some of its alerts are not.

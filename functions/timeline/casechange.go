@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -106,9 +107,8 @@ func (w caseChange) task() (any, error) {
 	t := *w.in.Task
 	t.Text, t.Person = strings.TrimSpace(t.Text), strings.TrimSpace(t.Person)
 	if t.Task == "" {
-		var err error
-		t.Task, err = newID()
-		return t, err
+		t.Task = uuid.NewV7().String()
+		return t, nil
 	}
 	t.Task = canonical(t.Task)
 	i := slices.IndexFunc(w.c.Tasks, func(known federation.Task) bool { return known.Task == t.Task })

@@ -4,8 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/rules/logrules"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -40,7 +39,7 @@ func (c *Client) Case(ctx context.Context, id string) (ask.CaseDocument, error) 
 // OpenCase opens a case. Without an ID in n, it creates one, so that a retry opens no second case.
 func (c *Client) OpenCase(ctx context.Context, n ask.NewCase) (federation.Case, error) {
 	if n.ID == "" {
-		n.ID = uuid.NewString()
+		n.ID = uuid.New().String()
 	}
 	return send[federation.Case](ctx, c, "opening the case", http.MethodPost, casesPath, n)
 }
@@ -52,7 +51,7 @@ func (c *Client) AppendToCase(ctx context.Context, id string, n ask.CaseInput) (
 		return federation.Case{}, errNoCase()
 	}
 	if n.ID == "" {
-		n.ID = uuid.NewString()
+		n.ID = uuid.New().String()
 	}
 	return send[federation.Case](ctx, c, "changing the case", http.MethodPost,
 		casesPath+"/"+url.PathEscape(id)+"/timeline", n)

@@ -4,8 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -27,7 +26,7 @@ func (c *Client) AppendTimeline(ctx context.Context, id string, n ask.TimelineIn
 		return ask.TimelineEntry{}, fault.New(fault.NotFound, "there is no alert with this id")
 	}
 	if n.ID == "" {
-		n.ID = uuid.NewString()
+		n.ID = uuid.New().String()
 	}
 	return send[ask.TimelineEntry](ctx, c, "writing to the timeline", http.MethodPost, timelinePath(id), n)
 }

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/kit/shortid"
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -143,7 +143,7 @@ const HowToConfirm = "confirm it"
 
 // Validate returns a NotFound error for an ID that no case can have.
 func (c CaseID) Validate() error {
-	if uuid.Validate(c.ID) != nil {
+	if !uuids.IsValid(c.ID) {
 		return fault.New(fault.NotFound, "there is no case %q at this site", c.ID)
 	}
 	return nil
@@ -243,7 +243,7 @@ func (n CaseInput) Validate() error {
 	case federation.EntryTask:
 		check("task", n.Task != nil, func() error {
 			t := *n.Task
-			t.Task = cmp.Or(t.Task, uuid.Nil.String())
+			t.Task = cmp.Or(t.Task, uuid.Nil().String())
 			return t.Validate()
 		})
 	case federation.EntryOffered:
@@ -270,7 +270,7 @@ func (n CaseInput) Validate() error {
 }
 
 func checkEntryID(wrong *fault.Fields, id string) {
-	if id != "" && uuid.Validate(id) != nil {
+	if id != "" && !uuids.IsValid(id) {
 		wrong.Add("id", id, "a UUID")
 	}
 }

@@ -3,8 +3,7 @@ package ask
 import (
 	"strconv"
 
-	"github.com/google/uuid"
-
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -133,7 +132,7 @@ func (q PeerFileQuery) Validate() error {
 }
 
 func checkUpload(wrong *fault.Fields, id string) {
-	if uuid.Validate(id) != nil || len(id) != 36 {
+	if !uuids.IsValid(id) || len(id) != 36 {
 		wrong.Add("upload", id, "a UUID")
 	}
 }

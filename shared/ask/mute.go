@@ -1,8 +1,7 @@
 package ask
 
 import (
-	"github.com/google/uuid"
-
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -36,7 +35,7 @@ type MuteRuleID struct {
 
 // Validate returns a NotFound error for an ID that no mute rule can have.
 func (m MuteRuleID) Validate() error {
-	if uuid.Validate(m.ID) != nil {
+	if !uuids.IsValid(m.ID) {
 		return fault.New(fault.NotFound, "mute rule %q not found at this site", m.ID)
 	}
 	return nil

@@ -5,8 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -104,7 +103,7 @@ type FunctionCallID struct {
 // Validate returns an error for an invalid name or ID.
 func (c FunctionCallID) Validate() error {
 	var wrong fault.Fields
-	if uuid.Validate(c.ID) != nil {
+	if !uuids.IsValid(c.ID) {
 		wrong.Add("id", c.ID, "a UUID")
 	}
 	return cmp.Or(federation.CheckFunctionName(c.Name), wrong.Err("the ID of the call is not valid"))

@@ -4,8 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/google/uuid"
-
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/internal/rules/loggap"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -151,7 +150,7 @@ func (n NewTimelineEntry) Validate() error {
 // Validate returns an error for an unknown kind and for missing or too long texts.
 func (n TimelineInput) Validate() error {
 	var wrong fault.Fields
-	if n.ID != "" && uuid.Validate(n.ID) != nil {
+	if n.ID != "" && !uuids.IsValid(n.ID) {
 		wrong.Add("id", n.ID, "a UUID")
 	}
 	switch n.Kind {

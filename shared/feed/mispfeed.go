@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -41,7 +41,7 @@ func (s Source) readManifest(ctx context.Context, data []byte) (list List, err e
 	var manifest map[string]json.RawMessage
 	err = json.Unmarshal(data, &manifest)
 	ids := slices.Sorted(maps.Keys(manifest))
-	if err != nil || slices.ContainsFunc(ids, func(id string) bool { return uuid.Validate(id) != nil }) {
+	if err != nil || slices.ContainsFunc(ids, func(id string) bool { return !uuids.IsValid(id) }) {
 		return list, s.unknownJSON()
 	}
 	if s.Cache == nil {

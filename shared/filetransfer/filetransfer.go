@@ -11,8 +11,7 @@ import (
 	"io"
 	"net/http"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -36,7 +35,7 @@ const (
 // change that people can see.
 func Write(ctx context.Context, bus *function.Bus, r io.Reader) (ask.File, error) {
 	ctx = access.WithChangeRecord(ctx, nil)
-	part := ask.FilePart{Upload: uuid.NewString()}
+	part := ask.FilePart{Upload: uuid.New().String()}
 	sum, buffer := sha256.New(), make([]byte, ask.MaxFilePart)
 	for size := int64(0); ; {
 		n, err := io.ReadFull(r, buffer)

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 )
@@ -54,7 +54,7 @@ const errCodeBatchesDisabled jetstream.ErrorCode = 10174
 func (b *Bus) storeBatch(ctx context.Context, msgs []*nats.Msg) (first uint64, err error) {
 	ctx, done := b.whileConnected(ctx)
 	defer done()
-	id, last := uuid.NewString(), len(msgs)-1
+	id, last := uuid.New().String(), len(msgs)-1
 	defer func() {
 		for _, m := range msgs { // the caller may publish them individually
 			for _, h := range []string{headerBatch, headerBatchSequence, headerBatchCommit} {

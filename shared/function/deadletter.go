@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -85,7 +85,7 @@ func (r *Running) newDeadLetter(m *meter, s Source, msg *delivery, reason error)
 		}
 	}
 	if !msg.streamed() { // a forged message has no sequence
-		return letter, uuid.NewString()
+		return letter, uuid.New().String()
 	}
 	letter.Header.Set(HeaderSequence, fmt.Sprint(msg.meta.Sequence.Stream))
 	return letter, fmt.Sprintf("%s/%d/%d", s, msg.meta.Sequence.Stream, msg.meta.Timestamp.UnixNano())

@@ -1,11 +1,10 @@
 package function
 
 import (
+	"encoding/json"
 	"errors"
 	"reflect"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/v1"
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 )

@@ -2,9 +2,8 @@ package function
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
-
-	fastjson "github.com/go-json-experiment/json/v1"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -14,7 +13,7 @@ import (
 func (b *Bus) AddMAC(encoded []byte) []byte {
 	var s federation.SharedAlert
 	object, isObject := bytes.CutSuffix(encoded, []byte("}"))
-	if b.own == nil || !isObject || fastjson.Unmarshal(encoded, &s) != nil || s.OriginSite != b.site.ID {
+	if b.own == nil || !isObject || json.Unmarshal(encoded, &s) != nil || s.OriginSite != b.site.ID {
 		return encoded
 	}
 	object = bytes.Clone(object)

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/nats-io/nats.go/micro"
@@ -55,7 +55,7 @@ type Running struct {
 func Start(fn Function, bus *Bus, metrics *Metrics, log *slog.Logger) (*Running, error) {
 	base, cancel := context.WithCancel(context.Background())
 	r := &Running{
-		id: uuid.NewString(), fn: fn, bus: bus, metrics: metrics, log: log.With("function", fn.Name),
+		id: uuid.New().String(), fn: fn, bus: bus, metrics: metrics, log: log.With("function", fn.Name),
 		base: base, cancel: cancel, draining: make(chan struct{}),
 	}
 	r.renewHandlers()

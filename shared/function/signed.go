@@ -5,8 +5,8 @@ import (
 	"encoding/base64"
 	"fmt"
 	"slices"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
@@ -159,7 +159,7 @@ func (b *Bus) signForPeers(msgs []*nats.Msg) error {
 
 // signRequest signs a request and returns the signature. The signed response must refer to this signature.
 func (b *Bus) signRequest(msg *nats.Msg) (signature string, err error) {
-	nonce := uuid.NewString()
+	nonce := uuid.New().String()
 	msg.Header.Set(HeaderNonce, nonce)
 	if err := b.sign(msg, identity.Question, nonce); err != nil {
 		return "", err

@@ -5,9 +5,9 @@ package stix
 import (
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
-
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -18,5 +18,5 @@ var namespace = uuid.MustParse("5f0d3a0e-6c2b-4c8e-9d0b-7b8f3f0b2f6a")
 // its withdrawal gets a new ID, because a revoked STIX object stays revoked.
 func ID(i federation.Indicator) string {
 	name := strings.Join([]string{string(i.Site), i.Type, i.Value, i.Created.UTC().Format(time.RFC3339Nano)}, "\n")
-	return "indicator--" + uuid.NewSHA1(namespace, []byte(name)).String()
+	return "indicator--" + uuids.OfName(namespace, []byte(name)).String()
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"pgregory.net/rapid"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -25,7 +25,7 @@ func TestAlertInvariantsHoldForRandomRecords(t *testing.T) {
 		now := dbtest.T0
 		report := func(n federation.NewAlert) store.StoredRecord {
 			now = now.Add(time.Second)
-			record, err := n.Record(uuid.Must(uuid.NewV7()).String(), now)
+			record, err := n.Record(uuid.NewV7().String(), now)
 			if err != nil {
 				rt.Fatal(err)
 			}

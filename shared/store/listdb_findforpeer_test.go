@@ -4,8 +4,7 @@ import (
 	"strconv"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/rules/match"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -27,7 +26,7 @@ func moreHiddenAlertsThanTheLimit(t *testing.T, f dbtest.Fixture) {
 		} else if n > 0 {
 			a.Source = "hr"
 		}
-		r, err := a.Record(uuid.NewString(), dbtest.After(time.Duration(n)*time.Second))
+		r, err := a.Record(uuid.New().String(), dbtest.After(time.Duration(n)*time.Second))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/uptrace/bun"
 
@@ -366,7 +366,7 @@ func calls(alert, other federation.Alert) map[string][]func(context.Context, *st
 		}),
 		"RaiseAlerts": one(func(ctx context.Context, s *store.Store) error {
 			records := []store.NewRecord{{Record: federation.Record{Alert: alert}}, {Record: federation.Record{
-				Alert: federation.NewAlert{Title: "new", AffectedAssets: []string{"ws-1"}}.Alert(uuid.NewString(), late),
+				Alert: federation.NewAlert{Title: "new", AffectedAssets: []string{"ws-1"}}.Alert(uuid.New().String(), late),
 				ID:    "finding", Hash: strings.Repeat("a", 64),
 			}}}
 			for range 2 { // the second call finds the alert of the finding

@@ -6,8 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
@@ -21,7 +20,7 @@ const commonIOC = "203.0.113.7"
 // newAlert returns an alert in the form in which a client sends it to the API. Each alert has a different title, so
 // that no alert is a duplicate.
 func newAlert(s federation.Severity) federation.NewAlert {
-	id := uuid.NewString()
+	id := uuid.New().String()
 	return federation.NewAlert{
 		Title:       "Beacon to a unique domain x" + id, // a bare ID would not count for the name of the rule
 		Description: filler[:200], Severity: s, Source: "bench", AssetType: "host",
@@ -35,7 +34,7 @@ func newAlert(s federation.Severity) federation.NewAlert {
 
 // sharedAlert returns a new alert in the form in which its origin publishes it to the peers.
 func sharedAlert(origin federation.SiteID, at time.Time) federation.SharedAlert {
-	a := newAlert(federation.High).Alert(uuid.Must(uuid.NewV7()).String(), at)
+	a := newAlert(federation.High).Alert(uuid.NewV7().String(), at)
 	s := federation.Share(a, federation.Identity{ID: origin, Name: string(origin)})
 	s.Audience = &federation.AlertAudience{Rules: at.UnixMicro()} // as with the default gates
 
@@ -67,7 +66,7 @@ var alertColumns = []string{
 
 // alertRow returns the values of alertColumns for a shared alert. With them, a baseline stores the same row as a site.
 func alertRow(s federation.SharedAlert, at time.Time) ([]any, error) {
-	a := s.Received(uuid.Must(uuid.NewV7()).String(), at)
+	a := s.Received(uuid.NewV7().String(), at)
 	var lists [3]string
 	for i, l := range []any{a.AffectedAssets, a.IOCs, a.MitreTechniques} {
 		data, err := json.Marshal(l)

@@ -6,8 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -57,7 +56,7 @@ var networkRanges atomic.Int64
 
 // addIndicators adds n new indicators with a label, and returns the value of the last one.
 func addIndicators(ctx context.Context, bus *function.Bus, n int, label federation.TLP) (last string, err error) {
-	request, name := ask.NewIndicators{Reason: "benchmark", TLP: label}, uuid.NewString()
+	request, name := ask.NewIndicators{Reason: "benchmark", TLP: label}, uuid.New().String()
 	first := 11 + networkRanges.Add(1)%100
 	for i := range n {
 		last = fmt.Sprintf("host-%d.%s.example", i, name)

@@ -3,8 +3,7 @@ package bench
 import (
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -38,7 +37,7 @@ func BenchmarkRows(b *testing.B) {
 			for b.Loop() {
 				b.StopTimer()
 				for i := range rows {
-					rows[i] = sharedAlert(primary, now).Received(uuid.Must(uuid.NewV7()).String(), now)
+					rows[i] = sharedAlert(primary, now).Received(uuid.NewV7().String(), now)
 					if !marked {
 						rows[i].IOCs, rows[i].MitreTechniques = nil, nil
 					}

@@ -8,8 +8,7 @@ import (
 	"math"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -169,7 +168,7 @@ func (r *eventRun) writeNotes(ctx context.Context) error {
 	}
 	for i := range eventNotes {
 		author := readers[2+i%(len(readers)-2)]
-		note := ask.TimelineInput{ID: uuid.NewString(), Kind: federation.EntryNote, Text: "Checked."}
+		note := ask.TimelineInput{ID: uuid.New().String(), Kind: federation.EntryNote, Text: "Checked."}
 		if _, err := author.api.AppendTimeline(ctx, copies[author], note); err != nil {
 			return err
 		}

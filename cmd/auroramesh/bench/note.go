@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"uuid"
 
 	"time"
-
-	"github.com/google/uuid"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -57,7 +56,7 @@ const notesPerRound = 20
 
 // writeAndFind writes a note at one site and waits until another site shows it.
 func writeAndFind(ctx context.Context, from *deployedSite, alertID string, to *deployedSite, copyID string) error {
-	id := uuid.NewString()
+	id := uuid.New().String()
 	n := ask.NewTimelineEntry{
 		AlertID: alertID, Input: ask.TimelineInput{ID: id, Kind: federation.EntryNote, Text: "checked"},
 	}

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -103,7 +103,7 @@ func fillOutbox(ctx context.Context, db siteDB, n int) error {
 		return err
 	}
 	for _, payload := range payloads {
-		id, severity := uuid.NewString(), federation.Medium
+		id, severity := uuid.New().String(), federation.Medium
 		if _, err := tx.ExecContext(ctx, insert,
 			subject.Alert(severity), federation.SharedMsgID(primary, id, 1), severity.Rank(), id, payload); err != nil {
 			return errors.Join(err, tx.Rollback())
@@ -122,7 +122,7 @@ func (b *testbed) publishBatches(
 	}
 	msgs := make([]*nats.Msg, n)
 	for i, payload := range payloads {
-		msgs[i] = &nats.Msg{Subject: subj, Data: payload, Header: nats.Header{jetstream.MsgIDHeader: {uuid.NewString()}}}
+		msgs[i] = &nats.Msg{Subject: subj, Data: payload, Header: nats.Header{jetstream.MsgIDHeader: {uuid.New().String()}}}
 	}
 	for batch := range slices.Chunk(msgs, publishBatchSize) {
 		function.SignMessages(key, primary, batch)
@@ -138,7 +138,7 @@ func (b *testbed) publishBatches(
 
 // publishBatch publishes messages as one atomic batch.
 func publishBatch(ctx context.Context, nc *nats.Conn, msgs []*nats.Msg) error {
-	id := uuid.NewString()
+	id := uuid.New().String()
 	for i, msg := range msgs {
 		msg.Header.Set("Nats-Batch-Id", id)
 		msg.Header.Set("Nats-Batch-Sequence", strconv.Itoa(i+1))

@@ -10,8 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -232,7 +231,7 @@ func (s *queueSite) oldAlert(now time.Time, i, n int) federation.Alert {
 		severity = federation.Critical
 	}
 	at := now.Add(-time.Duration(float64(i) / float64(n) * storedDays * 24 * float64(time.Hour))).UTC()
-	a := newAlert(severity).Alert(uuid.Must(uuid.NewV7()).String(), at)
+	a := newAlert(severity).Alert(uuid.NewV7().String(), at)
 	origin := s.origins[i%len(s.origins)]
 	if s.hasStorm {
 		a.Severity, a.Title = federation.High, fmt.Sprint("Finding of rule ", i%oldRules)
@@ -240,7 +239,7 @@ func (s *queueSite) oldAlert(now time.Time, i, n int) federation.Alert {
 			a.Title, origin = "Possible exploit of the web shop from "+a.IOCs[0].Value, s.origins[0]
 		}
 	}
-	return federation.Share(a, origin).Received(uuid.Must(uuid.NewV7()).String(), at)
+	return federation.Share(a, origin).Received(uuid.NewV7().String(), at)
 }
 
 func (s *queueSite) close() error {

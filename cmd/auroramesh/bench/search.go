@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/auroramesh/auroramesh/app/demo"
@@ -142,7 +142,7 @@ func (s *searchedMesh) query(ctx context.Context, text string) error {
 		if total += page.Total; page.SearchedTo == nil {
 			break
 		}
-		r.After = federation.Cursor{At: *page.SearchedTo, ID: uuid.Nil.String()}
+		r.After = federation.Cursor{At: *page.SearchedTo, ID: uuid.Nil().String()}
 	}
 	if total == 0 {
 		return fmt.Errorf("no alert matches %s", text)
@@ -161,7 +161,7 @@ func (s *searchedMesh) fill(ctx context.Context, dsn string) error {
 	for from := 0; from < s.alerts && err == nil; from += fillBatchSize {
 		var batch []store.NewRecord
 		for i := from; i < min(from+fillBatchSize, s.alerts); i++ {
-			a := searchedAlert(i).Alert(uuid.Must(uuid.NewV7()).String(), first.Add(time.Duration(i)*step))
+			a := searchedAlert(i).Alert(uuid.NewV7().String(), first.Add(time.Duration(i)*step))
 			a.SharedSeverity = "" // so that reconciliation does not send it
 			batch = append(batch, store.NewRecord{Record: federation.Record{Alert: a}})
 		}

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
@@ -49,7 +49,7 @@ func (m *agedMesh) await(ctx context.Context, condition string, sites ...int) er
 // writeNote writes a note on the newest open alert of a site, and returns a function that waits until a site shows it.
 func (m *agedMesh) writeNote(ctx context.Context, from int) (awaitAt func(site int) error, err error) {
 	api := m.sites[from].api
-	note := ask.TimelineInput{ID: uuid.NewString(), Kind: federation.EntryNote, Text: "Still open."}
+	note := ask.TimelineInput{ID: uuid.New().String(), Kind: federation.EntryNote, Text: "Still open."}
 	open, err := api.QueryAlerts(ctx, ask.QueryRequest{Query: "status:needs_work severity:high origin:local", Limit: 1})
 	if err != nil || len(open.Items) == 0 {
 		return nil, errors.Join(errors.New("found no open alert for a note"), err)

@@ -21,8 +21,7 @@ cp ./* "$context"
 cd "$root"
 case $name in
 nats)
-	# The deployed server needs a newer Go than the project.
-	GOTOOLCHAIN=go1.27.3 GOBIN=$context go install -ldflags=-w "github.com/nats-io/nats-server/v2@v$version"
+	GOBIN=$context go install -ldflags=-w "github.com/nats-io/nats-server/v2@v$version"
 	;;
 golang)
 	cp -a "$(go env GOROOT)" "$context/go"

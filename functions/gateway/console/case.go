@@ -5,8 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
@@ -138,7 +137,7 @@ func (k *Console) newCasePage(r *http.Request) (casePage, error) {
 	p := casePage{Case: c.Case, IsOwner: c.Owner == k.Site.ID, Others: textutil.Enumerate(sites.others(readers, c.Owner),
 		"and"),
 		Handover: k.newHandover(c.Case, sites, mayWrite), Me: principal.Person().Name,
-		NoteID: uuid.NewString(), TaskID: uuid.NewString()}
+		NoteID: uuid.New().String(), TaskID: uuid.New().String()}
 	if !p.IsOwner {
 		p.OwnerName = sites.name(c.Owner)
 		p.IsOwnerRebuilt = !slices.Contains(readers, c.Owner)

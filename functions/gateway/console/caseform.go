@@ -6,8 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -100,7 +99,7 @@ func (k *Console) newCaseForm(r *http.Request, values url.Values) (caseForm, err
 		return caseForm{}, err
 	}
 	sites := k.siteBook(r)
-	f := caseForm{Case: c.Case, Name: r.PathValue("form"), EntryID: cmp.Or(values.Get("entry"), uuid.NewString())}
+	f := caseForm{Case: c.Case, Name: r.PathValue("form"), EntryID: cmp.Or(values.Get("entry"), uuid.New().String())}
 	text := func(name, label, hint string, isOptional bool) formField {
 		return formField{Name: name, Label: label, Value: values.Get(name), Hint: hint, Optional: isOptional,
 			Rows: 3, Max: federation.MaxHandOver}

@@ -5,8 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -58,7 +57,7 @@ func (k *Console) renderNewCase(w http.ResponseWriter, r *http.Request, status i
 
 // readNewCase returns the page with the values that the person has entered. At first, the alerts fill the form.
 func (k *Console) readNewCase(r *http.Request, values url.Values) (newCasePage, error) {
-	p := newCasePage{ID: cmp.Or(values.Get("case"), uuid.NewString()), Back: "/cases"}
+	p := newCasePage{ID: cmp.Or(values.Get("case"), uuid.New().String()), Back: "/cases"}
 	if values.Get("back") != "" {
 		p.Back = backPath(values.Get("back"))
 	}

@@ -10,8 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -195,7 +194,7 @@ func (c copier) addAudit(ctx context.Context, st *store.Store) error {
 	var entries []access.Entry
 	for age := c.Copies; age > 0; age-- {
 		for range 1 + c.alerts/workedEvery {
-			id := c.prefix(age) + uuid.NewString()[8:]
+			id := c.prefix(age) + uuid.New().String()[8:]
 			entries = append(entries, access.Entry{
 				ID: id, At: c.timeOf(age), Kind: access.KindSession, Who: Owner, Name: Owner, Result: http.StatusOK,
 				Action: "PATCH /api/v1/alerts/{id}", Target: "/api/v1/alerts/" + id,

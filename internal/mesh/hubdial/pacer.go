@@ -2,13 +2,11 @@ package hubdial
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -29,7 +27,6 @@ type Pacer struct {
 	peers    atomic.Int64
 	failures atomic.Int64 // connections that a hub has answered, since the last one that has lasted
 	isDue    atomic.Bool  // the last of them has had no pause yet
-	dials    atomic.Int64
 
 	isStandby bool
 	isKicked  atomic.Bool // see OnNotice
@@ -40,7 +37,6 @@ type Pacer struct {
 func (p *Pacer) Apply(ctx context.Context, opts *server.Options) error {
 	p.isStandby = opts.LeafNode.Port != 0
 	return setUnexported(&opts.LeafNode, "dialer", func(network, address string, timeout time.Duration) (net.Conn, error) {
-		p.dials.Add(1)
 		if err := backoff.Sleep(ctx, rand.N(p.nextPause()+1)); err != nil {
 			return nil, err
 		}
@@ -62,16 +58,6 @@ func (w *watched) Read(b []byte) (int, error) {
 	n, err := w.Conn.Read(b)
 	if n > 0 {
 		w.answered()
-	}
-	return n, err
-}
-
-// Write leaves it to Read to report that the hub has closed the connection. Before version 2.15.4, nats-server never
-// dials again if a write fails while it negotiates the compression.
-func (w *watched) Write(b []byte) (int, error) {
-	n, err := w.Conn.Write(b)
-	if errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET) {
-		return len(b), nil
 	}
 	return n, err
 }
@@ -118,6 +104,3 @@ func (p *Pacer) MaxPause() time.Duration {
 	}
 	return pace.Connect(p.Peers()) << min(p.failures.Load(), maxDoublings)
 }
-
-// HasDialled reports whether the server has begun to dial since the last call.
-func (p *Pacer) HasDialled() bool { return p.dials.Swap(0) > 0 }

@@ -3,8 +3,7 @@ package alertid
 
 import (
 	"crypto/sha256"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 )

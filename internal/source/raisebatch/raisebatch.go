@@ -4,10 +4,9 @@ package raisebatch
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
-
-	fastjson "github.com/go-json-experiment/json/v1"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -23,7 +22,7 @@ func Send(ctx context.Context, bus *function.Bus, requests [][]byte) ([]ask.Rais
 		return nil, err
 	}
 	result := ask.RaiseBatchResult{Items: make([]ask.RaiseResult, 0, len(requests))}
-	if err := fastjson.Unmarshal(response, &result); err != nil {
+	if err := json.Unmarshal(response, &result); err != nil {
 		return nil, fmt.Errorf("decoding the results of %d alerts: %w", len(requests), err)
 	}
 	if len(result.Items) != len(requests) {

@@ -3,8 +3,7 @@ package storetest
 import (
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -18,7 +17,7 @@ func AddResult(t testing.TB, st *store.Store, own federation.SiteID, function, a
 	if _, err := st.SaveFunction(t.Context(), f, at); err != nil {
 		t.Fatal(err)
 	}
-	c := store.Call{ID: uuid.NewString(), Function: function, AlertID: alertID,
+	c := store.Call{ID: uuid.New().String(), Function: function, AlertID: alertID,
 		Event: federation.FunctionEvent{Type: federation.EventAlertCreated, Time: at}}
 	if _, err := st.AddCalls(t.Context(), []store.Call{c}, at); err != nil {
 		t.Fatal(err)

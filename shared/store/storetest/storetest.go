@@ -10,8 +10,7 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/internal/testkit/migrated"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -46,7 +45,7 @@ func OpenAt(t testing.TB, path string) *store.Store {
 func AddFile(t testing.TB, st *store.Store, content string, at time.Time) string {
 	t.Helper()
 	hash := sha256.Sum256([]byte(content))
-	sum, id := hex.EncodeToString(hash[:]), uuid.NewString()
+	sum, id := hex.EncodeToString(hash[:]), uuid.New().String()
 	if _, err := st.StoreFilePart(t.Context(), store.FilePart{File: id, Data: []byte(content)}, at); err != nil {
 		t.Fatal(err)
 	}

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
-	"github.com/google/uuid"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/internal/kit/shortid"
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -71,7 +71,7 @@ func idsIn(v *kong.Value) (ids []*string) {
 }
 
 // IsShortID reports whether a text is the end of an ID, and not a whole one.
-func IsShortID(text string) bool { return shortid.IsEnd(text) && uuid.Validate(text) != nil }
+func IsShortID(text string) bool { return shortid.IsEnd(text) && !uuids.IsValid(text) }
 
 // Candidates returns the titles of the alerts or cases whose ID has the given end, by ID. For an alert, its ID at the
 // origin counts too.

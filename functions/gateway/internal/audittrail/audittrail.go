@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"uuid"
 
-	"github.com/google/uuid"
-
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -68,7 +68,7 @@ func Reject(ctx context.Context, attempt access.Activity, reason error, ids ...s
 		return
 	}
 	entry := t.request.Entry()
-	ids = slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return uuid.Validate(id) != nil })
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !uuids.IsValid(id) })
 	entry.ID, entry.Activity = NewID(), attempt.Of(ids...)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -133,4 +133,4 @@ func (t *Trail) Missing(status int) (entries []access.Entry) {
 }
 
 // NewID returns the ID for an entry. IDs grow with time, which keeps the writes to their index together.
-func NewID() string { return uuid.Must(uuid.NewV7()).String() } // crypto/rand returns no error
+func NewID() string { return uuid.NewV7().String() }

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/rules/people"
@@ -51,7 +51,7 @@ func (r *personRow) setCredentials(generation string, c people.Credentials) {
 // newLink replaces the credentials by a link.
 func (r *personRow) newLink(at time.Time) people.AccountLink {
 	secret := access.NewSession()
-	r.setCredentials(uuid.NewString(), people.Credentials{})
+	r.setCredentials(uuid.New().String(), people.Credentials{})
 	r.LinkHash, r.LinkExpiresAt = access.Hash(secret), sqldb.Stamp(at.Add(people.LinkLifetime))
 	return people.AccountLink{Account: r.account(), Path: people.LinkPath + "?token=" + secret}
 }
@@ -130,7 +130,7 @@ func (s Tables) AddPerson(ctx context.Context, n people.NewAccount, at time.Time
 	if err := n.Validate(); err != nil {
 		return people.AccountLink{}, err
 	}
-	row := personRow{ID: uuid.NewString(), Name: n.Name, Folded: people.Fold(n.Name), Role: n.Role}
+	row := personRow{ID: uuid.New().String(), Name: n.Name, Folded: people.Fold(n.Name), Role: n.Role}
 	return row.newLink(at), s.db.Write(ctx, "adding a person", func(ctx context.Context, tx bun.Tx) (err error) {
 		if row.IssuedIn, err = currentSuspension(ctx, tx); err != nil {
 			return err

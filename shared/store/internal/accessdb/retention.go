@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
@@ -51,7 +51,7 @@ func (s Tables) DeleteAudit(ctx context.Context, before, at time.Time, limit int
 			return err
 		}
 		_, err = sqldb.AppendAudit(ctx, tx, []access.Entry{{
-			ID: uuid.NewString(), At: at, Kind: access.KindCommand, Who: "retention", Name: "retention",
+			ID: uuid.New().String(), At: at, Kind: access.KindCommand, Who: "retention", Name: "retention",
 			Action: deleteAction, Target: headText(last), Result: 200,
 			Activity: activity.DeleteAuditRecords.Of(fmt.Sprintf("%d to %d", rows[0].Seq, last.Seq)),
 		}})

@@ -5,8 +5,8 @@ import (
 	"database/sql"
 	"errors"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/rules/people"
@@ -77,7 +77,7 @@ func (s Tables) UseLink(ctx context.Context, hash string, c people.Credentials, 
 		if err := row.openSession(ctx, tx, n); err != nil {
 			return err
 		}
-		row.setCredentials(uuid.NewString(), c)
+		row.setCredentials(uuid.New().String(), c)
 		return row.record(ctx, tx, n.At)
 	})
 }
@@ -122,7 +122,7 @@ func (s Tables) ChangeCredentials(ctx context.Context, name, address string, che
 		if err := row.openSession(ctx, tx, n); err != nil {
 			return err
 		}
-		row.setCredentials(uuid.NewString(), next)
+		row.setCredentials(uuid.New().String(), next)
 		return row.record(ctx, tx, n.At)
 	})
 }

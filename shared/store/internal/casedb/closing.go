@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/internal/rules/assignment"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
@@ -143,7 +143,7 @@ func isOfNamedSite(ctx context.Context, tx bun.IDB, own federation.SiteID, cover
 		return true, nil
 	}
 	var r closeRequest
-	if isValid := json.Unmarshal(e.Body, &r) == nil && uuid.Validate(r.Case) == nil; !isValid {
+	if isValid := json.Unmarshal(e.Body, &r) == nil && uuids.IsValid(r.Case); !isValid {
 		return false, nil
 	}
 	entries, err := CaseEntries(ctx, tx, r.Case)
@@ -207,7 +207,7 @@ func statusOfCase(ctx context.Context, tx bun.IDB, own federation.SiteID, gate f
 	maySee := isAdmitted
 	var handedOver time.Time
 	if r.Case != "" {
-		if uuid.Validate(r.Case) != nil {
+		if !uuids.IsValid(r.Case) {
 			return "", "", nil
 		}
 		entries, err := CaseEntries(ctx, tx, r.Case)

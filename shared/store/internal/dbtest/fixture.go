@@ -6,9 +6,9 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"uuid"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/uuid"
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -58,10 +58,7 @@ func After(d time.Duration) time.Time { return T0.Add(d) }
 // NewID returns a new UUID.
 func NewID(t *testing.T) string {
 	t.Helper()
-	id, err := uuid.NewV7()
-	if err != nil {
-		t.Fatal(err)
-	}
+	id := uuid.NewV7()
 	return id.String()
 }
 

@@ -3,8 +3,7 @@ package dbtest
 import (
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -19,7 +18,7 @@ func SensorRecord(t *testing.T, n federation.NewAlert, at time.Time) store.NewRe
 	if n.Severity == "" {
 		n.Severity = federation.High
 	}
-	return store.NewRecord{Record: Must(n.Record(uuid.Must(uuid.NewV7()).String(), at))(t)}
+	return store.NewRecord{Record: Must(n.Record(uuid.NewV7().String(), at))(t)}
 }
 
 // SensorSite is a site that receives one sensor record per minute.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/shared/access"
@@ -29,7 +29,7 @@ type Decision struct {
 func recordDecision(ctx context.Context, tx bun.Tx, ids []string, label federation.TLP, at time.Time) error {
 	for some := range slices.Chunk(ids, idBatch) {
 		d := Decision{IDs: some, TLP: label, Person: access.PersonOf(ctx), At: at.UTC()}
-		if err := restrictiondb.Record(ctx, tx, restrictiondb.KeyIndicators+uuid.NewString(), d, at); err != nil {
+		if err := restrictiondb.Record(ctx, tx, restrictiondb.KeyIndicators+uuid.New().String(), d, at); err != nil {
 			return err
 		}
 	}

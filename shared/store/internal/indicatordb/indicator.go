@@ -6,10 +6,11 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -50,7 +51,7 @@ type indicatorRow struct {
 
 // indicatorID returns the key of an indicator. Values are too long for an index.
 func indicatorID(site federation.SiteID, kind, value string) string {
-	return uuid.NewSHA1(uuid.Nil, []byte(string(site)+"\n"+kind+"\n"+value)).String()
+	return uuids.OfName(uuid.Nil(), []byte(string(site)+"\n"+kind+"\n"+value)).String()
 }
 
 func indicatorRowOf(i federation.Indicator) indicatorRow {

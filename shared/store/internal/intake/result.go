@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
@@ -71,7 +71,7 @@ func saveAttempts(ctx context.Context, p *sqldb.Pipe, own federation.SiteID, f *
 			continue
 		}
 		e := functionEntry(a.Call.Function)
-		e.ID, e.At, e.Who, e.Result, e.RequestID = uuid.NewString(), at, a.Call.Function, http.StatusOK, a.Call.ID
+		e.ID, e.At, e.Who, e.Result, e.RequestID = uuid.New().String(), at, a.Call.Function, http.StatusOK, a.Call.ID
 		e.Action, e.Target = "result for "+string(a.Call.Event.Type), "/api/v1/functions/"+a.Call.Function
 		e.Activity = activity.StoreResult.Of(a.Call.Function).With("alert", a.Call.AlertID)
 		if a.Call.AlertID != "" {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
@@ -164,10 +164,7 @@ func newRows(ctx context.Context, tx bun.IDB, head *Head, own federation.SiteID,
 	rows := make([]Row, len(entries))
 	for i, e := range entries {
 		if e.ID == "" {
-			id, err := uuid.NewV7()
-			if err != nil {
-				return nil, fmt.Errorf("creating the ID of an entry: %w", err)
-			}
+			id := uuid.NewV7()
 			e.ID = id.String()
 		}
 		e.Site, e.At, e.Person, e.Verified = own, at, person.Name, person.Verified

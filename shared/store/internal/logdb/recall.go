@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -14,7 +14,7 @@ import (
 // the entry has not arrived, so that it is never stored. A site can recall only entries about its own indicators.
 func Recall(ctx context.Context, tx bun.IDB, own federation.SiteID, id string, recall federation.Entry,
 	at time.Time) (federation.Entry, error) {
-	if isValid := uuid.Validate(id) == nil; !isValid {
+	if isValid := uuids.IsValid(id); !isValid {
 		return federation.Entry{}, nil
 	}
 	stored, isStored, err := Find(ctx, tx, id)

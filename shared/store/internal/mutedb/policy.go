@@ -3,11 +3,10 @@ package mutedb
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -46,10 +45,7 @@ func ReplacePolicyRules(ctx context.Context, tx bun.IDB, policy PolicyRules, at 
 		}
 	}
 	for _, n := range rules {
-		id, err := uuid.NewV7()
-		if err != nil {
-			return fmt.Errorf("creating the ID of a mute rule: %w", err)
-		}
+		id := uuid.NewV7()
 		row := newMuteRow(id.String(), n, at)
 		row.Policy, row.Person, row.Verified = policy.Number, policy.Person, policy.Verified
 		if _, err := tx.NewInsert().Model(&row).Exec(ctx); err != nil {

@@ -2,9 +2,9 @@ package outboxdb
 
 import (
 	"slices"
+	"uuid"
 
-	"github.com/google/uuid"
-
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -31,7 +31,7 @@ type Completed struct {
 
 // Alias returns [Completed.Alias] for a kind of work and a result of alertdb.FirstRecords.
 func Alias(kind, record string) string {
-	return uuid.NewSHA1(uuid.NameSpaceURL, []byte(kind+"/"+record)).String()
+	return uuids.OfName(uuids.URLs, []byte(kind+"/"+record)).String()
 }
 
 // Messages returns the messages that copy the receipt to JetStream.
@@ -41,7 +41,7 @@ func (r Receipt) Messages(own federation.SiteID) (out []Outgoing) {
 		if err != nil {
 			panic(err) // cannot fail for texts and numbers
 		}
-		out = append(out, Outgoing{Subject: subject.Receipt(own), MsgID: uuid.NewString(), Payload: payload})
+		out = append(out, Outgoing{Subject: subject.Receipt(own), MsgID: uuid.New().String(), Payload: payload})
 	}
 	return out
 }

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 	"github.com/uptrace/bun/dialect"
 
 	"github.com/auroramesh/auroramesh/internal/kit/shortid"
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/internal/rules/match"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
@@ -354,7 +354,7 @@ func (p *plan) hasID(ctx context.Context, t query.Term, ids []string) (condition
 	for _, id := range ids {
 		id = strings.ToLower(id)
 		var whole []string
-		if shortid.IsEnd(id) && uuid.Validate(id) != nil && !t.IsLiteral { // each part reads only an index
+		if shortid.IsEnd(id) && !uuids.IsValid(id) && !t.IsLiteral { // each part reads only an index
 			if err := p.tx.NewRaw(`SELECT id FROM alerts WHERE id LIKE ?0 UNION ALL
 				SELECT origin_alert_id FROM alerts WHERE origin_site IS NOT NULL AND origin_alert_id LIKE ?0 LIMIT ?1`,
 				"%"+id, federation.MaxPageLimit).Scan(ctx, &whole); err != nil {

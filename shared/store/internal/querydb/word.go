@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 	"github.com/uptrace/bun/dialect"
 
 	"github.com/auroramesh/auroramesh/internal/kit/shortid"
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
@@ -82,7 +82,7 @@ func (p *plan) hasWord(ctx context.Context, t query.Term) (condition, error) {
 		inMark: sqldb.Or(p.like("m.value", inValues(words, t.Patterns))...), matchesMark: p.matching(t.Questions),
 	}
 	if ids := slices.DeleteFunc(words, func(w string) bool {
-		return uuid.Validate(w) != nil && (len(w) != shortID || !shortid.IsEnd(w))
+		return !uuids.IsValid(w) && (len(w) != shortID || !shortid.IsEnd(w))
 	}); len(ids) > 0 {
 		c, err := p.hasID(ctx, t, ids)
 		if err != nil {

@@ -3,8 +3,8 @@ package sourcedb
 import (
 	"context"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -27,10 +27,7 @@ func addRejected(ctx context.Context, tx bun.Tx, r federation.SourceReport) erro
 	}
 	rows := make([]rejectedRow, len(r.Rejections))
 	for i, rejected := range r.Rejections {
-		id, err := uuid.NewV7()
-		if err != nil {
-			return err
-		}
+		id := uuid.NewV7()
 		rejected.Source, rejected.At = r.Name, sqldb.Stamp(rejected.At).Time
 		rows[i] = rejectedRow{ID: id.String(), Source: r.Name, At: sqldb.Stamp(rejected.At)}
 		rows[i].Body.V = rejected

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	fastjson "github.com/go-json-experiment/json/v1"
 	bundialect "github.com/uptrace/bun/dialect"
 	"github.com/uptrace/bun/schema"
 )
@@ -91,9 +90,9 @@ func (d *Document[T]) Scan(src any) error {
 	*d = Document[T]{}
 	switch src := src.(type) {
 	case []byte:
-		return fastjson.Unmarshal(src, &d.V)
+		return json.Unmarshal(src, &d.V)
 	case string:
-		return fastjson.Unmarshal([]byte(src), &d.V)
+		return json.Unmarshal([]byte(src), &d.V)
 	}
 	return fmt.Errorf("cannot scan %T into a document", src)
 }

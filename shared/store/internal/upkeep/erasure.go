@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
+	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
@@ -87,7 +87,7 @@ func aboutOf(ctx context.Context, tx bun.Tx, own federation.SiteID, n NewErasure
 // aboutMissing returns an alert that this site does not store. An ID of the form SITE/ID names a local alert of which
 // the site has no trace, because it was restored or an older version has deleted the alert.
 func aboutMissing(ctx context.Context, tx bun.Tx, own federation.SiteID, id string) (string, error) {
-	if local, ok := strings.CutPrefix(id, string(own)+"/"); ok && uuid.Validate(local) == nil {
+	if local, ok := strings.CutPrefix(id, string(own)+"/"); ok && uuids.IsValid(local) {
 		local = strings.ToLower(local)
 		return federation.AboutAlert(own, local), checkNoCopy(ctx, tx, own, local)
 	}

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
@@ -106,7 +106,7 @@ func auditAlso(ctx context.Context, tx bun.Tx, a access.Activity, ids []string) 
 	var entries []access.Entry
 	for some := range slices.Chunk(ids, idsPerRecord) {
 		e := record.Entry()
-		e.ID, e.Activity = uuid.NewString(), a.Of(some...)
+		e.ID, e.Activity = uuid.New().String(), a.Of(some...)
 		entries = append(entries, e)
 	}
 	_, err := sqldb.AppendAudit(ctx, tx, entries)

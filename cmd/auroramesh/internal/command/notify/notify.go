@@ -11,8 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
@@ -147,10 +146,7 @@ func (c *testCmd) Run(ctx context.Context, env *program.Env) error {
 		names := slices.Sorted(maps.Keys(file.Targets))
 		return badfield.Error("the target is unknown", "target", c.Target, strings.Join(names, ", "))
 	}
-	id, err := uuid.NewV7()
-	if err != nil {
-		return fmt.Errorf("creating the ID of a message: %w", err)
-	}
+	id := uuid.NewV7()
 	variables, err := sitedir.Environ()
 	if err != nil { // the name of the site is only part of the text
 		variables = sitedir.OwnVariables()
