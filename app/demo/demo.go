@@ -332,8 +332,7 @@ func (o Options) checkPorts() error {
 // reason returns the message of the failed system call, without the address.
 func reason(err error) string {
 	if op, ok := errors.AsType[*net.OpError](err); ok {
-		var sys *os.SyscallError
-		if errors.As(op.Err, &sys) {
+		if sys, ok := errors.AsType[*os.SyscallError](op.Err); ok {
 			return sys.Err.Error()
 		}
 	}
@@ -346,8 +345,8 @@ func (d *Demo) Stop(ctx context.Context) error {
 		d.stopWatching()
 	}
 	var failed []error
-	for i := len(d.Sites) - 1; i >= 0; i-- {
-		failed = append(failed, d.Sites[i].stop(ctx))
+	for _, s := range slices.Backward(d.Sites) {
+		failed = append(failed, s.stop(ctx))
 	}
 	if d.Lines != nil {
 		failed = append(failed, d.Lines.Close())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 )
 
@@ -32,9 +33,9 @@ func (c *cleanups) run(ctx context.Context) error {
 	c.all = nil
 	c.mu.Unlock()
 	var failed []error
-	for i := len(all) - 1; i >= 0; i-- {
-		if err := all[i].do(ctx); err != nil {
-			failed = append(failed, fmt.Errorf("%s: %w", all[i].name, err))
+	for _, a := range slices.Backward(all) {
+		if err := a.do(ctx); err != nil {
+			failed = append(failed, fmt.Errorf("%s: %w", a.name, err))
 		}
 	}
 	return errors.Join(failed...)

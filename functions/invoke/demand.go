@@ -20,7 +20,8 @@ import (
 
 // newCall returns a call with a random ID for something that happens now.
 func (v invoker) newCall(name string, t federation.FunctionEventType) store.Call {
-	return store.Call{ID: uuid.New().String(), Function: name, Event: federation.FunctionEvent{Type: t, Time: v.now().UTC()}}
+	return store.Call{ID: uuid.New().String(), Function: name,
+		Event: federation.FunctionEvent{Type: t, Time: v.now().UTC()}}
 }
 
 // demand queues a call that a person has asked for.

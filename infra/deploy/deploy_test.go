@@ -296,7 +296,7 @@ type probe struct {
 func documents(t *testing.T, path string) []document {
 	t.Helper()
 	var docs []document
-	for _, text := range strings.Split(read(t, path), "\n---\n") {
+	for text := range strings.SplitSeq(read(t, path), "\n---\n") {
 		var d document
 		if err := yaml.Load([]byte(text), &d); err != nil {
 			t.Fatalf("%s: %v in\n%s", path, err, text)

@@ -82,12 +82,7 @@ const AlertStatusForm = "new, triaged, investigating, escalated, resolved or fal
 
 // Valid reports whether s is one of the statuses.
 func (s AlertStatus) Valid() bool {
-	for _, known := range AlertStatuses() {
-		if s == known {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(AlertStatuses(), s)
 }
 
 // FederatedSource is the prefix of the source of every alert from a peer. The origin's site ID follows it. Local alerts

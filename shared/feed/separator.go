@@ -31,7 +31,7 @@ func findSeparator(lines []string) string {
 			followed[separator]++
 		}
 	}
-	for _, separator := range strings.Split(noteSeparators, "") {
+	for separator := range strings.SplitSeq(noteSeparators, "") {
 		isForeign := separator == "|" // to URLs and paths
 		isAfterValues := 2*followed[separator] > fixed || (isForeign && followed[separator] > 0)
 		isInAllLines := fixed == 0 && contained[separator] > 1 && 10*contained[separator] >= 9*min(all, maxSeparatorLines)

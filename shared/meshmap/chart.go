@@ -160,8 +160,8 @@ func drawCurves(b *strings.Builder, h federation.LatencyHistory, periods []Perio
 			median.WriteString(command + point(p.At, *p.MedianMs))
 			area.WriteString(command + point(p.At, max(*p.MaxMs, *p.MedianMs)))
 		}
-		for i := len(part) - 1; i >= 0; i-- {
-			area.WriteString("L" + point(part[i].At, *part[i].MedianMs))
+		for _, p := range slices.Backward(part) {
+			area.WriteString("L" + point(p.At, *p.MedianMs))
 		}
 		area.WriteString("z")
 		part = nil

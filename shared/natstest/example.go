@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"testing"
 )
 
@@ -15,8 +16,8 @@ func Example(f func(t testing.TB)) {
 	t := &exampleTB{ctx: ctx}
 	defer func() {
 		cancel()
-		for i := len(t.cleanups) - 1; i >= 0; i-- {
-			t.cleanups[i]()
+		for _, cleanUp := range slices.Backward(t.cleanups) {
+			cleanUp()
 		}
 	}()
 	f(t)

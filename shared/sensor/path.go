@@ -146,7 +146,7 @@ func parseCondition(text string) (condition, error) {
 	if c.field, err = parsePath(name); err != nil || !hasValues {
 		return c, err
 	}
-	for _, value := range strings.Split(values, "|") {
+	for value := range strings.SplitSeq(values, "|") {
 		c.values = append(c.values, strings.Split(strings.ToLower(strings.TrimSpace(value)), "*"))
 	}
 	return c, nil

@@ -253,7 +253,7 @@ func parseLEEF(fields map[string]string, text string, v version) bool {
 		}
 		return true
 	}
-	for _, attribute := range strings.Split(attributes, separator) {
+	for attribute := range strings.SplitSeq(attributes, separator) {
 		if key, value, ok := strings.Cut(attribute, "="); ok {
 			setExtension(fields, leefHeader, strings.TrimSpace(key), value, v)
 		}

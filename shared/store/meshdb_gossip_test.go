@@ -59,8 +59,6 @@ func events(t *testing.T, s *store.Store) map[string]federation.Event {
 	return all
 }
 
-func pointer[T any](v T) *T { return &v }
-
 func change(kind federation.EventKind, id, from, to string, at time.Time, age float64) store.Change {
 	c := store.Change{
 		Kind: kind, Transition: federation.Transition{ID: id, From: from, To: to, At: at, HeartbeatAgeSeconds: age},
@@ -75,7 +73,7 @@ func ownHeartbeatKeepsAgentCounts(t *testing.T, f dbtest.Fixture) {
 	s := f.Migrated(t)
 	want := federation.Site{
 		ID: dbtest.Own.ID, Name: dbtest.Own.Name, Tier: dbtest.Own.Tier, Status: federation.Online, Local: true,
-		Version: dbtest.Own.Version, Exchange: federation.ExchangeDirect, LastHeartbeatAt: pointer(dbtest.T0),
+		Version: dbtest.Own.Version, Exchange: federation.ExchangeDirect, LastHeartbeatAt: new(dbtest.T0),
 		FirstSeenAt: dbtest.T0, HeartbeatSentAt: dbtest.T0, Heartbeats: 1,
 	}
 	dbtest.Equal(t, "the first heartbeat", dbtest.Must(s.RecordOwnHeartbeat(t.Context(), dbtest.Own, dbtest.T0))(t), want)
@@ -88,7 +86,7 @@ func ownHeartbeatKeepsAgentCounts(t *testing.T, f dbtest.Fixture) {
 	renamed := dbtest.Own
 	renamed.Name, renamed.Version = "Renamed", "0.2.0"
 	want.Name, want.Version, want.LastHeartbeatAt, want.HeartbeatSentAt = "Renamed", "0.2.0",
-		pointer(dbtest.After(15*time.Second)), dbtest.After(15*time.Second)
+		new(dbtest.After(15*time.Second)), dbtest.After(15*time.Second)
 	want.Heartbeats = 2
 	dbtest.Equal(t, "the next heartbeat",
 		dbtest.Must(s.RecordOwnHeartbeat(t.Context(), renamed, dbtest.After(15*time.Second)))(t), want)
@@ -239,7 +237,7 @@ func firstGossipCreatesPeer(t *testing.T, f dbtest.Fixture) {
 		store.GossipResult{FirstSeen: true})
 	dbtest.Equal(t, "the site", dbtest.SiteNamed(t, s, "site-b"), federation.Site{
 		ID: "site-b", Name: "Peer ü", Tier: federation.Secondary, Status: federation.Online, AgentsTotal: 10, AgentsOnline: 9,
-		Version: "0.2.0", Exchange: federation.ExchangeDirect, LastHeartbeatAt: pointer(dbtest.T0), FirstSeenAt: dbtest.T0,
+		Version: "0.2.0", Exchange: federation.ExchangeDirect, LastHeartbeatAt: new(dbtest.T0), FirstSeenAt: dbtest.T0,
 		HeartbeatSentAt: sent,
 	})
 	dbtest.Equal(t, "the links", dbtest.Must(s.Links(t.Context()))(t), []federation.Link{firstLink()})

@@ -202,7 +202,8 @@ func (l *loss) chooseAlert(ctx context.Context) (string, error) {
 
 // addNote writes a note, and returns its ID.
 func (l *loss) addNote(ctx context.Context, s *servedSite, alertID string) (string, error) {
-	note := ask.TimelineInput{ID: l.expect(uuid.New().String()), Kind: federation.EntryNote, Text: "Do not reboot the host."}
+	note := ask.TimelineInput{ID: l.expect(uuid.New().String()), Kind: federation.EntryNote,
+		Text: "Do not reboot the host."}
 	if _, err := s.api.AppendTimeline(ctx, alertID, note); err != nil {
 		return "", fmt.Errorf("writing a note at %s: %w", s.id, err)
 	}
