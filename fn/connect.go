@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"regexp"
@@ -100,9 +101,26 @@ func parseCA(text string) (*x509.CertPool, error) {
 	return roots, nil
 }
 
+// client connects with the credentials of a function.
+type client struct {
+	creds credentials
+	log   *slog.Logger
+}
+
+// Connect returns a connection with the credentials of a function, and the ID of its site. Like [Serve], it waits for
+// the server until ctx ends. It calls fail if the connection later becomes useless.
+func Connect(ctx context.Context, c Config, fail func(error)) (_ *nats.Conn, site string, _ error) {
+	creds, err := c.credentials()
+	if err != nil {
+		return nil, "", err
+	}
+	nc, err := client{creds: creds, log: c.log(creds.Name)}.connect(ctx, fail)
+	return nc, creds.Site, err
+}
+
 // followAuthority handles the error of an attempt to reconnect. If the server has another authority, it reads ca from
 // the credentials file again. It returns an error if further attempts are useless.
-func (r *replica) followAuthority(failed error, ca *atomic.Pointer[string]) error {
+func (r client) followAuthority(failed error, ca *atomic.Pointer[string]) error {
 	if _, ok := errors.AsType[x509.HostnameError](failed); ok {
 		return r.explain(failed)
 	}
@@ -119,7 +137,7 @@ func (r *replica) followAuthority(failed error, ca *atomic.Pointer[string]) erro
 }
 
 // connect waits for the NATS server until ctx ends. It calls fail if the connection later becomes useless.
-func (r *replica) connect(ctx context.Context, fail func(error)) (*nats.Conn, error) {
+func (r client) connect(ctx context.Context, fail func(error)) (*nats.Conn, error) {
 	var ca atomic.Pointer[string]
 	var conn atomic.Pointer[nats.Conn]
 	ca.Store(&r.creds.CA)
@@ -175,10 +193,10 @@ func isUnreachable(err error) bool {
 var userInfo = regexp.MustCompile(`[^/,]*@`)
 
 // address returns the URL without a password.
-func (r *replica) address() string { return userInfo.ReplaceAllString(r.creds.URL, "") }
+func (r client) address() string { return userInfo.ReplaceAllString(r.creds.URL, "") }
 
 // explain adds the next step to an error of the connection.
-func (r *replica) explain(err error) error {
+func (r client) explain(err error) error {
 	_, isCertificate := errors.AsType[*tls.CertificateVerificationError](err)
 	_, isOtherAuthority := errors.AsType[x509.UnknownAuthorityError](err)
 	isRejected := errors.Is(err, nats.ErrAuthorization) || errors.Is(err, nats.ErrAuthRevoked)

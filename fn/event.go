@@ -45,6 +45,16 @@ type Alert struct {
 	RawLog          string    `json:"raw_log"`
 	Occurrences     int       `json:"occurrences"`
 	CreatedAt       time.Time `json:"created_at"`
+	// Origin is nil for an alert of this site. For that of a peer, Source is federation:SITE.
+	Origin *Origin `json:"origin,omitempty"`
+}
+
+// Origin says where the alert of a peer was raised.
+type Origin struct {
+	SiteID   string `json:"site_id"`
+	SiteName string `json:"site_name"`
+	AlertID  string `json:"alert_id"` // at the origin
+	Source   string `json:"source"`   // the sensor
 }
 
 // IOC is a value in an alert. Its type is, for example, ip, domain, url or hash_sha256.

@@ -47,17 +47,33 @@ type Config struct {
 	URL string
 	// Description is shown by `nats micro info`.
 	Description string
+	// Version is shown by `nats micro ls`, and stored with each result. The default is [VersionOf] the running program.
+	Version string
 	// Log defaults to a logger that writes text to standard error.
 	Log *slog.Logger
+	// Ready is closed when the replica has begun to accept events. It may be nil.
+	Ready chan<- struct{}
 }
 
 // Main serves events until the process gets SIGINT or SIGTERM. After an error, it exits with the code 1.
 //
 // It reads its [Config] from the flags -creds, -name, -site and -url. Their defaults are the variables
 // AURORAMESH_FUNCTION_CREDS, AURORAMESH_FUNCTION_NAME, AURORAMESH_FUNCTION_SITE and AURORAMESH_FUNCTION_URL. If the
-// program has already called [flag.Parse], only the variables apply.
+// program has already called [flag.Parse], only the variables apply. AURORAMESH_FUNCTION_VERSION sets the version.
+//
+// In a release, and under `auroramesh functions run` and `try`, Main reads the events from standard input instead. An
+// error then ends the process, and at the time limit the process is killed.
 func Main(h Handler) {
-	var c Config
+	if os.Getenv(RunnerVariable) != "" {
+		results := os.Stdout
+		os.Stdout = os.Stderr // a text that the handler prints is no result
+		if err := serveLines(context.Background(), os.Stdin, results, h); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(exitCode(err))
+		}
+		return
+	}
+	c := Config{Version: os.Getenv("AURORAMESH_FUNCTION_VERSION")}
 	for _, s := range []struct {
 		value                *string
 		flag, variable, help string
@@ -87,7 +103,12 @@ func Main(h Handler) {
 // returns nil. It waits for a NATS server that does not answer, without a limit. It returns an error if the
 // configuration is not valid, or if the server rejects the credentials.
 func Serve(ctx context.Context, c Config, h Handler) error {
-	return ServeJSON(ctx, c, func(ctx context.Context, event []byte) ([]byte, error) {
+	return ServeJSON(ctx, c, h.onJSON())
+}
+
+// onJSON returns a handler that decodes the event and encodes the result.
+func (h Handler) onJSON() func(ctx context.Context, event []byte) ([]byte, error) {
+	return func(ctx context.Context, event []byte) ([]byte, error) {
 		e := Event{JSON: event}
 		if err := json.Unmarshal(event, &e); err != nil {
 			return nil, &Error{codeBadEvent, "the request is not an event: " + err.Error()}
@@ -97,7 +118,7 @@ func Serve(ctx context.Context, c Config, h Handler) error {
 			return nil, err
 		}
 		return json.Marshal(r)
-	})
+	}
 }
 
 // ServeJSON is like [Serve] for a handler that decodes the event and encodes the result itself.
@@ -106,9 +127,17 @@ func ServeJSON(ctx context.Context, c Config, h func(ctx context.Context, event 
 	if err != nil {
 		return err
 	}
+	version, err := c.version()
+	if err != nil {
+		return err
+	}
+	return newReplica(creds, c.Description, version, h, c.log(creds.Name)).run(ctx, c.Ready)
+}
+
+func (c Config) log(function string) *slog.Logger {
 	log := c.Log
 	if log == nil {
 		log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	}
-	return newReplica(creds, c.Description, h, log.With("function", creds.Name)).run(ctx)
+	return log.With("function", function)
 }

@@ -297,3 +297,24 @@ func BenchmarkCall(b *testing.B) {
 		}
 	})
 }
+
+func TestDiscoveryAndReplyNameVersion(t *testing.T) {
+	for version, want := range map[string]string{"1.4.0": "1.4.0", "3f2a9c1d07be": "0.0.0+3f2a9c1d07be"} {
+		s := startServer(t, &server.Options{Port: -1})
+		ready := make(chan struct{})
+		serve(t, fn.Config{URL: s.ClientURL(), Version: version, Ready: ready}, echo)
+		<-ready
+		nc, err := nats.Connect(s.ClientURL())
+		check(t, err)
+		t.Cleanup(nc.Close)
+		reply, err := nc.Request("$SRV.PING.owner", nil, natstest.Limit)
+		check(t, err)
+		var ping micro.Ping
+		check(t, json.Unmarshal(reply.Data, &ping))
+		reply, err = nc.Request(subject, []byte("{}"), natstest.Limit)
+		check(t, err)
+		if got := reply.Header.Get(fn.VersionHeader); ping.Version != want || got != version {
+			t.Errorf("version %s is listed as %s, and replies as %s", version, ping.Version, got)
+		}
+	}
+}

@@ -44,9 +44,8 @@ const (
 // concurrent calls. A built-in function adds them in a second answer, but the NATS user of an own function may answer a
 // request only once. See docs/adr/0028-functions-are-micro-services.md.
 type replica struct {
-	creds    credentials
+	client
 	handler  func(context.Context, []byte) ([]byte, error)
-	log      *slog.Logger
 	info     micro.Info
 	started  time.Time
 	calls    sync.WaitGroup // requests without a reply
@@ -57,13 +56,14 @@ type replica struct {
 	stopping bool
 }
 
-func newReplica(c credentials, description string, h func(context.Context, []byte) ([]byte, error),
+func newReplica(c credentials, description, version string, h func(context.Context, []byte) ([]byte, error),
 	log *slog.Logger) *replica {
 	e := micro.EndpointInfo{
 		Name: "event", Subject: "aurora.site." + c.Site + ".fn." + c.Name, QueueGroup: micro.DefaultQueueGroup,
 	}
 	id := micro.ServiceIdentity{
-		Name: c.Name, ID: rand.Text(), Version: "1.0.0", Metadata: map[string]string{"site": c.Site},
+		Name: c.Name, ID: rand.Text(), Version: semantic(version),
+		Metadata: map[string]string{"site": c.Site, VersionKey: version},
 	}
 	if host, err := os.Hostname(); err == nil {
 		id.Metadata["machine"] = cmp.Or(os.Getenv("FEDERATION_MACHINE"), host)
@@ -78,7 +78,7 @@ func newReplica(c credentials, description string, h func(context.Context, []byt
 }
 
 // run serves requests until ctx ends or the connection fails for good.
-func (r *replica) run(ctx context.Context) error {
+func (r *replica) run(ctx context.Context, ready chan<- struct{}) error {
 	// The calls outlive ctx, so that they can finish.
 	calls, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer abort(nil)
@@ -102,7 +102,10 @@ func (r *replica) run(ctx context.Context) error {
 	if err := nc.LastError(); errors.Is(err, nats.ErrPermissionViolation) {
 		return fmt.Errorf("the credentials are not for the function %s at %s: %w", r.creds.Name, r.creds.Site, err)
 	}
-	r.log.Info("waiting for events", "site", r.creds.Site, "url", r.address())
+	r.log.Info("waiting for events", "site", r.creds.Site, "version", r.info.Metadata[VersionKey], "url", r.address())
+	if ready != nil {
+		close(ready)
+	}
 
 	select {
 	case <-calls.Done():
@@ -164,7 +167,7 @@ func (r *replica) answer(ctx context.Context, m *nats.Msg) {
 	if err == nil && len(result) > maxResultBytes {
 		err = &Error{codeTooLarge, fmt.Sprintf("the result has %d bytes, allowed are %d", len(result), maxResultBytes)}
 	}
-	reply, failure := &nats.Msg{Data: result}, ""
+	reply, failure := &nats.Msg{Data: result, Header: nats.Header{VersionHeader: {r.info.Metadata[VersionKey]}}}, ""
 	if err != nil {
 		code, text := describe(err)
 		reply = &nats.Msg{Header: nats.Header{micro.ErrorHeader: {text}, micro.ErrorCodeHeader: {code}}}

@@ -42,6 +42,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/hubs"
 	"github.com/auroramesh/auroramesh/functions/indicators"
 	"github.com/auroramesh/auroramesh/functions/internal/problemlist"
+	"github.com/auroramesh/auroramesh/functions/internal/releases"
 	"github.com/auroramesh/auroramesh/functions/invoke"
 	"github.com/auroramesh/auroramesh/functions/ledger"
 	"github.com/auroramesh/auroramesh/functions/linkprobe"
@@ -176,7 +177,10 @@ func init() { // the gateway entry refers to list, which would be an initializat
 		}},
 		{Name: "policy", Signs: true, New: func(e Env, b *function.Bus) function.Function {
 			c := policy.Config{Gate: e.Settings.Gate(), ReportNotShared: e.Settings.ReportNotShared}
-			return policy.New(c, e.Store, b, e.Registerer, e.Log, e.Now)
+			f := policy.New(c, e.Store, b, e.Registerer, e.Log, e.Now)
+			r := releases.Config{Auth: sharedaccess.Mode(e.Settings.HTTPAuth), HasPeers: e.Settings.Enabled}
+			f.Triggers = append(f.Triggers, releases.Triggers(r, e.Store, b, e.Log, e.Now)...)
+			return f
 		}},
 		{Name: "indicators", New: func(e Env, b *function.Bus) function.Function {
 			c := indicators.Config{

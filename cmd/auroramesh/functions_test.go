@@ -11,6 +11,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/demofile"
+	"github.com/auroramesh/auroramesh/fn"
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -135,7 +136,19 @@ func TestGoExampleMarksPrivateAddresses(t *testing.T) {
 	if r := s.awaitResult(s.raiseBeacon("web-01")); len(r.Verdicts) != 1 || r.Verdicts[0].Value != "10.1.2.3" {
 		t.Errorf("got %+v", r)
 	}
+	version, err := fn.VersionOf(program)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.awaitListed(version)
 	sitetest.Stop(t, replica)
+
+	s.functions(0, `"value": "10.1.2.3"`, "try", "private", "--", program)
+	s.startReplica("private", "auroramesh", "functions", "run", "private", "--keep", "--program-version", "2.0.0", "--", program)
+	if r := s.awaitResult(s.raiseBeacon("web-02")); len(r.Verdicts) != 1 || r.Version != "2.0.0" {
+		t.Errorf("under the runner, got %+v", r)
+	}
+	s.functions(1, "HTTP_AUTH=none", "add", "private", "--on", "alert", "--from", "site-a")
 }
 
 func TestMicroExampleCountsIOCs(t *testing.T) {
@@ -192,6 +205,17 @@ func TestBrokenProgramsCauseDeadLetters(t *testing.T) {
 			s.awaitListed(p.want)
 		}
 	}
+	var out strings.Builder
+	execute([]string{"problems", "--api-base", s.url}, strings.NewReader(""), &out, &out)
+	if text := out.String(); !strings.Contains(text, "crash has failed") || strings.Contains(text, "no such host") {
+		t.Errorf("want a problem without the error, which can contain a secret:\n%s", text)
+	}
+	retry := []string{"deadletters", "retry", "--function", "crash", "--api-base", s.url}
+	if code := execute(retry, strings.NewReader(""), &out, &out); code != 0 {
+		t.Errorf("the retry ends with %d:\n%s", code, &out)
+	}
+	s.awaitFunction("crash", "crash is called again", func(f federation.FunctionStatus) bool { return f.Calls == 2 })
+	s.awaitFunction("garbage", "garbage is not", func(f federation.FunctionStatus) bool { return f.Calls == 1 })
 }
 
 // useEmptyHome hides the demo and the site of the user from the commands.

@@ -137,19 +137,21 @@ func TestDocumentedCommandsRunSitesInContainers(t *testing.T) {
 	})
 }
 
-// ownFunction runs examples/deploy/compose.yaml next to site-a. Its image has echo in place of Python.
+// ownFunction runs examples/deploy/compose.yaml next to site-a. Its image has only a shell in place of Python.
 func (s *stack) ownFunction(t *testing.T, a site) {
 	const own = project + "-owner"
 	s.documented(t, "Add an own function")
 	base := regexp.MustCompile(`nats:\S+-alpine`).FindString(s.read(t, "compose.yaml"))
 	s.write(t, "examples/deploy/Dockerfile", "FROM "+base+"\nCOPY --from=auroramesh:"+project+" /auroramesh /\nUSER 65532\n"+
-		`ENTRYPOINT ["/auroramesh", "functions", "run", "owner", "--", "echo", "{\"fields\":{\"team\":\"finance\"}}"]`+"\n")
-	s.write(t, "examples/deploy/compose.yaml", strings.NewReplacer("owner:dev", own, "auroramesh_site-a", project+"_site-a").
+		`ENTRYPOINT ["/auroramesh", "functions", "run"]`+"\n")
+	s.write(t, "examples/deploy/compose.yaml", strings.NewReplacer("runner:dev", own, "auroramesh_site-a", project+"_site-a").
 		Replace(s.read(t, "examples/deploy/compose.yaml")))
 	const compose = "cd examples/deploy; docker compose --project-name " + own
 	s.run(t, "docker build --quiet --tag "+own+" examples/deploy; install -m 644 sites/site-a/functions/owner.json examples/deploy")
 	defer s.run(t, compose+" down --timeout 1; docker image rm "+own)
 	s.run(t, compose+" up --detach")
+	s.run(t, `mkdir owner; printf '#!/bin/sh\necho {}\n' >owner/run
+auroramesh functions release owner owner --to site-a --dir sites/site-a --api-key-file sites/site-a.api-key`)
 	a.raise(t, "for an own function")
 	plaintest.Eventually(t, "two replicas run, and one has answered", func() bool {
 		all, err := a.client.Functions(t.Context())

@@ -138,6 +138,7 @@ type view struct {
 	cases      map[string]ask.CaseDocument // by ID
 	blocked    []string
 	policy     string
+	release    *federation.FollowedRelease
 	problems   []federation.SiteProblem
 	texts      map[string]string // by the text of a step, one place that has it
 }
@@ -200,6 +201,10 @@ func (r *run) view(site *historySite) *view {
 	var policy ask.PolicyOverview
 	if r.mustGet(site, "/api/v1/policy", &policy); policy.Policy != nil {
 		v.policy = policy.Policy.Rules.Name
+	}
+	var review ask.ReleaseReview
+	if r.releaseLine(site.id).consent != "" && r.get(site, "/api/v1/functions/"+releasedFunction+"/approval", &review) {
+		v.release = &review.Release
 	}
 	var problems federation.SiteProblems
 	r.mustGet(site, "/api/v1/problems", &problems)

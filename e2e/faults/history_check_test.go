@@ -133,6 +133,7 @@ func (r *run) judge(dead string) *judge {
 		j.judgeValue(name, facts)
 	}
 	j.judgePolicy()
+	j.judgeReleases()
 	return j
 }
 
@@ -154,6 +155,7 @@ func (r *run) judgeThoroughly(j *judge) *judge {
 	if j.judgeLeaks(); j.dead != "" {
 		return j
 	}
+	r.judgeReleasedFiles(j)
 	for _, site := range r.workingSites() { // a message that stays becomes a problem only after the check
 		var metrics []byte
 		if r.mustGet(site, "/metrics", &metrics); !emptyOutbox.Match(metrics) {
@@ -237,6 +239,7 @@ func (j *judge) judgeProblems() {
 		for _, p := range v.problems {
 			// high-availability.md: some gates and policies end relay mode, which the sites then report.
 			isChosen := p.Kind == "setup" && j.isRelayed && len(j.rules) > 0
+			isChosen = isChosen || strings.HasPrefix(p.Title, "The own function "+releasedFunction) // it has no runner
 			if namesDead = namesDead || (strings.Contains(p.Title, j.dead) && !isChosen); j.dead == "" && !isChosen {
 				j.findf(silent, "%s names %s: %s. %s", site, p.Kind, p.Title, p.Detail)
 			}

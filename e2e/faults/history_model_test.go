@@ -126,7 +126,8 @@ type model struct {
 	isLabExcluded bool
 	mayKnow       map[string]siteSet // by text
 	restored      restoration
-	lostFiles     map[string]bool // by SHA-256, the files that a restore may have lost
+	lostFiles     map[string]bool         // by SHA-256, the files that a restore may have lost
+	releases      map[string]*releaseLine // by site
 
 	mu             sync.Mutex
 	functionSights map[[2]string][]sight // by site and ID at the origin
@@ -136,6 +137,7 @@ func newModel() *model {
 	return &model{
 		cases: map[string]*knownCase{}, values: map[string][]*fact{}, gates: map[gateOf]string{}, mutedUpTo: map[string]int{},
 		mayKnow: map[string]siteSet{}, lostFiles: map[string]bool{}, functionSights: map[[2]string][]sight{},
+		releases: map[string]*releaseLine{},
 	}
 }
 

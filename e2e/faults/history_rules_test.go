@@ -123,13 +123,14 @@ func (r *run) unmute(s step) bool {
 // historyFunction is the name of an own function that adds a note to each new alert, and closes one on demand.
 const historyFunction = "triage"
 
+func (r *run) withClockOfSites(o *nats.Options) error {
+	o.TLSConfig.Time = r.now
+	return nil
+}
+
 // serveFunction answers the calls of the own function until the test ends, also after restarts of the site.
 func (r *run) serveFunction(s *historySite) {
-	withClockOfSites := func(o *nats.Options) error {
-		o.TLSConfig.Time = r.now
-		return nil
-	}
-	nc, err := s.connect(nats.MaxReconnects(-1), nats.ReconnectWait(250*time.Millisecond), withClockOfSites)
+	nc, err := s.connect(nats.MaxReconnects(-1), nats.ReconnectWait(250*time.Millisecond), r.withClockOfSites)
 	r.fatal(err)
 	r.t.Cleanup(nc.Close)
 	handler := micro.HandlerFunc(func(msg micro.Request) {

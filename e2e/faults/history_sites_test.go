@@ -295,6 +295,7 @@ func (r *run) restore(s step) bool {
 	r.kill(s)
 	r.release(site)
 	r.wentBack(restoration{site: s.site, backupAt: site.backupAt, isWiped: s.is("wipe")}, r.views())
+	r.restoredReleases(s.site, s.is("wipe"))
 	if s.is("wipe") {
 		r.fatal(os.RemoveAll(site.Dir))
 		r.giveDatabase(site)

@@ -122,6 +122,11 @@ func init() {
 		work("no-function", "site", 1, (*run).removeFunction, "DELETE /api/v1/functions/{name}"),
 		work("call", "site alert", 4, (*run).callFunction, "POST /api/v1/functions/{name}/calls"),
 		work("replay", "site alert", 1, (*run).callFunction, "POST /api/v1/functions/{name}/replay"),
+		work("consent", "site auto|auto|ask", 2, (*run).consent), // to the releases of the primary
+		work("release", "peer +program", 4, (*run).decideRelease, postFile, "POST /api/v1/functions/{name}/releases"),
+		work("rollback", "peer", 2, (*run).decideRelease, "POST /api/v1/functions/{name}/rollback"),
+		work("recall", "peer", 1, (*run).decideRelease, "POST /api/v1/functions/{name}/withdraw"),
+		work("approve", "site", 2, (*run).approve, "POST /api/v1/functions/{name}/approval"),
 
 		work("wait", "1s|1s|2s|8s", 4, (*run).wait),
 		work("backup", "site", 6, (*run).backUp),
@@ -165,6 +170,7 @@ var noSteps = map[string][]string{
 		"POST /alerts/{id}/edit", "POST /cases", "POST /cases/{id}", "POST /cases/{id}/{form}", "POST /erasures",
 		"POST /functions/calls", "POST /indicators", "POST /indicators/restore", "POST /indicators/withdraw", "POST /mutes",
 		"POST /mutes/delete", "POST /policy", "POST /settings/sharing/{peer}/{direction}",
+		"POST /functions/{name}/approval",
 	},
 	"the step hec uses the same handler under another path": {
 		"POST /services/collector", "POST /services/collector/1.0", "POST /services/collector/event/1.0",

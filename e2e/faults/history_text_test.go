@@ -33,7 +33,7 @@ type step struct {
 }
 
 // markedText matches the texts of steps.
-var markedText = regexp.MustCompile(`\b(alert|ioc|log|host|title|note|owner|reason|file|case|value|policy)[0-9]+\b`)
+var markedText = regexp.MustCompile(`\b(alert|ioc|log|host|title|note|owner|reason|file|case|value|policy|program)[0-9]+\b`)
 
 // choices has the words that a parameter allows. The generator draws a word more often if it is repeated.
 var choices = map[string][]string{

@@ -134,7 +134,7 @@ func boot(t *testing.T, network, site string) machine {
 	t.Helper()
 	skipUnlessWanted(t)
 	run(t, "sh", filepath.Join(root, "e2e/compose/images/debian.sh"), image,
-		"systemd", "systemd-sysv", "curl", "suricata", "sudo", "iputils-ping")
+		"systemd", "systemd-sysv", "curl", "suricata", "sudo", "iputils-ping", "python3")
 	args := []string{"run", "--detach", "--network=" + network, "--hostname=machine", "--add-host=machine:127.0.0.1",
 		"--cgroupns=private", "--cap-add=SYS_ADMIN", "--security-opt=seccomp=unconfined", "--tmpfs=/run",
 		"--tmpfs=/run/lock", "--tmpfs=/tmp:exec", "--env=container=docker"}

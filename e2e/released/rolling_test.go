@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -46,6 +47,9 @@ func TestRollingUpgradeOfWorkingMeshLosesAndDoublesNothing(t *testing.T) {
 		w.waitForRounds(t, slices.Delete(slices.Clone(sites), i, i+1)) // the stopped site misses this work
 		sites[i] = serveSite(t, current, s)
 		w.waitForProgress(t, sites)
+		if i == 0 {
+			sites[0].cannotReleaseTo(t, primary)
+		}
 	}
 	w.stop()
 
@@ -242,4 +246,20 @@ func (w *work) factsAt(t *testing.T, s *site) map[string]int {
 		facts["indicator "+i.Value]++
 	}
 	return facts
+}
+
+// cannotReleaseTo checks that a release for a site with the newest released version is rejected, and changes nothing.
+func (s *site) cannotReleaseTo(t *testing.T, old *site) {
+	t.Helper()
+	file := s.upload(t, federation.ReleaseProgram, "#!/bin/sh\n")
+	_, err := s.api.ReleaseFunction(t.Context(), ask.NewRelease{
+		Name: "triage", To: []federation.SiteID{federation.SiteID(s.id), federation.SiteID(old.id)},
+		Files: []federation.PolicyFile{{Path: file.Name, SHA256: file.SHA256, Size: file.Size}},
+	})
+	if err == nil || !strings.Contains(err.Error(), "take no releases: upgrade "+old.id) {
+		t.Errorf("a release for %s returns %v", old.id, err)
+	}
+	if sites, err := s.api.ReleaseStatus(t.Context(), "triage"); err == nil {
+		t.Errorf("the rejected release was published: %+v", sites)
+	}
 }

@@ -1,4 +1,4 @@
-# Two replicas of the function owner, in the namespace of site-a:
+# Two runners for the releases of the function owner, in the namespace of site-a:
 #
 #   kubectl -n site-a create secret generic function-owner --from-file=owner.json
 #   kubectl -n site-a apply -f kubernetes.yaml
@@ -22,7 +22,8 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: owner
-          image: owner:dev # see Dockerfile
+          image: runner:dev # see Dockerfile
+          args: [owner]
           env:
             - {name: AURORAMESH_FUNCTION_CREDS, value: /credentials/owner.json}
             - {name: AURORAMESH_FUNCTION_URL, value: "tls://nats.site-a:4222"}
@@ -35,7 +36,10 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: credentials, mountPath: /credentials, readOnly: true}
+            - {name: releases, mountPath: /tmp}
       volumes:
+        - name: releases
+          emptyDir: {sizeLimit: 256Mi}
         - name: credentials
           secret: {secretName: function-owner, defaultMode: 0440}
 ---

@@ -105,11 +105,16 @@ var routeActivities = map[string]access.Activity{
 	"POST /api/v1/notifications/targets/{name}/test": activity.TestTarget,
 	"POST /settings/notifications/{name}/test":       activity.TestTarget,
 
-	"PUT /api/v1/functions/{name}":         activity.SaveFunction,
-	"DELETE /api/v1/functions/{name}":      activity.RemoveFunction,
-	"POST /api/v1/functions/{name}/replay": activity.ReplayFunction,
-	"POST /api/v1/functions/{name}/calls":  activity.CallFunction,
-	"POST /functions/calls":                activity.CallFunction,
+	"PUT /api/v1/functions/{name}":           activity.SaveFunction,
+	"DELETE /api/v1/functions/{name}":        activity.RemoveFunction,
+	"POST /api/v1/functions/{name}/replay":   activity.ReplayFunction,
+	"POST /api/v1/functions/{name}/calls":    activity.CallFunction,
+	"POST /api/v1/functions/{name}/releases": activity.ReleaseFunction,
+	"POST /api/v1/functions/{name}/rollback": activity.RollBackFunction,
+	"POST /api/v1/functions/{name}/withdraw": activity.WithdrawFunction,
+	"POST /api/v1/functions/{name}/approval": activity.ApproveRelease,
+	"POST /functions/{name}/approval":        activity.ApproveRelease,
+	"POST /functions/calls":                  activity.CallFunction,
 }
 
 // polledExports contains the exports that programs request again and again; see [gateway.auditedHourly].

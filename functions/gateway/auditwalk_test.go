@@ -14,6 +14,8 @@ import (
 	"github.com/auroramesh/auroramesh/functions/internal/queueview"
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/federation"
+	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/store"
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
@@ -232,6 +234,27 @@ func (w *auditWalk) functions() {
 	w.step("POST /functions/calls", "name=lookup&id=$A", "call function lookup: alert=$A")
 	w.step("POST /api/v1/functions/lookup/replay", `{"query":"classified"}`, "replay function lookup")
 	w.step("DELETE /api/v1/functions/lookup", "", "remove function lookup")
+	w.releases()
+}
+
+func (w *auditWalk) releases() {
+	const path = "/api/v1/functions/lookup"
+	w.step("PUT "+path, `{"on":["demand"],"from":"site-a"}`, "save function lookup: on=demand; from=site-a")
+	for _, c := range []struct{ file, version, approval, body string }{
+		{"$ONE", "$FIRST", "POST " + path + "/approval", `{"digest":"$FIRST"}`},
+		{"$TWO", "$SECOND", "POST /functions/lookup/approval", "digest=$SECOND"},
+	} {
+		files := []federation.PolicyFile{{Path: "run", SHA256: w.ids[c.file[1:]]}}
+		w.ids[c.version[1:]] = federation.Release{Files: files}.Version()
+		w.step("POST "+path+"/releases", `{"to":["site-a"],"files":[{"path":"run","sha256":"`+c.file+`","size":10}]}`,
+			"release function lookup: version="+c.version+"; to=site-a")
+		natstest.Eventually(w.t, "the release waits", func() bool {
+			return strings.Contains(string(w.do(w.t, "GET", path+"/releases", "", "Cookie", w.session).body), `"waiting"`)
+		})
+		w.step(c.approval, c.body, "approve release of function lookup: version="+c.version)
+	}
+	w.step("POST "+path+"/rollback", "{}", "roll back function lookup: version=$FIRST; to=site-a")
+	w.step("POST "+path+"/withdraw", "{}", "withdraw function lookup: to=site-a")
 }
 
 // sites also covers changes that their functions reject: the site has no authority, peer, source, target or dead letter.

@@ -88,6 +88,9 @@ func TestOpenAPIContainsExactlyExpectedRoutes(t *testing.T) {
 		"PUT /api/v1/problems/{id}/known", "DELETE /api/v1/problems/{id}/known",
 		"GET /api/v1/functions", "GET /api/v1/functions/{name}", "PUT /api/v1/functions/{name}",
 		"DELETE /api/v1/functions/{name}", "POST /api/v1/functions/{name}/replay", "POST /api/v1/functions/{name}/calls",
+		"GET /api/v1/functions/{name}/releases", "POST /api/v1/functions/{name}/releases",
+		"POST /api/v1/functions/{name}/rollback", "POST /api/v1/functions/{name}/withdraw",
+		"GET /api/v1/functions/{name}/approval", "POST /api/v1/functions/{name}/approval",
 		"GET /api/v1/functions/{name}/calls/{id}", "GET /api/v1/functions/{name}/event", "GET /api/v1/alerts/{id}/results",
 		"POST /services/collector/event", "POST /services/collector/raw", "GET /services/collector/health",
 		"GET /api/v1/sources", "GET /api/v1/sources/rejected",
@@ -231,6 +234,10 @@ func TestOpenAPIExamplesAreAccepted(t *testing.T) {
 	answers(t, s, problems.Mark, func(m problems.Marking) (problems.Problem, error) {
 		return problems.Problem{ID: m.ID}, m.Mark.Validate()
 	})
+	answers(t, s, ask.ReleaseFunction, func(ask.NewRelease) (o ask.ReleaseOverview, _ error) { return o, nil })
+	answers(t, s, ask.RollBackFunction, func(ask.ReleaseTarget) (o ask.ReleaseOverview, _ error) { return o, nil })
+	answers(t, s, ask.WithdrawFunction, func(ask.ReleaseTarget) (o ask.ReleaseOverview, _ error) { return o, nil })
+	answers(t, s, ask.ApproveRelease, func(ask.ReleaseApproval) (r federation.FollowedRelease, _ error) { return r, nil })
 	examples := 0
 	for path, item := range at(t, document(t, s), "paths").(object) {
 		for method, op := range item.(object) {

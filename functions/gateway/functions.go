@@ -7,6 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
+	"github.com/auroramesh/auroramesh/internal/rules/release"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -75,6 +76,9 @@ func (g *gateway) registerFunctions(api huma.API) {
 			if err := completeRequest(in.params, &d.Name, &d); err != nil {
 				return nil, err
 			}
+			if err := release.CheckConsent(g.Auth); err != nil && d.From != "" {
+				return nil, err
+			}
 			return reply(call(ctx, g, ask.SaveFunction, d))
 		}, map[string]*huma.Example{
 			"owner": {Summary: "Run for each new alert of medium or higher severity", Value: map[string]any{
@@ -93,6 +97,8 @@ func (g *gateway) registerFunctions(api huma.API) {
 
 	g.registerFunctionCalls(api)
 	g.registerFunctionEvents(api)
+	g.registerPublisher(api)
+	g.registerApproval(api)
 }
 
 func (g *gateway) registerFunctionCalls(api huma.API) {

@@ -245,7 +245,7 @@ var withoutObject = []string{
 // reads calls each route that changes nothing.
 func (w growthWalk) reads() {
 	type identified struct{ ID string }
-	w.step("PUT /api/v1/functions/lookup", `{"on":["demand"]}`)
+	w.step("PUT /api/v1/functions/lookup", `{"on":["demand"],"from":"site-a"}`)
 	w.ids["CALL"] = decode[identified](w.t, w.step("POST /api/v1/functions/lookup/calls", `{"alert_id":"$A"}`)).ID
 	w.ids["ERASURE"] = decode[identified](w.t, w.step("POST /api/v1/erasures", `{"target":"entry","id":"$NOTE","reason":"a test"}`)).ID
 	w.ids["OBJECT"] = decode[struct{ Objects []identified }](w.t, w.step("GET /taxii2/mesh/collections/$T/manifest/", "")).Objects[0].ID

@@ -87,7 +87,7 @@ func policyDocs() map[string]schemaDocs {
 			"sensor_files": doc("Files for the sensors of each site"),
 		},
 		"PolicyFile": {
-			"path":   doc("Path in the directory of the policy", length(1, federation.MaxPolicyPath)),
+			"path":   doc("Path in the directory of the policy or release", length(1, federation.MaxPolicyPath)),
 			"sha256": sha256Doc(), "size": doc("Size in bytes", upTo(federation.MaxFile)),
 		},
 		"PolicyFiles": {

@@ -146,6 +146,12 @@ var routeRules = map[string]routeRule{
 	"POST /api/v1/functions/{name}/replay":    changes(access.Admin),
 	"POST /api/v1/functions/{name}/calls":     {scope: access.AlertsWrite, audited: true, status: http.StatusAccepted},
 	"GET /api/v1/functions/{name}/calls/{id}": reads(access.AlertsRead),
+	"GET /api/v1/functions/{name}/releases":   reads(access.SitesRead),
+	"POST /api/v1/functions/{name}/releases":  changes(access.Admin),
+	"POST /api/v1/functions/{name}/rollback":  changes(access.Admin),
+	"POST /api/v1/functions/{name}/withdraw":  changes(access.Admin),
+	"GET /api/v1/functions/{name}/approval":   reads(access.Admin),
+	"POST /api/v1/functions/{name}/approval":  changes(access.Admin),
 	"GET /api/v1/functions/{name}/event":      reads(access.AlertsRead),
 	"GET /api/v1/alerts/{id}/results":         reads(access.AlertsRead),
 
@@ -301,6 +307,8 @@ var routeRules = map[string]routeRule{
 
 	"GET /assets/functions.js":         public,
 	"GET /functions":                   page(access.SitesRead),
+	"GET /functions/{name}/approval":   page(access.Admin),
+	"POST /functions/{name}/approval":  adminForm,
 	"POST /functions/calls":            form,
 	"GET /functions/{name}/calls/{id}": page(access.AlertsRead),
 

@@ -128,7 +128,7 @@ func describeSchemas(r huma.Registry) {
 		alertDocs(), ingestDocs(), sharingDocs(), meshDocs(), deliveryDocs(), stateDocs(), accessDocs(), drillDocs(),
 		queryDocs(), searchDocs(), timelineDocs(), erasureDocs(), caseDocs(),
 		indicatorDocs(), reportDocs(), notificationDocs(), muteDocs(), policyDocs(), functionDocs(), resultDocs(),
-		sourceDocs(),
+		sourceDocs(), releaseDocs(),
 	} {
 		maps.Copy(docs, area)
 	}

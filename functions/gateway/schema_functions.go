@@ -26,6 +26,8 @@ func functionDocs() map[string]schemaDocs {
 		"per_minute": doc("Maximum number of calls per minute; absent if there is no limit", atLeast(0)),
 		"attempts": doc("Number of failed calls after which an event becomes a dead letter. The default is 5",
 			upTo(federation.MaxFunctionAttempts)),
+		"from":       doc("ID of the site whose releases this site runs for the function. It needs a site with sign-in"),
+		"auto":       doc("Whether these releases need no approval. This trusts their publisher with all that the function sees"),
 		"created_at": doc("When the function was added. The site sets it; earlier events do not start the function"),
 	}
 	definition := maps.Clone(own)
@@ -39,9 +41,12 @@ func functionDocs() map[string]schemaDocs {
 			"state": doc("Whether the function does its work", oneOf([]federation.FunctionState{
 				federation.FunctionOK, federation.FunctionNoReplica, federation.FunctionFailing, federation.FunctionBehind,
 			})),
-			"problem":  doc("Cause of a state other than ok, with the next step"),
-			"replicas": doc("Number of replicas that answer the discovery of NATS micro"),
-			"machines": doc("Names of the machines of these replicas, separated by commas"),
+			"problem":      doc("Cause of a state other than ok, with the next step"),
+			"replicas":     doc("Number of replicas that answer the discovery of NATS micro"),
+			"machines":     doc("Names of the machines of these replicas, separated by commas"),
+			"versions":     doc("Versions of the replicas of an own function, separated by commas"),
+			"release":      doc("State of the releases of an own function that takes them"),
+			"call_seconds": doc("Total time of the calls of an own function"),
 			"per_minute": doc("For an own function, the events that it has finished in the last minute. For a built-in " +
 				"function, the average number of calls since its start"),
 			"calls":             doc("Number of calls since an own function was added, or a built-in function has started"),
@@ -119,7 +124,8 @@ func resultDocs() map[string]schemaDocs {
 	})
 	maps.Copy(stored, schemaDocs{
 		"function": doc("Name of the function"), "at": doc("When the result was stored"), "skipped": skippedDoc(),
-		"ioc": doc("The IOC for which the function was called; absent if it was called for the alert"),
+		"version": doc("Version of the function; unknown if its reply has named none"),
+		"ioc":     doc("The IOC for which the function was called; absent if it was called for the alert"),
 	})
 	return map[string]schemaDocs{
 		"FunctionResult": result, "StoredResult": stored,

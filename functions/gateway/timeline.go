@@ -107,6 +107,7 @@ func timelineDocs() map[string]schemaDocs {
 			"before_rebuild":     doc("Whether the site of the entry was rebuilt since. It then does not have this timeline"),
 			"void":               doc("Whether the entry does not count, because another hand-over of the case has replaced that to its site"),
 			"pending_unknown":    doc("Whether pending_site_ids is missing, because the function sitelog did not answer"),
+			"also_by_site_ids":   doc("The other sites at which the same own function has written the same note"),
 			"pending_site_ids":   doc("In a timeline, for an entry of this site: the sites that have not read it yet"),
 			"warnings":           doc("Why the new owner cannot act. Only in the response to an assignment"),
 			"file_missing":       doc("Whether the file of the evidence is still at another site"),

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
+	"github.com/auroramesh/auroramesh/fn"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
@@ -48,10 +49,12 @@ func (v invoker) call(ctx context.Context, f federation.OwnFunction, j job) stor
 	defer cancel()
 	conn := v.bus.Conn()
 	reconnects := conn.Stats().Reconnects
+	start := time.Now()
 	answer, err := conn.RequestMsgWithContext(limited, &nats.Msg{
 		Subject: v.subjectOf(f.Name), Data: data,
 		Header: nats.Header{headerTimeout: {strconv.FormatInt(f.Timeout().Milliseconds(), 10)}},
 	})
+	a.Took = time.Since(start)
 	switch {
 	case errors.Is(err, nats.ErrMaxPayload):
 		return failed(a, fmt.Errorf("the event has %d bytes, more than a NATS message can have", len(data)))
@@ -60,13 +63,13 @@ func (v invoker) call(ctx context.Context, f federation.OwnFunction, j job) stor
 	case err != nil && (ctx.Err() != nil || !conn.IsConnected() || conn.Stats().Reconnects != reconnects):
 		return unreachable(a, "the call was interrupted, because invoke has stopped or lost its connection to NATS")
 	case errors.Is(err, context.DeadlineExceeded):
-		return v.retryOrFail(f, a, fmt.Errorf("the function did not answer within its time limit of %s", f.Timeout()))
+		return v.retryOrFail(f, a, v.explainSilence(ctx, f, start))
 	case err != nil:
 		return v.retryOrFail(f, a, fmt.Errorf("sending the event: %w", err))
 	}
 	if code, text := answer.Header.Get(micro.ErrorCodeHeader), answer.Header.Get(micro.ErrorHeader); code+text != "" {
 		err := fmt.Errorf("%s (code %s)", text, code)
-		if isPermanent(code) {
+		if n, notNumber := strconv.Atoi(code); notNumber == nil && fn.IsPermanent(n) {
 			a.Rejected = code == "400" || code == "422"
 			return failed(a, err)
 		}
@@ -75,14 +78,23 @@ func (v invoker) call(ctx context.Context, f federation.OwnFunction, j job) stor
 	if a.Result, err = f.ParseResult(j.event, answer.Data); err != nil {
 		return failed(a, err)
 	}
-	a.State = federation.CallSucceeded
+	a.State, a.Version = federation.CallSucceeded, validVersion(answer.Header.Get(fn.VersionHeader))
 	return a
 }
 
-// isPermanent reports whether an error code says that another attempt would fail too.
-func isPermanent(code string) bool {
-	n, err := strconv.Atoi(code)
-	return err == nil && n/100 == 4 && n != http.StatusRequestTimeout && n != http.StatusTooManyRequests
+// explainSilence returns the error for a call that has got no reply since its start. A replica of the package fn
+// reports a slow call itself, and so stays silent only if it has ended.
+func (v invoker) explainSilence(ctx context.Context, f federation.OwnFunction, start time.Time) error {
+	replicas, err := v.replicasOf(ctx, f.Name)
+	mayStillWork := func(r micro.Stats) bool { return r.Metadata[fn.VersionKey] == "" && r.Started.Before(start) }
+	switch {
+	case err != nil, slices.ContainsFunc(replicas, mayStillWork):
+		return fmt.Errorf("the function did not answer within its time limit of %s", f.Timeout())
+	case len(replicas) == 0: // or it is no micro service
+		return fmt.Errorf("no replica answers any more: it has crashed during the call, or exceeded the time limit of %s",
+			f.Timeout())
+	}
+	return errors.New("the replica has crashed or lost its connection during the call: see its log")
 }
 
 // failed returns the attempt that ends a call with an error.

@@ -1,6 +1,7 @@
 package invoke
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/nats-io/nats.go/micro"
 
+	"github.com/auroramesh/auroramesh/fn"
+	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -44,7 +47,17 @@ func (v invoker) save(ctx context.Context, d ask.FunctionDefinition) (federation
 			", because new alerts are compared with the indicators later; use the trigger sighting")
 	}
 	if terms.NeedsResults() && d.Has(federation.OnAlert) {
-		wrong.Add("query", d.Query, "a query without field.NAME: and verdict:, because a new alert has no results yet")
+		wrong.Add("query", d.Query,
+			"a query without field.NAME:, verdict: and function:, because a new alert has no results yet")
+	}
+	if d.From != "" && d.From != v.site {
+		peers, err := v.store.Peers(ctx, v.site)
+		if err != nil {
+			return federation.OwnFunction{}, err
+		}
+		if !slices.Contains(peers, d.From) {
+			wrong.Add("from", string(d.From), "one of "+strings.Join(textutil.Strings(append(peers, v.site)), ", "))
+		}
 	}
 	if err := wrong.Err("the function is not valid"); err != nil {
 		return federation.OwnFunction{}, err
@@ -53,6 +66,7 @@ func (v invoker) save(ctx context.Context, d ask.FunctionDefinition) (federation
 	saved, err := v.store.SaveFunction(ctx, d.OwnFunction, v.now())
 	if err == nil {
 		v.announceChange(ctx, d.Name)
+		v.bus.WakeSoon(ask.Policy, ask.ReleaseTrigger)
 	}
 	return saved, err
 }
@@ -71,7 +85,7 @@ func (v invoker) announceChange(ctx context.Context, name string) {
 
 func (v invoker) list(ctx context.Context, r ask.FunctionsRequest) (list ask.FunctionList, err error) {
 	if !r.DefinitionsOnly {
-		list.Items, err = v.statuses(ctx)
+		list.Items, err = v.statuses(ctx, r.Name)
 		return list, err
 	}
 	all, err := v.store.OwnFunctions(ctx)
@@ -82,25 +96,49 @@ func (v invoker) list(ctx context.Context, r ask.FunctionsRequest) (list ask.Fun
 	return list, err
 }
 
-// statuses returns the own functions with their replicas and their state.
-func (v invoker) statuses(ctx context.Context) ([]federation.FunctionStatus, error) {
+// statuses returns the own functions with their replicas and their state. If a name is given, it returns only that one.
+func (v invoker) statuses(ctx context.Context, name string) ([]federation.FunctionStatus, error) {
 	all, err := v.store.FunctionStatuses(ctx, v.now())
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, discoveryTime)
-	defer cancel()
+	all = slices.DeleteFunc(all, func(f federation.FunctionStatus) bool { return name != "" && f.Name != name })
 	var g errgroup.Group
 	for i := range all {
 		g.Go(func() error {
-			replicas, err := discovery.Services(ctx, v.bus.Conn(), v.site, all[i].Name)
-			replicas = slices.DeleteFunc(replicas, func(r micro.Stats) bool { return !discovery.IsOwn(r, v.site) })
+			replicas, err := v.replicasOf(ctx, all[i].Name)
 			all[i].Replicas, all[i].Machines = len(replicas), discovery.Machines(replicas, all[i].Name)
+			all[i].Versions = strings.Join(versionsOf(replicas), ",")
 			all[i].Assess(v.now())
 			return err
 		})
 	}
 	return all, g.Wait()
+}
+
+// replicasOf returns the replicas of an own function that answer the discovery.
+func (v invoker) replicasOf(ctx context.Context, name string) ([]micro.Stats, error) {
+	ctx, cancel := context.WithTimeout(ctx, discoveryTime)
+	defer cancel()
+	replicas, err := discovery.Services(ctx, v.bus.Conn(), v.site, name)
+	return slices.DeleteFunc(replicas, func(r micro.Stats) bool { return !discovery.IsOwn(r, v.site) }), err
+}
+
+// versionsOf returns the distinct versions of replicas.
+func versionsOf(replicas []micro.Stats) (versions []string) {
+	for _, r := range replicas {
+		versions = append(versions, validVersion(cmp.Or(r.Metadata[fn.VersionKey], r.Version)))
+	}
+	slices.Sort(versions)
+	return slices.Compact(versions)
+}
+
+// validVersion returns the version that a replica names, unless it cannot be one.
+func validVersion(version string) string {
+	if fn.CheckVersion(version) != nil {
+		return federation.UnknownVersion
+	}
+	return version
 }
 
 // discoveryTime limits the wait for a replica that does not answer. It is shorter than the time for a scrape.

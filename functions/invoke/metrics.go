@@ -27,6 +27,7 @@ func (v invoker) metrics() prometheus.Collector {
 		gauge("waiting", "Events that wait for an own function."),
 		gauge("waiting_seconds", "Age of the oldest event that waits for an own function, without replays."),
 		counter("calls_total", "Calls of an own function."),
+		counter("call_seconds_total", "Total time of the calls of an own function."),
 		counter("errors_total", "Failed calls of an own function."),
 		counter("dead_letters_total", "Events for an own function that have become dead letters."),
 		counter("expired_total", "Events that have waited too long for an own function."),
@@ -35,7 +36,7 @@ func (v invoker) metrics() prometheus.Collector {
 }
 
 func (v invoker) putMetrics(ctx context.Context, put metric.Put) error {
-	all, err := v.statuses(ctx)
+	all, err := v.statuses(ctx, "")
 	if err != nil {
 		return err
 	}
@@ -44,6 +45,7 @@ func (v invoker) putMetrics(ctx context.Context, put metric.Put) error {
 			"ok": 0, "replicas": float64(s.Replicas), "waiting": float64(s.Waiting), "waiting_seconds": 0,
 			"calls_total": float64(s.Calls), "errors_total": float64(s.Errors), "expired_total": float64(s.Expired),
 			"dead_letters_total": float64(s.DeadLetters), "withheld_total": float64(s.Withheld),
+			"call_seconds_total": s.CallSeconds,
 		}
 		if s.State == federation.FunctionOK {
 			values["ok"] = 1

@@ -12,6 +12,7 @@ type tables struct {
 	store.FunctionTables
 	store.IntakeTables
 	store.LogTables
+	store.MeshTables
 	store.QueryTables
 
 	sightings sighting.Labeler
@@ -19,7 +20,7 @@ type tables struct {
 
 func tablesOf(st *store.Store) tables {
 	return tables{
-		st.AlertTables, st.CaseTables, st.FunctionTables, st.IntakeTables, st.LogTables, st.QueryTables,
+		st.AlertTables, st.CaseTables, st.FunctionTables, st.IntakeTables, st.LogTables, st.MeshTables, st.QueryTables,
 		sighting.NewLabeler(st),
 	}
 }

@@ -257,7 +257,7 @@ func (l siteLog) readAll(ctx context.Context) error {
 // read reads the next pages of the log of a peer. It is no error if the peer does not answer: it is asked again.
 func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 	hasPolicy := r.After == 0 // a site that waits for a policy also needs to know that there is none
-	hasRequests := false
+	hasRequests, hasRelease := false, false
 	// On a slow line, the call must end before its timeout, which would count as a failure.
 	for pages, began := 0, time.Now(); pages < maxPages && time.Since(began) < pageTimeout/2; pages++ {
 		reader, err := l.store.AsReader(ctx)
@@ -277,7 +277,7 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 		if err != nil {
 			return fmt.Errorf("storing the site log of %s: %w", r.Peer, err)
 		}
-		if isOvertaken && page.More && !hasRequests && !hasPolicy { // the other reader continues
+		if isOvertaken && page.More && !hasRequests && !hasPolicy && !hasRelease { // the other reader continues
 			return nil
 		}
 		if len(stored) > 0 {
@@ -298,6 +298,7 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 			hasRequests = hasRequests || slices.ContainsFunc(stored, isOf(federation.EntryNote)) ||
 				slices.ContainsFunc(stored, isOf(federation.EntryStatus))
 			hasPolicy = hasPolicy || slices.ContainsFunc(stored, isOf(federation.EntryPolicy))
+			hasRelease = hasRelease || slices.ContainsFunc(stored, isOf(federation.EntryRelease))
 			if slices.ContainsFunc(stored, isOf(federation.EntryErasure)) {
 				if err := l.bus.Wake(ask.Erasures); err != nil {
 					return err
@@ -312,6 +313,9 @@ func (l siteLog) read(ctx context.Context, r store.LogRead) error {
 		if !page.More {
 			if hasPolicy || len(page.Statements) > 0 { // a site applies a policy only at the end of the log
 				err = l.bus.Wake(ask.Policy)
+			}
+			if hasRelease {
+				l.bus.WakeSoon(ask.Policy, ask.ReleaseTrigger)
 			}
 			if hasRequests { // only now, because a later page can open a case again
 				if err := l.closeRequested(ctx); err != nil { // sweep tries again

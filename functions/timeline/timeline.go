@@ -95,7 +95,29 @@ func (t timeline) entries(ctx context.Context, of ask.AlertID) (ask.AlertTimelin
 	if all.Items, err = t.verify(ctx, entries); err == nil {
 		err = t.markPendingInAlert(ctx, alert, &all)
 	}
+	all.Items = mergeFunctionNotes(all.Items)
 	return all, err
+}
+
+// mergeFunctionNotes keeps only the first of the identical notes that an own function has written at several sites.
+func mergeFunctionNotes(items []ask.TimelineEntry) []ask.TimelineEntry {
+	type note struct{ function, text string }
+	first := map[note]int{} // index in merged
+	merged := items[:0]
+	for _, e := range items {
+		var n note
+		if e.SignatureVerified {
+			n.function, n.text = e.FunctionNote()
+		}
+		i, isKnown := first[n]
+		if n.text != "" && isKnown && merged[i].Site != e.Site && !slices.Contains(merged[i].AlsoBy, e.Site) {
+			merged[i].AlsoBy = append(merged[i].AlsoBy, e.Site)
+			continue
+		}
+		first[n] = len(merged)
+		merged = append(merged, e)
+	}
+	return merged
 }
 
 // entrySize estimates the length of an entry as JSON, in bytes.

@@ -24,7 +24,7 @@ type Local struct {
 }
 
 // FunctionUser is the user of an own function. It may only receive the requests for this function and for discovery,
-// and reply to them.
+// reply to them, and request the release of this function.
 type FunctionUser struct {
 	Site federation.SiteID
 	Nkey string // public key
@@ -68,9 +68,10 @@ func (l Local) Apply(conf string) string {
 		for _, verb := range []string{"$SRV.PING", "$SRV.INFO", "$SRV.STATS"} {
 			allowed = append(allowed, verb, verb+"."+name, verb+"."+name+".*")
 		}
-		fmt.Fprintf(&users, "  { nkey: %s, allowed_connection_types: %s, permissions: { "+
+		allowed = append(allowed, subject.Release(u.Site, name)+subject.InboxSuffix+".>")
+		fmt.Fprintf(&users, "  { nkey: %s, allowed_connection_types: %s, permissions: { publish: { allow: [%q] }, "+
 			`subscribe: { allow: ["%s"] }, allow_responses: { max: 1, expires: %q } } } # own function %s of %s`+"\n",
-			u.Nkey, ownTypes, strings.Join(allowed, `", "`), replyTime, name, u.Site)
+			u.Nkey, ownTypes, subject.Release(u.Site, name), strings.Join(allowed, `", "`), replyTime, name, u.Site)
 	}
 	return strings.Replace(functionLine.ReplaceAllString(conf, ""), usersStart, usersStart+users.String(), 1)
 }

@@ -6,8 +6,10 @@ remove | 0) ;;
 *) exit 0 ;;
 esac
 if [ -d /run/systemd/system ]; then
+	systemctl stop 'auroramesh-release@*.service'
 	# The NATS server stops last, because the functions need it to finish their work.
 	systemctl stop auroramesh.service auroramesh.target 'auroramesh@*.service' auroramesh-replica auroramesh-migrate
 	systemctl stop auroramesh-nats
 fi
-systemctl disable --quiet auroramesh.service auroramesh.target auroramesh@.service auroramesh-replica auroramesh-nats
+systemctl disable --quiet auroramesh.service auroramesh.target auroramesh@.service auroramesh-replica auroramesh-nats \
+	auroramesh-release@.service

@@ -17,7 +17,7 @@ const storeParts = "shared/store/internal"
 // storeOrder lists the packages of the store. A package imports only those before it.
 var storeOrder = []string{
 	"pgserver", "sqldb", "pgcopy", "turndb", "recoverydb",
-	"restrictiondb", "accessdb", "outboxdb", "alertdb", "workdb", "functiondb", "logdb", "meshdb", "deliverydb", "audiencedb",
+	"restrictiondb", "accessdb", "outboxdb", "alertdb", "workdb", "logdb", "functiondb", "meshdb", "deliverydb", "audiencedb",
 	"stormdb", "notifydb", "sourcedb", "casedb", "worddb", "relateddb", "querydb", "ruledb", "listdb", "indicatordb",
 	"mutedb", "policydb", "intake", "logsync", "upkeep", "copydb",
 }

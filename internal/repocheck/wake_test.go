@@ -98,12 +98,13 @@ func TestExtraTicksUseExistingTriggers(t *testing.T) {
 		source := types.ExprString(e)
 		return cmp.Or(constants[strings.TrimPrefix(source, "ask.")], strings.Trim(source, `"`))
 	}
+	partOf := map[string]string{"functions/internal/releases": "policy"}
 	triggers := map[string]bool{} // function/trigger
 	for _, f := range all {
 		calls(f.syntax, "OnDue", func(due *ast.CallExpr) {
 			for _, arg := range due.Args {
 				if option, ok := arg.(*ast.CallExpr); ok && types.ExprString(option.Fun) == "function.Named" {
-					triggers[path.Base(f.dir())+"/"+value(option.Args[0])] = true
+					triggers[cmp.Or(partOf[f.dir()], path.Base(f.dir()))+"/"+value(option.Args[0])] = true
 				}
 			}
 		})

@@ -78,3 +78,39 @@ func (c *Client) AlertResults(ctx context.Context, id string) (ask.AlertResultLi
 	return get[ask.AlertResultList](ctx, c, "reading the results for an alert",
 		"/api/v1/alerts/"+url.PathEscape(id)+"/results", nil)
 }
+
+// ReleaseFunction releases uploaded files as an own function to sites.
+func (c *Client) ReleaseFunction(ctx context.Context, r ask.NewRelease) (sites ask.ReleaseOverview, err error) {
+	err = c.callFunction(ctx, "releasing", http.MethodPost, r.Name, "/releases", nil, r, &sites)
+	return sites, err
+}
+
+// RollBackFunction returns sites to their previous release of an own function.
+func (c *Client) RollBackFunction(ctx context.Context, t ask.ReleaseTarget) (sites ask.ReleaseOverview, err error) {
+	err = c.callFunction(ctx, "rolling back", http.MethodPost, t.Name, "/rollback", nil, t, &sites)
+	return sites, err
+}
+
+// WithdrawFunction stops the release of an own function at sites.
+func (c *Client) WithdrawFunction(ctx context.Context, t ask.ReleaseTarget) (sites ask.ReleaseOverview, err error) {
+	err = c.callFunction(ctx, "withdrawing", http.MethodPost, t.Name, "/withdraw", nil, t, &sites)
+	return sites, err
+}
+
+// ReleaseStatus returns the version and the state of a released function per site.
+func (c *Client) ReleaseStatus(ctx context.Context, name string) (sites ask.ReleaseOverview, err error) {
+	err = c.callFunction(ctx, "reading the state of", http.MethodGet, name, "/releases", nil, nil, &sites)
+	return sites, err
+}
+
+// ReviewRelease compares the newest release of an own function with the one that the site has accepted.
+func (c *Client) ReviewRelease(ctx context.Context, name string) (review ask.ReleaseReview, err error) {
+	err = c.callFunction(ctx, "reading the release of", http.MethodGet, name, "/approval", nil, nil, &review)
+	return review, err
+}
+
+// ApproveRelease approves the newest release of an own function for the site.
+func (c *Client) ApproveRelease(ctx context.Context, a ask.ReleaseApproval) (r federation.FollowedRelease, err error) {
+	err = c.callFunction(ctx, "approving a release of", http.MethodPost, a.Name, "/approval", nil, a, &r)
+	return r, err
+}

@@ -47,6 +47,8 @@ var (
 type FunctionsRequest struct {
 	// DefinitionsOnly saves the time for counting replicas and waiting events. These numbers and the state are then empty.
 	DefinitionsOnly bool `json:"definitions_only,omitempty"`
+	// Name saves the time for counting the replicas of the other functions.
+	Name string `json:"name,omitempty"`
 }
 
 // FunctionList lists functions by name.

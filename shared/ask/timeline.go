@@ -99,6 +99,9 @@ type TimelineEntry struct {
 	Void bool `json:"void,omitempty"`
 	// BeforeRebuild is set if the site of the entry was rebuilt since, and so does not have it.
 	BeforeRebuild bool `json:"before_rebuild,omitempty"`
+	// AlsoBy contains the other sites at which the same own function has written the same note. The timeline of an
+	// alert omits their entries.
+	AlsoBy []federation.SiteID `json:"also_by_site_ids,omitempty"`
 	// FileMissing is set for evidence whose file is not stored at this site yet.
 	FileMissing bool `json:"file_missing,omitempty"`
 	// PendingAt contains the sites that have not read an entry of this site yet. It is only set in a timeline.

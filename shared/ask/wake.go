@@ -14,3 +14,6 @@ const (
 	SiteLog    = "sitelog"    // reads the site logs of the peers
 	Erasures   = "timeline"   // applies new erasures
 )
+
+// ReleaseTrigger is the trigger of the function [Policy] that follows the releases of own functions.
+const ReleaseTrigger = "releases"

@@ -158,6 +158,7 @@ func (e Entry) Validate() error {
 		e.checkCase(&wrong)
 	}
 	e.checkPolicy(&wrong)
+	e.checkRelease(&wrong)
 	return wrong.Err("the entry is not valid")
 }
 
@@ -267,6 +268,9 @@ func (e Entry) MayReceive(own, peer SiteID, admits, participates func(id string)
 	}
 	if e.Kind == EntryPolicy {
 		return e.Site == own
+	}
+	if line, ok := e.ReleaseLine(); ok {
+		return e.Site == own && line.Site == peer
 	}
 	if author, ok := e.IndicatorAuthor(); ok {
 		// indicators go to every peer, sightings to the site that added the indicator

@@ -1,5 +1,9 @@
 package federation
 
+import (
+	"slices"
+)
+
 // EntryEvidence is the kind of an entry that attaches a file to an alert or a case. Its body is an [EvidenceBody].
 const EntryEvidence EntryKind = "evidence"
 
@@ -26,10 +30,10 @@ func (e Entry) Files() []string {
 		return []string{evidence.SHA256}
 	}
 	var sums []string
-	if p, ok := e.Policy(); ok {
-		for _, f := range p.Files {
-			sums = append(sums, f.SHA256)
-		}
+	policy, _ := e.Policy()
+	release, _ := e.Release()
+	for _, f := range slices.Concat(policy.Files, release.Files) {
+		sums = append(sums, f.SHA256)
 	}
 	return sums
 }
@@ -43,6 +47,9 @@ func (e Entry) Files() []string {
 func (e Entry) MayShareFiles(holder, asker SiteID, admits, participates func(id string) bool) bool {
 	if e.Kind == EntryPolicy { // every site may have it
 		return e.TLP.Shareable()
+	}
+	if line, ok := e.ReleaseLine(); ok { // a publisher that has lost a file gets it back
+		return (holder == line.Publisher && asker == line.Site) || (holder == line.Site && asker == line.Publisher)
 	}
 	if id, isCase := e.Case(); isCase {
 		return e.TLP.Shareable() && participates(id)

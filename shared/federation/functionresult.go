@@ -105,9 +105,14 @@ type FunctionResult struct {
 	Cursor string `json:"cursor,omitempty"`
 }
 
+// UnknownVersion is the version of a function whose replies name none.
+const UnknownVersion = "unknown"
+
 // StoredResult is the newest result of an own function for an alert, or for one IOC of it.
 type StoredResult struct {
-	Function string       `json:"function"`
+	Function string `json:"function"`
+	// Version is that of the function. It is empty if version 0.6.0 or an older one has stored the result.
+	Version  string       `json:"version,omitempty"`
 	IOC      string       `json:"ioc,omitempty"`
 	At       time.Time    `json:"at"`
 	Fields   ResultFields `json:"fields,omitempty"`

@@ -10,6 +10,15 @@ import (
 // IsByFunction reports whether an own function has written the entry.
 func (e Entry) IsByFunction() bool { return e.Verified && strings.HasPrefix(e.Person, FunctionPrefix) }
 
+// FunctionNote returns the name of the function and the text, if the entry is the note of an own function.
+func (e Entry) FunctionNote() (function, text string) {
+	var note NoteBody
+	if e.Kind != EntryNote || !e.IsByFunction() || !e.read(&note) {
+		return "", ""
+	}
+	return strings.TrimPrefix(e.Person, FunctionPrefix), note.Text
+}
+
 // WithoutDecided returns the result without the severity, status and owner that a function must not set, and a sentence
 // about each of them. A function never overwrites the decision of a person. The entries are the timeline of the alert
 // at the site own.

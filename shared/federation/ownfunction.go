@@ -77,6 +77,9 @@ type OwnFunction struct {
 	PerMinute int `json:"per_minute,omitempty"`
 	// Attempts is the number of failed calls after which an event becomes a dead letter.
 	Attempts int `json:"attempts,omitempty"`
+	// From is the site whose releases this site accepts for the function, or empty. With Auto, they need no approval.
+	From SiteID `json:"from,omitempty"`
+	Auto bool   `json:"auto,omitempty"`
 	// CreatedAt is set by the site.
 	CreatedAt time.Time `json:"created_at,omitzero"`
 }
@@ -151,6 +154,16 @@ func (f OwnFunction) Validate() error {
 	if f.MaxTLP != "" && !f.MaxTLP.Valid() {
 		wrong.Add("max_tlp", string(f.MaxTLP), TLPForm)
 	}
+	if f.From != "" && !f.From.Valid() {
+		wrong.Add("from", string(f.From), SiteIDForm)
+	}
+	if f.Auto && f.From == "" {
+		wrong.Add("auto", "true", "only together with from")
+	}
+	if f.Auto && f.MaxTLP.Valid() && f.MaxTLP.Stricter(TLPAmber) {
+		wrong.Add("auto", "true", "only with a max_tlp up to amber, because the publisher could read all that the "+
+			"function sees")
+	}
 	for _, n := range []struct {
 		field       string
 		value, most int
@@ -196,11 +209,17 @@ type FunctionStatus struct {
 	Replicas int `json:"replicas"`
 	// Machines has the names of their machines, separated by commas.
 	Machines string `json:"machines,omitempty"`
+	// Versions are those of the replicas of an own function, separated by commas.
+	Versions string `json:"versions,omitempty"`
+	// Release is nil unless the function takes releases.
+	Release *FollowedRelease `json:"release,omitempty"`
 	// PerMinute is the number of events that an own function has finished in the last minute. For a built-in function, it
 	// is the average number of calls since its start.
 	PerMinute float64 `json:"per_minute"`
 	Calls     int64   `json:"calls"`  // including those that have failed
 	Errors    int64   `json:"errors"` // failed calls
+	// CallSeconds is the total time of the calls of an own function.
+	CallSeconds float64 `json:"call_seconds,omitempty"`
 	// Waiting is the number of events without a result, and WaitingSince the time of the oldest one. Those of a replay do
 	// not count for WaitingSince.
 	Waiting      int64      `json:"waiting"`
@@ -217,13 +236,24 @@ type FunctionStatus struct {
 	UnreachableSince *time.Time `json:"unreachable_since,omitempty"`
 }
 
+// VersionList returns the versions of the replicas.
+func (s FunctionStatus) VersionList() []string {
+	return strings.FieldsFunc(s.Versions, func(r rune) bool { return r == ',' })
+}
+
 // Assess sets the state and the problem of an own function from its other fields. A program that does not answer the
 // discovery, such as `nats reply`, counts as running for a minute after each answer.
 func (s *FunctionStatus) Assess(now time.Time) {
 	isAfter := func(a, b *time.Time) bool { return a != nil && (b == nil || a.After(*b)) }
 	recently := new(now.Add(-time.Minute))
 	hasAnswered := s.UnreachableSince == nil && (isAfter(s.LastSuccessAt, recently) || isAfter(s.LastErrorAt, recently))
+	if r := s.Release; r != nil && r.State == ReleaseRunning && !slices.Contains(s.VersionList(), r.Accepted) {
+		r.State = ReleaseNoRunner
+	}
 	switch {
+	case s.Replicas == 0 && s.Release != nil:
+		reason, _ := s.Release.Advice(*s.Definition)
+		s.State, s.Problem = FunctionNoReplica, reason+": see `auroramesh functions status "+s.Name+"`"
 	case s.Replicas == 0 && !hasAnswered:
 		s.State, s.Problem = FunctionNoReplica, "no replica runs: start one, for example with `auroramesh functions run "+
 			s.Name+" -- COMMAND`"

@@ -30,7 +30,7 @@ type PolicyBody struct {
 	NetworkRules []int `json:"network_rules,omitempty"`
 }
 
-// PolicyFile names a file of a policy.
+// PolicyFile names a file of a policy or a [Release].
 type PolicyFile struct {
 	Path   string `json:"path"` // within the directory of the policy, with slashes
 	SHA256 string `json:"sha256"`
@@ -57,15 +57,20 @@ func ValidatePolicyFiles(files []PolicyFile) error {
 }
 
 func checkPolicyFiles(wrong *fault.Fields, files []PolicyFile) {
+	checkFiles(wrong, files, PolicyRulesFile, policyPathForm)
+}
+
+// checkFiles checks the files of a policy or a release, and returns their valid paths.
+func checkFiles(wrong *fault.Fields, files []PolicyFile, required, pathForm string) map[string]bool {
 	if len(files) == 0 || len(files) > MaxPolicyFiles {
 		wrong.Add("files", itoa(len(files))+" files", "1 to "+itoa(MaxPolicyFiles)+" files")
-		return
+		return nil
 	}
 	seen := map[string]bool{}
 	for _, f := range files {
 		switch {
 		case !ValidPolicyPath(f.Path):
-			wrong.Add("files.path", f.Path, policyPathForm)
+			wrong.Add("files.path", f.Path, pathForm)
 		case seen[f.Path]:
 			wrong.Add("files.path", f.Path, "each file once")
 		case !ValidSHA256(f.SHA256):
@@ -73,11 +78,12 @@ func checkPolicyFiles(wrong *fault.Fields, files []PolicyFile) {
 		case f.Size < 0 || f.Size > MaxFile:
 			wrong.Add("files.size", strconv.FormatInt(f.Size, 10), "0 to "+itoa(MaxFile)+" bytes")
 		}
-		seen[f.Path] = true
+		seen[f.Path] = ValidPolicyPath(f.Path)
 	}
-	if !seen[PolicyRulesFile] {
-		wrong.Add("files", "", "the file "+PolicyRulesFile+" is required")
+	if !seen[required] {
+		wrong.Add("files", "", "the file "+required+" is required")
 	}
+	return seen
 }
 
 // AboutPolicies returns the value of [Entry.About] for the policies of a site.

@@ -29,6 +29,9 @@ type Endpoint[Req, Res any] struct {
 	// Asker returns the peer that sent a request, given the subject of the request. If Asker is set, requests and
 	// responses are signed, and those without a valid signature are rejected.
 	Asker func(subject string) federation.SiteID
+	// Inbox returns the prefix of the reply subject, given the subject of a request. It is set if the sender is a program
+	// of this site that is not trusted. A request with another reply subject gets no answer.
+	Inbox func(subject string) string
 }
 
 // untypedEndpoint is an [Endpoint] without its types. The compiler copies generic code for each endpoint and each

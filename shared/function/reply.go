@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"strconv"
+	"strings"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
@@ -81,6 +82,8 @@ func (t *replyTrigger) mayAnswer(req micro.Request) bool {
 	switch {
 	case t.endpoint.Asker != nil:
 		return subject.IsInbox(req.Reply(), t.endpoint.Asker(req.Subject()))
+	case t.endpoint.Inbox != nil:
+		return strings.HasPrefix(req.Reply(), t.endpoint.Inbox(req.Subject())+".")
 	case t.endpoint.Subject != nil: // for peers, without a signature
 		return subject.IsInbox(req.Reply(), "")
 	}
@@ -132,7 +135,7 @@ func (t *replyTrigger) serve(r *Running, m *meter, req micro.Request) {
 		return
 	}
 	base := context.WithValue(WithRequestID(r.handlers.Load().ctx, id), subjectKey{}, req.Subject())
-	if t.endpoint.Asker == nil {
+	if t.endpoint.Asker == nil && t.endpoint.Inbox == nil {
 		if base, req, err = receiveChangeRecord(base, in.header, req); err != nil {
 			reject(err)
 			return

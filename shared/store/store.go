@@ -51,9 +51,10 @@
 // Alert, AlertAssets, AlertByOrigin, AlertsByOrigin, AlertsOf, AlertsOfFindings, CountAlertsOf, DeleteFindings,
 // FindStored, IDsWithSource, LocalVersions, MarkExcluded, Occurrences, UnmarkExcluded.
 //
-// [FunctionTables] is [functiondb.Tables], for own functions, their calls and their results: AddCalls, AddResults,
-// AddScheduledCall, ClaimFunction, DeleteCalls, DueCalls, ExpireCalls, FunctionCall, FunctionStatuses, IsCurrent,
-// OwnFunction, OwnFunctions, RemoveFunction, RepeatCall, ResultsOf, SaveFunction.
+// [FunctionTables] is [functiondb.Tables], for own functions, their calls, results and releases: AddCalls, AddResults,
+// AddScheduledCall, ChangeFollower, ClaimFunction, DeleteCalls, DueCalls, ExpireCalls, Follower, FunctionCall,
+// FunctionStatuses, IsCurrent, OwnFunction, OwnFunctions, PublishReleases, ReceivedReleases, ReleaseLines,
+// RemoveFunction, RepeatCall, ResultsOf, SaveFunction, SetReleaseProblem.
 //
 // [ListTables] is [listdb.Tables], for lists, searches and counts of alerts: BriefAlerts, Campaigns, CountWork,
 // ExportAlerts, FindAlerts, FindForPeer, FindMatches, KnownSensors, ListAlerts, ListsOf, OnlyInRestrictedAlerts,

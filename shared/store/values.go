@@ -250,6 +250,12 @@ type Call = functiondb.Call
 // Attempt is the outcome of one attempt to make a [Call].
 type Attempt = functiondb.Attempt
 
+// ReleaseProblem is [functiondb.ReleaseProblem].
+type ReleaseProblem = functiondb.ReleaseProblem
+
+// ReleaseDecision is [functiondb.ReleaseDecision].
+type ReleaseDecision = functiondb.ReleaseDecision
+
 // ChangingResult is a successful [Attempt] whose result has a note, a triage or alerts.
 type ChangingResult = intake.ChangingResult
 

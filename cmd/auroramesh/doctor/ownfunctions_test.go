@@ -31,7 +31,7 @@ func TestOwnFunctionsWithProblemsAreReportedWithNextStep(t *testing.T) {
 	defer cancel()
 	findings := ownFunctions(ctx, &probe{Config: Config{Now: time.Now}, bus: bus})
 	wants := [][2]string{
-		{"dead has no replica: waiting events: 7", "functions run dead"}, {"exit status 1", "functions try broken"},
+		{"dead has no replica: waiting events: 7", "functions run dead"}, {"broken has failed", "functions try broken"},
 		{"slow is behind", "more replicas"}, {"back has missed events", "functions replay back"},
 	}
 	if len(findings) != len(wants) {

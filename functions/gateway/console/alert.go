@@ -324,6 +324,12 @@ func (k *Console) newEntryRow(e ask.TimelineEntry, text entrytext.Description,
 	}
 	row.PendingUnknown = e.PendingUnknown
 	row.Pending = entrytext.Sites(e.PendingAt, func(id federation.SiteID) string { return nameOf(names, id) })
+	if len(e.AlsoBy) > 0 {
+		row.What += " (also at " + entrytext.Sites(e.AlsoBy, func(id federation.SiteID) string {
+			return nameOf(names,
+				id)
+		}) + ")"
+	}
 	if e.Void {
 		row.What += " (" + entrytext.Void + ")"
 	}

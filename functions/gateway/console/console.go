@@ -78,7 +78,7 @@ func New(c Config) *Console {
 		"map", "matrix", "queue", "campaigns", "outcome", "problem", "alert", "link", "site", "deliveries", "search",
 		"drill", "policy", "mute", "sign-in", "person", "wall", "erasure", "matching", "alertedit",
 		"continue", "styleguide", "report", "indicators", "cases", "case", "caseform", "newcase", "functions", "call",
-		"sources", "rejected", "mywork", "casereport", "password", "account",
+		"approval", "sources", "rejected", "mywork", "casereport", "password", "account",
 		"certificates", "accounts", "apikeys", "gates", "gate", "targets", "audit", "problems",
 	} {
 		k.pages[name] = sync.OnceValue(func() *template.Template {
@@ -133,6 +133,8 @@ func (k *Console) Routes() map[string]http.HandlerFunc {
 		"POST /indicators/restore":  k.restoreIndicator,
 
 		"GET /functions":                   k.showFunctions,
+		"GET /functions/{name}/approval":   k.showApproval,
+		"POST /functions/{name}/approval":  k.approveRelease,
 		"POST /functions/calls":            k.callFunction,
 		"GET /functions/{name}/calls/{id}": k.showCall,
 
@@ -195,7 +197,7 @@ var mainClasses = map[string]string{
 	"problem": "sheet", "styleguide": "sheet full", "sources": "sheet full", "rejected": "sheet",
 	"queue": "split", "alert": "sheet", "campaigns": "sheet", "outcome": "sheet", "search": "sheet", "report": "sheet",
 	"policy": "sheet", "mute": "sheet", "erasure": "sheet", "matching": "sheet", "alertedit": "sheet",
-	"mywork": "sheet", "casereport": "sheet",
+	"approval": "sheet", "mywork": "sheet", "casereport": "sheet",
 	"certificates": "sheet", "accounts": "sheet", "apikeys": "sheet", "gates": "sheet", "gate": "sheet",
 	"targets": "sheet", "audit": "sheet", "problems": "sheet",
 	"indicators": "sheet full", "cases": "sheet", "case": "sheet", "caseform": "sheet", "newcase": "sheet",

@@ -24,7 +24,7 @@ var settingsParts = []menuItem{
 	{access.AlertsRead, "Policy and mute rules", "/policy", "", []string{"policy", "mute"}},
 	{access.SitesRead, "Sources", "/sources", "", []string{"sources", "rejected"}},
 	{access.SitesRead, "Notifications", "/settings/notifications", "", []string{"targets"}},
-	{access.SitesRead, "Functions", "/functions", "", []string{"functions"}},
+	{access.SitesRead, "Functions", "/functions", "", []string{"functions", "approval"}},
 	{access.SitesRead, "Problems", "/settings/problems", "", []string{"problems"}},
 	{access.Admin, "Audit log", "/settings/audit", "", []string{"audit"}},
 	{"", "API", "/docs", "", nil},

@@ -34,8 +34,27 @@ func (k *Console) guideFunctions(a federation.Alert) guideSection {
 		part("finished call", "call", "live", call(federation.CallSucceeded, "")),
 		part("failed call", "call", "live", call(federation.CallFailed, "exit status 1")),
 		part("all states", "functions", "live", newFunctionsPage(all)),
+		part("a release that waits for an approval", "approval", "live", newApprovalPage(guideReview())),
 		part("without own functions", "functions", "live", newFunctionsPage(all[len(all)-1:])),
 	}}
+}
+
+func guideReview() ask.ReleaseReview {
+	file := func(path string, change ask.FileChange, diff string) ask.ReleaseFile {
+		return ask.ReleaseFile{Path: path, SHA256: federation.PolicyDigest(nil), Size: 420, Change: change, Diff: diff}
+	}
+	return ask.ReleaseReview{
+		Function: federation.OwnFunction{Name: "triage", From: "site-b",
+			Allow: []federation.FunctionRight{federation.MayTriage}},
+		Release: federation.FollowedRelease{
+			State: federation.ReleaseWaiting, Digest: federation.PolicyDigest(nil), Accepted: "3f2a9c1d07be",
+		},
+		Person: "Ana", PublishedAt: guideTime,
+		Files: []ask.ReleaseFile{
+			file("run", ask.FileUnchanged, ""), file("hosts.db", ask.FileAdded, ""), file("old.csv", ask.FileRemoved, ""),
+			file("hosts.csv", ask.FileChanged, "--- a\n+++ b\n@@ -1,2 +1,2 @@\n host,team\n-ws-017,sales\n+ws-017,finance\n"),
+		},
+	}
 }
 
 func guideResults(ioc string) []resultRow {
@@ -68,7 +87,8 @@ func guideStatuses() []federation.FunctionStatus {
 		},
 		{
 			Definition: &federation.OwnFunction{Name: "owner", Description: "Finds the team of a host", On: onAlert,
-				Query: "severity:>=medium"},
+				Query: "severity:>=medium", From: "site-b"},
+			Release: new(guideReview().Release), Versions: "3f2a9c1d07be",
 			Replicas: 2, PerMinute: 118, Calls: 52_310, Withheld: 4, LastSuccessAt: &guideTime,
 		},
 		{

@@ -1,6 +1,7 @@
 package problems
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -139,6 +140,15 @@ func OfFunction(f federation.FunctionStatus, now time.Time) []Problem {
 		Kind: OwnFunction, Subject: f.Name, Title: "The own function " + f.Name,
 		Detail: fmt.Sprintf("Waiting events: %d.", f.Waiting) + missed,
 	}
+	if r := f.Release; r != nil && (r.State != federation.ReleaseRunning || r.Problem != "") {
+		reason, nextStep := r.Advice(*f.Definition)
+		p.Title += ": " + cmp.Or(reason, "a release is not in effect")
+		p.NextStep, p.Quote = cmp.Or(nextStep, "Release it again at "+string(f.Definition.From)+"."), r.Problem
+		if f.State == federation.FunctionFailing {
+			p.Detail += " Its last call has failed."
+		}
+		return []Problem{p}
+	}
 	switch f.State {
 	case federation.FunctionOK:
 		if missed == "" {
@@ -152,9 +162,9 @@ func OfFunction(f federation.FunctionStatus, now time.Time) []Problem {
 		p.NextStep = "Start it: auroramesh functions run " + f.Name + " -- COMMAND. If it is not needed any more, " +
 			"remove it: auroramesh functions remove " + f.Name + "."
 	case federation.FunctionFailing:
-		p.Title, p.Quote = p.Title+" has failed in its last call", f.LastError
-		p.NextStep = "Check its log, and test it: auroramesh functions try " + f.Name + " ALERT-ID -- COMMAND. Then " +
-			"retry its failed events, which auroramesh deadletters lists."
+		p.Title += " has failed in its last call" // without the error, which can contain a secret of the function
+		p.NextStep = "Read the error: auroramesh functions. Test the function: auroramesh functions try " + f.Name +
+			" ALERT-ID -- COMMAND. Then retry its failed events: auroramesh deadletters retry --function " + f.Name + "."
 	case federation.FunctionBehind:
 		p.Title += " is behind"
 		p.NextStep = "Start more replicas, or raise its limits for parallel calls and the rate."

@@ -119,11 +119,21 @@ var (
 	TestTarget        = words("test", "target")
 )
 
+// Function is the object of the activities for own functions.
+const Function = "function"
+
 // The activities for own functions.
 var (
-	SaveFunction   = words("save", "function")
-	RemoveFunction = words("remove", "function")
-	CallFunction   = words("call", "function")
-	ReplayFunction = words("replay", "function")
-	StoreResult    = words("store result of", "function")
+	SaveFunction   = words("save", Function)
+	RemoveFunction = words("remove", Function)
+	CallFunction   = words("call", Function)
+	ReplayFunction = words("replay", Function)
+	StoreResult    = words("store result of", Function)
+
+	ReleaseFunction  = words("release", Function)
+	RollBackFunction = words("roll back", Function)
+	WithdrawFunction = words("withdraw", Function)
+	ApproveRelease   = words("approve release of", Function)
+	SwitchRelease    = words("switch release of", Function)
+	StopRelease      = words("stop release of", Function)
 )

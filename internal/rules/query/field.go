@@ -37,6 +37,7 @@ const (
 	State     Field = "is"
 	ID        Field = "id"
 	Verdict   Field = "verdict"
+	Function  Field = "function"  // an own function that has handled the alert, as NAME or NAME@VERSION
 	Wildcards Field = "wildcards" // whether * is a wildcard in the following terms
 	Result    Field = "field"     // a field that an own function has added; it is written as field.NAME
 )
@@ -90,6 +91,7 @@ var specs = []Spec{
 	}, "", true},
 	{ID, nil, "", false},
 	{Verdict, textutil.Strings(federation.VerdictLevels()), "<>=", true},
+	{Function, nil, "", false},
 }
 
 var ages = []string{">1h", ">24h", ">7d", ">30d"}
@@ -177,6 +179,12 @@ func (t *Term) add(spec *Spec, w word, now time.Time, me string) (allowed string
 	case Result:
 		t.addResult(w)
 		return ""
+	case Function:
+		value = strings.ToLower(value)
+		name, version, hasVersion := strings.Cut(value, "@")
+		if federation.CheckFunctionName(name) != nil || (hasVersion && version == "") {
+			return "the name of an own function, or NAME@VERSION"
+		}
 	case Origin:
 		value = strings.ToLower(value)
 		if !federation.SiteID(strings.TrimPrefix(value, federation.OriginSitePrefix)).Valid() {

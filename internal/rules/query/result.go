@@ -14,7 +14,7 @@ const resultPrefix = string(Result) + "."
 func ResultField(name string) Field { return Field(resultPrefix + name) }
 
 // NeedsResults reports whether a result of an own function can change whether an alert matches.
-func (q Query) NeedsResults() bool { return len(q.Of(Result, Verdict)) > 0 }
+func (q Query) NeedsResults() bool { return len(q.Of(Result, Verdict, Function)) > 0 }
 
 // isResultField reports whether the text before a colon is meant as field.NAME. The name may be invalid. isValue says
 // that the whole term is also a value, such as field.example.org:443.

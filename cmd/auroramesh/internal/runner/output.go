@@ -35,7 +35,8 @@ func (b *boundedBuffer) Write(p []byte) (int, error) {
 
 // errorLog logs the start of a program's standard error line by line, and keeps its end.
 type errorLog struct {
-	log *slog.Logger
+	log     *slog.Logger
+	secrets Secrets
 
 	mu      sync.Mutex
 	written int
@@ -47,8 +48,9 @@ type errorLog struct {
 func (l *errorLog) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.tail = append(l.tail, p[max(0, len(p)-maxTail):]...)
-	l.tail = l.tail[max(0, len(l.tail)-maxTail):]
+	kept := maxTail + l.secrets.longest() // so that a secret is whole if a part of it is in the tail
+	l.tail = append(l.tail, p[max(0, len(p)-kept):]...)
+	l.tail = l.tail[max(0, len(l.tail)-kept):]
 	for part := range bytes.Lines(p[:min(len(p), max(0, maxLogged-l.written))]) {
 		if l.line = append(l.line, part...); part[len(part)-1] == '\n' {
 			l.logLine()
@@ -60,7 +62,7 @@ func (l *errorLog) Write(p []byte) (int, error) {
 
 func (l *errorLog) logLine() {
 	if text := bytes.TrimRight(l.line, "\r\n"); len(text) > 0 {
-		l.log.Info("standard error", "line", string(text))
+		l.log.Info("standard error", "line", l.secrets.hide(string(text)))
 	}
 	l.line = l.line[:0]
 }
@@ -70,7 +72,8 @@ func (l *errorLog) finish() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.logLine()
-	tail := strings.Join(strings.Fields(strings.ToValidUTF8(string(l.tail), "")), " ")
+	tail := l.secrets.hide(string(l.tail))
+	tail = strings.Join(strings.Fields(strings.ToValidUTF8(tail[max(0, len(tail)-maxTail):], "")), " ")
 	if l.written > maxTail {
 		tail = "…" + tail
 	}

@@ -113,7 +113,8 @@ func (p *Program) start() (*process, error) {
 	defer w.Close()
 	ctx, kill := context.WithCancel(context.Background())
 	proc := &process{
-		stdout: stdout, stderr: &errorLog{log: p.log}, lines: make(chan line), kill: kill, ended: make(chan struct{}),
+		stdout: stdout, stderr: &errorLog{log: p.log, secrets: p.Secrets}, lines: make(chan line), kill: kill,
+		ended: make(chan struct{}),
 	}
 	cmd := p.command(ctx, proc.stderr)
 	cmd.Stdout = w
@@ -145,7 +146,7 @@ func (p *process) read(ctx context.Context) {
 		case len(data) == 0:
 			return
 		default:
-			l = line{bytes.Clone(bytes.TrimSpace(data)), checkResult(data)}
+			l = line{bytes.Clone(bytes.TrimSpace(data)), checkResult(data, p.stderr.secrets)}
 			if l.err == nil && r.Buffered() > 0 {
 				l.err = &fn.Error{Code: http.StatusUnprocessableEntity,
 					Message: "the program printed several lines: with --keep, print exactly one line per event"}

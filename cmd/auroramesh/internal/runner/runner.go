@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -21,9 +22,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
 
-// exitPermanent is the exit code with which a program prevents further attempts. It is EX_DATAERR of sysexits.h.
-const exitPermanent = 65
-
 // pipeDelay is the time for which the output of a program may stay open after the program has ended.
 const pipeDelay = 3 * time.Second
 
@@ -31,6 +29,10 @@ const pipeDelay = 3 * time.Second
 type Program struct {
 	// Dir is the working directory. If it is empty, it is that of this process.
 	Dir string
+	// Secrets become variables of the program. Their values are hidden in errors and in the log.
+	Secrets Secrets
+	// BeforeStart can prevent the start of a process with an error. It may be nil.
+	BeforeStart func() error
 
 	path string
 	args []string
@@ -45,7 +47,22 @@ func New(command []string, log *slog.Logger) (*Program, error) {
 		return nil, fault.New(fault.Invalid, "invalid command %q (%v): use an executable file such as ./owner.py, or an "+
 			"interpreter such as python3 owner.py", command[0], errors.Unwrap(err))
 	}
-	return &Program{path: path, args: command[1:], env: withoutSettings(os.Environ()), log: log}, nil
+	env := append(withoutSettings(os.Environ()), fn.RunnerVariable+"=1")
+	return &Program{path: path, args: command[1:], env: env, log: log}, nil
+}
+
+// Files returns the path of the program, and those of its arguments that are files, such as a script.
+func (p *Program) Files() []string {
+	files := []string{p.path}
+	for _, arg := range p.args {
+		if !filepath.IsAbs(arg) {
+			arg = filepath.Join(p.Dir, arg)
+		}
+		if info, err := os.Stat(arg); err == nil && info.Mode().IsRegular() {
+			files = append(files, arg)
+		}
+	}
+	return files
 }
 
 // withoutSettings removes the variables of auroramesh, because they contain API keys and passwords of the site.
@@ -63,7 +80,11 @@ func withoutSettings(environ []string) []string {
 // command returns a command that is killed together with its children when ctx ends.
 func (p *Program) command(ctx context.Context, stderr *errorLog) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, p.path, p.args...) //nolint:gosec // the operator names the program
-	cmd.Dir, cmd.Env, cmd.Stderr, cmd.WaitDelay = p.Dir, p.env, stderr, pipeDelay
+	cmd.Dir, cmd.Stderr, cmd.WaitDelay = p.Dir, stderr, pipeDelay
+	cmd.Env = slices.Concat(p.env, p.Secrets.variables)
+	if p.BeforeStart != nil && cmd.Err == nil {
+		cmd.Err = p.BeforeStart()
+	}
 	startInGroup(cmd)
 	cmd.Cancel = func() error { return killGroup(cmd.Process) }
 	return cmd
@@ -82,7 +103,7 @@ func (p *Program) wait(cmd *exec.Cmd) error {
 func (p *Program) Handle(ctx context.Context, event []byte) ([]byte, error) {
 	out, tail, err := p.run(ctx, event, federation.MaxResultBytes)
 	if err == nil {
-		err = checkResult(out)
+		err = checkResult(out, p.Secrets)
 	}
 	if err != nil {
 		return nil, withTail(err, tail)
@@ -102,7 +123,7 @@ func (p *Program) Output(ctx context.Context, input []byte, limit int, args ...s
 func (p *Program) run(ctx context.Context, input []byte, limit int) (out []byte, tail string, err error) {
 	running, kill := context.WithCancel(ctx)
 	defer kill()
-	stdout, stderr := &boundedBuffer{limit: limit, onFull: kill}, &errorLog{log: p.log}
+	stdout, stderr := &boundedBuffer{limit: limit, onFull: kill}, &errorLog{log: p.log, secrets: p.Secrets}
 	cmd := p.command(running, stderr)
 	cmd.Stdin, cmd.Stdout = bytes.NewReader(asLine(input)), stdout
 	if err := cmd.Start(); err != nil && ctx.Err() != nil {
@@ -128,12 +149,13 @@ func asLine(data []byte) []byte {
 }
 
 // checkResult returns an error unless the output is empty or one JSON object. The site checks its content.
-func checkResult(out []byte) error {
+func checkResult(out []byte, secrets Secrets) error {
 	if out = bytes.TrimSpace(out); len(out) == 0 || out[0] == '{' && json.Valid(out) {
 		return nil
 	}
 	return &fn.Error{Code: http.StatusUnprocessableEntity, Message: fmt.Sprintf(
-		"invalid output %.100q: print one JSON object or nothing, and other text to standard error", out)}
+		"invalid output %.100q: print one JSON object or nothing, and other text to standard error",
+		secrets.hide(string(out)))}
 }
 
 func tooLarge(limit int) error {
@@ -156,7 +178,7 @@ func failed(err error) error {
 		return errors.New("the program has ended, but one of its children kept the output open")
 	}
 	code := http.StatusInternalServerError
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == exitPermanent {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == fn.ExitPermanent {
 		code = http.StatusUnprocessableEntity
 	}
 	return &fn.Error{Code: code, Message: "the program has failed with " + err.Error()}

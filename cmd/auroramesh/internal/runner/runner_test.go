@@ -174,3 +174,27 @@ func TestProgramInheritsNoSecretsOfSite(t *testing.T) {
 		t.Errorf("the program has the wrong variables, or has failed: %v", err)
 	}
 }
+
+func TestSecretReachesProgramButNeitherErrorNorLog(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "secrets.env")
+	if err := os.WriteFile(path, []byte("TOKEN=s3cret/value\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	secrets, err := runner.ReadSecrets(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for script, want := range map[string]string{
+		`echo "401 for $TOKEN and s3cret%2Fvalue" >&2; exit 1`:               "401 for ************ and",
+		`printf 'in s3c' >&2; sleep 0.1; echo 'ret/value parts' >&2; exit 1`: "in ************ parts",
+		`echo "no result $TOKEN"`:                                            "no result ************",
+	} {
+		var log strings.Builder
+		p := shell(t, script, &log)
+		p.Secrets = secrets
+		_, err := p.Handle(t.Context(), []byte("{}"))
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error()+log.String(), "s3c") {
+			t.Errorf("%s fails with %v and logs %q, want %q", script, err, log.String(), want)
+		}
+	}
+}

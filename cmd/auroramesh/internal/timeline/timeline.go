@@ -20,6 +20,9 @@ func Table(w io.Writer, entries []ask.TimelineEntry) *output.Table {
 		if !e.TLP.Shareable() {
 			text += " (this site only)"
 		}
+		if len(e.AlsoBy) > 0 {
+			text += " (also at " + entrytext.Sites(e.AlsoBy, siteName) + ")"
+		}
 		if e.Void {
 			text += " (" + entrytext.Void + ")"
 		}

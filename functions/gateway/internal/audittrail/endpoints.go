@@ -101,9 +101,17 @@ var descriptions = byEndpoint(
 	on(admin.TestSource, func(r admin.Named) access.Activity { return activity.TestSource.Of(r.Name) }),
 	on(admin.TestTarget, func(r admin.Named) access.Activity { return activity.TestTarget.Of(r.Name) }),
 	on(ask.SaveFunction, func(r ask.FunctionDefinition) access.Activity {
-		return activity.SaveFunction.Of(r.Name).With("on", textutil.Strings(r.On)...).
-			With("allow", textutil.Strings(r.Allow)...).With("max_tlp", string(r.MaxTLP))
+		saved := activity.SaveFunction.Of(r.Name).With("on", textutil.Strings(r.On)...).
+			With("allow", textutil.Strings(r.Allow)...).With("max_tlp", string(r.MaxTLP)).With("from", string(r.From))
+		if r.Auto {
+			return saved.With("auto", "true")
+		}
+		return saved
 	}),
+	on(ask.ReleaseFunction, func(r ask.NewRelease) access.Activity { return activity.ReleaseFunction.Of(r.Name) }),
+	on(ask.RollBackFunction, func(r ask.ReleaseTarget) access.Activity { return activity.RollBackFunction.Of(r.Name) }),
+	on(ask.WithdrawFunction, func(r ask.ReleaseTarget) access.Activity { return activity.WithdrawFunction.Of(r.Name) }),
+	on(ask.ApproveRelease, func(r ask.ReleaseApproval) access.Activity { return activity.ApproveRelease.Of(r.Name) }),
 	on(ask.RemoveFunction, func(r ask.FunctionName) access.Activity { return activity.RemoveFunction.Of(r.Name) }),
 	on(ask.CallFunction, func(r ask.FunctionTarget) access.Activity {
 		return activity.CallFunction.Of(r.Name).With("alert", r.AlertID)

@@ -23,10 +23,15 @@ type Attempt struct {
 	Error    string                    `json:"error,omitempty"`
 	TLP      federation.TLP            `json:"tlp,omitempty"` // of the event
 	Result   federation.FunctionResult `json:"result,omitzero"`
+	// Version is that of the replica which has returned the result, and Took the time until its reply.
+	Version string        `json:"version,omitempty"`
+	Took    time.Duration `json:"took,omitempty"`
 	// Seen has the values of the alert in the event, if it has one.
 	Seen *federation.Seen `json:"seen,omitempty"`
 	// Skipped has a sentence for each part of the result that was not applied.
 	Skipped []string `json:"-"`
+	// Raised has the IDs of the alerts that the result has raised or updated.
+	Raised []string `json:"-"`
 }
 
 // IsDemand reports whether a person has started the call.
@@ -92,6 +97,9 @@ func (f *Locked) Save(ctx context.Context, p *sqldb.Pipe, attempts []Attempt, at
 		}
 	}
 	if err := saveResults(ctx, p, f.row.Name, attempts, at); err != nil {
+		return err
+	}
+	if err := sqldb.AddInsert(p, handledRows(f.row.Name, attempts), "ON CONFLICT DO NOTHING"); err != nil {
 		return err
 	}
 	if len(rows) > 0 {
@@ -162,5 +170,6 @@ func (c *counts) add(a Attempt, at *time.Time) {
 		}
 	}
 	c.Calls++
+	c.Seconds += a.Took.Seconds()
 	c.UnreachableSince = nil
 }

@@ -26,6 +26,7 @@ type functionRow struct {
 // counts contains the stored part of a [federation.FunctionStatus], and the times of the triggers.
 type counts struct {
 	Calls            int64      `json:"calls"`
+	Seconds          float64    `json:"seconds,omitempty"`
 	Errors           int64      `json:"errors"`
 	DeadLetters      int64      `json:"dead_letters"`
 	Expired          int64      `json:"expired"`
@@ -37,7 +38,8 @@ type counts struct {
 	// LastFailed is the ID of the call that has the last error. The text stays there, where an erasure finds it.
 	LastFailed string `json:"last_failed,omitempty"`
 	// Since is [Function.Since].
-	Since map[federation.FunctionTrigger]time.Time `json:"since,omitempty"`
+	Since          map[federation.FunctionTrigger]time.Time `json:"since,omitempty"`
+	ReleaseProblem ReleaseProblem                           `json:"release_problem,omitzero"`
 }
 
 // Function is an own function with the state of its schedule.
@@ -46,7 +48,8 @@ type Function struct {
 	Cursor string    // of the last result that had one
 	NextAt time.Time // when the schedule is due, or zero
 	// Since has the time at which each trigger was added. Earlier events do not start the function.
-	Since map[federation.FunctionTrigger]time.Time
+	Since          map[federation.FunctionTrigger]time.Time
+	ReleaseProblem ReleaseProblem
 }
 
 // IsDue reports whether the function has a schedule that is due.
@@ -55,7 +58,10 @@ func (f Function) IsDue(at time.Time) bool {
 }
 
 func (r functionRow) function() Function {
-	return Function{r.Definition.V, r.Cursor, r.NextAt.Time, r.Counts.V.Since}
+	return Function{
+		OwnFunction: r.Definition.V, Cursor: r.Cursor, NextAt: r.NextAt.Time, Since: r.Counts.V.Since,
+		ReleaseProblem: r.Counts.V.ReleaseProblem,
+	}
 }
 
 func noFunction(name string) error {
@@ -197,6 +203,9 @@ func (s Tables) FunctionStatuses(ctx context.Context, at time.Time) (all []feder
 			if all[i], err = r.status(ctx, tx, at); err != nil {
 				return err
 			}
+			if all[i].Release, err = r.release(ctx, tx); err != nil {
+				return err
+			}
 		}
 		return nil
 	})
@@ -209,7 +218,7 @@ func (r functionRow) status(ctx context.Context, tx bun.IDB, at time.Time) (fede
 		Name: r.Name, Description: r.Definition.V.Description, Definition: &r.Definition.V,
 		Calls: c.Calls, Errors: c.Errors, DeadLetters: c.DeadLetters, Expired: c.Expired, Withheld: c.Withheld,
 		LastSuccessAt: c.LastSuccessAt, LastErrorAt: c.LastErrorAt, LastExpiredAt: c.LastExpiredAt,
-		UnreachableSince: c.UnreachableSince,
+		UnreachableSince: c.UnreachableSince, CallSeconds: c.Seconds,
 	}
 	calls := func() *bun.SelectQuery { return tx.NewSelect().Model((*callRow)(nil)).Where("function = ?", r.Name) }
 	var since sqldb.Timestamp

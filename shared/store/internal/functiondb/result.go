@@ -36,6 +36,26 @@ type fieldRow struct {
 	Value         string `bun:"value"`
 }
 
+// handledRow records that a version of a function has handled or raised an alert. A later result does not replace it,
+// because it does not undo a triage or a note.
+type handledRow struct {
+	bun.BaseModel `bun:"table:function_versions,alias:fv"`
+	AlertID       string `bun:"alert_id,pk"`
+	Version       string `bun:"version,pk"` // NAME@VERSION, in lower case
+}
+
+func handledRows(name string, attempts []Attempt) (rows []handledRow) {
+	for _, a := range attempts {
+		version := strings.ToLower(name + "@" + cmp.Or(a.Version, federation.UnknownVersion))
+		for _, id := range append([]string{a.Call.AlertID}, a.Raised...) {
+			if id != "" && a.State == federation.CallSucceeded {
+				rows = append(rows, handledRow{AlertID: id, Version: version})
+			}
+		}
+	}
+	return rows
+}
+
 func rank(l federation.VerdictLevel) int { return slices.Index(federation.VerdictLevels(), l) }
 
 // HasResult reports whether the attempt has something to store at its alert.
@@ -47,7 +67,7 @@ func resultRowOf(name string, a Attempt, at time.Time) resultRow {
 	r := resultRow{AlertID: a.Call.AlertID, Function: name, At: sqldb.Stamp(at), Report: string(a.Result.Report)}
 	r.Body.V = federation.StoredResult{
 		Function: name, At: r.At.Time, Fields: a.Result.Fields, Verdicts: a.Result.Verdicts, Links: a.Result.Links,
-		Skipped: a.Skipped,
+		Skipped: a.Skipped, Version: a.Version,
 	}
 	if ioc := a.Call.Event.IOC; ioc != nil {
 		sum := sha256.Sum256([]byte(ioc.Value)) // an IOC can be too long for an index
@@ -184,7 +204,9 @@ func summarize(results []federation.StoredResult) (fields map[string]string, ver
 
 // DeleteAbout deletes the calls and results for locked alerts. A call that is running then stores nothing.
 func DeleteAbout(ctx context.Context, tx bun.IDB, alertIDs ...string) error {
-	if _, err := tx.NewDelete().Model((*callRow)(nil)).Where("alert_id IN ?", bun.Tuple(alertIDs)).Exec(ctx); err != nil {
+	if _, err := sqldb.DeleteInOrder(ctx,
+		tx.NewDelete().Model((*callRow)(nil)).Where("alert_id IN ?", bun.Tuple(alertIDs)),
+		tx.NewDelete().Model((*handledRow)(nil)).Where("alert_id IN ?", bun.Tuple(alertIDs))); err != nil {
 		return err
 	}
 	return deleteResults(ctx, tx, alertIDs)

@@ -138,6 +138,9 @@ func (s Tables) ApplyResult(ctx context.Context, own federation.SiteID, gate fed
 			if raised, err = s.raise(ctx, p, own, gate, r.Records); err != nil {
 				return err
 			}
+			for _, stored := range raised.Records {
+				current[0].Raised = append(current[0].Raised, stored.Alert.ID)
+			}
 		}
 		if r.Result.Triages() || r.Result.Note != "" {
 			t := triage{
@@ -229,7 +232,11 @@ func (t triage) addEntries(ctx context.Context, tx bun.IDB, a federation.Alert, 
 			Body: federation.OwnerBody{Owner: r.Owner, Replaces: federation.ReplacedOwners(existing)},
 		})
 	}
-	if r.Note != "" {
+	isRepeated := t.result.Call.Event.Replay && slices.ContainsFunc(existing, func(e federation.Entry) bool {
+		function, text := e.FunctionNote()
+		return e.Site == t.own && function == t.function.Name && text == r.Note
+	})
+	if r.Note != "" && !isRepeated {
 		entries = append(entries, logdb.NewEntry{
 			Kind: federation.EntryNote, Body: federation.NoteBody{Text: r.Note},
 			ThisSiteOnly: !t.function.May(federation.MayShare) || !t.result.TLP.OrDefault().Shareable(),

@@ -210,3 +210,10 @@ func (s Tables) UnreadLogs(ctx context.Context) (peers []federation.SiteID, err 
 		Where("asked_at IS NULL OR waiting OR announced > read_upto").Scan(ctx, &peers)
 	return peers, sqldb.Failed("looking for site logs to read", err)
 }
+
+// HasReadAll reports whether this site has read the log of a peer as far as the peer has announced it.
+func HasReadAll(ctx context.Context, tx bun.IDB, peer federation.SiteID) (bool, error) {
+	var rows []PeerRow
+	err := tx.NewSelect().Model(&rows).Column("read_upto", "announced").Where("peer = ?", peer).Scan(ctx)
+	return len(rows) == 1 && rows[0].Announced != nil && rows[0].Read >= *rows[0].Announced, err
+}

@@ -195,9 +195,7 @@ func (s Tables) NewestPolicy(ctx context.Context,
 		if isComplete = s.inForce.publisher == own; err != nil || isComplete {
 			return err
 		}
-		var peers []logdb.PeerRow
-		err = tx.NewSelect().Model(&peers).Column("read_upto", "announced").Where("peer = ?", s.inForce.publisher).Scan(ctx)
-		isComplete = len(peers) == 1 && peers[0].Announced != nil && peers[0].Read >= *peers[0].Announced
+		isComplete, err = logdb.HasReadAll(ctx, tx, s.inForce.publisher)
 		return err
 	})
 	return newest, isComplete, err

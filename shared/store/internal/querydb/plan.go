@@ -242,6 +242,8 @@ func (p *plan) term(ctx context.Context, t query.Term) (condition, cost, error) 
 		return p.hasValue(ctx, t)
 	case query.Result:
 		return p.hasField(ctx, t)
+	case query.Function:
+		return p.wasHandledBy(ctx, t.Values)
 	case query.Verdict:
 		return p.hasResult(ctx, resultTable, "r.verdict", sqldb.In("r.verdict", t.Values))
 	case query.Word:

@@ -2,6 +2,7 @@ package querydb
 
 import (
 	"context"
+	"strings"
 
 	"github.com/uptrace/bun"
 
@@ -12,8 +13,9 @@ import (
 
 // The tables with the results of own functions.
 const (
-	fieldTable  = "alert_fields"
-	resultTable = "function_results"
+	fieldTable   = "alert_fields"
+	resultTable  = "function_results"
+	versionTable = "function_versions"
 )
 
 // hasField selects the alerts to which an own function has added a field with one of the values of the term.
@@ -24,6 +26,19 @@ func (p *plan) hasField(ctx context.Context, t query.Term) (condition, cost, err
 	return p.hasResult(ctx, fieldTable, "r.value",
 		bun.SafeQuery("r.name = ? AND ?", t.Name,
 			sqldb.Or(append(p.like("r.value", t.Patterns), sqldb.In("r.value", t.Values))...)))
+}
+
+// wasHandledBy selects the alerts that one of the own functions has handled or raised. A value is NAME or NAME@VERSION.
+func (p *plan) wasHandledBy(ctx context.Context, values []string) (condition, cost, error) {
+	versions := make([]sqldb.Condition, len(values))
+	for i, v := range values {
+		if strings.Contains(v, "@") {
+			versions[i] = bun.SafeQuery("r.version = ?", v)
+		} else { // A is the character after @
+			versions[i] = bun.SafeQuery("r.version > ? AND r.version < ?", v+"@", v+"A")
+		}
+	}
+	return p.hasResult(ctx, versionTable, "r.version", sqldb.Or(versions...))
 }
 
 // hasResult selects the alerts that have a row r with the condition in a table of results. If these rows are many, it

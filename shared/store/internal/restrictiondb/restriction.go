@@ -29,6 +29,9 @@ const (
 	KeyFunction = "function/" // name of an own function
 	KeyMute     = "mute/"     // ID of a mute rule of this site
 
+	KeyPublished = "published/" // About of an entry with which this site has released or withdrawn an own function
+	KeyFollowed  = "followed/"  // name of an own function that takes releases
+
 	KeyIndicators = "indicators/" // a random ID, because each of these decisions adds to the earlier ones
 
 	KeyPeerErasure = KeyErasure + "peer/" // ID of an entry that a peer has written

@@ -16,6 +16,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/internal/functiondb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/indicatordb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/intake"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/logsync"
 	"github.com/auroramesh/auroramesh/shared/store/internal/meshdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/mutedb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/policydb"
@@ -53,8 +55,9 @@ func (s Tables) ImportRestriction(ctx context.Context, own federation.SiteID, r 
 // writesLog reports whether a restriction can add entries to the site log, which needs a transaction without a pipe.
 func writesLog(r restrictiondb.Restriction) bool {
 	kind, _, _ := strings.Cut(r.Key, "/")
-	return slices.Contains([]string{restrictiondb.KeyPerson, restrictiondb.KeyErasure, restrictiondb.KeyIndicators},
-		kind+"/")
+	return slices.Contains([]string{
+		restrictiondb.KeyPerson, restrictiondb.KeyErasure, restrictiondb.KeyIndicators, restrictiondb.KeyPublished,
+	}, kind+"/")
 }
 
 // applyToLog is [applyRestriction] for a restriction for which [writesLog] is true.
@@ -65,6 +68,10 @@ func applyToLog(ctx context.Context, tx bun.Tx, own federation.SiteID, r restric
 		return withState(r, func(p accessdb.PersonState) error { return restorePerson(ctx, tx, own, of, p, at) })
 	case restrictiondb.KeyIndicators:
 		return withState(r, func(d indicatordb.Decision) error { return indicatordb.Restore(ctx, tx, own, d, at) })
+	case restrictiondb.KeyPublished:
+		return withState(r, func(e federation.Entry) error {
+			return logdb.WithHead(ctx, tx, func(head *logdb.Head) error { return logsync.StoreLost(ctx, tx, head, own, e, at) })
+		})
 	}
 	return withState(r, func(e recordedErasure) error { return restoreErasure(ctx, tx, own, e, at) })
 }

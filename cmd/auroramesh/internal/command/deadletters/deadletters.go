@@ -127,8 +127,9 @@ func (c *showCmd) Run(ctx context.Context, env *program.Env, client *apiclient.C
 type retryCmd struct {
 	siteclient.Flags
 	output.JSONFlag
-	All bool     `help:"Retry all dead letters of the site, the oldest first."`
-	IDs []string `arg:"" optional:"" name:"id" help:"IDs of the dead letters."`
+	All      bool     `help:"Retry all dead letters of the site, the oldest first."`
+	Function string   `placeholder:"NAME" help:"Retry all dead letters of this own or built-in function."`
+	IDs      []string `arg:"" optional:"" name:"id" help:"IDs of the dead letters."`
 }
 
 func (*retryCmd) Help() string {
@@ -143,15 +144,16 @@ Examples:
 
 // Run retries dead letters.
 func (c *retryCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
-	if c.All == (len(c.IDs) > 0) {
-		return fault.New(fault.Invalid, "use either the IDs of dead letters or --all")
+	isAll := c.All || c.Function != ""
+	if isAll == (len(c.IDs) > 0) {
+		return fault.New(fault.Invalid, "use either the IDs of dead letters or --all or --function")
 	}
 	ids, err := parseLetterIDs(c.IDs)
 	if err != nil {
 		return err
 	}
-	if c.All {
-		if ids, err = allLetters(ctx, client); err != nil {
+	if isAll {
+		if ids, err = allLetters(ctx, client, c.Function); err != nil {
 			return err
 		}
 	}
@@ -195,14 +197,17 @@ func parseLetterIDs(args []string) ([]function.DeadLetterID, error) {
 }
 
 // allLetters returns the IDs of all dead letters of the site, the oldest first.
-func allLetters(ctx context.Context, client *apiclient.Client) ([]function.DeadLetterID, error) {
+// allLetters returns the IDs of the dead letters of a function, or of all functions if of is empty.
+func allLetters(ctx context.Context, client *apiclient.Client, of string) ([]function.DeadLetterID, error) {
 	all, err := apiclient.All(ctx, client.DeadLetters)
 	if err != nil {
 		return nil, err
 	}
-	ids := make([]function.DeadLetterID, len(all.Items))
-	for i, l := range all.Items {
-		ids[i] = function.DeadLetterID{ID: l.ID}
+	var ids []function.DeadLetterID
+	for _, l := range all.Items {
+		if of == "" || l.Function == of || (l.Function == ask.Invoke && strings.HasSuffix(l.Subject, ".fn."+of)) {
+			ids = append(ids, function.DeadLetterID{ID: l.ID})
+		}
 	}
 	slices.SortFunc(ids, func(a, b function.DeadLetterID) int { return cmp.Compare(a.ID, b.ID) })
 	return slices.Compact(ids), nil // a new dead letter may shift the pages, so that one is read twice

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -41,6 +42,8 @@ type addCmd struct {
 	Parallel    int                          `default:"8" placeholder:"N" help:"Calls at the same time, to all replicas together, at most 64 (default ${default})."`
 	Rate        string                       `placeholder:"N/m" help:"Calls per minute or second, such as 4/m or 10/s. Default: no limit."`
 	Attempts    int                          `default:"5" placeholder:"N" help:"Failed calls after which an event becomes a dead letter, at most 20 (default ${default})."`
+	From        federation.SiteID            `placeholder:"SITE" help:"Run the releases that this site publishes, after an approval here."`
+	Auto        bool                         `help:"Run them without an approval. This trusts the publisher with all that the function sees."`
 	Description string                       `placeholder:"TEXT" help:"What the function does, for the console."`
 }
 
@@ -51,6 +54,7 @@ waiting events. Run the command on the machine of the site, where it also create
 Examples:
   auroramesh functions add owner --on alert --query 'severity:>=medium'
   auroramesh functions add block --on demand --confirm --description 'Block the address'
+  auroramesh functions add triage --on alert --allow triage --from frankfurt
   auroramesh functions add poll --every 5m --allow raise`
 }
 
@@ -59,7 +63,7 @@ func (c *addCmd) definition() (federation.OwnFunction, error) {
 	f := federation.OwnFunction{
 		Name: c.Name, Description: c.Description, On: c.On, Query: c.Query, Confirm: c.Confirm, Allow: c.Allow,
 		MaxTLP: federation.ParseTLP(c.MaxTLP), TimeoutSeconds: int(c.Timeout / time.Second), Parallel: c.Parallel,
-		Attempts: c.Attempts,
+		Attempts: c.Attempts, From: c.From, Auto: c.Auto,
 	}
 	var wrong fault.Fields
 	if c.Timeout < time.Second || c.Timeout > federation.MaxFunctionTimeout || c.Timeout%time.Second != 0 {
@@ -100,8 +104,16 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env) error {
 	if err != nil {
 		return err
 	}
+	before, err := client.Function(ctx, f.Name)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return err
+	}
 	if f, err = client.SaveFunction(ctx, f); err != nil {
 		return err
+	}
+	if lost := lostFlags(before, f); len(lost) > 0 {
+		output.WriteWarnings(env.Err, f.Name+" no longer has "+output.Plain(strings.Join(lost, " "))+
+			". To keep a flag, repeat the command with it.")
 	}
 	output.WriteHints(env.Err, query.HintsOf(query.Stored(f.Query)))
 	var creds fncreds.Created
@@ -127,6 +139,51 @@ func (c *addCmd) Run(ctx context.Context, env *program.Env) error {
 	return c.printNextSteps(env.Out, f, creds.Credentials)
 }
 
+// lostFlags returns the flags that the earlier definition of a function needs, and the new one omits.
+func lostFlags(before, after federation.OwnFunction) (lost []string) {
+	if before.Name == "" {
+		return nil
+	}
+	kept := flagsOf(after)
+	for _, f := range flagsOf(before) {
+		name, _, _ := strings.Cut(f, " ")
+		isList := name == "--on" || name == "--allow"
+		hasNewValue := !isList && slices.ContainsFunc(kept, func(k string) bool { return strings.HasPrefix(k, name+" ") })
+		if !hasNewValue && !slices.Contains(kept, f) {
+			lost = append(lost, f)
+		}
+	}
+	return lost
+}
+
+// flagsOf returns the flags with their values for all parts of a definition that differ from the default.
+func flagsOf(f federation.OwnFunction) (flags []string) {
+	add := func(applies bool, format string, values ...any) {
+		if applies {
+			flags = append(flags, fmt.Sprintf(format, values...))
+		}
+	}
+	for _, trigger := range f.On {
+		add(true, "--on %s", trigger)
+	}
+	for _, right := range f.Allow {
+		add(true, "--allow %s", right)
+	}
+	defaults := federation.OwnFunction{}.WithDefaults()
+	add(f.EverySeconds > 0, "--every %s", f.Every())
+	add(f.Query != "", "--query %q", f.Query)
+	add(f.Confirm, "--confirm")
+	add(f.MaxTLP != defaults.MaxTLP, "--max-tlp %s", f.MaxTLP)
+	add(f.TimeoutSeconds != defaults.TimeoutSeconds, "--timeout %s", f.Timeout())
+	add(f.Parallel != defaults.Parallel, "--parallel %d", f.Parallel)
+	add(f.PerMinute > 0, "--rate %d/m", f.PerMinute)
+	add(f.Attempts != defaults.Attempts, "--attempts %d", f.Attempts)
+	add(f.From != "", "--from %s", f.From)
+	add(f.Auto, "--auto")
+	add(f.Description != "", "--description %q", f.Description)
+	return flags
+}
+
 // withoutAdvice returns the text of an error without the advice to create a site, which does not apply here.
 func withoutAdvice(err error) string {
 	text, _, _ := strings.Cut(err.Error(), ": name its directory")
@@ -141,6 +198,16 @@ func (c *addCmd) printNextSteps(w io.Writer, f federation.OwnFunction, credentia
 	s.Field("Sees", "labels up to "+string(f.MaxTLP))
 	s.Field("Rights", strings.Join(textutil.Strings(f.Allow), ", "))
 	s.Field("Credentials", credentials)
+	if f.From != "" {
+		approval := ", each after an approval here"
+		if f.Auto {
+			approval = ", without an approval: this trusts it with all that the function sees and may do"
+		}
+		s.Field("Releases", "from "+string(f.From)+approval)
+		fmt.Fprintf(&s, "\nStart its runner, which waits for the first release:\n  sudo systemctl enable --now %s\n"+
+			"Or, without the package:\n  %s\n", federation.ReleaseUnit(f.Name), commandLine(c.Flags, "run "+f.Name))
+		return s.Print(w)
+	}
 	fmt.Fprintf(&s, "\nTry your program, and then run it:\n  %s -- COMMAND\n  %s -- COMMAND\n",
 		commandLine(c.Flags, "try "+f.Name), commandLine(c.Flags, "run "+f.Name))
 	return s.Print(w)

@@ -1,8 +1,9 @@
-// Package functions implements "auroramesh functions": list the functions of a site, and add, try, run, call, replay
-// and remove its own ones.
+// Package functions implements "auroramesh functions": list the functions of a site, and add, try, run, release, call,
+// replay and remove its own ones.
 package functions
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -20,13 +21,19 @@ import (
 
 // Command contains the subcommands of "auroramesh functions".
 type Command struct {
-	List   listCmd   `cmd:"" default:"withargs" help:"List all functions with their state (the default)."`
-	Add    addCmd    `cmd:"" help:"Add an own function, or replace its definition."`
-	Try    tryCmd    `cmd:"" help:"Run a program for one event and check its result, without storing it."`
-	Serve  runCmd    `cmd:"" name:"run" help:"Run a program as a replica of an own function."`
-	Call   callCmd   `cmd:"" help:"Call an own function on demand and print its result."`
-	Replay replayCmd `cmd:"" help:"Run an own function over stored alerts."`
-	Remove removeCmd `cmd:"" help:"Remove an own function and revoke its credentials."`
+	List     listCmd     `cmd:"" default:"withargs" help:"List all functions with their state (the default)."`
+	Add      addCmd      `cmd:"" help:"Add an own function, or replace its definition."`
+	Try      tryCmd      `cmd:"" help:"Run a program for one event and check its result, without storing it."`
+	Serve    runCmd      `cmd:"" name:"run" help:"Run a program as a replica of an own function."`
+	Release  releaseCmd  `cmd:"" help:"Release a directory as an own function to sites."`
+	Status   statusCmd   `cmd:"" help:"Show the version and the state of a released function per site."`
+	Approve  approveCmd  `cmd:"" help:"Approve a release for this site."`
+	Rollback rollbackCmd `cmd:"" help:"Return sites to their previous release."`
+	Withdraw withdrawCmd `cmd:"" help:"Stop a released function at sites."`
+	Logs     logsCmd     `cmd:"" help:"Show the log of a released function on this machine."`
+	Call     callCmd     `cmd:"" help:"Call an own function on demand and print its result."`
+	Replay   replayCmd   `cmd:"" help:"Run an own function over stored alerts."`
+	Remove   removeCmd   `cmd:"" help:"Remove an own function and revoke its credentials."`
 }
 
 // Help returns the details for --help.
@@ -61,7 +68,7 @@ func (c *listCmd) Run(ctx context.Context, env *program.Env, client *apiclient.C
 // writeFunctions writes one row per function, own ones first, and then their problems.
 func writeFunctions(w io.Writer, all []federation.FunctionStatus) error {
 	t := output.NewTable(w, "FUNCTION", "KIND", "STATE", "REPLICAS", "PER MINUTE", "ERRORS", "WAITING",
-		"LAST SUCCESS", "ON")
+		"LAST SUCCESS", "ON", "VERSION")
 	var notes []string
 	for _, isOwn := range []bool{true, false} {
 		for _, f := range all {
@@ -74,7 +81,8 @@ func writeFunctions(w io.Writer, all []federation.FunctionStatus) error {
 				on = triggers(*f.Definition)
 			}
 			t.Row(output.Plain(f.Name), kind, output.Plain(string(f.State)), strconv.Itoa(f.Replicas),
-				output.Decimal(f.PerMinute, 0), strconv.FormatInt(f.Errors, 10), waiting, success, on)
+				output.Decimal(f.PerMinute, 0), strconv.FormatInt(f.Errors, 10), waiting, success, on,
+				output.Plain(cmp.Or(f.Versions, "-")))
 			for _, p := range problems(f) {
 				notes = append(notes, output.Plain(f.Name+": "+p))
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -14,26 +15,36 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/fncreds"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/cortex"
+	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/follower"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/program"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/runner"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/siteclient"
 	"github.com/auroramesh/auroramesh/fn"
+	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // programFlags say how a program gets its events.
 type programFlags struct {
-	Keep   bool          `xor:"mode" help:"Keep the program running. It reads one line per event, and answers with one line."`
-	Cortex string        `xor:"mode" placeholder:"FILE" help:"Run the Cortex analyzer with this definition, once per fitting IOC."`
-	Config string        `placeholder:"FILE" help:"JSON object with the settings of the analyzer, such as its API key."`
-	Cache  time.Duration `default:"1h" placeholder:"TIME" help:"Time for which an answer of the analyzer is used again (default ${default})."`
+	Keep    bool          `xor:"mode" help:"Keep the program running. It reads one line per event, and answers with one line."`
+	Cortex  string        `xor:"mode" placeholder:"FILE" help:"Run the Cortex analyzer with this definition, once per fitting IOC."`
+	Config  string        `placeholder:"FILE" help:"JSON object with the settings of the analyzer, such as its API key."`
+	Cache   time.Duration `default:"1h" placeholder:"TIME" help:"Time for which an answer of the analyzer is used again (default ${default})."`
+	Secrets string        `placeholder:"FILE" help:"File with lines such as TOKEN=value. They become variables of the program, and their values are hidden in errors and logs."`
 }
 
 type handler func(ctx context.Context, event []byte) ([]byte, error)
 
-// handler returns the handler for a command line, and a function that ends its processes.
-func (f programFlags) handler(command []string, log *slog.Logger) (h handler, stop func(), err error) {
+// prepared is a program that is ready for events.
+type prepared struct {
+	handle handler
+	stop   func()   // ends its processes
+	files  []string // that decide its version
+}
+
+// prepare returns the program for a command line.
+func (f programFlags) prepare(command []string, log *slog.Logger) (prepared, error) {
 	var wrong fault.Fields
 	if f.Cortex == "" && len(command) == 0 {
 		wrong.Add("command", "", "is required after --, as in: -- ./owner.py")
@@ -45,7 +56,11 @@ func (f programFlags) handler(command []string, log *slog.Logger) (h handler, st
 		wrong.Add("cache", f.Cache.String(), "a duration such as 1h, or 0 for no cache")
 	}
 	if err := wrong.Err("the arguments are not valid"); err != nil {
-		return nil, nil, err
+		return prepared{}, err
+	}
+	secrets, err := runner.ReadSecrets(f.Secrets)
+	if err != nil {
+		return prepared{}, err
 	}
 	var analyzer cortex.Definition
 	var dir string
@@ -54,21 +69,24 @@ func (f programFlags) handler(command []string, log *slog.Logger) (h handler, st
 			command, dir, err = analyzer.CommandLine()
 		}
 		if err != nil {
-			return nil, nil, err
+			return prepared{}, err
 		}
 	}
 	p, err := runner.New(command, log)
+	if err != nil {
+		return prepared{}, err
+	}
+	p.Dir, p.Secrets = dir, secrets
+	ready := prepared{handle: p.Handle, stop: func() {}, files: p.Files()}
 	switch {
-	case err != nil:
-		return nil, nil, err
 	case f.Keep:
 		pool := runner.NewPool(p)
-		return pool.Handle, pool.Close, nil
+		ready.handle, ready.stop = pool.Handle, pool.Close
 	case f.Cortex != "":
-		p.Dir = dir
-		return cortex.New(analyzer, analyzer.InJobDirectory(command, p.Output), f.Cache).Handle, func() {}, nil
+		ready.handle = cortex.New(analyzer, analyzer.InJobDirectory(command, p.Output), f.Cache).Handle
+		ready.files = append(ready.files, f.Cortex)
 	}
-	return p.Handle, func() {}, nil
+	return ready, nil
 }
 
 // splitAtDashes splits the last arguments of the command line into those before and those after --.
@@ -84,11 +102,12 @@ func splitAtDashes(parsed *kong.Context, args []string) (before, after []string)
 type runCmd struct {
 	siteclient.Flags
 	programFlags
-	Creds   string   `env:"AURORAMESH_FUNCTION_CREDS" placeholder:"FILE" help:"Credentials file from functions add (${env}). Default: the one in the directory of the site."`
-	URL     string   `name:"url" env:"AURORAMESH_FUNCTION_URL" placeholder:"URL" help:"Address of the NATS server (${env}). Default: the one in the credentials."`
-	Site    string   `env:"AURORAMESH_FUNCTION_SITE" placeholder:"ID" help:"ID of a site whose NATS server needs no credentials (${env}). Use it with --url."`
-	Name    string   `arg:"" help:"Name of the function."`
-	Command []string `arg:"" optional:"" help:"Program and its arguments, after --."`
+	Creds          string   `env:"AURORAMESH_FUNCTION_CREDS" placeholder:"FILE" help:"Credentials file from functions add (${env}). Default: the one in the directory of the site."`
+	URL            string   `name:"url" env:"AURORAMESH_FUNCTION_URL" placeholder:"URL" help:"Address of the NATS server (${env}). Default: the one in the credentials."`
+	Site           string   `env:"AURORAMESH_FUNCTION_SITE" placeholder:"ID" help:"ID of a site whose NATS server needs no credentials (${env}). Use it with --url."`
+	ProgramVersion string   `env:"AURORAMESH_FUNCTION_VERSION" placeholder:"VERSION" help:"Version of the program (${env}). Default: a digest of the files in the command."`
+	Name           string   `arg:"" help:"Name of the function."`
+	Command        []string `arg:"" optional:"" help:"Program and its arguments, after --. Default: the release that the site has accepted."`
 }
 
 func (*runCmd) Help() string {
@@ -100,6 +119,9 @@ The log gets up to 16 KiB of standard error per call, and its end is part of the
 is killed. Except on Windows, so are its children, also after a normal end. It inherits the environment without the
 settings of the site, PGPASSWORD and AURORAMESH_*.
 
+Without a command, the replica runs the release that the site has accepted, and switches to each later one after the
+running calls. It writes the files below TMPDIR, which must allow programs.
+
 Use --keep if starting the program takes too long. The program must then print and flush exactly one line per event.
 There is one process per parallel call, and a process that fails is replaced.
 
@@ -109,6 +131,7 @@ has its own cache. The rate of the function counts events, not IOCs.
 
 Examples:
   auroramesh functions run owner -- ./owner.py
+  auroramesh functions run owner --secrets owner.env
   auroramesh functions run owner --keep --creds owner.json --url tls://hub.example.org:4222 -- ./owner.py
   auroramesh functions run abuse --cortex AbuseIPDB/AbuseIPDB.json --config abuse.json`
 }
@@ -123,22 +146,47 @@ func (c *runCmd) Run(ctx context.Context, env *program.Env, parsed *kong.Context
 		return fault.New(fault.Invalid, "unexpected argument %q: put the command after --, as in: -- ./owner.py", before[0])
 	}
 	log := slog.New(slog.NewTextHandler(env.Err, nil))
-	h, stop, err := c.handler(command, log.With("function", c.Name))
+	config := fn.Config{CredentialsFile: c.Creds, Name: c.Name, Site: c.Site, URL: c.URL, Log: log}
+	if len(command) == 0 && c.Cortex == "" && c.Config == "" && !c.Keep {
+		return c.followReleases(ctx, env, config)
+	}
+	p, err := c.prepare(command, log.With("function", c.Name))
 	if err != nil {
 		return err
 	}
-	defer stop()
-	config := fn.Config{CredentialsFile: c.Creds, Name: c.Name, Site: c.Site, URL: c.URL, Log: log}
-	if c.Creds == "" && c.Site == "" {
-		if err := c.findSite(ctx, env, &config); err != nil {
-			return err
+	defer p.stop()
+	if config.Version = c.ProgramVersion; c.ProgramVersion == "" {
+		if config.Version, err = fn.VersionOf(p.files...); err != nil {
+			return fmt.Errorf("%w; name the version with --program-version", err)
 		}
 	}
-	return fn.ServeJSON(ctx, config, h)
+	if err := c.findSite(ctx, env, &config); err != nil {
+		return err
+	}
+	return fn.ServeJSON(ctx, config, p.handle)
 }
 
-// findSite completes a configuration with the demo or the site on this machine.
+// followReleases runs the release that the site has accepted.
+func (c *runCmd) followReleases(ctx context.Context, env *program.Env, config fn.Config) error {
+	if c.ProgramVersion != "" {
+		return badfield.Error("the arguments are not valid", "program-version", c.ProgramVersion,
+			"only together with a command after --")
+	}
+	secrets, err := runner.ReadSecrets(c.Secrets)
+	if err != nil {
+		return err
+	}
+	if err := c.findSite(ctx, env, &config); err != nil {
+		return err
+	}
+	return follower.Run(ctx, config, secrets)
+}
+
+// findSite completes a configuration with the demo or the site on this machine, unless the flags name a site.
 func (c *runCmd) findSite(ctx context.Context, env *program.Env, config *fn.Config) error {
+	if c.Creds != "" || c.Site != "" {
+		return nil
+	}
 	client, err := c.Client(env)
 	if err != nil {
 		return err

@@ -50,11 +50,11 @@ func (c *tryCmd) Run(ctx context.Context, env *program.Env, parsed *kong.Context
 	if len(before) == 1 {
 		target.AlertID = before[0]
 	}
-	h, stop, err := c.handler(command, slog.New(slog.NewTextHandler(env.Err, nil)))
+	p, err := c.prepare(command, slog.New(slog.NewTextHandler(env.Err, nil)))
 	if err != nil {
 		return err
 	}
-	defer stop()
+	defer p.stop()
 	if err := target.Validate(); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (c *tryCmd) Run(ctx context.Context, env *program.Env, parsed *kong.Context
 			return err
 		}
 	}
-	result, err := callOnce(ctx, h, f, event)
+	result, err := callOnce(ctx, p.handle, f, event)
 	if err != nil {
 		return err
 	}

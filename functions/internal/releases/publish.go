@@ -1,0 +1,213 @@
+package releases
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/auroramesh/auroramesh/internal/kit/badfield"
+	"github.com/auroramesh/auroramesh/internal/rules/activity"
+	"github.com/auroramesh/auroramesh/internal/rules/release"
+	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/ask"
+	"github.com/auroramesh/auroramesh/shared/fault"
+	"github.com/auroramesh/auroramesh/shared/federation"
+)
+
+// maxLostTime limits how far the number that a site reports can be ahead of the clock. One wrong number could otherwise
+// use up all numbers.
+const maxLostTime = 50 * 365 * 24 * time.Hour
+
+type (
+	lines     = map[federation.SiteID]release.Line
+	decisions = map[federation.SiteID]federation.Release
+)
+
+// release releases uploaded files.
+func (r releases) release(ctx context.Context, n ask.NewRelease) (ask.ReleaseOverview, error) {
+	missing, err := r.missingFiles(ctx, n.Files)
+	if err != nil {
+		return ask.ReleaseOverview{}, err
+	}
+	if len(missing) > 0 {
+		return ask.ReleaseOverview{}, badfield.Error("the release is not valid", "files", missing[0].Path,
+			"the SHA-256 and the size of a file that was uploaded to this site")
+	}
+	return r.publish(ctx, n.ReleaseTarget, true, func(all lines, to []federation.SiteID, number int64) (decisions, error) {
+		if len(n.To) == 0 {
+			to = withRelease(all, to)
+		}
+		if len(to) == 0 {
+			return nil, badfield.Error("no site has a release of "+n.Name+" yet", "to", "", "all, or the IDs of sites")
+		}
+		decided := decisions{}
+		for _, site := range to {
+			decided[site] = all[site].Release(number, n.Files, n.Keep)
+		}
+		return decided, nil
+	})
+}
+
+// rollBack returns sites to the release before their current one. A site that had none before loses the function.
+func (r releases) rollBack(ctx context.Context, t ask.ReleaseTarget) (ask.ReleaseOverview, error) {
+	return r.publish(ctx, t, false, func(all lines, to []federation.SiteID, number int64) (decisions, error) {
+		if to = withRelease(all, to); len(to) == 0 {
+			return nil, noRelease(t)
+		}
+		if len(t.To) == 0 {
+			to = withLastVersion(all, to)
+		}
+		decided, hasEarlier := decisions{}, false
+		for _, site := range to {
+			decided[site] = all[site].Rollback(number)
+			hasEarlier = hasEarlier || decided[site].HasFiles()
+		}
+		if !hasEarlier {
+			return nil, fault.New(fault.Conflict, "%s has no earlier release at %s: release another version, or withdraw it",
+				t.Name, join(to))
+		}
+		return decided, nil
+	})
+}
+
+// withdraw stops a function at sites.
+func (r releases) withdraw(ctx context.Context, t ask.ReleaseTarget) (ask.ReleaseOverview, error) {
+	return r.publish(ctx, t, false, func(all lines, to []federation.SiteID, number int64) (decisions, error) {
+		decided := decisions{}
+		for _, site := range to {
+			// A site that is named may run a release that this one has lost.
+			if len(all[site]) > 0 || len(t.To) > 0 {
+				decided[site] = all[site].Withdraw(number)
+			}
+		}
+		if len(decided) == 0 {
+			return nil, noRelease(t)
+		}
+		return decided, nil
+	})
+}
+
+func noRelease(t ask.ReleaseTarget) error {
+	if len(t.To) > 0 {
+		return fault.New(fault.NotFound, "this site has no release of %s at %s", t.Name, join(t.To))
+	}
+	return fault.New(fault.NotFound, "this site has no release of %s at any site: run the command at its publisher",
+		t.Name)
+}
+
+// withRelease returns those of the sites whose current decision is a release.
+func withRelease(all lines, sites []federation.SiteID) []federation.SiteID {
+	return slices.DeleteFunc(slices.Clone(sites), func(s federation.SiteID) bool { return !all[s].Current().HasFiles() })
+}
+
+// withLastVersion returns those of the sites that have the version which was published last.
+func withLastVersion(all lines, sites []federation.SiteID) []federation.SiteID {
+	var last federation.Release
+	for _, s := range sites {
+		if current := all[s].Current(); current.Number > last.Number {
+			last = current
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(sites), func(s federation.SiteID) bool {
+		return all[s].Current().Digest() != last.Digest()
+	})
+}
+
+// publish stores the decisions that decide returns. It gets the sites of the target, or all sites if this names none.
+// With mustFollow, it is an error if a site is too old for releases.
+func (r releases) publish(ctx context.Context, t ask.ReleaseTarget, mustFollow bool,
+	decide func(all lines, to []federation.SiteID, number int64) (decisions, error)) (ask.ReleaseOverview, error) {
+	sites, err := r.sites(ctx)
+	if err != nil {
+		return ask.ReleaseOverview{}, err
+	}
+	to, err := resolve(t.To, sites)
+	if err != nil {
+		return ask.ReleaseOverview{}, err
+	}
+	after, err := r.highestReported(ctx, t, to, sites)
+	if err != nil {
+		return ask.ReleaseOverview{}, err
+	}
+	var before lines
+	decided, err := r.store.PublishReleases(ctx, r.own, t.Name, to, after, r.now(),
+		func(all lines, number int64) (decisions, error) {
+			before = all
+			decided, err := decide(all, to, number)
+			if err == nil && mustFollow {
+				err = checkVersions(decided, sites)
+			}
+			for _, site := range slices.Sorted(maps.Keys(decided)) {
+				if version := decided[site].Version(); err == nil && version != "" {
+					access.ChangeRecordOf(ctx).AddDetail(activity.Function, "version", version)
+					break
+				}
+			}
+			access.ChangeRecordOf(ctx).AddDetail(activity.Function, "to", join(slices.Sorted(maps.Keys(decided))))
+			return decided, err
+		})
+	if err != nil {
+		return ask.ReleaseOverview{}, err
+	}
+	r.bus.WakeSoon(ask.Policy, ask.ReleaseTrigger)
+	if err := r.bus.Wake(ask.SiteLog); err != nil { // it also runs on a schedule
+		r.log.WarnContext(ctx, "failed to wake a function", "function", ask.SiteLog, "error", err)
+	}
+	result := ask.ReleaseOverview{Site: r.own}
+	for _, site := range slices.Sorted(maps.Keys(decided)) {
+		result.Sites = append(result.Sites, ask.SiteRelease{
+			Site: site, Publisher: r.own, State: federation.ReleaseSending, Released: decided[site].Version(),
+			Replaced: before[site].Current().Version(),
+		})
+	}
+	return result, nil
+}
+
+// resolve returns the sites that a request names, or all sites if it names none.
+func resolve(named []federation.SiteID, sites map[federation.SiteID]federation.Site) ([]federation.SiteID, error) {
+	all := slices.Sorted(maps.Keys(sites))
+	for _, id := range named {
+		if id != ask.EverySite && !slices.Contains(all, id) {
+			return nil, badfield.Error("the sites are not valid", "to", string(id), "all, or one of "+join(all))
+		}
+	}
+	if len(named) == 0 || slices.Contains(named, ask.EverySite) {
+		return all, nil
+	}
+	return slices.Compact(slices.Sorted(slices.Values(named))), nil
+}
+
+// highestReported returns the highest number of a decision that the sites have got. They can have decisions that this
+// site has lost, from a time when its clock was ahead.
+func (r releases) highestReported(ctx context.Context, t ask.ReleaseTarget, to []federation.SiteID,
+	sites map[federation.SiteID]federation.Site) (highest int64, _ error) {
+	if len(t.To) == 0 {
+		all, err := r.store.ReleaseLines(ctx, r.own, t.Name, to)
+		if err != nil {
+			return 0, err
+		}
+		to = slices.Collect(maps.Keys(all))
+	}
+	for _, s := range r.askAll(ctx, t.Name, to, sites) {
+		if s.Number < r.now().Add(maxLostTime).UnixMilli() {
+			highest = max(highest, s.Number)
+		}
+	}
+	return highest, nil
+}
+
+// checkVersions returns an error if one of the sites is too old for releases.
+func checkVersions(decided decisions, sites map[federation.SiteID]federation.Site) error {
+	var older []federation.SiteID
+	for _, id := range slices.Sorted(maps.Keys(decided)) {
+		if s := sites[id]; !s.Local && (s.Sharing == nil || s.Sharing.PeersMayClose == "") {
+			older = append(older, id)
+		}
+	}
+	if len(older) == 0 {
+		return nil
+	}
+	return fault.New(fault.Conflict, "version 0.6.0 and older ones take no releases: upgrade %s, or name only the other "+
+		"sites", join(older))
+}
