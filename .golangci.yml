@@ -48,6 +48,7 @@ linters:
         - (net/http.ResponseWriter).Write
         - (io.Closer).Close
         - (*os.File).Close
+        - (*os.Root).Close
         - (net.Conn).Close
         - (net.Listener).Close
     forbidigo:

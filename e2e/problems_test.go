@@ -29,7 +29,7 @@ func TestPeerLearnsOnlyKindOfProblem(t *testing.T) {
 	const calm = "The mesh has no problem"
 	walls(calm, calm)
 	m.addFunction(t, 1, on("quarantine", federation.OnDemand))
-	walls("Site B has a failing function", "The own function quarantine has no replica")
+	walls("Site B has a function that needs attention", "The own function quarantine has no replica")
 	if tables := m.tablesWith(t, 0, "quarantine"); len(tables) > 0 {
 		t.Errorf("the peer has the name in %v", tables)
 	}

@@ -117,6 +117,7 @@ func TestReleaseRunsOnlyAtSitesThatHaveConsented(t *testing.T) {
 	// Another publisher changes nothing, and neither does a release for a site without consent.
 	foreign := paris.release("foreign", "--to", "london")
 	paris.lists(london, "no consent", foreign, "-")
+	berlin.lists(london, "waiting", berlin.release("never approved", "--to", "london"), one) // the rollback skips it
 	two := berlin.release("bad", "--to", "all")
 	paris.Run("functions", "add", "triage", "--on", "alert")
 	paris.logs(paris.startRunner(), "takes no releases at this site", 1)
@@ -135,7 +136,7 @@ func TestReleaseRunsOnlyAtSitesThatHaveConsented(t *testing.T) {
 	berlin.lists(london, "running", one, one)
 	london.raise("third")
 	london.matches("function:triage@"+one, 2)
-	london.matches("function:triage@"+two, 1)
+	london.matches("function:triage@"+two[:7], 1)
 	london.prints(`switch release of function`, "audit")
 }
 
@@ -150,7 +151,7 @@ func (m *machine) approvesInBrowser(line string) {
 	p.Await("the page shows the change", fmt.Sprintf(`document.querySelector('.diff ins')?.textContent === %q`, line))
 	p.Accessible()
 	p.Click("main form button.primary")
-	p.Await("the functions are listed", `location.pathname === '/functions'`)
+	p.Await("the page confirms the approval", `document.body.innerText.includes('is approved')`)
 }
 
 func first[A, B any](a A, _ B) A { return a }

@@ -239,7 +239,7 @@ func (j *judge) judgeProblems() {
 		for _, p := range v.problems {
 			// high-availability.md: some gates and policies end relay mode, which the sites then report.
 			isChosen := p.Kind == "setup" && j.isRelayed && len(j.rules) > 0
-			isChosen = isChosen || strings.HasPrefix(p.Title, "The own function "+releasedFunction) // it has no runner
+			isChosen = isChosen || j.isAboutRelease(site, p)
 			if namesDead = namesDead || (strings.Contains(p.Title, j.dead) && !isChosen); j.dead == "" && !isChosen {
 				j.findf(silent, "%s names %s: %s. %s", site, p.Kind, p.Title, p.Detail)
 			}

@@ -32,6 +32,7 @@ func (a *shownAlert) state(hasErasedLog bool) map[string]string {
 		status = a.Origin.Status
 	}
 	var owners, entries []string
+	var noted []federation.SiteID
 	for _, o := range a.Owners {
 		owners = append(owners, o.Person)
 	}
@@ -39,7 +40,12 @@ func (a *shownAlert) state(hasErasedLog bool) map[string]string {
 	for _, e := range a.timeline.Items {
 		// erasure.md: the erasure of a raw log removes the notes of functions, at each site when it repeats the erasure.
 		mayBeErased := hasErasedLog && e.Kind == "note" && !markedText.Match(e.Body)
-		if e.TLP != "red" && e.TLP != "amber+strict" && !mayBeErased {
+		_, byFunction := e.FunctionNote()
+		switch {
+		case e.TLP == "red" || e.TLP == "amber+strict" || mayBeErased:
+		case byFunction != "": // functions.md: a timeline shows identical notes once, except at 0.6.0
+			noted = slices.Concat(noted, e.AlsoBy, []federation.SiteID{e.Site})
+		default:
 			texts := markedText.FindAllString(string(e.Body), -1)
 			entries = append(entries, fmt.Sprint(e.Site, "/", e.Kind, "/", e.ID[len(e.ID)-4:], texts))
 		}
@@ -49,7 +55,7 @@ func (a *shownAlert) state(hasErasedLog bool) map[string]string {
 		"description": a.Description,
 		"assets":      fmt.Sprint(a.AffectedAssets), "retraction": fmt.Sprint(a.Retraction != nil), "status": string(status),
 		"exclusion": fmt.Sprint(a.Origin != nil && a.Origin.ExcludedAt != nil), "owners": fmt.Sprint(owners),
-		"timeline": strings.Join(entries, " "),
+		"timeline": strings.Join(entries, " "), "notes of functions": fmt.Sprint(slices.Sorted(slices.Values(noted))),
 	}
 }
 

@@ -121,6 +121,14 @@ func (m *model) restoredReleases(site string, isWiped bool) {
 	}
 }
 
+// isAboutRelease reports whether a problem at a site can be that the released function has no runner, there or at a peer.
+func (j *judge) isAboutRelease(site string, p federation.SiteProblem) bool {
+	if string(p.Site) != site {
+		return p.Kind == "own_function" && j.releaseLine(string(p.Site)).consent != ""
+	}
+	return strings.HasPrefix(p.Title, "The own function "+releasedFunction)
+}
+
 func (j *judge) judgeReleases() {
 	for site, v := range j.views {
 		line, got := j.releaseLine(site), v.release

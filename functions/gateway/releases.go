@@ -99,13 +99,14 @@ func releaseDocs() map[string]schemaDocs {
 		"NewRelease": {
 			wholeSchema: optional("name"), "name": name, "to": to,
 			"files": doc("The files. One of them is the program run", maxItems(federation.MaxReleaseFiles)),
-			"keep":  doc("Whether the program keeps running, and reads one line per event"),
+			"keep":  doc("Whether the program keeps running, and reads one line per event. Default: as in the last release"),
 		},
 		"ReleaseOverview": {"site_id": thisSiteDoc(), "sites": doc("The state per site")},
 		"SiteRelease": {
 			"site_id": siteIDDoc(), "publisher": doc("ID of the site that releases the function"), "state": state,
 			"released": doc("Version in the newest decision; absent after a withdrawal"),
 			"replaced": doc("Version before it. Only in the response to a decision"),
+			"accepted": doc("Version that the runners get; absent if they run nothing"),
 			"running":  doc("Versions of the replicas"), "number": number,
 			"failing": doc("Whether the last call has failed"),
 			"problem": doc("Why the newest decision is not in effect. Only for this site"),

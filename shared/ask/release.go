@@ -73,7 +73,8 @@ func (t ReleaseTarget) Validate() error {
 type NewRelease struct {
 	ReleaseTarget
 	Files []federation.PolicyFile `json:"files"`
-	Keep  bool                    `json:"keep,omitempty"`
+	// Keep defaults to the mode of the last release at these sites.
+	Keep *bool `json:"keep,omitempty"`
 }
 
 // Validate returns an error for an invalid name, site or file.
@@ -97,6 +98,8 @@ type SiteRelease struct {
 	Released string `json:"released,omitempty"`
 	// Replaced is the version before it. Only the answer to a decision has it.
 	Replaced string `json:"replaced,omitempty"`
+	// Accepted is the version that the site gives to its runners.
+	Accepted string `json:"accepted,omitempty"`
 	// Running has the versions of the replicas.
 	Running []string `json:"running,omitempty"`
 	// Number is that of the newest decision that the site has got.

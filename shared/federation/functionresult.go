@@ -168,6 +168,13 @@ func (f OwnFunction) ParseResult(e FunctionEvent, answer []byte) (FunctionResult
 	return r, wrong.Err(invalidResult)
 }
 
+// CheckResult returns an error for an answer that no function may give, whichever rights it has.
+func CheckResult(answer []byte) error {
+	f := OwnFunction{Name: "any", Allow: []FunctionRight{MayTriage, MayRaise, MayShare}}
+	_, err := f.ParseResult(FunctionEvent{Type: EventDemand, Alert: &Alert{}}, answer)
+	return err
+}
+
 // labelOfAlerts returns the widest label for the alerts that the function raises for an event, or an empty label if the
 // event has none. Such an alert can quote its cause, but gates see only the source of the function. So it leaves the
 // site only with [MayShare], and never for a case or the alert of a peer, whose receivers other sites decide too.

@@ -192,7 +192,9 @@ func (r FollowedRelease) Advice(f OwnFunction) (reason, nextStep string) {
 		return "version " + version + " of " + from + " is incomplete",
 			"Check the link to " + from + ". If its files are lost, release it again there."
 	case ReleaseBlocked:
-		return "it starts no release of " + from, "Remove the cause, which auroramesh functions status " + f.Name + " names."
+		return "it starts no release of " + from,
+			"If the site has no sign-in, set HTTP_AUTH=local. If it holds its alerts, check its rules, and run auroramesh " +
+				"sharing resume."
 	case ReleaseWithdrawn:
 		return from + " has withdrawn it",
 			"Its events wait for the next release. If there will be none: auroramesh functions remove " + f.Name + "."

@@ -33,7 +33,7 @@ func newApprovalPage(r ask.ReleaseReview) approvalPage {
 		ReleaseReview: r, Version: r.Release.Version(), Rights: strings.Join(textutil.Strings(r.Function.Allow), ", "),
 	}
 	if r.Release.State == federation.ReleaseRunning {
-		p.Reason = "This site has accepted this version"
+		p.Reason = "This version is approved. The runners switch to it within seconds"
 	} else if r.Release.State != federation.ReleaseWaiting {
 		reason, _ := r.Release.Advice(r.Function)
 		p.Reason = "Nothing to approve: " + reason
@@ -79,5 +79,5 @@ func (k *Console) approveRelease(w http.ResponseWriter, r *http.Request) {
 		k.showError(w, r, "approval", approvalTitle, err)
 		return
 	}
-	http.Redirect(w, r, "/functions#function-"+a.Name, http.StatusSeeOther)
+	http.Redirect(w, r, "/functions/"+a.Name+"/approval", http.StatusSeeOther)
 }

@@ -24,6 +24,15 @@ type (
 	decisions = map[federation.SiteID]federation.Release
 )
 
+// situation is what a decision depends on.
+type situation struct {
+	to     []federation.SiteID // the sites of the target, or all sites if this names none
+	lines  lines               // of these sites
+	number int64               // of the new decision
+	// unaccepted has the number of the release that waits at a site, if this site has said so.
+	unaccepted map[federation.SiteID]int64
+}
+
 // release releases uploaded files.
 func (r releases) release(ctx context.Context, n ask.NewRelease) (ask.ReleaseOverview, error) {
 	missing, err := r.missingFiles(ctx, n.Files)
@@ -34,16 +43,22 @@ func (r releases) release(ctx context.Context, n ask.NewRelease) (ask.ReleaseOve
 		return ask.ReleaseOverview{}, badfield.Error("the release is not valid", "files", missing[0].Path,
 			"the SHA-256 and the size of a file that was uploaded to this site")
 	}
-	return r.publish(ctx, n.ReleaseTarget, true, func(all lines, to []federation.SiteID, number int64) (decisions, error) {
+	return r.publish(ctx, n.ReleaseTarget, true, func(in situation) (decisions, error) {
+		to := in.to
 		if len(n.To) == 0 {
-			to = withRelease(all, to)
+			to = withRelease(in.lines, to)
 		}
 		if len(to) == 0 {
-			return nil, badfield.Error("no site has a release of "+n.Name+" yet", "to", "", "all, or the IDs of sites")
+			return nil, fault.New(fault.Invalid, "no site has a release of %s: name the sites with --to, or use --to all",
+				n.Name)
+		}
+		next := federation.Release{Number: in.number, Files: n.Files, Keep: lastRelease(in.lines, in.to).Keep}
+		if n.Keep != nil {
+			next.Keep = *n.Keep
 		}
 		decided := decisions{}
 		for _, site := range to {
-			decided[site] = all[site].Release(number, n.Files, n.Keep)
+			decided[site] = in.lines[site].Release(next, in.unaccepted[site])
 		}
 		return decided, nil
 	})
@@ -51,16 +66,17 @@ func (r releases) release(ctx context.Context, n ask.NewRelease) (ask.ReleaseOve
 
 // rollBack returns sites to the release before their current one. A site that had none before loses the function.
 func (r releases) rollBack(ctx context.Context, t ask.ReleaseTarget) (ask.ReleaseOverview, error) {
-	return r.publish(ctx, t, false, func(all lines, to []federation.SiteID, number int64) (decisions, error) {
-		if to = withRelease(all, to); len(to) == 0 {
+	return r.publish(ctx, t, false, func(in situation) (decisions, error) {
+		to := withRelease(in.lines, in.to)
+		if len(to) == 0 {
 			return nil, noRelease(t)
 		}
 		if len(t.To) == 0 {
-			to = withLastVersion(all, to)
+			to = withLastVersion(in.lines, to)
 		}
 		decided, hasEarlier := decisions{}, false
 		for _, site := range to {
-			decided[site] = all[site].Rollback(number)
+			decided[site] = in.lines[site].Rollback(in.number)
 			hasEarlier = hasEarlier || decided[site].HasFiles()
 		}
 		if !hasEarlier {
@@ -73,12 +89,12 @@ func (r releases) rollBack(ctx context.Context, t ask.ReleaseTarget) (ask.Releas
 
 // withdraw stops a function at sites.
 func (r releases) withdraw(ctx context.Context, t ask.ReleaseTarget) (ask.ReleaseOverview, error) {
-	return r.publish(ctx, t, false, func(all lines, to []federation.SiteID, number int64) (decisions, error) {
+	return r.publish(ctx, t, false, func(in situation) (decisions, error) {
 		decided := decisions{}
-		for _, site := range to {
+		for _, site := range in.to {
 			// A site that is named may run a release that this one has lost.
-			if len(all[site]) > 0 || len(t.To) > 0 {
-				decided[site] = all[site].Withdraw(number)
+			if len(in.lines[site]) > 0 || len(t.To) > 0 {
+				decided[site] = in.lines[site].Withdraw(in.number)
 			}
 		}
 		if len(decided) == 0 {
@@ -101,23 +117,27 @@ func withRelease(all lines, sites []federation.SiteID) []federation.SiteID {
 	return slices.DeleteFunc(slices.Clone(sites), func(s federation.SiteID) bool { return !all[s].Current().HasFiles() })
 }
 
-// withLastVersion returns those of the sites that have the version which was published last.
-func withLastVersion(all lines, sites []federation.SiteID) []federation.SiteID {
-	var last federation.Release
-	for _, s := range sites {
+// lastRelease returns the release that was published last, of those that the sites have now, or the zero value.
+func lastRelease(all lines, sites []federation.SiteID) (last federation.Release) {
+	for _, s := range withRelease(all, sites) {
 		if current := all[s].Current(); current.Number > last.Number {
 			last = current
 		}
 	}
+	return last
+}
+
+// withLastVersion returns those of the sites that have the version which was published last.
+func withLastVersion(all lines, sites []federation.SiteID) []federation.SiteID {
+	last := lastRelease(all, sites)
 	return slices.DeleteFunc(slices.Clone(sites), func(s federation.SiteID) bool {
 		return all[s].Current().Digest() != last.Digest()
 	})
 }
 
-// publish stores the decisions that decide returns. It gets the sites of the target, or all sites if this names none.
-// With mustFollow, it is an error if a site is too old for releases.
+// publish stores the decisions that decide returns. With mustFollow, it is an error if a site is too old for releases.
 func (r releases) publish(ctx context.Context, t ask.ReleaseTarget, mustFollow bool,
-	decide func(all lines, to []federation.SiteID, number int64) (decisions, error)) (ask.ReleaseOverview, error) {
+	decide func(situation) (decisions, error)) (ask.ReleaseOverview, error) {
 	sites, err := r.sites(ctx)
 	if err != nil {
 		return ask.ReleaseOverview{}, err
@@ -126,7 +146,7 @@ func (r releases) publish(ctx context.Context, t ask.ReleaseTarget, mustFollow b
 	if err != nil {
 		return ask.ReleaseOverview{}, err
 	}
-	after, err := r.highestReported(ctx, t, to, sites)
+	after, unaccepted, err := r.reports(ctx, t, to, sites)
 	if err != nil {
 		return ask.ReleaseOverview{}, err
 	}
@@ -134,7 +154,7 @@ func (r releases) publish(ctx context.Context, t ask.ReleaseTarget, mustFollow b
 	decided, err := r.store.PublishReleases(ctx, r.own, t.Name, to, after, r.now(),
 		func(all lines, number int64) (decisions, error) {
 			before = all
-			decided, err := decide(all, to, number)
+			decided, err := decide(situation{to: to, lines: all, number: number, unaccepted: unaccepted})
 			if err == nil && mustFollow {
 				err = checkVersions(decided, sites)
 			}
@@ -178,23 +198,27 @@ func resolve(named []federation.SiteID, sites map[federation.SiteID]federation.S
 	return slices.Compact(slices.Sorted(slices.Values(named))), nil
 }
 
-// highestReported returns the highest number of a decision that the sites have got. They can have decisions that this
-// site has lost, from a time when its clock was ahead.
-func (r releases) highestReported(ctx context.Context, t ask.ReleaseTarget, to []federation.SiteID,
-	sites map[federation.SiteID]federation.Site) (highest int64, _ error) {
+// reports returns the highest number of a decision that the sites have got, and the releases that wait there. The sites
+// can have decisions that this one has lost, from a time when its clock was ahead.
+func (r releases) reports(ctx context.Context, t ask.ReleaseTarget, to []federation.SiteID,
+	sites map[federation.SiteID]federation.Site) (highest int64, unaccepted map[federation.SiteID]int64, _ error) {
 	if len(t.To) == 0 {
 		all, err := r.store.ReleaseLines(ctx, r.own, t.Name, to)
 		if err != nil {
-			return 0, err
+			return 0, nil, err
 		}
 		to = slices.Collect(maps.Keys(all))
 	}
+	unaccepted = map[federation.SiteID]int64{}
 	for _, s := range r.askAll(ctx, t.Name, to, sites) {
+		if s.State == federation.ReleaseWaiting || s.State == federation.ReleaseIncomplete {
+			unaccepted[s.Site] = s.Number
+		}
 		if s.Number < r.now().Add(maxLostTime).UnixMilli() {
 			highest = max(highest, s.Number)
 		}
 	}
-	return highest, nil
+	return highest, unaccepted, nil
 }
 
 // checkVersions returns an error if one of the sites is too old for releases.

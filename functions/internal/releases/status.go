@@ -97,6 +97,7 @@ func (r releases) askSite(ctx context.Context, name string, site federation.Site
 	}
 	s, err := function.Ask(ctx, r.bus, site.ID, ask.PeerRelease(r.own), ask.FunctionName{Name: name})
 	isValid := slices.Contains(federation.ReleaseStates(), s.State) && len(s.Running) <= maxVersions &&
+		(s.Accepted == "" || fn.CheckVersion(s.Accepted) == nil) &&
 		!slices.ContainsFunc(s.Running, func(version string) bool { return fn.CheckVersion(version) != nil })
 	if err == nil && !isValid {
 		err = fault.New(fault.Invalid, "the answer is not valid")
@@ -122,7 +123,7 @@ func (r releases) ownStatus(ctx context.Context, name string, publisher federati
 	for _, f := range all.Items {
 		if f.Name == name && f.Release != nil {
 			s.State, s.Number, s.Problem = f.Release.State, f.Release.Number, f.Release.Problem
-			s.Released = f.Release.Version()
+			s.Released, s.Accepted = f.Release.Version(), f.Release.Accepted
 			versions := f.VersionList()
 			s.Running, s.IsFailing = versions[:min(len(versions), maxVersions)], f.State == federation.FunctionFailing
 		}

@@ -57,7 +57,7 @@ var phrases = map[federation.ProblemKind]string{
 	Database: "cannot store alerts", Hold: "sends no alerts", Stalled: "has stopped publishing",
 	Rejected: "is rejected by peers", Source: "gets nothing from a source", SourcesFile: "has invalid sources",
 	TargetsFile: "has invalid targets", Target: "fails to notify", TargetBehind: "notifies late",
-	Storm: "has a storm of alerts", Disk: "is low on disk space", OwnFunction: "has a failing function",
+	Storm: "has a storm of alerts", Disk: "is low on disk space", OwnFunction: "has a function that needs attention",
 	DeadLetters: "has dead letters", Suspended: "has suspended access", SecondHub: "reaches only one hub",
 	Certificate: "needs a new certificate", Unchecked: "cannot check itself",
 	Rebuilt: "must confirm a new key", Publisher: "has no policy publisher",

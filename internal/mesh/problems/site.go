@@ -133,6 +133,11 @@ func givenUp(what string, total int64, last *time.Time, now time.Time) string {
 	return fmt.Sprintf(" %s that were given up after seven days: %d.", what, total)
 }
 
+// isRoutine reports whether a function runs its newest release, or an earlier one until the next is approved.
+func isRoutine(f federation.FunctionStatus) bool {
+	return f.Release.State == federation.ReleaseRunning || (f.Release.State == federation.ReleaseWaiting && f.Replicas > 0)
+}
+
 // OfFunction returns a problem if an own function does not do its work, or has recently missed events.
 func OfFunction(f federation.FunctionStatus, now time.Time) []Problem {
 	missed := givenUp("Events", f.Expired, f.LastExpiredAt, now)
@@ -140,7 +145,7 @@ func OfFunction(f federation.FunctionStatus, now time.Time) []Problem {
 		Kind: OwnFunction, Subject: f.Name, Title: "The own function " + f.Name,
 		Detail: fmt.Sprintf("Waiting events: %d.", f.Waiting) + missed,
 	}
-	if r := f.Release; r != nil && (r.State != federation.ReleaseRunning || r.Problem != "") {
+	if r := f.Release; r != nil && (r.Problem != "" || !isRoutine(f)) {
 		reason, nextStep := r.Advice(*f.Definition)
 		p.Title += ": " + cmp.Or(reason, "a release is not in effect")
 		p.NextStep, p.Quote = cmp.Or(nextStep, "Release it again at "+string(f.Definition.From)+"."), r.Problem

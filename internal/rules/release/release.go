@@ -116,12 +116,12 @@ func (l Line) Before(r federation.Release) federation.Release {
 	return federation.Release{}
 }
 
-// Release returns the decision with the given number that releases files.
-func (l Line) Release(number int64, files []federation.PolicyFile, keep bool) federation.Release {
+// Release returns the decision that releases the number, the files and the mode of r. unaccepted is the number of a
+// release that the site has not accepted, or 0. No rollback returns to that one.
+func (l Line) Release(r federation.Release, unaccepted int64) federation.Release {
 	current := l.Current()
-	r := federation.Release{Number: number, Files: files, Keep: keep, Previous: current.Previous, Floor: current.Floor}
-	isRepeated := r.Digest() == current.Digest() && keep == current.Keep
-	if current.HasFiles() && !isRepeated {
+	r.Previous, r.Floor = current.Previous, current.Floor
+	if current.HasFiles() && current.Number != unaccepted && r.Digest() != current.Digest() {
 		r.Previous = current.Number
 	}
 	return r
@@ -170,7 +170,8 @@ func CheckStart(mode access.Mode, holds []federation.Hold) error {
 		return err
 	}
 	if slices.ContainsFunc(holds, func(h federation.Hold) bool { return h.Reason != federation.HoldPolicy }) {
-		return fault.New(fault.Unavailable, "the site may have lost a withdrawal with its data: see `auroramesh problems`")
+		return fault.New(fault.Unavailable, "the site holds its alerts, and may have lost a withdrawal: a runner keeps "+
+			"the version that it runs, but starts none")
 	}
 	return nil
 }

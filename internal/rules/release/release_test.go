@@ -21,7 +21,7 @@ func TestFollowerAcceptsNoReplayedUnapprovedOrWithdrawnRelease(t *testing.T) {
 		var line release.Line
 		var takenBack []int64 // the numbers of rollbacks and withdrawals
 		for number := range int64(rapid.IntRange(1, 12).Draw(t, "decisions")) {
-			next := line.Release(number+1, files(rapid.IntRange(1, 3).Draw(t, "content")), false)
+			next := line.Release(federation.Release{Number: number + 1, Files: files(rapid.IntRange(1, 3).Draw(t, "content"))}, 0)
 			switch rapid.IntRange(0, 3).Draw(t, "kind") {
 			case 0:
 				next, takenBack = line.Rollback(number+1), append(takenBack, number+1)
@@ -56,10 +56,11 @@ func TestFollowerAcceptsNoReplayedUnapprovedOrWithdrawnRelease(t *testing.T) {
 	})
 }
 
-func TestRollbacksWalkBackThroughDistinctReleases(t *testing.T) {
+func TestRollbacksWalkBackThroughDistinctAcceptedReleases(t *testing.T) {
 	var line release.Line
-	for i, content := range []int{1, 2, 2, 3} {
-		line = slices.Insert(line, 0, line.Release(int64(i+1), files(content), false))
+	for i, content := range []int{1, 2, 2, 3, 4} {
+		const unaccepted = 4 // the number of the release with the content 3
+		line = slices.Insert(line, 0, line.Release(federation.Release{Number: int64(i + 1), Files: files(content)}, unaccepted))
 	}
 	for i, want := range [][]federation.PolicyFile{files(2), files(1), nil} {
 		if line = slices.Insert(line, 0, line.Rollback(int64(10+i))); !slices.Equal(line.Current().Files, want) {

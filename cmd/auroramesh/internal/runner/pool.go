@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -35,7 +34,7 @@ func NewPool(p *Program) *Pool { return &Pool{program: p} }
 func (p *Pool) Handle(ctx context.Context, event []byte) ([]byte, error) {
 	proc, err := p.acquire()
 	if err != nil {
-		return nil, fmt.Errorf("starting the program: %w", err)
+		return nil, notStarted(err)
 	}
 	out, err := proc.exchange(ctx, event)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net/http"
 	"os"
@@ -129,7 +130,7 @@ func (p *Program) run(ctx context.Context, input []byte, limit int) (out []byte,
 	if err := cmd.Start(); err != nil && ctx.Err() != nil {
 		return nil, "", killed(ctx, "")
 	} else if err != nil {
-		return nil, "", fmt.Errorf("starting the program: %w", err)
+		return nil, "", notStarted(err)
 	}
 	err = p.wait(cmd)
 	switch {
@@ -151,11 +152,36 @@ func asLine(data []byte) []byte {
 // checkResult returns an error unless the output is empty or one JSON object. The site checks its content.
 func checkResult(out []byte, secrets Secrets) error {
 	if out = bytes.TrimSpace(out); len(out) == 0 || out[0] == '{' && json.Valid(out) {
-		return nil
+		return checkSecretResult(out, secrets)
 	}
 	return &fn.Error{Code: http.StatusUnprocessableEntity, Message: fmt.Sprintf(
 		"invalid output %.100q: print one JSON object or nothing, and other text to standard error",
 		secrets.hide(string(out)))}
+}
+
+// checkSecretResult returns an error if a result contains a secret and is not valid. The error of the site would quote
+// the secret.
+func checkSecretResult(out []byte, secrets Secrets) error {
+	if secrets.longest() == 0 {
+		return nil
+	}
+	hidden := secrets.hide(string(out))
+	if hidden == string(out) || federation.CheckResult(out) == nil {
+		return nil
+	}
+	reason := "a value with a secret is not valid"
+	if err := federation.CheckResult([]byte(hidden)); err != nil {
+		reason = err.Error()
+	}
+	return &fn.Error{Code: http.StatusUnprocessableEntity, Message: reason}
+}
+
+// notStarted returns the error for a program that cannot be started.
+func notStarted(err error) error {
+	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Op == "fork/exec" && errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("starting the program: %w: check that the interpreter in its first line is installed", err)
+	}
+	return fmt.Errorf("starting the program: %w", err)
 }
 
 func tooLarge(limit int) error {

@@ -187,6 +187,7 @@ func TestSecretReachesProgramButNeitherErrorNorLog(t *testing.T) {
 	for script, want := range map[string]string{
 		`echo "401 for $TOKEN and s3cret%2Fvalue" >&2; exit 1`:               "401 for ************ and",
 		`printf 'in s3c' >&2; sleep 0.1; echo 'ret/value parts' >&2; exit 1`: "in ************ parts",
+		`echo "{\"severity\":\"$TOKEN\"}"`:                                   `invalid severity "************"`,
 		`echo "no result $TOKEN"`:                                            "no result ************",
 	} {
 		var log strings.Builder

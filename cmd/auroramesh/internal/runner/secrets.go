@@ -36,7 +36,9 @@ func ReadSecrets(path string) (s Secrets, _ error) {
 	for name, value := range all {
 		s.variables = append(s.variables, name+"="+value)
 		if len(value) >= minHidden {
-			s.values = append(s.values, value, url.QueryEscape(value))
+			inQuery := url.QueryEscape(value)
+			inPath := strings.NewReplacer("%2F", "/", "+", "%20").Replace(inQuery) // as quote of Python writes it
+			s.values = append(s.values, value, inQuery, inPath)
 		}
 	}
 	slices.SortFunc(s.values, func(a, b string) int { return cmp.Compare(len(b), len(a)) })

@@ -2,6 +2,7 @@ package querydb
 
 import (
 	"context"
+	"regexp"
 	"strings"
 
 	"github.com/uptrace/bun"
@@ -28,13 +29,19 @@ func (p *plan) hasField(ctx context.Context, t query.Term) (condition, cost, err
 			sqldb.Or(append(p.like("r.value", t.Patterns), sqldb.In("r.value", t.Values))...)))
 }
 
+// shortDigest matches a value whose version is the start of a digest.
+var shortDigest = regexp.MustCompile(`@[0-9a-f]{6,11}$`)
+
 // wasHandledBy selects the alerts that one of the own functions has handled or raised. A value is NAME or NAME@VERSION.
 func (p *plan) wasHandledBy(ctx context.Context, values []string) (condition, cost, error) {
 	versions := make([]sqldb.Condition, len(values))
 	for i, v := range values {
-		if strings.Contains(v, "@") {
+		switch {
+		case shortDigest.MatchString(v): // g is the character after the last digit
+			versions[i] = bun.SafeQuery("r.version >= ? AND r.version < ?", v, v+"g")
+		case strings.Contains(v, "@"):
 			versions[i] = bun.SafeQuery("r.version = ?", v)
-		} else { // A is the character after @
+		default: // A is the character after @
 			versions[i] = bun.SafeQuery("r.version > ? AND r.version < ?", v+"@", v+"A")
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
@@ -15,8 +17,7 @@ import (
 
 const invalidFolder = "the directory is no release"
 
-// readFolder returns the paths and sizes of the files that a directory releases, and the paths that it omits. Hidden
-// files often contain secrets, and the cache of Python would change the version.
+// readFolder returns the paths and sizes of the files that a directory releases, and the paths that it omits.
 func readFolder(dir string) (files []federation.PolicyFile, omitted []string, _ error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -28,15 +29,18 @@ func readFolder(dir string) (files []federation.PolicyFile, omitted []string, _ 
 		switch {
 		case err != nil || path == ".":
 			return err
-		case strings.HasPrefix(d.Name(), ".") || d.Name() == "__pycache__":
+		case isOmitted(d.Name()):
 			if omitted = append(omitted, path); d.IsDir() {
 				return fs.SkipDir
 			}
 		case !d.IsDir():
 			info, err := root.Stat(path) // fails for a link that leaves the directory
-			if err != nil || !info.Mode().IsRegular() {
-				wrong.Add("file", path, "a regular file, or a relative link to one within "+dir)
+			if err != nil || !info.Mode().IsRegular() || leadsToOmitted(dir, path) {
+				wrong.Add("file", path, "a regular file, or a relative link to one within "+dir+" that is released too")
 				break
+			}
+			if info.Size() > federation.MaxReleaseBytes {
+				wrong.Add("file", path, fmt.Sprintf("at most %d MiB together", federation.MaxReleaseBytes>>20))
 			}
 			// The upload returns the hash. Until then, any valid one allows the other checks.
 			files = append(files, federation.PolicyFile{Path: path, Size: info.Size(), SHA256: federation.PolicyDigest(nil)})
@@ -58,6 +62,26 @@ func readFolder(dir string) (files []federation.PolicyFile, omitted []string, _ 
 	return files, omitted, checkProgram(root)
 }
 
+// isOmitted reports whether a name is that of a file which often contains secrets, or of the cache of Python, which
+// would change the version.
+func isOmitted(name string) bool {
+	return strings.HasPrefix(name, ".") || strings.HasSuffix(name, ".env") || name == "__pycache__"
+}
+
+// leadsToOmitted reports whether a path is a link to an omitted file, or cannot be followed.
+func leadsToOmitted(dir, path string) bool {
+	top, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return true
+	}
+	target, err := filepath.EvalSymlinks(filepath.Join(top, path))
+	if err != nil {
+		return true
+	}
+	within, err := filepath.Rel(top, target)
+	return err != nil || slices.ContainsFunc(strings.Split(within, string(filepath.Separator)), isOmitted)
+}
+
 // checkProgram returns an error if the program of a release is a text that no system can start.
 func checkProgram(root *os.Root) error {
 	f, err := root.Open(federation.ReleaseProgram)
@@ -74,6 +98,6 @@ func checkProgram(root *os.Root) error {
 	if isBinary := bytes.Contains(start, []byte{0, 0}); isBinary || isScript {
 		return nil
 	}
-	return badfield.Error(invalidFolder, "first line of run", fmt.Sprintf("%+.60q", line),
+	return badfield.Error(invalidFolder, "first line of run", string(line),
 		"a line such as #!/usr/bin/env python3, in UTF-8 without a byte order mark and with Unix line ends")
 }

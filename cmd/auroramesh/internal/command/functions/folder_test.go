@@ -30,6 +30,7 @@ func TestInvalidFolderIsNoRelease(t *testing.T) {
 		`ln -s /etc/passwd users`:                         "a relative link to one within",
 		`ln -s ../outside users; touch ../outside`:        "a relative link to one within",
 		`ln -s .. parent`:                                 "a relative link to one within",
+		`touch .env; ln -s .env conf`:                     "that is released too",
 		`mkfifo pipe`:                                     "a regular file",
 		`touch 'a:b'`:                                     "the path of a file within the directory",
 		`dd if=/dev/null of=a bs=1024 seek=40000; cp a b`: "at most 64 MiB together",
@@ -46,13 +47,13 @@ func TestInvalidFolderIsNoRelease(t *testing.T) {
 }
 
 func TestFolderFollowsOwnLinksAndOmitsHiddenFiles(t *testing.T) {
-	files, omitted, err := readFolder(folderOf(t, `mkdir .git __pycache__ d; touch .env .git/x d/a; ln -s d/a b`))
+	files, omitted, err := readFolder(folderOf(t, `mkdir .git __pycache__ d; touch .env team.env .git/x d/a; ln -s d/a b`))
 	var paths []string
 	for _, f := range files {
 		paths = append(paths, f.Path)
 	}
 	if err != nil || !slices.Equal(paths, []string{"b", "d/a", "run"}) ||
-		!slices.Equal(omitted, []string{".env", ".git", "__pycache__"}) {
+		!slices.Equal(omitted, []string{".env", ".git", "__pycache__", "team.env"}) {
 		t.Errorf("got %v without %v, %v", paths, omitted, err)
 	}
 }

@@ -24,7 +24,7 @@ const statusPause = 300 * time.Millisecond
 type decisionFlags struct {
 	siteclient.Flags
 	output.JSONFlag
-	To   []federation.SiteID `placeholder:"SITE" predict:"site" help:"Sites, separated by commas, or all. Default: those that have a release."`
+	To   []federation.SiteID `placeholder:"SITE" predict:"site" help:"Sites, separated by commas, or all. Default: the sites that have a release; for a rollback, the newest one."`
 	Wait time.Duration       `default:"10s" placeholder:"TIME" help:"Longest wait for the sites to follow (default ${default}). They also follow later."`
 	Name string              `arg:"" help:"Name of the function."`
 }
@@ -35,7 +35,7 @@ func (f decisionFlags) target() ask.ReleaseTarget { return ask.ReleaseTarget{Nam
 func (f decisionFlags) report(ctx context.Context, env *program.Env, client *apiclient.Client,
 	decided ask.ReleaseOverview) error {
 	if !f.JSON && f.Wait > 0 {
-		fmt.Fprintln(env.Err, "Published. Waiting for the sites …")
+		fmt.Fprintln(env.Err, "Waiting for the sites …")
 	}
 	for end := time.Now().Add(f.Wait); slices.ContainsFunc(decided.Sites, isChanging) && time.Now().Before(end); {
 		if err := backoff.Sleep(ctx, statusPause); err != nil {
@@ -43,7 +43,7 @@ func (f decisionFlags) report(ctx context.Context, env *program.Env, client *api
 		}
 		now, err := client.ReleaseStatus(ctx, f.Name)
 		if err != nil {
-			return fmt.Errorf("the decision is published, but its state is unknown: %w", err)
+			return fmt.Errorf("the sites will follow, but their state is unknown: %w", err)
 		}
 		for i, d := range decided.Sites {
 			isSame := func(s ask.SiteRelease) bool { return s.Site == d.Site && s.Publisher == d.Publisher }
@@ -63,22 +63,22 @@ func isChanging(s ask.SiteRelease) bool {
 	switch s.State { //nolint:exhaustive // the other states last
 	case federation.ReleaseSending, federation.ReleaseIncomplete, federation.ReleaseNoRunner:
 		return true
-	case federation.ReleaseRunning, federation.ReleaseWithdrawn:
-		return slices.ContainsFunc(s.Running, func(version string) bool { return version != s.Released })
+	case federation.ReleaseRunning, federation.ReleaseWithdrawn, federation.ReleaseWaiting:
+		return slices.ContainsFunc(s.Running, func(version string) bool { return version != s.Accepted })
 	}
 	return false
 }
 
 type releaseCmd struct {
 	decisionFlags
-	Keep   bool   `help:"Keep the program running. It reads one line per event, and answers with one line."`
+	Keep   *bool  `negatable:"" help:"Keep the program running. It reads one line per event, and answers with one line. Default: as in the last release."`
 	Folder string `arg:"" name:"dir" help:"Directory with the program run and its files."`
 }
 
 func (*releaseCmd) Help() string {
-	return `A release is a directory with the program "run": at most 100 files and 64 MiB. Hidden files and __pycache__ are omitted.
-The digest of the files is the version. Only the sites in --to get the files, and only those that have added the
-function with --from run them. Put no secret into the directory.
+	return `A release is a directory with the program "run": at most 100 files and 64 MiB. Hidden files, *.env and __pycache__
+are omitted. The digest of the files is the version. Only the sites in --to get the files, and only those that have
+added the function with --from run them. Put no secret into the directory.
 
 Examples:
   auroramesh functions release triage ./triage --to london
@@ -119,8 +119,8 @@ type rollbackCmd struct{ decisionFlags }
 
 func (*rollbackCmd) Help() string {
 	return `Without --to, the command applies to the sites that have the version which was released last. Each returns to the release
-that it had before, and a site that had none stops the function. A version that a site has approved needs no new
-approval. Repeat the command to go back further, at most 10 times. The results of the bad version stay.
+that it had before, and skips those that it never approved. If only some sites have an earlier release, the others stop
+the function. Repeat the command to go back further, at most 10 times. The results of the bad version stay.
 
 Example:
   auroramesh functions rollback triage`

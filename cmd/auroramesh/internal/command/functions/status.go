@@ -86,23 +86,25 @@ func nextStep(name string, s ask.SiteRelease) string {
 	const command = "auroramesh functions "
 	switch s.State {
 	case federation.ReleaseNoConsent:
-		return "it runs nothing until it consents: " + command + "add " + name + " --on TRIGGER --from " + string(s.Publisher)
+		return "it takes no releases of " + string(s.Publisher) + "; to choose this publisher in place of any other: " +
+			command + "add " + name + " --on TRIGGER --from " + string(s.Publisher)
 	case federation.ReleaseWaiting:
-		return "approve it at that site, in the console or with: " + command + "approve " + name + " " + s.Released
+		return "until an approval, it runs " + cmp.Or(s.Accepted, "nothing") + "; approve it in its console, or with: " +
+			command + "approve " + name + " " + s.Released
 	case federation.ReleaseNoRunner:
-		return "start the runner at that site: systemctl enable --now " + federation.ReleaseUnit(name)
+		return "start its runner: systemctl enable --now " + federation.ReleaseUnit(name)
 	case federation.ReleaseUnreachable:
 		return "it follows when it can be reached again"
 	case federation.ReleaseSending, federation.ReleaseIncomplete:
 		return "it has not received everything yet; check again with: " + command + "status " + name
 	case federation.ReleaseBlocked:
-		return "it starts no release; auroramesh problems at that site says why"
+		return "it starts no release; auroramesh problems there has the next step"
 	case federation.ReleaseNone:
 		return "no release of " + string(s.Publisher) + " has arrived"
 	case federation.ReleaseRunning, federation.ReleaseWithdrawn:
 	}
 	if s.IsFailing {
-		return "its last call has failed; auroramesh functions at that site shows the error"
+		return "its last call has failed, possibly with an earlier version; auroramesh functions there shows the error"
 	}
 	return ""
 }
