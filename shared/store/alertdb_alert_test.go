@@ -172,7 +172,7 @@ func rowsWithoutVersionBecomeVersionOne(t *testing.T, f dbtest.Fixture) {
 	dbtest.Must(s.ReceiveAlerts(t.Context(), []federation.Alert{theirs}, nil))(t)
 	back := []string{"DROP INDEX alerts_shared", "DROP INDEX alerts_received", "DROP INDEX alerts_closed", "DROP INDEX alerts_rules",
 		"DROP INDEX outbox_alert", "DROP INDEX alerts_closed_at_origin", "DROP INDEX alerts_work", "DROP INDEX alerts_ended",
-		"DROP INDEX alerts_open_at_origin",
+		"DROP INDEX alerts_open_at_origin", "DROP INDEX alerts_retracted",
 		"DELETE FROM auroramesh_migrations WHERE name = '0008_alert_versions'", "DROP TABLE published_alerts",
 		"ALTER TABLE outbox DROP COLUMN peer", "ALTER TABLE outbox DROP COLUMN version",
 		"ALTER TABLE outbox DROP COLUMN withdraws",

@@ -19,7 +19,7 @@ import (
 )
 
 func TestWordsOnEveryDatabase(t *testing.T) {
-	dbtest.Run(t, indexOfWordsNeverChangesResults, wordThatIsCommittedLateIsFound)
+	dbtest.Run(t, indexOfWordsNeverChangesResults, wordThatIsCommittedLateIsFound, shortWordsSkipOnlyBlocksWithTheirBits)
 }
 
 // titlesWith returns the sorted titles of the matches of a query.
@@ -79,6 +79,43 @@ func indexOfWordsNeverChangesResults(t *testing.T, f dbtest.Fixture) {
 	var blocks int
 	dbtest.Equal(t, "error", db.NewRaw("SELECT count(*) FROM word_blocks").Scan(ctx, &blocks), nil)
 	dbtest.Equal(t, "blocks after most alerts were deleted", blocks, 1)
+}
+
+func shortWordsSkipOnlyBlocksWithTheirBits(t *testing.T, f dbtest.Fixture) {
+	q, ctx := queue{Store: f.Migrated(t), t: t}, t.Context()
+	db := dbtest.DB(q.Store).Writer
+	all := make([]federation.Alert, 700)
+	for i := range all {
+		all[i] = dbtest.Received(t, fmt.Sprint(i))
+		all[i].Description, all[i].CreatedAt = "routine", dbtest.After(time.Duration(i)*time.Second)
+	}
+	all[5].Description, all[300].AffectedAssets, all[600].Description = "over RDP", []string{"ws-xz"}, "mimikatz"
+	dbtest.Must(q.ReceiveAlerts(ctx, all, nil))(t)
+	check := func(when string, wantSpans int) {
+		t.Helper()
+		for text, want := range map[string][]int{"rdp": {5}, "xz": {300}, "r*dp": {5}, "rdp,mimikatz": {5, 600}} {
+			var titles []string
+			for _, i := range want {
+				titles = append(titles, all[i].Title)
+			}
+			dbtest.Equal(t, text+" "+when, q.titlesWith(text, store.PageRequest{}), titles)
+		}
+		spans := dbtest.Must(worddb.Candidates(ctx, db, []query.Pattern{{"rdp"}}))(t)
+		dbtest.Equal(t, "spans "+when, len(spans), wantSpans)
+	}
+	dbtest.Must(q.IndexWords(ctx, 100))(t)
+	check("with the index", 2) // the first block, and future alerts
+	mixed := dbtest.Must(worddb.Candidates(ctx, db, []query.Pattern{{"rdp"}, {"mimikatz"}}))(t)
+	dbtest.Equal(t, "spans for a short and a long word", len(mixed), 3)
+
+	dbtest.Must(db.ExecContext(ctx, "DELETE FROM short_word_blocks"))(t)
+	dbtest.Must(db.ExecContext(ctx, "UPDATE word_blocks SET has_short = false"))(t)
+	check("with the blocks of an older version", 0)
+	dbtest.Must(q.IndexWords(ctx, 2))(t)
+	check("with some new blocks", 2)
+	dbtest.Must(q.IndexWords(ctx, 100))(t)
+	check("with all new blocks", 2)
+	dbtest.Equal(t, "blocks that are left", dbtest.Must(q.IndexWords(ctx, 100))(t), 0)
 }
 
 func wordThatIsCommittedLateIsFound(t *testing.T, f dbtest.Fixture) {

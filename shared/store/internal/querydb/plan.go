@@ -429,7 +429,15 @@ func (p *plan) hasState(ctx context.Context, states []string) (condition, cost, 
 	var all []condition
 	highest := few
 	if slices.Contains(states, query.Retracted) {
-		all, highest = append(all, where("a.retracted_at IS NOT NULL")), scanned
+		const isRetracted = "a.retracted_at IS NOT NULL"
+		retracted := alertdb.NewestFirst(p.tx.NewSelect().Model((*alertdb.Row)(nil)).Where(isRetracted))
+		n, err := p.countTo(ctx, retracted, p.limits.Rows+1)
+		if err != nil {
+			return nil, 0, err
+		}
+		if all = append(all, where(isRetracted)); n > p.limits.Rows {
+			highest = scanned
+		}
 	}
 	for _, state := range states {
 		if status, ok := strings.CutSuffix(state, query.AtPeer); ok {

@@ -40,9 +40,12 @@ func Update(ctx context.Context, tx bun.Tx, limit int) (n int, err error) {
 	return n, nil
 }
 
-// FirstChange returns the earliest time for which a block is missing or outdated, or zero.
+// FirstChange returns the earliest time for which a block is missing or outdated. Without one, it returns the end of the
+// newest block that an older version has stored without short bits, or zero.
 func FirstChange(ctx context.Context, db bun.IDB) (at sqldb.Timestamp, err error) {
-	err = db.NewSelect().Model((*changeRow)(nil)).ColumnExpr("min(created_at)").Scan(ctx, &at)
+	err = db.NewSelect().ColumnExpr("coalesce((?), (?))",
+		db.NewSelect().Model((*changeRow)(nil)).ColumnExpr("min(created_at)"),
+		db.NewSelect().Model((*blockRow)(nil)).ColumnExpr("max(until_at)").Where("NOT has_short")).Scan(ctx, &at)
 	return at, err
 }
 
@@ -77,7 +80,7 @@ func fillStart(ctx context.Context, tx bun.Tx, gap Span) error {
 		Order("created_at").Limit(blockAlerts+1).Scan(ctx, &first); err != nil {
 		return err
 	}
-	block, done := blockRow{Span: gap, Alerts: min(len(first), blockAlerts)}, gap
+	block, done := blockRow{Span: gap, Alerts: min(len(first), blockAlerts), HasShort: true}, gap
 	if len(first) > blockAlerts || len(first) > 0 && gap.Until.Equal(always.Until.Time) {
 		block.Until = first[block.Alerts-1].CreatedAt
 	}
@@ -93,27 +96,34 @@ func fillStart(ctx context.Context, tx bun.Tx, gap Span) error {
 	if err != nil || len(first) == 0 {
 		return err
 	}
-	if block.Bits, err = bitsOf(ctx, tx, block.Span); err == nil {
-		_, err = tx.NewInsert().Model(&block).Exec(ctx)
+	short := shortRow{Span: block.Span}
+	if block.Bits, short.Bits, err = bitsOf(ctx, tx, block.Span); err != nil {
+		return err
 	}
+	if _, err := tx.NewInsert().Model(&block).Exec(ctx); err != nil {
+		return err
+	}
+	_, err = tx.NewInsert().Model(&short).Exec(ctx)
 	return err
 }
 
 // bitsOf returns the bits for the texts and values of the alerts in a span.
-func bitsOf(ctx context.Context, tx bun.Tx, s Span) ([]byte, error) {
+func bitsOf(ctx context.Context, tx bun.Tx, s Span) (long, short bitSet, _ error) {
 	rows, err := tx.QueryContext(ctx, "SELECT concat_ws(' ', ?0) FROM alerts AS a WHERE ?1 UNION ALL "+
 		"SELECT value FROM alert_marks WHERE ?1", bun.Safe(strings.Join(TextColumns(), ", ")), s.contains())
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer func() { _ = rows.Close() }() // Err returns the error
-	bits := make([]byte, blockBytes)
+	long, short = make(bitSet, blockBytes), make(bitSet, blockBytes)
 	for rows.Next() {
 		var text string
 		if err := rows.Scan(&text); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		eachBit(text, func(bit uint32) { bits[bit/8] |= 1 << (bit % 8) })
+		letters := folded(text)
+		eachBit(letters, long.add)
+		eachShortBit(letters, short.add)
 	}
-	return bits, rows.Err()
+	return long, short, rows.Err()
 }

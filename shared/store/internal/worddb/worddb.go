@@ -39,8 +39,16 @@ func (s Span) contains() sqldb.Condition {
 type blockRow struct {
 	bun.BaseModel `bun:"table:word_blocks,alias:wb"`
 	Span
-	Alerts int    `bun:"alerts"`
-	Bits   []byte `bun:"bits"`
+	Alerts   int    `bun:"alerts"`
+	Bits     []byte `bun:"bits"`
+	HasShort bool   `bun:"has_short"`
+}
+
+// shortRow has the bits of a block for words of two and three bytes. It is deleted with its block.
+type shortRow struct {
+	bun.BaseModel `bun:"table:short_word_blocks,alias:wb"`
+	Span
+	Bits []byte `bun:"bits"`
 }
 
 type changeRow struct {
@@ -54,25 +62,37 @@ const maxBits = 24
 // Candidates returns, oldest first, the spans with all alerts whose texts or values match one of the patterns. It
 // returns nil if no block can be skipped.
 func Candidates(ctx context.Context, tx bun.IDB, patterns []query.Pattern) ([]Span, error) {
-	q := tx.NewSelect().Model((*blockRow)(nil)).Column("after_at", "until_at").Order("until_at")
+	var long, short [][]uint32
 	for _, pattern := range patterns {
-		var bits []uint32
-		for _, text := range pattern {
-			eachBit(text, func(bit uint32) { bits = append(bits, bit) })
+		switch longBits, shortBits := bitsFor(pattern); {
+		case len(longBits) > 0:
+			long = append(long, longBits)
+		case len(shortBits) > 0:
+			short = append(short, shortBits)
+		default:
+			return nil, nil
 		}
-		slices.Sort(bits) // so that the first ones are from all parts of the pattern
-		var missing []sqldb.Condition
-		for _, bit := range bits[:min(len(bits), maxBits)] {
-			missing = append(missing, lacks(tx, bit))
-		}
-		q = q.Where("?", sqldb.Or(missing...))
 	}
-	change := tx.NewSelect().Model((*changeRow)(nil)).ColumnExpr("1").
-		Where("created_at > wb.after_at AND created_at <= wb.until_at").Order("created_at").Limit(1)
-	var skipped, spans []Span
-	if err := q.Where("(?) IS NULL", change).Scan(ctx, &skipped); err != nil || len(skipped) == 0 {
+	skipped, err := without(ctx, tx, (*blockRow)(nil), long)
+	if err != nil {
 		return nil, err
 	}
+	byShort, err := without(ctx, tx, (*shortRow)(nil), short)
+	if err != nil {
+		return nil, err
+	}
+	if len(long) == 0 {
+		skipped = byShort
+	} else if len(short) > 0 {
+		skipped = slices.DeleteFunc(skipped, func(s Span) bool {
+			_, isInBoth := slices.BinarySearchFunc(byShort, s, func(a, b Span) int { return a.Until.Compare(b.Until.Time) })
+			return !isInBoth
+		})
+	}
+	if len(skipped) == 0 {
+		return nil, nil
+	}
+	var spans []Span
 	after := always.After
 	for _, s := range skipped {
 		if s.After.After(after.Time) {
@@ -81,6 +101,39 @@ func Candidates(ctx context.Context, tx bun.IDB, patterns []query.Pattern) ([]Sp
 		after = s.Until
 	}
 	return append(spans, Span{after, always.Until}), nil
+}
+
+// bitsFor returns bits that each block with a match has.
+func bitsFor(pattern query.Pattern) (long, short []uint32) {
+	for _, part := range pattern {
+		text := folded(part)
+		if eachBit(text, func(bit uint32) { long = append(long, bit) }); len(text) > 1 && len(text) < gramBytes {
+			short = append(short, shortBit(text))
+		}
+	}
+	slices.Sort(long) // so that the first ones are from all parts of the pattern
+	return long[:min(len(long), maxBits)], short[:min(len(short), maxBits)]
+}
+
+// without returns, oldest first, the current blocks in the table of a model that lack a bit of each pattern. Without
+// patterns, it returns nil.
+func without[Row blockRow | shortRow](ctx context.Context, tx bun.IDB, model *Row,
+	patterns [][]uint32) (blocks []Span, err error) {
+	if len(patterns) == 0 {
+		return nil, nil
+	}
+	q := tx.NewSelect().Model(model).Column("after_at", "until_at").Order("until_at")
+	for _, bits := range patterns {
+		var missing []sqldb.Condition
+		for _, bit := range bits {
+			missing = append(missing, lacks(tx, bit))
+		}
+		q = q.Where("?", sqldb.Or(missing...))
+	}
+	change := tx.NewSelect().Model((*changeRow)(nil)).ColumnExpr("1").
+		Where("created_at > wb.after_at AND created_at <= wb.until_at").Order("created_at").Limit(1)
+	err = q.Where("(?) IS NULL", change).Scan(ctx, &blocks)
+	return blocks, err
 }
 
 // lacks returns the condition that a bit of a block is not set.
