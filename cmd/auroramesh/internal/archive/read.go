@@ -2,7 +2,6 @@ package archive
 
 import (
 	"archive/tar"
-	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/klauspost/pgzip"
 
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/infra/nats"
@@ -72,10 +73,11 @@ func (b *Backup) read(ctx context.Context, database io.Writer, bar *output.Progr
 	}
 	bar.Begin(info.Size())
 	foreign := fault.New(fault.Malformed, "%s is not a file that `auroramesh backup` has written", b.file)
-	plain, err := gzip.NewReader(&progressReader{ctx: ctx, r: f, bar: bar})
+	plain, err := pgzip.NewReader(&progressReader{ctx: ctx, r: f, bar: bar})
 	if err != nil {
 		return errors.Join(foreign, ctx.Err())
 	}
+	defer func() { _ = plain.Close() }() // ends the reading ahead; each error was returned by a read
 	r := tar.NewReader(plain)
 	if h, err := r.Next(); err != nil || h.Name != manifestName ||
 		json.NewDecoder(io.LimitReader(r, maxFile)).Decode(&b.Manifest) != nil || !b.Site.Valid() {

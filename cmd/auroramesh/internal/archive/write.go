@@ -8,7 +8,6 @@ package archive
 import (
 	"archive/tar"
 	"cmp"
-	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
@@ -22,6 +21,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/klauspost/pgzip"
 
 	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
@@ -122,10 +123,11 @@ func mayReplace(file string) bool {
 		return false
 	}
 	defer f.Close()
-	plain, err := gzip.NewReader(f)
+	plain, err := pgzip.NewReader(f)
 	if err != nil {
 		return false
 	}
+	defer func() { _ = plain.Close() }() // ends the reading ahead
 	first, err := tar.NewReader(plain).Next()
 	return err == nil && first.Name == manifestName
 }
@@ -167,7 +169,7 @@ func pack(ctx context.Context, file string, m Manifest, files map[string][]byte,
 	if err != nil {
 		return err
 	}
-	compressed, err := gzip.NewWriterLevel(out, gzip.BestSpeed)
+	compressed, err := pgzip.NewWriterLevel(out, pgzip.BestSpeed)
 	if err != nil {
 		return errors.Join(err, out.Close())
 	}
