@@ -148,7 +148,7 @@ func TestGoExampleMarksPrivateAddresses(t *testing.T) {
 	if r := s.awaitResult(s.raiseBeacon("web-02")); len(r.Verdicts) != 1 || r.Version != "2.0.0" {
 		t.Errorf("under the runner, got %+v", r)
 	}
-	s.functions(1, "HTTP_AUTH=none", "add", "private", "--on", "alert", "--from", "site-a")
+	s.functions(4, "HTTP_AUTH=none", "add", "private", "--on", "alert", "--from", "site-a")
 }
 
 func TestMicroExampleCountsIOCs(t *testing.T) {

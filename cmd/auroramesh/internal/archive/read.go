@@ -87,7 +87,7 @@ func (b *Backup) read(ctx context.Context, database io.Writer, bar *output.Progr
 		return b.tooNew()
 	}
 	if err = b.readEntries(r, database); err == nil {
-		_, err = io.Copy(io.Discard, plain) //nolint:gosec // the checksum is at the end, and nothing is stored
+		_, err = io.Copy(io.Discard, plain) // the checksum is at the end
 	}
 	if _, inFile := errors.AsType[*os.PathError](err); inFile || err == nil || ctx.Err() != nil {
 		return err

@@ -40,8 +40,8 @@ func Update(ctx context.Context, tx bun.Tx, limit int) (n int, err error) {
 	return n, nil
 }
 
-// FirstChange returns the earliest time for which a block is missing or outdated. Without one, it returns the end of the
-// newest block that an older version has stored without short bits, or zero.
+// FirstChange returns the earliest time for which a block is missing or outdated. Without one, it returns the end of
+// the newest block that an older version has stored without short bits, or zero.
 func FirstChange(ctx context.Context, db bun.IDB) (at sqldb.Timestamp, err error) {
 	err = db.NewSelect().ColumnExpr("coalesce((?), (?))",
 		db.NewSelect().Model((*changeRow)(nil)).ColumnExpr("min(created_at)"),
