@@ -300,6 +300,7 @@ func (c *canaries) askForEverything(t *testing.T) {
 	must(asPeer(t, bus, ask.LogEntries, ask.EntriesRequest{Reader: &reader}))(t)
 	must(asPeer(t, bus, ask.PeerSearch, ask.PeerSearchQuery{Value: "common-host"}))(t)
 	must(asPeer(t, bus, ask.PeerFunctions, ask.None{}))(t)
+	must(asPeer(t, bus, ask.PeerRelease, ask.FunctionName{Name: "triage"}))(t)
 	must(asPeer(t, bus, roster.Get, struct{}{}))(t)
 	if _, err := asPeer(t, bus, enrol.AdoptEndpoint, enrol.AdoptionRequest{Fingerprint: "none"}); err == nil {
 		t.Error("the peer got a certificate from a site without an authority")

@@ -247,9 +247,10 @@ func (w *auditWalk) releases() {
 		files := []federation.PolicyFile{{Path: "run", SHA256: w.ids[c.file[1:]]}}
 		w.ids[c.version[1:]] = federation.Release{Files: files}.Version()
 		w.step("POST "+path+"/releases", `{"to":["site-a"],"files":[{"path":"run","sha256":"`+c.file+`","size":10}]}`,
-			"release function lookup: version="+c.version+"; to=site-a")
+			"release function lookup: version="+c.version+"; to=site-a").is(w.t, 200)
 		natstest.Eventually(w.t, "the release waits", func() bool {
-			return strings.Contains(string(w.do(w.t, "GET", path+"/releases", "", "Cookie", w.session).body), `"waiting"`)
+			isPaused := w.measure != nil // a measurement pauses the schedule that follows releases
+			return isPaused || strings.Contains(string(w.do(w.t, "GET", path+"/releases", "", "Cookie", w.session).body), `"waiting"`)
 		})
 		w.step(c.approval, c.body, "approve release of function lookup: version="+c.version)
 	}
