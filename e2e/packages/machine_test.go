@@ -141,12 +141,13 @@ func boot(t *testing.T, network, site string) machine {
 	if network != "none" && site == "site-a" {
 		args = append(args, "--network-alias=hub.example.org")
 	}
-	// systemd needs a writable cgroup directory, which Docker mounts only for reading.
+	// systemd needs a writable cgroup directory, which Docker mounts only for reading, and shared mounts for credentials.
 	m := machine{run(t, "docker", append(args, image, "sh", "-ec", `
 useradd --create-home analyst
 echo 'analyst ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/analyst
 rm -f /etc/systemd/system/*/suricata.service
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
+mount --make-rshared /
 exec /sbin/init`)...), site}
 	t.Cleanup(func() {
 		if t.Failed() {

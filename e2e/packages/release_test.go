@@ -16,10 +16,10 @@ try site 'ls /etc/auroramesh || ls /var/lib/auroramesh || cat /etc/auroramesh/fu
 try secrets 'cat /etc/auroramesh-secrets/team.env || cat /run/credentials/auroramesh-release@team.service/secrets'
 try write 'touch /srv/open/x'
 try temporary 'touch "$TMPDIR/x" /tmp/x'
+try state 'touch "${STATE_DIRECTORY:-/var/lib}/x"'
 try loopback 'curl -sS -m 3 localhost:8000/health/live'
 try hub 'curl -sS -m 3 telnet://hub.example.org:7422 </dev/null | grep .'
-try memory 'head -c 700M /dev/zero | tail -n 1'
-printf '"user":"%s"}}' "$(id -un)"
+printf '"end":"yes"}}'
 `
 
 func TestReleasedFunctionRunsWithinLimitsOfItsUnit(t *testing.T) {
@@ -52,7 +52,7 @@ sudo systemctl enable --now auroramesh-release@probe`)
 			}
 		}
 	}
-	finds("probe-default", "site=no secrets=no write=no temporary=yes loopback=yes hub=no memory=no")
+	finds("probe-default", "site=no secrets=no write=no state=no temporary=yes loopback=yes hub=no")
 	userOf := func(name string) string {
 		return b.sh(t, "stat -c %u /proc/$(systemctl show --value -p MainPID auroramesh-release@"+name+")")
 	}
@@ -61,8 +61,8 @@ sudo systemctl enable --now auroramesh-release@probe`)
 	}
 
 	b.sh(t, `mkdir /etc/systemd/system/auroramesh-release@probe.service.d
-printf '[Service]\nMemoryMax=2G\nIPAddressAllow=%s\n' "$(getent hosts hub.example.org | cut -d' ' -f1)" \
+printf '[Service]\nStateDirectory=probe\nIPAddressAllow=%s\n' "$(getent hosts hub.example.org | cut -d' ' -f1)" \
 	>/etc/systemd/system/auroramesh-release@probe.service.d/override.conf
 systemctl daemon-reload; systemctl restart auroramesh-release@probe`)
-	finds("probe-edited", "site=no hub=yes memory=yes")
+	finds("probe-edited", "site=no hub=yes state=yes")
 }

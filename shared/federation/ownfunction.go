@@ -157,6 +157,9 @@ func (f OwnFunction) Validate() error {
 	if f.From != "" && !f.From.Valid() {
 		wrong.Add("from", string(f.From), SiteIDForm)
 	}
+	if f.From != "" && len(f.Name) > maxReleasedName {
+		wrong.Add("name", f.Name, "at most "+itoa(maxReleasedName)+" characters for a function that takes releases")
+	}
 	if f.Auto && f.From == "" {
 		wrong.Add("auto", "true", "only together with from")
 	}

@@ -19,6 +19,8 @@ const (
 	ReleaseProgram  = "run" // the path of its program
 	MaxReleaseFiles = MaxPolicyFiles
 	MaxReleaseBytes = MaxFile // of all files together
+	// maxReleasedName keeps the user fn-NAME of a runner within the 31 characters that systemd allows.
+	maxReleasedName = 28
 	// releaseVersionLength is the number of digits of its digest that are the version of a release.
 	releaseVersionLength = 12
 )
