@@ -218,6 +218,17 @@ func TestBrokenProgramsCauseDeadLetters(t *testing.T) {
 	s.awaitFunction("garbage", "garbage is not", func(f federation.FunctionStatus) bool { return f.Calls == 1 })
 }
 
+func TestDeadReplicaIsNotReportedAsSlow(t *testing.T) {
+	natstest.Long(t)
+	s := startOpenSite(t)
+	s.functions(0, "Saved", "add", "dead", "--on", "alert", "--attempts", "1", "--timeout", "5s")
+	s.startReplica("dead", "auroramesh", "functions", "run", "dead", "--", "sh", "-c", "kill -9 $PPID")
+	s.raiseBeacon("web-01")
+	s.awaitFunction("dead", "the error names the crash", func(f federation.FunctionStatus) bool {
+		return strings.Contains(f.LastError, "has crashed during the call")
+	})
+}
+
 // useEmptyHome hides the demo and the site of the user from the commands.
 func useEmptyHome(t *testing.T) {
 	for _, name := range []string{"HOME", "XDG_CACHE_HOME", "XDG_CONFIG_HOME"} {

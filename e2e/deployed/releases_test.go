@@ -137,6 +137,12 @@ func TestReleaseRunsOnlyAtSitesThatHaveConsented(t *testing.T) {
 	london.raise("third")
 	london.matches("function:triage@"+one, 2)
 	london.matches("function:triage@"+two[:7], 1)
+	london.Run("functions", "replay", "triage", "--query", "status:all function:triage@"+two)
+	london.matches("function:triage@"+one, 3)
+	london.matches("function:triage@"+two, 1)
+	if out := london.Run("alerts", "timeline", london.alertID("second")); strings.Count(out, "checked") != 1 {
+		t.Errorf("want one note after the replay:\n%s", out)
+	}
 	london.prints(`switch release of function`, "audit")
 }
 

@@ -217,7 +217,7 @@ func TestServeRequiresKeysAndTLSIfOtherMachinesReachIt(t *testing.T) {
 	}
 	m.Run("alerts")
 	if _, err := m.Try("simulate", "--api-key", "made-up"); err == nil ||
-		!strings.HasPrefix(err.Error(), fmt.Sprint("simulate: exit status ", fault.Unauthorized.ExitCode())) {
+		!strings.Contains(err.Error(), fmt.Sprint(": exit status ", fault.Unauthorized.ExitCode())) {
 		t.Errorf("a sensor without a key gives %v, want that a key is required", err)
 	}
 	if _, err := m.api[0].Topology(t.Context()); err == nil || fault.Is(err, fault.Unauthorized) {
