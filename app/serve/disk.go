@@ -18,6 +18,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/kit/diskspace"
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -84,7 +85,7 @@ func hasFailed(srv *server.Server) bool {
 	if !srv.JetStreamIsClustered() {
 		return srv.Healthz(&server.HealthzOptions{}).Error != "" || !srv.JetStreamEnabled()
 	}
-	isOfWrite := func(e server.HealthzError) bool { return strings.Contains(e.Error, "write error") }
+	isOfWrite := func(e server.HealthzError) bool { return strings.Contains(e.Error, natsprivate.WriteError) }
 	return slices.ContainsFunc(srv.Healthz(&server.HealthzOptions{Details: true}).Errors, isOfWrite) ||
 		!srv.JetStreamEnabled()
 }

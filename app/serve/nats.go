@@ -20,6 +20,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/kit/natslog"
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -133,8 +134,10 @@ func reloadNATS(srv *server.Server, log *slog.Logger) {
 // last such line that it let through. A revoked site and a route are dialled twice per second, and a stopping member of
 // a cluster reports each consumer.
 func repeated() func(line string) bool {
-	kinds := []string{"authentication error", "trying to connect to route", "store is closed", "NO quorum",
-		"alling behind"}
+	kinds := []string{
+		natsprivate.AuthenticationError, natsprivate.RouteFailed, natsprivate.StoreClosed, natsprivate.NoQuorum,
+		natsprivate.FallingBehind,
+	}
 	logged := make([]atomic.Int64, len(kinds))
 	return func(line string) bool {
 		i := slices.IndexFunc(kinds, func(kind string) bool {

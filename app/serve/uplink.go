@@ -15,6 +15,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/internal/mesh/duplicate"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
@@ -56,7 +57,7 @@ type uplink struct {
 
 // onError receives the errors that the NATS server logs. They are its only report of an error from the hub.
 func (u *uplink) onError(line string) {
-	if strings.Contains(line, "Leafnode Error '"+server.DuplicateRemoteLeafnodeConnection.String()) {
+	if strings.Contains(line, natsprivate.LeafnodeError+"'"+server.DuplicateRemoteLeafnodeConnection.String()) {
 		notify(u.replaced)
 	}
 }

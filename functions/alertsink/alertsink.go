@@ -23,6 +23,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/functions/internal/peerchange"
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -106,7 +107,7 @@ func isLinkChange(subj string, data []byte) bool {
 			Kind string `json:"kind"`
 		} `json:"client"`
 	}
-	return json.Unmarshal(data, &event) != nil || event.Client.Kind == "Leafnode"
+	return json.Unmarshal(data, &event) != nil || event.Client.Kind == natsprivate.Leafnode
 }
 
 // recordDeadLetter records that a version of an alert is a dead letter, so that reconciliation does not fetch it again

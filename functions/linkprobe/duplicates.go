@@ -6,19 +6,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/internal/mesh/duplicate"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
 
-const (
-	// replacedConnection is the reason in the report about a leafnode whose server has connected a second time.
-	replacedConnection = "Duplicate Remote LeafNode Connection"
-	// minStaleAge is the time that a server needs to give up a silent connection, which it then replaces itself. A
-	// younger connection was replaced by another machine.
-	minStaleAge = 4 * time.Second
-)
+// minStaleAge is the time that a server needs to give up a silent connection, which it then replaces itself. A younger
+// connection was replaced by another machine.
+const minStaleAge = 4 * time.Second
 
 // recordDuplicates records the peers of which two machines take the connection from each other, and those of which a
 // copy has reported itself.
@@ -26,7 +23,8 @@ func (p prober) recordDuplicates(ctx context.Context, reports []function.Receive
 	for _, r := range reports {
 		c := r.Value.Client
 		site := authority.SiteOf(c.User)
-		isReplaced := r.Value.Reason == replacedConnection && string(site) == c.Name && c.Stop.Sub(c.Start) < minStaleAge
+		isDuplicate := r.Value.Reason == natsprivate.DuplicateConnection
+		isReplaced := isDuplicate && string(site) == c.Name && c.Stop.Sub(c.Start) < minStaleAge
 		isReport := site != "" && strings.HasPrefix(c.Name, duplicate.ReportPrefix) && !c.Stop.IsZero()
 		if !isReplaced && !isReport {
 			continue

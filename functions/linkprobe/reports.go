@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -53,7 +54,7 @@ type report struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-func (r report) isLeafnode() bool { return r.Client.Kind == "Leafnode" }
+func (r report) isLeafnode() bool { return r.Client.Kind == natsprivate.Leafnode }
 
 // leafnodes returns the names of the reported leafnodes, and drops all other reports.
 func leafnodes(reports []function.Received[report]) (names []federation.SiteID, dropped function.MessageErrors) {

@@ -4,15 +4,12 @@ import (
 	"context"
 	"slices"
 
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 )
-
-// protocolViolation is the reason in the report about a leafnode that the server disconnected because it used a subject
-// without permission.
-const protocolViolation = "Protocol Violation"
 
 // recordViolations records the sites whose leafnodes used the name of another site, or a subject without permission.
 // The certificate of a leafnode proves its site. The server name proves nothing: nats-server accepts any name, and
@@ -39,7 +36,7 @@ func (p prober) recordViolations(ctx context.Context, reports []function.Receive
 			all = append(all, federation.Violation{Site: site, Kind: federation.TakenServerName, Value: string(name),
 				Count: 1, At: p.now()})
 		}
-		if r.Value.Reason == protocolViolation {
+		if r.Value.Reason == natsprivate.ProtocolViolation {
 			all = append(all, federation.Violation{Site: site, Kind: federation.ExceededPermissions, Count: 1, At: p.now()})
 		}
 	}

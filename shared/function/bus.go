@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/internal/kit/traceparent"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -225,7 +225,8 @@ func (b *Bus) forbids(previous error, subj string) bool {
 	if err == previous { //nolint:errorlint // a new error with the same text is another value
 		return false
 	}
-	return errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), strconv.Quote(subj))
+	quoted := fmt.Sprintf(natsprivate.DeniedSubject, subj)
+	return errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), quoted)
 }
 
 // maxWorkSize is the largest message that SendWork sends, in bytes.

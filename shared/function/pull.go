@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	sitepace "github.com/auroramesh/auroramesh/internal/rules/pace"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -332,10 +333,10 @@ func (q *puller) receive(msg *nats.Msg) (*delivery, error) {
 	}
 	switch status, text := msg.Header.Get("Status"), msg.Header.Get("Description"); {
 	case status == "100": // heartbeat
-	case strings.EqualFold(text, "Batch Completed"): // comes after the last message, which count has noticed
-	case status == "408", strings.EqualFold(text, "Leadership Change"): // the request has ended
+	case strings.EqualFold(text, natsprivate.BatchCompleted): // comes after the last message, which count has noticed
+	case status == "408", strings.EqualFold(text, natsprivate.LeadershipChange): // the request has ended
 		q.open = 0
-	case strings.Contains(strings.ToLower(text), "exceeds maxbytes"):
+	case strings.Contains(strings.ToLower(text), strings.ToLower(natsprivate.ExceedsMaxBytes)):
 		q.open, q.oversized = 0, q.size == 0
 		q.adapt()
 	case status == "503":

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/stream"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -36,7 +37,7 @@ func JetStream(ctx context.Context, js jetstream.JetStream, site federation.Site
 	} else {
 		return nil
 	}
-	if errors.Is(err, context.DeadlineExceeded) || strings.Contains(err.Error(), "temporarily unavailable") {
+	if errors.Is(err, context.DeadlineExceeded) || strings.Contains(err.Error(), natsprivate.Unavailable) {
 		solution = "check the load of the NATS server. Several machines need a majority, so restart none that runs: " +
 			"auroramesh machines shows which to start"
 	}

@@ -12,6 +12,7 @@ import (
 
 	"cmp"
 
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -73,7 +74,8 @@ func All(ctx context.Context, nc *nats.Conn) (all []Connection, _ error) {
 		return nil, fmt.Errorf("listing the connections of the NATS server: %w", err)
 	}
 	for _, c := range answer.Data.Connections {
-		if c.Kind != "Leafnode" || c.User != "" && strings.HasPrefix(string(c.Name), hubdial.ProbePrefix) {
+		isProbe := c.User != "" && strings.HasPrefix(string(c.Name), hubdial.ProbePrefix)
+		if c.Kind != natsprivate.Leafnode || isProbe {
 			continue
 		}
 		found := Connection{ID: c.ID, Peer: cmp.Or(authority.SiteOf(c.User), c.Name), Start: c.Start, Received: c.Received}

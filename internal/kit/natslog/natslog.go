@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"regexp"
+
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 )
 
 // Logger implements the logger of a NATS server. Notices have the level debug, and errors have the level warn, because
@@ -49,7 +51,8 @@ func (l Logger) Debugf(format string, v ...any) { l.write(slog.LevelDebug, nil, 
 // Sent is the message of the log lines of [Logger.Tracef].
 const Sent = "message sent to a site"
 
-var sentToLeafnode = regexp.MustCompile(`^\S+ - lid:\d+ - [^\[]*->> \[[LH]MSG (\S+)`)
+var sentToLeafnode = regexp.MustCompile(
+	`^\S+` + natsprivate.TraceLeafnode + `:\d+ - [^\[]*` + natsprivate.TraceSent + `\[[LH]MSG (\S+)`)
 
 // Tracef logs the subject of each message that the server sends to a leafnode. It drops the rest of the trace, which
 // has the content of alerts.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -119,7 +120,7 @@ func disconnect(ctx context.Context, nc system, selected func(user string) bool)
 	}
 	var failed []error
 	for _, c := range connected.Conns {
-		if c.Kind != "Leafnode" || !selected(c.User) {
+		if c.Kind != natsprivate.Leafnode || !selected(c.User) {
 			continue
 		}
 		if err := kick(ctx, nc, c.CID); err != nil {
@@ -135,7 +136,7 @@ func disconnect(ctx context.Context, nc system, selected func(user string) bool)
 // kick closes a connection of the server. It is no error if the connection has just ended.
 func kick(ctx context.Context, nc system, id uint64) error {
 	err := request(ctx, nc, "KICK", map[string]uint64{"cid": id}, nil)
-	if err != nil && strings.Contains(err.Error(), "no such client") {
+	if err != nil && strings.Contains(err.Error(), natsprivate.NoSuchClient) {
 		return nil
 	}
 	return err

@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 )
 
 // timeout limits one attempt.
@@ -110,7 +112,7 @@ func signIn(conn *tls.Conn, prefix string) (*bufio.Scanner, error) {
 }
 
 // IsRejection reports whether a line of the NATS protocol or log says that a hub does not accept this leafnode.
-func IsRejection(line string) bool { return strings.Contains(line, "Authorization Violation") }
+func IsRejection(line string) bool { return strings.Contains(line, natsprivate.AuthorizationViolation) }
 
 // connect calls use with a connection on which the TLS handshake and the greeting of the hub are complete.
 func connect(ctx context.Context, remote *server.RemoteLeafOpts, address string, use func(*tls.Conn) error) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
 )
 
@@ -36,7 +37,7 @@ type Pacer struct {
 // pauses only briefly, because the sites of the two hubs cannot reach each other without its connection.
 func (p *Pacer) Apply(ctx context.Context, opts *server.Options) error {
 	p.isStandby = opts.LeafNode.Port != 0
-	return setUnexported(&opts.LeafNode, "dialer", func(network, address string, timeout time.Duration) (net.Conn, error) {
+	dialer := func(network, address string, timeout time.Duration) (net.Conn, error) {
 		if err := backoff.Sleep(ctx, rand.N(p.nextPause()+1)); err != nil {
 			return nil, err
 		}
@@ -45,7 +46,8 @@ func (p *Pacer) Apply(ctx context.Context, opts *server.Options) error {
 			return nil, err
 		}
 		return &watched{conn, sync.OnceFunc(p.answered)}, nil
-	})
+	}
+	return setUnexported(&opts.LeafNode, natsprivate.Dialer, dialer)
 }
 
 // watched is a connection that reports its first data.
@@ -92,7 +94,7 @@ func (p *Pacer) nextPause() time.Duration {
 // OnNotice receives the notices that the server logs. If the site has closed its connection itself, for example to
 // return to the primary, it has already paused while it was connected, and dials at once.
 func (p *Pacer) OnNotice(line string) {
-	if strings.Contains(line, "Leafnode connection closed: "+server.Kicked.String()) {
+	if strings.Contains(line, natsprivate.Leafnode+natsprivate.ConnectionClosed+server.Kicked.String()) {
 		p.isKicked.Store(true)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 )
 
 // extendedPings is the number of unanswered pings that a delayed server accepts: 30 s with the default interval.
@@ -18,8 +19,8 @@ const extendedPings = 14
 // ends. The server would otherwise close working connections, and each new one causes work at all sites. It does
 // nothing in a cluster, whose machines take over from each other only after they have closed their routes.
 func ExtendPings(ctx context.Context, srv *server.Server, isDelayed func() bool) error {
-	mu, errLock := serverField[sync.RWMutex](srv, "optsMu")
-	opts, errOpts := serverField[*server.Options](srv, "opts")
+	mu, errLock := serverField[sync.RWMutex](srv, natsprivate.OptionsLock)
+	opts, errOpts := serverField[*server.Options](srv, natsprivate.Options)
 	if err := errors.Join(errLock, errOpts); err != nil || srv.ClusterAddr() != nil {
 		return err
 	}

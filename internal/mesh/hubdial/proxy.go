@@ -18,6 +18,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -62,7 +63,7 @@ func SetProxy(remote *server.RemoteLeafOpts, proxy *url.URL) {
 func NewServer(opts *server.Options) (*server.Server, error) {
 	if slices.ContainsFunc(opts.LeafNode.Remotes, func(r *server.RemoteLeafOpts) bool { return r.Proxy.URL != "" }) {
 		// The alternative, net.DefaultResolver, would affect the whole process.
-		if err := setUnexported(&opts.LeafNode, "resolver", keepName{}); err != nil {
+		if err := setUnexported(&opts.LeafNode, natsprivate.Resolver, keepName{}); err != nil {
 			return nil, err
 		}
 	}
