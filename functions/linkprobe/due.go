@@ -46,6 +46,8 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, s
 	now, shortest := p.now(), intervalFor(len(routes.Peers()))
 	longest := max(p.relayedInterval, shortest)
 	often := min(max(pace.Pause(len(routes.Peers())).Truncate(interval), shortest), longest)
+	schedule := newTurns(own, longest, s, links)
+	inTurn := pace.EchoInterval(s.peers()-1, longest)
 	s.mayBeDue = len(routes.To) > 0
 	left, checks := max(int(relayedBurst*time.Duration(len(routes.To))*pause/longest), minRelayedEchoes), maxChecks
 	for _, l := range links {
@@ -67,10 +69,10 @@ func (p prober) due(ctx context.Context) (map[federation.SiteID]time.Duration, s
 			every := longest
 			if s.link.Probe.ServerAnswers || !s.hubReports() && !isSteady(l) || findings.IsLossy(l) {
 				every = often // the hub does not watch this link, sends no report of a lossy line, or only echoes end a finding
+			} else if s.report != nil && schedule.isQuiet(l, now) {
+				every = inTurn
 			}
-			// These links share a round, and so a transaction. The first echo stores the longer interval.
-			shift := federation.Shift(own, own, every)
-			if l.Probe.EverySeconds == 0 || federation.Turn(now, every, shift) != federation.Turn(l.Probe.At, every, shift) {
+			if schedule.isDue(l, every, now) {
 				due[peer] = every
 			}
 		case !relayed && p.skipsEcho(l):

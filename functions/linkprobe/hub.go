@@ -26,6 +26,8 @@ type star struct {
 	hub    federation.SiteID
 	link   federation.Link   // to the hub
 	report *federation.Reach // of the hub; nil if it sends none, or if its last one has expired
+	// reportEnd is the time at which the last report expires.
+	reportEnd time.Time
 	// behind has the peers that the hub watches for this site, and hubs the primary and the standby.
 	behind, hubs map[federation.SiteID]bool
 	// mayBeDue is set if a link can be due in any round: it is in relay mode, or its echo is late.
@@ -54,7 +56,10 @@ func (p prober) starOf(routes store.Routes, links []federation.Link) star {
 	if s.link, isKnown = federation.FindLink(links, federation.LinkID(own, s.hub)); !isKnown {
 		return star{hubs: s.hubs}
 	}
-	if at := s.link.LastHeartbeatAt; s.hubReports() && at != nil && p.now().Sub(*at) < p.thresholds.Degraded {
+	if at := s.link.LastHeartbeatAt; s.hubReports() && at != nil {
+		s.reportEnd = at.Add(p.thresholds.Degraded)
+	}
+	if p.now().Before(s.reportEnd) {
 		s.report = s.link.Probe.Reach
 	}
 	for _, site := range routes.Sites {

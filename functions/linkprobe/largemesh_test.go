@@ -50,8 +50,8 @@ func TestSiteAtHubProbesNewLinksRarelyButHubAndUnreachablePeersEachSecond(t *tes
 			t.Fatal(err, storeErr)
 		}
 	}
-	if sent[hub] != 21 || sent[gone] != 21 || sent[working] < 2 || sent[working] > 3 {
-		t.Errorf("echoes to the hub, an unreachable and a working peer: %d, %d, %d; want 21, 21, 2 or 3",
+	if sent[hub] != 21 || sent[gone] != 21 || sent[working] < 1 || sent[working] > 2 {
+		t.Errorf("echoes to the hub, an unreachable and a working peer: %d, %d, %d; want 21, 21, 1 or 2",
 			sent[hub], sent[gone], sent[working])
 	}
 }

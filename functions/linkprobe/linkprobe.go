@@ -3,7 +3,8 @@
 // It sends an echo to every peer once a second, and records the round-trip time or the loss. So a silent link shows
 // within seconds, long before a heartbeat is late, and a disconnected peer can be distinguished from a slow one. A link
 // that carries no alerts, because the primary forwards them, gets one echo per heartbeat interval. So does a link
-// between two sites of one hub; see hub.go. A site with thousands of peers sends less often.
+// between two sites of one hub; see hub.go. Among more than ten sites, these links take turns while they are healthy;
+// see turns.go. A site with thousands of peers sends less often.
 //
 // An overloaded site loses echoes although its links work. So each round also sends an echo to the own site, and losses
 // do not count if that one is late.
@@ -136,6 +137,9 @@ func (p prober) runRound(ctx context.Context, s star, due map[federation.SiteID]
 		}
 		e.Every = due[peer]
 		e.IsExplained = isHubLost && s.behind[peer] && (e.Outcome == federation.Lost || e.Outcome == federation.Disconnected)
+		if e.IsExplained { // it says nothing about the peer, so it does not use up the turn of the link
+			e.Every = min(e.Every, p.relayedInterval)
+		}
 		results[peer] = e
 	}
 	doubted, err := p.record(ctx, results)

@@ -21,6 +21,10 @@ const (
 	maxPause = 5 * time.Second
 	// checksPerRound is about the number of complete reconciliations that a site checks per round.
 	checksPerRound = 12
+	// echoesPerRound is about the number of healthy links behind its hub that a site tests per round.
+	echoesPerRound = 8
+	// maxEchoInterval limits the turn of such a link, so that its fault is found within two minutes.
+	maxEchoInterval = 105 * time.Second
 )
 
 // addedPeers is empty in a release. The fault suite sets it with the linker, to get the rates of a large mesh.
@@ -59,6 +63,13 @@ func RouteAge(peers int) time.Duration { return min(100*Pause(peers), maxPause) 
 
 // Turns returns the number of rounds over which a site spreads its checks of complete reconciliations.
 func Turns(peers int) int { return max((peers+added)/checksPerRound, 1) }
+
+// EchoInterval returns the time between two echoes to each healthy peer behind the hub. It is a multiple of round:
+// with rounds of 15 s, it is 15 s up to eight such peers, 90 s with 48, and 105 s with more.
+func EchoInterval(peers int, round time.Duration) time.Duration {
+	turns := time.Duration((peers + added + echoesPerRound - 1) / echoesPerRound)
+	return round * max(min(turns, maxEchoInterval/round), 1)
+}
 
 // Rounds returns a handler for wake-ups that calls round at most once per [Pause]. It delays a call that comes too
 // early, so that one round handles all wake-ups of this time. The first call after a quiet period is not delayed. If
