@@ -135,9 +135,9 @@ func (r reconciler) digest(ctx context.Context, q ask.DigestQuestion) (ask.Diges
 		}
 	}
 	if q.IsCheck && len(answer.Hours) == 0 {
-		answer.Unchanged, err = r.hasNoNews(ctx, to)
+		return r.answerCheck(ctx, to, q, answer)
 	}
-	return answer, err
+	return answer, nil
 }
 
 // withLostHours adds the hours in which the peer may have a lost version of a withheld alert, which no digest shows:
@@ -435,18 +435,23 @@ func (r reconciler) resentMessage(to receiver, a federation.Alert, isBackfilled 
 	}, true, nil
 }
 
-// conclude handles the last step. It stores the result of the reconciliation, with times by the local clock.
-//
-// It rejects the result of an older peer, which then does not store it either. After its upgrade, that peer therefore
-// requests all changes since the start of its hold, also those that are older than the backfill period.
+// conclude handles the last step.
 func (r reconciler) conclude(ctx context.Context, result federation.Reconciliation) (ask.None, error) {
 	from, err := r.askingReceiver(ctx)
 	if err != nil {
 		return ask.None{}, err
 	}
+	return ask.None{}, r.storeResult(ctx, from, result)
+}
+
+// storeResult stores the result of a peer's reconciliation, with times by the local clock.
+//
+// It rejects the result of an older peer, which then does not store it either. After its upgrade, that peer therefore
+// requests all changes since the start of its hold, also those that are older than the backfill period.
+func (r reconciler) storeResult(ctx context.Context, from receiver, result federation.Reconciliation) error {
 	peer := from.peer
 	if from.gate.IsForOlderPeer() {
-		return ask.None{}, ask.OlderPeerError(r.bus.Site().ID, peer)
+		return ask.OlderPeerError(r.bus.Site().ID, peer)
 	}
 	result.At = r.now().UTC()
 	if result.Until.After(result.At) {
@@ -454,10 +459,10 @@ func (r reconciler) conclude(ctx context.Context, result federation.Reconciliati
 	}
 	if result.Lost+result.Pending+result.Refused == 0 { // the peer has stored rejected alerts after a retry
 		if err := r.store.DeletePeerRejections(ctx, peer, result.From, result.Until); err != nil {
-			return ask.None{}, err
+			return err
 		}
 	}
-	return ask.None{}, r.store.RecordReconciliation(ctx, peer, federation.Outbound, result)
+	return r.store.RecordReconciliation(ctx, peer, federation.Outbound, result)
 }
 
 // held returns the versions of the requested alerts that this site has received from the asking peer.

@@ -21,6 +21,8 @@
 //  7. open: after a join or a wider gate, the origin lists the older alerts that are still open; see open.go.
 //  8. conclude: both sites store the result.
 //
+// A frequent reconciliation usually needs only the digests; see unchanged.go.
+//
 // While an origin is away, the site reconciles its alerts with the primary and the standby: see lost.go and holder.go.
 package reconcile
 
@@ -218,7 +220,7 @@ func (r reconciler) reconcileRecent(ctx context.Context) error {
 			return later(last.From, start), true
 		}
 		from := later(now.Add(-recentPeriod), start)
-		return from, !r.isUnchanged(ctx, o, from, last)
+		return from, !r.check(ctx, o, from, last)
 	})
 	if ctx.Err() != nil { // the function stops
 		return err

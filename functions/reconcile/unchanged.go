@@ -11,8 +11,8 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
-// Most pairs of sites have nothing new. They still compare their digests, but skip the other four requests,
-// and update the times of all their results in one transaction. Among many sites, the pairs take turns.
+// Most pairs of sites lack no alert. They only compare their digests, which is called a check. Without new alerts, they
+// update the times of all their results in one transaction. Among many sites, the pairs take turns.
 
 // checkTimeout limits the comparison of digests. After it, the whole reconciliation adds to the load of a busy peer.
 const checkTimeout = 3 * time.Second
@@ -64,9 +64,9 @@ func isComplete(last federation.Reconciliation, now time.Time) bool {
 	return last.Lost+last.Pending+last.Extra == 0 && !last.At.After(now) && now.Sub(last.Until) < 2*fullInterval
 }
 
-// isUnchanged compares the digests since the given time with an origin, and reports whether the last result still
-// holds at both sites. After an error it returns false, and the whole reconciliation reports the error.
-func (r reconciler) isUnchanged(ctx context.Context, o origin, from time.Time, last federation.Reconciliation) bool {
+// check compares the digests since the given time with an origin, and reports whether this has ended the
+// reconciliation. After an error it returns false, and the whole reconciliation reports the error.
+func (r reconciler) check(ctx context.Context, o origin, from time.Time, last federation.Reconciliation) bool {
 	if o.relayed() || !isComplete(last, r.now()) {
 		return false
 	}
@@ -74,44 +74,80 @@ func (r reconciler) isUnchanged(ctx context.Context, o origin, from time.Time, l
 	if kept, _ := r.keptTokens.Load(o.id); err != nil || kept != token {
 		return false
 	}
-	digests, now, err := r.digestReceived(ctx, o.id, from, r.now().UTC().Add(-settleTime))
-	if err != nil || now.Refused != last.Refused || now.Duplicated != last.Duplicated {
+	digests, result, err := r.digestReceived(ctx, o.id, from, r.now().UTC().Add(-settleTime))
+	if err != nil || result.Refused != last.Refused || result.Duplicated != last.Duplicated {
 		return false
+	}
+	result.At, result.From = r.now().UTC(), from
+	question := ask.DigestQuestion{From: from, Until: result.Until, Digests: digests, IsCheck: true}
+	if from.After(r.backfillStart()) { // the result for the whole period also covers the old alerts
+		question.Result = &result
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	question := ask.DigestQuestion{From: from, Until: now.Until, Digests: digests, IsCheck: true}
 	answer, err := call(ctx, r, o.id, ask.ReconcileDigest(r.bus.Site().ID), question)
-	if err != nil || !answer.Unchanged {
+	if err != nil || (!answer.Unchanged && !answer.IsConcluded) {
 		return false
 	}
 	if needsOpen, err := r.needsOpen(ctx, o, answer); err != nil || needsOpen {
 		return false
 	}
-	if err := r.confirm(ctx, o.id, federation.Inbound); err != nil {
-		r.log.WarnContext(ctx, "failed to store the times of reconciliations", "error", err)
-		return false
+	if answer.IsConcluded {
+		err = r.store.RecordReconciliation(ctx, o.id, federation.Inbound, completed(result, answer))
+	} else {
+		err = r.confirm(ctx, o.id, federation.Inbound)
 	}
-	return true
+	if err != nil {
+		r.log.WarnContext(ctx, "failed to store the result of a reconciliation", "peer", o.id, "error", err)
+	}
+	return err == nil
 }
 
-// hasNoNews reports whether the last result for a peer is complete, and covers all alerts that the peer may get. If
-// so, it confirms the result.
-func (r reconciler) hasNoNews(ctx context.Context, to receiver) (bool, error) {
+// completed returns the result of a check with the parts that only the origin knows.
+func completed(result federation.Reconciliation, answer ask.DigestAnswer) federation.Reconciliation {
+	result.Compared = answer.Compared
+	if answer.Until.Before(result.Until) {
+		result.Until = answer.Until
+	}
+	return result
+}
+
+// answerCheck completes the answer to a check whose digests are equal. It confirms the last result for the peer if that
+// covers all alerts that the peer may get. Otherwise it stores the new result, unless further steps are needed.
+func (r reconciler) answerCheck(ctx context.Context, to receiver, q ask.DigestQuestion,
+	answer ask.DigestAnswer) (ask.DigestAnswer, error) {
 	last, err := r.store.LastReconciliation(ctx, to.peer, federation.Outbound)
 	if err != nil || !isComplete(last, r.now()) {
-		return false, err
+		return answer, err
 	}
 	if recovered, err := r.recovery.Last(ctx); err != nil || recovered.IsOpen() {
-		return false, err
+		return answer, err
 	}
-	hasNews := false
-	span := federation.Span{After: federation.Mark{At: last.Until}, Until: r.future().Until}
+	newest, err := r.newestShared(ctx, to, last.Until)
+	if err != nil {
+		return answer, err
+	}
+	// No digest covers the alerts that are in the future for the peer. Those before them follow in its next check.
+	hasFuture := newest.After(q.Until.Add(2 * settleTime))
+	isWholePeriod := answer.From.After(q.From)
+	switch {
+	case newest.IsZero():
+		answer.Unchanged = true
+		return answer, r.confirm(ctx, to.peer, federation.Outbound)
+	case q.Result == nil, hasFuture, isWholePeriod:
+		return answer, nil
+	}
+	answer.IsConcluded = true
+	return answer, r.storeResult(ctx, to, completed(*q.Result, answer))
+}
+
+// newestShared returns when the newest alert that a peer may get was raised, or zero if none is newer than after.
+func (r reconciler) newestShared(ctx context.Context, to receiver, after time.Time) (newest time.Time, err error) {
+	span := federation.Span{After: federation.Mark{At: after}, Until: r.future().Until}
 	err = r.store.EachShared(ctx, span, 0, func(a federation.Alert) {
-		hasNews = hasNews || to.gate.WithoutHold().Admits(a).Admitted
+		if to.gate.WithoutHold().Admits(a).Admitted {
+			newest = later(newest, a.CreatedAt)
+		}
 	})
-	if err != nil || hasNews {
-		return false, err
-	}
-	return true, r.confirm(ctx, to.peer, federation.Outbound)
+	return newest, err
 }

@@ -98,13 +98,21 @@ type DigestQuestion struct {
 	Digests federation.Digests `json:"digests"`
 	// IsCheck is set if the peer takes no further step after an answer with Unchanged.
 	IsCheck bool `json:"check,omitempty"`
+	// Result is the result of a check if its digests are equal, without the number of compared alerts. With it, the peer
+	// also takes no further step after an answer with IsConcluded.
+	Result *federation.Reconciliation `json:"result,omitempty"`
 }
 
 // MaxHours is the highest number of hours in one reconciliation. The first hour and the last hour can be partial.
 const MaxHours = federation.MaxBackfillHours + 2
 
-// Validate returns an error if the period is too long.
+// Validate returns an error if the period is too long, or if the result is invalid.
 func (q DigestQuestion) Validate() error {
+	if q.Result != nil {
+		if err := q.Result.Validate(); err != nil {
+			return err
+		}
+	}
 	var wrong fault.Fields
 	if !sound(q.From) || !sound(q.Until) || q.Until.Sub(q.From) > MaxHours*time.Hour {
 		wrong.Add("from, until", q.From.String()+", "+q.Until.String(), "at most "+itoa(MaxHours)+" hours")
@@ -123,6 +131,8 @@ type DigestAnswer struct {
 	Hours    []int64   `json:"hours"`    // hours that differ, numbered since 1970, oldest first
 	// Unchanged is set if the result that the origin has stored still holds, so that it needs no further step.
 	Unchanged bool `json:"unchanged,omitempty"`
+	// IsConcluded is set if the origin has stored the result of the question, with Compared and Until of this answer.
+	IsConcluded bool `json:"concluded,omitempty"`
 	// ListsChanges is set if the origin also reconciles the alerts before From. Version 0.5.0 and older do not.
 	ListsChanges bool `json:"lists_changes,omitempty"`
 	// IsRecovering is set if the origin waits for the peer to return lost alerts. The peer then compares all alerts, also
