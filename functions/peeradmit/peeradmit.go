@@ -123,6 +123,9 @@ func (a admitter) admit(ctx context.Context, selected func(federation.SiteID) bo
 // overwrite the consumers that another replica has just updated.
 func (a admitter) updateConsumers(ctx context.Context, selected func(federation.SiteID) bool) error {
 	peers, existing, err := a.readPeers(ctx, selected)
+	if err == nil && areAdmitted(peers, existing) {
+		return nil
+	}
 	for attempt := 1; err == nil; attempt++ {
 		var failed, conflicts []error
 		for _, id := range slices.Sorted(maps.Keys(peers)) {
@@ -148,6 +151,26 @@ func (a admitter) updateConsumers(ctx context.Context, selected func(federation.
 		}
 	}
 	return err
+}
+
+// areAdmitted reports whether all peers pull from this site, and have the consumers that they should have. Most sweeps
+// end with this, and so need not read the sites and consumers a second time.
+func areAdmitted(peers map[federation.SiteID]peerState, existing consumers) bool {
+	for id, p := range peers {
+		if p.isRevoked && !p.hasConsumers {
+			continue
+		}
+		if p.isRevoked || p.isRelayed || p.hasRelay || p.forwards != p.wasForwarded || p.gate.IsForOlderPeer() {
+			return false
+		}
+		for _, lane := range subject.AlertConsumers(id) {
+			c, want := existing[lane.Consumer], consumerConfig(id, p.route, lane)
+			if c == nil || c.Config.Metadata[gateKey] != want.Metadata[gateKey] || !isUpToDate(c.Config, want) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // isConsumerGone reports whether a change of a consumer failed because the consumer no longer exists. Another replica
@@ -247,16 +270,7 @@ func (a admitter) ensureConsumers(ctx context.Context, peer federation.SiteID, r
 func (a admitter) ensureConsumer(ctx context.Context, peer federation.SiteID, r route, lane subject.Lane,
 	existing consumers, from position) error {
 	js, name := a.bus.JetStream(), subject.AlertStream(a.bus.Site().ID)
-	want := jetstream.ConsumerConfig{
-		Durable:        lane.Consumer,
-		Description:    "alerts for " + string(peer),
-		FilterSubjects: filterSubjects(r, peer, lane.Severities),
-		AckPolicy:      jetstream.AckExplicitPolicy,
-		AckWait:        ackWait,
-		MaxAckPending:  maxAckPending,
-		MaxDeliver:     -1, // without limit: the peer ends the delivery of an alert that it cannot store
-		Metadata:       map[string]string{gateKey: gateMark(r.gate)},
-	}
+	want := consumerConfig(peer, r, lane)
 	current := existing[lane.Consumer]
 	switch start, wasHeld := holdStart(current); {
 	case r.gate.IsForOlderPeer():
@@ -297,6 +311,20 @@ func (a admitter) ensureConsumer(ctx context.Context, peer federation.SiteID, r 
 	}
 	_, err := js.UpdateConsumer(ctx, name, want)
 	return err
+}
+
+// consumerConfig returns the configuration that the consumer of a lane should have, without its start and its hold.
+func consumerConfig(peer federation.SiteID, r route, lane subject.Lane) jetstream.ConsumerConfig {
+	return jetstream.ConsumerConfig{
+		Durable:        lane.Consumer,
+		Description:    "alerts for " + string(peer),
+		FilterSubjects: filterSubjects(r, peer, lane.Severities),
+		AckPolicy:      jetstream.AckExplicitPolicy,
+		AckWait:        ackWait,
+		MaxAckPending:  maxAckPending,
+		MaxDeliver:     -1, // without limit: the peer ends the delivery of an alert that it cannot store
+		Metadata:       map[string]string{gateKey: gateMark(r.gate)},
+	}
 }
 
 // filterSubjects returns the subjects from which a peer gets alerts of the given severities. They always include the
