@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
@@ -88,16 +87,13 @@ const needsWork = "status:needs_work"
 func (s Site) raise(ctx context.Context, source string, n, shared int) error {
 	all := make([]federation.NewAlert, n)
 	for i := range all {
-		host, address := fmt.Sprintf("ws-%d.%s.example", i, s.ID), fmt.Sprintf("198.18.%d.%d", i/250, 1+i%250)
-		all[i] = federation.NewAlert{
-			Title: fmt.Sprintf("Rule %d of %s on %s", i%40, source, host), Source: source, Severity: federation.Medium,
-			ExternalID: fmt.Sprint(s.ID, "-", i), AffectedAssets: []string{host},
-			IOCs:   federation.IOCInput{Items: []federation.IOC{{Type: federation.IP, Value: address}}},
-			RawLog: federation.RawLog(strings.Repeat(fmt.Sprintf("%-60s", "src="+host+" dst="+address), 10)),
-		}
+		all[i] = plainAlert(s.ID, source, i)
 		if i < shared {
 			all[i].Severity = federation.High
 		}
+	}
+	if source == sensor {
+		addTexts(all)
 	}
 	for some := range slices.Chunk(all, 200) {
 		if _, err := s.API.RaiseRecords(ctx, some); err != nil {
