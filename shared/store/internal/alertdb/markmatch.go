@@ -62,38 +62,82 @@ type HitFilter struct {
 func FindHits(ctx context.Context, db bun.IDB, q match.Question, f HitFilter, limit int) ([]Hit, error) {
 	var all []Hit
 	for i, matching := range Matching(db, q, f.IsIndexing) {
-		for marks := 2 * limit; ; marks *= 8 { // an alert can have many matching marks
-			var hits []Hit
-			if err := selectHits(db, matching, i == 0, f).Limit(int64(marks)).Scan(ctx, &hits); err != nil {
-				return nil, err
-			}
-			isAll := len(hits) < marks
-			if hits = distinctAlerts(hits); isAll || len(hits) >= limit {
-				all = append(all, hits...)
-				break
-			}
+		hits, err := hitFinder{db: db, filter: f, limit: limit}.find(ctx, matching, i == 0)
+		if err != nil {
+			return nil, err
 		}
+		all = append(all, hits...)
 	}
 	all = distinctAlerts(all)
 	return all[:min(len(all), limit)], nil
 }
 
-// selectHits selects matching marks, newest first. The parameter isOrdered says that their index has this order.
-func selectHits(db bun.IDB, matching sqldb.Condition, isOrdered bool, f HitFilter) *bun.SelectQuery {
-	around := func(q *bun.SelectQuery) *bun.SelectQuery {
-		return db.NewSelect().TableExpr("(?) AS m", q.Limit(sqldb.Unlimited))
+// marksPerHit is the number of marks per wanted hit from which sorting all matching marks takes too long.
+const marksPerHit = 30
+
+// hitFinder finds the newest alerts whose marks meet a condition.
+type hitFinder struct {
+	db     bun.IDB
+	filter HitFilter
+	limit  int
+}
+
+// find returns at least the newest hits. The parameter isOrdered says that the index of the condition has this order.
+func (h hitFinder) find(ctx context.Context, matching sqldb.Condition, isOrdered bool) ([]Hit, error) {
+	all := func() *bun.SelectQuery { return h.db.NewSelect().Model((*MarkRow)(nil)) }
+	if isOrdered {
+		return h.newest(ctx, func() *bun.SelectQuery { return h.marks(all(), matching) })
 	}
-	q := db.NewSelect().Model((*MarkRow)(nil)).Column("alert_id", "created_at", "value").Where("?", matching)
-	for _, c := range f.Marks {
+	unsorted := func() *bun.SelectQuery { // otherwise the database could read all marks in the order of time
+		return h.around(h.marks(all(), matching))
+	}
+	many := int64(marksPerHit * h.limit)
+	isCommon, err := h.around(all().ColumnExpr("1").Where("?", matching)).ColumnExpr("1").Offset(many).Limit(1).Exists(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if isCommon { // such as a large network; the newest marks of the site then usually have enough hits
+		hits, err := h.newest(ctx, func() *bun.SelectQuery {
+			recent := all().OrderExpr("m.created_at DESC").Limit(many)
+			return h.marks(h.db.NewSelect().TableExpr("(?) AS m", recent), matching)
+		})
+		if err != nil || len(hits) >= h.limit {
+			return hits, err
+		}
+	}
+	return h.newest(ctx, unsorted)
+}
+
+// marks selects the hits among the marks m of a query.
+func (h hitFinder) marks(q *bun.SelectQuery, matching sqldb.Condition) *bun.SelectQuery {
+	q = q.Column("alert_id", "created_at", "value").Where("?", matching)
+	for _, c := range h.filter.Marks {
 		q = q.Where("?", c)
 	}
-	if !isOrdered { // otherwise the database could read all marks in the order of time
-		q = around(q)
-	}
-	if q = q.OrderExpr("m.created_at DESC"); f.Alert != nil {
-		q = around(q).Where("(?) = 1", f.Alert) // with a value instead of EXISTS, PostgreSQL never reads the whole table
-	}
 	return q
+}
+
+// around selects from the result of a query, which the database plans on its own.
+func (h hitFinder) around(q *bun.SelectQuery) *bun.SelectQuery {
+	return h.db.NewSelect().TableExpr("(?) AS m", q.Limit(sqldb.Unlimited))
+}
+
+// newest reads the newest marks of a query until it has enough alerts, because an alert can have many matching marks.
+func (h hitFinder) newest(ctx context.Context, marks func() *bun.SelectQuery) ([]Hit, error) {
+	for n := 2 * h.limit; ; n *= 8 {
+		q := marks().OrderExpr("m.created_at DESC")
+		if h.filter.Alert != nil { // with a value instead of EXISTS, PostgreSQL never reads the whole table
+			q = h.around(q).Where("(?) = 1", h.filter.Alert)
+		}
+		var hits []Hit
+		if err := q.Limit(int64(n)).Scan(ctx, &hits); err != nil {
+			return nil, err
+		}
+		isAll := len(hits) < n
+		if hits = distinctAlerts(hits); isAll || len(hits) >= h.limit {
+			return hits, nil
+		}
+	}
 }
 
 // distinctAlerts sorts hits by time, newest first, and keeps the first hit of each alert.
