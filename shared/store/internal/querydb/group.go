@@ -12,6 +12,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/alertdb"
+	"github.com/auroramesh/auroramesh/shared/store/internal/workdb"
 )
 
 // maxGroups is the number of groups at which the search stops, so that its memory is limited.
@@ -72,13 +73,26 @@ func (s Tables) GroupAlerts(ctx context.Context, of Selection, by query.Field,
 func (p *plan) countGroups(ctx context.Context, w window, by query.Field) (all []groupRow, err error) {
 	for _, part := range p.parts() {
 		var rows []groupRow
-		if err := part.groups(w, by).ColumnExpr("a.severity, count(*) AS alerts").GroupExpr("1, 2").
+		columns := "1, 2"
+		if part.cost == counted {
+			columns = cellColumnsUpTo(by)
+		}
+		if err := part.groups(w, by).ColumnExpr("a.severity, count(*) AS alerts").GroupExpr(columns).
 			Scan(ctx, &rows); err != nil {
 			return nil, err
 		}
 		all = append(all, rows...)
 	}
 	return all, nil
+}
+
+// cellColumnsUpTo returns the first columns of the index with the cells, including those of a field. Groups of these
+// columns need no sorting.
+func cellColumnsUpTo(field query.Field) string {
+	if field == query.Status || field == query.Severity {
+		return "a.status, a.severity"
+	}
+	return workdb.InIndexOrder + ", a.source, a.origin_source, a.origin_site, a.tlp"
 }
 
 // groups starts a query of the matching alerts in a window, whose first column is the value of a field.
