@@ -97,6 +97,8 @@ type List[T any] struct {
 	// SearchedTo and Indexing say why the total of a query is a lower limit; see [QueryTotal].
 	SearchedTo *time.Time `json:"searched_to,omitempty"`
 	Indexing   bool       `json:"indexing,omitempty"`
+	// Uncounted has the same meaning as in [QueryPage].
+	Uncounted bool `json:"uncounted,omitempty"`
 	// Hints are set if a query was probably meant differently.
 	Hints []string `json:"hints,omitempty"`
 }

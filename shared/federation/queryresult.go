@@ -38,6 +38,8 @@ func (t QueryTotal) CheckExact() error {
 type QueryPage struct {
 	Items []Alert `json:"items"`
 	QueryTotal
+	// Uncounted is set if a quick request has left out the count, so that the numbers cover only the page.
+	Uncounted bool `json:"uncounted,omitempty"`
 	// Severities contains the number of matches of each severity that has any.
 	Severities map[Severity]int `json:"severities"`
 	// Next is the position after which the next page starts, or zero. A page can be empty and have a next one.

@@ -20,6 +20,8 @@ type PageRequest struct {
 	Limit int
 	// Uncounted ends the search when the page is full. The numbers then cover only the page.
 	Uncounted bool
+	// Quick is Uncounted if counting takes long, because no index answers the query and the site has many alerts.
+	Quick bool
 	// CountTo and Skip need Uncounted and the order [federation.NewestFirst]. With CountTo, the total is counted up to
 	// this number. Skip omits the first matches, but counts them.
 	CountTo, Skip int
@@ -46,6 +48,9 @@ func (s Tables) QueryAlerts(ctx context.Context, of Selection, r PageRequest) (p
 		if p.plan, err = s.plan(ctx, tx, of); err != nil {
 			return err
 		}
+		if err := p.skipLongCount(ctx); err != nil {
+			return err
+		}
 		if r.CountTo > 0 {
 			page, err = p.countedPage(ctx)
 		} else {
@@ -59,9 +64,23 @@ func (s Tables) QueryAlerts(ctx context.Context, of Selection, r PageRequest) (p
 	return page, err
 }
 
+// skipLongCount makes a quick request uncounted if its count needs more than one window.
+func (p *pager) skipLongCount(ctx context.Context) error {
+	canEndEarly := p.isByTime() || p.Sort == federation.HighestSeverityFirst
+	if !p.Quick || p.cost != scanned || !canEndEarly {
+		return nil
+	}
+	end, err := p.endOf(ctx, window{}, p.limits.Titles)
+	p.Uncounted = p.Uncounted || !end.IsZero()
+	return err
+}
+
 // find fills the page in the cheapest way.
 func (p *pager) find(ctx context.Context) (page federation.QueryPage, err error) {
 	isDone, err := p.tryShortcuts(ctx)
+	if err == nil && !isDone {
+		err = p.skipBlocks(ctx)
+	}
 	if err == nil && p.cost == counted && p.timeColumn() == alertdb.LastRecord { // no index has this order
 		var n int
 		if n, err = p.countMatches(ctx, p.limits.Titles+1); n > p.limits.Titles {
@@ -94,15 +113,14 @@ func (p *pager) searchSeverities(ctx context.Context) (stop federation.Cursor, e
 		if p.excludes(severity) {
 			continue
 		}
-		var first window
+		first := window{severity: severity}
 		if severity == p.After.Severity {
 			first.after = p.After
 		}
 		stop, err = p.eachWindow(ctx, first, func(w window) (bool, error) {
-			of := bun.SafeQuery("a.severity = ?", severity)
-			q := p.alerts(w).Where("?", unindexed(of))
+			q := p.alerts(w).Where("?", unindexed(w.hasSeverity()))
 			if !p.isByID {
-				q = p.filtered(w.limit(p.tx.NewSelect().Model((*alertdb.Row)(nil))).Where("?", of), w)
+				q = p.filtered(w.limit(p.tx.NewSelect().Model((*alertdb.Row)(nil))), w)
 			}
 			err := p.add(ctx, q, p.isByID)
 			return !p.isFull(), err
@@ -265,12 +283,20 @@ func (p *pager) page(ctx context.Context, stop federation.Cursor) (federation.Qu
 	for _, r := range rows {
 		page.Items[slices.Index(ids, r.ID)] = r.Alert()
 	}
+	isCounted := len(p.severities) > 0
+	if !isCounted {
+		for _, f := range p.found[:len(ids)] {
+			p.severities[f.Severity]++
+		}
+	}
 	total := 0
 	for _, n := range p.severities {
 		total += n
 	}
 	page.QueryTotal = p.total(max(total, len(ids)), stop)
-	page.More = page.More || p.hasUncounted
+	hasNext := p.isFull() || !stop.IsZero()
+	page.Uncounted = p.Quick && p.Uncounted && !isCounted && hasNext
+	page.More = page.More || p.hasUncounted || page.Uncounted
 	if p.isFull() {
 		page.Next = federation.AlertFilter{Sort: p.Sort}.Position(page.Items[p.Limit-1])
 	} else if p.isByTime() || stop.Severity != "" {

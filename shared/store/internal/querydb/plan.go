@@ -134,9 +134,8 @@ func (s Tables) plan(ctx context.Context, tx bun.IDB, of Selection) (p *plan, er
 		}
 		p.filters, costs, p.cost = append(p.filters, filter{holds: c}), append(costs, cost), max(p.cost, cost)
 	}
-	// A word reads all marks of its window, so it needs windows even among few alerts.
-	if p.startsFromWork ||
-		slices.Contains(costs, few) && len(of.Query.Of(query.Word)) == 0 && !slices.ContainsFunc(of.Query, negatesMarks) {
+	hasFewMatches := slices.Contains(costs, few) && !slices.ContainsFunc(of.Query, negatesMarks)
+	if p.startsFromWork || hasFewMatches {
 		p.cost = few
 	}
 	p.chooseIndexes(costs)
@@ -257,12 +256,18 @@ func (p *plan) fewOrCounted(ctx context.Context, t query.Term, c condition) (con
 	if t.Not || len(t.Values) > 1 || p.isOrdered() {
 		return c, counted, nil
 	}
-	n, err := p.countTo(ctx, alertdb.NewestFirst(p.tx.NewSelect().Model((*alertdb.Row)(nil)).Where("?", c(window{}))),
-		p.limits.Rows+1)
-	if n > p.limits.Rows {
+	areFew, err := p.areFew(ctx, c)
+	if !areFew {
 		return c, counted, err
 	}
 	return c, few, err
+}
+
+// areFew reports whether few alerts meet a condition that has an index in the order of time.
+func (p *plan) areFew(ctx context.Context, c condition) (bool, error) {
+	matches := alertdb.NewestFirst(p.tx.NewSelect().Model((*alertdb.Row)(nil)).Where("?", c(window{})))
+	n, err := p.countTo(ctx, matches, p.limits.Rows+1)
+	return n <= p.limits.Rows, err
 }
 
 func each(values []string, holds func(string) condition) condition {
@@ -421,21 +426,23 @@ func (p *plan) hasEntry(ctx context.Context, entry sqldb.Condition) (condition, 
 	return fixed(logdb.AreAbout(rows)), few, nil
 }
 
+// entriesOfAlert selects the entries about the alert a with a condition. With the index of its kind, SQLite would read
+// all notes for each alert.
 func (p *plan) entriesOfAlert(entry sqldb.Condition) *bun.SelectQuery {
-	return p.tx.NewSelect().Model((*logdb.Row)(nil)).ColumnExpr("1").Where(workdb.IsAboutAlert).Where("?", entry)
+	return p.tx.NewSelect().Model((*logdb.Row)(nil)).ColumnExpr("1").Where(workdb.IsAboutAlert).
+		Where("?", unindexed(entry))
 }
 
 func (p *plan) hasState(ctx context.Context, states []string) (condition, cost, error) {
 	var all []condition
 	highest := few
 	if slices.Contains(states, query.Retracted) {
-		const isRetracted = "a.retracted_at IS NOT NULL"
-		retracted := alertdb.NewestFirst(p.tx.NewSelect().Model((*alertdb.Row)(nil)).Where(isRetracted))
-		n, err := p.countTo(ctx, retracted, p.limits.Rows+1)
+		isRetracted := where("a.retracted_at IS NOT NULL")
+		areFew, err := p.areFew(ctx, isRetracted)
 		if err != nil {
 			return nil, 0, err
 		}
-		if all = append(all, where(isRetracted)); n > p.limits.Rows {
+		if all = append(all, isRetracted); !areFew {
 			highest = scanned
 		}
 	}

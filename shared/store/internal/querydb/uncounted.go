@@ -57,7 +57,7 @@ func (p *pager) tryShortcuts(ctx context.Context) (isDone bool, err error) {
 	} else if !p.isByTime() {
 		return false, nil
 	}
-	w := window{after: p.After, isAscending: p.isAscending()}
+	w := window{after: p.After, isAscending: p.isAscending(), isSmall: true}
 	if w.last, err = p.endOf(ctx, w, p.limits.Rows); err == nil {
 		err = p.add(ctx, p.filtered(p.inPeriod(w.limit(q)), w), false)
 	}

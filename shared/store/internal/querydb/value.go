@@ -16,18 +16,28 @@ import (
 
 // hasValue selects the alerts with a search mark of the field that matches one of the questions or patterns.
 func (p *plan) hasValue(ctx context.Context, t query.Term) (condition, cost, error) {
-	all, hasIndex := []sqldb.Condition{p.matching(t.Questions)}, true
+	indexed := []sqldb.Condition{p.matching(t.Questions)}
+	var withoutIndex []query.Pattern
 	for i, like := range p.like("m.value", t.Patterns) {
 		switch pattern := t.Patterns[i]; {
 		case pattern[0] != "":
 			from, until := alertdb.PrefixRange(pattern[0])
-			all = append(all, bun.SafeQuery("m.head >= ? AND m.head < ? AND ?", from, until, like))
+			indexed = append(indexed, bun.SafeQuery("m.head >= ? AND m.head < ? AND ?", from, until, like))
 		case !isSubdomains(t, pattern):
-			all, hasIndex = append(all, like), false
+			withoutIndex = append(withoutIndex, pattern)
 		}
 	}
-	matching := bun.SafeQuery("? AND ?", sqldb.Or(all...), alertdb.IsOfField(t.Field))
-	if !hasIndex || p.startsFromWork && len(p.work)*len(t.Questions) <= p.limits.Titles {
+	ofField := func(some []sqldb.Condition) sqldb.Condition {
+		return bun.SafeQuery("? AND ?", sqldb.Or(some...), alertdb.IsOfField(t.Field))
+	}
+	matching := ofField(indexed)
+	if len(withoutIndex) > 0 {
+		likes := p.like("m.value", withoutIndex)
+		p.words = append(p.words,
+			word{filter: len(p.filters), not: t.Not, patterns: withoutIndex, inMark: ofField(likes), matchesMark: matching})
+		return p.hasCommonMark(ofField(slices.Concat(indexed, likes))), scanned, nil
+	}
+	if p.startsFromWork && len(p.work)*len(t.Questions) <= p.limits.Titles {
 		return p.hasCommonMark(matching), scanned, nil
 	}
 	n, err := p.countMarks(ctx, matching, p.mostOfFew()+1)
@@ -65,14 +75,20 @@ func (p *plan) hasMark(mark sqldb.Condition) condition {
 	}
 }
 
-// hasCommonMark is [plan.hasMark] for a condition that many marks meet. Among few alerts, it reads the marks of each.
+// hasCommonMark is [plan.hasMark] for a condition that many marks meet, or that has no index. Among few alerts, and
+// among those of one severity, it reads the marks of each alert instead of all marks in the time of the window.
 func (p *plan) hasCommonMark(mark sqldb.Condition) condition {
 	return func(w window) sqldb.Condition {
-		if p.cost != few {
-			return p.hasMark(mark)(w)
+		if p.cost == few || w.isSmall || w.severity != "" {
+			return p.hasOwnMark(mark)
 		}
-		first := p.tx.NewSelect().Model((*alertdb.MarkRow)(nil)).ColumnExpr("1").
-			Where("m.created_at = a.created_at AND m.alert_id = a.id").Where("?", unindexed(mark)).Limit(1)
-		return bun.SafeQuery("(?) = 1", first) // with a value instead of EXISTS, PostgreSQL never reads the whole table
+		return p.hasMark(mark)(w)
 	}
+}
+
+// hasOwnMark returns the condition that one of the marks of the alert a meets a condition.
+func (p *plan) hasOwnMark(mark sqldb.Condition) sqldb.Condition {
+	first := p.tx.NewSelect().Model((*alertdb.MarkRow)(nil)).ColumnExpr("1").
+		Where("m.created_at = a.created_at AND m.alert_id = a.id").Where("?", unindexed(mark)).Limit(1)
+	return bun.SafeQuery("(?) = 1", first) // with a value instead of EXISTS, PostgreSQL never reads the whole table
 }

@@ -16,11 +16,21 @@ import (
 type window struct {
 	after, last federation.Cursor
 	isAscending bool
+	isSmall     bool                // it has so few alerts that reading the marks of each is cheapest
+	severity    federation.Severity // of all its alerts; empty: any
+}
+
+// hasSeverity returns the condition that the alert a has the severity of the window.
+func (w window) hasSeverity() sqldb.Condition {
+	if w.severity == "" {
+		return bun.SafeQuery("1 = 1")
+	}
+	return bun.SafeQuery("a.severity = ?", w.severity)
 }
 
 func (w window) limit(q *bun.SelectQuery) *bun.SelectQuery {
 	// PostgreSQL does not see a range in two comparisons of rows, and would read the whole table.
-	return w.limitPosition(q).Where("?", w.containsTime("a.created_at"))
+	return w.limitPosition(q).Where("? AND ?", w.hasSeverity(), w.containsTime("a.created_at"))
 }
 
 // limitPosition limits a query to the window without choosing an index.

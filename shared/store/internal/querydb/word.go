@@ -78,7 +78,7 @@ func (p *plan) hasWord(ctx context.Context, t query.Term) (condition, error) {
 		return nil, err
 	}
 	w := word{
-		filter: len(p.filters), not: t.Not, patterns: patterns, inText: sqldb.Or(texts...), others: []condition{noted},
+		filter: len(p.filters), not: t.Not, patterns: patterns, inText: new(sqldb.Or(texts...)), others: []condition{noted},
 		inMark: sqldb.Or(p.like("m.value", inValues(words, t.Patterns))...), matchesMark: p.matching(t.Questions),
 	}
 	if ids := slices.DeleteFunc(words, func(w string) bool {
@@ -93,11 +93,8 @@ func (p *plan) hasWord(ctx context.Context, t query.Term) (condition, error) {
 	if costOfNotes == few {
 		p.words = append(p.words, w)
 	}
-	hasMark := p.hasMark
-	if p.startsFromWork {
-		hasMark = p.hasCommonMark
-	}
-	return anyOf(append([]condition{fixed(w.inText), hasMark(sqldb.Or(w.inMark, w.matchesMark))}, w.others...)), nil
+	hasMark := p.hasCommonMark(sqldb.Or(w.inMark, w.matchesMark))
+	return anyOf(append([]condition{fixed(*w.inText), hasMark}, w.others...)), nil
 }
 
 // wholeAddress narrows the condition that a column contains a word. No digit may be next to an IPv4 address.

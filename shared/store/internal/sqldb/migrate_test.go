@@ -66,7 +66,7 @@ var migrationNames = []string{
 	"0073_absences",
 	"0074_open_work",
 	"0075_known_problems", "0076_rule_names", "0077_severity_limits", "0078_series", "0079_function_versions",
-	"0080_short_words", "0081_retracted",
+	"0080_short_words", "0081_retracted", "0082_quick_words",
 }
 
 func migratingTwiceChangesNothing(t *testing.T, f dbtest.Fixture) {

@@ -7,7 +7,7 @@ import (
 
 // The format of the bits. They are stored, so a change needs a migration that deletes all blocks.
 const (
-	gramBytes  = 4    // a shorter word has a short bit
+	gramBytes  = 4    // shorter runs have short bits
 	blockBytes = 4000 // fits into a page of SQLite, and twice into one of PostgreSQL
 )
 
@@ -24,7 +24,7 @@ func eachBit(text []byte, f func(bit uint32)) {
 	}
 }
 
-// symbols is the number of values of [symbol]. All runs of two and three symbols fit into [blockBytes].
+// symbols is the number of values of [symbol]. All short bits and end bits fit into [blockBytes].
 const symbols = 31
 
 // symbol tells all letters of ASCII apart, and four classes of digits.
@@ -55,6 +55,15 @@ func eachShortBit(text []byte, f func(bit uint32)) {
 		if end > 2 {
 			f(shortBit(text[end-3 : end]))
 		}
+	}
+}
+
+// eachEndBit calls f with the bit for the last two bytes of a folded value, if it has two. With it, the pattern *.exe
+// skips the blocks in which only a description names such a file.
+func eachEndBit(value []byte, f func(bit uint32)) {
+	const first = symbols*symbols + symbols*symbols*symbols
+	if len(value) >= 2 {
+		f(first + shortBit(value[len(value)-2:]))
 	}
 }
 

@@ -109,8 +109,8 @@ func fillStart(ctx context.Context, tx bun.Tx, gap Span) error {
 
 // bitsOf returns the bits for the texts and values of the alerts in a span.
 func bitsOf(ctx context.Context, tx bun.Tx, s Span) (long, short bitSet, _ error) {
-	rows, err := tx.QueryContext(ctx, "SELECT concat_ws(' ', ?0) FROM alerts AS a WHERE ?1 UNION ALL "+
-		"SELECT value FROM alert_marks WHERE ?1", bun.Safe(strings.Join(TextColumns(), ", ")), s.contains())
+	rows, err := tx.QueryContext(ctx, "SELECT concat_ws(' ', ?0), false FROM alerts AS a WHERE ?1 UNION ALL "+
+		"SELECT value, true FROM alert_marks WHERE ?1", bun.Safe(strings.Join(TextColumns(), ", ")), s.contains())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -118,12 +118,16 @@ func bitsOf(ctx context.Context, tx bun.Tx, s Span) (long, short bitSet, _ error
 	long, short = make(bitSet, blockBytes), make(bitSet, blockBytes)
 	for rows.Next() {
 		var text string
-		if err := rows.Scan(&text); err != nil {
+		var isValue bool
+		if err := rows.Scan(&text, &isValue); err != nil {
 			return nil, nil, err
 		}
 		letters := folded(text)
 		eachBit(letters, long.add)
 		eachShortBit(letters, short.add)
+		if isValue {
+			eachEndBit(letters, short.add)
+		}
 	}
 	return long, short, rows.Err()
 }

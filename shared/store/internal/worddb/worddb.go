@@ -44,9 +44,9 @@ type blockRow struct {
 	HasShort bool   `bun:"has_short"`
 }
 
-// shortRow has the bits of a block for words of two and three bytes. It is deleted with its block.
+// shortRow has the short bits and the end bits of a block. It is deleted with its block.
 type shortRow struct {
-	bun.BaseModel `bun:"table:short_word_blocks,alias:wb"`
+	bun.BaseModel `bun:"table:short_word_blocks,alias:sb"`
 	Span
 	Bits []byte `bun:"bits"`
 }
@@ -56,41 +56,28 @@ type changeRow struct {
 	CreatedAt     sqldb.Timestamp `bun:"created_at"`
 }
 
-// maxBits is the number of bits that are checked per pattern. More would hardly exclude another block.
+// maxBits is the number of bits that are checked per pattern and set. More would hardly exclude another block.
 const maxBits = 24
 
-// Candidates returns, oldest first, the spans with all alerts whose texts or values match one of the patterns. It
-// returns nil if no block can be skipped.
+// Candidates returns, oldest first, the spans with all alerts whose texts or values match one of the patterns. A
+// pattern that does not end with a wildcard is compared only with values. The result is nil if no block can be skipped.
 func Candidates(ctx context.Context, tx bun.IDB, patterns []query.Pattern) ([]Span, error) {
-	var long, short [][]uint32
+	change := tx.NewSelect().Model((*changeRow)(nil)).ColumnExpr("1").
+		Where("created_at > wb.after_at AND created_at <= wb.until_at").Order("created_at").Limit(1)
+	q := tx.NewSelect().Model((*blockRow)(nil)).Column("after_at", "until_at").Where("(?) IS NULL", change)
 	for _, pattern := range patterns {
-		switch longBits, shortBits := bitsFor(pattern); {
-		case len(longBits) > 0:
-			long = append(long, longBits)
-		case len(shortBits) > 0:
-			short = append(short, shortBits)
-		default:
+		long, short := bitsFor(pattern)
+		if len(short) == 0 {
 			return nil, nil
 		}
+		// A block of an older version has no such row. The result is then NULL, so only its long bits can exclude it.
+		lacksShort := tx.NewSelect().Model((*shortRow)(nil)).ColumnExpr("?", lacksAny(tx, short)).
+			Where("sb.until_at = wb.until_at")
+		q = q.Where("? OR (?)", lacksAny(tx, long), lacksShort)
 	}
-	skipped, err := without(ctx, tx, (*blockRow)(nil), long)
-	if err != nil {
+	var skipped []Span
+	if err := q.Order("until_at").Scan(ctx, &skipped); err != nil || len(skipped) == 0 {
 		return nil, err
-	}
-	byShort, err := without(ctx, tx, (*shortRow)(nil), short)
-	if err != nil {
-		return nil, err
-	}
-	if len(long) == 0 {
-		skipped = byShort
-	} else if len(short) > 0 {
-		skipped = slices.DeleteFunc(skipped, func(s Span) bool {
-			_, isInBoth := slices.BinarySearchFunc(byShort, s, func(a, b Span) int { return a.Until.Compare(b.Until.Time) })
-			return !isInBoth
-		})
-	}
-	if len(skipped) == 0 {
-		return nil, nil
 	}
 	var spans []Span
 	after := always.After
@@ -105,35 +92,30 @@ func Candidates(ctx context.Context, tx bun.IDB, patterns []query.Pattern) ([]Sp
 
 // bitsFor returns bits that each block with a match has.
 func bitsFor(pattern query.Pattern) (long, short []uint32) {
+	addShort := func(bit uint32) { short = append(short, bit) }
 	for _, part := range pattern {
-		text := folded(part)
-		if eachBit(text, func(bit uint32) { long = append(long, bit) }); len(text) > 1 && len(text) < gramBytes {
-			short = append(short, shortBit(text))
-		}
+		eachBit(folded(part), func(bit uint32) { long = append(long, bit) })
+		eachShortBit(folded(part), addShort)
 	}
-	slices.Sort(long) // so that the first ones are from all parts of the pattern
-	return long[:min(len(long), maxBits)], short[:min(len(short), maxBits)]
+	eachEndBit(folded(pattern[len(pattern)-1]), addShort)
+	return highest(long), highest(short)
 }
 
-// without returns, oldest first, the current blocks in the table of a model that lack a bit of each pattern. Without
-// patterns, it returns nil.
-func without[Row blockRow | shortRow](ctx context.Context, tx bun.IDB, model *Row,
-	patterns [][]uint32) (blocks []Span, err error) {
-	if len(patterns) == 0 {
-		return nil, nil
+// highest returns the [maxBits] highest bits. They are from all parts of a pattern, and the highest short bits exclude
+// the most blocks.
+func highest(bits []uint32) []uint32 {
+	slices.Sort(bits)
+	slices.Reverse(bits)
+	return bits[:min(len(bits), maxBits)]
+}
+
+// lacksAny returns the condition that one of the bits of a block is not set.
+func lacksAny(tx bun.IDB, bits []uint32) sqldb.Condition {
+	missing := make([]sqldb.Condition, len(bits))
+	for i, bit := range bits {
+		missing[i] = lacks(tx, bit)
 	}
-	q := tx.NewSelect().Model(model).Column("after_at", "until_at").Order("until_at")
-	for _, bits := range patterns {
-		var missing []sqldb.Condition
-		for _, bit := range bits {
-			missing = append(missing, lacks(tx, bit))
-		}
-		q = q.Where("?", sqldb.Or(missing...))
-	}
-	change := tx.NewSelect().Model((*changeRow)(nil)).ColumnExpr("1").
-		Where("created_at > wb.after_at AND created_at <= wb.until_at").Order("created_at").Limit(1)
-	err = q.Where("(?) IS NULL", change).Scan(ctx, &blocks)
-	return blocks, err
+	return sqldb.Or(missing...)
 }
 
 // lacks returns the condition that a bit of a block is not set.
