@@ -14,12 +14,12 @@ import (
 )
 
 // Export writes the rows of the site from one snapshot to a new file. It calls copied for each row of PostgreSQL.
+// The file is temporary, so it is not synced to the disk.
 func Export(ctx context.Context, db *sqldb.DB, path string, copied func(rows int64)) (err error) {
 	if !db.Dialect.SupportsCopy {
-		_, err := db.Writer.DB.ExecContext(ctx, "VACUUM INTO ?", path)
-		return sqldb.Failed("copying the database", err)
+		return sqldb.Failed("copying the database", exportSQLite(ctx, db, path))
 	}
-	file, err := sql.Open("sqlite", fileURL(path, "_pragma=journal_mode(MEMORY)"))
+	file, err := sql.Open("sqlite", fileURL(path, "_pragma=journal_mode(MEMORY)&_pragma=synchronous(OFF)"))
 	if err != nil {
 		return err
 	}
@@ -55,6 +55,22 @@ func Export(ctx context.Context, db *sqldb.DB, path string, copied func(rows int
 		}
 		return out.Commit()
 	})
+}
+
+// exportSQLite copies the rows into new pages. A copy of the pages would be quicker, but they can contain fragments of
+// erased content.
+func exportSQLite(ctx context.Context, db *sqldb.DB, path string) (err error) {
+	conn, err := db.Writer.DB.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, conn.Close()) }()
+	if _, err := conn.ExecContext(ctx, "PRAGMA synchronous = OFF"); err != nil { // the copy inherits it
+		return err
+	}
+	_, copyErr := conn.ExecContext(ctx, "VACUUM INTO ?", path)
+	_, err = conn.ExecContext(context.WithoutCancel(ctx), "PRAGMA synchronous = FULL") // for the last checkpoint
+	return errors.Join(copyErr, err)
 }
 
 // exportSequence stores the last ID of the table, so that no ID of a deleted row is used again.
