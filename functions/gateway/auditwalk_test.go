@@ -36,6 +36,8 @@ type auditWalk struct {
 	visited map[string]bool
 	// measure sends each request if it is set. The site then has other data, so the records are not compared.
 	measure func(request string, send func())
+	// followReleases runs the schedule that follows releases, if a measurement has paused it.
+	followReleases func()
 }
 
 func startAuditWalk(t *testing.T) *auditWalk { return newAuditWalk(t, startPeopleSite(t)) }
@@ -43,7 +45,7 @@ func startAuditWalk(t *testing.T) *auditWalk { return newAuditWalk(t, startPeopl
 func newAuditWalk(t *testing.T, s *peopleSite) *auditWalk {
 	return &auditWalk{s, t, s.person(t, "chief", role.Admin), map[string]string{
 		"UNTIL": time.Now().Add(time.Hour).UTC().Format(time.RFC3339),
-	}, map[string]bool{}, nil}
+	}, map[string]bool{}, nil, func() {}}
 }
 
 var walkVariable = regexp.MustCompile(`\$[A-Z]+`)
@@ -249,10 +251,12 @@ func (w *auditWalk) releases() {
 		w.step("POST "+path+"/releases", `{"to":["site-a"],"files":[{"path":"run","sha256":"`+c.file+`","size":10}]}`,
 			"release function lookup: version="+c.version+"; to=site-a").is(w.t, 200)
 		natstest.Eventually(w.t, "the release waits", func() bool {
-			isPaused := w.measure != nil // a measurement pauses the schedule that follows releases
-			return isPaused || strings.Contains(string(w.do(w.t, "GET", path+"/releases", "", "Cookie", w.session).body), `"waiting"`)
+			w.followReleases()
+			return strings.Contains(string(w.do(w.t, "GET", path+"/releases", "", "Cookie", w.session).body), `"waiting"`)
 		})
-		w.step(c.approval, c.body, "approve release of function lookup: version="+c.version)
+		if r := w.step(c.approval, c.body, "approve release of function lookup: version="+c.version); r.status >= 400 {
+			w.t.Errorf("%s: %d %s", c.approval, r.status, r.body)
+		}
 	}
 	w.step("POST "+path+"/rollback", "{}", "roll back function lookup: version=$FIRST; to=site-a")
 	w.step("POST "+path+"/withdraw", "{}", "withdraw function lookup: to=site-a")

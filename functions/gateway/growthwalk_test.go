@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -64,13 +65,16 @@ func measureHistory(t *testing.T, db pagecount.Database, days int, young map[str
 	s := &peopleSite{realSite: realSite{&site{url: mesh.Sites[0].API}, st}}
 	w := growthWalk{newAuditWalk(t, s), db, map[string]cost{}, young, pages}
 	w.measure = w.count
-	schedules := append(w.pauseSchedules(mesh.Sites[0]), w.pauseSchedules(mesh.Sites[1])...)
+	schedules := []map[string]func(){w.pauseSchedules(mesh.Sites[0]), w.pauseSchedules(mesh.Sites[1])}
+	w.followReleases = schedules[0][subject.TickConsumer("policy", ask.ReleaseTrigger)]
 	w.openWork()
 	w.alerts()
 	w.cases()
 	w.indicators()
-	for _, tick := range schedules {
-		tick()
+	for _, ticks := range schedules {
+		for _, name := range slices.Sorted(maps.Keys(ticks)) {
+			ticks[name]()
+		}
 	}
 	w.sharing()
 	w.functions()
@@ -155,9 +159,10 @@ func (w growthWalk) costOf(name string, do func()) (c cost) {
 	return c
 }
 
-// pauseSchedules returns a function for each schedule of a site, which measures one tick.
-func (w growthWalk) pauseSchedules(s *demo.Site) (ticks []func()) {
+// pauseSchedules returns a function for each schedule of a site, which measures one tick. Its key is the consumer.
+func (w growthWalk) pauseSchedules(s *demo.Site) map[string]func() {
 	t, ctx := w.t, w.t.Context()
+	ticks := map[string]func(){}
 	nc, err := nats.Connect(s.NATS, nats.NoReconnect())
 	must(t, err)
 	t.Cleanup(nc.Close)
@@ -179,7 +184,7 @@ func (w growthWalk) pauseSchedules(s *demo.Site) (ticks []func()) {
 			await(func(i *jetstream.ConsumerInfo) bool { return i.NumAckPending == 0 })
 		}
 		pause()
-		ticks = append(ticks, func() {
+		ticks[c.Name] = func() {
 			w.count(fmt.Sprintf("schedule %s of %s", c.Name, s.ID().ID), func() {
 				isPager, before := c.Name == subject.TickConsumer("notify", "send"), w.pages.Load()
 				if isPager { // a changed file makes it due, and it outlasts the tick
@@ -194,7 +199,7 @@ func (w growthWalk) pauseSchedules(s *demo.Site) (ticks []func()) {
 				})
 				pause()
 			})
-		})
+		}
 	}
 	if all.Err() != nil || len(ticks) == 0 {
 		t.Fatalf("%s has %d schedules: %v", s.ID().ID, len(ticks), all.Err())
