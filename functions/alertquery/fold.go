@@ -21,12 +21,15 @@ func (q query) folded(ctx context.Context, r ask.QueryRequest) (page alertrule.P
 	if err != nil {
 		return page, err
 	}
-	if alertrule.CanFold(s.Query) {
-		short, cancel := context.WithTimeout(ctx, watchedTime)
-		defer cancel()
-		if s, err = q.withWatched(short, s); err != nil {
-			s.HasMoreWatched = true // the queue works on, and each fold says that the check has failed
-		}
+	if !alertrule.CanFold(s.Query) {
+		r.Sort, r.Brief = federation.HighestSeverityFirst, true
+		page.QueryPage, err = q.matching(ctx, r)
+		return page, err
+	}
+	short, cancel := context.WithTimeout(ctx, watchedTime)
+	defer cancel()
+	if s, err = q.withWatched(short, s); err != nil {
+		s.HasMoreWatched = true // the queue works on, and each fold says that the check has failed
 	}
 	if page, err = q.store.FoldAlerts(ctx, s, r.After, cmp.Or(r.Limit, federation.DefaultPageLimit)); err != nil {
 		return page, err
@@ -62,7 +65,7 @@ func fitBrief(alerts []federation.Alert, room int) ([]federation.Alert, error) {
 }
 
 func (q query) grouped(ctx context.Context, r queueview.GroupRequest) (page alertrule.Groups, err error) {
-	s, err := q.selection(ctx, r.Query, r.Me)
+	s, err := q.selectionOf(ctx, r.QueryRequest)
 	if err != nil {
 		return page, err
 	}

@@ -27,6 +27,15 @@ func (q query) selection(ctx context.Context, text, me string) (s store.Selectio
 	return q.withWatched(ctx, s)
 }
 
+// selectionOf is [query.selection] for the request of a page.
+func (q query) selectionOf(ctx context.Context, r ask.QueryRequest) (store.Selection, error) {
+	s, err := q.selection(ctx, r.Query, r.Me)
+	if s.OpenOnlyAtOrigin = r.OpenOnlyAtOrigin; r.Within > 0 {
+		s.Time = min(s.Time, r.Within)
+	}
+	return s, err
+}
+
 // withWatched adds the indicators that match any alert to a selection.
 func (q query) withWatched(ctx context.Context, s store.Selection) (store.Selection, error) {
 	matched, err := function.Ask(ctx, q.bus, s.Own, ask.MatchedIndicators, ask.None{})
@@ -42,13 +51,12 @@ func (q query) withWatched(ctx context.Context, s store.Selection) (store.Select
 
 // matching returns a page of the alerts that match a query.
 func (q query) matching(ctx context.Context, r ask.QueryRequest) (federation.QueryPage, error) {
-	s, err := q.selection(ctx, r.Query, r.Me)
+	s, err := q.selectionOf(ctx, r)
 	if err != nil {
 		return federation.QueryPage{}, err
 	}
-	s.OpenOnlyAtOrigin = r.OpenOnlyAtOrigin
 	page, err := q.store.QueryAlerts(ctx, s, store.PageRequest{
-		Sort: r.Sort, After: r.After, Limit: r.Limit, Uncounted: r.Uncounted, WithRawLog: !r.Brief,
+		Sort: r.Sort, After: r.After, Limit: r.Limit, Uncounted: r.Uncounted, Quick: r.Quick, WithRawLog: !r.Brief,
 	})
 	if err != nil {
 		return page, err

@@ -42,7 +42,7 @@ func (g *gateway) registerAlertList(api huma.API) {
 			if in.IsList() {
 				list, err = call(ctx, g, ask.ListAlerts, f)
 			} else {
-				list, err = g.listMatching(ctx, in.String(), f)
+				list, err = g.listMatching(ctx, in.String(), f, strings.Contains(in.prefer, ask.PreferQuick))
 			}
 			if err != nil {
 				return nil, err
@@ -58,6 +58,7 @@ type listInput struct {
 	page                        ask.Page
 	sort                        federation.AlertOrder
 	after, updatedSince, fields string
+	prefer                      string
 }
 
 func (in *listInput) bindings() []binding {
@@ -73,6 +74,10 @@ func (in *listInput) bindings() []binding {
 			&huma.Schema{
 				Type: huma.TypeString, Enum: enumOf(federation.AlertOrders()), Default: string(federation.NewestFirst),
 			})),
+		bind(&in.prefer, &huma.Param{
+			Name: "Prefer", In: "header", Schema: &huma.Schema{Type: huma.TypeString},
+			Description: ask.PreferQuick + " returns the page of a query without waiting for a total that takes long to count",
+		}),
 		bind(&in.fields, inQuery("fields", "Return only these fields of each alert, separated by commas, also if the "+
 			"schema requires others. A page has a maximum size in bytes, so more alerts fit without raw_log",
 			listOf(&huma.Schema{Type: huma.TypeString, Enum: enumOf(federation.AlertFields())}))))
@@ -118,7 +123,7 @@ func encodeAlerts(list ask.List[federation.Alert], fields []string) (encoded[ask
 	}
 	data, err := federation.Marshal(ask.List[any]{Items: items, Total: list.Total, More: list.More, Skip: list.Skip,
 		Limit: list.Limit, LookedTo: list.LookedTo, Next: list.Next, SearchedTo: list.SearchedTo, Indexing: list.Indexing,
-		Hints: list.Hints})
+		Uncounted: list.Uncounted, Hints: list.Hints})
 	return encoded[ask.List[federation.Alert]]{data}, err
 }
 

@@ -387,7 +387,11 @@ func TestUnfinishedSearchSaysHowFarItSearched(t *testing.T) {
 		}
 		return federation.QueryPage{QueryTotal: federation.QueryTotal{More: true, SearchedTo: &noon}}, q.Validate()
 	})
-	page := html.UnescapeString(string(s.do(t, "GET", "/alerts?q=x", "").body))
+	first := string(s.do(t, "GET", "/alerts?q=x", "").body)
+	if !strings.Contains(first, "Searching…") || strings.Contains(first, "No matching") {
+		t.Errorf("the first page does not say that the search goes on: %s", first)
+	}
+	page := html.UnescapeString(string(s.do(t, "GET", "/alerts?q=x&part=live", "").body))
 	next := `data-next="/alerts?query=` + url.QueryEscape(`"x" received:<=2026-01-31T12:00:00Z`) + `"`
 	for _, want := range []string{"No matching alerts so far", "Searched back to", next} {
 		if !strings.Contains(page, want) {

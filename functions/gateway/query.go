@@ -24,8 +24,8 @@ func queryParam() *huma.Param {
 }
 
 // listMatching answers a request for a list of alerts that has the parameter query or owner.
-func (g *gateway) listMatching(ctx context.Context, text string,
-	f ask.AlertFilter) (ask.List[federation.Alert], error) {
+func (g *gateway) listMatching(ctx context.Context, text string, f ask.AlertFilter,
+	isQuick bool) (ask.List[federation.Alert], error) {
 	var wrong fault.Fields
 	if !f.Changed.IsZero() {
 		wrong.Add("updated_since", f.Changed.String(), "only the filters severity, status, tlp and source together with it")
@@ -33,14 +33,14 @@ func (g *gateway) listMatching(ctx context.Context, text string,
 	if f.Skip > 0 {
 		wrong.Add("skip", strconv.Itoa(f.Skip), "after with the next of the previous page, together with query or owner")
 	}
-	r := ask.QueryRequest{Query: text, Me: readerName(ctx), Sort: f.Sort, After: f.After, Limit: f.Limit}
+	r := ask.QueryRequest{Query: text, Me: readerName(ctx), Sort: f.Sort, After: f.After, Limit: f.Limit, Quick: isQuick}
 	if err := cmp.Or(wrong.Err("invalid parameters"), r.Validate()); err != nil {
 		return ask.List[federation.Alert]{}, err
 	}
 	page, err := call(ctx, g, ask.QueryAlerts, r)
 	return ask.List[federation.Alert]{
 		Items: page.Items, Total: page.Total, More: page.More, Limit: f.Limit, Next: page.Next.String(),
-		SearchedTo: page.SearchedTo, Indexing: page.Indexing, Hints: page.Hints,
+		SearchedTo: page.SearchedTo, Indexing: page.Indexing, Uncounted: page.Uncounted, Hints: page.Hints,
 	}, err
 }
 

@@ -175,6 +175,7 @@ func listDocs(items string) schemaDocs {
 		"next":        doc("Position of the next page: send it as after, or as updated_since if the request had that"),
 		"searched_to": doc(searchedToDoc),
 		"indexing":    doc(indexingDoc),
+		"uncounted":   doc("Present if total covers only the page, because the request has preferred a quick answer"),
 		"hints":       doc(hintsDoc),
 		"looked_to": doc("Position up to which alerts were examined, if the page is not full and " +
 			"there are more alerts. To continue, use it as after and reduce skip by total"),

@@ -38,10 +38,12 @@ type Client struct {
 	silence  time.Duration
 	pause    retryDelay
 	onRetry  func(Retry)
+	onWait   func() (end func()) // may be nil
 	agent    string
 	key      string
 	person   string
 	newKey   func() string // nil if key applies
+	prefer   string        // value of the header Prefer, or empty
 }
 
 // Option configures a [Client].
@@ -65,6 +67,10 @@ func Backoff(first, limit time.Duration) Option {
 
 // OnRetry sets a function that is called before each retry. It must be safe for concurrent use.
 func OnRetry(f func(Retry)) Option { return func(c *Client) { c.onRetry = f } }
+
+// OnWait sets a function that is called before each request, except for streams and files. Its result is called when
+// the request has ended. Both must be safe for concurrent use.
+func OnWait(f func() (end func())) Option { return func(c *Client) { c.onWait = f } }
 
 // UserAgent sets the User-Agent header.
 func UserAgent(s string) Option { return func(c *Client) { c.agent = s } }

@@ -10,11 +10,15 @@ import (
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
-// QueryAlerts returns a page of the alerts that match a query. Of r, it uses Query, Sort, After and Limit. A page can
-// be short or empty and still have a next one.
+// QueryAlerts returns a page of the alerts that match a query. Of r, it uses Query, Sort, After, Limit and Quick. A
+// page can be short or empty and still have a next one.
 func (c *Client) QueryAlerts(ctx context.Context, r ask.QueryRequest) (ask.List[federation.Alert], error) {
 	q := queryValues(r.Query, r.Limit, map[string]string{"sort": string(r.Sort), "after": r.After.String()})
-	return get[ask.List[federation.Alert]](ctx, c, "querying alerts", "/api/v1/alerts", q)
+	sender := *c
+	if r.Quick {
+		sender.prefer = ask.PreferQuick
+	}
+	return get[ask.List[federation.Alert]](ctx, &sender, "querying alerts", "/api/v1/alerts", q)
 }
 
 // GroupAlerts counts the alerts that match a query by the values of a field.

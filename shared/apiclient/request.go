@@ -87,6 +87,10 @@ func (c *Client) waitForRetry(ctx context.Context, attempt int, failed *failure)
 }
 
 func (c *Client) attempt(ctx context.Context, method, path string, q url.Values, body []byte, out any) (int, *failure) {
+	if c.onWait != nil {
+		end := c.onWait()
+		defer end()
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	req, err := c.request(ctx, method, path, q, body)
@@ -137,6 +141,9 @@ func (c *Client) request(ctx context.Context, method, path string, q url.Values,
 	}
 	if c.person != "" {
 		req.Header.Set("Aurora-Person", url.PathEscape(c.person))
+	}
+	if c.prefer != "" {
+		req.Header.Set("Prefer", c.prefer)
 	}
 	req.Header.Set("Accept", "application/json, application/problem+json")
 	if body != nil {

@@ -33,6 +33,9 @@ var (
 	}
 )
 
+// PreferQuick is the value of the HTTP header Prefer that sets [QueryRequest.Quick].
+const PreferQuick = "count=quick"
+
 // QueryRequest selects a page of the alerts that match a query.
 type QueryRequest struct {
 	Query string `json:"query"`
@@ -43,6 +46,10 @@ type QueryRequest struct {
 	Limit int                   `json:"limit"` // 0: DefaultLimit
 	// Uncounted saves the work of counting the matches beyond the page.
 	Uncounted bool `json:"uncounted,omitempty"`
+	// Quick saves this work only if it takes long. The page then says that it is uncounted.
+	Quick bool `json:"quick,omitempty"`
+	// Within shortens the time after which the site stops a search. Zero keeps the time of the site.
+	Within time.Duration `json:"within,omitempty"`
 	// Brief omits raw logs and shortens descriptions.
 	Brief bool `json:"brief,omitempty"`
 	// OpenOnlyAtOrigin searches only the newest 10,000 alerts that this site has closed, and their origin has not.

@@ -53,6 +53,8 @@ type queuePage struct {
 	Searched string
 
 	Total                 string // number of matches from the start of the page on
+	WaitHref              string // if the rows come with the live part: path of the page that waits for them
+	IsCounting            bool   // whether the total comes with the live part
 	Partial               string // why further alerts may match, unless SearchedTo says it
 	WatchedFailed         string
 	CasesFailed           string
@@ -184,6 +186,10 @@ func (k *Console) addMatches(r *http.Request, request queueRequest, p *queuePage
 	if err != nil {
 		return err
 	}
+	if request.isFirst && page.SearchedTo != nil {
+		p.WaitHref = request.href(p.Query, "after", request.after.String(), "wait", "1")
+		return nil
+	}
 	if len(request.terms) == 0 && request.after.IsZero() && !page.More {
 		p.counted = page.Severities
 	}
@@ -287,6 +293,7 @@ func (k *Console) showPeople(w http.ResponseWriter, r *http.Request) {
 // describe sets the total and the links of a page.
 func (p *queuePage) describe(page federation.QueryPage, r queueRequest, mayWrite bool) {
 	p.IsOpenOnly, p.Hints = r.text() != p.Query, append(p.Hints, page.Hints...)
+	p.IsCounting = page.Uncounted
 	if p.Total = plural(page.Total, "alert"); page.More {
 		p.Total = "At least " + p.Total
 	}

@@ -30,6 +30,9 @@ const defaultStatus = "status:" + string(federation.WorkNeeded)
 // settledStatus is the term for the open alerts that defaultStatus omits.
 const settledStatus = "status:" + string(federation.WorkSettled)
 
+// firstSearchTime is the time after which a page appears without its rows, and says that the site still searches.
+const firstSearchTime = 400 * time.Millisecond
+
 // anyValue is the value of a filter that removes its terms.
 const anyValue = "any"
 
@@ -49,6 +52,8 @@ type queueRequest struct {
 	sort, Case string
 	after      federation.Cursor
 	group      query.Field // by which the alerts are grouped, or empty
+	// isFirst is set if the reader waits for the whole page. The live part follows at once, and may take longer.
+	isFirst bool
 	// isList is set if the script asks for the alerts of a folded row.
 	isList  bool
 	isPaged bool     // see [alertrule.PagedParameter]
@@ -68,6 +73,7 @@ func readQueueRequest(values url.Values, me string, now time.Time) (r queueReque
 	} else if !slices.Contains([]string{sortSeverity, sortNewest, sortSeen, sortSeenOldest}, r.sort) {
 		return r, badfield.Error("invalid filter", "sort", r.sort, "severity, newest, seen, seen_oldest, rule, ioc or asset")
 	}
+	r.isFirst = !r.isList && values.Get("part") == "" && !values.Has("wait")
 	if r.columns, err = readColumns(values["column"]); err != nil {
 		return r, err
 	}
@@ -140,6 +146,9 @@ func (r queueRequest) page() ask.QueryRequest {
 	}
 	if r.isList {
 		q.Limit = ask.MaxLimit
+	}
+	if r.isFirst {
+		q.Quick, q.Within = true, firstSearchTime
 	}
 	return q
 }

@@ -3,6 +3,7 @@ package output
 import (
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
@@ -11,12 +12,18 @@ import (
 // Progress is a progress bar. It does nothing unless its output is a terminal.
 type Progress struct {
 	w     io.Writer
-	doing string // one word before the bar
+	doing string // stands before the bar
 	bar   *progressbar.ProgressBar
 	on    bool
 }
 
-// NewProgress returns a progress bar that writes to w. The word doing stands before the bar.
+// shownBars is the number of bars on the terminal.
+var shownBars atomic.Int32
+
+// waitDelay is the time after which a command shows that it waits.
+const waitDelay = 500 * time.Millisecond
+
+// NewProgress returns a progress bar that writes to w. The text doing stands before the bar.
 func NewProgress(w io.Writer, doing string) *Progress {
 	return &Progress{w: w, doing: doing, on: IsTerminal(w)}
 }
@@ -37,11 +44,32 @@ func (p *Progress) BeginRows() (add func(rows int64)) {
 	}
 }
 
+// BeginWait shows a spinner if the returned function is not called within half a second, and no other bar is shown.
+func (p *Progress) BeginWait() (end func()) {
+	if !p.on {
+		return func() {}
+	}
+	begun := make(chan struct{})
+	timer := time.AfterFunc(waitDelay, func() {
+		defer close(begun)
+		if shownBars.Load() == 0 {
+			p.begin(-1, progressbar.OptionSetRenderBlankState(true))
+		}
+	})
+	return func() {
+		if !timer.Stop() {
+			<-begun
+			p.End()
+		}
+	}
+}
+
 func (p *Progress) begin(size int64, unit ...progressbar.Option) {
 	if !p.on {
 		return
 	}
 	p.End()
+	shownBars.Add(1)
 	p.bar = progressbar.NewOptions64(size, append(unit, progressbar.OptionSetWriter(p.w),
 		progressbar.OptionSetDescription(p.doing), progressbar.OptionSetWidth(30),
 		progressbar.OptionThrottle(100*time.Millisecond),
@@ -60,6 +88,7 @@ func (p *Progress) End() {
 	if p.bar != nil {
 		_ = p.bar.Finish()
 		p.bar = nil
+		shownBars.Add(-1)
 	}
 }
 

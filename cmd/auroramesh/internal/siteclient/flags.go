@@ -57,7 +57,8 @@ func (s Flags) Client(env *program.Env, opts ...apiclient.Option) (*apiclient.Cl
 		opts = append(opts, apiclient.Timeout(s.Timeout))
 	}
 	standard := []apiclient.Option{apiclient.UserAgent("auroramesh/" + env.Version), apiclient.APIKey(to.key),
-		apiclient.Person(s.name()), reportRetry(env.Err, time.Now())}
+		apiclient.Person(s.name()), reportRetry(env.Err, time.Now()),
+		apiclient.OnWait(func() func() { return output.NewProgress(env.Err, "waiting for the site").BeginWait() })}
 	return apiclient.New(to.url, append(standard, opts...)...)
 }
 

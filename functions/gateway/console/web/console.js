@@ -23,6 +23,18 @@ document.addEventListener('click', (e) => { // confirm actions that cannot be un
   for (const menu of document.querySelectorAll('.menu[open]')) if (!menu.contains(e.target)) menu.open = false;
 });
 
+// The style sheet shows a bar while the next page takes long. A file that is saved never replaces this page.
+const maxLoading = 12_000; // milliseconds; the site has answered by then
+const setLoading = (isLoading) => document.body.classList.toggle('loading', isLoading);
+let loadingTimer = 0;
+window.navigation?.addEventListener('navigate', (e) => {
+  if (e.destination.sameDocument || e.downloadRequest !== null) return;
+  setLoading(true);
+  clearTimeout(loadingTimer);
+  loadingTimer = setTimeout(setLoading, maxLoading, false);
+});
+window.addEventListener('pageshow', () => setLoading(false));
+
 const { page } = document.body.dataset;
 drafts.start();
 limit.start();

@@ -120,7 +120,12 @@ function update(live, next) {
   const ids = new Set(sent.map((r) => r.dataset.id));
   for (const [id, row] of known) if (isFold(row) && !ids.has(id)) endFold(row);
   const joined = sent.filter((row) => known.has(row.dataset.id)).flatMap((row) => updateRow(known.get(row.dataset.id), row));
-  for (const group of next.querySelectorAll('.group[id]')) if ($(group.id)) morph($(group.id), group);
+  for (const group of next.querySelectorAll('.group[id]')) {
+    const isOnLaterPage = $('bar').dataset.next && !group.nextElementSibling;
+    if ($(group.id)) morph($(group.id), group);
+    else if (isOnLaterPage) live.querySelector('table.queue').append(group.parentElement); // the page came uncounted
+  }
+  if ($('bar').dataset.total) $('bar').dataset.total = next.querySelector('#bar').dataset.total ?? $('bar').dataset.total;
   setFresh([...joined, ...fresh.filter((row) => !isFold(row) || !foldIn(row))]);
   showSelection();
 }

@@ -31,15 +31,45 @@ func (c *listCmd) runQuery(ctx context.Context, env *program.Env, text string) e
 	if c.GroupBy != "" {
 		return c.group(ctx, env, client, text)
 	}
-	r := ask.QueryRequest{Query: text, Sort: federation.AlertOrder(c.Sort), Limit: c.Limit}
+	r := ask.QueryRequest{Query: text, Sort: federation.AlertOrder(c.Sort), Limit: c.Limit, Quick: true}
+	page, err := c.readMatches(ctx, env, client, r)
+	if err != nil {
+		return err
+	}
+	if !c.JSON { // the rows do not wait for their total
+		if err := writeAlerts(env.Out, page.Items, r.Sort); err != nil {
+			return err
+		}
+	}
+	if page.Uncounted {
+		if err := addTotal(ctx, client, r, &page); err != nil {
+			return err
+		}
+	}
+	if c.JSON {
+		return output.WriteJSON(env.Out, page)
+	}
+	total := federation.QueryTotal{
+		Total: page.Total, More: page.More, SearchedTo: page.SearchedTo, Indexing: page.Indexing,
+	}
+	hint := ""
+	if page.Next != "" {
+		hint = ": use --all"
+	}
+	return env.Printf("\n%d of %s%s\n%s", len(page.Items), matchCount(total), hint, whyPartial(total))
+}
+
+// readMatches returns as many matches as the flags ask for. This takes several requests if the site stops early.
+func (c *listCmd) readMatches(ctx context.Context, env *program.Env, client *apiclient.Client,
+	r ask.QueryRequest) (ask.List[federation.Alert], error) {
 	if c.All {
 		r.Limit = ask.MaxLimit
 	}
 	page, err := client.QueryAlerts(ctx, r)
-	output.WriteHints(env.Err, page.Hints, query.HintsOf(text)...)
-	for err == nil && page.Next != "" && (c.All || len(page.Items) < c.Limit) { // the site may have stopped early
+	output.WriteHints(env.Err, page.Hints, query.HintsOf(r.Query)...)
+	for err == nil && page.Next != "" && (c.All || len(page.Items) < c.Limit) {
 		if r.After, err = federation.ParseCursor("next", page.Next); err != nil {
-			return err
+			return page, err
 		}
 		if !c.All {
 			r.Limit = c.Limit - len(page.Items)
@@ -51,23 +81,23 @@ func (c *listCmd) runQuery(ctx context.Context, env *program.Env, text string) e
 			page.Total, page.More = before.Total, false
 		}
 	}
-	switch {
-	case err != nil:
+	return page, err
+}
+
+// addTotal adds the number of matches after an uncounted page to its total.
+func addTotal(ctx context.Context, client *apiclient.Client, r ask.QueryRequest,
+	page *ask.List[federation.Alert]) (err error) {
+	r.Quick, r.Limit = false, 1
+	if r.After, err = federation.ParseCursor("next", page.Next); err != nil {
 		return err
-	case c.JSON:
-		return output.WriteJSON(env.Out, page)
 	}
-	if err := writeAlerts(env.Out, page.Items, r.Sort); err != nil {
+	rest, err := client.QueryAlerts(ctx, r)
+	if err != nil {
 		return err
 	}
-	total := federation.QueryTotal{
-		Total: page.Total, More: page.More, SearchedTo: page.SearchedTo, Indexing: page.Indexing,
-	}
-	hint := ""
-	if page.Next != "" {
-		hint = ": use --all"
-	}
-	return env.Printf("\n%d of %s%s\n%s", len(page.Items), matchCount(total), hint, whyPartial(total))
+	page.Total = len(page.Items) + rest.Total
+	page.More, page.SearchedTo, page.Uncounted = rest.More, rest.SearchedTo, false
+	return nil
 }
 
 func (c *listCmd) group(ctx context.Context, env *program.Env, client *apiclient.Client, text string) error {
