@@ -32,8 +32,8 @@ const shiftLength = 8 * time.Hour
 var year = Workload{
 	Name: "year", Unit: milliseconds, Baseline: "nothing", fixed: true, explicit: true,
 	Does: "2 whole sites with a year of history, 2 million alerts each; the slowest of queue, My work, wall, " +
-		"deliveries, shift report and pager; once before the rounds, a site joins, gates change, a hold ends and a " +
-		"site is restored; fails if a view is incomplete; needs 40 GB of disk",
+		"deliveries, shift report, pager and five searches; once before the rounds, a site joins, gates change, a hold " +
+		"ends and a site is restored; fails if a view is incomplete; needs 40 GB of disk",
 	Goals: []Goal{
 		atMost(300), figureAtMost(slowestAlert, 1000), figureAtMost(slowestNote, 3000), figureAtMost(joinTime, 60),
 		figureAtMost(joinTraffic, 1.2), memoryAtMost(400),

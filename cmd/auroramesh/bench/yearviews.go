@@ -14,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/history"
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
@@ -40,6 +41,11 @@ func (m *agedMesh) measureViews(ctx context.Context, i int, sample *Sample) (err
 		{"deliveries", func() (int, error) { return s.alertsOnPage(ctx, "/deliveries") }, uncounted},
 		{"shift report", func() (int, error) { return s.openInReport(ctx) }, history.Open},
 		{"pager", func() (int, error) { return countUntaken(ctx, st, s.id) }, history.Open - history.Owned},
+		{"search without a match", func() (int, error) { return s.firstMatches(ctx, "rdp") }, 0},
+		{"search for a rare word", func() (int, error) { return s.firstMatches(ctx, "morfeus") }, uncounted},
+		{"search for a common word", func() (int, error) { return s.firstMatches(ctx, "allowed") }, firstPage},
+		{"search for a network", func() (int, error) { return s.firstMatches(ctx, "ioc:198.18.0.0/15") }, firstPage},
+		{"search for a file type", func() (int, error) { return s.firstMatches(ctx, "ioc:*.exe") }, 0},
 	} {
 		times, err := measureLatency(slowRequestsPerRound, func(int) error {
 			n, err := view.read()
@@ -71,6 +77,18 @@ func (s *servedSite) alertsOnPage(ctx context.Context, path string) (int, error)
 	links := alertLink.FindAllString(string(page), -1)
 	slices.Sort(links)
 	return len(slices.Compact(links)), err
+}
+
+// firstPage is the number of matches for which an analyst waits.
+const firstPage = 20
+
+// firstMatches returns the number of alerts on the first page of a query of all alerts.
+func (s *servedSite) firstMatches(ctx context.Context, terms string) (int, error) {
+	page, err := s.api.QueryAlerts(ctx, ask.QueryRequest{Query: "status:all " + terms, Limit: firstPage, Quick: true})
+	if err == nil && len(page.Items) < firstPage && page.More {
+		err = errors.New("it is incomplete")
+	}
+	return len(page.Items), err
 }
 
 func (s *servedSite) openInReport(ctx context.Context) (int, error) {
