@@ -31,7 +31,7 @@ const defaultStatus = "status:" + string(federation.WorkNeeded)
 const settledStatus = "status:" + string(federation.WorkSettled)
 
 // firstSearchTime is the time after which a page appears without its rows, and says that the site still searches.
-const firstSearchTime = 400 * time.Millisecond
+const firstSearchTime = 250 * time.Millisecond
 
 // anyValue is the value of a filter that removes its terms.
 const anyValue = "any"

@@ -32,7 +32,7 @@ type Selection struct {
 	HasMoreWatched bool
 	// OpenOnlyAtOrigin limits a query for owners to the alerts that this site has closed, and their origin has not.
 	OpenOnlyAtOrigin bool
-	// Time limits the search of a query that no index answers.
+	// Time limits the search of a query that no index answers. Planning does not count.
 	Time time.Duration
 	// endsEarly is set if the search ends with the first matches in the order of time.
 	endsEarly bool
@@ -88,7 +88,7 @@ type plan struct {
 	words      []word // for which [plan.skipBlocks] has yet to run
 	cost       cost
 	index      bun.Safe   // has the cells of a counted plan
-	deadline   time.Time  // after which no further window begins
+	deadline   time.Time  // after which no further window begins; set with the first one
 	hasSources bool       // a term stands for several stored sources, or for one of a peer
 	isIndexing bool       // see [alertdb.IsIndexing]
 	mayMiss    bool       // a term needs keys that some marks do not have yet
@@ -99,8 +99,7 @@ type plan struct {
 }
 
 func (s Tables) plan(ctx context.Context, tx bun.IDB, of Selection) (p *plan, err error) {
-	p = &plan{Selection: of, tx: tx, limits: s.db.SearchLimits, cost: counted, index: "alerts_counts",
-		deadline: time.Now().Add(of.Time)}
+	p = &plan{Selection: of, tx: tx, limits: s.db.SearchLimits, cost: counted, index: "alerts_counts"}
 	// Compiling and starting workers cost more than they save in a window.
 	if tx.Dialect().Name() == dialect.PG && (!of.endsEarly || !p.isOrdered() || len(of.Query.Of(query.Source)) > 0) {
 		settings := "SELECT set_config('jit', 'off', true), set_config('max_parallel_workers_per_gather', '0', true)"

@@ -90,6 +90,9 @@ func (p *plan) eachWindow(ctx context.Context, w window,
 	if err := p.skipBlocks(ctx); err != nil {
 		return stop, err
 	}
+	if p.deadline.IsZero() {
+		p.deadline = time.Now().Add(p.Time)
+	}
 	for ; ; w.after = w.last {
 		w.last = federation.Cursor{}
 		if p.cost == scanned {
