@@ -139,8 +139,8 @@ func (p *plan) hasNote(ctx context.Context, patterns []query.Pattern) (condition
 			inJSON[i] = append(inJSON[i], string(encoded[1:len(encoded)-1]))
 		}
 	}
-	// The text follows the name of the field: {"text":"…"}
+	// The text follows the name of the field: {"text":"…"}. The test of the whole body saves most notes the subquery.
 	return p.hasEntry(ctx, bun.SafeQuery(
-		"sl.kind = ? AND EXISTS (SELECT 1 FROM (SELECT substr(sl.body, 10) AS text) AS note WHERE ?)",
-		federation.EntryNote, sqldb.Or(p.like("note.text", inJSON)...)))
+		"sl.kind = ? AND ? AND EXISTS (SELECT 1 FROM (SELECT substr(sl.body, 10) AS text) AS note WHERE ?)",
+		federation.EntryNote, sqldb.Or(p.like("sl.body", inJSON)...), sqldb.Or(p.like("note.text", inJSON)...)))
 }

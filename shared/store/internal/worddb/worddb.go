@@ -64,7 +64,9 @@ const maxBits = 24
 func Candidates(ctx context.Context, tx bun.IDB, patterns []query.Pattern) ([]Span, error) {
 	change := tx.NewSelect().Model((*changeRow)(nil)).ColumnExpr("1").
 		Where("created_at > wb.after_at AND created_at <= wb.until_at").Order("created_at").Limit(1)
-	q := tx.NewSelect().Model((*blockRow)(nil)).Column("after_at", "until_at").Where("(?) IS NULL", change)
+	firstChange := tx.NewSelect().Model((*changeRow)(nil)).ColumnExpr("coalesce(min(created_at), ?)", always.Until)
+	q := tx.NewSelect().Model((*blockRow)(nil)).Column("after_at", "until_at").
+		Where("wb.until_at < (?) OR (?) IS NULL", firstChange, change) // most blocks are older than all changes
 	for _, pattern := range patterns {
 		long, short := bitsFor(pattern)
 		if len(short) == 0 {
