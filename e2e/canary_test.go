@@ -251,7 +251,7 @@ func (c *canaries) readIndicators(t *testing.T) {
 }
 
 // asPeer sends a request of site-c to site-b. Like a peer, it asks again, because NATS loses a request with its connection.
-func asPeer[Req, Res any](t *testing.T, bus *function.Bus, e func(federation.SiteID) function.Endpoint[Req, Res], q Req) (Res, error) {
+func asPeer[Req, Res any](t *testing.T, bus *function.Bus, e func(federation.SiteID) ask.Endpoint[Req, Res], q Req) (Res, error) {
 	for began := time.Now(); ; {
 		ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit/4)
 		res, err := function.Ask(ctx, bus, meshtest.SiteID(holder), e(meshtest.SiteID(asker)), q)

@@ -144,7 +144,7 @@ func (m mesh) speaker(t *testing.T, i int) *function.Bus {
 
 // askWithinLimit sends one request, and waits as long as for any other condition. On a busy machine, an answer can take
 // longer than [function.DefaultAskTimeout].
-func askWithinLimit[Req, Res any](t *testing.T, bus *function.Bus, site federation.SiteID, e function.Endpoint[Req, Res],
+func askWithinLimit[Req, Res any](t *testing.T, bus *function.Bus, site federation.SiteID, e ask.Endpoint[Req, Res],
 	q Req) (Res, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
 	defer cancel()

@@ -134,7 +134,7 @@ func TestPeerRejectsMessagesForgedByPrimary(t *testing.T) {
 		if l.Code != string(fault.Forbidden) || !strings.Contains(l.Reason, "rejected message from site-b") {
 			t.Errorf("a dead letter is %+v", l)
 		}
-		if _, err := m.api[c].RetryDeadLetter(t.Context(), function.DeadLetterID{ID: l.ID}); !fault.Is(err, fault.Forbidden) {
+		if _, err := m.api[c].RetryDeadLetter(t.Context(), ask.DeadLetterID{ID: l.ID}); !fault.Is(err, fault.Forbidden) {
 			t.Errorf("a retry of %+v: %v", l, err)
 		}
 	}
@@ -200,7 +200,7 @@ func TestChangedKeyIsRejectedUntilItIsPinned(t *testing.T) {
 	}
 	natstest.Eventually(t, "the site is online again",
 		func() bool { return m.status(t, 0, "site-b") == federation.Online })
-	if _, err := m.api[0].RetryDeadLetter(t.Context(), function.DeadLetterID{ID: letters.Items[0].ID}); err != nil {
+	if _, err := m.api[0].RetryDeadLetter(t.Context(), ask.DeadLetterID{ID: letters.Items[0].ID}); err != nil {
 		t.Errorf("retrying the rejected messages: %v", err)
 	}
 	m.arrives(t, 0, "after")

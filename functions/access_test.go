@@ -52,7 +52,7 @@ func (s *accessSite) advance(d time.Duration) {
 func (s *accessSite) client() *function.Bus { return s.bus }
 
 // must sends a request that has to succeed, and returns the response.
-func must[Req, Res any](s *accessSite, e function.Endpoint[Req, Res], req Req) Res {
+func must[Req, Res any](s *accessSite, e ask.Endpoint[Req, Res], req Req) Res {
 	s.Helper()
 	res, err := request(s, e, req)
 	if err != nil {
@@ -62,7 +62,7 @@ func must[Req, Res any](s *accessSite, e function.Endpoint[Req, Res], req Req) R
 }
 
 // unauthorized reports an error unless the site rejects the credentials in the request.
-func unauthorized[Req, Res any](s *accessSite, what string, e function.Endpoint[Req, Res], req Req) {
+func unauthorized[Req, Res any](s *accessSite, what string, e ask.Endpoint[Req, Res], req Req) {
 	s.Helper()
 	if _, err := request(s, e, req); !fault.Is(err, fault.Unauthorized) {
 		s.Errorf("%s: got the error %v, want %s", what, err, fault.Unauthorized)

@@ -15,7 +15,7 @@ import (
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
-func mustAsk[Req, Res any](t *testing.T, bus *function.Bus, e function.Endpoint[Req, Res], req Req) Res {
+func mustAsk[Req, Res any](t *testing.T, bus *function.Bus, e ask.Endpoint[Req, Res], req Req) Res {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Limit)
 	defer cancel()

@@ -120,7 +120,7 @@ func ids(l ask.List[ask.DeadLetter]) []uint64 {
 	return all
 }
 
-func id(n uint64) function.DeadLetterID { return function.DeadLetterID{ID: n} }
+func id(n uint64) ask.DeadLetterID { return ask.DeadLetterID{ID: n} }
 
 func TestListReturnsNewestFirstAndSkipsDeleted(t *testing.T) {
 	s := startDeadLetters(t)

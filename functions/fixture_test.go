@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -34,7 +35,7 @@ type caller interface {
 }
 
 // request sends a request to a function of the own site.
-func request[Req, Res any](c caller, e function.Endpoint[Req, Res], req Req) (Res, error) {
+func request[Req, Res any](c caller, e ask.Endpoint[Req, Res], req Req) (Res, error) {
 	c.Helper()
 	ctx, cancel := context.WithTimeout(c.Context(), natstest.Limit)
 	defer cancel()

@@ -25,7 +25,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/sitetest"
@@ -294,7 +293,7 @@ func TestProblemsBetweenSitesAreShownEverywhere(t *testing.T) {
 		letters, err := london.api[0].DeadLetters(t.Context(), ask.Page{})
 		london.check(err)
 		for _, l := range letters.Items {
-			_, err = london.api[0].DropDeadLetter(t.Context(), function.DeadLetterID{ID: l.ID})
+			_, err = london.api[0].DropDeadLetter(t.Context(), ask.DeadLetterID{ID: l.ID})
 			london.check(err)
 		}
 	})

@@ -322,7 +322,7 @@ func (p *pair) lock(t *testing.T, table string) (unlock func()) {
 }
 
 // broken is an endpoint whose handler panics.
-var broken = function.Endpoint[ask.None, ask.None]{Function: "enrich", Name: "broken", Doc: "panics"}
+var broken = ask.Endpoint[ask.None, ask.None]{Function: "enrich", Name: "broken", Doc: "panics"}
 
 // stopSecondProcess stops the process that siteProcesses has started.
 var stopSecondProcess func(t *testing.T)

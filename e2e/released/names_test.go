@@ -22,6 +22,7 @@ const modulePath = "github.com/auroramesh/auroramesh/"
 var promisedNames = []string{
 	"fn", "shared/apiclient",
 	"shared/fault.Error", "shared/fault.Is", "shared/fault.Of", "shared/federation.ParseCursor",
+	"shared/function.DeadLetterID", // a parameter of the client
 }
 
 // deliberateNameChanges lists the changes of promised names. The key is the name as the test prints it, such as

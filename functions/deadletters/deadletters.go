@@ -53,7 +53,7 @@ func New(bus *function.Bus) function.Function {
 
 type deadLetters struct{ bus *function.Bus }
 
-func (d deadLetters) get(ctx context.Context, id function.DeadLetterID) (ask.DeadLetterText, error) {
+func (d deadLetters) get(ctx context.Context, id ask.DeadLetterID) (ask.DeadLetterText, error) {
 	letter, payload, err := d.read(ctx, id)
 	if err != nil {
 		return ask.DeadLetterText{}, err
@@ -81,7 +81,7 @@ func truncate(text []byte, n int) []byte {
 	return text[:n]
 }
 
-func (d deadLetters) drop(ctx context.Context, id function.DeadLetterID) (ask.DeadLetter, error) {
+func (d deadLetters) drop(ctx context.Context, id ask.DeadLetterID) (ask.DeadLetter, error) {
 	letter, _, err := d.read(ctx, id)
 	if err != nil {
 		return letter, err
@@ -89,7 +89,7 @@ func (d deadLetters) drop(ctx context.Context, id function.DeadLetterID) (ask.De
 	return letter, d.bus.DeleteDeadLetter(ctx, id.ID)
 }
 
-func (d deadLetters) retry(ctx context.Context, id function.DeadLetterID) (ask.DeadLetter, error) {
+func (d deadLetters) retry(ctx context.Context, id ask.DeadLetterID) (ask.DeadLetter, error) {
 	letter, _, err := d.read(ctx, id)
 	if err != nil {
 		return letter, err
@@ -103,7 +103,7 @@ func (d deadLetters) retry(ctx context.Context, id function.DeadLetterID) (ask.D
 }
 
 // read returns a dead letter and its payload.
-func (d deadLetters) read(ctx context.Context, id function.DeadLetterID) (ask.DeadLetter, []byte, error) {
+func (d deadLetters) read(ctx context.Context, id ask.DeadLetterID) (ask.DeadLetter, []byte, error) {
 	m, err := d.bus.DeadLetter(ctx, id.ID)
 	if err != nil {
 		return ask.DeadLetter{}, nil, err

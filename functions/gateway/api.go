@@ -238,7 +238,7 @@ func (encoded[T]) Schema(r huma.Registry) *huma.Schema {
 
 // callEncoded calls an endpoint like [call], but does not decode the reply.
 func callEncoded[Req, Res any](
-	ctx context.Context, g *gateway, e function.Endpoint[Req, Res], req Req,
+	ctx context.Context, g *gateway, e ask.Endpoint[Req, Res], req Req,
 ) (encoded[Res], error) {
 	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()

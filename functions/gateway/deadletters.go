@@ -7,7 +7,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 const (
@@ -36,13 +35,13 @@ func (g *gateway) registerDeadLetters(api huma.API) {
 }
 
 // registerLetter registers an operation that calls an endpoint with the ID of a dead letter.
-func registerLetter[T any](g *gateway, api huma.API, e function.Endpoint[function.DeadLetterID, T], op huma.Operation) {
+func registerLetter[T any](g *gateway, api huma.API, e ask.Endpoint[ask.DeadLetterID, T], op huma.Operation) {
 	op.Parameters = []*huma.Param{{
 		Name: "id", In: "path", Required: true, Description: "ID of the dead letter at this site",
 		Schema: &huma.Schema{Type: huma.TypeInteger, Minimum: new(1.0)},
 	}}
 	huma.Register(api, op, func(ctx context.Context, in *params) (*answer[T], error) {
-		id, err := function.ParseDeadLetterID(in.text("id"))
+		id, err := ask.ParseDeadLetterID(in.text("id"))
 		if err != nil {
 			return nil, err
 		}

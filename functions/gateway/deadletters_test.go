@@ -9,7 +9,6 @@ import (
 	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 func TestDeadLettersAreListedRetriedAndDeleted(t *testing.T) {
@@ -45,7 +44,7 @@ func TestUnknownOrInvalidDeadLetterIDIsRejected(t *testing.T) {
 		}
 		for _, bad := range []string{"0", "-1", "x", "1.5", "18446744073709551616"} {
 			r := s.do(t, op.method, "/api/v1/deadletters/"+bad+op.rest, "")
-			want := []fault.Field{{Name: "id", Value: bad, Allowed: function.DeadLetterIDForm}}
+			want := []fault.Field{{Name: "id", Value: bad, Allowed: ask.DeadLetterIDForm}}
 			if diff := cmp.Diff(want, decode[gateway.Problem](t, r).Errors); r.status != http.StatusUnprocessableEntity || diff != "" {
 				t.Errorf("%s %s: %d %s", op.method, bad, r.status, r.body)
 			}

@@ -248,7 +248,7 @@ func (g *gateway) timeoutError(name string) func() error {
 }
 
 // call calls an endpoint of a function at this site, see [withCallTimeout].
-func call[Req, Res any](ctx context.Context, g *gateway, e function.Endpoint[Req, Res], req Req) (Res, error) {
+func call[Req, Res any](ctx context.Context, g *gateway, e ask.Endpoint[Req, Res], req Req) (Res, error) {
 	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	return audittrail.Ask(ctx, g.bus, g.site.ID, e, req)

@@ -18,7 +18,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
@@ -141,7 +140,7 @@ func TestMissingFunctionIsNamedInTheProblem(t *testing.T) {
 
 func TestInternalErrorIsLoggedAndNotReturned(t *testing.T) {
 	s := newSite(t, ":8000")
-	broken := function.Endpoint[ask.AlertID, string]{Function: ask.GetAlert.Function, Name: ask.GetAlert.Name}
+	broken := ask.Endpoint[ask.AlertID, string]{Function: ask.GetAlert.Function, Name: ask.GetAlert.Name}
 	answers(t, s, broken, func(ask.AlertID) (string, error) { return "no alert", nil })
 	r := s.do(t, "GET", "/api/v1/alerts/x", "", "X-Request-Id", "trace-1")
 	p := decode[gateway.Problem](t, r)
@@ -183,7 +182,7 @@ func (s *site) requestLog(t *testing.T) string {
 // The race detector fails this test if the parts store their errors without synchronisation.
 func TestErrorOfConcurrentPartsOfPageIsLogged(t *testing.T) {
 	s := siteWithAlert(t)
-	parts := []function.Endpoint[ask.AlertID, string]{
+	parts := []ask.Endpoint[ask.AlertID, string]{
 		{Function: ask.Timeline.Function, Name: ask.Timeline.Name},
 		{Function: ask.RelatedAlerts.Function, Name: ask.RelatedAlerts.Name},
 	}

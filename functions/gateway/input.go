@@ -9,7 +9,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/auroramesh/auroramesh/shared/function"
+	"github.com/auroramesh/auroramesh/shared/ask"
 )
 
 // binding connects a parameter to a field of the input of an operation. A parameter is named only in its declaration,
@@ -87,7 +87,7 @@ func registerTyped[In, Out any](api huma.API, op huma.Operation, input bindings[
 }
 
 // forward registers an operation whose parameters are the request for an endpoint.
-func forward[Req validator, Res any](g *gateway, api huma.API, op huma.Operation, e function.Endpoint[Req, Res],
+func forward[Req validator, Res any](g *gateway, api huma.API, op huma.Operation, e ask.Endpoint[Req, Res],
 	input bindings[Req]) {
 	registerTyped(api, op, input, func(ctx context.Context, r Req) (*answer[Res], error) {
 		return reply(callValid(ctx, g, e, r))
@@ -95,7 +95,7 @@ func forward[Req validator, Res any](g *gateway, api huma.API, op huma.Operation
 }
 
 // forwardEmpty registers an operation without input, which sends an empty request to an endpoint.
-func forwardEmpty[Req, Res any](g *gateway, api huma.API, op huma.Operation, e function.Endpoint[Req, Res]) {
+func forwardEmpty[Req, Res any](g *gateway, api huma.API, op huma.Operation, e ask.Endpoint[Req, Res]) {
 	var empty Req
 	huma.Register(api, op, func(ctx context.Context, _ *struct{}) (*answer[Res], error) {
 		return reply(call(ctx, g, e, empty))
@@ -122,7 +122,7 @@ func registerBody[In validator, Out any](api huma.API, op huma.Operation,
 }
 
 // forwardBody registers an operation whose body is the request for an endpoint.
-func forwardBody[Req validator, Res any](g *gateway, api huma.API, op huma.Operation, e function.Endpoint[Req, Res],
+func forwardBody[Req validator, Res any](g *gateway, api huma.API, op huma.Operation, e ask.Endpoint[Req, Res],
 	examples map[string]*huma.Example) {
 	registerBody(api, op, func(ctx context.Context, in *body[Req]) (*answer[Res], error) {
 		return reply(call(ctx, g, e, in.Value))
@@ -130,7 +130,7 @@ func forwardBody[Req validator, Res any](g *gateway, api huma.API, op huma.Opera
 }
 
 // callValid validates a request, and then calls an endpoint like [call].
-func callValid[Req validator, Res any](ctx context.Context, g *gateway, e function.Endpoint[Req, Res],
+func callValid[Req validator, Res any](ctx context.Context, g *gateway, e ask.Endpoint[Req, Res],
 	req Req) (res Res, _ error) {
 	if err := req.Validate(); err != nil {
 		return res, err

@@ -8,7 +8,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // The bodies of requests about releases. The name in the path completes them, as it does for [functionDefinition].
@@ -53,7 +52,7 @@ func (g *gateway) registerPublisher(api huma.API) {
 		http.StatusNotFound))
 }
 
-func (g *gateway) registerDecision(api huma.API, e function.Endpoint[ask.ReleaseTarget, ask.ReleaseOverview],
+func (g *gateway) registerDecision(api huma.API, e ask.Endpoint[ask.ReleaseTarget, ask.ReleaseOverview],
 	op huma.Operation) {
 	registerBody(api, op, func(ctx context.Context, in *body[releaseTarget]) (*answer[ask.ReleaseOverview], error) {
 		t := in.Value.ReleaseTarget

@@ -122,7 +122,7 @@ func (s *site) config(listen string, functions ...string) gateway.Config {
 }
 
 // answers registers a fake function that handles the endpoint e.
-func answers[Req, Res any](t *testing.T, s *site, e function.Endpoint[Req, Res], handle func(Req) (Res, error)) {
+func answers[Req, Res any](t *testing.T, s *site, e ask.Endpoint[Req, Res], handle func(Req) (Res, error)) {
 	t.Helper()
 	svc, err := micro.AddService(s.bus.Conn(), micro.Config{
 		Name: e.Function + "-" + e.Name, Version: "1.0.0",
@@ -301,7 +301,7 @@ func newWholeSite(t *testing.T) *site {
 	answers(t, s, ask.UpdateAlert, func(u ask.AlertUpdate) (federation.Alert, error) {
 		return federation.Alert{ID: u.ID, Status: u.Patch.Status}, nil
 	})
-	letter := func(id function.DeadLetterID) (ask.DeadLetter, error) {
+	letter := func(id ask.DeadLetterID) (ask.DeadLetter, error) {
 		if id.ID != 7 {
 			return ask.DeadLetter{}, fault.New(fault.NotFound, "unknown dead letter %d", id.ID)
 		}
@@ -337,12 +337,12 @@ func newWholeSite(t *testing.T) *site {
 	answers(t, s, ask.ListDeadLetters, func(p ask.Page) (ask.List[ask.DeadLetter], error) {
 		return ask.List[ask.DeadLetter]{Total: 9, Skip: p.Skip, Limit: p.Limit}, nil
 	})
-	answers(t, s, ask.GetDeadLetter, func(id function.DeadLetterID) (ask.DeadLetterText, error) {
+	answers(t, s, ask.GetDeadLetter, func(id ask.DeadLetterID) (ask.DeadLetterText, error) {
 		l, err := letter(id)
 		return ask.DeadLetterText{DeadLetter: l, Payload: "<x>"}, err
 	})
 	answers(t, s, ask.DropDeadLetter, letter)
-	answers(t, s, ask.RetryDeadLetter, func(id function.DeadLetterID) (ask.DeadLetter, error) {
+	answers(t, s, ask.RetryDeadLetter, func(id ask.DeadLetterID) (ask.DeadLetter, error) {
 		if id.ID == 8 {
 			return ask.DeadLetter{}, fault.New(fault.Conflict, "it failed again")
 		}

@@ -60,7 +60,7 @@ func (v invoker) deadLetter(ctx context.Context, a store.Attempt) error {
 }
 
 // retry queues the call of a dead letter again and deletes the letter. If the call fails again, there is a new one.
-func (v invoker) retry(ctx context.Context, id function.DeadLetterID) (struct{}, error) {
+func (v invoker) retry(ctx context.Context, id ask.DeadLetterID) (struct{}, error) {
 	msg, err := v.bus.DeadLetter(ctx, id.ID)
 	if err != nil {
 		return struct{}{}, err

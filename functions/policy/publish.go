@@ -192,7 +192,7 @@ func (p policy) tryAt(ctx context.Context, site federation.Site, gate federation
 		}
 	default:
 		p.log.DebugContext(ctx, "peer did not try a policy", "peer", site.ID, "error", err)
-		if tried.State, err = ask.NoAnswer(ctx, p.bus, site.ID, err); err != nil {
+		if tried.State, err = function.NoAnswer(ctx, p.bus, site.ID, err); err != nil {
 			return tried, err
 		}
 		if tried.State == federation.SearchUnreachable {

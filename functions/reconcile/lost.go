@@ -14,6 +14,7 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/lostsite"
 	"github.com/auroramesh/auroramesh/internal/rules/audience"
 	"github.com/auroramesh/auroramesh/internal/rules/pace"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -192,7 +193,7 @@ func (r reconciler) fetchLost(ctx context.Context, holder federation.SiteID, q l
 }
 
 func callHolder[Res any](ctx context.Context, r reconciler, holder federation.SiteID,
-	step func(federation.SiteID) function.Endpoint[lostsite.Query, Res], q lostsite.Query) (Res, error) {
+	step func(federation.SiteID) ask.Endpoint[lostsite.Query, Res], q lostsite.Query) (Res, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*stepTimeout) // the holder may wait for a step of its own
 	defer cancel()
 	return function.Ask(ctx, r.bus, holder, step(r.bus.Site().ID), q)

@@ -278,7 +278,7 @@ func TestReconcileRejectsRequestNotSignedByPeer(t *testing.T) {
 	unsigned.Asker = nil
 	for name, c := range map[string]struct {
 		bus      *function.Bus
-		endpoint function.Endpoint[ask.DigestQuestion, ask.DigestAnswer]
+		endpoint ask.Endpoint[ask.DigestQuestion, ask.DigestAnswer]
 		want     string // part of the error; empty if the request is valid
 	}{
 		"other key": {newBus(t, o.peer, natstest.Identity(peer), "site-x"), ask.ReconcileDigest(peer),

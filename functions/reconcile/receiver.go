@@ -108,7 +108,7 @@ func (r reconciler) run(ctx context.Context, o origin, from time.Time) error {
 }
 
 // call sends the request of one step to an origin, with stepTimeout.
-func call[Req, Res any](ctx context.Context, r reconciler, origin federation.SiteID, e function.Endpoint[Req, Res],
+func call[Req, Res any](ctx context.Context, r reconciler, origin federation.SiteID, e ask.Endpoint[Req, Res],
 	req Req) (Res, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()

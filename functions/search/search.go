@@ -208,7 +208,7 @@ func (s search) ask(ctx context.Context, peer federation.Site, gate federation.G
 	state, isOnHold := found.State, found.OnHold
 	if err != nil {
 		s.log.DebugContext(ctx, "peer did not answer a search", "peer", peer.ID, "error", err)
-		if state, err = ask.NoAnswer(ctx, s.bus, peer.ID, err); err != nil {
+		if state, err = function.NoAnswer(ctx, s.bus, peer.ID, err); err != nil {
 			return federation.Found{}, err
 		}
 	}

@@ -5,12 +5,11 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // CheckOwner is the endpoint that decides whether a person can act on the work that somebody wants to assign to them.
-var CheckOwner = function.Endpoint[OwnerQuestion, OwnerAnswer]{
+var CheckOwner = ask.Endpoint[OwnerQuestion, OwnerAnswer]{
 	Function: "timeline", Name: "checkowner", Doc: "check whether a person can work on alerts or on a case",
 }
 
@@ -62,8 +61,8 @@ type OwnerKind struct {
 }
 
 // CheckPeerOwner returns the endpoint with which the site asker checks one name at a peer.
-func CheckPeerOwner(asker federation.SiteID) function.Endpoint[PeerOwnerQuestion, PeerOwnerAnswer] {
-	return function.Endpoint[PeerOwnerQuestion, PeerOwnerAnswer]{
+func CheckPeerOwner(asker federation.SiteID) ask.Endpoint[PeerOwnerQuestion, PeerOwnerAnswer] {
+	return ask.Endpoint[PeerOwnerQuestion, PeerOwnerAnswer]{
 		Function: "timeline", Name: "peerowner", Doc: "tell a peer whether a person of this site can work on alerts",
 		Subject: func(asked federation.SiteID) string { return subject.Reconcile(asked, asker, "owner") },
 		Asker:   subject.ReconcilePeer,
@@ -93,7 +92,7 @@ type PeerOwnerAnswer struct {
 }
 
 // AssignAll is the endpoint that sets the owner of many alerts in one transaction.
-var AssignAll = function.Endpoint[Assignments, Assigned]{
+var AssignAll = ask.Endpoint[Assignments, Assigned]{
 	Function: CheckOwner.Function, Name: "assignall", Doc: "set the owner of many alerts",
 }
 

@@ -6,48 +6,47 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Endpoints for people.
 var (
-	ListPeople = function.Endpoint[ask.None, people.AccountList]{
+	ListPeople = ask.Endpoint[ask.None, people.AccountList]{
 		Function: "access", Name: "listpeople", Doc: "list the people of the site",
 	}
-	AddPerson = function.Endpoint[PersonChange, people.AccountLink]{
+	AddPerson = ask.Endpoint[PersonChange, people.AccountLink]{
 		Function: "access", Name: "addperson", Doc: "add a person and return their link once",
 	}
-	SetRole = function.Endpoint[PersonChange, people.Account]{
+	SetRole = ask.Endpoint[PersonChange, people.Account]{
 		Function: "access", Name: "setrole", Doc: "change the role of a person",
 	}
-	ResetPerson = function.Endpoint[PersonChange, people.AccountLink]{
+	ResetPerson = ask.Endpoint[PersonChange, people.AccountLink]{
 		Function: "access", Name: "resetperson", Doc: "replace the password and second factor of a person by a link",
 	}
-	RemovePerson = function.Endpoint[PersonChange, people.Account]{
+	RemovePerson = ask.Endpoint[PersonChange, people.Account]{
 		Function: "access", Name: "removeperson", Doc: "remove a person and their sessions",
 	}
-	Colleagues = function.Endpoint[ask.None, people.Colleagues]{
+	Colleagues = ask.Endpoint[ask.None, people.Colleagues]{
 		Function: "access", Name: "colleagues", Doc: "list the names to which work can be assigned",
 	}
-	CheckLink = function.Endpoint[ask.SessionProof, OpenLink]{
+	CheckLink = ask.Endpoint[ask.SessionProof, OpenLink]{
 		Function: "access", Name: "checklink", Doc: "return the person of the unused link with this hash",
 	}
-	UseLink = function.Endpoint[LinkUse, ask.Session]{
+	UseLink = ask.Endpoint[LinkUse, ask.Session]{
 		Function: "access", Name: "uselink", Doc: "set the password and second factor of a person, and open a session",
 	}
-	UseOwnerLink = function.Endpoint[ask.SessionProof, ask.Session]{
+	UseOwnerLink = ask.Endpoint[ask.SessionProof, ask.Session]{
 		Function: "access", Name: "useownerlink", Doc: "open a session with the unused link of an owner",
 	}
-	SignIn = function.Endpoint[Attempt, ask.Session]{
+	SignIn = ask.Endpoint[Attempt, ask.Session]{
 		Function: "access", Name: "signin", Doc: "check a password and a code, and open a session",
 	}
-	OpenLastingSession = function.Endpoint[ask.KeyProof, ask.Session]{
+	OpenLastingSession = ask.Endpoint[ask.KeyProof, ask.Session]{
 		Function: "access", Name: "openlastingsession", Doc: "open a session that lasts as long as a key that only reads",
 	}
-	GetOwnAccount = function.Endpoint[ask.SessionProof, OwnAccount]{
+	GetOwnAccount = ask.Endpoint[ask.SessionProof, OwnAccount]{
 		Function: "access", Name: "ownaccount", Doc: "return the person of the session with this hash",
 	}
-	ChangeCredentials = function.Endpoint[CredentialChange, ask.Session]{
+	ChangeCredentials = ask.Endpoint[CredentialChange, ask.Session]{
 		Function: "access", Name: "changecredentials",
 		Doc: "change the password or second factor of a person who proves the present ones, and replace their sessions",
 	}

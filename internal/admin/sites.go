@@ -12,16 +12,16 @@ import (
 
 // Endpoints for the sites of the mesh. Only the function authority reads the key of the authority.
 var (
-	IssuedCertificates = function.Endpoint[ask.None, CertificateList]{
+	IssuedCertificates = ask.Endpoint[ask.None, CertificateList]{
 		Function: "authority", Name: "certificates", Doc: "list the certificates and the open invitations",
 	}
-	RosterCertificates = function.Endpoint[ask.None, CertificateList]{
+	RosterCertificates = ask.Endpoint[ask.None, CertificateList]{
 		Function: "trust", Name: "certificates", Doc: "list the certificates in the roster",
 	}
-	InviteSite = function.Endpoint[SiteChange, Invitation]{
+	InviteSite = ask.Endpoint[SiteChange, Invitation]{
 		Function: "authority", Name: "invite", Doc: "invite a new site, for a person who has just signed in",
 	}
-	RevokeSite = function.Endpoint[SiteChange, Revocation]{
+	RevokeSite = ask.Endpoint[SiteChange, Revocation]{
 		Function: "authority", Name: "revoke", Doc: "revoke a site or its invitation, for a person who has just signed in",
 	}
 )

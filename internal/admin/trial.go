@@ -9,7 +9,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // TestTime limits the test of a source or a target, so that its result arrives before the request times out.
@@ -17,19 +16,19 @@ const TestTime = 8 * time.Second
 
 // Endpoints that try something and store nothing.
 var (
-	TestSource = function.Endpoint[Named, TestResult]{
+	TestSource = ask.Endpoint[Named, TestResult]{
 		Function: ask.Sources, Name: "test", Doc: "read the first records of a source in the file",
 	}
-	TestTarget = function.Endpoint[Named, TestResult]{
+	TestTarget = ask.Endpoint[Named, TestResult]{
 		Function: "notify", Name: "test", Doc: "send a test message to a target in the file",
 	}
-	PreviewGate = function.Endpoint[ask.GateChange, GatePreview]{
+	PreviewGate = ask.Endpoint[ask.GateChange, GatePreview]{
 		Function: ask.Sharing, Name: "previewgate", Doc: "compare a new gate with the present one on the newest alerts",
 	}
 )
 
 // KnownSensors returns the names that forms offer.
-var KnownSensors = function.Endpoint[ask.None, sensorname.Known]{
+var KnownSensors = ask.Endpoint[ask.None, sensorname.Known]{
 	Function: "alertquery", Name: "sensors", Doc: "list the sensors of this site, of its sources and of its peers",
 }
 

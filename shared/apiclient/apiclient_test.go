@@ -20,7 +20,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // serve starts a server with the handler h and returns a client with short delays.
@@ -118,15 +117,15 @@ func TestCallsSendExpectedRequests(t *testing.T) {
 			return err
 		}},
 		{"GET /api/v1/deadletters/7", func(ctx context.Context, c *apiclient.Client) error {
-			_, err := c.DeadLetter(ctx, function.DeadLetterID{ID: 7})
+			_, err := c.DeadLetter(ctx, ask.DeadLetterID{ID: 7})
 			return err
 		}},
 		{"POST /api/v1/deadletters/7/retry", func(ctx context.Context, c *apiclient.Client) error {
-			_, err := c.RetryDeadLetter(ctx, function.DeadLetterID{ID: 7})
+			_, err := c.RetryDeadLetter(ctx, ask.DeadLetterID{ID: 7})
 			return err
 		}},
 		{"DELETE /api/v1/deadletters/7", func(ctx context.Context, c *apiclient.Client) error {
-			_, err := c.DropDeadLetter(ctx, function.DeadLetterID{ID: 7})
+			_, err := c.DropDeadLetter(ctx, ask.DeadLetterID{ID: 7})
 			return err
 		}},
 		{"GET /api/v1/cases?alert=a&limit=5&owner=site-b&q=beacon&severity=high&site=site-c&status=all", func(ctx context.Context, c *apiclient.Client) error {

@@ -23,7 +23,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // DefaultBase is the address of the first site of the demo.
@@ -298,27 +297,27 @@ func (c *Client) DeadLetters(ctx context.Context, p ask.Page) (ask.List[ask.Dead
 }
 
 // DeadLetter returns a dead letter with its payload.
-func (c *Client) DeadLetter(ctx context.Context, id function.DeadLetterID) (ask.DeadLetterText, error) {
+func (c *Client) DeadLetter(ctx context.Context, id ask.DeadLetterID) (ask.DeadLetterText, error) {
 	return get[ask.DeadLetterText](ctx, c, "reading the dead letter", letterPath(id), nil)
 }
 
 // RetryDeadLetter processes a dead letter again and returns its previous state. If the response is lost, the client
 // repeats the request, which returns NotFound if the first attempt succeeded.
-func (c *Client) RetryDeadLetter(ctx context.Context, id function.DeadLetterID) (ask.DeadLetter, error) {
+func (c *Client) RetryDeadLetter(ctx context.Context, id ask.DeadLetterID) (ask.DeadLetter, error) {
 	return send[ask.DeadLetter](ctx, c, "retrying the dead letter "+strconv.FormatUint(id.ID, 10), http.MethodPost,
 		letterPath(id)+"/retry", nil)
 }
 
 // DropDeadLetter deletes a dead letter and returns its previous state. NotFound can mean that an earlier attempt
 // succeeded, as with [Client.RetryDeadLetter].
-func (c *Client) DropDeadLetter(ctx context.Context, id function.DeadLetterID) (ask.DeadLetter, error) {
+func (c *Client) DropDeadLetter(ctx context.Context, id ask.DeadLetterID) (ask.DeadLetter, error) {
 	return send[ask.DeadLetter](ctx, c, "dropping the dead letter "+strconv.FormatUint(id.ID, 10), http.MethodDelete,
 		letterPath(id), nil)
 }
 
 const lettersPath = "/api/v1/deadletters"
 
-func letterPath(id function.DeadLetterID) string {
+func letterPath(id ask.DeadLetterID) string {
 	return lettersPath + "/" + strconv.FormatUint(id.ID, 10)
 }
 

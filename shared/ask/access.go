@@ -7,43 +7,42 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Endpoints of the function "access". Callers send hashes of secrets, never the secrets.
 var (
-	CheckKey = function.Endpoint[KeyProof, AuthenticatedPrincipal]{
+	CheckKey = Endpoint[KeyProof, AuthenticatedPrincipal]{
 		Function: "access", Name: "checkkey", Doc: "return the owner and scopes of the API key with this hash",
 	}
-	CreateKey = function.Endpoint[KeyRequest, access.MadeKey]{
+	CreateKey = Endpoint[KeyRequest, access.MadeKey]{
 		Function: "access", Name: "createkey", Doc: "create an API key and return its secret once",
 	}
-	ListKeys = function.Endpoint[Page, List[access.Key]]{
+	ListKeys = Endpoint[Page, List[access.Key]]{
 		Function: "access", Name: "listkeys", Doc: "list a page of API keys, newest first",
 	}
-	RevokeKey = function.Endpoint[KeyID, access.Key]{
+	RevokeKey = Endpoint[KeyID, access.Key]{
 		Function: "access", Name: "revokekey", Doc: "revoke an API key and its sessions permanently",
 	}
-	OpenSession = function.Endpoint[KeyProof, Session]{
+	OpenSession = Endpoint[KeyProof, Session]{
 		Function: "access", Name: "opensession", Doc: "open a session for the holder of an API key",
 	}
-	OpenIssuerSession = function.Endpoint[IssuerSession, Session]{
+	OpenIssuerSession = Endpoint[IssuerSession, Session]{
 		Function: "access", Name: "openissuersession",
 		Doc: "open a session for a user authenticated by the OIDC issuer",
 	}
-	CheckSession = function.Endpoint[SessionProof, AuthenticatedPrincipal]{
+	CheckSession = Endpoint[SessionProof, AuthenticatedPrincipal]{
 		Function: "access", Name: "checksession", Doc: "return the owner and scopes of the session with this hash",
 	}
-	AppendAudit = function.Endpoint[AuditEntries, access.Head]{
+	AppendAudit = Endpoint[AuditEntries, access.Head]{
 		Function: "access", Name: "appendaudit", Doc: "append entries to the audit log",
 	}
-	ListAudit = function.Endpoint[AuditFilter, AuditPage]{
+	ListAudit = Endpoint[AuditFilter, AuditPage]{
 		Function: "access", Name: "listaudit", Doc: "list a page of the audit log, newest first",
 	}
-	VerifyAudit = function.Endpoint[AuditCheck, access.Verification]{
+	VerifyAudit = Endpoint[AuditCheck, access.Verification]{
 		Function: "access", Name: "verifyaudit", Doc: "verify the audit log and return the first broken record",
 	}
-	CloseSession = function.Endpoint[SessionProof, None]{
+	CloseSession = Endpoint[SessionProof, None]{
 		Function: "access", Name: "closesession", Doc: "close a session",
 	}
 )

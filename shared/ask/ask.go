@@ -8,78 +8,77 @@ import (
 	"github.com/auroramesh/auroramesh/shared/drillreport"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // Endpoints for the topology, alerts, deliveries and dead letters.
 var (
-	Topology = function.Endpoint[None, federation.Topology]{
+	Topology = Endpoint[None, federation.Topology]{
 		Function: "topologyquery", Name: "topology", Doc: "return the sites and links as seen by this site",
 	}
-	Sites = function.Endpoint[Page, List[federation.Site]]{
+	Sites = Endpoint[Page, List[federation.Site]]{
 		Function: "topologyquery", Name: "sites", Doc: "list a page of the known sites",
 	}
-	ForgetSite = function.Endpoint[SiteQuery, federation.Site]{
+	ForgetSite = Endpoint[SiteQuery, federation.Site]{
 		Function: "topologyquery", Name: "forget", Doc: "delete a peer and the link to it, but not its alerts",
 	}
-	SetAgents = function.Endpoint[federation.Agents, federation.Site]{
+	SetAgents = Endpoint[federation.Agents, federation.Site]{
 		Function: "heartbeat", Name: "agents", Doc: "set the agent counts sent with the heartbeat",
 	}
-	Echo = function.Endpoint[None, federation.EchoReply]{
+	Echo = Endpoint[None, federation.EchoReply]{
 		Function: "linkprobe", Name: "echo", Doc: "return the time of this site, to measure the latency",
 		Subject: subject.Echo,
 	}
 
-	RaiseAlert = function.Endpoint[federation.NewAlert, SingleRaiseResult]{
+	RaiseAlert = Endpoint[federation.NewAlert, SingleRaiseResult]{
 		Function: "alertintake", Name: "raise", Doc: "store a new alert, or return the existing duplicate",
 	}
-	UpdateAlert = function.Endpoint[AlertUpdate, federation.Alert]{
+	UpdateAlert = Endpoint[AlertUpdate, federation.Alert]{
 		Function: "alertintake", Name: "update", Doc: "change the status or content of an alert, or retract it",
 	}
-	ListAlerts = function.Endpoint[AlertFilter, List[federation.Alert]]{
+	ListAlerts = Endpoint[AlertFilter, List[federation.Alert]]{
 		Function: "alertquery", Name: "list", Doc: "list a page of alerts, newest first",
 	}
-	GetAlert = function.Endpoint[AlertID, federation.Alert]{
+	GetAlert = Endpoint[AlertID, federation.Alert]{
 		Function: "alertquery", Name: "get", Doc: "return one alert",
 	}
-	GetAlerts = function.Endpoint[AlertsByID, AlertsFound]{
+	GetAlerts = Endpoint[AlertsByID, AlertsFound]{
 		Function: "alertquery", Name: "several", Doc: "return several alerts by ID",
 	}
 
-	Occurrences = function.Endpoint[AlertID, List[federation.Occurrence]]{
+	Occurrences = Endpoint[AlertID, List[federation.Occurrence]]{
 		Function: "alertquery", Name: "occurrences", Doc: "list the last 100 records of an alert, newest first",
 	}
-	AlertAssets = function.Endpoint[AssetsQuery, List[federation.AffectedAsset]]{
+	AlertAssets = Endpoint[AssetsQuery, List[federation.AffectedAsset]]{
 		Function: "alertquery", Name: "assets", Doc: "list a page of the affected assets of an alert",
 	}
 
-	Deliveries = function.Endpoint[None, federation.Deliveries]{
+	Deliveries = Endpoint[None, federation.Deliveries]{
 		Function: "ledger", Name: "deliveries", Doc: "return the stored and pending alerts of each peer",
 	}
-	OutboundDeliveries = function.Endpoint[None, federation.Deliveries]{
+	OutboundDeliveries = Endpoint[None, federation.Deliveries]{
 		Function: "ledger", Name: "outbound", Doc: "return the deliveries to each peer, without a request to a peer",
 	}
-	AlertDeliveries = function.Endpoint[AlertID, federation.AlertDeliveries]{
+	AlertDeliveries = Endpoint[AlertID, federation.AlertDeliveries]{
 		Function: "ledger", Name: "alertdeliveries", Doc: "return the delivery state of one alert for each peer",
 	}
-	KeepDrill = function.Endpoint[drillreport.Report, None]{
+	KeepDrill = Endpoint[drillreport.Report, None]{
 		Function: "ledger", Name: "keepdrill", Doc: "store a drill report",
 	}
-	Drills = function.Endpoint[None, DrillList]{
+	Drills = Endpoint[None, DrillList]{
 		Function: "ledger", Name: "drills", Doc: "list the last drill reports, newest first",
 	}
 
-	ListDeadLetters = function.Endpoint[Page, List[DeadLetter]]{
+	ListDeadLetters = Endpoint[Page, List[DeadLetter]]{
 		Function: "deadletters", Name: "list", Doc: "list a page of dead letters, newest first",
 	}
-	GetDeadLetter = function.Endpoint[function.DeadLetterID, DeadLetterText]{
+	GetDeadLetter = Endpoint[DeadLetterID, DeadLetterText]{
 		Function: "deadletters", Name: "get", Doc: "return one dead letter with its payload",
 	}
-	RetryDeadLetter = function.Endpoint[function.DeadLetterID, DeadLetter]{
+	RetryDeadLetter = Endpoint[DeadLetterID, DeadLetter]{
 		Function: "deadletters", Name: "retry", Doc: "process a dead letter again and delete it on success",
 	}
-	DropDeadLetter = function.Endpoint[function.DeadLetterID, DeadLetter]{
+	DropDeadLetter = Endpoint[DeadLetterID, DeadLetter]{
 		Function: "deadletters", Name: "drop", Doc: "delete a dead letter",
 	}
 )

@@ -10,24 +10,23 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Endpoints of the function "timeline" for cases.
 var (
-	Cases = function.Endpoint[CaseQuery, List[federation.Case]]{
+	Cases = Endpoint[CaseQuery, List[federation.Case]]{
 		Function: "timeline", Name: "cases", Doc: "list a page of the cases in which this site participates",
 	}
-	GetCase = function.Endpoint[CaseID, federation.Case]{
+	GetCase = Endpoint[CaseID, federation.Case]{
 		Function: "timeline", Name: "case", Doc: "return a case",
 	}
-	CaseTimeline = function.Endpoint[CaseTimelineQuery, CaseTimelinePage]{
+	CaseTimeline = Endpoint[CaseTimelineQuery, CaseTimelinePage]{
 		Function: "timeline", Name: "caseentries", Doc: "return the next entries about a case, oldest first",
 	}
-	OpenCase = function.Endpoint[NewCase, federation.Case]{
+	OpenCase = Endpoint[NewCase, federation.Case]{
 		Function: "timeline", Name: "opencase", Doc: "open a case of this site",
 	}
-	AppendToCase = function.Endpoint[NewCaseEntry, federation.Case]{
+	AppendToCase = Endpoint[NewCaseEntry, federation.Case]{
 		Function: "timeline", Name: "appendcase", Doc: "add an entry to a case, and return the changed case",
 	}
 )

@@ -5,15 +5,14 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Endpoints for the IOCs and assets of cases.
 var (
-	CaseValues = function.Endpoint[CaseID, federation.CaseValues]{
+	CaseValues = Endpoint[CaseID, federation.CaseValues]{
 		Function: "timeline", Name: "casevalues", Doc: "return the IOCs and assets of a case, and the related cases",
 	}
-	WatchCase = function.Endpoint[CaseWatch, IndicatorsAdded]{
+	WatchCase = Endpoint[CaseWatch, IndicatorsAdded]{
 		Function: Indicators, Name: "case", Doc: "add the IOCs of a case as indicators",
 	}
 )

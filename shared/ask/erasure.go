@@ -6,15 +6,14 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Endpoints of the function "timeline" for erasures.
 var (
-	Erase = function.Endpoint[NewErasure, federation.Erasure]{
+	Erase = Endpoint[NewErasure, federation.Erasure]{
 		Function: Erasures, Name: "erase", Doc: "erase a note, a file, a raw log, an alert or an indicator at all sites",
 	}
-	GetErasure = function.Endpoint[ErasureID, federation.Erasure]{
+	GetErasure = Endpoint[ErasureID, federation.Erasure]{
 		Function: Erasures, Name: "erasure", Doc: "return which sites have confirmed an erasure",
 	}
 )

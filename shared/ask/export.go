@@ -4,11 +4,10 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // ExportAlerts returns the next part of an export. Its alerts are complete except for their raw logs.
-var ExportAlerts = function.Endpoint[ExportRequest, ExportPage]{
+var ExportAlerts = Endpoint[ExportRequest, ExportPage]{
 	Function: "alertquery", Name: "export", Doc: "list the alerts of an export, newest first",
 }
 

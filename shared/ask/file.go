@@ -6,23 +6,22 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // Endpoints of the function "sitelog" for files. Package filetransfer uses them to write and to read whole files.
 var (
-	StoreFilePart = function.Endpoint[FilePart, None]{
+	StoreFilePart = Endpoint[FilePart, None]{
 		Function: SiteLog, Name: "storechunk", Doc: "store the next chunks of an upload",
 	}
-	FinishFile = function.Endpoint[FinishedUpload, File]{
+	FinishFile = Endpoint[FinishedUpload, File]{
 		Function: SiteLog, Name: "finishfile", Doc: "complete an upload after checking its size and SHA-256",
 	}
-	FileChunk = function.Endpoint[FileChunkQuery, FileData]{
+	FileChunk = Endpoint[FileChunkQuery, FileData]{
 		Function: SiteLog, Name: "chunk", Doc: "return a stored chunk of a file",
 	}
 	// FetchFileChunk is apart from FileChunk, because requests for stored files must not wait for other sites.
-	FetchFileChunk = function.Endpoint[FileChunkQuery, FileData]{
+	FetchFileChunk = Endpoint[FileChunkQuery, FileData]{
 		Function: SiteLog, Name: "fetchchunk",
 		Doc: "return a chunk of a file, which is fetched from another site if it is missing",
 	}
@@ -33,8 +32,8 @@ var (
 const FileNotFetched = "file_not_fetched"
 
 // PeerFile returns the endpoint with which a site reads a file of a peer. The parameter asker is the site that reads.
-func PeerFile(asker federation.SiteID) function.Endpoint[PeerFileQuery, FileData] {
-	return function.Endpoint[PeerFileQuery, FileData]{
+func PeerFile(asker federation.SiteID) Endpoint[PeerFileQuery, FileData] {
+	return Endpoint[PeerFileQuery, FileData]{
 		Function: SiteLog, Name: "file", Doc: "return a part of a file that a peer may have",
 		Subject: func(asked federation.SiteID) string { return subject.Reconcile(asked, asker, "file") },
 		Asker:   subject.ReconcilePeer,

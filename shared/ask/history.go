@@ -3,16 +3,15 @@ package ask
 import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // LinkHistory is the endpoint that returns the status history of a link.
-var LinkHistory = function.Endpoint[HistoryOf, federation.History]{
+var LinkHistory = Endpoint[HistoryOf, federation.History]{
 	Function: "topologyquery", Name: "history", Doc: "return the transitions and availability of a link",
 }
 
 // LinkLatency is the endpoint that returns the round-trip times of a link.
-var LinkLatency = function.Endpoint[HistoryOf, federation.LatencyHistory]{
+var LinkLatency = Endpoint[HistoryOf, federation.LatencyHistory]{
 	Function: "topologyquery", Name: "latency", Doc: "return the round-trip times of a link as measured by this site",
 }
 

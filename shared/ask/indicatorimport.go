@@ -7,11 +7,10 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // ImportIndicators is the endpoint of the function "indicators" that imports a list.
-var ImportIndicators = function.Endpoint[IndicatorImport, IndicatorsImported]{
+var ImportIndicators = Endpoint[IndicatorImport, IndicatorsImported]{
 	Function: Indicators, Name: "import", Doc: "replace the indicators of a list with its current values",
 }
 

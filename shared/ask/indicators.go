@@ -8,21 +8,20 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Endpoints of the function "indicators".
 var (
-	ListIndicators = function.Endpoint[federation.IndicatorQuery, List[federation.Indicator]]{
+	ListIndicators = Endpoint[federation.IndicatorQuery, List[federation.Indicator]]{
 		Function: Indicators, Name: "list", Doc: "list a page of the indicators of all sites with their sightings",
 	}
-	AddIndicators = function.Endpoint[NewIndicators, IndicatorsAdded]{
+	AddIndicators = Endpoint[NewIndicators, IndicatorsAdded]{
 		Function: Indicators, Name: "add", Doc: "add indicators, for which all sites then watch",
 	}
-	WithdrawIndicators = function.Endpoint[WithdrawnIndicators, IndicatorsWithdrawn]{
+	WithdrawIndicators = Endpoint[WithdrawnIndicators, IndicatorsWithdrawn]{
 		Function: Indicators, Name: "withdraw", Doc: "withdraw indicators of this site at all sites",
 	}
-	WatchedValues = function.Endpoint[ValuesQuery, IndicatorsFound]{
+	WatchedValues = Endpoint[ValuesQuery, IndicatorsFound]{
 		Function: Indicators, Name: "watched", Doc: "return the active indicators among the given values",
 	}
 )

@@ -1,12 +1,9 @@
 package ask
 
-import (
-	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
-)
+import "github.com/auroramesh/auroramesh/shared/federation"
 
 // LogReaders is the endpoint that says which peers have a site log, and what they have not read yet.
-var LogReaders = function.Endpoint[LogReadersQuery, List[federation.LogReader]]{
+var LogReaders = Endpoint[LogReadersQuery, List[federation.LogReader]]{
 	Function: SiteLog, Name: "readers", Doc: "list the peers that read the site log, and what they have not read yet",
 }
 

@@ -4,21 +4,20 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Endpoints of the function "policy".
 var (
-	MuteRules = function.Endpoint[None, MuteRuleList]{
+	MuteRules = Endpoint[None, MuteRuleList]{
 		Function: Policy, Name: "mutes", Doc: "list the mute rules of this site, newest first",
 	}
-	AddMuteRule = function.Endpoint[federation.NewMuteRule, federation.MuteRule]{
+	AddMuteRule = Endpoint[federation.NewMuteRule, federation.MuteRule]{
 		Function: Policy, Name: "addmute", Doc: "hide matching alerts from the queue until a date",
 	}
-	DeleteMuteRule = function.Endpoint[MuteRuleID, federation.MuteRule]{
+	DeleteMuteRule = Endpoint[MuteRuleID, federation.MuteRule]{
 		Function: Policy, Name: "deletemute", Doc: "delete a mute rule and return its open alerts to the queue",
 	}
-	PreviewMuteRule = function.Endpoint[MutePattern, federation.MutePreview]{
+	PreviewMuteRule = Endpoint[MutePattern, federation.MutePreview]{
 		Function: Policy, Name: "previewmute", Doc: "return which alerts a mute rule would hide, without storing it",
 	}
 )

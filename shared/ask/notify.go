@@ -1,12 +1,9 @@
 package ask
 
-import (
-	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
-)
+import "github.com/auroramesh/auroramesh/shared/federation"
 
 // NotificationTargets returns the state of the deliveries to all targets of notifications.
-var NotificationTargets = function.Endpoint[None, TargetList]{
+var NotificationTargets = Endpoint[None, TargetList]{
 	Function: "notify", Name: "targets", Doc: "list the targets of notifications with their last delivery and error",
 }
 

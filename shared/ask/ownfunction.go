@@ -9,7 +9,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Invoke is the name of the function that calls the own functions of a site.
@@ -17,28 +16,28 @@ const Invoke = "invoke"
 
 // Endpoints for own functions. docs/connect/functions.md describes them.
 var (
-	OwnFunctions = function.Endpoint[FunctionsRequest, FunctionList]{
+	OwnFunctions = Endpoint[FunctionsRequest, FunctionList]{
 		Function: Invoke, Name: "list", Doc: "list the own functions with their state",
 	}
-	SaveFunction = function.Endpoint[FunctionDefinition, federation.OwnFunction]{
+	SaveFunction = Endpoint[FunctionDefinition, federation.OwnFunction]{
 		Function: Invoke, Name: "save", Doc: "add an own function, or replace its definition",
 	}
-	RemoveFunction = function.Endpoint[FunctionName, None]{
+	RemoveFunction = Endpoint[FunctionName, None]{
 		Function: Invoke, Name: "remove", Doc: "remove an own function and its waiting events",
 	}
-	CallFunction = function.Endpoint[FunctionTarget, federation.FunctionCall]{
+	CallFunction = Endpoint[FunctionTarget, federation.FunctionCall]{
 		Function: Invoke, Name: "call", Doc: "start a call of an own function on demand",
 	}
-	GetFunctionCall = function.Endpoint[FunctionCallID, federation.FunctionCall]{
+	GetFunctionCall = Endpoint[FunctionCallID, federation.FunctionCall]{
 		Function: Invoke, Name: "result", Doc: "return the state and the result of a call on demand",
 	}
-	SampleFunctionEvent = function.Endpoint[FunctionTarget, federation.FunctionEvent]{
+	SampleFunctionEvent = Endpoint[FunctionTarget, federation.FunctionEvent]{
 		Function: Invoke, Name: "sample", Doc: "return the event that an own function would get, without a call",
 	}
-	ReplayFunction = function.Endpoint[FunctionReplay, FunctionReplayed]{
+	ReplayFunction = Endpoint[FunctionReplay, FunctionReplayed]{
 		Function: Invoke, Name: "replay", Doc: "queue the stored alerts that match a query for an own function",
 	}
-	AlertResults = function.Endpoint[AlertID, AlertResultList]{
+	AlertResults = Endpoint[AlertID, AlertResultList]{
 		Function: "alertquery", Name: "results", Doc: "list the results of own functions for an alert",
 	}
 )

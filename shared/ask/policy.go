@@ -5,30 +5,29 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // Endpoints of the function "policy" for the policy of all sites. The endpoints for mute rules are in mute.go.
 var (
-	PolicyStatus = function.Endpoint[None, PolicyOverview]{
+	PolicyStatus = Endpoint[None, PolicyOverview]{
 		Function: Policy, Name: "status", Doc: "return the policy in force and which policy each site applies",
 	}
-	PolicyFile = function.Endpoint[PolicyPath, federation.PolicyFile]{
+	PolicyFile = Endpoint[PolicyPath, federation.PolicyFile]{
 		Function: Policy, Name: "file", Doc: "return the SHA-256 of a file of the policy in force",
 	}
-	TryPolicy = function.Endpoint[PolicyFiles, TriedPolicy]{
+	TryPolicy = Endpoint[PolicyFiles, TriedPolicy]{
 		Function: Policy, Name: "try", Doc: "return what a policy would do at each site, without publishing it",
 	}
-	PublishPolicy = function.Endpoint[PolicyFiles, PolicyOverview]{
+	PublishPolicy = Endpoint[PolicyFiles, PolicyOverview]{
 		Function: Policy, Name: "publish", Doc: "publish a policy for all sites",
 	}
 )
 
 // PeerTryPolicy returns the endpoint with which the publisher tries a policy at a peer. The parameter asker is the
 // publisher.
-func PeerTryPolicy(asker federation.SiteID) function.Endpoint[PolicyRules, federation.PolicyEffect] {
-	return function.Endpoint[PolicyRules, federation.PolicyEffect]{
+func PeerTryPolicy(asker federation.SiteID) Endpoint[PolicyRules, federation.PolicyEffect] {
+	return Endpoint[PolicyRules, federation.PolicyEffect]{
 		Function: Policy, Name: "peertry",
 		Doc: "return what a policy would do with the last alerts of this site, for its publisher",
 		Subject: func(asked federation.SiteID) string {

@@ -8,27 +8,26 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Endpoints for queries. docs/use/search.md describes their text.
 var (
-	QueryAlerts = function.Endpoint[QueryRequest, federation.QueryPage]{
+	QueryAlerts = Endpoint[QueryRequest, federation.QueryPage]{
 		Function: "alertquery", Name: "query", Doc: "list and count the alerts that match a query",
 	}
-	GroupAlerts = function.Endpoint[GroupRequest, federation.AlertGroups]{
+	GroupAlerts = Endpoint[GroupRequest, federation.AlertGroups]{
 		Function: "alertquery", Name: "groups", Doc: "count the alerts that match a query by the values of one field",
 	}
-	ResultColumns = function.Endpoint[None, federation.ResultColumns]{
+	ResultColumns = Endpoint[None, federation.ResultColumns]{
 		Function: "alertquery", Name: "resultcolumns", Doc: "list the names of the fields that own functions have added",
 	}
-	AlertSources = function.Endpoint[None, List[string]]{
+	AlertSources = Endpoint[None, List[string]]{
 		Function: "alertquery", Name: "sources", Doc: "list the sources of the stored alerts",
 	}
-	RelatedAlerts = function.Endpoint[AlertID, federation.Related]{
+	RelatedAlerts = Endpoint[AlertID, federation.Related]{
 		Function: "alertquery", Name: "related", Doc: "list the alerts and cases with the hosts and IOCs of an alert",
 	}
-	UpdateMatching = function.Endpoint[MatchingUpdate, MatchingUpdated]{
+	UpdateMatching = Endpoint[MatchingUpdate, MatchingUpdated]{
 		Function: "alertintake", Name: "updatematching", Doc: "change the status of the alerts that match a query",
 	}
 )

@@ -5,19 +5,18 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Endpoints for the analyst's queue.
 var (
-	PageAlerts = function.Endpoint[AlertQuery, AlertPage]{
+	PageAlerts = Endpoint[AlertQuery, AlertPage]{
 		Function: "alertquery", Name: "page", Doc: "list the alerts before or after a position in the queue, newest first",
 	}
-	Campaigns = function.Endpoint[CampaignQuery, CampaignList]{
+	Campaigns = Endpoint[CampaignQuery, CampaignList]{
 		Function: "alertquery", Name: "campaigns",
 		Doc: "list IOCs and techniques that occur in alerts of several sites",
 	}
-	UpdateAlerts = function.Endpoint[AlertsUpdate, AlertsUpdated]{
+	UpdateAlerts = Endpoint[AlertsUpdate, AlertsUpdated]{
 		Function: "alertintake", Name: "updateall", Doc: "change the status of several alerts independently",
 	}
 )

@@ -6,11 +6,10 @@ import (
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // RaiseAlerts stores several alerts in one transaction. An invalid alert does not affect the others.
-var RaiseAlerts = function.Endpoint[RaiseBatch, RaiseBatchResult]{
+var RaiseAlerts = Endpoint[RaiseBatch, RaiseBatchResult]{
 	Function: "alertintake", Name: "raiseall",
 	Doc: "store several new alerts and their audit records in one transaction",
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -21,42 +20,42 @@ func OlderPeerError(own, peer federation.SiteID) error {
 // ReconcileDigest returns the endpoint for the first step of a reconciliation. The peer sends one digest per hour, and
 // the origin returns the hours in which the alerts differ. In this step and the next three, the peer sends the request
 // to the origin.
-func ReconcileDigest(peer federation.SiteID) function.Endpoint[DigestQuestion, DigestAnswer] {
+func ReconcileDigest(peer federation.SiteID) Endpoint[DigestQuestion, DigestAnswer] {
 	return step[DigestQuestion, DigestAnswer](peer, "digest", "return the hours in which a peer's alerts differ")
 }
 
 // ReconcileCompare returns the endpoint for the second step. For each hour that differs, the peer lists its alerts in
 // pages, and the origin returns the alerts that the peer lacks.
-func ReconcileCompare(peer federation.SiteID) function.Endpoint[CompareQuestion, CompareAnswer] {
+func ReconcileCompare(peer federation.SiteID) Endpoint[CompareQuestion, CompareAnswer] {
 	return step[CompareQuestion, CompareAnswer](peer, "compare", "return the alerts that are missing in a peer's page")
 }
 
 // ReconcileResend returns the endpoint for the third step. The peer requests the alerts that it still lacks.
-func ReconcileResend(peer federation.SiteID) function.Endpoint[AlertIDs, Resent] {
+func ReconcileResend(peer federation.SiteID) Endpoint[AlertIDs, Resent] {
 	return step[AlertIDs, Resent](peer, "resend", "send alerts to a peer again")
 }
 
 // ReconcileConclude returns the endpoint for the last step. The peer reports the result of the reconciliation.
-func ReconcileConclude(peer federation.SiteID) function.Endpoint[federation.Reconciliation, None] {
+func ReconcileConclude(peer federation.SiteID) Endpoint[federation.Reconciliation, None] {
 	return step[federation.Reconciliation, None](peer, "conclude", "store the result of a peer's reconciliation")
 }
 
 // ReconcileReturn returns the endpoint for an additional step after the second one. It is used if the origin has lost
 // alerts, or newer versions of them, because an older copy of its database was restored. The peer returns these alerts.
-func ReconcileReturn(peer federation.SiteID) function.Endpoint[ReturnedAlerts, None] {
+func ReconcileReturn(peer federation.SiteID) Endpoint[ReturnedAlerts, None] {
 	return step[ReturnedAlerts, None](peer, "return", "store alerts of this site that a peer returns")
 }
 
 // ReconcileHeld returns the endpoint for requests in the opposite direction: the origin asks a peer which versions of
 // the origin's alerts the peer has. Relay mode needs it, because there the peer does not acknowledge alerts to the
 // origin.
-func ReconcileHeld(origin federation.SiteID) function.Endpoint[AlertIDs, Receptions] {
+func ReconcileHeld(origin federation.SiteID) Endpoint[AlertIDs, Receptions] {
 	return step[AlertIDs, Receptions](origin, "held", "return which versions of the requester's alerts are stored here")
 }
 
 // ReconcileToken returns the endpoint with which a site gives a peer the token of its newest restriction, and gets back
 // the token that the peer has. If the site does not know that token, it has lost restrictions in a restore.
-func ReconcileToken(asker federation.SiteID) function.Endpoint[TokenOffer, KeptToken] {
+func ReconcileToken(asker federation.SiteID) Endpoint[TokenOffer, KeptToken] {
 	return step[TokenOffer, KeptToken](asker, "token", "keep the token of a peer's newest restriction")
 }
 
@@ -83,8 +82,8 @@ type KeptToken struct {
 	Token string `json:"token"`
 }
 
-func step[Req, Res any](peer federation.SiteID, name, doc string) function.Endpoint[Req, Res] {
-	return function.Endpoint[Req, Res]{
+func step[Req, Res any](peer federation.SiteID, name, doc string) Endpoint[Req, Res] {
+	return Endpoint[Req, Res]{
 		Function: "reconcile", Name: name, Doc: doc,
 		Subject: func(origin federation.SiteID) string { return subject.Reconcile(origin, peer, name) },
 		Asker:   subject.ReconcilePeer,

@@ -8,32 +8,31 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // Endpoints for the releases of own functions. docs/connect/functions.md describes them.
 var (
-	ReleaseFunction = function.Endpoint[NewRelease, ReleaseOverview]{
+	ReleaseFunction = Endpoint[NewRelease, ReleaseOverview]{
 		Function: Policy, Name: "release", Doc: "release an own function to sites",
 	}
-	RollBackFunction = function.Endpoint[ReleaseTarget, ReleaseOverview]{
+	RollBackFunction = Endpoint[ReleaseTarget, ReleaseOverview]{
 		Function: Policy, Name: "rollback", Doc: "return sites to the previous release of an own function",
 	}
-	WithdrawFunction = function.Endpoint[ReleaseTarget, ReleaseOverview]{
+	WithdrawFunction = Endpoint[ReleaseTarget, ReleaseOverview]{
 		Function: Policy, Name: "withdraw", Doc: "stop the release of an own function at sites",
 	}
-	ReleaseStatus = function.Endpoint[FunctionName, ReleaseOverview]{
+	ReleaseStatus = Endpoint[FunctionName, ReleaseOverview]{
 		Function: Policy, Name: "releasestatus", Doc: "return the version and the state of an own function per site",
 	}
-	ReviewRelease = function.Endpoint[FunctionName, ReleaseReview]{
+	ReviewRelease = Endpoint[FunctionName, ReleaseReview]{
 		Function: Policy, Name: "review", Doc: "compare the newest release of an own function with the accepted one",
 	}
-	ApproveRelease = function.Endpoint[ReleaseApproval, federation.FollowedRelease]{
+	ApproveRelease = Endpoint[ReleaseApproval, federation.FollowedRelease]{
 		Function: Policy, Name: "approve", Doc: "approve the newest release of an own function for this site",
 	}
 	// RunnerRequest is the only request that the credentials of an own function permit. Its subject ends with the name.
-	RunnerRequest = function.Endpoint[RunnerQuery, RunnerAnswer]{
+	RunnerRequest = Endpoint[RunnerQuery, RunnerAnswer]{
 		Function: Policy, Name: "runner", Doc: "return the accepted release of an own function to its runner",
 		Subject: func(site federation.SiteID) string { return subject.Release(site, "*") },
 		Inbox:   func(subj string) string { return subj + subject.InboxSuffix },
@@ -41,8 +40,8 @@ var (
 )
 
 // PeerRelease returns the endpoint with which the site asker, as a publisher, learns what a peer runs.
-func PeerRelease(asker federation.SiteID) function.Endpoint[FunctionName, SiteRelease] {
-	return function.Endpoint[FunctionName, SiteRelease]{
+func PeerRelease(asker federation.SiteID) Endpoint[FunctionName, SiteRelease] {
+	return Endpoint[FunctionName, SiteRelease]{
 		Function: Policy, Name: "peerrelease", Doc: "return the version and the state of an own function to its publisher",
 		Subject: func(asked federation.SiteID) string { return subject.Reconcile(asked, asker, "release") },
 		Asker:   subject.ReconcilePeer,

@@ -4,19 +4,18 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // FunctionsAtPeer asks a peer for its running functions. The error is Unavailable if the peer cannot be reached, or if
 // its version does not know the request.
-var FunctionsAtPeer = function.Endpoint[PeerQuery, RunningFunctions]{
+var FunctionsAtPeer = Endpoint[PeerQuery, RunningFunctions]{
 	Function: Heartbeat, Name: "peer", Doc: "ask a peer for its running functions",
 }
 
 // PeerFunctions returns the endpoint at which a site lists its built-in functions for the peer asker.
-func PeerFunctions(asker federation.SiteID) function.Endpoint[None, RunningFunctions] {
-	return function.Endpoint[None, RunningFunctions]{
+func PeerFunctions(asker federation.SiteID) Endpoint[None, RunningFunctions] {
+	return Endpoint[None, RunningFunctions]{
 		Function: Heartbeat, Name: "functions", Doc: "list the running built-in functions of this site, for a peer",
 		Subject: func(asked federation.SiteID) string { return subject.Reconcile(asked, asker, "functions") },
 		Asker:   subject.ReconcilePeer,

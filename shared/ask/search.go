@@ -7,20 +7,19 @@ import (
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // FindValue searches the alerts of several sites for one value.
-var FindValue = function.Endpoint[SearchQuery, SearchResult]{
+var FindValue = Endpoint[SearchQuery, SearchResult]{
 	Function: "search", Name: "find",
 	Doc: "search the alerts of this site and its peers for an IOC, a technique or an asset",
 }
 
 // PeerSearch returns the endpoint with which a site searches the alerts of a peer. The parameter asker is the site that
 // asks.
-func PeerSearch(asker federation.SiteID) function.Endpoint[PeerSearchQuery, federation.Found] {
-	return function.Endpoint[PeerSearchQuery, federation.Found]{
+func PeerSearch(asker federation.SiteID) Endpoint[PeerSearchQuery, federation.Found] {
+	return Endpoint[PeerSearchQuery, federation.Found]{
 		Function: "search", Name: "search", Doc: "search the alerts that this site has raised, for a peer",
 		Subject: func(asked federation.SiteID) string { return subject.Reconcile(asked, asker, "search") },
 		Asker:   subject.ReconcilePeer,

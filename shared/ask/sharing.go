@@ -5,30 +5,29 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Endpoints of the functions "sharing" and "peeradmit".
 var (
-	PreviewSharing = function.Endpoint[federation.NewAlert, SharingPreview]{
+	PreviewSharing = Endpoint[federation.NewAlert, SharingPreview]{
 		Function: "sharing", Name: "preview", Doc: "return which peers would receive an alert, and why, without storing it",
 	}
-	SharingGates = function.Endpoint[None, SharingOverview]{
+	SharingGates = Endpoint[None, SharingOverview]{
 		Function: "sharing", Name: "gates", Doc: "list the gates of all peers in both directions",
 	}
-	SetGate = function.Endpoint[GateChange, PeerGate]{
+	SetGate = Endpoint[GateChange, PeerGate]{
 		Function: "sharing", Name: "set", Doc: "replace the gate of a peer in one direction",
 	}
-	UpdateGate = function.Endpoint[GateUpdate, PeerGate]{
+	UpdateGate = Endpoint[GateUpdate, PeerGate]{
 		Function: "sharing", Name: "update", Doc: "change single fields of a peer's gate in one direction",
 	}
-	ResetGate = function.Endpoint[GateOf, PeerGate]{
+	ResetGate = Endpoint[GateOf, PeerGate]{
 		Function: "sharing", Name: "reset", Doc: "reset a peer to the default gate in one direction",
 	}
-	SharingHolds = function.Endpoint[None, List[federation.Hold]]{
+	SharingHolds = Endpoint[None, List[federation.Hold]]{
 		Function: "sharing", Name: "holds", Doc: "list the reasons for which this site holds its alerts",
 	}
-	AdmitPeers = function.Endpoint[None, None]{
+	AdmitPeers = Endpoint[None, None]{
 		Function: "peeradmit", Name: "admit", Doc: "update the consumers of all peers immediately",
 	}
 )

@@ -3,7 +3,6 @@ package ask
 import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Sources is the name of the function that runs the sources of records.
@@ -11,13 +10,13 @@ const Sources = "sources"
 
 // The endpoints of the function [Sources].
 var (
-	ListSources = function.Endpoint[SourcesQuery, SourceList]{
+	ListSources = Endpoint[SourcesQuery, SourceList]{
 		Function: Sources, Name: "list", Doc: "return the state of each source and each sender",
 	}
-	RejectedRecords = function.Endpoint[RejectedQuery, RejectedRecordList]{
+	RejectedRecords = Endpoint[RejectedQuery, RejectedRecordList]{
 		Function: Sources, Name: "rejected", Doc: "list the rejected records of the last day, newest first",
 	}
-	ReportSender = function.Endpoint[federation.SourceReport, None]{
+	ReportSender = Endpoint[federation.SourceReport, None]{
 		Function: Sources, Name: "report", Doc: "add the counts of a sender of HTTP requests",
 	}
 )

@@ -9,24 +9,23 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/loggap"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // Endpoints of the functions "timeline" and "sitelog".
 var (
-	Timeline = function.Endpoint[AlertID, AlertTimeline]{
+	Timeline = Endpoint[AlertID, AlertTimeline]{
 		Function: "timeline", Name: "entries", Doc: "return the notes, owners and status changes of an alert at all sites",
 	}
-	AppendTimeline = function.Endpoint[NewTimelineEntry, TimelineEntry]{
+	AppendTimeline = Endpoint[NewTimelineEntry, TimelineEntry]{
 		Function: "timeline", Name: "append", Doc: "add a note or a file to an alert, or choose its owner",
 	}
 )
 
 // LogEntries returns the endpoint with which a site reads the site log of a peer. The parameter asker is the site that
 // reads.
-func LogEntries(asker federation.SiteID) function.Endpoint[EntriesRequest, EntriesReply] {
-	return function.Endpoint[EntriesRequest, EntriesReply]{
+func LogEntries(asker federation.SiteID) Endpoint[EntriesRequest, EntriesReply] {
+	return Endpoint[EntriesRequest, EntriesReply]{
 		Function: SiteLog, Name: "entries", Doc: "return the next entries of the site log that a peer may have",
 		Subject: func(asked federation.SiteID) string { return subject.Reconcile(asked, asker, "entries") },
 		Asker:   subject.ReconcilePeer,

@@ -3,19 +3,18 @@ package ask
 import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/identity"
 )
 
 // Endpoints of the function "trust".
 var (
-	TrustedKeys = function.Endpoint[None, TrustOverview]{
+	TrustedKeys = Endpoint[None, TrustOverview]{
 		Function: "trust", Name: "list", Doc: "list the pinned keys and the last rejected message of each site",
 	}
-	PinKey = function.Endpoint[KeyOf, federation.TrustedKey]{
+	PinKey = Endpoint[KeyOf, federation.TrustedKey]{
 		Function: "trust", Name: "pin", Doc: "pin a key for a site, replacing the present one",
 	}
-	UnpinKey = function.Endpoint[TrustOf, federation.TrustedKey]{
+	UnpinKey = Endpoint[TrustOf, federation.TrustedKey]{
 		Function: "trust", Name: "unpin", Doc: "remove the pinned key of a site, so that the next key it uses is pinned",
 	}
 )

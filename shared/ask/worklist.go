@@ -4,21 +4,20 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Endpoints for the queue of the console.
 var (
-	PageWork = function.Endpoint[WorkRequest, WorkPage]{
+	PageWork = Endpoint[WorkRequest, WorkPage]{
 		Function: "alertquery", Name: "work", Doc: "list the alerts on which analysts work, by severity or by time",
 	}
-	CountWork = function.Endpoint[None, WorkSummary]{
+	CountWork = Endpoint[None, WorkSummary]{
 		Function: "alertquery", Name: "workcounts", Doc: "count the alerts that need work by severity",
 	}
-	CaseOfAlerts = function.Endpoint[AlertsByID, CaseByAlert]{
+	CaseOfAlerts = Endpoint[AlertsByID, CaseByAlert]{
 		Function: "alertquery", Name: "cases", Doc: "return a case for each of several alerts that is in one",
 	}
-	People = function.Endpoint[None, List[string]]{
+	People = Endpoint[None, List[string]]{
 		Function: "alertquery", Name: "people", Doc: "list the people who have recently worked at this site",
 	}
 )

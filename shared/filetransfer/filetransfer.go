@@ -69,7 +69,7 @@ func TooLarge() error {
 	return fault.New(fault.TooLarge, "the file is larger than %d MB", federation.MaxFile>>20)
 }
 
-func send[Req, Res any](ctx context.Context, bus *function.Bus, e function.Endpoint[Req, Res], req Req,
+func send[Req, Res any](ctx context.Context, bus *function.Bus, e ask.Endpoint[Req, Res], req Req,
 	timeout time.Duration) (Res, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

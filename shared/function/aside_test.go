@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -14,7 +15,7 @@ import (
 func TestReplicaThatStandsAsideGetsNoWorkUntilItResumes(t *testing.T) {
 	t.Parallel()
 	s := natstest.Start(t, site)
-	bus, who := natstest.Bus(t, s, site, "client"), function.Endpoint[struct{}, int]{Function: "work", Name: "who"}
+	bus, who := natstest.Bus(t, s, site, "client"), ask.Endpoint[struct{}, int]{Function: "work", Name: "who"}
 	var ticks, batches [2]atomic.Int64
 	var replicas [2]*function.Running
 	for i := range replicas {
@@ -59,7 +60,7 @@ func TestReplicaThatStandsAsideGetsNoWorkUntilItResumes(t *testing.T) {
 func TestStandingAsideEndsHandlerThatHangs(t *testing.T) {
 	t.Parallel()
 	s, hangs := natstest.Start(t, site), make(chan struct{})
-	wait := function.Endpoint[struct{}, int]{Function: "work", Name: "wait"}
+	wait := ask.Endpoint[struct{}, int]{Function: "work", Name: "wait"}
 	r, _ := start(t, s, function.Function{Name: "work", Triggers: []function.Trigger{
 		function.Reply(wait, func(ctx context.Context, _ struct{}) (int, error) {
 			close(hangs)

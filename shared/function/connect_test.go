@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/linkproxy"
@@ -228,7 +229,7 @@ func TestAskReportsALostConnectionAndNotAMissingFunction(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(b.Conn().Close)
-	endpoint := function.Endpoint[struct{}, struct{}]{Function: "alertintake", Name: "raise"}
+	endpoint := ask.Endpoint[struct{}, struct{}]{Function: "alertintake", Name: "raise"}
 	ask := func(ctx context.Context) error {
 		_, err := function.Ask(ctx, b, site, endpoint, struct{}{})
 		return err

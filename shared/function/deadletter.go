@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 	"uuid"
@@ -12,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/identity"
@@ -91,42 +91,14 @@ func (r *Running) newDeadLetter(m *meter, s Source, msg *delivery, reason error)
 	return letter, fmt.Sprintf("%s/%d/%d", s, msg.meta.Sequence.Stream, msg.meta.Timestamp.UnixNano())
 }
 
-// DeadLetterID identifies a dead letter within its site.
-type DeadLetterID struct {
-	ID uint64 `json:"id"` // its sequence in the stream
-}
-
-// DeadLetterIDForm describes a valid ID in error messages.
-const DeadLetterIDForm = "a whole number from 1 on"
-
-// ParseDeadLetterID parses the decimal form of an ID.
-func ParseDeadLetterID(s string) (DeadLetterID, error) {
-	n, err := strconv.ParseUint(s, 10, 64)
-	if err != nil || n == 0 {
-		return DeadLetterID{}, invalidID(s)
-	}
-	return DeadLetterID{ID: n}, nil
-}
-
-// Validate returns an error if the ID is 0.
-func (l DeadLetterID) Validate() error {
-	if l.ID == 0 {
-		return invalidID("0")
-	}
-	return nil
-}
-
-func invalidID(s string) error {
-	var wrong fault.Fields
-	wrong.Add("id", s, DeadLetterIDForm)
-	return wrong.Err("the id of a dead letter is not valid")
-}
+// DeadLetterID is the name of [ask.DeadLetterID] that version 0.6.0 has promised to programs with the API client.
+type DeadLetterID = ask.DeadLetterID
 
 // RetryEndpoint returns the endpoint that calls the handler of a [Consume] trigger again for a dead letter. If the
 // handler succeeds, the dead letter is deleted before the response. Otherwise it stays unchanged, and the response is
 // the error.
-func RetryEndpoint(function, trigger string) Endpoint[DeadLetterID, struct{}] {
-	return Endpoint[DeadLetterID, struct{}]{
+func RetryEndpoint(function, trigger string) ask.Endpoint[ask.DeadLetterID, struct{}] {
+	return ask.Endpoint[ask.DeadLetterID, struct{}]{
 		Function: function, Name: "retry-" + trigger, Doc: "handle a dead letter again and delete it on success",
 	}
 }
@@ -138,7 +110,7 @@ type retriable interface {
 }
 
 func (t *consumeTrigger[M]) retryTrigger(r *Running) Trigger {
-	return Reply(RetryEndpoint(r.fn.Name, t.name), func(ctx context.Context, l DeadLetterID) (struct{}, error) {
+	return Reply(RetryEndpoint(r.fn.Name, t.name), func(ctx context.Context, l ask.DeadLetterID) (struct{}, error) {
 		return struct{}{}, t.retryDeadLetter(ctx, r, l.ID)
 	}, Parallel(1), Timeout(t.timeout))
 }

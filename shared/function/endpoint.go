@@ -11,32 +11,16 @@ import (
 	"github.com/nats-io/nats.go/micro"
 
 	"github.com/auroramesh/auroramesh/internal/kit/traceparent"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/identity"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
-// Endpoint describes one kind of request that a function answers, with the types of request and response. It is
-// declared once, in package ask. The function passes it to [Reply], and clients pass it to [Ask].
-type Endpoint[Req, Res any] struct {
-	Function string // the function that answers, e.g. "alertquery"
-	Name     string // the endpoint within the function, e.g. "get"
-	Doc      string // one sentence for `nats micro info`
-	// Subject returns the subject of the endpoint at a site. It is only set for requests between sites; by default, the
-	// subject consists of site, function and name.
-	Subject func(federation.SiteID) string
-	// Asker returns the peer that sent a request, given the subject of the request. If Asker is set, requests and
-	// responses are signed, and those without a valid signature are rejected.
-	Asker func(subject string) federation.SiteID
-	// Inbox returns the prefix of the reply subject, given the subject of a request. It is set if the sender is a program
-	// of this site that is not trusted. A request with another reply subject gets no answer.
-	Inbox func(subject string) string
-}
-
-// untypedEndpoint is an [Endpoint] without its types. The compiler copies generic code for each endpoint and each
+// untypedEndpoint is an [ask.Endpoint] without its types. The compiler copies generic code for each endpoint and each
 // package that uses it, so all code that does not need the types uses this one.
-type untypedEndpoint Endpoint[struct{}, struct{}]
+type untypedEndpoint ask.Endpoint[struct{}, struct{}]
 
 func (e untypedEndpoint) subjectAt(site federation.SiteID) string {
 	if e.Subject != nil {
@@ -54,7 +38,7 @@ const DefaultAskTimeout = 5 * time.Second
 //   - Unavailable: no replica of the function runs, or NATS cannot be reached
 //   - Timeout: no replica responded before ctx ended
 //   - Forbidden: the NATS server does not permit the request
-func Ask[Req, Res any](ctx context.Context, b *Bus, site federation.SiteID, e Endpoint[Req, Res], req Req) (
+func Ask[Req, Res any](ctx context.Context, b *Bus, site federation.SiteID, e ask.Endpoint[Req, Res], req Req) (
 	Res, error,
 ) {
 	var res Res
@@ -75,7 +59,7 @@ func (b *Bus) ask(ctx context.Context, site federation.SiteID, e untypedEndpoint
 }
 
 // AskEncoded is [Ask] for callers that need the response as JSON.
-func AskEncoded[Req, Res any](ctx context.Context, b *Bus, site federation.SiteID, e Endpoint[Req, Res], req Req) (
+func AskEncoded[Req, Res any](ctx context.Context, b *Bus, site federation.SiteID, e ask.Endpoint[Req, Res], req Req) (
 	[]byte, error,
 ) {
 	return b.askEncoded(ctx, site, untypedEndpoint(e), req)
@@ -90,7 +74,7 @@ func (b *Bus) askEncoded(ctx context.Context, site federation.SiteID, e untypedE
 }
 
 // AskRaw is [Ask] for callers that have the request as JSON and need the response as JSON.
-func AskRaw[Req, Res any](ctx context.Context, b *Bus, site federation.SiteID, e Endpoint[Req, Res], data []byte) (
+func AskRaw[Req, Res any](ctx context.Context, b *Bus, site federation.SiteID, e ask.Endpoint[Req, Res], data []byte) (
 	[]byte, error,
 ) {
 	return b.askRaw(ctx, site, untypedEndpoint(e), data)

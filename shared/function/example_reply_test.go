@@ -6,13 +6,14 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
 )
 
 // getService is the endpoint. The function and its clients share this declaration; package ask has those of the mesh.
-var getService = function.Endpoint[port, service]{Function: "portname", Name: "get", Doc: "usual service of a TCP port"}
+var getService = ask.Endpoint[port, service]{Function: "portname", Name: "get", Doc: "usual service of a TCP port"}
 
 type port struct {
 	Number int `json:"number"`

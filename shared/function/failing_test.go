@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/testkit/simtime"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -31,7 +32,7 @@ func TestOnlyRepeatedOwnFailuresMakeTriggerFail(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simtime.Run(t, func(t *testing.T) {
 				bus := natstest.Bus(t, natstest.Start(t, "london"), "london", "f")
-				e := function.Endpoint[bool, bool]{Function: "f", Name: "work"}
+				e := ask.Endpoint[bool, bool]{Function: "f", Name: "work"}
 				work := function.Reply(e, func(ctx context.Context, fails bool) (bool, error) {
 					if fails && !c.isInside {
 						return false, c.err

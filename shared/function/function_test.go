@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -35,7 +36,7 @@ func (n number) Validate() error {
 	return wrong.Err("the number is not valid")
 }
 
-var double = function.Endpoint[number, number]{Function: "double", Name: "do", Doc: "twice the number"}
+var double = ask.Endpoint[number, number]{Function: "double", Name: "do", Doc: "twice the number"}
 
 // start runs one replica of a function until the test ends.
 

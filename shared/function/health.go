@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/auroramesh/auroramesh/shared/ask"
 )
 
 // Health is the state of one replica of a function. Every function returns it at its endpoint "health".
@@ -40,8 +42,8 @@ type TriggerHealth struct {
 }
 
 // HealthEndpoint returns the endpoint at which a function reports its health.
-func HealthEndpoint(function string) Endpoint[struct{}, Health] {
-	return Endpoint[struct{}, Health]{
+func HealthEndpoint(function string) ask.Endpoint[struct{}, Health] {
+	return ask.Endpoint[struct{}, Health]{
 		Function: function, Name: "health", Doc: "health of this replica: its checks and triggers",
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -22,7 +23,7 @@ type long struct {
 }
 
 // longText is an endpoint that returns a text of the requested length in bytes.
-var longText = function.Endpoint[number, long]{Function: "long", Name: "text"}
+var longText = ask.Endpoint[number, long]{Function: "long", Name: "text"}
 
 // longTexts answers [longText] and counts the calls of the handler.
 func longTexts(calls *atomic.Int64, opts ...function.Option) function.Function {

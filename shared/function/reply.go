@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go/micro"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -19,7 +20,7 @@ import (
 
 // Reply answers requests to an endpoint. One replica handles each request.
 func Reply[Req, Res any](
-	e Endpoint[Req, Res], handler func(context.Context, Req) (Res, error), opts ...Option,
+	e ask.Endpoint[Req, Res], handler func(context.Context, Req) (Res, error), opts ...Option,
 ) Trigger {
 	bind := func(data []byte) (boundHandler, error) {
 		req, err := decode[Req](data)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/nats-io/nats.go/micro"
 
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -145,8 +146,8 @@ func TestFunctionRepliesAgainAfterRequestOverflow(t *testing.T) {
 func TestHandlerCanReadSubjectOfRequest(t *testing.T) {
 	t.Parallel()
 	s := natstest.Start(t, site)
-	at := func(who string) function.Endpoint[struct{}, string] {
-		return function.Endpoint[struct{}, string]{Function: "who", Name: "asks", Doc: "says who asks",
+	at := func(who string) ask.Endpoint[struct{}, string] {
+		return ask.Endpoint[struct{}, string]{Function: "who", Name: "asks", Doc: "says who asks",
 			Subject: func(federation.SiteID) string { return "who." + who + ".asks" }}
 	}
 	r, _ := start(t, s, function.Function{Name: "who", Triggers: []function.Trigger{

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -98,7 +99,7 @@ func TestMessagesWithASharedSignatureAreVerifiedIndividually(t *testing.T) {
 	retried := 0
 	for id := range dead.CachedInfo().State.LastSeq {
 		_, err := function.Ask(ctx(t), b, site, function.RetryEndpoint("reader", "consume"),
-			function.DeadLetterID{ID: id + 1})
+			ask.DeadLetterID{ID: id + 1})
 		if err == nil {
 			retried++
 		} else if !fault.Is(err, fault.Forbidden) {

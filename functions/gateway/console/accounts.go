@@ -11,7 +11,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 var roleChoices = []choice{
@@ -54,7 +53,7 @@ func personChange(r *http.Request) admin.PersonChange {
 }
 
 // newLink returns the change that adds or resets a person.
-func (k *Console) newLink(e function.Endpoint[admin.PersonChange, people.AccountLink]) func(*http.Request) result {
+func (k *Console) newLink(e ask.Endpoint[admin.PersonChange, people.AccountLink]) func(*http.Request) result {
 	return func(r *http.Request) result {
 		link, err := call(r.Context(), k, e, personChange(r))
 		if k.Origin != nil {

@@ -29,6 +29,7 @@ import (
 	"github.com/auroramesh/auroramesh/functions/internal/functionlist"
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -347,13 +348,13 @@ func forbidden(missing access.Scope) errorPage {
 }
 
 // call calls an endpoint of a function at this site.
-func call[Req, Res any](ctx context.Context, k *Console, e function.Endpoint[Req, Res], req Req) (Res, error) {
+func call[Req, Res any](ctx context.Context, k *Console, e ask.Endpoint[Req, Res], req Req) (Res, error) {
 	return callFor(ctx, k, callTimeout, e, req)
 }
 
 // callValid validates a request, and then sends it like [call].
 func callValid[Req interface{ Validate() error }, Res any](ctx context.Context, k *Console,
-	e function.Endpoint[Req, Res], req Req) (res Res, _ error) {
+	e ask.Endpoint[Req, Res], req Req) (res Res, _ error) {
 	if err := req.Validate(); err != nil {
 		return res, err
 	}
@@ -361,7 +362,7 @@ func callValid[Req interface{ Validate() error }, Res any](ctx context.Context, 
 }
 
 // callFor is like [call] with another time limit.
-func callFor[Req, Res any](ctx context.Context, k *Console, limit time.Duration, e function.Endpoint[Req, Res],
+func callFor[Req, Res any](ctx context.Context, k *Console, limit time.Duration, e ask.Endpoint[Req, Res],
 	req Req) (Res, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

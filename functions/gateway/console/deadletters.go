@@ -9,7 +9,6 @@ import (
 	"github.com/auroramesh/auroramesh/functions/gateway/internal/audittrail"
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // retryTimeout limits a call that retries a dead letter. It is longer than the timeout of the function that handles the
@@ -20,7 +19,7 @@ const retryTimeout = 14 * time.Second
 // is not deleted.
 func (k *Console) handleDeadLetter(w http.ResponseWriter, r *http.Request) {
 	const title = "Dead letter"
-	id, err := function.ParseDeadLetterID(r.PostForm.Get("id"))
+	id, err := ask.ParseDeadLetterID(r.PostForm.Get("id"))
 	if err != nil {
 		k.showError(w, r, "outcome", title, err)
 		return

@@ -7,7 +7,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // targetsPage lists the targets of notifications.
@@ -30,7 +29,7 @@ func (k *Console) showTargets(w http.ResponseWriter, r *http.Request, done resul
 }
 
 // test returns the action that tests a source or a target.
-func (k *Console) test(e function.Endpoint[admin.Named, admin.TestResult]) func(*http.Request) result {
+func (k *Console) test(e ask.Endpoint[admin.Named, admin.TestResult]) func(*http.Request) result {
 	return func(r *http.Request) result {
 		t, err := callFor(r.Context(), k, trialTimeout, e, admin.Named{Name: r.PathValue("name")})
 		if !t.Works {

@@ -4,11 +4,10 @@ package owncall
 
 import (
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
 // ApplyResult stores a result with a note, a triage or alerts. A repeated request changes nothing.
-var ApplyResult = function.Endpoint[store.Attempt, ask.None]{
+var ApplyResult = ask.Endpoint[store.Attempt, ask.None]{
 	Function: "alertintake", Name: "result", Doc: "store a result of an own function that changes or raises alerts",
 }

@@ -5,16 +5,15 @@ package peermute
 import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Add is [ask.AddMuteRule] for a rule with an origin.
-var Add = function.Endpoint[federation.NewMuteRule, federation.MuteRule]{
+var Add = ask.Endpoint[federation.NewMuteRule, federation.MuteRule]{
 	Function: ask.AddMuteRule.Function, Name: "mute-peer", Doc: "hide matching alerts of a peer at this site",
 }
 
 // AddEndpoint returns the endpoint that adds a rule.
-func AddEndpoint(n federation.NewMuteRule) function.Endpoint[federation.NewMuteRule, federation.MuteRule] {
+func AddEndpoint(n federation.NewMuteRule) ask.Endpoint[federation.NewMuteRule, federation.MuteRule] {
 	if n.Origin != "" {
 		return Add
 	}

@@ -15,7 +15,7 @@ import (
 const BatchSize = 500
 
 // NextBatch returns the next [BatchSize] matches of a query, oldest first. It fails if some could be missing.
-var NextBatch = function.Endpoint[ask.QueryRequest, Batch]{
+var NextBatch = ask.Endpoint[ask.QueryRequest, Batch]{
 	Function: ask.QueryAlerts.Function, Name: "batch", Doc: "list the next alerts of a change of all matches",
 }
 

@@ -7,16 +7,15 @@ import (
 	"github.com/auroramesh/auroramesh/internal/rules/alertrule"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/ask"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Folded returns a page of the matches of a query, highest severity first, with brief alerts and with folds.
-var Folded = function.Endpoint[ask.QueryRequest, alertrule.Page]{
+var Folded = ask.Endpoint[ask.QueryRequest, alertrule.Page]{
 	Function: ask.QueryAlerts.Function, Name: "folded", Doc: "list the queue with one row for many alerts of a rule",
 }
 
 // Grouped returns a page with a row for each rule, IOC or asset of the matches of a query.
-var Grouped = function.Endpoint[GroupRequest, alertrule.Groups]{
+var Grouped = ask.Endpoint[GroupRequest, alertrule.Groups]{
 	Function: ask.QueryAlerts.Function, Name: "grouped", Doc: "list the queue with one row per rule, IOC or asset",
 }
 
@@ -38,6 +37,6 @@ func (r GroupRequest) Validate() error {
 }
 
 // WorkOn returns how far people have got with some alerts, by their IDs.
-var WorkOn = function.Endpoint[ask.AlertsByID, map[string]alertrule.Work]{
+var WorkOn = ask.Endpoint[ask.AlertsByID, map[string]alertrule.Work]{
 	Function: ask.QueryAlerts.Function, Name: "workon", Doc: "report whether somebody works on alerts",
 }

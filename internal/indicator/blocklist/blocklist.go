@@ -11,15 +11,14 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Endpoints of the function "indicators". Both fail if the allow lists cannot be read.
 var (
-	Values = function.Endpoint[Query, Page]{
+	Values = ask.Endpoint[Query, Page]{
 		Function: ask.Indicators, Name: "values", Doc: "list a page of the active values that other products may block",
 	}
-	Collection = function.Endpoint[federation.IndicatorQuery, ask.List[federation.Indicator]]{
+	Collection = ask.Endpoint[federation.IndicatorQuery, ask.List[federation.Indicator]]{
 		Function: ask.Indicators, Name: "collection",
 		Doc: "list a page of indicators, in which those that must not be blocked are withdrawn",
 	}
@@ -27,7 +26,7 @@ var (
 
 // Awaiting is the endpoint of the function "indicators" that reports the values for which [AwaitsConfirmation] is true,
 // and those that an allow list keeps out.
-var Awaiting = function.Endpoint[ask.None, Report]{
+var Awaiting = ask.Endpoint[ask.None, Report]{
 	Function: ask.Indicators, Name: "awaiting", Doc: "name the values that need a confirmation for block lists",
 }
 

@@ -11,11 +11,10 @@ import (
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/feed"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Preview is the endpoint for a dry run.
-var Preview = function.Endpoint[ask.IndicatorImport, ask.IndicatorsImported]{
+var Preview = ask.Endpoint[ask.IndicatorImport, ask.IndicatorsImported]{
 	Function: ask.Indicators, Name: "preview", Doc: "return what the import of a list would change",
 }
 

@@ -10,14 +10,13 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // Changes returns the endpoint at which an origin lists its old alerts for a peer, in the order of their last change.
-func Changes(peer federation.SiteID) function.Endpoint[Query, Page] {
+func Changes(peer federation.SiteID) ask.Endpoint[Query, Page] {
 	const name = "changes"
-	return function.Endpoint[Query, Page]{
+	return ask.Endpoint[Query, Page]{
 		Function: ask.Reconcile, Name: name, Doc: "list the changes of alerts that are older than the backfill period",
 		Asker:   subject.ReconcilePeer,
 		Subject: func(origin federation.SiteID) string { return subject.Reconcile(origin, peer, name) },
@@ -74,9 +73,9 @@ type Change struct {
 const MaxOpen = 10_000
 
 // Open returns the endpoint at which an origin lists its open alerts for a peer, newest first.
-func Open(peer federation.SiteID) function.Endpoint[OpenQuery, OpenPage] {
+func Open(peer federation.SiteID) ask.Endpoint[OpenQuery, OpenPage] {
 	const name = "open"
-	return function.Endpoint[OpenQuery, OpenPage]{
+	return ask.Endpoint[OpenQuery, OpenPage]{
 		Function: ask.Reconcile, Name: name, Doc: "list the open alerts that are older than the backfill period",
 		Asker:   subject.ReconcilePeer,
 		Subject: func(origin federation.SiteID) string { return subject.Reconcile(origin, peer, name) },

@@ -2,9 +2,9 @@ package enrol
 
 import (
 	"github.com/auroramesh/auroramesh/internal/mesh/roster"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -20,8 +20,8 @@ type Certificate struct {
 // The endpoints for peers use the subjects for requests between sites, which the hubs of all versions permit.
 
 // JoinEndpoint returns the endpoint at which an invited site gets its first certificate. The function uses the site *.
-func JoinEndpoint(site federation.SiteID) function.Endpoint[authority.JoinRequest, Certificate] {
-	return function.Endpoint[authority.JoinRequest, Certificate]{
+func JoinEndpoint(site federation.SiteID) ask.Endpoint[authority.JoinRequest, Certificate] {
+	return ask.Endpoint[authority.JoinRequest, Certificate]{
 		Function: "authority", Name: "join", Doc: "issue the first certificate of an invited site",
 		Subject: func(primary federation.SiteID) string { return subject.Reconcile(primary, site, "join") },
 	}
@@ -29,8 +29,8 @@ func JoinEndpoint(site federation.SiteID) function.Endpoint[authority.JoinReques
 
 // RenewEndpoint returns the endpoint at which a site renews its certificate. The response is empty if the renewal is
 // not due. The function uses the site *.
-func RenewEndpoint(site federation.SiteID) function.Endpoint[Certificate, Certificate] {
-	return function.Endpoint[Certificate, Certificate]{
+func RenewEndpoint(site federation.SiteID) ask.Endpoint[Certificate, Certificate] {
+	return ask.Endpoint[Certificate, Certificate]{
 		Function: "authority", Name: "renew", Doc: "renew the certificate of a site after two thirds of its lifetime",
 		Subject: func(primary federation.SiteID) string { return subject.Reconcile(primary, site, "renew") },
 		Asker:   subject.ReconcilePeer,
@@ -44,12 +44,12 @@ type Choice struct {
 }
 
 // FollowEndpoint is the endpoint at which a command lets its own site call [Dir.Follow].
-var FollowEndpoint = function.Endpoint[Choice, struct{}]{
+var FollowEndpoint = ask.Endpoint[Choice, struct{}]{
 	Function: "renewal", Name: "follow", Doc: "get a certificate from the next primary, and keep it ready",
 }
 
 // UnfollowEndpoint is the endpoint at which a command lets its site inform the next primary that it will not follow.
-var UnfollowEndpoint = function.Endpoint[struct{}, struct{}]{
+var UnfollowEndpoint = ask.Endpoint[struct{}, struct{}]{
 	Function: "renewal", Name: "unfollow", Doc: "give up the certificate from the next primary",
 }
 
@@ -69,8 +69,8 @@ type Adoption struct {
 
 // AdoptEndpoint returns the endpoint at which a site gets a certificate from the next primary. The function uses the
 // site *.
-func AdoptEndpoint(site federation.SiteID) function.Endpoint[AdoptionRequest, Adoption] {
-	return function.Endpoint[AdoptionRequest, Adoption]{
+func AdoptEndpoint(site federation.SiteID) ask.Endpoint[AdoptionRequest, Adoption] {
+	return ask.Endpoint[AdoptionRequest, Adoption]{
 		Function: "renewal", Name: "adopt", Doc: "issue a certificate of the authority that promote --prepare has created",
 		Subject: func(standby federation.SiteID) string { return subject.Reconcile(standby, site, "adopt") },
 		Asker:   subject.ReconcilePeer,

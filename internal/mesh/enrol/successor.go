@@ -14,6 +14,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/internal/mesh/hubdial"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/authority"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -56,7 +57,7 @@ func (d Dir) Successor() (*Successor, error) {
 }
 
 // AskSite sends a request to the running site in a directory. url is the address of its NATS server.
-func AskSite[Req any](ctx context.Context, d Dir, s Site, url string, e function.Endpoint[Req, struct{}], r Req) error {
+func AskSite[Req any](ctx context.Context, d Dir, s Site, url string, e ask.Endpoint[Req, struct{}], r Req) error {
 	bus, err := connectFunctions(string(d), s.ID, url)
 	if err != nil {
 		return fmt.Errorf("this step needs the running site: %w", err)

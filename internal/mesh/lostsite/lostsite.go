@@ -9,27 +9,26 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
 // Digests returns the endpoint for the first step. The peer learns which hours have alerts that it may get.
-func Digests(peer federation.SiteID) function.Endpoint[Query, federation.Digests] {
+func Digests(peer federation.SiteID) ask.Endpoint[Query, federation.Digests] {
 	return step[federation.Digests](peer, "signed-digests", "return digests of the alerts of an origin that is away")
 }
 
 // List returns the endpoint for the second step. The peer reads the IDs and versions in the hours that differ.
-func List(peer federation.SiteID) function.Endpoint[Query, federation.HeldPage] {
+func List(peer federation.SiteID) ask.Endpoint[Query, federation.HeldPage] {
 	return step[federation.HeldPage](peer, "signed-list", "list the alerts of an origin that is away")
 }
 
 // Fetch returns the endpoint for the last step. The peer gets the messages that it lacks.
-func Fetch(peer federation.SiteID) function.Endpoint[Query, Fetched] {
+func Fetch(peer federation.SiteID) ask.Endpoint[Query, Fetched] {
 	return step[Fetched](peer, "signed-fetch", "return the signed alerts of an origin that is away")
 }
 
-func step[Res any](peer federation.SiteID, name, doc string) function.Endpoint[Query, Res] {
-	return function.Endpoint[Query, Res]{
+func step[Res any](peer federation.SiteID, name, doc string) ask.Endpoint[Query, Res] {
+	return ask.Endpoint[Query, Res]{
 		Function: ask.Reconcile, Name: name, Doc: doc, Asker: subject.ReconcilePeer,
 		Subject: func(asked federation.SiteID) string { return subject.Reconcile(asked, peer, name) },
 	}
@@ -64,7 +63,7 @@ type Fetched struct {
 }
 
 // Receive verifies and stores fetched messages. It returns a Forbidden error if it has rejected any of them.
-var Receive = function.Endpoint[Delivery, ask.None]{
+var Receive = ask.Endpoint[Delivery, ask.None]{
 	Function: "alertsink", Name: "receive", Doc: "store the signed alerts of an origin that is away",
 }
 
@@ -76,7 +75,7 @@ type Delivery struct {
 }
 
 // CatchUp succeeds when the site has the erasures and statements of all reachable peers.
-var CatchUp = function.Endpoint[ask.None, ask.None]{
+var CatchUp = ask.Endpoint[ask.None, ask.None]{
 	Function: ask.SiteLog, Name: "catch-up", Doc: "read the site logs of all peers before alerts are forwarded",
 }
 

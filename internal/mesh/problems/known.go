@@ -3,14 +3,14 @@ package problems
 import (
 	"strings"
 
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // The endpoints that mark a problem as known, and remove the mark. Both return the problem.
 var (
-	Mark   = function.Endpoint[Marking, Problem]{Function: List.Function, Name: "mark", Doc: "mark a problem as known"}
-	Unmark = function.Endpoint[Marking, Problem]{
+	Mark   = ask.Endpoint[Marking, Problem]{Function: List.Function, Name: "mark", Doc: "mark a problem as known"}
+	Unmark = ask.Endpoint[Marking, Problem]{
 		Function: List.Function, Name: "unmark", Doc: "let a known problem page again",
 	}
 )

@@ -22,7 +22,7 @@ import (
 type Problem = federation.SiteProblem
 
 // List returns the problems of a site and of its peers.
-var List = function.Endpoint[Query, federation.SiteProblems]{
+var List = ask.Endpoint[Query, federation.SiteProblems]{
 	Function: ask.Topology.Function, Name: "problems", Doc: "list what makes this site or a peer blind or mute",
 }
 
@@ -37,8 +37,8 @@ type Query struct {
 }
 
 // KnownTo returns the endpoint for the problems that only one function can see, such as those with its files.
-func KnownTo(name string) function.Endpoint[ask.None, []Problem] {
-	return function.Endpoint[ask.None, []Problem]{
+func KnownTo(name string) ask.Endpoint[ask.None, []Problem] {
+	return ask.Endpoint[ask.None, []Problem]{
 		Function: name, Name: "problems", Doc: "list the problems that only this function can see",
 	}
 }

@@ -3,8 +3,8 @@ package roster
 import (
 	"slices"
 
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -17,15 +17,15 @@ const (
 
 // Get returns the endpoint at which a peer gets the roster of a site. The function uses the peer *. The request is not
 // signed, so it works before the sites know each other's keys.
-func Get(peer federation.SiteID) function.Endpoint[struct{}, Signed] {
-	return function.Endpoint[struct{}, Signed]{
+func Get(peer federation.SiteID) ask.Endpoint[struct{}, Signed] {
+	return ask.Endpoint[struct{}, Signed]{
 		Function: Keeper, Name: "roster", Doc: "give the signed roster of hubs and revocations to a peer",
 		Subject: func(site federation.SiteID) string { return subject.Reconcile(site, peer, "roster") },
 	}
 }
 
 // Offer is the endpoint at which the authority gives a roster to its own site.
-var Offer = function.Endpoint[Signed, Spread]{
+var Offer = ask.Endpoint[Signed, Spread]{
 	Function: Keeper, Name: "offer-roster", Doc: "store a newer roster, and report which peers have it",
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/uuids"
 	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -40,7 +41,7 @@ func Start(ctx context.Context, e access.Entry) (context.Context, *Trail) {
 }
 
 // Ask is [function.Ask]. If the endpoint changes something, the function gets a record that describes this change.
-func Ask[Req, Res any](ctx context.Context, bus *function.Bus, site federation.SiteID, e function.Endpoint[Req, Res],
+func Ask[Req, Res any](ctx context.Context, bus *function.Bus, site federation.SiteID, e ask.Endpoint[Req, Res],
 	req Req) (Res, error) {
 	t, isAudited := ctx.Value(trailKey{}).(*Trail)
 	describe, isChange := descriptions[endpoint{e.Function, e.Name}].(description[Req])

@@ -15,7 +15,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // descriptions contains the description of each endpoint that changes something.
@@ -88,10 +87,10 @@ var descriptions = byEndpoint(
 		return activity.SetAgents.With("total", strconv.Itoa(r.Total)).With("online", strconv.Itoa(r.Online))
 	}),
 	on(ask.KeepDrill, func(r drillreport.Report) access.Activity { return activity.SaveDrill.Of(r.Run) }),
-	on(ask.RetryDeadLetter, func(r function.DeadLetterID) access.Activity {
+	on(ask.RetryDeadLetter, func(r ask.DeadLetterID) access.Activity {
 		return activity.RetryDeadLetter.Of(strconv.FormatUint(r.ID, 10))
 	}),
-	on(ask.DropDeadLetter, func(r function.DeadLetterID) access.Activity {
+	on(ask.DropDeadLetter, func(r ask.DeadLetterID) access.Activity {
 		return activity.DeleteDeadLetter.Of(strconv.FormatUint(r.ID, 10))
 	}),
 	on(problems.Mark, func(r problems.Marking) access.Activity {
@@ -129,7 +128,7 @@ type described struct {
 	description any // a [description] for the request type of the endpoint
 }
 
-func on[Req, Res any](e function.Endpoint[Req, Res], d description[Req]) described {
+func on[Req, Res any](e ask.Endpoint[Req, Res], d description[Req]) described {
 	return described{endpoint{e.Function, e.Name}, d}
 }
 

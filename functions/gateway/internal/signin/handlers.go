@@ -11,6 +11,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/gateway/console"
 	"github.com/auroramesh/auroramesh/shared/access"
+	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/function"
@@ -56,7 +57,7 @@ type Handlers struct {
 func New(c Config) *Handlers { return &Handlers{c, semaphore.NewWeighted(maxPasswordChecks)} }
 
 // call calls an endpoint of a function at this site.
-func call[Req, Res any](ctx context.Context, h *Handlers, e function.Endpoint[Req, Res], req Req) (Res, error) {
+func call[Req, Res any](ctx context.Context, h *Handlers, e ask.Endpoint[Req, Res], req Req) (Res, error) {
 	ctx, cancel := h.Gateway.WithCallTimeout(ctx)
 	defer cancel()
 	return function.Ask(ctx, h.Bus, h.Site, e, req)

@@ -10,7 +10,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 const (
@@ -21,7 +20,7 @@ const (
 )
 
 // checkPassword calls an endpoint that checks a password, unless too many requests wait for that.
-func checkPassword[Req any](r *http.Request, h *Handlers, e function.Endpoint[Req, ask.Session],
+func checkPassword[Req any](r *http.Request, h *Handlers, e ask.Endpoint[Req, ask.Session],
 	req Req) (ask.Session, error) {
 	if !h.passwords.TryAcquire(1) {
 		return ask.Session{}, fault.New(fault.TooMany, "too many people are signing in: try again in a moment")

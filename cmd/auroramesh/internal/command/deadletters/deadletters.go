@@ -17,7 +17,6 @@ import (
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // Command contains the subcommands of "auroramesh deadletters".
@@ -96,7 +95,7 @@ func (*showCmd) Help() string {
 
 // Run shows one dead letter.
 func (c *showCmd) Run(ctx context.Context, env *program.Env, client *apiclient.Client) error {
-	id, err := function.ParseDeadLetterID(c.ID)
+	id, err := ask.ParseDeadLetterID(c.ID)
 	if err != nil {
 		return err
 	}
@@ -185,11 +184,11 @@ func (c *dropCmd) Run(ctx context.Context, env *program.Env, client *apiclient.C
 }
 
 // parseLetterIDs parses all IDs in advance, so that an invalid ID does not stop the command halfway.
-func parseLetterIDs(args []string) ([]function.DeadLetterID, error) {
-	ids := make([]function.DeadLetterID, len(args))
+func parseLetterIDs(args []string) ([]ask.DeadLetterID, error) {
+	ids := make([]ask.DeadLetterID, len(args))
 	for i, a := range args {
 		var err error
-		if ids[i], err = function.ParseDeadLetterID(a); err != nil {
+		if ids[i], err = ask.ParseDeadLetterID(a); err != nil {
 			return nil, err
 		}
 	}
@@ -198,18 +197,18 @@ func parseLetterIDs(args []string) ([]function.DeadLetterID, error) {
 
 // allLetters returns the IDs of all dead letters of the site, the oldest first.
 // allLetters returns the IDs of the dead letters of a function, or of all functions if of is empty.
-func allLetters(ctx context.Context, client *apiclient.Client, of string) ([]function.DeadLetterID, error) {
+func allLetters(ctx context.Context, client *apiclient.Client, of string) ([]ask.DeadLetterID, error) {
 	all, err := apiclient.All(ctx, client.DeadLetters)
 	if err != nil {
 		return nil, err
 	}
-	var ids []function.DeadLetterID
+	var ids []ask.DeadLetterID
 	for _, l := range all.Items {
 		if of == "" || l.Function == of || (l.Function == ask.Invoke && strings.HasSuffix(l.Subject, ".fn."+of)) {
-			ids = append(ids, function.DeadLetterID{ID: l.ID})
+			ids = append(ids, ask.DeadLetterID{ID: l.ID})
 		}
 	}
-	slices.SortFunc(ids, func(a, b function.DeadLetterID) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(ids, func(a, b ask.DeadLetterID) int { return cmp.Compare(a.ID, b.ID) })
 	return slices.Compact(ids), nil // a new dead letter may shift the pages, so that one is read twice
 }
 
@@ -238,8 +237,8 @@ func (r letterResult) detail() string {
 // eachLetter calls do for each dead letter and prints the results. The parameter done is the result to print for
 // success: "handled" or "dropped". The returned error has the code of the first failure, which determines the exit
 // code.
-func eachLetter(ctx context.Context, env *program.Env, asJSON bool, done string, ids []function.DeadLetterID,
-	do func(context.Context, function.DeadLetterID) (ask.DeadLetter, error)) error {
+func eachLetter(ctx context.Context, env *program.Env, asJSON bool, done string, ids []ask.DeadLetterID,
+	do func(context.Context, ask.DeadLetterID) (ask.DeadLetter, error)) error {
 	if len(ids) == 0 && !asJSON {
 		return env.Println("There are no dead letters.")
 	}

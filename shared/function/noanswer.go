@@ -1,4 +1,4 @@
-package ask
+package function
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/function"
 )
 
 // reachTimeout limits the check whether a peer that did not answer is connected.
@@ -14,7 +13,7 @@ const reachTimeout = 500 * time.Millisecond
 
 // NoAnswer returns why a request to a peer failed with err: [federation.SearchUnreachable],
 // [federation.SearchUnsupported] or [federation.SearchTimeout]. It returns an error only if ctx has ended.
-func NoAnswer(ctx context.Context, bus *function.Bus, peer federation.SiteID,
+func NoAnswer(ctx context.Context, bus *Bus, peer federation.SiteID,
 	err error) (federation.SearchState, error) {
 	if ctx.Err() != nil {
 		return "", ctx.Err()
