@@ -12,8 +12,8 @@ import (
 	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/app/sitedir"
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
+	"github.com/auroramesh/auroramesh/internal/kit/redact"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
@@ -34,7 +34,7 @@ func (s *service) checkDataMoved(ctx context.Context) error {
 		return err
 	}
 	return fault.New(fault.Conflict, "the database %s is empty, but %s has alerts. To move them, set DATABASE_URL back "+
-		"to sqlite:%[2]s, run `%s`, change it again, and run `%s`. To start without them, run `%s`", settings.Redact(dsn),
+		"to sqlite:%[2]s, run `%s`, change it again, and run `%s`. To start without them, run `%s`", redact.Secrets(dsn),
 		file, s.command("backup move.tar.gz"), s.command("restore move.tar.gz"), s.command("migrate"))
 }
 

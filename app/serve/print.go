@@ -9,8 +9,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/app/sitedir"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
@@ -34,7 +32,7 @@ func (s *service) signIn(ctx context.Context) (way signIn, err error) {
 		if err != nil {
 			return err
 		}
-		canSignIn := func(a people.Account) bool { return a.Role == role.Admin && a.HasPassword }
+		canSignIn := func(a access.Account) bool { return a.Role == access.RoleAdmin && a.HasPassword }
 		hasPeople := len(all.Items) > 0 || s.functions.Settings.OIDCIssuer != ""
 		switch {
 		case s.IsTerminal && !hasPeople:

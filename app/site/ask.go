@@ -6,6 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/auroramesh/auroramesh/internal/kit/redact"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/subject"
@@ -20,7 +21,7 @@ func Dial(s settings.Settings) (*nats.Conn, error) {
 	nc, err := nats.Connect(s.NATSURL, append(opts, nats.Timeout(2*time.Second), nats.NoReconnect(),
 		nats.CustomInboxPrefix(subject.LocalInbox(federation.SiteID(s.SiteID))))...)
 	if err != nil {
-		return nil, fmt.Errorf("connecting to NATS at %s: %w", settings.Redact(s.NATSURL), err)
+		return nil, fmt.Errorf("connecting to NATS at %s: %w", redact.Secrets(s.NATSURL), err)
 	}
 	return nc, nil
 }

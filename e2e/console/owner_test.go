@@ -7,8 +7,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/browsertest"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -68,7 +67,7 @@ func TestAssignSuggestsRecentOwnerAtPeerWhoGetsTheAlert(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = peer.AddPerson(t.Context(), people.NewAccount{Name: "analyst", Role: role.Analyst}, time.Now())
+	_, err = peer.AddPerson(t.Context(), access.NewAccount{Name: "analyst", Role: access.RoleAnalyst}, time.Now())
 	if err := errors.Join(err, peer.Close()); err != nil {
 		t.Fatal(err)
 	}

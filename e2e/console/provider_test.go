@@ -11,7 +11,6 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/browsertest"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -67,7 +66,7 @@ func TestGroupsAtRealProviderDecideRole(t *testing.T) {
 			`location.pathname === '/login/username' && document.readyState === 'complete'`)
 		p.Do(chromedp.SendKeys(chromedp.CSS("#username"), name), chromedp.SendKeys(chromedp.CSS("#password"), secret+"\r"))
 	}
-	for _, r := range role.All {
+	for _, r := range access.Roles {
 		signIn(string(r))
 		p.Await("the console shows the name", `document.querySelector('.who .name')?.textContent.trim() === '`+string(r)+
 			`' && document.body.classList.contains('live')`)

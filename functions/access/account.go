@@ -6,6 +6,7 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
+	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
@@ -55,7 +56,7 @@ func (a access) changeCredentials(ctx context.Context, change admin.CredentialCh
 	return s, err
 }
 
-func wrongProof(account people.Account) error {
+func wrongProof(account sharedaccess.Account) error {
 	if account.HasSecondFactor {
 		return fault.New(fault.Invalid, "the current password or its code is wrong; each code works only once")
 	}

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	sharedaccess "github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -29,9 +27,9 @@ func (a access) openLastingSession(ctx context.Context, p ask.KeyProof) (ask.Ses
 	if err != nil {
 		return ask.Session{}, err
 	}
-	if !role.OnlyReads(key.Scopes) {
+	if !sharedaccess.OnlyReads(key.Scopes) {
 		attempt := admin.Attempt{Address: sharedaccess.ChangeRecordOf(ctx).Entry().From}
-		return ask.Session{}, a.reject(ctx, attempt, people.Account{ID: key.ID, Name: key.Name},
+		return ask.Session{}, a.reject(ctx, attempt, sharedaccess.Account{ID: key.ID, Name: key.Name},
 			"only a key that can only read may stay signed in, and this one has the scopes "+sharedaccess.Join(key.Scopes)+
 				": use a key with the role viewer")
 	}

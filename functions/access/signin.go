@@ -54,7 +54,7 @@ func (a access) newFactor(factor, code string) (people.Credentials, error) {
 // checkAttempt counts an attempt, and reports whether its password and code are right. The credentials have the step of
 // the code.
 func (a access) checkAttempt(ctx context.Context,
-	t admin.Attempt) (account people.Account, c people.Credentials, ok bool, err error) {
+	t admin.Attempt) (account sharedaccess.Account, c people.Credentials, ok bool, err error) {
 	unaudited := sharedaccess.WithChangeRecord(ctx, nil) // the record of the request reports a success
 	if err := a.store.CountAttempt(unaudited, t.Name, t.Address, a.now()); err != nil {
 		return account, c, false, err
@@ -96,12 +96,12 @@ func (a access) signIn(ctx context.Context, t admin.Attempt) (ask.Session, error
 
 const wrongCredentials = "the name, the password or the code is wrong; each code works only once"
 
-func (a access) lacksFactor(account people.Account) bool {
+func (a access) lacksFactor(account sharedaccess.Account) bool {
 	return a.NeedsFactor && !account.HasSecondFactor
 }
 
 // reject audits a failed attempt and returns its error. The record omits an unknown name, which may be a password.
-func (a access) reject(ctx context.Context, t admin.Attempt, account people.Account, reason string) error {
+func (a access) reject(ctx context.Context, t admin.Attempt, account sharedaccess.Account, reason string) error {
 	if _, err := a.store.AppendAudit(ctx, []sharedaccess.Entry{{
 		ID: uuid.New().String(), At: a.now(), Kind: sharedaccess.KindSession, Who: cmp.Or(account.ID, "unknown"),
 		Name: cmp.Or(account.Name, "(unknown name)"), From: t.Address, Action: "POST /sign-in", Target: "/sign-in",

@@ -7,7 +7,6 @@ import (
 	"github.com/pquerna/otp/totp"
 
 	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
@@ -17,7 +16,7 @@ const mePath = "/api/v1/access/me"
 func TestPersonChangesPasswordWithinLimitOfAttempts(t *testing.T) {
 	s := startPeopleSite(t)
 	const next = "five loud sparrows"
-	session, other := s.person(t, "reader", role.Viewer), s.signIn(t, "reader", password, "").session(t)
+	session, other := s.person(t, "reader", access.RoleViewer), s.signIn(t, "reader", password, "").session(t)
 	change := func(current, next, repeated string) response {
 		return s.post(t, session, "/account/password", "current", current, "password", next, "repeated", repeated)
 	}
@@ -50,7 +49,7 @@ func TestPersonChangesSecondFactorWithPresentOne(t *testing.T) {
 		}
 		old, next := people.NewFactor(), people.NewFactor()
 		used := code(old)
-		session := s.use(t, s.link(t, "analyst", role.Analyst), "factor", old, "code", used).session(t)
+		session := s.use(t, s.link(t, "analyst", access.RoleAnalyst), "factor", old, "code", used).session(t)
 		change := func(form, code string, fields ...string) response {
 			return s.post(t, session, "/account/"+form, append(fields, "current", password, "current_code", code)...)
 		}
@@ -75,7 +74,7 @@ func TestOnlyKeyThatReadsStaysSignedInUntilItIsRevoked(t *testing.T) {
 	for _, scope := range []access.Scope{access.Admin, access.AlertsWrite, access.AlertsRaise, access.SharingWrite} {
 		s.post(t, "", "/sign-in", "key", s.key(t, access.SitesRead, scope), "stay", "on").is(t, 401, "can only read")
 	}
-	key := s.key(t, role.Viewer.Scopes()...)
+	key := s.key(t, access.RoleViewer.Scopes()...)
 	wall, usual := s.post(t, "", "/sign-in", "key", key, "stay", "on").session(t), s.post(t, "", "/sign-in", "key", key).session(t)
 	s.advance(500 * 24 * time.Hour)
 	if _, err := s.store.DeleteSessions(t.Context(), s.now()); err != nil {

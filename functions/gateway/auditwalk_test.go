@@ -12,7 +12,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/functions/internal/queueview"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/natstest"
@@ -43,7 +42,7 @@ type auditWalk struct {
 func startAuditWalk(t *testing.T) *auditWalk { return newAuditWalk(t, startPeopleSite(t)) }
 
 func newAuditWalk(t *testing.T, s *peopleSite) *auditWalk {
-	return &auditWalk{s, t, s.person(t, "chief", role.Admin), map[string]string{
+	return &auditWalk{s, t, s.person(t, "chief", access.RoleAdmin), map[string]string{
 		"UNTIL": time.Now().Add(time.Hour).UTC().Format(time.RFC3339),
 	}, map[string]bool{}, nil, func() {}}
 }
@@ -315,7 +314,7 @@ func (w *auditWalk) access() {
 
 	w.step("POST /sign-out", "", "close session")
 	w.session = ""
-	_, token, _ := strings.Cut(w.link(w.t, "late", role.Analyst), "?")
+	_, token, _ := strings.Cut(w.link(w.t, "late", access.RoleAnalyst), "?")
 	w.step("POST /sign-in/link", token+"&password="+password+"&repeated="+password, "set password")
 	w.step("POST /sign-in", "stay=on&key="+w.key(w.t, access.Admin), "open session (401)")
 	w.step("POST /sign-in", "name=classified&password=classified", "open session (401)")
@@ -351,7 +350,7 @@ func TestAuditLogTellsAttemptsFromChanges(t *testing.T) {
 	w.step("POST /alerts/timeline", "id=$B&assign=1&colleague=analyst@site-b", "assign alert $B (409)")
 	w.step("POST /settings/people", "name=classified!&role=classified", "add person (422)")
 	w.step("POST /settings/sharing/site-b/outbound", "min_severity=classified", "set gate site-b/outbound (422)")
-	w.session = w.person(t, "guest", role.Viewer)
+	w.session = w.person(t, "guest", access.RoleViewer)
 	w.step("PATCH /api/v1/alerts/$B", `{"status":"resolved"}`, "change alert $B (403)")
 	w.do(t, "GET", "/api/v1/alerts/export", "", "X-API-Key", w.key(t, access.SitesRead))
 	if got := recordText(w.find("")[0]); got != "export alerts (403)" {
@@ -383,7 +382,7 @@ func TestPolledExportIsRecordedOncePerHour(t *testing.T) {
 
 func TestRecordNamesOnlyKnownOwners(t *testing.T) {
 	w := startAuditWalk(t)
-	w.link(t, "night", role.Analyst)
+	w.link(t, "night", access.RoleAnalyst)
 	w.raise("A", "red")
 	w.step("POST /api/v1/cases", `{"title":"classified"}`, "open case $C")
 	const alert, inCase = "POST /api/v1/alerts/$A/timeline", "POST /api/v1/cases/$C/timeline"

@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/storetest"
 )
 
 func TestLostRoleFreesWorkAndViewerIsNoOwner(t *testing.T) {
 	s := startPeopleSite(t)
-	root, leaver := s.person(t, "root", role.Admin), s.person(t, "leaver", role.Admin)
+	root, leaver := s.person(t, "root", access.RoleAdmin), s.person(t, "leaver", access.RoleAdmin)
 	api := func(method, path, body string) response {
 		return s.do(t, method, "/api/v1/"+path, body, "Cookie", root)
 	}
@@ -49,7 +49,7 @@ func TestLostRoleFreesWorkAndViewerIsNoOwner(t *testing.T) {
 
 func TestDoubtfulOwnerIsAcceptedWithWarning(t *testing.T) {
 	s := startPeopleSite(t)
-	root := s.person(t, "root", role.Admin)
+	root := s.person(t, "root", access.RoleAdmin)
 	storetest.AddPeer(t, s.store, "site-a", "site-b", time.Now().Add(-time.Hour))
 	if _, err := s.store.RecordLogPositions(t.Context(), map[federation.SiteID]int64{"site-b": 0}); err != nil {
 		t.Fatal(err)

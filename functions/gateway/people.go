@@ -7,8 +7,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/auroramesh/auroramesh/internal/admin"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 )
 
@@ -29,11 +27,11 @@ func (g *gateway) registerPeople(api huma.API) {
 	op = operation(http.MethodPost, peoplePath, "add-person", tagAccess, "Add a person",
 		"Returns a link with which the person sets a password. It works once, within 24 hours.", http.StatusConflict)
 	op.DefaultStatus = http.StatusCreated
-	registerBody(api, op, func(ctx context.Context, in *body[people.NewAccount]) (*answer[people.AccountLink], error) {
+	registerBody(api, op, func(ctx context.Context, in *body[access.NewAccount]) (*answer[access.AccountLink], error) {
 		c := admin.PersonChange{Name: in.Value.Name, Role: in.Value.Role, Session: admin.SessionOf(ctx)}
 		return reply(call(ctx, g, admin.AddPerson, c))
 	}, map[string]*huma.Example{
-		"analyst": {Summary: "An analyst", Value: people.NewAccount{Name: "ana", Role: role.Analyst}},
+		"analyst": {Summary: "An analyst", Value: access.NewAccount{Name: "ana", Role: access.RoleAnalyst}},
 	})
 
 	input := bindings[admin.PersonChange](personInput)
@@ -42,19 +40,19 @@ func (g *gateway) registerPeople(api huma.API) {
 			CredentialCacheTime.String()+". A viewer loses their open work. The last administrator keeps their role.",
 		http.StatusNotFound, http.StatusConflict)
 	op.Parameters = input.params()
-	registerBody(api, op, func(ctx context.Context, in *body[admin.RoleChange]) (*answer[people.Account], error) {
+	registerBody(api, op, func(ctx context.Context, in *body[access.RoleChange]) (*answer[access.Account], error) {
 		c := input.read(in.params)
 		c.Role, c.Session = in.Value.Role, admin.SessionOf(ctx)
 		account, err := call(ctx, g, admin.SetRole, c)
 		g.credentials.forgetPrincipal(account.ID)
 		return reply(account, err)
 	}, map[string]*huma.Example{
-		"viewer": {Summary: "Only read", Value: admin.RoleChange{Role: role.Viewer}},
+		"viewer": {Summary: "Only read", Value: access.RoleChange{Role: access.RoleViewer}},
 	})
 
 	op = operation(http.MethodPost, accountPath+"/reset", "reset-person", tagAccess, "Reset a person",
 		"Deletes the password, the second factor and the sessions of a person, and returns a new link.", http.StatusNotFound)
-	registerTyped(api, op, input, func(ctx context.Context, c admin.PersonChange) (*answer[people.AccountLink], error) {
+	registerTyped(api, op, input, func(ctx context.Context, c admin.PersonChange) (*answer[access.AccountLink], error) {
 		c.Session = admin.SessionOf(ctx)
 		link, err := call(ctx, g, admin.ResetPerson, c)
 		g.credentials.forgetPrincipal(link.ID)
@@ -65,7 +63,7 @@ func (g *gateway) registerPeople(api huma.API) {
 		"Ends the sessions of a person within "+CredentialCacheTime.String()+", and frees their open alerts, cases and "+
 			"tasks. The response names the API keys that they have created, which stay valid. The last administrator "+
 			"cannot be removed.", http.StatusNotFound, http.StatusConflict)
-	registerTyped(api, op, input, func(ctx context.Context, c admin.PersonChange) (*answer[people.Account], error) {
+	registerTyped(api, op, input, func(ctx context.Context, c admin.PersonChange) (*answer[access.Account], error) {
 		account, err := call(ctx, g, admin.RemovePerson, c)
 		g.credentials.forgetPrincipal(account.ID)
 		return reply(account, err)

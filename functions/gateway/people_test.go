@@ -17,7 +17,6 @@ import (
 
 	app "github.com/auroramesh/auroramesh/app/site"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
@@ -62,9 +61,9 @@ func (s *peopleSite) get(t *testing.T, session, path string) response {
 	return s.do(t, "GET", path, "", "Cookie", session)
 }
 
-func (s *peopleSite) link(t *testing.T, name string, r role.Role) string {
+func (s *peopleSite) link(t *testing.T, name string, r access.Role) string {
 	t.Helper()
-	link, err := s.store.AddPerson(t.Context(), people.NewAccount{Name: name, Role: r}, s.now())
+	link, err := s.store.AddPerson(t.Context(), access.NewAccount{Name: name, Role: r}, s.now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +77,7 @@ func (s *peopleSite) use(t *testing.T, link string, fields ...string) response {
 }
 
 // person adds a person and returns the cookie of their session.
-func (s *peopleSite) person(t *testing.T, name string, r role.Role) string {
+func (s *peopleSite) person(t *testing.T, name string, r access.Role) string {
 	t.Helper()
 	return s.use(t, s.link(t, name, r)).session(t)
 }
@@ -105,7 +104,7 @@ func (r response) is(t *testing.T, status int, texts ...string) response {
 
 func TestLinkWorksOnceAndExpires(t *testing.T) {
 	s := startPeopleSite(t)
-	link, late := s.link(t, "Zoë", role.Analyst), s.link(t, "ben", role.Viewer)
+	link, late := s.link(t, "Zoë", access.RoleAnalyst), s.link(t, "ben", access.RoleViewer)
 	s.get(t, "", link).is(t, 200, "Zoë")
 	s.signIn(t, "Zoë", "", "").is(t, 401)
 	s.use(t, link, "password", "short", "repeated", "short").is(t, 422, "12 to 256")
@@ -126,7 +125,7 @@ func TestLinkWorksOnceAndExpires(t *testing.T) {
 
 func TestDemandedSecondFactorAcceptsEachCodeOnce(t *testing.T) {
 	s := startPeopleSite(t, func(c *settings.Settings) { c.SecondFactor = true })
-	link, factor := s.link(t, "ana", role.Admin), people.NewFactor()
+	link, factor := s.link(t, "ana", access.RoleAdmin), people.NewFactor()
 	nextCode := func() string {
 		s.advance(30 * time.Second)
 		code, err := totp.GenerateCode(factor, s.now())
@@ -146,7 +145,7 @@ func TestDemandedSecondFactorAcceptsEachCodeOnce(t *testing.T) {
 	s.signIn(t, "ana", password, code).is(t, 401)
 
 	// Ben has chosen his password before the site demanded a second factor.
-	_, token, _ := strings.Cut(s.link(t, "ben", role.Viewer), "=")
+	_, token, _ := strings.Cut(s.link(t, "ben", access.RoleViewer), "=")
 	if err := s.store.UseLink(t.Context(), access.Hash(token), people.Credentials{PasswordHash: people.HashPassword(password)},
 		store.NewSession{Hash: access.Hash("old"), At: s.now(), Until: s.now().Add(time.Hour)}); err != nil {
 		t.Fatal(err)
@@ -157,7 +156,7 @@ func TestDemandedSecondFactorAcceptsEachCodeOnce(t *testing.T) {
 
 func TestRemovalResetAndLowerRoleEndSessions(t *testing.T) {
 	s := startPeopleSite(t)
-	root := s.person(t, "root", role.Admin)
+	root := s.person(t, "root", access.RoleAdmin)
 	for name, c := range map[string]struct {
 		method, path, body string
 		session, signIn    int
@@ -165,7 +164,7 @@ func TestRemovalResetAndLowerRoleEndSessions(t *testing.T) {
 		"removed": {"DELETE", "", "", 401, 401}, "reset": {"POST", "/reset", "", 401, 401},
 		"lowered": {"PATCH", "", `{"role":"viewer"}`, 401, 303}, "unchanged": {"PATCH", "", `{"role":"analyst"}`, 200, 303},
 	} {
-		session := s.person(t, name, role.Analyst)
+		session := s.person(t, name, access.RoleAnalyst)
 		s.get(t, session, "/api/v1/alerts").is(t, 200)
 		s.do(t, c.method, "/api/v1/access/people/"+name+c.path, c.body, "Cookie", root).is(t, 200)
 		s.get(t, session, "/api/v1/alerts").is(t, c.session)
@@ -178,8 +177,8 @@ func TestRemovalResetAndLowerRoleEndSessions(t *testing.T) {
 
 func TestThousandWrongPasswordsGetTenChecksAndLockNobodyOut(t *testing.T) {
 	s := startPeopleSite(t)
-	root := s.person(t, "root", role.Admin)
-	s.person(t, "ben", role.Viewer)
+	root := s.person(t, "root", access.RoleAdmin)
+	s.person(t, "ben", access.RoleViewer)
 	var checked atomic.Int64
 	var clients sync.WaitGroup
 	for range 8 {
@@ -221,7 +220,7 @@ func TestPeopleSignInWhileIdentityProviderIsUnreachable(t *testing.T) {
 	s := startPeopleSite(t, func(c *settings.Settings) {
 		c.OIDCIssuer, c.OIDCAudience, c.OIDCClient, c.OIDCRedirect = provider.URL, "site", "site", provider.URL+"/sign-in/callback"
 	})
-	s.person(t, "ana", role.Analyst)
+	s.person(t, "ana", access.RoleAnalyst)
 	s.get(t, "", "/sign-in/begin").is(t, 503, `name="password"`)
 	s.get(t, s.signIn(t, "ana", password, "").session(t), "/alerts").is(t, 200)
 }
@@ -229,7 +228,7 @@ func TestPeopleSignInWhileIdentityProviderIsUnreachable(t *testing.T) {
 func TestOnlyRecentSignInMakesAdministratorWhoMayInvite(t *testing.T) {
 	s := startPeopleSite(t, func(c *settings.Settings) { c.MayInvite = true })
 	const path = "/api/v1/access/people"
-	old := s.person(t, "root", role.Admin)
+	old := s.person(t, "root", access.RoleAdmin)
 	s.advance(people.RecentSignIn)
 	s.do(t, "POST", path, `{"name":"ben","role":"analyst"}`, "Cookie", old).is(t, 201)
 	for _, session := range []string{old, s.post(t, "", "/sign-in", "key", s.key(t, access.Admin)).session(t)} {
@@ -242,8 +241,8 @@ func TestOnlyRecentSignInMakesAdministratorWhoMayInvite(t *testing.T) {
 
 func TestConsoleAssignsOnlyToPeopleOfSite(t *testing.T) {
 	s := startPeopleSite(t)
-	ben, key := s.person(t, "ben", role.Analyst), s.key(t, access.Admin)
-	link := s.link(t, "Zoë", role.Analyst)
+	ben, key := s.person(t, "ben", access.RoleAnalyst), s.key(t, access.Admin)
+	link := s.link(t, "Zoë", access.RoleAnalyst)
 	create := func(path, body string) string {
 		return decode[struct{ ID string }](t, s.do(t, "POST", path, body, "X-API-Key", key).is(t, 201)).ID
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
+	"github.com/auroramesh/auroramesh/shared/access"
 )
 
 // Each route needs a line in testdata/roles.txt, so that somebody has decided who may use it.
@@ -24,7 +24,7 @@ func TestEachRoleReachesExactlyItsRoutes(t *testing.T) {
 	}
 	s := startPeopleSite(t)
 	sessions := []string{""}
-	for _, r := range role.All {
+	for _, r := range access.Roles {
 		sessions = append(sessions, s.person(t, string(r), r))
 	}
 	const signOut = "POST /sign-out" // it ends the sessions

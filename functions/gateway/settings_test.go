@@ -14,7 +14,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -33,7 +32,7 @@ func (r response) secret(t *testing.T) string {
 
 func TestSettingsManagePeopleAndKeysAndShowThemInAuditLog(t *testing.T) {
 	s := startPeopleSite(t)
-	root := s.person(t, "root", role.Admin)
+	root := s.person(t, "root", access.RoleAdmin)
 	s.post(t, root, "/settings/people", "name", "a/b", "role", "viewer").is(t, 422, `value="a/b"`, "1 to 64 letters")
 	first := s.post(t, root, "/settings/people", "name", "Ana Ruiz", "role", "viewer").secret(t)
 	second := s.post(t, root, "/settings/people/ana%20ruiz/reset").secret(t)
@@ -65,7 +64,7 @@ func TestSettingsManagePeopleAndKeysAndShowThemInAuditLog(t *testing.T) {
 
 func TestGatePreviewChangesNothingUntilItIsSaved(t *testing.T) {
 	s := startPeopleSite(t)
-	root, key := s.person(t, "root", role.Admin), s.key(t, access.Admin)
+	root, key := s.person(t, "root", access.RoleAdmin), s.key(t, access.Admin)
 	for _, fields := range []string{`"severity":"high"`, `"severity":"medium"`, `"severity":"critical","tlp":"red"`} {
 		s.create(t, key, "/api/v1/alerts", `{"title":"`+rand.Text()+`","source":"edr","iocs":["203.0.113.7"],`+fields+`}`)
 	}
@@ -102,7 +101,7 @@ func TestSettingsTestSourcesAndTargets(t *testing.T) {
 	s := startPeopleSite(t, func(c *settings.Settings) {
 		c.SourcesFile, c.NotifyFile = filepath.Join(dir, "sources.yaml"), filepath.Join(dir, "notify.yaml")
 	})
-	root := s.person(t, "root", role.Admin)
+	root := s.person(t, "root", access.RoleAdmin)
 	s.post(t, root, "/settings/sources/edr/test").is(t, 200, "edr works", "low: Beacon")
 	s.post(t, root, "/api/v1/sources/gone/test").is(t, 200, `"works":false`, "gone.json")
 	s.post(t, root, "/settings/sources/other/test").is(t, 404)

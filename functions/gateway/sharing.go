@@ -75,7 +75,7 @@ func (g *gateway) registerSharing(api huma.API) {
 		"Compares a whole new gate with the present one on the newest stored alerts. Nothing is changed.")
 	op.Parameters = gateParams()
 	registerBody(api, op,
-		func(ctx context.Context, in *body[federation.GateSetting]) (*answer[admin.GatePreview], error) {
+		func(ctx context.Context, in *body[federation.GateSetting]) (*answer[ask.GatePreview], error) {
 			return reply(call(ctx, g, admin.PreviewGate, ask.GateChange{GateOf: in.gate(), Gate: in.Value}))
 		}, map[string]*huma.Example{
 			"critical": {Summary: "Only critical alerts", Value: federation.GateSetting{MinSeverity: federation.Critical}},

@@ -24,7 +24,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/functions/gateway"
 	"github.com/auroramesh/auroramesh/internal/admin"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
@@ -169,11 +168,11 @@ func newWholeSite(t *testing.T) *site {
 	s := newSite(t, "0.0.0.0:8000")
 	answersReports(t, s)
 	answers(t, s, admin.InviteSite, func(c admin.SiteChange) (admin.Invitation, error) { return admin.Invitation{}, c.Validate() })
-	answers(t, s, admin.PreviewGate, func(c ask.GateChange) (admin.GatePreview, error) { return admin.GatePreview{}, c.Validate() })
-	answers(t, s, admin.AddPerson, func(c admin.PersonChange) (people.AccountLink, error) {
-		return people.AccountLink{}, people.NewAccount{Name: c.Name, Role: c.Role}.Validate()
+	answers(t, s, admin.PreviewGate, func(c ask.GateChange) (ask.GatePreview, error) { return ask.GatePreview{}, c.Validate() })
+	answers(t, s, admin.AddPerson, func(c admin.PersonChange) (access.AccountLink, error) {
+		return access.AccountLink{}, access.NewAccount{Name: c.Name, Role: c.Role}.Validate()
 	})
-	answers(t, s, admin.SetRole, func(admin.PersonChange) (people.Account, error) { return people.Account{}, nil })
+	answers(t, s, admin.SetRole, func(admin.PersonChange) (access.Account, error) { return access.Account{}, nil })
 	seen := map[string]federation.Alert{}
 	answers(t, s, ask.RaiseAlerts, func(r ask.RaiseBatch) (ask.RaiseBatchResult, error) {
 		s.mu.Lock()

@@ -55,7 +55,7 @@ func (w *worker) importList(ctx context.Context, c cursor) error {
 // of a site, so that the list is not downloaded again.
 func (w *worker) sendList(ctx context.Context, n ask.IndicatorImport) (ask.IndicatorsImported, error) {
 	bus := w.site.bus
-	result, err := indicatorimport.Transport{
+	result, err := ask.ImportTransport{
 		Upload: func(ctx context.Context, file []byte) (ask.File, error) {
 			return whenAvailable(ctx, func() (ask.File, error) { return filetransfer.Write(ctx, bus, bytes.NewReader(file)) })
 		},

@@ -71,7 +71,7 @@ func (t timeline) checkOwner(ctx context.Context, q admin.OwnerQuestion) (admin.
 
 // spelling returns a name as a list has it, or an empty text.
 func spelling(names []string, name string) string {
-	if i := slices.IndexFunc(names, func(n string) bool { return people.Fold(n) == people.Fold(name) }); i >= 0 {
+	if i := slices.IndexFunc(names, func(n string) bool { return access.FoldName(n) == access.FoldName(name) }); i >= 0 {
 		return names[i]
 	}
 	return ""
@@ -123,7 +123,7 @@ func (t timeline) checkAtPeer(ctx context.Context, q admin.OwnerQuestion,
 	case !ok:
 		answer.Doubt = fmt.Sprintf("the site %s is unreachable or runs an older version, so it has not confirmed that %s "+
 			"can work there", p.Site, p.Name)
-	case people.Fold(reply.Name) != people.Fold(p.Name):
+	case access.FoldName(reply.Name) != access.FoldName(p.Name):
 		answer.Problem = fmt.Sprintf("the site %s has no analyst or administrator %.100q: ask it for the right name",
 			p.Site, p.Name)
 	default:

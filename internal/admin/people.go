@@ -4,25 +4,25 @@ import (
 	"context"
 
 	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 )
 
 // Endpoints for people.
 var (
-	ListPeople = ask.Endpoint[ask.None, people.AccountList]{
+	ListPeople = ask.Endpoint[ask.None, access.AccountList]{
 		Function: "access", Name: "listpeople", Doc: "list the people of the site",
 	}
-	AddPerson = ask.Endpoint[PersonChange, people.AccountLink]{
+	AddPerson = ask.Endpoint[PersonChange, access.AccountLink]{
 		Function: "access", Name: "addperson", Doc: "add a person and return their link once",
 	}
-	SetRole = ask.Endpoint[PersonChange, people.Account]{
+	SetRole = ask.Endpoint[PersonChange, access.Account]{
 		Function: "access", Name: "setrole", Doc: "change the role of a person",
 	}
-	ResetPerson = ask.Endpoint[PersonChange, people.AccountLink]{
+	ResetPerson = ask.Endpoint[PersonChange, access.AccountLink]{
 		Function: "access", Name: "resetperson", Doc: "replace the password and second factor of a person by a link",
 	}
-	RemovePerson = ask.Endpoint[PersonChange, people.Account]{
+	RemovePerson = ask.Endpoint[PersonChange, access.Account]{
 		Function: "access", Name: "removeperson", Doc: "remove a person and their sessions",
 	}
 	Colleagues = ask.Endpoint[ask.None, people.Colleagues]{
@@ -54,20 +54,9 @@ var (
 
 // PersonChange names a person and, for [AddPerson] and [SetRole], their role.
 type PersonChange struct {
-	Name    string    `json:"name"`
-	Role    role.Role `json:"role,omitempty"`
-	Session string    `json:"session,omitempty"` // see [SessionOf]
-}
-
-// RoleChange is the body of the HTTP request for [SetRole].
-type RoleChange struct {
-	Role role.Role `json:"role" enum:"viewer,analyst,admin" doc:"The new role"`
-}
-
-// Validate returns an error for an unknown role.
-func (c RoleChange) Validate() error {
-	_, err := role.Parse(string(c.Role))
-	return err
+	Name    string      `json:"name"`
+	Role    access.Role `json:"role,omitempty"`
+	Session string      `json:"session,omitempty"` // see [SessionOf]
 }
 
 // OpenLink describes a link that can be used.
@@ -94,7 +83,7 @@ type Attempt struct {
 
 // OwnAccount is the account of the person who has signed in.
 type OwnAccount struct {
-	people.Account
+	access.Account
 	NeedsFactor bool `json:"needs_factor"`
 }
 

@@ -4,13 +4,12 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
 // GatePreview compares a new gate with the present one.
-type GatePreview = admin.GatePreview
+type GatePreview = ask.GatePreview
 
 // PreviewGate returns how a new gate would treat the newest alerts. It changes nothing.
 func (c *Client) PreviewGate(ctx context.Context, of ask.GateOf, s federation.GateSetting) (GatePreview, error) {

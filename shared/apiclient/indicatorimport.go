@@ -5,7 +5,6 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/auroramesh/auroramesh/internal/indicator/indicatorimport"
 	"github.com/auroramesh/auroramesh/shared/ask"
 )
 
@@ -13,7 +12,7 @@ import (
 // n.Items may contain up to 150,000 values: the client uploads a long list as a file. The error is Conflict if the
 // import needs n.Confirm.
 func (c *Client) ImportIndicators(ctx context.Context, n ask.IndicatorImport) (ask.IndicatorsImported, error) {
-	return indicatorimport.Transport{
+	return ask.ImportTransport{
 		Upload: func(ctx context.Context, data []byte) (ask.File, error) {
 			return c.UploadFile(ctx, bytes.NewReader(data), int64(len(data)))
 		},

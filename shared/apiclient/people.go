@@ -5,22 +5,20 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/auroramesh/auroramesh/internal/admin"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
+	"github.com/auroramesh/auroramesh/shared/access"
 )
 
 const peoplePath = "/api/v1/access/people"
 
 type (
 	// Role is "viewer", "analyst" or "admin".
-	Role = role.Role
+	Role = access.Role
 	// Account is a person who signs in with a password.
-	Account = people.Account
+	Account = access.Account
 	// AccountList contains all people of a site.
-	AccountList = people.AccountList
+	AccountList = access.AccountList
 	// AccountLink is an account with the path of its new link.
-	AccountLink = people.AccountLink
+	AccountLink = access.AccountLink
 )
 
 // once returns a client that does not retry, for requests that must not take effect twice.
@@ -39,13 +37,13 @@ func (c *Client) People(ctx context.Context) (AccountList, error) {
 
 // AddPerson adds a person and returns the link with which they set a password.
 func (c *Client) AddPerson(ctx context.Context, name string, r Role) (AccountLink, error) {
-	n := people.NewAccount{Name: name, Role: r}
+	n := access.NewAccount{Name: name, Role: r}
 	return send[AccountLink](ctx, c.once(), "adding the person", http.MethodPost, peoplePath, n)
 }
 
 // SetRole changes the role of a person.
 func (c *Client) SetRole(ctx context.Context, name string, r Role) (Account, error) {
-	return send[Account](ctx, c, "changing the role", http.MethodPatch, accountPath(name), admin.RoleChange{Role: r})
+	return send[Account](ctx, c, "changing the role", http.MethodPatch, accountPath(name), access.RoleChange{Role: r})
 }
 
 // ResetPerson replaces the password, the second factor and the sessions of a person by a new link.

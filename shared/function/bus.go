@@ -16,11 +16,11 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/backoff"
 	"github.com/auroramesh/auroramesh/internal/kit/natsprivate"
+	"github.com/auroramesh/auroramesh/internal/kit/redact"
 	"github.com/auroramesh/auroramesh/internal/kit/traceparent"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/identity"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/subject"
 )
 
@@ -79,7 +79,7 @@ func Connect(ctx context.Context, site federation.Identity, function, url string
 			}
 			return b, err
 		}
-		address := settings.Redact(url)
+		address := redact.Secrets(url)
 		var failed error
 		if isRejection(err) {
 			if rejectedSince.IsZero() {

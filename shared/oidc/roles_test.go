@@ -9,7 +9,6 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/oidc/oidctest"
@@ -53,7 +52,7 @@ func TestSignInTakesRoleFromClaimOfEachProvider(t *testing.T) {
 				if !fault.Is(err, fault.Unauthorized) || !strings.Contains(fmt.Sprint(err), c.failure) || len(who.Scopes) > 0 {
 					t.Errorf("got %v, %v; want %q", who, err, c.failure)
 				}
-			} else if err != nil || who.Name != c.provider.User || !slices.Equal(who.Scopes, role.Analyst.Scopes()) {
+			} else if err != nil || who.Name != c.provider.User || !slices.Equal(who.Scopes, access.RoleAnalyst.Scopes()) {
 				t.Errorf("got %v, %v", who, err)
 			}
 		})

@@ -11,8 +11,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/auroramesh/auroramesh/internal/kit/redact"
 	"github.com/auroramesh/auroramesh/internal/rules/assignment"
-
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -146,7 +146,7 @@ func (s Settings) check(wrong *fault.Fields) {
 		}
 	}
 	if s.OIDCIssuer != "" && (!oidc.ValidURL(s.OIDCIssuer) || s.HTTPAuth != string(access.Required)) {
-		add("OIDCIssuer", Redact(s.OIDCIssuer))
+		add("OIDCIssuer", redact.Secrets(s.OIDCIssuer))
 	}
 	if _, err := claimrole.Parse(s.OIDCRoles); s.OIDCRoles != "" && (err != nil || s.OIDCIssuer == "") {
 		add("OIDCRoles", s.OIDCRoles)
@@ -164,13 +164,13 @@ func (s Settings) check(wrong *fault.Fields) {
 		add("OIDCSecret", redacted)
 	}
 	if s.OIDCClient != "" && (!oidc.ValidURL(s.OIDCRedirect) || !strings.HasSuffix(s.OIDCRedirect, "/sign-in/callback")) {
-		add("OIDCRedirect", Redact(s.OIDCRedirect))
+		add("OIDCRedirect", redact.Secrets(s.OIDCRedirect))
 	}
 	if utf8.RuneCountInString(s.OIDCPrefix) > 128 || strings.ContainsFunc(s.OIDCPrefix, unicode.IsSpace) {
 		add("OIDCPrefix", s.OIDCPrefix)
 	}
 	if s.TracesEndpoint != "" && !validHTTP(s.TracesEndpoint) {
-		add("TracesEndpoint", Redact(s.TracesEndpoint))
+		add("TracesEndpoint", redact.Secrets(s.TracesEndpoint))
 	}
 	if s.ProfileListen != "" && (!validAddress(s.ProfileListen) || !Loopback(s.ProfileListen)) {
 		add("ProfileListen", s.ProfileListen)
@@ -179,7 +179,7 @@ func (s Settings) check(wrong *fault.Fields) {
 		add("MetricsListen", s.MetricsListen)
 	}
 	if !validNATS(s.NATSURL) {
-		add("NATSURL", Redact(s.NATSURL))
+		add("NATSURL", redact.Secrets(s.NATSURL))
 	}
 	if strings.ContainsAny(s.Machine, ", ") || !utf8.ValidString(s.Machine) {
 		add("Machine", s.Machine)
@@ -192,7 +192,7 @@ func (s Settings) check(wrong *fault.Fields) {
 		add("CertFiles", s.CertFiles)
 	}
 	if !validDatabase(s.DatabaseURL) {
-		add("DatabaseURL", Redact(s.DatabaseURL))
+		add("DatabaseURL", redact.Secrets(s.DatabaseURL))
 	}
 	var level slog.Level
 	if level.UnmarshalText([]byte(s.LogLevel)) != nil || strings.ContainsAny(s.LogLevel, "+-") {

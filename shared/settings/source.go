@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/kit/redact"
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -61,7 +62,7 @@ func Explain(environ map[string]string) ([]Effective, error) {
 func (s Settings) Effective() []Effective {
 	var all []Effective
 	for _, v := range Variables() {
-		value := Redact(s.value(v))
+		value := redact.Secrets(s.value(v))
 		if v.secret && value != "" {
 			value = redacted
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
-	"regexp"
 	"strings"
 )
 
@@ -74,48 +73,4 @@ func Markdown() string {
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | `%s` | %s |\n", v.Name, v.Type, def, v.Allowed, v.Example, v.Help)
 	}
 	return b.String() + "\n"
-}
-
-var (
-	// A password may contain an unescaped @, so a login ends at the last one.
-	login       = regexp.MustCompile(`(?s)://([^:@]*)(:.*)?@`)
-	bareLogin   = regexp.MustCompile(`^\S*@`)
-	secretParam = regexp.MustCompile(`(?i)\b(sslpassword|password|passwd|pwd|token|secret)=('[^']*'|[^&\s]*)`)
-)
-
-// Redact replaces the secrets in a value: passwords in URLs and parameters, and tokens in NATS URLs. It does not parse
-// URLs, because an invalid URL may contain a password too. If in doubt, it replaces more.
-func Redact(value string) string {
-	var parts []string
-	for part := range strings.SplitSeq(value, ",") {
-		if len(parts) > 0 && !strings.Contains(part, "://") {
-			parts[len(parts)-1] += "," + part // the comma belongs to the previous URL
-			continue
-		}
-		parts = append(parts, part)
-	}
-	for i, part := range parts {
-		parts[i] = redactURL(secretParam.ReplaceAllString(part, "$1=xxxxx"))
-	}
-	return strings.Join(parts, ",")
-}
-
-// redactURL replaces the secrets in the login of a URL.
-func redactURL(v string) string {
-	switch {
-	case strings.HasPrefix(v, "sqlite:"): // a path has no login
-		return v
-	case !strings.Contains(v, "://"):
-		return bareLogin.ReplaceAllString(v, "xxxxx@")
-	}
-	return login.ReplaceAllStringFunc(v, func(found string) string {
-		user, _, hasPassword := strings.Cut(strings.TrimPrefix(found, "://"), ":")
-		switch {
-		case hasPassword:
-			return "://" + user + ":xxxxx@"
-		case strings.HasPrefix(v, "postgres"): // the login is a user name and not a token
-			return found
-		}
-		return "://xxxxx@"
-	})
 }

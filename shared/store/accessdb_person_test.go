@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -28,7 +27,7 @@ func TestPeople(t *testing.T) {
 // aLink adds an analyst and returns the hash of their link.
 func aLink(t *testing.T, s *store.Store, name string) string {
 	t.Helper()
-	link := dbtest.Must(s.AddPerson(t.Context(), people.NewAccount{Name: name, Role: role.Analyst}, dbtest.T0))(t)
+	link := dbtest.Must(s.AddPerson(t.Context(), access.NewAccount{Name: name, Role: access.RoleAnalyst}, dbtest.T0))(t)
 	_, token, _ := strings.Cut(link.Path, "=")
 	return access.Hash(token)
 }
@@ -92,7 +91,7 @@ func restoreUndoesNoChangeOfPerson(t *testing.T, f dbtest.Fixture) {
 	use(link, "invited")
 	dbtest.Equal(t, "changing a password", s.ChangeCredentials(ctx, "changed", "10.0.0.1",
 		people.Credentials{PasswordHash: "secret hash", Step: 1}, people.Credentials{PasswordHash: "new secret"}, aSession("new")), nil)
-	dbtest.Must(s.SetRole(ctx, "lowered", role.Viewer, true, dbtest.T0))(t)
+	dbtest.Must(s.SetRole(ctx, "lowered", access.RoleViewer, true, dbtest.T0))(t)
 	dbtest.Must(s.RemovePerson(ctx, "removed", true, dbtest.T0))(t)
 	dbtest.Must(s.ResetPerson(ctx, "reset", dbtest.T0))(t)
 	dbtest.Equal(t, "signing out", s.CloseSession(ctx, "signed out"), nil)
@@ -125,7 +124,7 @@ func keysAreColleaguesOnlyWithoutPeople(t *testing.T, f dbtest.Fixture) {
 	}
 	dbtest.Equal(t, "personal keys", dbtest.Must(s.Colleagues(ctx, dbtest.T0))(t).Names, []string{"ana", "ben"})
 	aLink(t, s, "Ana")
-	for name, r := range map[string]role.Role{"Cy": role.Analyst, "reader": role.Viewer} {
+	for name, r := range map[string]access.Role{"Cy": access.RoleAnalyst, "reader": access.RoleViewer} {
 		p := access.Principal{ID: name, Name: name, Scopes: r.Scopes()}
 		dbtest.Equal(t, "signing in", s.OpenIssuerSession(ctx, name, p, dbtest.T0, dbtest.T0), nil)
 	}

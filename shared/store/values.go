@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
 	"github.com/auroramesh/auroramesh/shared/store/internal/audiencedb"
@@ -39,19 +39,19 @@ type MigrationState = sqldb.MigrationState
 type Limits = sqldb.Limits
 
 // Account is a person who signs in at this site.
-type Account = people.Account
+type Account = access.Account
 
 // AccountLink is the link with which a person sets a password.
-type AccountLink = people.AccountLink
+type AccountLink = access.AccountLink
 
 // AccountList lists the people of this site.
-type AccountList = people.AccountList
+type AccountList = access.AccountList
 
 // RoleChange gives a person another role, or removes them.
 type RoleChange = accessdb.RoleChange
 
 // Release says what a person has left behind at their removal, or when they got a lower role.
-type Release = people.Release
+type Release = access.Release
 
 // Colleagues lists the names to which work can be assigned.
 type Colleagues = people.Colleagues
@@ -60,13 +60,13 @@ type Colleagues = people.Colleagues
 type Credentials = people.Credentials
 
 // NewAccount describes a person to add.
-type NewAccount = people.NewAccount
+type NewAccount = access.NewAccount
 
 // NewSession describes a session to open.
 type NewSession = accessdb.NewSession
 
 // Role determines what a person may do.
-type Role = role.Role
+type Role = access.Role
 
 // AuditQuery selects audit records.
 type AuditQuery = accessdb.AuditQuery

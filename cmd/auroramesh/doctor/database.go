@@ -8,9 +8,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/auroramesh/auroramesh/internal/kit/redact"
 	"github.com/auroramesh/auroramesh/internal/mesh/health"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/settings"
 	"github.com/auroramesh/auroramesh/shared/store"
 )
 
@@ -22,7 +22,7 @@ func database(ctx context.Context, p *probe) []Finding {
 	}
 	st, err := p.OpenStore(ctx)
 	if err != nil {
-		return found("cannot open the database: "+settings.Redact(err.Error()), solution)
+		return found("cannot open the database: "+redact.Secrets(err.Error()), solution)
 	}
 	p.store = st
 	_, err = st.Migrations(ctx)
@@ -31,7 +31,7 @@ func database(ctx context.Context, p *probe) []Finding {
 	case errors.As(err, &rejected) && rejected.Code == tooManyConnections:
 		return found("the database has no free connection: "+rejected.Message, health.MoreConnections)
 	case err != nil:
-		return found("the database does not answer: "+settings.Redact(err.Error()), solution)
+		return found("the database does not answer: "+redact.Secrets(err.Error()), solution)
 	}
 	if st.Readable(ctx) == nil { // the check migrations reports the other errors
 		return p.registered(ctx, "database")

@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	natsconf "github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/kit/redact"
 	"github.com/auroramesh/auroramesh/internal/mesh/discovery"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/health"
@@ -42,22 +43,22 @@ func connect(ctx context.Context, p *probe) []Finding {
 	}), nats.PermissionErrOnSubscribe(true))
 	bus, err := function.Connect(ctx, p.Settings.Identity(p.Version), "doctor", p.Settings.NATSURL,
 		slog.New(slog.DiscardHandler), opts...)
-	url := settings.Redact(p.Settings.NATSURL)
+	url := redact.Secrets(p.Settings.NATSURL)
 	switch {
 	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired):
-		return found("the NATS server at "+url+" rejects the credentials: "+settings.Redact(err.Error()),
+		return found("the NATS server at "+url+" rejects the credentials: "+redact.Secrets(err.Error()),
 			"Set valid credentials in NATS_CREDS or NATS_NKEY, or a user and password in NATS_URL.")
 	case err != nil && strings.Contains(err.Error(), "x509: certificate has expired or is not yet valid"):
-		return found("the certificate of the NATS server at "+url+" is not valid: "+settings.Redact(err.Error()),
+		return found("the certificate of the NATS server at "+url+" is not valid: "+redact.Secrets(err.Error()),
 			"Check the clock of this machine. If it is right, replace the certificate: see the checks certificates and hubs.")
 	case err != nil && strings.Contains(err.Error(), "signed by unknown authority") && p.Settings.Dir != "":
 		return found("the NATS server at "+url+" has another authority than the directory of the site",
 			"After auroramesh promote or join, restart the site. Otherwise, check whether another site uses this port.")
 	case err != nil && strings.Contains(err.Error(), "x509: "): // the error of nats.go has no type for this
-		return found("the certificate of the NATS server at "+url+" is not valid: "+settings.Redact(err.Error()),
+		return found("the certificate of the NATS server at "+url+" is not valid: "+redact.Secrets(err.Error()),
 			"Load the settings of the site first: set -a; . site.env; set +a. NATS_CA must name its certificate authority.")
 	case err != nil:
-		return found("no NATS server answers at "+url+": "+settings.Redact(err.Error()),
+		return found("no NATS server answers at "+url+": "+redact.Secrets(err.Error()),
 			startServer(p.Settings))
 	}
 	p.bus = bus

@@ -8,21 +8,20 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 )
 
 var roleChoices = []choice{
-	{Value: string(role.Viewer), Name: "Viewer: reads"},
-	{Value: string(role.Analyst), Name: "Analyst: also changes alerts, cases and indicators"},
-	{Value: string(role.Admin), Name: "Admin: may do everything"},
+	{Value: string(access.RoleViewer), Name: "Viewer: reads"},
+	{Value: string(access.RoleAnalyst), Name: "Analyst: also changes alerts, cases and indicators"},
+	{Value: string(access.RoleAdmin), Name: "Admin: may do everything"},
 }
 
 // accountsPage lists the people of the site.
 type accountsPage struct {
-	people.AccountList
-	Roles []role.Role
+	access.AccountList
+	Roles []access.Role
 	Now   time.Time
 	Hold  string // see [Console.holdNotice]
 }
@@ -32,8 +31,11 @@ func (k *Console) showAccounts(w http.ResponseWriter, r *http.Request, done resu
 	showSettings(k, w, r, settingsPage{"accounts", "People", done, []formField{
 		{Name: "name", Label: "Name", Value: r.PostForm.Get("name"), Max: access.MaxName,
 			Hint: "The person signs in with it. Other sites see it next to notes."},
-		{Name: "role", Label: "Role", Options: optionsOf(entered(r.PostForm, "role", string(role.Analyst)), roleChoices...)},
-	}}, accountsPage{all, role.All, k.Now(), k.holdNotice(r)}, err)
+		{
+			Name: "role", Label: "Role",
+			Options: optionsOf(entered(r.PostForm, "role", string(access.RoleAnalyst)), roleChoices...),
+		},
+	}}, accountsPage{all, access.Roles, k.Now(), k.holdNotice(r)}, err)
 }
 
 // holdNotice returns what a hold of the site means for its people and API keys, or an empty text.
@@ -48,12 +50,12 @@ func (k *Console) holdNotice(r *http.Request) string {
 func personChange(r *http.Request) admin.PersonChange {
 	return admin.PersonChange{
 		Name: cmp.Or(r.PathValue("name"), strings.TrimSpace(r.PostForm.Get("name"))),
-		Role: role.Role(r.PostForm.Get("role")), Session: admin.SessionOf(r.Context()),
+		Role: access.Role(r.PostForm.Get("role")), Session: admin.SessionOf(r.Context()),
 	}
 }
 
 // newLink returns the change that adds or resets a person.
-func (k *Console) newLink(e ask.Endpoint[admin.PersonChange, people.AccountLink]) func(*http.Request) result {
+func (k *Console) newLink(e ask.Endpoint[admin.PersonChange, access.AccountLink]) func(*http.Request) result {
 	return func(r *http.Request) result {
 		link, err := call(r.Context(), k, e, personChange(r))
 		if k.Origin != nil {
@@ -77,7 +79,7 @@ func (k *Console) removePerson(r *http.Request) result {
 }
 
 // personResult says what has happened to a person, and to their work and keys.
-func personResult(a people.Account, done string, err error) result {
+func personResult(a access.Account, done string, err error) result {
 	return result{
 		Text:    strings.TrimSpace(a.Name + " " + done + ". " + a.Released.Freed()),
 		Warning: strings.Join(a.Released.Remaining(), " "), err: err,

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -23,7 +22,7 @@ var keyRoles = append([]choice{
 
 // keyScopes returns the scopes for a value of [keyRoles].
 func keyScopes(value string) []access.Scope {
-	if scopes := role.Role(value).Scopes(); scopes != nil {
+	if scopes := access.Role(value).Scopes(); scopes != nil {
 		return scopes
 	}
 	return []access.Scope{access.Scope(value)}

@@ -31,7 +31,7 @@ type gatePage struct {
 	ask.GateChange
 	Sensors  []sensorList
 	IOCTypes []choice
-	Preview  *admin.GatePreview
+	Preview  *ask.GatePreview
 }
 
 // sensorList is a list of sensors in a gate: a box for each known name, and a field for other names.
@@ -72,7 +72,7 @@ func (k *Console) showGate(w http.ResponseWriter, r *http.Request) {
 	p, page := gatePage{GateChange: readGate(r)}, settingsPage{name: "gate", title: "Sharing"}
 	err := p.GateOf.Validate()
 	if err == nil && isPreview {
-		var preview admin.GatePreview
+		var preview ask.GatePreview
 		if preview, page.err = call(r.Context(), k, admin.PreviewGate, p.GateChange); page.err == nil {
 			p.Preview = &preview
 		}

@@ -3,10 +3,8 @@ package indicatorimport
 import (
 	"bufio"
 	"bytes"
-	"compress/gzip"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"strconv"
 	"strings"
@@ -25,21 +23,6 @@ const (
 )
 
 const invalidFile = "the file with the list is not valid"
-
-// Encode returns a compressed file with one item per line.
-func Encode(items []ask.IndicatorInput) ([]byte, error) {
-	var file bytes.Buffer
-	compressed := gzip.NewWriter(&file)
-	lines := json.NewEncoder(compressed)
-	lines.SetEscapeHTML(false)
-	for _, item := range items {
-		if err := lines.Encode(item); err != nil {
-			return nil, fmt.Errorf("encoding %s: %w", item.Value, err)
-		}
-	}
-	err := compressed.Close()
-	return file.Bytes(), err
-}
 
 // Decode reads and validates a file with one item per line, which may be compressed with gzip. It returns an error if
 // the file is empty, damaged or too large, because importing a part of a list would withdraw the rest.

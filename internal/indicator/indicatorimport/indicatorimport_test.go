@@ -133,7 +133,7 @@ func TestGuardNeedsTenWithdrawalsAndMoreThanHalf(t *testing.T) {
 func TestDecodeReadsWholeFileOrNothing(t *testing.T) {
 	items := addresses(0, 3)
 	items[1].Reason, items[1].TLP, items[1].Until = "a <b>", federation.TLPRed, &noon
-	file, err := indicatorimport.Encode(items)
+	file, err := ask.EncodeIndicators(items)
 	if err != nil {
 		t.Fatal(err)
 	}

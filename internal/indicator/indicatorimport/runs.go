@@ -52,7 +52,7 @@ func (rs *Runs) Continue(n ask.IndicatorImport, compare func() (Plan, error),
 	done, _ := slices.BinarySearch(r.plan.add, n.Skip) // by other replicas
 	r.plan.add = r.plan.add[done:]
 	part, err := apply(&r.plan)
-	result := sum(r.result, part)
+	result := ask.SumImported(r.result, part)
 	if err != nil || result.More {
 		rs.keep(&run{request: n, plan: r.plan, result: result, failed: err != nil})
 	}

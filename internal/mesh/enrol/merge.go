@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/auroramesh/auroramesh/internal/kit/redact"
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/shared/settings"
 )
@@ -87,7 +88,7 @@ func find(all []variable, name string) (found variable, ok bool) {
 // "+", without secrets.
 func merge(text, before, after string, form *regexp.Regexp) (merged string, changes []string) {
 	list := func(sign, name, value string) {
-		changes = append(changes, sign+strings.ReplaceAll(name+settings.Redact(value), "\n", "\n"+sign))
+		changes = append(changes, sign+strings.ReplaceAll(name+redact.Secrets(value), "\n", "\n"+sign))
 	}
 	old, wanted := variables(before, form), variables(after, form)
 	for _, v := range wanted {

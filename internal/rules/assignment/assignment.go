@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 )
 
@@ -31,8 +32,8 @@ func (p Person) String() string { return people.AtSite(p.Name, string(p.Site)) }
 
 // IsNamed reports whether an assignment that the site by has made to a name is for p.
 func (p Person) IsNamed(name string, by federation.SiteID) bool {
-	name = people.Fold(name)
-	return p.Name != "" && (name == people.Fold(p.String()) || by == p.Site && name == people.Fold(p.Name))
+	name = access.FoldName(name)
+	return p.Name != "" && (name == access.FoldName(p.String()) || by == p.Site && name == access.FoldName(p.Name))
 }
 
 // Is reports whether p is the owner o.

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/crypto/argon2"
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
@@ -27,10 +28,12 @@ const (
 // CheckNewPassword returns an error if a person may not choose this password. The error does not contain it.
 func CheckNewPassword(name, password string) error {
 	var wrong fault.Fields
-	switch characters := []rune(password); {
+	characters := []rune(password)
+	different := len(slices.Compact(slices.Sorted(slices.Values(characters))))
+	switch {
 	case len(characters) < minPassword || len(characters) > maxPassword:
 		wrong.Add("password", "(hidden)", fmt.Sprintf("%d to %d characters", minPassword, maxPassword))
-	case Fold(password) == Fold(name) || len(slices.Compact(slices.Sorted(slices.Values(characters)))) < 5:
+	case access.FoldName(password) == access.FoldName(name) || different < 5:
 		wrong.Add("password", "(hidden)", "at least 5 different characters, and not your name")
 	}
 	return wrong.Err("the password is not valid")

@@ -3,17 +3,9 @@
 package people
 
 import (
-	"regexp"
-	"slices"
-	"strings"
 	"time"
-	"unicode/utf8"
 
-	"golang.org/x/text/unicode/norm"
-
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
-	"github.com/auroramesh/auroramesh/shared/fault"
 )
 
 const (
@@ -26,83 +18,6 @@ const (
 	// RecentSignIn is the time after signing in within which an administrator may invite and revoke sites.
 	RecentSignIn = 5 * time.Minute
 )
-
-// Account is a person of a site, without secrets.
-type Account struct {
-	ID              string     `json:"id" doc:"ID in the audit log. A later person with the same name gets another one"`
-	Name            string     `json:"name" doc:"Name, which is unique without regard to case"`
-	Role            role.Role  `json:"role" enum:"viewer,analyst,admin" doc:"What the person may do"`
-	HasPassword     bool       `json:"has_password" doc:"Whether the person can sign in"`
-	HasSecondFactor bool       `json:"has_second_factor" doc:"Whether signing in needs a code"`
-	LinkExpiresAt   *time.Time `json:"link_expires_at" doc:"When the unused link expires; null if there is none"`
-	SignedInAt      *time.Time `json:"signed_in_at" doc:"Time of the last sign-in; null if there was none"`
-	Suspended       bool       `json:"suspended,omitempty" doc:"Whether a hold after a restore blocks the password or link"`
-
-	Released *Release `json:"released,omitempty" doc:"Only in the response to a removal or a lower role"`
-}
-
-// Principal returns the principal of the sessions of a person.
-func (a Account) Principal() access.Principal {
-	return access.Principal{Kind: access.KindSession, ID: a.ID, Name: a.Name, Scopes: a.Role.Scopes()}
-}
-
-// State says how a person can sign in at the given time.
-func (a Account) State(at time.Time) string {
-	switch {
-	case a.Suspended:
-		return "suspended"
-	case a.HasSecondFactor:
-		return "password and code"
-	case a.HasPassword:
-		return "password"
-	case a.LinkExpiresAt != nil && at.Before(*a.LinkExpiresAt):
-		return "link not used yet"
-	}
-	return "needs a new link"
-}
-
-// AccountList contains all people of a site.
-type AccountList struct {
-	Items []Account `json:"items" doc:"The people by name"`
-}
-
-// AccountLink is an account with its new link. The site stores only the hash of the secret in the link.
-type AccountLink struct {
-	Account
-	Path string `json:"path" doc:"The link, without the address of the console. It is secret, and shown only once"`
-}
-
-// NewAccount describes a new person.
-type NewAccount struct {
-	Name string    `json:"name" doc:"Name with which the person signs in"`
-	Role role.Role `json:"role" enum:"viewer,analyst,admin" doc:"What the person may do"`
-}
-
-var nameForm = regexp.MustCompile(`^[\pL\pN][\pL\pM\pN._@'+-]*( [\pL\pM\pN._@'+-]+)*$`)
-
-// IsName reports whether a person can have this name. Queries give a meaning to owner:me and owner:none.
-func IsName(name string) bool {
-	return utf8.RuneCountInString(name) <= access.MaxName && nameForm.MatchString(name) &&
-		Fold(name) != "me" && Fold(name) != "none"
-}
-
-// Validate returns an error for an invalid name or role.
-func (n NewAccount) Validate() error {
-	var wrong fault.Fields
-	if !IsName(n.Name) {
-		wrong.Add("name", n.Name, "1 to 64 letters, digits, single spaces and . _ @ ' + -, beginning with a letter or "+
-			"digit, and neither me nor none")
-	}
-	if !slices.Contains(role.All, n.Role) {
-		wrong.Add("role", string(n.Role), "viewer, analyst or admin")
-	}
-	return wrong.Err("the person is not valid")
-}
-
-// Fold returns the form in which names are compared.
-func Fold(name string) string {
-	return norm.NFC.String(strings.ToLower(strings.ToUpper(strings.TrimSpace(name))))
-}
 
 // AtSite returns the name by which any site can assign work to a person of the given site, such as ana@paris.
 func AtSite(name, site string) string { return name + "@" + site }

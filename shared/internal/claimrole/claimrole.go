@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 )
 
@@ -43,7 +42,7 @@ func Parse(text string) (Mapping, error) {
 func (m Mapping) add(pair string) bool {
 	i := strings.LastIndexByte(pair, '=')
 	value, name := strings.TrimSpace(pair[:max(i, 0)]), strings.TrimSpace(pair[i+1:])
-	scopes := role.Role(name).Scopes()
+	scopes := access.Role(name).Scopes()
 	if scope := access.Scope(name); scopes == nil && scope.Valid() {
 		scopes = []access.Scope{scope}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/auroramesh/auroramesh/app/sitedb"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/output"
 	"github.com/auroramesh/auroramesh/infra/nats"
+	"github.com/auroramesh/auroramesh/internal/kit/redact"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/internal/mesh/machines"
 	"github.com/auroramesh/auroramesh/shared/fault"
@@ -144,7 +145,7 @@ func (b *Backup) checkMachine(ctx context.Context, dir enrol.Dir, was enrol.Site
 	})
 	if err != nil {
 		return fmt.Errorf("this machine cannot use the database %s: %w. All machines need the same one. If it has another "+
-			"address here, add --database-url", settings.Redact(s.DatabaseURL), err)
+			"address here, add --database-url", redact.Secrets(s.DatabaseURL), err)
 	}
 	return nil
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/infra/nats"
 	"github.com/auroramesh/auroramesh/internal/kit/owner"
+	"github.com/auroramesh/auroramesh/internal/kit/redact"
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/mesh/enrol"
 	"github.com/auroramesh/auroramesh/shared/authority"
@@ -95,7 +96,7 @@ func (b *Backup) Plan(ctx context.Context, dir enrol.Dir, keepDatabase bool) (*P
 	if err := CheckOthersStopped(ctx, dir); err != nil {
 		return nil, err
 	}
-	p.Database = settings.Redact(p.settings.DatabaseURL)
+	p.Database = redact.Secrets(p.settings.DatabaseURL)
 	if b.Database == dumpEntry && sqlitePath(p.settings.DatabaseURL) != "" {
 		return nil, fault.New(fault.Conflict, "the backup contains a file of pg_dump, which does not fit the database %s: "+
 			"set DATABASE_URL to a PostgreSQL database. A new backup of that database also fits SQLite", p.Database)

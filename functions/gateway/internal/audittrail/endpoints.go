@@ -9,8 +9,6 @@ import (
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/internal/mesh/problems"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/drillreport"
@@ -142,10 +140,10 @@ func byEndpoint(all ...described) map[endpoint]any {
 
 // person adds the name and the role of a person to an activity. An invalid one may be any text.
 func person(a access.Activity, c admin.PersonChange) access.Activity {
-	if people.IsName(c.Name) {
+	if access.IsPersonName(c.Name) {
 		a = a.Of(c.Name)
 	}
-	if r, err := role.Parse(string(c.Role)); err == nil {
+	if r, err := access.ParseRole(string(c.Role)); err == nil {
 		a = a.With("role", string(r))
 	}
 	return a

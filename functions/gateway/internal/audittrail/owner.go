@@ -5,7 +5,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/admin"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/ask"
 )
@@ -33,7 +32,9 @@ func (t *Trail) withOwner(a access.Activity, request any) access.Activity {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n := people.Fold(name); n != "" && n != people.Fold(t.owner) && n != people.Fold(t.request.Entry().Name) {
+	folded := access.FoldName(name)
+	isKnown := folded == access.FoldName(t.owner) || folded == access.FoldName(t.request.Entry().Name)
+	if folded != "" && !isKnown {
 		name = activity.NotRecorded
 	}
 	return a.With("owner", name)

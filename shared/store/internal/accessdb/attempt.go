@@ -7,7 +7,6 @@ import (
 
 	"github.com/uptrace/bun"
 
-	"github.com/auroramesh/auroramesh/internal/rules/people"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
@@ -26,7 +25,7 @@ type attemptRow struct {
 	Since         sqldb.Timestamp `bun:"since"`
 }
 
-func nameHash(name string) string { return access.Hash("name " + people.Fold(name)) }
+func nameHash(name string) string { return access.Hash("name " + access.FoldName(name)) }
 
 // addressHash treats a network of IPv6 as one address, because a client can choose any address in it.
 func addressHash(address string) string {

@@ -72,7 +72,9 @@ func (s Tables) Colleagues(ctx context.Context, at time.Time) (c people.Colleagu
 	if len(c.Names) == 0 { // nobody can work without a key, so the keys are personal
 		c.Names, c.Keys = c.Keys, nil
 	}
-	slices.SortStableFunc(c.Names, func(a, b string) int { return strings.Compare(people.Fold(a), people.Fold(b)) })
+	slices.SortStableFunc(c.Names, func(a, b string) int {
+		return strings.Compare(access.FoldName(a), access.FoldName(b))
+	})
 	c.Names = slices.CompactFunc(c.Names, strings.EqualFold)
 	return c, sqldb.Failed("listing the colleagues", err)
 }
@@ -89,6 +91,6 @@ func IsKeyAmongPeople(ctx context.Context, tx bun.IDB) (isKey, isNamesake bool, 
 	}
 	var names []string
 	err = tx.NewRaw("SELECT name FROM people UNION ALL SELECT name FROM issuer_people").Scan(ctx, &names)
-	isNamesake = slices.ContainsFunc(names, func(n string) bool { return people.Fold(n) == people.Fold(by.Name) })
+	isNamesake = slices.ContainsFunc(names, func(n string) bool { return access.FoldName(n) == access.FoldName(by.Name) })
 	return len(names) > 0, isNamesake, err
 }

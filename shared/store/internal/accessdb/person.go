@@ -12,7 +12,6 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/store/internal/restrictiondb"
@@ -24,7 +23,7 @@ type personRow struct {
 	ID            string          `bun:"id,pk"`
 	Name          string          `bun:"name"`
 	Folded        string          `bun:"folded"`
-	Role          role.Role       `bun:"role"`
+	Role          access.Role     `bun:"role"`
 	Generation    string          `bun:"generation"`
 	PasswordHash  string          `bun:"password_hash"`
 	Factor        string          `bun:"factor"`
@@ -35,8 +34,8 @@ type personRow struct {
 	IssuedIn      suspension      `bun:"issued_in"` // of the last link
 }
 
-func (r *personRow) account() people.Account {
-	return people.Account{
+func (r *personRow) account() access.Account {
+	return access.Account{
 		ID: r.ID, Name: r.Name, Role: r.Role, HasPassword: r.PasswordHash != "", HasSecondFactor: r.Factor != "",
 		LinkExpiresAt: r.LinkExpiresAt.Pointer(), SignedInAt: r.SignedInAt.Pointer(),
 	}
@@ -49,18 +48,18 @@ func (r *personRow) setCredentials(generation string, c people.Credentials) {
 }
 
 // newLink replaces the credentials by a link.
-func (r *personRow) newLink(at time.Time) people.AccountLink {
+func (r *personRow) newLink(at time.Time) access.AccountLink {
 	secret := access.NewSession()
 	r.setCredentials(uuid.New().String(), people.Credentials{})
 	r.LinkHash, r.LinkExpiresAt = access.Hash(secret), sqldb.Stamp(at.Add(people.LinkLifetime))
-	return people.AccountLink{Account: r.account(), Path: people.LinkPath + "?token=" + secret}
+	return access.AccountLink{Account: r.account(), Path: people.LinkPath + "?token=" + secret}
 }
 
 // PersonState is the restriction of a person. It contains nothing with which somebody could sign in or guess a
 // password. A removed person has no role.
 type PersonState struct {
-	Role       role.Role `json:"role,omitempty"`
-	Generation string    `json:"generation"`
+	Role       access.Role `json:"role,omitempty"`
+	Generation string      `json:"generation"`
 }
 
 // store updates a person, or deletes one without a role.
@@ -82,7 +81,7 @@ func (r *personRow) record(ctx context.Context, tx bun.IDB, at time.Time) error 
 
 // RestorePerson applies a change that the database has lost. If that has changed the credentials, the person needs a
 // new link. It returns the account before the change, which is empty for an unknown person.
-func RestorePerson(ctx context.Context, tx bun.IDB, id string, state PersonState) (was people.Account, _ error) {
+func RestorePerson(ctx context.Context, tx bun.IDB, id string, state PersonState) (was access.Account, _ error) {
 	row := personRow{ID: id}
 	if err := sqldb.ForUpdate(tx.NewSelect().Model(&row).WherePK()).Scan(ctx); errors.Is(err, sql.ErrNoRows) {
 		return was, nil
@@ -100,8 +99,8 @@ func RestorePerson(ctx context.Context, tx bun.IDB, id string, state PersonState
 }
 
 func findPerson(ctx context.Context, q *bun.SelectQuery, name string) (row personRow, err error) {
-	if err = sql.ErrNoRows; people.IsName(name) {
-		err = q.Model(&row).Where("folded = ?", people.Fold(name)).Scan(ctx)
+	if err = sql.ErrNoRows; access.IsPersonName(name) {
+		err = q.Model(&row).Where("folded = ?", access.FoldName(name)).Scan(ctx)
 	}
 	if errors.Is(err, sql.ErrNoRows) {
 		err = fault.New(fault.NotFound, "there is no person %.100q at this site", name)
@@ -110,14 +109,14 @@ func findPerson(ctx context.Context, q *bun.SelectQuery, name string) (row perso
 }
 
 // Accounts returns the people of the site by name.
-func (s Tables) Accounts(ctx context.Context) (people.AccountList, error) {
+func (s Tables) Accounts(ctx context.Context) (access.AccountList, error) {
 	current, err := currentSuspension(ctx, s.db.Reader)
 	if err != nil {
-		return people.AccountList{}, err
+		return access.AccountList{}, err
 	}
 	var rows []personRow
 	err = s.db.Reader.NewSelect().Model(&rows).Order("folded").Scan(ctx)
-	all := people.AccountList{Items: make([]people.Account, len(rows))}
+	all := access.AccountList{Items: make([]access.Account, len(rows))}
 	for i, r := range rows {
 		all.Items[i] = r.account()
 		all.Items[i].Suspended = current.blocks(r.IssuedIn) && (r.PasswordHash != "" || r.LinkHash != "")
@@ -126,11 +125,11 @@ func (s Tables) Accounts(ctx context.Context) (people.AccountList, error) {
 }
 
 // AddPerson adds a person and returns their link. The error is Conflict if the name exists.
-func (s Tables) AddPerson(ctx context.Context, n people.NewAccount, at time.Time) (people.AccountLink, error) {
+func (s Tables) AddPerson(ctx context.Context, n access.NewAccount, at time.Time) (access.AccountLink, error) {
 	if err := n.Validate(); err != nil {
-		return people.AccountLink{}, err
+		return access.AccountLink{}, err
 	}
-	row := personRow{ID: uuid.New().String(), Name: n.Name, Folded: people.Fold(n.Name), Role: n.Role}
+	row := personRow{ID: uuid.New().String(), Name: n.Name, Folded: access.FoldName(n.Name), Role: n.Role}
 	return row.newLink(at), s.db.Write(ctx, "adding a person", func(ctx context.Context, tx bun.Tx) (err error) {
 		if row.IssuedIn, err = currentSuspension(ctx, tx); err != nil {
 			return err
@@ -144,7 +143,7 @@ func (s Tables) AddPerson(ctx context.Context, n people.NewAccount, at time.Time
 }
 
 // ResetPerson replaces the password, the second factor and the sessions of a person by a new link.
-func (s Tables) ResetPerson(ctx context.Context, name string, at time.Time) (link people.AccountLink, err error) {
+func (s Tables) ResetPerson(ctx context.Context, name string, at time.Time) (link access.AccountLink, err error) {
 	err = s.db.Write(ctx, "resetting a person", func(ctx context.Context, tx bun.Tx) error {
 		row, err := findPerson(ctx, sqldb.ForUpdate(tx.NewSelect()), name)
 		if err != nil {
@@ -164,20 +163,20 @@ func (s Tables) ResetPerson(ctx context.Context, name string, at time.Time) (lin
 
 // SetRole changes the role of a person. A lower role ends their sessions. With keepAdmin, the error is Conflict if no
 // administrator with a password would remain.
-func (s Tables) SetRole(ctx context.Context, name string, to role.Role, keepAdmin bool,
-	at time.Time) (people.Account, error) {
+func (s Tables) SetRole(ctx context.Context, name string, to access.Role, keepAdmin bool,
+	at time.Time) (access.Account, error) {
 	return ChangeRole(ctx, s.db, RoleChange{Name: name, To: to, KeepAdmin: keepAdmin}, at, nil)
 }
 
 // RemovePerson deletes a person and their sessions. Their work stays assigned. For keepAdmin, see [Tables.SetRole].
-func (s Tables) RemovePerson(ctx context.Context, name string, keepAdmin bool, at time.Time) (people.Account, error) {
+func (s Tables) RemovePerson(ctx context.Context, name string, keepAdmin bool, at time.Time) (access.Account, error) {
 	return ChangeRole(ctx, s.db, RoleChange{Name: name, Remove: true, KeepAdmin: keepAdmin}, at, nil)
 }
 
 // RoleChange gives a person another role, or removes them.
 type RoleChange struct {
 	Name      string
-	To        role.Role
+	To        access.Role
 	Remove    bool
 	KeepAdmin bool // see [Tables.SetRole]
 }
@@ -185,16 +184,16 @@ type RoleChange struct {
 // ChangeRole makes a change and returns the account, in which a removed person has their last role. If the person
 // loses rights, the transaction also calls lowered with the new role, unless lowered is nil.
 func ChangeRole(ctx context.Context, db *sqldb.DB, c RoleChange, at time.Time,
-	lowered func(context.Context, bun.Tx, *people.Account, role.Role) error) (a people.Account, err error) {
-	var to role.Role
+	lowered func(context.Context, bun.Tx, *access.Account, access.Role) error) (a access.Account, err error) {
+	var to access.Role
 	if !c.Remove {
-		if to, err = role.Parse(string(c.To)); err != nil {
+		if to, err = access.ParseRole(string(c.To)); err != nil {
 			return a, err
 		}
 	}
 	err = db.Write(ctx, "changing a person", func(ctx context.Context, tx bun.Tx) error {
 		var admins []personRow // locked, so that two of them cannot remove each other
-		if err := sqldb.ForUpdate(tx.NewSelect().Model(&admins).Where("role = ?", role.Admin).
+		if err := sqldb.ForUpdate(tx.NewSelect().Model(&admins).Where("role = ?", access.RoleAdmin).
 			Where("password_hash <> ''").Order("id")).Scan(ctx); err != nil {
 			return err
 		}
@@ -206,7 +205,7 @@ func ChangeRole(ctx context.Context, db *sqldb.DB, c RoleChange, at time.Time,
 			return fault.New(fault.Conflict, "the last administrator who can sign in is %s: add another one first, or "+
 				"run `auroramesh people` on the machine of the site", row.Name)
 		}
-		if slices.Index(role.All, to) < slices.Index(role.All, row.Role) {
+		if slices.Index(access.Roles, to) < slices.Index(access.Roles, row.Role) {
 			if err := row.endSessions(ctx, tx); err != nil {
 				return err
 			}

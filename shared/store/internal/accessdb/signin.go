@@ -10,6 +10,7 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/store/internal/sqldb"
 )
@@ -56,7 +57,7 @@ func findLink(ctx context.Context, q *bun.SelectQuery, hash string, at time.Time
 
 // AccountOfLink returns the person whose valid link has a secret with this hash, or a NotFound error. The error is
 // Unauthorized if the link is suspended.
-func (s Tables) AccountOfLink(ctx context.Context, hash string, at time.Time) (people.Account, error) {
+func (s Tables) AccountOfLink(ctx context.Context, hash string, at time.Time) (access.Account, error) {
 	row, err := findLink(ctx, s.db.Reader.NewSelect(), hash, at)
 	if err == nil {
 		err = checkSuspension(ctx, s.db.Reader, row.IssuedIn)
@@ -83,7 +84,7 @@ func (s Tables) UseLink(ctx context.Context, hash string, c people.Credentials, 
 }
 
 // Credentials returns a person with their secrets, or a NotFound error.
-func (s Tables) Credentials(ctx context.Context, name string) (people.Account, people.Credentials, error) {
+func (s Tables) Credentials(ctx context.Context, name string) (access.Account, people.Credentials, error) {
 	row, err := findPerson(ctx, s.db.Reader.NewSelect(), name)
 	return row.account(), people.Credentials{PasswordHash: row.PasswordHash, Factor: row.Factor, Step: row.Step},
 		sqldb.Failed("reading a person", err)
@@ -147,7 +148,7 @@ func acceptAttempt(ctx context.Context, tx bun.Tx, name, address string,
 
 // PersonSession returns the person of a session and its end, or a NotFound error. The error is Unauthorized if the
 // session is suspended.
-func (s Tables) PersonSession(ctx context.Context, hash string) (a people.Account, until time.Time, err error) {
+func (s Tables) PersonSession(ctx context.Context, hash string) (a access.Account, until time.Time, err error) {
 	session, row := personSessionRow{Hash: hash}, personRow{}
 	if err = s.db.Reader.NewSelect().Model(&session).WherePK().Scan(ctx); err == nil {
 		err = s.db.Reader.NewSelect().Model(&row).Where("id = ?", session.PersonID).Scan(ctx)

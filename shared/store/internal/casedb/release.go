@@ -9,14 +9,14 @@ import (
 	"github.com/uptrace/bun"
 
 	"github.com/auroramesh/auroramesh/internal/rules/assignment"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
+	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/logdb"
 )
 
 // Release takes the open cases and their open tasks from a person of this site, and counts them in r. It returns
 // the IDs of the cases that have lost their assignee, and of those in which a task has.
-func Release(ctx context.Context, tx bun.Tx, head *logdb.Head, p assignment.Person, r *people.Release,
+func Release(ctx context.Context, tx bun.Tx, head *logdb.Head, p assignment.Person, r *access.Release,
 	at time.Time) (cases, withTasks []string, err error) {
 	var ids []string
 	f := CaseFilter{Closed: new(false), Person: p.Name, Alias: p.String()}
@@ -46,7 +46,7 @@ func Release(ctx context.Context, tx bun.Tx, head *logdb.Head, p assignment.Pers
 
 // releases returns the entries that take one case, and then its open tasks, from a person.
 func releases(c federation.Case, entries []federation.Entry, p assignment.Person,
-	r *people.Release) (added []logdb.NewEntry) {
+	r *access.Release) (added []logdb.NewEntry) {
 	switch {
 	case !p.IsNamed(c.Assignee, c.Owner):
 	case c.Owner == p.Site:

@@ -12,8 +12,6 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
 	"github.com/auroramesh/auroramesh/internal/rules/assignment"
-	"github.com/auroramesh/auroramesh/internal/rules/people"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/store/internal/accessdb"
@@ -27,11 +25,11 @@ import (
 // ChangePerson changes the role of a person of the site own, or removes them. If they cannot work any more, the same
 // transaction frees their open alerts, cases and tasks. If they lose rights, the account has the field Released.
 func (s Tables) ChangePerson(ctx context.Context, own federation.SiteID, c accessdb.RoleChange,
-	at time.Time) (people.Account, error) {
+	at time.Time) (access.Account, error) {
 	return accessdb.ChangeRole(ctx, s.db, c, at,
-		func(ctx context.Context, tx bun.Tx, a *people.Account, to role.Role) (err error) {
-			a.Released = new(people.Release)
-			if a.Released.Keys, err = accessdb.KeysCreatedBy(ctx, tx, a.ID, at); err != nil || !role.OnlyReads(to.Scopes()) {
+		func(ctx context.Context, tx bun.Tx, a *access.Account, to access.Role) (err error) {
+			a.Released = new(access.Release)
+			if a.Released.Keys, err = accessdb.KeysCreatedBy(ctx, tx, a.ID, at); err != nil || !access.OnlyReads(to.Scopes()) {
 				return err
 			}
 			return releaseWork(ctx, tx, assignment.Person{Name: a.Name, Site: own}, a.Released, at)
@@ -42,13 +40,13 @@ func (s Tables) ChangePerson(ctx context.Context, own federation.SiteID, c acces
 func restorePerson(ctx context.Context, tx bun.Tx, own federation.SiteID, id string, state accessdb.PersonState,
 	at time.Time) error {
 	was, err := accessdb.RestorePerson(ctx, tx, id, state)
-	if err != nil || was.ID == "" || was.Role == state.Role || !role.OnlyReads(state.Role.Scopes()) {
+	if err != nil || was.ID == "" || was.Role == state.Role || !access.OnlyReads(state.Role.Scopes()) {
 		return err
 	}
-	return releaseWork(ctx, tx, assignment.Person{Name: was.Name, Site: own}, new(people.Release), at)
+	return releaseWork(ctx, tx, assignment.Person{Name: was.Name, Site: own}, new(access.Release), at)
 }
 
-func releaseWork(ctx context.Context, tx bun.Tx, p assignment.Person, r *people.Release, at time.Time) error {
+func releaseWork(ctx context.Context, tx bun.Tx, p assignment.Person, r *access.Release, at time.Time) error {
 	// A command that has only DATABASE_URL assumes the default ID. It must not write entries in the name of that site.
 	var candidates []federation.SiteID
 	if err := tx.NewSelect().Model((*meshdb.SiteRow)(nil)).Column("id").

@@ -12,7 +12,6 @@ import (
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/prompt"
 	"github.com/auroramesh/auroramesh/cmd/auroramesh/internal/sitestore"
 	"github.com/auroramesh/auroramesh/internal/rules/activity"
-	"github.com/auroramesh/auroramesh/internal/rules/role"
 	"github.com/auroramesh/auroramesh/shared/access"
 	"github.com/auroramesh/auroramesh/shared/apiclient"
 	"github.com/auroramesh/auroramesh/shared/federation"
@@ -110,7 +109,7 @@ func (c change[Result]) apply(ctx context.Context, env *program.Env, f personFla
 
 type addCmd struct {
 	personFlags
-	Role role.Role `required:"" placeholder:"ROLE" help:"Role of the person: viewer, analyst or admin."`
+	Role access.Role `required:"" placeholder:"ROLE" help:"Role of the person: viewer, analyst or admin."`
 }
 
 // Run adds a person.
@@ -141,7 +140,7 @@ func (c *resetCmd) Run(ctx context.Context, env *program.Env) error {
 
 type roleCmd struct {
 	personFlags
-	Role role.Role `arg:"" help:"New role: viewer, analyst or admin."`
+	Role access.Role `arg:"" help:"New role: viewer, analyst or admin."`
 }
 
 // Run changes the role of a person.
