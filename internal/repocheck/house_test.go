@@ -148,8 +148,8 @@ func forbidden(f file, inner string) string {
 		return "only the command and tests of functions import the application"
 	case within(f.dir(), "app"):
 		return ""
-	case within(f.dir(), "shared") && within(inner, "functions"):
-		return "functions are built on shared packages, not the other way round"
+	case inFolders(f.dir(), "shared", "internal") && f.dir() != "internal/repocheck" && within(inner, "functions"):
+		return "functions are built on shared and internal, not the other way round"
 	case within(f.dir(), "shared/store") && (within(inner, "shared/function") || within(inner, "shared/ask")):
 		return "the database package does not depend on the function runtime; shared types are in shared/federation"
 	case within(f.dir(), "infra") && within(inner, "functions") &&

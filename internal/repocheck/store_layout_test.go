@@ -27,7 +27,7 @@ func storeFiles(t *testing.T) map[string][]file {
 	t.Helper()
 	all := map[string][]file{}
 	for _, f := range files(t) {
-		if name := path.Base(f.dir()); !f.test && strings.HasPrefix(f.path, storeParts+"/") && name != "dbtest" {
+		if name := path.Base(f.dir()); !f.test && path.Dir(f.dir()) == storeParts && name != "dbtest" {
 			all[name] = append(all[name], f)
 		}
 	}
