@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
+	"github.com/auroramesh/auroramesh/internal/kit/period"
 	"github.com/auroramesh/auroramesh/internal/kit/yamldoc"
+	"github.com/auroramesh/auroramesh/internal/kit/yamlfields"
 	"github.com/auroramesh/auroramesh/internal/rules/label"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
 	"github.com/auroramesh/auroramesh/shared/feed"
-	"github.com/auroramesh/auroramesh/shared/period"
-	"github.com/auroramesh/auroramesh/shared/yamlfields"
 )
 
 // File is the content of the file that SOURCES_FILE names.

@@ -13,8 +13,8 @@ import (
 	"strconv"
 
 	"github.com/auroramesh/auroramesh/internal/kit/cafile"
+	"github.com/auroramesh/auroramesh/internal/kit/certfile"
 	"github.com/auroramesh/auroramesh/internal/source/syslog"
-	"github.com/auroramesh/auroramesh/shared/certfile"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/sensor"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/period"
 	"github.com/auroramesh/auroramesh/internal/kit/timetext"
-	"github.com/auroramesh/auroramesh/shared/period"
 )
 
 // hasNoEnd reports whether a cell says that its value does not end.

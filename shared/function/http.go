@@ -10,8 +10,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/certfile"
-	"github.com/auroramesh/auroramesh/shared/systemd"
+	"github.com/auroramesh/auroramesh/internal/kit/certfile"
+	"github.com/auroramesh/auroramesh/internal/kit/systemd"
 )
 
 // HTTP serves HTTP requests at an address, e.g. "127.0.0.1:8000". The runtime owns the listener and the server. A

@@ -8,11 +8,11 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/auroramesh/auroramesh/internal/kit/period"
 	"github.com/auroramesh/auroramesh/internal/kit/yamldoc"
+	"github.com/auroramesh/auroramesh/internal/kit/yamlfields"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/period"
-	"github.com/auroramesh/auroramesh/shared/yamlfields"
 )
 
 // Limits of the files in bytes.

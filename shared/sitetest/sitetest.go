@@ -18,10 +18,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/localpostgres"
 	"github.com/auroramesh/auroramesh/internal/testkit/plaintest"
 	"github.com/auroramesh/auroramesh/internal/testkit/testlog"
 	"github.com/auroramesh/auroramesh/internal/testkit/testpostgres"
-	"github.com/auroramesh/auroramesh/shared/store/localpostgres"
 )
 
 // Timeout is the time after which a test stops waiting for a condition. It suits a machine that is busy with other

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/store/localpostgres"
+	"github.com/auroramesh/auroramesh/internal/kit/localpostgres"
 )
 
 // Conditions are the program, the time and the machine of a benchmark. A field that the machine does not report is

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/store/localpostgres"
+	"github.com/auroramesh/auroramesh/internal/kit/localpostgres"
 )
 
 func TestConditionsDescribeMachineAndSoftware(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/kit/localpostgres"
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
 	"github.com/auroramesh/auroramesh/shared/natstest"
-	"github.com/auroramesh/auroramesh/shared/store/localpostgres"
 )
 
 // skipWithoutPostgres skips the test if err says that PostgreSQL is not installed, unless the environment requires it.

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/functions/internal/peermute"
+	"github.com/auroramesh/auroramesh/internal/kit/period"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/internal/rules/sensorname"
 	"github.com/auroramesh/auroramesh/shared/ask"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/period"
 	"github.com/auroramesh/auroramesh/shared/sensor"
 )
 

@@ -17,13 +17,13 @@ import (
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
 	"github.com/auroramesh/auroramesh/internal/kit/cafile"
+	"github.com/auroramesh/auroramesh/internal/kit/period"
 	"github.com/auroramesh/auroramesh/internal/kit/textfile"
 	"github.com/auroramesh/auroramesh/internal/kit/yamldoc"
+	"github.com/auroramesh/auroramesh/internal/kit/yamlfields"
 	"github.com/auroramesh/auroramesh/internal/rules/query"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/period"
-	"github.com/auroramesh/auroramesh/shared/yamlfields"
 )
 
 // File is the content of the file that NOTIFY_FILE names.

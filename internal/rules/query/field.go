@@ -5,11 +5,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/period"
 	"github.com/auroramesh/auroramesh/internal/kit/textutil"
 	"github.com/auroramesh/auroramesh/internal/rules/match"
 	"github.com/auroramesh/auroramesh/shared/fault"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/period"
 )
 
 // Field is the name before the colon of a term.

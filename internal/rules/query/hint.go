@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/auroramesh/auroramesh/internal/kit/period"
 	"github.com/auroramesh/auroramesh/shared/federation"
-	"github.com/auroramesh/auroramesh/shared/period"
 )
 
 // habits are notations of other query languages. In a query, they are ordinary text.

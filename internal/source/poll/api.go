@@ -18,8 +18,8 @@ import (
 	"strings"
 
 	"github.com/auroramesh/auroramesh/internal/kit/yamldoc"
+	"github.com/auroramesh/auroramesh/internal/kit/yamlfields"
 	"github.com/auroramesh/auroramesh/shared/fault"
-	"github.com/auroramesh/auroramesh/shared/yamlfields"
 )
 
 // API describes how to poll a product. docs/reference/sources.md explains it.

@@ -17,8 +17,8 @@ import (
 	"modernc.org/sqlite"
 	sqlite3 "modernc.org/sqlite/lib"
 
+	"github.com/auroramesh/auroramesh/internal/kit/localpostgres"
 	"github.com/auroramesh/auroramesh/internal/testkit/testpostgres"
-	"github.com/auroramesh/auroramesh/shared/store/localpostgres"
 )
 
 // Database is an empty database.

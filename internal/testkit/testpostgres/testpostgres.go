@@ -15,8 +15,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/auroramesh/auroramesh/internal/kit/localpostgres"
 	"github.com/auroramesh/auroramesh/internal/testkit/testprogram"
-	"github.com/auroramesh/auroramesh/shared/store/localpostgres"
 )
 
 // EnvDSN is the environment variable that selects the server.

@@ -4,8 +4,8 @@ import (
 	"os/exec"
 	"testing"
 
+	"github.com/auroramesh/auroramesh/internal/kit/localpostgres"
 	"github.com/auroramesh/auroramesh/internal/testkit/testpostgres"
-	"github.com/auroramesh/auroramesh/shared/store/localpostgres"
 )
 
 // Cluster is a PostgreSQL cluster for tests that start and kill the server themselves.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/auroramesh/auroramesh/internal/kit/badfield"
-	"github.com/auroramesh/auroramesh/shared/period"
+	"github.com/auroramesh/auroramesh/internal/kit/period"
 )
 
 // maxAge is the longest period that a flag accepts.

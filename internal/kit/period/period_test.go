@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/period"
+	"github.com/auroramesh/auroramesh/internal/kit/period"
 )
 
 func TestParse(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/certfile"
+	"github.com/auroramesh/auroramesh/internal/kit/certfile"
 )
 
 // writePair creates a self-signed certificate for name and writes it and its key.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/auroramesh/auroramesh/shared/systemd"
+	"github.com/auroramesh/auroramesh/internal/kit/systemd"
 )
 
 // The test program runs as the process of a unit if this variable contains the address at which it listens.
